@@ -235,8 +235,8 @@ func (b *blueprint) defaultHosts() []byte {
 	return hosts
 }
 
-// files puts the content of the spec's files into memory of the node, never on
-// a disk, and shows them read-only. Only a file of the repository that is
+// files puts the spec's secrets, configs and files of the repository into memory of the
+// node, never on a disk, and shows them read-only. Only a file of the repository that is
 // executable there can be executed.
 func (r *Runtime) files(b *blueprint) ([]specs.Mount, error) {
 	if len(b.Spec.Files) == 0 {
