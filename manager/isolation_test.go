@@ -22,18 +22,25 @@ func TestIsolationWaitsForNodesThatKnowIt(t *testing.T) {
 	s.healthy("shop")
 }
 
-func TestDockersAPIWaitsForNodesThatHaveIt(t *testing.T) {
-	s := newSite(t)
-	s.config.Grants = []swarm.Grant{{Stack: "shop", Rule: "docker-api"}}
-	s.lead()
-	s.image("1")
-	s.push(map[string]string{"shop/compose.yaml": web("1", "    volumes: [\"/var/run/docker.sock:/var/run/docker.sock:ro\"]\n")})
-	s.until("it waits for the node that runs an older build", func(v *store.View) bool {
-		record, _ := v.Stack("shop")
-		return strings.Contains(record.Rollout.Why, "let shop/web read the cluster by Docker's API: these nodes run an older build: one;")
-	})
-	node, _ := s.config.Store.View().Node("n1")
-	node.Description.Level = store.Level
-	s.propose(store.Command{PutNode: &node})
-	s.healthy("shop")
+func TestWhatNeedsAGrantWaitsForNodesThatHaveIt(t *testing.T) {
+	for _, c := range []struct{ rule, line, waits string }{
+		{"docker-api", `volumes: ["/var/run/docker.sock:/var/run/docker.sock:ro"]`, "let shop/web read the cluster by Docker's API"},
+		{"cgroup-parent", "cgroup_parent: batch.slice", "run shop/web below its cgroup_parent"},
+	} {
+		t.Run(c.rule, func(t *testing.T) {
+			s := newSite(t)
+			s.config.Grants = []swarm.Grant{{Stack: "shop", Rule: c.rule}}
+			s.lead()
+			s.image("1")
+			s.push(map[string]string{"shop/compose.yaml": web("1", "    "+c.line+"\n")})
+			s.until("it waits for the node that runs an older build", func(v *store.View) bool {
+				record, _ := v.Stack("shop")
+				return strings.Contains(record.Rollout.Why, c.waits+": these nodes run an older build: one;")
+			})
+			node, _ := s.config.Store.View().Node("n1")
+			node.Description.Level = store.Level
+			s.propose(store.Command{PutNode: &node})
+			s.healthy("shop")
+		})
+	}
 }

@@ -17,6 +17,11 @@ func Builtin() []Rule {
 			Says: "lets the container see and reach the node's own processes, network, name or control groups",
 		},
 		{
+			Name: "cgroup-parent", Key: "cgroup_parent",
+			Offend: `service.cgroup_parent == "" ? [] : [service.cgroup_parent]`,
+			Says:   "is a control group of the node, whose limits the container would share with other programs",
+		},
+		{
 			Name: runtimeSocket, Key: "volumes",
 			Offend: `service.binds.filter(b, b.source.matches("^(/var)?/run/(.*/)?(docker|containerd|gitswarm|crio|podman|buildkitd)\\.sock$") ||
 				b.source.matches("^(/var)?/run/(docker|containerd|gitswarm|crio|podman|buildkit)/.") || b.source.matches("^/var/lib/gitswarm/.*\\.sock$")).map(b, b.source)`,

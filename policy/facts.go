@@ -49,6 +49,7 @@ type service struct {
 	HostNet         bool     `cel:"host_net" says:"network_mode: host"`
 	HostUTS         bool     `cel:"host_uts" says:"uts: host"`
 	HostCgroup      bool     `cel:"host_cgroup" says:"cgroup: host"`
+	CgroupParent    string   `cel:"cgroup_parent" says:"as a path: \"/batch.slice\"; else \"\""`
 	LogPaths        []string `cel:"log_paths" says:"files and sockets of the node that logging: names"`
 }
 
@@ -91,6 +92,7 @@ func factsOf(of swarm.Service) service {
 		Privileged: spec.Privileged, NoNewPrivileges: spec.Isolation.NoNewPrivileges, CapAdd: spec.CapAdd, CapDrop: spec.CapDrop,
 		DeviceRules: spec.Isolation.DeviceRules, Unconfined: unconfined(spec.Isolation), LogPaths: spec.Logging.NodePaths(),
 		HostPID: spec.HostPID, HostIPC: spec.HostIPC, HostNet: spec.HostNet, HostUTS: spec.Isolation.HostUTS, HostCgroup: spec.Isolation.HostCgroup,
+		CgroupParent: spec.Isolation.CgroupParent,
 	}
 	if facts.Labels == nil {
 		facts.Labels = map[string]string{}

@@ -59,6 +59,7 @@ func TestBuiltinRulesRefuseWhatReachesTheNode(t *testing.T) {
 		{"log-path", swarm.TaskSpec{Logging: swarm.Logging{Receiver: &swarm.LogReceiver{Network: "tls", Key: "/etc/node.key"}}}},
 		{"host-namespace", swarm.TaskSpec{Isolation: swarm.Isolation{HostCgroup: true}}},
 		{"host-namespace", swarm.TaskSpec{Isolation: swarm.Isolation{HostUTS: true}}},
+		{"cgroup-parent", swarm.TaskSpec{Isolation: swarm.Isolation{CgroupParent: "/system.slice"}}},
 		{"unconfined", swarm.TaskSpec{Isolation: swarm.Isolation{Seccomp: swarm.Unconfined}}},
 		{"unconfined", swarm.TaskSpec{Isolation: swarm.Isolation{Seccomp: `{"defaultAction":"SCMP_ACT_ALLOW"}`}}},
 		{"unconfined", swarm.TaskSpec{Isolation: swarm.Isolation{AppArmor: swarm.Unconfined}}},

@@ -13,6 +13,7 @@ type Isolation struct {
 	HostCgroup      bool     `cbor:"5,keyasint,omitempty"` // cgroup: host; needs a grant
 	HostUTS         bool     `cbor:"6,keyasint,omitempty"` // uts: host; needs a grant
 	DeviceRules     []string `cbor:"7,keyasint,omitempty"` // devices that it may use once they are there: "c 189:* rmw"; needs a grant
+	CgroupParent    string   `cbor:"8,keyasint,omitempty"` // control group of the node that the container's is below: "/batch.slice"; needs a grant
 }
 
 // Share is a container's part of what its node is short of.

@@ -30,6 +30,7 @@ const maxProfile = 64 << 10
 // isolation is how the container is kept apart from its node.
 func (c *conversion) isolation(from types.ServiceConfig) (swarm.Isolation, error) {
 	isolation := swarm.Isolation{HostCgroup: from.Cgroup == "host", HostUTS: from.Uts == "host", DeviceRules: sorted(from.DeviceCgroupRules)}
+	isolation.CgroupParent = c.cgroupParent(from)
 	for _, rule := range isolation.DeviceRules {
 		if !deviceRule.MatchString(rule) {
 			c.refuseKey(from.Name, "device_cgroup_rules", "%q is not a rule; write one such as \"c 189:* rmw\"", rule)
@@ -44,6 +45,32 @@ func (c *conversion) isolation(from types.ServiceConfig) (swarm.Isolation, error
 }
 
 var deviceRule = regexp.MustCompile(`^[acb] ([0-9]{1,9}|\*):([0-9]{1,9}|\*) [rwm]{1,3}$`)
+
+var (
+	cgroupPath = regexp.MustCompile(`^(/[\w@:-][\w@:.-]*)*$`)
+	sliceName  = regexp.MustCompile(`^[\w:.]+(-[\w:.]+)*\.slice$`)
+)
+
+// cgroupParent is a path from the top of the node's control groups, and empty for the top.
+// A slice's name says which others it is in (systemd.slice(5)): a-b.slice is in a.slice.
+func (c *conversion) cgroupParent(from types.ServiceConfig) string {
+	name := from.CgroupParent
+	parent := strings.TrimSuffix("/"+strings.TrimPrefix(name, "/"), "/")
+	switch {
+	case len(name) > 255 || !cgroupPath.MatchString(parent):
+		c.refuseKey(from.Name, "cgroup_parent", "%.80q is not a control group; write one such as /batch or batch.slice", name)
+		return ""
+	case name == "-.slice":
+		return ""
+	case sliceName.MatchString(name):
+		for at := len(name) - 1; at > 0; at-- {
+			if name[at] == '-' {
+				parent = "/" + name[:at] + ".slice" + parent
+			}
+		}
+	}
+	return parent
+}
 
 // securityOption reads NAME=VALUE, or NAME:VALUE as older files have it.
 func (c *conversion) securityOption(to *swarm.Isolation, service, option string) error {

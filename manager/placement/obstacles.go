@@ -42,6 +42,7 @@ func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared
 	found = append(found, p.doublePorts(view, stackView)...)
 	found = append(found, unsupportedPorts(view, stackView)...)
 	found = append(found, unsupportedIsolation(view, stackView)...)
+	found = append(found, unsupportedParents(view, stackView)...)
 	found = append(found, unsupportedSockets(view, stackView)...)
 	found = append(found, unsupportedTaking(view, stackView)...)
 	found = append(found, unsupportedBackups(view, stackView)...)

@@ -88,6 +88,24 @@ func unsupportedIsolation(view *store.View, stackView reconciler.View) (found []
 	return found
 }
 
+// cgroupParentLevel is that of the first build that knows cgroup_parent. An older node
+// would run the container without the parent's limits.
+const cgroupParentLevel = 13
+
+// unsupportedParents names the services whose containers some nodes would put into
+// another control group.
+func unsupportedParents(view *store.View, stackView reconciler.View) (found []string) {
+	for _, service := range stackView.Accepted.Services {
+		if service.Task.Isolation.CgroupParent == "" {
+			continue
+		}
+		if older := nodesBelow(view, cgroupParentLevel); older != "" {
+			found = append(found, fmt.Sprintf("run %s/%s below its cgroup_parent: %s", stackView.Record.Name, service.Name, older))
+		}
+	}
+	return found
+}
+
 // unsupportedBackups names the services whose volumes would not be backed up on some nodes.
 func unsupportedBackups(view *store.View, stackView reconciler.View) (found []string) {
 	for _, service := range stackView.Accepted.Services {

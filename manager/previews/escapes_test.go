@@ -61,6 +61,7 @@ func TestAPreviewReachesNeitherNodesNorProduction(t *testing.T) {
 		{says: "ipc: host", service: "ipc: host"},
 		{says: "uts: host", service: "uts: host"},
 		{says: "cgroup: host", service: "cgroup: host"},
+		{says: "is a control group of the node", service: "cgroup_parent: system.slice"},
 		{says: "is no service of the stack; write service:NAME, or use a network", service: "network_mode: \"container:shop_web\""},
 		{says: "is no service of the stack; write service:NAME, or host", service: "pid: \"container:shop_web\""},
 		{says: "NET_ADMIN", service: "cap_add: [NET_ADMIN]"},

@@ -193,7 +193,7 @@ func (r *Runtime) plan(ctx context.Context, t *task, c Container) (*blueprint, *
 	if (c.Spec.Init || c.Spec.Waits()) && !r.static {
 		return nil, nil, environmentError("run an init process: the shim's binary is not static: build it with CGO_ENABLED=0")
 	}
-	b := &blueprint{Container: c, id: t.cid, image: im.config, shim: r.shim, cgroup: r.cgroup(t.cid), seccomp: r.seccomp}
+	b := &blueprint{Container: c, id: t.cid, image: im.config, shim: r.shim, seccomp: r.seccomp}
 	user := c.Spec.User
 	if user == "" {
 		user = im.config.User
@@ -213,6 +213,10 @@ func (r *Runtime) plan(ctx context.Context, t *task, c Container) (*blueprint, *
 			return nil, nil, environmentError("create task directory: %w", err)
 		}
 	}
+	if err := r.recordParent(t.cid, c.Spec.Isolation.CgroupParent); err != nil {
+		return nil, nil, environmentError("record the parent of the control group: %w", err)
+	}
+	b.cgroup = r.cgroup(t.cid)
 	if err := b.join(r); err != nil {
 		return nil, nil, err
 	}

@@ -27,11 +27,6 @@ func (p paths) runcRoot() string {
 	return filepath.Join(p.config.RunDir, "runc", p.config.Namespace)
 }
 
-// cgroup is the path of a container's control group.
-func (p paths) cgroup(id string) string {
-	return "/gitswarm/" + p.config.Namespace + "/" + id
-}
-
 // dir is what a container has on the disk: its log, its records, its anonymous
 // volumes.
 func (p paths) dir(id string) string { return filepath.Join(p.config.Dir, "tasks", id) }

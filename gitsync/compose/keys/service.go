@@ -127,7 +127,7 @@ func isolationKeys() []Row {
 		honoured("services.*.cgroup", "only with `allow:` in the daemon's configuration").of("host"),
 		honoured("services.*.cgroup", "").of("private"),
 		refused("services.*.cgroup", "is unknown; write host or private, or remove it"),
-		warned("services.*.cgroup_parent", "has no effect: containers are in a control group of gitswarm's; use deploy.resources"),
+		honoured("services.*.cgroup_parent", "only with `allow:` in the daemon's configuration. A path from the top of the node's control groups, or a slice of systemd, whose limits count once it is started"),
 		warned("services.*.runtime", "has no effect: each node chooses its own").of("runc"),
 		warned("services.*.runtime", "has no effect: each node chooses its own").of("crun"),
 		warned("services.*.runtime", "has no effect: each node chooses its own").of("youki"),
