@@ -11,7 +11,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"slices"
 	"syscall"
 	"time"
 
@@ -75,6 +74,7 @@ func (c *Copy) sync(ctx context.Context, written bool) error {
 	}
 	defer to.Close()
 	run := running{ctx: ctx, from: from, to: to, before: c.same, same: map[string]unix.Stat_t{}, links: map[uint64]string{}, settledBefore: time.Now().Add(-c.settled), touched: map[string]bool{}}
+	run.have, run.want = make([]byte, blockSize), make([]byte, blockSize)
 	if run.alone = !written; run.alone { // few files have changed
 		err := run.folder(".")
 		c.skipped = run.skipped
@@ -127,6 +127,7 @@ type running struct {
 	skipped      int
 	alone        bool     // changed files and folders are synced, and not their disk
 	changed      []string // to be synced
+	have, want   []byte   // a block of the copy, and of the folder
 
 	settledBefore time.Time // files that were written to later may change without new times
 }
@@ -197,8 +198,12 @@ func (r *running) removeOthers(name string, entries []fs.DirEntry) error {
 	if err != nil {
 		return err
 	}
+	kinds := make(map[string]fs.FileMode, len(entries))
+	for _, entry := range entries {
+		kinds[entry.Name()] = entry.Type()
+	}
 	for _, old := range there {
-		if !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == old.Name() && e.Type() == old.Type() }) {
+		if kind, stays := kinds[old.Name()]; !stays || kind != old.Type() {
 			if err := r.to.RemoveAll(path.Join(name, old.Name())); err != nil {
 				return err
 			}
@@ -283,7 +288,7 @@ func (r *running) file(name string) error {
 		return err
 	}
 	defer target.Close()
-	differs, err := contents(r.ctx, source, target, stat.Blocks*512 < stat.Size)
+	differs, err := r.contents(source, target, stat.Blocks*512 < stat.Size)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -302,15 +307,15 @@ func unchanged(a, b unix.Stat_t) bool {
 
 // contents writes those blocks of a file that differ, and reports whether there were any. A
 // file with holes keeps them.
-func contents(ctx context.Context, source, target *os.File, holes bool) (differs bool, err error) {
+func (r *running) contents(source, target *os.File, holes bool) (differs bool, err error) {
 	before, err := target.Stat()
 	if err != nil {
 		return false, err
 	}
-	have, want := make([]byte, blockSize), make([]byte, blockSize)
+	have, want := r.have, r.want
 	at := int64(0)
 	for {
-		if err := ctx.Err(); err != nil {
+		if err := r.ctx.Err(); err != nil {
 			return differs, err
 		}
 		n, err := io.ReadFull(source, want)
@@ -340,9 +345,6 @@ func attributes(source, target *os.File) error {
 	if err := unix.Fstat(int(source.Fd()), &stat); err != nil {
 		return err
 	}
-	if err := extended(int(source.Fd()), int(target.Fd())); err != nil {
-		return err
-	}
 	var now unix.Stat_t
 	if err := unix.Fstat(int(target.Fd()), &now); err != nil {
 		return err
@@ -351,6 +353,9 @@ func attributes(source, target *os.File) error {
 		if err := target.Chown(int(stat.Uid), int(stat.Gid)); err != nil {
 			return err
 		}
+	}
+	if err := extended(int(source.Fd()), int(target.Fd())); err != nil { // after chown, which takes capabilities away
+		return err
 	}
 	if err := unix.Fchmod(int(target.Fd()), stat.Mode&0o7777); err != nil { // after chown, which takes bits away
 		return err

@@ -167,3 +167,70 @@ func told(t *rapid.T, root string) string {
 	}
 	return text.String()
 }
+
+// TestAProgramKeepsItsCapabilities: the kernel takes them from a file that gets another owner.
+func TestAProgramKeepsItsCapabilities(t *testing.T) {
+	const attribute = "security.capability"
+	bindsLowPorts := []byte{1, 0, 0, 2, 0, 4, 19: 0} // struct vfs_cap_data, revision 2
+	from, to := t.TempDir(), t.TempDir()
+	program := filepath.Join(from, "server")
+	if err := errors.Join(os.WriteFile(program, []byte("ELF"), 0o755), os.Chown(program, 1000, 1000), unix.Setxattr(program, attribute, bindsLowPorts, 0)); err != nil {
+		t.Skipf("needs root, and a disk with extended attributes: %v", err)
+	}
+	if err := New(from, to).Sync(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	got := make([]byte, len(bindsLowPorts))
+	if _, err := unix.Getxattr(filepath.Join(to, "server"), attribute, got); err != nil || !bytes.Equal(got, bindsLowPorts) {
+		t.Errorf("the copy has the capabilities %x: %v", got, err)
+	}
+}
+
+// counted is an entry that counts how often it is asked for its name.
+type counted struct {
+	os.DirEntry
+	asked *int
+}
+
+func (c counted) Name() string {
+	*c.asked++
+	return c.DirEntry.Name()
+}
+
+// TestAFolderCostsInProportionToItsFiles: the stack runs nowhere during the last pass, and
+// folders of uploads or mail have 100,000 files.
+func TestAFolderCostsInProportionToItsFiles(t *testing.T) {
+	const files = 200
+	folder := t.TempDir()
+	for i := range files {
+		if err := os.WriteFile(filepath.Join(folder, fmt.Sprint(i)), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	to, err := os.OpenRoot(folder)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer to.Close()
+	entries, err := os.ReadDir(folder)
+	if err != nil {
+		t.Fatal(err)
+	}
+	asked := 0
+	for i, entry := range entries {
+		entries[i] = counted{entry, &asked}
+	}
+	if err := (&running{to: to}).removeOthers(".", entries); err != nil || asked > 2*files {
+		t.Errorf("%d names were looked at for %d files: %v", asked, files, err)
+	}
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	if err := New(folder, t.TempDir()).Sync(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	runtime.ReadMemStats(&after)
+	if each := (after.TotalAlloc - before.TotalAlloc) / files; each > blockSize/2 {
+		t.Errorf("each empty file took %d bytes of memory", each)
+	}
+}
