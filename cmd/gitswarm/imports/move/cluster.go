@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -213,7 +214,11 @@ func (m *move) nameOthers(nodes []api.Node) {
 	var others []string
 	for address, hostname := range m.answering {
 		if !slices.ContainsFunc(nodes, func(n api.Node) bool {
-			return n.Hostname == hostname || n.Address != "" && strings.HasPrefix(n.Address, address)
+			host, _, err := net.SplitHostPort(n.Address)
+			if err != nil { // it has no port
+				host = n.Address
+			}
+			return n.Hostname == hostname || host != "" && host == address
 		}) {
 			others = append(others, hostname)
 		}

@@ -3,9 +3,12 @@ package move
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 func TestAVolumeReturnsOnceItsOldFilesAreGone(t *testing.T) {
@@ -42,5 +45,14 @@ func TestStacksWhoseNamesGitswarmCannotHaveStayInDocker(t *testing.T) {
 	for _, name := range []string{"", "Shop", "shop.example", "../shop"} {
 		m := move{stack: name, dataDir: t.TempDir()}
 		checkRefusal(t, m.open(t.Context(), nil, false), "have to be moved by hand")
+	}
+}
+
+func TestMachinesOutsideTheClusterAreNamed(t *testing.T) {
+	var said strings.Builder
+	m := &move{to: &said, answering: map[string]string{"10.0.0.1": "old", "10.0.0.12": "one", "10.0.0.13": "two", "fd00::1": "three"}}
+	m.nameOthers([]api.Node{{Hostname: "a", Address: "10.0.0.12:2378"}, {Hostname: "b", Address: "10.0.0.13"}, {Hostname: "c", Address: "[fd00::1]:2378"}})
+	if !strings.HasSuffix(said.String(), "ports: old\n") {
+		t.Errorf("it says %q", &said)
 	}
 }
