@@ -63,7 +63,7 @@ func OfHost(from Host) (Repository, error) {
 		service := serviceOf(c, from.Images[c.Image])
 		service.Spec.Name = name
 		services[name] = &service
-		t.further[name] = furtherKeys(c)
+		t.further[name] = furtherKeys(c, from.Containers)
 	}
 	for _, name := range sorted(services) {
 		t.from.Services = append(t.from.Services, *services[name])
@@ -98,12 +98,43 @@ func serviceOf(c container.InspectResponse, of image.InspectResponse) swarm.Serv
 		}
 	}
 	for target, bindings := range host.PortBindings {
-		for _, binding := range bindings {
+		for _, binding := range slices.DeleteFunc(slices.Clone(bindings), atOneAddress) {
 			published, _ := strconv.ParseUint(binding.HostPort, 10, 16) // 0 is any port
 			service.Endpoint.Ports = append(service.Endpoint.Ports, swarm.PortConfig{Protocol: target.Proto(), TargetPort: uint32(target.Num()), PublishedPort: uint32(published)})
 		}
 	}
 	return service
+}
+
+// atOneAddress reports whether a port is published as a Swarm cannot.
+func atOneAddress(b network.PortBinding) bool { return b.HostIP.IsValid() && !b.HostIP.IsUnspecified() }
+
+// portsAtOneAddress writes such ports.
+func portsAtOneAddress(bound network.PortMap) (all []string) {
+	for target, bindings := range bound {
+		for _, binding := range bindings {
+			if atOneAddress(binding) {
+				address := binding.HostIP.String()
+				if binding.HostIP.Is6() {
+					address = "[" + address + "]"
+				}
+				all = append(all, address+":"+binding.HostPort+":"+strings.TrimSuffix(target.String(), "/tcp"))
+			}
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// sharedNetwork is the network_mode of a container that has the network of another one. Unless
+// that is of its project, gitswarm refuses it, and says why.
+func sharedNetwork(c container.InspectResponse, all []container.InspectResponse) string {
+	for _, other := range all {
+		if other.ID == c.HostConfig.NetworkMode.ConnectedContainer() && other.Config != nil && other.Config.Labels[LabelProject] == c.Config.Labels[LabelProject] {
+			return "service:" + other.Config.Labels[LabelService]
+		}
+	}
+	return string(c.HostConfig.NetworkMode)
 }
 
 // containerSpec leaves out what the image says anyway.
@@ -184,7 +215,7 @@ func mountsOf(c container.InspectResponse) (all []mount.Mount) {
 }
 
 // furtherKeys fills in what containers can have and services of a Swarm cannot.
-func furtherKeys(c container.InspectResponse) func(*service) {
+func furtherKeys(c container.InspectResponse, all []container.InspectResponse) func(*service) {
 	host := c.HostConfig
 	return func(to *service) {
 		to.Privileged, to.SecurityOpt = host.Privileged, host.SecurityOpt
@@ -202,6 +233,12 @@ func furtherKeys(c container.InspectResponse) func(*service) {
 		}
 		if host.NetworkMode.IsHost() {
 			to.NetworkMode = "host"
+		}
+		if host.NetworkMode.IsContainer() { // its hostname is the other one's
+			to.NetworkMode, to.Hostname = sharedNetwork(c, all), ""
+		}
+		for _, published := range portsAtOneAddress(host.PortBindings) {
+			to.Ports = append(to.Ports, published)
 		}
 		if host.ShmSize != 64<<20 && host.ShmSize != 0 {
 			to.ShmSize = bytesText(host.ShmSize)
