@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -82,23 +83,27 @@ func readHost(ctx context.Context, engine *client.Client) (found translate.Host,
 		if _, known := found.Written[project]; known {
 			continue
 		}
-		var written []string
+		var written, secrets []string
 		for _, c := range found.Containers {
 			for _, m := range c.Mounts {
-				if m.Type == mount.TypeBind && m.RW && c.Config.Labels[translate.LabelProject] == project && docker.HoldsData(m.Source, c.Created) {
+				switch {
+				case m.Type != mount.TypeBind || c.Config.Labels[translate.LabelProject] != project:
+				case m.RW && docker.HoldsData(m.Source, c.Created):
 					written = append(written, m.Source)
+				case !m.RW && strings.HasPrefix(m.Destination, "/run/secrets/"): // as Compose mounts them, whatever variables name them
+					secrets = append(secrets, m.Source)
 				}
 			}
 		}
-		found.Written[project] = readProject(ctx, project, item.Labels[translate.LabelFolder], strings.Split(item.Labels[translate.LabelFiles], ","), written)
+		found.Written[project] = readProject(ctx, project, item.Labels[translate.LabelFolder], strings.Split(item.Labels[translate.LabelFiles], ","), written, secrets)
 	}
 	return found, nil
 }
 
 // readProject returns the files of a project as people wrote them: its Compose files, and
 // what these name. It returns none if one of them is gone or lies elsewhere. Folders that
-// containers write to hold data, which is not copied.
-func readProject(ctx context.Context, name, folder string, composeFiles, written []string) (all []translate.File) {
+// containers write to hold data, which is not copied; so do those that are too large.
+func readProject(ctx context.Context, name, folder string, composeFiles, written, secrets []string) []translate.File {
 	project := compose.Project{Name: name}
 	for _, file := range composeFiles {
 		if !filepath.IsAbs(file) { // as Docker Compose 1 writes it
@@ -123,41 +128,60 @@ func readProject(ctx context.Context, name, folder string, composeFiles, written
 		return nil
 	}
 	for _, read := range reads {
-		all = append(all, copied(folder, read, isData)...)
-	}
-	secrets := secretFiles(all, project.Files)
-	for i, file := range all {
-		if slices.Contains(secrets, file.Path) {
-			all[i].Secret, all[i].Data = filepath.Join(folder, file.Path), nil
+		if strings.HasSuffix(read, "/") && tooLarge(folder, read, isData) {
+			written = append(written, filepath.Join(folder, read))
 		}
 	}
-	for i, file := range project.Files {
-		at := slices.IndexFunc(all, func(f translate.File) bool { return f.Path == file })
-		if at < 0 {
-			return nil
-		}
-		if i == 0 {
-			all[at].Path = translate.ComposeFile
-			all[at].Data = withFurther(all[at].Data, project.Files[1:])
-		}
+	all := copied(folder, reads, isData)
+	hide(all, folder, append(secrets, secretFiles(folder, all)...))
+	return withFirst(all, project.Files)
+}
+
+// withFirst gives the first Compose file the name that gitswarm looks for. It returns no files if
+// one of the Compose files is missing, or another file has that name.
+func withFirst(all []translate.File, composeFiles []string) []translate.File {
+	find := func(name string) int {
+		return slices.IndexFunc(all, func(f translate.File) bool { return f.Path == name && f.Unread == "" })
 	}
+	if slices.ContainsFunc(composeFiles, func(name string) bool { return find(name) < 0 }) ||
+		composeFiles[0] != translate.ComposeFile && find(translate.ComposeFile) >= 0 {
+		return nil
+	}
+	first := &all[find(composeFiles[0])]
+	first.Path, first.Data = translate.ComposeFile, withFurther(first.Data, composeFiles[1:])
 	return all
 }
 
-// secretFiles lists the files that Compose files name as secrets.
-func secretFiles(all []translate.File, composeFiles []string) (paths []string) {
+// secretFiles lists the files that Compose files name as secrets, also included ones.
+func secretFiles(folder string, all []translate.File) (paths []string) {
 	for _, file := range all {
 		var read struct {
 			Secrets map[string]struct{ File string }
 		}
-		if !slices.Contains(composeFiles, file.Path) || yaml.Unmarshal(file.Data, &read) != nil {
+		if !bytes.Contains(file.Data, []byte("secrets")) || yaml.Unmarshal(file.Data, &read) != nil {
 			continue
 		}
-		for _, secret := range read.Secrets {
-			paths = append(paths, path.Join(path.Dir(file.Path), secret.File))
+		for _, secret := range read.Secrets { // of a file that is merged over another one, they start at the project's folder
+			paths = append(paths, filepath.Join(folder, path.Dir(file.Path), secret.File), filepath.Join(folder, secret.File))
 		}
 	}
 	return paths
+}
+
+// hide takes the contents from the files that are secrets, by whichever name.
+func hide(all []translate.File, folder string, secrets []string) {
+	var hidden []fs.FileInfo
+	for _, name := range secrets {
+		if info, err := os.Stat(name); err == nil {
+			hidden = append(hidden, info)
+		}
+	}
+	for i, file := range all {
+		name := filepath.Join(folder, file.Path)
+		if info, err := os.Stat(name); err == nil && slices.ContainsFunc(hidden, func(secret fs.FileInfo) bool { return os.SameFile(secret, info) }) {
+			all[i].Secret, all[i].Data = name, nil
+		}
+	}
 }
 
 // withFurther names the files that are merged over the first one.
@@ -174,29 +198,66 @@ const (
 	mostBytes = 64 << 20
 )
 
-// copied returns a file, or all files of a folder whose name ends in "/".
-func copied(root, name string, isData func(string, bool) bool) (all []translate.File) {
-	whole, size := strings.HasSuffix(name, "/"), int64(0)
-	_ = filepath.WalkDir(filepath.Join(root, name), func(found string, entry os.DirEntry, err error) error {
-		inside, _ := filepath.Rel(root, found)
+// within lists a file, or all files of a folder whose name ends in "/", without data. Links count
+// as files.
+func within(folder, name string, isData func(string, bool) bool) (names []string) {
+	whole := strings.HasSuffix(name, "/")
+	_ = filepath.WalkDir(filepath.Join(folder, name), func(found string, entry os.DirEntry, err error) error {
+		inside, _ := filepath.Rel(folder, found)
 		switch {
 		case err != nil || entry.IsDir() && (!whole || isData(inside, true)):
 			return filepath.SkipDir
-		case !entry.Type().IsRegular() || isData(inside, false):
-			return nil
-		}
-		info, err := entry.Info()
-		if err != nil {
-			return nil // it is gone
-		}
-		size += info.Size()
-		if len(all) == mostFiles || size > mostBytes {
+		case len(names) > mostFiles:
 			return filepath.SkipAll
-		}
-		if data, err := os.ReadFile(found); err == nil {
-			all = append(all, translate.File{Path: filepath.ToSlash(inside), Data: data, Executable: info.Mode() & 0o111})
+		case !entry.IsDir() && !isData(inside, false):
+			names = append(names, filepath.ToSlash(inside))
 		}
 		return nil
 	})
+	return names
+}
+
+// tooLarge reports whether a folder has more than a stack can mount of its repository.
+func tooLarge(folder, name string, isData func(string, bool) bool) bool {
+	names, size := within(folder, name, isData), int64(0)
+	for _, name := range names {
+		if info, err := os.Stat(filepath.Join(folder, name)); err == nil {
+			size += info.Size()
+		}
+	}
+	return len(names) > mostFiles || size > mostBytes
+}
+
+// copied returns the files that were read, each once. A link becomes the file that it leads to,
+// unless that lies outside of the folder: containers may have made the link.
+func copied(folder string, reads []string, isData func(string, bool) bool) (all []translate.File) {
+	root, err := os.OpenRoot(folder)
+	if err != nil {
+		return nil
+	}
+	defer root.Close()
+	var names []string
+	for _, read := range reads {
+		names = append(names, within(folder, read, isData)...)
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		file := translate.File{Path: name}
+		info, err := root.Stat(name)
+		if err == nil && (!info.Mode().IsRegular() || info.Size() > mostBytes) {
+			continue
+		}
+		if err == nil {
+			file.Executable = info.Mode() & 0o111
+			file.Data, err = root.ReadFile(name)
+		}
+		if failed, is := errors.AsType[*fs.PathError](err); is {
+			file.Unread = failed.Err.Error()
+			if to, err := root.Readlink(name); err == nil {
+				file.Unread = "it is a link to " + to + ", which is no readable file of the project's folder"
+			}
+		}
+		all = append(all, file)
+	}
 	return all
 }

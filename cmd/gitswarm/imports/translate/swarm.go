@@ -184,7 +184,12 @@ func (t *translation) take(s *stack, own []File) {
 		}
 		file.Path = path.Join(s.folder(), file.Path)
 		if file.Secret != "" {
-			t.step("secrets, which are not copied in clear: encrypt them, in this folder", "age -r $(gitswarm secret recipient) "+word(file.Secret)+" > "+word(file.Path))
+			t.step("secrets, which are not copied in clear: encrypt them, in this folder",
+				"mkdir -p "+word(path.Dir(file.Path))+" && age -r $(gitswarm secret recipient) "+word(file.Secret)+" > "+word(file.Path))
+			continue
+		}
+		if file.Unread != "" {
+			t.note(s, "%s is not copied: %s. Put the file there by hand", file.Path, file.Unread)
 			continue
 		}
 		t.to.Files = append(t.to.Files, file)

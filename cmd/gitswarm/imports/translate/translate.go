@@ -33,6 +33,7 @@ type File struct {
 	Path   string
 	Data   []byte
 	Secret string // where a secret lies on the machine, whose content is not in Data
+	Unread string // why its content is not in Data, if it is no secret
 
 	Executable fs.FileMode // those of its mode's bits
 }
