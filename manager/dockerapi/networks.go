@@ -39,11 +39,7 @@ func declared(pages []*page, id swarm.NetworkID) (labels map[string]string, sinc
 		return nil, time.Time{}
 	}
 	if content := pages[at].content; content != nil {
-		for _, each := range content.Networks {
-			if each.Name == name {
-				labels = each.Labels
-			}
-		}
+		labels = translate.NetworkLabels(content, name)
 	}
 	return labels, pages[at].record.Rollout.Began
 }

@@ -96,7 +96,7 @@ func (p *pages) read(ctx context.Context, m *LocalManager) []*page {
 	}
 	touched = slices.AppendSeq(touched, maps.Keys(p.again))
 	clear(p.again)
-	if len(touched) > 0 {
+	if everything || len(touched) > 0 {
 		p.renew(ctx, view, touched)
 		p.sorted = slices.SortedFunc(maps.Values(p.kept), func(a, b *page) int { return cmp.Compare(a.name, b.name) })
 	}

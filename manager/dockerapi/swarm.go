@@ -168,8 +168,10 @@ func (s *Server) listTasks(r *request) (any, error) {
 	return list, nil
 }
 
+// wants lists replicas alone: Docker's tools would count other tasks as such, and send them
+// requests. They find them by id, for `docker service logs` asks for the task of each line.
 func wants(f filters, task translate.TaskRow) bool {
-	return f.exact("service", task.ServiceID) && f.exact("node", task.NodeID) && f.exact("desired-state", string(task.DesiredState)) &&
+	return !task.Run && f.exact("service", task.ServiceID) && f.exact("node", task.NodeID) && f.exact("desired-state", string(task.DesiredState)) &&
 		f.prefix("id", task.ID) && f.prefix("name", task.Name) && f.labels("label", task.Labels) &&
 		(len(f["_up-to-date"]) == 0 || task.Current) && f.exact("runtime", string(docker.RuntimeContainer))
 }

@@ -17,22 +17,27 @@ type TaskRow struct {
 	Service string // its name
 	Labels  map[string]string
 	Current bool // it is as its service wants it now
+	Run     bool // it is no replica: a person or a schedule started it
 }
 
-// tasks translates the replicas. What `gitswarm run` started belongs to no slot, and
-// Docker's tools would count it.
+// tasks translates the tasks. One that is no replica shows the spec of its service, without
+// the command and variables that a person gave it.
 func (s Original) tasks(services []swarm.Service, templates map[swarm.ServiceID]docker.TaskSpec) []TaskRow {
 	specs := make(map[swarm.Digest]docker.TaskSpec)
 	var list []TaskRow
 	for _, task := range s.Tasks {
 		template, there := templates[task.Service]
-		if task.Run != nil || !there {
+		if !there {
 			continue
 		}
 		at := slices.IndexFunc(services, func(service swarm.Service) bool { return service.Name == task.Service.Name() })
-		current := task.Spec == services[at].Spec && task.Generation >= s.Record.Generation[services[at].Name]
-		if task.Spec != services[at].Spec {
-			template = s.formerSpec(specs, task, template)
+		of := task.Spec
+		if task.Run != nil {
+			of = task.Run.Of
+		}
+		current := of == services[at].Spec && task.Generation >= s.Record.Generation[services[at].Name]
+		if of != services[at].Spec {
+			template = s.formerSpec(specs, services[at].Name, of, template)
 		}
 		list = append(list, s.task(task, template, s.labelled(visible(services[at].Labels, services[at].Task)), current))
 	}
@@ -40,18 +45,18 @@ func (s Original) tasks(services []swarm.Service, templates map[swarm.ServiceID]
 }
 
 // formerSpec is what a task was made from that its service no longer wants.
-func (s Original) formerSpec(known map[swarm.Digest]docker.TaskSpec, task *swarm.Task, current docker.TaskSpec) docker.TaskSpec {
-	if spec, ok := known[task.Spec]; ok {
+func (s Original) formerSpec(known map[swarm.Digest]docker.TaskSpec, name string, of swarm.Digest, current docker.TaskSpec) docker.TaskSpec {
+	if spec, ok := known[of]; ok {
 		return spec
 	}
 	spec := current // where nobody remembers the older one
 	for stack := range s.contents {
-		if service, ok := stack.Service(task.Service.Name()); ok && service.Spec == task.Spec {
+		if service, ok := stack.Service(name); ok && service.Spec == of {
 			spec = s.taskSpec(service)
 			break
 		}
 	}
-	known[task.Spec] = spec
+	known[of] = spec
 	return spec
 }
 
@@ -85,7 +90,7 @@ func (s Original) task(from *swarm.Task, spec docker.TaskSpec, labels map[string
 		}
 		to.NetworksAttachments = append(to.NetworksAttachments, attachment)
 	}
-	return TaskRow{Task: to, Of: from.ID, Service: service, Labels: labels, Current: current}
+	return TaskRow{Task: to, Of: from.ID, Service: service, Labels: labels, Current: current, Run: from.Run != nil}
 }
 
 func taskStatus(from *swarm.Task) docker.TaskStatus {

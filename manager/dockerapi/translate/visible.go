@@ -16,8 +16,7 @@ const hidden = "(encrypted)"
 // its stack, only those labels are readable that say which requests it answers:
 // `gitswarm route ls` shows that too.
 func visible(labels map[string]string, spec swarm.TaskSpec) map[string]string {
-	concealed := slices.ContainsFunc(spec.Files, func(f swarm.File) bool { return f.Target == "" })
-	if !concealed {
+	if !concealed(spec) {
 		return labels
 	}
 	shown := make(map[string]string, len(labels))
@@ -28,6 +27,27 @@ func visible(labels map[string]string, spec swarm.TaskSpec) map[string]string {
 		shown[name] = value
 	}
 	return shown
+}
+
+// concealed reports whether a spec has a secret part.
+func concealed(spec swarm.TaskSpec) bool {
+	return slices.ContainsFunc(spec.Files, func(f swarm.File) bool { return f.Target == "" })
+}
+
+// NetworkLabels are those that a stack gives one of its networks, as visible as those of its
+// services.
+func NetworkLabels(stack *swarm.Stack, name string) map[string]string {
+	at := slices.IndexFunc(stack.Networks, func(n swarm.Network) bool { return n.Name == name })
+	if at < 0 {
+		return nil
+	}
+	labels := stack.Networks[at].Labels
+	for _, service := range stack.Services {
+		if concealed(service.Task) {
+			return visible(labels, service.Task)
+		}
+	}
+	return labels
 }
 
 // routes reports whether a label tells Traefik where requests go.
