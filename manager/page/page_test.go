@@ -136,6 +136,9 @@ func TestASessionServesNoOtherSitesPage(t *testing.T) {
 			t.Errorf("%s: %s, want %d", claim, answer.Status, test.status)
 		}
 	}
+	if answer := ask(site, "POST", "/logout", "", map[string]string{"Sec-Fetch-Site": "cross-site"}); len(answer.Cookies()) > 0 {
+		t.Errorf("a form of another site ends the session: %s", answer.Status)
+	}
 	if answer := ask(site, "POST", "/v1/approve", "{}", map[string]string{"Authorization": "Bearer good"}); answer.StatusCode != http.StatusOK {
 		t.Errorf("a program with a token of its own is answered %s", answer.Status)
 	}

@@ -32,8 +32,7 @@ func ForUsers(api http.Handler, proxy Proxy, elsewhere Elsewhere, refused NoteRe
 		case r.URL.Path == "/login" && r.Method == http.MethodPost:
 			login(w, r, api)
 		case r.URL.Path == "/logout" && r.Method == http.MethodPost:
-			http.SetCookie(w, session("", -1))
-			w.WriteHeader(http.StatusNoContent)
+			ownPageAlone(w, r, http.HandlerFunc(logout))
 		case proxy.User(r) != "":
 			ownPageAlone(w, r, api)
 		default:
@@ -124,6 +123,11 @@ func login(w http.ResponseWriter, r *http.Request, api http.Handler) {
 	asks.Header = http.Header{"Authorization": {"Bearer " + sent.Token}}
 	judged := &verdict{ResponseWriter: w, cookie: session(sent.Token, int(sessionTime/time.Second))}
 	api.ServeHTTP(judged, asks)
+}
+
+func logout(w http.ResponseWriter, _ *http.Request) {
+	http.SetCookie(w, session("", -1))
+	w.WriteHeader(http.StatusNoContent)
 }
 
 // verdict passes on why a token is refused. In place of any other answer it gives the

@@ -126,5 +126,8 @@ func (v *visitor) process() (busy time.Duration, memory int64) {
 			busy, memory = time.Duration(process.CPUTime*float64(time.Second)), kilobytes<<10
 		}
 	}
+	if memory == 0 {
+		v.Fatalf("none of the browser's %d processes is the page's", len(info.ProcessInfo))
+	}
 	return busy, memory
 }

@@ -2,7 +2,7 @@
 // prints. A button says the command that it stands for: there is no other way to act here.
 const stack = (name, verb, body) => ["POST", `v1/stacks/${encodeURIComponent(name)}/${verb}`, body];
 const node = (name, availability) => ["POST", `v1/nodes/${encodeURIComponent(name)}/availability`, { availability }];
-const one = "each replica is replaced only once the last one is healthy";
+const one = "each service's update_config says how many replicas are replaced at a time";
 
 const runs = [
   [/^approve (\S+)$/, { name: "Approve", send: (plan) => ["POST", "v1/approve", { plan }], asks: () => "What the plan replaces or removes stops." }],
