@@ -79,10 +79,13 @@ func (f rolloutFigures) count(ctx context.Context, cluster *store.Store) {
 }
 
 // begin has a stack's counts start at 0: Prometheus sees no increase where a series
-// begins with its first failure.
+// begins with its first failure, or its first commit.
 func (f rolloutFigures) begin(stack swarm.StackName) {
 	for _, phase := range []swarm.Phase{swarm.PhaseHealthy, swarm.PhaseFailed, swarm.PhaseRolledBack, swarm.PhaseSuperseded} {
 		f.ended.WithLabelValues(string(stack), string(phase))
+	}
+	for _, stage := range []timing.Stage{timing.Seen, timing.Planned, timing.Pulled, timing.Healthy} {
+		f.stages.WithLabelValues(string(stack), string(stage))
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/nodeagent/router"
 )
@@ -62,5 +64,17 @@ func TestPrometheusReadsWhatContainersDoWithTheNetwork(t *testing.T) {
 	stop()
 	if err := <-ended; err != nil {
 		t.Error(err)
+	}
+}
+
+// TestTheStagesOfAStackBeginAtZero: Prometheus sees no increase where a series begins with
+// its first commit, which a stack may have weeks after the daemon started.
+func TestTheStagesOfAStackBeginAtZero(t *testing.T) {
+	figures, registry := newRolloutFigures(), prometheus.NewRegistry()
+	registry.MustRegister(figures.stages)
+	figures.begin("shop")
+	families, err := registry.Gather()
+	if err != nil || len(families) != 1 || len(families[0].GetMetric()) != 4 {
+		t.Errorf("there are %v, %v; want a series for each of four stages", families, err)
 	}
 }

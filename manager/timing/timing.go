@@ -5,6 +5,7 @@ package timing
 
 import (
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -35,7 +36,7 @@ type Counter struct {
 
 type noted struct {
 	head    swarm.Revision // the newest commit that touched the stack
-	fetched time.Time      // when a manager had it
+	fetched time.Time      // when a manager had it; zero if that is not known, or the commit has come to its end
 	rollout uint64         // the last one that was counted
 }
 
@@ -66,11 +67,21 @@ func (c *Counter) Note(record swarm.StackRecord, fetched time.Time, tasks iter.S
 		}
 		rollouts = append(rollouts, rollout)
 	}
+	if settled(record) {
+		now.fetched = time.Time{}
+	}
 	if c.stacks == nil {
 		c.stacks = make(map[swarm.StackName]noted)
 	}
 	c.stacks[record.Name] = now
 	return rollouts
+}
+
+// settled reports whether the newest commit has come to its end. It may be rolled out again
+// weeks later, by `retry`, `redeploy` or `secret set`: that time is none of its stages.
+func settled(record swarm.StackRecord) bool {
+	head := record.Head.Revision
+	return record.Healthy.Revision == head || slices.ContainsFunc(record.History, func(e swarm.Ended) bool { return e.To.Revision == head })
 }
 
 // Forget drops a stack that is gone.

@@ -89,3 +89,24 @@ func TestAllThatEndedSinceIsCounted(t *testing.T) {
 		t.Errorf("the new stack's first rollout is not counted: %s", written(got))
 	}
 }
+
+// TestACommitIsSeenAndPlannedOnce: a secret that is set a day later rolls the same commit out
+// again, and that day is not how long its plan took.
+func TestACommitIsSeenAndPlannedOnce(t *testing.T) {
+	const day = 24 * 60 * 60
+	none := slices.Values[[]*swarm.Task](nil)
+	head := commit("b", 1)
+	for before, record := range map[string]swarm.StackRecord{
+		"became healthy":       {Healthy: head, History: []swarm.Ended{{ID: 1, To: head, Phase: swarm.PhaseHealthy, Began: at(4), Over: at(5)}}},
+		"failed":               {History: []swarm.Ended{{ID: 1, To: head, Phase: swarm.PhaseRolledBack, Began: at(4), Over: at(5)}}},
+		"changed no container": {Healthy: head},
+	} {
+		var c Counter
+		record.Name, record.Head = "shop", head
+		c.Note(record, at(3), none)
+		record.History = slices.Insert(record.History, 0, swarm.Ended{ID: 2, To: head, Phase: swarm.PhaseHealthy, Began: at(day), Over: at(day + 7)})
+		if got, want := written(c.Note(record, at(day), none)), "healthy healthy 7s"; got != want {
+			t.Errorf("a commit that %s before took %q, want %q", before, got, want)
+		}
+	}
+}
