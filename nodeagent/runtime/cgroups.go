@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 )
@@ -50,24 +51,24 @@ func (p paths) recordParent(id, parent string) error {
 // sweepCgroups removes control groups that runc left, and this daemon's above them once
 // they are empty. One with processes in it stays, and so do the parents that specs name.
 func (r *Runtime) sweepCgroups(owned map[string]bool) error {
-	errs := []error{r.sweepBelow("", owned)}
+	errs := []error{sweepBelow(r.log, r.cgroupsBelow(""), owned)}
 	records, _ := os.ReadDir(r.parentsDir()) // most daemons have none
 	for _, record := range records {
 		parent, err := os.ReadFile(filepath.Join(r.parentsDir(), record.Name()))
 		if err == nil {
-			err = r.sweepBelow(string(parent), owned)
+			err = sweepBelow(r.log, r.cgroupsBelow(string(parent)), owned)
 		}
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }
 
-func (r *Runtime) sweepBelow(parent string, owned map[string]bool) error {
+func sweepBelow(log *slog.Logger, path string, owned map[string]bool) error {
 	all := "/sys/fs/cgroup"
 	if !unified() {
 		all += "/*"
 	}
-	all += r.cgroupsBelow(parent)
+	all += path
 	groups, err := filepath.Glob(all + "/*")
 	if err != nil {
 		return fmt.Errorf("list control groups: %w", err)
@@ -78,7 +79,7 @@ func (r *Runtime) sweepBelow(parent string, owned map[string]bool) error {
 			continue
 		}
 		if err := removeGroup(group); err != nil {
-			r.log.Warn("control group was not removed", "path", group, "err", err)
+			log.Warn("control group was not removed", "path", group, "err", err)
 		}
 	}
 

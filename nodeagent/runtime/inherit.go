@@ -16,6 +16,7 @@ import (
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/nodeagent/runtime/copytree"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/placeholders"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -235,7 +236,7 @@ func (v *volumeStore) copyLayer(ctx context.Context, former swarm.TaskID, target
 		if err := os.RemoveAll(fresh); err != nil {
 			return err
 		}
-		return copyTree(ctx, written, fresh)
+		return copytree.Copy(ctx, written, fresh)
 	})
 	if err != nil || !wrote {
 		return err
@@ -359,7 +360,7 @@ func (p place) replace(fresh string, keep bool) error {
 	if err := unix.Stat(fresh, &stat); err != nil {
 		return err
 	}
-	if err := new(treeCopy).attributes(fresh, self+"/.", &stat); err != nil {
+	if err := copytree.Attributes(fresh, self+"/.", &stat); err != nil {
 		return err
 	}
 	return unix.Syncfs(int(dir.Fd()))

@@ -1,4 +1,4 @@
-package runtime
+package copytree
 
 import (
 	"os"
@@ -33,7 +33,7 @@ func TestACopiedTreeIsAsItWas(t *testing.T) {
 	attribute := unix.Setxattr(from+"/dir", "user.note", []byte("kept"), 0)
 	must(os.Chtimes(from+"/dir", long, long))
 
-	must(copyTree(t.Context(), from, to))
+	must(Copy(t.Context(), from, to))
 	stat := func(name string) (s unix.Stat_t) {
 		t.Helper()
 		must(unix.Lstat(filepath.Join(to, name), &s))

@@ -1,4 +1,9 @@
-package runtime
+// Package copytree copies a directory as it is: owners, modes, times, extended attributes,
+// links among its files, and holes. It follows no symbolic link.
+//
+// The containerd library fills holes where the two lie on different file systems, as a
+// container's root and a volume do.
+package copytree
 
 import (
 	"context"
@@ -12,16 +17,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// treeCopy copies a directory as it is: owners, modes, times, extended
-// attributes, links among its files, and holes. The containerd library fills
-// holes where the two lie on different file systems, as a container's root and
-// a volume do.
+// treeCopy is a copy that is under way.
 type treeCopy struct {
 	ctx   context.Context
 	links map[[2]uint64]string // copies of files that have several names, by device and inode
 }
 
-func copyTree(ctx context.Context, from, to string) error {
+// Copy makes the directory to, which must not exist, with all that from has.
+func Copy(ctx context.Context, from, to string) error {
 	c := treeCopy{ctx: ctx, links: make(map[[2]uint64]string)}
 	return c.directory(from, to)
 }
@@ -43,7 +46,7 @@ func (c *treeCopy) directory(from, to string) error {
 	if err := unix.Stat(from, &stat); err != nil {
 		return &os.PathError{Op: "stat", Path: from, Err: err}
 	}
-	return c.attributes(from, to, &stat)
+	return Attributes(from, to, &stat)
 }
 
 func (c *treeCopy) entry(from, to string) error {
@@ -81,7 +84,7 @@ func (c *treeCopy) entry(from, to string) error {
 	if stat.Nlink > 1 {
 		c.links[inode] = to
 	}
-	return c.attributes(from, to, &stat)
+	return Attributes(from, to, &stat)
 }
 
 // copyAtOnce bounds how much is copied before a copy that is called off ends.
@@ -132,9 +135,9 @@ func copyData(ctx context.Context, from, to string, size int64) (err error) {
 	return nil
 }
 
-// attributes gives a copy the owner, mode, extended attributes and times of
+// Attributes gives a copy the owner, mode, extended attributes and times of
 // its source, in the order that keeps each.
-func (c *treeCopy) attributes(from, to string, stat *unix.Stat_t) error {
+func Attributes(from, to string, stat *unix.Stat_t) error {
 	if err := os.Lchown(to, int(stat.Uid), int(stat.Gid)); err != nil {
 		return err
 	}
