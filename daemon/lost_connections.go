@@ -11,7 +11,7 @@ import (
 // callEvery is how often nodes that are down are called.
 const callEvery = 2 * time.Second
 
-// endLostConnections spares clients the wait for answers of machines that are gone.
+// endLostConnections spares clients the wait for answers of machines and containers that are gone.
 func endLostConnections(ctx context.Context, log *slog.Logger, links *network.Network) error {
 	tick := time.NewTicker(callEvery)
 	defer tick.Stop()
@@ -22,7 +22,7 @@ func endLostConnections(ctx context.Context, log *slog.Logger, links *network.Ne
 		case <-tick.C:
 		}
 		if err := links.EndLost(ctx); err != nil && ctx.Err() == nil {
-			log.Warn("connections to nodes that are down were not closed", "err", err)
+			log.Warn("connections to containers that are gone were not closed", "err", err)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 const mostLines = 7000
 
 var largePackages = map[string]int{
-	"nodeagent/network": 9312,
+	"nodeagent/network": 9360,
 }
 
 // mostMethods is how many methods a type may have.

@@ -21,7 +21,36 @@ func (n *Network) forgetEnded(ctx context.Context, before Config) {
 	if len(ended) == 0 {
 		return
 	}
-	spaces := map[string][]netip.Addr{"": addressesOn(ended, func(swarm.NetworkID) bool { return true })}
+	if n.ended == nil {
+		n.ended = map[netip.Addr]swarm.NetworkID{}
+	}
+	for _, e := range ended {
+		n.ended[e.ip] = e.network
+	}
+	spaces := n.clientsOf(ended)
+	spaces[""] = addressesOn(ended, func(swarm.NetworkID) bool { return true })
+	err := each(ctx, sorted(spaces), func(name string) error { return n.kernel.apply(name, []change{forgetConnections{spaces[name]}}) })
+	if err != nil && ctx.Err() == nil {
+		n.log.Warn("conntrack entries of ended containers were not deleted; they expire within seconds", "err", err)
+	}
+}
+
+// endAttemptsToEnded has containers give up connecting to those that ended since the last
+// call. A socket that chose its replica just before it died would try that address for two
+// minutes. Set does not wait for this: the kernel lists the sockets of all namespaces to
+// find those of one.
+func (n *Network) endAttemptsToEnded(ctx context.Context) error {
+	if len(n.ended) == 0 {
+		return nil
+	}
+	spaces := n.clientsOf(onlyIn(n.ended, containersAt(n.last)))
+	n.ended = nil
+	return each(ctx, sorted(spaces), func(name string) error { return n.kernel.apply(name, []change{endAttempts{spaces[name]}}) })
+}
+
+// clientsOf lists, by the namespaces of containers, the addresses on their networks.
+func (n *Network) clientsOf(ended []endedAt) map[string][]netip.Addr {
+	spaces := map[string][]netip.Addr{}
 	for _, s := range n.want.containers {
 		on := addressesOn(ended, func(id swarm.NetworkID) bool {
 			return slices.ContainsFunc(s.endpoint.Addresses, func(a swarm.Address) bool { return a.Network == id })
@@ -30,10 +59,7 @@ func (n *Network) forgetEnded(ctx context.Context, before Config) {
 			spaces[s.name] = on
 		}
 	}
-	err := each(ctx, sorted(spaces), func(name string) error { return n.kernel.apply(name, []change{forgetConnections{spaces[name]}}) })
-	if err != nil && ctx.Err() == nil {
-		n.log.Warn("conntrack entries of ended containers were not deleted; they expire within seconds", "err", err)
-	}
+	return spaces
 }
 
 // endedAt is where a container was. Without a Network it took connections to
@@ -56,7 +82,11 @@ func addressesOn(all []endedAt, fits func(swarm.NetworkID) bool) []netip.Addr {
 
 // endedSince lists the addresses that containers had and have no more.
 func endedSince(before, now Config) []endedAt {
-	had, have := containersAt(before), containersAt(now)
+	return onlyIn(containersAt(before), containersAt(now))
+}
+
+// onlyIn lists the addresses of had that have lacks, sorted.
+func onlyIn(had, have map[netip.Addr]swarm.NetworkID) []endedAt {
 	var ended []endedAt
 	for ip, network := range had {
 		if _, still := have[ip]; !still {
@@ -114,3 +144,16 @@ func (c forgetConnections) String() string {
 }
 
 func (forgetConnections) on(kernelState, string) {}
+
+// endAttempts has the TCP sockets fail that wait for some addresses to accept them.
+type endAttempts struct{ to []netip.Addr }
+
+func (c endAttempts) String() string {
+	lines := make([]string, len(c.to))
+	for i, ip := range c.to {
+		lines[i] = "ss -K state syn-sent dst " + ip.String()
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (endAttempts) on(kernelState, string) {}

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -79,6 +80,48 @@ func TestAClientsPortThatComesAgainIsNotLedToAContainerThatEnded(t *testing.T) {
 		if name, err := l.from(port, where, address); err != nil || name == gone {
 			t.Errorf("from %s: %q answers, %v", where, name, err)
 		}
+	}
+}
+
+// TestAnAttemptToConnectEndsWithItsContainer: a replica died, and its link went before the
+// client's first packet came. Attempts to others go on, and so does a connection that is open.
+func TestAnAttemptToConnectEndsWithItsContainer(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.config = shop(2)
+	l.set()
+	attempts := map[int]int{} // by replica: a socket
+	for i := 1; i <= 2; i++ {
+		l.run(web(i), "nft", "add table ip deaf; add chain ip deaf in { type filter hook input priority -10; }; add rule ip deaf in tcp dport 81 drop")
+		check(t, namespace.Enter(l.path(client), func() (err error) {
+			if attempts[i], err = unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0); err != nil {
+				return err
+			}
+			if err := unix.Connect(attempts[i], &unix.SockaddrInet4{Addr: [4]byte{10, 20, 0, byte(10 + i)}, Port: 81}); !errors.Is(err, unix.EINPROGRESS) {
+				return fmt.Errorf("connect to %s: %w", web(i), err)
+			}
+			return nil
+		}))
+		defer unix.Close(attempts[i])
+	}
+	l.resets(web(1), 80)
+	open, err := l.dial(client, "tcp", "10.20.0.11:80")
+	check(t, err)
+	defer open.Close()
+
+	l.config.Endpoints = slices.DeleteFunc(slices.Clone(l.config.Endpoints), func(e Endpoint) bool { return string(e.Task) == web(1) })
+	l.config.Services[0].Backends = without(l.config.Services[0].Backends, web(1))
+	l.set()
+	check(t, l.network.EndLost(t.Context()))
+
+	for i, want := range map[int]unix.Errno{1: unix.ECONNABORTED, 2: 0} {
+		got, err := unix.GetsockoptInt(attempts[i], unix.SOL_SOCKET, unix.SO_ERROR)
+		if err != nil || unix.Errno(got) != want {
+			t.Errorf("the attempt to connect to %s has the error %d, want %d (%v)", web(i), got, want, err)
+		}
+	}
+	if _, err := open.Write([]byte("who?")); err != nil {
+		t.Errorf("the open connection was ended: %v", err)
 	}
 }
 

@@ -160,6 +160,8 @@ func (b *batch) do(c change) error {
 		return b.kernel.sysctls(b.space, map[string]string{"net/ipv4/ip_forward": c.value()})
 	case endClients:
 		return b.endClients(c)
+	case endAttempts:
+		return connections.EndAttempts(b.ns, c.to)
 	case forgetConnections:
 		return connections.Forget(b.ns, c.of)
 	case forgetFlows:

@@ -3,6 +3,7 @@ package network
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"net/netip"
 	"slices"
@@ -24,7 +25,8 @@ import (
 // connection.
 const silenceLimit = 10 * time.Second
 
-// EndLost ends the connections to containers of nodes that are down and answer nobody.
+// EndLost ends the connections to containers of nodes that are down and answer nobody,
+// and the attempts to connect to containers that have ended.
 // It is to be called every few seconds, by one goroutine.
 func (n *Network) EndLost(ctx context.Context) error {
 	absent := n.absentNodes()
@@ -46,7 +48,7 @@ func (n *Network) EndLost(ctx context.Context) error {
 			n.silent[a.node.ID], down[a.node.ID] = a.since, time.Since(a.since) >= n.silenceLimit
 		}
 	}
-	return n.endLost(ctx, lost(n.last, down))
+	return errors.Join(n.endLost(ctx, lost(n.last, down)), n.endAttemptsToEnded(ctx))
 }
 
 // absentNode is another node that is down.

@@ -76,8 +76,9 @@ type Network struct {
 	want         layout
 	around       *neighborhood // of the last Config
 	memory       memory
-	lost         []netip.Addr               // whose connections were ended, see endLost
-	silent       map[swarm.NodeID]time.Time // nodes that are down, and since when they answer nobody
+	lost         []netip.Addr                   // whose connections were ended, see endLost
+	ended        map[netip.Addr]swarm.NetworkID // where containers were, see endAttemptsToEnded
+	silent       map[swarm.NodeID]time.Time     // nodes that are down, and since when they answer nobody
 	silenceLimit time.Duration
 	keys         []ownKey // of this node, by edition
 	taken        int      // published ports that another program had at the last Set

@@ -61,35 +61,47 @@ func End(space *os.File, handle *netlink.Handle, lost []netip.Addr) (elsewhere C
 		}
 	}
 
-	if err := all.destroySockets(space); err != nil && !errors.Is(err, unix.ENOENT) { // CONFIG_INET_DIAG
-		return nil, fmt.Errorf("destroy sockets: %w", err)
+	destroyed, err := destroySockets(space, func(is call, _ uint8) bool {
+		return all.found[is] || slices.Contains(lost, is.front.Addr())
+	})
+	for _, is := range destroyed {
+		delete(all.found, is)
 	}
-	return all.found, nil
+	return all.found, err
 }
 
-// destroySockets ends the clients that are sockets of the namespace, and leaves those
-// elsewhere.
-func (r redirected) destroySockets(space *os.File) error {
+// EndAttempts has the TCP sockets of a namespace fail that still wait for some addresses to
+// accept them. Connections that are open stay: their programs may have an answer to read.
+func EndAttempts(space *os.File, to []netip.Addr) error {
+	_, err := destroySockets(space, func(is call, state uint8) bool {
+		return state == netlink.TCP_SYN_SENT && slices.Contains(to, is.front.Addr())
+	})
+	return err
+}
+
+// destroySockets ends the TCP sockets of a namespace that are picked, where the kernel can.
+func destroySockets(space *os.File, pick func(is call, state uint8) bool) (destroyed []call, err error) {
 	handle, err := netlink.NewHandleAt(netns.NsHandle(space.Fd()), unix.NETLINK_SOCK_DIAG)
 	if err != nil {
-		return err
+		return nil, fmt.Errorf("list sockets: %w", err)
 	}
 	defer handle.Close()
 	conn, err := mdnetlink.Dial(unix.NETLINK_SOCK_DIAG, &mdnetlink.Config{NetNS: int(space.Fd())})
 	if err != nil {
-		return err
+		return nil, fmt.Errorf("destroy sockets: %w", err)
 	}
 	defer func() { _ = conn.Close() }()
 	for _, family := range families {
 		sockets, err := handle.SocketDiagTCP(uint8(family))
+		if errors.Is(err, unix.ENOENT) { // CONFIG_INET_DIAG
+			break
+		}
 		if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
-			return err
+			return nil, fmt.Errorf("list sockets: %w", err)
 		}
 		for _, s := range sockets {
-			own, _ := netip.AddrFromSlice(s.ID.Source)
-			front, _ := netip.AddrFromSlice(s.ID.Destination)
-			is := call{netip.AddrPortFrom(own.Unmap(), s.ID.SourcePort), netip.AddrPortFrom(front.Unmap(), s.ID.DestinationPort)}
-			if !r.found[is] && !slices.Contains(r.lost, front.Unmap()) {
+			is := callOf(s)
+			if !pick(is, s.State) {
 				continue
 			}
 			_, err := conn.Execute(destroying(s))
@@ -97,12 +109,18 @@ func (r redirected) destroySockets(space *os.File) error {
 				continue
 			}
 			if err != nil && !errors.Is(err, unix.ENOENT) { // it may have ended by itself
-				return err
+				return nil, fmt.Errorf("destroy sockets: %w", err)
 			}
-			delete(r.found, is)
+			destroyed = append(destroyed, is)
 		}
 	}
-	return nil
+	return destroyed, nil
+}
+
+func callOf(s *netlink.Socket) call {
+	own, _ := netip.AddrFromSlice(s.ID.Source)
+	front, _ := netip.AddrFromSlice(s.ID.Destination)
+	return call{netip.AddrPortFrom(own.Unmap(), s.ID.SourcePort), netip.AddrPortFrom(front.Unmap(), s.ID.DestinationPort)}
 }
 
 // Provoke has clients elsewhere say something, and so hear that there is no
