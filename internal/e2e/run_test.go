@@ -24,7 +24,7 @@ volumes: {data: {}}
 	w.run(0, "run", "shop/web", "--", "write", "/data/note", "by a run")
 	expect(t, "the service's volume", w.in("shop/web", "cat", "/data/note"), "by a run")
 	expect(t, "a service that is not there", w.run(1, "run", "shop/nothing"), "nothing")
-	expect(t, "a command that is not there", w.run(1, "run", "--entrypoint", "/no/such/command", "shop/web"), "/no/such/command")
+	expect(t, "a command that is not there", w.run(127, "run", "--entrypoint", "/no/such/command", "shop/web"), "/no/such/command")
 
 	input := strings.Repeat("0123456789abcdef", 1<<14)
 	copied := w.command(t.Context(), "run", "-i", "shop/web", "--", "copy")
