@@ -25,7 +25,7 @@ func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ui", Short: "Open the cluster's web page", Args: cobra.NoArgs,
 		Long: "Open the cluster's web page in a browser, with your own rights. The link works once, on this machine, until the command ends.\n" +
-			"Over SSH, forward a port: ssh -L 8080:127.0.0.1:8080 m1 gitswarm ui --port 8080",
+			"Over SSH, forward a port: ssh -t -L 8080:127.0.0.1:8080 m1 gitswarm ui --port 8080",
 		Example: "  gitswarm ui\n  gitswarm ui --context prod\n  gitswarm ui --port 8080 --no-browser",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := a.Client()
