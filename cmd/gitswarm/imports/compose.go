@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/api/types/image"
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
@@ -83,19 +84,20 @@ func readHost(ctx context.Context, engine *client.Client) (found translate.Host,
 		if _, known := found.Written[project]; known {
 			continue
 		}
-		var written, secrets []string
+		var written []string
+		var readOnly []container.MountPoint
 		for _, c := range found.Containers {
 			for _, m := range c.Mounts {
 				switch {
 				case m.Type != mount.TypeBind || c.Config.Labels[translate.LabelProject] != project:
 				case m.RW && docker.HoldsData(m.Source, c.Created):
 					written = append(written, m.Source)
-				case !m.RW && strings.HasPrefix(m.Destination, "/run/secrets/"): // as Compose mounts them, whatever variables name them
-					secrets = append(secrets, m.Source)
+				case !m.RW:
+					readOnly = append(readOnly, m)
 				}
 			}
 		}
-		found.Written[project] = readProject(ctx, project, item.Labels[translate.LabelFolder], strings.Split(item.Labels[translate.LabelFiles], ","), written, secrets)
+		found.Written[project] = readProject(ctx, project, item.Labels[translate.LabelFolder], strings.Split(item.Labels[translate.LabelFiles], ","), written, readOnly)
 	}
 	return found, nil
 }
@@ -103,7 +105,7 @@ func readHost(ctx context.Context, engine *client.Client) (found translate.Host,
 // readProject returns the files of a project as people wrote them: its Compose files, and
 // what these name. It returns none if one of them is gone or lies elsewhere. Folders that
 // containers write to hold data, which is not copied; so do those that are too large.
-func readProject(ctx context.Context, name, folder string, composeFiles, written, secrets []string) []translate.File {
+func readProject(ctx context.Context, name, folder string, composeFiles, written []string, readOnly []container.MountPoint) []translate.File {
 	project := compose.Project{Name: name}
 	for _, file := range composeFiles {
 		if !filepath.IsAbs(file) { // as Docker Compose 1 writes it
@@ -133,7 +135,7 @@ func readProject(ctx context.Context, name, folder string, composeFiles, written
 		}
 	}
 	all := copied(folder, reads, isData)
-	hide(all, folder, append(secrets, secretFiles(folder, all)...))
+	hide(all, folder, secretFiles(folder, all, readOnly))
 	return withFirst(all, project.Files)
 }
 
@@ -152,17 +154,33 @@ func withFirst(all []translate.File, composeFiles []string) []translate.File {
 	return all
 }
 
-// secretFiles lists the files that Compose files name as secrets, also included ones.
-func secretFiles(folder string, all []translate.File) (paths []string) {
+// secretFiles lists the files that Compose files name as secrets, also included ones, and
+// what containers have at the places of secrets, whatever variables name it.
+func secretFiles(folder string, all []translate.File, readOnly []container.MountPoint) (paths []string) {
+	targets := map[string]bool{}
 	for _, file := range all {
 		var read struct {
-			Secrets map[string]struct{ File string }
+			Secrets  map[string]struct{ File string }
+			Services map[string]struct{ Secrets []any }
 		}
-		if !bytes.Contains(file.Data, []byte("secrets")) || yaml.Unmarshal(file.Data, &read) != nil {
+		if !bytes.Contains(file.Data, []byte("secrets")) {
 			continue
 		}
+		_ = yaml.Unmarshal(file.Data, &read)  // what fits counts
 		for _, secret := range read.Secrets { // of a file that is merged over another one, they start at the project's folder
 			paths = append(paths, filepath.Join(folder, path.Dir(file.Path), secret.File), filepath.Join(folder, secret.File))
+		}
+		for _, service := range read.Services {
+			for _, secret := range service.Secrets {
+				long, _ := secret.(map[string]any)
+				target, _ := long["target"].(string)
+				targets[path.Clean(target)] = true
+			}
+		}
+	}
+	for _, m := range readOnly {
+		if strings.HasPrefix(m.Destination, "/run/secrets/") || targets[m.Destination] {
+			paths = append(paths, m.Source)
 		}
 	}
 	return paths

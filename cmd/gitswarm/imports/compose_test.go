@@ -87,7 +87,10 @@ func TestSecretsOfAProjectAreNeverCopiedInClear(t *testing.T) {
 		"by its name":         {"compose.yaml": uses + "secrets: {db: {file: ./secrets/db}}\n", "secrets/db": "clear"},
 		"as Windows saves it": {"compose.yaml": "\ufeff" + strings.ReplaceAll(uses+"secrets:\n  db:\n    file: ./secrets/db\n", "\n", "\r\n"), "secrets/db": "clear"},
 		"by a variable":       {"compose.yaml": uses + "secrets: {db: {file: '${AT}/db'}}\n", ".env": "AT=./secrets\n", "secrets/db": "clear"},
-		"by a link":           {"compose.yaml": uses + "secrets: {db: {file: ./secrets/db}}\n", "secrets/db": "-> 2026", "secrets/2026": "clear"},
+		"by a variable, for another place": {
+			"compose.yaml": web + "    secrets: [{source: db, target: /etc/key}]\nsecrets: {db: {file: '${AT}/db'}}\n", ".env": "AT=./secrets\n", "secrets/db": "clear",
+		},
+		"by a link": {"compose.yaml": uses + "secrets: {db: {file: ./secrets/db}}\n", "secrets/db": "-> 2026", "secrets/2026": "clear"},
 		"in an included file": {
 			"compose.yaml": web + "include: [secrets/more.yaml]\n", "secrets/db": "clear",
 			"secrets/more.yaml": "services: {db: {image: db, secrets: [{source: db, target: /key}]}}\nsecrets: {db: {file: ./db}}\n",
@@ -95,7 +98,9 @@ func TestSecretsOfAProjectAreNeverCopiedInClear(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			mounts := map[string]string{}
-			if project[".env"] != "" {
+			if strings.Contains(project["compose.yaml"], "/etc/key") {
+				mounts["/etc/key"] = "secrets/db"
+			} else if project[".env"] != "" {
 				mounts["/run/secrets/db"] = "secrets/db"
 			}
 			written, report := imported(t, project.folder(t), "compose.yaml", mounts)

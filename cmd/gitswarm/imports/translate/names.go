@@ -24,6 +24,36 @@ type stack struct {
 	services []swarm.Service
 	file     composeFile
 	files    map[string][]byte // beside the Compose file, by name
+	keys     map[item]string   // of configs and secrets in the Compose file
+	taken    map[item]bool     // those keys, and the names of files in lower case
+}
+
+// item is a config, a secret or a file.
+type item struct{ kind, name string }
+
+// key returns the name that a config or secret has in the Compose file. Each has another one,
+// although own makes the same of the stack's shop_db and of an external db.
+func (s *stack) key(kind, name string) string {
+	if key, known := s.keys[item{kind, name}]; known {
+		return key
+	}
+	key := s.own(name)
+	for i := 2; s.taken[item{kind, key}]; i++ {
+		key = fmt.Sprintf("%s-%d", s.own(name), i)
+	}
+	s.keys[item{kind, name}], s.taken[item{kind, key}] = key, true
+	return key
+}
+
+// add puts a file beside the Compose file, and returns how that names it. It replaces no
+// other one, also where file systems ignore the case of letters.
+func (s *stack) add(name string, content []byte) string {
+	free, ending := name, path.Ext(name)
+	for i := 2; s.taken[item{"file", strings.ToLower(free)}]; i++ {
+		free = fmt.Sprintf("%s-%d%s", strings.TrimSuffix(name, ending), i, ending)
+	}
+	s.files[free], s.taken[item{"file", strings.ToLower(free)}] = content, true
+	return "./" + free
 }
 
 // own returns the name that something of the stack has in its Compose file.
@@ -53,7 +83,7 @@ func stacksOf(services []swarm.Service) []*stack {
 	for _, key := range slices.Backward(slices.Sorted(maps.Keys(byName))) { // real stacks keep their names
 		s := byName[key]
 		s.name = unique(stackName(cmp.Or(s.docker, s.services[0].Spec.Name)), taken)
-		s.files = map[string][]byte{}
+		s.files, s.keys, s.taken = map[string][]byte{}, map[item]string{}, map[item]bool{}
 		slices.SortFunc(s.services, func(a, b swarm.Service) int { return strings.Compare(a.Spec.Name, b.Spec.Name) })
 		all = append(all, s)
 	}

@@ -14,7 +14,7 @@ import (
 // them. The library's own Encode writes text and reads it again, which fails for some texts.
 func nodeOf(value reflect.Value) *yaml.Node {
 	if value.IsValid() && value.Type() == reflect.TypeFor[octal]() {
-		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: fmt.Sprintf("%04o", value.Uint())}
+		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: fmt.Sprintf("0%03o", value.Uint())}
 	}
 	switch value.Kind() {
 	case reflect.Pointer, reflect.Interface:

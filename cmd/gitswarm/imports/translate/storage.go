@@ -65,7 +65,7 @@ func tmpfs(m mount.Mount) any {
 			long.Tmpfs["size"] = bytesText(options.SizeBytes)
 		}
 		if options.Mode != 0 {
-			long.Tmpfs["mode"] = octal(options.Mode.Perm())
+			long.Tmpfs["mode"] = octal(options.Mode & 0o7777) // Docker has the sticky bit where chmod has it
 		}
 	}
 	return long
@@ -178,17 +178,16 @@ func (t *translation) configs(s *stack, name string, from []*swarm.ConfigReferen
 			t.note(s, "service %s has the config %s, which is no file in its containers: it is left out", name, ref.ConfigName)
 			continue
 		}
-		key := s.own(ref.ConfigName)
+		key := s.key("config", ref.ConfigName)
 		if s.file.Configs == nil {
 			s.file.Configs = map[string]*storedFile{}
 		}
 		if s.file.Configs[key] == nil {
-			stored := storedFile{File: "./" + s.fileName(key, ref.File.Name)}
+			stored := storedFile{File: s.add(s.fileName(key, ref.File.Name), config.Spec.Data)}
 			if config.Spec.Templating != nil {
 				stored.TemplateDriver = config.Spec.Templating.Name
 			}
 			s.file.Configs[key] = &stored
-			s.files[strings.TrimPrefix(stored.File, "./")] = config.Spec.Data
 		}
 		to.Configs = append(to.Configs, mention(key, "/"+key, file{Target: ref.File.Name, UID: ref.File.UID, GID: ref.File.GID}, ref.File.Mode))
 	}
@@ -201,7 +200,7 @@ func (t *translation) secrets(s *stack, name string, from []*swarm.SecretReferen
 			t.note(s, "service %s has the secret %s, which is no file in its containers: it is left out", name, ref.SecretName)
 			continue
 		}
-		key := s.own(ref.SecretName)
+		key := s.key("secret", ref.SecretName)
 		if s.file.Secrets == nil {
 			s.file.Secrets = map[string]*storedFile{}
 		}
@@ -212,8 +211,7 @@ func (t *translation) secrets(s *stack, name string, from []*swarm.SecretReferen
 				stored.Name = ref.SecretName
 			}
 			if value := t.from.Values[ref.SecretID]; value != nil {
-				stored = storedFile{File: "./" + s.fileName(key, "") + ".age"}
-				s.files[strings.TrimPrefix(stored.File, "./")] = value
+				stored = storedFile{File: s.add(s.fileName(key, "")+".age", value)}
 			} else {
 				t.step("secrets, which Docker gives nobody", "gitswarm secret set "+word(ref.SecretName)+" < FILE")
 			}
