@@ -35,7 +35,7 @@ func (w *world) projectFile() string {
     environment: {POSTGRES_PASSWORD: secret}
     volumes: ["./data:/var/lib/postgresql/data"]
     ports: ["%[2]d:5432"]
-    healthcheck: {test: [CMD, pg_isready], interval: 1s}
+    healthcheck: {test: [CMD, pg_isready], interval: 1s, start_period: 2m}
   web:
     image: %[1]s/app:v1
     restart: unless-stopped
