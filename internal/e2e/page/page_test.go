@@ -19,6 +19,7 @@ import (
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"github.com/gitswarm/gitswarm/internal/e2e/page/cluster"
 	"github.com/gitswarm/gitswarm/internal/sleep"
@@ -146,15 +147,19 @@ func (v *visitor) login(role string) {
 	v.read("Machines")
 }
 
-// check has axe look for what keeps people out, as the page is now.
+// check has axe look for what keeps people out, as the page is now: light and dark, and on a
+// phone, where it must not be wider than the screen.
 func (v *visitor) check(place string) {
 	v.Helper()
 	axe, err := os.ReadFile(os.Getenv("AXE"))
 	if err != nil {
 		v.Fatalf("read axe-core: %v; make test-page fetches it", err)
 	}
-	for _, dark := range []bool{false, true} {
-		v.do(look(1440, 900, dark))
+	for _, screen := range []struct {
+		width int64
+		dark  bool
+	}{{1440, false}, {1440, true}, {360, false}} {
+		v.do(look(screen.width, 900, screen.dark))
 		found, err := chromedp.Run(v.ctx, chromedp.Evaluate[[]string](string(axe)+`;
 			axe.run().then((result) => result.violations.map((each) =>
 				each.impact + " " + each.id + ": " + each.help + " " + each.nodes.slice(0, 3).map((node) => node.html.slice(0, 200) + " " + (node.any[0]?.message ?? "")).join(" | ")))`,
@@ -163,8 +168,9 @@ func (v *visitor) check(place string) {
 			v.Fatal(err)
 		}
 		for _, each := range found {
-			v.Errorf("%s, dark %v: %s", place, dark, each)
+			v.Errorf("%s, %+v: %s", place, screen, each)
 		}
+		v.do(chromedp.Poll[chromedp.Void]("document.documentElement.scrollWidth <= innerWidth", chromedp.WithPollingTimeout(10*time.Second)))
 	}
 	v.do(look(1440, 900, false))
 }
@@ -217,7 +223,36 @@ func TestSomebodyApprovesAPlanAndWatchesItsRollout(t *testing.T) {
 	if len(played.Asked) != 1 || played.Asked[0] != "approve plan-8d21 by ana" {
 		t.Errorf("the cluster was asked for %q", played.Asked)
 	}
+}
 
+// reach presses the tab key until what has a name has the focus, and then the enter key.
+func (v *visitor) reach(name string) {
+	v.Helper()
+	v.read(name)
+	for range 200 {
+		focused, err := chromedp.Run(v.ctx, chromedp.Evaluate[string]("(document.activeElement.ariaLabel ?? document.activeElement.innerText).trim()"))
+		if err != nil {
+			v.Fatal(err)
+		}
+		if focused == name {
+			v.do(chromedp.KeyEvent(kb.Enter))
+			return
+		}
+		v.do(chromedp.KeyEvent(kb.Tab))
+	}
+	v.Fatalf("the tab key does not reach %q", name)
+}
+
+func TestAPlanIsApprovedWithoutAMouse(t *testing.T) {
+	v := visit(t, cluster.Example(t.Context()))
+	v.do(chromedp.WaitVisible("#token"))
+	v.login("operator")
+	v.reach("Review")
+	v.read("image becomes wiki:3.0")
+	v.reach("Approve")
+	v.read("What the plan replaces or removes stops.")
+	v.reach("Approve")
+	v.read("Rolling out main@9c1b2aa")
 }
 
 func TestARolloutIsShownReplicaByReplica(t *testing.T) {
