@@ -108,13 +108,13 @@ func (v *visits) repeat(ask client) {
 		err := ask()
 		v.mu.Lock()
 		v.asked++
+		v.longest = max(v.longest, time.Since(answered))
 		if err != nil {
 			v.failed++
 			if v.first == nil {
 				v.first = fmt.Errorf("%s: %w", time.Now().Format("15:04:05.000"), err)
 			}
 		} else {
-			v.longest = max(v.longest, time.Since(answered))
 			answered = time.Now()
 		}
 		v.mu.Unlock()
