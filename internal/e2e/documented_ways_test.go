@@ -69,6 +69,7 @@ var ways = []way{
 	{begins: "gitswarm source set SOURCE --branch", after: []string{"gitswarm source set SOURCE --branch main"}},
 	{begins: "gitswarm source set src-5c1d2e3f --branch", after: []string{"gitswarm source set SOURCE --branch main"}},
 	{begins: "gitswarm approve", before: []string{"gitswarm source add --repo https://example.com/team/more.git"}, after: []string{"gitswarm source rm $(other)"}},
+	{begins: "gitswarm approve COMMIT", before: []string{"gitswarm source add --repo https://git.example.org/team/stacks.git"}, means: map[string]string{"COMMIT": "$(echo PLAN | cut -c3-9)"}, after: []string{"gitswarm source rm $(other)"}},
 
 	{begins: "gitswarm rollback", after: []string{"gitswarm retry shop --wait"}},
 	{begins: "gitswarm retry blog", before: []string{"fails"}},
