@@ -76,6 +76,7 @@ func beginCluster(ctx context.Context, a *cli.App, cmd *cobra.Command, flags beg
 	if err != nil {
 		return nil, err
 	}
+	client.AwaitStart(ctx)
 	var place api.Place
 	if err := client.Get(ctx, "/v1/machine", nil, &place); err != nil {
 		return nil, err

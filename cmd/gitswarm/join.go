@@ -50,6 +50,7 @@ func joinCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			client.AwaitStart(cmd.Context())
 			var place api.Place
 			err = client.Post(cmd.Context(), "/v1/machine/join", api.JoinRequest{
 				Reach: flags.reach(), Token: token, Manager: args[0], Availability: availability,

@@ -3,15 +3,20 @@ package cli
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/contexts"
 	"github.com/gitswarm/gitswarm/internal/identity"
+	"github.com/gitswarm/gitswarm/internal/sleep"
 )
 
 // DefaultHost is where a daemon listens unless told otherwise.
@@ -78,6 +83,30 @@ func newSocketClient(a *App, path string) *Client {
 		DisableCompression: true,
 	}
 	return &Client{app: a, host: "unix://" + path, base: &url.URL{Scheme: "http", Host: "gitswarm"}, http: &http.Client{Transport: transport}}
+}
+
+// startPatience is how long a daemon gets to make its socket.
+const startPatience = 10 * time.Second
+
+// AwaitStart gives the daemon of this machine time to listen: `systemctl start`, and with it
+// the installation of a package, end before it does. The next request says if it does not.
+func (c *Client) AwaitStart(ctx context.Context) {
+	path, local := strings.CutPrefix(c.host, "unix://")
+	if !local {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	defer cancel()
+	for {
+		conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
+		if err == nil {
+			conn.Close()
+		}
+		absent := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)
+		if !absent || sleep.For(ctx, 100*time.Millisecond) != nil {
+			return
+		}
+	}
 }
 
 func overTLS(config *tls.Config) *http.Transport {
