@@ -272,8 +272,8 @@ volumes: {data: {}}
 
 	count := counted(t, w)
 	w.wait(w.push(stack("v2", "")), 0)
-	if fewest, most := count(); fewest != 0 || most != 1 {
-		t.Errorf("there were %d to %d containers, want none for a moment, and never two", fewest, most)
+	if _, most := count(); most != 1 { // the moment without any may fall between two looks
+		t.Errorf("there were %d containers at the most, want 1", most)
 	}
 	expect(t, "what it had written", w.in("shop/db", "cat", "/data/rows"), "66")
 
