@@ -236,8 +236,7 @@ func (b *blueprint) defaultHosts() []byte {
 }
 
 // files puts the spec's secrets, configs and files of the repository into memory of the
-// node, never on a disk, and shows them read-only. Only a file of the repository that is
-// executable there can be executed.
+// node, never on a disk, and shows them read-only. Secrets cannot be executed.
 func (r *Runtime) files(b *blueprint) ([]specs.Mount, error) {
 	if len(b.Spec.Files) == 0 {
 		return nil, nil
@@ -270,8 +269,8 @@ func (r *Runtime) files(b *blueprint) ([]specs.Mount, error) {
 }
 
 // executable reports whether a container may run a file: one of the repository that is
-// a program there.
-func executable(f swarm.File) bool { return f.Kind == swarm.FileRepo && f.Mode&0o111 != 0 }
+// a program there, or a config whose mode says so.
+func executable(f swarm.File) bool { return f.Kind != swarm.FileSecret && f.Mode&0o111 != 0 }
 
 // mountMemory mounts a tmpfs on dir that has room for the files.
 // It is kept out of swap where the kernel can (6.4).

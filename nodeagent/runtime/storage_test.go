@@ -1,0 +1,23 @@
+package runtime
+
+import (
+	"testing"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// TestAConfigRunsIfItsModeSaysSo: stacks for Docker Swarm bring their entry points as configs.
+func TestAConfigRunsIfItsModeSaysSo(t *testing.T) {
+	c := named(t, "web")
+	c.Spec = shell(t, "/config.sh; /secret.sh 2>/dev/null || echo refused")
+	c.Spec.Files = []swarm.File{
+		{Kind: swarm.FileConfig, Target: "/config.sh", Content: "sha256:aa", Mode: 0o555},
+		{Kind: swarm.FileSecret, Target: "/secret.sh", Content: "sha256:aa", Mode: 0o555},
+	}
+	c.Files = map[swarm.Digest][]byte{"sha256:aa": []byte("#!/bin/sh\necho ran\n")}
+	start(t, c)
+	ended(t, c.ID)
+	if got := logOf(t, c.ID); got != "ran\nrefused\n" {
+		t.Errorf("the container said %q", got)
+	}
+}
