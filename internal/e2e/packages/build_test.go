@@ -3,9 +3,9 @@
 package packages
 
 import (
-	"context"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"runtime"
 	"testing"
@@ -27,26 +27,27 @@ func TestACommitAlwaysGivesTheSamePackages(t *testing.T) {
 	}
 }
 
-// TestGoInstallGivesAProgramThatWorks takes this module from a folder that is laid out as a
-// module proxy, and all others from the usual one.
+// TestGoInstallGivesAProgramThatWorks has go take this module from git. The module's URL
+// leads to a repository that has the commit; all other modules come as usual.
 func TestGoInstallGivesAProgramThatWorks(t *testing.T) {
+	const module = "github.com/gitswarm/gitswarm"
 	commit, err := command(t.Context(), root, "git", "rev-parse", "HEAD")
 	must(t, err)
-	proxy, bin := t.TempDir(), t.TempDir()
-	must(t, serveModule(t.Context(), proxy, commit))
+	repository, bin, modules := t.TempDir(), t.TempDir(), t.TempDir()
+	_, err = command(t.Context(), repository, "git", "init", "--bare", "--initial-branch=main")
+	must(t, err)
+	_, err = command(t.Context(), root, "git", "push", repository, commit+":refs/heads/main")
+	must(t, err)
 	usual, err := command(t.Context(), root, "go", "env", "GOPROXY")
 	must(t, err)
 	cache, err := command(t.Context(), root, "go", "env", "GOMODCACHE")
 	must(t, err)
-	modules := t.TempDir()
-	t.Cleanup(func() {
-		_, err := command(context.Background(), root, "chmod", "-R", "u+w", modules)
-		must(t, err)
-	})
-	_, err = command(t.Context(), "/", "env", "GOBIN="+bin, "GOMODCACHE="+modules, "GONOSUMDB=github.com/gitswarm/gitswarm",
-		"GOFLAGS=-trimpath", // what is compiled already need not be again
-		fmt.Sprintf("GOPROXY=file://%s,file://%s/cache/download,%s", proxy, cache, usual),
-		"go", "install", "github.com/gitswarm/gitswarm/cmd/gitswarm@"+commit)
+	_, err = command(t.Context(), "/", "env", "GOBIN="+bin, "GOMODCACHE="+modules, "GOPRIVATE="+path.Dir(module),
+		"GOFLAGS=-trimpath -modcacherw", // what is compiled already need not be again
+		fmt.Sprintf("GOPROXY=file://%s/cache/download,%s", cache, usual),
+		"GIT_ALLOW_PROTOCOL=file", "GIT_CONFIG_COUNT=1",
+		"GIT_CONFIG_KEY_0=url.file://"+repository+".insteadOf", "GIT_CONFIG_VALUE_0=https://"+module,
+		"go", "install", module+"/cmd/gitswarm@latest")
 	must(t, err)
 
 	m := newMachine(t)
