@@ -2,9 +2,8 @@ package dockerapi
 
 import (
 	"net/http"
+	"strings"
 
-	"github.com/moby/moby/api/types/container"
-	"github.com/moby/moby/api/types/image"
 	"github.com/moby/moby/api/types/volume"
 )
 
@@ -24,18 +23,24 @@ func (s *Server) emptyRoutes() {
 		"/containers/{name}/{rest...}": "container", "/images/{name...}": "image", "/volumes/{name}": "volume", "/plugins/{name...}": "plugin",
 	} {
 		s.get(path, oldest, func(r *request) (any, error) {
-			return nil, fail(http.StatusNotFound, "No such %s: %s", kind, r.PathValue("name"))
+			return nil, fail(http.StatusNotFound, "No such %s: %s", kind, strings.TrimSuffix(r.PathValue("name"), "/json"))
 		})
 	}
 }
 
-// diskUsage has the fields of API 1.52 and those before it.
-func diskUsage(*request) (any, error) {
-	return struct {
-		LayersSize int64
-		Images     []image.Summary
-		Containers []container.Summary
-		Volumes    []volume.Volume
-		BuildCache []any
-	}{0, []image.Summary{}, []container.Summary{}, []volume.Volume{}, []any{}}, nil
+// diskUsage has other fields from API 1.52 on. That version has both kinds.
+func diskUsage(r *request) (any, error) {
+	usage := map[string]any{}
+	if r.version <= 52 {
+		usage["LayersSize"] = 0
+		for _, name := range []string{"Images", "Containers", "Volumes", "BuildCache"} {
+			usage[name] = []any{}
+		}
+	}
+	if r.version >= 52 {
+		for _, name := range []string{"ImageUsage", "ContainerUsage", "VolumeUsage", "BuildCacheUsage"} {
+			usage[name] = struct{}{} // Docker leaves out each number that is 0
+		}
+	}
+	return usage, nil
 }
