@@ -124,6 +124,7 @@ type fakeView struct {
 	tasks     []*swarm.Task
 	endpoints []swarm.Endpoint
 	networks  []swarm.AllocatedNetwork
+	events    []swarm.Event
 }
 
 func (v fakeView) Now() time.Time { return time.Time{} }
@@ -134,7 +135,7 @@ func (v fakeView) Stacks() []swarm.StackRecord                     { return v.st
 func (v fakeView) EachTask(swarm.StackName) iter.Seq[*swarm.Task]  { return slices.Values(v.tasks) }
 func (v fakeView) EndpointsOf(swarm.StackName) []swarm.Endpoint    { return v.endpoints }
 func (v fakeView) Networks() []swarm.AllocatedNetwork              { return v.networks }
-func (v fakeView) Events(uint64, int) []swarm.Event                { return nil }
+func (v fakeView) Events(uint64, int) []swarm.Event                { return v.events }
 func (v fakeView) Nodes() []swarm.Node                             { return v.nodes }
 func (v fakeView) Stack(swarm.StackName) (swarm.StackRecord, bool) { return v.stacks[0], true }
 

@@ -53,7 +53,8 @@ func (s *Server) events(r *request) (any, error) {
 	changes := r.manager.Changes()
 	defer changes.Close()
 	now := s.moment(r)
-	if !since.IsZero() && send(past(r.manager.View().Events(0, 0), now, since, until)) != nil {
+	looksBack := r.URL.Query().Get("since") != "" || !until.IsZero() // since=0 asks for all that is known
+	if looksBack && send(past(r.manager.View().Events(0, 0), now, since, until)) != nil {
 		return written{}, nil
 	}
 	s.follow(r, changes, now, until, send)

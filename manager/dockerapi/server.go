@@ -39,8 +39,9 @@ type Config struct {
 // Server answers Docker's API.
 type Server struct {
 	Config
-	mux   *http.ServeMux
-	pages pages
+	mux      *http.ServeMux
+	patterns []string // of the mux, which can't list them: a test holds each against Docker's description
+	pages    pages
 }
 
 // New returns a server.
@@ -74,6 +75,7 @@ func (s *Server) get(path string, from int, handle answer) { s.add("GET "+path, 
 
 // add adds a route that is there from a version of the API on.
 func (s *Server) add(pattern string, from int, handle answer) {
+	s.patterns = append(s.patterns, pattern)
 	s.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 		req := r.Context().Value(requestKey{}).(*request)
 		req.Request, req.w = r, w // r has the values of the path's parts

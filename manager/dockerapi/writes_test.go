@@ -25,7 +25,7 @@ func operated(t *testing.T) (server *Server, asked *[]string) {
 	return New(Config{Manager: manager, Standing: manages}), asked
 }
 
-func ask(server *Server, method, path string, body any) *httptest.ResponseRecorder {
+func ask(server http.Handler, method, path string, body any) *httptest.ResponseRecorder {
 	answer := httptest.NewRecorder()
 	server.ServeHTTP(answer, httptest.NewRequest(method, path, strings.NewReader(string(encode(body)))))
 	return answer
