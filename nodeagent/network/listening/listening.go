@@ -49,11 +49,22 @@ func Ports(path string) ([]swarm.Port, error) { return ports(path, nil) }
 
 // PortsOfOthers is Ports without those that Docker holds for its containers.
 func PortsOfOthers(path string) ([]swarm.Port, error) {
-	docker, err := socketsOf("dockerd", "docker-proxy")
+	return portsBeside(path, func() (map[string]bool, error) { return socketsOf("dockerd", "docker-proxy") })
+}
+
+// portsBeside leaves out the sockets that a search finds. That takes a while, and misses what is
+// opened or closed meanwhile: so a port counts only if it is held before and after it.
+func portsBeside(path string, search func() (map[string]bool, error)) ([]swarm.Port, error) {
+	before, err := Ports(path)
 	if err != nil {
 		return nil, err
 	}
-	return ports(path, docker)
+	found, err := search()
+	if err != nil {
+		return nil, err
+	}
+	after, err := ports(path, found)
+	return slices.DeleteFunc(after, func(p swarm.Port) bool { return !slices.Contains(before, p) }), err
 }
 
 // ports leaves out sockets by their inodes.

@@ -1,0 +1,34 @@
+package listening
+
+import (
+	"net"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// TestAPortThatDockerOpensDuringTheSearchIsNoOtherPrograms: gitswarm would let go of it, before
+// Docker's container answers there.
+func TestAPortThatDockerOpensDuringTheSearchIsNoOtherPrograms(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root enters a network namespace")
+	}
+	listen := func() swarm.Port {
+		listener, err := net.Listen("tcp4", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { listener.Close() })
+		return swarm.Port{Published: uint16(listener.Addr().(*net.TCPAddr).Port), Protocol: swarm.TCP, Host: true, Address: "127.0.0.1"}
+	}
+	other, late := listen(), swarm.Port{}
+	held, err := portsBeside("/proc/self/ns/net", func() (map[string]bool, error) {
+		late = listen()
+		return nil, nil
+	})
+	if err != nil || !slices.Contains(held, other) || slices.Contains(held, late) {
+		t.Errorf("others hold %v, with port %d and without %d: %v", held, other.Published, late.Published, err)
+	}
+}
