@@ -204,7 +204,8 @@ func (w *worker) endpointConfig() (network.Endpoint, bool) {
 	if w.spec != nil {
 		endpoint.Hostname, endpoint.Hosts, endpoint.DNS = w.spec.Hostname, w.spec.ExtraHosts, w.spec.DNS
 		endpoint.TakesPorts = w.task.TakesPorts
-		if w.want != nil && w.want.Desired == swarm.DesiredRun && (!endpoint.TakesPorts || w.seen.Last.State == swarm.TaskHealthy) {
+		inDocker := w.task.GivesPorts || w.task.TakesPorts && w.seen.Last.State != swarm.TaskHealthy
+		if w.want != nil && w.want.Desired == swarm.DesiredRun && !inDocker {
 			endpoint.Ports = w.spec.HostPorts
 		}
 	}

@@ -20,6 +20,14 @@ const TakesPortsLevel = 13
 // to the replicas that are healthy here.
 func (r StackRecord) TakesPorts() bool { return r.Applied != nil && r.Applied.FromDocker }
 
+// ToDocker is the reason why a stack was applied that Docker runs again, and that is about to stop
+// here.
+const ToDocker = "it returns to Docker"
+
+// GivesPorts reports whether new connections to the stack's published ports go to Docker. Its
+// replicas run on for those that are open.
+func (r StackRecord) GivesPorts() bool { return r.TakesPorts() && r.Applied.Reason == ToDocker }
+
 // InDocker is the reason why a stack was applied that Docker alone runs, while no move of it is
 // under way.
 const InDocker = "Docker runs it"

@@ -39,6 +39,7 @@ type AssignedTask struct {
 	Reload   *Reload  `cbor:"140,keyasint,omitempty"` // a container that was made before takes the files of Spec in place
 
 	TakesPorts bool `cbor:"61,keyasint,omitempty"` // see StackRecord.TakesPorts: it publishes ports in mode host once it is healthy
+	GivesPorts bool `cbor:"62,keyasint,omitempty"` // see StackRecord.GivesPorts
 }
 
 // AssignedNetwork is a network that a node must have.
@@ -93,6 +94,7 @@ type AssignedService struct {
 	Idling    Idling      `cbor:"42,keyasint,omitempty"` // of a service with Routes
 
 	TakesPorts bool `cbor:"61,keyasint,omitempty"` // see StackRecord.TakesPorts
+	GivesPorts bool `cbor:"62,keyasint,omitempty"` // see StackRecord.GivesPorts
 }
 
 // Alias is a further name of a service on one network.

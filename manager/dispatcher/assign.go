@@ -102,7 +102,7 @@ func newStackParts(view cluster, stack swarm.StackName, facts func(swarm.Digest)
 		if at, found := index[task.Service]; found {
 			told.Stopping = s.services[at].stopping
 		}
-		told.TakesPorts = record.TakesPorts()
+		told.TakesPorts, told.GivesPorts = record.TakesPorts(), record.GivesPorts()
 		s.tasks[task.Node] = append(s.tasks[task.Node], told)
 		if task.Desired == swarm.DesiredDrain && task.Status.State.Live() && !task.Status.Drained {
 			s.draining = append(s.draining, task.ID)
@@ -129,6 +129,7 @@ func newStackParts(view cluster, stack swarm.StackName, facts func(swarm.Digest)
 func (s *stackParts) completeServices(view cluster, record swarm.StackRecord) {
 	for i := range s.services {
 		s.services[i].TakesPorts = record.TakesPorts() && len(s.services[i].Ports) > 0
+		s.services[i].GivesPorts = record.GivesPorts() && len(s.services[i].Ports) > 0
 		if len(s.services[i].Routes) > 0 {
 			s.services[i].Idling = record.Idling()
 		}

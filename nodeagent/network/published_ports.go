@@ -70,7 +70,7 @@ func fronts(cfg Config, g underlay, plans map[swarm.NetworkID]plan, containers [
 	var all []front
 	for _, s := range dns.ByID(cfg.Services) {
 		for _, port := range s.Ports {
-			if port.Published == 0 || port.Host {
+			if port.Published == 0 || port.Host || s.GivesPorts { // the mesh stays, for open connections
 				continue
 			}
 			f := front{port: port, by: string(s.ID)}

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"net"
 	"testing"
 )
 
@@ -39,6 +40,40 @@ func TestPortsAreTakenFromDocker(t *testing.T) {
 	if name, _, err := converse(open); err != nil || name != "host" {
 		t.Errorf("%q goes on with an open connection: %v", name, err)
 	}
+}
+
+// TestPortsAreGivenBackWhileOpenConnectionsGoOn: also those that came through another node.
+func TestPortsAreGivenBackWhileOpenConnectionsGoOn(t *testing.T) {
+	inBoth(t, func(t *testing.T, m *cluster) {
+		m.config.Services[0].TakesPorts = true
+		m.settle()
+		m.hosts[0].serve("host", 7070) // stands for Docker's container
+		m.hosts[0].run("host", "nft", "add table ip nat; add chain ip nat prerouting { type nat hook prerouting priority -100; }")
+		m.hosts[0].run("host", "nft", "add rule ip nat prerouting fib daddr type local tcp dport 8080 redirect to :7070")
+		at, open := hostAt(0)+":8080", map[string]net.Conn{}
+		for range m.config.Services[0].Backends {
+			conn, err := m.dial("outside", "tcp", at)
+			check(t, err)
+			defer conn.Close()
+			name, _, err := converse(conn)
+			check(t, err)
+			open[name] = conn
+		}
+		if len(open) < 2 || open["host"] != nil {
+			t.Fatalf("connections lead to %v", open)
+		}
+
+		m.config.Services[0].GivesPorts = true
+		m.settle()
+		if name, _, err := m.ask("outside", "tcp", at); err != nil || name != "host" {
+			t.Errorf("%q answers a new connection: %v", name, err)
+		}
+		for replica, conn := range open {
+			if name, _, err := converse(conn); err != nil || name != replica {
+				t.Errorf("%q goes on with a connection to %s: %v", name, replica, err)
+			}
+		}
+	})
 }
 
 // TestPortsOfOtherProgramsAreNotTaken: only Docker gives them up.
