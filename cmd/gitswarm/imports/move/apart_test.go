@@ -20,6 +20,7 @@ type engineOf struct{ started map[string]uint64 }
 
 func (e *engineOf) survey(context.Context, string, bool) (there, error) { return there{}, nil }
 func (e *engineOf) stop(context.Context, []string) error                { return nil }
+func (e *engineOf) silent(context.Context, []string) (string, error)    { return "", nil }
 func (e *engineOf) Close() error                                        { return nil }
 func (e *engineOf) claim(context.Context, string) error                 { return nil }
 func (e *engineOf) free(context.Context, string) error                  { return nil }

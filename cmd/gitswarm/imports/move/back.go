@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
 )
@@ -43,10 +42,14 @@ func (m *move) back(ctx context.Context) error {
 	if err := m.startThere(ctx); err != nil {
 		return fmt.Errorf("%w; type the command again", err)
 	}
+	m.steps.done("running in Docker")
 	if err := m.forget(ctx); err != nil {
 		return err
 	}
 	m.say("%s runs in Docker again, with its data", m.stack)
+	if fetched {
+		m.say("%s", &m.steps)
+	}
 	if fetched && len(m.volumes) > 0 {
 		m.say("What Docker's volumes had before is beside them, in folders called NAME.before-TIME")
 	}
@@ -65,19 +68,28 @@ func (m *move) handBack(ctx context.Context) error {
 	if err := m.startThere(ctx); err != nil {
 		return fmt.Errorf("%w; the stack runs in gitswarm: type the command again", err)
 	}
-	if err := sleep.For(ctx, listenWithin); err != nil {
-		return err
-	}
-	m.say("the stack stops in gitswarm")
-	if err := m.halt(ctx); err != nil {
+	if err := m.giveBack(ctx); err != nil {
 		return fmt.Errorf("%w; type the command again", err)
 	}
 	m.say("%s runs in Docker again", m.stack)
 	return m.forget(ctx)
 }
 
-// listenWithin is how long programs have until they answer after Docker says that they run.
-const listenWithin = 5 * time.Second
+// giveBack leads new connections to Docker once it answers, and stops the stack in gitswarm when
+// those that it has had their time.
+func (m *move) giveBack(ctx context.Context) error {
+	if err := m.awaitAnswers(ctx); err != nil {
+		return err
+	}
+	if err := m.apply(ctx, m.folder, fromDocker, toDocker); err != nil {
+		return err
+	}
+	m.say("Docker has the ports; the stack stops in gitswarm in %s", finishRequests)
+	if err := sleep.For(ctx, finishRequests); err != nil {
+		return err
+	}
+	return m.halt(ctx, toDocker) // with another reason, its replicas would take the ports again until they stop
+}
 
 // fetchBack stops the stack in gitswarm, and gives Docker's volumes the data that it has now.
 // Until that is done, gitswarm's volumes are the ones that count. Nothing may write to Docker's.
@@ -99,6 +111,10 @@ func (m *move) fetchBack(ctx context.Context) error {
 		if err := m.volumes.copy(ctx, volume.back); err != nil {
 			return err
 		}
+		if err := m.volumes.follow(ctx, volume.back); err != nil {
+			return err
+		}
+		m.steps.done("volumes copied")
 	}
 	if err := m.stopThere(ctx, m.writers); err != nil {
 		return err
@@ -109,6 +125,7 @@ func (m *move) fetchBack(ctx context.Context) error {
 	m.say("the stack stops in gitswarm")
 	err := m.halt(ctx)
 	if err == nil {
+		m.steps.done("stopped in gitswarm")
 		err = m.others().have(ctx, askReturn)
 	}
 	if err == nil {
@@ -117,6 +134,7 @@ func (m *move) fetchBack(ctx context.Context) error {
 	if err != nil {
 		return m.stay(ctx, err)
 	}
+	m.steps.done("what had changed copied")
 	return nil
 }
 

@@ -27,6 +27,14 @@ type fakeMove struct {
 	told    []string         // to both, in their order
 	fail    map[string]error // by the first word of what gitswarm is told
 	claimed bool
+	answers time.Time // from when on Docker's containers do
+}
+
+func (g *fakeMove) silent(context.Context, []string) (string, error) {
+	if time.Now().Before(g.answers) {
+		return "Docker's service shop_web does not listen at port 80", nil
+	}
+	return "", nil
 }
 
 func (g *fakeMove) survey(context.Context, string, bool) (there, error) { return there{}, nil }
@@ -52,6 +60,9 @@ func (g *fakeMove) gitswarm(_ context.Context, args ...string) (string, error) {
 		}
 		if slices.Contains(args, fromDocker) {
 			what += " beside Docker"
+		}
+		if slices.Contains(args, toDocker) {
+			what += ", which has the ports"
 		}
 		if slices.Contains(args, inDocker) {
 			what = settled

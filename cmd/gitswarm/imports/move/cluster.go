@@ -297,8 +297,9 @@ func (m *move) bring(ctx context.Context, volume string) error {
 
 // halt has gitswarm keep the stack without containers and ports, and waits until the last
 // container has ended.
-func (m *move) halt(ctx context.Context) error {
-	if err := m.applyWithout(ctx, func(swarm.Service) bool { return true }, fromDocker, untilHealthy); err != nil { // `gitswarm status` tells by it who runs the stack
+func (m *move) halt(ctx context.Context, how ...string) error {
+	how = slices.Concat(how, []string{fromDocker, untilHealthy})
+	if err := m.applyWithout(ctx, func(swarm.Service) bool { return true }, how...); err != nil { // `gitswarm status` tells by it who runs the stack
 		return err
 	}
 	m.begun = true
@@ -350,18 +351,20 @@ const applyAgain = 10
 
 var planID = regexp.MustCompile(`--approve (p-[0-9a-f]+)`)
 
-// What apply may be told: that Docker has the stack's ports, to wait, and that Docker runs it.
+// What apply may be told: that Docker has the stack's ports, to wait, and why if the stack is not on
+// its way here.
 const (
 	fromDocker   = "--from-docker"
 	untilHealthy = "--wait"
 	inDocker     = "--reason=" + swarm.InDocker // no move is under way
+	toDocker     = "--reason=" + swarm.ToDocker // new connections go there
 )
 
 // apply has gitswarm run the stack as a folder has it. What has to be approved is: whoever
 // moves a stack wants it to run.
 func (m *move) apply(ctx context.Context, folder string, how ...string) error {
 	args := append([]string{"apply", folder, "--stack", m.stack, "--timeout", m.timeout.Round(time.Second).String()}, how...)
-	if !slices.Contains(how, inDocker) {
+	if !slices.Contains(how, inDocker) && !slices.Contains(how, toDocker) {
 		args = append(args, "--reason", "it moves from Docker")
 	}
 	if m.source != "" {

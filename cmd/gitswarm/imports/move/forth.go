@@ -76,7 +76,7 @@ func (m *move) ready(ctx context.Context) error {
 		return err
 	}
 	m.steps.done("containers made")
-	return m.volumes.follow(ctx)
+	return m.volumes.follow(ctx, volume.forth)
 }
 
 // copyFirst copies the volumes once. Until it has, nothing in gitswarm starts with a part of them.
@@ -141,8 +141,8 @@ func (m *move) copyRest(ctx context.Context) error {
 	return all.Wait()
 }
 
-// finishRequests is how long what still runs in Docker has for requests that it had when the
-// ports changed over.
+// finishRequests is how long containers that have lost their ports run on, for the requests that
+// they have.
 const finishRequests = 10 * time.Second
 
 // finish ends in Docker what runs in gitswarm by now.

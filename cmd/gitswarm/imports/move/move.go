@@ -21,6 +21,9 @@ type origin interface {
 	stop(ctx context.Context, services []string) error
 	// start gives services numbers of replicas, and returns when they run.
 	start(ctx context.Context, replicas map[string]uint64) error
+	// silent says which container of services does not answer yet, or nothing. It sees only those
+	// of this machine.
+	silent(ctx context.Context, services []string) (string, error)
 	// claim keeps the stack for this machine until it is freed. It fails if another one moves the
 	// stack, or has moved it.
 	claim(ctx context.Context, stack string) error

@@ -162,11 +162,12 @@ func (all volumeSet) copy(ctx context.Context, way func(volume) *mirror.Copy) er
 	return all.clear(together.Wait(), way)
 }
 
-// follow copies what changes while Docker runs the stack.
-func (all volumeSet) follow(ctx context.Context) error {
+// follow copies what has changed since the first copy, while the stack runs: less is left for the
+// time in which it does not.
+func (all volumeSet) follow(ctx context.Context, way func(volume) *mirror.Copy) error {
 	for _, v := range all {
-		if err := v.there.Follow(ctx); err != nil {
-			return all.clear(err, volume.forth)
+		if err := way(v).Follow(ctx); err != nil {
+			return all.clear(err, way)
 		}
 	}
 	return nil

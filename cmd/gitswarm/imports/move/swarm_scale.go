@@ -87,12 +87,6 @@ func containerOf(t swarm.Task) string {
 	return t.Status.ContainerStatus.ContainerID
 }
 
-// program is what runs in a container of this machine.
-type program struct {
-	container string
-	pid       int // 0 if it cannot be seen from here
-}
-
 // programs lists those of a service on this machine.
 func (e *swarmEngine) programs(ctx context.Context, name string) (all []program, err error) {
 	tasks, err := e.tasks(ctx, name)
@@ -108,14 +102,7 @@ func (e *swarmEngine) programs(ctx context.Context, name string) (all []program,
 		if err != nil {
 			return nil, fmt.Errorf("read a container of Docker's service %s: %w", name, err)
 		}
-		p := program{container: id}
-		if found.Container.State != nil {
-			groups, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", found.Container.State.Pid))
-			if err == nil && strings.Contains(string(groups), id) {
-				p.pid = found.Container.State.Pid
-			}
-		}
-		all = append(all, p)
+		all = append(all, programOf(found.Container))
 	}
 	return all, nil
 }
