@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -85,6 +86,7 @@ type visits struct {
 
 	mu            sync.Mutex
 	asked, failed int
+	hung          int // of those that failed: they heard nothing, and their client asked no more meanwhile
 	longest       time.Duration
 	first         error
 }
@@ -111,6 +113,9 @@ func (v *visits) repeat(ask client) {
 		v.longest = max(v.longest, time.Since(answered))
 		if err != nil {
 			v.failed++
+			if timeout, is := errors.AsType[net.Error](err); is && timeout.Timeout() {
+				v.hung++
+			}
 			if v.first == nil {
 				v.first = fmt.Errorf("%s: %w", time.Now().Format("15:04:05.000"), err)
 			}
@@ -119,6 +124,15 @@ func (v *visits) repeat(ask client) {
 		}
 		v.mu.Unlock()
 	}
+}
+
+// String is for people, once the clients have left.
+func (v *visits) String() string {
+	text := fmt.Sprintf("%d of %d requests failed", v.failed, v.asked)
+	if v.hung > 0 {
+		text += fmt.Sprintf(" (%d heard nothing for %s)", v.hung, answers)
+	}
+	return fmt.Sprintf("%s, the longest pause was %s", text, v.longest.Round(10*time.Millisecond))
 }
 
 func (v *visits) leave() *visits {

@@ -75,7 +75,7 @@ func run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	return nil
+	return errors.Join(w.lost...)
 }
 
 // world is both clusters on their machines.
@@ -87,7 +87,7 @@ type world struct {
 	asker   string // the network of a container
 
 	mu   sync.Mutex
-	lost []error // requests that had to be answered; moveAll checks them once all have moved
+	lost []error // requests that had to be answered; they fail the run at its end
 }
 
 func (w *world) deploy() error {

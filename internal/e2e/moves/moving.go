@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"strings"
 	"syscall"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -28,7 +27,7 @@ func (w *world) moveAll() error {
 			return nil
 		})
 	}
-	return errors.Join(all.Wait(), errors.Join(w.lost...))
+	return all.Wait()
 }
 
 func (w *world) move(s stack, more ...string) error {
@@ -40,8 +39,7 @@ func (w *world) move(s stack, more ...string) error {
 		err = w.answersAgain(s)
 	}
 	clients.leave()
-	fmt.Printf("%s, %s: %d of %d requests failed, the longest pause was %s; load %s\n", strings.Join(append([]string{s.name()}, more...), " "), s.kind().name,
-		clients.failed, clients.asked, clients.longest.Round(10*time.Millisecond), load())
+	fmt.Printf("%s, %s: %s; load %s\n", strings.Join(append([]string{s.name()}, more...), " "), s.kind().name, clients, load())
 	for line := range strings.Lines(text) {
 		if strings.Contains(line, " after ") {
 			fmt.Print("    ", line)
@@ -134,6 +132,7 @@ func (w *world) failOne() error {
 	if err := os.WriteFile(path, []byte(wrong), 0o600); err != nil {
 		return err
 	}
+	fmt.Println("a move that has to fail, since its program ends at once:")
 	if err := w.move(0); err == nil {
 		return errors.New("a stack whose program ends at once has moved")
 	}
@@ -174,6 +173,7 @@ func (w *world) killOne() error {
 		return err
 	}
 	p.Kill()
+	fmt.Println("the way back of a move that was killed:")
 	if err := w.move(s, "--back"); err != nil {
 		return err
 	}

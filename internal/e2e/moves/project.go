@@ -130,8 +130,7 @@ func (w *world) visitProject(more ...string) (web *visits, err error) {
 	}
 	fmt.Print(text)
 	for _, name := range []string{"db", "web"} {
-		v := clients[name].leave()
-		fmt.Printf("  %s: %d of %d requests failed, the longest pause was %s\n", name, v.failed, v.asked, v.longest.Round(10*time.Millisecond))
+		fmt.Printf("  %s: %s\n", name, clients[name].leave())
 	}
 	return clients["web"], err
 }
