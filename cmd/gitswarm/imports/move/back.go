@@ -123,7 +123,7 @@ func (m *move) fetchBack(ctx context.Context) error {
 		return err
 	}
 	m.say("the stack stops in gitswarm")
-	err := m.halt(ctx)
+	err := m.haltSoon(ctx)
 	if err == nil {
 		m.steps.done("stopped in gitswarm")
 		err = m.others().have(ctx, askReturn)

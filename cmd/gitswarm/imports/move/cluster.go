@@ -295,27 +295,6 @@ func (m *move) bring(ctx context.Context, volume string) error {
 	}
 }
 
-// halt has gitswarm keep the stack without containers and ports, and waits until the last
-// container has ended.
-func (m *move) halt(ctx context.Context, how ...string) error {
-	how = slices.Concat(how, []string{fromDocker, untilHealthy})
-	if err := m.applyWithout(ctx, func(swarm.Service) bool { return true }, how...); err != nil { // `gitswarm status` tells by it who runs the stack
-		return err
-	}
-	m.begun = true
-	ctx, cancel := context.WithTimeout(ctx, m.timeout)
-	defer cancel()
-	for {
-		running, err := m.tasks(ctx)
-		if err != nil || len(running) == 0 {
-			return err
-		}
-		if err := sleep.For(ctx, pollEvery); err != nil {
-			return fmt.Errorf("wait until %s have ended: %w", namesOf(running), err)
-		}
-	}
-}
-
 // tasks lists the stack's containers in gitswarm that have not ended.
 func (m *move) tasks(ctx context.Context) (found []api.Task, err error) {
 	text, err := m.run(ctx, "ps", "-o", "json")
