@@ -21,6 +21,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -125,19 +126,29 @@ type fakeView struct {
 	endpoints []swarm.Endpoint
 	networks  []swarm.AllocatedNetwork
 	events    []swarm.Event
+	given     []store.ExternalSecret
 }
 
 func (v fakeView) Now() time.Time { return time.Time{} }
 func (v fakeView) Cluster() (swarm.Cluster, bool) {
 	return swarm.Cluster{ID: "c", Version: 3, Tokens: swarm.JoinTokens{Worker: "secret-token"}}, true
 }
-func (v fakeView) Stacks() []swarm.StackRecord                     { return v.stacks }
-func (v fakeView) EachTask(swarm.StackName) iter.Seq[*swarm.Task]  { return slices.Values(v.tasks) }
-func (v fakeView) EndpointsOf(swarm.StackName) []swarm.Endpoint    { return v.endpoints }
-func (v fakeView) Networks() []swarm.AllocatedNetwork              { return v.networks }
-func (v fakeView) Events(uint64, int) []swarm.Event                { return v.events }
-func (v fakeView) Nodes() []swarm.Node                             { return v.nodes }
-func (v fakeView) Stack(swarm.StackName) (swarm.StackRecord, bool) { return v.stacks[0], true }
+func (v fakeView) Stacks() []swarm.StackRecord                    { return v.stacks }
+func (v fakeView) EachTask(swarm.StackName) iter.Seq[*swarm.Task] { return slices.Values(v.tasks) }
+func (v fakeView) EndpointsOf(swarm.StackName) []swarm.Endpoint   { return v.endpoints }
+func (v fakeView) Networks() []swarm.AllocatedNetwork             { return v.networks }
+func (v fakeView) Events(uint64, int) []swarm.Event               { return v.events }
+func (v fakeView) Nodes() []swarm.Node                            { return v.nodes }
+func (v fakeView) Secrets() []store.ExternalSecret                { return v.given }
+
+func (v fakeView) Stack(name swarm.StackName) (swarm.StackRecord, bool) {
+	for _, record := range v.stacks {
+		if record.Name == name {
+			return record, true
+		}
+	}
+	return swarm.StackRecord{}, false
+}
 
 // once says that everything changed, and then nothing more.
 type once struct{ told bool }

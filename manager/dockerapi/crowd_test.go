@@ -22,11 +22,6 @@ func (c crowd) EachTask(stack swarm.StackName) iter.Seq[*swarm.Task] {
 	return slices.Values(c.tasks[stack])
 }
 
-func (c crowd) Stack(name swarm.StackName) (swarm.StackRecord, bool) {
-	at := slices.IndexFunc(c.stacks, func(r swarm.StackRecord) bool { return r.Name == name })
-	return c.stacks[at], true
-}
-
 type oneChanges struct{ once }
 
 func (o *oneChanges) Take() ([]swarm.StackName, bool, <-chan struct{}) {
@@ -68,4 +63,9 @@ func BenchmarkAToolAsksForAll(b *testing.B) {
 			}
 		})
 	}
+	b.Run("Count", func(b *testing.B) {
+		for b.Loop() {
+			manager.Count(b.Context())
+		}
+	})
 }

@@ -21,8 +21,9 @@ type thing[T any] struct {
 // difference tells what happened between two moments.
 func difference(before, after moment, now time.Time) []events.Message {
 	old, next := changedPages(before.pages, after.pages)
-	secretOf := func(s docker.Secret) thing[bool] { return thing[bool]{id: s.ID, name: s.Spec.Name} }
-	configOf := func(c docker.Config) thing[bool] { return thing[bool]{id: c.ID, name: c.Spec.Name} }
+	files := func(kind swarm.FileKind, at moment) []thing[bool] { // of all pages: stacks share external ones
+		return each(allFiles(kind, at.given, at.pages), func(f file) thing[bool] { return thing[bool]{id: f.id, name: f.about.Name} })
+	}
 	never := func(_, _ bool) map[string]string { return nil }
 	networkOf := func(n swarm.AllocatedNetwork) thing[bool] {
 		shown := translate.Network(n, nil, time.Time{})
@@ -36,8 +37,8 @@ func difference(before, after moment, now time.Time) []events.Message {
 	return slices.Concat(
 		compare(events.NodeEventType, now, each(before.nodes, nodeOf), each(after.nodes, nodeOf), nodeChange),
 		compare(events.NetworkEventType, now, each(before.networks, networkOf), each(after.networks, networkOf), never),
-		compare(events.SecretEventType, now, each(values(old, secrets), secretOf), each(values(next, secrets), secretOf), never),
-		compare(events.ConfigEventType, now, each(values(old, configs), configOf), each(values(next, configs), configOf), never),
+		compare(events.SecretEventType, now, files(swarm.FileSecret, before), files(swarm.FileSecret, after), never),
+		compare(events.ConfigEventType, now, files(swarm.FileConfig, before), files(swarm.FileConfig, after), never),
 		compare(events.ServiceEventType, now, each(values(old, services), serviceOf), each(values(next, services), serviceOf), serviceChange),
 	)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/moby/api/types/events"
 
 	"github.com/gitswarm/gitswarm/manager/dockerapi/translate"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -82,25 +83,23 @@ func (s *Server) follow(r *request, changes Changes, before moment, until time.T
 	}
 }
 
-// managerEvery is how often a stream looks whether this machine still has the manager that
-// tells it what changes.
+// managerEvery is how often a stream looks unasked: whether this machine still has the
+// manager that tells it what changes, and for changes that touch no stack and no node, such
+// as a secret that was set.
 const managerEvery = 5 * time.Second
 
-// await waits until it is woken, and reports false if the stream is over before.
+// await waits until it is woken or it is time to look, and reports false if the stream is
+// over.
 func (s *Server) await(r *request, woken <-chan struct{}, end <-chan time.Time) bool {
-	for {
-		select {
-		case <-woken:
-			return true
-		case <-end:
-			return false
-		case <-r.Context().Done():
-			return false
-		case <-time.After(managerEvery):
-			if s.Manager() != r.manager {
-				return false
-			}
-		}
+	select {
+	case <-woken:
+		return true
+	case <-end:
+		return false
+	case <-r.Context().Done():
+		return false
+	case <-time.After(managerEvery):
+		return s.Manager() == r.manager
 	}
 }
 
@@ -115,11 +114,12 @@ type moment struct {
 	pages    []*page
 	nodes    []swarm.Node
 	networks []swarm.AllocatedNetwork
+	given    []store.ExternalSecret
 }
 
 func (s *Server) moment(r *request) moment {
 	view := r.manager.View()
-	return moment{s.read(r), view.Nodes(), view.Networks()}
+	return moment{s.read(r), view.Nodes(), view.Networks(), view.Secrets()}
 }
 
 func newEvent(kind events.Type, action events.Action, id string, at time.Time, attributes map[string]string) events.Message {

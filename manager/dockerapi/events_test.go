@@ -35,8 +35,11 @@ func (c *changing) now() View {
 func (c *changing) become(view fakeView) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	close(c.changed)
-	c.view, c.changed = view, make(chan struct{})
+	quiet := len(view.given) != len(c.view.given) // the store wakes nobody for a secret
+	if c.view = view; !quiet {
+		close(c.changed)
+		c.changed = make(chan struct{})
+	}
 }
 
 // watched is what one subscriber has heard of a cluster.
@@ -67,7 +70,7 @@ func streamed(t *testing.T, blobs contentOf, path string, first fakeView, views 
 		for _, view := range views {
 			synctest.Wait()
 			cluster.become(view)
-			time.Sleep(2 * lookEvery)
+			time.Sleep(managerEvery + 2*lookEvery)
 		}
 		synctest.Wait()
 		leave()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -31,6 +32,7 @@ type View interface {
 	EndpointsOf(swarm.StackName) []swarm.Endpoint
 	Networks() []swarm.AllocatedNetwork
 	Nodes() []swarm.Node
+	Secrets() []store.ExternalSecret
 	// Events returns those above an index, at most limit of them, oldest first; with limit
 	// 0 all that are kept.
 	Events(since uint64, limit int) []swarm.Event

@@ -41,8 +41,7 @@ type page struct {
 	content  *swarm.Stack // what it should run; nil if that is not known
 	services []*entry[docker.Service]
 	tasks    []*entry[translate.TaskRow]
-	secrets  []*entry[docker.Secret]
-	configs  []*entry[docker.Config]
+	files    map[swarm.FileKind][]file
 	redacted func() *page // for containers of other stacks
 }
 
@@ -119,14 +118,17 @@ func (p *pages) renew(ctx context.Context, view View, stacks []swarm.StackName) 
 			continue
 		}
 		contents := contents{ctx: ctx, blobs: p.of.Blobs}
-		stack := translate.Original{
-			Record: record, Current: status.Target(record), Tasks: slices.Collect(view.EachTask(name)), Endpoints: view.EndpointsOf(name),
-			Networks: networks, Content: contents.read,
-		}
-		p.kept[name] = newPage(stack)
+		p.kept[name] = newPage(original(view, record, networks, &contents))
 		if contents.failed {
 			p.again[name] = true
 		}
+	}
+}
+
+func original(view View, record swarm.StackRecord, networks translate.Networks, contents *contents) translate.Original {
+	return translate.Original{
+		Record: record, Current: status.Target(record), Tasks: slices.Collect(view.EachTask(record.Name)), Endpoints: view.EndpointsOf(record.Name),
+		Networks: networks, Content: contents.read,
 	}
 }
 
@@ -136,8 +138,7 @@ func newPage(stack translate.Original) *page {
 		name: stack.Record.Name, record: stack.Record,
 		services: entries(translated.Services, func(s docker.Service) any { s.ServiceStatus = nil; return s }),
 		tasks:    entries(translated.Tasks, func(t translate.TaskRow) any { return t.Task }),
-		secrets:  entries(translated.Secrets, func(s docker.Secret) any { return s }),
-		configs:  entries(translated.Configs, func(c docker.Config) any { return c }),
+		files:    filesOf(translated.Secrets, translated.Configs),
 	}
 	made.content, _ = stack.Content(stack.Current.Content)
 	made.redacted = made.redact()

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 
 	docker "github.com/moby/moby/api/types/swarm"
 
@@ -24,10 +23,10 @@ func (s *Server) swarmRoutes() {
 	s.getFromManager("/services/{id}", oldest, s.inspectService)
 	s.getFromManager("/tasks", oldest, s.listTasks)
 	s.getFromManager("/tasks/{id}", oldest, s.inspectTask)
-	s.getFromManager("/secrets", 25, s.listSecrets)
-	s.getFromManager("/secrets/{id}", 25, s.inspectSecret)
-	s.getFromManager("/configs", 30, s.listConfigs)
-	s.getFromManager("/configs/{id}", 30, s.inspectConfig)
+	s.getFromManager("/secrets", 25, s.listFiles(swarm.FileSecret))
+	s.getFromManager("/secrets/{id}", 25, s.inspectFile(swarm.FileSecret))
+	s.getFromManager("/configs", 30, s.listFiles(swarm.FileConfig))
+	s.getFromManager("/configs/{id}", 30, s.inspectFile(swarm.FileConfig))
 	s.getFromManager("/events", oldest, s.events)
 	s.networkRoutes()
 }
@@ -47,8 +46,6 @@ func all[T any](pages []*page, of func(*page) []*entry[T]) []*entry[T] {
 
 func services(p *page) []*entry[docker.Service] { return p.services }
 func tasks(p *page) []*entry[translate.TaskRow] { return p.tasks }
-func secrets(p *page) []*entry[docker.Secret]   { return p.secrets }
-func configs(p *page) []*entry[docker.Config]   { return p.configs }
 
 // query reads a parameter that is yes or no.
 func (r *request) query(name string) (bool, error) {
@@ -206,51 +203,4 @@ func (s *Server) inspectTask(r *request) (any, error) {
 		return nil, err
 	}
 	return json.RawMessage(task.json), nil
-}
-
-func (s *Server) listSecrets(r *request) (any, error) {
-	if err := r.filters.accept("id", "name", "names", "label"); err != nil {
-		return nil, err
-	}
-	return listFiles(r.filters, all(s.read(r), secrets), func(s docker.Secret) (string, docker.Annotations) { return s.ID, s.Spec.Annotations }), nil
-}
-
-func (s *Server) listConfigs(r *request) (any, error) {
-	if err := r.filters.accept("id", "name", "names", "label"); err != nil {
-		return nil, err
-	}
-	return listFiles(r.filters, all(s.read(r), configs), func(c docker.Config) (string, docker.Annotations) { return c.ID, c.Spec.Annotations }), nil
-}
-
-// listFiles lists secrets or configs. External ones, which several stacks use, are there
-// once.
-func listFiles[T any](f filters, files []*entry[T], of func(T) (string, docker.Annotations)) rawList {
-	list, seen := rawList{}, map[string]bool{}
-	for _, file := range files {
-		id, about := of(file.value)
-		if !seen[id] && f.prefix("id", id) && f.prefix("name", about.Name) && f.exact("names", about.Name) && f.labels("label", about.Labels) {
-			list = append(list, file.json)
-		}
-		seen[id] = true
-	}
-	return list
-}
-
-func (s *Server) inspectSecret(r *request) (any, error) {
-	return inspectFile("secret", r.PathValue("id"), all(s.read(r), secrets), func(s docker.Secret) (string, docker.Annotations) { return s.ID, s.Spec.Annotations })
-}
-
-func (s *Server) inspectConfig(r *request) (any, error) {
-	return inspectFile("config", r.PathValue("id"), all(s.read(r), configs), func(c docker.Config) (string, docker.Annotations) { return c.ID, c.Spec.Annotations })
-}
-
-func inspectFile[T any](kind, asked string, files []*entry[T], of func(T) (string, docker.Annotations)) (any, error) {
-	id := func(file *entry[T]) string { id, _ := of(file.value); return id }
-	slices.SortStableFunc(files, func(a, b *entry[T]) int { return strings.Compare(id(a), id(b)) })
-	files = slices.CompactFunc(files, func(a, b *entry[T]) bool { return id(a) == id(b) })
-	file, err := find(kind, asked, files, id, func(file *entry[T]) string { _, about := of(file.value); return about.Name })
-	if err != nil {
-		return nil, err
-	}
-	return json.RawMessage(file.json), nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	docker "github.com/moby/moby/api/types/swarm"
 
@@ -53,4 +54,22 @@ func (s Original) files(services []swarm.Service) (secrets []docker.Secret, conf
 		configs = append(configs, docker.Config{ID: newID("config", name), Meta: s.meta(), Spec: docker.ConfigSpec{Annotations: annotations(name)}})
 	}
 	return secrets, configs
+}
+
+// ExternalSecret is one that an operator set at some time, whether or not a stack uses it.
+func ExternalSecret(name string, set time.Time) docker.Secret {
+	return docker.Secret{ID: newID("secret", name), Meta: setAt(set), Spec: docker.SecretSpec{Annotations: unlabelled(name)}}
+}
+
+// ExternalConfig is one that an operator set at some time, whether or not a stack uses it.
+func ExternalConfig(name string, set time.Time) docker.Config {
+	return docker.Config{ID: newID("config", name), Meta: setAt(set), Spec: docker.ConfigSpec{Annotations: unlabelled(name)}}
+}
+
+func unlabelled(name string) docker.Annotations {
+	return docker.Annotations{Name: name, Labels: map[string]string{}}
+}
+
+func setAt(at time.Time) docker.Meta {
+	return docker.Meta{Version: docker.Version{Index: uint64(max(1, at.Unix()))}, CreatedAt: at.UTC(), UpdatedAt: at.UTC()}
 }

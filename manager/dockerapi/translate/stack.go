@@ -49,6 +49,13 @@ func (s Original) Page() Page {
 	return page
 }
 
+// Outline is a page without what takes long: its services are counted, and it has no tasks.
+func (s Original) Outline() (services int, secrets []docker.Secret, configs []docker.Config) {
+	found := s.services()
+	secrets, configs = s.files(found)
+	return len(found), secrets, configs
+}
+
 // contents are the stack's contents that its tasks may be of, the current one first.
 func (s Original) contents(yield func(*swarm.Stack) bool) {
 	rendered := []swarm.Rendered{s.Current, s.Record.Rollout.To, s.Record.Rollout.From, s.Record.Accepted, s.Record.Healthy}

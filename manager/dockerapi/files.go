@@ -1,0 +1,79 @@
+package dockerapi
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	docker "github.com/moby/moby/api/types/swarm"
+
+	"github.com/gitswarm/gitswarm/manager/dockerapi/translate"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// file is a secret or a config, without its content.
+type file struct {
+	id    string
+	about docker.Annotations
+	json  []byte
+}
+
+func secretFile(s docker.Secret) file { return file{s.ID, s.Spec.Annotations, encode(s)} }
+func configFile(c docker.Config) file { return file{c.ID, c.Spec.Annotations, encode(c)} }
+
+// filesOf are the secrets and configs of a stack, by their kind.
+func filesOf(secrets []docker.Secret, configs []docker.Config) map[swarm.FileKind][]file {
+	files := map[swarm.FileKind][]file{}
+	for _, secret := range secrets {
+		files[swarm.FileSecret] = append(files[swarm.FileSecret], secretFile(secret))
+	}
+	for _, config := range configs {
+		files[swarm.FileConfig] = append(files[swarm.FileConfig], configFile(config))
+	}
+	return files
+}
+
+// allFiles are those of one kind that operators gave or that stacks use, by name. An
+// external one is there once, however many stacks use it.
+func allFiles(kind swarm.FileKind, given []store.ExternalSecret, pages []*page) []file {
+	var list []file
+	for _, each := range given {
+		switch {
+		case each.Kind != kind:
+		case kind == swarm.FileSecret:
+			list = append(list, secretFile(translate.ExternalSecret(each.Name, each.Changed)))
+		default:
+			list = append(list, configFile(translate.ExternalConfig(each.Name, each.Changed)))
+		}
+	}
+	for _, page := range pages {
+		list = append(list, page.files[kind]...)
+	}
+	slices.SortStableFunc(list, func(a, b file) int { return strings.Compare(a.about.Name, b.about.Name) })
+	return slices.CompactFunc(list, func(a, b file) bool { return a.id == b.id })
+}
+
+func (s *Server) listFiles(kind swarm.FileKind) answer {
+	return func(r *request) (any, error) {
+		f := r.filters
+		if err := f.accept("id", "name", "names", "label"); err != nil {
+			return nil, err
+		}
+		list := rawList{}
+		for _, each := range allFiles(kind, r.manager.View().Secrets(), s.read(r)) {
+			if f.prefix("id", each.id) && f.prefix("name", each.about.Name) && f.exact("names", each.about.Name) && f.labels("label", each.about.Labels) {
+				list = append(list, each.json)
+			}
+		}
+		return list, nil
+	}
+}
+
+func (s *Server) inspectFile(kind swarm.FileKind) answer {
+	return func(r *request) (any, error) {
+		found, err := find(string(kind), r.PathValue("id"), allFiles(kind, r.manager.View().Secrets(), s.read(r)),
+			func(f file) string { return f.id }, func(f file) string { return f.about.Name })
+		return json.RawMessage(found.json), err
+	}
+}
