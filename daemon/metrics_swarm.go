@@ -1,18 +1,26 @@
 package daemon
 
 import (
+	"context"
+
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/dockerapi/translate"
+	"github.com/gitswarm/gitswarm/manager/store"
 )
 
-// The figures that Docker Swarm has too, by its names: dashboards read them.
+// The figures that Docker Swarm has too, by its names: dashboards read them. All are gauges
+// there, also those that end in _total.
 var (
+	swarmInfo     = swarmFigure("node_info", "1, with the ids by which Docker's API calls the cluster and this machine", "swarm_id", "node_id")
 	swarmManager  = swarmFigure("node_manager", "whether this machine is a manager")
 	swarmLeader   = swarmFigure("manager_leader", "whether this manager leads")
 	swarmNodes    = swarmFigure("manager_nodes", "machines by state", "state")
 	swarmServices = swarmFigure("manager_services_total", "services of the cluster")
 	swarmNetworks = swarmFigure("manager_networks_total", "networks of the cluster")
+	swarmSecrets  = swarmFigure("manager_secrets_total", "secrets of the cluster")
+	swarmConfigs  = swarmFigure("manager_configs_total", "configs of the cluster")
 	swarmTasks    = swarmFigure("manager_tasks_total", "tasks by state, those that are kept after their end among them", "state")
 )
 
@@ -21,15 +29,18 @@ func swarmFigure(name, help string, labels ...string) *prometheus.Desc {
 }
 
 func describeAsSwarm(to chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{swarmManager, swarmLeader, swarmNodes, swarmServices, swarmNetworks, swarmTasks} {
+	for _, desc := range []*prometheus.Desc{swarmInfo, swarmManager, swarmLeader, swarmNodes, swarmServices, swarmNetworks, swarmSecrets, swarmConfigs, swarmTasks} {
 		to <- desc
 	}
 }
 
-// asSwarm tells what a manager of Docker Swarm would tell of this cluster.
+// asSwarm tells what a node of Docker Swarm would tell of itself and this cluster.
 func (m meters) asSwarm(to chan<- prometheus.Metric) {
 	gauge := func(desc *prometheus.Desc, n int, labels ...string) {
 		to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(n), labels...)
+	}
+	if is := m.daemon.Standing(); is.Node != "" && is.Membership != api.InNone && is.Membership != api.IsRemoved {
+		gauge(swarmInfo, 1, translate.ClusterID(is.Cluster), translate.NodeID(is.Node))
 	}
 	manager := m.daemon.manager()
 	if manager == nil {
@@ -42,23 +53,47 @@ func (m meters) asSwarm(to chan<- prometheus.Metric) {
 		leads = 1
 	}
 	gauge(swarmLeader, leads)
-	gauge(swarmServices, len(view.Endpoints()))
 	gauge(swarmNetworks, len(view.Networks()))
 
-	nodes := map[string]int{"ready": 0, "down": 0, "unknown": 0, "disconnected": 0}
+	ctx, cancel := context.WithTimeout(context.Background(), measureTime)
+	defer cancel()
+	listed := manager.docker.Count(ctx)
+	gauge(swarmServices, listed.Services)
+	gauge(swarmSecrets, listed.Secrets)
+	gauge(swarmConfigs, listed.Configs)
+
+	for state, n := range nodesAsSwarm(view) {
+		gauge(swarmNodes, n, state)
+	}
+	for state, n := range tasksAsSwarm(view) {
+		gauge(swarmTasks, n, state)
+	}
+}
+
+func nodesAsSwarm(view *store.View) map[string]int {
+	nodes := noneIn("unknown", "down", "ready", "disconnected")
 	for _, node := range view.Nodes() {
 		nodes[string(node.State)]++
 	}
-	for state, n := range nodes {
-		gauge(swarmNodes, n, state)
-	}
-	tasks := map[string]int{"running": 0, "failed": 0}
+	return nodes
+}
+
+func tasksAsSwarm(view *store.View) map[string]int {
+	tasks := noneIn("new", "pending", "assigned", "accepted", "preparing", "ready", "starting", "running",
+		"complete", "shutdown", "failed", "rejected", "remove", "orphaned")
 	for _, record := range view.Stacks() {
 		for task := range view.EachTask(record.Name) {
 			tasks[string(translate.TaskState(task.Status.State))]++
 		}
 	}
-	for state, n := range tasks {
-		gauge(swarmTasks, n, state)
+	return tasks
+}
+
+// noneIn has each state at 0, as Swarm does: a panel shows "no data" for a series that is absent.
+func noneIn(states ...string) map[string]int {
+	counts := make(map[string]int, len(states))
+	for _, state := range states {
+		counts[state] = 0
 	}
+	return counts
 }

@@ -50,6 +50,7 @@ func TestTheExampleOfObservabilityShowsTheCluster(t *testing.T) {
 		`gitswarm_rollouts_total{stack="monitoring",phase="healthy"} == 1`,
 		`gitswarm_commit_stage_seconds_count{stack="monitoring",stage="healthy"} == 1`,
 		`swarm_manager_tasks_total{state="running"} == 2`, `swarm_manager_nodes{state="ready"} == 1`, `swarm_manager_services_total == 2`,
+		`swarm_manager_secrets_total == 1`, `gitswarm_leader * on (instance) group_left (node_id) swarm_node_info{node_id=~"[0-9a-z]{25}"}`,
 	} {
 		w.until(claim, func() bool { return asked.query(claim) > 0 }) // it reads once a second
 	}
