@@ -97,8 +97,12 @@ func (s Original) mount(from swarm.Mount) mount.Mount {
 		if from.Source != "" {
 			to.Source = strings.Replace(swarm.NewVolumeID(s.Record.Name, from.Source).Shown(), "/", "_", 1)
 		}
-		if from.NoCopy || from.Subpath != "" {
-			to.VolumeOptions = &mount.VolumeOptions{NoCopy: from.NoCopy, Subpath: from.Subpath}
+		var labels map[string]string
+		if from.Source != "" && !strings.Contains(from.Source, "/") { // the stack's own
+			labels = s.labelled(nil)
+		}
+		if from.NoCopy || from.Subpath != "" || labels != nil {
+			to.VolumeOptions = &mount.VolumeOptions{NoCopy: from.NoCopy, Subpath: from.Subpath, Labels: labels}
 		}
 	case swarm.MountBind:
 		if from.Propagation != "" {
