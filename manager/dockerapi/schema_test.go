@@ -23,6 +23,7 @@ var answered = []string{
 // neverAnswered are requests to the routes that only refuse.
 var neverAnswered = map[string]int{
 	"GET /swarm/unlockkey":       http.StatusForbidden,
+	"DELETE /services/shop_web":  http.StatusForbidden,
 	"GET /containers/a/json":     http.StatusNotFound,
 	"GET /images/library/a/json": http.StatusNotFound,
 	"GET /volumes/a":             http.StatusNotFound,
@@ -160,6 +161,7 @@ func variedShop(t *testing.T) *Server {
 		swarm.Node{ID: "n3", Role: swarm.RoleWorker, State: swarm.NodeDown, Availability: swarm.NodePaused, Description: swarm.NodeDescription{Resources: fullService().Reservations}},
 		swarm.Node{ID: "n4", Role: swarm.RoleManager, State: swarm.NodeUnknown},
 	)
+	view.given = given()
 	manager.View = func() View { return view }
 	return server
 }

@@ -21,10 +21,11 @@ import (
 const maxBody = 4 << 20
 
 // writeRoutes are the writes that operators may make: those that gitswarm has a command
-// for that means the same.
+// for that means the same. Those of a service that it refuses name the service's folder.
 func (s *Server) writeRoutes() {
 	s.add("POST /nodes/{id}/update", oldest, s.onManager(s.updateNode))
 	s.add("POST /services/{id}/update", oldest, s.onManager(s.updateService))
+	s.add("DELETE /services/{id}", oldest, s.onManager(s.removeService))
 }
 
 // readBody reads the JSON of a write, and checks that the client has seen the newest
@@ -118,15 +119,26 @@ func (s *Server) updateService(r *request) (any, error) {
 	if err := r.readBody(&wanted, service.value.Version.Index); err != nil {
 		return nil, err
 	}
-	count, changed := scaled(service.value, wanted, r.version)
-	if !changed {
+	count, is := scaled(service, wanted, r.version)
+	if !is {
 		return nil, fail(http.StatusForbidden, "%s is in git: change it in %s and push, or restart it as it is: gitswarm restart %s", service.value.Spec.Name, s.place(r, id.Stack()), id)
 	}
-	if err := r.act("/v1/stacks/"+url.PathEscape(string(id.Stack()))+"/scale", map[string]any{"replicas": map[string]int{id.Name(): count}}); err != nil {
+	if count != nil {
+		if err := r.act("/v1/stacks/"+url.PathEscape(string(id.Stack()))+"/scale", map[string]any{"replicas": map[string]int{id.Name(): *count}}); err != nil {
+			return nil, err
+		}
+		r.manager.caughtUp(r.Context())
+	}
+	return map[string]any{"Warnings": nil}, nil
+}
+
+// removeService refuses, with the place in git.
+func (s *Server) removeService(r *request) (any, error) {
+	service, err := s.findService(r, r.PathValue("id"))
+	if err != nil {
 		return nil, err
 	}
-	r.manager.caughtUp(r.Context())
-	return map[string]any{"Warnings": nil}, nil
+	return nil, fail(http.StatusForbidden, "%s is in git: remove it from %s and push", service.value.Spec.Name, s.place(r, translate.OriginOf(service.value).Stack()))
 }
 
 // place is where a stack's Compose file is.
@@ -160,7 +172,7 @@ func refusals() []refused {
 	return []refused{
 		{"", "services", "services are in git: change the stack's Compose file and push"},
 		{"", "secrets", "secrets are in git, encrypted, or set by a command: gitswarm secret set"},
-		{"", "configs", "configs are in git: change the stack's Compose file and push"},
+		{"", "configs", "configs are in git, or set by a command: gitswarm secret set --config"},
 		command(http.MethodDelete, "networks", "removes networks that stacks share", "gitswarm network rm"),
 		{"", "networks", "networks are in git: write them into the stack's Compose file, or make one that stacks share: gitswarm network create"},
 		command(http.MethodDelete, "nodes", "removes machines", "gitswarm node rm"),

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -57,6 +58,10 @@ func TestOfAServiceClientsChangeTheNumberOfReplicasAlone(t *testing.T) {
 			delete(container, "Init")
 			container["TTY"] = false
 		}, http.StatusOK},
+		{"an older client, which changes a newer field", "/v1.30/services/shop_web", func(_, container map[string]any) { container["Init"] = true }, http.StatusForbidden},
+		{"with a part of a replica", "/v1.50/services/shop_web", func(spec, _ map[string]any) {
+			spec["Mode"] = map[string]any{"Replicated": map[string]any{"Replicas": 5.5}}
+		}, http.StatusForbidden},
 		{"with other variables as well", "/v1.50/services/shop_web", func(_, container map[string]any) { container["Env"] = []string{"A=2"} }, http.StatusForbidden},
 		{"without its command", "/v1.50/services/shop_web", func(_, container map[string]any) { delete(container, "Args") }, http.StatusForbidden},
 	} {
@@ -72,6 +77,81 @@ func TestOfAServiceClientsChangeTheNumberOfReplicasAlone(t *testing.T) {
 	}
 	if answer := ask(server, http.MethodPost, "/services/shop_web/update?version=1", map[string]any{}); answer.Code != http.StatusConflict {
 		t.Errorf("a client that saw an older version: %d %s", answer.Code, answer.Body)
+	}
+}
+
+// TestAScriptMayScaleAServiceToWhatItHas: Docker lets it, and it must not begin to override
+// the number in git.
+func TestAScriptMayScaleAServiceToWhatItHas(t *testing.T) {
+	server, asked := operated(t)
+	wanted, version := spec(t, server, "/services/shop_web")
+	if answer := ask(server, http.MethodPost, "/services/shop_web/update"+version, wanted); answer.Code != http.StatusOK || len(*asked) > 0 {
+		t.Errorf("%d %s, and the control API was asked %q", answer.Code, answer.Body, *asked)
+	}
+}
+
+// TestOldClientsScale: each sends back the fields that its version had.
+func TestOldClientsScale(t *testing.T) {
+	server := variedShop(t)
+	scale := func(version string, known func(spec map[string]any)) {
+		path := "/v" + version + "/services/shop_full"
+		wanted, index := spec(t, server, path)
+		known(wanted)
+		wanted["Mode"] = map[string]any{"Replicated": map[string]any{"Replicas": 5}}
+		if answer := ask(server, http.MethodPost, path+"/update"+index, wanted); answer.Code != http.StatusOK {
+			t.Errorf("%s: %d %s", version, answer.Code, answer.Body)
+		}
+	}
+	scale("1.24", func(map[string]any) {}) // a newer client that was told to speak so
+	var fields []string
+	for _, client := range [][2]string{
+		{"1.24", `Name Labels TaskTemplate ContainerSpec Image Command Args Env Dir User Mounts Type Source Target ReadOnly BindOptions Propagation
+			VolumeOptions NoCopy StopGracePeriod Resources Limits Reservations NanoCPUs MemoryBytes RestartPolicy Condition Delay MaxAttempts Window
+			Placement Constraints LogDriver UpdateConfig Parallelism FailureAction Networks Aliases EndpointSpec Mode Ports Protocol TargetPort PublishedPort`},
+		{"1.25", `Monitor MaxFailureRatio ForceUpdate TTY OpenStdin Hostname Hosts Groups Healthcheck Test Interval Timeout Retries
+			Secrets SecretID SecretName File UID GID TmpfsOptions SizeBytes PublishMode`},
+		{"1.28", `RollbackConfig Preferences Spread SpreadDescriptor StopSignal`},
+		{"1.29", `Order StartPeriod`},
+	} {
+		fields = append(fields, strings.Fields(client[1])...)
+		scale(client[0], func(spec map[string]any) {
+			keepOnly(spec, fields)
+			if client[0] == "1.24" {
+				template := spec["TaskTemplate"].(map[string]any)
+				delete(template, "Networks")
+				delete(template["ContainerSpec"].(map[string]any), "ReadOnly")
+			}
+		})
+	}
+}
+
+// keepOnly removes the fields that a client does not know. Labels are no fields.
+func keepOnly(value any, names []string) {
+	switch value := value.(type) {
+	case map[string]any:
+		for name, field := range value {
+			if !slices.Contains(names, name) {
+				delete(value, name)
+			} else if name != "Labels" {
+				keepOnly(field, names)
+			}
+		}
+	case []any:
+		for _, each := range value {
+			keepOnly(each, names)
+		}
+	}
+}
+
+func TestARefusedWriteToAServiceNamesItsFolder(t *testing.T) {
+	server, asked := operated(t)
+	server.Manager().View().(fakeView).stacks[0].Path = "stacks/shop"
+	for _, write := range []string{"DELETE /services/shop_web", "POST /services/shop_web/update?version=7"} {
+		method, path, _ := strings.Cut(write, " ")
+		answer := ask(server, method, path, map[string]any{})
+		if answer.Code != http.StatusForbidden || !strings.Contains(answer.Body.String(), "in folder stacks/shop ") || len(*asked) > 0 {
+			t.Errorf("%s: %d %s, and the control API was asked %q", write, answer.Code, answer.Body, *asked)
+		}
 	}
 }
 
