@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // fieldsOf lists the fields of a struct as JSON shows them: names in camel case,
@@ -18,6 +20,8 @@ func fieldValue(v reflect.Value) any {
 	case time.Time:
 		return value.UTC().Format(time.RFC3339Nano)
 	case time.Duration:
+		return value.String()
+	case swarm.Passwords:
 		return value.String()
 	case fs.FileMode:
 		return fmt.Sprintf("%#o", uint32(value))

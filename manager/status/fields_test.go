@@ -1,6 +1,8 @@
 package status
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,5 +25,24 @@ func TestFieldsAreShownInCamelCaseWithoutWhatIsZero(t *testing.T) {
 		if got := camel(name); got != want {
 			t.Errorf("%s is written %s, want %s", name, got, want)
 		}
+	}
+}
+
+func TestInspectShowsNoPasswordOfAShare(t *testing.T) {
+	share := swarm.Mount{Target: "/share", Passwords: swarm.Passwords{"password=sesame"}}
+	content := &swarm.Stack{Services: []swarm.Service{{Name: "web", Task: swarm.TaskSpec{Mounts: []swarm.Mount{share}}}}}
+	got := fmt.Sprint(Snapshot{}.InspectService(swarm.StackRecord{Name: "shop"}, content, "web").Content)
+	if strings.Contains(got, "sesame") || !strings.Contains(got, "passwords:(hidden)") {
+		t.Errorf("the service is shown as %s", got)
+	}
+}
+
+func TestInspectShowsNoEncryptedLabelThatATemplateAsksFor(t *testing.T) {
+	labels := map[string]string{"token": "sesame"}
+	task := swarm.TaskSpec{ServiceLabels: labels, Files: []swarm.File{{Kind: swarm.FileSecret, Name: "spec"}}}
+	content := &swarm.Stack{Services: []swarm.Service{{Name: "web", Labels: labels, Task: task}}}
+	got := fmt.Sprint(Snapshot{}.InspectService(swarm.StackRecord{Name: "shop"}, content, "web").Content)
+	if strings.Contains(got, "sesame") || !strings.Contains(got, "serviceLabels:map[token:(encrypted)]") {
+		t.Errorf("the service is shown as %s", got)
 	}
 }

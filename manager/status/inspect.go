@@ -1,6 +1,7 @@
 package status
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -56,11 +57,7 @@ func withoutSecrets(service swarm.Service) swarm.Service {
 	if !slices.ContainsFunc(service.Task.Files, func(f swarm.File) bool { return f.Target == "" }) {
 		return service
 	}
-	labels := make(map[string]string, len(service.Labels))
-	for name := range service.Labels {
-		labels[name] = hidden
-	}
-	service.Labels = labels
+	service.Labels, service.Task.ServiceLabels = namesAlone(service.Labels), namesAlone(service.Task.ServiceLabels)
 	if service.Backup != nil {
 		backup := *service.Backup
 		for _, command := range []*[]string{&backup.Command, &backup.Restore} {
@@ -71,4 +68,12 @@ func withoutSecrets(service swarm.Service) swarm.Service {
 		service.Backup = &backup
 	}
 	return service
+}
+
+func namesAlone(labels map[string]string) map[string]string {
+	labels = maps.Clone(labels)
+	for name := range labels {
+		labels[name] = hidden
+	}
+	return labels
 }
