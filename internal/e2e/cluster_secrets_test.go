@@ -34,7 +34,7 @@ func TestASecretIsWhereItsContainerRunsAndNowhereElse(t *testing.T) {
 		}
 	}
 	for _, args := range [][]string{
-		{"status", "-a", "-o", "json"}, {"inspect", "shop"}, {"inspect", "shop/api"}, {"inspect", "shop/api", "-o", "json"}, {"history", "shop", "-o", "json"},
+		{"status", "-a", "-o", "json"}, {"inspect", "shop"}, {"inspect", "shop/api"}, {"inspect", "shop/api", "-o", "json"}, {"history", "shop", "--diff", "-o", "json"},
 		{"plan"}, {"events"}, {"events", "-o", "json"}, {"logs", "shop"}, {"ps", "-a", "-o", "json"}, {"secret", "ls", "-o", "json"},
 	} {
 		values.untold(t, "gitswarm "+strings.Join(args, " "), c.on(c.leader(), 0, args...))

@@ -196,6 +196,8 @@ func TestATokenOfOneSourceSeesThatSourceAlone(t *testing.T) {
 		{"GET", "/v1/stacks/pr-2-shop", 200, "pr-2", "dns"},
 		{"GET", "/v1/stacks/pr-1-dns", 404, "", ""},
 		{"GET", "/v1/stacks/dns/history", 404, "", ""},
+		{"GET", "/v1/stacks/dns/history/1/diff", 404, "no stack", "rollout"},
+		{"GET", "/v1/stacks/shop/history/99/diff", 404, "has no rollout 99", "dns"},
 		{"GET", "/v1/inspect?target=dns", 404, "", ""},
 		{"GET", "/v1/tasks?target=dns", 404, "", ""},
 		{"GET", "/v1/services?target=dns", 404, "", ""},

@@ -21,6 +21,8 @@ type (
 	Service = status.Service
 	// Rollout is a rollout that goes on or is over.
 	Rollout = status.Rollout
+	// Diff is what a rollout changed of a stack.
+	Diff = status.Diff
 	// Source is a watched repository as users see it.
 	Source = status.Source
 	// Problem is one line of the page's top.

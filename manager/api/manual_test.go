@@ -19,7 +19,7 @@ var update = flag.Bool("update", false, "rewrite what the tests compare with; re
 func commandsOf() map[string][]string {
 	return map[string][]string{
 		"status": {"status"}, "get-stack": nil, "list-stacks": nil, "list-services": nil, "wait": {"status --wait"}, "version": {"version"},
-		"list-tasks": {"ps", "node ps"}, "logs": {"logs"}, "stats": {"stats"}, "inspect": {"inspect"}, "history": {"history"}, "events": {"events"}, "live": {"ui"},
+		"list-tasks": {"ps", "node ps"}, "logs": {"logs"}, "stats": {"stats"}, "inspect": {"inspect"}, "history": {"history"}, "diff": {"history --diff"}, "events": {"events"}, "live": {"ui"},
 		"list-sources": {"source ls"}, "get-source": {"source inspect"},
 		"list-nodes": {"node ls"}, "get-node": {"node inspect"}, "get-peers": nil, "list-volumes": {"volume ls"}, "list-grants": nil,
 		"list-networks": {"network ls"}, "get-network": {"network inspect"}, "check-path": {"network check (without a test from inside a replica)"}, "get-cluster": {"cluster inspect"}, "list-registries": {"registry ls"},

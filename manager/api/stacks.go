@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -16,6 +17,10 @@ type (
 	none     struct{}
 	oneStack struct {
 		Stack string `path:"stack" maxLength:"255"`
+	}
+	oneRollout struct {
+		Stack string `path:"stack" maxLength:"255"`
+		ID    uint64 `path:"id" doc:"of a rollout of the history"`
 	}
 	oneTarget struct {
 		Target string `query:"target" maxLength:"512" doc:"STACK, STACK/SERVICE, STACK/SERVICE.SLOT, a task's id, or nothing for all"`
@@ -36,6 +41,7 @@ func (s stackOperations) routes(to router) {
 	add(to, reading("list-stacks", "/v1/stacks", "Every stack"), s.listStacks)
 	add(to, reading("get-stack", "/v1/stacks/{stack}", "One stack"), s.getStack)
 	add(to, reading("history", "/v1/stacks/{stack}/history", "Rollouts of a stack, newest first"), s.history)
+	add(to, reading("diff", "/v1/stacks/{stack}/history/{id}/diff", "What a rollout changed, key by key"), s.diff)
 	add(to, reading("inspect", "/v1/inspect", "All that is known of a stack, service or task"), s.inspect)
 	add(to, reading("list-services", "/v1/services", "Services"), s.listServices)
 	add(to, reading("list-tasks", "/v1/tasks", "Tasks"), s.listTasks)
@@ -90,6 +96,20 @@ func (s stackOperations) history(ctx context.Context, in *oneStack) (*body[[]Rol
 	}
 
 	return answer(shot.History(record))
+}
+
+func (s stackOperations) diff(ctx context.Context, in *oneRollout) (*body[Diff], error) {
+	name := swarm.StackName(in.Stack)
+	shot := s.snapshot(ctx, name)
+	record, ok := shot.Record(name)
+	if !ok {
+		return nil, shot.noStack(name)
+	}
+	diff, ok := shot.DiffOf(record, in.ID)
+	if !ok {
+		return nil, NotFound(fmt.Sprintf("stack %s has no rollout %d", name, in.ID), fmt.Sprintf("gitswarm history %s lists those that are kept", name))
+	}
+	return answer(diff)
 }
 
 func (s stackOperations) listServices(ctx context.Context, in *oneTarget) (*body[[]Service], error) {

@@ -27,7 +27,7 @@ func To(operation string) (Terms, bool) {
 	case "machine", "begin", "join", "leave", "unlock", "restore":
 		return Terms{Role: swarm.UserAdmin, Here: true, Socket: true}, true
 
-	case "status", "list-stacks", "get-stack", "history", "inspect", "list-services", "list-tasks",
+	case "status", "list-stacks", "get-stack", "history", "diff", "inspect", "list-services", "list-tasks",
 		"list-sources", "get-source", "events", "live":
 		return Terms{Role: swarm.UserViewer, Bound: true, Stale: true}, true
 	case "wait", "logs", "stats":

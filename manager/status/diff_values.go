@@ -1,0 +1,163 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// values are the fields of a service, network or volume, by keys such as "env.DEBUG".
+type values map[string]value
+
+type value struct {
+	shown   string // never empty
+	unshown string // tells values apart that are shown alike
+}
+
+// notShown stands for the content of a file, or a password.
+const notShown = "(not shown)"
+
+// entryNames has, for lists whose entries are compared one by one, the field that names each.
+var entryNames = map[string]string{
+	"mounts": "target", "files": "target", "networks": "network", "routes": "name", "dependsOn": "service", "ulimits": "name",
+}
+
+func namedValues[T swarm.Network | swarm.Volume](list []T) map[string]values {
+	all := map[string]values{}
+	for _, each := range list {
+		fields := fieldsOf(each)
+		name := fmt.Sprint(fields["name"])
+		delete(fields, "name")
+		all[name] = values{}
+		all[name].addFields("", fields)
+	}
+	return all
+}
+
+func serviceValues(stack *swarm.Stack) map[string]values {
+	all := map[string]values{}
+	for _, service := range stack.Services {
+		found := values{}
+		found.addUnshown(service)
+		found.addShown(withoutSecrets(service))
+		all[service.Name] = found
+	}
+	return all
+}
+
+// addUnshown notes that of which people learn only that it changed.
+func (v values) addUnshown(service swarm.Service) {
+	for _, file := range service.Task.Files {
+		if file.Target != "" {
+			v[entryKey("files", file.Target)+".content"] = value{notShown, string(file.Content)}
+			continue
+		}
+		secret := []any{file.Content, service.Labels} // see withoutSecrets
+		if backup := service.Backup; backup != nil {
+			secret = append(secret, backup.Command, backup.Restore)
+		}
+		v["encrypted values"] = value{hidden, fmt.Sprintf("%q", secret)}
+	}
+	for _, mount := range service.Task.Mounts {
+		if len(mount.Passwords) > 0 {
+			v[entryKey("mounts", mount.Target)+".passwords"] = value{notShown, fmt.Sprintf("%q", []string(mount.Passwords))}
+		}
+	}
+	for _, route := range service.Routes {
+		if route.Sealed != "" {
+			v[entryKey("routes", route.Name)+".steps"] = value{hidden, string(route.Sealed)}
+		}
+	}
+}
+
+// addShown leaves out what addUnshown has, lines of the file, and what follows from other
+// fields. It shortens digests as Docker does.
+func (v values) addShown(service swarm.Service) {
+	task := service.Task
+	task.Manifest = task.Manifest[:min(len(task.Manifest), len("sha256:")+12)]
+	task.Follows, task.ServiceLabels = nil, nil
+	task.Files = slices.DeleteFunc(slices.Clone(task.Files), func(f swarm.File) bool { return f.Target == "" })
+	for i := range task.Files {
+		task.Files[i].Content = ""
+	}
+	task.Mounts = slices.Clone(task.Mounts)
+	for i := range task.Mounts {
+		task.Mounts[i].Passwords = nil
+	}
+	v.addFields("", fieldsOf(task))
+
+	service.Routes = slices.Clone(service.Routes)
+	for i := range service.Routes {
+		service.Routes[i].Line, service.Routes[i].Sealed = 0, ""
+	}
+	fields := fieldsOf(service)
+	if labels, has := fields["labels"]; has { // the container has labels, too
+		v.add("deploy.labels", labels)
+	}
+	for _, name := range []string{"name", "task", "spec", "line", "image", "labels"} {
+		delete(fields, name)
+	}
+	v.addFields("", fields)
+}
+
+func (v values) addFields(prefix string, fields map[string]any) {
+	for name, field := range fields {
+		v.add(prefix+printable(name), field)
+	}
+}
+
+func (v values) add(key string, field any) {
+	if fields, nested := field.(map[string]any); nested {
+		v.addFields(key+".", fields)
+		return
+	}
+	list, isList := field.([]any)
+	if !isList || entryNames[key] == "" {
+		v[key] = value{shown: oneLine(field)}
+		return
+	}
+	for _, each := range list {
+		entry, _ := each.(map[string]any)
+		name := fmt.Sprint(entry[entryNames[key]])
+		delete(entry, entryNames[key])
+		v[entryKey(key, name)] = value{shown: oneLine(entry)}
+	}
+}
+
+func entryKey(list, name string) string { return list + "[" + printable(name) + "]" }
+
+// oneLine writes a field on one line: 3, web:1, ["sh", "-c"], {kind: volume, source: data}.
+func oneLine(field any) string {
+	var texts []string
+	switch field := field.(type) {
+	case map[string]any:
+		for _, name := range slices.Sorted(maps.Keys(field)) {
+			texts = append(texts, printable(name)+": "+oneLine(field[name]))
+		}
+		return "{" + strings.Join(texts, ", ") + "}"
+	case []any:
+		for _, each := range field {
+			if word, is := each.(string); is {
+				texts = append(texts, strconv.Quote(word))
+			} else {
+				texts = append(texts, oneLine(each))
+			}
+		}
+		return "[" + strings.Join(texts, ", ") + "]"
+	}
+	return printable(fmt.Sprint(field))
+}
+
+// printable quotes what would be overlooked or mistaken, or what a terminal would obey.
+func printable(text string) string {
+	odd := strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
+	if odd || text == "" || text[0] == '"' || text != strings.TrimSpace(text) {
+		return strconv.Quote(text)
+	}
+	return text
+}
