@@ -349,6 +349,10 @@ func TestWhatAuthorsWriteStaysText(t *testing.T) {
 	v.login("operator")
 	for _, place := range []string{"#/", "#/stacks/gallery", "#/stacks/gallery/logs", "#/stacks/gallery/history", "#/stacks/gallery/changes"} {
 		v.do(chromedp.Navigate(v.url + "/" + place))
+		if strings.HasSuffix(place, "history") {
+			v.press("What changed in main@6666666")
+			v.read("(not set)\t" + markup)
+		}
 		v.read("<img src=x")
 		found, err := chromedp.Run(v.ctx, chromedp.Evaluate[int](`document.querySelectorAll("img, a[href^=javascript]").length + (document.title === "taken")`))
 		if err != nil || found > 0 {

@@ -106,6 +106,7 @@ func (c *Cluster) Push(ctx context.Context, name swarm.StackName, commit Commit)
 			r.Rollout.Phase, r.Rollout.Over, r.Rollout.Why = phase, over, why
 			r.Rollout.FailedBy, _, _ = strings.Cut(why, " ")
 			r.History = append([]swarm.Ended{{ID: rollout, To: to, Phase: phase, Began: began, Over: over, Why: why}}, r.History...)
+			r.History = r.History[:min(len(r.History), swarm.HistoryLimit)]
 			if phase == swarm.PhaseHealthy {
 				r.Healthy = to
 				return
