@@ -88,7 +88,7 @@ var exchanges = sync.Pool{New: func() any { return new(exchange) }}
 // next answers one request, and reports whether another may follow.
 func (c *connection) next() bool {
 	if bytes.HasPrefix(c.in.Buffered(), []byte("PRI ")) {
-		c.passToHTTP2(&wire{c.tcp, c, bytes.Clone(c.in.Buffered())})
+		c.passToHTTP2(&wire{TCPConn: c.tcp, client: c, said: bytes.Clone(c.in.Buffered())})
 		return false
 	}
 	x := exchanges.Get().(*exchange)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"runtime"
 	"strings"
 	"time"
 )
@@ -32,8 +33,9 @@ func (c *connection) greet() bool {
 		return true
 	}
 
+	growStack()
 	_ = c.tcp.SetDeadline(time.Now().Add(headTime))
-	secure := tls.Server(&wire{c.tcp, c, said}, c.front.tls)
+	secure := tls.Server(&wire{TCPConn: c.tcp, client: c, said: said}, c.front.tls)
 	if err := secure.Handshake(); err != nil {
 		c.sayWhy(err)
 		return false
@@ -47,6 +49,15 @@ func (c *connection) greet() bool {
 		return false
 	}
 	return true
+}
+
+// growStack gives a goroutine the stack that a handshake needs, while there is little to
+// copy. Else that happens twice in the middle of it, and takes 5 % of its time.
+//
+//go:noinline
+func growStack() {
+	var room [10 << 10]byte
+	runtime.KeepAlive(&room)
 }
 
 // sayWhy answers who speaks HTTP where TLS is expected.

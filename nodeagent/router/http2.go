@@ -74,22 +74,6 @@ func (c *connection) passToHTTP2(conn net.Conn) {
 	}
 }
 
-// wire is a client's connection as TLS and HTTP/2 get it.
-type wire struct {
-	*net.TCPConn
-	client *connection
-	said   []byte // what was read already
-}
-
-func (w *wire) Read(p []byte) (int, error) {
-	if len(w.said) == 0 {
-		return w.TCPConn.Read(p)
-	}
-	n := copy(p, w.said)
-	w.said = w.said[n:]
-	return n, nil
-}
-
 type clientOf struct{}
 
 func withClient(ctx context.Context, c net.Conn) context.Context {

@@ -57,8 +57,7 @@ func (c *connection) answer(x *exchange, a *answer) error {
 	out := http1.AppendAnswer(b[:0], h, connection)
 	switch {
 	case bodyless || a.body == nil:
-		_, err := c.conn.Write(out)
-		return err
+		return c.send(out)
 	case h.Chunked:
 		return c.sendPieces(x, a, b, out)
 	case h.Length < 0:
@@ -72,7 +71,7 @@ func (c *connection) sendSized(x *exchange, a *answer, b *buffer, out []byte) er
 	left := a.Length
 	from, _ := a.body.(*http1.Body)
 	if len(out) > len(b)/2 { // a head that long is rare
-		if _, err := c.conn.Write(out); err != nil {
+		if err := c.send(out); err != nil {
 			return err
 		}
 		out = b[:0]
@@ -85,7 +84,7 @@ func (c *connection) sendSized(x *exchange, a *answer, b *buffer, out []byte) er
 	}
 	for left > 0 {
 		if l, is := a.from.(*link); is && from != nil && left >= spliceFrom && c.conn == net.Conn(c.tcp) && len(l.in.Buffered()) == 0 {
-			if _, err := c.conn.Write(out); err != nil {
+			if err := c.send(out); err != nil {
 				return err
 			}
 			return c.splice(x, l, left)
@@ -97,14 +96,13 @@ func (c *connection) sendSized(x *exchange, a *answer, b *buffer, out []byte) er
 			return c.sendRest(out, err)
 		}
 		if left > 0 {
-			if _, err := c.conn.Write(out); err != nil {
+			if err := c.send(out); err != nil {
 				return err
 			}
 			out = b[:0]
 		}
 	}
-	_, err := c.conn.Write(out)
-	return err
+	return c.send(out)
 }
 
 // spliceFrom is from which length on the kernel passes a body on by itself (splice(2)).
@@ -129,7 +127,7 @@ func (c *connection) splice(x *exchange, l *link, left int64) error {
 
 // sendRest sends what there is of an answer that breaks off.
 func (c *connection) sendRest(out []byte, err error) error {
-	_, _ = c.conn.Write(out)
+	_ = c.send(out)
 	return err
 }
 
@@ -137,7 +135,7 @@ func (c *connection) sendRest(out []byte, err error) error {
 func (c *connection) sendPieces(x *exchange, a *answer, b *buffer, out []byte) error {
 	from, _ := a.body.(*http1.Body)
 	if from == nil || !from.Waiting() || len(out) > len(b)/2 { // what comes first may take long
-		if _, err := c.conn.Write(out); err != nil {
+		if err := c.send(out); err != nil {
 			return err
 		}
 		out = b[:0]
@@ -154,13 +152,12 @@ func (c *connection) sendPieces(x *exchange, a *answer, b *buffer, out []byte) e
 			err = io.EOF
 		}
 		if errors.Is(err, io.EOF) {
-			_, err = c.conn.Write(http1.AppendEnd(out, a.lastFields()))
-			return err
+			return c.send(http1.AppendEnd(out, a.lastFields()))
 		}
 		if err != nil {
 			return c.sendRest(out, err)
 		}
-		if _, err := c.conn.Write(out); err != nil {
+		if err := c.send(out); err != nil {
 			return err
 		}
 		out = b[:0]
@@ -172,15 +169,14 @@ const end = "0\r\n\r\n"
 // sendOpen sends a body that ends with the connection, to clients of HTTP/1.0.
 func (c *connection) sendOpen(x *exchange, a *answer, b *buffer, out []byte) error {
 	for {
-		if _, err := c.conn.Write(out); err != nil {
+		if err := c.send(out); err != nil {
 			return err
 		}
 		n, err := a.body.Read(b[:])
 		out = b[:n]
 		x.sent += int64(n)
 		if errors.Is(err, io.EOF) {
-			_, err = c.conn.Write(out)
-			return err
+			return c.send(out)
 		}
 		if err != nil {
 			_ = c.tcp.SetLinger(0) // else it would look like the end
