@@ -3,9 +3,9 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"strconv"
@@ -121,14 +121,12 @@ type client struct {
 	kind
 	request []byte
 	tcp     *net.TCPConn
-	conn    net.Conn // tcp, or TLS above it; nil if none is open
+	conn    io.ReadWriter // tcp or tls; nil if none is open
+	tls     session
 	in      *bufio.Reader
 }
 
-var (
-	dialer    = net.Dialer{KeepAlive: -1}
-	anyServer = tls.Config{ServerName: host, InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519}}
-)
+var dialer = net.Dialer{KeepAlive: -1}
 
 func (c *client) open() error {
 	address := c.plainAt
@@ -142,13 +140,13 @@ func (c *client) open() error {
 	c.tcp = conn.(*net.TCPConn)
 	_ = c.tcp.SetLinger(0) // else there are no free ports soon
 	if c.conn = conn; c.secure {
-		c.conn = tls.Client(conn, &anyServer)
+		c.conn, err = &c.tls, c.tls.open(conn)
 	}
 	if c.in == nil {
 		c.in = bufio.NewReaderSize(nil, 16<<10)
 	}
 	c.in.Reset(c.conn)
-	return nil
+	return err
 }
 
 func (c *client) close() {

@@ -1,0 +1,251 @@
+package main
+
+import (
+	"bufio"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/ecdh"
+	"crypto/hkdf"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"slices"
+
+	"golang.org/x/crypto/cryptobyte"
+)
+
+// session is a client's end of TLS 1.3 (RFC 8446), with X25519 and AES-128-GCM. It keeps one
+// key for all its handshakes and checks no signature, so it protects nothing. A proxy has the
+// same work as with any other client. With crypto/tls the clients would have more work than
+// the proxy, and their core would be what is measured.
+type session struct {
+	key *ecdh.PrivateKey
+
+	out            io.Writer
+	in             *bufio.Reader
+	unsent         []byte // the end of the handshake goes with the first request
+	unread         []byte // of the last record
+	reads, writes  direction
+	transcriptHash hash.Hash
+}
+
+// Kinds of records, and of the handshake's messages.
+const (
+	changeCipherSpec, handshake, applicationData = 20, 22, 23
+	clientHello, finished                        = 1, 20
+)
+
+// open shakes hands on a new connection.
+func (s *session) open(conn io.ReadWriter) error {
+	if s.key == nil {
+		s.key, _ = ecdh.X25519().GenerateKey(rand.Reader) // which never fails
+		s.in = bufio.NewReaderSize(nil, 128<<10)
+	}
+	s.in.Reset(conn)
+	s.out, s.unread, s.reads, s.transcriptHash = conn, nil, direction{}, sha256.New()
+
+	shared, err := s.exchangeKeys()
+	if err != nil {
+		return err
+	}
+	secret := next(next(nil, make([]byte, sha256.Size)), shared)
+	ours := s.secretOf(secret, "c hs traffic")
+	s.reads, s.writes = newDirection(s.secretOf(secret, "s hs traffic")), newDirection(ours)
+	if err := s.readUntilFinished(); err != nil {
+		return err
+	}
+	proof := hmac.New(sha256.New, expand(ours, "finished", nil, sha256.Size))
+	proof.Write(s.transcriptHash.Sum(nil))
+	s.unsent = s.writes.seal(s.unsent[:0], handshake, proof.Sum([]byte{finished, 0, 0, sha256.Size}))
+
+	secret = next(secret, make([]byte, sha256.Size))
+	s.reads, s.writes = newDirection(s.secretOf(secret, "s ap traffic")), newDirection(s.secretOf(secret, "c ap traffic"))
+	return nil
+}
+
+// exchangeKeys sends ClientHello and reads ServerHello.
+func (s *session) exchangeKeys() (shared []byte, err error) {
+	hello := helloWith(s.key.PublicKey().Bytes())
+	s.transcriptHash.Write(hello)
+	if _, err := s.out.Write(append(header(nil, handshake, len(hello)), hello...)); err != nil {
+		return nil, err
+	}
+	if hello, err = s.record(handshake); err != nil {
+		return nil, err
+	}
+	s.transcriptHash.Write(hello)
+	theirs, err := ecdh.X25519().NewPublicKey(keyIn(hello))
+	if err != nil {
+		return nil, fmt.Errorf("read the server's key: %w", err)
+	}
+	return s.key.ECDH(theirs)
+}
+
+// Extensions of a hello.
+const serverName, groups, signatures, versions, keyShare = 0, 10, 13, 43, 51
+
+func helloWith(key []byte) []byte {
+	list := func(parts ...[]byte) []byte {
+		return append(number(len(slices.Concat(parts...))), slices.Concat(parts...)...)
+	}
+	random := make([]byte, 32)
+	_, _ = rand.Read(random)
+	return append([]byte{clientHello, 0}, list(
+		number(tls.VersionTLS12), random, []byte{0}, list(number(tls.TLS_AES_128_GCM_SHA256)), []byte{1, 0},
+		list(
+			number(serverName), list(list([]byte{0}, list([]byte(host)))),
+			number(groups), list(list(number(tls.X25519))),
+			number(signatures), list(list(number(tls.ECDSAWithP256AndSHA256))),
+			number(versions), list([]byte{2}, number(tls.VersionTLS13)),
+			number(keyShare), list(list(number(tls.X25519), list(key))),
+		),
+	)...)
+}
+
+func number[T ~int | ~uint16](n T) []byte { return binary.BigEndian.AppendUint16(nil, uint16(n)) }
+
+// keyIn returns the key of a ServerHello; nil if it has none.
+func keyIn(hello cryptobyte.String) []byte {
+	const beforeExtensions = 4 + 2 + 32 + 1 + 2 + 1 + 2
+	var (
+		kind  uint16
+		value cryptobyte.String
+	)
+	for hello.Skip(beforeExtensions); hello.ReadUint16(&kind) && hello.ReadUint16LengthPrefixed(&value); {
+		if kind == keyShare && value.Skip(4) {
+			return value
+		}
+	}
+	return nil
+}
+
+// readUntilFinished reads the server's messages that follow its hello.
+func (s *session) readUntilFinished() error {
+	for all := []byte(nil); ; {
+		more, err := s.record(handshake)
+		if err != nil {
+			return err
+		}
+		s.transcriptHash.Write(more)
+		all = append(all, more...)
+		var (
+			kind    uint8
+			message cryptobyte.String
+		)
+		for rest := cryptobyte.String(all); rest.ReadUint8(&kind) && rest.ReadUint24LengthPrefixed(&message); {
+			if kind == finished {
+				return nil
+			}
+		}
+	}
+}
+
+// record returns what the next record of a kind holds, good until the next call.
+func (s *session) record(wanted byte) ([]byte, error) {
+	for {
+		head, err := s.in.Peek(5)
+		if err != nil {
+			return nil, err
+		}
+		whole, err := s.in.Peek(5 + int(binary.BigEndian.Uint16(head[3:])))
+		if err != nil {
+			return nil, err
+		}
+		_, _ = s.in.Discard(len(whole))
+		kind, content := whole[0], whole[5:]
+		if kind == applicationData {
+			if kind, content, err = s.reads.open(whole); err != nil {
+				return nil, err
+			}
+		}
+		switch kind {
+		case wanted:
+			return content, nil
+		case changeCipherSpec, handshake: // the second is a ticket
+		default:
+			return nil, fmt.Errorf("it sent a TLS record of kind %d: %x", kind, content)
+		}
+	}
+}
+
+func (s *session) Read(p []byte) (n int, err error) {
+	for len(s.unread) == 0 && err == nil {
+		s.unread, err = s.record(applicationData)
+	}
+	n = copy(p, s.unread)
+	s.unread = s.unread[n:]
+	return n, err
+}
+
+// Write sends what fits into one record.
+func (s *session) Write(p []byte) (int, error) {
+	all := s.writes.seal(s.unsent, applicationData, p)
+	s.unsent = all[:0]
+	_, err := s.out.Write(all)
+	return len(p), err
+}
+
+// direction encrypts the records of one end (section 5.2).
+type direction struct {
+	cipher cipher.AEAD
+	iv     []byte
+	count  uint64
+}
+
+func newDirection(secret []byte) direction {
+	block, _ := aes.NewCipher(expand(secret, "key", nil, 16)) // both fail for other sizes only
+	gcm, _ := cipher.NewGCM(block)
+	return direction{cipher: gcm, iv: expand(secret, "iv", nil, gcm.NonceSize())}
+}
+
+func (d *direction) nonce() []byte {
+	d.count++
+	return binary.BigEndian.AppendUint64(slices.Clone(d.iv[:4]), binary.BigEndian.Uint64(d.iv[4:])^(d.count-1))
+}
+
+func header(to []byte, kind byte, length int) []byte {
+	return append(to, kind, 3, 3, byte(length>>8), byte(length))
+}
+
+func (d *direction) seal(to []byte, kind byte, content []byte) []byte {
+	head := header(nil, applicationData, len(content)+1+d.cipher.Overhead())
+	return d.cipher.Seal(append(to, head...), d.nonce(), append(slices.Clip(content), kind), head)
+}
+
+func (d *direction) open(record []byte) (kind byte, content []byte, err error) {
+	if d.cipher != nil {
+		content, err = d.cipher.Open(record[5:5], d.nonce(), record[5:], record[:5])
+	}
+	if len(content) == 0 {
+		return 0, nil, errors.Join(errors.New("a TLS record cannot be read"), err)
+	}
+	return content[len(content)-1], content[:len(content)-1], nil
+}
+
+// next returns the secret of the key schedule's next stage (section 7.1); without a last one,
+// of its first.
+func next(last, input []byte) []byte {
+	if last != nil {
+		empty := sha256.Sum256(nil)
+		last = expand(last, "derived", empty[:], sha256.Size)
+	}
+	secret, _ := hkdf.Extract(sha256.New, input, last) // fails for short secrets only
+	return secret
+}
+
+func (s *session) secretOf(secret []byte, label string) []byte {
+	return expand(secret, label, s.transcriptHash.Sum(nil), sha256.Size)
+}
+
+func expand(secret []byte, label string, context []byte, size int) []byte {
+	label = "tls13 " + label
+	about := slices.Concat(number(size), []byte{byte(len(label))}, []byte(label), []byte{byte(len(context))}, context)
+	key, _ := hkdf.Expand(sha256.New, secret, string(about), size) // fails for long keys only
+	return key
+}
