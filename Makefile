@@ -171,5 +171,6 @@ released: ## with a release: add to api/ what this version offers
 verify: ## format, tidy, generate; fails if that changes anything
 	gofmt -l -w .
 	go mod tidy
+	go -C internal/e2e/traefik mod tidy
 	go test ./gitsync/compose ./gitsync/compose/routes ./manager/api ./manager/claims ./policy ./cmd/gitswarm -run TestTheManual -update
 	git diff --exit-code
