@@ -3,6 +3,7 @@ package page
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,48 +17,36 @@ type Contents struct {
 	Tasks  []status.Task
 }
 
-// cell is what the overview draws of a task. Most tasks are healthy and asked to run, so
-// that this is left out; /v1/tasks has all of it.
-type cell struct {
-	Service string `json:"service"`
-	Slot    int    `json:"slot,omitempty"`
-	Node    string `json:"node,omitempty"` // its hostname
-	State   string `json:"state,omitempty"`
-	Desired string `json:"desired,omitempty"`
-	Message string `json:"message,omitempty"`
-}
-
-// parts names each thing that the page shows: "stack/shop", "node/n1", "task/shop/web.1.x".
+// parts names each thing that the page shows: "stack/shop", "node/n1", "tasks/shop/web/0".
 // What changes with the time alone is left out.
 func (c Contents) parts() map[string]any {
 	head := c.Status
 	head.Now, head.Index, head.Stacks, head.Previews = time.Time{}, 0, nil, nil
 	head.Sources = nil
-	parts := make(map[string]any, 1+len(c.Status.Stacks)+len(c.Nodes)+len(c.Tasks))
+	parts := make(map[string]any, 1+len(c.Status.Stacks)+len(c.Nodes))
 	parts["cluster/"] = head
 	for _, source := range c.Status.Sources {
 		parts["source/"+source.ID] = source
 	}
-	for _, stack := range c.Status.Stacks {
-		parts["stack/"+stack.Name] = stack
-	}
-	for _, stack := range c.Status.Previews {
-		parts["stack/"+stack.Name] = stack
+	for _, stack := range slices.Concat(c.Status.Stacks, c.Status.Previews) {
+		parts["stack/"+stack.Name] = withoutDigests(stack)
 	}
 	for _, node := range c.Nodes {
 		parts["node/"+node.ID] = node
 	}
-	for _, task := range c.Tasks {
-		part := cell{Service: task.Service, Slot: task.Slot, Node: task.Hostname, State: task.State, Desired: task.Desired, Message: task.Message}
-		if part.State == "healthy" {
-			part.State = ""
-		}
-		if part.Desired == "run" {
-			part.Desired = ""
-		}
-		parts["task/"+task.ID] = part
+	for name, group := range groupsOf(c.Tasks) {
+		parts["tasks/"+name] = group
 	}
 	return parts
+}
+
+// withoutDigests leaves out what the page does not show, and what cannot be compressed.
+func withoutDigests(stack status.Stack) status.Stack {
+	stack.Services = slices.Clone(stack.Services)
+	for i := range stack.Services {
+		stack.Services[i].Manifest = ""
+	}
+	return stack
 }
 
 // feed keeps what was read last, with the version in which each part last changed. All
@@ -76,6 +65,7 @@ type feed struct {
 
 type part struct {
 	json    []byte
+	tasks   []string // ids in a group: the page asks for a stack's tasks anew when one is another
 	version uint64
 }
 
@@ -105,8 +95,11 @@ func (f *feed) take(now map[string]any) {
 		if err != nil {
 			continue // no type of a page holds what JSON has not
 		}
-		kept := part{data, next}
-		if before, known := f.parts[name]; known && bytes.Equal(before.json, data) {
+		kept := part{json: data, version: next}
+		if tasks, is := value.(group); is {
+			kept.tasks = tasks.ids()
+		}
+		if before, known := f.parts[name]; known && bytes.Equal(before.json, data) && slices.Equal(before.tasks, kept.tasks) {
 			kept = before
 		} else {
 			f.version = next

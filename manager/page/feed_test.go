@@ -48,6 +48,27 @@ func TestOnlyWhatChangedIsSent(t *testing.T) {
 	}
 }
 
+func TestTasksAreSentInGroupsWithoutTheirIDs(t *testing.T) {
+	shown := Contents{Tasks: []status.Task{
+		{ID: "shop/web.2.b", Service: "shop/web", Slot: 2, Hostname: "w2", State: "starting", Desired: "run"},
+		{ID: "shop/web.1.a", Service: "shop/web", Slot: 1, Hostname: "w1", State: "healthy", Desired: "run"},
+		{ID: "shop/web.50.c", Service: "shop/web", Slot: 50, Hostname: "w1", State: "healthy", Desired: "run"},
+	}}
+	f := &feed{gone: map[string]uint64{}}
+	f.take(shown.parts())
+	all, first := f.after(0)
+	if got := string(all.Set["tasks/shop/web/0"]); got != `[{"slot":1,"node":"w1"},{"slot":2,"node":"w2","state":"starting"}]` {
+		t.Errorf("the first group is %s", got)
+	}
+
+	slices.Reverse(shown.Tasks)
+	shown.Tasks[0].ID = "shop/web.50.d"
+	f.take(shown.parts())
+	if news, _ := f.after(first); len(news.Set) != 1 || news.Set["tasks/shop/web/1"] == nil {
+		t.Errorf("one task was replaced by one that looks the same, and %s is sent", news.Set)
+	}
+}
+
 // stream is an open page.
 type stream struct {
 	lines *bufio.Scanner

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -61,15 +62,38 @@ func TestNoTextBecomesMarkup(t *testing.T) {
 	}
 }
 
-func TestTheFirstPageIsSmall(t *testing.T) {
-	sum := 0
-	for name, file := range assets() {
-		if name != "vendor/uplot.mjs" && !strings.HasSuffix(name, ".txt") { // charts are loaded when they are looked at
-			sum += len(file.small)
+// firstModules lists page.js and all that it cannot start without.
+func firstModules() []string {
+	imported := regexp.MustCompile(`(?m)^import .* from "\./([^"]+)"`)
+	names := []string{"vendor/preact.mjs", "vendor/hooks.mjs", "vendor/htm.mjs", "page.js"}
+	for i := 0; i < len(names); i++ {
+		for _, match := range imported.FindAllStringSubmatch(string(assets()[names[i]].plain), -1) {
+			if !slices.Contains(names, match[1]) {
+				names = append(names, match[1])
+			}
 		}
 	}
-	if sum > 50_000 {
-		t.Errorf("the page's files have %d bytes compressed", sum)
+	return names
+}
+
+func TestTheFirstPageIsSmall(t *testing.T) {
+	sum := 0
+	for _, name := range append(firstModules(), "index.html", "start.js", "page.css", "icon.svg") {
+		sum += len(assets()[name].small)
+	}
+	if sum > 35_000 {
+		t.Errorf("the overview's files have %d bytes compressed", sum)
+	}
+}
+
+func TestBrowsersAskForTheFirstModulesAtOnce(t *testing.T) {
+	var got []string
+	for _, match := range regexp.MustCompile(`"modulepreload" href="([^"]+)"`).FindAllStringSubmatch(string(assets()["index.html"].plain), -1) {
+		got = append(got, match[1])
+	}
+	slices.Sort(got)
+	if want := slices.Sorted(slices.Values(firstModules())); !slices.Equal(got, want) {
+		t.Errorf("index.html preloads %v, want %v", got, want)
 	}
 }
 

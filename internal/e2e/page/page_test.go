@@ -34,7 +34,7 @@ type visitor struct {
 	api http.Handler // as on the manager itself
 
 	answers    sync.Map     // what ends each request that is being answered
-	sent       atomic.Int64 // bytes, without what HTTP adds
+	sent       atomic.Int64 // bytes
 	broken     atomic.Int64 // so many of the next modules are cut off
 	complaints atomic.Bool  // what the browser complains about fails the test
 }
@@ -52,7 +52,7 @@ func visitSeveral(t *testing.T, played *cluster.Cluster, managers int) *visitor 
 		answering = append(answering, api.UsersHandler())
 	}
 	var turn atomic.Int64
-	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "k.js") && v.broken.Add(-1) >= 0 {
 			panic(http.ErrAbortHandler)
 		}
@@ -60,8 +60,10 @@ func visitSeveral(t *testing.T, played *cluster.Cluster, managers int) *visitor 
 		defer end()
 		v.answers.Store(r, end)
 		defer v.answers.Delete(r)
-		answering[turn.Add(1)%int64(managers)].ServeHTTP(counted{w, &v.sent}, r.WithContext(ctx))
+		answering[turn.Add(1)%int64(managers)].ServeHTTP(w, r.WithContext(ctx))
 	}))
+	server.Listener = counting{server.Listener, &v.sent}
+	server.StartTLS()
 	t.Cleanup(server.Close)
 	v.open(server.URL)
 	return v
@@ -314,6 +316,18 @@ func TestThePageComesAlthoughAPartOfItDidNot(t *testing.T) {
 	if v.broken.Load() > 0 {
 		t.Error("nothing was cut off")
 	}
+}
+
+func TestAPlaceWhoseModuleDidNotComeSaysSo(t *testing.T) {
+	v := visit(t, cluster.Example(t.Context()))
+	v.do(chromedp.WaitVisible("#token"))
+	v.login("viewer")
+	v.complaints.Store(false)
+	v.broken.Store(1000)
+	v.press("shop")
+	v.read("This part of the page did not come")
+	v.broken.Store(0)
+	v.do(chromedp.Click(chromedp.CSS("button.main")), chromedp.WaitVisible(".replica"))
 }
 
 func TestAPageThatNeverStartsSaysWhy(t *testing.T) {

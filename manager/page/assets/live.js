@@ -10,13 +10,14 @@ export const live = {
   sources: new Map(),
   stacks: new Map(),
   nodes: new Map(),
-  tasks: new Map(), // by machine, then by id; a machine's map is another one once it changed
+  groups: new Map(), // of tasks, as they are sent: "shop/web/0"
+  tasks: new Map(), // by machine, then by group; a machine's map is another one once it changed
   touched: new Map(), // how often something of a stack changed
   lost: null, // since when nothing was heard
   login: false, // somebody has to log in first
 };
 
-const places = { source: "sources", stack: "stacks", node: "nodes" };
+const places = { source: "sources", stack: "stacks", node: "nodes", tasks: "groups" };
 const listeners = new Set();
 let stream = null, last = "", watch = 0;
 
@@ -73,10 +74,10 @@ async function failed() {
 function take(change) {
   setClock(change.at);
   if (change.all) {
-    for (const place of ["sources", "stacks", "nodes", "tasks"]) live[place] = new Map();
+    for (const list of [...Object.values(places), "tasks"]) live[list] = new Map();
   }
-  const fresh = new Set(); // maps of machines that were copied for this change
-  const on = (machine) => {
+  const fresh = new Set(); // machines whose maps were copied for this change
+  const on = (machine = "") => {
     if (!fresh.has(machine)) live.tasks.set(machine, new Map(live.tasks.get(machine)));
     fresh.add(machine);
     return live.tasks.get(machine);
@@ -84,18 +85,31 @@ function take(change) {
   for (const [name, value] of Object.entries(change.set ?? {})) {
     const [kind, id] = cut(name);
     if (kind === "cluster") live.cluster = value;
-    else if (kind === "task") on(value.node ?? "").set(id, { state: "healthy", desired: "run", ...value });
-    else live[places[kind]].set(id, value);
+    if (kind === "tasks") assign(id, value, on);
+    live[places[kind]]?.set(id, value);
     touch(kind, id);
   }
   for (const name of change.gone ?? []) {
     const [kind, id] = cut(name);
-    if (kind === "task") {
-      for (const [machine, tasks] of live.tasks) if (tasks.has(id)) on(machine).delete(id);
-    } else live[places[kind]]?.delete(id);
+    if (kind === "tasks") assign(id, [], on);
+    live[places[kind]]?.delete(id);
     touch(kind, id);
   }
 }
+
+// assign takes what a group had off its machines, and puts these tasks on theirs.
+function assign(group, tasks, on) {
+  for (const task of live.groups.get(group) ?? []) on(task.node).delete(group);
+  const service = group.slice(0, group.lastIndexOf("/"));
+  for (const { slot, node, state = "healthy", desired = "run", message } of tasks) {
+    const groups = on(node);
+    if (!groups.has(group)) groups.set(group, []);
+    groups.get(group).push({ service, slot, state, desired, message });
+  }
+}
+
+// tasksOf lists those of one machine of live.tasks, by service and slot.
+export const tasksOf = (groups = new Map()) => [...groups.keys()].sort().flatMap((group) => groups.get(group));
 
 function cut(name) {
   const at = name.indexOf("/");
@@ -103,7 +117,7 @@ function cut(name) {
 }
 
 function touch(kind, id) {
-  const stack = kind === "task" ? cut(id)[0] : kind === "stack" ? id : "";
+  const stack = kind === "tasks" ? cut(id)[0] : kind === "stack" ? id : "";
   if (stack) live.touched.set(stack, (live.touched.get(stack) ?? 0) + 1);
 }
 

@@ -1,8 +1,9 @@
 // The machines, each with its tasks as pictures.
-import { h, html, memo, Word } from "./view.js";
-import { live } from "./live.js";
+import { html, memo, Word } from "./view.js";
+import { live, tasksOf } from "./live.js";
 
 const mostNamed = 12; // beyond that a machine's tasks are squares without names
+const columns = 18, pitch = 14; // of squares
 
 export function Machines() {
   const machines = [...live.nodes.values()].sort((a, b) => a.hostname.localeCompare(b.hostname, "en", { numeric: true }));
@@ -10,7 +11,7 @@ export function Machines() {
   for (const name of live.tasks.keys()) {
     if (name && !known.has(name)) machines.push({ hostname: name, id: name }); // a token of one source sees no machines
   }
-  const most = Math.max(0, ...machines.map((node) => live.tasks.get(nameOf(node))?.size ?? 0));
+  const most = Math.max(0, ...machines.map((node) => countOf(live.tasks.get(nameOf(node)))));
   const unplaced = live.tasks.get("");
   return html`<section aria-labelledby="machines">
     <h2 id="machines">Machines</h2>
@@ -23,11 +24,12 @@ export function Machines() {
 }
 
 const nowhere = { id: "", hostname: "", label: "No machine yet" };
+const countOf = (groups = new Map()) => [...groups.values()].reduce((sum, tasks) => sum + tasks.length, 0);
 const nameOf = (node) => node.hostname || node.id;
 
-const Machine = memo(({ node, tasks = new Map(), named }) => {
-  const all = [...tasks].sort(([a], [b]) => (a < b ? -1 : 1));
-  const well = all.filter(([, task]) => look(task) === "healthy").length;
+const Machine = memo(({ node, tasks, named }) => {
+  const all = tasksOf(tasks);
+  const well = all.filter((task) => look(task) === "healthy").length;
   return html`<li class="machine ${node.state === "down" ? "down" : ""}">
     <header>
       <h3>${node.label ?? html`<a href="#/machines/${encodeURIComponent(nameOf(node))}">${nameOf(node)}</a>`}</h3>
@@ -36,12 +38,36 @@ const Machine = memo(({ node, tasks = new Map(), named }) => {
       ${node.availability && node.availability !== "active" && html`<${Word} word=${node.availability} />`}
     </header>
     <p class="unseen">${all.length} tasks, ${well} healthy</p>
-    <div class=${named ? "named" : "squares"} aria-hidden="true" ...${pointing(all)}>
-      ${all.map(([, task]) => h("i", { class: look(task) }, named && label(task)))}
-      ${!all.length && html`<span class="muted">no tasks</span>`}
-    </div>
+    ${all.length ? html`<${named ? Named : Squares} all=${all} />` : html`<span class="muted" aria-hidden="true">no tasks</span>`}
   </li>`;
 });
+
+const Named = ({ all }) => html`<div class="named" aria-hidden="true">
+  ${all.map((task) => html`<i class=${look(task)} title=${describe(task)} onClick=${() => open(task)}>${label(task)}</i>`)}
+</div>`;
+
+// Squares are one path for each look: an element for each of thousands of tasks takes longer
+// than all the rest of the page. The pointer names a task, and opens its stack. With a
+// keyboard the machine's page leads there.
+function Squares({ all }) {
+  const paths = { healthy: "", coming: "", ready: "", leaving: "" };
+  all.forEach((task, i) => { paths[look(task)] += `M${i % columns * pitch + 2} ${Math.floor(i / columns) * pitch + 2}h10v10h-10z`; });
+  const taskAt = ({ currentTarget, clientX, clientY }) => {
+    const { left, top, width } = currentTarget.getBoundingClientRect();
+    const cell = (pixels) => Math.floor(pixels * columns / width);
+    return all[cell(clientY - top) * columns + cell(clientX - left)];
+  };
+  const name = (event) => { const task = taskAt(event); event.currentTarget.title = task ? describe(task) : ""; };
+  return html`<div class="squares" aria-hidden="true" onMouseMove=${name} onClick=${(event) => open(taskAt(event))}>
+    <svg viewBox="0 0 ${columns * pitch} ${Math.ceil(all.length / columns) * pitch}">
+      ${Object.entries(paths).map(([each, d]) => d && html`<path class=${each} d=${d} />`)}
+    </svg>
+  </div>`;
+}
+
+function open(task) {
+  if (task) location.hash = `#/stacks/${encodeURIComponent(stackOf(task))}`;
+}
 
 const gigabytes = (bytes) => `${Math.round(bytes / 2 ** 30)} GB`;
 const stackOf = (task) => task.service.split("/")[0];
@@ -58,13 +84,3 @@ export function look(task) {
 const Legend = () => html`<p class="legend muted" aria-hidden="true">
   <i class="healthy"></i> healthy <i class="coming"></i> starting <i class="leaving"></i> leaving
 </p>`;
-
-// pointing names a task when the pointer is on its picture, and opens its stack. Thousands of
-// pictures need no names before. With a keyboard the machine's page leads there.
-function pointing(all) {
-  const taskAt = ({ target }) => target.localName === "i" && all[[...target.parentNode.children].indexOf(target)]?.[1];
-  return {
-    onMouseOver: (event) => { const task = taskAt(event); if (task) event.target.title = describe(task); },
-    onClick: (event) => { const task = taskAt(event); if (task) location.hash = `#/stacks/${encodeURIComponent(stackOf(task))}`; },
-  };
-}

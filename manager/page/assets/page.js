@@ -1,24 +1,19 @@
 // Starts the page: what the address names is drawn, and drawn anew when the cluster changes.
 import { render } from "preact";
-import { html, useEffect, useRef, useState, useTick } from "./view.js";
+import { html, useEffect, useLayoutEffect, useRef, useState, useTick } from "./view.js";
 import { live, connect, onChange } from "./live.js";
 import { span } from "./time.js";
-import { Overview } from "./overview.js";
-import { Stack } from "./stack.js";
-import { Machine } from "./machine.js";
-import { Plan } from "./plan.js";
-import { Previews } from "./previews.js";
-import { Routes } from "./routes.js";
+import * as overview from "./overview.js";
 import { goWhereWanted, Login, Logout } from "./login.js";
 
-// Each place has the name that its link shows, or none.
+// Each place has the name that its link shows, or none. Its module comes when somebody goes there.
 const places = [
-  { path: /^$/, link: "Overview", draw: Overview, title: () => "Overview" },
-  { path: /^stacks\/([^/]+)(?:\/(\w+))?(?:\/(\w+))?$/, draw: Stack, title: (name) => name },
-  { path: /^plan$/, at: "plan", link: "Plan", draw: Plan, title: () => "Plan" },
-  { path: /^previews$/, at: "previews", link: "Previews", draw: Previews, title: () => "Previews" },
-  { path: /^routes$/, at: "routes", link: "Host names", draw: Routes, title: () => "Host names" },
-  { path: /^machines\/([^/]+)$/, draw: Machine, title: (name) => name },
+  { path: /^$/, link: "Overview", module: overview, draw: "Overview", title: () => "Overview" },
+  { path: /^stacks\/([^/]+)(?:\/(\w+))?(?:\/(\w+))?$/, load: () => import("./stack.js"), draw: "Stack", title: (name) => name },
+  { path: /^plan$/, at: "plan", link: "Plan", load: () => import("./plan.js"), draw: "Plan", title: () => "Plan" },
+  { path: /^previews$/, at: "previews", link: "Previews", load: () => import("./previews.js"), draw: "Previews", title: () => "Previews" },
+  { path: /^routes$/, at: "routes", link: "Host names", load: () => import("./routes.js"), draw: "Routes", title: () => "Host names" },
+  { path: /^machines\/([^/]+)$/, load: () => import("./machine.js"), draw: "Machine", title: (name) => name },
 ];
 
 // here is the path of the address. One that can't be decoded is the overview's.
@@ -38,12 +33,23 @@ function usePlace() {
     return () => removeEventListener("hashchange", moved);
   }, []);
   const place = places.find((each) => each.path.test(path)) ?? places[0];
+  const [, draw] = useState(0);
+  useEffect(() => {
+    if (place.module) return;
+    const cutOff = () => ({ [place.draw]: CutOff });
+    place.load().catch(cutOff).then((module) => { place.module = module; draw((n) => n + 1); });
+  }, [place]);
   return { ...place, path, names: place.path.exec(path)?.slice(1) ?? [] };
 }
 
+// CutOff stands for a place whose module did not come: browsers do not ask for it again.
+const CutOff = () => html`
+  <h1 tabindex="-1">This part of the page did not come</h1>
+  <p class="tools"><button class="main" onClick=${() => location.reload()}>Load the page again</button></p>`;
+
 function useLive() {
   const [, draw] = useState(0);
-  useEffect(() => onChange(() => draw((n) => n + 1)), []);
+  useLayoutEffect(() => onChange(() => draw((n) => n + 1)), []); // before the first answer can come
 }
 
 // Connection says whether the page is current. It speaks up only when that changes.
@@ -69,10 +75,11 @@ function Page() {
   const first = useRef(true);
   useEffect(() => {
     document.title = `${place.title(...place.names)} · gitswarm`;
+    if (!place.module) return;
     if (!first.current) main.current?.querySelector("h1")?.focus({ preventScroll: true });
     if (!first.current) scrollTo(0, 0);
     first.current = false;
-  }, [place.path.split("/").slice(0, 2).join("/")]);
+  }, [place.path.split("/").slice(0, 2).join("/"), place.module]);
 
   if (live.login) return html`<${Login} />`;
   return html`
@@ -87,10 +94,10 @@ function Page() {
       <${Logout} />
     </header>
     <main id="main" ref=${main} tabindex="-1">
-      ${live.cluster ? html`<${place.draw} key=${place.names[0]} names=${place.names} />` : html`<${Waiting} />`}
+      ${live.cluster && place.module ? html`<${place.module[place.draw]} key=${place.names[0]} names=${place.names} />` : html`<${Waiting} />`}
     </main>`;
 }
 
 goWhereWanted();
-render(html`<${Page} />`, document.body);
 connect();
+render(html`<${Page} />`, document.body);

@@ -6,7 +6,7 @@ import htm from "htm";
 import { now } from "./time.js";
 
 export const html = htm.bind(h);
-export { h, useEffect, useLayoutEffect, useRef, useState };
+export { useEffect, useLayoutEffect, useRef, useState };
 
 // memo draws a component anew only when one of its properties is another value.
 export function memo(draw) {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -35,7 +36,8 @@ func Example(ctx context.Context) *Cluster {
 	return c
 }
 
-// Crowd has so many stacks, with tasks for all of them.
+// Crowd has so many stacks, with tasks for all of them. These are on their machines in no
+// order, as after months: an order would compress better than a real cluster does.
 func Crowd(machines, stacks, tasks int) *Cluster {
 	c := New(machines)
 	for i := range stacks {
@@ -45,5 +47,13 @@ func Crowd(machines, stacks, tasks int) *Cluster {
 			{"web", fmt.Sprintf("registry.example.org/app%d:1.%d", i, i%9), each - each/3}, {"worker", fmt.Sprintf("registry.example.org/worker%d:1.%d", i, i%9), each / 3},
 		}}, time.Duration(i)*time.Hour)
 	}
+	chance := rand.New(rand.NewPCG(1, 2))
+	c.change(func(s *state) {
+		for _, record := range s.stacks {
+			for i := range s.tasks[record.Name] { // nobody reads them yet
+				s.tasks[record.Name][i].Node = s.nodes[chance.IntN(machines)].ID
+			}
+		}
+	})
 	return c
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,7 +39,7 @@ func (c *Cluster) render(name swarm.StackName, commit Commit) swarm.Rendered {
 		})
 	}
 	slices.SortFunc(content.Services, func(a, b swarm.Service) int { return cmp.Compare(a.Name, b.Name) })
-	id := commit.ID + strings.Repeat("0", 40-len(commit.ID))
+	id := (commit.ID + fmt.Sprintf("%x", sha256.Sum256([]byte(commit.ID))))[:40] // compresses no better than a real one
 	return swarm.Rendered{
 		Revision: swarm.NewRevision("main", id), Content: c.put(content), Author: commit.Author, Subject: commit.Subject, Committed: time.Now(),
 	}
