@@ -22,7 +22,7 @@ const listenWithin = 5 * time.Second
 
 // awaitAnswers returns when Docker's containers can take the stack's connections, or have had
 // their time: some publish ports at which they never answer.
-func (m *move) awaitAnswers(ctx context.Context) error {
+func (m wayBack) awaitAnswers(ctx context.Context) error {
 	until := time.Now().Add(m.timeout)
 	if err := sleep.For(ctx, listenWithin); err != nil {
 		return err

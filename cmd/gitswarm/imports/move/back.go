@@ -31,9 +31,9 @@ func (m *move) back(ctx context.Context) error {
 			return fmt.Errorf("%w; --folder says where it is", err)
 		}
 		if len(m.writers) == 0 {
-			return m.handBack(ctx)
+			return wayBack{m}.handBack(ctx)
 		}
-		if err := m.fetchBack(ctx); err != nil {
+		if err := (wayBack{m}).fetchBack(ctx); err != nil {
 			return err
 		}
 	}
@@ -56,8 +56,11 @@ func (m *move) back(ctx context.Context) error {
 	return nil
 }
 
+// wayBack is the move of a stack that gitswarm runs, and whose data it has.
+type wayBack struct{ *move }
+
 // handBack has Docker run a stack that can run in both before gitswarm stops it.
-func (m *move) handBack(ctx context.Context) error {
+func (m wayBack) handBack(ctx context.Context) error {
 	if err := m.keep(phaseReturning); err != nil {
 		return err
 	}
@@ -77,7 +80,7 @@ func (m *move) handBack(ctx context.Context) error {
 
 // giveBack leads new connections to Docker once it answers, and stops the stack in gitswarm when
 // those that it has had their time.
-func (m *move) giveBack(ctx context.Context) error {
+func (m wayBack) giveBack(ctx context.Context) error {
 	if err := m.awaitAnswers(ctx); err != nil {
 		return err
 	}
@@ -93,7 +96,7 @@ func (m *move) giveBack(ctx context.Context) error {
 
 // fetchBack stops the stack in gitswarm, and gives Docker's volumes the data that it has now.
 // Until that is done, gitswarm's volumes are the ones that count. Nothing may write to Docker's.
-func (m *move) fetchBack(ctx context.Context) error {
+func (m wayBack) fetchBack(ctx context.Context) error {
 	if err := m.others().have(ctx, askFetch); err != nil {
 		return err
 	}
@@ -156,7 +159,7 @@ func (m *move) exchange(ctx context.Context) error {
 
 // stay has gitswarm run the stack on, which has all data. After an interrupted move, a part of
 // it runs in Docker still, and has its ports.
-func (m *move) stay(ctx context.Context, why error) error {
+func (m wayBack) stay(ctx context.Context, why error) error {
 	m.say("it did not work; the stack starts in gitswarm again")
 	ctx = context.WithoutCancel(ctx)
 	within, cancel := context.WithTimeout(ctx, m.timeout)

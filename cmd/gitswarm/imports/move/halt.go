@@ -21,7 +21,7 @@ func (m *move) halt(ctx context.Context, how ...string) error {
 // removed and every node has heard of that, which takes seconds on busy machines. Containers that
 // were asked to go show that gitswarm has begun to stop the stack, and starts nothing again;
 // without one, only the rollout's end does.
-func (m *move) haltSoon(ctx context.Context) error {
+func (m wayBack) haltSoon(ctx context.Context) error {
 	asked, err := m.stopAll(ctx)
 	if err != nil || asked {
 		return err

@@ -29,7 +29,7 @@ func TestDataReturnsAsSoonAsNothingCanWriteIt(t *testing.T) {
 				c.desired = c.desired[1:]
 				return fmt.Sprintf(`[{"id": "shop/db.1", "state": "healthy", "desired": %q}]`, desired), nil
 			}
-			if err := g.fetchBack(t.Context()); err != nil || waited != c.waits || len(c.desired) > 0 {
+			if err := (wayBack{g.move}).fetchBack(t.Context()); err != nil || waited != c.waits || len(c.desired) > 0 {
 				t.Errorf("it waited for the rollout is %v, and not for %v: %v", waited, c.desired, err)
 			}
 		})
