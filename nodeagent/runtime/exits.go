@@ -1,25 +1,14 @@
 package runtime
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"slices"
-	"strconv"
 	"syscall"
 	"time"
 
 	tasks "github.com/containerd/containerd/api/services/tasks/v1"
-	tasktypes "github.com/containerd/containerd/api/types/task"
-	"github.com/containerd/containerd/v2/client"
-	"github.com/containerd/containerd/v2/core/containers"
 	"github.com/containerd/errdefs"
-	"github.com/containerd/errdefs/pkg/errgrpc"
 	"github.com/moby/sys/signal"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
@@ -30,10 +19,6 @@ const (
 	undoTimeout  = 30 * time.Second
 	waitAgain    = 200 * time.Millisecond
 	exitKilled   = 128 + int(syscall.SIGKILL)
-	adoptAtOnce  = 16
-	startedFile  = "started"
-	toldFile     = "told"
-	volumesFile  = "mounted"
 	shortTimeout = 10 * time.Second
 )
 
@@ -240,165 +225,4 @@ func (l *life) signal(ctx context.Context, name string) error {
 		number = parsed
 	}
 	return l.task.Kill(ctx, number)
-}
-
-// List gives all containers that are there, by task.
-func (r *Runtime) List(ctx context.Context) ([]Observed, error) {
-	ctx = r.namespaced(ctx)
-	records, err := r.client.ContainerService().List(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("list containers: %w", err)
-	}
-	running, err := r.client.TaskService().List(ctx, &tasks.ListTasksRequest{})
-	if err != nil {
-		return nil, fmt.Errorf("list tasks: %w", errgrpc.ToNative(err))
-	}
-	processes := make(map[string]*tasktypes.Process, len(running.Tasks))
-	for _, p := range running.Tasks {
-		processes[p.ID] = p
-	}
-
-	var all []Observed
-	for _, record := range records {
-		if record.Labels[taskLabel] != "" {
-			all = append(all, r.observe(record, processes[record.ID]))
-		}
-	}
-	slices.SortFunc(all, func(a, b Observed) int { return cmp.Compare(a.ID, b.ID) })
-	return all, nil
-}
-
-// observe joins what containerd and the records say.
-func (r *Runtime) observe(record containers.Container, process *tasktypes.Process) Observed {
-	o := Observed{
-		ID: swarm.TaskID(record.Labels[taskLabel]), State: StateBroken, Started: r.startedAt(record.ID),
-		SpecDigest: swarm.Digest(record.Labels[specLabel]), Service: swarm.ServiceID(record.Labels[serviceLabel]),
-	}
-	o.Slot, _ = strconv.Atoi(record.Labels[slotLabel]) // written by labels
-	switch exit, ok := r.readExit(o.ID, record.ID); {
-	case ok:
-		o.State, o.Exit = StateExited, &exit
-	case process == nil:
-	case process.Status == tasktypes.Status_STOPPED:
-		o.State = StateExited
-		o.Exit = &Exit{ID: o.ID, Code: int(process.ExitStatus), At: process.ExitedAt.AsTime()}
-	case o.Started.IsZero(), process.Status == tasktypes.Status_CREATED: // a killed daemon recorded a start that it never asked for
-		o.State, o.Pid = StateCreated, int(process.Pid)
-	default:
-		o.State, o.Pid = StateRunning, int(process.Pid)
-	}
-	return o
-}
-
-// adopt seats the containers that an earlier daemon left.
-func (r *Runtime) adopt(ctx context.Context) error {
-	found, err := r.client.Containers(ctx)
-	if err != nil {
-		return err
-	}
-	var all errgroup.Group
-	all.SetLimit(adoptAtOnce)
-	for _, container := range found {
-		all.Go(func() error { return r.adoptOne(ctx, container) })
-	}
-	return all.Wait()
-}
-
-func (r *Runtime) adoptOne(ctx context.Context, container client.Container) error {
-	info, err := container.Info(ctx, client.WithoutRefreshedMetadata)
-	if err != nil {
-		return err
-	}
-	id := swarm.TaskID(info.Labels[taskLabel])
-	if id == "" || containerID(id) != container.ID() {
-		return nil // not ours
-	}
-	t, unlock := r.lock(id)
-	defer unlock()
-
-	slot, _ := strconv.Atoi(info.Labels[slotLabel]) // written by labels
-	l := &life{container: container, replica: replica{swarm.ServiceID(info.Labels[serviceLabel]), slot}}
-	l.task, err = container.Task(ctx, nil)
-	if err != nil && !errdefs.IsNotFound(err) {
-		return fmt.Errorf("find task of %s: %w", id, err)
-	}
-	if err == nil {
-		r.begin(t, l)
-		return nil
-	}
-
-	exit, ok := r.readExit(id, t.cid)
-	if !ok && r.startedAt(t.cid).IsZero() {
-		return nil // broken, or created before the node was started anew: to be created again
-	}
-	if !ok { // it ended with the node
-		exit = Exit{ID: id, Code: exitKilled, At: time.Now(), Lost: true}
-		r.recordExit(t, exit)
-	}
-	l.exit = &exit
-	r.begin(t, l)
-	r.work.Go(func() { r.tellOnce(t, exit) })
-	return nil
-}
-
-// startedAt is when Start was asked to start the container, or zero.
-func (r *Runtime) startedAt(cid string) time.Time {
-	data, err := os.ReadFile(filepath.Join(r.dir(cid), startedFile))
-	if err != nil {
-		return time.Time{}
-	}
-	at, err := time.Parse(time.RFC3339Nano, string(data))
-	if err != nil { // torn by a power cut
-		return time.Unix(0, 0)
-	}
-	return at
-}
-
-func (r *Runtime) writeStarted(cid string, at time.Time) error {
-	return writeRecord(filepath.Join(r.dir(cid), startedFile), []byte(at.UTC().Format(time.RFC3339Nano)))
-}
-
-func (r *Runtime) readExit(id swarm.TaskID, cid string) (Exit, bool) {
-	exit, ok := shim.ReadExit(r.dir(cid))
-	return asExit(id, exit), ok
-}
-
-func asExit(id swarm.TaskID, e shim.Exit) Exit {
-	return Exit{ID: id, Code: e.Code, At: e.At, OOM: e.OOM, Lost: e.Lost}
-}
-
-// recordExit makes sure that a later daemon finds the end.
-func (r *Runtime) recordExit(t *task, exit Exit) {
-	err := shim.WriteExit(r.dir(t.cid), shim.Exit{Code: exit.Code, At: exit.At, OOM: exit.OOM, Lost: exit.Lost})
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		r.log.Warn("exit was not recorded", "task", t.id, "err", err)
-	}
-}
-
-// tellOnce hands an end to Exits, and remembers that it did: the daemon may end
-// before the cleanup does, and the next one finds the container again.
-func (r *Runtime) tellOnce(t *task, exit Exit) {
-	if _, err := os.Stat(filepath.Join(r.dir(t.cid), toldFile)); err == nil {
-		return
-	}
-	select {
-	case r.exits <- exit:
-	case <-r.ctx.Done():
-		return
-	}
-	if err := writeRecord(filepath.Join(r.dir(t.cid), toldFile), nil); err != nil && !errors.Is(err, os.ErrNotExist) {
-		r.log.Warn("exit was not marked as reported", "task", t.id, "err", err)
-	}
-}
-
-// writeRecord writes a small file wholly or not at all, but for a power cut.
-func writeRecord(path string, data []byte) error {
-	fresh := path + ".new"
-	if err := os.WriteFile(fresh, data, 0o600); err != nil {
-		return fmt.Errorf("write task record: %w", err)
-	}
-	if err := os.Rename(fresh, path); err != nil {
-		return fmt.Errorf("write task record: %w", err)
-	}
-	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,7 +16,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/copytree"
-	"github.com/gitswarm/gitswarm/nodeagent/runtime/placeholders"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -303,106 +301,4 @@ func dropMountPoints(dir, target string, mounted []string) {
 			}
 		}
 	}
-}
-
-// replace gives a place the content, owner and mode of a directory beside the
-// volume. The place itself stays: a container has it mounted already. With keep,
-// what it holds stays too, and so do owner and mode if it holds anything.
-func (p place) replace(fresh string, keep bool) error {
-	parent, name, err := p.open()
-	if err != nil {
-		return err
-	}
-	defer parent.Close()
-	dir, err := openIn(parent, name, unix.O_RDONLY|unix.O_DIRECTORY)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	self := fmt.Sprintf("/proc/self/fd/%d", dir.Fd())
-
-	root, err := os.OpenRoot(self)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
-	empty, err := placeholders.Alone(root, p.folders)
-	if err != nil {
-		return err
-	}
-	if !keep {
-		old, err := fs.ReadDir(root.FS(), ".")
-		if err != nil {
-			return err
-		}
-		for _, entry := range old {
-			if err := root.RemoveAll(entry.Name()); err != nil {
-				return err
-			}
-		}
-	}
-	if empty {
-		like, err := os.Stat(fresh)
-		if err == nil {
-			err = placeholders.Own(root, p.folders, like)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if err := addTree(fresh, dir); err != nil {
-		return err
-	}
-	if keep && !empty {
-		return unix.Syncfs(int(dir.Fd()))
-	}
-	var stat unix.Stat_t
-	if err := unix.Stat(fresh, &stat); err != nil {
-		return err
-	}
-	if err := copytree.Attributes(fresh, self+"/.", &stat); err != nil {
-		return err
-	}
-	return unix.Syncfs(int(dir.Fd()))
-}
-
-// addTree moves what a directory holds into another one. Directories of one name
-// become one; of two files, the one that was written last stays.
-func addTree(from string, to *os.File) error {
-	entries, err := os.ReadDir(from)
-	if err != nil {
-		return err
-	}
-	for _, entry := range entries {
-		if err := addEntry(filepath.Join(from, entry.Name()), to, entry.Name()); err != nil {
-			return fmt.Errorf("move %s: %w", entry.Name(), err)
-		}
-	}
-	return nil
-}
-
-func addEntry(from string, to *os.File, name string) error {
-	err := unix.Renameat2(unix.AT_FDCWD, from, int(to.Fd()), name, unix.RENAME_NOREPLACE)
-	if !errors.Is(err, unix.EEXIST) {
-		return err
-	}
-	var ours, theirs unix.Stat_t
-	if err := errors.Join(unix.Lstat(from, &ours), unix.Fstatat(int(to.Fd()), name, &theirs, unix.AT_SYMLINK_NOFOLLOW)); err != nil {
-		return err
-	}
-	isDir := func(s unix.Stat_t) bool { return s.Mode&unix.S_IFMT == unix.S_IFDIR }
-	switch {
-	case isDir(ours) && isDir(theirs):
-		dir, err := openIn(to, name, unix.O_RDONLY|unix.O_DIRECTORY)
-		if err != nil {
-			return err
-		}
-		defer dir.Close()
-		return addTree(from, dir)
-	case isDir(ours) != isDir(theirs):
-		return errors.New("others have written a file where this is a folder, or a folder where it is a file")
-	case ours.Mtim.Nano() <= theirs.Mtim.Nano():
-		return nil
-	}
-	return unix.Renameat(unix.AT_FDCWD, from, int(to.Fd()), name)
 }

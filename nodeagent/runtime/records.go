@@ -1,0 +1,81 @@
+package runtime
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Files in a container's folder, for the next daemon.
+const (
+	startedFile = "started"
+	toldFile    = "told"
+	volumesFile = "mounted"
+)
+
+// startedAt is when Start was asked to start the container, or zero.
+func (r *Runtime) startedAt(cid string) time.Time {
+	data, err := os.ReadFile(filepath.Join(r.dir(cid), startedFile))
+	if err != nil {
+		return time.Time{}
+	}
+	at, err := time.Parse(time.RFC3339Nano, string(data))
+	if err != nil { // torn by a power cut
+		return time.Unix(0, 0)
+	}
+	return at
+}
+
+func (r *Runtime) writeStarted(cid string, at time.Time) error {
+	return writeRecord(filepath.Join(r.dir(cid), startedFile), []byte(at.UTC().Format(time.RFC3339Nano)))
+}
+
+func (r *Runtime) readExit(id swarm.TaskID, cid string) (Exit, bool) {
+	exit, ok := shim.ReadExit(r.dir(cid))
+	return asExit(id, exit), ok
+}
+
+func asExit(id swarm.TaskID, e shim.Exit) Exit {
+	return Exit{ID: id, Code: e.Code, At: e.At, OOM: e.OOM, Lost: e.Lost}
+}
+
+// recordExit makes sure that a later daemon finds the end.
+func (r *Runtime) recordExit(t *task, exit Exit) {
+	err := shim.WriteExit(r.dir(t.cid), shim.Exit{Code: exit.Code, At: exit.At, OOM: exit.OOM, Lost: exit.Lost})
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		r.log.Warn("exit was not recorded", "task", t.id, "err", err)
+	}
+}
+
+// tellOnce hands an end to Exits, and remembers that it did: the daemon may end
+// before the cleanup does, and the next one finds the container again.
+func (r *Runtime) tellOnce(t *task, exit Exit) {
+	if _, err := os.Stat(filepath.Join(r.dir(t.cid), toldFile)); err == nil {
+		return
+	}
+	select {
+	case r.exits <- exit:
+	case <-r.ctx.Done():
+		return
+	}
+	if err := writeRecord(filepath.Join(r.dir(t.cid), toldFile), nil); err != nil && !errors.Is(err, os.ErrNotExist) {
+		r.log.Warn("exit was not marked as reported", "task", t.id, "err", err)
+	}
+}
+
+// writeRecord writes a small file wholly or not at all, but for a power cut.
+func writeRecord(path string, data []byte) error {
+	fresh := path + ".new"
+	if err := os.WriteFile(fresh, data, 0o600); err != nil {
+		return fmt.Errorf("write task record: %w", err)
+	}
+	if err := os.Rename(fresh, path); err != nil {
+		return fmt.Errorf("write task record: %w", err)
+	}
+	return nil
+}
