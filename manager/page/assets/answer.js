@@ -1,5 +1,5 @@
 // Keeps an answer of the API for a part of the page.
-import { useEffect, useRef, useState } from "./view.js";
+import { useEffect, useRef, useState, useTick } from "./view.js";
 import { ask, address } from "./ask.js";
 
 // useAnswer asks when the address is another one, and again after each change of what the
@@ -28,3 +28,6 @@ export function useAnswer(path, query, changed) {
   useEffect(() => () => { state.gone = true; }, []);
   return answer;
 }
+
+// useRenewed is useAnswer for what the stream does not tell of: it asks every 5 s.
+export const useRenewed = (path) => useAnswer(path, {}, Math.floor(useTick(5) / 5000));

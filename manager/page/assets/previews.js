@@ -1,25 +1,24 @@
 // Previews of pull requests, as `gitswarm preview ls` lists them.
-import { html, Address, Missing, useTick, Word } from "./view.js";
-import { short, span } from "./time.js";
+import { html, Address, Missing, Word } from "./view.js";
+import { now, short, span } from "./time.js";
 import { Act } from "./act.js";
-import { useAnswer } from "./answer.js";
+import { useRenewed } from "./answer.js";
 
 export function Previews() {
-  const time = useTick(5);
-  const [previews, problem] = useAnswer("v1/previews", {}, time);
+  const [previews, problem] = useRenewed("v1/previews");
   return html`
     <h1 tabindex="-1">Previews</h1>
     ${problem && html`<${Missing} problem=${problem} />`}
     ${previews?.length === 0 && html`<p class="muted">There is none. <code>gitswarm preview apply</code> runs the stacks of a pull request beside production.</p>`}
-    ${previews?.length > 0 && html`<table class="listed">
+    ${previews?.length > 0 && html`<table class="previews listed">
       <thead><tr><th>Name</th><th>Runtime</th><th>Revision</th><th>Ends in</th><th>Stacks</th><th>Addresses</th><th>Actions</th></tr></thead>
       <tbody>${previews.map((preview) => html`<tr key=${preview.source + preview.name}>
         <th scope="row">${preview.name}</th>
         <td><${Word} word=${preview.runtime} /></td>
         <td class="revision">${short(preview.revision)}</td>
-        <td>${span(Date.parse(preview.until) - time)}</td>
+        <td data-label="left">${span(Date.parse(preview.until) - now())}</td>
         <td>${preview.stacks.map((name) => html`<a href="#/stacks/${encodeURIComponent(name)}">${name}</a> `)}</td>
         <td>${preview.urls.map((url) => html`<${Address} url=${url} /> `)}</td>
-        <td class="acts"><${Act} command="gitswarm preview extend ${preview.name}" /><${Act} command="gitswarm preview rm ${preview.name}" /></td>
+        <td><${Act} typed command="gitswarm preview extend ${preview.name}" /><${Act} typed command="gitswarm preview rm ${preview.name}" /></td>
       </tr>`)}</tbody></table>`}`;
 }

@@ -1,13 +1,12 @@
 // Host names: which service answers, and by which certificate.
-import { html, Missing, useTick } from "./view.js";
-import { span } from "./time.js";
+import { html, Missing } from "./view.js";
+import { now, span } from "./time.js";
 import { Act } from "./act.js";
-import { useAnswer } from "./answer.js";
+import { useRenewed } from "./answer.js";
 
 export function Routes() {
-  const time = useTick(5);
-  const [routes, problem] = useAnswer("v1/routes", {}, time);
-  const [certificates] = useAnswer("v1/certificates", {}, time);
+  const [routes, problem] = useRenewed("v1/routes");
+  const [certificates] = useRenewed("v1/certificates");
   return html`
     <h1 tabindex="-1">Host names</h1>
     ${problem && html`<${Missing} problem=${problem} />`}
@@ -28,9 +27,12 @@ export function Routes() {
         <thead><tr><th>Host</th><th>Issuer</th><th>Expires in</th><th>Problem</th></tr></thead>
         <tbody>${certificates.map((each) => html`<tr key=${each.host}>
           <th scope="row">${each.host}</th>
-          <td>${each.issuer || "–"}</td>
-          <td>${each.expires ? span(Date.parse(each.expires) - time) : "–"}</td>
-          <td class="message">${each.problem} ${each.problem && html`<${Act} command="gitswarm cert retry ${each.host}" />`}</td>
+          <td>${issuerOf(each.issuer)}</td>
+          <td data-label=${each.expires && "left"}>${each.expires ? span(Date.parse(each.expires) - now()) : "–"}</td>
+          <td class="message">${each.problem} ${each.problem && html`<${Act} typed command="gitswarm cert retry ${each.host}" />`}</td>
         </tr>`)}</tbody></table>`}
     </section>`;
 }
+
+// issuerOf names an ACME server by its host.
+const issuerOf = (issuer) => (URL.canParse(issuer) && new URL(issuer).host) || issuer || "–";
