@@ -299,6 +299,8 @@ func TestAViewerActsOnNothing(t *testing.T) {
 	v.login("viewer")
 	v.press("wiki")
 	v.read("waits for approval")
+	v.press("Changes")
+	v.read("Plans ask for role ci.")
 	acts, err := chromedp.Run(v.ctx, chromedp.Evaluate[int](`document.querySelectorAll("details.acts, .act button").length`))
 	if err != nil || acts > 0 {
 		t.Errorf("a viewer gets %d buttons, %v", acts, err)

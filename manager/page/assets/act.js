@@ -1,10 +1,11 @@
-// A button that runs a command. Where containers stop, it asks first.
+// A button that runs a command. Where containers stop, it asks first. With typed, the command
+// stands beside it: a tooltip needs a mouse.
 import { html, useEffect, useRef, useState } from "./view.js";
 import { live } from "./live.js";
 import { act, ask } from "./ask.js";
 import { may, runOf } from "./commands.js";
 
-export function Act({ command, name, main }) {
+export function Act({ command, name, main, typed }) {
   const [asked, setAsked] = useState(false);
   const [said, say] = useState(null);
   const run = runOf(command);
@@ -20,6 +21,7 @@ export function Act({ command, name, main }) {
   };
   return html`<span class="act">
     <button class=${main ? "main" : ""} onClick=${() => (run.asks ? setAsked(true) : go())} title=${command}>${name ?? run.name}</button>
+    ${typed && html`<code>${command}</code>`}
     <span role="status" class=${said?.bad ? "bad" : "muted"}>${said?.text}</span>
     ${asked && html`<${Question} run=${run} command=${command} yes=${go} no=${() => setAsked(false)} />`}
   </span>`;

@@ -1,10 +1,11 @@
 // What happened, as `gitswarm events` says it; new events come on top.
 import { html, Missing, useEffect, useState } from "./view.js";
-import { day, clock } from "./time.js";
+import { ago, clock, day, now } from "./time.js";
 import { follow } from "./follow.js";
 
 const mostKept = 200;
 const keyOf = (event) => event.index + event.kind + event.text;
+const when = (at) => (new Date(at).toDateString() === new Date(now()).toDateString() ? clock(at) : ago(at));
 
 export function Events({ stack }) {
   const [events, setEvents] = useState([]);
@@ -24,7 +25,7 @@ export function Events({ stack }) {
   return html`<section aria-labelledby="events"><h2 id="events">Events</h2>
     ${problem && html`<${Missing} problem=${problem} />`}
     <ol class="events">${events.map((event) => html`<li key=${keyOf(event)}>
-      <time class="muted" datetime=${event.at} title=${day(event.at)}>${clock(event.at)}</time> <span class="kind muted">${event.kind}</span> <span>${event.text}</span>
+      <time class="muted" datetime=${event.at} title=${day(event.at)}>${when(event.at)}</time> <span class="kind muted">${event.kind}</span> <span>${event.text}</span>
     </li>`)}</ol>
     ${!events.length && !problem && html`<p class="muted">None is kept.</p>`}
   </section>`;

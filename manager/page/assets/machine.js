@@ -11,8 +11,7 @@ export function Machine({ names: [name] }) {
   const [tasks, problem] = useAnswer("v1/tasks", { node: name }, live.tasks.get(name));
   return html`
     <p class="back"><a href="#/">Overview</a></p>
-    <div class="line"><h1 tabindex="-1">${name}</h1>${node && html`<${Word} word=${node.state} /><${Word} word=${node.availability} />
-      ${(node.availability === "active" ? ["drain", "pause"] : ["activate"]).map((verb) => html`<${Act} key=${verb} command="gitswarm node ${verb} ${name}" />`)}`}</div>
+    <div class="line"><h1 tabindex="-1">${name}</h1>${node && html`<${Word} word=${node.state} /><${Word} word=${node.availability} />`}</div>
     ${node && html`<dl class="facts">
       <div><dt>Role</dt><dd>${node.role}${node.leader && ", leads"}</dd></div>
       <div><dt>Address</dt><dd>${node.address || "–"}</dd></div>
@@ -20,7 +19,10 @@ export function Machine({ names: [name] }) {
       <div><dt>Build</dt><dd>${node.build || "–"}</dd></div>
       <div><dt>Joined</dt><dd>${ago(node.joined)}</dd></div>
       ${node.labels && html`<div><dt>Labels</dt><dd>${Object.entries(node.labels).map((pair) => pair.join("=")).join(", ")}</dd></div>`}
-    </dl>`}
+    </dl>
+    <div class="line tools">
+      ${(node.availability === "active" ? ["drain", "pause"] : ["activate"]).map((verb) => html`<${Act} key=${verb} typed command="gitswarm node ${verb} ${name}" />`)}
+    </div>`}
     <section aria-labelledby="tasks"><h2 id="tasks">Tasks</h2>
       ${problem ? html`<${Missing} problem=${problem} />` : html`<${Tasks} tasks=${tasks} />`}
     </section>`;

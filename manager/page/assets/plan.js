@@ -27,7 +27,9 @@ export function Plan() {
 export function Changes({ stack }) {
   const approve = stack.problem?.plan && `gitswarm approve ${stack.problem.plan}`;
   return html`<section aria-label="Changes">
-    ${may(live.viewer, "ci") && html`<${Planned} key=${stack.head} given=${{ stack: stack.name, ...(!live.viewer.source && { source: stack.source }) }} />`}
+    ${may(live.viewer, "ci")
+      ? html`<${Planned} key=${stack.head} given=${{ stack: stack.name, ...(!live.viewer.source && { source: stack.source }) }} />`
+      : html`<p>Plans ask for role ci. <a href="#/stacks/${encodeURIComponent(stack.name)}/history">The history</a> shows what rollouts changed.</p>`}
     ${approve && html`<p class="line tools"><${Act} main command=${approve} /><code>${approve}</code></p>`}
   </section>`;
 }

@@ -32,7 +32,8 @@ function Help({ command, subject, of }) {
   const [place, name] = command.startsWith("gitswarm approve") && live.stacks.has(subject)
     ? [`stacks/${encodeURIComponent(subject)}/changes`, "Review"] : placeOf(command) ?? [];
   if (!place) return html`<${Act} command=${command} />`;
-  return place !== `stacks/${encodeURIComponent(of)}` && html`<a href="#/${place}">${name}</a>`;
+  const here = place === `stacks/${encodeURIComponent(of)}` || location.hash === `#/${place}`;
+  return !here && html`<a href="#/${place}">${name}</a>`;
 }
 
 // Subject leads to the stack or machine of that name.

@@ -1,4 +1,4 @@
-// What the containers of a stack or machine use: processor, memory and network, as small charts.
+// What the containers of a stack use: processor, memory and network, as small charts.
 import { html, Missing, useEffect, useRef, useState } from "./view.js";
 import { ask } from "./ask.js";
 import { bytes } from "./bytes.js";
@@ -15,7 +15,7 @@ export function Usage({ stack }) {
   const [points, problem] = usePoints(stack.name);
   if (problem) return html`<${Missing} problem=${problem} />`;
   return html`<section aria-label="Usage" class="usage">
-    ${kinds.map((kind) => html`<${Chart} key=${kind.name} kind=${kind} times=${points.map((point) => point.at)} values=${points.map((point) => point[kind.name])} />`)}
+    ${kinds.map((kind) => html`<${Chart} key=${kind.name} kind=${kind} points=${points.filter((point) => kind.name in point)} />`)}
     ${points.length < 2 && html`<p class="muted" role="status">Measuring…</p>`}
   </section>`;
 }
@@ -65,25 +65,28 @@ function sumOf(usages, before) {
 }
 
 // Chart draws a line. uPlot is loaded once a chart is looked at.
-function Chart({ kind, times, values }) {
+function Chart({ kind, points }) {
+  const times = points.map((point) => point.at), values = points.map((point) => point[kind.name]);
   const box = useRef(), plot = useRef();
   useEffect(() => {
     const place = box.current;
+    const dark = matchMedia("(prefers-color-scheme: dark)");
+    dark.onchange = () => plot.current?.redraw();
     let gone = false, watch;
     load().then((UPlot) => {
       if (gone) return;
-      const style = getComputedStyle(place);
+      const colour = (name) => () => getComputedStyle(place).getPropertyValue(name);
       plot.current = new UPlot({
         width: place.clientWidth, height: 90, cursor: { show: false }, legend: { show: false }, padding: [6, 0, 0, 0],
         scales: { y: { range: (_, __, most) => [0, most > 0 ? most * 1.15 : 1] } }, axes: [{ show: false }, { show: false }],
-        series: [{}, { stroke: style.getPropertyValue("--accent"), width: 1.5, fill: style.getPropertyValue("--shade"), points: { show: false } }],
+        series: [{}, { stroke: colour("--accent"), width: 1.5, fill: colour("--shade"), points: { show: false } }],
       }, [[], []], place);
       watch = new ResizeObserver(() => plot.current.setSize({ width: place.clientWidth, height: 90 }));
       watch.observe(place);
     });
-    return () => { gone = true; watch?.disconnect(); plot.current?.destroy(); };
+    return () => { gone = true; dark.onchange = null; watch?.disconnect(); plot.current?.destroy(); };
   }, []);
-  useEffect(() => plot.current?.setData([times, values.map((value) => value ?? null)]), [times.at(-1), plot.current]);
+  useEffect(() => plot.current?.setData([times, values]), [times.at(-1), plot.current]);
   const last = values.at(-1);
   return html`<figure>
     <figcaption><span class="muted">${kind.name}</span> <strong>${last === undefined ? "–" : kind.write(last)}</strong></figcaption>

@@ -44,6 +44,8 @@ type state struct {
 	tasks  map[swarm.StackName][]swarm.Task
 	events []swarm.Event
 	tokens []swarm.UserToken
+
+	endpoints []swarm.Endpoint
 }
 
 // New returns a cluster of so many machines without a stack.
@@ -165,7 +167,7 @@ func (v view) Now() time.Time                          { return time.Now().UTC()
 func (v view) Stacks() []swarm.StackRecord             { return v.stacks }
 func (v view) Tasks(name swarm.StackName) []swarm.Task { return v.tasks[name] }
 func (v view) Nodes() []swarm.Node                     { return v.nodes }
-func (v view) Endpoints() []swarm.Endpoint             { return nil }
+func (v view) Endpoints() []swarm.Endpoint             { return v.endpoints }
 func (v view) Networks() []swarm.AllocatedNetwork      { return nil }
 func (v view) Volumes() []swarm.KeptVolume             { return nil }
 func (v view) Grants() []swarm.Grant                   { return nil }

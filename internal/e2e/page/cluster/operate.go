@@ -194,8 +194,9 @@ func (c manager) ApplyPreview(context.Context, api.PreviewOrder, string) (l api.
 func (c manager) EndPreview(context.Context, swarm.SourceID, string, string) ([]swarm.StackName, error) {
 	return nil, nil
 }
-func (c manager) ExtendPreview(context.Context, swarm.SourceID, string, time.Duration, string) (t time.Time, err error) {
-	return t, nil
+func (c manager) ExtendPreview(_ context.Context, _ swarm.SourceID, name string, _ time.Duration, by string) (time.Time, error) {
+	c.asked("extend %s by %s", name, by)
+	return time.Now().Add(72 * time.Hour), nil
 }
 
 // hosts has the certificates of two host names.

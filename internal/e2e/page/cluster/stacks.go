@@ -177,6 +177,25 @@ func (c *Cluster) Hold(name swarm.StackName, commit Commit, problem swarm.Proble
 	})
 }
 
+// Route has a service answer a host name.
+func (c *Cluster) Route(service swarm.ServiceID, host string) {
+	route := swarm.Route{Name: service.Name(), Rule: swarm.RouteRule{Match: swarm.MatchHost, Values: []string{host}}, Plain: true, TLS: true, Port: 8080}
+	c.change(func(s *state) {
+		s.endpoints = append(slices.Clip(s.endpoints), swarm.Endpoint{Service: service, Routes: []swarm.Route{route}})
+	})
+}
+
+// Preview runs a commit beside a stack, for three days.
+func (c *Cluster) Preview(name string, of swarm.StackName, commit Commit) {
+	stack := swarm.StackName(name+"-") + of
+	c.Run(stack, commit, time.Minute)
+	c.change(func(s *state) {
+		s.record(stack, func(r *swarm.StackRecord) {
+			r.Source, r.Preview = "", &swarm.Preview{Name: name, Source: source, Until: time.Now().Add(72 * time.Hour)}
+		})
+	})
+}
+
 // Lose has a machine go down.
 func (c *Cluster) Lose(hostname string) {
 	c.change(func(s *state) {
