@@ -73,6 +73,13 @@ type origin interface {
 	stream() (io.ReadWriteCloser, []byte)
 }
 
+// mayWait reports whether a body may take long to begin, or one of known length to go on:
+// what there is has to be sent first.
+func (a *answer) mayWait() bool {
+	from, _ := a.body.(*http1.Body)
+	return a.from != nil && (from == nil || !from.Waiting())
+}
+
 func (a *answer) end(whole bool) {
 	if a.from != nil {
 		a.from.end(whole)

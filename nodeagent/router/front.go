@@ -30,6 +30,7 @@ type front struct {
 	silence   time.Duration // that a client may send nothing of a body
 	roomMade  time.Time     // see makeRoom
 	leaving   atomic.Bool   // no further request on connections that are there
+	large     atomic.Int32  // buffers that answers have taken
 	done      sync.WaitGroup
 }
 

@@ -252,8 +252,8 @@ func (s *stream) copy(x *exchange, a *answer) error {
 	defer buffers.Put(b)
 	from, _ := a.body.(*http1.Body)
 	flusher, _ := s.w.(http.Flusher)
-	if a.Length < 0 && (from == nil || !from.Waiting()) {
-		flusher.Flush() // what comes first may take long
+	if a.mayWait() {
+		flusher.Flush()
 	}
 	for {
 		n, err := a.body.Read(b[:])
@@ -267,7 +267,7 @@ func (s *stream) copy(x *exchange, a *answer) error {
 		if err != nil {
 			return err
 		}
-		if a.Length < 0 {
+		if a.Length < 0 || a.mayWait() {
 			flusher.Flush()
 		}
 	}

@@ -3,17 +3,10 @@ package router
 import (
 	"errors"
 	"io"
-	"net"
 	"os"
-	"sync"
 
 	"github.com/gitswarm/gitswarm/internal/http1"
 )
-
-// buffer is for bodies on their way.
-type buffer [32 << 10]byte
-
-var buffers = sync.Pool{New: func() any { return new(buffer) }}
 
 // tell passes on an answer that another one follows.
 func (c *connection) tell(h *http1.Head) error {
@@ -63,35 +56,36 @@ func (c *connection) answer(x *exchange, a *answer) error {
 	case h.Length < 0:
 		return c.sendOpen(x, a, b, out)
 	}
-	return c.sendSized(x, a, b, out)
+	return c.sendSized(x, a, b[:], out)
 }
 
 // sendSized sends a body whose length the head says.
-func (c *connection) sendSized(x *exchange, a *answer, b *buffer, out []byte) error {
+func (c *connection) sendSized(x *exchange, a *answer, room, out []byte) error {
 	left := a.Length
 	from, _ := a.body.(*http1.Body)
-	if len(out) > len(b)/2 { // a head that long is rare
+	if from != nil {
+		ready := from.Ready(max(0, len(room)-len(out)))
+		out, left, x.sent = append(out, ready...), left-int64(len(ready)), x.sent+int64(len(ready))
+	}
+	if left > 0 && (a.mayWait() || len(out) > len(room)/2) {
 		if err := c.send(out); err != nil {
 			return err
 		}
-		out = b[:0]
+		out = room[:0]
 	}
-	if from != nil {
-		ready := from.Ready(len(b) - len(out))
-		out = append(out, ready...)
-		left -= int64(len(ready))
-		x.sent += int64(len(ready))
-	}
-	for left > 0 {
-		if l, is := a.from.(*link); is && from != nil && left >= spliceFrom && c.conn == net.Conn(c.tcp) && len(l.in.Buffered()) == 0 {
-			if err := c.send(out); err != nil {
-				return err
-			}
+	if left >= long && len(out) == 0 {
+		if l, is := a.from.(*link); is && from != nil && !c.secure && !from.Waiting() {
 			return c.splice(x, l, left)
 		}
-		n, err := a.body.Read(b[len(out):])
+		if more := c.front.takeLarge(); more != nil {
+			defer c.front.returnLarge(more)
+			room, out = more[:len(more)-forRecords], more[:0]
+		}
+	}
+	for left > 0 {
+		n, err := a.body.Read(room[len(out):])
 		n = int(min(int64(n), left))
-		out, left, x.sent = b[:len(out)+n], left-int64(n), x.sent+int64(n)
+		out, left, x.sent = room[:len(out)+n], left-int64(n), x.sent+int64(n)
 		if err != nil && left > 0 {
 			return c.sendRest(out, err)
 		}
@@ -99,14 +93,15 @@ func (c *connection) sendSized(x *exchange, a *answer, b *buffer, out []byte) er
 			if err := c.send(out); err != nil {
 				return err
 			}
-			out = b[:0]
+			out = room[:0]
 		}
 	}
 	return c.send(out)
 }
 
-// spliceFrom is from which length on the kernel passes a body on by itself (splice(2)).
-const spliceFrom = 128 << 10
+// long is from which length on the kernel passes a body on by itself (splice(2)). With TLS it
+// is sent in large parts.
+const long = 128 << 10
 
 func (c *connection) splice(x *exchange, l *link, left int64) error {
 	for left > 0 {
@@ -134,7 +129,7 @@ func (c *connection) sendRest(out []byte, err error) error {
 // sendPieces sends a body of unknown length as it comes.
 func (c *connection) sendPieces(x *exchange, a *answer, b *buffer, out []byte) error {
 	from, _ := a.body.(*http1.Body)
-	if from == nil || !from.Waiting() || len(out) > len(b)/2 { // what comes first may take long
+	if a.mayWait() || len(out) > len(b)/2 {
 		if err := c.send(out); err != nil {
 			return err
 		}

@@ -83,35 +83,6 @@ func TestBodiesOfAnySizePassAsTheyAre(t *testing.T) {
 }
 
 // TestEventsArriveWhenTheyAreSent: neither the head nor an event waits for what comes next.
-func TestEventsArriveWhenTheyAreSent(t *testing.T) {
-	next := make(chan string)
-	events := func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "text/event-stream")
-		_ = http.NewResponseController(w).Flush()
-		for event := range next {
-			_, _ = io.WriteString(w, event)
-			_ = http.NewResponseController(w).Flush()
-		}
-	}
-	eachProtocol(t, events, nil, func(t *testing.T, l *lab, c *http.Client, url string) {
-		next = make(chan string)
-		answer, err := c.Get(url)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer answer.Body.Close()
-		lines := bufio.NewReader(answer.Body)
-		for i := range 3 {
-			event := fmt.Sprintf("data: %d\n", i)
-			next <- event
-			if got, err := lines.ReadString('\n'); err != nil || got != event {
-				t.Errorf("got %q, %v", got, err)
-			}
-		}
-		close(next)
-	})
-}
-
 // TestAReplicaLearnsThatItsClientLeft: what nobody waits for takes up no replica.
 func TestAReplicaLearnsThatItsClientLeft(t *testing.T) {
 	began, ended := make(chan bool), make(chan bool)

@@ -52,11 +52,6 @@ func (w *wire) flush() error {
 	return err
 }
 
-// records is for a buffer's bytes with what TLS adds to them.
-type records [len(buffer{}) + 1<<10]byte
-
-var recordBuffers = sync.Pool{New: func() any { return new(records) }}
-
 // send sends a part of an answer at once, by one write.
 func (c *connection) send(part []byte) error {
 	secure, is := c.conn.(*tls.Conn)
@@ -64,10 +59,16 @@ func (c *connection) send(part []byte) error {
 		_, err := c.tcp.Write(part)
 		return err
 	}
-	room := recordBuffers.Get().(*records)
-	defer recordBuffers.Put(room)
 	w := secure.NetConn().(*wire)
-	w.gather(room[:])
+	if len(part) <= len(buffer{}) {
+		room := recordBuffers.Get().(*records)
+		defer recordBuffers.Put(room)
+		w.gather(room[:])
+	} else {
+		room := largeBuffers.Get().(*large)
+		defer largeBuffers.Put(room)
+		w.gather(room[:])
+	}
 	_, err := secure.Write(part)
 	if failed := w.flush(); err == nil {
 		err = failed
