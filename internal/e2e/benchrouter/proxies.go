@@ -138,6 +138,7 @@ func (s *stage) startRouter(p *proxy, routes int) error {
 		return fmt.Errorf("listen for %s: %v", p.name, taken)
 	}
 	t := &router.Table{
+		Settings:     &router.Settings{Access: true},
 		Targets:      []router.Target{{Service: "web", Port: 80, Replicas: map[swarm.TaskID]string{"web.1": s.replica.Addr().String()}}},
 		Certificates: []router.Certificate{{Names: []string{host}, Chain: s.certificate.chain, Key: s.certificate.key}},
 	}
@@ -151,7 +152,8 @@ func (s *stage) startRouter(p *proxy, routes int) error {
 		}})
 	}
 	before := family(os.Getpid())
-	p.stop = func() error { c.End(); return nil }
+	ended := make(chan struct{})
+	p.stop = func() error { close(ended); c.End(); return nil }
 	if err := on(s.cores, func() error { return c.Serve(t) }); err != nil {
 		return err
 	}
@@ -160,7 +162,20 @@ func (s *stage) startRouter(p *proxy, routes int) error {
 			p.pid = pid
 		}
 	}
+	go takeRecords(c, ended)
 	return nil
+}
+
+// takeRecords fetches the log of requests as a daemon does, but writes it nowhere.
+func takeRecords(c *router.Client, ended <-chan struct{}) {
+	for tick := time.Tick(500 * time.Millisecond); ; {
+		select {
+		case <-tick:
+			_, _, _ = c.Access() // the clients tell of a router that fails
+		case <-ended:
+			return
+		}
+	}
 }
 
 // start runs a program until stop.
