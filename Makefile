@@ -14,7 +14,7 @@ ROUTER_ROUNDS ?= 9
 CROWD ?= 5000
 SEEDS ?= 10000
 # what make test-packages upgrades: the newest release before this commit, or a fixed commit while there is none
-BEFORE ?= $(shell git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2>/dev/null || echo 5bdd7a21881a)
+BEFORE ?= $(shell git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2>/dev/null || echo 70ee5c6e8053)
 
 .PHONY: help
 help: ## list the targets

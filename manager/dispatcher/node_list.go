@@ -72,6 +72,10 @@ const routesLevel = 10
 // idleLevel is that of the first build whose nodes tell of requests for previews.
 const idleLevel = 12
 
+// givesPortsLevel is that of the first build whose nodes give ports back to Docker while their
+// stack runs. Others keep them until it stops.
+const givesPortsLevel = 14
+
 // understood is a list as the session's agent understands it. Older builds would drop
 // what they do not know, and find another hash than the manager's.
 func (s *session) understood(nodes []swarm.AssignedNode) []swarm.AssignedNode {
@@ -92,6 +96,9 @@ func (s *session) understood(nodes []swarm.AssignedNode) []swarm.AssignedNode {
 // partOf is the session's part of a stack, as its agent understands it.
 func (s *session) partOf(b *stackIndex, stack swarm.StackName) swarm.Assignment {
 	part := b.parts[stack].part(s.node, b.isOn(s.node))
+	if s.level < givesPortsLevel {
+		part = keepingPorts(part)
+	}
 	if s.level >= idleLevel && s.routes {
 		return part
 	}
@@ -114,6 +121,18 @@ func (s *session) partOf(b *stackIndex, stack swarm.StackName) swarm.Assignment 
 				}
 			}
 		}
+	}
+	return part
+}
+
+// keepingPorts is a part without a word of ports that go back to Docker.
+func keepingPorts(part swarm.Assignment) swarm.Assignment {
+	part.Tasks, part.Services = slices.Clone(part.Tasks), slices.Clone(part.Services) // other sessions share them
+	for i := range part.Tasks {
+		part.Tasks[i].GivesPorts = false
+	}
+	for i := range part.Services {
+		part.Services[i].GivesPorts = false
 	}
 	return part
 }

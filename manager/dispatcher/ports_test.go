@@ -21,14 +21,13 @@ func TestNodesHearThatPortsGoBackToDocker(t *testing.T) {
 		Decision:  swarm.Decision{Stack: "shop", Version: record.Version},
 		Endpoints: []swarm.Endpoint{{Service: "shop/web", Ports: []swarm.Port{{Published: 80, Target: 80}}}},
 	}})
-	node := m.joinAs("n2", swarm.TakesPortsLevel)
-	hears := func(gives bool) func() bool {
-		return func() bool {
-			services := node.now().Assignment.Services
-			return len(services) == 1 && services[0].TakesPorts && services[0].GivesPorts == gives
-		}
+	hears := func(now []swarm.AssignedService, gives bool) bool {
+		return len(now) == 1 && now[0].TakesPorts && now[0].GivesPorts == gives
 	}
-	within(t, "the node takes the port", hears(false))
+	node := m.joinAs("n2", givesPortsLevel)
+	within(t, "the node takes the port", func() bool { return hears(node.now().Assignment.Services, false) })
 	apply(swarm.ToDocker)
-	within(t, "the node gives it back", hears(true))
+	within(t, "the node gives it back", func() bool { return hears(node.now().Assignment.Services, true) })
+	older := m.joinAs("n3", givesPortsLevel-1)
+	within(t, "an older node keeps it", func() bool { return hears(older.now().Assignment.Services, false) })
 }
