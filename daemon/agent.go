@@ -96,6 +96,9 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	if err != nil {
 		return err
 	}
+	if err := d.config.mountHostKeys(); err != nil {
+		return errors.Join(err, containers.Close())
+	}
 	rebooted, err := d.config.rebooted()
 	if err != nil {
 		return errors.Join(err, containers.Close())
@@ -109,7 +112,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	requests := accesslog.New(d.config.accessDir(), d.config.Log)
 	luck := rand.Float64() // once: RenewAt is asked again and again
 	agent := nodeagent.New(nodeagent.Config{
-		Node: now.node(), Dir: filepath.Join(d.config.DataDir, "agent"), Runtime: containers, Network: links, Router: routes, HTTP: http, Requests: requests, Keys: filepath.Join(d.config.RunDir, "hosts"),
+		Node: now.node(), Dir: filepath.Join(d.config.DataDir, "agent"), Runtime: containers, Network: links, Router: routes, HTTP: http, Requests: requests, Keys: d.config.hostKeysDir(),
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			if filepath.IsAbs(address) {
 				return new(net.Dialer).DialContext(ctx, "unix", address)

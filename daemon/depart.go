@@ -14,6 +14,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/durable"
 	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/tmpfs"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -136,7 +137,7 @@ func clearNode(ctx context.Context, config Config) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("list containers: %w", err), containers.Close())
 	}
-	var errs []error
+	errs := []error{tmpfs.Remove(config.hostKeysDir())}
 	for _, container := range found {
 		errs = append(errs, containers.Remove(ctx, container.ID))
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/gitswarm/gitswarm/internal/supervisor"
+	"github.com/gitswarm/gitswarm/internal/tmpfs"
 	"github.com/gitswarm/gitswarm/nodeagent"
 	"github.com/gitswarm/gitswarm/nodeagent/router"
 )
@@ -28,6 +29,21 @@ func openRouter(config Config) (*router.Client, error) {
 		return nil, fmt.Errorf("open router: %w", err)
 	}
 	return router.NewClient(keeper), nil
+}
+
+// hostKeysDir has the private keys of host names and the secret parts of routes. It is
+// memory of its own, because RunDir may be swapped out or lie on a disk.
+func (c Config) hostKeysDir() string { return filepath.Join(c.RunDir, "hosts") }
+
+// hostKeysSize has room for some 30,000 certificates. Only what is used takes memory.
+const hostKeysSize = 256 << 20
+
+// mountHostKeys keeps the keys that an earlier daemon had: no manager may answer.
+func (c Config) mountHostKeys() error {
+	if err := tmpfs.Keep(c.hostKeysDir(), hostKeysSize); err != nil {
+		return fmt.Errorf("keep the keys of host names in memory: %w", err)
+	}
+	return nil
 }
 
 // accessDir keeps which requests came by host name.

@@ -48,7 +48,7 @@ func TestEachMountOptionReachesTheKernel(t *testing.T) {
 		}
 
 		memory := swarm.Mount{Kind: swarm.MountTmpfs, Target: "/a", Options: flags.Draw(t, "flags"), Size: rapid.Int64Range(0, 2).Draw(t, "size"), ReadOnly: rapid.Bool().Draw(t, "read-only")}
-		got := tmpfs(memory).Options
+		got := tmpfsMount(memory).Options
 		for _, o := range got {
 			if slices.Contains(got, "no"+o) {
 				t.Fatalf("%+v has %s and its opposite: %q", memory, o, got)

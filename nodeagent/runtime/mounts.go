@@ -23,7 +23,7 @@ func (b *blueprint) setMounts(s *specs.Spec) {
 	own := slices.Clone(b.mounts)
 	for _, m := range b.Spec.Mounts {
 		if m.Kind == swarm.MountTmpfs {
-			own = append(own, tmpfs(m))
+			own = append(own, tmpfsMount(m))
 		}
 	}
 	if b.Spec.Init || b.Spec.Waits() {
@@ -65,9 +65,9 @@ func hostBind(p string) specs.Mount {
 	return specs.Mount{Type: "bind", Source: p, Destination: p, Options: []string{"rbind", "rprivate"}}
 }
 
-// tmpfs is memory that one container sees. What Docker forbids there is
+// tmpfsMount is memory that one container sees. What Docker forbids there is
 // forbidden unless the spec's options allow it.
-func tmpfs(m swarm.Mount) specs.Mount {
+func tmpfsMount(m swarm.Mount) specs.Mount {
 	options := []string{"nosuid", "nodev", "noexec"}
 	for _, o := range m.Options {
 		allow, ok := map[string]string{"suid": "nosuid", "dev": "nodev", "exec": "noexec"}[o]

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/tmpfs"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -44,7 +45,7 @@ func (l *life) exchangeFiles(ctx context.Context, dir string, files []swarm.File
 	if err := mountMemory(dir, files, contents); err != nil {
 		return fmt.Errorf("mount memory: %w", err)
 	}
-	defer func() { _ = unmountAll(dir) }() // or it goes with the task
+	defer func() { _ = tmpfs.Unmount(dir) }() // or it goes with the task
 
 	exchanges := make([]exchange, 0, len(files))
 	defer func() {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/conceal"
+	"github.com/gitswarm/gitswarm/internal/tmpfs"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -157,24 +158,11 @@ func unmountTask(runDir string) error {
 	}
 
 	for _, target := range targets {
-		if err := unmountAll(target); err != nil {
+		if err := tmpfs.Unmount(target); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// unmountAll takes away all that is mounted on target.
-func unmountAll(target string) error {
-	for { // EINVAL: nothing is mounted there any more
-		err := unix.Unmount(target, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
-		if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) {
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("unmount %s: %w", target, err)
-		}
-	}
 }
 
 // etc writes the files of /etc that the node knows better than the image.
@@ -273,23 +261,13 @@ func (r *Runtime) files(b *blueprint) ([]specs.Mount, error) {
 func executable(f swarm.File) bool { return f.Kind != swarm.FileSecret && f.Mode&0o111 != 0 }
 
 // mountMemory mounts a tmpfs on dir that has room for the files.
-// It is kept out of swap where the kernel can (6.4).
 func mountMemory(dir string, files []swarm.File, contents map[swarm.Digest][]byte) error {
 	const page = 4096
 	size := 16 * page
 	for _, f := range files {
 		size += (len(contents[f.Content])/page + 2) * page
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	options := fmt.Sprintf("mode=0700,size=%d", size)
-	flags := uintptr(unix.MS_NODEV | unix.MS_NOSUID | unix.MS_NOEXEC)
-	err := unix.Mount("gitswarm", dir, "tmpfs", flags, options+",noswap")
-	if errors.Is(err, unix.EINVAL) {
-		err = unix.Mount("gitswarm", dir, "tmpfs", flags, options)
-	}
-	return err
+	return tmpfs.Mount(dir, size)
 }
 
 func writeFile(path string, data []byte, f swarm.File) error {

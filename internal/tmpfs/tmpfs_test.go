@@ -1,0 +1,135 @@
+package tmpfs
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+const size = 1 << 20
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// folder is one that is not there yet, and alone in the one above it.
+func folder(t *testing.T) string {
+	if os.Geteuid() != 0 {
+		t.Skip("mounting needs root")
+	}
+	dir := filepath.Join(t.TempDir(), "keys")
+	t.Cleanup(func() { must(t, Unmount(dir)) })
+	return dir
+}
+
+func write(t *testing.T, dir, name, text string) {
+	t.Helper()
+	must(t, os.MkdirAll(dir, 0o700))
+	must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+}
+
+// holds checks all files of dir and beside it.
+func holds(t *testing.T, dir, want string) {
+	t.Helper()
+	files, err := filepath.Glob(dir + "*/*")
+	must(t, err)
+	var got []string
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		must(t, err)
+		got = append(got, strings.TrimPrefix(file, filepath.Dir(dir)+"/")+"="+string(text))
+	}
+	if got := strings.Join(got, " "); got != want {
+		t.Errorf("the files are %q, want %q", got, want)
+	}
+}
+
+// mounts are the lines that the kernel has for dir.
+func mounts(t *testing.T, dir string) (lines []string) {
+	t.Helper()
+	text, err := os.ReadFile("/proc/self/mounts")
+	must(t, err)
+	for line := range strings.Lines(string(text)) {
+		if strings.Fields(line)[1] == dir {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+func TestMemoryIsKeptOutOfSwap(t *testing.T) {
+	dir := folder(t)
+	var system unix.Utsname
+	must(t, unix.Uname(&system))
+	var major, minor int
+	_, err := fmt.Sscanf(unix.ByteSliceToString(system.Release[:]), "%d.%d", &major, &minor)
+	must(t, err)
+	if major < 6 || major == 6 && minor < 4 {
+		t.Skip("noswap needs Linux 6.4")
+	}
+	must(t, Mount(dir, size))
+	if got := mounts(t, dir); len(got) != 1 || !strings.Contains(got[0], " tmpfs ") || !strings.Contains(got[0], "noswap") {
+		t.Errorf("the mounts are %q", got)
+	}
+}
+
+func TestFilesOfAPlainFolderMoveIntoMemoryAndStayThere(t *testing.T) {
+	dir := folder(t)
+	write(t, dir, "a", "key")
+	onDisk, err := os.Open(filepath.Join(dir, "a"))
+	must(t, err)
+	defer onDisk.Close()
+
+	for range 2 { // as with each start of a daemon
+		must(t, Keep(dir, size))
+		holds(t, dir, "keys/a=key")
+		if got := mounts(t, dir); len(got) != 1 {
+			t.Errorf("the mounts are %q", got)
+		}
+	}
+	if left, err := io.ReadAll(onDisk); err != nil || string(left) != "\x00\x00\x00" {
+		t.Errorf("the disk has %q, %v", left, err)
+	}
+	must(t, Unmount(dir))
+	holds(t, dir, "")
+}
+
+func TestAMoveThatACrashEndedIsCompleted(t *testing.T) {
+	t.Run("before the mount", func(t *testing.T) {
+		dir := folder(t)
+		write(t, dir+aside, "a", "one")
+		write(t, dir, "b", "two")
+		must(t, Keep(dir, size))
+		holds(t, dir, "keys/a=one keys/b=two")
+	})
+	t.Run("after it", func(t *testing.T) {
+		dir := folder(t)
+		must(t, Mount(dir, size))
+		write(t, dir, "a", "one")
+		write(t, dir+aside, "a", "\x00\x00\x00")
+		write(t, dir, "b"+aside, "t")
+		write(t, dir+aside, "b", "two")
+		must(t, Keep(dir, size))
+		holds(t, dir, "keys/a=one keys/b=two")
+	})
+}
+
+func TestRemoveLeavesNothing(t *testing.T) {
+	dir := folder(t)
+	must(t, Remove(dir)) // there is nothing yet
+	must(t, Keep(dir, size))
+	write(t, dir, "a", "one")
+	write(t, dir+aside, "b", "two")
+	must(t, Remove(dir))
+	if left, err := os.ReadDir(filepath.Dir(dir)); err != nil || len(left) > 0 {
+		t.Errorf("%v is left, %v", left, err)
+	}
+}
