@@ -15,10 +15,11 @@ import (
 
 func clusterSetCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "set", Short: "Change the cluster's settings", Args: cobra.NoArgs,
+		Use: "set", Short: "Change the cluster's settings",
 		Long: "Change the cluster's settings. Flags that are not given change nothing. --autolock=true creates a key and prints it:\n" +
-			"managers need it after each start of their daemon (gitswarm unlock), and nobody can read their disks without it.",
-		Example: "  gitswarm cluster set --autolock=true\n  gitswarm cluster set --cert-expiry 720h --task-history 10",
+			"managers need it after each start of their daemon (gitswarm unlock), and nobody can read their disks without it.\n" +
+			"Flags without a value turn something on; on or off may follow them.",
+		Example: "  gitswarm cluster set --autolock=true\n  gitswarm cluster set --cert-expiry 720h --task-history 10\n  gitswarm cluster set --traefik-labels on",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			request, err := changedSettings(a, cmd.Flags())
 			if err != nil {
@@ -44,6 +45,7 @@ func clusterSetCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	addSettings(cmd.Flags())
+	cmd.Args = takeOnAndOff(cmd.Flags()).read
 	return a.ListFlags(cmd)
 }
 
