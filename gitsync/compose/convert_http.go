@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -50,6 +51,8 @@ func (c httpConversion) given(from types.ServiceConfig) routes.Given {
 		if http == nil {
 			given.HTTP = ""
 		}
+	} else if strings.EqualFold(c.extension("x-gitswarm", c.model.Extensions).text("http"), "false") {
+		given.HTTP = false
 	}
 	given.ContainerLabels = c.labelsAt(from.Name, "labels", from.Labels)
 	if from.Deploy != nil {

@@ -390,6 +390,7 @@ var idle = map[string][]string{
 	"include.env_file":                                        {"*"}, // no variable of the included file is in it
 	"include.env_file[]":                                      {"*"},
 	"x-gitswarm.rebalance":                                    {"never"},
+	"x-gitswarm.http":                                         {"*"}, // no labels for Traefik are drawn
 	"services.*.cgroup":                                       {"private"},
 	"services.*.cpu_period":                                   {"100000"},
 	"services.*.env_file.required":                            {"true"},

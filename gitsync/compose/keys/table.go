@@ -59,6 +59,9 @@ func topKeys() []Row {
 		honoured("x-gitswarm.rebalance", "for all services without a rebalance of their own: replicas move, one at a time, to a node that joins or comes back").of("auto"),
 		honoured("x-gitswarm.rebalance", "").of("never"),
 		refused("x-gitswarm.rebalance", "is unknown; write auto or never"),
+		honoured("x-gitswarm.http", "for all services without an http of their own: their labels for Traefik give no routes").of("false"),
+		honoured("x-gitswarm.http", "").of("true"),
+		refused("x-gitswarm.http", "is neither true nor false; write routes below x-gitswarm of a service"),
 		refused("models.**", "models are not run; run the model as a service"),
 		refused("jobs.**", "is not in this release; write a service with deploy.mode: replicated-job"),
 	}
