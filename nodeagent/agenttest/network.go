@@ -23,6 +23,9 @@ type Network struct {
 	Keys  []swarm.NodeKey            // optional: what a Set returns
 	NetNS string                     // optional: the one namespace of all endpoints
 
+	// optional: how many connections routers have to these ports of a task
+	Routed func(swarm.TaskID, []uint16) (int, error)
+
 	mu   sync.Mutex
 	last network.Config
 	sets int
@@ -58,6 +61,14 @@ func (n *Network) Set(ctx context.Context, config network.Config) (network.Reach
 		n.OnSet(config)
 	}
 	return reached, nil
+}
+
+// RoutedConnections are none unless Routed says so.
+func (n *Network) RoutedConnections(task swarm.TaskID, ports []uint16) (int, error) {
+	if n.Routed == nil {
+		return 0, nil
+	}
+	return n.Routed(task, ports)
 }
 
 // FarEnds returns one, so that there is something to carry.

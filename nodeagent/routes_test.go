@@ -1,0 +1,76 @@
+package nodeagent
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gitswarm/gitswarm/nodeagent/agenttest"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// TestAReplicaThatLeavesFinishesItsRequestsBeforeItsSignal, for at most its grace period.
+func TestAReplicaThatLeavesFinishesItsRequestsBeforeItsSignal(t *testing.T) {
+	const grace = time.Minute
+	for _, c := range []struct {
+		name   string
+		lasts  time.Duration // the request
+		err    error         // of counting
+		signal time.Duration
+	}{
+		{name: "no request"},
+		{name: "a slow request", lasts: 20 * time.Second, signal: 20 * time.Second},
+		{name: "a websocket", lasts: time.Hour, signal: grace},
+		{name: "requests that cannot be counted", lasts: time.Hour, err: errors.New("no namespace")},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			bubble(t, func(n *node) {
+				var over atomic.Bool
+				n.network.Routed = func(task swarm.TaskID, ports []uint16) (int, error) {
+					if over.Load() || task != web || !slices.Equal(ports, []uint16{8080}) {
+						return 0, nil
+					}
+					return 1, c.err
+				}
+				stop := withRoute(n, grace)
+
+				over.Store(c.lasts == 0)
+				defer time.AfterFunc(c.lasts, func() { over.Store(true) }).Stop()
+				n.manager.assign(stop)
+				synctest.Wait()
+				if got := n.network.Backends("shop/web"); len(got) != 0 {
+					n.t.Errorf("new requests go to %v", got)
+				}
+				if c.signal > 0 {
+					time.Sleep(c.signal - time.Millisecond)
+					synctest.Wait()
+					n.told()
+				}
+				time.Sleep(time.Millisecond + requestsEvery)
+				synctest.Wait()
+				n.told("stop shop/web.1.a  1m0s")
+			})
+		})
+	}
+}
+
+var _ routed = (*agenttest.Network)(nil)
+
+// withRoute runs a replica that a route leads to, and returns the assignment that stops it.
+func withRoute(n *node, grace time.Duration) (stop swarm.Assignment) {
+	spec := n.manager.spec(swarm.TaskSpec{StopGrace: grace})
+	run, stop := one(web, spec, swarm.DesiredRun), one(web, spec, swarm.DesiredStop)
+	run.Services = []swarm.AssignedService{{ID: "shop/web", Backends: []swarm.Backend{{Task: web}}, Routes: []swarm.Route{{Name: "web", Port: 8080, Plain: true}}}}
+	stop.Services = run.Services // the managers are late
+	n.manager.assign(run)
+	n.is(web, "healthy")
+	n.manager.assign(run)
+	if got := n.network.Backends("shop/web"); !slices.Equal(got, []swarm.TaskID{web}) {
+		n.t.Fatalf("backends are %v", got)
+	}
+	n.runtime.Told()
+	return stop
+}
