@@ -20,16 +20,18 @@ const everyHost = `{host: "*", port: 8080, redirect: false}`
 const httpPort = 80
 
 // TestEveryMachineAnswersByHostName although the service rolls in both orders and a
-// daemon is killed. Kept connections and new ones come from outside to every machine.
+// daemon is killed. Kept connections and new ones come from outside to every machine, and slow
+// requests are under way at each replica when it leaves.
 func TestEveryMachineAnswersByHostName(t *testing.T) {
+	const abrupt = everyHost + "\n    stop_signal: SIGKILL" // else the application finishes its requests by itself
 	c := calm(t)
-	c.route("v1", "stop-first", everyHost)
+	c.route("v1", "stop-first", abrupt)
 	for _, change := range []struct {
 		what string
 		do   func()
 	}{
-		{"a rollout, stop-first", func() { c.route("v2", "stop-first", everyHost) }},
-		{"a rollout, start-first", func() { c.route("v1", "start-first", everyHost) }},
+		{"a rollout, stop-first", func() { c.route("v2", "stop-first", abrupt) }},
+		{"a rollout, start-first", func() { c.route("v1", "start-first", abrupt) }},
 		{"the end of a daemon", func() {
 			worker := c.Hosts[managers]
 			worker.Kill()
@@ -37,8 +39,11 @@ func TestEveryMachineAnswersByHostName(t *testing.T) {
 			c.until(worker.Name+" is ready", func() bool { return c.node(c.leader(), worker).State == "ready" })
 		}},
 	} {
-		visits := c.Visit(t.Context(), httpPort)
+		visits, endUploads := c.Visit(t.Context(), httpPort), c.uploadSlowly()
 		change.do()
+		if begun, err := endUploads(); err != nil || begun == 0 {
+			t.Errorf("%s: of %d slow requests, these failed: %v", change.what, begun, err)
+		}
 		answered, failed, first := visits.Leave()
 		t.Logf("%s: %d requests", change.what, answered)
 		if failed > 0 || answered < 10 {
@@ -89,7 +94,7 @@ func TestReplicasAnswerAtThePortOfTheirRevision(t *testing.T) {
 }
 
 // TestHTTPSIsThereFromTheFirstRouteOn: without an authority, the cluster signs the
-// certificate itself, and every machine has it.
+// certificate itself, and every machine has it, with a key that no disk has in clear.
 func TestHTTPSIsThereFromTheFirstRouteOn(t *testing.T) {
 	const name = "shop.example.org"
 	c := calm(t)
@@ -129,6 +134,12 @@ func TestHTTPSIsThereFromTheFirstRouteOn(t *testing.T) {
 		c.untilAnswered(h.Name+" answers hosts that no route names by https://, too", http.StatusOK, client, "https://"+h.Address+"/", "nowhere.org")
 	}
 	expect(t, "the way to any host", c.on(c.leader(), 0, "route", "check", "nowhere.org"), "signed by the cluster itself", "no authority signs for hosts that no route names")
+
+	follower := c.others(c.leader())[0] // a manager; its stop costs no election
+	for _, h := range []*lab.Host{follower, c.Hosts[managers]} {
+		c.expectKeysInMemoryAlone(h)
+		c.untilAnswered(h.Name+" answers after a restart of its daemon", http.StatusOK, client, "https://"+h.Address+"/", "nowhere.org")
+	}
 }
 
 // untilAnswered asks a machine for a host name until it answers with a status.

@@ -37,6 +37,9 @@ func (h *Host) data() string { return filepath.Join(h.Dir, "data") }
 // State is the folder where a manager keeps the cluster's log and snapshots.
 func (h *Host) State() string { return filepath.Join(h.data(), "raft") }
 
+// RunDir is the daemon's run folder as this program reaches it, while the host has power.
+func (h *Host) RunDir() string { return fmt.Sprintf("/proc/%d/root%s", h.box.pid(), runDir) }
+
 // Folders are the flags that name the daemon's folders, for commands that look
 // there.
 func (h *Host) Folders() []string { return []string{"--data-dir", h.data(), "--run-dir", runDir} }
@@ -102,7 +105,7 @@ func (h *Host) StartDaemon(ctx context.Context, flags ...string) (err error) {
 	if h.daemon, err = h.box.start(h.log, []string{"SSL_CERT_FILE=" + h.cluster.ca}, args...); err != nil {
 		return err
 	}
-	socket := fmt.Sprintf("/proc/%d/root%s/gitswarm.sock", h.box.pid(), runDir)
+	socket := filepath.Join(h.RunDir(), "gitswarm.sock")
 	return Poll(ctx, 30*time.Second, "the daemon of "+h.Name+" answers", func() bool { return answers(socket) })
 }
 
