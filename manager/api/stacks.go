@@ -105,7 +105,7 @@ func (s stackOperations) diff(ctx context.Context, in *oneRollout) (*body[Diff],
 	if !ok {
 		return nil, shot.noStack(name)
 	}
-	diff, ok := shot.DiffOf(record, in.ID)
+	diff, ok := status.DiffOf(shot.Snapshot, record, in.ID)
 	if !ok {
 		return nil, NotFound(fmt.Sprintf("stack %s has no rollout %d", name, in.ID), fmt.Sprintf("gitswarm history %s lists those that are kept", name))
 	}

@@ -33,7 +33,7 @@ type ChangedKey struct {
 
 // DiffOf compares the rollout of that id, if the stack's history has it. It shows no value
 // that InspectStack hides.
-func (s Snapshot) DiffOf(r swarm.StackRecord, id uint64) (Diff, bool) {
+func DiffOf(s Snapshot, r swarm.StackRecord, id uint64) (Diff, bool) {
 	rollouts := r.History
 	if !r.Rollout.Phase.Ended() {
 		rollouts = slices.Concat([]swarm.Ended{{ID: r.Rollout.ID, To: r.Rollout.To, Phase: r.Rollout.Phase}}, rollouts)

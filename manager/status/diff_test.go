@@ -27,7 +27,7 @@ func only(service swarm.Service) swarm.Stack { return swarm.Stack{Services: []sw
 func expectDiff(t *testing.T, was, is swarm.Stack, want string) {
 	t.Helper()
 	shot, record := rolledOut(was, is)
-	diff, _ := shot.DiffOf(record, 2)
+	diff, _ := DiffOf(shot, record, 2)
 	got := "\n"
 	for _, part := range diff.Parts {
 		got += fmt.Sprintln(part.Kind, part.Name, part.Verb)
@@ -109,7 +109,7 @@ routes[web].steps | (encrypted) | (encrypted)
 
 	shot, record := rolledOut(only(withSecret("sesame")), only(swarm.Service{Name: "web"}), only(withSecret("sesame")))
 	for id := range uint64(3) {
-		diff, _ := shot.DiffOf(record, id+1)
+		diff, _ := DiffOf(shot, record, id+1)
 		if text, _ := json.Marshal(diff); strings.Contains(string(text), "sesame") || !strings.Contains(string(text), "env.PASSWORD") {
 			t.Errorf("secrets come or go, and the diff is %s", text)
 		}
@@ -145,7 +145,7 @@ func TestARolloutIsComparedWithTheLastHealthyOneBeforeIt(t *testing.T) {
 		web := func(replicas int) swarm.Stack { return only(swarm.Service{Name: "web", Replicas: replicas}) }
 		shot, record := rolledOut(web(1), web(2), web(3))
 		test.alter(&record)
-		diff, found := shot.DiffOf(record, test.id)
+		diff, found := DiffOf(shot, record, test.id)
 		got := diff.Against + " " + diff.Missing
 		for _, part := range diff.Parts {
 			got += part.Verb
@@ -153,7 +153,7 @@ func TestARolloutIsComparedWithTheLastHealthyOneBeforeIt(t *testing.T) {
 		if !found || strings.TrimSpace(got) != test.want {
 			t.Errorf("%s: %q, %v; want %q", claim, got, found, test.want)
 		}
-		if _, found := shot.DiffOf(record, 9); found {
+		if _, found := DiffOf(shot, record, 9); found {
 			t.Errorf("%s: a rollout that never was is found", claim)
 		}
 	}
