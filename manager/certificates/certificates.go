@@ -55,10 +55,16 @@ type Renewer struct {
 	Config
 
 	authorityOf func(swarm.CertificateSettings) authority
+	hostsOf     func(*store.View) []string
+
+	looking sync.Mutex // held for a look and for a removal: a look drops what a removal has just signed
+	issuers sync.Mutex // held from the look at an issuer to the command that changes it
 }
 
 // New returns a Renewer at rest.
-func New(config Config) *Renewer { return &Renewer{Config: config, authorityOf: authorityOf} }
+func New(config Config) *Renewer {
+	return &Renewer{Config: config, authorityOf: authorityOf, hostsOf: func(view *store.View) []string { return HostsOf(view.Endpoints()) }}
+}
 
 // Hosts returns the host names that routes answer by https://.
 type Hosts = func(context.Context, *store.View) ([]string, error)
@@ -72,7 +78,6 @@ type term struct {
 	busy    map[string][]string // names that are being ordered, by the certificate's id
 	ended   chan struct{}       // of capacity 1: an order did
 	clients map[string]client   // by directory
-	issuers sync.Mutex          // held from the look at an issuer to the command that changes it
 }
 
 // wallClock is what certificates and authorities count by. The cluster's own time may be
@@ -113,6 +118,8 @@ func (r *Renewer) Lead(ctx context.Context, hosts Hosts) error {
 
 // look does what is to be done now, and returns when to look again.
 func (t *term) look(ctx context.Context, hosts Hosts) (again time.Time, err error) {
+	t.looking.Lock()
+	defer t.looking.Unlock()
 	view, now := t.Store.View(), wallClock()
 	if !t.Store.Speaks(store.CertificatesLevel) {
 		return now.Add(time.Minute), nil // a manager of an older build could not read the log any more
@@ -162,15 +169,21 @@ func (r *Renewer) situation(view *store.View, authority authority, hosts []strin
 	return s
 }
 
+// present is the situation of all host names that routes have.
+func (r *Renewer) present() situation {
+	view := r.Store.View()
+	return r.situation(view, r.authorityOf(r.Settings(view)), r.hostsOf(view))
+}
+
 // tidy writes whether certificates are in use, and forgets those that nobody needs.
-func (t *term) tidy(ctx context.Context, plan plan) error {
+func (r *Renewer) tidy(ctx context.Context, plan plan) error {
 	for _, c := range plan.note {
-		if _, err := t.Store.Propose(ctx, store.Command{PutCertificate: &c}); err != nil && !errors.Is(err, store.ErrStale) {
+		if _, err := r.Store.Propose(ctx, store.Command{PutCertificate: &c}); err != nil && !errors.Is(err, store.ErrStale) {
 			return err
 		}
 	}
 	for _, c := range plan.drop {
-		if _, err := t.Store.Propose(ctx, store.Command{DropCertificate: &c}); err != nil && !errors.Is(err, store.ErrStale) {
+		if _, err := r.Store.Propose(ctx, store.Command{DropCertificate: &c}); err != nil && !errors.Is(err, store.ErrStale) {
 			return err
 		}
 	}

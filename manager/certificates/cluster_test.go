@@ -218,6 +218,7 @@ func (c *cluster) lead(m *manager) {
 		Settings: func(*store.View) swarm.CertificateSettings { return swarm.CertificateSettings{} },
 	})
 	m.renewer.authorityOf = func(swarm.CertificateSettings) authority { return c.authority }
+	m.renewer.hostsOf = func(*store.View) []string { return c.wanted() }
 	ctx, cancel := context.WithCancel(context.Background())
 	ended, kill := make(chan struct{}), m.kill
 	go func() {

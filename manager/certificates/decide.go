@@ -39,7 +39,7 @@ type plan struct {
 	sign   []string // names for which the cluster signs itself
 	order  []request
 	begun  int                     // how many of them are new at the authority
-	note   []swarm.HostCertificate // to be written as they are: their use changed
+	note   []swarm.HostCertificate // to be written as they are: their use changed, or ends
 	drop   []swarm.HostCertificate
 	lookAt time.Time
 }
@@ -52,19 +52,9 @@ type request struct {
 
 // decide returns what is to be done for the hosts' certificates.
 func decide(s situation) plan {
-	p := planner{
-		situation: s, plan: plan{lookAt: s.now.Add(lookAgain)},
-		index: swarm.IndexCertificates(s.known), alone: make(map[string]swarm.HostCertificate), held: make(map[string]bool),
-	}
-	for _, c := range s.known {
-		if c.ID == c.Names[0] {
-			p.alone[c.ID] = c
-		}
-	}
-	for _, names := range s.busy {
-		p.hold(names)
-	}
+	p := newPlanner(s)
 	p.noteUse()
+	p.endOwn()
 	p.signMissing()
 	p.resume()
 	if s.authority.directory == "" {
@@ -82,9 +72,27 @@ func decide(s situation) plan {
 type planner struct {
 	situation
 	plan
-	index swarm.CertificateIndex
-	alone map[string]swarm.HostCertificate // those for one name, by it
-	held  map[string]bool                  // names that belong to an order, or to one that waits or begins
+	index  swarm.CertificateIndex           // without own ones that are due: their names need others
+	served swarm.CertificateIndex           // with these
+	alone  map[string]swarm.HostCertificate // those for one name, by it
+	held   map[string]bool                  // names that belong to an order, or to one that waits or begins
+}
+
+func newPlanner(s situation) *planner {
+	p := &planner{
+		situation: s, plan: plan{lookAt: s.now.Add(lookAgain)},
+		index: swarm.IndexCertificates(s.without(s.isDue).known), served: swarm.IndexCertificates(s.known),
+		alone: make(map[string]swarm.HostCertificate), held: make(map[string]bool),
+	}
+	for _, c := range s.known {
+		if c.ID == c.Names[0] {
+			p.alone[c.ID] = c
+		}
+	}
+	for _, names := range s.busy {
+		p.hold(names)
+	}
+	return p
 }
 
 // laterAt has the next look be at a time, if none is before.
@@ -116,6 +124,10 @@ func (p *planner) answered() []string {
 
 // usedNames are those names of a certificate that some route has.
 func (p *planner) usedNames(c swarm.HostCertificate) []string {
+	index := p.index
+	if c.Issuer == swarm.IssuerOwn {
+		index = p.served
+	}
 	return slices.DeleteFunc(slices.Clone(c.Names), func(name string) bool {
 		parent, wildcard := strings.CutPrefix(name, "*.")
 		if p.isHost(name) || !wildcard {
@@ -123,7 +135,7 @@ func (p *planner) usedNames(c swarm.HostCertificate) []string {
 		}
 		return !slices.ContainsFunc(p.hosts, func(host string) bool {
 			_, above, _ := strings.Cut(host, ".")
-			best, _ := p.index.For(host, p.now)
+			best, _ := index.For(host, p.now)
 			return above == parent && best.ID == c.ID
 		})
 	})
@@ -136,7 +148,7 @@ func (p *planner) noteUse() {
 		own := c.Issuer == swarm.IssuerOwn
 		used := len(p.usedNames(c)) > 0 || own && p.isHost(swarm.AnyHost)
 		switch {
-		case p.isBusy(c):
+		case p.isBusy(c), p.isEnding(c):
 		case used != c.Unused.IsZero():
 			if used {
 				c.Unused = time.Time{}

@@ -82,26 +82,26 @@ func (t *term) forgetClient(directory string) {
 }
 
 // issuer returns what the log has of an issuer, which it makes if there is none. The caller
-// holds t.issuers.
-func (t *term) issuer(ctx context.Context, name string) (store.Issuer, error) {
-	if issuer, known := t.Store.View().Issuer(name); known {
+// holds r.issuers.
+func (r *Renewer) issuer(ctx context.Context, name string) (store.Issuer, error) {
+	if issuer, known := r.Store.View().Issuer(name); known {
 		return issuer, nil
 	}
 	issuer := store.Issuer{Name: name}
 	var err error
 	if issuer.Key, err = newKey(); err == nil && name == swarm.IssuerCluster {
-		issuer.Root, err = newRoot(issuer.Key, t.Store.View().ClusterID(), wallClock())
+		issuer.Root, err = newRoot(issuer.Key, r.Store.View().ClusterID(), wallClock())
 	}
 	if err != nil {
 		return store.Issuer{}, err
 	}
-	err = t.putIssuer(ctx, issuer)
-	issuer, _ = t.Store.View().Issuer(name)
+	err = r.putIssuer(ctx, issuer)
+	issuer, _ = r.Store.View().Issuer(name)
 	return issuer, err
 }
 
-func (t *term) putIssuer(ctx context.Context, issuer store.Issuer) error {
-	if _, err := t.Store.Propose(ctx, store.Command{PutIssuer: &issuer}); err != nil {
+func (r *Renewer) putIssuer(ctx context.Context, issuer store.Issuer) error {
+	if _, err := r.Store.Propose(ctx, store.Command{PutIssuer: &issuer}); err != nil {
 		return fmt.Errorf("record what is known of %s: %w", issuer.Name, err)
 	}
 	return nil
@@ -135,16 +135,16 @@ const (
 )
 
 // sign makes certificates by the cluster's own root, until others sign.
-func (t *term) sign(ctx context.Context, names []string) error {
+func (r *Renewer) sign(ctx context.Context, names []string) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(signedAtOnce)
 	for _, name := range names {
 		group.Go(func() error {
-			c, _ := t.Store.View().Certificate(name)
-			if err := t.signFor(ctx, name, &c); err != nil {
+			c, _ := r.Store.View().Certificate(name)
+			if err := r.signFor(ctx, name, &c); err != nil {
 				return err
 			}
-			_, err := t.Store.Propose(ctx, store.Command{PutCertificate: &c})
+			_, err := r.Store.Propose(ctx, store.Command{PutCertificate: &c})
 			if errors.Is(err, store.ErrStale) { // somebody else was faster
 				err = nil
 			}
@@ -155,10 +155,10 @@ func (t *term) sign(ctx context.Context, names []string) error {
 }
 
 // signFor fills in a certificate that the cluster signs for a name.
-func (t *term) signFor(ctx context.Context, name string, c *swarm.HostCertificate) error {
-	t.issuers.Lock()
-	root, err := t.issuer(ctx, swarm.IssuerCluster)
-	t.issuers.Unlock()
+func (r *Renewer) signFor(ctx context.Context, name string, c *swarm.HostCertificate) error {
+	r.issuers.Lock()
+	root, err := r.issuer(ctx, swarm.IssuerCluster)
+	r.issuers.Unlock()
 	if err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func (t *term) signFor(ctx context.Context, name string, c *swarm.HostCertificat
 	}
 	c.ID, c.Names, c.Issuer, c.Since = name, []string{name}, swarm.IssuerCluster, now
 	c.Expires, c.Renew = now.Add(ownLife), now.Add(ownLife*2/3)
-	c.Content, err = t.Blobs.PutSecret(ctx, content)
+	c.Content, err = r.Blobs.PutSecret(ctx, content)
 	return err
 }
 

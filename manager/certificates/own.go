@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/textfile"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -28,15 +29,77 @@ func (r *Renewer) Set(ctx context.Context, files []byte, by string) (swarm.HostC
 	return c, r.put(ctx, c, by)
 }
 
-// Remove forgets a certificate that an operator gave for a host name, and returns it. All its
-// names get one as others do.
+// Remove forgets a certificate that an operator gave for a host name, and returns it. It
+// waits for no authority: the key may have leaked. The cluster signs for names that have no other.
 func (r *Renewer) Remove(ctx context.Context, host, by string) (swarm.HostCertificate, error) {
-	c, err := givenFor(host, r.Store.View().Certificates(), wallClock())
+	r.looking.Lock()
+	defer r.looking.Unlock()
+	s := r.present()
+	c, err := givenFor(host, s.known, s.now)
+	if err == nil {
+		err = r.remove(ctx, s, c, by)
+	}
 	if err != nil {
 		return c, fmt.Errorf("remove the certificate of %s: %w", host, err)
 	}
-	_, err = r.Store.Propose(ctx, store.Command{By: by, DropCertificate: &c})
-	return c, err
+	return c, nil
+}
+
+// remove drops an own certificate once its names have others. The caller holds r.looking.
+func (r *Renewer) remove(ctx context.Context, s situation, c swarm.HostCertificate, by string) error {
+	first := beforeRemoval(s, c)
+	if err := r.tidy(ctx, first); err != nil {
+		return err
+	}
+	if err := r.sign(ctx, first.sign); err != nil {
+		return err
+	}
+	_, err := r.Store.Propose(ctx, store.Command{By: by, DropCertificate: &c})
+	return err
+}
+
+// Replace is Remove once an authority has signed for all hosts that are answered with the
+// certificate. It has these ordered, and waits. After an error the certificate stays, and
+// the orders go on.
+func (r *Renewer) Replace(ctx context.Context, host, by string) (swarm.HostCertificate, error) {
+	ctx, cancel := context.WithTimeout(ctx, orderTakes)
+	defer cancel()
+	c, err := givenFor(host, r.Store.View().Certificates(), wallClock())
+	for err == nil {
+		var removed bool
+		if removed, err = r.replace(ctx, c, by); removed {
+			return c, nil
+		}
+		if err == nil {
+			err = sleep.For(ctx, spacing)
+		}
+	}
+	return c, fmt.Errorf("replace the certificate of %s: %w", host, err)
+}
+
+// replace takes one step of Replace.
+func (r *Renewer) replace(ctx context.Context, given swarm.HostCertificate, by string) (removed bool, err error) {
+	r.looking.Lock()
+	defer r.looking.Unlock()
+	s := r.present()
+	at := slices.IndexFunc(s.known, func(c swarm.HostCertificate) bool { return c.ID == given.ID && c.Content == given.Content })
+	if at < 0 {
+		return false, errors.New("it was changed or removed meanwhile; `gitswarm cert ls` says what is there")
+	}
+	c := s.known[at]
+	coming, err := s.awaited(c)
+	switch {
+	case coming && !s.isDue(c):
+		c.Renew = s.now
+		_, err = r.Store.Propose(ctx, store.Command{By: by, PutCertificate: &c})
+		return false, err
+	case coming:
+		return false, nil
+	case err != nil:
+		return false, err
+	}
+	err = r.remove(ctx, s, c, by)
+	return err == nil, err
 }
 
 // givenFor returns the certificate that an operator gave for a host name. Who names one host

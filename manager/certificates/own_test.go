@@ -38,7 +38,7 @@ func ownCertificate(t *testing.T, host string) []byte {
 }
 
 func TestTheClusterSignsUntilSomebodyElseDoes(t *testing.T) {
-	c := newCluster(t, 1, "shop.example.org", "*.example.org")
+	c := newCluster(t, 1, "shop.example.org", "*.example.net")
 	c.begin(1)
 	c.within("shop.example.org has a certificate", func() bool {
 		_, issuer := c.served("shop.example.org")
@@ -62,12 +62,50 @@ func TestTheClusterSignsUntilSomebodyElseDoes(t *testing.T) {
 	if _, issuer := c.served("shop.example.org"); issuer != swarm.IssuerOwn || !slices.Equal(given.Names, []string{"shop.example.org"}) {
 		t.Errorf("%q signed what is served, and %q was given", issuer, given.Names)
 	}
+	c.within("the cluster's certificate is dropped", func() bool {
+		_, kept := m.store.View().Certificate("shop.example.org")
+		return !kept
+	})
 	if _, err := m.renewer.Remove(t.Context(), "shop.example.org", "ana"); err != nil {
 		t.Fatal(err)
 	}
 	if _, issuer := c.served("shop.example.org"); issuer != swarm.IssuerCluster {
 		t.Errorf("%q signed what is served once it was removed", issuer)
 	}
+}
+
+func TestAnOwnCertificateIsReplacedOnceTheAuthorityHasSigned(t *testing.T) {
+	const host = "shop.example.org"
+	c := newCluster(t, 1)
+	real, _, root := c.withPebble()
+	c.begin(1)
+	m := c.leader()
+	if _, err := m.renewer.Set(t.Context(), ownCertificate(t, host), "ana"); err != nil {
+		t.Fatal(err)
+	}
+	c.mu.Lock()
+	c.hosts = []string{host}
+	c.mu.Unlock()
+
+	c.names.Lead(host)
+	if _, err := m.renewer.Replace(t.Context(), host, "ana"); err == nil || !strings.Contains(err.Error(), "it stays") {
+		t.Fatalf("while the name leads nowhere: %v", err)
+	}
+	if _, issuer := c.served(host); issuer != swarm.IssuerOwn {
+		t.Fatalf("%q signed what is served after the authority refused", issuer)
+	}
+
+	c.names.Lead(host, "127.0.0.1")
+	if _, err := m.renewer.Retry(t.Context(), []string{host}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := m.renewer.Replace(t.Context(), host, "ana"); err != nil {
+		t.Fatal(err)
+	}
+	if _, issuer := c.served(host); issuer != c.authority.directory || real.count("order-plz") != 1 {
+		t.Fatalf("%q signed what is served, after %d orders", issuer, real.count("order-plz"))
+	}
+	c.awaitSigned(host, root)
 }
 
 func TestACertificateIsRemovedByAnyOfItsNames(t *testing.T) {

@@ -2,6 +2,7 @@ package certificates
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -13,7 +14,32 @@ type HostStatus = swarm.HostStatus
 
 // Status returns what is known of the certificates of host names, by name.
 func (r *Renewer) Status(view *store.View, hosts []string) []HostStatus {
-	s := r.situation(view, r.authorityOf(r.Settings(view)), hosts)
+	return r.situation(view, r.authorityOf(r.Settings(view)), hosts).status()
+}
+
+// status also says what follows an own certificate that is due.
+func (s situation) status() []HostStatus {
+	all, then := s.hostStatus(), s.without(s.isDue).hostStatus()
+	for i, next := range then {
+		now := &all[i]
+		switch {
+		case now.Issuer != swarm.IssuerOwn || next.Issuer == swarm.IssuerOwn:
+		case !s.isTrusted(next):
+			now.Problem = strings.TrimPrefix(now.Problem+"; no authority has signed one to follow it: "+next.Problem, "; ")
+			now.Retry = next.Retry
+		case now.Problem != "":
+			now.Problem += "; else the authority's follows it"
+		}
+	}
+	return all
+}
+
+func (s situation) isTrusted(h HostStatus) bool {
+	return h.Issuer != swarm.IssuerCluster && h.Expires.After(s.now)
+}
+
+// hostStatus has an entry for each of s.hosts, in their order.
+func (s situation) hostStatus() []HostStatus {
 	index, own := swarm.IndexCertificates(s.known), make(map[string]swarm.HostCertificate)
 	for _, c := range s.known {
 		for _, name := range c.Names {
@@ -44,7 +70,7 @@ func (s situation) problem(host string, best, at swarm.HostCertificate) (text st
 	case best.Secret != "" && signed && best.Expires.Sub(s.now) < soon:
 		return fmt.Sprintf("it expires on %s: put the next one into secret %s", best.Expires.Format(time.DateOnly), best.Secret), time.Time{}
 	case best.Issuer == swarm.IssuerOwn && signed && best.Expires.Sub(s.now) < soon:
-		return fmt.Sprintf("it expires on %s, and an operator has to replace it: gitswarm cert set", best.Expires.Format(time.DateOnly)), time.Time{}
+		return fmt.Sprintf("it expires on %s: give the next one by gitswarm cert set", best.Expires.Format(time.DateOnly)), time.Time{}
 	case !signed && host == swarm.AnyHost:
 		return s.obstacle(host), time.Time{}
 	case !signed && s.authority.directory == "":
@@ -74,7 +100,4 @@ func (s situation) problem(host string, best, at swarm.HostCertificate) (text st
 }
 
 // Hosts returns what is known of the certificates of all host names that routes have.
-func (r *Renewer) Hosts() []HostStatus {
-	view := r.Store.View()
-	return r.Status(view, HostsOf(view.Endpoints()))
-}
+func (r *Renewer) Hosts() []HostStatus { return r.present().status() }
