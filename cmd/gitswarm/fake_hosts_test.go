@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/api"
@@ -20,6 +21,17 @@ func (fakeHosts) Hosts() []swarm.HostStatus {
 
 func (fakeHosts) SetFromSecrets(_ context.Context, secrets []string, _ string) (swarm.HostCertificate, error) {
 	return swarm.HostCertificate{Names: secrets}, nil
+}
+
+func (fakeHosts) Remove(_ context.Context, host, _ string) (swarm.HostCertificate, error) {
+	return swarm.HostCertificate{Names: []string{host}}, nil
+}
+
+func (fakeHosts) Replace(_ context.Context, host, _ string) (swarm.HostCertificate, error) {
+	if host == "shop.example.org" {
+		return swarm.HostCertificate{}, errors.New("it stays")
+	}
+	return swarm.HostCertificate{Names: []string{host}}, nil
 }
 
 func (fakeHosts) Root() []byte { return []byte("-----BEGIN CERTIFICATE-----\n") }

@@ -102,24 +102,38 @@ func certificateCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return postAndShow(a, cmd, "/v1/certificates/retry", map[string]any{"hosts": args})
 		},
-	}), a.ListFlags(&cobra.Command{
+	}), removeCertificateCommand(a))
+	return cmd
+}
+
+func removeCertificateCommand(a *cli.App) *cobra.Command {
+	var orderFirst bool
+	cmd := &cobra.Command{
 		Use: "rm HOST", Short: "Have the cluster get a host name's certificate by itself again", Args: cobra.ExactArgs(1),
-		Long: "Have the cluster get a host name's certificate by itself again. The certificate that was set for it is removed, also for\n" +
-			"its other names.",
-		Example: "  gitswarm cert rm shop.example.org",
+		Long: "Have the cluster get a host name's certificate by itself again. The certificate that was set for it is removed at once,\n" +
+			"also for its other names. Until an authority has signed, machines answer with the cluster's, and browsers warn of it.\n\n" +
+			"With --order-first, the authority signs first, so browsers do not warn. If it does not sign for all names that routes\n" +
+			"have, or you interrupt the command, your certificate stays, and the cluster goes on ordering.",
+		Example: "  gitswarm cert rm --order-first shop.example.org\n  gitswarm cert rm shop.example.org",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			path := "/v1/certificates/" + url.PathEscape(args[0])
+			if orderFirst {
+				fmt.Fprintln(a.Stderr, "waiting for the authority to sign")
+				return postAndShow(a, cmd, path+"/replace", nil)
+			}
 			client, err := a.Client()
 			if err != nil {
 				return err
 			}
 			var done api.Done
-			if err := client.Call(cmd.Context(), http.MethodDelete, "/v1/certificates/"+url.PathEscape(args[0]), nil, nil, "", &done); err != nil {
+			if err := client.Call(cmd.Context(), http.MethodDelete, path, nil, nil, "", &done); err != nil {
 				return err
 			}
 			return a.Show(done, func(bool) { fmt.Fprintln(a.Stdout, done.Text) })
 		},
-	}))
-	return cmd
+	}
+	cmd.Flags().BoolVar(&orderFirst, "order-first", false, "wait until an authority has signed for its names, and remove it then")
+	return a.ListFlags(cmd)
 }
 
 func setCertificateCommand(a *cli.App) *cobra.Command {
@@ -127,7 +141,8 @@ func setCertificateCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set [FILE...]", Short: "Use a certificate of your own",
 		Long: "Use a certificate of your own for the host names that it is for. The files have the certificate, its chain and its\n" +
-			"private key, as PEM. gitswarm does not renew it: cert ls says when it has to be replaced.\n\n" +
+			"private key, as PEM. gitswarm does not renew it: cert ls says when it has to be replaced. If it is not, and the\n" +
+			"cluster has an authority, machines change to a certificate of the authority before it expires.\n\n" +
 			"With --secret, the certificate is that of a secret, and changes when the secret does: STACK/NAME is one in git that a\n" +
 			"service of the stack uses, NAME an external one.",
 		Example: "  gitswarm cert set shop.pem shop.key\n  gitswarm cert set --secret shop/tls_certificate --secret shop/tls_key",

@@ -94,6 +94,7 @@ var ways = []way{
 	{begins: "gitswarm cert set --secret tls", before: []string{"gitswarm secret set tls < both.pem"}},
 	{begins: "curl ", means: map[string]string{"curl": "soon curl"}}, // a certificate was removed just before
 	{begins: "gitswarm cert rm", before: []string{"gitswarm cert set shop.pem shop.key"}},
+	{begins: "gitswarm cert rm --order-first", any: true, before: []string{"gitswarm cert set shop.pem shop.key"}}, // no authority signs here
 	{begins: "gitswarm cert retry", means: map[string]string{"gitswarm": "soon gitswarm"}, before: []string{"gitswarm cluster set --acme-url https://ca.example.org/acme/directory --acme-root root.pem"}, after: []string{"gitswarm cluster set --acme-url off"}},
 	{begins: "gitswarm cluster set --acme-url https", after: []string{"gitswarm cluster set --acme-url off"}},
 	{begins: "gitswarm cluster set --http-nodes", after: []string{"gitswarm cluster set --http-nodes ''"}},

@@ -28,6 +28,8 @@ type Hosts interface {
 	SetFromSecrets(ctx context.Context, secrets []string, by string) (swarm.HostCertificate, error)
 	// Remove forgets what Set took for a host name, and returns it.
 	Remove(ctx context.Context, host, by string) (swarm.HostCertificate, error)
+	// Replace has an authority sign for the hosts of what Set took, waits, and then removes it.
+	Replace(ctx context.Context, host, by string) (swarm.HostCertificate, error)
 	// Retry orders again now what an authority refused, for some hosts or all, and returns the
 	// names.
 	Retry(ctx context.Context, hosts []string) ([]string, error)
@@ -44,6 +46,10 @@ type RootCertificate struct {
 type certificateBody struct {
 	PEM     string   `json:"pem,omitempty" maxLength:"1048576" doc:"the certificate, its chain and its private key"`
 	Secrets []string `json:"secrets,omitempty" maxItems:"10" doc:"that hold these, in place of pem: NAME of an external one, or STACK/NAME. The certificate changes when they do"`
+}
+
+type onHost struct {
+	Host string `path:"host" maxLength:"255"`
 }
 
 type retryBody struct {
@@ -83,6 +89,7 @@ func (s hostOperations) routes(to router) {
 		OperationID: "remove-certificate", Method: http.MethodDelete, Path: "/v1/certificates/{host}",
 		Summary: "Have the cluster get the certificate of a host name by itself again", DefaultStatus: http.StatusOK,
 	}, s.removeCertificate)
+	add(to, acting("replace-certificate", "/v1/certificates/{host}/replace", "Wait until an authority has signed, then remove a certificate of your own"), s.replaceCertificate)
 }
 
 // hostsOf returns what says why a service can't have the host names of routes that its stack
@@ -164,9 +171,7 @@ func (s hostOperations) retryCertificates(ctx context.Context, in *struct{ Body 
 	return answer(Done{Text: "the cluster tries again now to get certificates for " + strings.Join(names, ", ")})
 }
 
-func (s hostOperations) removeCertificate(ctx context.Context, in *struct {
-	Host string `path:"host" maxLength:"255"`
-}) (*body[Done], error) {
+func (s hostOperations) removeCertificate(ctx context.Context, in *onHost) (*body[Done], error) {
 	if s.Hosts == nil {
 		return nil, errNoHosts
 	}
@@ -174,7 +179,36 @@ func (s hostOperations) removeCertificate(ctx context.Context, in *struct {
 	if err != nil {
 		return nil, err
 	}
-	return answer(Done{Text: "the cluster gets a certificate for " + strings.Join(removed.Names, ", ") + " by itself"})
+	return answer(Done{Text: afterRemoval(removed, s.Hosts.Hosts())})
+}
+
+func (s hostOperations) replaceCertificate(ctx context.Context, in *onHost) (*body[Done], error) {
+	if s.Hosts == nil {
+		return nil, errNoHosts
+	}
+	removed, err := s.Hosts.Replace(ctx, in.Host, access.By(ctx))
+	if err != nil {
+		return nil, err
+	}
+	return answer(Done{Text: afterRemoval(removed, s.Hosts.Hosts())})
+}
+
+// afterRemoval says what visitors get in place of a certificate.
+func afterRemoval(removed swarm.HostCertificate, all []swarm.HostStatus) string {
+	var warned []string
+	for _, h := range all {
+		_, domain, _ := strings.Cut(h.Host, ".")
+		had := slices.ContainsFunc(removed.Names, func(name string) bool { return name == "*."+domain || certificateOf(all, name).Host == h.Host })
+		if had && h.Issuer == swarm.IssuerCluster {
+			warned = append(warned, h.Host)
+		}
+	}
+	text := "removed the certificate for " + strings.Join(removed.Names, ", ")
+	if len(warned) == 0 {
+		return text
+	}
+	return text + "\nbrowsers warn at " + strings.Join(warned, ", ") +
+		": machines answer with the cluster's certificate until an authority has signed; `gitswarm cert ls` says how far that is"
 }
 
 var errNoHosts = Conflict("this manager keeps no certificates of host names", "ask another one")

@@ -23,7 +23,7 @@ func commandsOf() map[string][]string {
 		"list-sources": {"source ls"}, "get-source": {"source inspect"},
 		"list-nodes": {"node ls"}, "get-node": {"node inspect"}, "get-peers": nil, "list-volumes": {"volume ls"}, "list-grants": nil,
 		"list-networks": {"network ls"}, "get-network": {"network inspect"}, "check-path": {"network check (without a test from inside a replica)"}, "get-cluster": {"cluster inspect"}, "list-registries": {"registry ls"},
-		"list-routes": {"route ls"}, "find-route": {"route check"}, "list-certificates": {"cert ls"}, "get-root": {"cert root"}, "set-certificate": {"cert set"}, "remove-certificate": {"cert rm"}, "retry-certificates": {"cert retry"},
+		"list-routes": {"route ls"}, "find-route": {"route check"}, "list-certificates": {"cert ls"}, "get-root": {"cert root"}, "set-certificate": {"cert set"}, "remove-certificate": {"cert rm"}, "replace-certificate": nil, "retry-certificates": {"cert retry"},
 
 		"plan": {"plan"}, "plan-tree": {"plan FOLDER"}, "sync-source": {"source sync"}, "apply": {"apply"},
 		"list-previews": {"preview ls"}, "apply-preview": {"preview apply"}, "extend-preview": {"preview extend"}, "remove-preview": {"preview rm"},

@@ -58,7 +58,7 @@ func To(operation string) (Terms, bool) {
 
 	case "join-token", "unlock-key", "rotate-ca", "rotate-keys", "configure", "upgrade",
 		"list-tokens", "add-token", "trust-jobs", "trust-people", "remove-token", "apply", "set-registry", "remove-registry", "rotate-recipient", "set-certificate", "remove-certificate",
-		"set-receiver", "remove-receiver", "test-receiver":
+		"replace-certificate", "set-receiver", "remove-receiver", "test-receiver":
 		return Terms{Role: swarm.UserAdmin}, true
 	case "backup": // before a manager goes on alone, what it knows is kept
 		return Terms{Role: swarm.UserAdmin, Stale: true}, true

@@ -217,6 +217,9 @@ func (hosts) SetFromSecrets(context.Context, []string, string) (h swarm.HostCert
 func (hosts) Remove(context.Context, string, string) (h swarm.HostCertificate, err error) {
 	return h, nil
 }
+func (hosts) Replace(context.Context, string, string) (h swarm.HostCertificate, err error) {
+	return h, nil
+}
 func (hosts) Root() []byte { return nil }
 
 func (hosts) Retry(context.Context, []string) ([]string, error) { return nil, nil }
