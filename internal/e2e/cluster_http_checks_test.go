@@ -103,11 +103,12 @@ func (c *cluster) formsOfKeys(dir string) (forms [][]byte) {
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		must(c.t, err)
-		pair, err := tls.X509KeyPair(text, text)
-		if err != nil {
-			continue // the secret part of a route
+		pair, _ := tls.X509KeyPair(text, text)
+		key, made := pair.PrivateKey.(*ecdsa.PrivateKey)
+		if !made {
+			continue // not by the cluster, or the secret part of a route
 		}
-		number, err := pair.PrivateKey.(*ecdsa.PrivateKey).Bytes()
+		number, err := key.Bytes()
 		must(c.t, err)
 		forms = append(forms, number, hex.AppendEncode(nil, number))
 		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
