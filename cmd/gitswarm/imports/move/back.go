@@ -97,13 +97,7 @@ func (m wayBack) giveBack(ctx context.Context) error {
 // fetchBack stops the stack in gitswarm, and gives Docker's volumes the data that it has now.
 // Until that is done, gitswarm's volumes are the ones that count. Nothing may write to Docker's.
 func (m wayBack) fetchBack(ctx context.Context) error {
-	if err := m.others().have(ctx, askFetch); err != nil {
-		return err
-	}
-	if err := m.fetchVolumes(ctx); err != nil {
-		return err
-	}
-	if err := m.volumes.room(ctx, volume.back); err != nil {
+	if err := m.prepare(ctx); err != nil {
 		if m.record.Phase == phaseReturning { // it may run nowhere
 			return m.stay(ctx, err)
 		}
@@ -139,6 +133,17 @@ func (m wayBack) fetchBack(ctx context.Context) error {
 	}
 	m.steps.done("what had changed copied")
 	return nil
+}
+
+// prepare finds the volumes of all machines, and room for their copies.
+func (m wayBack) prepare(ctx context.Context) error {
+	if err := m.others().have(ctx, askFetch); err != nil {
+		return err
+	}
+	if err := m.fetchVolumes(ctx); err != nil {
+		return err
+	}
+	return m.volumes.room(ctx, volume.back)
 }
 
 // exchange gives Docker's volumes the data from gitswarm, in which nothing runs.

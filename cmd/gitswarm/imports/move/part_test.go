@@ -91,6 +91,25 @@ func TestAStackMovesWithVolumesOfSeveralMachines(t *testing.T) {
 	}
 }
 
+// TestRowsReturnAlthoughTheMovingMachineAsksAgain: its command was killed and typed again, while
+// the one on w2 ran on.
+func TestRowsReturnAlthoughTheMovingMachineAsksAgain(t *testing.T) {
+	a := movingTogether(t)
+	a.begins(false)
+	a.must(errors.Join(a.have(t.Context(), askCopy), a.have(t.Context(), askRest), a.have(t.Context(), askStart)))
+	_, err := a.tell(t.Context(), askStay)
+	a.must(errors.Join(err, <-a.ended))
+	there, here := a.part.volumes[0].docker, a.part.volumes[0].gitswarm
+	writeFile(t, filepath.Join(here, "rows"), "newer")
+
+	a.begins(true)
+	for range 3 {
+		a.must(errors.Join(a.have(t.Context(), askFetch), a.have(t.Context(), askReturn)))
+		a.has(there, "newer", false)
+	}
+	a.must(errors.Join(a.engine.free(t.Context(), "shop"), <-a.ended))
+}
+
 // TestAMoveEndsWhenAnotherMachineCannotTakePart: here, gitswarm has rows there that Docker has not.
 func TestAMoveEndsWhenAnotherMachineCannotTakePart(t *testing.T) {
 	a := movingTogether(t)

@@ -176,8 +176,11 @@ func (all volumeSet) follow(ctx context.Context, way func(volume) *mirror.Copy) 
 // exchange puts the data from gitswarm in the place of Docker's, which stays beside it. A
 // second call after an interruption goes on.
 func (v volume) exchange() error {
-	before := fmt.Sprintf("%s.before-%d", v.docker, time.Now().Unix())
-	if err := os.Rename(v.docker, before); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	err := fs.ErrExist
+	for second := time.Now().Unix(); errors.Is(err, fs.ErrExist); second++ {
+		err = os.Rename(v.docker, fmt.Sprintf("%s.before-%d", v.docker, second))
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("put Docker's data aside: %w", err)
 	}
 	if err := os.Rename(v.docker+".new", v.docker); err != nil {

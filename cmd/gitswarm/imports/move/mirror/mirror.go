@@ -65,6 +65,9 @@ func (c *Copy) sync(ctx context.Context, written bool) error {
 	if err := c.recognize(from); err != nil {
 		return err
 	}
+	if _, err := os.Lstat(c.to); err != nil { // what was copied before has been put in use, or removed
+		c.same = nil
+	}
 	if err := os.MkdirAll(c.to, 0o700); err != nil {
 		return err
 	}

@@ -86,6 +86,22 @@ func TestOnlyFilesWithoutChangesAreSkipped(t *testing.T) {
 	}
 }
 
+// TestACopyThatWasTakenAwayIsMadeAgain: a move that was interrupted may have put it in use.
+func TestACopyThatWasTakenAwayIsMadeAgain(t *testing.T) {
+	from, to := t.TempDir(), filepath.Join(t.TempDir(), "new")
+	if err := os.WriteFile(filepath.Join(from, "rows"), []byte("all"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	awaitTick(t)
+	c := &Copy{from: from, to: to}
+	if err := errors.Join(c.Sync(t.Context()), os.Rename(to, to+".used"), c.Sync(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	if text, err := os.ReadFile(filepath.Join(to, "rows")); string(text) != "all" {
+		t.Errorf("the second copy has %q: %v", text, err)
+	}
+}
+
 // TestAnotherFolderDoesNotEmptyTheCopy: a share that is unmounted between two passes leaves
 // an empty folder in its place.
 func TestAnotherFolderDoesNotEmptyTheCopy(t *testing.T) {
