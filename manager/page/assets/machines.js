@@ -8,8 +8,8 @@ const columns = 18, pitch = 14; // of squares
 export function Machines() {
   const machines = [...live.nodes.values()].sort((a, b) => a.hostname.localeCompare(b.hostname, "en", { numeric: true }));
   const known = new Set(machines.map(nameOf));
-  for (const name of live.tasks.keys()) {
-    if (name && !known.has(name)) machines.push({ hostname: name, id: name }); // a token of one source sees no machines
+  for (const [name, tasks] of live.tasks) {
+    if (name && tasks.size && !known.has(name)) machines.push({ hostname: name, id: name }); // a token of one source sees no machines
   }
   const most = Math.max(0, ...machines.map((node) => countOf(live.tasks.get(nameOf(node)))));
   const unplaced = live.tasks.get("");
