@@ -93,19 +93,27 @@ func (b *box) close() {
 		case <-ended:
 			gone = true
 		case <-time.After(2 * time.Second):
-			thawTrials()
+			thawBelow(strconv.Itoa(b.pid()))
 		}
 	}
 	_ = os.Remove(b.mark)
 }
 
-// thawTrials lets frozen processes die: an OCI runtime that a daemon tried may
-// have ended with its box between freezing and killing a container, and a box ends
-// with the last of its processes.
-func thawTrials() {
-	groups, _ := filepath.Glob("/sys/fs/cgroup/freezer/gitswarm-try-*/freezer.state") // the pattern is right
-	for _, state := range groups {
-		_ = os.WriteFile(state, []byte("THAWED"), 0o600) // it may have gone
+// thawBelow lets frozen processes die that descend from one. An OCI runtime may have ended
+// with its box between freezing and killing a container, and a box ends with the last of its
+// processes.
+func thawBelow(pid string) {
+	groups, _ := os.ReadFile(filepath.Join("/proc", pid, "cgroup")) // it may have gone
+	if _, rest, is := strings.Cut(string(groups), ":freezer:"); is { // version 2 lets them die
+		group, _, _ := strings.Cut(rest, "\n")
+		_ = os.WriteFile(filepath.Join("/sys/fs/cgroup/freezer", group, "freezer.state"), []byte("THAWED"), 0o600)
+	}
+	lists, _ := filepath.Glob(filepath.Join("/proc", pid, "task/*/children")) // the pattern is right
+	for _, list := range lists {
+		children, _ := os.ReadFile(list)
+		for _, child := range strings.Fields(string(children)) {
+			thawBelow(child)
+		}
 	}
 }
 
