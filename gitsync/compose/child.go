@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/sirupsen/logrus"
+
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 	"github.com/gitswarm/gitswarm/gitsync/compose/keys"
 	"github.com/gitswarm/gitswarm/internal/codec"
@@ -97,6 +99,7 @@ func ServeChild(stdin io.Reader, stdout io.Writer) error {
 		return fmt.Errorf("enclose compose loader: %w", err)
 	}
 
+	logrus.SetOutput(io.Discard) // of compose-go: the parent takes what is said here for the reason of an end
 	sandbox.EndWhenOverCPU()
 	pipe := &remote{from: bufio.NewReader(stdin), to: stdout, table: keys.Of(Table()), secret: map[string]bool{}}
 	for number := 0; ; number++ {

@@ -47,6 +47,33 @@ func TestAReadyChildThatDiedIsNoFaultOfTheNextProject(t *testing.T) {
 	}
 }
 
+func TestAChildThatDiesOfEarlierProjectsIsNoFaultOfTheNext(t *testing.T) {
+	w := worker{limits: Limits{Folder: t.TempDir()}.withDefaults()}
+	defer w.close()
+	for range 2 {
+		if _, err := w.load(t.Context(), simple, Project{Dir: "shop"}); err != nil {
+			t.Fatal(err)
+		}
+		if err := w.child.cmd.Process.Kill(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestNoWarningPassesForTheReasonWhyAChildEnded: compose-go writes one about version:.
+func TestNoWarningPassesForTheReasonWhyAChildEnded(t *testing.T) {
+	w := worker{limits: Limits{Folder: t.TempDir()}.withDefaults()}
+	_, err := w.load(t.Context(), treeOf("version: '3'\nservices: {web: {image: web}}\n"), Project{Dir: "shop"})
+	c := w.child
+	w.close()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if said := c.stderr.text(); said != "" {
+		t.Errorf("the child said %q", said)
+	}
+}
+
 func TestNoChildLeavesAFolder(t *testing.T) {
 	l := Loader{Limits: Limits{Folder: t.TempDir()}}
 	l.Prepare(t.Context())

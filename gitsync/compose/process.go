@@ -89,13 +89,14 @@ func (w *worker) close() {
 	}
 }
 
-// render has the child load one project. What the child dies of is a finding:
-// another commit mends it.
+// render has the child load one project. What a new child dies of is a finding:
+// another commit mends it. One that has loaded others may have died of them.
 func (w *worker) render(ctx context.Context, from *files.Confined, project Project) (rendered, error) {
 	if err := ctx.Err(); err != nil {
 		return rendered{}, err
 	}
-	if w.child == nil {
+	used := w.child != nil
+	if !used {
 		var err error
 		if w.child, err = start(w.limits); err != nil {
 			return rendered{}, err
@@ -116,15 +117,17 @@ func (w *worker) render(ctx context.Context, from *files.Confined, project Proje
 		return result, failed
 	}
 
-	stderr := w.child
+	ended := w.child
 	w.close()
 	switch {
 	case ctx.Err() != nil:
 		return rendered{}, ctx.Err()
 	case err == nil:
 		return result, failed
+	case used && !late.Load() && !strings.HasPrefix(ended.stderr.text(), sandbox.OverCPU): // both are counted for each project
+		return w.render(ctx, from, project)
 	}
-	return died(project, w.limits, late.Load(), stderr, err)
+	return died(project, w.limits, late.Load(), ended, err)
 }
 
 // died says in words for people why a child ended early.
