@@ -103,7 +103,7 @@ func (b *box) close() {
 // with its box between freezing and killing a container, and a box ends with the last of its
 // processes.
 func thawBelow(pid string) {
-	groups, _ := os.ReadFile(filepath.Join("/proc", pid, "cgroup")) // it may have gone
+	groups, _ := os.ReadFile(filepath.Join("/proc", pid, "cgroup"))  // it may have gone
 	if _, rest, is := strings.Cut(string(groups), ":freezer:"); is { // version 2 lets them die
 		group, _, _ := strings.Cut(rest, "\n")
 		_ = os.WriteFile(filepath.Join("/sys/fs/cgroup/freezer", group, "freezer.state"), []byte("THAWED"), 0o600)
