@@ -22,8 +22,8 @@ var (
 	largeBuffers  = sync.Pool{New: func() any { return new(large) }}
 )
 
-// mostLarge is how many answers may be sent in large parts at a time, which takes a tenth less
-// processor time. A slow client keeps that memory for long.
+// mostLarge is how many answers may be sent in large parts at a time, which takes fewer reads
+// and writes. A slow client keeps that memory for long.
 const mostLarge = 128
 
 // takeLarge returns nil if too many have one.
