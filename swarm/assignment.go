@@ -40,6 +40,8 @@ type AssignedTask struct {
 
 	TakesPorts bool `cbor:"61,keyasint,omitempty"` // see StackRecord.TakesPorts: it publishes ports in mode host once it is healthy
 	GivesPorts bool `cbor:"62,keyasint,omitempty"` // see StackRecord.GivesPorts
+
+	Exclusive bool `cbor:"150,keyasint,omitempty"` // see Task.Exclusive
 }
 
 // AssignedNetwork is a network that a node must have.

@@ -73,6 +73,15 @@ type NodeDescription struct {
 
 	Lacks    string `cbor:"71,keyasint,omitempty"` // why it runs no containers: it has no session then
 	LowSpace string `cbor:"70,keyasint,omitempty"` // what is left on the disk of its data folder, once that is little; rounded, so that it seldom changes
+
+	Unserved Unserved `cbor:"150,keyasint,omitzero"`
+}
+
+// Unserved lists the services whose load balancers or routes on a node differ from the
+// node's assignment, because applying it keeps failing.
+type Unserved struct {
+	Services []ServiceID `cbor:"1,keyasint,omitempty"` // sorted
+	Reason   string      `cbor:"2,keyasint,omitempty"`
 }
 
 // HostPort is a port at which a node answers by host name.

@@ -127,6 +127,10 @@ type Task struct {
 	Reload *Reload `cbor:"140,keyasint,omitempty"` // nil if it never took new contents of its files
 
 	Run *Run `cbor:"131,keyasint,omitempty"` // nil of a replica
+
+	// Exclusive marks a task that must be the only writer of its replica's data, see
+	// Service.WritesAlone. Its node does not start it while another writer runs.
+	Exclusive bool `cbor:"150,keyasint,omitempty"`
 }
 
 // Claims is what a task holds of its node until it has ended, whatever becomes
@@ -203,6 +207,10 @@ type TaskStatus struct {
 
 	Reloads  uint64    `cbor:"140,keyasint,omitempty"` // the number of the last Reload that it has done, and is healthy since
 	Reloaded time.Time `cbor:"141,keyasint,omitzero"`  // when Reloads last grew
+
+	// Unready is set while a task in TaskHealthy cannot serve: its node rebooted, and the new
+	// container is not healthy yet. State cannot express that, because it only grows.
+	Unready bool `cbor:"150,keyasint,omitempty"`
 }
 
 // Cause says who is to blame for a failure. What the content caused is

@@ -70,7 +70,7 @@ func (n networks) entrance6(addresses []swarm.Address) string {
 
 // takesConnections reports whether a task is healthy and not going away.
 func takesConnections(t swarm.Task) bool {
-	return t.Status.State == swarm.TaskHealthy && t.Desired == swarm.DesiredRun
+	return t.Status.State == swarm.TaskHealthy && !t.Status.Unready && t.Desired == swarm.DesiredRun
 }
 
 // servingTasks returns the oldest task of each replica that takes connections. One

@@ -96,6 +96,9 @@ func (s *session) understood(nodes []swarm.AssignedNode) []swarm.AssignedNode {
 // partOf is the session's part of a stack, as its agent understands it.
 func (s *session) partOf(b *stackIndex, stack swarm.StackName) swarm.Assignment {
 	part := b.parts[stack].part(s.node, b.isOn(s.node))
+	if s.level < 15 {
+		part = withoutLevel15(part)
+	}
 	if s.level < givesPortsLevel {
 		part = keepingPorts(part)
 	}
@@ -133,6 +136,15 @@ func keepingPorts(part swarm.Assignment) swarm.Assignment {
 	}
 	for i := range part.Services {
 		part.Services[i].GivesPorts = false
+	}
+	return part
+}
+
+// withoutLevel15 returns a part without the fields that data level 15 added.
+func withoutLevel15(part swarm.Assignment) swarm.Assignment {
+	part.Tasks = slices.Clone(part.Tasks) // other sessions share them
+	for i := range part.Tasks {
+		part.Tasks[i].Exclusive = false
 	}
 	return part
 }

@@ -154,6 +154,9 @@ func checkDescription(d swarm.NodeDescription) error {
 	if err == nil && len(d.Repair.Text) > maxMessage {
 		err = fmt.Errorf("the node reports a repair in %d bytes, more than %d", len(d.Repair.Text), maxMessage)
 	}
+	if err == nil && len(d.Unserved.Reason) > maxMessage {
+		err = fmt.Errorf("the node reports a network error in %d bytes, more than %d", len(d.Unserved.Reason), maxMessage)
+	}
 	return err
 }
 
@@ -165,7 +168,7 @@ func sanitized(s swarm.TaskStatus) swarm.TaskStatus {
 	}
 	return swarm.TaskStatus{
 		State: s.State, Exit: s.Exit, Message: strings.ToValidUTF8(s.Message[:min(len(s.Message), maxMessage)], "?"),
-		Cause: s.Cause, Pulled: s.Pulled, OOM: s.OOM, Reloads: s.Reloads,
+		Cause: s.Cause, Pulled: s.Pulled, OOM: s.OOM, Reloads: s.Reloads, Unready: s.Unready,
 	}
 }
 
@@ -175,6 +178,6 @@ func isNews(known, report swarm.TaskStatus) bool {
 	if !known.State.Live() || report.State < known.State || report.State > swarm.TaskRejected {
 		return false
 	}
-	return report.State > known.State || report.Message != known.Message ||
+	return report.State > known.State || report.Message != known.Message || report.Unready != known.Unready ||
 		report.Pulled != known.Pulled || report.Cause != known.Cause || report.Reloads > known.Reloads
 }

@@ -183,16 +183,21 @@ func since() map[string]int {
 		"swarm.TrustedPeople.Issuer":          LoginLevel,
 		"swarm.UserToken.Jobs":                JobsLevel,
 		"swarm.UserToken.People":              LoginLevel,
+
+		"swarm.NodeDescription.Unserved": 15,
+		"swarm.Task.Exclusive":           15,
+		"swarm.TaskStatus.Unready":       15,
 	}
 }
 
 // spares reports whether managers of an older build can do without a field. Without
 // Restarts a restart that paused begins again for what it did not get to. Without
 // Inputs a stack is read again to tell whether a commit touched it. Without Leaving a message
-// that is sent again may have another id.
+// that is sent again may have another id. Without Exclusive only the reconciler keeps writers apart.
 func (c Command) spares(field string) bool {
 	switch field {
-	case "swarm.Rollout.Restarts", "store.AcceptStack.Inputs", "swarm.SourceStatus.PassedOver", "swarm.SourceStatus.Overtaken", "swarm.Box.Leaving":
+	case "swarm.Rollout.Restarts", "store.AcceptStack.Inputs", "swarm.SourceStatus.PassedOver", "swarm.SourceStatus.Overtaken", "swarm.Box.Leaving",
+		"swarm.Task.Exclusive":
 		return true
 	}
 	return c.harmless()
