@@ -48,6 +48,8 @@ type LoginSettings struct {
 	Client string `cbor:"2,keyasint,omitempty"` // id by which the provider knows the cluster
 	Secret string `cbor:"3,keyasint,omitempty"` // of that client; some have none
 	Groups string `cbor:"4,keyasint,omitempty"` // claim that lists a person's groups; "groups" unless set
+
+	Scopes string `cbor:"210,keyasint,omitempty"` // space-separated, requested in addition to openid; empty selects the defaults
 }
 
 // AnswersHostNames reports whether a node is one of HTTPNodes.

@@ -14,6 +14,8 @@ type News struct {
 	Why      string    `cbor:"8,keyasint,omitempty"`  // it may quote what a container printed
 	Plan     string    `cbor:"9,keyasint,omitempty"`  // what `approve` takes
 	Again    bool      `cbor:"10,keyasint,omitempty"` // of NewsHealthy: people heard before that something was wrong
+
+	CronJob string `cbor:"210,keyasint,omitempty"` // service of Stack, if the notification is about its cron job
 }
 
 // NewsEvent sorts news by what people do about them.
@@ -31,11 +33,17 @@ const (
 	NewsDown       NewsEvent = "down"        // a stack lost a whole service, without a commit
 	NewsNodeLost   NewsEvent = "node-lost"   // a node does not answer
 	NewsUnreadable NewsEvent = "unreadable"  // a source cannot be read
+
+	NewsCronFailed  NewsEvent = "cron-failed"  // a scheduled run failed
+	NewsCronOverdue NewsEvent = "cron-overdue" // a run lasted until the next one was due, or cannot start
 )
 
 // NewsEvents returns all events, in the order of the manual.
 func NewsEvents() []NewsEvent {
-	return []NewsEvent{NewsRolledBack, NewsFailed, NewsRefused, NewsApproval, NewsWaiting, NewsHealthy, NewsDegraded, NewsDown, NewsNodeLost, NewsUnreadable}
+	return []NewsEvent{
+		NewsRolledBack, NewsFailed, NewsRefused, NewsApproval, NewsWaiting, NewsHealthy, NewsDegraded, NewsDown,
+		NewsNodeLost, NewsUnreadable, NewsCronFailed, NewsCronOverdue,
+	}
 }
 
 // Receiver is whom news are sent to. Its URL, Headers and Password are secret: they are in
