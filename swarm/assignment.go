@@ -75,6 +75,8 @@ type AssignedNode struct {
 	Edition uint64    `cbor:"4,keyasint,omitempty"` // of the keys that it should have
 	Keys    []NodeKey `cbor:"5,keyasint,omitempty"` // that it has, by edition
 	Down    bool      `cbor:"6,keyasint,omitempty"` // nobody hears of it: connections to its containers are ended
+
+	Probe ProbeScope `cbor:"170,keyasint,omitempty"`
 }
 
 // AssignedService is a service that a node's containers can reach, or whose

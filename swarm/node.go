@@ -74,6 +74,9 @@ type NodeDescription struct {
 	Lacks    string `cbor:"71,keyasint,omitempty"` // why it runs no containers: it has no session then
 	LowSpace string `cbor:"70,keyasint,omitempty"` // what is left on the disk of its data folder, once that is little; rounded, so that it seldom changes
 
+	HostRoutes []string     `cbor:"170,keyasint,omitempty"` // IPv4 prefixes that the host routes, its gateways and resolvers (/32); sorted
+	Paths      []PathReport `cbor:"171,keyasint,omitempty"` // to other nodes, where they do not work as configured
+
 	Unserved Unserved `cbor:"150,keyasint,omitzero"`
 }
 

@@ -279,7 +279,7 @@ func assignedNode(cluster swarm.Cluster, node swarm.Node) swarm.AssignedNode {
 	settings, down := cluster.Settings.Defaulted(), node.State == swarm.NodeDown
 	return swarm.AssignedNode{
 		ID: node.ID, DataPath: net.JoinHostPort(node.Description.DataPath, strconv.Itoa(int(settings.DataPort))),
-		Conduit: settings.ConduitPort, Edition: cluster.KeyEdition, Down: down,
+		Conduit: settings.ConduitPort, Edition: cluster.KeyEdition, Down: down, Probe: node.Description.ProbeScope(),
 		Keys: slices.DeleteFunc(slices.Clone(node.Description.Keys), func(k swarm.NodeKey) bool {
 			return k.Edition != cluster.KeyEdition && (down || k.Edition+1 != cluster.KeyEdition) // the others keep no old keys for one that is off
 		}),

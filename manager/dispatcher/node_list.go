@@ -79,15 +79,15 @@ const givesPortsLevel = 14
 // understood is a list as the session's agent understands it. Older builds would drop
 // what they do not know, and find another hash than the manager's.
 func (s *session) understood(nodes []swarm.AssignedNode) []swarm.AssignedNode {
-	if s.level >= downLevel {
+	if s.level >= swarm.ProbeLevel {
 		return nodes
 	}
 	var known []swarm.AssignedNode
 	for _, node := range nodes {
-		if !s.keyed {
+		if s.level < downLevel && !s.keyed {
 			node = swarm.AssignedNode{ID: node.ID, DataPath: node.DataPath}
 		}
-		node.Down = false
+		node.Down, node.Probe = node.Down && s.level >= downLevel, 0
 		known = append(known, node)
 	}
 	return known

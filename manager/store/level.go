@@ -157,6 +157,8 @@ func since() map[string]int {
 		"swarm.Port.ProxyHeader":              5,
 		"swarm.NodeDescription.DataPath":      2,
 		"swarm.NodeDescription.HostPorts":     10,
+		"swarm.NodeDescription.HostRoutes":    15,
+		"swarm.NodeDescription.Paths":         swarm.ProbeLevel,
 		"swarm.NodeDescription.Instance":      8,
 		"swarm.NodeDescription.Keys":          4,
 		"swarm.NodeDescription.Lacks":         9,
