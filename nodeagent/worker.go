@@ -171,6 +171,7 @@ func (w *worker) ended(exit runtime.Exit) {
 	}
 	w.seen.Container = converge.Exited
 	w.seen.Ended, w.seen.Exit, w.seen.OOM, w.seen.Lost = exit.At, exit.Code, exit.OOM, exit.Lost
+	w.seen.NotExecutable = exit.NotExecutable
 	w.notify()
 }
 

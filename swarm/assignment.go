@@ -42,6 +42,10 @@ type AssignedTask struct {
 	GivesPorts bool `cbor:"62,keyasint,omitempty"` // see StackRecord.GivesPorts
 
 	Exclusive bool `cbor:"150,keyasint,omitempty"` // see Task.Exclusive
+
+	// Depth is the length of the longest depends_on chain that starts at its service. When a
+	// node shuts down, the deepest tasks of a stack stop first.
+	Depth int `cbor:"190,keyasint,omitempty"`
 }
 
 // AssignedNetwork is a network that a node must have.

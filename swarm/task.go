@@ -208,6 +208,8 @@ type TaskStatus struct {
 	Reloads  uint64    `cbor:"140,keyasint,omitempty"` // the number of the last Reload that it has done, and is healthy since
 	Reloaded time.Time `cbor:"141,keyasint,omitzero"`  // when Reloads last grew
 
+	OOMKills int `cbor:"190,keyasint,omitempty"` // processes that the OOM killer ended while the container kept running
+
 	// Unready is set while a task in TaskHealthy cannot serve: its node rebooted, and the new
 	// container is not healthy yet. State cannot express that, because it only grows.
 	Unready bool `cbor:"150,keyasint,omitempty"`

@@ -145,6 +145,7 @@ func withoutLevel15(part swarm.Assignment) swarm.Assignment {
 	part.Tasks = slices.Clone(part.Tasks) // other sessions share them
 	for i := range part.Tasks {
 		part.Tasks[i].Exclusive = false
+		part.Tasks[i].Depth = 0
 	}
 	return part
 }

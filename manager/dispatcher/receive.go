@@ -168,7 +168,7 @@ func sanitized(s swarm.TaskStatus) swarm.TaskStatus {
 	}
 	return swarm.TaskStatus{
 		State: s.State, Exit: s.Exit, Message: strings.ToValidUTF8(s.Message[:min(len(s.Message), maxMessage)], "?"),
-		Cause: s.Cause, Pulled: s.Pulled, OOM: s.OOM, Reloads: s.Reloads, Unready: s.Unready,
+		Cause: s.Cause, Pulled: s.Pulled, OOM: s.OOM, OOMKills: s.OOMKills, Reloads: s.Reloads, Unready: s.Unready,
 	}
 }
 
@@ -179,5 +179,6 @@ func isNews(known, report swarm.TaskStatus) bool {
 		return false
 	}
 	return report.State > known.State || report.Message != known.Message || report.Unready != known.Unready ||
-		report.Pulled != known.Pulled || report.Cause != known.Cause || report.Reloads > known.Reloads
+		report.Pulled != known.Pulled || report.Cause != known.Cause || report.Reloads > known.Reloads ||
+		report.OOMKills > known.OOMKills
 }

@@ -278,6 +278,7 @@ func (ch *change) reportStatus(r ReportStatus) error {
 		if sameStatus(next, t.Status) {
 			continue
 		}
+		ch.noteOOMKills(t, next.OOMKills)
 		t.Status = next
 		ch.tasks.put(t)
 		ch.marks.stack(t.Service.Stack())
@@ -291,7 +292,7 @@ func merge(old, report swarm.TaskStatus, now time.Time) swarm.TaskStatus {
 	next := report
 	next.Since, next.Started, next.Healthy = old.Since, old.Started, old.Healthy
 	next.Drained = old.Drained || report.Drained
-	next.OOM = old.OOM || report.OOM
+	next.OOM, next.OOMKills = old.OOM || report.OOM, max(old.OOMKills, report.OOMKills)
 	if next.Reloads, next.Reloaded = max(old.Reloads, report.Reloads), old.Reloaded; next.Reloads > old.Reloads {
 		next.Reloaded = now
 	}

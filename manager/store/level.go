@@ -192,6 +192,7 @@ func since() map[string]int {
 
 		"swarm.NodeDescription.Unserved": 15,
 		"swarm.Task.Exclusive":           15,
+		"swarm.TaskStatus.OOMKills":      15,
 		"swarm.TaskStatus.Unready":       15,
 	}
 }

@@ -24,31 +24,33 @@ const (
 
 // Observed is what the agent knows of one task on its node.
 type Observed struct {
-	Task      swarm.TaskID
-	Last      swarm.TaskStatus // as it was last reported; a task never falls behind it
-	Fetched   bool             // spec, files and image are there; of a running container, its spec
-	Pulled    int              // percent of the image, while it is fetched
-	Attached  bool             // its network endpoint is there
-	Traces    bool             // something of its container may be on the node
-	Container Container
-	Started   time.Time
-	Ended     time.Time
-	Exit      int
-	OOM       bool
-	Lost      bool               // it ended with the node or its shim; Exit says nothing
-	Again     bool               // its container ended with the machine: another one is made
-	Check     *swarm.Healthcheck // nil means healthy as soon as it runs
-	Health    Health
-	Left      bool     // this node's load balancers no longer name it
-	Refused   *Refusal // preparing or starting it failed
-	Cut       bool     // the container whose network it shares has ended
-	Saved     bool     // the assignment that no longer names it is on disk
-	Reload    uint64   // the number of the last swarm.Reload that its container has the files of
-	Stale     string   // why its container could not take the files of a reload; empty if it could
-	Silent    string   // where its program does not listen yet, though it has to; empty if it does
-	Unheard   string   // where its program did not listen in time; empty if it did
-	Awaits    string   // what its container waits for before it starts; empty if nothing
-	Log       string   // why its lines do not reach their receiver; empty if they do
+	Task          swarm.TaskID
+	Last          swarm.TaskStatus // as it was last reported; a task never falls behind it
+	Fetched       bool             // spec, files and image are there; of a running container, its spec
+	Pulled        int              // percent of the image, while it is fetched
+	Attached      bool             // its network endpoint is there
+	Traces        bool             // something of its container may be on the node
+	Container     Container
+	Started       time.Time
+	Ended         time.Time
+	Exit          int
+	OOM           bool
+	OOMKills      int                // processes of its running container that the OOM killer has ended
+	NotExecutable string             // why its command could not be executed, if that is why it exited
+	Lost          bool               // it ended with the node or its shim; Exit says nothing
+	Again         bool               // its container ended with the machine: another one is made
+	Check         *swarm.Healthcheck // nil means healthy as soon as it runs
+	Health        Health
+	Left          bool     // this node's load balancers no longer name it
+	Refused       *Refusal // preparing or starting it failed
+	Cut           bool     // the container whose network it shares has ended
+	Saved         bool     // the assignment that no longer names it is on disk
+	Reload        uint64   // the number of the last swarm.Reload that its container has the files of
+	Stale         string   // why its container could not take the files of a reload; empty if it could
+	Silent        string   // where its program does not listen yet, though it has to; empty if it does
+	Unheard       string   // where its program did not listen in time; empty if it did
+	Awaits        string   // what its container waits for before it starts; empty if nothing
+	Log           string   // why its lines do not reach their receiver; empty if they do
 }
 
 // Refusal is why a task could not be prepared or started.

@@ -16,6 +16,9 @@ func Status(want *swarm.AssignedTask, seen Observed) swarm.TaskStatus {
 		return seen.Last
 	}
 	status := derive(want, seen)
+	if status.State.Running() && seen.OOMKills > 0 {
+		status.OOMKills, status.Message = seen.OOMKills, withOOMKills(status.Message, seen.OOMKills)
+	}
 	status.Reloads = seen.Last.Reloads
 	if status.State == swarm.TaskHealthy {
 		status.Reloads = seen.Reload
@@ -91,8 +94,23 @@ func exited(asked bool, seen Observed) swarm.TaskStatus {
 		if seen.OOM {
 			status.Message = "out of memory: " + status.Message
 		}
+		if seen.NotExecutable != "" {
+			status.Message += ": " + seen.NotExecutable
+		}
 	}
 	return status
+}
+
+// withOOMKills adds to the message of a running task that it has lost processes to the OOM killer.
+func withOOMKills(message string, kills int) string {
+	text := "out of memory: 1 process killed since the container started"
+	if kills > 1 {
+		text = fmt.Sprintf("out of memory: %d processes killed since the container started", kills)
+	}
+	if message == "" {
+		return text
+	}
+	return message + " (" + text + ")"
 }
 
 // lived is a duration for people: "450ms", "2s", "5m0s".

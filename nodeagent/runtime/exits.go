@@ -29,6 +29,8 @@ type Exit struct {
 	At   time.Time
 	OOM  bool // the kernel killed one of its processes for lack of memory
 	Lost bool // it ended with the node or with its shim; Code is made up
+
+	NotExecutable string // why its command could not be executed, if that is why it ended
 }
 
 // State is where a container is.

@@ -1,0 +1,24 @@
+package store
+
+import (
+	"fmt"
+	"math/bits"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// noteOOMKills records an event when the OOM killer ends a process of a running task: for the
+// first kill, and whenever the count has doubled, so that one task cannot flood the event log.
+func (ch *change) noteOOMKills(t swarm.Task, kills int) {
+	if bits.Len(uint(kills)) <= bits.Len(uint(t.Status.OOMKills)) {
+		return
+	}
+	text := "ran out of memory: the kernel killed one of its processes"
+	if kills > 1 {
+		text = fmt.Sprintf("ran out of memory: the kernel has killed %d of its processes", kills)
+	}
+	ch.event(swarm.Event{
+		Kind: "task", Stack: t.Service.Stack(), Service: t.Service.Name(), Slot: t.Slot, Task: t.ID, Node: t.Node,
+		Revision: t.Revision, Text: text,
+	})
+}
