@@ -206,6 +206,8 @@ func (c Command) spares(field string) bool {
 	case "swarm.Rollout.Restarts", "store.AcceptStack.Inputs", "swarm.SourceStatus.PassedOver", "swarm.SourceStatus.Overtaken", "swarm.Box.Leaving",
 		"swarm.Task.Exclusive":
 		return true
+	case "swarm.SourceStatus.Refused", "swarm.SourceStatus.RefusedReason": // a wait for such a commit times out instead
+		return true
 	}
 	return c.harmless()
 }
