@@ -5,14 +5,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"syscall"
@@ -27,7 +25,6 @@ import (
 
 const (
 	previous     = ".previous"      // what an upgrade adds to the name of what was there before
-	versionTime  = 10 * time.Second // for a binary to say what it is
 	restartGrace = 30 * time.Second // for the daemon to stop before the next build takes its place
 	runningBuild = "/proc/self/exe" // also after its file was replaced
 )
@@ -91,7 +88,7 @@ func (s *successor) examine(ctx context.Context, request swarm.UpgradeRequest) (
 		answer.Version, answer.Level = label(build.Version()), store.Level
 		return path, answer, nil
 	}
-	next, err := askVersion(ctx, path)
+	next, err := build.Query(ctx, path)
 	if err != nil {
 		return path, answer, err
 	}
@@ -107,15 +104,13 @@ func label(v api.Version) string {
 	return v.Version + " (" + v.Build + ")"
 }
 
-// follows refuses a build that this one's state is not for.
+// follows refuses a build that cannot read this one's state. Every later level can.
 func follows(build api.Version) error {
 	switch {
 	case build.Level == 0:
 		return fmt.Errorf("%s does not say its level: it is older than upgrades, or no gitswarm", label(build))
 	case build.Level < store.Level:
 		return fmt.Errorf("%s is of level %d, this daemon of level %d: a state does not go back; gitswarm restore begins from a backup", label(build), build.Level, store.Level)
-	case build.Level > store.Level+1:
-		return fmt.Errorf("%s is of level %d, this daemon of level %d: upgrade to a release of level %d first", label(build), build.Level, store.Level, store.Level+1)
 	}
 	return nil
 }
@@ -165,25 +160,6 @@ func digestOf(path string) (swarm.Digest, error) {
 }
 
 func digest(sum []byte) swarm.Digest { return swarm.Digest("sha256:" + hex.EncodeToString(sum)) }
-
-// askVersion runs a binary to hear what it is. It asks no daemon.
-func askVersion(ctx context.Context, path string) (api.Version, error) {
-	ctx, cancel := context.WithTimeout(ctx, versionTime)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, path, "version", "-o", "json")
-	cmd.Env, cmd.Dir, cmd.WaitDelay = []string{"GITSWARM_HOST=unix:///dev/null"}, "/", time.Second
-	text, err := cmd.Output()
-	if err != nil {
-		return api.Version{}, fmt.Errorf("ask %s what it is: %w", path, errors.Join(err, ctx.Err()))
-	}
-	var said struct {
-		Client api.Version `json:"client"`
-	}
-	if err := json.Unmarshal(text, &said); err != nil {
-		return api.Version{}, fmt.Errorf("ask %s what it is: %w", path, err)
-	}
-	return said.Client, nil
-}
 
 // install puts a build in the place of this one, and the companions beside it, as
 // far as they are there, in the place of this one's. What was there stays beside.

@@ -44,13 +44,13 @@ func writeProgram(t *testing.T, path, text string) {
 func TestInstallsABuildWithItsCompanionsAndKeepsWhatWasThere(t *testing.T) {
 	s, dir := newTestSuccessor(t)
 	next := filepath.Join(dir, "new", "gitswarm")
-	writeProgram(t, next, says(store.Level+1))
+	writeProgram(t, next, says(store.Level+9))
 	writeProgram(t, filepath.Join(dir, "new", "gitswarm-shim"), "new shim")
 	writeProgram(t, filepath.Join(dir, "new", "gitswarm-client"), "new client")
 
 	looked, err := s.upgrade(t.Context(), swarm.UpgradeRequest{Binary: next})
 	must(t, err)
-	if looked.Version != "v9 (abc)" || looked.Level != store.Level+1 || looked.Own != s.own || looked.Current() {
+	if looked.Version != "v9 (abc)" || looked.Level != store.Level+9 || looked.Own != s.own || looked.Current() {
 		t.Errorf("the build is %+v", looked)
 	}
 	if left, _ := filepath.Glob(filepath.Join(dir, "own", "*")); len(left) != 2 {
@@ -60,7 +60,7 @@ func TestInstallsABuildWithItsCompanionsAndKeepsWhatWasThere(t *testing.T) {
 	_, err = s.upgrade(t.Context(), swarm.UpgradeRequest{Binary: next, Digest: looked.Digest, Install: true})
 	must(t, err)
 	for name, want := range map[string]string{
-		"gitswarm": says(store.Level + 1), "gitswarm-shim": "new shim", "gitswarm-shim.previous": "old shim", "gitswarm-client": "new client",
+		"gitswarm": says(store.Level + 9), "gitswarm-shim": "new shim", "gitswarm-shim.previous": "old shim", "gitswarm-client": "new client",
 	} {
 		path := filepath.Join(dir, "own", name)
 		text, err := os.ReadFile(path)
@@ -125,7 +125,6 @@ func TestRefusesABuildThatIsNotFitToRun(t *testing.T) {
 		{claim: "that is no gitswarm", text: "#!/bin/sh\necho hello\n", want: "ask " + next + " what it is"},
 		{claim: "that says no level", text: says(0), want: "does not say its level"},
 		{claim: "that goes back", text: says(store.Level - 1), want: "does not go back"},
-		{claim: "that skips a level", text: says(store.Level + 2), want: fmt.Sprintf("upgrade to a release of level %d first", store.Level+1)},
 	} {
 		must(t, os.Chmod(dir, 0o755))
 		must(t, os.RemoveAll(next))

@@ -1,5 +1,18 @@
 package swarm
 
+// DirectUpgradeLevel is that of the first build that upgrades to any later level.
+const DirectUpgradeLevel = 15
+
+// LevelFor returns the level that a build of level own reports to a daemon of level peer. A
+// daemon below DirectUpgradeLevel refuses an upgrade if it sees a level above its own plus one,
+// in the new binary or on any node. A build supports all levels below its own.
+func LevelFor(own, peer int) int {
+	if peer >= DirectUpgradeLevel {
+		return own
+	}
+	return min(own, peer+1)
+}
+
 // UpgradeRequest asks a node about a build of the daemon that lies on its disk.
 type UpgradeRequest struct {
 	Binary  string `cbor:"1,keyasint,omitempty"` // absolute path on the node; empty means where its daemon was started from

@@ -33,8 +33,8 @@ func upgradeCommand(a *cli.App) *cobra.Command {
 			"running. BINARY is the path of the new build, the same on every machine and writable by root only. Without it, each\n" +
 			"daemon restarts from its own path, where a package manager may have put a new build. The gitswarm-shim and\n" +
 			"gitswarm-client beside BINARY are installed with it.\n\n" +
-			"First every machine checks the new build, and nothing starts if one refuses: no build may go back or skip a data\n" +
-			"format. The next machine follows once the last one is ready again. If one is not ready within two minutes, the upgrade\n" +
+			"First every machine checks the new build, and nothing starts if one refuses: a build may skip releases, but not go\n" +
+			"back. The next machine follows once the last one is ready again. If one is not ready within two minutes, the upgrade\n" +
 			"stops; the same command continues it. The old binary stays beside the new one, as NAME.previous.",
 		Example: "  gitswarm upgrade --check\n  gitswarm upgrade\n" +
 			"  gitswarm upgrade /usr/local/bin/gitswarm.new --digest sha256:…",

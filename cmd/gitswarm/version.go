@@ -20,7 +20,7 @@ func versionCommand(a *cli.App) *cobra.Command {
 			versions := struct {
 				Client api.Version  `json:"client"`
 				Daemon *api.Version `json:"daemon,omitempty"`
-			}{Client: build.Version()}
+			}{Client: build.ForCaller(cmd.Context())}
 			client, err := a.Client()
 			if err != nil {
 				return err

@@ -80,7 +80,7 @@ func (u *upgrade) run(ctx context.Context) error {
 	}
 	surveyed, err := u.survey(ctx, nodes)
 	if err == nil {
-		err = fitTogether(surveyed, cluster.Nodes)
+		err = fitTogether(surveyed)
 	}
 	if err != nil {
 		return fmt.Errorf("upgrade: nothing was begun: %w", err)
@@ -174,9 +174,10 @@ func (u *upgrade) reach(ctx context.Context, node swarm.Node, install bool) (swa
 	}
 }
 
-// fitTogether refuses a build that is not the same on nodes of one platform, or
-// that some node of the cluster, be it down, could not run beside.
-func fitTogether(surveyed []upgradable, nodes []swarm.Node) error {
+// fitTogether refuses a build that is not the same on nodes of one platform. Levels are not
+// compared here: each node refuses to go back, and an old one sees a lower level than the
+// build's (see swarm.LevelFor).
+func fitTogether(surveyed []upgradable) error {
 	first := make(map[string]upgradable) // by platform
 	for _, c := range surveyed {
 		platform := c.node.Description.OS + "/" + c.node.Description.Arch
@@ -186,12 +187,6 @@ func fitTogether(surveyed []upgradable, nodes []swarm.Node) error {
 				nameOf(c.node), c.answer.Digest, nameOf(other.node), other.answer.Digest)
 		}
 		first[platform] = c
-		for _, node := range nodes {
-			if level := max(node.Description.Level, 1); c.answer.Level < level || c.answer.Level > level+1 {
-				return fmt.Errorf("the build on %s, %s, is of level %d, the daemon of %s of level %d: a build may be at most one level ahead and never behind",
-					nameOf(c.node), c.answer.Version, c.answer.Level, nameOf(node), level)
-			}
-		}
 	}
 	return nil
 }

@@ -203,11 +203,6 @@ func TestAnUpgradeIsRefusedAsAWholeBeforeItBegins(t *testing.T) {
 	}{
 		{"a node refuses", "x: not root's alone", func(f *fleet) { f.builds["x"].refuses = "not root's alone" }},
 		{"a node is not reached", "x: it is not connected", func(f *fleet) { f.builds["x"].late = time.Now().Add(time.Hour) }},
-		{"a level is skipped", "at most one level ahead", func(f *fleet) { f.node("b").Description.Level = 1 }},
-		{"of a node that is down, too", "at most one level ahead", func(f *fleet) {
-			f.node("x").Description.Level, f.node("x").State = 1, swarm.NodeDown
-		}},
-		{"a build goes back", "never behind", func(f *fleet) { f.node("c").Description.Level = 4 }},
 		{"nodes have different files", "put the same one on both", func(f *fleet) { f.builds["x"].there = build("v3", 3) }},
 		{"a node was just lost", "x went down 0s ago", func(f *fleet) { f.node("x").State, f.node("x").Since = swarm.NodeDown, time.Now() }},
 	} {

@@ -1,0 +1,64 @@
+package build
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	queryTimeout = 10 * time.Second
+
+	// noDaemon keeps `gitswarm version` from contacting a daemon. It is the whole environment
+	// in which a daemon below swarm.DirectUpgradeLevel runs its successor.
+	noDaemon = "GITSWARM_HOST=unix:///dev/null"
+)
+
+// Query runs the gitswarm binary at path and returns its version.
+func Query(ctx context.Context, path string) (api.Version, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, path, "version", "-o", "json")
+	cmd.Env = []string{noDaemon, "NO_COLOR=1"} // with a second variable, ForCaller reports the real level
+	cmd.Dir, cmd.WaitDelay = "/", time.Second
+	text, err := cmd.Output()
+	if err != nil {
+		return api.Version{}, fmt.Errorf("ask %s what it is: %w", path, errors.Join(err, ctx.Err()))
+	}
+	var versions struct {
+		Client api.Version `json:"client"`
+	}
+	if err := json.Unmarshal(text, &versions); err != nil {
+		return api.Version{}, fmt.Errorf("ask %s what it is: %w", path, err)
+	}
+	return versions.Client, nil
+}
+
+// ForCaller is Version, except when the parent process is a daemon below
+// swarm.DirectUpgradeLevel that checks this binary as its successor. Such a daemon refuses any
+// level above its own plus one, so it gets that level, which this build supports too.
+func ForCaller(ctx context.Context) api.Version {
+	version := Version()
+	if !slices.Equal(os.Environ(), []string{noDaemon}) {
+		return version
+	}
+	parent := fmt.Sprintf("/proc/%d/", os.Getppid())
+	cmdline, err := os.ReadFile(parent + "cmdline")
+	if err != nil || !slices.Contains(strings.Split(string(cmdline), "\x00")[1:], "daemon") {
+		return version
+	}
+	// The link still leads to the running binary after a package manager replaced its file.
+	if daemon, err := Query(ctx, parent+"exe"); err == nil && daemon.Level > 0 {
+		version.Level = swarm.LevelFor(version.Level, daemon.Level)
+	}
+	return version
+}
