@@ -247,6 +247,8 @@ func (s *session) state(task swarm.TaskID) string {
 
 // node is an agent and what it acts on.
 type node struct {
+	level int
+
 	t       *testing.T
 	manager *manager
 	others  map[string]*manager // by address
@@ -306,8 +308,10 @@ func (n *node) start() {
 	ctx, cancel := context.WithCancel(n.t.Context())
 	agent := New(Config{
 		Node: "n1", Dir: n.dir, DataDir: n.dir, Runtime: n.runtime, Network: n.network, Dial: n.dial, Managers: []string{"m1"},
-		Describe: func() swarm.NodeDescription { return swarm.NodeDescription{Hostname: "n1", Keys: n.network.Keys} },
-		Log:      slog.New(slog.NewTextHandler(&n.log, nil)), Renew: n.renew, RenewAt: n.renewAt, Valid: n.valid,
+		Describe: func() swarm.NodeDescription {
+			return swarm.NodeDescription{Hostname: "n1", Keys: n.network.Keys, Level: n.level}
+		},
+		Log: slog.New(slog.NewTextHandler(&n.log, nil)), Renew: n.renew, RenewAt: n.renewAt, Valid: n.valid,
 		Own: func() string { return n.own }, Nearby: n.hear, Papers: n.papers, Upgrade: n.upgrade, Rebooted: n.reboot, Router: n.router, Keys: n.keys, Restart: func() { n.begins.Add(1) },
 	})
 	n.agent = agent

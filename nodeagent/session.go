@@ -54,6 +54,10 @@ func (a *Agent) session(ctx context.Context, address string, patience time.Durat
 	if err != nil {
 		return false, err
 	}
+	a.link.leaderLevel.Store(int64(client.LeaderLevel(ctx, welcome)))
+	if a.reportedLevel(description.Level) != description.Level {
+		poke(a.rekey) // describe the node again at once
+	}
 	if !late.Stop() {
 		return false, errors.New("the manager's welcome came too late")
 	}
@@ -167,6 +171,7 @@ func (a *Agent) speak(ctx context.Context, stream wire.Stream[wire.FromAgent, wi
 // other keys of it: they keep none while one of them has a build without these.
 func (a *Agent) redescribe(was *swarm.NodeDescription) *wire.FromAgent {
 	now := a.describe()
+	now.Level = a.reportedLevel(now.Level)
 	if reflect.DeepEqual(now, *was) && !a.misses(now.Keys) {
 		return nil
 	}
@@ -228,6 +233,8 @@ func (a *Agent) hear(ctx context.Context, stream wire.Stream[wire.FromAgent, wir
 
 // link is the agent's way to a manager, for whoever needs one.
 type link struct {
+	leaderLevel atomic.Int64 // as of the last welcome
+
 	mu      sync.Mutex
 	client  *wire.Client
 	session string

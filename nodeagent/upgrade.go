@@ -21,5 +21,12 @@ func (a *Agent) serveUpgrade(ctx context.Context, up wire.Attached, request swar
 	if err != nil {
 		answer.Refused = err.Error()
 	}
+	answer.Level = a.reportedLevel(answer.Level)
 	return request.Install && answer.Refused == "" && !answer.Current(), up.Send(&wire.UpFrame{Upgrade: &answer})
+}
+
+// reportedLevel is the level of a build as the leader may see it. An old leader would not
+// continue an upgrade once one node reports a level far above its own.
+func (a *Agent) reportedLevel(level int) int {
+	return swarm.LevelFor(level, int(a.link.leaderLevel.Load()))
 }

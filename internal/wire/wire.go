@@ -78,6 +78,8 @@ type Welcome struct {
 	Cluster   string        `cbor:"3,keyasint,omitempty"` // its id
 	Managers  []string      `cbor:"4,keyasint,omitempty"` // host:port of all of them
 	Silence   time.Duration `cbor:"5,keyasint,omitempty"` // a manager that says nothing for so long is to be left; 0 means none is
+
+	LeaderLevel int `cbor:"220,keyasint,omitempty"` // of the leader's build; see Client.LeaderLevel
 }
 
 // Open asks the agent to attach a stream: exactly one field beside Stream is set. A

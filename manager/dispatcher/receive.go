@@ -49,6 +49,9 @@ func (d *Dispatcher) receive(ctx context.Context, s *session, stream agentStream
 		if !d.handle(s, *m) {
 			return errReplaced
 		}
+		if err := d.checkLeaderLevel(s); err != nil {
+			return err
+		}
 		if m.Describe != nil {
 			if err := checkDescription(*m.Describe); err != nil {
 				return err

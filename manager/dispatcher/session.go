@@ -45,6 +45,8 @@ type session struct {
 	level    int                   // of its build, see store.Level
 	routes   bool                  // the node answers host names
 
+	leaderLevel int // as in its welcome
+
 	first       bool      // the agent holds the right assignment: say so
 	full        bool      // send all
 	resent      time.Time // when the agent last had all because it asked
@@ -75,6 +77,7 @@ func (d *Dispatcher) Session(stream agentStream) error {
 		d.log.Warn("session was refused", "node", hello.Node, "err", err)
 		return err
 	}
+	s.leaderLevel, _ = d.leaderLevel(s)
 	if err := stream.Send(&wire.FromManager{Welcome: d.welcome(s)}); err != nil {
 		return err
 	}
@@ -178,7 +181,7 @@ func (d *Dispatcher) welcome(s *session) *wire.Welcome {
 	defer d.mu.Unlock()
 	return &wire.Welcome{
 		Session: s.id, Heartbeat: d.interval(), Cluster: d.settings.cluster,
-		Managers: d.settings.managers, Silence: d.settings.heartbeat * 5 / 2,
+		Managers: d.settings.managers, Silence: d.settings.heartbeat * 5 / 2, LeaderLevel: s.leaderLevel,
 	}
 }
 

@@ -1,0 +1,32 @@
+package dispatcher
+
+import (
+	"testing"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func TestAnAgentAtAFollowerLearnsTheLeadersLevelAndThatItChanged(t *testing.T) {
+	c := newTrio(t)
+	leader, follower := c.leader(), c.followers()[0]
+	id := swarm.NodeID(leader.name())
+	recorded := func(level int) {
+		t.Helper()
+		leader.joinAs(id, level)
+		within(t, "the follower knows the leader's level", func() bool {
+			node, _ := follower.store.View().Node(id)
+			return node.Description.Level == level
+		})
+	}
+
+	recorded(7)
+	upgraded, old := follower.joinAs("n1", swarm.Level), follower.joinAs("n2", 7)
+	if upgraded.welcome.LeaderLevel != 7 {
+		t.Errorf("the welcome gives the leader level %d, want 7", upgraded.welcome.LeaderLevel)
+	}
+	recorded(swarm.Level)
+	within(t, "the upgraded agent has to connect again", func() bool { return upgraded.ended() != nil })
+	if again := follower.joinAs("n1", swarm.Level); again.welcome.LeaderLevel != swarm.Level || old.ended() != nil {
+		t.Errorf("the next welcome gives level %d, and the old agent's session ended with %v", again.welcome.LeaderLevel, old.ended())
+	}
+}
