@@ -28,6 +28,8 @@ type Backup struct {
 	By      string    `cbor:"11,keyasint,omitempty"` // who asked for it; empty: its schedule
 	Files   bool      `cbor:"12,keyasint,omitempty"` // it has the volume's files: nobody may use the volume while it is written
 	Tree    Digest    `cbor:"13,keyasint,omitempty"` // of Files: names, contents and attributes
+
+	Stamp VolumeStamp `cbor:"160,keyasint,omitzero"` // of the volume; see Identity
 }
 
 // Good reports whether the backup is whole.

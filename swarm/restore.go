@@ -56,6 +56,9 @@ type Restore struct {
 	Since   time.Time    `cbor:"8,keyasint,omitzero"` // when Phase was entered
 	Problem string       `cbor:"9,keyasint,omitempty"`
 	By      string       `cbor:"10,keyasint,omitempty"`
+
+	Before VolumeStamp `cbor:"160,keyasint,omitzero"` // of the volume if the restore fails
+	After  VolumeStamp `cbor:"161,keyasint,omitzero"` // of the volume if it succeeds
 }
 
 // SetAsideFor is how long a node keeps what a volume held before a restore, or before it was

@@ -19,6 +19,10 @@ type KeptVolume struct {
 	Mount *Mount `cbor:"122,keyasint,omitempty"` // what it is instead of files on a node: a share, or a folder of each node. Its Target is empty, as is Node
 	Held  bool   `cbor:"130,keyasint,omitempty"` // nobody may use it now: its files are backed up, or exchanged by a restore
 	Aside bool   `cbor:"131,keyasint,omitempty"` // of one that was given up: its data was still in use, so its node keeps that for SetAsideFor
+
+	Stamp      VolumeStamp `cbor:"160,keyasint,omitzero"`
+	StampState StampState  `cbor:"161,keyasint,omitempty"`
+	Fault      VolumeFault `cbor:"162,keyasint,omitempty"` // by its node's last report; no task is placed on it meanwhile
 }
 
 // clusterVolumes stands for the stack in the ids of volumes that belong to none. No stack

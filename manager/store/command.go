@@ -60,6 +60,8 @@ type Command struct {
 	NoteForge *NoteForge `cbor:"190,keyasint,omitempty"` // the leader
 
 	SetIdle *SetIdle `cbor:"200,keyasint,omitempty"` // the leader, or for whom a preview is to start again
+
+	AdoptVolume *AdoptVolume `cbor:"160,keyasint,omitempty"` // operator
 }
 
 // SawSource records that a source answered, or why it did not.
@@ -175,4 +177,11 @@ type PutGrants struct {
 type Lead struct {
 	Node    swarm.NodeID `cbor:"1,keyasint,omitempty"`
 	Cluster string       `cbor:"2,keyasint,omitempty"` // random; the first one in the log names the cluster
+}
+
+// AdoptVolume makes the files that a node has reported the volume, whatever their stamp is.
+type AdoptVolume struct {
+	Volume  swarm.VolumeID `cbor:"1,keyasint,omitempty"`
+	Node    swarm.NodeID   `cbor:"2,keyasint,omitempty"`
+	Instead swarm.NodeID   `cbor:"3,keyasint,omitempty"` // the volume on this node is given up and set aside; may be empty
 }

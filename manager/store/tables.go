@@ -43,12 +43,14 @@ const (
 
 // The indexes of every table.
 const (
-	byID       = "id"
-	byIDPrefix = "id_prefix"
-	byShared   = "shared"  // of networks: one key, which those of the cluster have
-	byDropped  = "dropped" // of volumes: one key, which those have that were given up
-	byMoving   = "moving"  // of volumes: likewise, those on their way to another node
-	byPreview  = "preview" // of stacks: likewise, those of previews
+	byID         = "id"
+	byIDPrefix   = "id_prefix"
+	byShared     = "shared"  // of networks: one key, which those of the cluster have
+	byDropped    = "dropped" // of volumes: one key, which those have that were given up
+	byMoving     = "moving"  // of volumes: likewise, those on their way to another node
+	byMoved      = "moved"
+	byVolumeNode = "volume_node"
+	byPreview    = "preview" // of stacks: likewise, those of previews
 )
 
 // eventLimit is how many events are kept.
@@ -129,6 +131,13 @@ func schema() *memdb.DBSchema {
 			return ""
 		}
 		return byDropped
+	}})
+	further(volumes, byVolumeNode, key[swarm.KeptVolume]{func(v *swarm.KeptVolume) string { return string(v.Node) + "\x00" + string(v.ID) }})
+	further(volumes, byMoved, key[swarm.KeptVolume]{func(v *swarm.KeptVolume) string {
+		if !v.Moved() || !v.Dropped.IsZero() {
+			return ""
+		}
+		return byMoved
 	}})
 	further(volumes, byMoving, key[swarm.KeptVolume]{func(v *swarm.KeptVolume) string {
 		if !v.Moving() {

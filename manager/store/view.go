@@ -168,6 +168,18 @@ func (v *View) MovingVolumes() []swarm.KeptVolume {
 	return list[swarm.KeptVolume](v.txn, tableVolumes, byMoving, byMoving)
 }
 
+// MovedVolumes returns what moves have left on the volumes' former nodes, by id and node.
+func (v *View) MovedVolumes() []swarm.KeptVolume {
+	return list[swarm.KeptVolume](v.txn, tableVolumes, byMoved, byMoved)
+}
+
+// VolumesOn returns the volumes on a node, by id.
+func (v *View) VolumesOn(node swarm.NodeID) []swarm.KeptVolume { return volumesOn(v.txn, node) }
+
+func volumesOn(txn *memdb.Txn, node swarm.NodeID) []swarm.KeptVolume {
+	return list[swarm.KeptVolume](txn, tableVolumes, byVolumeNode+"_prefix", string(node)+"\x00")
+}
+
 // VolumesOf returns the volumes of a stack, by id and node.
 func (v *View) VolumesOf(stack swarm.StackName) []swarm.KeptVolume {
 	return list[swarm.KeptVolume](v.txn, tableVolumes, byIDPrefix, string(stack)+"/")
