@@ -101,6 +101,10 @@ type AssignedService struct {
 	Strict    []NetworkID `cbor:"41,keyasint,omitempty"` // of a service with Routes: networks where its Callers alone reach it; sorted
 	Idling    Idling      `cbor:"42,keyasint,omitempty"` // of a service with Routes
 
+	// Starting are the tasks that run but are not healthy yet, by task; empty while there
+	// are Backends. Internal names and VIPs lead to them; published ports and routes do not.
+	Starting []Backend `cbor:"180,keyasint,omitempty"`
+
 	TakesPorts bool `cbor:"61,keyasint,omitempty"` // see StackRecord.TakesPorts
 	GivesPorts bool `cbor:"62,keyasint,omitempty"` // see StackRecord.GivesPorts
 }

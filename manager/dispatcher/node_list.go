@@ -147,5 +147,9 @@ func withoutLevel15(part swarm.Assignment) swarm.Assignment {
 		part.Tasks[i].Exclusive = false
 		part.Tasks[i].Depth = 0
 	}
+	part.Services = slices.Clone(part.Services)
+	for i := range part.Services {
+		part.Services[i].Starting = nil
+	}
 	return part
 }
