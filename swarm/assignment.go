@@ -18,6 +18,8 @@ type Assignment struct {
 	Answers      []ChallengeAnswer     `cbor:"8,keyasint,omitempty"`  // by token; likewise
 	Balancers    []string              `cbor:"9,keyasint,omitempty"`  // see ClusterSettings; sorted
 	Aside        []VolumeID            `cbor:"10,keyasint,omitempty"` // of Volumes, those that the node sets aside; sorted
+
+	Stamps []AssignedVolume `cbor:"160,keyasint,omitempty"` // by id; of the node's volumes, except those that are being copied
 }
 
 // AssignedTask is a task as its node sees it.

@@ -78,6 +78,8 @@ type NodeDescription struct {
 	Paths      []PathReport `cbor:"171,keyasint,omitempty"` // to other nodes, where they do not work as configured
 
 	Unserved Unserved `cbor:"150,keyasint,omitzero"`
+
+	Volumes *VolumeReport `cbor:"160,keyasint,omitempty"`
 }
 
 // Unserved lists the services whose load balancers or routes on a node differ from the

@@ -45,6 +45,9 @@ type Changes struct {
 	GoneBalancers    []string                    `cbor:"18,keyasint,omitempty"`
 	Aside            []swarm.VolumeID            `cbor:"19,keyasint,omitempty"`
 	GoneAside        []swarm.VolumeID            `cbor:"20,keyasint,omitempty"`
+
+	Stamps     []swarm.AssignedVolume `cbor:"160,keyasint,omitempty"`
+	GoneStamps []swarm.VolumeID       `cbor:"161,keyasint,omitempty"`
 }
 
 // Empty reports whether nothing differs.
@@ -71,7 +74,7 @@ func Diff(old, new swarm.Assignment) (Changes, Hash) {
 		tasks, networks, services, volumes Hash
 		neighbors, nodes                   Hash
 		certificates, answers, balancers   Hash
-		aside                              Hash
+		aside, stamps                      Hash
 	)
 	c.Tasks, c.GoneTasks, tasks = diff(kindTask, old.Tasks, new.Tasks, taskID)
 	c.Networks, c.GoneNetworks, networks = diff(kindNetwork, old.Networks, new.Networks, networkID)
@@ -83,7 +86,8 @@ func Diff(old, new swarm.Assignment) (Changes, Hash) {
 	c.Answers, c.GoneAnswers, answers = diff(kindAnswer, old.Answers, new.Answers, answerID)
 	c.Balancers, c.GoneBalancers, balancers = diff(kindBalancer, old.Balancers, new.Balancers, balancerID)
 	c.Aside, c.GoneAside, aside = diff(kindAside, old.Aside, new.Aside, volumeID)
-	return c, tasks + networks + services + volumes + neighbors + nodes + certificates + answers + balancers + aside
+	c.Stamps, c.GoneStamps, stamps = diff(kindStamp, old.Stamps, new.Stamps, stampID)
+	return c, tasks + networks + services + volumes + neighbors + nodes + certificates + answers + balancers + aside + stamps
 }
 
 // Everything returns the delta that replaces whatever is held.
@@ -116,6 +120,7 @@ func Apply(held Held, d Delta) (Held, error) {
 	next.Assignment.Answers = patch(&next.Hash, kindAnswer, had.Answers, c.Answers, c.GoneAnswers, answerID)
 	next.Assignment.Balancers = patch(&next.Hash, kindBalancer, had.Balancers, c.Balancers, c.GoneBalancers, balancerID)
 	next.Assignment.Aside = patch(&next.Hash, kindAside, had.Aside, c.Aside, c.GoneAside, volumeID)
+	next.Assignment.Stamps = patch(&next.Hash, kindStamp, had.Stamps, c.Stamps, c.GoneStamps, stampID)
 
 	if next.Hash != d.Hash {
 		return held, fmt.Errorf("apply delta of index %d: hash is %x, want %x: %w", d.Index, next.Hash, d.Hash, ErrMisfit)
@@ -127,6 +132,7 @@ func taskID(t swarm.AssignedTask) swarm.TaskID          { return t.ID }
 func networkID(n swarm.AssignedNetwork) swarm.NetworkID { return n.ID }
 func serviceID(s swarm.AssignedService) swarm.ServiceID { return s.ID }
 func volumeID(v swarm.VolumeID) swarm.VolumeID          { return v }
+func stampID(v swarm.AssignedVolume) swarm.VolumeID     { return v.ID }
 func neighborID(n swarm.Neighbor) swarm.TaskID          { return n.Task }
 func nodeID(n swarm.AssignedNode) swarm.NodeID          { return n.ID }
 func certificateID(c swarm.AssignedCertificate) string {

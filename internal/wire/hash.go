@@ -25,6 +25,7 @@ const (
 	kindAnswer
 	kindBalancer
 	kindAside
+	kindStamp
 )
 
 // Sum hashes a whole assignment.
@@ -33,7 +34,7 @@ func Sum(a swarm.Assignment) Hash {
 		sumOf(kindService, a.Services) + sumOf(kindVolume, a.Volumes) +
 		sumOf(kindNeighbor, a.Neighbors) + sumOf(kindNode, a.Nodes) +
 		sumOf(kindCertificate, a.Certificates) + sumOf(kindAnswer, a.Answers) +
-		sumOf(kindBalancer, a.Balancers) + sumOf(kindAside, a.Aside)
+		sumOf(kindBalancer, a.Balancers) + sumOf(kindAside, a.Aside) + sumOf(kindStamp, a.Stamps)
 }
 
 func sumOf[T any](kind byte, parts []T) Hash {

@@ -42,6 +42,7 @@ func (s *reader) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 	}); knows {
 		shot.Tag = tags.Tag
 	}
+	shot.Volumes = view.Volumes()
 	if s.Backups != nil {
 		shot.Backups = s.Backups.Backups()
 	}

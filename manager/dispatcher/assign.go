@@ -16,7 +16,7 @@ type cluster interface {
 	EndpointsOf(swarm.StackName) []swarm.Endpoint
 	NetworksOf(swarm.StackName) []swarm.AllocatedNetwork
 	Network(swarm.NetworkID) (swarm.AllocatedNetwork, bool)
-	DroppedVolumes() []swarm.KeptVolume
+	VolumesOn(swarm.NodeID) []swarm.KeptVolume
 	Nodes() []swarm.Node
 	Stack(swarm.StackName) (swarm.StackRecord, bool)
 	Cluster() (swarm.Cluster, bool)
@@ -289,12 +289,18 @@ func assignedNode(cluster swarm.Cluster, node swarm.Node) swarm.AssignedNode {
 // asideLevel is that of the first build whose nodes set volumes aside.
 const asideLevel = 10
 
-// volumesToRemove are what was given up on a node, by id.
-type volumesToRemove struct{ all, aside []swarm.VolumeID }
+// volumesToRemove are what was given up on a node, by id, with the stamps of all its volumes.
+type volumesToRemove struct {
+	all, aside []swarm.VolumeID
+	stamps     []swarm.AssignedVolume
+}
 
 func volumesToRemoveOn(view cluster, node swarm.NodeID) (volumes volumesToRemove) {
-	for _, volume := range view.DroppedVolumes() {
-		if volume.Node != node {
+	for _, volume := range view.VolumesOn(node) {
+		if !volume.Held && !volume.Moving() { // writing a stamp would change files that are being copied
+			volumes.stamps = append(volumes.stamps, volume.Assigned())
+		}
+		if volume.Dropped.IsZero() {
 			continue
 		}
 		volumes.all = append(volumes.all, volume.ID)
@@ -312,5 +318,8 @@ func (v volumesToRemove) tell(s *session, a *swarm.Assignment) {
 	a.Volumes = v.all
 	if s.level >= asideLevel {
 		a.Aside = v.aside
+	}
+	if s.level >= swarm.VolumeIdentityLevel {
+		a.Stamps = v.stamps
 	}
 }

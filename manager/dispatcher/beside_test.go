@@ -22,9 +22,9 @@ func (oneStack) NetworksOf(swarm.StackName) []swarm.AllocatedNetwork { return ni
 func (oneStack) Network(swarm.NetworkID) (swarm.AllocatedNetwork, bool) {
 	return swarm.AllocatedNetwork{}, false
 }
-func (oneStack) DroppedVolumes() []swarm.KeptVolume { return nil }
-func (oneStack) Nodes() []swarm.Node                { return nil }
-func (oneStack) Cluster() (swarm.Cluster, bool)     { return swarm.Cluster{}, false }
+func (oneStack) VolumesOn(swarm.NodeID) []swarm.KeptVolume { return nil }
+func (oneStack) Nodes() []swarm.Node                       { return nil }
+func (oneStack) Cluster() (swarm.Cluster, bool)            { return swarm.Cluster{}, false }
 func (oneStack) Stack(swarm.StackName) (swarm.StackRecord, bool) {
 	return swarm.StackRecord{}, false
 }

@@ -29,6 +29,8 @@ type Snapshot struct {
 	Content   func(swarm.Digest) (stack *swarm.Stack, ok bool) // rendered stacks
 	Tag       func(image string) (now swarm.Digest, ok bool)   // what its registry said last; nil where nobody asked one
 	Hosts     func(swarm.ServiceID, []swarm.Route) error       // why a service can't have the host names of routes; nil where nobody asked
+
+	Volumes []swarm.KeptVolume // by id and node
 }
 
 // Member is a manager as another one knows it.
