@@ -8,10 +8,12 @@ import (
 	"os/exec"
 	"syscall"
 
+	taskapi "github.com/containerd/containerd/api/runtime/task/v3"
 	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/containerd/v2/core/sandbox"
 	"github.com/containerd/containerd/v2/pkg/sys"
 	"github.com/containerd/errdefs"
+	"github.com/containerd/ttrpc"
 
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
 )
@@ -67,6 +69,22 @@ func (r *Runtime) launch(cid string) (at client.NewTaskOpts, abandon func(), err
 	}
 	endpoint := client.WithTaskAPIEndpoint("ttrpc+unix://"+address, taskVersion)
 	return endpoint, func() { r.childShims.kill(pid) }, nil
+}
+
+// stopIdleShim ends the shim at a container's socket unless it has a container. A daemon that
+// dies between launch and the creation of the container leaves such a shim. containerd does not
+// know it, so it would run until its own timeout, even after the node has left the cluster.
+func (r *Runtime) stopIdleShim(cid string) {
+	conn, err := net.Dial("unix", r.socket(cid))
+	if err != nil {
+		return // the usual case: the shim has exited with its container
+	}
+	shimClient := ttrpc.NewClient(conn)
+	defer shimClient.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), shortTimeout)
+	defer cancel()
+	// A shim that is exiting already does not respond, and one that hangs still has its timeout.
+	_, _ = taskapi.NewTTRPCTaskClient(shimClient).Shutdown(ctx, &taskapi.ShutdownRequest{ID: cid})
 }
 
 // spare makes the kernel kill the shim for lack of memory before the daemon.

@@ -7,12 +7,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // TestAShimWithoutAContainerLeavesTheNextOnesSocket: a daemon that was killed while
@@ -30,6 +32,9 @@ func TestAShimWithoutAContainerLeavesTheNextOnesSocket(t *testing.T) {
 	if len(orphan) != 1 {
 		t.Fatalf("%s has shims %v", cid, orphan)
 	}
+	if err := os.Remove(r.socket(cid)); err != nil { // so that Create cannot stop it
+		t.Fatal(err)
+	}
 	start(t, c)
 	if err := syscall.Kill(orphan[0], syscall.SIGTERM); err != nil {
 		t.Fatal(err)
@@ -45,6 +50,49 @@ func TestAShimWithoutAContainerLeavesTheNextOnesSocket(t *testing.T) {
 	}
 	if _, err := os.Stat(r.socket(cid)); err != nil {
 		t.Errorf("the container's shim can't be found any more: %v", err)
+	}
+}
+
+// TestAShimWithoutAContainerEndsWithItsTask starts from what a daemon leaves that is killed right
+// after launch. A node that leaves its cluster calls Remove and Sweep.
+func TestAShimWithoutAContainerEndsWithItsTask(t *testing.T) {
+	r := shared.open(t)
+	for name, next := range map[string]func(Container){
+		"create": func(c Container) { start(t, c) },
+		"remove": func(c Container) {
+			if err := r.Remove(t.Context(), c.ID); err != nil {
+				t.Fatal(err)
+			}
+		},
+		"sweep": func(c Container) {
+			mkdir(t, r.runDir(containerID(c.ID)))
+			if err := r.Sweep(t.Context(), func(swarm.TaskID) bool { return true }); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		c := named(t, name)
+		c.Spec = tinySpec(t)
+		cid := containerID(c.ID)
+		_, abandon, err := r.launch(cid)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(abandon)
+		orphan := shimsOf(cid)
+		if len(orphan) != 1 {
+			t.Fatalf("%s has shims %v", cid, orphan)
+		}
+		next(c)
+		err = eventually(func() error {
+			if slices.Contains(shimsOf(cid), orphan[0]) {
+				return fmt.Errorf("the shim without a container outlives %s", name)
+			}
+			return nil
+		})
+		if err != nil {
+			t.Error(err)
+		}
 	}
 }
 

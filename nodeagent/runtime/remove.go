@@ -102,6 +102,7 @@ func deleteTask(ctx context.Context, container client.Container) error {
 // clearDirs removes a container's directories, what is mounted there, and the
 // socket of its shim.
 func (r *Runtime) clearDirs(cid string) error {
+	r.stopIdleShim(cid)
 	if err := unmountTask(r.runDir(cid)); err != nil {
 		return err
 	}
