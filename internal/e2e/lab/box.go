@@ -28,6 +28,8 @@ type box struct {
 	first *exec.Cmd
 	mark  string // file that tells a program begun anew which process that is
 	disk  string // with a system of its own, whose systemd is the first process; empty for this machine's
+
+	ownClock bool // it has a time namespace
 }
 
 // openBox is what the first process does. It stays to collect orphans, which
@@ -50,12 +52,17 @@ wait
 // boxEnv marks all processes of boxes: traces looks for it.
 const boxEnv = "GITSWARM_LAB_BOX"
 
-// newBox opens a box. Its mark is a file below dir.
-func newBox(dir, name, disk string) (*box, error) {
+// newBox opens a box. Its mark is a file below dir. Its monotonic and boot clocks are shifted by
+// clockOffset.
+func newBox(dir, name, disk string, clockOffset time.Duration) (*box, error) {
 	b := &box{name: name, mark: filepath.Join(dir, "box-"+name), disk: disk}
 	b.first = exec.Command("bash", "-c", openBox, "box", name)
 	if disk != "" {
 		b.first = exec.Command("bash", "-c", openSystem, "system", name, disk, systemGroup(dir, name))
+	}
+	if b.ownClock = clockOffset != 0; b.ownClock {
+		seconds := strconv.Itoa(int(clockOffset.Seconds()))
+		b.first = exec.Command("unshare", append([]string{"--time", "--monotonic=" + seconds, "--boottime=" + seconds}, b.first.Args...)...)
 	}
 	b.first.Env = append(os.Environ(), boxEnv+"="+dir)
 	b.first.SysProcAttr = &syscall.SysProcAttr{
@@ -108,13 +115,19 @@ func thawBelow(pid string) {
 		group, _, _ := strings.Cut(rest, "\n")
 		_ = os.WriteFile(filepath.Join("/sys/fs/cgroup/freezer", group, "freezer.state"), []byte("THAWED"), 0o600)
 	}
+	for _, child := range childrenOf(pid) {
+		thawBelow(child)
+	}
+}
+
+// childrenOf lists the children of all threads of a process.
+func childrenOf(pid string) (children []string) {
 	lists, _ := filepath.Glob(filepath.Join("/proc", pid, "task/*/children")) // the pattern is right
 	for _, list := range lists {
-		children, _ := os.ReadFile(list)
-		for _, child := range strings.Fields(string(children)) {
-			thawBelow(child)
-		}
+		text, _ := os.ReadFile(list) // the thread may have exited
+		children = append(children, strings.Fields(string(text))...)
 	}
+	return children
 }
 
 // identity names a process so that another one with its number is told apart;
@@ -154,6 +167,9 @@ func (b *box) command(args ...string) *exec.Cmd {
 	enter := []string{"--target", strconv.Itoa(b.pid()), "--net", "--mount", "--uts", "--pid", "--"}
 	if b.disk != "" {
 		enter = append([]string{"--cgroup"}, append(enter, "sh", "-c", intoGroups, "sh")...)
+	}
+	if b.ownClock { // older kernels do not move the first process itself into the namespace
+		enter = append([]string{fmt.Sprintf("--time=/proc/%d/ns/time_for_children", b.pid())}, enter...)
 	}
 	cmd := exec.Command("nsenter", append(enter, args...)...)
 	cmd.Env = append(os.Environ(), boxEnv+"="+filepath.Dir(b.mark))

@@ -62,7 +62,7 @@ func (l *Lab) NewCluster(n int) (*Cluster, error) {
 func (c *Cluster) place() string { return c.lab.Bin + "|" + c.dir + "|" }
 
 func (c *Cluster) open(n int) (err error) {
-	if c.wires, err = newBox(c.dir, switchName, ""); err != nil {
+	if c.wires, err = newBox(c.dir, switchName, "", 0); err != nil {
 		return err
 	}
 	if err := c.Name("nobody.example"); err != nil {
@@ -195,7 +195,7 @@ func wipeCluster(dir string) error {
 	}
 	errs := []error{removeSystemGroups(dir)}
 	for _, data := range hosts {
-		errs = append(errs, removeGroups(data))
+		errs = append(errs, removeGroups(data), unmountDisk(data))
 	}
 	return errors.Join(append(errs, os.RemoveAll(dir))...)
 }

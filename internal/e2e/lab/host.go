@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -24,8 +25,13 @@ type Host struct {
 	Dir     string // what outlives a loss of power
 	Disk    string // the root folder of a machine with a system of its own; empty for others
 
+	// ClockOffset shifts the monotonic and boot clocks from the next boot on. The wall clock is
+	// always this machine's: time namespaces cannot shift it.
+	ClockOffset time.Duration
+
 	cluster *Cluster
-	box     *box // nil while it has no power
+	boxMu   sync.Mutex // lets Run and Socket be called while another goroutine boots or crashes the host
+	box     *box       // nil while it has no power
 	daemon  *Program
 	log     *os.File
 }
@@ -54,9 +60,11 @@ func (h *Host) Boot() (err error) {
 			return err
 		}
 	}
-	if h.box, err = newBox(h.cluster.dir, h.Name, h.Disk); err != nil {
+	opened, err := newBox(h.cluster.dir, h.Name, h.Disk, h.ClockOffset)
+	if err != nil {
 		return err
 	}
+	h.setBox(opened)
 	if h.Disk == "" {
 		if err := h.box.do("mount", "--no-mtab", "--bind", h.cluster.names(), "/etc/hosts"); err != nil {
 			return err
@@ -87,7 +95,29 @@ func (h *Host) close() {
 	if h.daemon != nil {
 		h.daemon.Kill()
 	}
-	h.box, h.daemon = nil, nil
+	h.setBox(nil)
+	h.daemon = nil
+}
+
+func (h *Host) setBox(b *box) {
+	h.boxMu.Lock()
+	defer h.boxMu.Unlock()
+	h.box = b
+}
+
+func (h *Host) currentBox() *box {
+	h.boxMu.Lock()
+	defer h.boxMu.Unlock()
+	return h.box
+}
+
+// Socket is the path of the daemon's control socket, or empty while the host has no power.
+func (h *Host) Socket() string {
+	b := h.currentBox()
+	if b == nil {
+		return ""
+	}
+	return fmt.Sprintf("/proc/%d/root%s/gitswarm.sock", b.pid(), runDir)
 }
 
 // On reports whether the host has power and its daemon runs.
@@ -105,8 +135,11 @@ func (h *Host) StartDaemon(ctx context.Context, flags ...string) (err error) {
 	if h.daemon, err = h.box.start(h.log, []string{"SSL_CERT_FILE=" + h.cluster.ca}, args...); err != nil {
 		return err
 	}
-	socket := filepath.Join(h.RunDir(), "gitswarm.sock")
-	return Poll(ctx, 30*time.Second, "the daemon of "+h.Name+" answers", func() bool { return answers(socket) })
+	err = Poll(ctx, 30*time.Second, "the daemon of "+h.Name+" answers", func() bool { return !h.On() || answers(h.Socket()) })
+	if err == nil && !h.On() {
+		return fmt.Errorf("start the daemon of %s: it exited", h.Name)
+	}
+	return err
 }
 
 // PID is the daemon's process.
@@ -139,11 +172,12 @@ func (h *Host) Run(ctx context.Context, args ...string) (output string, exit int
 
 // RunWith is Run with an input.
 func (h *Host) RunWith(ctx context.Context, input io.Reader, args ...string) (output string, exit int) {
-	if h.box == nil {
+	b := h.currentBox()
+	if b == nil {
 		return h.Name + " has no power", -1
 	}
 	return outcome(ctx, func(ctx context.Context) *exec.Cmd {
-		inside := h.box.command(append([]string{h.cluster.Bin}, args...)...)
+		inside := b.command(append([]string{h.cluster.Bin}, args...)...)
 		cmd := ending(exec.CommandContext(ctx, inside.Path, inside.Args[1:]...))
 		cmd.Env, cmd.Stdin = append(inside.Env, "GITSWARM_HOST=unix://"+runDir+"/gitswarm.sock", "NO_COLOR=1"), input
 		return cmd

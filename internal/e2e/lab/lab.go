@@ -6,6 +6,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,7 +41,11 @@ type Lab struct {
 
 // New builds the binaries and starts a registry. out gets the daemon's log and
 // what the set-up has to say.
-func New(ctx context.Context, out io.Writer) (*Lab, error) {
+func New(ctx context.Context, out io.Writer) (*Lab, error) { return NewWithBinary(ctx, out, "") }
+
+// NewWithBinary is New with an existing gitswarm binary, given by its absolute path. If the
+// path is empty, the binary is built from this module.
+func NewWithBinary(ctx context.Context, out io.Writer, binary string) (*Lab, error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("set up a lab: it makes containers and namespaces, so it must run as root")
 	}
@@ -50,8 +55,9 @@ func New(ctx context.Context, out io.Writer) (*Lab, error) {
 		return nil, fmt.Errorf("set up a lab: %w", err)
 	}
 	l := &Lab{places: new(places), marks: new(marks), Dir: dir, RunDir: runDir, Bin: filepath.Join(dir, "bin", "gitswarm"), App: filepath.Join(dir, "bin", "app"), out: out}
+	l.Bin = cmp.Or(binary, l.Bin)
 	l.enter()
-	if err := l.build(ctx); err != nil {
+	if err := l.build(ctx, binary == ""); err != nil {
 		l.Close()
 		return nil, err
 	}
@@ -100,7 +106,7 @@ func folders(parent string) (dir, runDir string, err error) {
 // build compiles gitswarm as users install it, and the app; the go command's cache
 // makes the second time cheap. With GITSWARM_RACE the daemons have the race detector,
 // and say in their logs what it found.
-func (l *Lab) build(ctx context.Context) error {
+func (l *Lab) build(ctx context.Context, withGitswarm bool) error {
 	root, err := moduleRoot(ctx)
 	if err != nil {
 		return err
@@ -114,7 +120,10 @@ func (l *Lab) build(ctx context.Context) error {
 		}
 		return nil
 	}
-	err = errors.Join(run("0", "scripts/build", filepath.Dir(l.Bin)), run("0", "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", l.App, "./examples/app"))
+	if err := run("0", "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", l.App, "./examples/app"); err != nil || !withGitswarm {
+		return err
+	}
+	err = run("0", "scripts/build", filepath.Dir(l.Bin))
 	if err == nil && os.Getenv("GITSWARM_RACE") != "" { // it needs gcc
 		err = run("1", "go", "build", "-trimpath", "-race", "-o", l.Bin, "./cmd/gitswarm")
 	}

@@ -13,7 +13,7 @@ func TestALabFindsWhatItLeftAndNothingOfOthers(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("links and tables need root")
 	}
-	b, err := newBox(t.TempDir(), "marks", "")
+	b, err := newBox(t.TempDir(), "marks", "", 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,62 @@
+package lab
+
+import (
+	"errors"
+	"fmt"
+
+	"golang.org/x/sys/unix"
+)
+
+// diskSize is the capacity of a host's own disk. Only what is written takes memory.
+const diskSize = 4 << 30
+
+// GiveDisk mounts a tmpfs as the host's data directory, and reboots the host. Call it before
+// the first daemon starts.
+func (h *Host) GiveDisk() error {
+	h.close() // a running host does not see new mounts
+	if err := unix.Mount("tmpfs", h.data(), "tmpfs", 0, fmt.Sprintf("size=%d,mode=711", diskSize)); err != nil {
+		return fmt.Errorf("mount the disk of %s: %w", h.Name, err)
+	}
+	return h.Boot()
+}
+
+// DiskDevice is the device of the host's data directory as mountinfo prints it: "major:minor".
+func (h *Host) DiskDevice() (string, error) {
+	var stat unix.Stat_t
+	if err := unix.Stat(h.data(), &stat); err != nil {
+		return "", fmt.Errorf("stat the disk of %s: %w", h.Name, err)
+	}
+	return fmt.Sprintf("%d:%d", unix.Major(stat.Dev), unix.Minor(stat.Dev)), nil
+}
+
+// FillDisk shrinks the disk from GiveDisk to what it holds, so that writes fail with ENOSPC.
+func (h *Host) FillDisk() (free func() error, err error) {
+	for range 100 {
+		var fs unix.Statfs_t
+		if err = unix.Statfs(h.data(), &fs); err != nil {
+			break
+		}
+		// A size of 0 means no limit. EINVAL means that the disk holds more by now.
+		if err = h.resizeDisk(max(int64(fs.Blocks-fs.Bfree), 1) * int64(fs.Bsize)); !errors.Is(err, unix.EINVAL) { //nolint:unconvert // Bsize has 32 bits on some platforms
+			break
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("fill the disk of %s: %w", h.Name, err)
+	}
+	return func() error { return h.resizeDisk(diskSize) }, nil
+}
+
+// resizeDisk fails unless the data directory is a mount point: it never resizes the file
+// system that the lab is on.
+func (h *Host) resizeDisk(size int64) error {
+	return unix.Mount("", h.data(), "", unix.MS_REMOUNT, fmt.Sprintf("size=%d", size))
+}
+
+// unmountDisk undoes GiveDisk, if the host had it.
+func unmountDisk(dataDir string) error {
+	if err := unix.Unmount(dataDir, unix.MNT_DETACH); err != nil && !errors.Is(err, unix.EINVAL) {
+		return fmt.Errorf("unmount %s: %w", dataDir, err)
+	}
+	return nil
+}

@@ -1,0 +1,97 @@
+package lab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"syscall"
+)
+
+// Dial connects to a host from the address Outside.
+func (c *Cluster) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return c.wires.dial(ctx, network, address)
+}
+
+// Partition drops all traffic between two groups of hosts at the switch, so it survives their
+// reboots. The registry, the git server and clients stay reachable. Partitions may overlap.
+func (c *Cluster) Partition(left, right []*Host) (heal func() error, err error) {
+	ports := func(hosts []*Host) string {
+		var names []string
+		for _, h := range hosts {
+			names = append(names, strconv.Quote(h.port()))
+		}
+		return "{ " + strings.Join(names, ", ") + " }"
+	}
+	const drop = "iifname %s oifname %s drop"
+	return c.filter("bridge", "forward", fmt.Sprintf(drop, ports(left), ports(right)), fmt.Sprintf(drop, ports(right), ports(left)))
+}
+
+// BlockRegistry makes the registry unreachable: connections are reset, or else they time out.
+func (c *Cluster) BlockRegistry(reset bool) (heal func() error, err error) {
+	return c.blockPort(registryPort, reset)
+}
+
+// BlockGit is BlockRegistry for the git server. Pushes still work: they do not use the network.
+func (c *Cluster) BlockGit(reset bool) (heal func() error, err error) {
+	return c.blockPort(gitPort, reset)
+}
+
+func (c *Cluster) blockPort(port string, reset bool) (heal func() error, err error) {
+	verdict := "drop"
+	if reset {
+		verdict = "reject with tcp reset"
+	}
+	return c.filter("inet", "input", `iifname "br0" tcp dport `+port+" "+verdict)
+}
+
+// filterTables numbers the nftables tables of filter.
+var filterTables atomic.Int64
+
+// filter adds rules to the switch in a table of their own, which remove deletes.
+func (c *Cluster) filter(family, hook string, rules ...string) (remove func() error, err error) {
+	table := fmt.Sprintf("table %s fault%d", family, filterTables.Add(1))
+	script := fmt.Sprintf("%s { chain c { type filter hook %s priority -500; %s; }; }", table, hook, strings.Join(rules, "; "))
+	if err := c.wires.do("nft", script); err != nil {
+		return nil, err
+	}
+	return func() error { return c.wires.do("nft", "delete "+table) }, nil
+}
+
+// Freeze stops the daemon, the shims and the containers of the host and unplugs it, like the
+// suspension of a virtual machine. After thaw, its processes see all clocks jump forward.
+func (h *Host) Freeze(ctx context.Context) (thaw func() error, err error) {
+	var stopped []int
+	var stopBelow func(parent int)
+	stopBelow = func(parent int) { // parents first, so that they fork no more
+		for _, child := range childrenOf(strconv.Itoa(parent)) {
+			if pid, err := strconv.Atoi(child); err == nil && syscall.Kill(pid, syscall.SIGSTOP) == nil {
+				stopped = append(stopped, pid)
+				stopBelow(pid)
+			}
+		}
+	}
+	running := h.On()
+	thaw = func() error {
+		for _, pid := range stopped {
+			_ = syscall.Kill(pid, syscall.SIGCONT) // it may have been exiting when it was stopped
+		}
+		if running {
+			h.Resume()
+		}
+		return h.Heal()
+	}
+	err = h.Cut()
+	if running && err == nil {
+		err = h.Pause(ctx)
+		stopBelow(h.PID())
+	}
+	if err != nil {
+		return nil, errors.Join(err, thaw())
+	}
+	stopBelow(h.box.pid())
+	return thaw, nil
+}
