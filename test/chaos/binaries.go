@@ -1,0 +1,70 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/e2e/lab"
+)
+
+// stageBinaries copies the build that nodes start with, and the one that an upgrade installs, into
+// the lab. Without an older build, the upgrade installs the same build with another digest.
+func (s *suite) stageBinaries(ctx context.Context) error {
+	first := cmp.Or(s.upgradeFrom, s.lab.Bin)
+	trailer := ""
+	if s.upgradeFrom == "" {
+		trailer = "next"
+	}
+	supports := func(command ...string) bool {
+		help, _ := exec.CommandContext(ctx, first, append(command, "--help")...).Output() // an unknown command may fail
+		return strings.Contains(string(help), "gitswarm "+strings.Join(command, " "))
+	}
+	s.routes, s.backups = supports("route", "ls"), supports("volume", "backup")
+	return errors.Join(copyBuild(first, s.staged(), ""), copyBuild(s.lab.Bin, filepath.Join(s.staged(), "next"), trailer))
+}
+
+func (s *suite) staged() string { return filepath.Join(s.lab.Dir, "staged") }
+
+// copyBuild copies gitswarm and the binaries next to it, and appends a trailer to each.
+func copyBuild(binary, dir, trailer string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	for name, source := range map[string]string{
+		"gitswarm":        binary,
+		"gitswarm-shim":   filepath.Join(filepath.Dir(binary), "gitswarm-shim"),
+		"gitswarm-client": filepath.Join(filepath.Dir(binary), "gitswarm-client"),
+	} {
+		content, err := os.ReadFile(source)
+		if errors.Is(err, fs.ErrNotExist) && source != binary {
+			continue // both are optional
+		}
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(dir, name), append(content, trailer...), 0o755); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// installBinaries gives a host hard links to the staged binaries, which its upgrade replaces.
+func (s *suite) installBinaries(h *lab.Host) error {
+	return fs.WalkDir(os.DirFS(s.staged()), ".", func(name string, entry fs.DirEntry, err error) error {
+		target := filepath.Join(h.Dir, "bin", name)
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir():
+			return os.MkdirAll(target, 0o755)
+		}
+		return os.Link(filepath.Join(s.staged(), name), target)
+	})
+}

@@ -1,0 +1,184 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/e2e/lab"
+	"github.com/gitswarm/gitswarm/internal/sleep"
+)
+
+// restartDelay is RestartSec of the systemd unit.
+const restartDelay = time.Second
+
+// A node is a host with the state that faults and operations share.
+type node struct {
+	*lab.Host
+	device string // of its data directory
+
+	processes sync.Mutex // held by a fault that stops its processes, and by supervise
+	disk      sync.Mutex // held while the disk is full
+	draining  sync.Mutex // held by a drain
+	drained   atomic.Bool
+}
+
+// supervise starts a daemon that is not running, as systemd does.
+func (r *run) supervise(ctx context.Context, n *node) {
+	for sleep.For(ctx, restartDelay) == nil {
+		n.processes.Lock()
+		if n.Booted() && !n.On() && ctx.Err() == nil {
+			r.logf("%s: the daemon has exited and is restarted: %s", n.Name, lastLine(n.Log(1000)))
+			r.disturb()
+			r.startDaemon(ctx, n)
+		}
+		n.processes.Unlock()
+	}
+}
+
+// startDaemon tolerates a failure, such as on a full disk: supervise retries.
+func (r *run) startDaemon(ctx context.Context, n *node) {
+	if err := n.StartDaemon(ctx); err != nil && ctx.Err() == nil {
+		r.logf("%s: %v", n.Name, err)
+	}
+}
+
+// inject runs a fault from its start to its end.
+func (r *run) inject(ctx context.Context, e event) error {
+	switch e.kind {
+	case faultRebootAll:
+		errs := make([]error, len(r.nodes))
+		var all sync.WaitGroup
+		for i, n := range r.nodes {
+			own := e
+			own.duration += time.Duration(e.variant>>(2*i)&3) * time.Second // they return in a random order
+			all.Go(func() { errs[i] = r.stopProcesses(ctx, own, n) })
+		}
+		all.Wait()
+		return errors.Join(errs...)
+	case faultRegistry:
+		return r.hold(ctx, e, "the registry", func() (func() error, error) { return r.cluster.BlockRegistry(e.variant%2 == 0) })
+	case faultGit:
+		return r.hold(ctx, e, "the git server", func() (func() error, error) { return r.cluster.BlockGit(e.variant%2 == 0) })
+	}
+
+	n := r.target(ctx, e)
+	switch e.kind {
+	case faultPartition, faultCutLink:
+		left, right := r.sides(e, n)
+		return r.hold(ctx, e, fmt.Sprint(names(left), " | ", names(right)), func() (func() error, error) { return r.cluster.Partition(left, right) })
+	case faultFullDisk:
+		n.disk.Lock()
+		defer n.disk.Unlock()
+		return r.hold(ctx, e, n.Name, n.FillDisk)
+	}
+	return r.stopProcesses(ctx, e, n)
+}
+
+// sides separates n from one other node, or n and sometimes one other node from the rest.
+func (r *run) sides(e event, n *node) (left, right []*lab.Host) {
+	other := r.other(n, e.variant).Host
+	left = []*lab.Host{n.Host}
+	if e.kind == faultCutLink {
+		return left, []*lab.Host{other}
+	}
+	if len(r.nodes) > 2 && e.variant>>10&1 == 1 {
+		left = append(left, other)
+	}
+	return left, slices.DeleteFunc(slices.Clone(r.cluster.Hosts), func(h *lab.Host) bool { return slices.Contains(left, h) })
+}
+
+func names(hosts []*lab.Host) (list []string) {
+	for _, h := range hosts {
+		list = append(list, h.Name)
+	}
+	return list
+}
+
+// stopProcesses runs the faults that stop a node's processes. They take turns on one node.
+func (r *run) stopProcesses(ctx context.Context, e event, n *node) error {
+	n.processes.Lock()
+	defer n.processes.Unlock()
+	if !n.On() && (e.kind == faultPause || e.kind == faultKill) {
+		r.logf("%s of %s is skipped: its daemon is not running", e.kind, n.Name)
+		return nil
+	}
+	return r.hold(ctx, e, n.Name, func() (end func() error, err error) {
+		switch e.kind {
+		case faultPause:
+			return func() error { n.Resume(); return nil }, n.Pause(ctx)
+		case faultFreeze:
+			return n.Freeze(ctx)
+		case faultKill:
+			n.Kill()
+			return func() error { r.startDaemon(ctx, n); return nil }, nil
+		case faultClockJump:
+			// Never negative, which the kernel refuses on a machine that has just booted. The clocks
+			// go back when a later reboot removes the offset.
+			n.ClockOffset = time.Duration(1+e.variant) * time.Minute
+		default:
+			n.ClockOffset = 0
+		}
+		return func() error { return r.boot(ctx, n) }, n.Crash()
+	})
+}
+
+func (r *run) boot(ctx context.Context, n *node) error {
+	if err := n.Boot(); err != nil {
+		return err
+	}
+	if err := n.MountBinaries(ctx); err != nil {
+		return err
+	}
+	r.startDaemon(ctx, n)
+	return nil
+}
+
+// hold begins a fault, waits for its duration and ends it.
+func (r *run) hold(ctx context.Context, e event, subject string, begin func() (end func() error, err error)) error {
+	r.disturb()
+	r.logf("FAULT %s of %s for %s", e.kind, subject, e.duration)
+	end, err := begin()
+	if err != nil {
+		return err
+	}
+	r.disturb()
+	_ = sleep.For(ctx, e.duration) // an interrupted run ends its faults too
+	r.logf("end of %s of %s", e.kind, subject)
+	return end()
+}
+
+// disturb restarts the time that status has to notice a broken path.
+func (r *run) disturb() { r.lastDisturbance.Store(new(time.Now())) }
+
+// target resolves the role of an event.
+func (r *run) target(ctx context.Context, e event) *node {
+	var list []struct {
+		Hostname string
+		Leader   bool
+	}
+	switch {
+	case len(r.nodes) == 1:
+	case e.role == databaseNode:
+		r.manager().query(ctx, &list, "ps", databaseStack)
+	case e.role == leaderNode:
+		r.manager().query(ctx, &list, "node", "ls")
+	}
+	for _, item := range list {
+		for _, n := range r.nodes {
+			if n.Name == item.Hostname && (e.role == databaseNode || item.Leader) {
+				return n
+			}
+		}
+	}
+	return r.nodes[e.node]
+}
+
+// other picks a node that is not n.
+func (r *run) other(n *node, variant int) *node {
+	return r.nodes[(slices.Index(r.nodes, n)+1+variant%(len(r.nodes)-1))%len(r.nodes)]
+}

@@ -1,0 +1,52 @@
+package main
+
+import (
+	"context"
+	"io"
+	"os"
+	"os/signal"
+	"reflect"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/internal/e2e/lab"
+)
+
+func TestMain(m *testing.M) {
+	lab.WipeIfAsked()
+	os.Exit(m.Run())
+}
+
+func TestOneNodeSurvivesASeed(t *testing.T) {
+	if os.Geteuid() != 0 || testing.Short() {
+		t.Skip("needs root and about a minute")
+	}
+	o, err := parseOptions(strings.Fields("-seed 1 -nodes 1"), t.Output())
+	if err != nil {
+		t.Fatal(err)
+	}
+	interrupted, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // to cancel it would end the process
+	if err := runSeeds(interrupted, o, t.Output()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestThePrintedCommandRepeatsARun(t *testing.T) {
+	want, err := parseOptions(strings.Fields("-v -seed 9 -nodes 3 -duration 5s -binary main.go -upgrade-from run.go -without kill,scale"), t.Output())
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := parseOptions(strings.Fields(want.repeatCommand(9, 3))[3:], t.Output())
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v (%v), want %+v", got, err, want)
+	}
+}
+
+func TestInvalidOptionsAreRefused(t *testing.T) {
+	for _, args := range []string{"-nodes 0", "-nodes 1,", "-nodes 100", "-duration 0s", "-binary absent", "-without typo", "7"} {
+		if _, err := parseOptions(strings.Fields(args), io.Discard); err == nil {
+			t.Errorf("%s was accepted", args)
+		}
+	}
+}

@@ -1,0 +1,150 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/e2e/lab"
+	"github.com/gitswarm/gitswarm/internal/sleep"
+)
+
+const (
+	operationTimeout = 2 * time.Minute // with its retries
+	retryInterval    = 4 * time.Second
+	maxAttempts      = 3
+)
+
+// defects break a release: web never becomes healthy, or it exits at once.
+var defects = []string{"APP_UNHEALTHY=0s", "APP_EXIT_AFTER=0s"}
+
+// operate runs an operation. Commands may fail, since faults are under way: the checks judge
+// what the cluster does afterwards.
+func (r *run) operate(ctx context.Context, e event) error {
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
+	defer cancel()
+	switch e.kind {
+	case opBadRelease:
+		return r.release(e.kind, func(next *release) { next.Web, next.Defect = next.Web+1, defects[e.variant%len(defects)] })
+	case opRelease:
+		return r.release(e.kind, func(next *release) { next.Web, next.Defect = next.Web+1, "" })
+	case opDatabaseRelease:
+		return r.release(e.kind, func(next *release) { next.Database++ })
+	case opScale:
+		r.command(ctx, "scale", fmt.Sprintf("%s/web=%d", webStack, 1+e.variant%4))
+	case opDrain:
+		r.drain(ctx, e)
+	case opMove:
+		e.role = databaseNode
+		fewAttempts(ctx, func() bool {
+			return r.command(ctx, "volume", "move", volume, r.other(r.target(ctx, e), e.variant).Name)
+		})
+	case opBackup:
+		fewAttempts(ctx, func() bool { return r.command(ctx, "volume", "backup", volume) })
+	case opRestore:
+		fewAttempts(ctx, func() bool { return r.restore(ctx) })
+	case opUpgrade:
+		r.upgrading.Lock()
+		defer r.upgrading.Unlock()
+		if !r.retry(ctx, "upgrade", lab.NextBinary) {
+			r.failf(checkUpgrade, "`gitswarm upgrade` has failed for %s", operationTimeout)
+		}
+	}
+	return nil
+}
+
+func (r *run) release(k kind, change func(*release)) error {
+	commit, err := r.repo.push(change)
+	r.logf("OPERATION %s: pushed %.7s", k, commit)
+	return err
+}
+
+// command runs gitswarm on a manager, and reports whether it succeeded.
+func (r *run) command(ctx context.Context, args ...string) bool {
+	_, ok := r.commandOn(ctx, r.manager(), args...)
+	return ok
+}
+
+func (r *run) commandOn(ctx context.Context, n *node, args ...string) (output string, ok bool) {
+	line := strings.Join(args, " ")
+	r.logf("OPERATION gitswarm %s (on %s)", line, n.Name)
+	output, exit := n.Run(ctx, args...)
+	r.logf("exit %d of %s: %s", exit, line, lastLine(output))
+	return output, exit == 0
+}
+
+// retry runs a command until it succeeds or ctx ends.
+func (r *run) retry(ctx context.Context, args ...string) bool {
+	for !r.command(ctx, args...) {
+		if sleep.For(ctx, retryInterval) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// drain drains a node and activates it again, even if the drain seemed to fail.
+func (r *run) drain(ctx context.Context, e event) {
+	n := r.target(ctx, e)
+	n.draining.Lock()
+	defer n.draining.Unlock()
+	n.drained.Store(true)
+	defer n.drained.Store(false)
+	r.command(ctx, "node", "drain", n.Name)
+	_ = sleep.For(ctx, e.duration) // then the next command fails too
+	r.retry(ctx, "node", "activate", n.Name)
+}
+
+// fewAttempts repeats an operation on the volume: it is refused during another one, and until the
+// database has been healthy for a while.
+func fewAttempts(ctx context.Context, attempt func() bool) {
+	for range maxAttempts {
+		if attempt() || sleep.For(ctx, retryInterval) != nil {
+			return
+		}
+	}
+}
+
+// restore stops the client, takes a backup and restores it. The backup holds every acknowledged
+// row, so none may be missing afterwards, whether the restore succeeds or not.
+func (r *run) restore(ctx context.Context) (backedUp bool) {
+	r.ledger.mu.Lock()
+	defer r.ledger.mu.Unlock()
+	output, ok := r.commandOn(ctx, r.manager(), "volume", "backup", volume, "-o", "json")
+	var backup struct{ ID string }
+	if !ok || json.Unmarshal([]byte(output), &backup) != nil {
+		return false
+	}
+	if r.command(ctx, "volume", "restore", volume, "--backup", backup.ID) {
+		return true
+	}
+	// A restore continues when its command is interrupted.
+	if err := lab.Poll(ctx, operationTimeout, "the restore has ended", func() bool { return r.restoresEnded(ctx) }); err != nil {
+		r.failf(checkRecovery, "a restore has not ended after %s", operationTimeout)
+	}
+	return true
+}
+
+// restoresEnded uses the API, because no command lists restores. Only the leader is sure to know.
+func (r *run) restoresEnded(ctx context.Context) bool {
+	if sleep.For(ctx, time.Second) != nil || !r.manager().status(ctx).current() {
+		return false
+	}
+	socket := r.target(ctx, event{role: leaderNode}).Socket()
+	client := &http.Client{Timeout: queryTimeout, Transport: &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", socket)
+		},
+	}}
+	type restore struct{ Phase string }
+	var restores []restore
+	body, err := lab.Get(ctx, client, "http://gitswarm/v1/volumes/restores")
+	return err == nil && json.Unmarshal([]byte(body), &restores) == nil &&
+		!slices.ContainsFunc(restores, func(r restore) bool { return r.Phase != "done" && r.Phase != "failed" })
+}

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+)
+
+// checkRecovery expects everything to work within the recovery timeout. Otherwise it runs the
+// commands that status names, and expects them to repair the cluster.
+func (r *run) checkRecovery(ctx context.Context) {
+	r.logf("all faults and operations have ended")
+	broken := r.awaitRecovery(ctx)
+	if len(broken) > 0 && len(r.failures()) == 0 {
+		r.logf("not recovered after %s: %s", r.recovery, strings.Join(broken, "; "))
+		if r.repair(ctx) {
+			broken = r.awaitRecovery(ctx)
+		}
+		if len(broken) > 0 {
+			r.failf(checkRecovery, "not recovered after %s, and status names no command that repairs it: %s", r.recovery, strings.Join(broken, "; "))
+		}
+	}
+	if len(broken) == 0 {
+		r.logf("recovered")
+	}
+}
+
+// awaitRecovery waits until everything has worked for statusGrace, and returns what is still broken
+// at the timeout. It gives up earlier once the run has failed anyway.
+func (r *run) awaitRecovery(ctx context.Context) []string {
+	start := time.Now()
+	lastBroken := start
+	for sleep.For(ctx, probeInterval) == nil {
+		now := r.lastRound.Load()
+		if now == nil || now.began.Before(start) {
+			continue
+		}
+		commit, content := r.repo.newest()
+		broken := now.unrecovered(len(r.nodes), commit, content)
+		switch {
+		case len(broken) > 0:
+		case now.began.Sub(lastBroken) < statusGrace:
+			continue
+		default:
+			err := r.writeBatch(ctx, r.nodes[0])
+			if err == nil {
+				return nil
+			}
+			broken = []string{"writes fail: " + err.Error()}
+		}
+		if lastBroken = now.began; lastBroken.Sub(start) > r.recovery || len(r.failures()) > 0 {
+			return broken
+		}
+	}
+	return []string{ctx.Err().Error()}
+}
+
+// unrecovered lists what does not work in a round, given the newest commit.
+func (now round) unrecovered(nodes int, commit string, content release) []string {
+	reasons := now.status.unsettled(nodes, commit)
+	if len(now.broken) > 0 {
+		reasons = append(reasons, now.summary())
+	}
+	if len(reasons) > 0 {
+		return reasons
+	}
+	newest := fmt.Sprintf("v%d", content.Web)
+	if len(now.versions) != 1 || now.versions[newest] != (now.status.stack(webStack).Sync == "synced") {
+		return []string{fmt.Sprintf("%s is %s at %s, but serves %v", webStack, now.status.stack(webStack).Sync, newest, now.versions)}
+	}
+	return nil
+}
+
+// repair runs the commands that status names on any node, and reports whether there were any.
+func (r *run) repair(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
+	defer cancel()
+	var done []string
+	for _, n := range r.nodes {
+		for _, line := range n.status(ctx).commands() {
+			switch {
+			case line == restartCommand:
+				r.logf("OPERATION %s (on %s)", line, n.Name)
+				n.processes.Lock()
+				r.disturb()
+				n.Stop()
+				r.startDaemon(ctx, n)
+				n.processes.Unlock()
+			case !slices.Contains(done, line):
+				r.commandOn(ctx, n, strings.Fields(line)[1:]...)
+			}
+			done = append(done, line)
+		}
+	}
+	return len(done) > 0
+}

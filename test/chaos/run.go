@@ -1,0 +1,209 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/e2e/lab"
+	"github.com/gitswarm/gitswarm/internal/sleep"
+)
+
+const (
+	maxManagers = 3
+	maxLogSize  = 16 << 20 // of a daemon's log, from its end
+)
+
+// A run is one seed on a cluster of its own.
+type run struct {
+	*timeline
+	cluster  *lab.Cluster
+	nodes    []*node
+	repo     *repository
+	ledger   ledger
+	recovery time.Duration
+
+	upgrading       sync.Mutex
+	managerIndex    atomic.Int32 // the manager that commands are sent to
+	lastDisturbance atomic.Pointer[time.Time]
+	lastRound       atomic.Pointer[round]
+}
+
+// runSeed runs a seed. If it fails, the logs are saved in a new directory.
+func (s *suite) runSeed(ctx context.Context, seed uint64, nodes int, live io.Writer) (result *timeline, logs string) {
+	events := newSchedule(seed, nodes, s.duration, s.upgradeFrom != "").without(s.without)
+	r := &run{timeline: newTimeline(live), recovery: s.recovery}
+
+	var err error
+	if r.cluster, err = s.lab.NewCluster(nodes); err != nil {
+		r.failf(checkHarness, "%v", err)
+		return r.timeline, ""
+	}
+	if err = r.setUp(ctx, s, events.main); err == nil {
+		r.play(ctx, events)
+	}
+	r.checkPanics()
+	if err != nil || len(r.failures()) > 0 {
+		var saveErr error
+		logs, saveErr = r.saveLogs(ctx, s.logs, seed)
+		err = errors.Join(err, saveErr)
+	}
+	if err := errors.Join(err, r.cluster.Close()); err != nil {
+		r.failf(checkHarness, "%v", err)
+	}
+	return r.timeline, logs
+}
+
+// setUp forms a cluster that follows a repository with the first release.
+func (r *run) setUp(ctx context.Context, s *suite, events []event) error {
+	if err := r.pushImages(ctx, events); err != nil {
+		return err
+	}
+	r.cluster.Bin = lab.OwnBinary
+	for _, h := range r.cluster.Hosts {
+		if err := errors.Join(h.GiveDisk(), s.installBinaries(h)); err != nil {
+			return err
+		}
+		device, err := h.DiskDevice()
+		if err := errors.Join(err, h.MountBinaries(ctx), h.StartDaemon(ctx)); err != nil {
+			return err
+		}
+		r.nodes = append(r.nodes, &node{Host: h, device: device})
+	}
+	gitswarm := lab.Typed(ctx)
+	if err := r.cluster.Form(maxManagers, gitswarm); err != nil {
+		return err
+	}
+	err := lab.Poll(ctx, time.Minute, "all nodes are ready", func() bool {
+		p := r.nodes[0].status(ctx)
+		return p.current() && p.Nodes.Well == len(r.nodes) && len(p.Problems) == 0
+	})
+	if err != nil {
+		return err
+	}
+
+	repo, url, err := r.cluster.NewRepo("stacks")
+	if err != nil {
+		return err
+	}
+	r.repo = &repository{Repo: repo, release: release{Registry: r.cluster.Registry, Routes: s.routes, Backups: s.backups, Web: 1}}
+	if _, err := r.repo.push(func(*release) {}); err != nil {
+		return err
+	}
+	_, err = gitswarm(r.nodes[0].Host, "source", "add", "--repo", url, "--branch", "main", "--poll", "2s", "--yes")
+	return err
+}
+
+// pushImages pushes PostgreSQL, and an image of web for each release.
+func (r *run) pushImages(ctx context.Context, events []event) error {
+	errs := []error{r.cluster.PushSoftware(ctx, "postgres"), r.cluster.PushApp("v1")}
+	version := 1
+	for _, e := range events {
+		if e.kind == opRelease || e.kind == opBadRelease {
+			version++
+			errs = append(errs, r.cluster.PushApp(fmt.Sprintf("v%d", version)))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// play runs the workload and the checks while the events happen, and until the cluster has recovered.
+func (r *run) play(ctx context.Context, events schedule) {
+	r.start = time.Now()
+	r.logf("OPERATION first deployment")
+	r.disturb()
+	ctx, stop := context.WithCancel(ctx)
+	var background sync.WaitGroup
+	defer background.Wait()
+	defer stop()
+	background.Go(func() { r.writeRows(ctx) })
+	background.Go(func() { r.observe(ctx) })
+	background.Go(func() { r.watchWriters(ctx) })
+	for _, n := range r.nodes {
+		background.Go(func() { r.supervise(ctx, n) })
+	}
+
+	for _, phase := range [][]event{events.deployment, events.main} {
+		if len(r.failures()) == 0 {
+			r.runEvents(ctx, phase)
+			r.checkRecovery(ctx)
+		}
+	}
+	r.ledger.mu.Lock()
+	defer r.ledger.mu.Unlock()
+	r.logf("%d rows were acknowledged", len(r.ledger.acknowledged))
+}
+
+// runEvents starts each event at its time, and returns when all have ended.
+func (r *run) runEvents(ctx context.Context, events []event) {
+	var scheduled sync.WaitGroup
+	start := time.Now()
+	for _, e := range events {
+		if sleep.For(ctx, time.Until(start.Add(e.at))) != nil {
+			break
+		}
+		do := r.inject
+		if slices.Contains(operations, e.kind) {
+			do = r.operate
+		}
+		scheduled.Go(func() {
+			if err := do(ctx, e); err != nil {
+				r.failf(checkHarness, "%s: %v", e.kind, err)
+			}
+		})
+	}
+	scheduled.Wait()
+}
+
+// manager returns the manager that last had a leader.
+func (r *run) manager() *node { return r.nodes[r.managerIndex.Load()] }
+
+// skipManager turns to the manager after n.
+func (r *run) skipManager(n *node) {
+	r.managerIndex.Store(int32((slices.Index(r.nodes, n) + 1) % min(len(r.nodes), maxManagers)))
+}
+
+var goPanic = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
+
+// checkPanics finds crashes that supervise has hidden by restarting the daemon.
+func (r *run) checkPanics() {
+	for _, n := range r.nodes {
+		if line := goPanic.FindString(n.Log(maxLogSize)); line != "" {
+			r.failf(checkPanic, "%s: %s", n.Name, line)
+		}
+	}
+}
+
+// saveLogs writes the timeline, the daemons' logs and the cluster's view of itself.
+func (r *run) saveLogs(ctx context.Context, parent string, seed uint64) (dir string, err error) {
+	if dir, err = os.MkdirTemp(parent, fmt.Sprintf("gitswarm-chaos-seed%d-", seed)); err != nil {
+		return "", fmt.Errorf("save logs: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	files := map[string]string{"timeline.txt": r.String()}
+	for _, n := range r.nodes {
+		files[n.Name+".log"] = n.Log(maxLogSize)
+		files[n.Name+"-status.txt"], _ = n.Run(ctx, "status", "--all")
+	}
+	if len(r.nodes) > 0 {
+		files["events.txt"], _ = r.manager().Run(ctx, "events")
+		files["volumes.txt"], _ = r.manager().Run(ctx, "volume", "ls")
+		files["database.log"], _ = r.manager().Run(ctx, "logs", databaseStack+"/db")
+		for _, stack := range []string{webStack, databaseStack} {
+			files[stack+"-tasks.txt"], _ = r.manager().Run(ctx, "ps", "--all", stack)
+		}
+	}
+	for name, text := range files {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+	}
+	return dir, err
+}

@@ -1,0 +1,157 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+const queryTimeout = 3 * time.Second
+
+// A page is the part of `gitswarm status -o json` that the checks read. It is declared here
+// because the binary under test may be of any version.
+type page struct {
+	Nodes      struct{ Well, Of int }
+	Sources    []struct{ Head string }
+	Stacks     []stackStatus
+	Problems   []problem
+	Machine    *struct{ Text, Why string }
+	Leaderless *struct{ Text, Remedy string }
+}
+
+type stackStatus struct{ Name, Runtime, Sync string }
+
+type problem struct{ Kind, Subject, Text, Command string }
+
+// query runs a command with JSON output on a node. The exit code is ignored: `status` prints a
+// page and exits with 1 when there is no leader.
+func (n *node) query(ctx context.Context, result any, args ...string) bool {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	output, _ := n.Run(ctx, append(args, "-o", "json")...)
+	return json.NewDecoder(strings.NewReader(output)).Decode(result) == nil
+}
+
+// status returns nil if the node does not respond.
+func (n *node) status(ctx context.Context) *page {
+	var p page
+	if !n.query(ctx, &p, "status") {
+		return nil
+	}
+	return &p
+}
+
+// current reports whether the page comes from a manager that has a leader.
+func (p *page) current() bool { return p != nil && p.Leaderless == nil && p.Machine == nil }
+
+func (p *page) stack(name string) stackStatus {
+	for _, s := range p.Stacks {
+		if s.Name == name {
+			return s
+		}
+	}
+	return stackStatus{}
+}
+
+// deploymentProblems are the kinds of problems that concern git or a release, and do not warn
+// that a running service is unreachable.
+var deploymentProblems = []string{"GIT", "FAIL", "ASK", "WAIT", "HOLD", "ROLL"}
+
+var nodeName = regexp.MustCompile(`\bn[0-9]+\b`)
+
+// promises reports whether a reader of the page would expect a stack to be reachable through a
+// node: the stack is healthy, and no problem may concern the stack or the node.
+func (p *page) promises(stack, node string) bool {
+	if !p.current() || p.stack(stack).Runtime != "healthy" {
+		return false
+	}
+	return !slices.ContainsFunc(p.Problems, func(found problem) bool {
+		switch {
+		case slices.Contains(deploymentProblems, found.Kind):
+			return false
+		case found.Kind == "NODE":
+			named := nodeName.FindAllString(found.Subject+" "+found.Text, -1)
+			return len(named) == 0 || slices.Contains(named, node) || len(named) < p.Nodes.Of-p.Nodes.Well
+		}
+		return found.Subject == stack || p.stack(found.Subject).Name == ""
+	})
+}
+
+// unsettled lists why the page does not show a cluster at rest that has handled the commit.
+// A release that was rolled back counts as handled.
+func (p *page) unsettled(nodes int, commit string) (reasons []string) {
+	if !p.current() {
+		return []string{"status: " + p.summary()}
+	}
+	if p.Nodes.Well != nodes {
+		reasons = append(reasons, fmt.Sprintf("%d of %d nodes are ready", p.Nodes.Well, nodes))
+	}
+	if len(p.Sources) != 1 || !strings.HasSuffix(p.Sources[0].Head, commit) {
+		reasons = append(reasons, fmt.Sprintf("commit %.7s was not fetched", commit))
+	}
+	for _, name := range []string{webStack, databaseStack} {
+		if s := p.stack(name); s.Runtime != "healthy" || s.Sync != "synced" && s.Sync != "rolled-back" {
+			reasons = append(reasons, fmt.Sprintf("%s is %s and %s", name, s.Runtime, s.Sync))
+		}
+	}
+	return reasons
+}
+
+var command = regexp.MustCompile(`^gitswarm( [\w./:=@-]+)+$`)
+
+// restartCommand is the one repair that is not a gitswarm command.
+const restartCommand = "systemctl restart gitswarm"
+
+// commands lists the commands that the page tells an operator to run.
+func (p *page) commands() (found []string) {
+	if p == nil {
+		return nil
+	}
+	for _, problem := range p.Problems {
+		if command.MatchString(problem.Command) {
+			found = append(found, problem.Command)
+		}
+	}
+	if p.Machine != nil && strings.Contains(p.Machine.Text, restartCommand) {
+		found = append(found, restartCommand)
+	}
+	return found
+}
+
+// summary is the page in one line, without the texts that change every second.
+func (p *page) summary() string {
+	switch {
+	case p == nil:
+		return "no response"
+	case p.Machine != nil:
+		return p.Machine.Text
+	case p.Leaderless != nil:
+		return "no leader"
+	}
+	text := fmt.Sprintf("%d/%d nodes", p.Nodes.Well, p.Nodes.Of)
+	for _, s := range p.Stacks {
+		text += fmt.Sprintf(", %s %s %s", s.Name, s.Runtime, s.Sync)
+	}
+	for _, found := range p.Problems {
+		if found.Kind != "ROLL" {
+			text += fmt.Sprintf(" [%s %s]", found.Kind, found.Subject)
+		}
+	}
+	return text
+}
+
+func (p *page) details() (text string) {
+	if p == nil {
+		return ""
+	}
+	for _, found := range p.Problems {
+		if found.Kind != "ROLL" {
+			text += fmt.Sprintf("\n  %s %s: %.300s → %s", found.Kind, found.Subject, found.Text, found.Command)
+		}
+	}
+	return text
+}

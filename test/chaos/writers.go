@@ -1,0 +1,79 @@
+package main
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+)
+
+const writerScanInterval = 300 * time.Millisecond
+
+// A writer is a container that has the database's volume mounted read-write.
+type writer struct {
+	process   string // directory in /proc of one of its processes
+	namespace string // its mount namespace
+	device    string // of the mounted directory, "major:minor"
+	directory string // on that device
+}
+
+// watchWriters asks the kernel, not gitswarm, whether two containers write to one directory.
+func (r *run) watchWriters(ctx context.Context) {
+	for sleep.For(ctx, writerScanInterval) == nil {
+		for _, pair := range twoWriters("/proc") {
+			for _, n := range r.nodes {
+				if n.device == pair[0].device { // others belong to other clusters on this machine
+					r.failf(checkWriters, "two containers on %s have %s mounted read-write: processes %s and %s",
+						n.Name, pair[0].directory, filepath.Base(pair[0].process), filepath.Base(pair[1].process))
+				}
+			}
+		}
+	}
+}
+
+// twoWriters returns the pairs of containers that run at the same time and have the same
+// directory mounted read-write at dataDir.
+func twoWriters(proc string) (pairs [][2]writer) {
+	processes, _ := filepath.Glob(filepath.Join(proc, "[0-9]*")) // the pattern is valid
+	seen := map[string]bool{}
+	var writers []writer
+	for _, process := range processes {
+		namespace := mountNamespace(process)
+		if namespace == "" || seen[namespace] {
+			continue
+		}
+		seen[namespace] = true
+		w, ok := writerOf(process, namespace)
+		if !ok {
+			continue
+		}
+		for _, other := range writers {
+			// A scan is not atomic: the other one may have exited before this one started.
+			if other.device == w.device && other.directory == w.directory && mountNamespace(other.process) == other.namespace {
+				pairs = append(pairs, [2]writer{other, w})
+			}
+		}
+		writers = append(writers, w)
+	}
+	return pairs
+}
+
+// mountNamespace is empty for a process that has exited.
+func mountNamespace(process string) string {
+	namespace, _ := os.Readlink(filepath.Join(process, "ns", "mnt"))
+	return namespace
+}
+
+// writerOf reads proc_pid_mountinfo(5): device, root, mount point and options are fields 3 to 6.
+func writerOf(process, namespace string) (writer, bool) {
+	mounts, _ := os.ReadFile(filepath.Join(process, "mountinfo")) // the process may have exited
+	for line := range strings.Lines(string(mounts)) {
+		if f := strings.Fields(line); len(f) > 5 && f[4] == dataDir && strings.HasPrefix(f[5], "rw") {
+			return writer{process, namespace, f[2], f[3]}, true
+		}
+	}
+	return writer{}, false
+}
