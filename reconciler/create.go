@@ -17,7 +17,7 @@ import (
 func (s *changes) create(st *replica, g target, notBefore time.Time) {
 	t := swarm.Task{
 		Service: swarm.NewServiceID(s.view.Record.Name, st.service.name), Slot: st.slot, Node: st.node,
-		Spec: g.def.Spec, Generation: g.generation, Job: g.ends,
+		Spec: g.def.Spec, Generation: g.generation, Job: g.ends, Exclusive: exclusive(g.def),
 		NotBefore: notBefore, Created: s.now, DesiredAt: s.now, Desired: swarm.DesiredPrepare,
 		Status: swarm.TaskStatus{State: swarm.TaskNew, Since: s.now},
 	}
@@ -36,7 +36,7 @@ func (s *changes) create(st *replica, g target, notBefore time.Time) {
 
 	first := s.startsFirst(st, g) && t.NoRoom == ""
 	crowded := st.any(func(t *task) bool { return t.live() && (!first || !t.holding()) })
-	if !crowded && !s.now.Before(notBefore) {
+	if !crowded && !s.mayMeetWriter(st, g, t.Node) && !s.now.Before(notBefore) {
 		t.Desired, t.Touched = swarm.DesiredRun, s.now
 		if t.Rollout != 0 {
 			s.touch()

@@ -129,10 +129,10 @@ func (s *comparison) mayGo(st *replica, t, keeper *task, first bool) bool {
 	switch {
 	case keeper.healthy(), !first && s.ready(keeper) && keeper.Desired < swarm.DesiredRun: // else it was begun when two were allowed
 		return true
+	case !t.healthy() && (t.unwelcome != "" || !first):
+		return true
 	case t.unwelcome == "":
 		return false
-	case !t.healthy():
-		return true
 	}
 	def := st.service.want
 	for _, other := range []*swarm.Service{st.service.to, st.service.from} {

@@ -66,6 +66,9 @@ func (s *situation) keeper(st *replica, g target) *task {
 		if !t.staying() || !s.fits(t, g) || done != nil && byAge(t, done) < 0 { // its node was away, and another one did its job
 			continue
 		}
+		if best != nil && best.Node != "" && t.Node == "" {
+			continue // best was lost and is back before its replacement got a node
+		}
 		if best == nil || t.healthy() || !best.healthy() || t.Replaces == best.ID && t.Node != "" {
 			best = t
 		}
@@ -97,6 +100,8 @@ func (s *changes) exchange(st *replica, g target, keeper *task) {
 			continue
 		}
 		switch {
+		case newer && t.Node == "" && (g.ends || !keeper.healthy()) && s.same(t, g):
+			s.push(t, swarm.DesiredRemove) // as the replica's last task, it would hide how the keeper ends
 		case !t.holding(), newer, t.unplaced(): // it goes already, its turn was taken back, or it never got anywhere
 			s.push(t, swarm.DesiredStop)
 		case t.unwelcome != "" && s.leftover(t) && !keeper.healthy(): // it can not move
@@ -115,7 +120,8 @@ func (s *changes) exchange(st *replica, g target, keeper *task) {
 			}
 		}
 	}
-	s.raise(st, keeper, first)
+	s.stopFormerWriters(st, g, keeper)
+	s.raise(st, g, keeper, first)
 }
 
 // replaces reports whether the old task may go for the keeper. With start-first
@@ -162,12 +168,14 @@ func (s *situation) useless(st *replica, t *task) bool {
 }
 
 // raise asks the keeper to run once it may.
-func (s *changes) raise(st *replica, keeper *task, first bool) {
+func (s *changes) raise(st *replica, g target, keeper *task, first bool) {
 	switch {
 	case keeper.Desired >= swarm.DesiredRun:
 		return
 	case s.now.Before(keeper.NotBefore):
 		s.ask(keeper.NotBefore)
+		return
+	case s.mayMeetWriter(st, g, keeper.Node):
 		return
 	}
 

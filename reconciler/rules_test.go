@@ -35,9 +35,30 @@ func watchRules() func(*cluster) {
 			replicas[t.Service][t.Slot] = true
 			several[t.Service] = several[t.Service] || len(replicas[t.Service]) > 1
 		}
+		watchWriters(c)
 		for id, t := range c.tasks {
 			if replica := replicaName(*t); running[replica] > 1 && t.Status.State.Running() && !first[replica] && !(several[t.Service] && c.moves(t)) {
 				c.broke("%s has %d running tasks, among them %s", replica, running[replica], c.names[id])
+			}
+		}
+	}
+}
+
+// watchWriters checks that an exclusive task is never asked to run on a node where an older task of
+// its replica still writes the same data. A lost node is no excuse: it may be running both.
+func watchWriters(c *cluster) {
+	for id, t := range c.tasks {
+		def := c.brought(t)
+		if !t.Exclusive || t.Node == "" || t.Desired != swarm.DesiredRun || !t.Status.State.Live() || def == nil {
+			continue
+		}
+		for otherID, other := range c.tasks {
+			stuck := other.Desired >= swarm.DesiredStop && c.now.Sub(other.DesiredAt) >= stopPatience // left to the node
+			if other.Replica() != t.Replica() || other.Node != t.Node || !other.Created.Before(t.Created) || !other.Status.State.Running() || stuck {
+				continue
+			}
+			if otherDef := c.brought(other); otherDef != nil && otherDef.Task.WritesSameData(&def.Task) {
+				c.broke("%s is asked to run while %s writes its data", c.names[id], c.names[otherID])
 			}
 		}
 	}

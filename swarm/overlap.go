@@ -2,6 +2,7 @@ package swarm
 
 import (
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -25,13 +26,25 @@ func (s *Service) WritesAlone() (Mount, bool) {
 		return Mount{}, false
 	}
 	for _, mount := range s.Task.Mounts {
-		switch {
-		case mount.ReadOnly:
-		case mount.Kind == MountVolume && mount.Source != "", mount.Kind == MountBind && holdsData(mount):
+		if writesData(mount) {
 			return mount, true
 		}
 	}
 	return Mount{}, false
+}
+
+// WritesSameData reports whether two containers on one node would write the same volume or
+// data directory.
+func (s *TaskSpec) WritesSameData(other *TaskSpec) bool {
+	return slices.ContainsFunc(s.Mounts, func(a Mount) bool {
+		return writesData(a) && slices.ContainsFunc(other.Mounts, func(b Mount) bool {
+			return writesData(b) && a.Kind == b.Kind && a.Source == b.Source
+		})
+	})
+}
+
+func writesData(mount Mount) bool {
+	return !mount.ReadOnly && (mount.Kind == MountVolume && mount.Source != "" || mount.Kind == MountBind && holdsData(mount))
 }
 
 // holdsData reports whether a path of the machine may be a folder for data. Sockets,
