@@ -182,6 +182,7 @@ func (w *worker) learn(keep *keeper) {
 
 // attach waits until the task has its place on the network.
 func (w *worker) attach(ctx context.Context) error {
+	w.awaitNamespaceOwner(ctx)
 	passed := w.agent.passes.wait(ctx, w.agent.passes.ask())
 
 	w.mu.Lock()
@@ -249,6 +250,11 @@ func (w *worker) start(ctx context.Context) error {
 	if err := w.awaitVolumes(ctx); err != nil {
 		return err
 	}
+	started, err := w.awaitExclusiveAccess(ctx)
+	if err != nil {
+		return err
+	}
+	defer started()
 	release, err := w.agent.starts.take(ctx, "")
 	if err != nil {
 		return err
@@ -264,7 +270,7 @@ func (w *worker) start(ctx context.Context) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.seen.Silent = opening.awaited()
+	w.seen.Silent, w.seen.Awaits = opening.awaited(), ""
 	w.seen.Started, w.seen.Again = time.Now(), false
 	if w.seen.Container == converge.Exited { // it was that quick
 		w.seen.Started = w.seen.Ended

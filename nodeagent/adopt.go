@@ -48,7 +48,8 @@ func (a *Agent) adopt(ctx context.Context) error {
 		task := held.Assignment.Tasks[i]
 		w := a.adopted(task.ID)
 		w.assign(task, networksOf(held.Assignment, task.Addresses))
-		if a.config.Rebooted {
+		interrupted := w.seen.Recovering && (w.seen.Container == converge.Absent || w.seen.Lost)
+		if a.config.Rebooted || interrupted { // the latter: the daemon restarted before it had revived the task
 			w.revive()
 		}
 	}
@@ -59,10 +60,15 @@ func (a *Agent) adopt(ctx context.Context) error {
 // has said that it still should, or none can be asked.
 func (w *worker) revive() {
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	if seen, again := w.seen.Revived(w.want); again {
+	seen, again := w.seen.Revived(w.want)
+	if again {
+		seen.Last = converge.Status(w.want, seen)
 		w.seen, w.known = seen, false
+	}
+	w.mu.Unlock()
+	if again {
 		w.agent.log.Info("task starts again after a reboot", "task", w.id)
+		w.report(seen.Last) // the first report to a manager must not claim that it serves
 	}
 }
 
@@ -98,10 +104,10 @@ func (a *Agent) adopted(id swarm.TaskID) *worker {
 // restore makes a worker know what an earlier one knew.
 func (w *worker) restore(k kept) {
 	w.task, w.networks = k.Task, k.Networks
-	w.seen.Last, w.keptState = k.Status, k.Status.State
+	w.seen.Last, w.kept = k.Status, k.Status
 	w.seen.Reload = reloadOf(k.Task)
-	w.keptReloads = k.Status.Reloads
-	w.seen.Health.Passed = k.Status.State == swarm.TaskHealthy && k.Status.Reloads == w.seen.Reload
+	w.seen.Recovering = k.Status.Unready
+	w.seen.Health.Passed = k.Status.State == swarm.TaskHealthy && !k.Status.Unready && k.Status.Reloads == w.seen.Reload
 	w.agent.outbox.report(w.id, k.Status)
 	w.learn(w.agent.keep)
 }

@@ -86,7 +86,7 @@ type hostKeys struct {
 }
 
 // certificates returns those that a machine is to answer with. Names whose certificate was
-// not fetched are answered with the one that they had.
+// not fetched are answered with the one that they had, or else with the fallback certificate.
 func (k hostKeys) certificates(ctx context.Context, assigned []swarm.AssignedCertificate) (all []router.Certificate, failed error) {
 	var missing []string
 	for _, each := range assigned {
@@ -98,8 +98,20 @@ func (k hostKeys) certificates(ctx context.Context, assigned []swarm.AssignedCer
 		failed = errors.Join(failed, fmt.Errorf("get the certificate of %s: %w", strings.Join(each.Names, ", "), err))
 		missing = append(missing, each.Names...)
 	}
-	if failed != nil {
-		all = append(all, k.earlier(missing)...)
+	if failed == nil {
+		return all, nil
+	}
+	earlier, missing := k.earlier(missing)
+	all = append(all, earlier...)
+	fallback, err := fallbackCertificate()
+	if err != nil {
+		return all, errors.Join(failed, err)
+	}
+	if named := shownFor(missing, fallback); len(named.Names) > 0 {
+		all = append(all, named)
+	}
+	if slices.Contains(missing, swarm.AnyHost) {
+		all = append(all, shownFor(nil, fallback))
 	}
 	return all, failed
 }
@@ -115,8 +127,8 @@ func shownFor(names []string, text []byte) router.Certificate {
 }
 
 // earlier returns certificates that this node has for names: those that hold longest. It
-// keeps them.
-func (k hostKeys) earlier(names []string) (all []router.Certificate) {
+// keeps them. It also returns the names for which it has none.
+func (k hostKeys) earlier(names []string) (all []router.Certificate, uncovered []string) {
 	type held struct {
 		file string
 		text []byte
@@ -145,7 +157,7 @@ func (k hostKeys) earlier(names []string) (all []router.Certificate) {
 			all = append(all, shownFor(own, c.text))
 		}
 	}
-	return all
+	return all, names
 }
 
 // get returns a private key with its certificate, or the secret part of a route. It is kept

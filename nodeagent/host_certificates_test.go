@@ -71,9 +71,10 @@ func TestAHostNameKeepsItsCertificateUntilTheNextOneIsHere(t *testing.T) {
 
 	next := []swarm.AssignedCertificate{{Names: []string{swarm.AnyHost}, Content: "any 2"}, {Names: []string{"a.org"}, Content: "a 2"}, {Names: []string{"b.org", "c.org"}, Content: "b 2"}}
 	there["a 2"] = certified(t, "a.org")
+	there["fallback"], _ = fallbackCertificate()
 	for range 2 { // also the next time, and after a restart of the daemon
 		all := step(false, next...)
-		for name, want := range map[string]swarm.Digest{"a.org": "a 2", "b.org": "old", "c.org": "", "": "any"} {
+		for name, want := range map[string]swarm.Digest{"a.org": "a 2", "b.org": "old", "c.org": "fallback", "": "any"} {
 			if shown(all, name) != string(there[want]) {
 				t.Errorf("%q is not answered with the certificate %q", name, want)
 			}

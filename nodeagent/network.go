@@ -1,6 +1,7 @@
 package nodeagent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -63,8 +64,12 @@ func (p *passes) wait(ctx context.Context, pass uint64) error {
 func (p *passes) names(service swarm.ServiceID, task swarm.TaskID) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	at, found := findService(p.services, service)
-	return found && slices.ContainsFunc(p.services[at].Backends, func(b swarm.Backend) bool { return b.Task == task })
+	return isBackend(p.services, service, task)
+}
+
+func isBackend(services []swarm.AssignedService, service swarm.ServiceID, task swarm.TaskID) bool {
+	at, found := findService(services, service)
+	return found && slices.ContainsFunc(services[at].Backends, func(b swarm.Backend) bool { return b.Task == task })
 }
 
 // findService finds a service in a list that is sorted by id.
@@ -142,9 +147,14 @@ func (a *Agent) setNetwork(ctx context.Context) error {
 		a.keys = reached.Keys
 		poke(a.rekey)
 	}
+	var routeErr error
 	if err == nil { // replicas are within reach before they get requests
-		err = a.serveRoutes(ctx, config)
+		routeErr = a.serveRoutes(ctx, config)
 	}
+	if a.served.observe(config.Services, err, routeErr, time.Now()) {
+		poke(a.rekey)
+	}
+	err = cmp.Or(err, routeErr)
 	a.passes.finish(pass, config.Services, err)
 	if err != nil {
 		return fmt.Errorf("set network for index %d: %w", index, err)
@@ -173,7 +183,8 @@ func (a *Agent) networkConfig(workers []*worker) (network.Config, uint64) {
 	config.Endpoints = make([]network.Endpoint, 0, len(workers)) // by task
 	for _, w := range workers {
 		w.mu.Lock()
-		if !converge.Backend(w.want, w.seen) {
+		w.listed = isBackend(held.Assignment.Services, w.task.Service, w.id)
+		if w.applied = w.networkInputs(); !w.applied.backend {
 			away[w.id] = true
 		}
 		if endpoint, needed := w.endpointConfig(); needed {
@@ -192,10 +203,31 @@ func (a *Agent) networkConfig(workers []*worker) (network.Config, uint64) {
 	return config, held.Index
 }
 
+// networkInputs is everything about a task, apart from the assignment, that the node's
+// network depends on. A worker requests a pass whenever it differs from what the last pass
+// saw, so no event has to remember to.
+type networkInputs struct {
+	endpoint  bool // it needs its place on the network
+	hostPorts bool // its ports in mode host are published
+	backend   bool // the assignment lists it as a backend, and it can take connections
+}
+
+// networkInputs must be called with mu held.
+func (w *worker) networkInputs() networkInputs {
+	inDocker := w.task.GivesPorts || w.task.TakesPorts && w.seen.Last.State != swarm.TaskHealthy
+	endpoint := converge.NeedsEndpoint(w.want, w.seen) && (w.spec == nil || !w.spec.HostNet && w.spec.NetworkOf == "")
+	return networkInputs{
+		endpoint:  endpoint,
+		hostPorts: endpoint && w.spec != nil && w.want != nil && w.want.Desired == swarm.DesiredRun && !inDocker,
+		backend:   w.listed && converge.Backend(w.want, w.seen),
+	}
+}
+
 // endpointConfig is the task's place on the network, if it needs one now. The
 // caller holds mu.
 func (w *worker) endpointConfig() (network.Endpoint, bool) {
-	if !converge.NeedsEndpoint(w.want, w.seen) || w.spec != nil && (w.spec.HostNet || w.spec.NetworkOf != "") {
+	inputs := w.networkInputs()
+	if !inputs.endpoint {
 		return network.Endpoint{}, false
 	}
 	endpoint := network.Endpoint{
@@ -204,10 +236,9 @@ func (w *worker) endpointConfig() (network.Endpoint, bool) {
 	if w.spec != nil {
 		endpoint.Hostname, endpoint.Hosts, endpoint.DNS = w.spec.Hostname, w.spec.ExtraHosts, w.spec.DNS
 		endpoint.TakesPorts = w.task.TakesPorts
-		inDocker := w.task.GivesPorts || w.task.TakesPorts && w.seen.Last.State != swarm.TaskHealthy
-		if w.want != nil && w.want.Desired == swarm.DesiredRun && !inDocker {
-			endpoint.Ports = w.spec.HostPorts
-		}
+	}
+	if inputs.hostPorts {
+		endpoint.Ports = w.spec.HostPorts
 	}
 	return endpoint, true
 }

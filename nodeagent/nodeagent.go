@@ -81,12 +81,14 @@ type Agent struct {
 	hostPorts hostPorts
 	upstream  resolvers
 	faults    toldFaults
+	served    servedState
 
 	managers managers
 	identity identity
 
 	life    context.Context // of Run: workers live as long
 	working sync.WaitGroup
+	writers sync.Mutex // makes checking for other writers and starting one atomic; taken before mu
 
 	mu      sync.Mutex
 	held    wire.Held

@@ -268,12 +268,8 @@ func TestATaskIsOutOfTheLoadBalancersBeforeItsSignal(t *testing.T) {
 		stop.Services = run.Services // the managers are late
 		n.manager.assign(run)
 		synctest.Wait()
-		if got, want := n.network.String(), "endpoint shop/web.1.a :8080, service shop/web"; got != want {
-			t.Errorf("network is %q, want %q", got, want)
-		}
-		n.manager.assign(run)
-		if got := n.network.Backends("shop/web"); !slices.Equal(got, []swarm.TaskID{web}) {
-			t.Fatalf("backends are %v", got)
+		if got, want := n.network.String(), "endpoint shop/web.1.a :8080, service shop/web shop/web.1.a"; got != want {
+			t.Fatalf("network is %q, want %q", got, want)
 		}
 
 		n.network.Takes = time.Second

@@ -1,6 +1,11 @@
 package nodeagent
 
 import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/nodeagent/converge"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -22,6 +27,23 @@ func shareNetworks(workers []*worker) {
 			}
 		}
 		w.share(place, beside)
+	}
+}
+
+// awaitNamespaceOwner waits while the task whose namespaces w shares is being revived. Managers
+// order first starts, but after a reboot all tasks of a node start at once.
+func (w *worker) awaitNamespaceOwner(ctx context.Context) {
+	owner, slot := w.sharesWith()
+	reviving := func(other *worker) bool {
+		other.mu.Lock()
+		defer other.mu.Unlock()
+		wanted := other.want != nil && other.want.Desired == swarm.DesiredRun
+		return other.task.Service == owner && other.task.Slot == slot && wanted && other.seen.Again && !other.seen.Over()
+	}
+	for owner != "" && slices.ContainsFunc(w.agent.everyone(), reviving) {
+		if sleep.For(ctx, 100*time.Millisecond) != nil {
+			return
+		}
 	}
 }
 

@@ -40,9 +40,11 @@ type worker struct {
 	hooked   bool               // pre_stop has run
 	reloaded time.Time          // when its program last got new files
 	specAt   uint64             // the number of the task's last reload when spec was read
+	starting bool               // its container may begin to write at any moment
+	listed   bool               // as a backend, in the assignment of the last network pass
+	applied  networkInputs      // as the last network pass saw them
 
-	keptState   swarm.TaskState // on disk
-	keptReloads uint64          // likewise
+	kept swarm.TaskStatus // on disk
 }
 
 func newWorker(a *Agent, id swarm.TaskID) *worker {
@@ -103,7 +105,12 @@ func (w *worker) decide() (verb converge.Verb, status swarm.TaskStatus, say bool
 	status.Message = withoutSecrets(status.Message, w.spec)
 	say = !sameStatus(status, w.seen.Last)
 	w.seen.Last = status
-	return converge.Step(w.want, w.seen), status, say
+	w.seen.Recovering = w.seen.Recovering && (status.Unready || status.State < swarm.TaskHealthy)
+	verb = converge.Step(w.want, w.seen)
+	if w.networkInputs() != w.applied && verb != converge.Attach { // which requests its own pass
+		w.agent.passes.ask()
+	}
+	return verb, status, say
 }
 
 func sameStatus(a, b swarm.TaskStatus) bool {
@@ -120,8 +127,8 @@ func sameStatus(a, b swarm.TaskStatus) bool {
 func (w *worker) report(status swarm.TaskStatus) {
 	w.mu.Lock()
 	k := kept{Task: w.task, Networks: w.networks, Status: status}
-	keep := status.State >= swarm.TaskPrepared && (status.State != w.keptState || status.Reloads != w.keptReloads)
-	w.keptState, w.keptReloads = status.State, status.Reloads
+	keep := status.State >= swarm.TaskPrepared && (status.State != w.kept.State || status.Reloads != w.kept.Reloads || status.Unready != w.kept.Unready)
+	w.kept = status
 	w.mu.Unlock()
 	if keep {
 		if err := w.agent.keep.saveTask(k); err != nil {
@@ -129,12 +136,8 @@ func (w *worker) report(status swarm.TaskStatus) {
 		}
 	}
 	w.agent.outbox.report(w.id, status)
-	if status.State == swarm.TaskHealthy && k.Task.TakesPorts {
-		w.agent.passes.ask() // its ports are taken from Docker now
-	}
 	if !status.State.Live() {
 		w.agent.log.Info("task ended", "task", w.id, "state", status.State.String(), "reason", status.Message)
-		w.agent.passes.ask() // out of the load balancers, before a manager says so
 	}
 }
 

@@ -149,6 +149,18 @@ func (t Task) Replica() Replica {
 	return replica
 }
 
+// ObservedState is the state that users see. What a node last reported says nothing once the
+// node is down or gone, so a live task there is "unknown".
+func (t Task) ObservedState(nodeUp bool) string {
+	switch {
+	case t.Node != "" && t.Status.State.Live() && !nodeUp:
+		return "unknown"
+	case t.Status.State == TaskHealthy && t.Status.Unready:
+		return TaskStarting.String()
+	}
+	return t.Status.State.String()
+}
+
 // Seat is the former name of Replica.
 //
 // Deprecated: use Replica.

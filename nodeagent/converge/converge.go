@@ -51,6 +51,8 @@ type Observed struct {
 	Unheard       string   // where its program did not listen in time; empty if it did
 	Awaits        string   // what its container waits for before it starts; empty if nothing
 	Log           string   // why its lines do not reach their receiver; empty if they do
+
+	Recovering bool // it was revived after a reboot and has not been healthy since
 }
 
 // Refusal is why a task could not be prepared or started.
@@ -177,6 +179,7 @@ func (o Observed) Revived(want *swarm.AssignedTask) (Observed, bool) {
 		return o, false
 	}
 	o.Again, o.Container, o.Lost, o.Cut, o.Health = true, Absent, false, false, Health{}
+	o.Recovering = true
 	return o, true
 }
 
@@ -189,7 +192,7 @@ func (o Observed) Unhealthy() bool {
 // Backend reports whether the task may take connections, as far as its node
 // knows: it may be out sooner than the managers say.
 func Backend(want *swarm.AssignedTask, seen Observed) bool {
-	return want != nil && want.Desired == swarm.DesiredRun && seen.Container == Running && !seen.Unhealthy()
+	return want != nil && want.Desired == swarm.DesiredRun && seen.Container == Running && !seen.Unhealthy() && !seen.Last.Unready
 }
 
 // NeedsEndpoint reports whether the task must have its place on the network.

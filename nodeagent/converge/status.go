@@ -23,8 +23,9 @@ func Status(want *swarm.AssignedTask, seen Observed) swarm.TaskStatus {
 	if status.State == swarm.TaskHealthy {
 		status.Reloads = seen.Reload
 	}
-	if seen.Again && status.State < seen.Last.State {
-		status.Message = "starts again after its machine did"
+	if seen.Recovering && status.State < seen.Last.State {
+		status.Message = cmp.Or(status.Message, "is starting again after its node rebooted")
+		status.Unready = seen.Last.State == swarm.TaskHealthy
 	}
 	if status.State < seen.Last.State {
 		status.State = seen.Last.State

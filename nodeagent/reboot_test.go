@@ -1,0 +1,182 @@
+package nodeagent
+
+import (
+	"crypto/tls"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gitswarm/gitswarm/nodeagent/agenttest"
+	"github.com/gitswarm/gitswarm/nodeagent/network"
+	"github.com/gitswarm/gitswarm/nodeagent/runtime"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// serveWeb assigns web as the only backend of its service.
+func serveWeb(n *node, spec swarm.TaskSpec) swarm.Assignment {
+	assignment := one(web, n.manager.spec(spec), swarm.DesiredRun)
+	assignment.Services = []swarm.AssignedService{{ID: "shop/web", Backends: []swarm.Backend{{Task: web}}}}
+	n.manager.assign(assignment)
+	advance(time.Second)
+	return assignment
+}
+
+func advance(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+func powerCycle(n *node) {
+	n.stop()
+	for _, id := range n.runtime.Running() {
+		n.runtime.End(id, runtime.Exit{Lost: true})
+	}
+	n.reboot = true
+	n.start()
+	n.reboot = false
+}
+
+func TestARebootedNodeBalancesToItsTaskAgainWithoutAManager(t *testing.T) {
+	bubble(t, func(n *node) {
+		serveWeb(n, swarm.TaskSpec{})
+		n.manager.pipe.Cut(errors.New("no route"))
+		powerCycle(n)
+		advance(aloneAfter + time.Second)
+		if got := n.network.Backends("shop/web"); !slices.Equal(got, []swarm.TaskID{web}) {
+			t.Errorf("backends are %v, want %s", got, web)
+		}
+	})
+}
+
+func TestARebootedTaskIsUnreadyUntilItsHealthCheckPasses(t *testing.T) {
+	bubble(t, func(n *node) {
+		var exit atomic.Int32
+		n.runtime.Behave = func(runtime.Container) agenttest.Behaviour {
+			return agenttest.Behaviour{Probe: func(int) (int, string) { return int(exit.Load()), "recovering" }}
+		}
+		check := &swarm.Healthcheck{Test: []string{"check"}, Interval: time.Second, StartPeriod: time.Hour}
+		serveWeb(n, swarm.TaskSpec{Health: check})
+		expect := func(when string, ready bool) {
+			t.Helper()
+			advance(2 * aloneAfter)
+			n.agent.outbox.mu.Lock()
+			status := n.agent.outbox.all[web]
+			n.agent.outbox.mu.Unlock()
+			if backends := n.network.Backends("shop/web"); status.Unready == ready || (len(backends) == 1) != ready {
+				t.Errorf("%s: status %+v, backends %v, want ready = %v", when, status, backends, ready)
+			}
+		}
+
+		exit.Store(1)
+		powerCycle(n)
+		expect("after the reboot", false)
+		n.stop()
+		n.start()
+		expect("after a restart of the daemon", false)
+		exit.Store(0)
+		expect("after the check passed", true)
+	})
+}
+
+func TestADaemonRestartRightAfterARebootStillRevivesTasks(t *testing.T) {
+	bubble(t, func(n *node) {
+		serveWeb(n, swarm.TaskSpec{})
+		n.manager.pipe.Cut(errors.New("no route"))
+		powerCycle(n)
+		n.stop()
+		n.start()
+		advance(aloneAfter + time.Second)
+		if got := n.runtime.Running(); !slices.Equal(got, []swarm.TaskID{web}) {
+			t.Errorf("running are %v, want %s", got, web)
+		}
+	})
+}
+
+func TestARebootedNodeServesHTTPSWithoutAManager(t *testing.T) {
+	bubble(t, func(n *node) {
+		n.stop()
+		proxy := new(tables)
+		n.router, n.keys = proxy, filepath.Join(n.dir, "in-memory")
+		n.start()
+		assignment := serveWeb(n, swarm.TaskSpec{})
+		assignment.Services[0].Routes = []swarm.Route{{TLS: true}}
+		assignment.Certificates = []swarm.AssignedCertificate{{Names: []string{"shop.example.org"}, Content: n.manager.blob([]byte("key"))}}
+		n.manager.assign(assignment)
+		advance(time.Second)
+
+		n.manager.pipe.Cut(errors.New("no route"))
+		if err := os.RemoveAll(n.keys); err != nil {
+			t.Fatal(err)
+		}
+		powerCycle(n)
+		advance(2 * aloneAfter)
+		served := proxy.last.Certificates
+		if len(served) != 1 || !slices.Equal(served[0].Names, []string{"shop.example.org"}) {
+			t.Fatalf("certificates are %+v", served)
+		}
+		if _, err := tls.X509KeyPair(served[0].Chain, served[0].Key); err != nil {
+			t.Errorf("fallback certificate: %v", err)
+		}
+
+		n.manager.pipe.Mend()
+		advance(time.Minute)
+		if served := proxy.last.Certificates; len(served) != 1 || string(served[0].Key) != "key" {
+			t.Errorf("with a manager, certificates are %+v", served)
+		}
+	})
+}
+
+func TestANodeReportsTheServicesThatItFailsToServe(t *testing.T) {
+	bubble(t, func(n *node) {
+		var broken atomic.Bool
+		n.stop()
+		n.network = &agenttest.Network{Fails: func(network.Config) error {
+			if broken.Load() {
+				return errors.New("nftables: no memory")
+			}
+			return nil
+		}}
+		n.start()
+		assignment := serveWeb(n, swarm.TaskSpec{})
+
+		broken.Store(true)
+		assignment.Services = append([]swarm.AssignedService{{ID: "blog/web"}}, assignment.Services...)
+		n.manager.assign(assignment)
+		advance(5 * time.Second)
+		if got := n.agent.describe().Unserved; !slices.Equal(got.Services, []swarm.ServiceID{"blog/web"}) || got.Reason != "nftables: no memory" {
+			t.Errorf("unserved: %+v, want blog/web alone", got)
+		}
+		broken.Store(false)
+		advance(networkRetryLast)
+		if got := n.agent.describe().Unserved; len(got.Services) > 0 {
+			t.Errorf("unserved after the repair: %+v", got)
+		}
+	})
+}
+
+func TestASidecarWaitsForItsNetworkAfterAReboot(t *testing.T) {
+	bubble(t, func(n *node) {
+		const sidecar = swarm.TaskID("shop/vpn.1.a")
+		assignment := serveWeb(n, swarm.TaskSpec{Image: "slow"})
+		assignment.Tasks = slices.Insert(assignment.Tasks, 0, swarm.AssignedTask{
+			ID: sidecar, Service: "shop/vpn", Slot: 1, Spec: n.manager.spec(swarm.TaskSpec{NetworkOf: "web"}), Desired: swarm.DesiredRun,
+		})
+		n.manager.assign(assignment)
+		advance(time.Second)
+
+		n.manager.pipe.Cut(errors.New("no route"))
+		n.runtime.Images = func(image string) agenttest.Behaviour {
+			return agenttest.Behaviour{Pull: time.Duration(len(image)) * time.Second}
+		}
+		powerCycle(n)
+		advance(time.Minute)
+		if got := n.runtime.Running(); !slices.Equal(got, []swarm.TaskID{sidecar, web}) {
+			t.Errorf("running are %v, want both", got)
+		}
+	})
+}

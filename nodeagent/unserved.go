@@ -1,0 +1,78 @@
+package nodeagent
+
+import (
+	"reflect"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	// unservedAfter is how long network passes must keep failing before managers are told.
+	// A retry repairs most failures sooner, and each report is a Raft write.
+	unservedAfter = 2 * time.Second
+
+	maxUnservedServices = 1000
+	maxUnservedReason   = 1000 // bytes
+)
+
+// servedState tracks what the node's load balancers and reverse proxy really serve.
+type servedState struct {
+	balanced     []swarm.AssignedService // as the kernel last accepted them
+	routed       []swarm.AssignedService // as the reverse proxy last accepted them
+	failingSince time.Time
+
+	mu       sync.Mutex
+	unserved swarm.Unserved
+}
+
+// observe records the result of a network pass and reports whether get has changed. Routes
+// are only applied after the load balancers, so routeErr is nil if networkErr is not.
+func (s *servedState) observe(want []swarm.AssignedService, networkErr, routeErr error, now time.Time) (changed bool) {
+	err := networkErr
+	if err == nil {
+		s.balanced, err = want, routeErr
+	}
+	var unserved swarm.Unserved
+	switch {
+	case err == nil:
+		s.routed, s.failingSince = want, time.Time{}
+	case s.failingSince.IsZero():
+		s.failingSince = now
+	case now.Sub(s.failingSince) >= unservedAfter:
+		if unserved.Services = s.outdated(want); len(unserved.Services) > 0 {
+			reason, _, _ := strings.Cut(err.Error(), "\n")
+			unserved.Reason = strings.ToValidUTF8(reason[:min(len(reason), maxUnservedReason)], "")
+		}
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if reflect.DeepEqual(unserved.Services, s.unserved.Services) {
+		return false // keep the first reason: errors may differ with each retry
+	}
+	s.unserved = unserved
+	return true
+}
+
+// outdated lists the services that are not applied as wanted.
+func (s *servedState) outdated(want []swarm.AssignedService) (ids []swarm.ServiceID) {
+	for _, service := range want {
+		applied := s.balanced
+		if len(service.Routes) > 0 {
+			applied = s.routed
+		}
+		if at, found := findService(applied, service.ID); !found || !reflect.DeepEqual(applied[at], service) {
+			ids = append(ids, service.ID)
+		}
+	}
+	return ids[:min(len(ids), maxUnservedServices)]
+}
+
+func (s *servedState) get() swarm.Unserved {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.unserved
+}
