@@ -137,8 +137,10 @@ func (m meters) ofCluster(to chan<- prometheus.Metric) {
 	to <- prometheus.MustNewConstMetric(leads, prometheus.GaugeValue, leading)
 
 	nodes, tasks, stacks, offending := map[string]int{}, map[string]int{}, map[string]int{}, map[string]int{}
+	up := map[swarm.NodeID]bool{}
 	for _, node := range view.Nodes() {
 		nodes[string(node.State)]++
+		up[node.ID] = node.State != swarm.NodeDown
 	}
 	for _, record := range view.Stacks() {
 		if record.Preview == nil { // whatever becomes of one, nobody has to be woken
@@ -155,7 +157,7 @@ func (m meters) ofCluster(to chan<- prometheus.Metric) {
 		}
 		for task := range view.EachTask(record.Name) {
 			if task.Status.State.Live() {
-				tasks[task.Status.State.String()]++
+				tasks[task.ObservedState(up[task.Node])]++
 			}
 		}
 	}

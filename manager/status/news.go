@@ -1,6 +1,7 @@
 package status
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -83,6 +84,13 @@ func badness(runtime Runtime) int {
 }
 
 func newsText(stack Stack) string {
+	if !slices.ContainsFunc(stack.Services, lacksReplicas) {
+		for _, service := range stack.Services {
+			if service.Unreachable != "" {
+				return "is partly unreachable: " + service.Unreachable
+			}
+		}
+	}
 	text := map[Runtime]string{
 		RuntimeHealthy: "became healthy again", RuntimeDegraded: "lost replicas: ", RuntimeDown: "went down: ",
 	}[stack.Runtime]

@@ -22,6 +22,7 @@ func (s nodeProblems) all() []Problem {
 		case node.Availability == swarm.NodeDrained:
 			found = append(found, s.drainProblem(node)...)
 		}
+		found = append(found, s.unservedProblem(node)...)
 		found = append(found, s.portProblem(node)...)
 		found = append(found, s.copyProblem(node)...)
 		found = append(found, s.spaceProblem(node)...)
@@ -53,8 +54,12 @@ func (s Snapshot) refusals() []Problem {
 		service swarm.ServiceID
 	}
 	newest := map[place]swarm.Task{}
+	current := map[swarm.ServiceID]swarm.Task{} // its newest task: failures of other specs are over
 	for _, tasks := range s.Tasks {
 		for _, task := range tasks {
+			if task.Run == nil && !task.Created.Before(current[task.Service].Created) {
+				current[task.Service] = task
+			}
 			at := place{task.Node, task.Service}
 			known, there := newest[at]
 			if tried := refused(task) || task.Status.State >= swarm.TaskPrepared; tried && (!there || known.Created.Before(task.Created)) {
@@ -64,6 +69,9 @@ func (s Snapshot) refusals() []Problem {
 	}
 	texts := map[swarm.NodeID][]string{}
 	for at, task := range newest {
+		if latest := current[at.service]; latest.Spec != task.Spec && latest.Created.After(task.Created) {
+			continue
+		}
 		if refused(task) && at.node != "" && s.there(at.node) && s.Now.Sub(task.Status.Since) < refusalShown {
 			texts[at.node] = append(texts[at.node], fmt.Sprintf("%s: %s", at.service, task.Status.Message))
 		}
@@ -85,28 +93,7 @@ func refused(task swarm.Task) bool {
 
 // downNode: "w2 down 4m; 11/12 tasks moved; db.1 waits for volume db@w2".
 func (s nodeProblems) downNode(node swarm.Node) Problem {
-	lost, moved := 0, 0
-	var waiting []string
-	for _, name := range slices.Sorted(maps.Keys(s.Tasks)) {
-		successor := map[swarm.TaskID]swarm.Task{}
-		for _, task := range s.Tasks[name] {
-			successor[task.Replaces] = task
-		}
-		for _, task := range s.Tasks[name] {
-			if task.Node != node.ID || task.Excused == "" {
-				continue
-			}
-			lost++
-			next, ok := successor[task.ID]
-			switch {
-			case ok && next.Status.State.Running():
-				moved++
-			case ok && next.Status.Message != "":
-				waiting = append(waiting, swarm.SlotName(next.Service.Name(), next.Slot)+" "+next.Status.Message)
-			}
-		}
-	}
-
+	lost, moved, waiting := s.displacedFrom(node.ID)
 	name := s.Hostname(node.ID)
 	text := fmt.Sprintf("down %s", Ago(s.Now.Sub(node.Since)))
 	if node.Description.Lacks != "" {
@@ -122,6 +109,37 @@ func (s nodeProblems) downNode(node swarm.Node) Problem {
 		text += "; " + s.spareManagers()
 	}
 	return Problem{Kind: "NODE", Subject: name, Text: text, Command: "gitswarm node inspect " + name}
+}
+
+// displacedFrom counts the replicas that a down node had, and those of them that serve on
+// another node now. Waiting says why the others do not. Global services do not move.
+func (s nodeProblems) displacedFrom(node swarm.NodeID) (lost, moved int, waiting []string) {
+	wasThere := func(t swarm.Task) bool {
+		return t.Node == node && t.Status.State.Live() && (t.Desired <= swarm.DesiredRun || t.Excused != "")
+	}
+	runsElsewhere := func(t swarm.Task) bool {
+		done := t.Job && t.Status.State == swarm.TaskComplete
+		return (serves(t) || done) && t.Node != node && s.there(t.Node)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Tasks)) {
+		tasks, _ := swarm.SplitRuns(s.Tasks[name])
+		counted := map[swarm.Replica]bool{}
+		for _, task := range tasks {
+			if !wasThere(task) || task.Slot == 0 || counted[task.Replica()] {
+				continue
+			}
+			counted[task.Replica()] = true
+			lost++
+			line := byReplica(tasks, task.Service)[task.Replica()]
+			successors := line[slices.IndexFunc(line, func(t swarm.Task) bool { return t.ID == task.ID })+1:]
+			if slices.ContainsFunc(successors, runsElsewhere) {
+				moved++
+			} else if complaint := s.Complaint(successors); complaint != "" {
+				waiting = append(waiting, complaint)
+			}
+		}
+	}
+	return lost, moved, waiting
 }
 
 // spareManagers: "2 of 3 managers left, 0 more may fail".

@@ -111,6 +111,8 @@ type Service struct {
 	Scaled   bool     `json:"scaled,omitempty" doc:"an operator set the number of replicas"`
 	Message  string   `json:"message,omitempty" doc:"why replicas are missing, or not replaced"`
 	Starts   *Starts  `json:"starts,omitempty" doc:"of a service that starts by the clock"`
+
+	Unreachable string `json:"unreachable,omitempty" doc:"why some clients cannot reach its healthy replicas"`
 }
 
 // Rollout is a rollout that goes on or is over.

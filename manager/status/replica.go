@@ -250,17 +250,27 @@ func (s Snapshot) there(id swarm.NodeID) bool {
 	return false
 }
 
-// Complaint says why a replica is not healthy: "web.2 exited 1 after 2s".
+// Complaint says why a replica is not healthy: "web.2 exited 1 after 2s". It ignores failures
+// that are over: those before a task that became healthy, and those of another spec.
 func (s Snapshot) Complaint(line []swarm.Task) string {
-	for i := len(line) - 1; i >= 0; i-- {
-		task := line[i]
+	for i, task := range slices.Backward(line) {
 		name := swarm.SlotName(task.Service.Name(), task.Slot)
+		superseded := i < len(line)-1 && !task.Status.State.Live() && (task.Spec != line[len(line)-1].Spec || task.Desired > swarm.DesiredRun)
 		switch {
+		case s.unobserved(task) && task.Excused == "":
+			return fmt.Sprintf("%s is on %s, which is down", name, s.Hostname(task.Node))
 		case task.Status.Pulled > 0 && task.Status.Pulled < 100 && task.Status.State == swarm.TaskPreparing:
 			return fmt.Sprintf("%s %s pulling %d%%", name, s.Hostname(task.Node), task.Status.Pulled)
-		case task.Status.Message != "" && task.Excused == "":
+		case task.Status.Message != "" && task.Excused == "" && !superseded:
 			return name + " " + task.Status.Message
+		case task.Status.State >= swarm.TaskHealthy && !task.Status.Healthy.IsZero():
+			return ""
 		}
 	}
 	return ""
+}
+
+// unobserved reports whether the task was last reported as live by a node that is down or gone.
+func (s Snapshot) unobserved(task swarm.Task) bool {
+	return task.Node != "" && task.Status.State.Live() && !s.there(task.Node)
 }

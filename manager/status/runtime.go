@@ -18,6 +18,8 @@ type tally struct {
 	unseen  int // that were healthy when their nodes last answered
 	message string
 
+	unreachable string // why clients do not reach it, whatever its replicas do
+
 	waits []string // what a wait still waits for: nothing once the service is as it must be
 	final bool     // some of it will not come by itself
 
@@ -36,13 +38,15 @@ func (s Snapshot) ServiceOf(r swarm.StackRecord, service swarm.Service, tasks []
 		Runtime:  count.runtime(),
 		Replicas: Count{count.healthy, count.wanted},
 		Current:  Count{count.current, count.wanted},
-		Ports:    s.portsOf(id, service), Scaled: scaled, Message: count.message,
+		Ports:    s.portsOf(id, service), Scaled: scaled, Message: count.message, Unreachable: count.unreachable,
 		Starts: startsOf(r, service, tasks),
 	}
 }
 
 func (t tally) runtime() Runtime {
 	switch {
+	case t.healthy >= t.floor && t.unreachable != "":
+		return RuntimeDegraded
 	case t.healthy >= t.floor:
 		return RuntimeHealthy
 	case t.healthy+t.unseen >= t.floor:
@@ -83,6 +87,10 @@ func (s Snapshot) count(r swarm.StackRecord, service swarm.Service, tasks []swar
 		sum.waits = append(sum.waits, s.leaving(line, graceOf(service))...)
 	}
 	slices.Sort(sum.waits)
+	if why, final := s.unreachable(wanted.id, service); why != "" && sum.healthy > 0 {
+		sum.unreachable, sum.final = why, sum.final || final && len(sum.waits) == 0
+		sum.waits = append(sum.waits, why)
+	}
 	sum.message = FirstFew(missing)
 	return sum
 }

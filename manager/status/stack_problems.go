@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -29,7 +30,7 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 	}
 
 	settled := stack.Sync != Rolling && stack.Sync != Failed && stack.Sync != Paused
-	if settled && (stack.Runtime == RuntimeDown || stack.Runtime == RuntimeDegraded) {
+	if settled && (stack.Runtime == RuntimeDown || stack.Runtime == RuntimeDegraded) && slices.ContainsFunc(stack.Services, lacksReplicas) {
 		found = append(found, downProblem(stack))
 	}
 	if stack.Runtime == RuntimeHealthy && arrived(r) {
@@ -190,11 +191,17 @@ func behindProblems(stack Stack) []Problem {
 	return found
 }
 
+// lacksReplicas excludes a service that is only unreachable: the cause has a line of its own.
+func lacksReplicas(service Service) bool {
+	failing := service.Runtime == RuntimeDown || service.Runtime == RuntimeDegraded
+	return failing && (service.Unreachable == "" || service.Replicas.Well < service.Replicas.Of)
+}
+
 func downProblem(stack Stack) Problem {
 	var texts []string
 	command := "gitswarm ps " + stack.Name
 	for _, service := range stack.Services {
-		if service.Runtime == RuntimeHealthy || service.Runtime == RuntimeUnknown {
+		if !lacksReplicas(service) {
 			continue
 		}
 		name := swarm.ServiceID(service.ID).Name()

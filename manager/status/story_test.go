@@ -115,6 +115,8 @@ func (s *story) service(version, name string, options map[string]string) error {
 			service.Spec = swarm.Digest(value)
 		case "on":
 			service.Constraints = []string{"node.hostname==" + value}
+		case "closed":
+			service.Routes = []swarm.Route{{Name: "site", Closed: value}}
 		case "after":
 			service.DependsOn = []swarm.Dependency{{Service: value, Condition: swarm.ServiceCompleted}}
 		default:
@@ -169,6 +171,9 @@ func (s *story) node(name string, options map[string]string) {
 		node.State = swarm.NodeState(state)
 	}
 	node.Description.LowSpace, node.Description.Lacks = options["space"], options["lacks"]
+	if service, reason, found := strings.Cut(options["unserved"], ":"); found {
+		node.Description.Unserved = swarm.Unserved{Services: []swarm.ServiceID{swarm.ServiceID(service)}, Reason: reason}
+	}
 	if port, why, taken := strings.Cut(options["taken"], ":"); taken {
 		number, _ := strconv.Atoi(port)
 		at := swarm.HostPort{Port: swarm.Port{Published: uint16(number)}, Taken: why}
@@ -226,6 +231,8 @@ func (s *story) task(name string, options map[string]string) error {
 			task.Spec = swarm.Digest(value)
 		case "says":
 			task.Status.Message = value
+		case "unready":
+			task.Status.Unready = true
 		case "cause":
 			task.Status.Cause = swarm.Cause(value)
 		case "generation":

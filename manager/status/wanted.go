@@ -97,5 +97,5 @@ func (w wanted) nodeReplicas(lines map[swarm.Replica][]swarm.Task) []swarm.Repli
 
 // serves reports whether a task is healthy and was not asked to go.
 func serves(t swarm.Task) bool {
-	return t.Status.State == swarm.TaskHealthy && t.Desired <= swarm.DesiredRun
+	return t.Status.State == swarm.TaskHealthy && !t.Status.Unready && t.Desired <= swarm.DesiredRun
 }

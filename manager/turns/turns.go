@@ -94,6 +94,7 @@ func (t *Turns) stacks(view *store.View, news store.Touched, now time.Time) []sw
 		names[name] = true
 	}
 
+	t.addUnserved(names, view, news)
 	differ, concerned := t.nodesThatDiffer(view, news)
 	everyone := news.Everything
 	if len(differ) > 0 || everyone {
@@ -120,6 +121,19 @@ func (t *Turns) stacks(view *store.View, news store.Touched, now time.Time) []sw
 		}
 	}
 	return slices.Sorted(maps.Keys(names))
+}
+
+// addUnserved adds the stacks that a changed node did not serve before or does not serve now:
+// they need no task there for their health to change.
+func (t *Turns) addUnserved(names stackSet, view *store.View, news store.Touched) {
+	for _, id := range news.Written {
+		node, _ := view.Node(id)
+		for _, service := range slices.Concat(t.nodes[id].Description.Unserved.Services, node.Description.Unserved.Services) {
+			if _, found := view.Stack(service.Stack()); found {
+				names[service.Stack()] = true
+			}
+		}
+	}
 }
 
 // note remembers what a stack's record says of its rollout.

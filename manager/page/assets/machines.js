@@ -78,7 +78,7 @@ const describe = (task) => `${label(task)}: ${task.desired === "run" ? task.stat
 export function look(task) {
   if (task.desired === "drain" || task.desired === "stop" || task.desired === "remove") return "leaving";
   if (task.state === "healthy") return "healthy";
-  return task.desired === "prepare" ? "ready" : "coming";
+  return task.desired === "prepare" || task.state === "unknown" ? "ready" : "coming";
 }
 
 const Legend = () => html`<p class="legend muted" aria-hidden="true">

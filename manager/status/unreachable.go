@@ -1,0 +1,40 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// unreachable says why some clients cannot reach a service although its tasks may be
+// healthy, or "". It is final if only a commit can repair it.
+func (s Snapshot) unreachable(id swarm.ServiceID, service swarm.Service) (why string, final bool) {
+	for _, route := range service.Routes {
+		if reason := cmp.Or(route.Closed, s.undecided(id, route)); reason != "" {
+			return closedRoutes(id, []string{route.Name}, reason).Text, route.Closed != ""
+		}
+	}
+	for i := range s.Nodes {
+		node := &s.Nodes[i]
+		if _, found := slices.BinarySearch(node.Description.Unserved.Services, id); found && node.State != swarm.NodeDown {
+			return fmt.Sprintf("node %s does not serve %s: %s", s.Hostname(node.ID), id.Name(), node.Description.Unserved.Reason), false
+		}
+	}
+	return "", false
+}
+
+// unservedProblem names the services that a node fails to configure its network for.
+func (s nodeProblems) unservedProblem(node swarm.Node) []Problem {
+	unserved := node.Description.Unserved
+	if len(unserved.Services) == 0 || node.State == swarm.NodeDown {
+		return nil
+	}
+	var names []string
+	for _, id := range unserved.Services {
+		names = append(names, string(id))
+	}
+	text := fmt.Sprintf("does not serve %s: %s", FirstFew(names), unserved.Reason)
+	return []Problem{{Kind: "NODE", Subject: s.Hostname(node.ID), Text: text, Command: "gitswarm doctor"}}
+}
