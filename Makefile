@@ -61,10 +61,11 @@ demo-preview: setup ## pull requests at a real Gitea with CI: comment, preview, 
 .PHONY: test
 test: export RAPID_SEED ?= 1
 test: setup lint ## the linter and all tests, end to end included (under 20 minutes on 2 cores; what needs root is skipped without it)
-	@scripts/test -vet=off -timeout 20m $$(go list ./... | grep -v '/internal/e2e$$\|/internal/e2e/demo')
+	@scripts/test -vet=off -timeout 20m $$(go list ./... | grep -v '/internal/e2e$$\|/internal/e2e/demo\|/test/chaos')
 	@echo "end to end: real containers, real machines' networks, some 7 minutes"
 	@scripts/test -vet=off -timeout 25m ./internal/e2e
 	@scripts/test -vet=off -timeout 25m ./internal/e2e/demo...
+	@scripts/test -vet=off -timeout 10m ./test/chaos
 
 .PHONY: test-shares
 test-shares: setup ## containers with NFS and SMB volumes of real servers, on a kernel that has both (needs root; some 2 minutes)
@@ -97,11 +98,17 @@ test-docker: setup ## the docker command line, in PATH's version and Debian's, T
 
 .PHONY: race
 race: setup ## the tests of everything but end to end under the race detector (needs gcc)
-	CGO_ENABLED=1 go test -race -timeout 30m $$(go list ./... | grep -v internal/e2e)
+	CGO_ENABLED=1 go test -race -timeout 30m $$(go list ./... | grep -v 'internal/e2e\|test/chaos')
 
 .PHONY: soak
 soak: setup ## long loops of all that may fail by chance, then a table (needs root; under 2 hours on 2 cores; SOAK_ONLY=PART for one; scripts/soak has the parts and their lengths)
 	@scripts/soak
+
+.PHONY: chaos
+chaos: SEEDS = 1
+chaos: setup ## real clusters under random operations and faults (needs root; about a minute per run; SEED, SEEDS, NODES, DURATION, BINARY, UPGRADE_FROM)
+	go run ./test/chaos -seeds $(SEEDS) $(if $(SEED),-seed $(SEED)) $(if $(NODES),-nodes $(NODES)) $(if $(DURATION),-duration $(DURATION)) \
+		$(if $(BINARY),-binary '$(BINARY)') $(if $(UPGRADE_FROM),-upgrade-from '$(UPGRADE_FROM)')
 
 .PHONY: simulate
 simulate: ## SEEDS clusters in virtual time, each with faults of its own (10000)
