@@ -159,3 +159,27 @@ func (b Backup) Identity(volumes []KeptVolume) (stamp VolumeStamp) {
 	}
 	return stamp
 }
+
+// UnrecordedCopies returns the stamped directories of a volume that nodes report and that the
+// cluster has no record of, as after a cluster restore. Of each UID it returns the newest
+// generation only. Records include all records of the volume.
+func UnrecordedCopies(id VolumeID, nodes []Node, records []KeptVolume) []KeptVolume {
+	var found []KeptVolume
+	for i := range nodes {
+		disk, _ := nodes[i].Description.Volumes.Find(id)
+		recorded := func(v KeptVolume) bool { return v.ID == id && v.Node == nodes[i].ID }
+		if disk.Stamp.UID != "" && !slices.ContainsFunc(records, recorded) {
+			found = append(found, KeptVolume{ID: id, Node: nodes[i].ID, Created: disk.Stamp.Created, Stamp: disk.Stamp})
+		}
+	}
+	all := slices.Concat(found, records)
+	return slices.DeleteFunc(found, func(v KeptVolume) bool {
+		return slices.ContainsFunc(all, func(other KeptVolume) bool { return other.Stamp.Supersedes(v.Stamp) })
+	})
+}
+
+// AwaitsVolumeReport reports whether the node has not connected since the cluster was restored
+// from a backup.
+func (n *Node) AwaitsVolumeReport() bool {
+	return n.Description.Volumes != nil && n.Description.Volumes.Awaited
+}
