@@ -1,0 +1,53 @@
+package swarm
+
+import (
+	"fmt"
+	"path"
+	"strings"
+)
+
+// SharedHostPath returns a host path that one of two services writes and the other one mounts,
+// itself or by a parent or child directory. A service that runs on each node shares nothing
+// that placement could help with.
+func (s *Service) SharedHostPath(other *Service) (string, bool) {
+	if s.Name == other.Name || s.Mode.PerNode() || other.Mode.PerNode() {
+		return "", false
+	}
+	for _, pair := range [][2]*Service{{s, other}, {other, s}} {
+		for _, written := range pair[0].WrittenFolders() {
+			for _, mount := range pair[1].Task.Mounts {
+				if mount.Kind == MountBind && (containsPath(written, mount.Source) || containsPath(mount.Source, written)) {
+					return written, true
+				}
+			}
+		}
+	}
+	return "", false
+}
+
+// containsPath reports whether inner is dir or below it. The root directory contains nothing:
+// it is mounted to monitor a node, not to exchange files.
+func containsPath(dir, inner string) bool {
+	return strings.HasPrefix(path.Clean(inner)+"/", path.Clean(dir)+"/")
+}
+
+// SharedHostPathWarning is the warning for two services that share a host path but not a node.
+func SharedHostPathWarning(service, other, hostPath string) string {
+	return fmt.Sprintf("%s and %s share the host path %s, but on different nodes each sees its own directory; "+
+		"use a named volume, or constrain both to one node", service, other, hostPath)
+}
+
+// ScaleWarning returns a warning if the service is the single writer of its data and would get
+// more than one replica, or "".
+func (s *Service) ScaleWarning(replicas int) string {
+	mount, alone := s.WritesAlone()
+	if !alone || replicas <= 1 {
+		return ""
+	}
+	data := "volume " + VolumeID(mount.Source).Shown()
+	if mount.Kind == MountBind {
+		data = "the host path " + mount.Source
+	}
+	return fmt.Sprintf("%[1]s writes %[2]s, which is not replicated: a replica on another node starts EMPTY and serves under the same name; "+
+		"keep one replica of %[1]s unless the application replicates its own data", s.Name, data)
+}
