@@ -57,7 +57,7 @@ func (l *library) stack(content swarm.Digest) *swarm.Stack {
 
 // draft is a stack as its author writes it: shop replaces its web servers one
 // or two at a time, blog starts the new before it stops the old and has a
-// secret.
+// secret, db is one replica that writes a volume and takes seconds to start.
 func draft(name swarm.StackName, image string, parallelism, replicas int) *swarm.Stack {
 	policy := swarm.RolloutPolicy{Parallelism: parallelism, OnFailure: swarm.FailureRollback, Monitor: 2 * time.Second, Order: swarm.StopFirst}
 	service := swarm.Service{
@@ -69,6 +69,12 @@ func draft(name swarm.StackName, image string, parallelism, replicas int) *swarm
 		policy.Order = swarm.StartFirst
 		service.Task.Files = []swarm.File{{Kind: swarm.FileSecret, Name: "db", Target: "/run/secrets/db"}}
 	}
+	if name == "db" {
+		service.Replicas = 1
+		service.Task.Mounts = []swarm.Mount{{Kind: swarm.MountVolume, Source: "db/data", Target: "/data"}}
+		service.Task.Health = &swarm.Healthcheck{Test: []string{"check"}, Interval: time.Second, StartPeriod: 15 * time.Second, StartInterval: time.Second}
+	}
+	service.Ports = []swarm.Port{{Published: 8000 + uint16(name[0]), Target: 80, Protocol: swarm.TCP}}
 	if kindOf(image) == imageSick {
 		service.Task.Health = &swarm.Healthcheck{Test: []string{"check"}, Interval: time.Second, Retries: 1}
 	}

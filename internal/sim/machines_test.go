@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -127,6 +128,36 @@ func (s *sim) drawAgentDeath(at, until time.Duration, add adder) {
 	})
 }
 
+// drawRebootOfAll cuts the power of every node, which the managers' processes survive.
+func (s *sim) drawRebootOfAll(at, until time.Duration, add adder) {
+	add(at, "all nodes lose power", func() {
+		for _, n := range s.nodes {
+			s.fell(n, true)
+		}
+	})
+	add(until, "all nodes boot", func() {
+		for _, n := range s.nodes {
+			if n.stop == nil {
+				n.start()
+			}
+		}
+	})
+}
+
+// drawPauseOfWriter stops the node that has the database's volume.
+func (s *sim) drawPauseOfWriter(at, until time.Duration, add adder) {
+	name := ""
+	add(at, "the node of the database stands still", func() {
+		if leader := s.leader(); leader != nil {
+			for _, task := range leader.running.Store.View().Tasks("db") {
+				name = cmp.Or(string(task.Node), name)
+			}
+			s.freeze(name, true)
+		}
+	})
+	add(until+4*time.Second, "it goes on", func() { s.freeze(name, false) })
+}
+
 func (s *sim) drawContainerDeath(at, _ time.Duration, add adder) {
 	node := s.anyNode()
 	add(at, "a container of "+string(node.id)+" dies", func() {
@@ -190,7 +221,7 @@ func (s *sim) fell(n *node, machine bool) {
 	if machine {
 		s.must(os.RemoveAll(n.boot()))
 		for _, id := range n.runtime.Running() {
-			n.runtime.End(id, runtime.Exit{Code: 137})
+			n.runtime.End(id, runtime.Exit{Lost: true})
 		}
 	}
 }

@@ -49,7 +49,7 @@ func (n *node) manages() bool { return strings.HasPrefix(string(n.id), "m") }
 func (n *node) describe() swarm.NodeDescription {
 	d := swarm.NodeDescription{
 		Hostname: string(n.id), OS: "linux", Arch: "amd64",
-		Resources: swarm.Resources{NanoCPUs: 4e9, Memory: 8 << 30}, Level: store.Level,
+		Resources: swarm.Resources{NanoCPUs: 4e9, Memory: 8 << 30}, Level: store.Level, DataPath: string(n.id),
 	}
 	if n.manages() {
 		d.Address = n.sim.network.address(string(n.id))
@@ -77,6 +77,7 @@ func (n *node) behaves(c runtime.Container) agenttest.Behaviour {
 	n.mu.Unlock()
 	n.sim.rules.secrets(n.id, c)
 	b := agenttest.Behaviour{Term: 300 * time.Millisecond}
+	b.Probe = func(attempt int) (int, string) { return max(0, 6-attempt), "starting" }
 	switch kindOf(c.Spec.Image) {
 	case imageCrash:
 		b.Exits, b.After, b.Code = true, 700*time.Millisecond, 1
@@ -89,9 +90,12 @@ func (n *node) behaves(c runtime.Container) agenttest.Behaviour {
 // start runs the agent on what its folder has.
 func (n *node) start() {
 	ctx, cancel := context.WithCancel(context.Background())
+	_, err := os.Stat(n.boot())
+	rebooted := err != nil
 	agent := nodeagent.New(nodeagent.Config{
 		Node: n.id, Dir: n.dir, Runtime: n.runtime, Network: n.network, Dial: n.dial, Managers: n.sim.addresses(),
 		Own: n.own, Nearby: func(context.Context, string, *wire.Heard) error { return nil }, Describe: n.describe, Boot: n.boot(), Log: n.sim.log("agent " + string(n.id)),
+		Rebooted: rebooted,
 	})
 	ended := make(chan error, 1)
 	go func() { ended <- agent.Run(ctx) }()

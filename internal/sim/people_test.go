@@ -57,7 +57,7 @@ func (s *sim) read(h *host) {
 // drawAct draws something that a person does.
 func (s *sim) drawAct(at time.Duration, add adder) {
 	host, node := s.hosts[s.chance.IntN(len(s.hosts))], s.nodes[s.chance.IntN(len(s.nodes))]
-	name := stackNames()[s.chance.IntN(2)]
+	name := stackNames()[s.chance.IntN(len(stackNames()))]
 	act := func(what string, do func(context.Context, *process) error) {
 		add(at, fmt.Sprintf("%s is asked to %s", host.name, what), func() { s.ask(host, do) })
 	}
@@ -70,6 +70,9 @@ func (s *sim) drawAct(at time.Duration, add adder) {
 		})
 	case 4:
 		n := s.chance.IntN(5)
+		if name == "db" {
+			n %= 2
+		}
 		act(fmt.Sprintf("scale %s to %d", name, n), func(ctx context.Context, p *process) error {
 			return p.Leader.Scale(ctx, name, map[string]int{"web": n}, "ana")
 		})

@@ -21,7 +21,7 @@ func (s *sim) faults() []draw {
 	return []draw{
 		s.drawKill, s.drawKill, s.drawKillOfLeader, s.drawPause, s.drawPause, s.drawPauseOfLeader,
 		s.drawFullDisk, s.drawBrokenDisk, s.drawNewMachine, s.drawMove, s.drawClock, s.drawClock,
-		s.drawAgentDeath, s.drawContainerDeath,
+		s.drawAgentDeath, s.drawContainerDeath, s.drawRebootOfAll, s.drawPauseOfWriter, s.drawPauseOfWriter,
 		s.drawCutOfLeader, s.drawCutOfSome, s.drawCutOfSome, s.drawRing, s.drawSlowness, s.drawLoss,
 	}
 }

@@ -25,6 +25,7 @@ func (s *sim) check() {
 	}
 	leader := s.leader()
 	for _, n := range s.nodes {
+		s.oneWriter(n)
 		if n.stop == nil || leader == nil || !s.network.reaches(string(n.id), s.addresses()) || s.network.losing() && leader.thinksDown(n.id) {
 			n.lost = time.Now()
 		}
@@ -32,6 +33,34 @@ func (s *sim) check() {
 	if leader != nil {
 		s.alone(leader.running.Store.View())
 	}
+}
+
+// oneWriter checks that no two containers write the database's volume, whatever has failed.
+func (s *sim) oneWriter(n *node) {
+	writers := slices.DeleteFunc(n.runtime.Running(), func(id swarm.TaskID) bool { return len(n.container(id).Spec.Mounts) == 0 })
+	if len(writers) > 1 {
+		s.broke("%v write one volume on %s", writers, n.id)
+	}
+}
+
+// unbalanced names a healthy task that is missing in the load balancer of some node, or "".
+func (s *sim) unbalanced() string {
+	leader := s.leader()
+	if leader == nil {
+		return "no manager leads"
+	}
+	view := leader.running.Store.View()
+	for _, name := range stackNames() {
+		backends := func(n *node) []swarm.TaskID { return n.network.Backends(swarm.NewServiceID(name, "web")) }
+		for _, task := range view.Tasks(name) {
+			for _, n := range s.nodes {
+				if serves(view, task) && !slices.Contains(backends(n), task.ID) {
+					return fmt.Sprintf("%s does not balance to %s", n.id, task.ID)
+				}
+			}
+		}
+	}
+	return ""
 }
 
 // alone holds that a replica has one container that runs, unless its stack starts
@@ -88,6 +117,7 @@ func (s *sim) settle() {
 		})
 	}
 	s.until("every rollout has ended", 3*time.Minute, s.unended)
+	s.until("every node balances to every healthy task", time.Minute, s.unbalanced)
 	for _, name := range stackNames() {
 		s.persist("commit "+string(name), func(ctx context.Context, p *process) error {
 			return s.commit(ctx, p, draft(name, imageGood+":last", 1, 2), "last")

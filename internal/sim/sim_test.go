@@ -205,7 +205,7 @@ func (s *sim) form() {
 	s.say("formed")
 }
 
-func stackNames() []swarm.StackName { return []swarm.StackName{"blog", "shop"} }
+func stackNames() []swarm.StackName { return []swarm.StackName{"blog", "db", "shop"} }
 
 // until waits for a claim; holds returns why it does not hold yet, or "".
 func (s *sim) until(claim string, limit time.Duration, holds func() string) {
