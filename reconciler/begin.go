@@ -72,6 +72,9 @@ func (s *judgement) due() (swarm.Rendered, bool) {
 		}
 		return accepted, !refused && s.waited() // `retry` lifted the quarantine
 	case swarm.PhaseFailed, swarm.PhaseRolledBack:
+		if s.recovering() {
+			return accepted, !refused && (s.restartAsked() || s.recovered())
+		}
 		if !refused {
 			return accepted, s.waited() // likewise
 		}

@@ -9,6 +9,11 @@ import (
 func (s *step) hold() {
 	for _, sv := range s.services {
 		for _, st := range sv.replicas {
+			if s.continuesStartup(st) {
+				s.giveUpMove(st)
+				s.tend(st, sv.goal(), s.startsAnew(st))
+				continue
+			}
 			if s.rollout.Phase == swarm.PhaseFailed && s.hopeless(st) {
 				s.pushGoers(st)
 				continue

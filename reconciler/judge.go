@@ -82,7 +82,7 @@ func (s *judgement) tolerated(st *replica) *failure {
 	if sv.ends && sv.want.Restart.Condition != swarm.RestartNone {
 		spare = sv.want.Restart.MaxAttempts
 	}
-	if last != nil && (count > spare || !s.restarts(st, sv.goal(), last)) {
+	if last != nil && (count > spare || !s.restarts(st, sv.goal(), last)) && !s.inStartup(st, first, last) {
 		why := st.name() + " " + reason(last)
 		if last.Status.State == swarm.TaskComplete { // as under Docker Compose, where a program that is done needs no word for it
 			why += ", and is to run on; if it is to end, write restart: on-failure"

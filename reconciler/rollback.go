@@ -52,7 +52,7 @@ func (s *step) fail(f *failure) {
 	case sv.policy().OnFailure == swarm.FailurePause:
 		s.pause(f)
 	case s.view.Healthy == nil:
-		s.endAsFailed(f)
+		s.failFirstDeployment(f)
 	case r.From.Content == r.To.Content:
 		r.Why += "; nothing to go back to: use gitswarm restart, or push a commit"
 		s.pause(f)
