@@ -208,6 +208,8 @@ type RestartPolicy struct {
 	Delay       time.Duration    `cbor:"2,keyasint,omitempty"`
 	MaxAttempts int              `cbor:"3,keyasint,omitempty"` // per slot; 0 means unlimited
 	Window      time.Duration    `cbor:"4,keyasint,omitempty"` // how far back attempts count; 0 means for ever
+
+	Implicit bool `cbor:"180,keyasint,omitempty"` // the Compose file sets no policy, see Service.Completed
 }
 
 // FailureAction says what follows the failure of a rollout.
