@@ -34,14 +34,12 @@ func diff(view View, heeds func(*comparison, *replica) bool) swarm.Plan {
 	for _, sv := range s.services {
 		plan.Steps = append(plan.Steps, s.diff(sv, heeds)...)
 	}
+	plan.Steps = append(plan.Steps, s.diffStack()...)
 	return plan
 }
 
 // removal is the plan of a stack that goes.
 func removal(view View) swarm.Plan {
-	if len(view.Tasks) == 0 {
-		return swarm.Plan{}
-	}
 	return swarm.Plan{Steps: []swarm.Step{{Verb: swarm.Remove, Stack: view.Record.Name, Why: "git no longer has it"}}}
 }
 
@@ -49,7 +47,7 @@ func (s *comparison) diff(sv *service, heeds func(*comparison, *replica) bool) [
 	stack := s.view.Record.Name
 	if sv.want == nil {
 		if len(sv.extra) == 0 {
-			return nil
+			return nil // diffStack names it
 		}
 		return []swarm.Step{{Verb: swarm.Remove, Stack: stack, Service: sv.name, Why: "the stack no longer has it"}}
 	}
@@ -67,10 +65,7 @@ func (s *comparison) diff(sv *service, heeds func(*comparison, *replica) bool) [
 			})
 		}
 	}
-	if what := adjusted(sv); what != "" {
-		steps = append(steps, swarm.Step{Verb: swarm.Adjust, Stack: stack, Service: sv.name, Why: what + " changed"})
-	}
-	return steps
+	return s.withDefinition(sv, steps)
 }
 
 func (s *comparison) diffReplica(st *replica) (swarm.Step, bool) {
@@ -119,16 +114,4 @@ func (s *comparison) difference(st *replica, t *task) string {
 		return why
 	}
 	return cmp.Or(followsAnew(sv.from, sv.want), fields(sv.from.Task, sv.want.Task)+" changed")
-}
-
-// adjusted names what a service changes without replacing a task, or "".
-func adjusted(sv *service) string {
-	if sv.from == nil {
-		return ""
-	}
-	from, want := *sv.from, *sv.want
-	for _, service := range []*swarm.Service{&from, &want} {
-		service.Task, service.Spec, service.Replicas, service.Line = swarm.TaskSpec{}, "", 0, 0
-	}
-	return fields(from, want)
 }

@@ -60,6 +60,10 @@ var composeKeys = map[string]string{
 	"Callers":       "x-gitswarm.allow",
 	"Stopping":      "how it is stopped",
 	"OnChange":      "on_change",
+	"Names":         "container_name or links",
+
+	"KnownAs": "name",
+	"Strict":  "x-gitswarm.isolation",
 }
 
 // fields names what differs, in the order of the fields' declaration: "environment

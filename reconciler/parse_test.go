@@ -83,6 +83,10 @@ func set(t *testing.T, service *swarm.Service, key, value string) error {
 		policy.Order = swarm.Order(value)
 	case "restart":
 		service.Restart.Condition = swarm.RestartCondition(value)
+	case "no_restart_policy":
+		service.Restart.Implicit = true
+	case "schedule":
+		service.Schedule.Line, service.Replicas = value, 0
 	case "restart_delay":
 		service.Restart.Delay = duration(t, value)
 	case "attempts":

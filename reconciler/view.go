@@ -38,6 +38,10 @@ type View struct {
 	// room if the one that it replaces were gone.
 	Crowded map[swarm.TaskID]string
 
+	// Previous is the content that Accepted would replace. Diff compares with it while
+	// the stack has no healthy content.
+	Previous *swarm.Stack
+
 	History int // ended tasks kept for a slot; 5 unless set
 }
 

@@ -1,0 +1,106 @@
+package reconciler
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A plan names every change of a stack, also those that start or stop no container:
+// cron jobs, services without replicas, policies, networks and volumes.
+
+// baseline is the content that definitions are compared with; nil for a new stack.
+func (s *situation) baseline() *swarm.Stack { return cmp.Or(s.view.Healthy, s.view.Previous) }
+
+// withDefinition adds to the steps of a service's replicas what they do not say about
+// its definition.
+func (s *comparison) withDefinition(sv *service, steps []swarm.Step) []swarm.Step {
+	adjust := swarm.Step{Verb: swarm.Adjust, Stack: s.view.Record.Name, Service: sv.name}
+	want := *sv.want
+	from, had := s.baseline().Service(sv.name)
+	switch {
+	case !had && want.Schedule.Line != "":
+		adjust.Why = "new cron job: " + strings.TrimSpace(want.Schedule.Line+" "+want.Schedule.Zone)
+		return append(steps, adjust)
+	case !had && len(sv.replicas) == 0:
+		adjust.Why = "new service without replicas"
+		return append(steps, adjust)
+	case !had:
+		return steps
+	}
+
+	has := func(verbs ...swarm.Verb) func(swarm.Step) bool {
+		return func(step swarm.Step) bool { return slices.Contains(verbs, step.Verb) }
+	}
+	var changed []string
+	if task := fields(from.Task, want.Task); task != "" && !slices.ContainsFunc(steps, has(swarm.Replace, swarm.ReloadFiles)) {
+		if at := slices.IndexFunc(steps, has(swarm.Start)); at >= 0 {
+			steps[at].Why += "; " + task + " changed"
+		} else {
+			changed = append(changed, task)
+		}
+	}
+	if slices.ContainsFunc(steps, has(swarm.Start, swarm.Stop)) { // those steps are the change
+		from.Replicas = want.Replicas
+	}
+	from.Task, from.Spec, from.Line = want.Task, want.Spec, want.Line
+	if rest := fields(from, want); rest != "" {
+		changed = append(changed, rest)
+	}
+	if len(changed) == 0 {
+		return steps
+	}
+	adjust.Why = strings.Join(changed, ", ") + " changed"
+	return append(steps, adjust)
+}
+
+// diffStack returns the steps for removed services that have no tasks, and for what the
+// stack declares besides its services.
+func (s *comparison) diffStack() []swarm.Step {
+	from, to, name := s.baseline(), s.view.Accepted, s.view.Record.Name
+	if from == nil {
+		return nil
+	}
+	var steps []swarm.Step
+	for _, old := range from.Services {
+		if sv := s.service(old.Name); sv != nil && (sv.want != nil || len(sv.extra) > 0) {
+			continue
+		}
+		why := "the stack no longer has it"
+		if old.Schedule.Line != "" {
+			why = "the stack no longer has this cron job"
+		}
+		steps = append(steps, swarm.Step{Verb: swarm.Remove, Stack: name, Service: old.Name, Why: why})
+	}
+
+	changes := slices.Concat(
+		diffDeclared("network", from.Networks, to.Networks, func(n swarm.Network) string { return n.Name }),
+		diffDeclared("volume", from.Volumes, to.Volumes, func(v swarm.Volume) string { return v.Name }),
+	)
+	if from.Was != to.Was {
+		changes = append(changes, "x-gitswarm.was changed")
+	}
+	for _, why := range changes {
+		steps = append(steps, swarm.Step{Verb: swarm.Adjust, Stack: name, Why: why})
+	}
+	return steps
+}
+
+// diffDeclared describes the networks or volumes that differ, by name.
+func diffDeclared[T any](kind string, from, to []T, nameOf func(T) string) (changes []string) {
+	before, after := keyed(from, nameOf), keyed(to, nameOf)
+	for _, name := range differing(before, after) {
+		old, had := before[name]
+		switch now, has := after[name]; {
+		case !had:
+			changes = append(changes, kind+" "+name+" is new")
+		case !has:
+			changes = append(changes, kind+" "+name+" is no longer declared")
+		default:
+			changes = append(changes, kind+" "+name+": "+fields(old, now)+" changed")
+		}
+	}
+	return changes
+}

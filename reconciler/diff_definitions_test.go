@@ -1,0 +1,184 @@
+package reconciler
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/gitswarm/gitswarm/internal/codec"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// unplanned are the fields whose change has no effect of its own.
+var unplanned = []string{"Name", "Services.Spec", "Services.Line"}
+
+// TestThePlanNamesEveryFieldOfAStack changes each field of the stack types in turn, found
+// by reflection, so a new field is covered as soon as it exists.
+func TestThePlanNamesEveryFieldOfAStack(t *testing.T) {
+	kinds := map[string]string{
+		"service": "a image=a:1", "cron job": "a image=a:1 schedule=@daily", "no replicas": "a image=a:1 replicas=0",
+		"completed job": "a image=job:1 mode=replicated-job", "scaled by an operator": "a image=a:1 replicas=2",
+	}
+	for kind, text := range kinds {
+		for _, path := range leaves(reflect.TypeFor[swarm.Stack](), nil) {
+			if slices.Contains(unplanned, strings.Join(path, ".")) {
+				continue
+			}
+			build := func() *swarm.Stack {
+				stack := parseStack(t, text)
+				stack.Networks, stack.Volumes = []swarm.Network{{Name: "back"}}, []swarm.Volume{{Name: "data"}}
+				return stack
+			}
+			before, after := build(), build()
+			change(reflect.ValueOf(after).Elem(), path)
+
+			c := newCluster("n1", "n2")
+			c.acts = []act{parseAct(t, "job:1: dies after 1s exit 0")}
+			if kind == "scaled by an operator" {
+				c.record.Scale = map[string]int{"a": 1}
+			}
+			plan := planAfter(t, c, before, after).String()
+			if word := wordFor(path); plan == "" || !strings.Contains(plan, word) {
+				t.Errorf("%s: %s changes, and the plan does not name %q:\n%s", kind, strings.Join(path, "."), word, plan)
+			}
+		}
+	}
+}
+
+// TestThePlanNamesExactlyTheServicesThatACommitChanges compares random stacks.
+func TestThePlanNamesExactlyTheServicesThatACommitChanges(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		before, after := drawStack(rt, 1), drawStack(rt, 2)
+		for _, stack := range []*swarm.Stack{before, after} {
+			for i := range stack.Services {
+				service := &stack.Services[i]
+				service.Mode, service.DependsOn, service.MaxPerNode = swarm.Replicated, nil, 0
+				if service.Schedule.Line = rapid.SampledFrom([]string{"", "@daily", "@hourly"}).Draw(rt, "schedule"); service.Schedule.Line != "" {
+					service.Replicas = 0
+				}
+				if old, had := before.Service(service.Name); had && rapid.Bool().Draw(rt, "unchanged") {
+					*service = old
+				}
+			}
+		}
+		plan := planAfter(t, newCluster("n1", "n2", "n3"), before, after)
+		for _, name := range serviceNames {
+			old, _ := before.Service(name)
+			now, _ := after.Service(name)
+			named := slices.ContainsFunc(plan.Steps, func(step swarm.Step) bool { return step.Service == name })
+			if changed := !reflect.DeepEqual(old, now); named != changed {
+				rt.Fatalf("service %s: changed is %t, named is %t:\n%s", name, changed, named, plan)
+			}
+		}
+	})
+}
+
+func TestThePlanOfAStackThatWasNeverHealthyComparesWithItsLastCommit(t *testing.T) {
+	c := newCluster("n1")
+	before := parseStack(t, "web image=web:1\ntidy image=tidy:1 schedule=@daily")
+	c.accept("v1", before)
+	c.settle()
+	c.accept("v2", parseStack(t, "web image=web:1 label=new"))
+	view := c.view()
+	view.Previous = before
+	want := "adjust shop/web: labels (l) changed\nremove shop/tidy: the stack no longer has this cron job\n"
+	if got := Diff(view).String(); got != want {
+		t.Errorf("the plan is\n%swant\n%s", got, want)
+	}
+}
+
+func TestThePlanRemovesAStackWithoutTasks(t *testing.T) {
+	plan := Diff(View{Record: swarm.StackRecord{Name: "jobs", Removing: true}})
+	if got, want := plan.String(), "remove jobs: git no longer has it\n"; got != want {
+		t.Errorf("the plan is %q, want %q", got, want)
+	}
+}
+
+// planAfter rolls out one stack and returns the plan for another.
+func planAfter(t *testing.T, c *cluster, before, after *swarm.Stack) swarm.Plan {
+	for _, stack := range []*swarm.Stack{before, after} {
+		for i := range stack.Services {
+			spec, err := codec.Digest(stack.Services[i].Task)
+			if err != nil {
+				t.Fatal(err)
+			}
+			stack.Services[i].Spec = spec
+		}
+	}
+	c.accept("v1", before)
+	c.run(time.Hour, c.over)
+	if c.record.Rollout.Phase != swarm.PhaseHealthy {
+		t.Fatalf("the first stack did not become healthy:\n%s", c.out.String())
+	}
+	c.accept("v2", after)
+	return Diff(c.view())
+}
+
+// wordFor returns what a plan calls the field at path, or "" where any step will do.
+func wordFor(path []string) string {
+	if path[0] == "Services" && path[1] == "Task" {
+		path = path[1:]
+	}
+	field := path[min(1, len(path)-1)]
+	switch field {
+	case "Name", "Replicas":
+		return ""
+	case "Follows":
+		return "restarts with"
+	}
+	return cmp.Or(composeKeys[field], strings.ToLower(field))
+}
+
+// leaves lists the paths to all fields below a type that have no fields themselves.
+func leaves(of reflect.Type, path []string, outer ...reflect.Type) (all [][]string) {
+	for of.Kind() == reflect.Pointer || of.Kind() == reflect.Slice {
+		of = of.Elem()
+	}
+	if of.Kind() != reflect.Struct {
+		return [][]string{path}
+	}
+	if slices.Contains(outer, of) { // a recursive type
+		return nil
+	}
+	for i := range of.NumField() {
+		all = append(all, leaves(of.Field(i).Type, append(slices.Clone(path), of.Field(i).Name), append(outer, of)...)...)
+	}
+	return all
+}
+
+// change gives the field at path another value.
+func change(v reflect.Value, path []string) {
+	switch {
+	case v.Kind() == reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		change(v.Elem(), path)
+	case v.Kind() == reflect.Slice:
+		if v.Len() == 0 {
+			v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		}
+		change(v.Index(0), path)
+	case v.Kind() == reflect.Struct:
+		change(v.FieldByName(path[0]), path[1:])
+	case v.Kind() == reflect.Map:
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(reflect.Zero(v.Type().Key()), reflect.Zero(v.Type().Elem()))
+	case v.Kind() == reflect.String:
+		v.SetString(v.String() + "x")
+	case v.Kind() == reflect.Bool:
+		v.SetBool(!v.Bool())
+	case v.CanInt():
+		v.SetInt(v.Int() + 1)
+	case v.CanUint():
+		v.SetUint(v.Uint() + 1)
+	case v.CanFloat():
+		v.SetFloat(v.Float() + 0.5)
+	default:
+		panic(fmt.Sprintf("change does not handle %s", v.Type()))
+	}
+}
