@@ -17,6 +17,7 @@ import (
 // keepSpec gives a service the spec that it had in one of the contents before,
 // if its containers would be the same, and reports whether there was one.
 func keepSpec(service *swarm.Service, before []*swarm.Stack) (bool, error) {
+	keepRestartPolicy(service, before)
 	wanted, err := containerOf(service.Task)
 	if err != nil {
 		return false, err
@@ -44,6 +45,17 @@ func keepSpec(service *swarm.Service, before []*swarm.Stack) (bool, error) {
 		return true, nil
 	}
 	return false, nil
+}
+
+// keepRestartPolicy lets only a new service become a one-shot by having no restart
+// policy. The content of stacks that an earlier build accepted thus stays the same.
+func keepRestartPolicy(service *swarm.Service, before []*swarm.Stack) {
+	for _, stack := range before {
+		if had, found := stack.Service(service.Name); found {
+			service.Restart.Implicit = service.Restart.Implicit && had.Restart.Implicit
+			return
+		}
+	}
 }
 
 // renamedOutside reports whether files with the same contents come from another external

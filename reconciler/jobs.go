@@ -1,6 +1,8 @@
 package reconciler
 
 import (
+	"slices"
+
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -58,13 +60,19 @@ func (s *comparison) restsAfter(st *replica, g target, fresh bool) bool {
 // the target asks of it.
 func (s *situation) satisfied(st *replica, g target) bool {
 	last := s.lastOf(st, g)
-	return last != nil && last.Status.State == swarm.TaskComplete && mayComplete(st.service, g.def)
+	return last != nil && last.Status.State == swarm.TaskComplete && mayComplete(last, g.def)
 }
 
-// mayComplete reports whether a task of the service that exits 0 has done what
-// it was asked.
-func mayComplete(sv *service, def *swarm.Service) bool {
-	return sv.ends || def.Restart.Condition == swarm.RestartNone || def.Restart.Condition == swarm.RestartOnFailure
+// mayComplete reports whether a task that exited 0 has done what it was asked.
+func mayComplete(t *task, def *swarm.Service) bool {
+	if t.replica.service.ends {
+		return true
+	}
+	var history []swarm.Task
+	for _, earlier := range t.replica.tasks[:slices.Index(t.replica.tasks, t)+1] {
+		history = append(history, earlier.Task)
+	}
+	return def.Completed(history)
 }
 
 // lastOf returns the replica's newest task if it ended, or is gone, and was what
@@ -93,7 +101,7 @@ func (s *situation) lastOf(st *replica, g target) *task {
 // forgiven reports whether the task ended before the rollout that tries its
 // spec again.
 func (s *situation) forgiven(sv *service, t *task) bool {
-	return s.bygone(sv, t) && (t.Status.State != swarm.TaskComplete || !mayComplete(sv, sv.to))
+	return s.bygone(sv, t) && (t.Status.State != swarm.TaskComplete || !mayComplete(t, sv.to))
 }
 
 // bygone reports whether the task ended before the running rollout brought its

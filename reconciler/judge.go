@@ -50,7 +50,7 @@ func (s *comparison) failed(sv *service, st *replica, t *task) bool {
 	case swarm.TaskStopped: // by somebody who may
 		return false
 	case swarm.TaskComplete:
-		return !mayComplete(sv, sv.want)
+		return !mayComplete(t, sv.want)
 	}
 	return true
 }

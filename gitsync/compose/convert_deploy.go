@@ -127,6 +127,7 @@ func (c deployConversion) restart(service *swarm.Service, from types.ServiceConf
 	restart := swarm.RestartPolicy{Condition: swarm.RestartAny, Delay: 5 * time.Second}
 	if policy == nil {
 		c.restartKey(&restart, from)
+		restart.Implicit = from.Restart == "" && !service.Mode.Job()
 	} else {
 		if policy.Condition == "" && from.Restart != "" && from.Restart != "always" && from.Restart != "unless-stopped" {
 			c.warnKey(from.Name, "restart", "has no effect beside deploy.restart_policy; write a condition: there")

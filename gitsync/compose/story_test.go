@@ -106,6 +106,9 @@ func withoutDefaults(service map[string]any) {
 		"Rollback": `{"Monitor":5000000000,"OnFailure":"pause","Order":"stop-first","Parallelism":1}`,
 		"Update":   `{"Monitor":5000000000,"OnFailure":"rollback","Order":"stop-first","Parallelism":1}`,
 	}
+	if restart, ok := service["Restart"].(map[string]any); ok && service["Name"] != "default" {
+		delete(restart, "Implicit")
+	}
 	for key, text := range defaults {
 		if data, err := json.Marshal(pruned(service[key])); err == nil && string(data) == text && service["Name"] != "default" {
 			delete(service, key)

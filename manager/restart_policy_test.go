@@ -1,0 +1,17 @@
+package manager
+
+import (
+	"testing"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func TestAServiceOfAnEarlierBuildKeepsItsRestartPolicy(t *testing.T) {
+	before := &swarm.Stack{Services: []swarm.Service{{Name: "old"}, {Name: "recent", Restart: swarm.RestartPolicy{Implicit: true}}}}
+	for name, want := range map[string]bool{"old": false, "recent": true, "new": true} {
+		service := swarm.Service{Name: name, Restart: swarm.RestartPolicy{Implicit: true}}
+		if _, err := keepSpec(&service, []*swarm.Stack{nil, before}); err != nil || service.Restart.Implicit != want {
+			t.Errorf("%s: implicit is %t, want %t (error: %v)", name, service.Restart.Implicit, want, err)
+		}
+	}
+}
