@@ -146,7 +146,7 @@ func (p part) compose() keysOf {
 		service["healthcheck"] = keysOf{"test": []string{"CMD", "/app", "health"}, "interval": "5s", "start_period": "20s", "start_interval": "300ms"}
 	}
 	if p.fails && !p.ends() {
-		update["monitor"] = "1s"
+		update["monitor"], restart["max_attempts"] = "1s", 1 // else a new service is restarted for most of a minute
 		service["image"] = "REGISTRY/app:exits-at-once"
 	}
 

@@ -121,7 +121,7 @@ func shop(version, more string) map[string]string {
   web:
     image: registry.example.org/app:%s
     stop_grace_period: 1s
-    deploy: {update_config: {monitor: 2s, failure_action: rollback}}
+    deploy: {update_config: {monitor: 2s, failure_action: rollback}, restart_policy: {delay: 1s, max_attempts: 1}}
     x-gitswarm: {http: {host: %s, port: 8080}}
 %s`, version, production, more)}
 }
