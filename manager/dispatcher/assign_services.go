@@ -49,6 +49,11 @@ func (n networks) knownAs(addresses []swarm.Address) func(name string) swarm.Net
 	}
 }
 
+func (n networks) up(id swarm.NodeID) bool {
+	node, known := n.Node(id)
+	return known && node.State != swarm.NodeDown
+}
+
 func (n networks) internal(id swarm.NetworkID) bool {
 	network, _ := n.Network(id)
 	return network.Internal
@@ -109,7 +114,12 @@ func (s *service) add(t swarm.Task, facts Facts, takes bool, all networks) {
 			Task: t.ID, Slot: t.Slot, Node: t.Node, Addresses: t.Addresses, Hostname: facts.Hostname, Entrance: entrance.IP, Entrance6: entrance6,
 			Ports: s.portsOf(t.Spec),
 		})
-	} else if s.servesOutside() && entrance.IP != "" {
+		return
+	}
+	if t.Status.State == swarm.TaskStarting && t.Desired == swarm.DesiredRun && all.up(t.Node) {
+		s.Starting = append(s.Starting, swarm.Backend{Task: t.ID, Slot: t.Slot, Node: t.Node, Addresses: t.Addresses, Hostname: facts.Hostname})
+	}
+	if s.servesOutside() && entrance.IP != "" {
 		s.Others = append(s.Others, swarm.Backend{Task: t.ID, Node: t.Node, Entrance: entrance.IP, Entrance6: entrance6, Ports: s.portsOf(t.Spec)})
 	}
 }
@@ -128,6 +138,10 @@ func (s *service) sort() {
 	byTask := func(a, b swarm.Backend) int { return cmp.Compare(a.Task, b.Task) }
 	slices.SortFunc(s.Backends, byTask)
 	slices.SortFunc(s.Others, byTask)
+	slices.SortFunc(s.Starting, byTask)
+	if len(s.Backends) > 0 {
+		s.Starting = nil
+	}
 	for network := range s.on {
 		for _, name := range s.names {
 			s.Aliases = append(s.Aliases, swarm.Alias{Network: network, Name: name})

@@ -76,7 +76,7 @@ func (n *Network) balanced(cfg Config) balancing.Config {
 			containers[n.kernel.path(name)] = e.Addresses
 		}
 	}
-	return balancing.Config{Networks: cfg.Networks, Services: cfg.Services, Containers: containers}
+	return balancing.Config{Networks: cfg.Networks, Services: cfg.internalServices(), Containers: containers}
 }
 
 // inTables are the services that the containers' tables of a family lead to: in

@@ -29,6 +29,7 @@ type Endpoint struct {
 	Callers   swarm.Callers // who may connect to it
 	Ports     []swarm.Port  // published in mode host while they are listed: a draining task has none
 
+	Replica    bool // of Service, unlike a one-off command or a cron job's run; see resolvesToSelf
 	TakesPorts bool // Docker may have Ports: they are taken from there
 }
 

@@ -81,7 +81,7 @@ func lay(n names, cfg Config, g underlay, mtu int, host *space, last layout, t *
 	out.plans, out.spreads = plans, map[string]*spread{}
 	same := maps.Equal(plans, last.plans)
 	holders := map[swarm.Address]swarm.TaskID{}
-	callers := newCallerRules(cfg, plans)
+	callers, internal := newCallerRules(cfg, plans), cfg.internalServices()
 	for _, e := range persistent.Sorted(cfg.Endpoints, func(a, b Endpoint) int { return cmp.Compare(a.Task, b.Task) }) {
 		s, there := last.containerOf(e)
 		var err error
@@ -99,7 +99,7 @@ func lay(n names, cfg Config, g underlay, mtu int, host *space, last layout, t *
 				if before == nil || f.name == ip6.name && !same { // its addresses may follow from another subnet
 					before = new(spread)
 				}
-				out.spreads[key] = before.next(f, e, g.inTables(f, cfg.Services), plans, t)
+				out.spreads[key] = before.next(f, e, g.inTables(f, internal), plans, t)
 			}
 			*s.inner.place(n.tableOf(f)) = forwarderOnly(f, callers.guard(f, out.spreads[key].table, e), e, cfg.Services, plans)
 		}

@@ -212,7 +212,7 @@ func (n *Network) set(ctx context.Context, cfg Config) (Reached, error) {
 	host := n.kernel.space("")
 	g := readUnderlay(n.names, cfg, n.keys, host, n.around)
 	n.around = g.around
-	cfg.Services = dns.ByID(attainable(cfg, g))
+	cfg.Services = dns.ByID(reachableStarting(attainable(cfg, g), cfg, g))
 	cfg, withheld, err := n.leaveToOthers(cfg)
 	failed = errors.Join(failed, err)
 	program, err := n.balance(cfg)
@@ -290,11 +290,14 @@ func (n *Network) setContainers(ctx context.Context, cfg Config, ports map[strin
 
 // proxyTable is what the proxy has to know of a Config.
 func (n *Network) proxyTable(cfg Config, ports map[string]string) *proxy.Table {
-	t := &proxy.Table{Upstream: cfg.Upstream, Networks: cfg.Networks, Services: cfg.Services, Ports: ports}
+	t := &proxy.Table{Upstream: cfg.Upstream, Networks: cfg.Networks, Services: cfg.internalServices(), Ports: ports}
 	for _, s := range n.want.containers {
 		if _, there := n.proxied.Ports(s.name); there {
 			e := s.endpoint
-			t.Containers = append(t.Containers, proxy.Container{Space: s.name, Path: n.kernel.path(s.name), Service: e.Service, Addresses: e.Addresses, Servers: e.DNS.Servers})
+			t.Containers = append(t.Containers, proxy.Container{
+				Space: s.name, Path: n.kernel.path(s.name), Service: e.Service, Addresses: e.Addresses, Servers: e.DNS.Servers,
+				Self: cfg.resolvesToSelf(e),
+			})
 		}
 	}
 	return t

@@ -29,6 +29,19 @@ type Zone struct {
 	six      map[swarm.NetworkID]swarm.IPv6 // of those that have it
 	closed   bool                           // no name is asked of others
 	servers  []string                       // who is asked instead of the node's resolvers
+	self     meaning                        // see WithSelf; without an answer in a shared zone
+}
+
+// WithSelf returns the zone for one container in which the name and the aliases of its
+// service resolve to its own address, as with Docker Compose.
+func (z *Zone) WithSelf(c Container) *Zone {
+	own := z.shared(c, c.Addresses)
+	if len(own) == 0 {
+		return z
+	}
+	personal := *z
+	personal.self = meaning{&answer{addresses: own, ttl: taskTTL, service: true}, ownService, c.Service}
+	return &personal
 }
 
 // Container is who looks names up.
@@ -68,6 +81,7 @@ type owner struct {
 type answer struct {
 	addresses []netip.Addr // of both families
 	ttl       uint32
+	service   bool // it stands for a service, not for one task or the list of its tasks
 }
 
 // meaning is what a service gives a name.
@@ -176,9 +190,9 @@ func (z *Zone) addService(c Container, on map[swarm.NetworkID]bool, s swarm.Assi
 	}
 
 	each := &answer{addresses: z.addTasks(c, s, plain), ttl: taskTTL}
-	whole := each
+	whole := &answer{addresses: each.addresses, ttl: taskTTL, service: true}
 	if vips := z.shared(c, s.VIPs); s.Mode != swarm.DNSRR && len(vips) > 0 {
-		whole = &answer{addresses: vips, ttl: vipTTL}
+		whole = &answer{addresses: vips, ttl: vipTTL, service: true}
 		z.hold(c, s.VIPs, owner{service + "." + stack, s.PortNames})
 	}
 
@@ -242,15 +256,22 @@ func (z *Zone) add(name string, m meaning) {
 // find returns what a name stands for: its best meaning, or all that are as good.
 func (z *Zone) find(name string) (found answer, known bool) {
 	all := z.meanings(name)
-	switch len(all) {
-	case 0:
+	if z.self.answer != nil && strings.EqualFold(name, z.self.by.Name()) {
+		return *z.self.answer, true // also before the managers know that the container runs
+	}
+	if len(all) == 0 {
 		return answer{}, false
-	case 1:
-		return *all[0].answer, true
 	}
 	best := hostname
 	for _, m := range all {
 		best = min(best, m.rank)
+	}
+	own := func(m meaning) bool { return m.rank == best && m.service && m.by == z.self.by }
+	if z.self.answer != nil && slices.ContainsFunc(all, own) {
+		return *z.self.answer, true
+	}
+	if len(all) == 1 {
+		return *all[0].answer, true
 	}
 	found.ttl = vipTTL
 	for _, m := range all {

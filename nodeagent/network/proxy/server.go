@@ -110,9 +110,13 @@ func (s *Server) answerNames(sockets map[string]*os.File) error {
 			}
 			made[key] = before.Next(c, s.table.Networks, s.table.Services, s.table.turns)
 		}
+		zone := made[key]
+		if p.Self {
+			zone = zone.WithSelf(c)
+		}
 		l := s.resolvers[p.Space]
 		if l != nil {
-			l.SetZone(made[key])
+			l.SetZone(zone)
 			continue
 		}
 		udp, tcp, err := resolverSockets(sockets[udpSocket+p.Space], sockets[tcpSocket+p.Space])
@@ -121,7 +125,7 @@ func (s *Server) answerNames(sockets map[string]*os.File) error {
 			continue
 		}
 		l = dns.NewServer(p.Path, udp, tcp, s.upstream)
-		l.SetZone(made[key])
+		l.SetZone(zone)
 		l.Start()
 		s.resolvers[p.Space] = l
 	}

@@ -34,6 +34,8 @@ type Container struct {
 	Service   swarm.ServiceID `cbor:"3,keyasint,omitempty"`
 	Addresses []swarm.Address `cbor:"4,keyasint,omitempty"`
 	Servers   []string        `cbor:"5,keyasint,omitempty"` // of the container's own DNS
+
+	Self bool `cbor:"180,keyasint,omitempty"` // the names of its service resolve to its own address
 }
 
 // names is the container as the resolver knows it.

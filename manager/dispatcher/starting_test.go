@@ -1,0 +1,38 @@
+package dispatcher
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func TestStartingTasksAreListedWhileNoReplicaIsHealthy(t *testing.T) {
+	task := func(slot int, state swarm.TaskState, desired swarm.Desired, node swarm.NodeID) swarm.Task {
+		return swarm.Task{ID: swarm.TaskID(fmt.Sprint(slot)), Service: "shop/web", Slot: slot, Node: node, Desired: desired, Status: swarm.TaskStatus{State: state}}
+	}
+	starting := task(1, swarm.TaskStarting, swarm.DesiredRun, "n1")
+	for name, test := range map[string]struct {
+		other swarm.Task
+		want  string
+	}{
+		"both start":                     {task(2, swarm.TaskStarting, swarm.DesiredRun, "n2"), "[1 2]"},
+		"one is healthy":                 {task(2, swarm.TaskHealthy, swarm.DesiredRun, "n2"), "[]"},
+		"the healthy one drains":         {task(2, swarm.TaskHealthy, swarm.DesiredDrain, "n2"), "[1]"},
+		"one has no container yet":       {task(2, swarm.TaskPreparing, swarm.DesiredRun, "n2"), "[1]"},
+		"one is being stopped":           {task(2, swarm.TaskStarting, swarm.DesiredStop, "n2"), "[1]"},
+		"one starts on a node that died": {task(2, swarm.TaskStarting, swarm.DesiredRun, "down"), "[1]"},
+	} {
+		service := newStackParts(oneStack{starting, test.other}, "shop", func(swarm.Digest) Facts { return Facts{Checked: true} }).services[0]
+		var listed []swarm.TaskID
+		for _, b := range service.Starting {
+			listed = append(listed, b.Task)
+		}
+		if got := fmt.Sprint(listed); got != test.want {
+			t.Errorf("%s: %s are listed, want %s", name, got, test.want)
+		}
+		if old := withoutLevel15(swarm.Assignment{Services: []swarm.AssignedService{service.AssignedService}}); old.Services[0].Starting != nil {
+			t.Errorf("%s: an older agent is told of starting tasks", name)
+		}
+	}
+}

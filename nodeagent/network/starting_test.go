@@ -1,0 +1,61 @@
+package network
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/miekg/dns"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func TestStartingTasksAreReachedFromInsideOnly(t *testing.T) {
+	t.Parallel()
+	l := newShop(t)
+	service := &l.config.Services[0]
+	service.Backends, service.Starting = nil, service.Backends[1:2]
+	l.set()
+
+	if name, _, err := l.ask(client, "tcp", "10.20.0.2:80"); err != nil || name != web(2) {
+		t.Errorf("the virtual address leads to %q (%v), want %s", name, err, web(2))
+	}
+	if got, want := l.lookup(client, "tasks.web", dns.TypeA), "NOERROR 10.20.0.12"; got != want {
+		t.Errorf("tasks.web: %s, want %s", got, want)
+	}
+	if name, _, err := l.ask("outside", "tcp", hostAddress+":8080"); err == nil {
+		t.Errorf("the published port leads to %s, which is not healthy", name)
+	}
+}
+
+func TestAReplicaResolvesItsServiceToItselfUntilItSharesTheLoad(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.config = shop(3)
+	l.config.Endpoints[0].Replica, l.config.Endpoints[1].Replica = true, true // the third is a one-off command
+	l.config.Services[0].Aliases = []swarm.Alias{{Network: "shop/default", Name: "my-web"}}
+	all := l.config.Services[0].Backends
+	const vip = "10.20.0.2"
+	for _, step := range []struct {
+		claim    string
+		mode     swarm.EndpointMode
+		backends []swarm.Backend
+		want     map[string]string
+	}{
+		{"none is healthy", swarm.VIP, nil, map[string]string{web(1): "10.20.0.11", web(2): "10.20.0.12", web(3): vip, client: vip}},
+		{"one is healthy", swarm.VIP, all[:1], map[string]string{web(1): "10.20.0.11", web(2): "10.20.0.12", web(3): vip, client: vip}},
+		{"two are healthy", swarm.VIP, all[:2], map[string]string{web(1): vip, web(2): vip}},
+		{"without a virtual address", swarm.DNSRR, all[:1], map[string]string{web(2): "10.20.0.12", client: "10.20.0.11"}},
+	} {
+		service := l.config.Services[0]
+		service.Mode, service.Backends = step.mode, step.backends
+		l.config.Services = []swarm.AssignedService{service}
+		l.set()
+		for asker, want := range step.want {
+			for name := range strings.FieldsSeq("web my-web shop_web web.shop") {
+				if got := l.lookup(asker, name, dns.TypeA); got != "NOERROR "+want {
+					t.Errorf("%s: %s asks for %s: %s, want %s", step.claim, asker, name, got, want)
+				}
+			}
+		}
+	}
+}
