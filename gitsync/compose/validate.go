@@ -169,11 +169,14 @@ func (f FileReport) String() string {
 	}
 	fmt.Fprintf(&b, "%s: %s: %d honoured, %d warned, %d refused\n", f.File, f.Result, count[swarm.Honoured], count[swarm.Warned], count[swarm.Refused])
 	for _, class := range []swarm.Class{swarm.Refused, swarm.Warned} {
+		var findings []swarm.Finding
 		for _, key := range f.Keys {
 			if key.Class == class {
-				finding := swarm.Finding{Rule: key.Key, File: key.File, Line: key.Line, Text: key.Text}
-				fmt.Fprintf(&b, "  %-8s %s\n", class, FindingText(finding))
+				findings = append(findings, swarm.Finding{Rule: key.Key, Class: class, Service: key.Service, File: key.File, Line: key.Line, Text: key.Text})
 			}
+		}
+		for _, finding := range swarm.GroupWarnings(findings) {
+			fmt.Fprintf(&b, "  %-8s %s\n", class, FindingText(finding))
 		}
 	}
 	return b.String()

@@ -58,7 +58,7 @@ func ProblemOf(problem *swarm.Problem) *StackProblem {
 // FindingsOf shows what there is to say about compose files.
 func FindingsOf(findings []swarm.Finding) []Finding {
 	var views []Finding
-	for _, f := range findings {
+	for _, f := range swarm.GroupWarnings(findings) {
 		views = append(views, Finding{
 			Rule: f.Rule, Class: string(f.Class), Service: f.Service, File: f.File, Line: f.Line, Text: f.Text,
 		})
