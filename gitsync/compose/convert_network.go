@@ -98,6 +98,10 @@ func (c networkConversion) ipam(key string, network *swarm.Network, from types.N
 	seen := map[bool]bool{}
 	for _, pool := range from.Ipam.Config {
 		six := isSix(pool)
+		if six && !network.IPv6.Enabled {
+			c.warn(c.classes.at(rule), rule, "", "the IPv6 subnet has no effect: the network has no IPv6; write enable_ipv6: true to use it")
+			continue
+		}
 		if seen[six] {
 			c.refuse(c.classes.at(rule), rule, "", "a network has one subnet, and one of IPv6 if it asks for that; remove the others")
 			return
@@ -159,6 +163,11 @@ func (c networkConversion) fixed(service *swarm.Service, from types.ServiceConfi
 			continue
 		}
 		c.fixedAddress(*service, key, "ipv4_address", config.Ipv4Address)
+		if config.Ipv6Address != "" && c.disablesIPv6(key) {
+			c.warnKey(service.Name, "networks."+key+".ipv6_address", "has no effect: the network has no IPv6; write enable_ipv6: true to use it")
+			c.attachment(service, key, func(on *swarm.Attachment) { on.Address6 = "" })
+			continue
+		}
 		c.fixedAddress(*service, key, "ipv6_address", config.Ipv6Address)
 		if config.Ipv6Address != "" && config.Ipv4Address == "" {
 			c.refuseKey(service.Name, "networks."+key+".ipv6_address", "one that is fixed needs a fixed IPv4 address beside it; write ipv4_address too")
@@ -174,11 +183,23 @@ func (c networkConversion) notFixed(service *swarm.Service, network string, conf
 			c.warnKey(service.Name, "networks."+network+"."+given[0], "has no effect: one address is for one replica; use the service's name")
 		}
 	}
+	c.attachment(service, network, func(on *swarm.Attachment) { on.Address, on.Address6 = "", "" })
+}
+
+// attachment changes how a service is attached to a network.
+func (c networkConversion) attachment(service *swarm.Service, network string, change func(*swarm.Attachment)) {
 	for i := range service.Task.Networks {
 		if on := &service.Task.Networks[i]; on.Network == c.networkName(network) {
-			on.Address, on.Address6 = "", ""
+			change(on)
 		}
 	}
+}
+
+// disablesIPv6 reports whether a network declares an IPv6 subnet and does not enable IPv6.
+func (c networkConversion) disablesIPv6(key string) bool {
+	from := c.model.Networks[key]
+	enabled := from.EnableIPv6 != nil && *from.EnableIPv6
+	return !bool(from.External) && !enabled && slices.ContainsFunc(from.Ipam.Config, isSix)
 }
 
 func (c networkConversion) fixedAddress(service swarm.Service, network, which, text string) {

@@ -188,6 +188,10 @@ func (c *conversion) repository(task *swarm.TaskSpec, service string, from types
 	found, folder, err := c.from.Files(name, maxRepoFiles)
 	var refused *files.Refusal
 	switch {
+	case errors.As(err, &refused) && refused.Absent && from.ReadOnly && dockerCreates(from):
+		c.warn(at, rule, service, "%s is not in the repository, so an empty directory is mounted; commit its files if the service needs them", name)
+		task.Mounts = append(task.Mounts, swarm.Mount{Kind: swarm.MountTmpfs, Target: path.Clean(from.Target), ReadOnly: true})
+		return nil
 	case errors.As(err, &refused) && refused.Absent:
 		c.refuse(at, rule, service, "%v; add it, or name a volume to keep data in", refused)
 		return nil

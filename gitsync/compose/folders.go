@@ -114,8 +114,7 @@ func (c storageConversion) forData(at string, mount types.ServiceVolumeConfig) (
 	var refused *files.Refusal
 	switch {
 	case errors.As(err, &refused) && refused.Absent:
-		made := mount.Bind == nil || bool(mount.Bind.CreateHostPath)
-		return made && !namesFile(mount), nil, nil
+		return dockerCreates(mount), nil, nil
 	case errors.As(err, &refused):
 		return false, nil, nil // it is refused where it is mounted
 	case err != nil:
@@ -159,6 +158,11 @@ func (c storageConversion) placeholder(item files.File) (bool, error) {
 		return false, fatal{fmt.Errorf("read %s: %w", item.Path, err)}
 	}
 	return err == nil && len(bytes.TrimSpace(bytes.TrimPrefix(data, []byte("\ufeff")))) == 0, nil
+}
+
+// dockerCreates reports whether an absent source is a directory that Docker would create.
+func dockerCreates(mount types.ServiceVolumeConfig) bool {
+	return (mount.Bind == nil || bool(mount.Bind.CreateHostPath)) && !namesFile(mount)
 }
 
 // namesFile reports whether an absent path is meant to be a file, by the names
