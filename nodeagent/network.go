@@ -231,7 +231,7 @@ func (w *worker) endpointConfig() (network.Endpoint, bool) {
 		return network.Endpoint{}, false
 	}
 	endpoint := network.Endpoint{
-		Task: w.id, Service: w.task.Service, Slot: w.task.Slot, Addresses: w.task.Addresses,
+		Task: w.id, Service: w.task.Service, Slot: w.task.Slot, Addresses: w.task.Addresses, Replica: !w.task.Run,
 	}
 	if w.spec != nil {
 		endpoint.Hostname, endpoint.Hosts, endpoint.DNS = w.spec.Hostname, w.spec.ExtraHosts, w.spec.DNS
