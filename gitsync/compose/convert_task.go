@@ -226,11 +226,7 @@ func (c *conversion) environmentOf(from types.ServiceConfig) (map[string]string,
 		}
 		maps.Copy(env, vars)
 	}
-	for _, key := range slices.Sorted(maps.Keys(from.Environment)) {
-		if _, ok := env[key]; !ok && from.Environment[key] == nil {
-			c.warnKey(from.Name, "environment", "%s has no value, so the container does not get it; write %s=VALUE, or set it in %s", key, key, inside(c.project.Dir, ".env"))
-		}
-	}
+	c.warnUnset(from, env)
 	maps.Copy(env, own)
 	for key := range env {
 		if key == "" || strings.ContainsAny(key, "=\x00") || strings.ContainsRune(env[key], 0) {
