@@ -251,7 +251,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	if !found {
 		stackView = reconciler.View{Record: swarm.StackRecord{Name: c.found.Name}, Nodes: p.view.Nodes()}
 	}
-	stackView.Accepted, stackView.Record.Accepted = c.stack, c.head
+	stackView.Previous, stackView.Accepted, stackView.Record.Accepted = c.before, c.stack, c.head
 	stackView.Record.Removing = false
 	plan.Plan, plan.Interrupted = reconciler.Diff(stackView), reconciler.Interrupted(stackView)
 

@@ -93,9 +93,8 @@ func (w wanted) complaintOf(successors []swarm.Task) string {
 // serving finds the newest task that is healthy or has ended as it may, or returns
 // -1; unseen is whether one would be healthy but for a node that has not answered.
 func (w wanted) serving(line []swarm.Task) (at int, unseen bool) {
-	mayEnd := w.Restart.Condition == swarm.RestartNone || w.Restart.Condition == swarm.RestartOnFailure
 	last := len(line) - 1
-	if last >= 0 && mayEnd && line[last].Status.State == swarm.TaskComplete {
+	if w.Completed(line) {
 		return last, false
 	}
 	for i := last; i >= 0; i-- {
