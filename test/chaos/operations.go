@@ -15,10 +15,12 @@ import (
 )
 
 const (
-	operationTimeout = 2 * time.Minute // with its retries
-	retryInterval    = 4 * time.Second
-	maxAttempts      = 3
+	retryInterval = 4 * time.Second
+	maxAttempts   = 3
 )
+
+// operationTimeout bounds an operation with its retries.
+func (r *run) operationTimeout() time.Duration { return 2 * r.recovery }
 
 // defects break a release: web never becomes healthy, or it exits at once.
 var defects = []string{"APP_UNHEALTHY=0s", "APP_EXIT_AFTER=0s"}
@@ -26,7 +28,7 @@ var defects = []string{"APP_UNHEALTHY=0s", "APP_EXIT_AFTER=0s"}
 // operate runs an operation. Commands may fail, since faults are under way: the checks judge
 // what the cluster does afterwards.
 func (r *run) operate(ctx context.Context, e event) error {
-	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.operationTimeout())
 	defer cancel()
 	switch e.kind {
 	case opBadRelease:
@@ -52,7 +54,7 @@ func (r *run) operate(ctx context.Context, e event) error {
 		r.upgrading.Lock()
 		defer r.upgrading.Unlock()
 		if !r.retry(ctx, "upgrade", lab.NextBinary) {
-			r.failf(checkUpgrade, "`gitswarm upgrade` has failed for %s", operationTimeout)
+			r.failf(checkUpgrade, "`gitswarm upgrade` has failed for %s", r.operationTimeout())
 		}
 	}
 	return nil
@@ -124,8 +126,8 @@ func (r *run) restore(ctx context.Context) (backedUp bool) {
 		return true
 	}
 	// A restore continues when its command is interrupted.
-	if err := lab.Poll(ctx, operationTimeout, "the restore has ended", func() bool { return r.restoresEnded(ctx) }); err != nil {
-		r.failf(checkRecovery, "a restore has not ended after %s", operationTimeout)
+	if err := lab.Poll(ctx, r.operationTimeout(), "the restore has ended", func() bool { return r.restoresEnded(ctx) }); err != nil {
+		r.failf(checkRecovery, "a restore has not ended after %s", r.operationTimeout())
 	}
 	return true
 }

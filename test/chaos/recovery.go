@@ -77,7 +77,7 @@ func (now round) unrecovered(nodes int, commit string, content release) []string
 
 // repair runs the commands that status names on any node, and reports whether there were any.
 func (r *run) repair(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.operationTimeout())
 	defer cancel()
 	var done []string
 	for _, n := range r.nodes {
