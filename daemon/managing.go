@@ -145,6 +145,7 @@ func (m *runningManager) openAPI(d *daemon) *api.Server {
 		Nodes: m.Leader, Keys: m.Leader, Upkeep: m.Leader, Users: m.Leader, Registries: m.Leader, Secrets: m.Secrets, Backups: m.Backups, Hosts: m.Hosts, Previews: m.Previews, Webhooks: m.Leader, Notifications: m.News,
 		Machine: d, Node: m.now.node(), Managers: managers{m.Store},
 		Runs:    m.Leader,
+		Unheard: m.Dispatcher.Unheard,
 		Proxy:   m.config.LoginProxy,
 		Pass:    forward.NewTransport(m.dial(identity.ProtocolAPI)),
 		Version: versionOf(m.now.node()), Scratch: filepath.Join(m.config.RunDir, "scratch"), Spool: m.config.DataDir, Log: m.config.Log,

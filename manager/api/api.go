@@ -63,6 +63,9 @@ type Config struct {
 	Managers Managers          // optional: without it this manager is alone
 	Pass     http.RoundTripper // to other managers' ServePeers by Member.Address; required with Managers
 
+	// Unheard is optional. It lists the nodes that the leader has not heard from since its election.
+	Unheard func() map[swarm.NodeID]bool
+
 	Proxy   page.Proxy        // optional: that knows who asks on the users' port
 	Explain func(error) error // optional: gives an error of the manager the form of Fail
 	Version Version

@@ -28,7 +28,7 @@ func (s *reader) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 	view := s.View()
 	shot := lookup{Snapshot{
 		Now: later(view.Now(), time.Now()), Index: view.Index(),
-		Sources: view.Sources(), Stacks: view.Stacks(), Nodes: view.Nodes(),
+		Sources: view.Sources(), Stacks: view.Stacks(), Nodes: s.observedNodes(view),
 		Tasks: map[swarm.StackName][]swarm.Task{},
 		Ports: map[swarm.ServiceID][]swarm.Port{},
 		IPv6:  map[swarm.NetworkID]swarm.IPv6{}, Networks: view.Networks(), Endpoints: view.Endpoints(), Hosts: hostsOf(view),

@@ -11,6 +11,7 @@ import (
 // no clock: the time is an argument.
 type presence struct {
 	heartbeat time.Duration
+	began     time.Time // of the leader's term
 	nodes     map[swarm.NodeID]*nodePresence
 	managers  map[swarm.NodeID]*managerPresence // the other managers, by their heartbeats
 }
@@ -20,6 +21,7 @@ type nodePresence struct {
 	heard     time.Time
 	notBefore time.Time // earliest time to call it down, while it may not have found this manager yet
 	down      bool
+	unheard   bool         // it has sent no heartbeat since the term began
 	manager   swarm.NodeID // the manager that has its session, or none
 }
 
@@ -33,9 +35,10 @@ type managerPresence struct {
 // newPresence begins with all nodes that the state knows. They have yet to find
 // their managers, and these the leader: nobody is down for a while.
 func newPresence(heartbeat time.Duration, nodes []swarm.Node, now time.Time) *presence {
-	r := &presence{heartbeat: heartbeat, nodes: make(map[swarm.NodeID]*nodePresence), managers: make(map[swarm.NodeID]*managerPresence)}
+	r := &presence{heartbeat: heartbeat, began: now, nodes: make(map[swarm.NodeID]*nodePresence), managers: make(map[swarm.NodeID]*managerPresence)}
 	for _, node := range nodes {
 		r.noteState(node, now)
+		r.nodes[node.ID].unheard = true
 	}
 	return r
 }
@@ -83,7 +86,7 @@ func (r *presence) noteHeard(node, manager swarm.NodeID, now time.Time) {
 	if p == nil {
 		return
 	}
-	p.notBefore = time.Time{}
+	p.notBefore, p.unheard = time.Time{}, false
 	if now.After(p.heard) {
 		p.heard = now
 	}
