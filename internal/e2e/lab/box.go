@@ -337,6 +337,7 @@ func (p *Program) pause(ctx context.Context) error {
 		return fmt.Errorf("pause process %d: %w", p.pid, err)
 	}
 	return Poll(ctx, 30*time.Second, "nsenter has stopped", func() bool {
+		_ = syscall.Kill(p.pid, syscall.SIGSTOP) // again: nsenter sends SIGCONT when it wakes from an earlier pause
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.enter.Process.Pid))
 		return err != nil || strings.Contains(string(stat), ") T ")
 	})
