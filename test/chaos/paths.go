@@ -18,8 +18,8 @@ import (
 
 const (
 	probeInterval = 700 * time.Millisecond
-	probeTimeout  = 2500 * time.Millisecond
-	probeRequests = 3 // per path and round, to meet several replicas
+	probeTimeout  = 2500 * time.Millisecond // per request
+	probeRequests = 3                       // per path and round, to meet several replicas
 
 	// statusGrace is how long status may call a stack healthy while a path to it is broken.
 	statusGrace = 5 * time.Second
@@ -136,9 +136,9 @@ func (r *run) pathsThrough(n *node) []path {
 }
 
 func (r *run) probePath(ctx context.Context, n *node, p path) (versions map[string]bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
 	if p.stack == databaseStack {
+		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
 		conn, err := r.connect(ctx, n)
 		if err != nil {
 			return nil, err
@@ -151,11 +151,13 @@ func (r *run) probePath(ctx context.Context, n *node, p path) (versions map[stri
 		viaHostName:    "https://" + hostName + "/",
 		viaServiceName: "http://" + n.Address + ":" + relayPort + "/get?url=http://web:8080/",
 	}[p.via]
-	client := &http.Client{Transport: &http.Transport{
+	client := &http.Client{Timeout: probeTimeout, Transport: &http.Transport{
 		DisableKeepAlives: true,
 		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true}, // the certificate is self-signed
-		DialContext: func(_ context.Context, network, address string) (net.Conn, error) {
-			_, port, _ := net.SplitHostPort(address) // the transport built it
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			_, port, _ := net.SplitHostPort(address)              // the transport built it
+			ctx, cancel := context.WithTimeout(ctx, probeTimeout) // a dial outlives its request
+			defer cancel()
 			return r.cluster.Dial(ctx, network, net.JoinHostPort(n.Address, port))
 		},
 	}}
