@@ -24,16 +24,47 @@ const (
 
 // Pool is where subnets come from.
 type Pool struct {
-	Bases []netip.Prefix // looked through in this order; 10.0.0.0/8 unless set
+	Bases []netip.Prefix // looked through in this order; the private ranges of RFC 1918 unless set
 	Bits  int            // size of each subnet; 24 unless set
-	Avoid []netip.Prefix // routes of the nodes, which no network may shadow
+	Avoid []netip.Prefix // addresses of the nodes, which no network may shadow
+
+	// Routes are what the nodes reach: see swarm.NodeDescription.HostRoutes. No subnet contains a
+	// single address of them. Only a subnet or pool that an operator chose may overlap a wider one.
+	Routes []netip.Prefix
 
 	Private netip.Prefix // where IPv6 subnets come from, see the function
+
+	routed []netip.Prefix // of Routes, those that allocated subnets stay out of
+}
+
+// cloudBits is the size of a typical cloud network. Its nodes often have a route to their own
+// part only, and reach the rest by the default route.
+const cloudBits = 16
+
+// surroundings are the networks that the nodes' addresses and routes are probably part of.
+func (p Pool) surroundings() []netip.Prefix {
+	var all []netip.Prefix
+	isSubnet := func(p netip.Prefix) bool { return !p.IsSingleIP() } // it may be that of a container network
+	for _, near := range slices.Concat(slices.DeleteFunc(slices.Clone(p.Avoid), isSubnet), p.routed) {
+		if near.Addr().Is4() && near.Bits() > cloudBits {
+			all = append(all, netip.PrefixFrom(near.Addr(), cloudBits).Masked())
+		}
+	}
+	return all
 }
 
 func (p Pool) defaults() Pool {
+	p.Avoid = slices.Clone(p.Avoid)
+	for _, route := range p.Routes {
+		chosen := slices.ContainsFunc(p.Bases, func(base netip.Prefix) bool { return base.Bits() >= route.Bits() && base.Overlaps(route) })
+		if route.IsSingleIP() {
+			p.Avoid = append(p.Avoid, route)
+		} else if !chosen {
+			p.routed = append(p.routed, route)
+		}
+	}
 	if len(p.Bases) == 0 {
-		p.Bases = []netip.Prefix{netip.PrefixFrom(netip.AddrFrom4([4]byte{10}), 8)}
+		p.Bases = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("192.168.0.0/16")}
 	}
 	if p.Bits == 0 {
 		p.Bits = 24
@@ -127,7 +158,7 @@ func subnetFor(id swarm.NetworkID, want string, have []swarm.AllocatedNetwork, p
 	if want != "" {
 		asked := netip.MustParsePrefix(want) // it was checked
 		if other, overlaps := overlapping(asked, pool.Avoid); overlaps {
-			return asked, fmt.Errorf("allocate network %s: subnet %s overlaps %s, where nodes are; choose another", id, asked, other)
+			return asked, fmt.Errorf("allocate network %s: subnet %s overlaps %s, where nodes are; choose another that contains no node, gateway or DNS server", id, asked, other)
 		}
 		if other, overlaps := overlapping(asked, taken); overlaps {
 			return asked, fmt.Errorf("allocate network %s: subnet %s overlaps %s, which is in use", id, asked, other)
@@ -135,11 +166,14 @@ func subnetFor(id swarm.NetworkID, want string, have []swarm.AllocatedNetwork, p
 		return asked, nil
 	}
 
-	slices.SortFunc(taken, func(a, b netip.Prefix) int { return a.Masked().Addr().Compare(b.Masked().Addr()) })
-	for _, base := range bases {
-		same := slices.DeleteFunc(slices.Clone(taken), func(p netip.Prefix) bool { return p.Addr().Is4() != base.Addr().Is4() })
-		if subnet, found := freeIn(base, bits, same); found {
-			return subnet, nil
+	for _, also := range [][]netip.Prefix{pool.surroundings(), nil} { // near the nodes only if nothing else is free
+		avoid := slices.Concat(taken, pool.routed, also)
+		slices.SortFunc(avoid, func(a, b netip.Prefix) int { return a.Masked().Addr().Compare(b.Masked().Addr()) })
+		for _, base := range bases {
+			same := slices.DeleteFunc(slices.Clone(avoid), func(p netip.Prefix) bool { return p.Addr().Is4() != base.Addr().Is4() })
+			if subnet, found := freeIn(base, bits, same); found {
+				return subnet, nil
+			}
 		}
 	}
 	return netip.Prefix{}, fmt.Errorf("allocate network %s: the address pool %v has no free /%d; create the cluster with a larger --address-pool", id, bases, bits)

@@ -58,8 +58,14 @@ func (p *Placer) Pool(view *store.View) allocator.Pool {
 // manager was told of. A network with a node's own address would cut that node
 // off from all that have the network.
 func poolOf(cluster swarm.Cluster, nodes []swarm.Node, own allocator.Pool) allocator.Pool {
-	own.Avoid = slices.Clone(own.Avoid)
+	own.Avoid, own.Routes = slices.Clone(own.Avoid), slices.Clone(own.Routes)
+	seen := map[string]bool{} // most nodes have the same routes
 	for _, node := range nodes {
+		for _, text := range node.Description.HostRoutes {
+			if route, err := netip.ParsePrefix(text); err == nil && !seen[text] {
+				own.Routes, seen[text] = append(own.Routes, route), true
+			}
+		}
 		managed, _ := netip.ParseAddrPort(node.Description.Address)
 		path, _ := netip.ParseAddr(node.Description.DataPath)
 		for _, address := range []netip.Addr{managed.Addr().Unmap(), path.Unmap()} {

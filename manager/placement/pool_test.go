@@ -22,13 +22,23 @@ func TestTheClustersAddressPoolGoesBeforeTheManagers(t *testing.T) {
 	}
 }
 
+func TestNoNetworkHidesARouteOfAnyNode(t *testing.T) {
+	routing := func(routes ...string) swarm.Node {
+		return swarm.Node{Description: swarm.NodeDescription{HostRoutes: routes}}
+	}
+	pool := poolOf(swarm.Cluster{}, []swarm.Node{routing("10.0.0.0/16"), routing("10.0.0.0/16", "10.1.0.2/32", "nonsense")}, allocator.Pool{})
+	if given, err := allocator.Network("shop/default", swarm.Network{}, nil, pool); err != nil || given.Subnet != "10.2.0.0/24" {
+		t.Errorf("it got %s, %v", given.Subnet, err)
+	}
+}
+
 func TestNoNetworkGetsTheSubnetOfANode(t *testing.T) {
 	node := func(managed, path string) swarm.Node {
 		return swarm.Node{Description: swarm.NodeDescription{Address: managed, DataPath: path}}
 	}
 	pool := poolOf(swarm.Cluster{}, []swarm.Node{node("10.0.0.7:2377", "10.0.1.7"), node("[fd00::1]:2377", ""), node("", "10.0.2.7")}, allocator.Pool{})
 	given, err := allocator.Network("shop/default", swarm.Network{Name: "default"}, nil, pool)
-	if err != nil || given.Subnet != "10.0.3.0/24" {
+	if err != nil || given.Subnet != "10.1.0.0/24" {
 		t.Errorf("beside nodes at 10.0.0.7, 10.0.1.7 and 10.0.2.7 it got %s, %v", given.Subnet, err)
 	}
 	_, err = allocator.Network("proxy", swarm.Network{Name: "proxy", Subnet: "10.0.2.0/24"}, nil, pool)

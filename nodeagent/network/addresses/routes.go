@@ -1,0 +1,100 @@
+package addresses
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/miekg/dns"
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// ownAlias begins the alias of every link that a gitswarm daemon creates.
+const ownAlias = "gitswarm "
+
+// minRouteBits separates networks from default routes, which VPNs split into halves (0.0.0.0/1).
+const minRouteBits = 8
+
+// HostRoutes lists the IPv4 destinations that a container subnet would shadow: the routes of
+// all tables, except those to gitswarm's own links, and their gateways and the resolvers as /32.
+func HostRoutes() ([]netip.Prefix, error) {
+	// With systemd-resolved the first file names only its stub on the loopback address.
+	return hostRoutes("/etc/resolv.conf", "/run/systemd/resolve/resolv.conf")
+}
+
+func hostRoutes(resolvConfs ...string) ([]netip.Prefix, error) {
+	found := map[netip.Prefix]bool{}
+	add := func(ip []byte, bits int) {
+		a, _ := netip.AddrFromSlice(ip)
+		if a = a.Unmap(); a.Is4() && a.IsGlobalUnicast() && bits >= minRouteBits {
+			found[netip.PrefixFrom(a, bits).Masked()] = true
+		}
+	}
+	own := map[int]bool{}
+	isOwn := func(index int) bool {
+		if _, known := own[index]; !known && index != 0 {
+			link, err := netlink.LinkByIndex(index)
+			own[index] = err != nil || strings.HasPrefix(link.Attrs().Alias, ownAlias) // a link that is gone has no routes
+		}
+		return own[index]
+	}
+	visit := func(r netlink.Route) bool {
+		if r.Type != unix.RTN_UNICAST && r.Type != unix.RTN_LOCAL || isOwn(r.LinkIndex) {
+			return true
+		}
+		if r.Dst != nil {
+			bits, _ := r.Dst.Mask.Size()
+			add(r.Dst.IP, bits)
+		}
+		add(r.Gw, 32)
+		for _, hop := range r.MultiPath {
+			add(hop.Gw, 32)
+		}
+		return true
+	}
+	var err error
+	for range attempts {
+		err = netlink.RouteListFilteredIter(unix.AF_INET, &netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE, visit)
+		if !errors.Is(err, netlink.ErrDumpInterrupted) {
+			break
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list this machine's routes: %w", err)
+	}
+
+	for _, path := range resolvConfs {
+		conf, err := dns.ClientConfigFromFile(path)
+		if err != nil {
+			continue // the host has no such resolvers
+		}
+		for _, server := range conf.Servers {
+			if a, err := netip.ParseAddr(server); err == nil {
+				add(a.AsSlice(), 32)
+			}
+		}
+	}
+	return summarize(found), nil
+}
+
+// summarize sorts the prefixes, and widens them until at most swarm.MaxHostRoutes remain. Public
+// ones go first: containers rarely get such addresses, and a router knows a million.
+func summarize(found map[netip.Prefix]bool) []netip.Prefix {
+	if len(found) > swarm.MaxHostRoutes {
+		maps.DeleteFunc(found, func(p netip.Prefix, _ bool) bool { return !p.Addr().IsPrivate() })
+	}
+	for bits := 24; len(found) > swarm.MaxHostRoutes; bits -= 4 {
+		wider := map[netip.Prefix]bool{}
+		for p := range found {
+			wider[netip.PrefixFrom(p.Addr(), min(p.Bits(), bits)).Masked()] = true
+		}
+		found = wider
+	}
+	return slices.SortedFunc(maps.Keys(found), netip.Prefix.Compare)
+}
