@@ -41,6 +41,9 @@ func diffLink(name string, want link, have *space) []change {
 	case there.MTU != want.MTU || !there.Up:
 		all = append(all, setLink{name, want})
 	}
+	if there.Drifted {
+		all = append(all, setSysctls{name, want})
+	}
 	if there.Strict != want.Strict {
 		all = append(all, setStrict{name})
 	}

@@ -139,6 +139,8 @@ func (b *batch) do(c change) error {
 		return b.setEcho(c)
 	case setProxy:
 		return b.kernel.sysctls(b.space, c.values())
+	case setSysctls:
+		return b.kernel.sysctls(b.space, c.link.sysctls(c.name))
 	case announce:
 		return b.announce(c)
 	case setLink:
@@ -186,14 +188,7 @@ func (b *batch) addBridge(c addBridge) error {
 		return fmt.Errorf("set alias: %w", err)
 	}
 
-	// route_localnet: the node's 127.0.0.1 reaches published ports, and the
-	// table lets nobody else use it. rp_filter: a container cannot pretend to
-	// be on another network. IPv6 is off, unless the network has it: see setIPv6.
-	conf := "net/ipv4/conf/" + c.name + "/"
-	if err := b.kernel.sysctls(b.space, map[string]string{
-		conf + "route_localnet": "1", conf + "rp_filter": "1",
-		"net/ipv6/conf/" + c.name + "/disable_ipv6": "1",
-	}); err != nil {
+	if err := b.initSysctls(c.name, c.link); err != nil {
 		return err
 	}
 	return b.setLink(setLink{c.name, c.link})

@@ -43,10 +43,7 @@ func (b *batch) addConduit(c addConduit) error {
 	if err := b.link.LinkSetAlias(made, c.link.Alias); err != nil {
 		return fmt.Errorf("set alias: %w", err)
 	}
-	conf := "net/ipv4/conf/" + c.name + "/"
-	if err := b.kernel.sysctls(b.space, map[string]string{
-		"net/ipv6/conf/" + c.name + "/disable_ipv6": "1", conf + "rp_filter": "2", conf + "accept_redirects": "0",
-	}); err != nil {
+	if err := b.initSysctls(c.name, c.link); err != nil {
 		return err
 	}
 	return b.setLink(setLink{c.name, c.link})
@@ -196,24 +193,6 @@ func (k *linux) farEnds(conduit string) (map[string]swarm.FarEnd, error) {
 		ends[p.PublicKey.String()] = end
 	}
 	return ends, nil
-}
-
-// observeProxies notes which bridges answer ARP for others.
-func (k *linux) observeProxies(links map[string]link) error {
-	return namespace.Enter(k.host, func() error {
-		s, err := openSettings()
-		if err != nil {
-			return err
-		}
-		defer s.close()
-		for name, l := range links {
-			if l.Kind == "bridge" {
-				l.Proxy = s.get("net/ipv4/conf/"+name+"/proxy_arp") == "1"
-				links[name] = l
-			}
-		}
-		return nil
-	})
 }
 
 // announce sends ARP announcements (RFC 5227 section 2.3).

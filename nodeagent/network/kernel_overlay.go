@@ -39,14 +39,7 @@ func (b *batch) addTunnel(c addTunnel) error {
 		return fmt.Errorf("set alias: %w", err)
 	}
 
-	// The mesh carries packets from anywhere, to 127.0.0.1 too once they are
-	// redirected back; the table lets in only what was asked for.
-	conf := "net/ipv4/conf/" + c.name + "/"
-	values := map[string]string{"net/ipv6/conf/" + c.name + "/disable_ipv6": "1", conf + "rp_filter": "2", conf + "accept_redirects": "0"}
-	if c.link.Master == "" {
-		values[conf+"route_localnet"] = "1"
-	}
-	if err := b.kernel.sysctls(b.space, values); err != nil {
+	if err := b.initSysctls(c.name, c.link); err != nil {
 		return err
 	}
 	if err := b.setLink(setLink{c.name, c.link}); err != nil {

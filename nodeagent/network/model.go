@@ -53,6 +53,7 @@ type link struct {
 	Strict    bool           // a bridge that passes no frame by its rules
 	Echo      int            // a bridge that answers pings to virtual addresses, by the program with this number
 	IPv6      bool           // it is on
+	Drifted   bool           // one of its sysctls has another value; only observed
 
 	VNI       uint32         // of a tunnel, as all that follows
 	Local     netip.AddrPort // where its packets come from, and the port that they go to everywhere

@@ -189,7 +189,7 @@ func (k *linux) observeLinks(handle *netlink.Handle, space string, s *space) err
 	if err := observeStations(handle, tunnels, s.Links); err != nil {
 		return err
 	}
-	if err := k.observeProxies(s.Links); err != nil {
+	if err := k.observeSysctls(s.Links); err != nil {
 		return err
 	}
 	if err := k.observe6(handle, tunnels, s); err != nil {

@@ -29,6 +29,9 @@ func (b *repairReport) note(now time.Time, commands []string, by string) {
 	}
 	news := false
 	for _, command := range commands {
+		if strings.HasPrefix(command, "host: "+restoreSysctls) { // udev does this to every new link: there is nothing to act on
+			continue
+		}
 		what := concerned(command)
 		if before, known := b.seen[what]; !known || now.Sub(before) >= quietFor {
 			news = true

@@ -160,7 +160,8 @@ func (e *changeFilter) ofLinks(m mdnetlink.Message) bool {
 	case unix.RTM_NEWRULE, unix.RTM_DELRULE:
 		return slices.Equal(attributeOf(m, unix.SizeofRtMsg, unix.FRA_PRIORITY), binary.NativeEndian.AppendUint32(nil, e.own.Priority))
 	case unix.RTM_NEWNETCONF:
-		return slices.Equal(attributeOf(m, 4, netconfIndex), binary.NativeEndian.AppendUint32(nil, netconfAll))
+		index := attributeOf(m, 4, netconfIndex)
+		return len(index) == 4 && (binary.NativeEndian.Uint32(index) == netconfAll || e.links[binary.NativeEndian.Uint32(index)])
 	}
 	return false
 }
