@@ -41,7 +41,7 @@ func (p place) follow(have []addresses.Local, route func() (netip.Addr, bool)) p
 		return p
 	}
 
-	usable := func(ip netip.Addr) bool { return ip.Is4() && ip.IsGlobalUnicast() }
+	usable := func(ip netip.Addr) bool { return ip.Is4() == was.Is4() && ip.IsGlobalUnicast() } // other nodes' tunnels have one family
 	at := slices.IndexFunc(have, func(a addresses.Local) bool { return a.Link == p.Link && usable(a.IP) })
 	if at < 0 {
 		if !was.IsLoopback() && slices.ContainsFunc(have, func(a addresses.Local) bool { return a.IP == was }) {
@@ -86,17 +86,11 @@ func (p place) followPatiently(patience time.Duration, look func() ([]addresses.
 // of those, or to the world.
 func routeToward(managers []string) func() (netip.Addr, bool) {
 	return func() (netip.Addr, bool) {
-		for _, manager := range append(slices.Clone(managers), somewhere) {
+		for _, manager := range append(slices.Clone(managers), somewhere, somewhere6) {
 			if host, _, err := net.SplitHostPort(manager); err != nil || net.ParseIP(host) == nil {
 				continue // a name may take long
 			}
-			conn, err := net.Dial("udp4", manager) // sends nothing
-			if err != nil {
-				continue
-			}
-			from := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
-			conn.Close()
-			if !from.IsLoopback() {
+			if from, ok := sourceToward(manager, "udp"); ok && !from.IsLoopback() {
 				return from, true
 			}
 		}

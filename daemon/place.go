@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,10 +8,12 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/durable"
+	"github.com/gitswarm/gitswarm/nodeagent/network/addresses"
 )
 
 // managerPort is where managers are reached unless told otherwise.
@@ -30,8 +31,11 @@ type place struct {
 	Link      string   `json:"link,omitempty"`      // that had the advertised address first, if nobody said it
 }
 
-// somewhere is in no network; the address is RFC 5737's.
-const somewhere = "198.51.100.1:9"
+// somewhere and somewhere6 are in no network; the addresses are those of RFC 5737 and RFC 9637.
+const (
+	somewhere  = "198.51.100.1:9"
+	somewhere6 = "[3fff::1]:9"
+)
 
 // readPlace reads a kept place. Without one, found is false.
 func readPlace(path string) (p place, found bool, err error) {
@@ -191,21 +195,36 @@ func unspecified(host string) bool {
 // routedAddress is the address that this machine's packets to another machine,
 // or the world, would come from; a machine without a default route has its only
 // address, and one without any is alone and has its loopback address.
+// IPv4 is preferred, unless the other machine is given by an IPv6 address.
 func routedAddress(toward string) (string, error) {
-	if conn, err := net.Dial("udp4", cmp.Or(toward, somewhere)); err == nil { // sends nothing
-		defer conn.Close()
-		return conn.LocalAddr().(*net.UDPAddr).IP.String(), nil
+	if toward != "" {
+		if from, ok := sourceToward(toward, "udp4", "udp6"); ok {
+			return from.String(), nil
+		}
+	} else if from, ok := sourceToward(somewhere, "udp4"); ok && !from.IsLinkLocalUnicast() {
+		return from.String(), nil
 	}
-	all, err := net.InterfaceAddrs()
+	all, err := addresses.List()
 	if err != nil {
 		return "", fmt.Errorf("find this machine's address: %w", err)
 	}
-	var found []string
+	var four, six []string
 	for _, address := range all {
-		prefix, err := netip.ParsePrefix(address.String())
-		if err == nil && prefix.Addr().Is4() && prefix.Addr().IsGlobalUnicast() {
-			found = append(found, prefix.Addr().String())
+		switch {
+		case !address.IP.IsGlobalUnicast():
+		case address.IP.Is4():
+			four = append(four, address.IP.String())
+		default:
+			six = append(six, address.IP.String())
 		}
+	}
+	// Without an IPv4 default route, IPv4 addresses are often those of local bridges.
+	if from, ok := sourceToward(somewhere6, "udp6"); ok && from.IsGlobalUnicast() && !slices.ContainsFunc(all, hasUplink4) {
+		return from.String(), nil
+	}
+	found := four
+	if len(four) == 0 {
+		found = six
 	}
 	switch len(found) {
 	case 0:
@@ -214,4 +233,23 @@ func routedAddress(toward string) (string, error) {
 		return found[0], nil
 	}
 	return "", fmt.Errorf("this machine has several addresses (%s) and no default route: say by --advertise which one other nodes reach", strings.Join(found, ", "))
+}
+
+// hasUplink4 reports whether other machines may reach this one at an IPv4 address: it is not
+// that of a bridge of Docker, libvirt or gitswarm.
+func hasUplink4(a addresses.Local) bool {
+	local := slices.ContainsFunc([]string{"docker", "br-", "virbr", "gsb"}, func(name string) bool { return strings.HasPrefix(a.Link, name) })
+	return a.IP.Is4() && a.IP.IsGlobalUnicast() && !local
+}
+
+// sourceToward is the source address of packets to host:port, by the first of the networks that has a route there.
+func sourceToward(address string, networks ...string) (netip.Addr, bool) {
+	for _, network := range networks {
+		if conn, err := net.Dial(network, address); err == nil { // sends nothing
+			from := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
+			conn.Close()
+			return from, true
+		}
+	}
+	return netip.Addr{}, false
 }
