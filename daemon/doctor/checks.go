@@ -225,7 +225,8 @@ func tryPort(network, address string) error {
 // examineNetwork looks for what other programs did to this machine's network.
 func examineNetwork() []Finding {
 	all, err := network.Doctor("", "", 4789,
-		swarm.Port{Published: 2377, Protocol: swarm.TCP}, swarm.Port{Published: 23770, Protocol: swarm.UDP}, swarm.Port{Published: 23771, Protocol: swarm.UDP})
+		swarm.Port{Published: 2377, Protocol: swarm.TCP}, swarm.Port{Published: 23770, Protocol: swarm.UDP}, swarm.Port{Published: 23771, Protocol: swarm.UDP},
+		swarm.Port{Published: 80, Protocol: swarm.TCP}, swarm.Port{Published: 443, Protocol: swarm.TCP})
 	var findings []Finding
 	for _, f := range all {
 		result := "ok"

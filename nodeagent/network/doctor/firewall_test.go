@@ -18,7 +18,12 @@ import (
 )
 
 // findings returns what Firewall finds wrong in a namespace after these commands.
-func findings(t *testing.T, commands ...[]string) (wrong []Finding) {
+func findings(t *testing.T, commands ...[]string) []Finding {
+	t.Helper()
+	return findingsFor(t, []swarm.Port{{Published: 2377, Protocol: swarm.TCP}}, commands...)
+}
+
+func findingsFor(t *testing.T, ports []swarm.Port, commands ...[]string) (wrong []Finding) {
 	t.Helper()
 	if os.Getuid() != 0 {
 		t.Skip("network namespaces need root")
@@ -32,7 +37,7 @@ func findings(t *testing.T, commands ...[]string) (wrong []Finding) {
 				return fmt.Errorf("%s: %w: %s", strings.Join(c, " "), err, out)
 			}
 		}
-		all, err := Firewall("gs", 4789, []swarm.Port{{Published: 2377, Protocol: swarm.TCP}})
+		all, err := Firewall("gs", 4789, ports)
 		wrong = slices.DeleteFunc(all, func(f Finding) bool { return f.OK })
 		return err
 	})

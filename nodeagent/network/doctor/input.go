@@ -11,6 +11,7 @@ import (
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/xt"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/nodeagent/network/nft"
@@ -19,8 +20,9 @@ import (
 
 // arrival is the first packet that another node sends to a port of this one, and the
 // table that it meets. Where it comes from is not known: a rule that asks for it may
-// let it in.
+// let it in. To the ports of HTTP it comes from the internet, by the default route's link.
 type arrival struct {
+	uplink   string // empty if unknown
 	port     swarm.Port
 	state    trackState
 	rules    map[string][]*nftables.Rule // by chain
@@ -67,6 +69,25 @@ func (a arrival) shutOut(c *nftables.Chain, dataPort uint16, others []swarm.Port
 		}
 	}
 	return shut
+}
+
+// internetClient stands for any client (RFC 5737).
+var internetClient = [4]byte{198, 51, 100, 1}
+
+// public reports whether the port is one of the reverse proxy.
+func (a arrival) public() bool { return a.port.Published == 80 || a.port.Published == 443 }
+
+// uplink names the link of the default route, or is empty.
+func uplink() string {
+	routes, err := netlink.RouteGet(internetClient[:]) // sends nothing
+	if err != nil || len(routes) == 0 {
+		return ""
+	}
+	link, err := netlink.LinkByIndex(routes[0].LinkIndex)
+	if err != nil {
+		return ""
+	}
+	return link.Attrs().Name
 }
 
 func (a arrival) named() string { return fmt.Sprintf("%d/%s", a.port.Published, a.port.Protocol) }
@@ -130,7 +151,7 @@ func (a arrival) meet(r *nftables.Rule) (does expr.Verdict, sure bool) {
 			fits = a.match(e)
 		case *expr.Cmp:
 			if asked != nil {
-				fits = known(compared(e.Op, bytes.Compare(asked, e.Data)))
+				fits = known(compared(e.Op, bytes.Compare(asked[:min(len(asked), len(e.Data))], e.Data)))
 			} else if never != nil && e.Op == expr.CmpOpEq && bytes.HasPrefix(e.Data, never) {
 				fits = no
 			}
@@ -176,6 +197,9 @@ func (a arrival) field(e expr.Any) (value, never []byte) {
 		case expr.MetaKeyL4PROTO:
 			return protocol, nil
 		case expr.MetaKeyIIFNAME:
+			if a.public() && a.uplink != "" {
+				return append([]byte(a.uplink), make([]byte, nft.LinkNameSize)...)[:nft.LinkNameSize], nil
+			}
 			return nil, []byte("lo\x00")
 		case expr.MetaKeyIIF:
 			return nil, binaryutil.NativeEndian.PutUint32(1) // of lo, in every namespace
@@ -192,6 +216,9 @@ func (a arrival) field(e expr.Any) (value, never []byte) {
 		ports := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(nil, anyClient), a.port.Published)
 		if end := e.Offset + e.Len; e.Base == expr.PayloadBaseTransportHeader && int(end) <= len(ports) {
 			return ports[e.Offset:end], nil
+		}
+		if e.Base == expr.PayloadBaseNetworkHeader && e.Offset == 12 && e.Len <= 4 && a.public() { // the source, in IPv4
+			return internetClient[:e.Len], nil
 		}
 		if e.Base == expr.PayloadBaseNetworkHeader && e.Len == 1 && (e.Offset == 9 || e.Offset == 6) { // in IPv4 and IPv6
 			return protocol, nil
