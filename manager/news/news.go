@@ -80,6 +80,7 @@ func standings(facts Situation) []standing {
 	for _, n := range facts.Nodes {
 		all = append(all, ofNode(n))
 	}
+	all = append(all, ofPaths(facts.Nodes)...)
 	for _, s := range facts.Sources {
 		all = append(all, ofSource(s))
 	}

@@ -120,6 +120,8 @@ func (g *group) sentence() string {
 	switch {
 	case g.Event == swarm.NewsHealthy && g.Node != "":
 		text += " answered again"
+	case g.Event == swarm.NewsDegraded && g.Node != "":
+		text += " cannot exchange container traffic with other nodes"
 	case g.Event == swarm.NewsHealthy && g.Source != "":
 		text += " could be read again"
 	default:
