@@ -15,7 +15,7 @@ import (
 // Limits of the numbers that are allocated.
 const (
 	FirstVNI = 4096      // below lie the VNIs that operators use by hand
-	lastVNI  = 1<<24 - 3 // RFC 7348 section 5: 24 bits; the last two numbers are those of the nodes' own mesh
+	lastVNI  = 1<<24 - 4 // RFC 7348 section 5: 24 bits; the last three numbers are those of the nodes' own mesh and probes
 
 	// The dynamic range of published ports, as in Docker Swarm.
 	FirstPort = 30000

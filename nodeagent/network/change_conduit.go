@@ -135,6 +135,9 @@ func newPeers(name string, want, have link) []change {
 		p := want.Peers[key]
 		there, known := have.Peers[key]
 		if !known || !slices.Equal(p.Allowed, there.Allowed) || p.Endpoint != there.Endpoint && !there.Alive {
+			if there.Alive { // behind a masquerading router it is not at its advertised address
+				p.Endpoint = there.Endpoint
+			}
 			come[key] = p
 		}
 		switch {

@@ -69,7 +69,8 @@ func (n *Network) check(ctx context.Context, part func(spaces []string) []string
 		return nil, fmt.Errorf("check network: %w", err)
 	}
 	found = append(found, differ...)
-	if len(found) == 0 && len(n.keys) < 2 && !freed {
+	readdressed := n.underlay.nat != behindNAT(n.underlay.own.Addr(), n.kernel.space(""))
+	if len(found) == 0 && len(n.keys) < 2 && !freed && !readdressed {
 		return nil, nil
 	}
 	if _, err := n.set(ctx, n.last); err != nil {
@@ -157,7 +158,7 @@ func (n *Network) Destroy(ctx context.Context) error {
 			failed = errors.Join(failed, n.kernel.apply("", []change{delTable{name}}))
 		}
 	}
-	failed = errors.Join(failed, forwarding4(n.options.Dir).restore(n.kernel), forwarding6(n.options.Dir).restore(n.kernel), n.dropKeys(nil), n.sockets.Release())
+	failed = errors.Join(failed, forwarding4(n.options.Dir).restore(n.kernel), forwarding6(n.options.Dir).restore(n.kernel), n.dropKeys(nil), n.savePaths(nil), n.sockets.Release())
 
 	n.want, n.last = layout{}, Config{}
 	n.kernel.forget(n.kernel.known()...)

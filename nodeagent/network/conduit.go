@@ -129,6 +129,10 @@ func (g underlay) behind(cfg Config, plans map[swarm.NetworkID]plan) map[netip.A
 			meet(via)
 		}
 	}
+	for via := range g.relays {
+		meet(via)
+		behind[via] = append(behind[via], netip.PrefixFrom(relayAddress(via), 32))
+	}
 	for _, all := range behind {
 		slices.SortFunc(all, netip.Prefix.Compare)
 	}
@@ -137,12 +141,15 @@ func (g underlay) behind(cfg Config, plans map[swarm.NetworkID]plan) map[netip.A
 
 // inner are this node's addresses on its conduits. The part of the mesh inside of
 // them speaks IPv4; where the nodes do too it uses their own addresses, which
-// need not be on the link.
+// need not be on the link unless NAT translates them.
 func (g underlay) inner() []netip.Prefix {
-	if g.own.Addr().Is4() {
-		return []netip.Prefix{placeholder}
+	all := []netip.Prefix{placeholder}
+	if !g.own.Addr().Is4() || g.nat {
+		all = append(all, netip.PrefixFrom(meshAddress(g.own.Addr()), 32))
 	}
-	all := []netip.Prefix{placeholder, netip.PrefixFrom(meshAddress(g.own.Addr()), 32)}
+	if len(g.relays) > 0 {
+		all = append(all, netip.PrefixFrom(relayAddress(g.own.Addr()), 32))
+	}
 	slices.SortFunc(all, netip.Prefix.Compare)
 	return all
 }
@@ -157,9 +164,10 @@ func publishesEncrypted(s swarm.AssignedService) bool { return s.Encrypted && pu
 
 // layConduits adds the conduits to the host, and the ways through them.
 func layConduits(n names, cfg Config, g underlay, host *space, plans map[swarm.NetworkID]plan, mtu int) {
-	if g.alone() || !encrypts(cfg) {
+	if g.alone() || !encrypts(cfg) && len(g.relays) == 0 {
 		return
 	}
+	g.layRelays(n, host)
 	conduitChains(host.Table, g.own.Port())
 	behind := g.behind(cfg, plans)
 	for _, key := range g.keys {

@@ -67,7 +67,7 @@ func diffLink(name string, want link, have *space) []change {
 
 // another reports whether a link has to be made anew to become the other.
 func another(want, have link) bool {
-	return want.Kind != have.Kind || want.MAC != "" && want.MAC != have.MAC || want.VNI != have.VNI || want.Local != have.Local
+	return want.Kind != have.Kind || want.MAC != "" && want.MAC != have.MAC || want.VNI != have.VNI || !sameLocal(want.Local, have.Local)
 }
 
 func diffAddresses(name string, want, have []netip.Prefix) []change {

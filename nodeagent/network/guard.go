@@ -3,6 +3,7 @@ package network
 import (
 	"maps"
 	"net/netip"
+	"slices"
 	"strconv"
 
 	"github.com/gitswarm/gitswarm/nodeagent/network/nft"
@@ -81,10 +82,20 @@ func (g underlay) guardFamily(f family, t *table, tunnels map[string]link) {
 	own := f.end(g.own.Addr())
 	ours := []clause{datagramTo(g.own.Port()), in("tunnels", vni())}
 	free := append(ours[:2:2], untracked()) // tracking them costs a tenth of their speed and tells nothing
+	arrives := []clause{within(f.daddr(), netip.PrefixFrom(own, own.BitLen()))}
+	if g.nat && own == g.own.Addr() { // the destination is one of the private addresses by now
+		arrives = []clause{notIn("bridges", iifname()), toThisNode()}
+	}
+	admit := func(where ...clause) rule {
+		return newRule(slices.Concat(ours, []clause{in("members", f.saddr())}, where, []clause{untracked(), accept()})...)
+	}
 	t.Chains["guard"] = chain{Type: "filter", Hook: "prerouting", Priority: -300, Rules: []rule{
-		newRule(append(ours[:2:2], in("members", f.saddr()), within(f.daddr(), netip.PrefixFrom(own, own.BitLen())), untracked(), accept())...),
+		admit(arrives...),
 		newRule(append(ours[:2:2], toThisNode(), drop())...), // the node's virtual machines may have tunnels of their own
 	}}
+	if len(g.relays) > 0 {
+		t.prepend("guard", admit(in("conduits", iifname()), within(f.daddr(), netip.PrefixFrom(relayAddress(own), 32))))
+	}
 	t.Chains["guard_out"] = chain{Type: "filter", Hook: "output", Priority: -300, Rules: []rule{newRule(free...)}}
 	t.prepend("outward", newRule(datagramTo(g.own.Port()), in("members", f.daddr()), f.prohibit()))
 }

@@ -171,6 +171,9 @@ func (b *batch) delRoutes(c delRoutes) error {
 
 func routeOf(p path, link int) *netlink.Route {
 	r := &netlink.Route{Dst: ipNet(p.To), Protocol: routeProtocol, Table: unix.RT_TABLE_MAIN, LinkIndex: link}
+	if p.Source.IsValid() {
+		r.Src = p.Source.AsSlice()
+	}
 	if p.Table != 0 {
 		r.Table = int(p.Table)
 	}
@@ -300,7 +303,8 @@ func (k *linux) observeRoutesOf(f family, handle *netlink.Handle, byIndex map[in
 			via, _ = netip.AddrFromSlice(r.Gw)
 			via = via.Unmap()
 		}
-		s.Routes[key] = hop{name, via}
+		source, _ := netip.AddrFromSlice(r.Src)
+		s.Routes[key] = hop{name, via, source.Unmap()}
 	}
 	return nil
 }

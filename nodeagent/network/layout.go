@@ -108,6 +108,7 @@ func lay(n names, cfg Config, g underlay, mtu int, host *space, last layout, t *
 	out.host, out.conflicts = layHost(n, cfg, g, plans, out.containers)
 	layConduits(n, cfg, g, out.host, plans, fits.conduit)
 	layMesh(n, cfg, g, out.host, out.containers, g.parts(n, cfg.Services, fits), host != nil && host.Zones)
+	g.layProbeLink(n, out.host, fits.tunnel)
 	out.host.ownLoopback()
 	g.guard(out.host)
 	return out

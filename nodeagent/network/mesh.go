@@ -52,7 +52,7 @@ func (g underlay) parts(n names, services []swarm.AssignedService, fits room) []
 		all = append(all, part{name, covered, l})
 	}
 	if slices.ContainsFunc(services, func(s swarm.AssignedService) bool { return publishes(s) && !s.Encrypted }) {
-		add(n.mesh(), false, link{Alias: n.alias("published ports on other nodes"), MTU: fits.tunnel, VNI: meshVNI, Local: g.own, IPv6: g.six})
+		add(n.mesh(), false, link{Alias: n.alias("published ports on other nodes"), MTU: fits.tunnel, VNI: meshVNI, Local: g.local(), IPv6: g.six})
 	}
 	if slices.ContainsFunc(services, publishesEncrypted) {
 		own := netip.AddrPortFrom(meshAddress(g.own.Addr()), g.own.Port())
@@ -119,9 +119,9 @@ func (p part) families() []family {
 // toward is the hop to a node through the mesh.
 func (g underlay) toward(n names, f family, via netip.Addr, covered bool) hop {
 	if covered {
-		return hop{n.covered(), f.meshAddress(via)}
+		return hop{Link: n.covered(), Via: f.meshAddress(via)}
 	}
-	return hop{n.mesh(), f.meshAddress(via)}
+	return hop{Link: n.mesh(), Via: f.meshAddress(via)}
 }
 
 // layMesh adds the mesh to the host, if any port is published on several nodes.
@@ -195,8 +195,10 @@ func (g underlay) returns(n names, host *space, f family, p part, via netip.Addr
 	}
 	if f.name == ip6.name {
 		p.link.Neighbors[back.Via] = meshAddress(via)
-	} else {
+	} else if p.covered {
 		p.link.Stations.Set(back.Via, via)
+	} else {
+		p.link.Stations.Set(back.Via, g.tunnelEnd(via))
 	}
 	host.Routes[route{mark, f.everywhere()}], host.Rules[pick{Mark: mark, IPv6: f.name == ip6.name}] = back, mark
 	host.tableOf(f).Sets["origins"].Elements.Set(p.name+" . "+mac(meshAddress(via)), nft.Mark(int(mark)))

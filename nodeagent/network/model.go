@@ -23,6 +23,7 @@ type space struct {
 	Alone4     bool                              // of the host alone: its kernel has no IPv6
 	Forward6   bool                              // of the host alone: it passes IPv6 on
 	Foreign    map[string]foreign                // of the host alone: links that are not ours
+	Loopback   []netip.Prefix                    // of the host alone: the addresses of lo
 	Routes     map[route]hop                     // of the host alone: to other nodes
 	Rules      map[pick]uint32                   // of the host alone: the routing table for each pick
 	Forwarded  map[netip.AddrPort]netip.AddrPort // of the host alone, and never observed: see forwarder

@@ -165,6 +165,7 @@ func (k *linux) observeLinks(handle *netlink.Handle, space string, s *space) err
 		own := prefixesOf(addresses, a.Index)
 		switch {
 		case a.Name == "lo":
+			s.Loopback = own
 			continue
 		case space == "" && !strings.HasPrefix(a.Alias, k.names.owner()):
 			s.Foreign[a.Name] = foreign{a.MTU, own}

@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -84,10 +85,16 @@ type Network struct {
 	taken        int      // published ports that another program had at the last Set
 	undone       bool     // the last Set failed in part: what differs is nobody else's doing
 
+	underlay        underlay                   // of the last Set
+	relays          map[swarm.NodeID]relayMode // as the probes want them
+	optionalFailure string                     // see setOptionalLinks
+	peersChanged    chan struct{}              // wakes Probe
+
 	ledger *ledger
 
-	reports      sync.Mutex      // guards the rest
-	told         []swarm.NodeKey // see Keys
+	reports      sync.Mutex         // guards the rest
+	told         []swarm.NodeKey    // see Keys
+	paths        []swarm.PathReport // see Paths
 	repairReport repairReport
 	changedBy    string // the program that changed our tables since the last Check
 }
@@ -141,6 +148,8 @@ func Open(ctx context.Context, o Options) (_ *Network, err error) {
 		}
 	}
 	n := &Network{home: home, options: o, names: names{o.Prefix}, log: o.Log, ledger: newLedger(), silenceLimit: silenceLimit}
+	n.peersChanged = make(chan struct{}, 1)
+	n.loadPaths()
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}
@@ -211,7 +220,14 @@ func (n *Network) set(ctx context.Context, cfg Config) (Reached, error) {
 	failed := errors.Join(n.kernel.refresh(ctx, n.kernel.doubtful(), n.want), n.renewKeys(cfg))
 	host := n.kernel.space("")
 	g := readUnderlay(n.names, cfg, n.keys, host, n.around)
-	n.around = g.around
+	g.useRelays(n.relays)
+	if !maps.Equal(g.others, n.underlay.others) {
+		select {
+		case n.peersChanged <- struct{}{}:
+		default:
+		}
+	}
+	n.around, n.underlay = g.around, g
 	cfg.Services = dns.ByID(reachableStarting(attainable(cfg, g), cfg, g))
 	cfg, withheld, err := n.leaveToOthers(cfg)
 	failed = errors.Join(failed, err)
@@ -233,6 +249,7 @@ func (n *Network) set(ctx context.Context, cfg Config) (Reached, error) {
 	// there, and goes when nobody is any more.
 	err = n.setTables(n.want.host.keeping(n.kernel.space("")))
 	if err == nil {
+		n.setOptionalLinks(cfg)
 		failed = errors.Join(failed, n.leave(ctx), n.setLinks(ctx))
 		err = n.setTables(n.want.host)
 	}

@@ -29,6 +29,9 @@ type underlay struct {
 	by         map[netip.Addr]uint64               // the edition by which a node is reached; none means that no conduit leads there
 	self       swarm.AssignedNode
 
+	nat    bool                     // own is translated: see behindNAT
+	relays map[netip.Addr]relayMode // by node
+
 	six     bool   // the mesh carries IPv6, see speaks6
 	api     uint16 // see Options
 	program int    // by which bridges answer for services, see balance; 0 where the containers' tables lead to replicas
@@ -60,6 +63,7 @@ func readUnderlay(n names, cfg Config, own []ownKey, seen *space, last *neighbor
 		}
 	}
 
+	g.nat = behindNAT(g.own.Addr(), seen)
 	g.around = last.next(g.others, cfg.Neighbors)
 	g.member, g.also = g.around.member, neighbors(cfg, g.others)
 	g.matchKeys(cfg, own)
@@ -94,6 +98,9 @@ func (g underlay) room(usual int, host *space) room {
 			}
 		}
 	}
+	if g.nat && !g.alone() {
+		usual = min(usual, internetMTU)
+	}
 	if g.own.Addr().Is4() {
 		return room{usual - overhead4, usual - conduitOverhead4, usual - conduitOverhead4 - overhead4}
 	}
@@ -106,7 +113,7 @@ func (g underlay) room(usual int, host *space) room {
 func (g underlay) tunnel(n names, p plan) link {
 	return link{
 		Kind: "vxlan", Alias: n.alias(string(p.ID) + " on other nodes"), MTU: p.mtu, Master: p.bridge, Up: true,
-		VNI: p.VNI, Local: g.own, Stations: g.member[p.ID], IPv6: p.six.subnet.IsValid(), Neighbors: g.also[p.ID],
+		VNI: p.VNI, Local: g.local(), Stations: g.relayed(g.member[p.ID]), IPv6: p.six.subnet.IsValid(), Neighbors: g.also[p.ID],
 	}
 }
 

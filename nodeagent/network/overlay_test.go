@@ -38,6 +38,7 @@ type cluster struct {
 	wire    string // path of the namespace between the hosts
 	edition uint64 // of the hosts' keys
 	six     bool   // the hosts take containers' traffic at IPv6 addresses
+	public  bool   // or at addresses that the wire translates
 	down    int    // the host that managers hear nothing of; the first never is
 
 	former []swarm.AssignedNode // what the hosts were before their disks were emptied
@@ -147,6 +148,9 @@ func (t *cluster) settle() {
 
 // endAt is where a host takes containers' traffic.
 func (t *cluster) endAt(i int) string {
+	if t.public {
+		return fmt.Sprintf("203.0.113.%d", i+1)
+	}
 	if t.six {
 		return hostAt6(i)
 	}
@@ -158,7 +162,7 @@ func (t *cluster) partOf(host int) Config {
 	part := Config{Node: swarm.NodeID(nodeAt(host)), Nodes: slices.Clone(t.former)}
 	for i := range t.hosts {
 		part.Nodes = append(part.Nodes, swarm.AssignedNode{ID: swarm.NodeID(nodeAt(i)), DataPath: net.JoinHostPort(t.endAt(i), "4789"),
-			Conduit: 51820, Edition: t.edition, Keys: t.hosts[i].network.Keys(), Down: t.down > 0 && t.down == i})
+			Conduit: 51820, Edition: t.edition, Keys: t.hosts[i].network.Keys(), Down: t.down > 0 && t.down == i, Probe: swarm.ProbeSome})
 	}
 	on := map[swarm.NetworkID]bool{}
 	for _, e := range t.config.Endpoints {
@@ -521,6 +525,7 @@ func leaveNothing(t *testing.T, m *cluster) {
 	}
 	m.config = Config{}
 	m.settle()
+	m.run("host", "ip", "link", "del", m.network.names.probeLink()) // it stays while there are other nodes
 	for _, command := range []string{"ip rule", "ip route show table all", "ip -6 rule", "ip -6 route show table all", "ip link"} {
 		if left := m.run("host", strings.Fields(command)...); strings.Contains(left, "gs") || strings.Contains(left, fmt.Sprint(rulePriority)) {
 			t.Errorf("%s shows\n%s", command, left)

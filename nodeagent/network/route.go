@@ -39,6 +39,8 @@ type route struct {
 type hop struct {
 	Link string
 	Via  netip.Addr
+
+	Source netip.Addr // for packets that have none yet; zero lets the kernel choose
 }
 
 // ip is how ip(8) is called for the routes and rules of a family.
@@ -68,6 +70,9 @@ func (p path) to() string {
 	text += " dev " + p.Link
 	if p.Via.IsValid() {
 		text += " onlink"
+	}
+	if p.Source.IsValid() {
+		text += " src " + p.Source.String()
 	}
 	if p.Table != 0 {
 		text += fmt.Sprintf(" table %d", p.Table)

@@ -1,0 +1,58 @@
+package network
+
+import (
+	"maps"
+	"net/netip"
+)
+
+// probeVNI is that of the probe link. The allocator gives it to no network.
+const probeVNI = 1<<24 - 3
+
+// probeLink is the VXLAN link by which the kernel answers other nodes' probes.
+func (n names) probeLink() string { return n.prefix + "probe" }
+
+// layProbeLink adds the probe link. It has the port, source address and guard of the
+// networks' tunnels, and carries ARP only.
+func (g underlay) layProbeLink(n names, host *space, mtu int) {
+	stations := new(stations4)
+	for _, via := range g.others {
+		if via.Is4() == g.own.Addr().Is4() && !via.IsLoopback() {
+			stations.Set(meshAddress(via), via)
+		}
+	}
+	for via := range g.relays {
+		stations.Set(relayAddress(via), relayAddress(via))
+	}
+	if stations.Len() == 0 {
+		return
+	}
+	host.Links[n.probeLink()] = link{
+		Kind: "vxlan", Alias: n.alias("probes of paths on other nodes"), MAC: mac(meshAddress(g.own.Addr())), MTU: mtu, Up: true,
+		VNI: probeVNI, Local: g.local(), Addresses: []netip.Prefix{placeholder}, Stations: stations,
+	}
+	for _, chain := range []string{"input", "forward"} {
+		host.Table.prepend(chain, newRule(named(iifname(), n.probeLink()), drop()))
+	}
+}
+
+// setOptionalLinks sets the links that no container depends on: the probe link, and conduits
+// that only relay. One that fails is left out of the layout until the next Set.
+func (n *Network) setOptionalLinks(cfg Config) {
+	host, failure := n.want.host, ""
+	for _, name := range sorted(host.Links) {
+		l := host.Links[name]
+		if name != n.names.probeLink() && (l.Kind != "wireguard" || encrypts(cfg)) {
+			continue
+		}
+		if err := n.kernel.apply("", diffLink(name, l, n.kernel.space(""))); err != nil {
+			failure += err.Error()
+			delete(host.Links, name)
+			maps.DeleteFunc(host.Routes, func(_ route, h hop) bool { return h.Link == name })
+			_ = n.kernel.apply("", []change{delLink{name}}) // else the next check removes it
+		}
+	}
+	if failure != "" && failure != n.optionalFailure {
+		n.log.Warn("paths to other nodes cannot be probed or relayed", "err", failure)
+	}
+	n.optionalFailure = failure
+}

@@ -1,0 +1,115 @@
+package network
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
+)
+
+// A probe is an ARP probe (RFC 5227 section 2.1.1) for the placeholder address inside a VXLAN
+// packet. The other node's kernel answers it through its probe link, so a daemon that is
+// busy or stopped causes no alarm, and neither do firewall rules against ping or rp_filter.
+
+// probeSockets send probes and receive the replies.
+type probeSockets struct {
+	replies *os.File // packet socket on the probe link
+	out     *net.UDPConn
+	links   map[string]int // indexes of the conduits
+}
+
+// probeReply says who replied: the node with the mesh address from, to this node's mesh or relay address.
+type probeReply struct{ from, to netip.Addr }
+
+func openProbeSockets(host string, n names) (*probeSockets, error) {
+	s := &probeSockets{links: map[string]int{}}
+	err := namespace.Enter(host, func() error {
+		link, err := netlink.LinkByName(n.probeLink())
+		if err != nil {
+			return err
+		}
+		for edition := range uint64(2) {
+			if conduit, err := netlink.LinkByName(n.conduit(edition)); err == nil {
+				s.links[n.conduit(edition)] = conduit.Attrs().Index
+			}
+		}
+		fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+		if err != nil {
+			return err
+		}
+		s.replies = os.NewFile(uintptr(fd), "probe replies")
+		arp := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_ARP))
+		if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: arp, Ifindex: link.Attrs().Index}); err != nil {
+			return err
+		}
+		if s.out, err = net.ListenUDP("udp", nil); err != nil {
+			return err
+		}
+		return s.out.SetReadBuffer(1) // nothing is read from it
+	})
+	if err != nil {
+		s.close()
+		return nil, fmt.Errorf("open probe sockets: %w", err)
+	}
+	return s, nil
+}
+
+func (s *probeSockets) close() {
+	if s == nil {
+		return
+	}
+	_ = s.replies.Close()
+	if s.out != nil {
+		_ = s.out.Close()
+	}
+}
+
+// send sends a datagram from a source address, which may be unspecified, and by a link,
+// unless that is "". One that cannot be sent counts as lost.
+func (s *probeSockets) send(data []byte, from netip.Addr, link string, to netip.AddrPort) {
+	control := unix.PktInfo6(&unix.Inet6Pktinfo{Addr: from.As16()})
+	if from.Is4() {
+		control = unix.PktInfo4(&unix.Inet4Pktinfo{Spec_dst: from.As4(), Ifindex: int32(s.links[link])})
+	}
+	_ = s.out.SetWriteDeadline(time.Now().Add(probeResend)) // packets for hosts that are off wait in the socket's buffer
+	_, _, _ = s.out.WriteMsgUDPAddrPort(data, control, to)
+}
+
+// probePacket is a probe whose reply goes to the station replyTo.
+func probePacket(replyTo netip.Addr) []byte {
+	frame := announcement(must(net.ParseMAC(mac(replyTo))), placeholder.Addr())
+	clear(frame[28:32])                                                         // the sender's IP address
+	header := binary.BigEndian.AppendUint32([]byte{0x08, 0, 0, 0}, probeVNI<<8) // RFC 7348 section 5
+	return append(header, frame...)
+}
+
+// receive calls got for each reply, until it returns false or the deadline has passed.
+func (s *probeSockets) receive(deadline time.Time, got func(probeReply) (more bool)) error {
+	if err := s.replies.SetReadDeadline(deadline); err != nil {
+		return err
+	}
+	frame := make([]byte, 64)
+	for {
+		size, err := s.replies.Read(frame)
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		to, _ := addressOf(frame[0:6])
+		from, _ := addressOf(frame[6:12])
+		const arpReply = 2
+		if size >= 22 && frame[21] == arpReply && !got(probeReply{from, to}) {
+			return nil
+		}
+	}
+}
