@@ -63,6 +63,10 @@ func (n *Network) Watch(ctx context.Context) error {
 		w.watchHost(ctx)
 		return nil
 	})
+	group.Go(func() error {
+		n.watchDocker(ctx)
+		return nil
+	})
 	return group.Wait()
 }
 

@@ -45,13 +45,10 @@ func Firewall(prefix string, dataPort uint16, others []swarm.Port) ([]Finding, e
 		switch *c.Hooknum {
 		case *nftables.ChainHookForward:
 			if closes(c, rules[c.Name]) && !knows(rules, prefix) {
-				all = append(all, Finding{
-					Name: strings.Join([]string{"forward chain", family, c.Table.Name, c.Name}, " "),
-					Text: "drops what it does not know, containers' packets included", Remedy: forwardRemedy(family, c, rules, prefix),
-				})
+				all = append(all, forwardFinding(family, c, rules, prefix))
 			}
 		case *nftables.ChainHookInput:
-			met := arrival{rules: rules, elements: func(set string) []nftables.SetElement {
+			met := arrival{uplink: uplink(), rules: rules, elements: func(set string) []nftables.SetElement {
 				elements, err := conn.GetSetElements(&nftables.Set{Table: c.Table, Name: set})
 				failed = errors.Join(failed, err)
 				return elements
@@ -151,6 +148,15 @@ func about(r *nftables.Rule, key expr.MetaKey, prefix string) bool {
 		slices.Contains([]expr.VerdictKind{expr.VerdictAccept, expr.VerdictGoto, expr.VerdictJump}, v.Kind)
 }
 
+func forwardFinding(family string, c *nftables.Chain, rules map[string][]*nftables.Rule, prefix string) Finding {
+	name := strings.Join([]string{"forward chain", family, c.Table.Name, c.Name}, " ")
+	byPolicyAlone := !closes(&nftables.Chain{}, rules[c.Name])
+	if _, docker := rules[dockerChain]; docker && byPolicyAlone && c.Table.Name == "filter" && c.Name == "FORWARD" {
+		return dockerFinding(name)
+	}
+	return Finding{Name: name, Text: "drops what it does not know, containers' packets included", Remedy: forwardRemedy(family, c, rules, prefix)}
+}
+
 func forwardRemedy(family string, c *nftables.Chain, rules map[string][]*nftables.Rule, prefix string) string {
 	switch programOf(c, rules) {
 	case "firewalld":
@@ -159,8 +165,8 @@ func forwardRemedy(family string, c *nftables.Chain, rules map[string][]*nftable
 		return fmt.Sprintf("ufw route allow in on %s+ && ufw route allow out on %s+", prefix, prefix)
 	}
 	chain := c.Name
-	if _, docker := rules["DOCKER-USER"]; docker {
-		chain = "DOCKER-USER" // Docker leaves it to others
+	if _, docker := rules[dockerChain]; docker {
+		chain = dockerChain // Docker leaves it to others
 	}
 	at := strings.Join([]string{family, c.Table.Name, chain}, " ")
 	return fmt.Sprintf(`nft insert rule %s iifname '"%s*"' accept && nft insert rule %s oifname '"%s*"' accept`, at, prefix, at, prefix)

@@ -34,30 +34,51 @@ type legacyRule struct {
 
 // examineLegacy looks at rules that only the old iptables can list.
 func examineLegacy(prefix string) ([]Finding, error) {
+	const name = "forward chain of iptables-legacy"
+	drops, entries, err := legacyDrops(prefix)
+	switch {
+	case !drops:
+		return nil, err
+	case hasDockerChain(entries):
+		return []Finding{dockerFinding(name)}, nil
+	}
+	return []Finding{{
+		Name: name, Text: "drops what it does not know, containers' packets included",
+		Remedy: fmt.Sprintf("iptables-legacy -I FORWARD -i %s+ -j ACCEPT && iptables-legacy -I FORWARD -o %s+ -j ACCEPT", prefix, prefix),
+	}}, nil
+}
+
+// HasLegacyComment reports whether a rule of iptables-legacy's filter table has the comment.
+func HasLegacyComment(comment string) bool {
+	_, entries, _ := legacyDrops("") // a table that cannot be read has none
+	return bytes.Contains(entries, []byte(comment+"\x00"))
+}
+
+// legacyDrops reports whether the forward chain drops containers' packets, and returns the table's entries.
+func legacyDrops(prefix string) (drops bool, entries []byte, err error) {
 	names, err := os.ReadFile("/proc/thread-self/net/ip_tables_names")
 	if err != nil || !slices.Contains(strings.Fields(string(names)), "filter") {
-		return nil, nil //nolint:nilerr // most kernels have none
+		return false, nil, nil //nolint:nilerr // most kernels have none
 	}
-	rules, policy, err := legacyFilter()
+	entries, last, err := legacyFilter()
 	if err != nil {
-		return nil, fmt.Errorf("read the filter table of iptables-legacy: %w", err)
+		return false, nil, fmt.Errorf("read the filter table of iptables-legacy: %w", err)
+	}
+	rules, policy, err := parseLegacy(entries, last)
+	if err != nil {
+		return false, nil, fmt.Errorf("read the filter table of iptables-legacy: %w", err)
 	}
 	lets := func(link func(legacyRule) string) bool {
 		return slices.ContainsFunc(rules, func(r legacyRule) bool {
 			return r.verdict == legacyAccept && link(r) != "" && strings.HasPrefix(prefix, link(r))
 		})
 	}
-	if policy != legacyDrop || lets(func(r legacyRule) string { return r.in }) && lets(func(r legacyRule) string { return r.out }) {
-		return nil, nil
-	}
-	return []Finding{{
-		Name: "forward chain of iptables-legacy", Text: "drops what it does not know, containers' packets included",
-		Remedy: fmt.Sprintf("iptables-legacy -I FORWARD -i %s+ -j ACCEPT && iptables-legacy -I FORWARD -o %s+ -j ACCEPT", prefix, prefix),
-	}}, nil
+	open := lets(func(r legacyRule) string { return r.in }) && lets(func(r legacyRule) string { return r.out })
+	return policy == legacyDrop && !open, entries, nil
 }
 
-// legacyFilter reads all rules of the filter table, and the forward chain's policy.
-func legacyFilter() (all []legacyRule, policy int32, err error) {
+// legacyFilter reads the entries of the filter table, and the offset of the forward chain's policy.
+func legacyFilter() (entries []byte, last uint32, err error) {
 	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.IPPROTO_RAW)
 	if err != nil {
 		return nil, 0, err
@@ -71,7 +92,7 @@ func legacyFilter() (all []legacyRule, policy int32, err error) {
 		return nil, 0, err
 	}
 	size := binary.NativeEndian.Uint32(info[len(info)-4:])
-	last := binary.NativeEndian.Uint32(info[legacyNameSize+4*(1+5+legacyForward):])
+	last = binary.NativeEndian.Uint32(info[legacyNameSize+4*(1+5+legacyForward):])
 
 	const begin = legacyNameSize + 8 // behind the size, aligned
 	answer := make([]byte, begin+int(size))
@@ -80,7 +101,7 @@ func legacyFilter() (all []legacyRule, policy int32, err error) {
 	if err := askLegacy(socket, legacyEntries, answer); err != nil {
 		return nil, 0, err
 	}
-	return parseLegacy(answer[begin:], last)
+	return answer[begin:], last, nil
 }
 
 func askLegacy(socket, option int, b []byte) error {

@@ -1,0 +1,56 @@
+package doctor
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+)
+
+// dockerChain exists in the filter table wherever Docker manages iptables.
+const dockerChain = "DOCKER-USER"
+
+// DockerDrops returns the FORWARD chains of iptables-nft whose policy drops containers' packets
+// on a host where Docker manages them. Docker sets that policy when it starts.
+func DockerDrops(conn *nftables.Conn, prefix string) ([]*nftables.Chain, error) {
+	var found []*nftables.Chain
+	for _, family := range []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyIPv6} {
+		table := &nftables.Table{Name: "filter", Family: family}
+		var forward *nftables.Chain
+		_, err := conn.ListChain(table, dockerChain)
+		if err == nil {
+			forward, err = conn.ListChain(table, "FORWARD")
+		}
+		if err != nil || forward.Policy == nil || *forward.Policy != nftables.ChainPolicyDrop { // the library does not wrap ENOENT
+			continue
+		}
+		rules, err := conn.GetRules(table, forward)
+		if err != nil {
+			return nil, fmt.Errorf("list rules of chain FORWARD: %w", err)
+		}
+		accepts := func(key expr.MetaKey) bool {
+			return slices.ContainsFunc(rules, func(r *nftables.Rule) bool { return about(r, key, prefix) })
+		}
+		if !accepts(expr.MetaKeyIIFNAME) || !accepts(expr.MetaKeyOIFNAME) {
+			forward.Table = table
+			found = append(found, forward)
+		}
+	}
+	return found, nil
+}
+
+// DockerDropsLegacy is DockerDrops for iptables-legacy, and IPv4 only.
+func DockerDropsLegacy(prefix string) (bool, error) {
+	drops, entries, err := legacyDrops(prefix)
+	return drops && hasDockerChain(entries), err
+}
+
+// hasDockerChain looks for the chain's name in the entries of iptables-legacy.
+func hasDockerChain(entries []byte) bool { return bytes.Contains(entries, []byte(dockerChain+"\x00")) }
+
+// dockerFinding is about a policy that the daemon overrides.
+func dockerFinding(name string) Finding {
+	return Finding{Name: name, OK: true, Text: "Docker's policy drops containers' packets; the daemon adds rules that accept them while the machine is in a cluster"}
+}
