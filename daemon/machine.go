@@ -17,6 +17,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
+	"github.com/gitswarm/gitswarm/nodeagent/network/addresses"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -98,8 +99,13 @@ func describe(links *network.Network, offer Offer) swarm.NodeDescription {
 	if links != nil {
 		busy, _ = links.Listening() // a machine that can't tell has none to refuse
 	}
+	var routes []string
+	for _, route := range hostRoutes() {
+		routes = append(routes, route.String())
+	}
 	return swarm.NodeDescription{
-		Hostname: hostname, OS: goruntime.GOOS, Arch: goruntime.GOARCH, Build: build.Name(), BusyPorts: busy, Level: store.Level,
+		HostRoutes: routes,
+		Hostname:   hostname, OS: goruntime.GOOS, Arch: goruntime.GOARCH, Build: build.Name(), BusyPorts: busy, Level: store.Level,
 		Labels: offer.Labels, Resources: swarm.Resources{NanoCPUs: int64(goruntime.NumCPU()) * 1e9, Memory: totalMemory(), Generic: offer.Generic},
 	}
 }
@@ -112,14 +118,20 @@ func totalMemory() int64 {
 	return int64(info.Totalram) * int64(info.Unit)
 }
 
-// hostRoutes are the machine's own addresses: no network may shadow them.
+// hostRoutes are the destinations that this machine reaches; none if they cannot be listed.
 func hostRoutes() []netip.Prefix {
-	addresses, err := net.InterfaceAddrs()
+	routes, _ := addresses.HostRoutes()
+	return routes
+}
+
+// hostSubnets are those of the machine's own addresses: no network may shadow them.
+func hostSubnets() []netip.Prefix {
+	all, err := net.InterfaceAddrs()
 	if err != nil {
 		return nil
 	}
 	var routes []netip.Prefix
-	for _, address := range addresses {
+	for _, address := range all {
 		prefix, err := netip.ParsePrefix(address.String())
 		if err == nil && !prefix.Addr().IsLoopback() && !prefix.Addr().IsLinkLocalUnicast() {
 			routes = append(routes, prefix.Masked())
