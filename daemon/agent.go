@@ -144,6 +144,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 			description.Address, description.DataPath, description.Keys = now.place.Advertise, now.place.dataPath(), links.Keys()
 			description.BusyPorts = slices.DeleteFunc(description.BusyPorts, routes.Holds)
 			description.Repair, description.LowSpace = links.Repair(), doctor.LowSpace(d.config.DataDir)
+			description.Paths = links.Paths()
 			return description
 		},
 		Boot:     filepath.Join(d.config.RunDir, "instance"),
@@ -157,6 +158,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	running, together := errgroup.WithContext(ctx)
 	running.Go(func() error { return agent.Run(together) })
 	running.Go(func() error { return links.Watch(together) })
+	running.Go(func() error { return links.Probe(together, agent.Redescribe) })
 	running.Go(func() error { return requests.Keep(together, routes.Access) })
 	running.Go(func() error { return endLostConnections(together, d.config.Log, links) })
 	running.Go(func() error { return d.followTrust(together, now) })

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/nodeagent/router"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -64,6 +65,7 @@ var (
 	runtimes = figure("stacks_running", "stacks by how they run, as `gitswarm status` says", "runtime")
 	audited  = figure("stacks_audited", "stacks that offend against a rule whose effect is audit", "rule")
 	replicas = figure("service_replicas", "replicas of a service by state: healthy, and wanted", "service", "state")
+	netPaths = figure("network_paths", "paths between nodes that do not work as configured, by state: blocked, relayed, unknown", "state")
 	leads    = figure("leader", "1 at the manager that leads, 0 at the others")
 
 	connections = figure("network_connections_total", "connections that others began to a service's containers on this machine", "service", "network")
@@ -81,7 +83,7 @@ func figure(name, help string, labels ...string) *prometheus.Desc {
 
 // Describe implements prometheus.Collector.
 func (m meters) Describe(to chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{nodesIn, tasksIn, stacksIn, runtimes, audited, replicas, leads, connections, received, sent, dropped, refused, queries, failures} {
+	for _, desc := range []*prometheus.Desc{nodesIn, tasksIn, stacksIn, runtimes, audited, replicas, netPaths, leads, connections, received, sent, dropped, refused, queries, failures} {
 		to <- desc
 	}
 	describeRoutes(to)
@@ -161,7 +163,11 @@ func (m meters) ofCluster(to chan<- prometheus.Metric) {
 			}
 		}
 	}
-	for desc, counts := range map[*prometheus.Desc]map[string]int{nodesIn: nodes, tasksIn: tasks, stacksIn: stacks, audited: offending} {
+	paths := noneIn(string(swarm.PathBlocked), string(swarm.PathRelayed), string(swarm.PathUnknown))
+	for _, path := range status.NetworkPaths(view.Nodes()) {
+		paths[string(path.State)]++
+	}
+	for desc, counts := range map[*prometheus.Desc]map[string]int{netPaths: paths, nodesIn: nodes, tasksIn: tasks, stacksIn: stacks, audited: offending} {
 		for label, n := range counts {
 			to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(n), label)
 		}

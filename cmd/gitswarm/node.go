@@ -191,6 +191,7 @@ func writeNodeFacts(a *cli.App, node api.Node) {
 	for _, fact := range [][2]string{
 		{"labels", cli.LabelsText(node.Labels)}, {"engine labels", cli.LabelsText(node.EngineLabels)},
 		{"generic", strings.Join(node.Generic, ", ")}, {"data path", node.DataPath},
+		{"paths", strings.Join(node.Paths, "\n         ")},
 		{"no host names", strings.Join(node.NoHosts, "\n                 ")},
 	} {
 		if fact[1] != "" {

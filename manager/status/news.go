@@ -94,6 +94,9 @@ func newsText(stack Stack) string {
 	text := map[Runtime]string{
 		RuntimeHealthy: "became healthy again", RuntimeDegraded: "lost replicas: ", RuntimeDown: "went down: ",
 	}[stack.Runtime]
+	if stack.Runtime == RuntimeDegraded && stack.Replicas.Well == stack.Replicas.Of { // a network path is blocked
+		text = "became degraded: "
+	}
 	if strings.HasSuffix(text, ": ") {
 		text += downProblem(stack).Text
 	}

@@ -28,6 +28,7 @@ type Node struct {
 	Generic      []string          `json:"generic,omitempty" doc:"resources of its own kinds, as gpu=2"`
 	DataPath     string            `json:"dataPath,omitempty" doc:"address for containers' traffic"`
 	NoHosts      []string          `json:"noHosts,omitempty" doc:"ports at which it should answer host names, and does not, with who has them"`
+	Paths        []string          `json:"paths,omitempty" doc:"to other nodes, where container traffic does not pass as configured"`
 	Leader       bool              `json:"leader,omitempty" doc:"of the managers"`
 	Tasks        int               `json:"tasks" doc:"that it runs"`
 	MustStop     []string          `json:"mustStop,omitempty" doc:"replicas that would stop if the node were drained, for no other can take them; of a single node alone"`
@@ -44,10 +45,10 @@ func (s Snapshot) NodesOf(leader swarm.NodeID) []Node {
 			}
 		}
 	}
-	nodes := []Node{}
+	nodes, paths := []Node{}, NetworkPaths(s.Nodes)
 	for _, node := range s.Nodes {
 		view := nodeOf(node, running[node.ID])
-		view.Leader = node.ID == leader
+		view.Leader, view.Paths = node.ID == leader, s.pathsOf(node.ID, paths)
 		nodes = append(nodes, view)
 	}
 	return nodes

@@ -17,6 +17,8 @@ var kindOrder = []string{"NODE", "GIT", "FAIL", "DENY", "DOWN", "ASK", "WAIT", "
 func (s Snapshot) problems(stacks []Stack) []Problem {
 	found := slices.Concat(
 		nodeProblems{s}.all(),
+		s.pathProblems(),
+		s.overlapProblems(),
 		s.sourceProblems(),
 		s.stackProblems(stacks),
 		s.closedRouteProblems(),

@@ -23,6 +23,8 @@ type tally struct {
 	waits []string // what a wait still waits for: nothing once the service is as it must be
 	final bool     // some of it will not come by itself
 
+	probing bool // a path between nodes that its traffic needs has begun to lose probes
+
 	restarted bool // a task replaced one that failed a moment ago
 }
 
@@ -47,6 +49,8 @@ func (t tally) runtime() Runtime {
 	switch {
 	case t.healthy >= t.floor && t.unreachable != "":
 		return RuntimeDegraded
+	case t.healthy >= t.floor && t.probing:
+		return RuntimeUnknown
 	case t.healthy >= t.floor:
 		return RuntimeHealthy
 	case t.healthy+t.unseen >= t.floor:
@@ -92,6 +96,7 @@ func (s Snapshot) count(r swarm.StackRecord, service swarm.Service, tasks []swar
 		sum.waits = append(sum.waits, why)
 	}
 	sum.message = FirstFew(missing)
+	s.judgePaths(&sum, r, service, tasks)
 	return sum
 }
 

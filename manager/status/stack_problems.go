@@ -211,6 +211,9 @@ func downProblem(stack Stack) Problem {
 		}
 		if len(texts) == 0 {
 			command = "gitswarm logs " + service.ID
+			if service.Replicas.Well >= service.Replicas.Of { // a network path is blocked
+				command = "gitswarm status"
+			}
 		}
 		texts = append(texts, text)
 	}

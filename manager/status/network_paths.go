@@ -1,0 +1,223 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// NetworkPath is a path between two nodes that does not work as configured.
+type NetworkPath struct {
+	From, To swarm.NodeID // From < To: probes need both directions
+	swarm.PathReport
+}
+
+// NetworkPaths lists what the nodes report, each path once and in its worst state. Reports
+// about a node that is not ready, or from one, are left out: that node is the problem.
+func NetworkPaths(nodes []swarm.Node) []NetworkPath {
+	var all []NetworkPath
+	var ready map[swarm.NodeID]bool
+	for i := range nodes {
+		node := &nodes[i]
+		if len(node.Description.Paths) == 0 || node.State != swarm.NodeReady {
+			continue
+		}
+		if ready == nil {
+			ready = map[swarm.NodeID]bool{}
+			for j := range nodes {
+				ready[nodes[j].ID] = nodes[j].State == swarm.NodeReady
+			}
+		}
+		for _, report := range node.Description.Paths {
+			if ready[report.Node] {
+				all = append(all, NetworkPath{min(node.ID, report.Node), max(node.ID, report.Node), report})
+			}
+		}
+	}
+	samePath := func(a, b NetworkPath) int {
+		return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To), number(a.Encrypted)-number(b.Encrypted))
+	}
+	slices.SortStableFunc(all, func(a, b NetworkPath) int { return cmp.Or(samePath(a, b), pathBadness(b.State)-pathBadness(a.State)) })
+	return slices.CompactFunc(all, func(a, b NetworkPath) bool { return samePath(a, b) == 0 })
+}
+
+func pathBadness(state swarm.PathState) int {
+	return slices.Index([]swarm.PathState{swarm.PathUnknown, swarm.PathBlocked}, state) + 1
+}
+
+// pathProblems names the blocked paths. One line stands for all paths of the node that has the most.
+func (s Snapshot) pathProblems() []Problem {
+	blocked := slices.DeleteFunc(NetworkPaths(s.Nodes), func(p NetworkPath) bool { return p.State != swarm.PathBlocked })
+	if len(blocked) == 0 {
+		return nil
+	}
+	degree, nodes := map[swarm.NodeID]int{}, map[swarm.NodeID]swarm.Node{}
+	for _, path := range blocked {
+		degree[path.From]++
+		degree[path.To]++
+	}
+	for _, node := range s.Nodes {
+		nodes[node.ID] = node
+	}
+	type line struct{ node, text string }
+	peers := map[line][]string{}
+	for _, path := range blocked {
+		node, peer := nodes[path.From], nodes[path.To]
+		if cmp.Or(degree[peer.ID]-degree[node.ID], peer.Joined.Compare(node.Joined)) > 0 {
+			node, peer = peer, node
+		}
+		at := line{s.Hostname(node.ID), blockedText(path, node, peer)}
+		peers[at] = append(peers[at], s.Hostname(peer.ID))
+	}
+	var found []Problem
+	for at, names := range peers {
+		slices.Sort(names)
+		text := fmt.Sprintf("exchanges no container traffic with %s: %s", strings.ReplaceAll(FirstFew(names), ";", ","), at.text)
+		found = append(found, Problem{Kind: "NODE", Subject: at.node, Text: text, Command: "gitswarm node inspect " + at.node})
+	}
+	slices.SortFunc(found, func(a, b Problem) int { return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Text, b.Text)) })
+	return found
+}
+
+// blockedText says why a path is blocked, and what to do.
+func blockedText(path NetworkPath, a, b swarm.Node) string {
+	switch {
+	case strings.Contains(a.Description.DataPath, ":") != strings.Contains(b.Description.DataPath, ":"):
+		return "one advertises IPv4 and the other IPv6. Give --data-path addresses of one family"
+	case path.Encrypted:
+		return fmt.Sprintf("WireGuard packets of encrypted networks are lost. Open %d/udp between the nodes in every firewall", path.Port)
+	}
+	return fmt.Sprintf("VXLAN packets are lost. Open %d/udp between the nodes in every firewall", path.Port)
+}
+
+// judgePaths adds to a service's tally the worst path that its traffic needs. Replicas
+// that other nodes cannot reach are not serving, however healthy they are.
+func (s Snapshot) judgePaths(sum *tally, r swarm.StackRecord, service swarm.Service, tasks []swarm.Task) {
+	paths := slices.DeleteFunc(NetworkPaths(s.Nodes), func(p NetworkPath) bool { return pathBadness(p.State) == 0 })
+	if len(paths) == 0 {
+		return
+	}
+	needs := s.pathsNeeded(r, service, tasks)
+	if paths = slices.DeleteFunc(paths, func(p NetworkPath) bool { return !needs(p) }); len(paths) == 0 {
+		return
+	}
+	worst := slices.MaxFunc(paths, func(a, b NetworkPath) int { return pathBadness(a.State) - pathBadness(b.State) })
+	between := fmt.Sprintf("%d/udp between %s and %s", worst.Port, s.Hostname(worst.From), s.Hostname(worst.To))
+	text := service.Name + ": " + between + " is being probed"
+	if sum.probing = worst.State != swarm.PathBlocked; !sum.probing {
+		text = service.Name + ": " + between + " is blocked"
+		sum.unreachable, sum.final = text, true // it explains the other reasons
+	}
+	sum.waits = append(sum.waits, text)
+}
+
+// pathsNeeded returns whether a service needs a path: to another container of its stack on a
+// common network, or from any node if it has published ports or routes.
+func (s Snapshot) pathsNeeded(r swarm.StackRecord, service swarm.Service, tasks []swarm.Task) func(NetworkPath) bool {
+	encrypted := map[swarm.NetworkID]bool{}
+	if content, _ := s.ContentOf(Target(r)); content != nil {
+		for _, network := range content.Networks {
+			encrypted[swarm.NewNetworkID(r.Name, network.Name)] = network.Encrypted
+		}
+	}
+	for _, network := range s.Networks {
+		encrypted[network.ID] = network.Encrypted
+	}
+
+	id := swarm.NewServiceID(r.Name, service.Name)
+	own, all := map[swarm.NodeID][]swarm.NetworkID{}, map[swarm.NodeID][]swarm.NetworkID{}
+	ingress, ingressEncrypted := len(service.Ports)+len(service.Routes) > 0, false
+	for _, task := range tasks {
+		if !task.Status.State.Running() {
+			continue
+		}
+		for _, address := range task.Addresses {
+			all[task.Node] = append(all[task.Node], address.Network)
+			if task.Service == id {
+				own[task.Node] = append(own[task.Node], address.Network)
+				ingressEncrypted = ingressEncrypted || encrypted[address.Network]
+			}
+		}
+	}
+	return func(p NetworkPath) bool {
+		reaches := func(here, there swarm.NodeID) bool {
+			return slices.ContainsFunc(own[here], func(network swarm.NetworkID) bool {
+				return ingress && ingressEncrypted == p.Encrypted || encrypted[network] == p.Encrypted && slices.Contains(all[there], network)
+			})
+		}
+		return reaches(p.From, p.To) || reaches(p.To, p.From)
+	}
+}
+
+// pathsOf describes a node's paths that do not work as configured: "w2: 4789/udp is blocked".
+func (s Snapshot) pathsOf(node swarm.NodeID, paths []NetworkPath) []string {
+	texts := map[swarm.PathState]string{
+		swarm.PathUnknown: "is being probed", swarm.PathBlocked: "is blocked", swarm.PathRelayed: "is blocked; WireGuard carries the traffic instead",
+	}
+	var found []string
+	for _, path := range paths {
+		if peer, is := map[swarm.NodeID]swarm.NodeID{path.From: path.To, path.To: path.From}[node]; is {
+			found = append(found, fmt.Sprintf("%s: %d/udp %s", s.Hostname(peer), path.Port, texts[path.State]))
+		}
+	}
+	return found
+}
+
+// overlapProblems names the networks that hide routes, gateways or resolvers of nodes: one line for each route.
+func (s Snapshot) overlapProblems() []Problem {
+	type subnet struct {
+		netip.Prefix
+		network swarm.NetworkID
+	}
+	var subnets []subnet // they do not overlap each other
+	for _, network := range s.Networks {
+		if prefix, err := netip.ParsePrefix(network.Subnet); err == nil {
+			subnets = append(subnets, subnet{prefix, network.ID})
+		}
+	}
+	slices.SortFunc(subnets, func(a, b subnet) int { return a.Addr().Compare(b.Addr()) })
+	nodes := map[string][]swarm.NodeID{} // by route
+	for _, node := range s.Nodes {
+		for _, route := range node.Description.HostRoutes {
+			if node.State != swarm.NodeDown {
+				nodes[route] = append(nodes[route], node.ID)
+			}
+		}
+	}
+
+	var found []Problem
+	for _, text := range slices.Sorted(maps.Keys(nodes)) {
+		route, err := netip.ParsePrefix(text)
+		if err != nil {
+			continue
+		}
+		at, _ := slices.BinarySearchFunc(subnets, route.Addr(), func(s subnet, a netip.Addr) int { return s.Addr().Compare(a) })
+		if at > 0 && subnets[at-1].Overlaps(route) {
+			at--
+		}
+		var hiding []string
+		for ; at < len(subnets) && subnets[at].Overlaps(route); at++ {
+			hiding = append(hiding, fmt.Sprintf("%s (%s)", subnets[at].network, subnets[at].Prefix))
+		}
+		if len(hiding) == 0 {
+			continue
+		}
+		what := "its route to " + text
+		if route.IsSingleIP() {
+			what = "its gateway, DNS server or address " + route.Addr().String()
+		}
+		if more := len(nodes[text]) - 1; more > 0 {
+			what += fmt.Sprintf(" (also on %d more)", more)
+		}
+		found = append(found, Problem{
+			Kind: "NODE", Subject: s.Hostname(nodes[text][0]), Command: "gitswarm network ls",
+			Text: fmt.Sprintf("%s overlaps network %s, which hides those addresses. Rename the network to give it a new subnet", what, FirstFew(hiding)),
+		})
+	}
+	return found
+}
