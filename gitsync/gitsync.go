@@ -65,6 +65,7 @@ type Commit struct {
 	Tree      *Tree
 	Parents   []string // ids of the commits that it followed
 	Raw       []byte   // as git keeps it, with its signature; nil for a folder
+	Tag       []byte   // the annotated tag that the source follows, likewise; nil for any other ref
 }
 
 // New returns a Syncer that keeps its objects below c.Dir.

@@ -38,7 +38,8 @@ type local struct {
 	folder  string      // that holds HEAD and objects; empty until it was found
 	found   os.FileInfo // of folder: another one is another repository
 	objects *objects
-	last    *Tree // the tree that was last found whole
+	last    *Tree         // the tree that was last found whole
+	lastRef plumbing.Hash // what the ref named then: a tag can be signed without moving
 }
 
 func newLocal(path, branch string, log *slog.Logger) *local {
@@ -93,11 +94,11 @@ func (l *local) read(ctx context.Context, known swarm.Revision) (commit *Commit,
 	if err := l.open(); err != nil {
 		return nil, err
 	}
-	branch, id, err := l.tip()
+	branch, ref, id, err := l.tip()
 	if err != nil {
 		return nil, err
 	}
-	if swarm.NewRevision(branch, id.String()) == known && l.last != nil {
+	if swarm.NewRevision(branch, id.String()) == known && l.last != nil && ref == l.lastRef {
 		return nil, nil
 	}
 
@@ -107,7 +108,8 @@ func (l *local) read(ctx context.Context, known swarm.Revision) (commit *Commit,
 	if err := commit.Tree.check(ctx, l.last); err != nil {
 		return nil, err
 	}
-	l.last = commit.Tree
+	commit.Tag = l.objects.tag(ref, id)
+	l.last, l.lastRef = commit.Tree, ref
 	return commit, nil
 }
 
@@ -132,8 +134,8 @@ func (l *local) open() error {
 }
 
 // tip reads where the branch or tag is; an empty name asks for the branch that
-// HEAD names.
-func (l *local) tip() (string, plumbing.Hash, error) {
+// HEAD names. ref differs from commit for an annotated tag.
+func (l *local) tip() (branch string, ref, commit plumbing.Hash, err error) {
 	l.objects.mu.Lock()
 	defer l.objects.mu.Unlock()
 
@@ -141,21 +143,21 @@ func (l *local) tip() (string, plumbing.Hash, error) {
 	for _, name := range names {
 		last, id, err := l.follow(name)
 		if err == nil {
-			id, err = l.objects.peel(id)
-			return shortRef(last), id, err
+			commit, err = l.objects.peel(id)
+			return shortRef(last), id, commit, err
 		}
 		if !errors.Is(err, plumbing.ErrReferenceNotFound) {
-			return "", plumbing.ZeroHash, fmt.Errorf("read %s: %w: %s", last, err, localRemedy)
+			return "", ref, commit, fmt.Errorf("read %s: %w: %s", last, err, localRemedy)
 		}
 		names[0] = last // what HEAD names may be missing
 	}
 	if plumbing.IsHash(l.branch) {
 		l.objects.git.Reindex()
 		if id := plumbing.NewHash(l.branch); l.objects.git.HasEncodedObject(id) == nil {
-			return byItself, id, nil
+			return byItself, id, id, nil
 		}
 	}
-	return "", plumbing.ZeroHash, l.noBranch(names[0])
+	return "", ref, commit, l.noBranch(names[0])
 }
 
 // follow reads a ref, and those that symbolic ones name.

@@ -50,6 +50,30 @@ func advertised(adv *packp.AdvRefs, names []plumbing.ReferenceName) (plumbing.Re
 	return "", plumbing.ZeroHash, false
 }
 
+// advertisedTag returns the annotated tag that a source's branch names, or the zero hash.
+func advertisedTag(adv *packp.AdvRefs, branch string) plumbing.Hash {
+	name, _, _ := advertised(adv, refNames(branch))
+	if _, annotated := adv.Peeled[string(name)]; !annotated {
+		return plumbing.ZeroHash
+	}
+	return adv.References[string(name)]
+}
+
+// tag returns the annotated tag id, or nil if it is missing or does not lead to commit.
+// A server's word on that is not enough: the tag's signature vouches for the commit.
+func (o *objects) tag(id, commit plumbing.Hash) []byte {
+	if id.IsZero() || id == commit {
+		return nil
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if target, err := o.peel(id); err != nil || target != commit {
+		return nil
+	}
+	tag, _ := o.load(plumbing.TagObject, id, maxCommit) // peel has just read it
+	return tag
+}
+
 // asked is the object by which a server gives a commit. It need not give one that
 // only an annotated tag leads to, but gives the tag, and the commit with it.
 func asked(adv *packp.AdvRefs, commit plumbing.Hash) plumbing.Hash {

@@ -1,6 +1,7 @@
 package gitsync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ type remote struct {
 	dial    func(ctx context.Context) (session, error)
 	idle    func() // lets go of connections
 
+	lastTag plumbing.Hash // of the commit that was last returned: a tag can be signed without moving
 	refused plumbing.Hash // the commit that was last found unfit, and why
 	because error
 }
@@ -107,12 +109,19 @@ func (r *remote) sync(ctx context.Context, known swarm.Revision, again bool) (co
 
 // advance gives the commit that the branch names, unless it is known.
 func (r *remote) advance(ctx context.Context, with session, adv *packp.AdvRefs, branch string, tip plumbing.Hash, known swarm.Revision, again bool) (*Commit, error) {
+	tag := advertisedTag(adv, r.branch)
+	withTag := func(commit *Commit, err error) (*Commit, error) {
+		if err == nil {
+			commit.Tag, r.lastTag = r.store.objects.tag(tag, tip), tag
+		}
+		return commit, err
+	}
 	whole := tip == r.store.head
 	switch {
-	case whole && swarm.NewRevision(branch, tip.String()) == known:
+	case whole && swarm.NewRevision(branch, tip.String()) == known && tag == r.lastTag:
 		return nil, nil
-	case whole:
-		return r.store.objects.commit(branch, tip)
+	case whole && (tag.IsZero() || r.store.objects.tag(tag, tip) != nil):
+		return withTag(r.store.objects.commit(branch, tip))
 	case tip == r.refused && !again:
 		return nil, r.because // it would be the same again
 	}
@@ -123,7 +132,7 @@ func (r *remote) advance(ctx context.Context, with session, adv *packp.AdvRefs, 
 		r.refused, r.because = tip, answered{err}
 		return nil, r.because
 	}
-	return commit, err
+	return withTag(commit, err)
 }
 
 // fetch gets what is missing of a commit or, if that does not give a whole
@@ -149,7 +158,7 @@ func (r *remote) fetch(ctx context.Context, with session, adv *packp.AdvRefs, br
 }
 
 func (r *remote) receive(ctx context.Context, with session, adv *packp.AdvRefs, branch string, tip, have plumbing.Hash) (*Commit, error) {
-	request, text, err := fetchRequest(adv, asked(adv, tip), have)
+	request, text, err := fetchRequest(adv, cmp.Or(advertisedTag(adv, r.branch), asked(adv, tip)), have)
 	if err != nil {
 		return nil, err
 	}

@@ -126,7 +126,7 @@ func (a *accepter) find(source swarm.Source, from *gitsync.Commit) (gitsync.Disc
 	cluster, _ := a.store.View().Cluster()
 	found, err := gitsync.Discovered{}, error(nil)
 	if from.Revision != source.Status.Head { // else it was taken before
-		err = signature.CheckCommit(cluster.Settings.CommitSigners, from.Raw, a.now())
+		err = signature.CheckRef(cluster.Settings.CommitSigners, from.Raw, from.Tag, a.now())
 	}
 	if err == nil {
 		found, err = gitsync.Discover(from.Tree, search(a.store.View(), source))

@@ -1,21 +1,20 @@
-// Package signature decides whether a commit is signed by somebody whom the cluster
-// trusts: with an SSH key or with OpenPGP, as git does both. It reads no clock, and does
-// not look at who a commit says that it is from.
+// Package signature verifies that a commit or a tag is signed by a trusted SSH or OpenPGP
+// key, as git does. It reads no clock, and ignores the author and the date that the signed
+// object claims.
 package signature
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/ProtonMail/go-crypto/openpgp"
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 	"github.com/hiddeco/sshsig"
-	"golang.org/x/crypto/ssh"
 )
 
 const (
@@ -25,99 +24,60 @@ const (
 
 // Signers are those whom a cluster trusts.
 type Signers struct {
-	people []person
+	people []allowedSigner
 	keys   openpgp.EntityList
 }
 
-// person is a line of an allowed_signers file, see ssh-keygen(1).
-type person struct {
-	name          string
-	key           ssh.PublicKey
-	after, before time.Time // when the key counts; zero means always
-}
-
 // Parse reads an allowed_signers file of OpenSSH, armored public keys of OpenPGP, or
-// both in one text.
+// both in one text. It returns the first error together with the signers of all valid
+// lines, which are those that OpenSSH would use.
 func Parse(text string) (*Signers, error) {
 	s := &Signers{}
+	var first error
+	text = strings.TrimPrefix(text, "\ufeff")
 	for number := 1; text != ""; {
-		if block, ok := strings.CutPrefix(text, pgpBegin); ok {
-			armored, rest, closed := strings.Cut(block, pgpEnd)
-			if !closed {
-				return nil, fmt.Errorf("line %d: the OpenPGP key has no end", number)
+		entry, rest, _ := strings.Cut(text, "\n")
+		var err error
+		switch line := strings.Trim(entry, whitespace); {
+		case strings.HasPrefix(line, pgpBegin):
+			var closed bool
+			if entry, rest, closed = strings.Cut(text, pgpEnd); closed {
+				err = s.addPGP(entry + pgpEnd)
+			} else {
+				err = errors.New("the OpenPGP key has no end")
 			}
-			keys, err := openpgp.ReadArmoredKeyRing(strings.NewReader(pgpBegin + armored + pgpEnd))
-			if err != nil {
-				return nil, fmt.Errorf("line %d: read OpenPGP key: %w", number, err)
+			entry = strings.TrimSuffix(entry, "\n") // rest begins on the block's last line
+		case line != "" && line[0] != '#':
+			var signer allowedSigner
+			if signer, err = parseAllowedSigner(line); err == nil {
+				s.people = append(s.people, signer)
 			}
-			s.keys = append(s.keys, keys...)
-			number, text = number+strings.Count(armored, "\n"), rest
-			continue
 		}
-		line, rest, _ := strings.Cut(text, "\n")
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
-			p, err := parsePerson(line)
-			if err != nil {
-				return nil, fmt.Errorf("line %d: %w", number, err)
-			}
-			s.people = append(s.people, p)
+		if err != nil && first == nil {
+			first = fmt.Errorf("line %d: %w", number, err)
 		}
-		number, text = number+1, rest
+		number, text = number+1+strings.Count(entry, "\n"), rest
 	}
-	if len(s.people) == 0 && len(s.keys) == 0 {
-		return nil, errors.New("it names nobody: write lines as `ana@example.org ssh-ed25519 AAAA…`, or export keys with gpg --armor --export")
+	if first == nil && len(s.people) == 0 && len(s.keys) == 0 {
+		first = errors.New("it names nobody: write lines as `ana@example.org ssh-ed25519 AAAA…`, or export keys with gpg --armor --export")
 	}
-	return s, nil
+	return s, first
 }
 
-func parsePerson(line string) (person, error) {
-	name, key, _ := strings.Cut(line, " ")
-	parsed, _, options, _, err := ssh.ParseAuthorizedKey([]byte(strings.TrimSpace(key)))
+func (s *Signers) addPGP(armored string) error {
+	keys, err := openpgp.ReadArmoredKeyRing(strings.NewReader(armored))
 	if err != nil {
-		return person{}, errors.New("it is no key: write NAME, the key's type and the key, as in an allowed_signers file of OpenSSH")
+		return fmt.Errorf("read OpenPGP key: %w", err)
 	}
-	p := person{name: strings.Trim(name, `"`), key: parsed}
-	for _, option := range options {
-		what, value, _ := strings.Cut(option, "=")
-		value = strings.Trim(value, `"`)
-		switch strings.ToLower(what) {
-		case "valid-after":
-			p.after, err = parseTime(value)
-		case "valid-before":
-			p.before, err = parseTime(value)
-		case "namespaces":
-			if !slices.Contains(strings.Split(value, ","), namespace) {
-				p.before = time.Unix(1, 0) // it never counts for commits
-			}
-		default:
-			err = fmt.Errorf("option %s is not supported", what)
-		}
-		if err != nil {
-			return p, err
-		}
-	}
-	return p, nil
-}
-
-// parseTime reads YYYYMMDD[HHMM[SS]][Z]; without the Z it is taken as UTC as well.
-func parseTime(text string) (time.Time, error) {
-	const layout = "20060102150405"
-	digits := strings.TrimSuffix(text, "Z")
-	if len(digits) > len(layout) {
-		return time.Time{}, fmt.Errorf("%q is no time: write YYYYMMDD", text)
-	}
-	t, err := time.Parse(layout[:len(digits)], digits)
-	if err != nil {
-		return t, fmt.Errorf("%q is no time: write YYYYMMDD", text)
-	}
-	return t, nil
+	s.keys = append(s.keys, keys...)
+	return nil
 }
 
 // Names are those of the signers.
 func (s *Signers) Names() []string {
 	var names []string
 	for _, p := range s.people {
-		names = append(names, p.name)
+		names = append(names, p.principals)
 	}
 	for _, key := range s.keys {
 		names = append(names, pgpName(key))
@@ -134,23 +94,43 @@ func pgpName(key *openpgp.Entity) string {
 
 // CheckCommit is Check by the text of signers; an empty one takes all commits.
 func CheckCommit(signers string, commit []byte, now time.Time) error {
+	return CheckRef(signers, commit, nil, now)
+}
+
+// CheckRef is CheckCommit for a commit that may be named by an annotated tag: a valid
+// signature on either is enough. The caller has verified that the tag leads to the commit.
+func CheckRef(signers string, commit, tag []byte, now time.Time) error {
 	if signers == "" {
 		return nil
 	}
-	s, err := Parse(signers)
-	if err != nil {
-		return fmt.Errorf("read the signers of commits: %w", err)
+	s, invalid := Parse(signers) // an earlier release may have stored lines that are invalid now
+	err := s.Check(commit, now)
+	if err == nil {
+		return nil
 	}
-	if err := s.Check(commit, now); err != nil {
-		return fmt.Errorf("%w: have one of %s sign a commit, or change who may: gitswarm cluster set --commit-signers FILE", err, strings.Join(s.Names(), ", "))
+	object := "a commit"
+	if tag != nil {
+		signature, signed := splitTag(tag)
+		tagErr := s.verify(signature, signed, now)
+		if tagErr == nil {
+			return nil
+		}
+		object, err = "the tag or the commit", fmt.Errorf("the tag: %w; its commit: %w", tagErr, err)
 	}
-	return nil
+	if invalid != nil {
+		return fmt.Errorf("%w; the list of signers is invalid (%w): correct it with gitswarm cluster set --commit-signers FILE", err, invalid)
+	}
+	return fmt.Errorf("%w: have one of %s sign %s, or change who may: gitswarm cluster set --commit-signers FILE", err, strings.Join(s.Names(), ", "), object)
 }
 
 // Check refuses a commit, as git keeps it, that none of them has signed, or that was
 // changed since.
 func (s *Signers) Check(commit []byte, now time.Time) error {
 	signature, signed := split(commit)
+	return s.verify(signature, signed, now)
+}
+
+func (s *Signers) verify(signature string, signed []byte, now time.Time) error {
 	switch {
 	case signature == "":
 		return errors.New("it is not signed")
@@ -171,20 +151,35 @@ func (s *Signers) checkSSH(text string, signed []byte, now time.Time) error {
 	if err != nil {
 		return fmt.Errorf("read its SSH signature: %w", err)
 	}
-	key := signature.PublicKey.Marshal()
+	key := signature.PublicKey
+	var refused error // several lines may list one key, and any of them may permit it
 	for _, p := range s.people {
-		switch {
-		case !bytes.Equal(p.key.Marshal(), key):
+		if !p.lists(key) {
 			continue
-		case now.Before(p.after), !p.before.IsZero() && !now.Before(p.before):
-			return fmt.Errorf("the key of %s does not count now", p.name)
 		}
-		if err := sshsig.Verify(bytes.NewReader(signed), signature, p.key, signature.HashAlgorithm, namespace); err != nil {
-			return fmt.Errorf("its signature by %s does not fit: %w", p.name, err)
+		if err := p.permits(key, now); err != nil {
+			refused = cmp.Or(refused, err)
+			continue
+		}
+		if err := sshsig.Verify(bytes.NewReader(signed), signature, key, signature.HashAlgorithm, namespace); err != nil {
+			return fmt.Errorf("its signature by %s does not fit: %w", p.principals, err)
 		}
 		return nil
 	}
-	return fmt.Errorf("the cluster does not know its signer, with the key %s %s", signature.PublicKey.Type(), base64.StdEncoding.EncodeToString(key))
+	return cmp.Or(refused, fmt.Errorf("the cluster does not know its signer, with the key %s %s", key.Type(), base64.StdEncoding.EncodeToString(key.Marshal())))
+}
+
+// splitTag separates a tag from the signature that follows its message: see
+// gitformat-signature(5). The message may quote other signatures, so the last one counts.
+func splitTag(tag []byte) (signature string, signed []byte) {
+	start := -1
+	for _, kind := range []string{"SSH SIGNATURE", "PGP SIGNATURE", "SIGNED MESSAGE"} {
+		start = max(start, bytes.LastIndex(tag, []byte("\n-----BEGIN "+kind+"-----")))
+	}
+	if start < 0 {
+		return "", tag
+	}
+	return string(tag[start+1:]), tag[:start+1]
 }
 
 // split takes the signature out of a commit's headers. Its further lines begin with a

@@ -85,8 +85,8 @@ func TestCommitsWithSSHSignatures(t *testing.T) {
 	s.expect("a changed message", known, bytes.Replace(good, []byte("a change"), []byte("a chance"), 1), "does not fit")
 	s.expect("another tree", known, bytes.Replace(good, []byte("tree 4b"), []byte("tree 4c"), 1), "does not fit")
 	s.expect("a signer whom nobody knows", "ben@example.org "+ben, good, "does not know its signer")
-	s.expect("a key that has expired", `ana@example.org valid-before="20200101" `+ana, good, "does not count now")
-	s.expect("a key for something else", `ana@example.org namespaces="file" `+ana, good, "does not count now")
+	s.expect("a key that has expired", `ana@example.org valid-before="20200101" `+ana, good, "expired at 2020-01-01")
+	s.expect("a key for something else", `ana@example.org namespaces="file" `+ana, good, "not allowed for git")
 	s.expect("an unsigned commit", known, s.commit(), "not signed")
 }
 
@@ -121,7 +121,7 @@ func TestAFileWithoutSignersIsRefused(t *testing.T) {
 		"":                              "it names nobody",
 		"# nobody\n\nana@example.org x": "line 3: it is no key",
 		pgpBegin + "\n":                 "line 1: the OpenPGP key has no end",
-		"ana cert-authority ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ5ZBKTb6LtTa5G1cQx1vQ0Mj4ZqYk9vYz0X8bqjT7aW": "option cert-authority is not supported",
+		"ana no-touch-required ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ5ZBKTb6LtTa5G1cQx1vQ0Mj4ZqYk9vYz0X8bqjT7aW": "unknown option",
 	} {
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)

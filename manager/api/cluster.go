@@ -140,7 +140,7 @@ func (s clusterOperations) getCluster(context.Context, *none) (*body[Cluster], e
 		TraefikLabels: settings.TraefikLabels, ACMEURL: settings.Certificates.Directory, ACMEEmail: settings.Certificates.Email,
 		ACMEByDNS: settings.Certificates.DNS, LoadBalancers: settings.Balancers, HTTPNodes: settings.HTTPNodes, Policies: settings.Policies, ProviderSettings: login.Shown(settings.Login),
 	}
-	if signers, err := signature.Parse(settings.CommitSigners); err == nil {
+	if signers, _ := signature.Parse(settings.CommitSigners); signers != nil { // invalid lines are skipped
 		view.CommitSigners = signers.Names()
 	}
 	nodes := s.View().Nodes()

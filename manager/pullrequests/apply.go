@@ -130,7 +130,7 @@ func (a *application) fetch(ctx context.Context) (*gitsync.Commit, error) {
 		return nil, fmt.Errorf("read %s: %w", a.order.Ref, err)
 	}
 	cluster, _ := a.view.Cluster()
-	if err := signature.CheckCommit(cluster.Settings.CommitSigners, commit.Raw, a.now); err != nil {
+	if err := signature.CheckRef(cluster.Settings.CommitSigners, commit.Raw, commit.Tag, a.now); err != nil {
 		return nil, fmt.Errorf("read %s: %w", a.order.Ref, err)
 	}
 	return commit, nil

@@ -1,0 +1,227 @@
+package signature
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+)
+
+// allowedSigner is a line of an allowed_signers file: see ALLOWED SIGNERS in ssh-keygen(1).
+type allowedSigner struct {
+	principals    string // a pattern list
+	key           ssh.PublicKey
+	authority     bool      // key is a CA: only certificates that it issued are accepted
+	namespaces    string    // a pattern list
+	after, before time.Time // inclusive; zero means unbounded
+}
+
+const whitespace = " \t\r"
+
+var errNoKey = errors.New("it is no key: write NAME, the key's type and the key, as in an allowed_signers file of OpenSSH")
+
+// parseAllowedSigner parses "PRINCIPALS [OPTIONS] KEYTYPE KEY [COMMENT]".
+func parseAllowedSigner(line string) (allowedSigner, error) {
+	principals, rest := cutField(line)
+	s := allowedSigner{principals: strings.ReplaceAll(principals, `"`, ""), namespaces: "*"}
+	if s.key = parseKey(rest); s.key != nil {
+		return s, nil
+	}
+	options, rest := cutField(rest)
+	if s.key = parseKey(rest); s.key == nil {
+		return s, errNoKey
+	}
+	err := s.parseOptions(options)
+	return s, err
+}
+
+// cutField cuts text at the first whitespace outside of double quotes.
+func cutField(text string) (field, rest string) {
+	field, rest = cutUnquoted(text, whitespace)
+	return field, strings.TrimLeft(rest, whitespace)
+}
+
+func cutUnquoted(text, separators string) (before, after string) {
+	quoted := false
+	for i := 0; i < len(text); i++ {
+		switch {
+		case strings.HasPrefix(text[i:], `\"`):
+			i++
+		case text[i] == '"':
+			quoted = !quoted
+		case !quoted && strings.IndexByte(separators, text[i]) >= 0:
+			return text[:i], text[i+1:]
+		}
+	}
+	return text, ""
+}
+
+// parseKey returns the key that text begins with, or nil. ssh.ParseAuthorizedKey does not
+// fit: it ignores the key type, so it takes other fields for it.
+func parseKey(text string) ssh.PublicKey {
+	keyType, rest := cutField(text)
+	encoded, _ := cutField(rest)
+	wire, err := base64.StdEncoding.DecodeString(encoded)
+	if err != nil {
+		return nil
+	}
+	if keyType == ssh.KeyAlgoRSASHA256 || keyType == ssh.KeyAlgoRSASHA512 {
+		keyType = ssh.KeyAlgoRSA
+	}
+	key, err := ssh.ParsePublicKey(wire)
+	if err != nil || key.Type() != keyType {
+		return nil
+	}
+	return key
+}
+
+func (s *allowedSigner) parseOptions(options string) error {
+	if strings.HasSuffix(options, ",") {
+		return errors.New("the options end with a comma: remove it, and any space between options")
+	}
+	seen := map[string]bool{}
+	for options != "" {
+		var option string
+		option, options = cutUnquoted(options, ",")
+		if option == "" || strings.EqualFold(option, "cert-authority") {
+			s.authority = s.authority || option != ""
+			continue
+		}
+		name, quoted, _ := strings.Cut(option, "=")
+		name = strings.ToLower(name)
+		value, ok := unquote(quoted)
+		var err error
+		switch {
+		case name != "namespaces" && name != "valid-after" && name != "valid-before":
+			err = fmt.Errorf("unknown option %q: use cert-authority, namespaces, valid-after or valid-before", option)
+		case !ok:
+			err = fmt.Errorf(`the value of %s must be in double quotes: %[1]s="…"`, name)
+		case seen[name]:
+			err = fmt.Errorf("option %s is given twice: remove one", name)
+		case name == "namespaces":
+			s.namespaces = value
+		case name == "valid-after":
+			s.after, err = parseTime(value)
+		default:
+			s.before, err = parseTime(value)
+		}
+		if err != nil {
+			return err
+		}
+		seen[name] = true
+	}
+	if !s.before.IsZero() && !s.before.After(s.after) {
+		return errors.New("valid-before must be later than valid-after")
+	}
+	return nil
+}
+
+func unquote(text string) (value string, ok bool) {
+	if len(text) < 2 || text[0] != '"' || text[len(text)-1] != '"' {
+		return "", false
+	}
+	value = text[1 : len(text)-1]
+	return strings.ReplaceAll(value, `\"`, `"`), strings.Count(value, `"`) == strings.Count(value, `\"`)
+}
+
+// parseTime parses YYYYMMDD[HHMM[SS]][Z]. OpenSSH reads a time without Z in the local time
+// zone; here it is UTC, so that all managers agree.
+func parseTime(text string) (time.Time, error) {
+	const layout = "20060102150405"
+	digits, utc := strings.CutSuffix(strings.ToUpper(text), "Z")
+	if !utc {
+		digits = strings.TrimSuffix(digits, "UTC")
+	}
+	if n := len(digits); n == 8 || n == 12 || n == 14 {
+		if t, err := time.Parse(layout[:n], digits); err == nil && t.Unix() > 0 {
+			return t, nil
+		}
+	}
+	return time.Time{}, fmt.Errorf("invalid time %q: write YYYYMMDD or YYYYMMDDHHMM[SS]", text)
+}
+
+// lists reports whether the line is about the key: the key itself, or the CA of a certificate.
+func (s allowedSigner) lists(key ssh.PublicKey) bool {
+	if s.authority {
+		cert, ok := key.(*ssh.Certificate)
+		if !ok {
+			return false
+		}
+		key = cert.SignatureKey
+	}
+	return bytes.Equal(s.key.Marshal(), key.Marshal())
+}
+
+// permits returns why a key that the line lists may not sign git objects at now, or nil.
+func (s allowedSigner) permits(key ssh.PublicKey, now time.Time) error {
+	switch {
+	case !matchList(namespace, s.namespaces):
+		return fmt.Errorf("the key of %s is not allowed for git: it has namespaces=%q", s.principals, s.namespaces)
+	case now.Before(s.after):
+		return fmt.Errorf("the key of %s is not valid before %s", s.principals, s.after.Format(time.RFC3339))
+	case !s.before.IsZero() && now.Truncate(time.Second).After(s.before):
+		return fmt.Errorf("the key of %s expired at %s", s.principals, s.before.Format(time.RFC3339))
+	}
+	// git looks up the principals of a key, then verifies the signature for each of them.
+	principals := strings.Split(s.principals, ",")
+	cert, _ := key.(*ssh.Certificate)
+	if s.authority {
+		principals = cert.ValidPrincipals
+	}
+	at := slices.IndexFunc(principals, func(name string) bool { return name != "" && matchList(name, s.principals) })
+	switch {
+	case at < 0:
+		return fmt.Errorf("the key has no principal that matches %q", s.principals)
+	case !s.authority:
+		return nil
+	case cert.CertType != ssh.UserCert:
+		return errors.New("it is signed with a host certificate")
+	}
+	checker := ssh.CertChecker{
+		Clock:                    func() time.Time { return now },
+		SupportedCriticalOptions: slices.Collect(maps.Keys(cert.CriticalOptions)), // they restrict logins only
+	}
+	if err := checker.CheckCert(principals[at], cert); err != nil {
+		return fmt.Errorf("the certificate of %q is invalid: %w", principals[at], err)
+	}
+	return nil
+}
+
+// matchList matches text against a comma-separated pattern list: see PATTERNS in ssh_config(5).
+func matchList(text, list string) (matched bool) {
+	for pattern := range strings.SplitSeq(list, ",") {
+		pattern, negated := strings.CutPrefix(pattern, "!")
+		if match(text, pattern) {
+			if negated {
+				return false
+			}
+			matched = true
+		}
+	}
+	return matched
+}
+
+// match reports whether text matches a pattern in which only * and ? are special.
+func match(text, pattern string) bool {
+	t, p, star, resume := 0, 0, -1, 0
+	for t < len(text) {
+		switch {
+		case p < len(pattern) && pattern[p] == '*':
+			star, resume, p = p, t, p+1
+		case p < len(pattern) && (pattern[p] == '?' || pattern[p] == text[t]):
+			t, p = t+1, p+1
+		case star >= 0:
+			resume++
+			t, p = resume, star+1
+		default:
+			return false
+		}
+	}
+	return strings.Trim(pattern[p:], "*") == ""
+}

@@ -1,0 +1,40 @@
+package gitsync
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// The branch names the same commit, so a server would not send the tag by itself.
+func TestACommitComesWithItsTagAlsoWhenOnlyTheTagChanges(t *testing.T) {
+	r := newRepository(t)
+	r.push("one", map[string]string{"a": "1"})
+	server := newGitServer(t, r)
+	for _, source := range []swarm.Source{server.source(), {ID: "s1", URL: r.bare}} {
+		retag := func(message string) {
+			r.git("tag", "-f", "-a", "v1", "-m", message)
+			r.git("push", "-q", "--force", "origin", "v1")
+		}
+		syncer := New(Config{Dir: t.TempDir()})
+		source.Branch = "v1"
+		for _, restarted := range []string{"first", "second"} {
+			retag(restarted)
+			f := follow(t, syncer, source, tokenCredential)
+			if tag := f.next("a commit", hasCommit).Commit.Tag; !strings.HasSuffix(string(tag), restarted+"\n") {
+				t.Errorf("%s: the tag is %q", source.URL, tag)
+			}
+			retag("replaced")
+			f.ask()
+			if tag := f.next("the commit again", hasCommit).Commit.Tag; !strings.HasSuffix(string(tag), "replaced\n") {
+				t.Errorf("%s: the replaced tag is %q", source.URL, tag)
+			}
+			f.stop()
+		}
+		source.Branch = "main"
+		if commit, err := syncer.Fetch(t.Context(), source, tokenCredential); err != nil || commit.Tag != nil {
+			t.Errorf("%s: a branch has a tag, or fails: %v", source.URL, err)
+		}
+	}
+}
