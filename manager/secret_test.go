@@ -358,6 +358,8 @@ func TestACommandForSecretsThatDoesNotWorkIsNamed(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"sh -c 'echo sealed >&2; exit 2' {name}":  "exit status 2: sealed",
+		"sh -c echo {name}":                       "printed nothing",
+		`sh -c 'printf " \r\n\n"' {name}`:         "printed nothing",
 		"true {name}":                             "printed nothing",
 		"sh -c 'head -c 600000 /dev/zero' {name}": "more than the 512000 bytes",
 		"/nowhere/vault {name}":                   "no such file",

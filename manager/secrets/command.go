@@ -61,7 +61,7 @@ func (c Command) Read(ctx context.Context, kind swarm.FileKind, name string) ([]
 		return nil, fmt.Errorf("%s: %w: %s", c[0], err, strings.Join(strings.Fields(string(reason.kept)), " "))
 	case content.more:
 		return nil, fmt.Errorf("%s printed more than the %d bytes that a %s may have", c[0], limit, kind)
-	case len(content.kept) == 0:
+	case len(bytes.TrimSpace(content.kept)) == 0: // `jq -r` prints an empty line for an empty field
 		return nil, fmt.Errorf("%s printed nothing", c[0])
 	}
 	return bytes.TrimSuffix(content.kept, []byte("\n")), nil
