@@ -2,6 +2,7 @@ package compose
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -124,9 +125,15 @@ func withoutKey(from *files.Confined, result rendered) rendered {
 		if !from.Has(name) || from.Encrypted[name] {
 			continue
 		}
-		if _, err := from.Read(name, maxLookedAt); err == nil && from.Encrypted[name] {
-			result.Findings = append(result.Findings, encryptedFinding(result.user(key), name))
+		_, err := from.Read(name, maxLookedAt)
+		if !from.Encrypted[name] {
+			continue
 		}
+		found := encryptedFinding(result.user(key), name)
+		if refused, ok := errors.AsType[*files.Refusal](err); ok {
+			found.Class, found.Text = swarm.Refused, refused.Text
+		}
+		result.Findings = append(result.Findings, found)
 	}
 	return result
 }

@@ -84,7 +84,7 @@ func summed(t *testing.T, kind format, encrypted, clear []byte) string {
 		t.Fatal(err)
 	}
 	file, err := parse(kind, plainText(encrypted))
-	if is, json := file.(*jsonFile); json && is.binary {
+	if is, json := file.(*jsonFile); json && is.open(&values{blind: true}) == nil && is.onlyData() && !bytes.HasPrefix(clear, []byte("{\n\t\"data\"")) {
 		v.sum.Write(clear)
 		return fmt.Sprintf("%X", v.sum.Sum(nil))
 	}

@@ -15,7 +15,7 @@ import (
 // file is the text of its key data.
 type jsonFile struct {
 	top    *yaml.Node
-	binary bool
+	binary bool // the name is not *.json
 }
 
 func parseJSON(text []byte, binary bool) (file, error) {
@@ -25,7 +25,7 @@ func parseJSON(text []byte, binary bool) (file, error) {
 	if err != nil || top.Kind != yaml.MappingNode {
 		return nil, errors.New("it is no JSON")
 	}
-	return &jsonFile{top, binary && len(top.Content) == 4 && (top.Content[0].Value == "data" || top.Content[2].Value == "data")}, nil
+	return &jsonFile{top, binary}, nil
 }
 
 func jsonNode(decoder *json.Decoder, depth int) (*yaml.Node, error) {
@@ -74,8 +74,25 @@ func (f *jsonFile) open(v *values) error {
 	return walk{values: v}.node(f.top, nil, nil, 0)
 }
 
+// onlyData reports whether the opened file has the shape that sops gives to a binary file.
+func (f *jsonFile) onlyData() bool {
+	pair := f.top.Content
+	return len(pair) == 2 && pair[0].Value == "data" && pair[1].Kind == yaml.ScalarNode && pair[1].Tag == "!!str"
+}
+
+// isDocument reports whether text looks like the content of a file named *.json. For such a
+// name only the content tells a binary file from the object {"data": "…"}.
+func isDocument(text string) bool {
+	data := plainText([]byte(text))
+	start := bytes.TrimSpace(data)
+	if len(start) == 0 || !strings.Contains("{[/", string(start[:1])) {
+		return false
+	}
+	return json.Valid(data) || bytes.HasSuffix(data, []byte("\n")) // JSON Lines, or JSON with comments
+}
+
 func (f *jsonFile) bytes() ([]byte, error) {
-	if f.binary {
+	if f.onlyData() && (f.binary || isDocument(f.top.Content[1].Value)) {
 		return []byte(f.top.Content[1].Value), nil
 	}
 	var plain, out bytes.Buffer

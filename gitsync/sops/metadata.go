@@ -68,6 +68,18 @@ func readMetadata(flat map[string]string) (metadata, error) {
 	return m, err
 }
 
+// hasRule reports whether the metadata selects the values to encrypt. Since 3.11, sops writes
+// no rule for a binary file and always one for any other. Earlier versions write one for
+// binary files too, and so do `sops edit` and `sops rotate`.
+func hasRule(flat map[string]string) bool {
+	for name, value := range flat {
+		if value != "" && (strings.HasSuffix(name, "_suffix") || strings.HasSuffix(name, "_regex")) {
+			return true
+		}
+	}
+	return false
+}
+
 func readRule(flat map[string]string) (rule, error) {
 	byComment := flat["encrypted_comment_regex"] != "" || flat["unencrypted_comment_regex"] != ""
 	var found []rule

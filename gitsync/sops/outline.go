@@ -9,7 +9,7 @@ const Placeholder = "encrypted"
 // key: of what is encrypted as a whole, nothing.
 func Outline(name string, data []byte) []byte {
 	kind := formatOf(name, data)
-	if kind == formatAge || kind == formatBinary || kind == formatNone {
+	if kind == formatAge || kind == formatNone || kind == formatNoMetadata {
 		return nil
 	}
 	outline, err := outlined(kind, plainText(data))
@@ -32,8 +32,13 @@ func outlined(kind format, text []byte) (outline []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := file.open(&values{blind: true}); err != nil {
+	noRule := !hasRule(file.metadata())
+	v := &values{blind: true}
+	if err := file.open(v); err != nil || noRule && v.onlyData() {
 		return nil, err
+	}
+	if f, ok := file.(*jsonFile); ok && f.onlyData() {
+		return nil, nil // possibly a whole file
 	}
 	return file.bytes()
 }

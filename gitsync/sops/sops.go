@@ -22,6 +22,18 @@ import (
 // ErrNotEncrypted says that neither sops nor age wrote a file.
 var ErrNotEncrypted = errors.New("is not encrypted by sops or age")
 
+// ErrNoMetadata reports a file with values that sops encrypted, but without the metadata
+// that is needed to decrypt and authenticate them.
+var ErrNoMetadata = errors.New("has values encrypted by sops, but its sops metadata is missing or incomplete; restore the file from git history, or encrypt it again")
+
+// CheckMetadata returns ErrNoMetadata for such a file, and nil for any other. It needs no key.
+func CheckMetadata(data []byte) error {
+	if formatOf("", data) == formatNoMetadata {
+		return ErrNoMetadata
+	}
+	return nil
+}
+
 // Opened is the content of an encrypted file.
 type Opened struct {
 	Data []byte
@@ -45,6 +57,8 @@ func Decrypt(name string, data []byte, keys ...Key) (opened Opened, err error) {
 	switch kind {
 	case formatNone:
 		return Opened{}, ErrNotEncrypted
+	case formatNoMetadata:
+		return Opened{}, ErrNoMetadata
 	case formatAge:
 		return openAge(data, keys)
 	}
@@ -90,9 +104,10 @@ const (
 	formatAge
 	formatYAML
 	formatJSON
-	formatBinary // JSON that holds the file as one text
+	formatBinary // JSON under another name than *.json: it usually holds a whole file as one string
 	formatDotenv
 	formatINI
+	formatNoMetadata // see ErrNoMetadata
 )
 
 // What only encrypted files have. The MAC is the one value that sops always
@@ -109,6 +124,12 @@ var (
 	dotenvMark = regexp.MustCompile(`(?m)^sops_mac=["']?ENC\[`)
 	iniMark    = regexp.MustCompile(`(?m)^\[sops\][ \t]*$`)
 	iniMAC     = regexp.MustCompile(`(?m)^mac[ \t]*=[ \t]*["']?ENC\[`)
+
+	// An encrypted value outside of a comment: with its 32-byte IV, or cut off by the end of the file.
+	orphanValue = regexp.MustCompile(`(?m)^[ \t]*(?:["']|[^#;\s].*?(?:[:=][ \t]*["']?|["'])|(?:- +)*)` +
+		`ENC\[AES256_GCM,data:[A-Za-z0-9+/=]*(?:,iv:[A-Za-z0-9+/]{43}=|(?:,[a-zA-Z0-9+/:]*)?\s*\z)`)
+	// A plain YAML file that embeds a complete sops file, for an application that decrypts it.
+	embeddedFile = regexp.MustCompile(`(?ms): *[|>][-+0-9]*$.*^[ \t]+sops:[ \t]*$.*^[ \t]+mac:[ \t]*["']?ENC\[`)
 )
 
 func formatOf(name string, data []byte) format {
@@ -126,11 +147,8 @@ func formatOf(name string, data []byte) format {
 	}
 	text = plainText(text)
 	switch {
-	case bytes.HasPrefix(bytes.TrimSpace(text), []byte{'{'}):
-		if !jsonMark.Match(text) || !jsonMAC.Match(text) {
-			return formatNone
-		}
-		if extension := strings.ToLower(path.Ext(name)); extension == ".json" || extension == ".yaml" || extension == ".yml" {
+	case bytes.HasPrefix(bytes.TrimSpace(text), []byte{'{'}) && jsonMark.Match(text) && jsonMAC.Match(text):
+		if strings.EqualFold(path.Ext(name), ".json") {
 			return formatJSON
 		}
 		return formatBinary
@@ -140,6 +158,8 @@ func formatOf(name string, data []byte) format {
 		return formatDotenv
 	case iniMark.Match(text) && iniMAC.Match(text):
 		return formatINI
+	case orphanValue.Match(text) && !embeddedFile.Match(text):
+		return formatNoMetadata
 	}
 	return formatNone
 }

@@ -37,7 +37,8 @@ func parse(kind format, text []byte) (file, error) {
 
 // openFile decrypts all values, and checks that none was added, removed or changed.
 func openFile(f file, keys []Key) (Opened, error) {
-	meta, err := readMetadata(f.metadata())
+	flat := f.metadata()
+	meta, err := readMetadata(flat)
 	if err != nil {
 		return Opened{}, fmt.Errorf("is encrypted by sops, and damaged: %w", err)
 	}
@@ -55,6 +56,9 @@ func openFile(f file, keys []Key) (Opened, error) {
 	if !v.untouched() {
 		return Opened{}, errors.New("was changed after sops encrypted it; change it with `sops edit`")
 	}
+	if !hasRule(flat) && v.onlyData() {
+		return Opened{Data: []byte(v.data), Key: recipient}, nil
+	}
 	data, err := f.bytes()
 	if err != nil {
 		return Opened{}, errors.New("was decrypted, but cannot be written in its format")
@@ -68,7 +72,14 @@ type values struct {
 	block cipher.Block
 	sum   hash.Hash
 	blind bool // there is no key: see Outline
+
+	count   int    // of the values so far
+	hasData bool   // one of them has the top-level key "data"
+	data    string // its plaintext
 }
+
+// onlyData reports whether the file's only value is the one in which sops stores a binary file.
+func (v *values) onlyData() bool { return v.count == 1 && v.hasData }
 
 func newValues(key []byte, meta metadata) (*values, error) {
 	block, err := aes.NewCipher(key)
@@ -91,11 +102,16 @@ const (
 	typeBool    = "bool" // "True" or "False"
 	typeTime    = "time"
 	typeComment = "comment"
+
+	typeEmptyList = "empty list" // not one of sops: the first comment of a list that has only comments
 )
 
 // value decrypts one value, if the file's rule has it encrypted. Plain is how the
 // MAC spells it otherwise; a type is returned for what was encrypted.
 func (v *values) value(path []string, text string, plain func() (string, error)) (clear, kind string, err error) {
+	if v.count++; len(path) == 1 && path[0] == "data" {
+		defer func() { v.hasData, v.data = true, clear }()
+	}
 	encrypted := strings.HasPrefix(text, string(valueMark))
 	if v.blind {
 		if encrypted {

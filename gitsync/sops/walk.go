@@ -77,6 +77,10 @@ func (w walk) node(node *yaml.Node, path, parent []string, depth int) error {
 			}
 		}
 	case node.Kind == yaml.SequenceNode:
+		isValue := func(item *yaml.Node) bool { return !strings.HasSuffix(item.Value, ",type:"+typeComment+"]") }
+		if w.opened != nil && !w.blind && len(node.Content) > 0 && !slices.ContainsFunc(node.Content, isValue) {
+			w.opened(node.Content[0].Value, "", typeEmptyList)
+		}
 		for _, item := range node.Content {
 			if err := w.node(item, path, path, depth+1); err != nil {
 				return err

@@ -2,11 +2,17 @@ package sops
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"math"
+	"regexp"
+	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -77,22 +83,49 @@ func (f *yamlFile) written(encrypted, clear, kind string) []string {
 	switch kind {
 	case typeComment: // sops makes those of a list its items
 		return []string{"- " + encrypted, "#" + clear, "#" + encrypted, "#" + clear}
+	case typeEmptyList:
+		return []string{"- " + encrypted, " []"}
 	case typeBool:
 		clear = strings.ToLower(clear)
-	case typeInt, typeFloat, typeTime:
+	case typeFloat:
+		clear = yamlFloat(clear)
+	case typeInt, typeTime:
 	default:
 		clear = inYAML(clear)
 	}
 	return []string{`"` + encrypted + `"`, clear, `'` + encrypted + `'`, clear, encrypted, clear}
 }
 
+// yamlFloat converts a float from the spelling of the MAC, which has no exponent, to that of
+// `sops decrypt`, where the two would be parsed differently.
+func yamlFloat(text string) string {
+	value, err := strconv.ParseFloat(text, 64)
+	switch {
+	case err != nil || strings.Contains(text, "."):
+		return text
+	case math.IsNaN(value):
+		return ".nan"
+	case math.IsInf(value, 1):
+		return ".inf"
+	case math.IsInf(value, -1):
+		return "-.inf"
+	}
+	return strconv.FormatFloat(value, 'g', -1, 64)
+}
+
 // inYAML writes a text so that a template in it keeps its own quotes: {{secret "key"}}.
 func inYAML(text string) string {
+	if !utf8.ValidString(text) {
+		return "!!binary " + base64.StdEncoding.EncodeToString([]byte(text))
+	}
 	if strings.Contains(text, "{{") && !strings.ContainsFunc(text, func(c rune) bool { return !unicode.IsPrint(c) }) {
 		return "'" + strings.ReplaceAll(text, "'", "''") + "'"
 	}
-	return quoted(text)
+	return rawOnlyInJSON.ReplaceAllStringFunc(quoted(text), func(c string) string { return fmt.Sprintf(`\u%04X`, []rune(c)[0]) })
 }
+
+// rawOnlyInJSON matches characters that YAML forbids or folds unless they are escaped (YAML 1.2, section 5.1).
+var rawOnlyInJSON = regexp.MustCompile(`[\x{7F}-\x{9F}\x{FEFF}\x{FFFE}\x{FFFF}]`)
 
 // quoted is a text as both JSON and YAML have it.
 func quoted(text string) string {

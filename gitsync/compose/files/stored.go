@@ -94,5 +94,8 @@ func (c *Confined) decrypt(name string, data []byte) ([]byte, error) {
 	if opener, can := c.tree.(Opener); can {
 		return opener.Open(name, data)
 	}
+	if err := sops.CheckMetadata(data); err != nil {
+		return nil, &Unusable{err.Error()}
+	}
 	return sops.Outline(name, data), nil
 }
