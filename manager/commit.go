@@ -191,10 +191,8 @@ func missingContent(f swarm.Finding) bool {
 }
 
 func (c *candidate) refuse(kind swarm.ProblemKind, text string, findings ...swarm.Finding) {
-	for i := range findings {
-		findings[i].Text = c.loaded.Hide(findings[i].Text)
-	}
-	c.problem = &swarm.Problem{Kind: kind, Text: c.loaded.Hide(text), Refuse: findings}
+	c.problem = &swarm.Problem{Kind: kind, Text: text, Refuse: findings}
+	c.redact()
 	c.stack, c.head.Content = nil, ""
 }
 
@@ -231,6 +229,7 @@ func (c *commit) acceptance(source swarm.Source, seen, now time.Time) (store.Com
 }
 
 func (c *candidate) acceptance(now time.Time) (store.AcceptStack, bool) {
+	c.redact()
 	accept := store.AcceptStack{Name: c.found.Name, Path: c.found.Dir, Head: c.head, Problem: c.problem, Warnings: c.loaded.Findings, Version: c.record.Version, Inputs: c.inputs}
 	if c.problem != nil {
 		c.problem.Since = now

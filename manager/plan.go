@@ -110,6 +110,9 @@ func (p *planner) consider(ctx context.Context, c *candidate, tree *gitsync.Tree
 		p.keepFromRegistries(c)
 	}
 	p.resolve(ctx, c)
+	if c.loaded.Secret {
+		planned = rules // a rule that the request brings could spell out a secret, letter by letter
+	}
 	later = p.offences(c, planned)
 	p.judge(ctx, p.view, c, rules)
 	p.storeContent(ctx, c)
@@ -239,6 +242,7 @@ func (p *planner) fetchBranch(ctx context.Context, credential swarm.Credential, 
 // stack compares what a candidate wants with what runs, and places what would
 // start.
 func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.AllocatedNetwork) api.StackPlan {
+	c.redact()
 	plan := api.StackPlan{Name: c.found.Name, Problem: c.problem, Findings: c.loaded.Findings}
 	if c.stack == nil {
 		return plan
@@ -261,11 +265,9 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 		obstacles = append([]string{refusal}, obstacles...)
 	}
 	if plan.Problem == nil && len(obstacles) > 0 {
-		plan.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: c.loaded.Hide(obstacles[0])}
+		plan.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: obstacles[0]}
 	}
-	for i := range plan.Plan.Steps {
-		plan.Plan.Steps[i].Why = c.loaded.Hide(plan.Plan.Steps[i].Why)
-	}
+	c.redactPlan(&plan)
 	return plan
 }
 

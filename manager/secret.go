@@ -10,6 +10,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/conceal"
+	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/commitfiles"
 	"github.com/gitswarm/gitswarm/manager/secrets"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -62,10 +63,36 @@ func (c *candidate) keepSecretsFromRegistries() {
 		return
 	}
 	for _, service := range c.stack.Services {
-		if c.loaded.Hide(service.Task.Image) != service.Task.Image {
+		if c.loaded.HasSecret(service.Task.Image) {
 			c.refuse(swarm.ProblemLoad, fmt.Sprintf("an encrypted file names the image of service %s; a plan shows that for commits only", service.Name))
 			return
 		}
+	}
+}
+
+// redact removes values of encrypted files from all that is reported about the candidate.
+// It is the last step before a problem or a warning leaves the renderer.
+func (c *candidate) redact() {
+	c.loaded.HideFindings(c.loaded.Findings)
+	if c.problem != nil {
+		c.problem.Text = c.loaded.Hide(c.problem.Text)
+		c.loaded.HideFindings(c.problem.Refuse)
+	}
+}
+
+// redactPlan is redact for a plan. Where an encrypted file names an image, the image that
+// it replaces is hidden, too: it came from an earlier version of that file.
+func (c *candidate) redactPlan(plan *api.StackPlan) {
+	if plan.Problem != nil {
+		plan.Problem.Text = c.loaded.Hide(plan.Problem.Text)
+	}
+	for i := range plan.Plan.Steps {
+		step := &plan.Plan.Steps[i]
+		old, had := c.before.Service(step.Service)
+		if now, _ := c.stack.Service(step.Service); had && c.loaded.HasSecret(now.Task.Image) {
+			step.Why = strings.ReplaceAll(step.Why, old.Task.Image, conceal.Hidden)
+		}
+		step.Why = c.loaded.Hide(step.Why)
 	}
 }
 

@@ -1,11 +1,9 @@
 package compose
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
@@ -18,10 +16,6 @@ import (
 // ExternalContent begins the Name and the Content of a File whose secret or config is
 // external. What the cluster calls it follows.
 const ExternalContent = "external:"
-
-// shortest is how long a value is that a finding may not quote: to hide "1" or "on"
-// would hide half of a sentence.
-const shortest = 4
 
 // wasEncrypted reports whether a file's content is secret.
 func wasEncrypted(from source, name string) bool {
@@ -43,54 +37,16 @@ func (l *loading) variablesIn(name string, data []byte, outer interpolate.Lookup
 		vars, found = parseEnv(name, data, outer)
 	}
 	if wasEncrypted(l.from, name) {
-		l.secrets = slices.AppendSeq(l.secrets, maps.Values(vars))
+		for key, value := range vars {
+			if l.secrets = append(l.secrets, value); strings.Trim(value, "=") == "" {
+				l.secrets = append(l.secrets, key) // a password in Base64 parses as a name without a value
+			}
+		}
 		if found != nil {
 			found.text = "cannot be read as KEY=VALUE lines, or has a variable that is not set; put values that hold a $ in single quotes"
 		}
 	}
 	return vars, found
-}
-
-// secretValues lists what encrypted files say, the longest first.
-func (l *loading) secretValues() []string {
-	for _, doc := range l.docs {
-		if wasEncrypted(l.from, doc.name) {
-			for _, node := range scalars(nil, doc.top) {
-				l.secrets = append(l.secrets, doc.text(node))
-			}
-		}
-	}
-	values := slices.DeleteFunc(slices.Clone(l.secrets), func(value string) bool { return len(value) < shortest })
-	slices.SortFunc(values, func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b)) })
-	return slices.Compact(values)
-}
-
-// hide takes secret values out of a text.
-func hide(secrets []string) *strings.Replacer {
-	var pairs []string
-	for _, secret := range secrets {
-		pairs = append(pairs, secret, "(encrypted)", strings.Trim(strconv.Quote(secret), `"`), "(encrypted)")
-	}
-	return strings.NewReplacer(pairs...)
-}
-
-// hiddenIn takes out of findings what they quote of encrypted files: findings are shown
-// and logged.
-func hiddenIn(findings []swarm.Finding, secrets []string) []swarm.Finding {
-	hide := hide(secrets)
-	for i := range findings {
-		findings[i].Text = hide.Replace(findings[i].Text)
-	}
-	return findings
-}
-
-// Hide takes out of a text what it quotes of the project's encrypted files, as an image
-// that a variable names.
-func (l Loaded) Hide(text string) string {
-	if len(l.secrets) == 0 {
-		return text
-	}
-	return hide(l.secrets).Replace(text)
 }
 
 // maxLookedAt bounds the files that are looked at to tell whether they are encrypted.

@@ -31,9 +31,11 @@ func JudgeBy(ctx context.Context, limits Limits, tree Tree, projects []Project,
 		if err != nil {
 			return Report{}, fmt.Errorf("validate %s: %w", project.Files[0], err)
 		}
+		redactor := newRedactor(from, result)
+		redactor.loaderFindings(result.Findings)
 		result = withoutKey(from, stored(tree, result))
 		if rules != nil && !result.refused() {
-			loaded := Loaded{keys: result.Findings, secrets: result.Secrets}
+			loaded := Loaded{keys: result.Findings, redactor: redactor}
 			for _, found := range rules(result.Stack, loaded.Place) {
 				found.Text = loaded.Hide(found.Text)
 				result.Findings = append(result.Findings, found)

@@ -36,8 +36,8 @@ type Loaded struct {
 	Encrypted map[string]bool // keys of Contents that come from encrypted files
 	Secret    bool            // so does a part of what services say: variables, env files, or the Compose file itself
 
-	keys    []swarm.Finding // every key that was read, for Place
-	secrets []string        // values of encrypted files, for Hide
+	keys     []swarm.Finding // every key that was read, for Place
+	redactor *redactor       // for Hide
 }
 
 // Error says why a project is refused.
@@ -96,11 +96,13 @@ func (w *worker) load(ctx context.Context, tree Tree, project Project) (Loaded, 
 	if err != nil {
 		return Loaded{}, fmt.Errorf("load stack in folder %q: %w", project.Dir, err)
 	}
+	redactor := newRedactor(from, result)
+	redactor.loaderFindings(result.Findings)
 	if result.refused() {
 		return Loaded{}, &Error{Findings: visible(result.Findings), Reads: reads}
 	}
 
-	loaded := Loaded{Stack: result.Stack, Findings: visible(result.Findings), Contents: result.Inline, Locked: result.Locked, keys: result.Findings, secrets: result.Secrets}
+	loaded := Loaded{Stack: result.Stack, Findings: visible(result.Findings), Contents: result.Inline, Locked: result.Locked, keys: result.Findings, redactor: redactor}
 	if loaded.Contents == nil {
 		loaded.Contents = map[string][]byte{}
 	}
@@ -110,7 +112,7 @@ func (w *worker) load(ctx context.Context, tree Tree, project Project) (Loaded, 
 	}
 	unusable, err := fill(loaded.Contents, from, result)
 	if err != nil {
-		return Loaded{}, fmt.Errorf("load stack %q: %w", result.Stack.Name, err)
+		return Loaded{}, fmt.Errorf("load stack %q: %w", result.Stack.Name, redactor.error(err))
 	}
 	for _, key := range slices.Sorted(maps.Keys(result.Paths)) {
 		loaded.Encrypted[key] = from.Encrypted[result.Paths[key]]
@@ -119,6 +121,8 @@ func (w *worker) load(ctx context.Context, tree Tree, project Project) (Loaded, 
 		}
 	}
 	loaded.Reads = slices.Sorted(maps.Keys(from.Reads))
+	redactor.findings(loaded.Findings)
+	redactor.findings(unusable)
 	if len(unusable) > 0 {
 		return Loaded{}, &Error{Findings: append(loaded.Findings, unusable...), Reads: loaded.Reads}
 	}

@@ -26,8 +26,10 @@ type rendered struct {
 	Findings []swarm.Finding   `cbor:"2,keyasint,omitempty"`
 	Inline   map[string][]byte `cbor:"3,keyasint,omitempty"` // contents that the compose file holds itself, by key
 	Paths    map[string]string `cbor:"4,keyasint,omitempty"` // the file of the tree of all others, by key
-	Secrets  []string          `cbor:"5,keyasint,omitempty"` // values of encrypted files, the longest first
+	Secrets  []string          `cbor:"5,keyasint,omitempty"` // values of encrypted env files; the parent redacts Findings
 	Locked   []string          `cbor:"6,keyasint,omitempty"` // see Loaded
+
+	SecretUses []secretUse `cbor:"200,keyasint,omitempty"`
 }
 
 func (r rendered) refused() bool {
@@ -114,14 +116,16 @@ func (l *loading) end(result rendered, err error) (rendered, error) {
 			l.problems = append(l.problems, f.Finding)
 		}
 	}
-	result.Secrets = l.secretValues()
-	l.problems = hiddenIn(append(l.problems, result.Findings...), result.Secrets)
+	slices.Sort(l.secrets)
+	l.secrets = slices.Compact(l.secrets)
+	result.Secrets, result.SecretUses = l.secrets, l.secretUses()
+	l.problems = append(l.problems, result.Findings...)
 	slices.SortStableFunc(l.problems, func(a, b swarm.Finding) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Rule, b.Rule), cmp.Compare(a.Text, b.Text))
 	})
 	result.Findings = slices.Compact(l.problems)
 	if result.refused() {
-		return rendered{Findings: result.Findings}, nil
+		return rendered{Findings: result.Findings, Secrets: result.Secrets, SecretUses: result.SecretUses}, nil
 	}
 	return result, nil
 }

@@ -148,6 +148,9 @@ func (l *loading) open(at place, rule, name, base string, env map[string]string,
 	}
 	doc, found := parse(name, data)
 	if found != nil {
+		if wasEncrypted(l.from, name) && len(data) > 0 { // the parser quotes the text
+			found.text = "is not a valid Compose file once decrypted; run `gitswarm validate` on a decrypted copy to see the reason"
+		}
 		return l.refuseError(at, rule, "", found)
 	}
 	doc.env, doc.base, doc.library = either(env), base, library

@@ -84,6 +84,19 @@ func (c *Confined) Opens() bool {
 	return can
 }
 
+// Outline returns what can be read of an encrypted file without a key: see sops.Outline.
+func (c *Confined) Outline(name string, limit int64) []byte {
+	real, _, err := c.find(name)
+	if err != nil {
+		return nil
+	}
+	data, err := c.tree.ReadFile(real, limit)
+	if err != nil {
+		return nil
+	}
+	return sops.Outline(name, data)
+}
+
 // decrypt opens a file if it is encrypted, and remembers that its content is secret.
 // Where there is no key, as in `validate`, what is encrypted of it stays unknown.
 func (c *Confined) decrypt(name string, data []byte) ([]byte, error) {
