@@ -67,6 +67,15 @@ type TaskSpec struct {
 	GPUs GPUs `cbor:"65,keyasint,omitzero"`
 
 	Once *Once `cbor:"130,keyasint,omitempty"` // of a Run alone
+
+	HostAccess HostAccess `cbor:"200,keyasint,omitzero"`
+}
+
+// HostAccess is how a node judges the bind mounts and devices of a spec, by the paths that
+// they resolve to there. It is zero in specs that an earlier release accepted: they run unchecked.
+type HostAccess struct {
+	Checked bool    `cbor:"1,keyasint,omitempty"`
+	Grants  []Grant `cbor:"2,keyasint,omitempty"` // those of the service; only Rule and Value are set
 }
 
 // GPU is the kind of a node's resource whose pieces are given to containers as devices.

@@ -99,6 +99,10 @@ func (t TaskSpec) For(values TemplateValues) TaskSpec {
 		mount := &t.Mounts[i]
 		mount.Source, mount.Target, mount.Subpath = values.Fill(mount.Source), values.Fill(mount.Target), values.Fill(mount.Subpath)
 	}
+	t.HostAccess.Grants = slices.Clone(t.HostAccess.Grants)
+	for i := range t.HostAccess.Grants {
+		t.HostAccess.Grants[i].Value = values.Fill(t.HostAccess.Grants[i].Value)
+	}
 	return t
 }
 
