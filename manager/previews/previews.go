@@ -71,6 +71,7 @@ func Make(asked Asked) Made {
 	m.routes()
 	for i := range m.Stack.Services {
 		m.limit(&m.Stack.Services[i])
+		m.dropHostGateway(&m.Stack.Services[i])
 	}
 	byPlace := func(a, b swarm.Finding) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Text, b.Text))
@@ -136,6 +137,19 @@ func (m *making) limit(service *swarm.Service) {
 	task.OOMScoreAdj = max(task.OOMScoreAdj, firstToGo)
 	task.Share = swarm.Share{CPU: lowShare}
 	task.Logging = swarm.Logging{} // `gitswarm logs` has the lines, as many as nodes keep by default
+}
+
+// dropHostGateway removes the extra_hosts that open the node's own programs to a service.
+func (m *making) dropHostGateway(service *swarm.Service) {
+	var kept []swarm.Host
+	for _, host := range service.Task.ExtraHosts {
+		if host.Address != "host-gateway" {
+			kept = append(kept, host)
+			continue
+		}
+		m.warn(service.Name, "extra_hosts", host.Name+":host-gateway is ignored: previews cannot connect to programs on the nodes")
+	}
+	service.Task.ExtraHosts = kept
 }
 
 // networks gives the stack its own in place of those that it shares. Addresses that

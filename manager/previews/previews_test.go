@@ -325,3 +325,10 @@ func TestPreviewsEndWithTheirTimeAndAreFewAtOnce(t *testing.T) {
 		t.Errorf("what goes already is told to go: %+v", over)
 	}
 }
+
+func TestAPreviewDoesNotGetTheHostGateway(t *testing.T) {
+	made := preview(t, rules(), `services: {web: {image: web, extra_hosts: ["node:host-gateway", "db:192.0.2.7"]}}`)
+	if hosts := made.Stack.Services[0].Task.ExtraHosts; len(hosts) != 1 || hosts[0].Name != "db" || len(made.Warned) != 1 {
+		t.Errorf("it has the hosts %v and the warnings %v", hosts, made.Warned)
+	}
+}
