@@ -139,12 +139,32 @@ func (a *Agent) serveRoutes(ctx context.Context, config network.Config) error {
 			}
 		}
 	}
+	table.Settings.ClusterPorts = clusterPorts(config, a.hostPorts.get())
 	if err := a.config.Router.Serve(table); err != nil {
 		return fmt.Errorf("serve routes: %w", err)
 	}
 	a.routing = len(table.Routes) > 0
 	a.faults.tell(a.config.Router, a.log)
 	return missing
+}
+
+// clusterPorts lists the ports of the node that lead to the router or to a container.
+func clusterPorts(config network.Config, routed []swarm.HostPort) (ports []swarm.Port) {
+	for _, port := range routed {
+		if port.Answers() {
+			ports = append(ports, port.Port)
+		}
+	}
+	for _, service := range config.Services {
+		ports = append(ports, service.Ports...)
+	}
+	for _, container := range config.Endpoints {
+		ports = append(ports, container.Ports...)
+	}
+	slices.SortFunc(ports, func(a, b swarm.Port) int {
+		return cmp.Or(cmp.Compare(a.Published, b.Published), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Address, b.Address))
+	})
+	return ports
 }
 
 // toldFaults are those of a router that the log has.

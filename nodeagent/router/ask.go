@@ -88,10 +88,13 @@ func (s *Server) keepOut(_, address string, _ syscall.RawConn) error {
 	if err != nil {
 		return err
 	}
-	if ip := at.Addr().Unmap(); !s.asksMachine && (ip.IsLoopback() || ip.IsLinkLocalUnicast() || ip.IsUnspecified() || ip.IsMulticast()) {
+	if s.asksMachine {
+		return nil
+	}
+	if ip := at.Addr().Unmap(); ip.IsLoopback() || ip.IsLinkLocalUnicast() || ip.IsUnspecified() || ip.IsMulticast() {
 		return fmt.Errorf("%s is an address of the machine itself", ip)
 	}
-	return nil
+	return s.checkHostAddress(at)
 }
 
 // secondResolver is whom Go asks if the first is silent, where it can read no resolv.conf.

@@ -60,6 +60,8 @@ type Settings struct {
 	Challenges map[string]string `cbor:"2,keyasint,omitempty"` // answers to a certificate authority (RFC 8555, section 8.3), by their token
 	Resolvers  []string          `cbor:"4,keyasint,omitempty"` // "ip:port" of name servers, for AskSteps outside of the cluster
 	Access     bool              `cbor:"5,keyasint,omitempty"` // requests are logged
+
+	ClusterPorts []swarm.Port `cbor:"200,keyasint,omitempty"` // of the node: the router's own and published ones, the only ones that AskSteps may reach
 }
 
 // Gone names what is no more.
