@@ -43,6 +43,7 @@ func (c *conversion) task(from types.ServiceConfig) (swarm.TaskSpec, error) {
 	if task.Isolation, err = c.isolation(from); err != nil {
 		return task, err
 	}
+	c.checkSysctls(from.Name, task)
 	if task.Env, err = c.environmentOf(from); err != nil {
 		return task, err
 	}
