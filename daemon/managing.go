@@ -129,6 +129,7 @@ func (m *runningManager) assemble() (*assemble.Parts, error) {
 		},
 		Leader: manager.Config{
 			Founding: founding, Syncer: m.git, Grants: m.config.Allow, Pool: m.config.pool(), Limits: compose.Limits{Folder: loading}, Build: buildID(),
+			APIListen: m.config.APIListen,
 		},
 		Secrets: elsewhere,
 		Records: records,

@@ -40,6 +40,7 @@ type candidate struct {
 	found    gitsync.Found
 	record   swarm.StackRecord // as it is now; zero for a new stack
 	before   *swarm.Stack      // what is accepted now; nil for a new stack
+	healthy  *swarm.Stack      // what was healthy last; nil if nothing was
 	pins     []*swarm.Stack    // what its images may have been resolved to before, the newest first
 	loaded   compose.Loaded
 	reads    []string            // paths that decide what it renders to

@@ -50,6 +50,8 @@ type Config struct {
 	Pool     allocator.Pool   // optional
 	Build    string           // of gitswarm; optional: without it, what other builds read is not compared
 	Log      *slog.Logger     // optional
+
+	APIListen string // optional: host:port of the users' API, which no stack may publish
 }
 
 // Agents are the nodes' daemons.

@@ -36,11 +36,10 @@ func (r *renderer) candidate(ctx context.Context, from *gitsync.Commit, found gi
 	if c.before, err = r.content(ctx, record.Accepted.Content); err != nil {
 		return nil, err
 	}
-	healthy, err := r.content(ctx, record.Healthy.Content)
-	if err != nil {
+	if c.healthy, err = r.content(ctx, record.Healthy.Content); err != nil {
 		return nil, err
 	}
-	c.pins = []*swarm.Stack{c.before, healthy}
+	c.pins = []*swarm.Stack{c.before, c.healthy}
 
 	if len(found.Findings) > 0 {
 		c.reads = append([]string{found.Dir + "/"}, found.Files...)
@@ -127,7 +126,11 @@ func (r *renderer) judge(ctx context.Context, view *store.View, c *candidate, ow
 	case verdict.Answer == swarm.Deny:
 		c.refuse(swarm.ProblemPolicy, verdict.Violations[0].Text, verdict.Violations...)
 	default:
-		if taken := claims.Ports(c.stack, c.pins, view.Nodes(), c.place); len(taken) > 0 {
+		cluster, _ := view.Cluster()
+		listening := claims.Cluster{Settings: cluster.Settings, Nodes: view.Nodes(), APIListen: r.config.APIListen}
+		if taken := claims.ClusterPorts(c.stack, c.pins, listening, c.place); len(taken) > 0 {
+			c.refuse(swarm.ProblemLoad, taken[0].Text, taken...)
+		} else if taken := claims.Ports(c.stack, c.pins, listening.Nodes, c.place); len(taken) > 0 {
 			c.refuse(swarm.ProblemWaiting, taken[0].Text, taken...)
 		}
 	}
@@ -166,6 +169,7 @@ func (r *renderer) storeService(ctx context.Context, c *candidate, service *swar
 	if err := r.conceal(ctx, c, service); err != nil {
 		return err
 	}
+	c.setHostAccess(service, r.store.View().Grants())
 	return r.assignSpec(ctx, c.stack, service, c.pins...)
 }
 

@@ -1,5 +1,7 @@
 package policy
 
+import "github.com/gitswarm/gitswarm/internal/hostpath"
+
 // Builtin are the rules that hold in every cluster unless a grant lifts them.
 // They follow the "baseline" level of the Kubernetes Pod Security Standards
 // and section 5 of the CIS Docker Benchmark.
@@ -23,18 +25,13 @@ func Builtin() []Rule {
 		},
 		{
 			Name: runtimeSocket, Key: "volumes",
-			Offend: `service.binds.filter(b, b.source.matches("^(/var)?/run/(.*/)?(docker|containerd|gitswarm|crio|podman|buildkitd)\\.sock$") ||
-				b.source.matches("^(/var)?/run/(docker|containerd|gitswarm|crio|podman|buildkit)/.") || b.source.matches("^/var/lib/gitswarm/.*\\.sock$")).map(b, b.source)`,
-			Says: "hands the whole node to the container",
+			Offend: `service.binds.filter(b, b.runtime_socket).map(b, b.source)`,
+			Says:   "hands the whole node to the container",
 		},
 		{
-			Name: "sensitive-bind", Key: "volumes",
-			Offend: `service.binds.filter(b, b.source == "/" ||
-				b.source.matches("^/(etc|proc|sys|dev|boot|root|bin|sbin|lib|lib32|lib64|usr)(/|$)") ||
-				b.source.matches("^(/var)?/run/?$") || b.source.matches("^(/var)?/run/(docker|containerd|gitswarm|crio|podman|buildkit|user(/[^/]*)?)/?$") ||
-				b.source.matches("^(/var)?/run/(netns|dbus|systemd)(/|$)") ||
-				b.source.matches("^/var(/lib)?/?$") || b.source.matches("^/var/spool/(cron|at)(/|$)") || b.source.matches("^/var/lib/(gitswarm|docker|containerd|kubelet)(/|$)")).map(b, b.source)`,
-			Says: "is part of the node itself",
+			Name: hostpath.RuleSensitiveBind, Key: "volumes",
+			Offend: `service.binds.filter(b, b.sensitive).map(b, b.source)`,
+			Says:   "is part of the node itself",
 		},
 		{
 			Name: "bind-propagation", Key: "volumes",
@@ -47,8 +44,8 @@ func Builtin() []Rule {
 			Says:   "is a capability that containers do not have by default",
 		},
 		{
-			Name: "device", Key: "devices",
-			Offend: `service.devices.filter(d, d.matches("^/dev/(mem|kmem|port|kmsg|sd|vd|xvd|hd|nvme|mmcblk|pmem|nbd|rbd|drbd|bcache|dm-|md|loop|mapper|disk|block|raw|sg|sr)") || !d.startsWith("/dev/"))`,
+			Name: hostpath.RuleDevice, Key: "devices",
+			Offend: `service.raw_devices`,
 			Says:   "gives the container the node's memory or disks",
 		},
 		{

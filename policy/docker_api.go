@@ -4,6 +4,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/hostpath"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -12,7 +13,7 @@ import (
 // itself: without a grant, that mount is the host's own socket, which the rule runtime-socket is about.
 const DockerAPI = "docker-api"
 
-const runtimeSocket = "runtime-socket"
+const runtimeSocket = hostpath.RuleRuntimeSocket
 
 // dockerSockets are where Compose files look for Docker.
 func dockerSockets() []string {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/distribution/reference"
 
+	"github.com/gitswarm/gitswarm/internal/hostpath"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -42,6 +43,7 @@ type service struct {
 	CapAdd          []string `cel:"cap_add" says:"capabilities: \"NET_ADMIN\""`
 	CapDrop         []string `cel:"cap_drop"`
 	Devices         []string `cel:"devices" says:"of the node: \"/dev/fuse\""`
+	RawDevices      []string `cel:"raw_devices" says:"those of them that are named like disks or memory"`
 	DeviceRules     []string `cel:"device_rules" says:"device_cgroup_rules:"`
 	Unconfined      []string `cel:"unconfined" says:"what guards other containers, and not these: \"seccomp=unconfined\""`
 	HostPID         bool     `cel:"host_pid" says:"pid: host"`
@@ -67,6 +69,9 @@ type bind struct {
 	Target      string `cel:"target" says:"in the container"`
 	ReadOnly    bool   `cel:"read_only"`
 	Propagation string `cel:"propagation" says:"\"rshared\" and the like"`
+
+	RuntimeSocket bool `cel:"runtime_socket" says:"source is named like a socket of a container engine or of gitswarm"`
+	Sensitive     bool `cel:"sensitive" says:"source is, contains or is inside a system directory"`
 }
 
 // stack is a stack as rules see it.
@@ -114,7 +119,11 @@ func factsOf(of swarm.Service) service {
 			facts.Volumes = append(facts.Volumes, mount.Source)
 		case swarm.MountBind:
 			for _, source := range sourcesOf(mount) {
-				facts.Binds = append(facts.Binds, bind{path.Clean(source), mount.Target, mount.ReadOnly, mount.Propagation})
+				source = path.Clean(source)
+				facts.Binds = append(facts.Binds, bind{
+					Source: source, Target: mount.Target, ReadOnly: mount.ReadOnly, Propagation: mount.Propagation,
+					RuntimeSocket: hostpath.RuntimeSocket(source), Sensitive: hostpath.Sensitive(source) && !hostpath.TimeZone(mount),
+				})
 			}
 		}
 	}
@@ -124,7 +133,11 @@ func factsOf(of swarm.Service) service {
 		}
 	}
 	for _, device := range spec.Devices {
-		facts.Devices = append(facts.Devices, path.Clean(device.Source))
+		source := path.Clean(device.Source)
+		facts.Devices = append(facts.Devices, source)
+		if hostpath.RawDevice(source) || hostpath.LogicalVolume(source) {
+			facts.RawDevices = append(facts.RawDevices, source)
+		}
 	}
 	return facts
 }

@@ -44,6 +44,12 @@ func TestBuiltinRulesRefuseWhatReachesTheNode(t *testing.T) {
 		{"sensitive-bind", bind("/srv/../etc/shadow")},
 		{"sensitive-bind", bind("//etc")},
 		{"sensitive-bind", bind("/var/spool/cron")},
+		{"sensitive-bind", bind("/var/spool")},
+		{"sensitive-bind", bind("/var/run/systemd/private")},
+		{"sensitive-bind", bind("/etc/localtime")}, // not read-only
+		{"device", swarm.TaskSpec{Devices: []swarm.Device{{Source: "/dev/ubuntu-vg/root"}}}},
+		{"device", swarm.TaskSpec{Devices: []swarm.Device{{Source: "/dev/zvol/tank/db"}}}},
+		{"device", swarm.TaskSpec{Devices: []swarm.Device{{Source: "/dev/zd16"}}}},
 		{"sensitive-bind", bind("/etc/passwd")},
 		{"sensitive-bind", bind("/var/run")},
 		{"sensitive-bind", bind("/var/lib/gitswarm/raft")},
@@ -80,7 +86,10 @@ func TestBuiltinRulesRefuseWhatReachesTheNode(t *testing.T) {
 func TestBuiltinRulesAllowOrdinaryServices(t *testing.T) {
 	spec := bind("/srv/data")
 	spec.CapAdd = []string{"NET_BIND_SERVICE", "CHOWN"}
-	spec.Devices = []swarm.Device{{Source: "/dev/fuse"}}
+	spec.Devices = []swarm.Device{{Source: "/dev/fuse"}, {Source: "/dev/net/tun"}, {Source: "/dev/dri/renderD128"}, {Source: "/dev/serial/by-id/usb-0"}}
+	for _, source := range []string{"/etc/localtime", "/etc/timezone", "/var/spool/postfix", "/var/lib/app", "/run/app", "/etcetera"} {
+		spec.Mounts = append(spec.Mounts, swarm.Mount{Kind: swarm.MountBind, Source: source, Target: source, ReadOnly: true})
+	}
 	spec.Isolation = swarm.Isolation{NoNewPrivileges: true, AppArmor: "web"}
 	if verdict := judge(t, swarm.Service{Name: "web", Task: spec}); verdict.Answer != swarm.Allow {
 		t.Errorf("verdict is %+v, want allow", verdict)

@@ -80,7 +80,7 @@ func (v values) addUnshown(service swarm.Service) {
 func (v values) addShown(service swarm.Service) {
 	task := service.Task
 	task.Manifest = task.Manifest[:min(len(task.Manifest), len("sha256:")+12)]
-	task.Follows, task.ServiceLabels = nil, nil
+	task.Follows, task.ServiceLabels, task.HostAccess = nil, nil, swarm.HostAccess{}
 	task.Files = slices.DeleteFunc(slices.Clone(task.Files), func(f swarm.File) bool { return f.Target == "" })
 	for i := range task.Files {
 		task.Files[i].Content = ""

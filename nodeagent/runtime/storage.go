@@ -22,6 +22,9 @@ import (
 // prepareMounts makes what the container's mounts show and describes them.
 // tmpfs mounts are the container's own and need nothing.
 func (r *Runtime) prepareMounts(ctx context.Context, b *blueprint, im *image) ([]specs.Mount, error) {
+	if err := r.checkHostAccess(b.Container); err != nil {
+		return nil, err
+	}
 	mounts, err := r.etc(b)
 	if err != nil {
 		return nil, err
@@ -42,6 +45,9 @@ func (r *Runtime) prepareMounts(ctx context.Context, b *blueprint, im *image) ([
 				volumes = append(volumes, string(swarm.NewVolumeID(b.Service.Stack(), m.Source)))
 			}
 		case swarm.MountBind:
+			if missingTimeZone(m) {
+				continue
+			}
 			if m.Source == swarm.DockerAPI {
 				source = r.relaySocket(b.id)
 			} else if source, err = bindSource(m); err == nil && m.Volume != "" {

@@ -1,0 +1,63 @@
+package claims
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Cluster is what decides the ports that the cluster itself listens on.
+type Cluster struct {
+	Settings  swarm.ClusterSettings
+	Nodes     []swarm.Node
+	APIListen string // host:port of the users' API; empty if it is off
+}
+
+// ports returns the cluster's own ports, each with what it is for.
+func (c Cluster) ports() map[swarm.Port]string {
+	settings := c.Settings.Defaulted()
+	ports := map[swarm.Port]string{
+		{Protocol: swarm.UDP, Published: settings.DataPort}:        "traffic between containers (VXLAN)",
+		{Protocol: swarm.UDP, Published: settings.ConduitPort}:     "WireGuard",
+		{Protocol: swarm.UDP, Published: settings.ConduitPort + 1}: "WireGuard",
+	}
+	add := func(address, use string) {
+		_, text, _ := net.SplitHostPort(address)
+		if port, err := strconv.ParseUint(text, 10, 16); err == nil && port != 0 {
+			ports[swarm.Port{Protocol: swarm.TCP, Published: uint16(port)}] = use
+		}
+	}
+	add(c.APIListen, "its API")
+	for _, node := range c.Nodes {
+		add(node.Description.Address, "connections to managers")
+	}
+	return ports
+}
+
+// ClusterPorts refuses the published ports that would take the cluster's own traffic. Like
+// Ports, it lets a stack keep what an earlier content of it publishes.
+func ClusterPorts(stack *swarm.Stack, earlier []*swarm.Stack, cluster Cluster, place func(service, key string) (file string, line int)) (refused []swarm.Finding) {
+	if len(publishedBy(stack)) == 0 {
+		return nil
+	}
+	kept, own := publishedBy(earlier...), cluster.ports()
+	for _, service := range stack.Services {
+		for _, port := range slices.Concat(service.Ports, service.Task.HostPorts) {
+			protocol := cmp.Or(port.Protocol, swarm.TCP)
+			use := own[swarm.Port{Protocol: protocol, Published: port.Published}]
+			if use == "" || slices.ContainsFunc(kept, port.SameAs) {
+				continue
+			}
+			file, line := place(service.Name, "ports")
+			refused = append(refused, swarm.Finding{
+				Rule: "services." + service.Name + ".ports", Class: swarm.Refused, Service: service.Name, File: file, Line: line,
+				Text: fmt.Sprintf("service %s cannot publish port %d/%s: the cluster uses it for %s; publish another port", service.Name, port.Published, protocol, use),
+			})
+		}
+	}
+	return refused
+}

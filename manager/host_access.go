@@ -1,0 +1,49 @@
+package manager
+
+import (
+	"slices"
+
+	"github.com/gitswarm/gitswarm/policy"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// setHostAccess has nodes check the host paths of a service that a commit adds or changes.
+// An unchanged service keeps what it has, so that neither an upgrade nor a change of grants
+// replaces its containers or keeps them from restarting. Only one that has never been healthy
+// takes new grants: a node may be refusing it for lack of one.
+func (c *candidate) setHostAccess(service *swarm.Service, grants []swarm.Grant) {
+	access := policy.HostAccess(c.stack.Name, *service, grants)
+	if !access.Checked {
+		return
+	}
+	regranted := false
+	for _, stack := range c.pins {
+		had, found := stack.Service(service.Name)
+		same := service.Task
+		same.HostAccess, same.Follows = had.Task.HostAccess, had.Task.Follows
+		if !found || !sameContainer(same, had.Task) {
+			continue
+		}
+		if !had.Task.HostAccess.Checked || stack == c.healthy {
+			service.Task.HostAccess = had.Task.HostAccess
+			return
+		}
+		regranted = regranted || !slices.Equal(access.Grants, had.Task.HostAccess.Grants)
+	}
+	if service.Task.HostAccess = access; regranted {
+		c.touch = touchYes
+	}
+}
+
+// sameContainer reports whether two specs differ in the contents of their files at most.
+func sameContainer(a, b swarm.TaskSpec) bool {
+	for _, spec := range []*swarm.TaskSpec{&a, &b} {
+		spec.Files = slices.Clone(spec.Files)
+		for i := range spec.Files {
+			spec.Files[i].Content = ""
+		}
+	}
+	left, leftErr := containerOf(a)
+	right, rightErr := containerOf(b)
+	return leftErr == nil && rightErr == nil && slices.Equal(left, right)
+}

@@ -1,0 +1,138 @@
+package runtime
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/hostpath"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// checkHostAccess refuses bind mounts and devices that resolve to something that needs a
+// grant. A manager only sees their spelling: symlinks and the daemon's directories differ
+// from node to node.
+func (p paths) checkHostAccess(c Container) error {
+	access := c.Spec.HostAccess
+	if !access.Checked {
+		return nil
+	}
+	check := func(source string, ruleOf func(resolved string) (rule, why string)) error {
+		resolved, err := resolveExisting(source)
+		if err != nil {
+			return environmentError("resolve %s: %w", source, err)
+		}
+		rule, why := ruleOf(resolved)
+		source = filepath.Clean(source)
+		granted := func(g swarm.Grant) bool { return g.Rule == rule && (g.Value == "" || g.Value == source) }
+		if rule == "" || slices.ContainsFunc(access.Grants, granted) {
+			return nil
+		}
+		if resolved != source {
+			why = "resolves to " + resolved + ", which " + why
+		}
+		return contentError("%s %s; remove it, or grant it in the daemon's configuration: allow: [{stack: %s, service: %s, rule: %s, value: %q}]",
+			source, why, c.Service.Stack(), c.Service.Name(), rule, source)
+	}
+	for _, m := range c.Spec.Mounts {
+		if m.Kind != swarm.MountBind || m.Source == swarm.DockerAPI || hostpath.TimeZone(m) {
+			continue
+		}
+		if err := check(m.Source, p.bindRule); err != nil {
+			return err
+		}
+	}
+	for _, d := range c.Spec.Devices {
+		if err := check(d.Source, hostDeviceRule); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// bindRule returns the rule that a bind mount of a resolved path breaks, or "".
+func (p paths) bindRule(resolved string) (rule, why string) {
+	self, _ := os.Executable() // without it, one path fewer is protected
+	own := []string{p.config.Dir, p.config.RunDir, p.config.Socket, p.config.CredentialsFile, self}
+	at := slices.IndexFunc(own, func(dir string) bool { return overlaps(resolved, dir) })
+	info, err := os.Stat(resolved)
+	switch {
+	case hostpath.RuntimeSocket(resolved), at >= 0 && err == nil && info.Mode()&fs.ModeSocket != 0:
+		return hostpath.RuleRuntimeSocket, "hands the whole node to the container"
+	case at >= 0:
+		return hostpath.RuleSensitiveBind, "exposes gitswarm's own " + own[at]
+	case hostpath.Sensitive(resolved), slices.ContainsFunc(hostpath.SystemDirs(), func(dir string) bool { return overlaps(resolved, dir) }):
+		return hostpath.RuleSensitiveBind, "is part of the node itself"
+	}
+	return "", ""
+}
+
+// hostDeviceRule returns the rule that a device with a resolved path breaks, or "".
+func hostDeviceRule(resolved string) (rule, why string) {
+	info, err := os.Stat(resolved)
+	block := err == nil && info.Mode()&(fs.ModeDevice|fs.ModeCharDevice) == fs.ModeDevice
+	if block || hostpath.RawDevice(resolved) {
+		return hostpath.RuleDevice, "gives the container the node's memory or disks"
+	}
+	return "", ""
+}
+
+// overlaps reports whether a resolved path is, contains or is inside a protected one.
+func overlaps(resolved, protected string) bool {
+	if protected == "" {
+		return false
+	}
+	protected, err := resolveExisting(protected)
+	return err == nil && (inside(resolved, protected) || inside(protected, resolved))
+}
+
+// inside reports whether name is dir or is below it. It compares inodes, because the node
+// may have the same directory mounted at several paths.
+func inside(name, dir string) bool {
+	want, err := os.Stat(dir)
+	if err != nil {
+		return hostpath.Within(name, dir)
+	}
+	for ; ; name = filepath.Dir(name) {
+		if info, err := os.Stat(name); err == nil && os.SameFile(info, want) {
+			return true
+		}
+		if name == filepath.Dir(name) {
+			return false
+		}
+	}
+}
+
+// resolveExisting resolves the symlinks in the part of a path that exists; the rest is
+// where a bind mount would create directories. A dangling symlink is not followed, and
+// neither a mount nor mkdir gets through it.
+func resolveExisting(name string) (string, error) {
+	resolved, err := filepath.EvalSymlinks(name)
+	if err == nil {
+		return filepath.Abs(resolved)
+	}
+	for len(name) > 1 && name[len(name)-1] == '/' {
+		name = name[:len(name)-1]
+	}
+	parent, last := filepath.Split(name) // not Dir, which would drop "link/.." unresolved
+	if !errors.Is(err, fs.ErrNotExist) || parent == "" {
+		return "", err
+	}
+	if resolved, err = resolveExisting(parent); err != nil || last != ".." {
+		return filepath.Join(resolved, last), err
+	}
+	return "", errors.New("it leaves a directory that does not exist")
+}
+
+// missingTimeZone reports whether a mount is of a time zone file that the node does not
+// have, as Debian 13 has no /etc/timezone. It is skipped: creating it would leave a directory
+// in the node's /etc.
+func missingTimeZone(m swarm.Mount) bool {
+	if !hostpath.TimeZone(m) {
+		return false
+	}
+	_, err := os.Stat(m.Source)
+	return errors.Is(err, fs.ErrNotExist)
+}

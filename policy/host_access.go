@@ -1,0 +1,25 @@
+package policy
+
+import (
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/hostpath"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// HostAccess returns what a node needs to judge a service's bind mounts and devices by their
+// resolved paths. It is zero for a service that has none.
+func HostAccess(stack swarm.StackName, service swarm.Service, grants []swarm.Grant) (access swarm.HostAccess) {
+	isBind := func(m swarm.Mount) bool { return m.Kind == swarm.MountBind && m.Source != swarm.DockerAPI }
+	if len(service.Task.Devices) == 0 && !slices.ContainsFunc(service.Task.Mounts, isBind) {
+		return access
+	}
+	access.Checked = true
+	for _, g := range grants {
+		aboutPaths := g.Rule == hostpath.RuleRuntimeSocket || g.Rule == hostpath.RuleSensitiveBind || g.Rule == hostpath.RuleDevice
+		if aboutPaths && g.Stack == stack && (g.Service == "" || g.Service == service.Name) {
+			access.Grants = append(access.Grants, swarm.Grant{Rule: g.Rule, Value: g.Value})
+		}
+	}
+	return access
+}
