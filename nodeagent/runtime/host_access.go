@@ -85,12 +85,12 @@ func overlaps(resolved, protected string) bool {
 		return false
 	}
 	protected, err := resolveExisting(protected)
-	return err == nil && (inside(resolved, protected) || inside(protected, resolved))
+	return err == nil && (isWithin(resolved, protected) || isWithin(protected, resolved))
 }
 
-// inside reports whether name is dir or is below it. It compares inodes, because the node
+// isWithin reports whether name is dir or is below it. It compares inodes, because the node
 // may have the same directory mounted at several paths.
-func inside(name, dir string) bool {
+func isWithin(name, dir string) bool {
 	want, err := os.Stat(dir)
 	if err != nil {
 		return hostpath.Within(name, dir)
