@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -290,40 +290,53 @@ func TestOnlyManagersSpeakForOthers(t *testing.T) {
 	}
 }
 
-// TestAWriteDoesNotWaitForALeaderWithoutPower: its kernel is gone too, so nothing
-// refuses or closes the connection.
+// powerCut is a transport on which the first request of one method gets no response and no error,
+// as from a machine that has lost power.
+type powerCut struct {
+	http.RoundTripper
+	method string
+	cut    atomic.Bool
+	sent   chan struct{}
+}
+
+func (p *powerCut) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method != p.method || p.cut.Swap(true) {
+		return p.RoundTripper.RoundTrip(r)
+	}
+	close(p.sent)
+	<-r.Context().Done()
+	return nil, r.Context().Err()
+}
+
 func TestAWriteDoesNotWaitForALeaderWithoutPower(t *testing.T) {
-	c := newManagerGroup(t)
-	dead, err := net.Listen("tcp", "127.0.0.1:0") // takes connections and says nothing
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer dead.Close()
-	c.managers["m1"].server.forwarder.Pass = &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
-		return net.Dial("tcp", dead.Addr().String())
-	}}
-	c.lead("m2")
-	front := c.managers["m1"].at(t)
-	answered := make(chan string, 1)
-	go func() {
-		status, text, _ := post(t, front+"/v1/nodes/w1/availability", `{"availability":"paused"}`)
-		answered <- fmt.Sprint(status, " ", text)
-	}()
-	conn, err := dead.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	if _, err := conn.Read(make([]byte, 1)); err != nil { // the request is under way
-		t.Fatal(err)
-	}
-	c.lead("m3")
-	select {
-	case text := <-answered:
-		if !strings.HasPrefix(text, "502") || !strings.Contains(text, "another manager leads now") {
-			t.Errorf("answered %s", text)
-		}
-	case <-time.After(time.Minute):
-		t.Error("it still waits")
+	for _, test := range []struct{ when, method, status, text, done string }{
+		{"before the write was sent", http.MethodGet, "200", "", "m3: paused w1 by "},
+		{"during the write", http.MethodPost, "502", "another manager leads now", ""},
+	} {
+		t.Run(test.when, func(t *testing.T) {
+			c := newManagerGroup(t)
+			forwarder := &c.managers["m1"].server.forwarder
+			transport := &powerCut{RoundTripper: forwarder.Pass, method: test.method, sent: make(chan struct{})}
+			forwarder.Pass = transport
+			c.lead("m2")
+			front := c.managers["m1"].at(t)
+			answered := make(chan string, 1)
+			go func() {
+				status, text, _ := post(t, front+"/v1/nodes/w1/availability", `{"availability":"paused"}`)
+				answered <- fmt.Sprint(status, " ", text)
+			}()
+			select {
+			case <-transport.sent:
+			case text := <-answered:
+				t.Fatalf("answered %s without a %s to the leader", text, test.method)
+			}
+			c.lead("m3")
+			if text := <-answered; !strings.HasPrefix(text, test.status) || !strings.Contains(text, test.text) {
+				t.Errorf("answered %s, want %s %s", text, test.status, test.text)
+			}
+			if done := c.managers["m2"].done() + c.managers["m3"].done(); done != test.done {
+				t.Errorf("done: %q, want %q", done, test.done)
+			}
+		})
 	}
 }

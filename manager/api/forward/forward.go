@@ -157,8 +157,18 @@ func (s Forwarder) attempt(waiting context.Context, w http.ResponseWriter, r *ht
 		return s.notLeading(w, r)
 	case s.sinceLeader() > leaderSilence:
 		return notAnswered
+	case r.Method != http.MethodGet && !s.responds(waiting, leader.Address):
+		return notAnswered
 	}
 	return s.send(w, r, leader.Address)
+}
+
+// responds reports whether the leader is alive. A write that was sent to a dead leader fails,
+// because it cannot safely be retried; a probe can.
+func (s Forwarder) responds(ctx context.Context, address string) bool {
+	watched, _, end := s.whileLeading(ctx, address, 0)
+	defer end()
+	return s.probe(watched, address) == nil
 }
 
 // notLeading tells another manager that this one does not lead: a request is forwarded
@@ -180,13 +190,13 @@ func (s Forwarder) notLeading(w http.ResponseWriter, r *http.Request) result {
 const deposedTimeout = 250 * time.Millisecond
 
 // whileLeading returns a context that ends once another manager than the one at address
-// leads, or there was no contact with a leader for long. Connections to a machine
+// has led for grace, or there was no contact with a leader for long. Connections to a machine
 // without power fail much later. An answer ends the watch.
-func (s Forwarder) whileLeading(ctx context.Context, address string) (watched context.Context, answers func(), end context.CancelFunc) {
+func (s Forwarder) whileLeading(ctx context.Context, address string, grace time.Duration) (watched context.Context, answers func(), end context.CancelFunc) {
 	watched, end = context.WithCancel(ctx)
 	heard := make(chan struct{})
 	go func() {
-		for led := time.Now(); time.Since(led) < deposedTimeout; {
+		for led := time.Now(); ; {
 			select {
 			case <-watched.Done():
 				return
@@ -197,16 +207,18 @@ func (s Forwarder) whileLeading(ctx context.Context, address string) (watched co
 			leader, known := s.Managers.Leader()
 			if s.sinceLeader() < changeWait && (!known || leader.Address == address) {
 				led = time.Now()
+			} else if time.Since(led) >= grace {
+				end()
+				return
 			}
 		}
-		end()
 	}()
 	return watched, sync.OnceFunc(func() { close(heard) }), end
 }
 
 // send forwards a request, upgrades and streams included.
 func (s Forwarder) send(w http.ResponseWriter, r *http.Request, address string) result {
-	watched, answers, end := s.whileLeading(r.Context(), address)
+	watched, answers, end := s.whileLeading(r.Context(), address, deposedTimeout)
 	defer end()
 	var failed error
 	proxy := &httputil.ReverseProxy{
