@@ -17,7 +17,7 @@ import (
 )
 
 // Raft's timers. A follower that has not heard of its leader for patience, and
-// up to half as much again, stands for election; see watchLeader. The leader says
+// up to two fifths more, stands for election; see watchLeader. The leader says
 // that it is there every 70 to 140 ms.
 const (
 	patience     = 700 * time.Millisecond

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"math/rand/v2"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -10,14 +9,14 @@ import (
 // watchLeader makes a follower stand for election soon after it has lost its leader.
 // Raft itself looks only when a timer ends that it began at some earlier time:
 // up to three times later than it could, and no follower votes for another
-// before both have looked. The part left to chance keeps two followers from
-// standing at once.
+// before both have looked.
 func (s *Store) watchLeader() {
 	for {
 		s.setSnapshotInterval()
-		limit := patience + rand.N(patience/2)
-		moment := limit
-		if _, leader := s.raft.LeaderWithID(); leader != "" && s.raft.State() == raft.Follower {
+		_, leader := s.raft.LeaderWithID()
+		limit := silenceLimit(s.servers(), raft.ServerID(s.node), leader)
+		moment := patience
+		if leader != "" && s.raft.State() == raft.Follower {
 			if silent := time.Since(s.raft.LastContact()); silent < limit {
 				moment = limit - silent
 			} else {
@@ -30,6 +29,22 @@ func (s *Store) watchLeader() {
 			return
 		}
 	}
+}
+
+// silenceLimit is how long a follower waits for its leader: from patience to two fifths more,
+// by its rank among the followers. Two that stand at once split the vote, and Raft's next election
+// comes one to two timeouts later. Random limits are that close too often.
+func silenceLimit(servers []raft.Server, own, leader raft.ServerID) time.Duration {
+	var rank, others time.Duration
+	for _, server := range servers {
+		if server.Suffrage != raft.Voter || server.ID == own || server.ID == leader {
+			continue
+		}
+		if others++; server.ID < own {
+			rank++
+		}
+	}
+	return patience + rank*patience*2/5/max(others, 1)
 }
 
 // setSnapshotInterval makes snapshots as often as the cluster's settings say, once they say
