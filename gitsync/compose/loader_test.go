@@ -5,6 +5,9 @@ import (
 	"runtime"
 	"syscall"
 	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 )
 
 func TestAChildThatIsReadyServesOneCommit(t *testing.T) {
@@ -56,6 +59,19 @@ func TestAChildThatDiesOfEarlierProjectsIsNoFaultOfTheNext(t *testing.T) {
 		}
 		if err := w.child.cmd.Process.Kill(); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+func TestOnlyANewChildThatRunsOutOfCPUTimeRefusesAProject(t *testing.T) {
+	// Each child loads one project, and runs out of CPU time on the next.
+	limits := program(t, `printf '\0\0\0\3\241\4\240'; echo 'out of CPU time' >&2; printf '\377\377\377\377'; exec cat >/dev/null`)
+	limits.Wall = time.Minute
+	w := worker{limits: limits}
+	defer w.close()
+	for range 3 {
+		if got, err := w.render(t.Context(), &files.Confined{}, Project{Dir: "shop"}); err != nil || len(got.Findings) > 0 {
+			t.Fatalf("got %v, %v", got.Findings, err)
 		}
 	}
 }

@@ -124,7 +124,7 @@ func (w *worker) render(ctx context.Context, from *files.Confined, project Proje
 		return rendered{}, ctx.Err()
 	case err == nil:
 		return result, failed
-	case used && !late.Load() && !strings.HasPrefix(ended.stderr.text(), sandbox.OverCPU): // both are counted for each project
+	case used && !late.Load():
 		return w.render(ctx, from, project)
 	}
 	return died(project, w.limits, late.Load(), ended, err)

@@ -118,14 +118,24 @@ func EndWhenOverCPU() {
 	}()
 }
 
-// LimitCPU allows this process so much processor time from now on, in whole seconds.
+// tickClock is the process's CPU clock that the kernel checks RLIMIT_CPU against:
+// MAKE_PROCESS_CPUCLOCK(0, CPUCLOCK_PROF) in linux/posix-timers.h. It is sampled at timer ticks.
+// getrusage reports the scheduler's exact time instead, and the two drift apart without bound.
+const tickClock = ^0 << 3
+
+// LimitCPU allows this process so much processor time from now on, and up to a second more.
+// A lower hard limit stays in force.
 func LimitCPU(more time.Duration) error {
-	var used unix.Rusage
-	if err := unix.Getrusage(unix.RUSAGE_SELF, &used); err != nil {
+	var used unix.Timespec
+	if err := unix.ClockGettime(tickClock, &used); err != nil {
 		return fmt.Errorf("ask for used time: %w", err)
 	}
-	seconds := uint64(used.Utime.Sec+used.Stime.Sec) + uint64(more/time.Second)
-	if err := unix.Setrlimit(unix.RLIMIT_CPU, &unix.Rlimit{Cur: seconds, Max: unix.RLIM_INFINITY}); err != nil {
+	var limit unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_CPU, &limit); err != nil {
+		return fmt.Errorf("read the limit of CPU time: %w", err)
+	}
+	limit.Cur = min(uint64((time.Duration(used.Nano())+more)/time.Second)+1, limit.Max)
+	if err := unix.Setrlimit(unix.RLIMIT_CPU, &limit); err != nil {
 		return fmt.Errorf("limit CPU time: %w", err)
 	}
 	return nil

@@ -1,0 +1,47 @@
+package sandbox
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// It runs in a process of its own, because a hard limit cannot be raised again.
+func TestTheCPULimitLeavesTheWholeAllowanceByTheKernelsClock(t *testing.T) {
+	if os.Getenv("SANDBOX_TEST_CHILD") == "" {
+		cmd := exec.Command("/proc/self/exe", "-test.run="+t.Name())
+		cmd.Env = append(os.Environ(), "SANDBOX_TEST_CHILD=1")
+		if text, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, text)
+		}
+		return
+	}
+	const hard = 100
+	if err := unix.Setrlimit(unix.RLIMIT_CPU, &unix.Rlimit{Cur: hard, Max: hard}); err != nil {
+		t.Fatal(err)
+	}
+	var used unix.Timespec
+	for used.Nano() == 0 { // until the first tick
+		if err := unix.ClockGettime(tickClock, &used); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for more, least := range map[time.Duration]time.Duration{
+		10 * time.Second: time.Duration(used.Nano()) + 10*time.Second,
+		time.Hour:        hard * time.Second,
+	} {
+		var limit unix.Rlimit
+		if err := LimitCPU(more); err != nil {
+			t.Fatal(err)
+		}
+		if err := unix.Getrlimit(unix.RLIMIT_CPU, &limit); err != nil {
+			t.Fatal(err)
+		}
+		if got := time.Duration(limit.Cur) * time.Second; got < least || got > least+2*time.Second || limit.Max != hard {
+			t.Errorf("with %s more the limits are %+v, want %s and the hard limit as it was", more, limit, least)
+		}
+	}
+}
