@@ -19,6 +19,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/build"
 	"github.com/gitswarm/gitswarm/internal/identity"
 	"github.com/gitswarm/gitswarm/internal/seal"
+	"github.com/gitswarm/gitswarm/internal/supervisor"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/api/unixsocket"
 	"github.com/gitswarm/gitswarm/manager/certificates"
@@ -131,6 +132,7 @@ func live(ctx context.Context, config Config, next *successor, restart func()) e
 	group.Go(func() error { return d.keepAgent(ctx) })
 	group.Go(func() error { return d.keepPlace(ctx) })
 	group.Go(func() error { return d.serveMetrics(ctx) })
+	group.Go(func() error { return releaseWhenIdle(ctx, readHeap, supervisor.ReleaseMemory) })
 	config.Log.Info("daemon started", "build", build.Version().Build, "socket", config.Socket())
 	return group.Wait()
 }

@@ -18,10 +18,14 @@ const rest = 2 * time.Second
 // gives back what a table needed only while it was taken.
 func thrifty() *time.Timer {
 	debug.SetGCPercent(40)
-	return time.AfterFunc(0, func() {
-		debug.FreeOSMemory()
-		dropProgram()
-	})
+	return time.AfterFunc(0, ReleaseMemory)
+}
+
+// ReleaseMemory returns the free part of the heap to the kernel and unmaps the clean pages of the
+// binary. It costs a garbage collection, and a minor fault for each page that is used again.
+func ReleaseMemory() {
+	debug.FreeOSMemory()
+	dropProgram()
 }
 
 // dropProgram lets go of the pages of the program's own file that were read so
