@@ -18,11 +18,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// The seed has good and bad releases, outages, a pause and two reboots.
 func TestOneNodeSurvivesASeed(t *testing.T) {
 	if os.Geteuid() != 0 || testing.Short() {
 		t.Skip("needs root and about a minute")
 	}
-	o, err := parseOptions(strings.Fields("-seed 1 -nodes 1"), t.Output())
+	o, err := parseOptions(strings.Fields("-seed 41 -nodes 1"), t.Output())
 	if err != nil {
 		t.Fatal(err)
 	}
