@@ -61,6 +61,7 @@ var composeKeys = map[string]string{
 	"Stopping":      "how it is stopped",
 	"OnChange":      "on_change",
 	"Names":         "container_name or links",
+	"HostAccess":    "grants for host paths",
 
 	"KnownAs": "name",
 	"Strict":  "x-gitswarm.isolation",
@@ -77,6 +78,9 @@ func fields[T any](a, b T) string {
 			continue
 		}
 		field := left.Type().Field(i).Name
+		if field == "HostAccess" && len(names) > 0 {
+			continue // it follows from the mounts and devices, or comes with a service's first change
+		}
 		name := cmp.Or(composeKeys[field], strings.ToLower(field))
 		if entries := entriesThatDiffer(was, is); len(entries) > 0 {
 			name += " (" + listed(entries) + ")"
