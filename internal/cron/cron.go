@@ -9,6 +9,8 @@ package cron
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 	_ "time/tzdata" // for machines without a time zone database
@@ -68,7 +70,7 @@ func parse(line string) (cron.Schedule, error) {
 	if strings.Contains(line, "TZ=") {
 		return nil, fmt.Errorf("schedule %q: name the time zone with time_zone", line)
 	}
-	schedule, err := cron.ParseStandard(sundayIsZero(line))
+	schedule, err := cron.ParseStandard(expandWeekdays(line))
 	if err != nil {
 		return nil, fmt.Errorf("schedule %q: %w: %s", line, err, way)
 	}
@@ -87,21 +89,50 @@ func parse(line string) (cron.Schedule, error) {
 	return schedule, nil
 }
 
-// sundayIsZero writes a Sunday that is written as 7, which cron allows, as the library
-// reads it.
-func sundayIsZero(line string) string {
+// expandWeekdays rewrites the day-of-week field for the library, which knows neither 7 for
+// Sunday nor ranges that run past Saturday, such as SAT-SUN or FRI-MON.
+func expandWeekdays(line string) string {
 	fields := strings.Fields(line)
-	if len(fields) != 5 || !strings.Contains(fields[4], "7") {
+	if len(fields) != 5 {
 		return line
 	}
-	days := strings.Split(fields[4], ",")
-	for i, day := range days {
-		if first, found := strings.CutSuffix(day, "-7"); found {
-			days[i] = "0," + first + "-6"
-		} else if day == "7" {
-			days[i] = "0"
-		}
+	items := strings.Split(fields[4], ",")
+	for i, item := range items {
+		items[i] = expandWeekdayRange(item)
 	}
-	fields[4] = strings.Join(days, ",")
+	fields[4] = strings.Join(items, ",")
 	return strings.Join(fields, " ")
+}
+
+// expandWeekdayRange lists the days of FIRST[-LAST[/STEP]]. Anything else is returned
+// unchanged, for the library to parse or reject.
+func expandWeekdayRange(item string) string {
+	if item == "7" {
+		return "0"
+	}
+	span, stepText, stepped := strings.Cut(item, "/")
+	from, to, _ := strings.Cut(span, "-")
+	first, last, step := weekday(from), weekday(to), 1
+	if stepped {
+		step, _ = strconv.Atoi(stepText) // 0 if it is not a number
+	}
+	if first < 0 || last < 0 || step < 1 {
+		return item
+	}
+	if last < first {
+		last += 7
+	}
+	var days []string
+	for day := first; day <= last; day += min(step, 8) {
+		days = append(days, strconv.Itoa(day%7))
+	}
+	return strings.Join(days, ",")
+}
+
+// weekday parses a day's name or its number from 0 to 7. It returns -1 for anything else.
+func weekday(text string) int {
+	if number, err := strconv.Atoi(text); err == nil && 0 <= number && number <= 7 {
+		return number
+	}
+	return slices.Index([]string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}, strings.ToLower(text))
 }

@@ -44,6 +44,24 @@ func TestNamesTheNextStarts(t *testing.T) {
 	}
 }
 
+func TestWeekdayRangesMayIncludeSunday(t *testing.T) {
+	for field, want := range map[string]string{
+		"SAT-SUN": "Sat Sun", "mon-sun": "Mon Tue Wed Thu Fri Sat Sun", "5-0": "Fri Sat Sun", "Fri-7": "Fri Sat Sun",
+		"1-7/2": "Mon Wed Fri Sun", "2-7/2": "Tue Thu Sat", "mon-sun/3": "Mon Thu Sun", "7-7": "Sun", "sun-sun": "Sun",
+		"7-2": "Mon Tue Sun", "FRI-MON": "Mon Fri Sat Sun", "wed,sat-sun": "Wed Sat Sun", "0-7": "Mon Tue Wed Thu Fri Sat Sun",
+		"*/3": "Wed Sat Sun", "1-5": "Mon Tue Wed Thu Fri", "1-8": "", "1-7/0": "", "sat-": "", "sat-sun/x": "",
+	} {
+		var days []string
+		at, err := Next("0 3 * * "+field, "", read(t, "2026-06-01T00:00:00Z")) // a Monday
+		for ; err == nil && at.Day() <= 7; at, err = Next("0 3 * * "+field, "", at) {
+			days = append(days, at.Format("Mon"))
+		}
+		if got := strings.Join(days, " "); got != want {
+			t.Errorf("%s runs on %q (%v), want %q", field, got, err, want)
+		}
+	}
+}
+
 func TestSaysWhatIsWrongWithASchedule(t *testing.T) {
 	for _, each := range []struct{ line, zone, want string }{
 		{"", "", "as in"},
