@@ -174,12 +174,16 @@ func (r *reading) text(node *yaml.Node, what string) string {
 	return node.Value
 }
 
+// yes parses a boolean in any of the spellings that a Compose file accepts.
 func (r *reading) yes(node *yaml.Node, what string) bool {
-	said := r.text(node, what)
-	if said != "true" && said != "false" {
+	switch strings.ToLower(r.text(node, what)) {
+	case "true", "yes", "y", "on":
+		return true
+	case "false", "no", "n", "off":
+	default:
 		r.refuse(node.Line, what, "%s must be true or false", what)
 	}
-	return said == "true"
+	return false
 }
 
 func (r *reading) texts(node *yaml.Node, what string) (texts []string) {
