@@ -83,6 +83,10 @@ func (m *Manager) startRun(ctx context.Context, order api.RunOrder, by string) (
 		return "", err
 	}
 
+	if err := m.checkConcurrency(view, name, service); err != nil {
+		return "", err
+	}
+
 	run := swarm.Run{Of: service.Spec, By: by, Attached: order.Attached}
 	if order.Timeout > 0 {
 		run.Until = m.store.Now().Add(order.Timeout)
@@ -103,6 +107,19 @@ func (m *Manager) startRun(ctx context.Context, order api.RunOrder, by string) (
 		return "", err
 	}
 	return task.ID, nil
+}
+
+// checkConcurrency refuses a manual run of a cron job that must not run twice at once.
+func (m *Manager) checkConcurrency(view *store.View, stack swarm.StackName, service swarm.Service) error {
+	_, tasks := swarm.SplitRuns(view.Tasks(stack))
+	down, gone := lostNodes(view, tasks)
+	other, found := runs.Conflict(runs.View{Tasks: tasks, Down: down, Gone: gone, Attached: m.attached.all()}, service)
+	if !found {
+		return nil
+	}
+	return api.Conflict(
+		fmt.Sprintf("%s is still running, and cron job %s has concurrency: %s", other.ID, other.Service, service.Schedule.Overlap),
+		fmt.Sprintf("wait until it ends, or look inside it: gitswarm exec %s -- sh", other.ID))
 }
 
 // createRun adds a task that is no replica to a command. The caller holds allocating.

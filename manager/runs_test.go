@@ -90,3 +90,12 @@ func TestARunOutlivesTheSilenceOfItsNode(t *testing.T) {
 	s.propose(store.Command{RemoveNode: &node.ID})
 	s.until("it is forgotten with its node", func(v *store.View) bool { _, there := v.Task(id); return !there })
 }
+
+func TestACronJobIsNotRunTwiceAtOnceByHand(t *testing.T) {
+	s := withRuns(t)
+	id, err := s.manager.StartRun(t.Context(), api.RunOrder{Service: "shop/tidy"}, "ana")
+	must(t, err)
+	if _, err := s.manager.StartRun(t.Context(), api.RunOrder{Service: "shop/tidy"}, "ben"); err == nil || !strings.Contains(err.Error(), string(id)) {
+		t.Errorf("the second run: %v, want it refused because of %s", err, id)
+	}
+}

@@ -76,15 +76,15 @@ func TestAServiceStartsByTheClock(t *testing.T) {
     x-gitswarm: {schedule: "* * * * *", time_zone: Europe/Berlin}
 `})
 	expect(t, "the next start", w.run(0, "status", "shop"), "* * * * * Europe/Berlin", "in ")
-	w.run(3, "run", "shop/tidy")
-	if said := w.run(0, "status", "shop"); strings.Contains(said, "exited 3") {
-		t.Errorf("what a person ran counts as a start by the clock:\n%s", said)
-	}
 	must(t, lab.Poll(t.Context(), 90*time.Second, "the minute is over, and the run has failed", func() bool {
 		return strings.Contains(w.run(0, "status", "shop"), "exited 3")
 	}))
 	expect(t, "the cluster's page", w.run(0, "status"), "tidy failed when it started by the clock: exited 3", "gitswarm logs shop/tidy", "1/1 stacks healthy")
 	expect(t, "ps", w.run(0, "ps", "shop/tidy"), "shop/tidy.run.", "failed", "starts again in")
 	expect(t, "events", w.run(0, "events"), "failed: exited 3")
+	w.run(4, "run", "shop/tidy", "--", "exit", "4") // early in the minute, so no scheduled run is in its way
+	if said := w.run(0, "status", "shop"); strings.Contains(said, "exited 4") {
+		t.Errorf("what a person ran counts as a start by the clock:\n%s", said)
+	}
 	w.wait(w.first, 0)
 }

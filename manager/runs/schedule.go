@@ -98,12 +98,12 @@ func (s *step) next(schedule swarm.Schedule, after time.Time) swarm.Due {
 	return swarm.Due{Schedule: schedule, At: at.UTC()}
 }
 
-// running lists the live runs that the service's schedule started. Those on nodes that
+// running lists the service's live runs, scheduled or manual. Those on nodes that
 // nobody hears of hold up no start, and end when their node is back after one.
 func (s *step) running(service string) (heard, unheard []swarm.Task) {
 	for _, task := range s.Tasks {
 		switch {
-		case task.Service.Name() != service || task.Run.Due.IsZero() || !task.Status.State.Live() || s.Gone[task.Node]:
+		case task.Service.Name() != service || !task.Status.State.Live() || s.Gone[task.Node]:
 		case s.Down[task.Node]:
 			unheard = append(unheard, task)
 		default:
@@ -139,4 +139,20 @@ func note(d *swarm.Decision, service string, due swarm.Due) {
 		d.Due = make(map[string]swarm.Due)
 	}
 	d.Due[service] = due
+}
+
+// Conflict returns the run in progress that a manual run of service must not overlap with.
+// Only cron jobs without `concurrency: allow` have such runs. A run whose client has
+// disconnected is about to end and does not count.
+func Conflict(view View, service swarm.Service) (swarm.Task, bool) {
+	if service.Schedule.Line == "" || service.Schedule.Overlap == swarm.OverlapAllow {
+		return swarm.Task{}, false
+	}
+	live, _ := (&step{View: view}).running(service.Name)
+	for _, task := range live {
+		if !task.Run.Attached || view.Attached[task.ID] {
+			return task, true
+		}
+	}
+	return swarm.Task{}, false
 }

@@ -1,0 +1,43 @@
+package runs
+
+import (
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func TestManualAndScheduledRunsRespectConcurrency(t *testing.T) {
+	scheduled := run("a", swarm.TaskHealthy, func(t *swarm.Task) { t.Run = &swarm.Run{Due: now.Add(-time.Hour)} })
+	manual := run("a", swarm.TaskPreparing, nil)
+	for overlap, exclusive := range map[swarm.Overlap]bool{swarm.OverlapForbid: true, swarm.OverlapReplace: true, swarm.OverlapAllow: false} {
+		service := swarm.Service{Name: "web", Schedule: swarm.Schedule{Line: "@hourly", Overlap: overlap}}
+		for _, task := range []swarm.Task{scheduled, manual} {
+			view := View{
+				Tasks: []swarm.Task{task}, Services: []swarm.Service{service},
+				Record: swarm.StackRecord{Due: map[string]swarm.Due{"web": {Schedule: service.Schedule, At: now}}},
+				Next:   func(_, _ string, after time.Time) (time.Time, error) { return after.Add(time.Hour), nil },
+			}
+			if _, refused := Conflict(view, service); refused != exclusive {
+				t.Errorf("%s, next to %+v: a manual run is refused: %v", overlap, task.Run, refused)
+			}
+			if _, starts := Advance(view, now); (len(starts) == 0) != exclusive {
+				t.Errorf("%s, next to %+v: %d scheduled runs start", overlap, task.Run, len(starts))
+			}
+		}
+	}
+
+	forbid := swarm.Service{Name: "web", Schedule: swarm.Schedule{Line: "@hourly", Overlap: swarm.OverlapForbid}}
+	for why, task := range map[string]swarm.Task{
+		"has ended":             run("a", swarm.TaskComplete, nil),
+		"has lost its client":   run("a", swarm.TaskHealthy, func(t *swarm.Task) { t.Run.Attached = true }),
+		"is of another service": run("a", swarm.TaskHealthy, func(t *swarm.Task) { t.Service = "shop/db" }),
+	} {
+		if _, refused := Conflict(View{Tasks: []swarm.Task{task}}, forbid); refused {
+			t.Errorf("a run that %s blocks the next one", why)
+		}
+	}
+	if _, refused := Conflict(View{Tasks: []swarm.Task{manual}}, swarm.Service{Name: "web"}); refused {
+		t.Error("a service without a schedule is limited to one run")
+	}
+}
