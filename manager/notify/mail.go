@@ -34,12 +34,17 @@ func (n *Notifier) mail(ctx context.Context, r swarm.Receiver, m message) (strin
 	letter.Subject("gitswarm: " + m.Title)
 	letter.SetBodyString(mail.TypeTextPlain, m.Text+"\n")
 
-	options := []mail.Option{mail.WithTimeout(answerIn), mail.WithTLSConfig(&tls.Config{ServerName: where.Hostname(), RootCAs: n.Roots, MinVersion: tls.VersionTLS12})}
+	// Opportunistic STARTTLS does not verify the certificate (RFC 7435): a stock Postfix has a self-signed
+	// one, and an attacker who could present another could as well suppress STARTTLS.
+	opportunistic := where.Scheme == "smtp" && r.Password == ""
+	options := []mail.Option{mail.WithTimeout(answerIn), mail.WithTLSConfig(&tls.Config{
+		ServerName: where.Hostname(), RootCAs: n.Roots, MinVersion: tls.VersionTLS12, InsecureSkipVerify: opportunistic,
+	})}
 	if where.Scheme == "smtps" {
 		options = append(options, mail.WithSSL(), mail.WithPort(port(where, 465)))
 	} else {
 		policy := mail.TLSOpportunistic
-		if r.Password != "" {
+		if !opportunistic {
 			policy = mail.TLSMandatory
 		}
 		options = append(options, mail.WithTLSPolicy(policy), mail.WithPort(port(where, 587)))

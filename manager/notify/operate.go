@@ -151,6 +151,9 @@ func check(ctx context.Context, r swarm.Receiver) error {
 	if r.Kind == swarm.ReceiverEmail {
 		return checkMail(r, where)
 	}
+	if r.From != "" || len(r.To) > 0 || r.Password != "" {
+		return fmt.Errorf("--from, --to and --password-file are for e-mail, not for a %s: remove them, or use an smtp:// address", r.Kind)
+	}
 	if where.Scheme != "https" && where.Scheme != "http" {
 		return fmt.Errorf("a %s has an address with https:// or http://, not %s://", r.Kind, where.Scheme)
 	}
@@ -169,6 +172,9 @@ func check(ctx context.Context, r swarm.Receiver) error {
 func checkMail(r swarm.Receiver, where *url.URL) error {
 	if where.Scheme != "smtp" && where.Scheme != "smtps" {
 		return fmt.Errorf("e-mail is sent by smtp://HOST:587 or smtps://HOST, not by %s://", where.Scheme)
+	}
+	if len(r.Headers) > 0 || r.Body != "" {
+		return errors.New("--header-file and --body-file are for webhooks, not for e-mail: remove them")
 	}
 	if len(r.To) == 0 || len(r.To) > mostPeople || r.From == "" {
 		return fmt.Errorf("e-mail needs a sender, and 1 to %d addresses to send it to: --from and --to", mostPeople)

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -94,6 +95,8 @@ type postOffice struct {
 	net.Listener
 	identity *tls.Config // nil: it has no TLS
 	letters  chan string
+
+	anonymous atomic.Bool // it takes mail without a login
 }
 
 func newPostOffice(t *testing.T, secure bool) (*postOffice, *x509.CertPool) {
@@ -127,7 +130,7 @@ func (o *postOffice) serve(conn net.Conn) {
 	defer func() { conn.Close() }()
 	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 	lines := bufio.NewScanner(conn)
-	secure, known := false, o.identity == nil
+	secure, known := false, o.identity == nil || o.anonymous.Load()
 	fmt.Fprint(conn, "220 post office\r\n")
 	for lines.Scan() {
 		verb, rest, _ := strings.Cut(lines.Text(), " ")
@@ -223,5 +226,31 @@ func TestATestSaysWhatTheReceiverAnswers(t *testing.T) {
 	propose(t, state, store.Command{DropReceiver: &r.Name})
 	if _, err := n.TestReceiver(t.Context(), "ops"); err == nil {
 		t.Error("a receiver that was removed gets a test")
+	}
+}
+
+func TestASelfSignedMailServerGetsMailButNoPassword(t *testing.T) {
+	office, _ := newPostOffice(t, true)
+	n := New(Config{Log: slog.New(slog.DiscardHandler)})
+	r := completed(swarm.Receiver{Name: "people", URL: "smtp://ana:hunter2@" + office.Addr().String(), From: "swarm@example.org", To: []string{"ops@example.org"}})
+	if _, err := n.post(t.Context(), r, sample(r, time.Now())); err == nil || len(office.letters) > 0 {
+		t.Error("a password is sent to a server whose certificate is not trusted")
+	}
+	r.Password = ""
+	office.anonymous.Store(true)
+	if _, err := n.post(t.Context(), r, sample(r, time.Now())); err != nil || len(office.letters) != 1 {
+		t.Errorf("without a password: %v", err)
+	}
+}
+
+func TestOptionsOfAnotherKindOfReceiverAreRefused(t *testing.T) {
+	for _, r := range []swarm.Receiver{
+		{Name: "ops", URL: "https://example.org/hook", To: []string{"ops@example.org"}},
+		{Name: "ops", URL: "https://example.org/hook", Password: "hunter2"},
+		{Name: "ops", URL: "smtp://localhost:25", From: "a@example.org", To: []string{"b@example.org"}, Body: "{{text}}"},
+	} {
+		if err := check(t.Context(), completed(r)); err == nil {
+			t.Errorf("%+v is accepted", r)
+		}
 	}
 }
