@@ -136,6 +136,13 @@ func (a *accepter) keepUntouched(ctx context.Context, c *commit) error {
 			candidate.head, stays = candidate.record.Head, false
 			candidate.head.Content = content
 		}
+		if old := candidate.record; candidate.touch == touchNo && old.Applied == nil && old.Problem != nil && old.Problem.Kind == swarm.ProblemWaiting {
+			// A stack that is only retried stays with the commit that changed it, so that a wait
+			// for a later commit does not depend on it.
+			content := candidate.head.Content
+			candidate.head = old.Head
+			candidate.head.Content = content
+		}
 		if !stays {
 			left = append(left, candidate)
 			continue

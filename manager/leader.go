@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -92,6 +93,9 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 
 	began := a.now()
 	found, err := a.find(source, answer.Commit)
+	if _, ok := errors.AsType[*gitsync.ListingError](err); ok {
+		return a.noteRefusal(ctx, source, answer.Commit.Revision, err.Error())
+	}
 	if err != nil {
 		return a.noteProblem(ctx, source, err.Error())
 	}

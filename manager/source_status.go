@@ -27,6 +27,7 @@ func (c *commit) status(source swarm.Source, seen, now time.Time) swarm.SourceSt
 	status.Head, status.Removed = c.revision, recent(source.Status.Removed, now)
 	status.PassedOver = c.passedOver
 	status.Overtaken = c.overtaken(source.Status)
+	status.Refused, status.RefusedReason = without(status.Refused, c.revision), ""
 	if c.asked == nil || !c.moved {
 		status.Scope = scope(source, c.revision)
 	}
@@ -83,6 +84,28 @@ func (a *accepter) noteProblem(ctx context.Context, source swarm.Source, problem
 	now := a.now()
 	status.Problem, status.Since = said(status, problem, now)
 	return a.propose(ctx, store.Command{SawSource: &store.SawSource{Source: source.ID, Status: status}})
+}
+
+// maxRefused is how many refused commits a source remembers for callers of --wait.
+const maxRefused = 20
+
+// refusalLevel is the first data level that records refused commits.
+const refusalLevel = 15
+
+// noteRefusal records that none of a commit can be deployed, because its stacks cannot be listed.
+func (a *accepter) noteRefusal(ctx context.Context, source swarm.Source, revision swarm.Revision, reason string) error {
+	status := source.Status
+	if status.Problem == reason && (status.RefusedReason == reason || !a.store.Speaks(refusalLevel)) {
+		return nil
+	}
+	refused := append(without(status.Refused, revision), revision)
+	status.Refused, status.RefusedReason = refused[max(0, len(refused)-maxRefused):], reason
+	status.Problem, status.Since = said(status, reason, a.now())
+	return a.propose(ctx, store.Command{SawSource: &store.SawSource{Source: source.ID, Status: status}})
+}
+
+func without(revisions []swarm.Revision, revision swarm.Revision) []swarm.Revision {
+	return slices.DeleteFunc(slices.Clone(revisions), func(r swarm.Revision) bool { return r == revision })
 }
 
 // noteNoNews writes down that the source answered, which ends a problem

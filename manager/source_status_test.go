@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -61,5 +62,32 @@ func TestACommitThatNobodyReadIsFoundInTheHistory(t *testing.T) {
 		if err != nil || found != want {
 			t.Errorf("the source went past %s: %v, %v", name, found, err)
 		}
+	}
+}
+
+func TestASourceRemembersCommitsWithAnInvalidListing(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	s.push(map[string]string{"shop/compose.yaml": web("1", "")})
+	s.healthy("shop")
+	status := func(v *store.View) swarm.SourceStatus { source, _ := v.Source(s.source); return source.Status }
+
+	s.push(map[string]string{"gitswarm.yaml": "enviroments: {}\n"})
+	s.until("the commit is refused", func(v *store.View) bool {
+		return len(status(v).Refused) == 1 && strings.Contains(status(v).RefusedReason, "enviroments")
+	})
+	s.push(map[string]string{"gitswarm.yaml": "environments: {production: {stacks: [{path: shop}]}}\n"})
+	s.until("the fix is accepted", func(v *store.View) bool { return len(status(v).Refused) == 1 && status(v).RefusedReason == "" })
+}
+
+func TestAWaitingStackStaysWithTheCommitThatChangedIt(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	s.push(map[string]string{"shop/compose.yaml": web("missing", "")})
+	s.until("shop waits for its image", func(v *store.View) bool { record, _ := v.Stack("shop"); return record.Problem != nil })
+	changedBy := s.record("shop").Head.Revision
+	s.push(map[string]string{"blog/compose.yaml": web("1", "")})
+	if blog, shop := s.healthy("blog").Head.Revision, s.record("shop").Head.Revision; shop != changedBy {
+		t.Errorf("shop is at %s, want %s: commit %s did not change it", shop, changedBy, blog)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/cmd/gitswarm/cli"
 	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // sourceFlags say which repository to watch and how to open it.
@@ -125,7 +126,7 @@ func addSource(ctx context.Context, a *cli.App, flags sourceFlags, begun *api.Be
 	if err := a.Show(began{begun, source}, func(bool) { writeFound(a, source, page, plan, flags.yes) }); err != nil || !flags.wait.Wait {
 		return err
 	}
-	return cli.AwaitGoal(ctx, a, api.Goal{}, flags.wait.Timeout)
+	return cli.AwaitGoal(ctx, a, api.Goal{Source: swarm.SourceID(source.ID)}, flags.wait.Timeout)
 }
 
 // watchSource adds the source and waits for its repository's first answer.

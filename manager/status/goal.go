@@ -14,6 +14,8 @@ type Goal struct {
 	Revision string            // a commit or its first digits, with or without "branch@"; empty means the newest
 	After    uint64            // a failed rollout counts only if its id is above this
 	Accepted bool              // what is accepted is enough: why the newest commit is not does not count
+
+	Source swarm.SourceID // only the stacks of this source; empty means those of all
 }
 
 // of reports whether the goal is about a stack.

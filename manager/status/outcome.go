@@ -254,7 +254,7 @@ func problemOutcome(r swarm.StackRecord) (Outcome, bool) {
 }
 
 func unseenText(source swarm.Source, goal Goal) string {
-	if source.Status.Problem != "" {
+	if source.Status.Problem != "" && source.Status.Problem != source.Status.RefusedReason {
 		return fmt.Sprintf("source %s does not answer: %s", source.ID, source.Status.Problem)
 	}
 	return fmt.Sprintf("source %s is at %s; %s has not been fetched yet", source.ID, source.Status.Head.Short(), goal.Revision)
@@ -264,13 +264,20 @@ func (w wait) judgeAll() (outcome Outcome, pending []string, ok bool) {
 	if w.goal.Stack == "" && len(w.goal.Stacks) == 0 {
 		w.Snapshot, _ = w.split()
 	}
-	found, mayHave := false, w.mayHave()
+	if refusal, refused := w.refusedCommit(); refused {
+		return refusal, nil, true
+	}
+	found, skipped, mayHave, unrelated := false, false, w.mayHave(), w.unrelated()
 	outcome = Outcome{CodeHealthy, "healthy", "every stack is healthy"}
 	for _, r := range w.Stacks {
 		if !w.goal.of(r.Name) || !mayHave(r.Source) {
 			continue
 		}
 		found = true
+		if unrelated(r) {
+			skipped = true
+			continue
+		}
 		ended, done := w.judge(r)
 		switch {
 		case !done:
@@ -281,6 +288,9 @@ func (w wait) judgeAll() (outcome Outcome, pending []string, ok bool) {
 	}
 	if !found {
 		return w.judgeMissing()
+	}
+	if skipped && outcome.Code == CodeHealthy {
+		outcome.Text = "every stack that the commit changed is healthy"
 	}
 	names := HostNames(w.Nodes)
 	outcome.Text = names.Replace(outcome.Text)

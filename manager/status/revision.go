@@ -24,6 +24,9 @@ func (w wait) mayHave() func(swarm.SourceID) bool {
 		}
 	}
 	return func(id swarm.SourceID) bool {
+		if w.goal.Source != "" {
+			return id == w.goal.Source
+		}
 		source, _ := w.source(id)
 		return w.goal.Revision == "" || w.goal.Stack != "" || len(saw) == 0 || slices.ContainsFunc(saw, func(other swarm.Source) bool {
 			return other.URL == source.URL && other.Branch == source.Branch

@@ -80,6 +80,9 @@ func awaitGoalOnce(ctx context.Context, a *App, c *Client, goal api.Goal, left t
 	if goal.Revision != "" {
 		query.Set("revision", goal.Revision)
 	}
+	if goal.Source != "" {
+		query.Set("source", string(goal.Source))
+	}
 	if goal.Accepted {
 		query.Set("accepted", "true")
 	}
