@@ -103,7 +103,8 @@ type surroundings struct {
 	part      map[string]bool        // files that others include or extend
 	mains     map[string]composeFile // by folder: the file that is named for it
 	folders   int
-	shallow   bool // one folder alone is looked into
+	modules   []composeFile // submodules, which are not fetched
+	shallow   bool          // one folder alone is looked into
 }
 
 func lookAround(tree Files, at string, s Search) (*surroundings, error) {
@@ -144,6 +145,12 @@ func (all *surroundings) look(tree Files, folder composeFile) (fertile bool, err
 	for _, entry := range entries {
 		here := path.Join(folder.dir, entry.Name)
 		link := entry.Mode.Type() == fs.ModeSymlink
+		if entry.isSubmodule() {
+			module := folder.below(here, entry.Name)
+			module.path, module.role = here, ofFolder
+			all.modules, fertile = append(all.modules, module), true
+			continue
+		}
 		if all.shallow && isFolder(tree, here, entry) {
 			continue
 		}
@@ -380,6 +387,14 @@ func (all *surroundings) passedOver(d Discovered, rule swarm.Discovery) []swarm.
 			reason = "another stack has its name: give one of them another `name:`"
 		}
 		note(class, file.path, reason)
+	}
+	for _, module := range all.modules {
+		// Only the submodule's own repository knows whether it holds a stack. Warn where one would be deployed.
+		class := swarm.Warned
+		if _, inStack := all.above(module); inStack || d.Listed || module.other != "" || module.test != "" {
+			class = swarm.Honoured
+		}
+		note(class, module.path, "it is a submodule, which is not fetched: to deploy a stack in it, add its repository as a source, or commit its files")
 	}
 	if all.truncated != "" && !d.Listed {
 		note(swarm.Honoured, all.truncated, fmt.Sprintf("the folder lies too deep to be looked into (more than %d folders below the source's path), or there are more than %d folders", maxFolderDepth, maxFolders))

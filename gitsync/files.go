@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"slices"
 	"strings"
 )
@@ -40,7 +41,10 @@ func (t *Tree) noteNoStack(dir Entry) {
 
 // Folder is a folder on this machine that a repository may be made of. Links
 // are followed inside of it. What its user may not read is not there.
-type Folder struct{ root *os.Root }
+type Folder struct {
+	root      *os.Root
+	submodule func(name string) bool
+}
 
 // OpenFolder opens a folder, to be closed.
 func OpenFolder(name string) (*Folder, error) {
@@ -48,7 +52,7 @@ func OpenFolder(name string) (*Folder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open folder: %w", err)
 	}
-	return &Folder{root}, nil
+	return &Folder{root, Submodules(name)}, nil
 }
 
 // Close ends the use of the folder.
@@ -56,6 +60,9 @@ func (f *Folder) Close() error { return f.root.Close() }
 
 // ReadFile returns the content of a file of at most limit bytes.
 func (f *Folder) ReadFile(path string, limit int64) ([]byte, error) {
+	if err := f.outsideSubmodules(path); err != nil {
+		return nil, err
+	}
 	file, err := f.root.Open(onDisk(path))
 	if err != nil {
 		return nil, err
@@ -70,6 +77,9 @@ func (f *Folder) ReadFile(path string, limit int64) ([]byte, error) {
 
 // Stat returns what is at path, links followed.
 func (f *Folder) Stat(path string) (Entry, error) {
+	if err := f.outsideSubmodules(path); err != nil {
+		return Entry{}, err
+	}
 	info, err := f.root.Stat(onDisk(path))
 	if err != nil {
 		return Entry{}, err
@@ -94,7 +104,11 @@ func (f *Folder) entries(dir string) ([]Entry, error) {
 	}
 	var entries []Entry
 	for _, entry := range listed {
-		if entry.Name() != ".git" {
+		switch {
+		case entry.Name() == ".git":
+		case entry.IsDir() && f.submodule(path.Join(dir, entry.Name())):
+			entries = append(entries, Entry{Name: entry.Name(), Mode: fs.ModeIrregular})
+		default:
 			entries = append(entries, Entry{Name: entry.Name(), Mode: entry.Type()})
 		}
 	}

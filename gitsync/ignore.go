@@ -78,19 +78,24 @@ func patternsIn(file, dir string) []gitignore.Pattern {
 // trackedPaths are the files that git has, and the folders above them.
 func trackedPaths(root string) map[string]bool {
 	tracked := map[string]bool{}
-	file, err := os.Open(filepath.Join(root, ".git", "index"))
-	if err != nil {
-		return tracked
-	}
-	defer file.Close()
-	var entries index.Index
-	if index.NewDecoder(file).Decode(&entries) != nil {
-		return tracked // of a version that the library does not read
-	}
-	for _, entry := range entries.Entries {
+	for _, entry := range indexEntries(root) {
 		for name := entry.Name; name != "." && !tracked[name]; name = path.Dir(name) {
 			tracked[name] = true
 		}
 	}
 	return tracked
+}
+
+// indexEntries returns nil if the index is missing, or of a version that the library does not read.
+func indexEntries(root string) []*index.Entry {
+	file, err := os.Open(filepath.Join(root, ".git", "index"))
+	if err != nil {
+		return nil
+	}
+	defer file.Close()
+	var entries index.Index
+	if index.NewDecoder(file).Decode(&entries) != nil {
+		return nil
+	}
+	return entries.Entries
 }

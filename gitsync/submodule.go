@@ -1,0 +1,48 @@
+package gitsync
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+
+	"github.com/go-git/go-git/v5/plumbing/filemode"
+)
+
+// Submodules reports which directories of the work tree at root a commit records as
+// submodules, without their files: those that the index lists as such, checked out or not,
+// and nested repositories that `git add` would turn into one.
+func Submodules(root string) func(name string) bool {
+	if _, err := os.Stat(filepath.Join(root, ".git")); err != nil {
+		return func(string) bool { return false }
+	}
+	known := map[string]bool{".": false}
+	for _, entry := range indexEntries(root) {
+		known[entry.Name] = entry.Mode == filemode.Submodule
+		for dir := path.Dir(entry.Name); dir != "." && dir != "/"; dir = path.Dir(dir) {
+			known[dir] = false
+		}
+	}
+	return func(name string) bool {
+		name = path.Clean(name)
+		is, found := known[name]
+		if !found {
+			_, err := os.Lstat(filepath.Join(root, filepath.FromSlash(name), ".git"))
+			is = err == nil
+			known[name] = is
+		}
+		return is
+	}
+}
+
+func (e Entry) isSubmodule() bool { return e.Mode.Type() == fs.ModeIrregular }
+
+// outsideSubmodules fails for a path at or below a submodule, as a commit's Tree does.
+func (f *Folder) outsideSubmodules(name string) error {
+	for name = path.Clean(name); name != "." && name != "/"; name = path.Dir(name) {
+		if f.submodule(name) {
+			return &fs.PathError{Op: "read", Path: name, Err: ErrSubmodule}
+		}
+	}
+	return nil
+}
