@@ -30,7 +30,8 @@ type validation struct {
 
 	profiles []string // in place of those that each stack selects
 
-	used []string // files of stacks: another environment may pass them over
+	used     map[string]bool  // files of stacks: another environment may pass them over
+	reported map[string][]int // indexes into Files, by file and stack name
 }
 
 // passedOver is a file that looks like a stack and is none.
@@ -44,19 +45,26 @@ type passedOver struct {
 func (v *validation) add(more compose.Report, over []swarm.Finding) {
 	if v.Files == nil {
 		v.Files = []compose.FileReport{} // no null in JSON
+		v.reported = map[string][]int{}
 	}
 	for _, file := range more.Files {
-		if !slices.ContainsFunc(v.Files, func(f compose.FileReport) bool { return reflect.DeepEqual(f, file) }) {
+		key := file.File + "\x00" + file.Stack
+		if !slices.ContainsFunc(v.reported[key], func(i int) bool { return reflect.DeepEqual(v.Files[i], file) }) {
+			v.reported[key] = append(v.reported[key], len(v.Files))
 			v.Files = append(v.Files, file)
 		}
 	}
+	noted := make(map[passedOver]bool, len(v.PassedOver))
+	for _, note := range v.PassedOver {
+		noted[note] = true
+	}
 	for _, finding := range over {
-		note := passedOver{finding.File, finding.Line, finding.Text}
-		if !slices.Contains(v.PassedOver, note) {
+		if note := (passedOver{finding.File, finding.Line, finding.Text}); !noted[note] {
+			noted[note] = true
 			v.PassedOver = append(v.PassedOver, note)
 		}
 	}
-	v.PassedOver = slices.DeleteFunc(v.PassedOver, func(p passedOver) bool { return slices.Contains(v.used, p.File) })
+	v.PassedOver = slices.DeleteFunc(v.PassedOver, func(p passedOver) bool { return v.used[p.File] })
 }
 
 // validate judges what is at a path of this machine as a source would run it. A
@@ -125,8 +133,13 @@ func (v *validation) stacks(ctx context.Context, folder *gitsync.Folder, root st
 		return false, err
 	}
 
+	if v.used == nil {
+		v.used = map[string]bool{}
+	}
 	for _, stack := range found.Stacks {
-		v.used = append(v.used, stack.Files...)
+		for _, file := range stack.Files {
+			v.used[file] = true
+		}
 	}
 	if !all && path.Base(below) != gitsync.ListingFile {
 		found.Stacks = slices.DeleteFunc(found.Stacks, func(f gitsync.Found) bool { return !slices.Contains(f.Files, below) })
@@ -157,7 +170,7 @@ func (v *validation) judge(ctx context.Context, root string, found gitsync.Disco
 	if err != nil {
 		return err
 	}
-	judged, err := compose.JudgeBy(ctx, compose.Limits{}, compose.FromWorkTree(root, gitsync.Ignored(root)), projects,
+	judged, err := compose.JudgeBy(ctx, compose.Limits{}, newWorkTree(root), projects,
 		func(stack swarm.Stack, place func(string, string) (string, int)) []swarm.Finding {
 			return append(found.Rules.Offences(stack, time.Now(), place), ungranted(builtin, stack, place)...)
 		})

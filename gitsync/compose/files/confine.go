@@ -182,8 +182,11 @@ func (c *Confined) entries(real string) ([]Entry, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list folder %q: %w", real, err)
 	}
-	entries = slices.Clone(entries)
-	sort.Slice(entries, func(i, j int) bool { return entries[i].Name < entries[j].Name })
+	// Each stack lists the root again: do not copy a listing that the tree has sorted.
+	if byName := func(i, j int) bool { return entries[i].Name < entries[j].Name }; !sort.SliceIsSorted(entries, byName) {
+		entries = slices.Clone(entries)
+		sort.Slice(entries, byName)
+	}
 	c.folders[real] = entries
 	return entries, nil
 }
