@@ -39,7 +39,8 @@ type fileConfig struct {
 	Labels    map[string]string `yaml:"labels"`    // of the machine: engine.labels
 	Resources map[string]string `yaml:"resources"` // gpu: 2, or the pieces' names: gpu: GPU-1,GPU-2
 
-	unread int // line of a second YAML document, or 0
+	unread int             // line of a second YAML document, or 0
+	empty  map[string]bool // keys that are set to "", as opposed to absent or null
 }
 
 // allowEntry lets a stack do what policy refuses.
@@ -74,6 +75,18 @@ func readConfig(name string, required bool) (fileConfig, error) {
 
 	if config.unread, err = textfile.ReadYAML(data, &config); err != nil {
 		return config, fmt.Errorf("read configuration %s: %w", name, err)
+	}
+	var values map[string]any
+	if _, err := textfile.ReadYAML(data, &values); err != nil {
+		return config, fmt.Errorf("read configuration %s: %w", name, err)
+	}
+	for key, value := range values {
+		if value == "" {
+			if config.empty == nil {
+				config.empty = map[string]bool{}
+			}
+			config.empty[key] = true
+		}
 	}
 	for i, entry := range config.Allow {
 		if entry.Stack == "" || entry.Rule == "" {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -38,6 +39,16 @@ func daemonCommand(a *cli.App) *cobra.Command {
 			config, err := flags.read(cmd)
 			if err != nil {
 				return err
+			}
+			if err := config.Check(); err != nil {
+				// Earlier releases started despite these mistakes. A node must not stay down because of
+				// them after an upgrade, or after the reboot that follows it.
+				if !config.InCluster() {
+					return fmt.Errorf("invalid configuration in %s or the flags:\n%w", flags.config, err)
+				}
+				for _, line := range strings.Split(err.Error(), "\n") {
+					config.Log.Error("invalid configuration: this setting does not work", "file", flags.config, "err", line)
+				}
 			}
 			return daemon.Run(cmd.Context(), config)
 		},
@@ -105,6 +116,13 @@ func (f daemonFlags) read(cmd *cobra.Command) (daemon.Config, error) {
 		}
 		return configured
 	}
+	// For these keys "" is a value of its own. For all others it selects the default.
+	pickOrEmpty := func(flag, given, configured string) string {
+		if file.empty[strings.ReplaceAll(flag, "-", "_")] && !cmd.Flags().Changed(flag) {
+			return ""
+		}
+		return pick(flag, given, configured)
+	}
 	pools := f.pools
 	if !cmd.Flags().Changed("address-pool") && len(file.AddressPool) > 0 {
 		pools = file.AddressPool
@@ -117,8 +135,8 @@ func (f daemonFlags) read(cmd *cobra.Command) (daemon.Config, error) {
 		Listen:  pick("listen", f.listen, file.Listen), Advertise: pick("advertise", f.advertise, file.Advertise),
 		DataPath: pick("data-path", f.dataPath, file.DataPath), APIListen: pick("api-listen", f.apiListen, file.APIListen),
 		MetricsListen: pick("metrics-listen", f.metrics, file.MetricsListen),
-		HTTPListen:    pick("http-listen", f.http, file.HTTPListen),
-		HTTPSListen:   pick("https-listen", f.https, file.HTTPSListen),
+		HTTPListen:    pickOrEmpty("http-listen", f.http, file.HTTPListen),
+		HTTPSListen:   pickOrEmpty("https-listen", f.https, file.HTTPSListen),
 		Balancing:     pick("service-balancing", f.balancing, file.Balancing),
 		SecretCommand: pick("secret-command", f.secretCommand, file.SecretCommand),
 		ACMEDNS:       pick("acme-dns", f.acmeDNS, file.ACMEDNS),

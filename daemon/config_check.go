@@ -1,0 +1,109 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/net/http/httpguts"
+
+	"github.com/gitswarm/gitswarm/manager/claims"
+	"github.com/gitswarm/gitswarm/nodeagent/network"
+	"github.com/gitswarm/gitswarm/policy"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Check reports the settings that cannot take effect, one per line and by their key in the
+// configuration file. Many are first used long after the start, or only on a manager.
+func (c Config) Check() error {
+	var problems []error
+	check := func(key string, err error) {
+		if err != nil {
+			problems = append(problems, fmt.Errorf("%s: %w", key, err))
+		}
+	}
+	for _, listen := range [][2]string{{"http_listen", c.HTTPListen}, {"https_listen", c.HTTPSListen}} {
+		_, err := listenAddresses(listen[1])
+		check(listen[0], err)
+	}
+	if c.HTTPListen != "" && c.HTTPListen == c.HTTPSListen {
+		check("https_listen", errors.New("it equals http_listen: choose another port"))
+	}
+	check("api_listen", checkHostPort(c.APIListen))
+	check("metrics_listen", checkHostPort(c.MetricsListen))
+	check("listen", checkOptionalPort(c.Listen))
+	check("advertise", checkOptionalPort(c.Advertise))
+	if _, err := netip.ParseAddr(c.DataPath); c.DataPath != "" && err != nil {
+		check("data_path", fmt.Errorf("%q is not an IP address: give one of this node, without a port", c.DataPath))
+	}
+	if !slices.Contains([]network.Balancing{"", network.BalancingAuto, network.BalancingTables, network.BalancingSockets}, network.Balancing(c.Balancing)) {
+		check("service_balancing", fmt.Errorf("%q is unknown: use auto, ebpf or nft", c.Balancing))
+	}
+	for _, pool := range c.AddressPool {
+		if !pool.Addr().Is4() || pool.Bits() > 24 {
+			check("address_pool", fmt.Errorf("%s has no room for a network: give an IPv4 range of /24 or larger", pool))
+		}
+	}
+	if len(c.LoginProxy.Addresses) > 0 {
+		if c.APIListen == "" {
+			check("login_proxies", errors.New("it has no effect without api_listen: set that too"))
+		}
+		if !httpguts.ValidHeaderFieldName(c.LoginProxy.Header) {
+			check("login_header", fmt.Errorf("%q is not a header name: write one such as X-Forwarded-User", c.LoginProxy.Header))
+		}
+	}
+	for i, grant := range c.Allow {
+		check(fmt.Sprintf("allow entry %d", i+1), checkGrant(grant))
+	}
+	return errors.Join(problems...)
+}
+
+// InCluster reports whether the data directory is that of a node that has joined a cluster.
+func (c Config) InCluster() bool {
+	_, err := os.Stat(c.placeFile())
+	return err == nil
+}
+
+func checkHostPort(address string) error {
+	if address == "" {
+		return nil
+	}
+	_, port, err := net.SplitHostPort(address)
+	if err == nil {
+		_, err = net.LookupPort("tcp", port)
+	}
+	if err != nil || port == "" {
+		return fmt.Errorf("%q is not an address: write HOST:PORT, or :PORT for all addresses", address)
+	}
+	return nil
+}
+
+func checkOptionalPort(address string) error {
+	_, err := withPort(address, "0.0.0.0", managerPort)
+	return err
+}
+
+var stackName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
+
+// checkGrant rejects a grant that can never match.
+func checkGrant(grant swarm.Grant) error {
+	rules := []string{policy.DockerAPI, claims.HostName}
+	for _, rule := range policy.Builtin() {
+		rules = append(rules, rule.Name)
+	}
+	slices.Sort(rules)
+	switch {
+	case !slices.Contains(rules, grant.Rule):
+		return fmt.Errorf("rule %q is unknown: use one of %s", grant.Rule, strings.Join(slices.Compact(rules), ", "))
+	case !stackName.MatchString(string(grant.Stack)):
+		return fmt.Errorf("%q is not a stack name: write one entry per stack, in lower case and without patterns", grant.Stack)
+	case strings.ContainsAny(grant.Service, "*?/, "):
+		return fmt.Errorf("%q is not a service name: write one entry per service, or omit service to allow all", grant.Service)
+	}
+	return nil
+}
