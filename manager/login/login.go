@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/oauth2"
@@ -173,20 +174,28 @@ func (f *Flow) client(ctx context.Context, settings swarm.LoginSettings, back st
 		}
 		return nil, provider, f.away(settings)
 	}
-	scopes := []string{"openid", "email", "profile", "groups"}
-	if known := provider.Scopes; len(known) > 0 {
-		scopes = slices.DeleteFunc(scopes, func(scope string) bool { return scope != "openid" && !slices.Contains(known, scope) })
-	} else {
-		scopes = scopes[:3] // those that every provider knows
-	}
 	style := oauth2.AuthStyleInHeader // unless the provider says otherwise: OpenID Connect Discovery, section 3
 	if known := provider.AuthMethods; settings.Secret == "" || len(known) > 0 && !slices.Contains(known, "client_secret_basic") {
 		style = oauth2.AuthStyleInParams
 	}
 	return &oauth2.Config{
-		ClientID: settings.Client, ClientSecret: settings.Secret, RedirectURL: back, Scopes: scopes,
+		ClientID: settings.Client, ClientSecret: settings.Secret, RedirectURL: back, Scopes: scopesFor(settings, provider),
 		Endpoint: oauth2.Endpoint{AuthURL: provider.Authorize, TokenURL: provider.Token, AuthStyle: style},
 	}, provider, nil
+}
+
+// scopesFor returns the configured scopes, or else the usual ones that the provider lists.
+// Keycloak lists those of the whole realm and rejects any that is not assigned to the client.
+func scopesFor(settings swarm.LoginSettings, provider idtoken.Provider) []string {
+	if settings.Scopes != "" {
+		configured := slices.DeleteFunc(strings.Fields(settings.Scopes), func(scope string) bool { return scope == "openid" })
+		return append([]string{"openid"}, configured...)
+	}
+	scopes := []string{"openid", "email", "profile", "groups"}
+	if len(provider.Scopes) == 0 {
+		return scopes[:3] // those that every provider knows
+	}
+	return slices.DeleteFunc(scopes, func(scope string) bool { return scope != "openid" && !slices.Contains(provider.Scopes, scope) })
 }
 
 // http asks the provider, and goes nowhere else: a secret is sent.

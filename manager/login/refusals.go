@@ -18,6 +18,7 @@ var (
 	errDeclined = errors.New("the OpenID provider did not log you in")
 	errClient   = errors.New("the OpenID provider does not know the cluster, or not by this secret")
 	errBack     = errors.New("the OpenID provider does not know the address of this page")
+	errScope    = errors.New("the OpenID provider does not allow a scope that the cluster requests")
 	errRefused  = errors.New("the OpenID provider refused the login")
 	errClock    = errors.New("the clocks of this manager and of the OpenID provider differ")
 	errAnswer   = errors.New("the login is not signed for this cluster by a key of the OpenID provider")
@@ -43,6 +44,8 @@ func hostOf(settings swarm.LoginSettings) string {
 func refusal(settings swarm.LoginSettings, back, code, description string) error {
 	at := hostOf(settings)
 	switch {
+	case code == "invalid_scope":
+		return refuse(errScope, at, "an admin assigns it to the client there, or requests others: gitswarm cluster set --oidc-scopes email,profile")
 	case strings.Contains(strings.ToLower(code+description), "redirect"):
 		return refuse(errBack, at, "an admin registers "+back+" there as redirect address")
 	case code == "access_denied" || code == "login_required" || code == "consent_required" || code == "interaction_required":

@@ -16,11 +16,12 @@ type ProviderSettings struct {
 	OIDCIssuer   string `json:"oidcIssuer,omitempty" doc:"OpenID provider at which people log in to the web page"`
 	OIDCClientID string `json:"oidcClientId,omitempty" doc:"by which it knows the cluster"`
 	OIDCGroups   string `json:"oidcGroups,omitempty" doc:"claim that lists a person's groups; groups unless set"`
+	OIDCScopes   string `json:"oidcScopes,omitempty" doc:"requested in addition to openid, separated by spaces; email, profile and groups unless set"`
 }
 
 // Shown is what users see of settings.
 func Shown(s swarm.LoginSettings) ProviderSettings {
-	return ProviderSettings{OIDCIssuer: s.Issuer, OIDCClientID: s.Client, OIDCGroups: s.Groups}
+	return ProviderSettings{OIDCIssuer: s.Issuer, OIDCClientID: s.Client, OIDCGroups: s.Groups, OIDCScopes: s.Scopes}
 }
 
 // ProviderChange is what an admin changes of the settings; nil fields stay as they are.
@@ -29,6 +30,7 @@ type ProviderChange struct {
 	OIDCClientID     *string `json:"oidcClientId,omitempty" maxLength:"1024" doc:"by which it knows the cluster"`
 	OIDCClientSecret *string `json:"oidcClientSecret,omitempty" maxLength:"4096" doc:"of that client; no answer has it"`
 	OIDCGroups       *string `json:"oidcGroups,omitempty" maxLength:"255" doc:"claim that lists a person's groups; empty: groups"`
+	OIDCScopes       *string `json:"oidcScopes,omitempty" maxLength:"1024" doc:"requested in addition to openid, separated by spaces or commas; empty: the defaults"`
 }
 
 // Changed returns the next settings, completed by what the provider says of itself, or nil if
@@ -40,10 +42,15 @@ func (f *Flow) Changed(ctx context.Context, now swarm.LoginSettings, change Prov
 	next := now
 	for field, value := range map[*string]*string{
 		&next.Issuer: change.OIDCIssuer, &next.Client: change.OIDCClientID, &next.Secret: change.OIDCClientSecret, &next.Groups: change.OIDCGroups,
+		&next.Scopes: change.OIDCScopes,
 	} {
 		if value != nil {
 			*field = strings.TrimSpace(*value)
 		}
+	}
+	next.Scopes = strings.Join(strings.Fields(strings.ReplaceAll(next.Scopes, ",", " ")), " ")
+	if strings.ContainsFunc(next.Scopes, func(c rune) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }) { // RFC 6749, section 3.3
+		return nil, fmt.Errorf("%q is not a list of scopes: write them without quotes, as in email,profile", next.Scopes)
 	}
 	if next.Issuer == "" {
 		if next != (swarm.LoginSettings{}) && change.OIDCIssuer == nil {

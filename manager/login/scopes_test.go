@@ -1,0 +1,43 @@
+package login
+
+import (
+	"errors"
+	"net/url"
+	"strings"
+	"testing"
+)
+
+func TestConfiguredScopesAreRequested(t *testing.T) {
+	w := newWorld(t)
+	for given, want := range map[string]string{
+		"email,profile": "openid email profile", " roles, openid  email ": "openid roles email", "openid": "openid", "": "openid email profile",
+	} {
+		next, err := w.manager().Changed(t.Context(), w.settings, ProviderChange{OIDCScopes: &given})
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.settings = *next
+		if _, err := w.login(t, w.manager(), w.manager()); err != nil || w.asked.Get("scope") != want {
+			t.Errorf("%q: requested %q, %v; want %q", given, w.asked.Get("scope"), err, want)
+		}
+	}
+	quoted := `["email"]`
+	if _, err := w.manager().Changed(t.Context(), w.settings, ProviderChange{OIDCScopes: &quoted}); err == nil {
+		t.Errorf("%s is accepted", quoted)
+	}
+}
+
+func TestARejectedScopeNamesTheSetting(t *testing.T) {
+	flow := newWorld(t).manager()
+	address, kept, err := flow.Begin(t.Context(), back)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sent, _ := url.Parse(address)
+	_, err = flow.Finish(t.Context(), kept, url.Values{
+		"state": sent.Query()["state"], "error": {"invalid_scope"}, "error_description": {"Invalid scopes: openid email profile groups"},
+	})
+	if !errors.Is(err, errScope) || !strings.Contains(explain(err), "--oidc-scopes") {
+		t.Errorf("got %s", explain(err))
+	}
+}
