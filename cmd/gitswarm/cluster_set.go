@@ -69,6 +69,7 @@ func addSettings(f *pflag.FlagSet) {
 	f.String("oidc-client-id", "", "id that the provider gave the cluster; register https://HOST:2380/login/callback there as redirect address")
 	f.String("oidc-client-secret", "", "file with the secret that belongs to that id; - reads standard input, or asks on a terminal")
 	f.String("oidc-groups", "", "claim in which the provider lists a person's groups (groups unless set)")
+	f.String("oidc-scopes", "", "scopes to request in addition to openid, separated by commas (email, profile and groups unless set, as far as the provider lists them)")
 	f.StringSlice("load-balancers", nil, "addresses or CIDRs of load balancers in front of the machines, which say who a client is: by X-Forwarded-* or PROXY protocol; empty for none")
 }
 
@@ -80,7 +81,7 @@ func changedSettings(a *cli.App, f *pflag.FlagSet) (map[string]any, error) {
 		"snapshot-interval": "snapshotInterval", "wireguard-port": "wireguardPort",
 		"traefik-labels": "traefikLabels", "force": "force", "load-balancers": "loadBalancers", "http-nodes": "httpNodes",
 		"acme-url": "acmeUrl", "acme-email": "acmeEmail", "acme-by-dns": "acmeByDns",
-		"oidc-issuer": "oidcIssuer", "oidc-client-id": "oidcClientId", "oidc-groups": "oidcGroups",
+		"oidc-issuer": "oidcIssuer", "oidc-client-id": "oidcClientId", "oidc-groups": "oidcGroups", "oidc-scopes": "oidcScopes",
 	} {
 		if f.Changed(flag) {
 			request[field] = settingOf(f, f.Lookup(flag))
@@ -130,6 +131,5 @@ func readClientSecret(a *cli.App, file string) (string, error) {
 		text, err := cli.ReadSmallFile(file)
 		return strings.TrimSpace(text), err
 	}
-	secret, err := cli.ReadSecret(a, "the client's secret")
-	return strings.TrimSpace(string(secret)), err
+	return cli.ReadLine(a, "the client's secret")
 }

@@ -1,9 +1,10 @@
 package main
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/gitswarm/gitswarm/cmd/gitswarm/cli"
+	"github.com/gitswarm/gitswarm/internal/textfile"
 	"github.com/gitswarm/gitswarm/manager/api"
 )
 
@@ -58,7 +60,8 @@ func registryLoginCommand(a *cli.App) *cobra.Command {
 		Long: "Store the password or token of a registry in the cluster. It is read from standard input, or asked for on a terminal,\n" +
 			"and tried before it is stored. Docker Hub is docker.io. Many registries want a token in place of the password, as a\n" +
 			"deploy token of GitLab or a personal access token of GitHub.",
-		Example: "  gitswarm registry login ghcr.io -u team < token\n  gitswarm registry login docker.io -u team",
+		Example: "  gitswarm registry login ghcr.io -u team < token\n  gitswarm registry login docker.io -u team\n" +
+			"  gitswarm registry login europe-docker.pkg.dev -u _json_key < key.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request, err := flags.request(cmd, args[0])
 			if err != nil {
@@ -97,23 +100,32 @@ func readPassword(a *cli.App, host, file string) (string, error) {
 		fmt.Fprintln(a.Stderr)
 		return string(password), err
 	}
-	data, err := io.ReadAll(io.LimitReader(a.Stdin, maxPassword))
+	data, err := cli.ReadSecret(a, "the password")
 	if err != nil {
+		return "", err
+	}
+	if data, err = textfile.Decode(data); err != nil {
 		return "", fmt.Errorf("read the password from standard input: %w", err)
 	}
 	return onePassword(string(data), "standard input")
 }
 
-// onePassword is the one line of a text, as editors and shells save it.
+// onePassword is the one line of a text, as editors and shells save it. A JSON object, such as
+// the key of a Google service account, may span several.
 func onePassword(text, where string) (string, error) {
 	password := strings.TrimRight(strings.TrimPrefix(text, "\ufeff"), "\r\n")
+	var compact bytes.Buffer
 	switch {
 	case password == "":
 		return "", fmt.Errorf("no password in %s: write `gitswarm registry login HOST -u USER < FILE`", where)
-	case strings.Contains(password, "\n"):
-		return "", fmt.Errorf("the password in %s has more than one line", where)
+	case len(password) > maxPassword:
+		return "", fmt.Errorf("the password in %s is larger than %d KiB", where, maxPassword>>10)
+	case !strings.Contains(password, "\n"):
+		return password, nil
+	case json.Compact(&compact, []byte(password)) == nil && compact.Bytes()[0] == '{':
+		return compact.String(), nil
 	}
-	return password, nil
+	return "", fmt.Errorf("the password in %s has more than one line, and is not a JSON key", where)
 }
 
 func registrySetCommand(a *cli.App) *cobra.Command {

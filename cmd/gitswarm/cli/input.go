@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"golang.org/x/term"
 
@@ -18,16 +19,14 @@ func ReadSmallFile(name string) (string, error) {
 	if name == "" {
 		return "", nil
 	}
-	info, err := os.Stat(name)
+	file, err := os.Open(name)
 	if err != nil {
 		return "", fmt.Errorf("read credential: %w", err)
 	}
-	if info.Size() > maxKeyFile {
-		return "", fmt.Errorf("read credential %s: %d bytes, at most %d are taken", name, info.Size(), maxKeyFile)
-	}
-	data, err := os.ReadFile(name)
+	defer file.Close()
+	data, err := readAtMost(file, maxKeyFile) // a pipe, such as /dev/stdin, has no size to check first
 	if err != nil {
-		return "", fmt.Errorf("read credential: %w", err)
+		return "", fmt.Errorf("read credential %s: %w", name, err)
 	}
 	text, err := textfile.Decode(data)
 	if err != nil {
@@ -48,9 +47,38 @@ func ReadSecret(a *App, name string) ([]byte, error) {
 		fmt.Fprintln(a.Stderr)
 		return content, err
 	}
-	content, err := io.ReadAll(io.LimitReader(a.Stdin, maxSecretInput))
+	content, err := readAtMost(a.Stdin, maxSecretInput)
 	if err != nil {
 		return nil, fmt.Errorf("read %s from standard input: %w", name, err)
 	}
 	return content, nil
+}
+
+// ReadLine reads a single value, such as a URL or a client secret, from standard input. It
+// accepts the encodings that editors and PowerShell write, and trims surrounding white space.
+func ReadLine(a *App, name string) (string, error) {
+	data, err := ReadSecret(a, name)
+	if err != nil {
+		return "", err
+	}
+	if data, err = textfile.Decode(data); err != nil {
+		return "", fmt.Errorf("read %s from standard input: %w", name, err)
+	}
+	switch line := strings.TrimSpace(string(data)); {
+	case line == "":
+		return "", fmt.Errorf("read %s: standard input is empty; pipe the value in, or redirect a file with <", name)
+	case strings.ContainsAny(line, "\r\n"):
+		return "", fmt.Errorf("read %s: standard input has more than one line; pass the value alone", name)
+	default:
+		return line, nil
+	}
+}
+
+// readAtMost reads all of r, and fails instead of truncating it.
+func readAtMost(r io.Reader, limit int) ([]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
+	if err == nil && len(data) > limit {
+		return nil, fmt.Errorf("it is larger than %d KiB", limit>>10)
+	}
+	return data, err
 }

@@ -42,11 +42,11 @@ func addCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.Name, request.URL = args[0], args[1]
 			if args[1] == "-" {
-				address, err := cli.ReadSecret(a, "the URL")
+				address, err := cli.ReadLine(a, "the URL")
 				if err != nil {
 					return err
 				}
-				request.URL = strings.TrimSpace(string(address))
+				request.URL = address
 			}
 			if err := read(&request, headers, body, password); err != nil {
 				return err
