@@ -4,7 +4,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -169,11 +168,5 @@ func TestRefusesCredentialFilesThatItCannotHonour(t *testing.T) {
 		if _, err := New(Config{CredentialsFile: configFile(t, content)}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", content, err)
 		}
-	}
-	var warned strings.Builder
-	logger := slog.New(slog.NewTextHandler(&warned, nil))
-	newClient(t, Config{CredentialsFile: configFile(t, `{"credsStore": "pass", "credHelpers": {"gcr.io": "gcloud"}}`), Log: logger})
-	if !strings.Contains(warned.String(), "credential helpers passed over") {
-		t.Errorf("logged %q", warned.String())
 	}
 }

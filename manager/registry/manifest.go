@@ -24,10 +24,13 @@ const (
 	defaultRetries       = 3
 )
 
-const maxPlatforms = 1000 // manifests in one index
+const (
+	maxPlatforms = 1000 // manifests in one index
+	maxNesting   = 3    // indexes inside indexes
+)
 
 // read fetches a manifest and the configuration of one platform.
-func (c *Client) read(ctx context.Context, ref name.Digest, platform v1.Platform) (Image, error) {
+func (c *Client) read(ctx context.Context, ref name.Digest, platform v1.Platform, depth int) (Image, error) {
 	puller, err := c.puller(ctx, ref.Context().Registry)
 	if err != nil {
 		return Image{}, err
@@ -51,13 +54,13 @@ func (c *Client) read(ctx context.Context, ref name.Digest, platform v1.Platform
 		if err != nil {
 			return Image{}, fmt.Errorf("the registry's index cannot be read: %w", err)
 		}
-		return c.readIndex(ctx, ref, index, platform)
+		return c.readIndex(ctx, ref, index, platform, depth)
 	}
 	return Image{}, fmt.Errorf("it is of the kind %.100q, which no container runs from: push it again with a current tool", top.MediaType)
 }
 
 // readIndex reads the configuration of the image that fits the platform best.
-func (c *Client) readIndex(ctx context.Context, ref name.Digest, index *v1.IndexManifest, platform v1.Platform) (Image, error) {
+func (c *Client) readIndex(ctx context.Context, ref name.Digest, index *v1.IndexManifest, platform v1.Platform, depth int) (Image, error) {
 	if len(index.Manifests) > maxPlatforms {
 		return Image{}, fmt.Errorf("its index has %d entries, the limit is %d", len(index.Manifests), maxPlatforms)
 	}
@@ -70,6 +73,20 @@ func (c *Client) readIndex(ctx context.Context, ref name.Digest, index *v1.Index
 		platforms[platformName(*entry.Platform)] = true
 		if chosen == nil || entry.Platform.Satisfies(platform) && !chosen.Platform.Satisfies(platform) {
 			chosen = &index.Manifests[i]
+		}
+	}
+	// The platform of an entry is optional (OCI image index specification). Nodes pull the first
+	// entry without one if no other fits them, so its own configuration decides.
+	unlabelled := slices.IndexFunc(index.Manifests, func(entry v1.Descriptor) bool { return entry.Platform == nil })
+	if unlabelled >= 0 && depth < maxNesting && (chosen == nil || !chosen.Platform.Satisfies(platform)) {
+		image, err := c.read(ctx, ref.Context().Digest(index.Manifests[unlabelled].Digest.String()), platform, depth+1)
+		if err != nil && chosen == nil {
+			return Image{}, err
+		}
+		runnable := err == nil && !slices.Contains(image.Platforms, "/") && !slices.Contains(image.Platforms, "unknown/unknown")
+		if runnable && (chosen == nil || slices.Contains(image.Platforms, platformName(platform))) {
+			image.Platforms = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(image.Platforms, maps.Keys(platforms)))))
+			return image, nil
 		}
 	}
 	if chosen == nil {

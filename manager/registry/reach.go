@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/authn"
@@ -30,6 +31,29 @@ type connection struct {
 	close  func()
 }
 
+// disconnect drops the client of a registry, and with it the tokens that it has cached.
+func (c *Client) disconnect(host string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if old := c.connections[host]; old != nil {
+		old.close()
+		delete(c.connections, host)
+	}
+}
+
+func (c *Client) connected(host string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.connections[host] != nil
+}
+
+// rejectsToken reports whether err may be the response to an expired token. The library only
+// renews one after a 401 with a challenge; Amazon's public registry responds with 400.
+func rejectsToken(err error) bool {
+	status, ok := errors.AsType[*transport.Error](err)
+	return ok && slices.Contains([]int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden}, status.StatusCode)
+}
+
 // access is the cluster's way to a registry. A credential that it has none of
 // may be in the credentials file.
 func (c *Client) access(ctx context.Context, host string) (swarm.RegistryAccess, error) {
@@ -43,11 +67,8 @@ func (c *Client) access(ctx context.Context, host string) (swarm.RegistryAccess,
 	if access.Password != "" {
 		return access, nil
 	}
-	found := c.credentials.find(host)
+	found := c.credentials.find(ctx, host)
 	access.Username, access.Password = found.Username, found.Password
-	if found.IdentityToken != "" {
-		access.Username, access.Password = "", found.IdentityToken
-	}
 	return access, nil
 }
 

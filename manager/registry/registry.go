@@ -2,7 +2,7 @@
 // its digest, the platforms it exists for, and what its configuration says of
 // health checks and stop signals. Answers are verified against their digests.
 //
-// It refuses to pull layers, to run credential helpers, to send a credential
+// It refuses to pull layers, to send a credential
 // to another host than the registry's own, and to read an answer without a
 // bound.
 package registry
@@ -142,14 +142,18 @@ func (c *Client) Resolve(ctx context.Context, image, platform string) (Image, er
 		// Others may wait for the same answer when this caller gives up.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 		defer cancel()
-		return c.resolve(ctx, ref, at, *wanted)
+		return c.resolveWithFreshToken(ctx, ref, at, *wanted)
 	})
 	select {
 	case <-ctx.Done():
 		return Image{}, fmt.Errorf("resolve image %q: %w", image, ctx.Err())
 	case answer := <-answers:
 		if answer.Err != nil {
-			return Image{}, fmt.Errorf("resolve image %q%s: %w", image, byMirror(ref, at), explain(at, answer.Err))
+			err := explain(at, answer.Err)
+			if failure := c.credentials.helperFailure(at.Context().RegistryStr()); failure != nil && errors.Is(err, ErrUnauthorized) {
+				err = fmt.Errorf("%w: %w", ErrUnauthorized, failure)
+			}
+			return Image{}, fmt.Errorf("resolve image %q%s: %w", image, byMirror(ref, at), err)
 		}
 		return answer.Val.(Image).clone(), nil
 	}
@@ -198,6 +202,21 @@ func (c *Client) Known(image string) (swarm.Digest, bool) {
 	return swarm.Digest(last.digest.String()), asked
 }
 
+// resolveWithFreshToken is resolve with one retry if a cached token was rejected.
+func (c *Client) resolveWithFreshToken(ctx context.Context, ref, at name.Reference, platform v1.Platform) (Image, error) {
+	host := at.Context().RegistryStr()
+	for cached := c.connected(host); ; cached = false {
+		image, err := c.resolve(ctx, ref, at, platform)
+		if !rejectsToken(err) {
+			return image, err
+		}
+		c.disconnect(host)
+		if !cached {
+			return image, err
+		}
+	}
+}
+
 // resolve finds an image that is asked for as at.
 func (c *Client) resolve(ctx context.Context, ref, at name.Reference, platform v1.Platform) (Image, error) {
 	digest, err := c.digest(ctx, ref, at)
@@ -211,7 +230,7 @@ func (c *Client) resolve(ctx context.Context, ref, at name.Reference, platform v
 		image.Name = fullName(ref)
 		return image, nil
 	}
-	image, err := c.read(ctx, repository.Digest(digest.String()), platform)
+	image, err := c.read(ctx, repository.Digest(digest.String()), platform, 0)
 	if err != nil {
 		return Image{}, err
 	}

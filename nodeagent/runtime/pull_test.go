@@ -203,19 +203,6 @@ func TestPullsFromAMirrorWithItsOwnCredentialUnderTheImagesName(t *testing.T) {
 	}
 }
 
-func TestDockerHubsCredentialsHaveThreeNames(t *testing.T) {
-	data := []byte(`{"auths":{"https://index.docker.io/v1/":{"identitytoken":"tok"},"ghcr.io":{"username":"u","password":"p"}}}`)
-	for host, want := range map[string][2]string{"registry-1.docker.io": {"", "tok"}, "ghcr.io": {"u", "p"}, "quay.io": {}} {
-		user, password, err := findCredentials(data, host)
-		if err != nil || user != want[0] || password != want[1] {
-			t.Errorf("%s: %q %q %v", host, user, password, err)
-		}
-	}
-	if _, _, err := findCredentials([]byte(`{"auths":{"a":{"auth":"!"}}}`), "a"); err == nil {
-		t.Error("took credentials that are not base64")
-	}
-}
-
 func TestPruneKeepsImagesThatAreUsed(t *testing.T) {
 	r := shared.open(t)
 	image, digest := unique(t, "old:v1")

@@ -48,7 +48,7 @@ func (s *imageStore) resolver(access swarm.RegistryAccess, image string) (remote
 	}
 
 	own := swarm.RegistryOf(pulled)
-	httpClient := &http.Client{Transport: &retryafter.Transport{Inner: transport, Hosts: &s.busy}}
+	httpClient := &http.Client{Transport: &tokenRenewal{inner: &retryafter.Transport{Inner: transport, Hosts: &s.busy}}}
 	credentials := func(host string) (user, password string, err error) {
 		if access.Password != "" && swarm.RegistryHost(host) == own {
 			return access.Username, access.Password, nil

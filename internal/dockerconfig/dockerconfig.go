@@ -1,0 +1,149 @@
+// Package dockerconfig finds registry credentials the way Docker does: in a config.json, or by
+// running the credential helpers that it names. It never stores or erases a credential.
+package dockerconfig
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/textfile"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	maxSize = 1 << 20 // of config.json, and of a helper's output
+
+	// helperTTL is how long a helper's result is reused. The tokens that helpers return last an
+	// hour or more, and helpers cache them, so they may be near their end.
+	helperTTL = 30 * time.Second
+)
+
+// Credential is empty for anonymous access. Without a Username, Password is an identity token.
+type Credential struct{ Username, Password string }
+
+// File is a parsed config.json. It is safe for concurrent use. A nil File has no credentials.
+type File struct {
+	auths   map[string]Credential // by swarm.RegistryHost
+	helpers map[string]string     // likewise
+	store   string                // helper for all other registries
+
+	results sync.Map // swarm.RegistryHost → helperResult
+}
+
+type helperResult struct {
+	credential Credential
+	err        error
+	at         time.Time
+}
+
+// Read parses a config.json. Errors never quote its content.
+func Read(name string) (*File, error) {
+	info, err := os.Stat(name)
+	if err != nil {
+		return nil, fmt.Errorf("read registry credentials: %w", err)
+	}
+	if !info.Mode().IsRegular() || info.Size() > maxSize {
+		return nil, fmt.Errorf("read registry credentials: %s is not a file of at most %d bytes", name, maxSize)
+	}
+	data, err := os.ReadFile(name)
+	if err != nil {
+		return nil, fmt.Errorf("read registry credentials: %w", err)
+	}
+	file, err := parse(data)
+	if err != nil {
+		return nil, fmt.Errorf("read registry credentials: %s: %w", name, err)
+	}
+	return file, nil
+}
+
+func parse(data []byte) (*File, error) {
+	data, err := textfile.Decode(data)
+	if err != nil {
+		return nil, err
+	}
+	var config struct {
+		Auths map[string]struct {
+			Auth          string `json:"auth"`
+			Username      string `json:"username"`
+			Password      string `json:"password"`
+			IdentityToken string `json:"identitytoken"`
+		} `json:"auths"`
+		CredsStore  string            `json:"credsStore"`
+		CredHelpers map[string]string `json:"credHelpers"`
+	}
+	if err := json.Unmarshal(data, &config); err != nil {
+		return nil, errors.New(`it is not a docker config.json: write {"auths": {"REGISTRY": {"auth": "base64 of USER:PASSWORD"}}}`)
+	}
+
+	file := &File{auths: map[string]Credential{}, helpers: map[string]string{}, store: config.CredsStore}
+	for _, registry := range slices.Sorted(maps.Keys(config.CredHelpers)) {
+		file.helpers[swarm.RegistryHost(registry)] = config.CredHelpers[registry]
+	}
+	for _, registry := range slices.Sorted(maps.Keys(config.Auths)) {
+		entry, host := config.Auths[registry], swarm.RegistryHost(registry)
+		found := Credential{entry.Username, entry.Password}
+		switch {
+		case entry.IdentityToken != "":
+			found = Credential{Password: entry.IdentityToken}
+		case entry.Auth != "":
+			text, err := base64.StdEncoding.DecodeString(entry.Auth)
+			user, password, ok := strings.Cut(strings.TrimRight(string(text), "\x00"), ":")
+			if err != nil || !ok || user == "" {
+				return nil, fmt.Errorf("auths of %q: auth must be the base64 of USER:PASSWORD", registry)
+			}
+			found = Credential{user, password}
+		}
+		file.auths[host] = cmp.Or(file.auths[host], found)
+	}
+	return file, nil
+}
+
+// Lookup returns the credential for a registry: that of its helper, or else its entry in auths.
+// If the helper fails, it returns the error together with that entry.
+func (f *File) Lookup(ctx context.Context, registry string) (Credential, error) {
+	if f == nil {
+		return Credential{}, nil
+	}
+	host := swarm.RegistryHost(registry)
+	helper, named := f.helpers[host]
+	if !named {
+		helper = f.store
+	}
+	if helper == "" {
+		return f.auths[host], nil
+	}
+	result := f.result(host)
+	if time.Since(result.at) > helperTTL {
+		result.credential, result.err = runHelper(ctx, helper, host)
+		if result.at = time.Now(); ctx.Err() == nil {
+			f.results.Store(host, result)
+		}
+	}
+	return cmp.Or(result.credential, f.auths[host]), result.err
+}
+
+// HelperFailure returns the error of the last run of a registry's helper, if it left the
+// registry without a credential.
+func (f *File) HelperFailure(registry string) error {
+	host := swarm.RegistryHost(registry)
+	if f == nil || f.auths[host] != (Credential{}) {
+		return nil
+	}
+	return f.result(host).err
+}
+
+func (f *File) result(host string) helperResult {
+	cached, _ := f.results.Load(host)
+	result, _ := cached.(helperResult)
+	return result
+}
