@@ -35,6 +35,7 @@ const MostText = 140
 const (
 	mostPages  = 20
 	pageLength = 50 // Gitea gives no more
+	maxPrefix  = 3  // segments of the URL path that a GitLab is served under
 )
 
 // Repository is one on a forge.
@@ -45,6 +46,8 @@ type Repository struct {
 
 	kind kind
 	api  string // address of the repository in the forge's API
+
+	fallbacks []string // other candidates for api, until one has responded
 }
 
 // kind is what differs between forges.
@@ -59,9 +62,13 @@ type kind struct {
 func bearer(secret string) (string, string) { return "Authorization", "Bearer " + secret }
 func token(secret string) (string, string)  { return "Authorization", "token " + secret }
 
+// GitLab treats a status as an update of the branch's pipeline, which is only allowed to users
+// who may merge or push there.
+const gitlabStatusRight = "the scope api and a role that may merge into the branch: Maintainer if it is protected, else Developer"
+
 var kinds = map[string]kind{
 	"github":  {bearer, "/commits/%s/status?per_page=%d&page=%d", "failure", "\"Commit statuses: write\", or the scope repo:status", githubPulls},
-	"gitlab":  {bearer, "/repository/commits/%s/statuses?per_page=%d&page=%d", "failed", "the role Developer and the scope api", gitlabPulls},
+	"gitlab":  {bearer, "/repository/commits/%s/statuses?per_page=%d&page=%d", "failed", gitlabStatusRight, gitlabPulls},
 	"gitea":   {token, "/commits/%s/status?limit=%d&page=%d", "failure", "the scope write:repository", giteaPulls},
 	"forgejo": {token, "/commits/%s/status?limit=%d&page=%d", "failure", "the scope write:repository", forgejoPulls},
 }
@@ -79,17 +86,30 @@ func At(web *url.URL, forge string) (*Repository, error) {
 		return nil, fmt.Errorf("%s: %w", web.Host, ErrUnknown)
 	}
 
-	path, host := strings.Trim(web.Path, "/"), web.Scheme+"://"+web.Host
+	segments, host := strings.Split(strings.Trim(web.Path, "/"), "/"), web.Scheme+"://"+web.Host
+	// split takes the first segments as the path that the forge is served under.
+	split := func(prefix int) (base, repository string) {
+		return strings.Join(append([]string{host}, segments[:prefix]...), "/"), strings.Join(segments[prefix:], "/")
+	}
+	longest := max(len(segments)-2, 0) // OWNER/NAME remains
+	base, path := split(longest)
 	r := &Repository{kind: kind}
 	switch {
 	case forge == "gitlab":
-		r.api = host + "/api/v4/projects/" + url.PathEscape(path)
+		if known[strings.ToLower(web.Hostname())] != "" {
+			longest = 0
+		}
+		for prefix := range min(longest, maxPrefix) + 1 { // groups nest, so the URL alone does not show where the prefix ends
+			base, path := split(prefix)
+			r.fallbacks = append(r.fallbacks, base+"/api/v4/projects/"+url.PathEscape(path))
+		}
+		r.api, r.fallbacks = r.fallbacks[0], r.fallbacks[1:]
 	case forge == "gitea" || forge == "forgejo":
-		r.api = host + "/api/v1/repos/" + path
+		r.api = base + "/api/v1/repos/" + path
 	case strings.EqualFold(web.Hostname(), "github.com"):
 		r.api = "https://api.github.com/repos/" + path
 	default:
-		r.api = host + "/api/v3/repos/" + path
+		r.api = base + "/api/v3/repos/" + path
 	}
 	return r, nil
 }

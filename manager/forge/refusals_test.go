@@ -64,7 +64,7 @@ func TestAnAllowanceThatIsUsedUpCountsForReadersToo(t *testing.T) {
 func TestMissingRightsAreNamed(t *testing.T) {
 	right := map[string][2]string{ // for statuses, and for comments
 		"github":  {`the token needs "Commit statuses: write", or the scope repo:status`, `the token needs "Pull requests: write", or the scope repo`},
-		"gitlab":  {"the token needs the role Developer and the scope api", "the token needs the role Reporter and the scope api"},
+		"gitlab":  {"Maintainer if it is protected", "the token needs the role Reporter and the scope api"},
 		"gitea":   {"the token needs the scope write:repository", "the token needs the scopes read:repository and write:issue"},
 		"forgejo": {"the token needs the scope write:repository", "the token needs the scopes read:repository and write:issue"},
 	}

@@ -67,20 +67,7 @@ func (r *Repository) send(ctx context.Context, asked request, read func(*http.Re
 			return err
 		}
 	}
-	request, err := http.NewRequestWithContext(ctx, asked.method, r.api+asked.path, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	request.Header.Set(r.kind.header(r.Token))
-	request.Header.Set("Accept", "application/json")
-	request.Header.Set("Content-Type", "application/json")
-	request.Header.Set("User-Agent", "gitswarm") // GitHub refuses requests without one
-	if asked.known != "" {
-		request.Header.Set("If-None-Match", asked.known)
-	}
-
-	client := http.Client{Transport: r.Client}
-	answer, err := client.Do(request)
+	answer, err := r.locate(ctx, asked, body)
 	if err != nil {
 		return err
 	}
@@ -89,12 +76,63 @@ func (r *Repository) send(ctx context.Context, asked request, read func(*http.Re
 	case answer.StatusCode == http.StatusNotModified:
 		return errUnchanged
 	case answer.StatusCode/100 != 2:
-		return refusal(request, answer, asked.right)
+		return refusal(answer.Request, answer, asked.right)
 	}
 	if err := read(answer); err != nil {
-		return fmt.Errorf("read the answer of %s: %w", request.URL.Host, err)
+		return fmt.Errorf("read the answer of %s: %w", answer.Request.URL.Host, err)
 	}
 	return nil
+}
+
+// locate sends a request to the first candidate address that has the API, and uses that one
+// from then on. If none has it, the response is that of the first.
+func (r *Repository) locate(ctx context.Context, asked request, body []byte) (*http.Response, error) {
+	first, err := r.do(ctx, r.api, asked, body)
+	if err != nil {
+		return nil, err
+	}
+	if isAPI(first) {
+		r.fallbacks = nil
+	}
+	for _, api := range r.fallbacks {
+		response, err := r.do(ctx, api, asked, body)
+		if err != nil {
+			continue
+		}
+		if isAPI(response) {
+			first.Body.Close()
+			r.api, r.fallbacks = api, nil
+			return response, nil
+		}
+		response.Body.Close()
+	}
+	return first, nil
+}
+
+// isAPI reports whether a response may come from the forge, and not from another site on its host.
+func isAPI(response *http.Response) bool {
+	return response.StatusCode != http.StatusNotFound && response.StatusCode != http.StatusMethodNotAllowed &&
+		!strings.HasPrefix(response.Header.Get("Content-Type"), "text/html")
+}
+
+func (r *Repository) do(ctx context.Context, api string, asked request, body []byte) (*http.Response, error) {
+	request, err := http.NewRequestWithContext(ctx, asked.method, api+asked.path, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set(r.kind.header(r.Token))
+	request.Header.Set("Accept", "application/json")
+	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("User-Agent", "gitswarm") // GitHub refuses requests without one
+	if asked.known != "" {
+		request.Header.Set("If-None-Match", asked.known)
+	}
+	client := http.Client{Transport: r.Client}
+	response, err := client.Do(request)
+	if err == nil && response.Request == nil { // only the standard transport is sure to set it
+		response.Request = request
+	}
+	return response, err
 }
 
 // refusal says what to do about an answer. Forges say 404 where a token may not see a
