@@ -22,6 +22,9 @@ const (
 	orderTakes = 15 * time.Minute // at most, DNS records included
 	orderKept  = 24 * time.Hour   // while its authority does not answer
 	askEvery   = time.Second      // while an authority works at an order
+
+	trialTimeout      = orderTakes / 2   // leaves the other half to the real order
+	trialOrderTimeout = 30 * time.Second // to create the order at the staging directory
 )
 
 // ordering is one order at work. Its certificate is always as the log has it, so that
@@ -50,13 +53,13 @@ func (o *ordering) run(ctx context.Context) error {
 		o.certificate.Order = nil // the cluster has another authority since
 	}
 	if o.needsTrial() {
-		if err := o.at(ctx, o.authority.trial); err != nil {
+		switch err := o.trial(ctx); {
+		case err == nil:
+		case ctx.Err() != nil || errors.Is(err, store.ErrStale) || refusesName(err):
 			return err
+		default: // staging has no service level, and its failure says nothing about the names
+			o.Log.Warn("staging directory failed; ordering the certificate without a trial", "host", o.names[0], "err", err)
 		}
-		if err := o.prove(ctx); err != nil {
-			return err
-		}
-		o.forgetTrial(ctx)
 	}
 	if err := o.at(ctx, o.authority.directory); err != nil {
 		return err
@@ -65,6 +68,38 @@ func (o *ordering) run(ctx context.Context) error {
 		return err
 	}
 	return o.finish(ctx)
+}
+
+// trial validates the names at the staging directory.
+func (o *ordering) trial(ctx context.Context) error {
+	// A Retry-After of the staging directory must not delay orders in production.
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, waitKey{}, new(time.Time)), trialTimeout)
+	defer cancel()
+	ordering, cancelOrdering := context.WithTimeout(ctx, trialOrderTimeout)
+	defer cancelOrdering()
+	err := o.at(ordering, o.authority.trial)
+	if err == nil {
+		err = o.prove(ctx)
+	}
+	if err == nil {
+		o.forgetTrial(ctx)
+	}
+	if problem, ok := errors.AsType[acme.Problem](err); ok && problem.Type == acme.ProblemTypeAccountDoesNotExist { // staging is reset at times
+		err = errors.Join(err, o.changeIssuer(ctx, o.authority.trial, func(i *store.Issuer) { i.Account = "" }))
+		o.forgetClient(o.authority.trial)
+	}
+	return err
+}
+
+// refusesName reports whether err is a verdict on a name, and not a failure of the CA.
+func refusesName(err error) bool {
+	refused, _ := errors.AsType[refusals](err)
+	for _, problem := range refused {
+		if problem.Type != acme.ProblemTypeServerInternal {
+			return true
+		}
+	}
+	return false
 }
 
 // needsTrial reports whether the names may point elsewhere. The trial directory tells at no
