@@ -81,8 +81,21 @@ func openHTTP(ctx context.Context, client *http.Client, where location, credenti
 	}
 	if s.named = s.user != ""; !s.named {
 		s.user = "git" // GitHub, Gitea and GitLab's personal tokens take any name
+		if isBitbucket(s.base) {
+			s.user = bitbucketAPIUser
+		}
 	}
 	return s
+}
+
+// Bitbucket Cloud has a fixed user name for each kind of token.
+const (
+	bitbucketAPIUser    = "x-bitbucket-api-token-auth" // a user's API token
+	bitbucketAccessUser = "x-token-auth"               // an access token of a repository, project or workspace
+)
+
+func isBitbucket(repository *url.URL) bool {
+	return strings.EqualFold(repository.Hostname(), "bitbucket.org")
 }
 
 func (s *httpSession) refs() (*packp.AdvRefs, error) {
@@ -152,6 +165,12 @@ func (s *httpSession) do(method, path, query string, body []byte) (*http.Respons
 		}
 		return nil, s.cause(err)
 	}
+	refused := response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden
+	if refused && s.secret != "" && !s.named && s.user == bitbucketAPIUser {
+		response.Body.Close()
+		s.user = bitbucketAccessUser
+		return s.do(method, path, query, body)
+	}
 	if err := s.checkStatus(response); err != nil {
 		response.Body.Close()
 		return nil, err
@@ -165,8 +184,11 @@ func (s *httpSession) checkStatus(response *http.Response) error {
 		return nil
 	case code == http.StatusUnauthorized && s.secret == "":
 		return fmt.Errorf("the server wants credentials: give a token with --git-token-file")
+	case (code == http.StatusUnauthorized || code == http.StatusGone) && isBitbucket(s.base):
+		return fmt.Errorf("the server refuses the credentials (%d): Bitbucket no longer has app passwords; use an API token with the scope "+
+			"read:repository:bitbucket or a repository access token, without a user name", code)
 	case code == http.StatusUnauthorized && !s.named:
-		return fmt.Errorf("the server refuses the credentials (401): renew the token, or give its user name with --git-user, which deploy tokens of GitLab and app passwords of Bitbucket have")
+		return fmt.Errorf("the server refuses the credentials (401): renew the token, or give its user name with --git-user, which deploy tokens of GitLab have")
 	case code == http.StatusUnauthorized || code == http.StatusForbidden:
 		return fmt.Errorf("the server refuses the credentials (%d): renew the token, with leave to read the repository, and check its user name", code)
 	case code == http.StatusTooManyRequests:
