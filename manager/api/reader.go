@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/cron"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/api/idtoken"
 	"github.com/gitswarm/gitswarm/manager/login"
@@ -36,6 +37,7 @@ func (s *reader) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 			stack, err := s.contents.load(ctx, digest)
 			return stack, err == nil
 		},
+		NextRun: cron.Next,
 	}}
 	if tags, knows := s.Rollouts.(interface {
 		Tag(image string) (swarm.Digest, bool)

@@ -27,6 +27,8 @@ type Situation struct {
 	Stacks  []swarm.StackRecord
 	Nodes   []swarm.Node
 	Sources []swarm.Source
+
+	CronJobs []CronJob
 }
 
 // standing is how something is.
@@ -83,6 +85,9 @@ func standings(facts Situation) []standing {
 	all = append(all, ofPaths(facts.Nodes)...)
 	for _, s := range facts.Sources {
 		all = append(all, ofSource(s))
+	}
+	for _, job := range facts.CronJobs {
+		all = append(all, ofCronJob(job))
 	}
 	return all
 }

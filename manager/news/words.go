@@ -77,6 +77,9 @@ func grouped(all []swarm.News) []*group {
 			groups = append(groups, g)
 		}
 		name := string(n.Stack) + n.Node + string(n.Source) // one of them is set
+		if n.CronJob != "" {
+			name += "/" + n.CronJob
+		}
 		if !slices.Contains(g.names, name) {
 			g.names = append(g.names, name)
 		}
@@ -93,6 +96,8 @@ func kindOf(n swarm.News) string {
 		return "node"
 	case n.Source != "":
 		return "source"
+	case n.CronJob != "":
+		return "cron job"
 	}
 	return "stack"
 }
@@ -163,6 +168,9 @@ func phrase(event swarm.NewsEvent, many bool) string {
 		swarm.NewsDown:       {"is down", "are down"},
 		swarm.NewsNodeLost:   {"does not answer", "do not answer"},
 		swarm.NewsUnreadable: {"cannot be read", "cannot be read"},
+
+		swarm.NewsCronFailed:  {"failed", "failed"},
+		swarm.NewsCronOverdue: {"is overdue", "are overdue"},
 	}[event]
 	if many {
 		return one[1]

@@ -32,6 +32,7 @@ type item struct {
 	Author   string          `json:"author,omitempty"`
 	Reason   string          `json:"reason,omitempty"`
 	Plan     string          `json:"plan,omitempty"`
+	CronJob  string          `json:"cronJob,omitempty"`
 }
 
 func newMessage(r swarm.Receiver, box swarm.Box) message {
@@ -41,7 +42,7 @@ func newMessage(r swarm.Receiver, box swarm.Box) message {
 		Title: words.Title, Text: words.Text(), More: box.More,
 	}
 	for _, n := range box.News {
-		one := item{n.At.UTC(), n.Event, n.Stack, n.Node, n.Source, n.Revision, n.Author, n.Why, n.Plan}
+		one := item{n.At.UTC(), n.Event, n.Stack, n.Node, n.Source, n.Revision, n.Author, n.Why, n.Plan, n.CronJob}
 		if !r.Reasons {
 			one.Reason = ""
 		}

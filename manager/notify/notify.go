@@ -110,7 +110,13 @@ func (n *Notifier) look(ctx, sending context.Context, messages *sync.WaitGroup) 
 	}
 	now := n.Store.Now()
 	told := view.Told()
-	states, found, askAt := news.Find(facts(view, now), told.States)
+	situation := facts(view, now)
+	var recheck time.Time
+	if n.Store.Speaks(cronAlertLevel) {
+		situation.CronJobs, recheck = cronJobs(view, situation)
+	}
+	states, found, askAt := news.Find(situation, told.States)
+	askAt = sooner(askAt, recheck)
 	next := swarm.Told{States: states, Boxes: make(map[string]swarm.Box), Version: told.Version}
 	for _, r := range receivers {
 		box := news.Fresh(told.Boxes[r.Name], now)

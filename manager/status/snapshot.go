@@ -30,7 +30,8 @@ type Snapshot struct {
 	Tag       func(image string) (now swarm.Digest, ok bool)   // what its registry said last; nil where nobody asked one
 	Hosts     func(swarm.ServiceID, []swarm.Route) error       // why a service can't have the host names of routes; nil where nobody asked
 
-	Volumes []swarm.KeptVolume // by id and node
+	Volumes []swarm.KeptVolume                                          // by id and node
+	NextRun func(line, zone string, after time.Time) (time.Time, error) // of a cron schedule; without it no run is overdue
 }
 
 // Member is a manager as another one knows it.

@@ -1,0 +1,37 @@
+package notify
+
+import (
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/cron"
+	"github.com/gitswarm/gitswarm/manager/news"
+	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// cronAlertLevel is the first data level whose notifications can name a cron job.
+const cronAlertLevel = 15
+
+var cronEvents = map[status.CronState]swarm.NewsEvent{
+	status.CronOK: swarm.NewsHealthy, status.CronFailed: swarm.NewsCronFailed,
+	status.CronHung: swarm.NewsCronOverdue, status.CronLate: swarm.NewsCronOverdue, status.CronBlocked: swarm.NewsCronOverdue,
+}
+
+// cronJobs evaluates the cron jobs of all stacks but previews. recheck is when time alone
+// changes the result; zero means never.
+func cronJobs(view *store.View, facts news.Situation) (jobs []news.CronJob, recheck time.Time) {
+	for _, r := range facts.Stacks {
+		if len(r.Due) == 0 || r.Preview != nil || r.Removing {
+			continue
+		}
+		shot := status.Snapshot{Now: facts.Now, NextRun: cron.Next, Tasks: map[swarm.StackName][]swarm.Task{r.Name: view.Tasks(r.Name)}}
+		for _, job := range shot.CronJobs(r) {
+			jobs = append(jobs, news.CronJob{
+				Service: job.Service, Event: cronEvents[job.State], Reason: job.Reason, Due: job.Since, Blocked: job.State == status.CronBlocked,
+			})
+			recheck = sooner(recheck, job.Recheck)
+		}
+	}
+	return jobs, recheck
+}

@@ -1,0 +1,107 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// CronState is the condition of a cron job.
+type CronState int
+
+// The conditions of a cron job.
+const (
+	CronUnknown CronState = iota // no run has ended yet, or a start was skipped since the last one
+	CronOK                       // the last run succeeded before the next one was due
+	CronFailed                   // the last run failed
+	CronHung                     // a run is still in progress, although the next one is due
+	CronLate                     // the last run ended, or was replaced, after the next one was due
+	CronBlocked                  // a run is due and no node can start it
+)
+
+// CronJob is a service with a schedule, judged by its runs.
+type CronJob struct {
+	Service swarm.ServiceID
+	State   CronState
+	Reason  string
+	Since   time.Time // when the run that State is about was due
+	Recheck time.Time // when a run in progress becomes CronHung; zero if none does
+}
+
+// CronJobs evaluates the cron jobs of a stack, by name. It needs NextRun.
+func (s Snapshot) CronJobs(r swarm.StackRecord) []CronJob {
+	if s.NextRun == nil {
+		return nil
+	}
+	var jobs []CronJob
+	for _, name := range slices.Sorted(maps.Keys(r.Due)) {
+		jobs = append(jobs, s.cronJob(swarm.NewServiceID(r.Name, name), r.Due[name]))
+	}
+	return jobs
+}
+
+func (s Snapshot) cronJob(id swarm.ServiceID, due swarm.Due) CronJob {
+	// A run has until the next start of its schedule.
+	deadline := func(task swarm.Task) time.Time {
+		next, err := s.NextRun(due.Schedule.Line, due.Schedule.Zone, task.Created)
+		if err != nil {
+			return due.At
+		}
+		return next
+	}
+	job := CronJob{Service: id}
+	var last swarm.Task
+	for _, task := range s.Tasks[id.Stack()] {
+		if task.Service != id || task.Run == nil {
+			continue
+		}
+		scheduled := !task.Run.Due.IsZero()
+		switch {
+		case !task.Status.State.Live():
+			if scheduled && task.Created.After(last.Created) {
+				last = task
+			}
+		case !scheduled && due.Schedule.Overlap == swarm.OverlapAllow: // it delays nothing
+		case !s.Now.Before(deadline(task)):
+			job.State, job.Since = CronHung, task.Created
+			job.Reason = fmt.Sprintf("%s is still running after %s, and the next run is due", task.ID, Ago(s.Now.Sub(task.Created)))
+			return job
+		case job.Recheck.IsZero() || deadline(task).Before(job.Recheck):
+			job.Recheck = deadline(task)
+		}
+	}
+
+	switch state := last.Status.State; {
+	case due.Why != "":
+		job.State, job.Since, job.Reason = CronBlocked, due.At, "it cannot start: "+due.Why
+	case last.Run == nil:
+	case state > swarm.TaskStopped:
+		job.State, job.Since, job.Reason = CronFailed, last.Run.Due, cmp.Or(last.Status.Message, state.String())
+	case state == swarm.TaskStopped || last.Status.Since.After(deadline(last)):
+		job.State, job.Since = CronLate, last.Run.Due
+		job.Reason = fmt.Sprintf("%s had not finished when the next run was due", last.ID)
+	case !deadline(last).Before(due.At):
+		job.State, job.Since = CronOK, last.Run.Due
+	}
+	return job
+}
+
+// hungCronProblems lists the cron jobs whose run has outlasted its interval.
+func (s Snapshot) hungCronProblems() []Problem {
+	var found []Problem
+	for _, r := range s.Stacks {
+		for _, job := range s.CronJobs(r) {
+			if job.State == CronHung {
+				found = append(found, Problem{
+					Kind: "WAIT", Subject: string(r.Name), Command: "gitswarm logs " + string(job.Service),
+					Text: fmt.Sprintf("cron job %s is overdue: %s", job.Service.Name(), job.Reason),
+				})
+			}
+		}
+	}
+	return found
+}
