@@ -28,6 +28,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.movedProblems(),
 		backupProblems(s),
 		startProblems(stacks),
+		s.hungCronProblems(),
 	)
 	slices.SortStableFunc(found, func(a, b Problem) int {
 		return slices.Index(kindOrder, a.Kind) - slices.Index(kindOrder, b.Kind)
