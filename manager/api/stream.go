@@ -31,6 +31,7 @@ type (
 		Stack    string   `query:"stack" maxLength:"255" doc:"every stack unless set"`
 		Stacks   []string `query:"stacks" maxItems:"10000" doc:"instead of stack: those that something was just done to; one that is gone was removed"`
 		Services []string `query:"services" maxItems:"1000" doc:"with accepted: look at these of the stack alone"`
+		Source   string   `query:"source" maxLength:"255" doc:"only the stacks of this source"`
 		Revision string   `query:"revision" maxLength:"255" doc:"a commit or its first digits; the newest unless set"`
 		After    uint64   `query:"after" doc:"a failure counts only if its rollout's id is above this"`
 		Accepted bool     `query:"accepted" doc:"wait for what is accepted, whatever became of a newer commit"`

@@ -27,6 +27,7 @@ const (
 
 func (s streamOperations) wait(ctx context.Context, in *waitQuery) (func(context.Context, emitter) error, error) {
 	goal := Goal{Stack: swarm.StackName(in.Stack), Services: in.Services, Revision: in.Revision, After: in.After, Accepted: in.Accepted}
+	goal.Source = swarm.SourceID(in.Source)
 	for _, stack := range in.Stacks {
 		goal.Stacks = append(goal.Stacks, swarm.StackName(stack))
 	}
