@@ -86,6 +86,8 @@ func (a *Agent) fill(ctx context.Context, up wire.Attached, open wire.Open, hear
 			return err
 		}
 		return up.Send(&wire.UpFrame{Pulled: true})
+	case open.Images != nil:
+		return a.serveImages(ctx, up, *open.Images)
 	case open.Backup != nil:
 		return a.serveBackup(ctx, up, *open.Backup, heard)
 	case open.Volume != nil:

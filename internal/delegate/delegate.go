@@ -93,7 +93,7 @@ func firstPage(path string) []byte {
 // Asks reports whether gitswarm-client has a command.
 func Asks(command string) bool {
 	switch command {
-	case "approve", "backup", "ca", "cluster", "context", "events", "exec", "history", "init", "inspect", "join", "logs",
+	case "approve", "backup", "ca", "cluster", "context", "events", "exec", "history", "image", "init", "inspect", "join", "logs",
 		"cert", "machine", "network", "node", "notify", "preview", "ps", "rebalance", "redeploy", "registry", "restart", "restore", "resume", "retry", "rollback", "route", "run", "scale", "secret",
 		"source", "stats", "status", "suspend", "token", "ui", "unlock", "unlock-key", "upgrade", "version", "volume":
 		return true

@@ -149,6 +149,7 @@ var description = grpc.ServiceDesc{
 		{StreamName: "Blob", Handler: serveBlob, ServerStreams: true},
 		{StreamName: "Attach", Handler: serveAttach, ServerStreams: true, ClientStreams: true},
 		{StreamName: "Registry", Handler: serveRegistry, ServerStreams: true},
+		{StreamName: "NeededImages", Handler: serveNeededImages, ServerStreams: true},
 	},
 }
 

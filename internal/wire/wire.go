@@ -97,6 +97,7 @@ type Open struct {
 	Volume  *swarm.VolumeRequest  `cbor:"120,keyasint,omitempty"`
 	Pull    *swarm.PullRequest    `cbor:"121,keyasint,omitempty"`
 	Backup  *swarm.BackupRequest  `cbor:"130,keyasint,omitempty"` // its frames are those of Volume
+	Images  *swarm.ImageRequest   `cbor:"190,keyasint,omitempty"`
 }
 
 // UpFrame is one message of an agent on an attached stream. Stream is set in
@@ -114,6 +115,7 @@ type UpFrame struct {
 	Quiet   []time.Duration      `cbor:"41,keyasint,omitempty"` // in the order of the question
 	Volume  *swarm.VolumeFrame   `cbor:"120,keyasint,omitempty"`
 	Pulled  bool                 `cbor:"121,keyasint,omitempty"`
+	Images  *swarm.ImageResponse `cbor:"190,keyasint,omitempty"`
 }
 
 // DownFrame is one message of a manager on an attached stream.

@@ -47,6 +47,7 @@ func (s streamOperations) routes(to router) {
 	addStream(to, "wait", "/v1/wait", "Wait for a revision: lines of JSON, the last has the outcome", WaitLine{}, s.wait)
 	addStream(to, "logs", "/v1/logs", "What tasks wrote, as lines of JSON", LogLine{}, s.logs)
 	s.findRoutes(to)
+	s.imageRoutes(to)
 	s.execRoute(to)
 	s.runRoutes(to)
 }

@@ -20,6 +20,8 @@ const factsKept = 20_000
 type specs struct {
 	mu    sync.Mutex
 	facts map[swarm.Digest]specFacts
+
+	revisions revisionCache
 }
 
 type specFacts struct {

@@ -238,6 +238,7 @@ func (r *Runtime) record(ctx context.Context, b *blueprint, im *image, spec *spe
 		Snapshotter: snapshotter, SnapshotKey: b.id, SandboxID: sandboxID,
 	})
 	if err == nil {
+		r.unreserve(im.name)
 		_, err = r.client.SnapshotService(snapshotter).Prepare(ctx, b.id, im.top)
 	}
 	if errdefs.IsNotFound(err) { // the image went since it was looked at

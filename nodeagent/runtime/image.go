@@ -8,6 +8,8 @@ import (
 	"io"
 	"os"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/containerd/v2/core/content"
@@ -38,10 +40,17 @@ type imageStore struct {
 	mu     *sync.Mutex // the Runtime's, which drops images that are gone
 	images map[string]*image
 	pulls  map[string]*pull
+
+	collector atomic.Pointer[ImageCollector]
+	gc        sync.Mutex           // held while an image is removed; taken before mu
+	reserved  map[string]time.Time // images that were requested for a container that does not exist yet; guarded by gc
 }
 
 func newImageStore(at paths, c *client.Client, mu *sync.Mutex) *imageStore {
-	return &imageStore{paths: at, client: c, mu: mu, images: make(map[string]*image), pulls: make(map[string]*pull)}
+	return &imageStore{
+		paths: at, client: c, mu: mu,
+		images: make(map[string]*image), pulls: make(map[string]*pull), reserved: make(map[string]time.Time),
+	}
 }
 
 // image is what creating a container needs to know of one.

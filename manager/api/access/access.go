@@ -49,6 +49,10 @@ func To(operation string) (Terms, bool) {
 		"resume", "rebalance", "release-volume", "remove-volume", "move-volume", "stop-move", "create-volume", "create-network", "remove-network", "exec", "run", "start-run", "trace-path",
 		"set-availability", "set-role", "label-node", "remove-node", "get-webhook", "set-secret", "remove-secret", "refresh-secrets", "retry-certificates":
 		return Terms{Role: swarm.UserOperator}, true
+	case "list-images":
+		return Terms{Role: swarm.UserViewer}, true
+	case "prune-images":
+		return Terms{Role: swarm.UserOperator}, true
 	case "list-volume-backups", "list-volume-restores":
 		return Terms{Role: swarm.UserViewer, Stale: true}, true
 	case "back-up-volume", "remove-volume-backup", "restore-volume":

@@ -1,0 +1,104 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// maxImageRequests is how many nodes list or prune their images concurrently.
+const maxImageRequests = 32
+
+// NodeImages are the images that one node has, or that it removed.
+type NodeImages struct {
+	Node     string  `json:"node"`
+	Hostname string  `json:"hostname"`
+	Images   []Image `json:"images"`
+	Error    string  `json:"error,omitempty" doc:"why the request failed on this node"`
+}
+
+// Image is a container image on a node.
+type Image struct {
+	Repository string            `json:"repository"`
+	Digest     string            `json:"digest"`
+	Size       int64             `json:"size" doc:"bytes on disk; layers that images share count for each"`
+	LastUsed   time.Time         `json:"last_used"`
+	Use        string            `json:"use" enum:"running,current,rollback,unused" doc:"why the node keeps it"`
+	Services   []swarm.ServiceID `json:"services,omitempty" doc:"that need it"`
+}
+
+// imageStreams is a Streams that reaches the image stores of nodes.
+type imageStreams interface {
+	Images(context.Context, swarm.NodeID, swarm.ImageRequest) ([]swarm.NodeImage, error)
+}
+
+type imagesQuery struct {
+	Node string `query:"node" maxLength:"255" doc:"id or hostname; all nodes unless set"`
+}
+
+type pruneImagesBody struct {
+	Node string `json:"node,omitempty" maxLength:"255" doc:"id or hostname; all nodes unless set"`
+	All  bool   `json:"all,omitempty" doc:"also remove images that only a rollback needs"`
+}
+
+func (s streamOperations) imageRoutes(to router) {
+	add(to, reading("list-images", "/v1/images", "Images on each node, and why they are kept"),
+		func(ctx context.Context, in *imagesQuery) (*body[[]NodeImages], error) {
+			return s.requestImages(ctx, in.Node, swarm.ImageRequest{})
+		})
+	add(to, acting("prune-images", "/v1/images/prune", "Remove unused images from nodes, and list what was removed"),
+		func(ctx context.Context, in *struct{ Body pruneImagesBody }) (*body[[]NodeImages], error) {
+			return s.requestImages(ctx, in.Body.Node, swarm.ImageRequest{Prune: true, All: in.Body.All})
+		})
+}
+
+// requestImages sends a request to the named node, or to all. A node that fails does not fail
+// the others.
+func (s streamOperations) requestImages(ctx context.Context, name string, request swarm.ImageRequest) (*body[[]NodeImages], error) {
+	streams, ok := s.Streams.(imageStreams)
+	if !ok {
+		return nil, errors.New("this daemon cannot reach the images of nodes")
+	}
+	nodes := s.View().Nodes()
+	if name != "" {
+		node, err := s.node(name)
+		if err != nil {
+			return nil, err
+		}
+		nodes = []swarm.Node{node}
+	}
+
+	results := make([]NodeImages, len(nodes))
+	var group errgroup.Group
+	group.SetLimit(maxImageRequests)
+	for i, node := range nodes {
+		result := &results[i]
+		*result = NodeImages{Node: string(node.ID), Hostname: cmp.Or(node.Description.Hostname, string(node.ID)), Images: []Image{}}
+		if node.State == swarm.NodeDown {
+			result.Error = "the node is down"
+			continue
+		}
+		group.Go(func() error {
+			images, err := streams.Images(ctx, node.ID, request)
+			if err != nil {
+				result.Error = s.forPeople(err).Error()
+			}
+			for _, image := range images {
+				result.Images = append(result.Images, Image{
+					Repository: image.Repository, Digest: string(image.Manifest), Size: image.Size, LastUsed: image.LastUsed,
+					Use: string(image.Use), Services: image.Services,
+				})
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // errors are in the results
+	slices.SortStableFunc(results, func(a, b NodeImages) int { return cmp.Compare(a.Hostname, b.Hostname) })
+	return answer(results)
+}

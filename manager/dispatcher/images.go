@@ -1,0 +1,84 @@
+package dispatcher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// imagesTimeout is how long a node may take to list or prune its images.
+const imagesTimeout = 5 * time.Minute
+
+// Images lists or prunes the images of a node.
+func (s *streams) Images(ctx context.Context, node swarm.NodeID, request swarm.ImageRequest) ([]swarm.NodeImage, error) {
+	ctx, cancel := context.WithTimeout(ctx, imagesTimeout)
+	defer cancel()
+	m, err := s.ask(ctx, node, wire.Open{Images: &request})
+	if err != nil {
+		return nil, err
+	}
+	if m.Images == nil {
+		return nil, errors.New("the node or its manager runs an older build; run `gitswarm upgrade`")
+	}
+	return m.Images.Images, nil
+}
+
+// NeededImages returns the images that the stacks with a task on the session's node need now
+// or after a rollback. The node may remove all others, so an incomplete list is an error.
+func (d *Dispatcher) NeededImages(ctx context.Context, session string) ([]swarm.NeededImage, error) {
+	node, live := d.nodeOf(session)
+	if !live {
+		return nil, errors.New("the session has ended")
+	}
+	if err := d.authorize(ctx, node); err != nil {
+		return nil, err
+	}
+	view := d.config.Store.View()
+	var stacks []swarm.StackName
+	for _, task := range view.TasksOn(node) {
+		stacks = append(stacks, task.Service.Stack())
+	}
+	slices.Sort(stacks)
+
+	var needed []swarm.NeededImage
+	for _, name := range slices.Compact(stacks) {
+		record, _ := view.Stack(name)
+		for _, revision := range neededRevisions(record) {
+			services, err := d.specs.revisions.load(ctx, d.config.Blobs, revision.content)
+			if err != nil {
+				return nil, fmt.Errorf("stack %s: %w", name, err)
+			}
+			for _, service := range services {
+				needed = append(needed, swarm.NeededImage{
+					Manifest: service.manifest, Service: swarm.NewServiceID(name, service.name), Rollback: revision.rollback,
+				})
+			}
+		}
+	}
+	return needed, nil
+}
+
+type neededRevision struct {
+	content  swarm.Digest
+	rollback bool
+}
+
+// neededRevisions returns the contents that a stack runs or is about to run, and the one that
+// `gitswarm rollback` returns to. An automatic rollback returns to Healthy.
+func neededRevisions(record swarm.StackRecord) []neededRevision {
+	needed := []neededRevision{{content: record.Healthy.Content}}
+	if record.Accepted.Content != record.Healthy.Content {
+		needed = append(needed, neededRevision{content: record.Accepted.Content})
+	}
+	for _, ended := range record.History {
+		if content := ended.To.Content; ended.Phase == swarm.PhaseHealthy && content != record.Healthy.Content {
+			return append(needed, neededRevision{content: content, rollback: true})
+		}
+	}
+	return needed
+}

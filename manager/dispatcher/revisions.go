@@ -1,0 +1,88 @@
+package dispatcher
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/gitswarm/gitswarm/internal/codec"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// revisionCache caches what nodes need to know of rendered stacks, by content digest.
+type revisionCache struct {
+	mu       sync.Mutex
+	services map[swarm.Digest][]serviceSummary
+}
+
+type serviceSummary struct {
+	name     string
+	manifest swarm.Digest
+	depth    int // see swarm.AssignedTask.Depth
+}
+
+// load returns the services of a rendered stack, or none for the empty digest.
+func (c *revisionCache) load(ctx context.Context, blobs Blobs, content swarm.Digest) ([]serviceSummary, error) {
+	c.mu.Lock()
+	services, cached := c.services[content]
+	c.mu.Unlock()
+	if cached || content == "" {
+		return services, nil
+	}
+	var stack swarm.Stack
+	data, err := blobs.Get(ctx, content)
+	if err == nil {
+		err = codec.Decode(data, &stack)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read rendered stack %s: %w", content, err)
+	}
+	depths := make(map[string]int)
+	for _, service := range stack.Services {
+		services = append(services, serviceSummary{service.Name, service.Task.Manifest, depthOf(&stack, service.Name, depths)})
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.services == nil || len(c.services) >= factsKept {
+		c.services = make(map[swarm.Digest][]serviceSummary)
+	}
+	c.services[content] = services
+	return services, nil
+}
+
+// depthOf returns the length of the longest depends_on chain that starts at a service.
+func depthOf(stack *swarm.Stack, name string, depths map[string]int) int {
+	if depth, visited := depths[name]; visited {
+		return depth
+	}
+	depths[name] = 0
+	service, _ := stack.Service(name)
+	for _, dependency := range service.DependsOn {
+		depths[name] = max(depths[name], depthOf(stack, dependency.Service, depths)+1)
+	}
+	return depths[name]
+}
+
+// withDepths sets the Depth of a stack's tasks from its accepted revision. Without it, tasks
+// still run, and stop concurrently at shutdown.
+func (d *Dispatcher) withDepths(ctx context.Context, view cluster, stack swarm.StackName, parts stackParts) stackParts {
+	if len(parts.tasks) == 0 {
+		return parts
+	}
+	record, _ := view.Stack(stack)
+	services, err := d.specs.revisions.load(ctx, d.config.Blobs, record.Accepted.Content)
+	if err != nil && ctx.Err() == nil {
+		d.log.Warn("stop order is unknown", "stack", stack, "err", err)
+	}
+	depths := make(map[string]int, len(services))
+	for _, service := range services {
+		depths[service.name] = service.depth
+	}
+	for _, tasks := range parts.tasks {
+		for i := range tasks {
+			tasks[i].Depth = depths[tasks[i].Service.Name()]
+		}
+	}
+	return parts
+}

@@ -1,0 +1,144 @@
+package nodeagent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/nodeagent/runtime"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	imageRetention      = 7 * 24 * time.Hour // of unused images, while the disk has space
+	diskCheckInterval   = time.Minute
+	neededImagesTimeout = 10 * time.Second
+)
+
+// imageStore is a Runtime that lists and removes images.
+type imageStore interface {
+	Images(context.Context) ([]swarm.NodeImage, error) // least recently used first
+	RemoveImage(context.Context, swarm.NodeImage) (removed bool, err error)
+	DiskPressure(incoming int64) bool
+	SetImageCollector(runtime.ImageCollector)
+}
+
+var _ imageStore = (*runtime.Runtime)(nil)
+
+// listImages returns the node's images with the reason why each is kept. Only a manager knows
+// what a rollback needs, so it fails without one, and then no image is removed.
+func (a *Agent) listImages(ctx context.Context, store imageStore) ([]swarm.NodeImage, error) {
+	images, err := store.Images(ctx)
+	if err != nil || len(images) == 0 {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, neededImagesTimeout)
+	defer cancel()
+	var needed []swarm.NeededImage
+	err = a.link.use(ctx, func(client *wire.Client, session string) (err error) {
+		needed, err = client.NeededImages(ctx, session)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("request the images that stacks need from a manager: %w", err)
+	}
+	for i := range images {
+		markNeeded(&images[i], needed)
+	}
+	return images, nil
+}
+
+func markNeeded(image *swarm.NodeImage, needed []swarm.NeededImage) {
+	for _, need := range needed {
+		if need.Manifest != image.Manifest {
+			continue
+		}
+		image.Services = append(image.Services, need.Service)
+		switch {
+		case image.Use == swarm.ImageRunning:
+		case !need.Rollback:
+			image.Use = swarm.ImageCurrent
+		case image.Use == swarm.ImageUnused:
+			image.Use = swarm.ImageRollback
+		}
+	}
+	slices.Sort(image.Services)
+	image.Services = slices.Compact(image.Services)
+}
+
+// removeImages removes the images that pick selects, least recently used first. pick is called
+// for one image after the previous one is gone.
+func (a *Agent) removeImages(ctx context.Context, store imageStore, pick func(swarm.NodeImage) bool) ([]swarm.NodeImage, error) {
+	images, err := a.listImages(ctx, store)
+	errs := []error{err}
+	var removed []swarm.NodeImage
+	for _, image := range images {
+		if !pick(image) {
+			continue
+		}
+		gone, err := store.RemoveImage(ctx, image)
+		if errs = append(errs, err); gone {
+			a.log.Info("image removed", "image", image.Repository, "digest", image.Manifest, "size", bytesize.Text(image.Size))
+			removed = append(removed, image)
+		}
+	}
+	return removed, errors.Join(errs...)
+}
+
+// collectImages removes unused images that have expired, and more of them while the disk lacks
+// space for incoming bytes. It reports whether it removed any.
+func (a *Agent) collectImages(ctx context.Context, store imageStore, incoming int64) bool {
+	removed, err := a.removeImages(ctx, store, func(image swarm.NodeImage) bool {
+		return image.Use == swarm.ImageUnused && (time.Since(image.LastUsed) > imageRetention || store.DiskPressure(incoming))
+	})
+	if err != nil && ctx.Err() == nil {
+		a.log.Warn("unused images were not removed", "err", err)
+	}
+	return len(removed) > 0
+}
+
+// runImageGC collects images periodically, under disk pressure, and for pulls that need space.
+func (a *Agent) runImageGC(ctx context.Context) error {
+	store, ok := a.config.Runtime.(imageStore)
+	if !ok {
+		return nil
+	}
+	store.SetImageCollector(func(ctx context.Context, incoming int64) bool { return a.collectImages(ctx, store, incoming) })
+	tick := time.NewTicker(diskCheckInterval)
+	defer tick.Stop()
+	for last := time.Now(); ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		if time.Since(last) >= pruneEvery || store.DiskPressure(0) {
+			a.collectImages(ctx, store, 0)
+			last = time.Now()
+		}
+	}
+}
+
+// serveImages serves `gitswarm image ls` and `gitswarm image prune`.
+func (a *Agent) serveImages(ctx context.Context, up wire.Attached, request swarm.ImageRequest) (err error) {
+	store, ok := a.config.Runtime.(imageStore)
+	if !ok {
+		return errors.New("the node has no image store")
+	}
+	var response swarm.ImageResponse
+	if request.Prune {
+		response.Images, err = a.removeImages(ctx, store, func(image swarm.NodeImage) bool {
+			return image.Use == swarm.ImageUnused || request.All && image.Use == swarm.ImageRollback
+		})
+	} else {
+		response.Images, err = a.listImages(ctx, store)
+	}
+	if err != nil {
+		return err
+	}
+	return up.Send(&wire.UpFrame{Images: &response})
+}

@@ -1,0 +1,69 @@
+package nodeagent
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/nodeagent/runtime"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// NeededImages succeeds in the first session only.
+func (m *manager) NeededImages(context.Context, string) ([]swarm.NeededImage, error) {
+	if m.opened() > 1 {
+		return nil, errors.New("a rendered stack is unreadable")
+	}
+	return []swarm.NeededImage{{Manifest: "previous", Service: "shop/web", Rollback: true}, {Manifest: "cron", Service: "shop/job"}}, nil
+}
+
+// smallDisk is under pressure while it holds more images than its capacity.
+type smallDisk struct {
+	images   []swarm.NodeImage
+	capacity int
+}
+
+func (d *smallDisk) Images(context.Context) ([]swarm.NodeImage, error) {
+	return slices.Clone(d.images), nil
+}
+func (d *smallDisk) DiskPressure(incoming int64) bool {
+	return len(d.images)+int(incoming) > d.capacity
+}
+func (d *smallDisk) SetImageCollector(runtime.ImageCollector) {}
+
+func (d *smallDisk) RemoveImage(_ context.Context, image swarm.NodeImage) (bool, error) {
+	d.images = slices.DeleteFunc(d.images, func(other swarm.NodeImage) bool { return other.Manifest == image.Manifest })
+	return true, nil
+}
+
+func TestImageCollectionRemovesTheOldestUnusedImagesAndNothingThatIsNeeded(t *testing.T) {
+	bubble(t, func(n *node) {
+		disk := &smallDisk{capacity: 6}
+		add := func(manifest swarm.Digest, days time.Duration, use swarm.ImageUse) {
+			disk.images = append(disk.images, swarm.NodeImage{Manifest: manifest, LastUsed: time.Now().Add(-days * 24 * time.Hour), Use: use})
+		}
+		add("running", 40, swarm.ImageRunning)
+		add("previous", 30, swarm.ImageUnused)
+		add("cron", 20, swarm.ImageUnused)
+		add("expired", 8, swarm.ImageUnused)
+		add("older", 2, swarm.ImageUnused)
+		add("newer", 1, swarm.ImageUnused)
+		collect := func(incoming int64, want ...swarm.Digest) {
+			t.Helper()
+			n.agent.collectImages(n.t.Context(), disk, incoming)
+			if !slices.EqualFunc(disk.images, want, func(image swarm.NodeImage, manifest swarm.Digest) bool { return image.Manifest == manifest }) {
+				t.Errorf("with %d incoming, the disk has %v, want %v", incoming, disk.images, want)
+			}
+		}
+		collect(0, "running", "previous", "cron", "older", "newer")
+		collect(2, "running", "previous", "cron", "newer")
+		collect(100, "running", "previous", "cron")
+
+		n.stop()
+		n.start()
+		add("unknown", 30, swarm.ImageUnused)
+		collect(100, "running", "previous", "cron", "unknown") // the manager's response is an error
+	})
+}

@@ -1,0 +1,246 @@
+package runtime
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/containerd/containerd/v2/client"
+	"github.com/containerd/containerd/v2/core/images"
+	"github.com/containerd/errdefs"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	hostRoot = "/var/lib/containerd" // of the host's containerd, unless it is configured otherwise
+
+	// A disk is under pressure below any of these. The percentages are the kubelet's defaults
+	// for images, and twice its default for inodes.
+	minFreePercent      = 15
+	minFreeInodePercent = 10
+	minFreeBytes        = 2 << 30
+
+	// unpackFactor estimates the disk space of a layer, compressed plus unpacked, from its
+	// compressed size.
+	unpackFactor = 4
+
+	// reservationTTL is how long an image is kept between its pull and its first container.
+	reservationTTL = 10 * time.Minute
+)
+
+// ImageCollector removes unused images until there is space for incoming more bytes, and
+// reports whether it removed any.
+type ImageCollector func(ctx context.Context, incoming int64) bool
+
+// SetImageCollector sets what a pull calls when its image may not fit on the disk.
+func (s *imageStore) SetImageCollector(collect ImageCollector) { s.collector.Store(&collect) }
+
+func (s *imageStore) collect(ctx context.Context, incoming int64) bool {
+	collect := s.collector.Load()
+	return collect != nil && s.DiskPressure(incoming) && (*collect)(ctx, incoming)
+}
+
+// DiskPressure reports whether the disk that holds the images is low on space, or would be
+// with incoming more bytes.
+func (s *imageStore) DiskPressure(incoming int64) bool {
+	dir := s.config.Dir
+	if s.config.Socket != "" {
+		dir = hostRoot
+	}
+	var fs unix.Statfs_t
+	return unix.Statfs(dir, &fs) == nil && underPressure(fs, incoming)
+}
+
+// underPressure counts as df(1) does: blocks that are reserved for root are neither used nor free.
+func underPressure(fs unix.Statfs_t, incoming int64) bool {
+	free, used := int64(fs.Bavail)*fs.Bsize, int64(fs.Blocks-fs.Bfree)*fs.Bsize
+	if free-incoming < max(minFreeBytes, (free+used)/100*minFreePercent) {
+		return true
+	}
+	return fs.Ffree < fs.Files/100*minFreeInodePercent // Files is 0 where inodes are unlimited
+}
+
+// makeSpace frees space as soon as a pull knows the sizes of its layers. The cluster's log and
+// the volumes are on the same disk, so the pull must not be the one to find it full.
+func (s *imageStore) makeSpace(next images.Handler) images.Handler {
+	return images.HandlerFunc(func(ctx context.Context, parent ocispec.Descriptor) ([]ocispec.Descriptor, error) {
+		children, err := next.Handle(ctx, parent)
+		var incoming int64
+		for _, child := range children {
+			if !images.IsLayerType(child.MediaType) {
+				continue
+			}
+			if _, err := s.client.ContentStore().Info(ctx, child.Digest); err != nil {
+				incoming += min(max(child.Size, 0), 1<<40) * unpackFactor
+			}
+		}
+		if incoming > 0 {
+			s.collect(ctx, incoming)
+		}
+		return children, err
+	})
+}
+
+// retryWithSpace repeats a pull that filled the disk, after removing all unused images.
+func (s *imageStore) retryWithSpace(ctx context.Context, fetch func() error) error {
+	err := fetch()
+	full := err != nil && strings.Contains(err.Error(), syscall.ENOSPC.Error()) // gRPC keeps only the text of an errno
+	if full && s.collect(ctx, math.MaxInt64) {
+		return fetch()
+	}
+	return err
+}
+
+// reserve keeps an image from being removed until a container refers to it.
+func (s *imageStore) reserve(name string) {
+	s.gc.Lock()
+	defer s.gc.Unlock()
+	now := time.Now()
+	for other, since := range s.reserved {
+		if now.Sub(since) > reservationTTL {
+			delete(s.reserved, other)
+		}
+	}
+	s.reserved[name] = now
+}
+
+func (s *imageStore) unreserve(name string) {
+	s.gc.Lock()
+	defer s.gc.Unlock()
+	delete(s.reserved, name)
+}
+
+// imageRefs is what the node's containers need of one image.
+type imageRefs struct {
+	use      swarm.ImageUse // empty if none needs it
+	services []swarm.ServiceID
+	lastExit time.Time
+	ended    []string // containers that are only kept for their logs
+}
+
+// imageRefs returns the references by image name. The caller holds gc.
+//
+// An ended container needs its image only while it is the last one of its replica: a volume
+// that the service gets later is filled from that container's layer.
+func (r *Runtime) imageRefs(ctx context.Context) (map[string]imageRefs, error) {
+	records, err := r.client.ContainerService().List(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list containers: %w", err)
+	}
+	observed, last := make([]Observed, len(records)), make(map[replica]time.Time)
+	for i, record := range records {
+		o := r.observe(record, nil)
+		observed[i] = o
+		if key := (replica{o.Service, o.Slot}); o.Started.After(last[key]) {
+			last[key] = o.Started
+		}
+	}
+
+	all := make(map[string]imageRefs)
+	for name, since := range r.reserved {
+		if time.Since(since) <= reservationTTL {
+			all[name] = imageRefs{use: swarm.ImageRunning}
+		}
+	}
+	for i, o := range observed {
+		refs := all[records[i].Image]
+		switch {
+		case o.Exit == nil || !r.cleanedUp(o.ID):
+			refs.use, refs.services = swarm.ImageRunning, append(refs.services, o.Service)
+		case o.Started.Equal(last[replica{o.Service, o.Slot}]):
+			refs.use, refs.services = cmp.Or(refs.use, swarm.ImageCurrent), append(refs.services, o.Service)
+		default:
+			refs.ended = append(refs.ended, records[i].ID)
+			if o.Exit.At.After(refs.lastExit) {
+				refs.lastExit = o.Exit.At
+			}
+		}
+		all[records[i].Image] = refs
+	}
+	return all, nil
+}
+
+// cleanedUp reports whether the root file system of a container that has exited is unmounted.
+func (r *Runtime) cleanedUp(id swarm.TaskID) bool {
+	l, err := r.alive(id)
+	if err != nil {
+		return true
+	}
+	select {
+	case <-l.cleaned:
+		return true
+	default:
+		return false
+	}
+}
+
+// Images lists the node's images, least recently used first. Use and Services reflect the
+// node's containers only; the runtime knows nothing of revisions.
+func (r *Runtime) Images(ctx context.Context) ([]swarm.NodeImage, error) {
+	ctx = r.namespaced(ctx)
+	records, err := r.client.ImageService().List(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list images: %w", err)
+	}
+	r.gc.Lock()
+	refs, err := r.imageRefs(ctx)
+	r.gc.Unlock()
+	if err != nil {
+		return nil, err
+	}
+
+	var all []swarm.NodeImage
+	for _, record := range records {
+		repository, manifest, _ := strings.Cut(record.Name, "@")
+		of := refs[record.Name]
+		image := swarm.NodeImage{
+			Repository: repository, Manifest: swarm.Digest(manifest), Use: cmp.Or(of.use, swarm.ImageUnused),
+			Services: slices.Compact(slices.Sorted(slices.Values(of.services))),
+		}
+		pulled, _ := time.Parse(time.RFC3339, record.Labels[usedLabel]) // else the zero time
+		image.LastUsed = slices.MaxFunc([]time.Time{record.CreatedAt, pulled, of.lastExit}, time.Time.Compare)
+		// An image whose content is partly gone has no size, and can still be removed.
+		image.Size, _ = client.NewImage(r.client, record).Usage(ctx, client.WithSnapshotUsage())
+		all = append(all, image)
+	}
+	slices.SortStableFunc(all, func(a, b swarm.NodeImage) int { return a.LastUsed.Compare(b.LastUsed) })
+	return all, nil
+}
+
+// RemoveImage removes an image that Images listed, unless a container needs it by now. Ended
+// containers of that image lose their writable layers and keep their logs. The space is free
+// when it returns.
+func (r *Runtime) RemoveImage(ctx context.Context, image swarm.NodeImage) (removed bool, err error) {
+	ctx = r.namespaced(ctx)
+	name := image.Repository
+	if image.Manifest != "" {
+		name += "@" + string(image.Manifest)
+	}
+	r.gc.Lock()
+	defer r.gc.Unlock()
+	refs, err := r.imageRefs(ctx)
+	if err != nil || refs[name].use != "" {
+		return false, err
+	}
+	for _, cid := range refs[name].ended {
+		if err := r.client.SnapshotService(snapshotter).Remove(ctx, cid); err != nil && !errdefs.IsNotFound(err) {
+			return false, fmt.Errorf("remove image %s: remove the layer of container %s: %w", name, cid, err)
+		}
+	}
+	r.mu.Lock()
+	delete(r.images, name)
+	r.mu.Unlock()
+	err = r.client.ImageService().Delete(ctx, name, images.SynchronousDelete())
+	if err != nil && !errdefs.IsNotFound(err) {
+		return false, fmt.Errorf("remove image %s: %w", name, err)
+	}
+	return err == nil, nil
+}
