@@ -129,13 +129,17 @@ func describe(process specs.Process) (*os.File, error) {
 // runnerOf is the OCI runtime that made the container: only that one has a record
 // of it.
 func (r *Runtime) runnerOf(l *life) string {
+	path, _ := shim.RunnerOf(r.bundle(l))
+	return cmp.Or(path, r.runner)
+}
+
+// bundle is the container's OCI bundle directory.
+func (r *Runtime) bundle(l *life) string {
 	state := hostState
 	if r.embedded != nil {
 		state = filepath.Join(r.config.RunDir, "containerd")
 	}
-	bundle := filepath.Join(state, "io.containerd.runtime.v2.task", r.config.Namespace, l.container.ID())
-	path, _ := shim.RunnerOf(bundle)
-	return cmp.Or(path, r.runner)
+	return filepath.Join(state, "io.containerd.runtime.v2.task", r.config.Namespace, l.container.ID())
 }
 
 // hearStart tells the parent what to run and waits until that runs.

@@ -327,7 +327,12 @@ func (r *Runtime) Start(ctx context.Context, id swarm.TaskID) (pid int, err erro
 		}
 		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 		defer cancel()
-		return 0, errors.Join(judgeRunc("start", err), r.clear(undo, t))
+		if err = judgeRunc("start", err); CauseOf(err) == swarm.CauseContent {
+			if reason := r.diagnoseEntrypoint(undo, t, l); reason != "" {
+				err = contentError("%s (%w)", reason, err)
+			}
+		}
+		return 0, errors.Join(err, r.clear(undo, t))
 	}
 	return int(l.task.Pid()), nil
 }

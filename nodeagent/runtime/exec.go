@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -132,6 +133,9 @@ func (r *Runtime) Probe(ctx context.Context, id swarm.TaskID, argv []string, tim
 
 	var kept lastBytes
 	exit, err = r.run(ctx, p, dialog{stdout: &kept, timeout: timeout})
+	if refusal, ok := errors.AsType[*shim.Refusal](err); ok && refusal.Code > 0 {
+		return 0, nil, contentError("cannot run %s: %s", argv[0], refusal.Reason)
+	}
 	if err != nil {
 		return 0, kept.bytes(), fmt.Errorf("probe %s: %w", id, err)
 	}
@@ -256,6 +260,9 @@ func (r *Runtime) run(ctx context.Context, p *execution, d dialog) (code int, er
 	}
 	defer files.close()
 	c, err := r.startCommand(p, files)
+	if refusal, ok := errors.AsType[*shim.Refusal](err); ok && refusal.Code > 0 {
+		refusal.Reason = cmp.Or(p.diagnose(), refusal.Reason)
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -155,6 +155,9 @@ func (r *Runtime) finish(t *task, l *life, exit Exit) {
 		exit.OOM = !exit.Lost && shim.OOMKilled(r.cgroup(t.cid))
 		r.recordExit(t, exit)
 	}
+	if mayBeExecFailure(exit, r.startedAt(t.cid)) {
+		exit.NotExecutable = r.diagnoseEntrypoint(r.ctx, t, l)
+	}
 	r.mu.Lock()
 	l.exit = &exit
 	silent := l.silent

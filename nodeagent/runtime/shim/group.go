@@ -15,19 +15,27 @@ const groupRoot = "/sys/fs/cgroup"
 
 // OOMKilled reports whether the kernel killed a process in the control group
 // for lack of memory.
-func OOMKilled(path string) bool {
-	for _, file := range []string{filepath.Join("memory", path, "memory.oom_control"), filepath.Join(path, "memory.events")} {
-		text, err := os.ReadFile(filepath.Join(groupRoot, file))
-		if err != nil {
-			continue // of the other version of control groups
-		}
-		for line := range strings.Lines(string(text)) {
-			if count, ok := strings.CutPrefix(line, "oom_kill "); ok {
-				return strings.TrimSpace(count) != "0"
-			}
+func OOMKilled(path string) bool { return OOMKills(path) > 0 }
+
+// OOMKills returns how many processes in the control group the OOM killer has ended.
+func OOMKills(path string) int {
+	v1, v2 := filepath.Join(groupRoot, "memory", path, "memory.oom_control"), filepath.Join(groupRoot, path, "memory.events")
+	return max(readOOMKills(v1), readOOMKills(v2))
+}
+
+// HostOOMKills returns how many processes the OOM killer has ended since the host booted.
+func HostOOMKills() int { return readOOMKills("/proc/vmstat") }
+
+// readOOMKills returns the oom_kill counter of a file, or 0 if it has none.
+func readOOMKills(file string) int {
+	text, _ := os.ReadFile(file) // it may be of the other cgroup version
+	for line := range strings.Lines(string(text)) {
+		if count, ok := strings.CutPrefix(line, "oom_kill "); ok {
+			n, _ := strconv.Atoi(strings.TrimSpace(count))
+			return n
 		}
 	}
-	return false
+	return 0
 }
 
 // KillGroup kills all that is in a control group and those below it, also what

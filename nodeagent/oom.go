@@ -1,0 +1,49 @@
+package nodeagent
+
+import (
+	"context"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/nodeagent/runtime"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const oomPollInterval = 3 * time.Second
+
+// oomCounter is a Runtime that counts the processes that the OOM killer ended.
+type oomCounter interface {
+	HostOOMKills() int
+	OOMKills() map[swarm.TaskID]int
+}
+
+var _ oomCounter = (*runtime.Runtime)(nil)
+
+// watchOOMKills reports OOM kills in containers that keep running. While nothing is killed, a
+// poll reads one file, however many containers there are.
+func (a *Agent) watchOOMKills(ctx context.Context) error {
+	counter, ok := a.config.Runtime.(oomCounter)
+	// The kernel raises the host's counter just before the cgroup's, so each change is followed
+	// by one more read.
+	var last, beforeLast int
+	for ok && sleep.For(ctx, oomPollInterval) == nil {
+		total := counter.HostOOMKills()
+		if total != beforeLast {
+			kills := counter.OOMKills()
+			for _, w := range a.everyone() {
+				w.setOOMKills(kills[w.id])
+			}
+		}
+		beforeLast, last = last, total
+	}
+	return nil
+}
+
+func (w *worker) setOOMKills(kills int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if kills > w.seen.OOMKills {
+		w.seen.OOMKills = kills
+		poke(w.wake)
+	}
+}
