@@ -194,6 +194,9 @@ func (r *Runtime) plan(ctx context.Context, t *task, c Container) (*blueprint, *
 		return nil, nil, environmentError("run an init process: the shim's binary is not static: build it with CGO_ENABLED=0")
 	}
 	b := &blueprint{Container: c, id: t.cid, image: im.config, shim: r.shim, seccomp: r.seccomp}
+	if b.apparmor, err = r.apparmor.ensure(ctx); err != nil {
+		r.log.Warn("container starts without the default AppArmor profile", "task", c.ID, "err", err)
+	}
 	user := c.Spec.User
 	if user == "" {
 		user = im.config.User

@@ -36,19 +36,23 @@ func (b *blueprint) setIsolation(s *specs.Spec) error {
 	return b.setSeccomp(s)
 }
 
-// setAppArmor names a profile that the node has loaded.
+// setAppArmor sets the default profile, or the spec's own, which the node must have loaded.
 func (b *blueprint) setAppArmor(s *specs.Spec) error {
 	name := b.Spec.Isolation.AppArmor
-	if name == "" || name == swarm.Unconfined || b.Spec.Privileged {
+	if name == swarm.Unconfined || b.Spec.Privileged {
 		return nil
 	}
-	loaded, err := os.ReadFile("/sys/kernel/security/apparmor/profiles")
+	if name == "" {
+		s.Process.ApparmorProfile = b.apparmor
+		return nil
+	}
+	loaded, err := profileLoaded(name)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		return environmentError("confine by apparmor profile %s: this machine has no AppArmor", name)
 	case err != nil:
 		return environmentError("confine by apparmor profile %s: %w", name, err)
-	case !strings.Contains("\n"+string(loaded), "\n"+name+" ("):
+	case !loaded:
 		return environmentError("confine by apparmor profile %s: this machine has not loaded it; load it by apparmor_parser", name)
 	}
 	s.Process.ApparmorProfile = name

@@ -73,6 +73,7 @@ type Runtime struct {
 
 	childShims childShims
 	forwards   forwards
+	apparmor   defaultProfile
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc

@@ -32,15 +32,16 @@ const (
 // blueprint is all that a container is built from.
 type blueprint struct {
 	Container
-	id      string // containerd's
-	image   ocispec.ImageConfig
-	user    specs.User
-	mounts  []specs.Mount // volumes, binds, files, /etc
-	shim    string        // path of the binary that is also the init process
-	cgroup  string
-	seccomp bool                                // the OCI runtime can do it
-	joined  map[specs.LinuxNamespaceType]string // paths of other containers' namespaces
-	shm     string                              // folder of the node that is /dev/shm; empty for one of the container's own
+	id       string // containerd's
+	image    ocispec.ImageConfig
+	user     specs.User
+	mounts   []specs.Mount // volumes, binds, files, /etc
+	shim     string        // path of the binary that is also the init process
+	cgroup   string
+	apparmor string                              // the default profile; empty where the host has none
+	seccomp  bool                                // the OCI runtime can do it
+	joined   map[specs.LinuxNamespaceType]string // paths of other containers' namespaces
+	shm      string                              // folder of the node that is /dev/shm; empty for one of the container's own
 }
 
 // spec is the OCI description of the container.
