@@ -149,8 +149,8 @@ func (r *Runtime) finish(t *task, l *life, exit Exit) {
 	if exit.Lost { // its shim is gone, and containerd is about to clean up
 		shim.KillGroup(r.cgroup(t.cid))
 	}
-	if seen, ok := shim.ReadExit(r.dir(t.cid)); ok {
-		exit = asExit(t.id, seen)
+	if seen, ok := r.readExit(t.id, t.cid); ok {
+		exit = seen
 	} else {
 		exit.OOM = !exit.Lost && shim.OOMKilled(r.cgroup(t.cid))
 		r.recordExit(t, exit)

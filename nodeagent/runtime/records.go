@@ -37,6 +37,7 @@ func (r *Runtime) writeStarted(cid string, at time.Time) error {
 
 func (r *Runtime) readExit(id swarm.TaskID, cid string) (Exit, bool) {
 	exit, ok := shim.ReadExit(r.dir(cid))
+	exit.Lost = exit.Lost || ok && r.stoppedForShutdown(cid)
 	return asExit(id, exit), ok
 }
 

@@ -145,6 +145,7 @@ func complain(ctx context.Context, dir, path string, arguments ...string) error 
 	defer stderr.Close()
 	cmd := exec.CommandContext(ctx, path, arguments...)
 	cmd.Stderr = stderr
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH")} // as for containers; OCI runtimes act on systemd's NOTIFY_SOCKET
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // with all that it has started
 	if err := cmd.Run(); err != nil {

@@ -1,0 +1,65 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	systemd "github.com/coreos/go-systemd/v22/daemon"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/nodeagent"
+)
+
+const (
+	systemctlTimeout = 20 * time.Second
+
+	// stopExtension is the time that the daemon requests from systemd, repeatedly, while
+	// containers use their grace periods.
+	stopExtension = time.Minute
+)
+
+// hostShutsDown reports whether systemd is powering off or rebooting the host. SIGTERM alone
+// does not tell that from `systemctl restart gitswarm`.
+func hostShutsDown(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, systemctlTimeout)
+	defer cancel()
+	state, _ := exec.CommandContext(ctx, "systemctl", "is-system-running").Output() // exits 1 in every state but "running"
+	return strings.TrimSpace(string(state)) == "stopping"
+}
+
+// stopContainersOnShutdown stops the containers of an agent that has ended, if the host is
+// shutting down. In every other case they keep running without the daemon.
+func (d *daemon) stopContainersOnShutdown(ctx context.Context, agent *nodeagent.Agent) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	if !hostShutsDown(ctx) {
+		return
+	}
+	d.config.Log.Info("the host is shutting down; stopping containers")
+	// The next agent must start them again, also after a soft reboot, which keeps /run.
+	if err := os.Remove(filepath.Join(d.config.RunDir, agentRanFile)); err != nil {
+		d.config.Log.Warn("shutdown was not recorded", "err", err)
+	}
+
+	var extending sync.WaitGroup
+	extending.Go(func() {
+		for ctx.Err() == nil {
+			if _, err := systemd.SdNotify(false, fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", stopExtension.Microseconds())); err != nil {
+				d.config.Log.Warn("systemd's stop timeout was not extended", "err", err)
+			}
+			_ = sleep.For(ctx, stopExtension/4) // the loop checks ctx
+		}
+	})
+	nodeagent.StopContainers(ctx, agent)
+	cancel()
+	extending.Wait()
+}
+
+// agentRanFile exists in the run directory once an agent has run since the host booted.
+const agentRanFile = "agent-ran"

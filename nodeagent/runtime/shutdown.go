@@ -1,0 +1,34 @@
+package runtime
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// shutdownFile marks a container that was stopped because its host shut down.
+const shutdownFile = "shutdown"
+
+// StopForShutdown is Stop for a host that shuts down. From then on the container's exit is
+// Lost, as after a power cut: its exit code says nothing about the task. In particular, a job
+// that exits 0 on its stop signal has not completed.
+func (r *Runtime) StopForShutdown(ctx context.Context, id swarm.TaskID, signal string, grace time.Duration) error {
+	l, err := r.alive(id)
+	if err != nil || l.over() {
+		return err
+	}
+	marked := os.WriteFile(filepath.Join(r.dir(containerID(id)), shutdownFile), nil, 0o600) // a full disk must not prevent the stop
+	if err := r.Stop(ctx, id, signal, grace); err != nil {
+		return errors.Join(marked, err)
+	}
+	return errors.Join(marked, l.awaitCleanup(ctx)) // until the log is flushed and the root is unmounted
+}
+
+func (r *Runtime) stoppedForShutdown(cid string) bool {
+	_, err := os.Stat(filepath.Join(r.dir(cid), shutdownFile))
+	return err == nil
+}

@@ -1,0 +1,73 @@
+package nodeagent
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gitswarm/gitswarm/nodeagent/converge"
+	"github.com/gitswarm/gitswarm/nodeagent/runtime"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// killTimeout is how long a container may take to die and be cleaned up after its grace period.
+const killTimeout = 15 * time.Second
+
+// shutdownStopper is a Runtime that records that a container was stopped with its host.
+type shutdownStopper interface {
+	StopForShutdown(ctx context.Context, task swarm.TaskID, signal string, grace time.Duration) error
+}
+
+var _ shutdownStopper = (*runtime.Runtime)(nil)
+
+// StopContainers stops the node's containers because the host shuts down: stacks concurrently,
+// and within a stack dependents before their dependencies, each with its pre_stop hooks, stop
+// signal and grace period.
+//
+// It must be called after Run has returned. No exit is reported or saved then, so the tasks
+// still count as running, and the next boot starts them again whatever their restart policy.
+func StopContainers(ctx context.Context, a *Agent) {
+	stacks := make(map[swarm.StackName]map[int][]*worker)
+	for _, w := range a.everyone() {
+		if w.seen.Container != converge.Running {
+			continue
+		}
+		stack := w.task.Service.Stack()
+		if stacks[stack] == nil {
+			stacks[stack] = make(map[int][]*worker)
+		}
+		stacks[stack][w.task.Depth] = append(stacks[stack][w.task.Depth], w)
+	}
+
+	var all sync.WaitGroup
+	for _, byDepth := range stacks {
+		all.Go(func() {
+			for _, depth := range slices.Backward(slices.Sorted(maps.Keys(byDepth))) {
+				var level sync.WaitGroup
+				for _, w := range byDepth[depth] {
+					level.Go(func() { w.stopForShutdown(ctx) })
+				}
+				level.Wait()
+			}
+		})
+	}
+	all.Wait()
+}
+
+func (w *worker) stopForShutdown(ctx context.Context) {
+	stop := w.agent.config.Runtime.Stop
+	if containers, ok := w.agent.config.Runtime.(shutdownStopper); ok {
+		stop = containers.StopForShutdown
+	}
+	w.preStop(ctx)
+	signal, grace := w.stopping()
+	ctx, cancel := context.WithTimeout(ctx, grace+killTimeout)
+	defer cancel()
+	if err := stop(ctx, w.id, signal, grace); err != nil {
+		w.agent.log.Error("container was not stopped for shutdown", "task", w.id, "err", err)
+		return
+	}
+	w.agent.log.Info("container stopped for shutdown", "task", w.id)
+}

@@ -1,0 +1,63 @@
+package nodeagent
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gitswarm/gitswarm/nodeagent/agenttest"
+	"github.com/gitswarm/gitswarm/nodeagent/runtime"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func TestAShutdownStopsDependentsFirstAndTheNextBootStartsThemAgain(t *testing.T) {
+	bubble(t, func(n *node) {
+		n.runtime.Behave = func(runtime.Container) agenttest.Behaviour { return agenttest.Behaviour{Term: time.Hour} }
+		task := func(id swarm.TaskID, depth int, signal string, grace time.Duration) swarm.AssignedTask {
+			service, _, _ := strings.Cut(string(id), ".")
+			return swarm.AssignedTask{
+				ID: id, Service: swarm.ServiceID(service), Slot: 1, Desired: swarm.DesiredRun, Depth: depth,
+				Spec: n.manager.spec(swarm.TaskSpec{StopSignal: signal, StopGrace: grace}),
+			}
+		}
+		assignment := swarm.Assignment{Tasks: []swarm.AssignedTask{
+			task("blog/db.1.a", 0, "SIGINT", time.Second),
+			task("blog/web.1.a", 1, "SIGTERM", 30*time.Second),
+			task("shop/db.1.a", 0, "SIGINT", 2*time.Minute),
+			task("shop/web.1.a", 2, "SIGQUIT", 10*time.Second),
+		}}
+		n.manager.assign(assignment)
+		time.Sleep(time.Second) // the assignment is saved
+		n.stop()
+		n.runtime.Told()
+
+		go StopContainers(n.t.Context(), n.agent)
+		for _, step := range []struct {
+			after time.Duration
+			want  []string
+		}{
+			{time.Second, []string{"stop blog/web.1.a SIGTERM 30s", "stop shop/web.1.a SIGQUIT 10s"}},
+			{10 * time.Second, []string{"stop shop/db.1.a SIGINT 2m0s"}},
+			{20 * time.Second, []string{"stop blog/db.1.a SIGINT 1s"}},
+			{2 * time.Minute, nil},
+		} {
+			time.Sleep(step.after)
+			if got := slices.Sorted(slices.Values(n.runtime.Told())); !slices.Equal(got, step.want) {
+				t.Errorf("got %q, want %q", got, step.want)
+			}
+		}
+		if running := n.runtime.Running(); len(running) > 0 {
+			t.Fatalf("%v still run", running)
+		}
+
+		n.reboot = true
+		n.start()
+		time.Sleep(2 * aloneAfter)
+		synctest.Wait()
+		if running := n.runtime.Running(); len(running) != len(assignment.Tasks) {
+			t.Errorf("after the boot only %v run", running)
+		}
+	})
+}
