@@ -165,6 +165,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	if err = running.Wait(); ctx.Err() != nil { // what was interrupted, as by `leave` right after `join`, has not failed
 		err = nil
 	}
+	d.stopContainersOnShutdown(ctx, agent)
 	links.Close()
 	return errors.Join(err, containers.Close())
 }
@@ -198,7 +199,7 @@ func (d *daemon) followTrust(ctx context.Context, now membership) error {
 // rebooted reports whether this is the first agent since the machine started:
 // what is in the run folder does not outlive that.
 func (c Config) rebooted() (bool, error) {
-	mark, err := os.OpenFile(filepath.Join(c.RunDir, "agent-ran"), os.O_CREATE|os.O_EXCL, 0o600)
+	mark, err := os.OpenFile(filepath.Join(c.RunDir, agentRanFile), os.O_CREATE|os.O_EXCL, 0o600)
 	switch {
 	case errors.Is(err, fs.ErrExist):
 		return false, nil

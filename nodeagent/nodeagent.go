@@ -132,6 +132,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	group.Go(func() error { return a.keepNetwork(ctx) })
 	group.Go(func() error { return a.keepAssignment(ctx) })
 	group.Go(func() error { return a.keepTidy(ctx) })
+	group.Go(func() error { return a.runImageGC(ctx) })
+	group.Go(func() error { return a.watchOOMKills(ctx) })
 	group.Go(func() error { return a.keepSession(ctx) })
 	group.Go(func() error { return a.keepListening(ctx) })
 	group.Go(func() error { return a.keepPapers(ctx) })

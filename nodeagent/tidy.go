@@ -10,14 +10,13 @@ import (
 )
 
 const (
-	blobsKept  = 10 * time.Minute   // how long content that no task names stays on disk
-	imagesKept = 7 * 24 * time.Hour // how long images that no container uses stay
+	blobsKept  = 10 * time.Minute // how long content that no task names stays on disk
 	pruneEvery = 6 * time.Hour
 )
 
 // keepTidy removes the volumes that the assignment gives up and the content
 // that no task names, when there may be some, and once what an unclean end left
-// behind. Images go when nothing has used them for a week.
+// behind.
 func (a *Agent) keepTidy(ctx context.Context) error {
 	prune := time.NewTicker(pruneEvery)
 	defer prune.Stop()
@@ -27,9 +26,6 @@ func (a *Agent) keepTidy(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-prune.C:
-			if _, err := a.config.Runtime.PruneImages(ctx, imagesKept); err != nil {
-				a.log.Error("unused images were not removed", "err", err)
-			}
 			if containers, can := a.config.Runtime.(retirer); can {
 				if err := containers.ForgetRetired(time.Now().Add(-swarm.SetAsideFor)); err != nil {
 					a.log.Error("what released volumes held was not removed", "err", err)

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/cmd/gitswarm/cli"
+	"github.com/gitswarm/gitswarm/cmd/gitswarm/image"
 	"github.com/gitswarm/gitswarm/cmd/gitswarm/machine"
 	"github.com/gitswarm/gitswarm/cmd/gitswarm/network"
 	"github.com/gitswarm/gitswarm/cmd/gitswarm/notify"
@@ -64,7 +65,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 		scaleCommand(a), suspendCommand(a), resumeCommand(a), rebalanceCommand(a))
 	add(groupMachine, initCommand(a), joinCommand(a), machine.Command(a), tokenCommand(a), nodeCommand(a), clusterCommand(a),
 		authorityCommand(a), unlockCommand(a), unlockKeyCommand(a), backupCommand(a), restoreCommand(a), upgradeCommand(a),
-		sourceCommand(a), volume.Command(a), network.Command(a), notify.Command(a), preview.Command(a), registryCommand(a), routeCommand(a), certificateCommand(a), secretCommand(a), contextCommand(a), versionCommand(a))
+		sourceCommand(a), volume.Command(a), image.Command(a), network.Command(a), notify.Command(a), preview.Command(a), registryCommand(a), routeCommand(a), certificateCommand(a), secretCommand(a), contextCommand(a), versionCommand(a))
 	addLocal(a, add)
 	return root
 }

@@ -212,7 +212,7 @@ func (d *Dispatcher) refresh(ctx context.Context, view *store.View, touched stor
 	facts := func(spec swarm.Digest) Facts { return d.facts(ctx, spec) }
 	drawn := make(map[swarm.StackName]stackParts, len(stacks))
 	for stack := range stacks {
-		drawn[stack] = newStackParts(view, stack, facts)
+		drawn[stack] = d.withDepths(ctx, view, stack, newStackParts(view, stack, facts))
 	}
 
 	d.mu.Lock()

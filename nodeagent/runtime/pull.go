@@ -54,6 +54,7 @@ func (s *imageStore) PullBy(ctx context.Context, access func(context.Context) sw
 	if err != nil {
 		return err
 	}
+	s.reserve(name)
 	if ok, err := s.present(ctx, name); err != nil {
 		return err
 	} else if ok {
@@ -75,7 +76,7 @@ func (s *imageStore) joinPull(ctx context.Context, access func(context.Context) 
 		p = &pull{done: make(chan struct{}), cancel: cancel}
 		s.pulls[name] = p
 		go func() {
-			p.err = s.fetch(ctx, access, name, p)
+			p.err = s.retryWithSpace(ctx, func() error { return s.fetch(ctx, access, name, p) })
 			close(p.done)
 		}()
 	}
@@ -131,6 +132,7 @@ func (s *imageStore) fetch(ctx context.Context, access func(context.Context) swa
 	_, err = s.client.Pull(ctx, name,
 		client.WithResolver(resolver),
 		client.WithPullUnpack,
+		client.WithImageHandlerWrapper(s.makeSpace),
 		client.WithPullSnapshotter(snapshotter),
 		client.WithPullLabel(usedLabel, time.Now().UTC().Format(time.RFC3339)),
 		client.WithImageHandler(images.HandlerFunc(layers.add)))
