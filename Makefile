@@ -13,6 +13,8 @@ NETWORK_ROUNDS ?= 15
 ROUTER_ROUNDS ?= 9
 CROWD ?= 5000
 SEEDS ?= 10000
+# what make test-upgrade upgrades: every release
+RELEASES ?= a90fb87 b703e10
 # what make test-packages upgrades: the newest release before this commit, or a fixed commit while there is none
 BEFORE ?= $(shell git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2>/dev/null || echo 70ee5c6e8053)
 
@@ -91,6 +93,11 @@ test-page: ## the web page in a real Chromium: reading, acting, speed, logins by
 test-packages: setup ## install, upgrade, remove and purge what make packages makes, on machines with a fresh Debian and systemd; gitswarm machine add (needs root; keeps Debian in the cache; some 10 minutes; BEFORE=COMMIT is upgraded)
 	@scripts/setup --packages
 	go test -tags packages -count=1 -v -timeout 60m ./internal/e2e/packages -before '$(BEFORE)'
+
+.PHONY: test-upgrade
+test-upgrade: setup ## three-node clusters of each release upgrade under load (needs root; builds the releases from git history and caches them; some 5 minutes; RELEASE_DIRS="DIR…" for prebuilt ones)
+	dirs='$(abspath $(RELEASE_DIRS))'; [ -n "$$dirs" ] || for release in $(RELEASES); do dirs+=" $$(scripts/release-build $$release)" || exit; done; \
+	go test -tags upgrades -count=1 -v -timeout 60m ./internal/e2e/upgrades -releases "$$dirs"
 
 .PHONY: test-docker
 test-docker: setup ## the docker command line, in PATH's version and Debian's, Traefik 3 and 2, Prometheus and a container with Docker's socket read a cluster of five (needs root; keeps Traefik in the cache; under 5 minutes)
