@@ -86,7 +86,7 @@ func TestWorksOnHostsAsOthersLeaveThem(t *testing.T) {
 	}{
 		{"a kernel that lets only those in that it would answer by the same link", strictPath, nil, nil},
 		{"a kernel that lets those in that it would answer at all", loosePath, nil, nil},
-		{"Docker", docker, []string{"forward chain ip filter FORWARD"}, []string{"forward chain ip6 filter FORWARD"}},
+		{"Docker", docker, nil, nil},
 		{"firewalld", firewalld, []string{"forward chain inet firewalld filter_FORWARD", "input chain inet firewalld filter_INPUT"}, nil},
 		{"ufw", ufw, []string{"forward chain ip filter FORWARD", "input chain ip filter INPUT"}, nil},
 		{"iptables-legacy", legacy, []string{"forward chain of iptables-legacy"}, nil},
@@ -100,6 +100,7 @@ func TestWorksOnHostsAsOthersLeaveThem(t *testing.T) {
 			m.addIPv6()
 			for _, l := range m.hosts {
 				l.run("host", "sh", "-c", c.done)
+				check(t, l.network.acceptBesideDocker(t.Context()))
 			}
 			m.openShop(false)
 			m.follow(hostAt(3), c.found)
