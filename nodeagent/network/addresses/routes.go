@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 
-	"github.com/miekg/dns"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
@@ -70,13 +70,11 @@ func hostRoutes(resolvConfs ...string) ([]netip.Prefix, error) {
 	}
 
 	for _, path := range resolvConfs {
-		conf, err := dns.ClientConfigFromFile(path)
-		if err != nil {
-			continue // the host has no such resolvers
-		}
-		for _, server := range conf.Servers {
-			if a, err := netip.ParseAddr(server); err == nil {
-				add(a.AsSlice(), 32)
+		conf, _ := os.ReadFile(path) // without the file, the host has no such resolvers
+		for line := range strings.Lines(string(conf)) {
+			if words := strings.Fields(line); len(words) >= 2 && words[0] == "nameserver" {
+				server, _ := netip.ParseAddr(words[1])
+				add(server.AsSlice(), 32)
 			}
 		}
 	}
