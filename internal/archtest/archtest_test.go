@@ -33,7 +33,7 @@ var homes = map[string][]string{
 	"github.com/tidwall/btree":               {"manager/store"},
 	"github.com/google/go-containerregistry": {"manager/registry", "internal/e2e/lab", "packaging/image"},
 	"github.com/containerd/containerd":       {"nodeagent/runtime", "nodeagent/runtime/shim"},
-	"github.com/vishvananda/netlink":         {"nodeagent/network", "nodeagent/network/addresses", "nodeagent/network/balancing", "nodeagent/network/connections", "nodeagent/network/notifications"},
+	"github.com/vishvananda/netlink":         {"nodeagent/network", "nodeagent/network/addresses", "nodeagent/network/balancing", "nodeagent/network/connections", "nodeagent/network/doctor", "nodeagent/network/notifications"},
 	"github.com/google/nftables":             {"nodeagent/network", "nodeagent/network/doctor", "nodeagent/network/nft"},
 	"github.com/cilium/ebpf":                 {"nodeagent/network/balancing"},
 	"github.com/moby/moby/client":            {"cmd/gitswarm/imports", "cmd/gitswarm/imports/docker", "cmd/gitswarm/imports/move"},
