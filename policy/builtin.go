@@ -1,7 +1,5 @@
 package policy
 
-import "github.com/gitswarm/gitswarm/internal/hostpath"
-
 // Builtin are the rules that hold in every cluster unless a grant lifts them.
 // They follow the "baseline" level of the Kubernetes Pod Security Standards
 // and section 5 of the CIS Docker Benchmark.
@@ -29,7 +27,7 @@ func Builtin() []Rule {
 			Says:   "hands the whole node to the container",
 		},
 		{
-			Name: hostpath.RuleSensitiveBind, Key: "volumes",
+			Name: RuleSensitiveBind, Key: "volumes",
 			Offend: `service.binds.filter(b, b.sensitive).map(b, b.source)`,
 			Says:   "is part of the node itself",
 		},
@@ -44,7 +42,7 @@ func Builtin() []Rule {
 			Says:   "is a capability that containers do not have by default",
 		},
 		{
-			Name: hostpath.RuleDevice, Key: "devices",
+			Name: RuleDevice, Key: "devices",
 			Offend: `service.raw_devices`,
 			Says:   "gives the container the node's memory or disks",
 		},

@@ -4,7 +4,6 @@ import (
 	"path"
 	"slices"
 
-	"github.com/gitswarm/gitswarm/internal/hostpath"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -13,7 +12,7 @@ import (
 // itself: without a grant, that mount is the host's own socket, which the rule runtime-socket is about.
 const DockerAPI = "docker-api"
 
-const runtimeSocket = hostpath.RuleRuntimeSocket
+const runtimeSocket = RuleRuntimeSocket
 
 // dockerSockets are where Compose files look for Docker.
 func dockerSockets() []string {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/distribution/reference"
 
-	"github.com/gitswarm/gitswarm/internal/hostpath"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -122,7 +121,7 @@ func factsOf(of swarm.Service) service {
 				source = path.Clean(source)
 				facts.Binds = append(facts.Binds, bind{
 					Source: source, Target: mount.Target, ReadOnly: mount.ReadOnly, Propagation: mount.Propagation,
-					RuntimeSocket: hostpath.RuntimeSocket(source), Sensitive: hostpath.Sensitive(source) && !hostpath.TimeZone(mount),
+					RuntimeSocket: RuntimeSocket(source), Sensitive: SensitivePath(source) && !TimeZoneMount(mount),
 				})
 			}
 		}
@@ -135,7 +134,7 @@ func factsOf(of swarm.Service) service {
 	for _, device := range spec.Devices {
 		source := path.Clean(device.Source)
 		facts.Devices = append(facts.Devices, source)
-		if hostpath.RawDevice(source) || hostpath.LogicalVolume(source) {
+		if RawDevice(source) || logicalVolume(source) {
 			facts.RawDevices = append(facts.RawDevices, source)
 		}
 	}

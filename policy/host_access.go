@@ -3,7 +3,6 @@ package policy
 import (
 	"slices"
 
-	"github.com/gitswarm/gitswarm/internal/hostpath"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -16,7 +15,7 @@ func HostAccess(stack swarm.StackName, service swarm.Service, grants []swarm.Gra
 	}
 	access.Checked = true
 	for _, g := range grants {
-		aboutPaths := g.Rule == hostpath.RuleRuntimeSocket || g.Rule == hostpath.RuleSensitiveBind || g.Rule == hostpath.RuleDevice
+		aboutPaths := g.Rule == RuleRuntimeSocket || g.Rule == RuleSensitiveBind || g.Rule == RuleDevice
 		if aboutPaths && g.Stack == stack && (g.Service == "" || g.Service == service.Name) {
 			access.Grants = append(access.Grants, swarm.Grant{Rule: g.Rule, Value: g.Value})
 		}

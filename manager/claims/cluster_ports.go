@@ -3,9 +3,9 @@ package claims
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -26,7 +26,7 @@ func (c Cluster) ports() map[swarm.Port]string {
 		{Protocol: swarm.UDP, Published: settings.ConduitPort + 1}: "WireGuard",
 	}
 	add := func(address, use string) {
-		_, text, _ := net.SplitHostPort(address)
+		text := address[strings.LastIndexByte(address, ':')+1:]
 		if port, err := strconv.ParseUint(text, 10, 16); err == nil && port != 0 {
 			ports[swarm.Port{Protocol: swarm.TCP, Published: uint16(port)}] = use
 		}

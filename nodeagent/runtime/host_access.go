@@ -6,8 +6,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/hostpath"
+	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -37,7 +38,7 @@ func (p paths) checkHostAccess(c Container) error {
 			source, why, c.Service.Stack(), c.Service.Name(), rule, source)
 	}
 	for _, m := range c.Spec.Mounts {
-		if m.Kind != swarm.MountBind || m.Source == swarm.DockerAPI || hostpath.TimeZone(m) {
+		if m.Kind != swarm.MountBind || m.Source == swarm.DockerAPI || policy.TimeZoneMount(m) {
 			continue
 		}
 		if err := check(m.Source, p.bindRule); err != nil {
@@ -59,12 +60,12 @@ func (p paths) bindRule(resolved string) (rule, why string) {
 	at := slices.IndexFunc(own, func(dir string) bool { return overlaps(resolved, dir) })
 	info, err := os.Stat(resolved)
 	switch {
-	case hostpath.RuntimeSocket(resolved), at >= 0 && err == nil && info.Mode()&fs.ModeSocket != 0:
-		return hostpath.RuleRuntimeSocket, "hands the whole node to the container"
+	case policy.RuntimeSocket(resolved), at >= 0 && err == nil && info.Mode()&fs.ModeSocket != 0:
+		return policy.RuleRuntimeSocket, "hands the whole node to the container"
 	case at >= 0:
-		return hostpath.RuleSensitiveBind, "exposes gitswarm's own " + own[at]
-	case hostpath.Sensitive(resolved), slices.ContainsFunc(hostpath.SystemDirs(), func(dir string) bool { return overlaps(resolved, dir) }):
-		return hostpath.RuleSensitiveBind, "is part of the node itself"
+		return policy.RuleSensitiveBind, "exposes gitswarm's own " + own[at]
+	case policy.SensitivePath(resolved), slices.ContainsFunc(policy.SystemDirs(), func(dir string) bool { return overlaps(resolved, dir) }):
+		return policy.RuleSensitiveBind, "is part of the node itself"
 	}
 	return "", ""
 }
@@ -73,8 +74,8 @@ func (p paths) bindRule(resolved string) (rule, why string) {
 func hostDeviceRule(resolved string) (rule, why string) {
 	info, err := os.Stat(resolved)
 	block := err == nil && info.Mode()&(fs.ModeDevice|fs.ModeCharDevice) == fs.ModeDevice
-	if block || hostpath.RawDevice(resolved) {
-		return hostpath.RuleDevice, "gives the container the node's memory or disks"
+	if block || policy.RawDevice(resolved) {
+		return policy.RuleDevice, "gives the container the node's memory or disks"
 	}
 	return "", ""
 }
@@ -93,7 +94,7 @@ func overlaps(resolved, protected string) bool {
 func isWithin(name, dir string) bool {
 	want, err := os.Stat(dir)
 	if err != nil {
-		return hostpath.Within(name, dir)
+		return strings.HasPrefix(name+"/", dir+"/")
 	}
 	for ; ; name = filepath.Dir(name) {
 		if info, err := os.Stat(name); err == nil && os.SameFile(info, want) {
@@ -130,7 +131,7 @@ func resolveExisting(name string) (string, error) {
 // have, as Debian 13 has no /etc/timezone. It is skipped: creating it would leave a directory
 // in the node's /etc.
 func missingTimeZone(m swarm.Mount) bool {
-	if !hostpath.TimeZone(m) {
+	if !policy.TimeZoneMount(m) {
 		return false
 	}
 	_, err := os.Stat(m.Source)

@@ -1,7 +1,4 @@
-// Package hostpath names the paths of a node that give a container control of that node. It
-// looks at the spelling of a clean, absolute path and does not touch the file system: policy
-// applies it to what a Compose file says, and a node to what that resolves to.
-package hostpath
+package policy
 
 import (
 	"path"
@@ -11,6 +8,9 @@ import (
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
+
+// The functions in this file look at the spelling of a clean, absolute path. The built-in rules
+// apply them to what a Compose file says, and a node to what that resolves to.
 
 // The built-in rules that are about host paths, as grants name them.
 const (
@@ -29,7 +29,7 @@ func SystemDirs() []string {
 }
 
 var (
-	runtimeSocket = regexp.MustCompile(`^(/var)?/run/((.*/)?(docker|containerd|gitswarm|crio|podman|buildkitd)\.sock$|` +
+	runtimeSocketPath = regexp.MustCompile(`^(/var)?/run/((.*/)?(docker|containerd|gitswarm|crio|podman|buildkitd)\.sock$|` +
 		`(docker|containerd|gitswarm|crio|podman|buildkit)/.)|^/var/lib/gitswarm/.*\.sock$`)
 	runtimeDir = regexp.MustCompile(`^/run/(docker|containerd|gitswarm|crio|podman|buildkit|user(/[^/]*)?)$`)
 	rawDevice  = regexp.MustCompile(`^/dev/(mem|kmem|port|kmsg|sd|vd|xvd|hd|nvme|ng\d|mmcblk|mtd|dasd|pmem|nbd|rbd|drbd|bcache|dm-|md|` +
@@ -38,24 +38,24 @@ var (
 
 // RuntimeSocket reports whether a path is the socket of a container engine or of gitswarm,
 // or is in a directory of such sockets.
-func RuntimeSocket(name string) bool { return runtimeSocket.MatchString(name) }
+func RuntimeSocket(name string) bool { return runtimeSocketPath.MatchString(name) }
 
-// Sensitive reports whether a path is, contains or is inside a directory of the system.
-func Sensitive(name string) bool {
-	if Within(name, "/var/run") {
+// SensitivePath reports whether a path is, contains or is inside a directory of the system.
+func SensitivePath(name string) bool {
+	if within(name, "/var/run") {
 		name = strings.TrimPrefix(name, "/var")
 	}
 	return runtimeDir.MatchString(name) ||
-		slices.ContainsFunc(SystemDirs(), func(dir string) bool { return Within(name, dir) || Within(dir, name) })
+		slices.ContainsFunc(SystemDirs(), func(dir string) bool { return within(name, dir) || within(dir, name) })
 }
 
-// Within reports whether name is dir or is below it.
-func Within(name, dir string) bool {
+// within reports whether name is dir or is below it.
+func within(name, dir string) bool {
 	return name == dir || strings.HasPrefix(name, strings.TrimSuffix(dir, "/")+"/")
 }
 
-// TimeZone reports whether a bind mount only lets a container read the node's time zone.
-func TimeZone(m swarm.Mount) bool {
+// TimeZoneMount reports whether a bind mount only lets a container read the node's time zone.
+func TimeZoneMount(m swarm.Mount) bool {
 	return m.ReadOnly && m.Volume == "" && (m.Source == "/etc/localtime" || m.Source == "/etc/timezone")
 }
 
@@ -64,9 +64,9 @@ func RawDevice(name string) bool {
 	return rawDevice.MatchString(name) || !strings.HasPrefix(name, "/dev/")
 }
 
-// LogicalVolume reports whether a device is named as LVM names its volumes, /dev/GROUP/VOLUME:
+// logicalVolume reports whether a device is named as LVM names its volumes, /dev/GROUP/VOLUME:
 // a volume group can have any name but those of the kernel's own subdirectories.
-func LogicalVolume(name string) bool {
+func logicalVolume(name string) bool {
 	parent, group := path.Split(path.Dir(name))
 	return parent == "/dev/" && !slices.Contains([]string{
 		"accel", "bus", "char", "cpu", "dma_heap", "dri", "dvb", "infiniband", "input", "net", "nvidia-caps",
