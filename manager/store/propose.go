@@ -129,6 +129,16 @@ func (s *Store) Accept(ctx context.Context, entry []byte) (uint64, error) {
 	if failed := s.latch.error(); failed != nil { // another will lead soon
 		return 0, fmt.Errorf("accept %s: %w: %w", name, ErrNotLeader, failed)
 	}
+	// The sender may assume a higher level than this leader does: a manager that was just upgraded
+	// knows its own, while the state has the old one until this very report arrives.
+	if c.harmless() && !s.Speaks(Level) {
+		if c, err = s.fitting(c); err == nil {
+			entry, err = encodeEntry(c)
+		}
+		if err != nil {
+			return 0, fmt.Errorf("accept %s: %w", name, err)
+		}
+	}
 	index, err := s.appendFor(ctx, c, entry)
 	if err != nil {
 		return index, fmt.Errorf("accept %s: %w", name, err)
