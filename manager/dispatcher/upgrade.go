@@ -15,6 +15,9 @@ const cannotUpgrade = "its build does not replace itself: replace its binary and
 // build if the request says so. A node that does restarts its daemon, and is not
 // called down meanwhile.
 func (s *streams) Upgrade(ctx context.Context, node swarm.NodeID, request swarm.UpgradeRequest) (swarm.UpgradeAnswer, error) {
+	if request.Install { // the response is lost if it, or the client's request, passes through that daemon
+		s.agents.expectRestart(node)
+	}
 	a, err := s.open(ctx, node, wire.Open{Upgrade: &request}, 0)
 	if err != nil {
 		return swarm.UpgradeAnswer{}, fmt.Errorf("ask about a build: %w", err)
@@ -28,7 +31,7 @@ func (s *streams) Upgrade(ctx context.Context, node swarm.NodeID, request swarm.
 	case m.Upgrade == nil:
 		return swarm.UpgradeAnswer{Refused: cannotUpgrade}, nil
 	}
-	if request.Install && m.Upgrade.Refused == "" {
+	if request.Install && m.Upgrade.Refused == "" { // the time counts from now
 		s.agents.expectRestart(node)
 	}
 	return *m.Upgrade, nil
