@@ -2,11 +2,25 @@ package dispatcher
 
 import (
 	"errors"
+	"slices"
 
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-var errLeaderLevel = errors.New("the leader runs another build now")
+var (
+	errLeaderLevel      = errors.New("the leader runs another build now")
+	errManagersUpgraded = errors.New("all managers are upgraded: the node registers again")
+)
+
+// hasOlderManager reports whether the log is limited to the fields that an older build knows.
+func (d *Dispatcher) hasOlderManager() bool {
+	view := d.config.Store.View()
+	return slices.ContainsFunc(d.config.Store.Members(), func(member store.Member) bool {
+		node, _ := view.Node(member.Node)
+		return node.Description.Level > 0 && node.Description.Level < swarm.Level
+	})
+}
 
 // leaderLevel returns the level of the leader's build, from which the session's agent derives the
 // level that it reports (see swarm.LevelFor). It returns false during an election.
@@ -24,13 +38,17 @@ func (d *Dispatcher) leaderLevel(s *session) (level int, known bool) {
 	return swarm.Level, true
 }
 
-// checkLeaderLevel ends a session whose agent has to report another level than its welcome implied.
+// checkLeaderLevel ends a session whose agent has to report another level than its welcome implied,
+// or whose description can now be recorded with the fields that an older manager did not know.
 func (d *Dispatcher) checkLeaderLevel(s *session) error {
 	if s.level < swarm.DirectUpgradeLevel { // it always reports its own
 		return nil
 	}
 	if now, known := d.leaderLevel(s); known && swarm.LevelFor(s.level, now) != swarm.LevelFor(s.level, s.leaderLevel) {
 		return errLeaderLevel
+	}
+	if s.olderManager && !d.hasOlderManager() {
+		return errManagersUpgraded
 	}
 	return nil
 }

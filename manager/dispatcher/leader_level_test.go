@@ -30,3 +30,12 @@ func TestAnAgentAtAFollowerLearnsTheLeadersLevelAndThatItChanged(t *testing.T) {
 		t.Errorf("the next welcome gives level %d, and the old agent's session ended with %v", again.welcome.LeaderLevel, old.ended())
 	}
 }
+
+func TestNodesRegisterAgainOnceTheLastManagerIsUpgraded(t *testing.T) {
+	c := newTrio(t)
+	leader, last := c.leader(), swarm.NodeID(c.followers()[0].name())
+	leader.joinAs(last, 7)
+	worker := leader.joinAs("n1", swarm.Level)
+	leader.joinAs(last, swarm.Level)
+	within(t, "the worker has to connect again", func() bool { return worker.ended() != nil })
+}

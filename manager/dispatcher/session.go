@@ -45,7 +45,8 @@ type session struct {
 	level    int                   // of its build, see store.Level
 	routes   bool                  // the node answers host names
 
-	leaderLevel int // as in its welcome
+	leaderLevel  int  // as in its welcome
+	olderManager bool // there was one when the node registered
 
 	first       bool      // the agent holds the right assignment: say so
 	full        bool      // send all
@@ -73,6 +74,7 @@ func (d *Dispatcher) Session(stream agentStream) error {
 		return err
 	}
 	s := &session{id: rand.Text(), node: hello.Node, end: end, wake: make(chan struct{}, 1), keyed: hello.Keyed, level: hello.Description.Level, agent: hello.Description}
+	s.olderManager = d.hasOlderManager()
 	if err := d.admit(ctx, s, hello); err != nil {
 		d.log.Warn("session was refused", "node", hello.Node, "err", err)
 		return err
