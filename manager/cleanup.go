@@ -63,6 +63,9 @@ func expiredVolumes(view *store.View, now time.Time) []swarm.KeptVolume {
 	for _, volume := range view.Volumes() {
 		outlived := !volume.Orphan.IsZero() && now.Sub(volume.Orphan) >= swarm.VolumeKept
 		replaced := volume.Moved() && now.Sub(volume.Move.Ended) >= swarm.MovedKept && hasArrived(view, volume)
+		if node, _ := view.Node(volume.Node); node.AwaitsVolumeReport() {
+			continue // the state is from a backup: the volume may be in use again
+		}
 		if volume.Dropped.IsZero() && !volume.Moving() && (outlived || replaced) {
 			expired = append(expired, volume)
 		}

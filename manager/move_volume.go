@@ -124,8 +124,11 @@ func (m moveOf) movable(ctx context.Context, view *store.View, id swarm.VolumeID
 	return swarm.KeptVolume{}, errors.New("there is none of that name; see `gitswarm volume ls`")
 }
 
-// isAtRest refuses a volume whose files are backed up or exchanged.
+// isAtRest refuses a volume whose files are backed up or exchanged, or are not its data.
 func isAtRest(view *store.View, volume swarm.KeptVolume) error {
+	if volume.Fault != "" {
+		return fmt.Errorf("volume %s on %s %s; `gitswarm status` shows how to repair it", volume.ID.Shown(), hostname(view, volume.Node), volume.Fault.Describe())
+	}
 	restored := func(r swarm.Restore) bool { return r.Volume == volume.ID && !r.Phase.Ended() }
 	if volume.Held || slices.ContainsFunc(view.Restores(), restored) {
 		return fmt.Errorf("volume %s is being backed up or restored; `gitswarm events` shows when that has ended", volume.ID.Shown())

@@ -80,6 +80,8 @@ func (ch *change) command(c Command) error {
 		return ch.dropVolumes(c.DropVolumes)
 	case c.PutVolume != nil:
 		return ch.putVolume(*c.PutVolume)
+	case c.AdoptVolume != nil:
+		return ch.adoptVolume(*c.AdoptVolume)
 	case c.MoveVolumes != nil:
 		return ch.moveVolumes(*c.MoveVolumes)
 	case c.Lead != nil:
@@ -212,7 +214,10 @@ func (ch *change) dropVolumes(volumes []swarm.KeptVolume) error {
 		case !ok, !kept.Dropped.Equal(v.Dropped):
 			continue
 		case kept.Dropped.IsZero():
-			kept.Dropped, kept.Aside = ch.now, v.Aside
+			kept.Dropped, kept.Aside, kept.Fault = ch.now, v.Aside, ""
+			if disk, _ := ch.reportOf(v.Node).Find(v.ID); disk.Stamp.NewerThan(kept.Stamp) {
+				kept.Stamp = disk.Stamp // these files are given up: a node keeps any that are newer
+			}
 			put(ch.txn, tableVolumes, kept)
 			if kept.Node == "" { // a share: no node has anything to remove
 				remove(ch.txn, tableVolumes, kept)
@@ -220,6 +225,7 @@ func (ch *change) dropVolumes(volumes []swarm.KeptVolume) error {
 			ch.event(swarm.Event{Kind: "volume", Node: v.Node, Text: "volume " + v.ID.Shown() + " was given up" + ch.byWhom()})
 		default:
 			remove(ch.txn, tableVolumes, kept)
+			ch.forgetCopy(kept)
 		}
 		ch.marks.node(v.Node)
 	}

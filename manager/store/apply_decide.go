@@ -179,11 +179,12 @@ func (ch *change) keep(v swarm.KeptVolume) {
 	old, known := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(v.ID, v.Node))
 	if known {
 		v.Created, v.Move, v.Asked, v.Held = old.Created, old.Move, old.Asked, old.Held
+		v.Stamp, v.StampState, v.Fault = old.Stamp, old.StampState, old.Fault
 	}
 	if v.Created.IsZero() {
 		v.Created = ch.now
 	}
-	put(ch.txn, tableVolumes, v)
+	put(ch.txn, tableVolumes, ch.checked(v))
 	ch.marks.node(v.Node)
 }
 

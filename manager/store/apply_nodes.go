@@ -51,6 +51,9 @@ func (ch nodeChange) put(node swarm.Node) error {
 	}
 	put(ch.txn, tableNodes, next)
 	ch.nodeEvents(old, next)
+	if node.Description.Volumes != nil {
+		ch.observeVolumes(next)
+	}
 	ch.marks.written(node.ID)
 	return nil
 }

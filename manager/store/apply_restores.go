@@ -52,6 +52,7 @@ func (ch backupChange) putRestore(next swarm.Restore) error {
 			ch.hold(next.Volume, old.Node, false)
 		}
 	}
+	ch.stampRestored(next)
 	ch.marks.stack(swarm.ServiceID(next.Volume).Stack())
 	ch.noteRestore(next)
 	return nil
@@ -67,6 +68,7 @@ func (ch backupChange) hold(id swarm.VolumeID, node swarm.NodeID, is bool) {
 	if v, known := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(id, node)); known {
 		v.Held = is
 		put(ch.txn, tableVolumes, v)
+		ch.marks.node(node)
 	}
 }
 

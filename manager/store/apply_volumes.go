@@ -80,13 +80,15 @@ func (ch *change) returnVolumes(m MoveVolumes) error {
 		v.Move = &move
 		if there, known := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(id, move.To)); known {
 			v.Orphan = there.Orphan
+			if there.Stamp.UID != "" {
+				v.Stamp = there.Stamp
+			}
 			if err := ch.dropVolumes([]swarm.KeptVolume{{ID: id, Node: move.To, Aside: true}}); err != nil {
 				return err
 			}
 		}
-		put(ch.txn, tableVolumes, v)
-		ch.marks.stack(swarm.ServiceID(id).Stack())
-		ch.marks.node(v.Node)
+		ch.succeed(&v, v.Stamp)
+		ch.writeVolume(v)
 		node, _ := get[swarm.Node](ch.txn, tableNodes, string(v.Node))
 		ch.event(swarm.Event{Kind: "volume", Node: v.Node, Text: "volume " + id.Shown() + " is on " + nameOf(node) + " again, as it was before it moved"})
 	}
@@ -95,6 +97,9 @@ func (ch *change) returnVolumes(m MoveVolumes) error {
 
 // hindrance says why a volume can't begin to move to a node, or "".
 func (ch *change) hindrance(volume swarm.KeptVolume, to swarm.NodeID) string {
+	if volume.Fault != "" {
+		return "it " + volume.Fault.Describe()
+	}
 	if volume.Held || ch.restoring(volume.ID) {
 		return "it is being backed up or restored"
 	}
@@ -144,8 +149,10 @@ func (ch *change) noteMove(v swarm.KeptVolume) {
 	}
 	there := swarm.KeptVolume{ID: v.ID, Node: v.Move.To, Created: v.Created, Orphan: v.Orphan, Asked: v.Asked}
 	if v.Move.Problem != "" {
-		there.Dropped = ch.now
+		there.Dropped, there.Stamp = ch.now, v.Stamp
+	} else {
+		ch.succeed(&there, v.Stamp)
 	}
-	put(ch.txn, tableVolumes, there)
+	put(ch.txn, tableVolumes, ch.checked(there))
 	ch.marks.node(there.Node)
 }

@@ -54,12 +54,26 @@ func load(cfg Config, from io.Reader, now time.Time) (Imported, error) {
 	if err != nil {
 		return Imported{}, err
 	}
+	awaitVolumeReports(db, cfg.Node)
 	view := afresh(db, cfg.Node, now)
 	if err := begin(cfg, view); err != nil {
 		return Imported{}, err
 	}
 	cluster, _ := view.Cluster()
 	return Imported{Index: view.Index(), Cluster: cluster}, nil
+}
+
+// awaitVolumeReports discards what nodes had reported of their volumes when the state was
+// written: volumes may have been created or moved since.
+func awaitVolumeReports(db *memdb.MemDB, self swarm.NodeID) {
+	txn := db.Txn(true)
+	for _, node := range list[swarm.Node](txn, tableNodes, byID) {
+		if node.Description.Volumes = nil; node.ID != self {
+			node.Description.Volumes = &swarm.VolumeReport{Awaited: true}
+		}
+		put(txn, tableNodes, node)
+	}
+	txn.Commit()
 }
 
 // afresh makes a state one that a manager goes on from alone, whatever its

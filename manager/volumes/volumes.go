@@ -116,6 +116,9 @@ func (m *Mover) step(ctx context.Context) error {
 		}
 	}
 	var errs []error
+	for _, v := range view.MovedVolumes() { // in use only if a node reported newer data after a cluster restore
+		errs = append(errs, m.stop(ctx, view, m.Users(view, v.Node, []swarm.VolumeID{v.ID}), Move{VolumeMove: *v.Move}))
+	}
 	for _, move := range moves {
 		if problem := lost(view, move); problem != "" {
 			errs = append(errs, m.end(ctx, move, problem))

@@ -1,0 +1,194 @@
+package store
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Volume records follow the nodes' reports in the same log entry that carries a report, so no
+// task is placed in between. Stamps are only ever derived from a report or from another stamp:
+// while a manager of an older build votes, reports are left out of the log and no stamp appears.
+
+// copiesOf returns the records of a volume on all nodes.
+func (ch *change) copiesOf(id swarm.VolumeID) []swarm.KeptVolume {
+	return list[swarm.KeptVolume](ch.txn, tableVolumes, byIDPrefix, volumeKey(id, ""))
+}
+
+// reportOf returns a node's volume report, or nil if there is none to rely on.
+func (ch *change) reportOf(id swarm.NodeID) *swarm.VolumeReport {
+	node, _ := get[swarm.Node](ch.txn, tableNodes, string(id))
+	if report := node.Description.Volumes; report != nil && !report.Awaited {
+		return report
+	}
+	return nil
+}
+
+// writeVolume writes a record, and wakes its stack and its node.
+func (ch *change) writeVolume(v swarm.KeptVolume) {
+	put(ch.txn, tableVolumes, v)
+	ch.marks.stack(swarm.ServiceID(v.ID).Stack())
+	ch.marks.node(v.Node)
+}
+
+// observeVolumes updates the volume records from the report in a node's description.
+func (ch *change) observeVolumes(node swarm.Node) {
+	report := ch.reportOf(node.ID)
+	if report == nil {
+		return
+	}
+	for _, disk := range report.Copies {
+		ch.followNewerCopy(node, disk)
+	}
+	for _, old := range volumesOn(ch.txn, node.ID) {
+		v := ch.checked(old)
+		if v == old {
+			continue
+		}
+		ch.writeVolume(v)
+		if v.Fault != "" && v.Fault != old.Fault {
+			ch.event(swarm.Event{Kind: "volume", Node: node.ID, Text: fmt.Sprintf("volume %s on %s %s", v.ID.Shown(), nameOf(node), v.Fault.Describe())})
+		}
+	}
+}
+
+// checked returns a record with the stamp and the fault that follow from its node's report.
+func (ch *change) checked(v swarm.KeptVolume) swarm.KeptVolume {
+	report := ch.reportOf(v.Node)
+	if report == nil || !v.Dropped.IsZero() || ch.restoring(v.ID) {
+		return v
+	}
+	disk, exists := report.Find(v.ID)
+	unstamped := v.Stamp.UID == "" || v.StampState == swarm.StampNew
+	switch {
+	case disk.Stamp.UID != "" && (unstamped || disk.Stamp.Satisfies(v.Stamp)):
+		v.Stamp, v.StampState = disk.Stamp, swarm.StampWritten
+	case v.Stamp.UID == "":
+		v.Stamp, v.StampState = ch.newStamp(v), swarm.StampNew
+	}
+	v.Fault = ""
+	if v.Current() && v.StampState != swarm.StampPending && (exists || !report.Partial) {
+		v.Fault = v.Assigned().Check(disk, exists)
+	}
+	return v
+}
+
+// newStamp returns the identity of a volume that has none. The UID is a hash because Apply
+// must be deterministic.
+func (ch *change) newStamp(v swarm.KeptVolume) swarm.VolumeStamp {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d %d", v.ID, v.Node, ch.index, ch.now.UnixNano()))
+	stamp := swarm.VolumeStamp{UID: hex.EncodeToString(sum[:8]), Generation: 1, Created: v.Created, Since: ch.now}
+	for _, old := range ch.copiesOf(v.ID) {
+		if !old.Dropped.IsZero() && old.Stamp.Generation >= stamp.Generation {
+			stamp.Generation, stamp.Replaces = old.Stamp.Generation+1, old.Stamp.UID
+		}
+	}
+	return stamp
+}
+
+// succeed gives a record the generation after from, for its node to write.
+func (ch *change) succeed(v *swarm.KeptVolume, from swarm.VolumeStamp) {
+	if from.UID != "" {
+		v.Stamp, v.StampState, v.Fault = from.Next(ch.now), swarm.StampPending, ""
+	}
+}
+
+// followNewerCopy makes a node's directory the volume if it is newer than what the state
+// knows, as after a cluster restore. The files that it supersedes are kept as after a move.
+func (ch *change) followNewerCopy(node swarm.Node, disk swarm.VolumeCopy) {
+	if disk.Stamp.UID == "" || disk.MovedTo != "" {
+		return
+	}
+	own, known := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(disk.ID, node.ID))
+	if known && (own.Current() || !disk.Stamp.NewerThan(own.Stamp)) || ch.restoring(disk.ID) {
+		return
+	}
+	records := ch.copiesOf(disk.ID)
+	if slices.ContainsFunc(records, func(v swarm.KeptVolume) bool { return v.Stamp.Supersedes(disk.Stamp) }) {
+		return
+	}
+	external := len(records) == 0 && disk.ID.Shown() != string(disk.ID) // of `volume create`: no stack would record it again
+	older := slices.DeleteFunc(records, func(v swarm.KeptVolume) bool { return !v.Current() || !disk.Stamp.Supersedes(v.Stamp) })
+	if !known && len(older) == 0 && !external {
+		return
+	}
+	newer := swarm.KeptVolume{ID: disk.ID, Node: node.ID, Created: disk.Stamp.Created, Asked: own.Asked || external, Stamp: disk.Stamp}
+	for _, v := range older {
+		newer.Asked = newer.Asked || v.Asked
+		v.Move, v.Held, v.Fault = &swarm.VolumeMove{To: node.ID, Began: disk.Stamp.Since, Ended: ch.now}, false, ""
+		ch.writeVolume(v)
+	}
+	ch.writeVolume(newer)
+	ch.event(swarm.Event{Kind: "volume", Node: node.ID, Text: fmt.Sprintf(
+		"volume %s is on %s, which has its newest data (generation %d)", disk.ID.Shown(), nameOf(node), disk.Stamp.Generation)})
+}
+
+// adoptVolume makes a node's directory the newest generation of the volume.
+func (ch *change) adoptVolume(adopt AdoptVolume) error {
+	disk, exists := ch.reportOf(adopt.Node).Find(adopt.Volume)
+	v, known := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(adopt.Volume, adopt.Node))
+	records := ch.copiesOf(adopt.Volume)
+	busy := slices.ContainsFunc(records, func(v swarm.KeptVolume) bool { return v.Held || v.Moving() })
+	if !exists || !v.Dropped.IsZero() || busy || ch.restoring(adopt.Volume) {
+		return fmt.Errorf("adopt volume %s: its files are gone, or are being copied: %w", adopt.Volume, ErrStale)
+	}
+	if !known {
+		v = swarm.KeptVolume{ID: adopt.Volume, Node: adopt.Node, Created: ch.now}
+	}
+	stamp := disk.Stamp
+	if stamp.UID == "" {
+		stamp = ch.newStamp(v)
+		stamp.Created = ch.now // nothing says that these files continue the data of earlier backups
+	}
+	for _, old := range records {
+		stamp.Generation, v.Asked = max(stamp.Generation, old.Stamp.Generation), v.Asked || old.Asked
+		if replaced := old.Node == adopt.Instead || old.Node == adopt.Node; replaced && old.Current() && old.Stamp.UID != stamp.UID {
+			stamp.Replaces = old.Stamp.UID
+		}
+	}
+	if adopt.Instead != "" {
+		if err := ch.dropVolumes([]swarm.KeptVolume{{ID: v.ID, Node: adopt.Instead, Aside: true}}); err != nil {
+			return err
+		}
+	}
+	v.Move = nil
+	ch.succeed(&v, stamp)
+	ch.writeVolume(v)
+	node, _ := get[swarm.Node](ch.txn, tableNodes, string(v.Node))
+	ch.event(swarm.Event{Kind: "volume", Node: v.Node, Text: "volume " + v.ID.Shown() + " on " + nameOf(node) + " was adopted" + ch.byWhom()})
+	return nil
+}
+
+// stampRestored keeps a volume without a stamp while a restore exchanges its files, and stamps
+// it at the end. A volume that a failed restore left empty gets a new identity.
+func (ch *change) stampRestored(r swarm.Restore) {
+	for _, v := range ch.copiesOf(r.Volume) {
+		if !v.Current() {
+			continue
+		}
+		v.Stamp, v.StampState, v.Fault = swarm.VolumeStamp{}, swarm.StampWritten, ""
+		switch {
+		case r.Phase == swarm.RestoreDone:
+			ch.succeed(&v, r.After)
+		case r.Phase == swarm.RestoreFailed && v.Node == r.Node:
+			v.Stamp = r.Before
+		}
+		ch.writeVolume(ch.checked(v))
+	}
+}
+
+// forgetCopy removes a deleted volume from its node's report, which lags behind.
+func (ch *change) forgetCopy(v swarm.KeptVolume) {
+	node, _ := get[swarm.Node](ch.txn, tableNodes, string(v.Node))
+	if _, listed := node.Description.Volumes.Find(v.ID); !listed {
+		return
+	}
+	report := *node.Description.Volumes
+	report.Copies = slices.DeleteFunc(slices.Clone(report.Copies), func(c swarm.VolumeCopy) bool { return c.ID == v.ID })
+	node.Description.Volumes = &report
+	put(ch.txn, tableNodes, node)
+	ch.marks.written(node.ID)
+}
