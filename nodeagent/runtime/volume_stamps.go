@@ -1,0 +1,168 @@
+package runtime
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/internal/durable"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// stampFile is next to the directory that containers see, so it is moved, backed up and set
+// aside with the volume's files.
+const stampFile = "identity.json"
+
+// maxReportSize bounds a volume report in bytes, well below the limit of a node's description.
+// An entry takes up to reportEntrySize in addition to its name.
+const (
+	maxReportSize   = 160 << 10
+	reportEntrySize = 160
+)
+
+// diskStamp is the content of stampFile.
+type diskStamp struct {
+	UID        string       `json:"uid"`
+	Generation uint64       `json:"generation"`
+	Created    time.Time    `json:"created"`
+	Since      time.Time    `json:"since"`
+	Replaces   string       `json:"replaces,omitempty"`
+	MovedTo    swarm.NodeID `json:"moved_to,omitempty"`
+	// Filled is the birth time of the data directory while it has files. It tells an empty
+	// directory that was put in its place from a volume that its application has emptied.
+	Filled int64 `json:"filled,omitempty"`
+}
+
+func (d diskStamp) stamp() swarm.VolumeStamp {
+	return swarm.VolumeStamp{UID: d.UID, Generation: d.Generation, Created: d.Created, Since: d.Since, Replaces: d.Replaces}
+}
+
+func newDiskStamp(s swarm.VolumeStamp) diskStamp {
+	return diskStamp{UID: s.UID, Generation: s.Generation, Created: s.Created, Since: s.Since, Replaces: s.Replaces}
+}
+
+// diskVolume is a volume's directory as it was found.
+type diskVolume struct {
+	diskStamp
+	path   string // of stampFile
+	exists bool   // the data directory does
+	empty  bool
+	birth  int64 // of the data directory, in nanoseconds; 0 if the file system does not record it
+}
+
+// copy returns what the node reports of the directory. An empty one that took the place of
+// the data has no stamp.
+func (d diskVolume) copy(id swarm.VolumeID) swarm.VolumeCopy {
+	if d.swapped() {
+		return swarm.VolumeCopy{ID: id}
+	}
+	return swarm.VolumeCopy{ID: id, Stamp: d.stamp(), MovedTo: d.MovedTo}
+}
+
+func (d diskVolume) swapped() bool {
+	return d.empty && d.Filled != 0 && d.birth != 0 && d.Filled != d.birth
+}
+
+func (p paths) readVolume(id swarm.VolumeID) (diskVolume, error) {
+	name, err := volumeDir(id)
+	if err != nil {
+		return diskVolume{}, err
+	}
+	dir := filepath.Join(p.config.Dir, "volumes", name)
+	data, err := os.Open(filepath.Join(dir, dataDir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return diskVolume{}, nil
+	}
+	if err != nil {
+		return diskVolume{}, environmentError("read volume %s: %w", id, err)
+	}
+	defer data.Close()
+	names, _ := data.Readdirnames(1) // what cannot be listed counts as empty
+	found := diskVolume{path: filepath.Join(dir, stampFile), exists: true, empty: len(names) == 0}
+	var stat unix.Statx_t
+	if unix.Statx(int(data.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &stat) == nil && stat.Mask&unix.STATX_BTIME != 0 {
+		found.birth = time.Unix(stat.Btime.Sec, int64(stat.Btime.Nsec)).UnixNano()
+	}
+
+	content, err := os.ReadFile(found.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return diskVolume{}, environmentError("read the identity of volume %s: %w", id, err)
+	}
+	if json.Unmarshal(content, &found.diskStamp) != nil {
+		found.diskStamp = diskStamp{} // a damaged stamp proves as little as a missing one
+	}
+	return found, nil
+}
+
+// StampVolume writes the stamp that the cluster has assigned to a volume, unless the directory
+// holds newer or unrelated data, and returns what the directory holds then. It creates no volume.
+func (v *volumeStore) StampVolume(want swarm.AssignedVolume) (disk swarm.VolumeCopy, exists bool, err error) {
+	found, err := v.readVolume(want.ID)
+	if err != nil || !found.exists {
+		return swarm.VolumeCopy{}, false, err
+	}
+	next := found
+	switch has := found.stamp(); {
+	case want.Stamp.UID == "":
+		return found.copy(want.ID), true, nil
+	case want.State == swarm.StampNew && has.UID == "", want.State == swarm.StampPending && !has.Satisfies(want.Stamp):
+		next.diskStamp = newDiskStamp(want.Stamp)
+	case !has.Satisfies(want.Stamp) || found.swapped():
+		return found.copy(want.ID), true, nil
+	}
+	if want.MovedTo != "" && !next.stamp().Supersedes(want.Stamp) {
+		next.MovedTo = want.MovedTo
+	}
+	if next.Filled = next.birth; next.empty {
+		next.Filled = 0
+	}
+	if next.diskStamp != found.diskStamp {
+		data, err := json.Marshal(next.diskStamp)
+		if err == nil {
+			err = durable.WriteFile(next.path, data)
+		}
+		if err != nil {
+			return found.copy(want.ID), true, environmentError("write the identity of volume %s: %w", want.ID, err)
+		}
+	}
+	return next.copy(want.ID), true, nil
+}
+
+// ReportVolumes lists the volume directories on this node. If some cannot be read, it returns
+// a partial report and the error.
+func (v *volumeStore) ReportVolumes() (swarm.VolumeReport, error) {
+	root := filepath.Join(v.config.Dir, "volumes")
+	names, err := fs.Glob(os.DirFS(root), "*/*")
+	if err != nil {
+		return swarm.VolumeReport{Partial: true}, fmt.Errorf("list volumes: %w", err)
+	}
+	var report swarm.VolumeReport
+	var errs []error
+	size := 0
+	for _, name := range names {
+		if strings.HasPrefix(name, ".") { // asideDir and incomingDir
+			continue
+		}
+		if size += len(name) + reportEntrySize; size > maxReportSize {
+			break
+		}
+		found, err := v.readVolume(swarm.VolumeID(name))
+		if err != nil && !errors.Is(err, unix.ENOTDIR) {
+			errs = append(errs, err)
+		} else if found.exists {
+			report.Copies = append(report.Copies, found.copy(swarm.VolumeID(name)))
+		}
+	}
+	report.Partial = size > maxReportSize || len(errs) > 0
+	slices.SortFunc(report.Copies, func(a, b swarm.VolumeCopy) int { return cmp.Compare(a.ID, b.ID) })
+	return report, errors.Join(errs...)
+}
