@@ -64,6 +64,9 @@ func (t *term) beginRestore(ctx context.Context, volume swarm.VolumeID, backup s
 	if err != nil {
 		return swarm.Restore{}, err
 	}
+	if t.Store.Speaks(swarm.VolumeIdentityLevel) {
+		stampRestore(&next, from, recordsOf(view, volume))
+	}
 	for i := range lost {
 		lost[i].Aside = true // its node may come back, and the restore fail
 	}
@@ -142,11 +145,16 @@ func there(view *store.View, id swarm.NodeID) bool {
 	return known && node.State == swarm.NodeReady
 }
 
-// chosen returns the backup of that id, or the newest good one whose node is there.
+var errNoBackup = errors.New("there is no such backup that can be read; see `gitswarm volume backups`")
+
+// chosen returns the backup of that id, or the default one.
 func chosen(view *store.View, volume swarm.VolumeID, id string) (swarm.Backup, error) {
+	if id == "" {
+		return defaultBackup(view.BackupsOf(volume), recordsOf(view, volume), func(b swarm.Backup) bool { return there(view, b.Node) }, view.Now())
+	}
 	for _, b := range slices.Backward(view.BackupsOf(volume)) {
 		switch {
-		case id != "" && b.ID != id, id == "" && (!b.Good() || !there(view, b.Node)):
+		case b.ID != id:
 			continue
 		case !b.Good():
 			return b, fmt.Errorf("backup %s is not whole", id)
@@ -155,7 +163,7 @@ func chosen(view *store.View, volume swarm.VolumeID, id string) (swarm.Backup, e
 		}
 		return b, nil
 	}
-	return swarm.Backup{}, errors.New("there is no such backup that can be read; see `gitswarm volume backups`")
+	return swarm.Backup{}, errNoBackup
 }
 
 func (m *Maker) putRestore(ctx context.Context, next swarm.Restore) error {

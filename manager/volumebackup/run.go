@@ -37,7 +37,7 @@ func (t *term) beginDue(ctx context.Context) error {
 			continue
 		}
 		backups = withoutOthers(backups, s.service, of)
-		if err := t.remove(ctx, view, Expired(s.policy, backups, now)); err != nil {
+		if err := t.remove(ctx, view, expiredBySeries(s.policy, backups, recordsOf(view, s.volume), now)); err != nil {
 			return err
 		}
 		task, runs := taskOf(view, s.service, now)
@@ -109,6 +109,14 @@ func (t *term) begin(ctx context.Context, s subject, task swarm.Task, by string)
 	backup := swarm.Backup{
 		Volume: s.volume, ID: freeID(view, s.volume, now), Service: s.service, From: task.Node, Began: now, By: by,
 		Node: Choose(view.Nodes(), task.Node, view.Backups()), Files: len(s.policy.Command) == 0,
+	}
+	volume := recordOn(view, s.volume, task.Node)
+	if t.Store.Speaks(swarm.VolumeIdentityLevel) {
+		backup.Stamp = volume.Stamp
+	}
+	if volume.Fault != "" { // it would pass for a backup of the data
+		backup.Ended, backup.Problem = now, fmt.Sprintf("the volume on %s %s", hostname(view, task.Node), volume.Fault.Describe())
+		return backup, t.put(ctx, backup)
 	}
 	if backup.Files {
 		if err := t.inUse(view, s.volume, task.Node); err != nil {

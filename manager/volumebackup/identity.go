@@ -1,0 +1,99 @@
+package volumebackup
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A volume that starts empty, after `volume release` or a failed restore, keeps its name but
+// not its identity. Its backups are a series of their own.
+
+// recordsOf returns the records of a volume on all nodes.
+func recordsOf(view *store.View, id swarm.VolumeID) []swarm.KeptVolume {
+	return slices.Concat(placement.VolumesNamed(view, id))
+}
+
+// recordOn returns the record of a volume on a node, or the zero value.
+func recordOn(view *store.View, id swarm.VolumeID, node swarm.NodeID) swarm.KeptVolume {
+	for _, v := range recordsOf(view, id) {
+		if v.Node == node {
+			return v
+		}
+	}
+	return swarm.KeptVolume{}
+}
+
+// expiredBySeries applies the retention policy to the backups of each identity separately, so
+// that backups of an empty volume never evict those of the data that it replaced.
+func expiredBySeries(policy swarm.BackupPolicy, backups []swarm.Backup, records []swarm.KeptVolume, now time.Time) []swarm.Backup {
+	all := Expired(policy, backups, now)
+	return slices.DeleteFunc(all, func(b swarm.Backup) bool {
+		if !b.Good() {
+			return false
+		}
+		created := b.Identity(records).Created
+		series := slices.DeleteFunc(slices.Clone(backups), func(other swarm.Backup) bool { return !other.Identity(records).Created.Equal(created) })
+		return !slices.ContainsFunc(Expired(policy, series, now), func(e swarm.Backup) bool { return e.ID == b.ID })
+	})
+}
+
+// recoveryWindow is how long after a volume started empty a restore is taken to be about the
+// data that it replaced. What the volume holds by then is set aside, as by any restore.
+const recoveryWindow = 24 * time.Hour
+
+// defaultBackup returns the backup to restore when the user names none: the newest readable
+// one, unless that is of a volume which started empty while backups of earlier data exist.
+func defaultBackup(backups []swarm.Backup, records []swarm.KeptVolume, readable func(swarm.Backup) bool, now time.Time) (swarm.Backup, error) {
+	good := slices.DeleteFunc(slices.Clone(backups), func(b swarm.Backup) bool { return !b.Good() })
+	slices.Reverse(good)
+	var newest swarm.Backup
+	for {
+		at := slices.IndexFunc(good, readable)
+		if at < 0 && newest.ID == "" {
+			return newest, errNoBackup
+		}
+		if at < 0 {
+			return newest, fmt.Errorf("backup %s is of a volume that started empty, and the backups of its earlier data are on nodes that are down; start them, or pass --backup %[1]s", newest.ID)
+		}
+		newest = good[at]
+		started := newest.Identity(records).Created
+		good = slices.DeleteFunc(good, func(b swarm.Backup) bool { return !b.Began.Before(started) })
+		switch {
+		case len(good) == 0:
+			return newest, nil
+		case now.Sub(started) > recoveryWindow:
+			return newest, fmt.Errorf("the volume started empty on %s, and has backups from before and after; pass --backup %s for the earlier data, or --backup %s for the later",
+				started.UTC().Format(time.DateOnly), good[0].ID, newest.ID)
+		}
+	}
+}
+
+// stampRestore sets the stamps that a restore ends with. On success the volume continues the
+// backup's identity, in a generation above all that are known.
+func stampRestore(r *swarm.Restore, from swarm.Backup, records []swarm.KeptVolume) {
+	r.After = from.Identity(records)
+	if r.After.UID == "" {
+		var uid [8]byte
+		_, _ = rand.Read(uid[:]) // never fails
+		r.After.UID = hex.EncodeToString(uid[:])
+	}
+	for _, v := range records {
+		r.After.Generation = max(r.After.Generation, v.Stamp.Generation)
+		if !v.Current() {
+			continue
+		}
+		if v.Stamp.UID != r.After.UID {
+			r.After.Replaces = v.Stamp.UID
+		}
+		if v.StampState == swarm.StampWritten {
+			r.Before = v.Stamp
+		}
+	}
+}
