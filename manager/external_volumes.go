@@ -92,6 +92,12 @@ func (r *renderer) findVolumes(ctx context.Context, view *store.View, c *candida
 				why = fmt.Sprintf("this stack has a volume of its own called %[1]s, and keeps it, though other stacks find %[2]s by that name; to use that one, write name: %[2]s", volume.Name, others)
 			}
 		}
+		if own, _ := placement.VolumesNamed(view, swarm.NewVolumeID(c.found.Name, volume.Name)); !found && len(own) == 0 {
+			if awaited := placement.AwaitedNode(view.Nodes(), swarm.NewExternalVolumeID(volume.Name)); awaited != "" {
+				c.refuse(swarm.ProblemWaiting, awaited)
+				return
+			}
+		}
 		user := slices.IndexFunc(c.stack.Services, func(s swarm.Service) bool {
 			return slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Source == volume.Name })
 		})

@@ -27,8 +27,8 @@ func (p *Placer) AssignRun(view *store.View, stackView reconciler.View, service 
 	}
 	for _, id := range MountedVolumes(task.Service.Stack(), service) {
 		kept, dropped := VolumesNamed(view, id)
-		wanted.Volumes, wanted.Dropped = append(wanted.Volumes, kept...), append(wanted.Dropped, dropped...)
-		if len(kept) == 0 {
+		wanted.Dropped = append(wanted.Dropped, dropped...)
+		if !pinToData(&wanted, stackView, service, id, kept, slices.Concat(kept, dropped)) {
 			wanted.NewVolumes = append(wanted.NewVolumes, id)
 		}
 	}

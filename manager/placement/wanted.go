@@ -36,9 +36,11 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 		if service.Mode.PerNode() {
 			continue // each node has its own
 		}
-		if kept = usableVolumes(stackView, service, task, id, kept); len(kept) > 0 {
-			w.Volumes = append(w.Volumes, kept...)
-		} else if node := writtenOn(view, stackView, service, task, id); node != "" {
+		records := slices.Concat(kept, dropped)
+		if pinToData(&w, stackView, service, id, usableVolumes(stackView, service, task, id, kept), records) {
+			continue
+		}
+		if node := writtenOn(view, stackView, service, task, id); node != "" {
 			w.Volumes = append(w.Volumes, swarm.KeptVolume{ID: id, Node: node})
 		} else {
 			w.NewVolumes = append(w.NewVolumes, id)

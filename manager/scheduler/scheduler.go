@@ -31,6 +31,8 @@ type Wanted struct {
 	Failing      []swarm.NodeID     // where the service keeps failing: they come last
 	Home         swarm.NodeID       // where it has folders of the machine: it goes there if it can, else anywhere; empty means nowhere
 	Earlier      []swarm.TaskID     // tasks of its replica on Home: it waits for their room rather than go elsewhere
+
+	Blocked string // why it must wait whatever the nodes are like; empty if it need not
 }
 
 // sameAs reports whether two tasks ask for the same, so that one search serves

@@ -34,6 +34,9 @@ func (c *Cluster) search(w *Wanted, t *trial) *search {
 
 // place answers on one task, and takes what it gives.
 func (s *search) place(w *Wanted, t *trial) Placement {
+	if w.Blocked != "" {
+		return Placement{Task: w.Task, Why: taskName(w) + " cannot start: " + w.Blocked}
+	}
 	r, why := s.pick(w, t)
 	if r == nil {
 		return Placement{Task: w.Task, Why: "no node fits " + taskName(w) + ": " + s.lost() + why}

@@ -1,0 +1,77 @@
+package placement
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/manager/scheduler"
+	"github.com/gitswarm/gitswarm/reconciler"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// pinToData sends a task to the data of one of its volumes, or makes it wait. It returns false
+// if there is no data, so that the volume may start empty. Usable are the recorded volumes that
+// the task may have, and records all records of that name.
+func pinToData(w *scheduler.Wanted, stackView reconciler.View, service swarm.Service, id swarm.VolumeID, usable, records []swarm.KeptVolume) bool {
+	nodes := stackView.Nodes
+	if len(usable) > 0 {
+		sound := slices.DeleteFunc(slices.Clone(usable), func(v swarm.KeptVolume) bool { return v.Fault != "" })
+		if w.Volumes = append(w.Volumes, sound...); len(sound) == 0 {
+			w.Blocked = fmt.Sprintf("volume %s on %s %s", id.Shown(), hostnameIn(nodes, usable[0].Node), usable[0].Fault.Describe())
+		}
+		return true
+	}
+
+	found := slices.DeleteFunc(swarm.UnrecordedCopies(id, nodes, records), func(v swarm.KeptVolume) bool {
+		return slices.ContainsFunc(records, func(r swarm.KeptVolume) bool { return r.Stamp.UID == v.Stamp.UID }) // a cloned disk
+	})
+	switch {
+	case len(found) > 1 && service.Replicas <= 1:
+		var names []string
+		for _, v := range found {
+			names = append(names, hostnameIn(nodes, v.Node))
+		}
+		w.Blocked = fmt.Sprintf("%s each have files of volume %s; choose with `gitswarm volume adopt %[2]s --node NODE`", strings.Join(names, " and "), id.Shown())
+	case len(found) == 1 && nodeIn(nodes, found[0].Node).State == swarm.NodeDown:
+		w.Blocked = fmt.Sprintf("volume %s is on %s, which is down; %s", id.Shown(), hostnameIn(nodes, found[0].Node), startOrRemove(found[0].Node))
+	case len(found) > 0:
+		w.Volumes = append(w.Volumes, found...)
+	case len(records) > 0 || stackView.Record.Preview != nil:
+		return false
+	default:
+		why := AwaitedNode(nodes, id)
+		w.Blocked = cmp.Or(w.Blocked, why)
+		return why != ""
+	}
+	return true
+}
+
+// AwaitedNode explains why a volume that the cluster does not know cannot start empty yet, or
+// returns "".
+func AwaitedNode(nodes []swarm.Node, id swarm.VolumeID) string {
+	for i := range nodes {
+		if node := &nodes[i]; node.AwaitsVolumeReport() {
+			return fmt.Sprintf("volume %s may be on %s, which has not connected since the cluster was restored; %s", id.Shown(), hostnameIn(nodes, node.ID), startOrRemove(node.ID))
+		}
+	}
+	return ""
+}
+
+// startOrRemove names a node by its ID: a reinstalled node has the hostname of the lost one.
+func startOrRemove(node swarm.NodeID) string {
+	return "start it, or run `gitswarm node rm --force " + string(node) + "` if it is gone for good"
+}
+
+func nodeIn(nodes []swarm.Node, id swarm.NodeID) swarm.Node {
+	at, found := slices.BinarySearchFunc(nodes, id, func(n swarm.Node, id swarm.NodeID) int { return cmp.Compare(n.ID, id) })
+	if !found {
+		return swarm.Node{}
+	}
+	return nodes[at]
+}
+
+func hostnameIn(nodes []swarm.Node, id swarm.NodeID) string {
+	return cmp.Or(nodeIn(nodes, id).Description.Hostname, string(id))
+}
