@@ -39,6 +39,11 @@ func (m *Manager) dropVolume(ctx context.Context, volume swarm.KeptVolume, drop 
 	if err := m.propose(ctx, drop); err != nil {
 		return err
 	}
+	return m.forgetOnRemovedNode(ctx, volume, drop.By)
+}
+
+// forgetOnRemovedNode forgets a volume that was given up, if its node has left the cluster.
+func (m *Manager) forgetOnRemovedNode(ctx context.Context, volume swarm.KeptVolume, by string) error {
 	view := m.store.View()
 	if _, known := view.Node(volume.Node); known {
 		return nil
@@ -48,7 +53,7 @@ func (m *Manager) dropVolume(ctx context.Context, volume swarm.KeptVolume, drop 
 	if len(dropped) == 0 {
 		return nil
 	}
-	return m.propose(ctx, store.Command{By: drop.By, DropVolumes: dropped})
+	return m.propose(ctx, store.Command{By: by, DropVolumes: dropped})
 }
 
 // isLost reports whether a node is down or has left the cluster: what runs there

@@ -25,6 +25,7 @@ func (s volumeOperations) routes(to router) {
 	add(to, acting("remove-volume", "/v1/volumes/remove", "Remove a volume that no stack has"), s.removeVolume)
 	add(to, acting("create-volume", "/v1/volumes/create", "Make a volume that stacks call external"), s.createVolume)
 	add(to, acting("move-volume", "/v1/volumes/move", "Move a volume to another node; the list of volumes says how far it is"), s.moveVolume)
+	add(to, acting("adopt-volume", "/v1/volumes/adopt", "Use the files on a node as the volume"), s.adoptVolume)
 	add(to, acting("stop-move", "/v1/volumes/stop-move", "Call the move of a volume off"), s.stopMove)
 }
 
@@ -126,7 +127,38 @@ func (s volumeOperations) listVolumes(ctx context.Context, _ *none) (*body[[]Vol
 	for _, volume := range s.View().Volumes() {
 		volumes = append(volumes, shot.VolumeOf(volume))
 	}
-	return answer(volumes)
+	return answer(append(volumes, shot.UnrecordedVolumes()...))
+}
+
+// volumeAdopter accepts files that the cluster did not expect as a volume.
+type volumeAdopter interface {
+	// AdoptVolume returns the node whose volume was given up, if any.
+	AdoptVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) (swarm.NodeID, error)
+}
+
+type adoptBody struct {
+	Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
+	Node   string `json:"node" minLength:"1" maxLength:"255" doc:"id or hostname of the node with the files"`
+}
+
+func (s volumeOperations) adoptVolume(ctx context.Context, in *struct{ Body adoptBody }) (*body[Done], error) {
+	volumes, can := s.Volumes.(volumeAdopter)
+	if !can {
+		return nil, errors.New("this daemon cannot adopt volumes")
+	}
+	node, err := s.node(in.Body.Node)
+	if err != nil {
+		return nil, err
+	}
+	instead, err := volumes.AdoptVolume(ctx, swarm.NewExternalVolumeID(in.Body.Volume), node.ID, access.By(ctx))
+	if err != nil {
+		return nil, err
+	}
+	text := fmt.Sprintf("volume %s now uses the files on %s", in.Body.Volume, s.hostname(node.ID))
+	if instead != "" {
+		text += fmt.Sprintf("; %s keeps what it has of it for a day, in volumes/.aside of its data directory", s.hostname(instead))
+	}
+	return answer(Done{Text: text})
 }
 
 func (s volumeOperations) releaseVolume(ctx context.Context, in *struct{ Body volumeBody }) (*body[Done], error) {

@@ -22,6 +22,9 @@ type Backup struct {
 	By       string     `json:"by,omitempty" doc:"who asked for it; none: its schedule"`
 	Problem  string     `json:"problem,omitempty" doc:"why there is none"`
 	Note     string     `json:"note,omitempty" doc:"what keeps it from helping now, or later"`
+
+	UID        string `json:"uid,omitempty" doc:"identity of the volume's data"`
+	Generation uint64 `json:"generation,omitempty" doc:"of the volume"`
 }
 
 // BackupOf shows a backup of a volume.
@@ -29,6 +32,7 @@ func BackupOf(s Snapshot, b swarm.Backup) Backup {
 	shown := Backup{
 		Volume: b.Volume.Shown(), ID: b.ID, Service: string(b.Service), Node: string(b.Node), Hostname: s.Hostname(b.Node),
 		Began: b.Began, Ended: optionalTime(b.Ended), Size: b.Size, Digest: string(b.Digest), By: b.By, Problem: b.Problem,
+		UID: b.Stamp.UID, Generation: b.Stamp.Generation,
 	}
 	switch {
 	case !b.Good():
@@ -36,10 +40,18 @@ func BackupOf(s Snapshot, b swarm.Backup) Backup {
 		shown.Note = "its node has left the cluster"
 	case s.NodeState(b.Node) == swarm.NodeDown:
 		shown.Note = "its node is down"
+	case s.followsEarlierData(b):
+		shown.Note = "of a volume that started empty; older backups have the earlier data"
 	case b.Node == b.From:
 		shown.Note = "on the volume's own node, as there was no other"
 	}
 	return shown
+}
+
+// followsEarlierData reports whether there is a good backup from before the volume of b started empty.
+func (s Snapshot) followsEarlierData(b swarm.Backup) bool {
+	started := b.Identity(s.Volumes).Created
+	return slices.ContainsFunc(s.Backups, func(old swarm.Backup) bool { return old.Volume == b.Volume && old.Good() && old.Began.Before(started) })
 }
 
 // backupProblems names the volumes whose last backup failed, while a service still wants
@@ -92,11 +104,18 @@ type Restore struct {
 	Node    string    `json:"node,omitempty" doc:"hostname of where the volume is from then on"`
 	Problem string    `json:"problem,omitempty" doc:"why the volume holds again what it held before"`
 	By      string    `json:"by,omitempty"`
+
+	Note string `json:"note,omitempty" doc:"why its backup is not the newest one"`
 }
 
 // RestoreOf shows a restore.
 func RestoreOf(s Snapshot, r swarm.Restore) Restore {
+	note := ""
+	if newest, _ := newestBackup(s.Backups, r.Volume); newest.ID > r.Backup && s.followsEarlierData(newest) {
+		note = fmt.Sprintf("the newer backup %s is of a volume that started empty; --backup %[1]s restores that one", newest.ID)
+	}
 	return Restore{
+		Note:   note,
 		Volume: r.Volume.Shown(), ID: r.ID, Backup: r.Backup, Phase: r.Phase.String(), Since: r.Since,
 		Node: s.Hostname(r.To), Problem: r.Problem, By: r.By,
 	}

@@ -23,6 +23,11 @@ type Volume struct {
 	Mounts string `json:"mounts,omitempty" doc:"the share or folder that it is, on no node alone"`
 
 	Move *VolumeMove `json:"move,omitempty" doc:"to another node: under way, or the last one"`
+
+	UID        string `json:"uid,omitempty" doc:"identity of its data; a volume that starts empty gets a new one"`
+	Generation uint64 `json:"generation,omitempty" doc:"grows with each move, restore and replacement"`
+	Fault      string `json:"fault,omitempty" enum:"missing,replaced,stale" doc:"why the files on its node are not used"`
+	Unrecorded bool   `json:"unrecorded,omitempty" doc:"its node has these files, but the cluster has no record of them"`
 }
 
 // VolumeMove is how far a volume is on its way to another node. Sizes are those of all
@@ -43,6 +48,7 @@ func (s Snapshot) VolumeOf(volume swarm.KeptVolume) Volume {
 	view := Volume{
 		ID: volume.ID.Shown(), Node: string(volume.Node), Hostname: s.Hostname(volume.Node),
 		Created: volume.Created, Orphan: optionalTime(volume.Orphan), Dropped: optionalTime(volume.Dropped), Pins: s.pins(volume),
+		UID: volume.Stamp.UID, Generation: volume.Stamp.Generation, Fault: string(volume.Fault),
 	}
 	if volume.Asked {
 		view.Services = s.calling(volume.ID)

@@ -63,7 +63,7 @@ func backupsOf(ctx context.Context, client *cli.Client, volume ...string) ([]api
 
 func showBackups(a *cli.App, backups []api.Backup) {
 	now := time.Now()
-	list := a.Table("VOLUME", "BACKUP", "AGE", "SIZE", "NODE", "NOTE")
+	list := a.Table("VOLUME", "BACKUP", "AGE", "SIZE", "NODE", "DATA", "NOTE")
 	for _, backup := range backups {
 		size, note := bytesize.Text(backup.Size), backup.Note
 		switch {
@@ -72,7 +72,8 @@ func showBackups(a *cli.App, backups []api.Backup) {
 		case backup.Problem != "":
 			size, note = "", "failed: "+backup.Problem
 		}
-		list.Add(backup.Volume, backup.ID, cli.Ago(now, backup.Began), cli.Dash(size), cli.Dash(backup.Hostname), cli.Dash(note))
+		list.Add(backup.Volume, backup.ID, cli.Ago(now, backup.Began), cli.Dash(size), cli.Dash(backup.Hostname),
+			cli.Dash(identityOf(backup.UID, backup.Generation)), cli.Dash(note))
 	}
 	list.Write(a.Stdout)
 }
@@ -135,7 +136,9 @@ func restoreCommand(a *cli.App) *cobra.Command {
 		Long: "Restore a volume from a backup, the newest good one unless another is named. The services that use the volume stop, and\n" +
 			"start again with the backup's files, or with an empty volume that the command `restore:` of x-gitswarm.backup fills.\n" +
 			"If that fails, the volume gets back what it held before; if not, its node keeps that for a day. If the volume's node is\n" +
-			"lost, the service starts on another one. If you interrupt the wait, the restore goes on.",
+			"lost, the service starts on another one. If you interrupt the wait, the restore goes on.\n" +
+			"Backups of a volume that started empty, as after `volume release`, are restored only if --backup names them, as long as\n" +
+			"there are backups of its earlier data.",
 		Example: "  gitswarm volume restore shop/data\n  gitswarm volume restore shop/data --backup 20261221-031500 --node w2",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := a.Client()
@@ -146,6 +149,9 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			var restore api.Restore
 			if err := client.Post(cmd.Context(), "/v1/volumes/restores", request, &restore); err != nil {
 				return err
+			}
+			if restore.Note != "" && backup == "" {
+				fmt.Fprintf(a.Stderr, "restoring backup %s: %s\n", restore.Backup, restore.Note)
 			}
 			if restore, err = awaitRestore(cmd.Context(), a, client, restore); err != nil {
 				return err

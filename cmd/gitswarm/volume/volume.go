@@ -29,6 +29,7 @@ func Command(a *cli.App) *cobra.Command {
 			"A replica stays on the node that has its volume. If that node is lost, release lets the replica start on another node\n"+
 				"with an empty volume. The old data stays on its node for a day, below /var/lib/gitswarm/volumes/.aside.\n"+
 				"If the volume had moved to that node, and its files from before are left, the replica starts with these."),
+		adoptCommand(a),
 		pruneCommand(a),
 		moveCommand(a),
 		createCommand(a),
@@ -37,6 +38,23 @@ func Command(a *cli.App) *cobra.Command {
 		restoreCommand(a),
 	)
 	return cmd
+}
+
+func adoptCommand(a *cli.App) *cobra.Command {
+	cmd := actCommand(a, "adopt", "adopt", "Use the files on a node as a volume, although they are not the expected ones",
+		"A service waits if its volume's directory was replaced or holds an outdated copy. Adopt accepts the files on a node as they\n"+
+			"are; anything written elsewhere since is not in them. A volume of that name that is missing or on a lost node is given up.")
+	cmd.Flags().Lookup("node").Usage = "node with the files"
+	_ = cmd.MarkFlagRequired("node") // the flag exists
+	return cmd
+}
+
+// identityOf is a volume's UID, shortened, and its generation: "3fa94c1e/2".
+func identityOf(uid string, generation uint64) string {
+	if uid == "" {
+		return ""
+	}
+	return fmt.Sprintf("%.8s/%d", uid, generation)
 }
 
 func listCommand(a *cli.App) *cobra.Command {
@@ -53,9 +71,10 @@ func listCommand(a *cli.App) *cobra.Command {
 			}
 			return a.Show(volumes, func(bool) {
 				now := time.Now()
-				list := a.Table("VOLUME", "NODE", "CREATED", "KEEPS", "NOTE")
+				list := a.Table("VOLUME", "NODE", "CREATED", "KEEPS", "DATA", "NOTE")
 				for _, volume := range volumes {
-					list.Add(volume.ID, cli.Dash(volume.Hostname), cli.Ago(now, volume.Created), cli.Dash(strings.Join(volume.Pins, ", ")), cli.Dash(noteOf(volume, now)))
+					list.Add(volume.ID, cli.Dash(volume.Hostname), cli.Ago(now, volume.Created), cli.Dash(strings.Join(volume.Pins, ", ")),
+						cli.Dash(identityOf(volume.UID, volume.Generation)), cli.Dash(noteOf(volume, now)))
 				}
 				list.Write(a.Stdout)
 			})
@@ -69,6 +88,10 @@ func noteOf(volume api.Volume, now time.Time) string {
 	switch {
 	case volume.Mounts != "":
 		return "is " + volume.Mounts
+	case volume.Fault != "":
+		return swarm.VolumeFault(volume.Fault).Describe() + "; see gitswarm status"
+	case volume.Unrecorded:
+		return "found on the node, not in use"
 	case volume.Dropped != nil:
 		return "given up " + cli.Ago(now, *volume.Dropped) + ", its node removes it"
 	case move != nil && move.Ended == nil:

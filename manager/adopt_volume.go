@@ -1,0 +1,60 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// AdoptVolume makes the files on a node the volume, although the cluster expected other ones or
+// had no record of them. It returns the node whose volume was given up for them, if any.
+func (m *Manager) AdoptVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) (swarm.NodeID, error) {
+	instead, err := m.displacedBy(m.store.View(), id, node)
+	if err == nil {
+		err = m.propose(ctx, store.Command{By: by, AdoptVolume: &store.AdoptVolume{Volume: id, Node: node, Instead: instead}})
+	}
+	if err == nil && instead != "" {
+		err = m.forgetOnRemovedNode(ctx, swarm.KeptVolume{ID: id, Node: instead}, by)
+	}
+	if err != nil {
+		return "", fmt.Errorf("adopt volume %s: %w", id.Shown(), err)
+	}
+	return instead, nil
+}
+
+// displacedBy returns the node whose volume an adoption gives up. Only a volume that cannot be
+// used is ever given up.
+func (m *Manager) displacedBy(view *store.View, id swarm.VolumeID, node swarm.NodeID) (swarm.NodeID, error) {
+	record, _ := view.Node(node)
+	if _, exists := record.Description.Volumes.Find(id); !exists || isLost(view, node) {
+		return "", fmt.Errorf("node %s reports no files of it; `gitswarm volume ls` shows which nodes do", hostname(view, node))
+	}
+	kept, former := placement.VolumesNamed(view, id)
+	if slices.ContainsFunc(former, func(v swarm.KeptVolume) bool { return v.Node == node && !v.Dropped.IsZero() }) {
+		return "", fmt.Errorf("node %s is removing its files", hostname(view, node))
+	}
+	if own := slices.IndexFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == node }); own >= 0 {
+		if kept[own].Fault == "" {
+			return "", fmt.Errorf("the files on %s are the volume already", hostname(view, node))
+		}
+		return "", nil
+	}
+	unusable := slices.DeleteFunc(slices.Clone(kept), func(v swarm.KeptVolume) bool { return v.Fault == "" && !isLost(view, v.Node) })
+	switch {
+	case len(kept) == 0:
+		return "", nil
+	case len(unusable) == 0:
+		return "", fmt.Errorf("its data on %s is intact; to give that up, run `gitswarm volume release %s` first", hostname(view, kept[0].Node), id.Shown())
+	case len(unusable) > 1:
+		return "", errors.New("several nodes have lost a volume of that name; run `gitswarm volume release --node` for all but one first")
+	}
+	if user := m.userOf(view, unusable[0]); user != "" && !isLost(view, unusable[0].Node) {
+		return "", fmt.Errorf("%s still runs on %s; scale its service to 0 first", user, hostname(view, unusable[0].Node))
+	}
+	return unusable[0].Node, nil
+}
