@@ -1,0 +1,90 @@
+package manager
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func (s *site) reportVolumes(node swarm.NodeID, report swarm.VolumeReport) {
+	s.Helper()
+	s.set(node, "", func(n *swarm.Node) { n.Description.Volumes = &report })
+}
+
+func storeCopy(stamp swarm.VolumeStamp) swarm.VolumeReport {
+	return swarm.VolumeReport{Copies: []swarm.VolumeCopy{{ID: "shop/store", Stamp: stamp}}}
+}
+
+func (s *site) rolloutWaitsFor(words string) {
+	s.Helper()
+	s.until("shop waits with "+words, func(v *store.View) bool {
+		record, _ := v.Stack("shop")
+		return record.Rollout.Phase == swarm.PhaseWaiting && strings.Contains(record.Rollout.Why, words)
+	})
+}
+
+func TestAStackThatIsNewerThanTheClusterBackupStartsOnItsData(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	s.join("w1", "w2", "w3")
+	for _, node := range []swarm.NodeID{"w1", "w2", "w3"} {
+		s.reportVolumes(node, swarm.VolumeReport{Awaited: true})
+	}
+	s.push(database("store"))
+	s.rolloutWaitsFor("may be on w1")
+	s.reportVolumes("w1", swarm.VolumeReport{})
+	s.rolloutWaitsFor("gitswarm node rm --force w2")
+	s.reportVolumes("w3", storeCopy(swarm.VolumeStamp{UID: "a", Generation: 2}))
+	s.runsOn("w3")
+	if volumes := s.config.Store.View().VolumesOf("shop"); len(volumes) != 1 || volumes[0].Stamp.UID != "a" {
+		t.Errorf("the volumes are %+v", volumes)
+	}
+}
+
+func TestTheOperatorChoosesBetweenUnrelatedCopies(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	s.join("w1", "w2")
+	s.reportVolumes("w1", storeCopy(swarm.VolumeStamp{UID: "a", Generation: 1}))
+	s.reportVolumes("w2", storeCopy(swarm.VolumeStamp{UID: "b", Generation: 1}))
+	s.push(database("store"))
+	s.rolloutWaitsFor("gitswarm volume adopt shop/store")
+	_, err := s.manager.AdoptVolume(t.Context(), "shop/store", "n1", "ana")
+	s.refuses(err, "reports no files")
+	_, err = s.manager.AdoptVolume(t.Context(), "shop/store", "w2", "ana")
+	must(t, err)
+	s.runsOn("w2")
+	_, err = s.manager.AdoptVolume(t.Context(), "shop/store", "w1", "ana")
+	s.refuses(err, "intact")
+}
+
+func TestARunningServiceLeavesOldFilesForNewerOnes(t *testing.T) {
+	s, _ := siteWithVolume(t, database("store"))
+	old := swarm.VolumeStamp{UID: "a", Generation: 1}
+	s.reportVolumes("n1", storeCopy(old))
+	s.reportVolumes("spare", storeCopy(old.Next(time.Now())))
+	s.runsOn("spare")
+}
+
+func TestAServiceWaitsWhileItsVolumeIsMissing(t *testing.T) {
+	s, _ := siteWithVolume(t, database("store"))
+	data := storeCopy(swarm.VolumeStamp{UID: "a", Generation: 1})
+	s.reportVolumes("n1", data)
+	must(t, s.manager.Scale(t.Context(), "shop", map[string]int{"db": 0}, "ana"))
+	s.until("db has stopped", func(v *store.View) bool { return total(replicas(v, "shop")) == 0 })
+	s.reportVolumes("n1", swarm.VolumeReport{})
+	must(t, s.manager.Scale(t.Context(), "shop", map[string]int{"db": 1}, "ana"))
+	s.until("db waits", func(v *store.View) bool {
+		record, _ := v.Stack("shop")
+		why := record.Rollout.Why
+		for _, task := range v.Tasks("shop") {
+			why += task.Status.Message
+		}
+		return strings.Contains(why, "volume shop/store on one is missing")
+	})
+	s.reportVolumes("n1", data)
+	s.runsOn("n1")
+}
