@@ -32,6 +32,7 @@ func (p *Placer) AssignRun(view *store.View, stackView reconciler.View, service 
 			wanted.NewVolumes = append(wanted.NewVolumes, id)
 		}
 	}
+	withVolumeGroup(&wanted, view, stackView, service)
 	if service.WritesFolders() {
 		wanted.Home = foldersOf(view.Tasks(task.Service.Stack()), task.Service)
 	}

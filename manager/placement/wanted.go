@@ -50,6 +50,8 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 	if !service.Mode.PerNode() {
 		w.Volumes = append(w.Volumes, takenAlong(view, stackView, service, task)...)
 		toFolders(&w, stackView.Tasks, service)
+		withVolumeGroup(&w, view, stackView, service)
+		nearSharedPaths(&w, stackView, service)
 	}
 	return w
 }

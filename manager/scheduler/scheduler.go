@@ -32,7 +32,10 @@ type Wanted struct {
 	Home         swarm.NodeID       // where it has folders of the machine: it goes there if it can, else anywhere; empty means nowhere
 	Earlier      []swarm.TaskID     // tasks of its replica on Home: it waits for their room rather than go elsewhere
 
-	Blocked string // why it must wait whatever the nodes are like; empty if it need not
+	Group        string // names the tasks whose new volumes must be on one node: that of the first one placed
+	FollowsGroup bool   // false if NewVolumes are all of the group's, and keep it with the others already
+	Near         string // names the tasks that prefer one node: without a Home, that of the first one placed
+	Blocked      string // why it must wait whatever the nodes are like; empty if it need not
 }
 
 // sameAs reports whether two tasks ask for the same, so that one search serves
@@ -46,7 +49,7 @@ func (w *Wanted) sameAs(other *Wanted) bool {
 		slices.Equal(w.Constraints, other.Constraints) && slices.Equal(w.Spread, other.Spread) &&
 		slices.Equal(w.HostPorts, other.HostPorts) && w.TakesPorts == other.TakesPorts && slices.Equal(w.Platforms, other.Platforms) &&
 		slices.Equal(w.Volumes, other.Volumes) && slices.Equal(w.Dropped, other.Dropped) && slices.Equal(w.NewVolumes, other.NewVolumes) &&
-		slices.Equal(w.Failing, other.Failing)
+		slices.Equal(w.Failing, other.Failing) && w.Group == other.Group && w.FollowsGroup == other.FollowsGroup
 }
 
 // Placement is the scheduler's answer on one task.
@@ -91,6 +94,8 @@ type trial struct {
 	cluster     *Cluster
 	gone, taken []*placed
 	volumes     []newVolume
+	groups      map[string]newVolume    // by Wanted.Group: the first volume made
+	near        map[string]swarm.NodeID // by Wanted.Near
 }
 
 // newVolume is a volume that a placed task makes on its node.
@@ -127,5 +132,26 @@ func (t *trial) made(w *Wanted) []swarm.KeptVolume {
 			made = append(made, v.KeptVolume)
 		}
 	}
+	if first, found := t.groups[w.Group]; found && w.FollowsGroup && first.service != w.Service {
+		// With an ID of the task's own volumes it would count as one more node that has it.
+		made = slices.DeleteFunc(made, func(v swarm.KeptVolume) bool { return v.ID == first.ID })
+		made = append(made, first.KeptVolume)
+	}
 	return made
+}
+
+// noteGroups remembers the node of a task for the later ones of its groups.
+func (t *trial) noteGroups(w *Wanted, node swarm.NodeID) {
+	if _, found := t.groups[w.Group]; !found && w.Group != "" && len(w.NewVolumes) > 0 {
+		if t.groups == nil {
+			t.groups = make(map[string]newVolume)
+		}
+		t.groups[w.Group] = newVolume{swarm.KeptVolume{ID: w.NewVolumes[0], Node: node}, w.Service}
+	}
+	if w.Near != "" && t.near[w.Near] == "" {
+		if t.near == nil {
+			t.near = make(map[string]swarm.NodeID)
+		}
+		t.near[w.Near] = node
+	}
 }

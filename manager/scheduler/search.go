@@ -49,6 +49,7 @@ func (s *search) place(w *Wanted, t *trial) Placement {
 		task.Claims.Resources.Generic = given
 	}
 	t.take(task)
+	t.noteGroups(w, r.node.ID)
 	for _, id := range w.NewVolumes {
 		t.volumes = append(t.volumes, newVolume{swarm.KeptVolume{ID: id, Node: r.node.ID}, w.Service})
 	}
@@ -59,6 +60,11 @@ func (s *search) place(w *Wanted, t *trial) Placement {
 func (s *search) pick(w *Wanted, t *trial) (*nodeUsage, string) {
 	if w.Node != "" {
 		return s.boundNode(w)
+	}
+	if node := t.near[w.Near]; w.Home == "" && node != "" {
+		near := *w
+		near.Home = node
+		w = &near
 	}
 	if w.Home != "" {
 		if r, why := s.home(w, t); r != nil || why != "" {

@@ -1,0 +1,115 @@
+package placement
+
+import (
+	"slices"
+
+	"github.com/gitswarm/gitswarm/manager/scheduler"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/reconciler"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// connected returns the replicated services that links join to one of them, directly or by way
+// of others, in the stack's order. They are of the content that the service is of.
+func connected(stackView reconciler.View, service swarm.Service, linked func(a, b *swarm.Service) bool) []*swarm.Service {
+	for _, stack := range stacksOf(stackView) {
+		own := slices.IndexFunc(stack.Services, func(s swarm.Service) bool { return s.Name == service.Name && s.Spec == service.Spec })
+		if own < 0 {
+			continue
+		}
+		members := []int{own}
+		for next := 0; next < len(members); next++ {
+			for i := range stack.Services {
+				if other := &stack.Services[i]; !other.Mode.PerNode() && !slices.Contains(members, i) && linked(&stack.Services[members[next]], other) {
+					members = append(members, i)
+				}
+			}
+		}
+		slices.Sort(members)
+		group := make([]*swarm.Service, len(members))
+		for i, at := range members {
+			group[i] = &stack.Services[at]
+		}
+		return group
+	}
+	return nil
+}
+
+// shareVolume reports whether two services of a stack mount the same named volume.
+func shareVolume(a, b *swarm.Service) bool {
+	return slices.ContainsFunc(a.Task.Mounts, func(m swarm.Mount) bool {
+		same := func(o swarm.Mount) bool { return o.Kind == swarm.MountVolume && o.Source == m.Source }
+		return m.Kind == swarm.MountVolume && m.Source != "" && slices.ContainsFunc(b.Task.Mounts, same)
+	})
+}
+
+// withVolumeGroup makes a task create its volumes on the node of the other volumes that services
+// mount together with them. Otherwise a service that mounts two of them could run nowhere.
+func withVolumeGroup(w *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service) {
+	if len(w.NewVolumes) == 0 || len(w.Volumes) > 0 {
+		return
+	}
+	group := connected(stackView, service, func(a, b *swarm.Service) bool {
+		single := w.Slot <= 1 && a.Replicas <= 1 && b.Replicas <= 1 // several replicas pair up by slot, each on its node
+		return shareVolume(a, b) || single && (a.Task.Beside() == b.Name || b.Task.Beside() == a.Name)
+	})
+	var ids []swarm.VolumeID
+	for _, member := range group {
+		ids = append(ids, MountedVolumes(stackView.Record.Name, *member)...)
+	}
+	if ids = slices.Compact(slices.Sorted(slices.Values(ids))); len(group) < 2 || len(ids) == 0 {
+		return
+	}
+	for _, id := range ids {
+		kept, former := VolumesNamed(view, id)
+		if len(kept) == 0 {
+			kept = swarm.UnrecordedCopies(id, stackView.Nodes, former)
+		}
+		kept = slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool { // a volume that was released must be able to start
+			node := nodeIn(stackView.Nodes, v.Node)
+			return node.ID == "" || node.State == swarm.NodeDown || node.Availability == swarm.NodeDrained || slices.Contains(w.NewVolumes, id)
+		})
+		if len(kept) > 0 {
+			w.Volumes = kept
+			return
+		}
+	}
+	w.Group = string(swarm.NewServiceID(stackView.Record.Name, group[0].Name))
+	w.FollowsGroup = slices.ContainsFunc(ids, func(id swarm.VolumeID) bool { return !slices.Contains(w.NewVolumes, id) })
+	w.Constraints = slices.Clone(w.Constraints)
+	for _, member := range group { // whichever is placed first chooses for all
+		for _, constraint := range member.Constraints {
+			if member.Replicas > 0 && !slices.Contains(w.Constraints, constraint) {
+				w.Constraints = append(w.Constraints, constraint)
+			}
+		}
+	}
+}
+
+// nearSharedPaths makes a service of one replica prefer the node of the services that it shares
+// a host path with. It is no more than a preference: the path may be a share on every node.
+func nearSharedPaths(w *scheduler.Wanted, stackView reconciler.View, service swarm.Service) {
+	binds := slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountBind })
+	if !binds || w.Home != "" || service.Replicas > 1 || w.Slot > 1 {
+		return
+	}
+	group := connected(stackView, service, func(a, b *swarm.Service) bool {
+		_, shared := a.SharedHostPath(b)
+		return shared
+	})
+	if len(group) < 2 {
+		return
+	}
+	w.Near = string(swarm.NewServiceID(stackView.Record.Name, group[0].Name))
+	var best swarm.Task
+	for _, task := range stackView.Tasks {
+		at := slices.IndexFunc(group, func(s *swarm.Service) bool { return s.Name == task.Service.Name() })
+		if at < 0 || task.Service == w.Service || task.Node == "" || !task.Status.State.Live() {
+			continue
+		}
+		if best = task; group[at].WritesFolders() {
+			break
+		}
+	}
+	w.Home = best.Node
+}
