@@ -25,6 +25,7 @@ const lookTimeout = 3 * time.Second
 func (r *renderer) askIfDataHidden(view *store.View, c *candidate) {
 	if c.stack != nil {
 		c.warnOfLoss()
+		c.warnOfSplitData(view)
 	}
 	if c.problem != nil || c.touch != touchYes && c.record.Problem == nil {
 		return // what waited is tried again without being touched

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"bufio"
+	"context"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,13 +13,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/cmd/gitswarm/cli"
+	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 func scaleCommand(a *cli.App) *cobra.Command {
 	var wait cli.WaitFlags
+	var yes bool
 	cmd := &cobra.Command{
 		Use:   "scale STACK/SERVICE=REPLICAS…",
 		Short: "Set a service's number of replicas, until a commit changes the service",
+		Long: "Set a service's number of replicas, until a commit changes the service. A volume is not replicated: if a service is\n" +
+			"the single writer of one, scale warns that new replicas start empty, and asks for confirmation on a terminal.",
 		Example: "  gitswarm scale shop/web=5\n" +
 			"  gitswarm scale shop/web=5 shop/worker=2 --wait",
 		Args: cobra.MinimumNArgs(1),
@@ -25,11 +32,41 @@ func scaleCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := confirmScale(cmd.Context(), a, stack, replicas, yes); err != nil {
+				return err
+			}
 			return cli.ActOnStack(cmd.Context(), a, stack, "scale", map[string]any{"replicas": replicas}, wait, slices.Sorted(maps.Keys(replicas))...)
 		},
 	}
 	wait.Add(cmd)
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
 	return a.ListFlags(cmd)
+}
+
+// confirmScale prints the warnings of a dry run, and asks for confirmation on a terminal.
+func confirmScale(ctx context.Context, a *cli.App, stack string, replicas map[string]int, yes bool) error {
+	if slices.Max(slices.Collect(maps.Values(replicas))) <= 1 {
+		return nil
+	}
+	client, err := a.Client()
+	if err != nil {
+		return err
+	}
+	// Older daemons reject dry_run as an unknown field. Any other error recurs in the real request.
+	var tried api.Done
+	_ = client.Post(ctx, "/v1/stacks/"+url.PathEscape(stack)+"/scale", map[string]any{"replicas": replicas, "dry_run": true}, &tried)
+	for _, warning := range tried.Warnings {
+		fmt.Fprintln(a.Stderr, a.Paint.Yellow("warning:"), warning)
+	}
+	if len(tried.Warnings) == 0 || yes || !cli.IsTerminal(a.Stdin) || !cli.IsTerminal(a.Stderr) {
+		return nil
+	}
+	fmt.Fprint(a.Stderr, "Scale anyway? [y/N] ")
+	answer, _ := bufio.NewReader(a.Stdin).ReadString('\n') // the end of input is a no
+	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+		return fmt.Errorf("%s was not scaled", stack)
+	}
+	return nil
 }
 
 // scaleOf reads "shop/web=5 shop/worker=2".

@@ -16,6 +16,8 @@ type Done struct {
 	Text     string   `json:"text" doc:"past tense, for people"`
 	Stacks   []string `json:"stacks,omitempty" doc:"that it concerns"`
 	Revision string   `json:"revision,omitempty"`
+
+	Warnings []string `json:"warnings,omitempty" doc:"what may go wrong because of it"`
 }
 
 type (
@@ -35,6 +37,7 @@ type (
 	}
 	scaleBody struct {
 		Replicas map[string]int `json:"replicas" minProperties:"1" maxProperties:"1000" doc:"by service, until a revision changes it"`
+		DryRun   bool           `json:"dry_run,omitempty" doc:"change nothing, and only return the warnings"`
 	}
 	suspendBody struct {
 		Why string `json:"why,omitempty" maxLength:"1024"`
@@ -170,15 +173,30 @@ func (s stackChanges) scale(ctx context.Context, in *onStack[scaleBody]) (*body[
 		}
 		services = append(services, service)
 	}
-	return s.onKnown(ctx, in.Stack, services, in.Stack+" is scaled until a revision changes the service",
+	text := in.Stack + " is scaled until a revision changes the service"
+	if in.Body.DryRun {
+		text = in.Stack + " is unchanged"
+	}
+	var warnings []string
+	done, err := s.onKnown(ctx, in.Stack, services, text,
 		func(stack swarm.StackName) error {
 			shot := s.snapshot(ctx, stack)
 			record, _ := shot.Record(stack)
 			if why, remedy := shot.ScaleRefusal(record, in.Body.Replicas); why != "" {
 				return Conflict("scale "+in.Stack+": "+why, remedy)
 			}
+			for _, finding := range shot.ScaleWarnings(record, in.Body.Replicas) {
+				warnings = append(warnings, finding.Text)
+			}
+			if in.Body.DryRun {
+				return nil
+			}
 			return s.Stacks.Scale(ctx, stack, in.Body.Replicas, access.By(ctx))
 		})
+	if err == nil {
+		done.Body.Warnings = warnings
+	}
+	return done, err
 }
 
 func (s stackChanges) suspend(ctx context.Context, in *onStack[suspendBody]) (*body[Done], error) {

@@ -1,0 +1,73 @@
+package status
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// SharedPathWarnings returns a warning for each service that shares a host path with an earlier
+// one of its stack and is apart from it.
+func SharedPathWarnings(stack *swarm.Stack, apart func(a, b *swarm.Service) bool) []swarm.Finding {
+	var binders []*swarm.Service
+	for i := range stack.Services {
+		if service := &stack.Services[i]; slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountBind }) {
+			binders = append(binders, service)
+		}
+	}
+	var found []swarm.Finding
+	for i, service := range binders {
+		for _, other := range binders[:i] {
+			if path, shared := other.SharedHostPath(service); shared && apart(other, service) {
+				found = append(found, swarm.Finding{
+					Rule: "services." + service.Name + ".volumes", Class: swarm.Warned, Service: service.Name,
+					Text: swarm.SharedHostPathWarning(other.Name, service.Name, path),
+				})
+				break
+			}
+		}
+	}
+	return found
+}
+
+// RunApart reports whether two services have live tasks on different nodes.
+func RunApart(tasks []swarm.Task, a, b string) bool {
+	of := func(t swarm.Task, service string) bool {
+		return t.Service.Name() == service && t.Node != "" && t.Status.State.Live() && t.Desired <= swarm.DesiredRun && t.Excused == ""
+	}
+	return slices.ContainsFunc(tasks, func(first swarm.Task) bool {
+		return of(first, a) && slices.ContainsFunc(tasks, func(second swarm.Task) bool { return of(second, b) && second.Node != first.Node })
+	})
+}
+
+// ScaleWarnings returns a warning for each single writer that would get more than one replica.
+func (s Snapshot) ScaleWarnings(r swarm.StackRecord, replicas map[string]int) []swarm.Finding {
+	if len(replicas) == 0 {
+		return nil
+	}
+	content, _ := s.ContentOf(Target(r))
+	var found []swarm.Finding
+	for _, name := range slices.Sorted(maps.Keys(replicas)) {
+		service, _ := content.Service(name)
+		if text := service.ScaleWarning(replicas[name]); text != "" {
+			found = append(found, swarm.Finding{Rule: "services." + name + ".deploy", Class: swarm.Warned, Service: name, Text: text})
+		}
+	}
+	return found
+}
+
+// withStorageWarnings adds to the warnings of a stack's commit those that follow from where its
+// tasks run now.
+func (s Snapshot) withStorageWarnings(r swarm.StackRecord, known []swarm.Finding) []swarm.Finding {
+	found := s.ScaleWarnings(r, r.Scale)
+	if content, _ := s.ContentOf(Target(r)); content != nil {
+		found = append(found, SharedPathWarnings(content, func(a, b *swarm.Service) bool { return RunApart(s.Tasks[r.Name], a.Name, b.Name) })...)
+	}
+	for _, finding := range found {
+		if !slices.ContainsFunc(known, func(f swarm.Finding) bool { return f.Text == finding.Text }) {
+			known = append(known, finding)
+		}
+	}
+	return known
+}

@@ -1,0 +1,46 @@
+package manager
+
+import (
+	"slices"
+
+	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// warnOfSplitData warns where services or replicas would see different data although the
+// Compose file suggests that they share it.
+func (c *candidate) warnOfSplitData(view *store.View) {
+	warn := func(service, key, text string) {
+		file, line := c.place(service, key)
+		c.loaded.Findings = append(c.loaded.Findings, swarm.Finding{
+			Rule: "services." + service + "." + key, Class: swarm.Warned, Service: service, File: file, Line: line, Text: text,
+		})
+	}
+	for _, service := range c.stack.Services {
+		if text := scaleWarning(c.before, service); text != "" {
+			warn(service.Name, "deploy", text)
+		}
+	}
+	apart := func(a, b *swarm.Service) bool {
+		mayPart := a.Replicas > 1 || b.Replicas > 1 || !slices.Equal(a.Constraints, b.Constraints)
+		return mayPart && len(view.Nodes()) > 1 || status.RunApart(view.Tasks(c.found.Name), a.Name, b.Name)
+	}
+	for _, finding := range status.SharedPathWarnings(c.stack, apart) {
+		warn(finding.Service, "volumes", finding.Text)
+	}
+}
+
+// scaleWarning returns the warning for a commit that gives a single writer more replicas, or "".
+func scaleWarning(before *swarm.Stack, service swarm.Service) string {
+	old, had := before.Service(service.Name)
+	if _, alone := old.WritesAlone(); !had || !alone {
+		return ""
+	}
+	replicas := service.Replicas
+	if service.Mode.PerNode() {
+		replicas = 2
+	}
+	service.Mode, service.Replicas = swarm.Replicated, 1
+	return service.ScaleWarning(replicas)
+}

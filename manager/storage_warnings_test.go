@@ -1,0 +1,83 @@
+package manager
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// stackOfServices writes a Compose file of services that are given as "name: keys".
+func stackOfServices(volumes string, services ...string) string {
+	text := "services:\n"
+	for _, service := range services {
+		name, keys, _ := strings.Cut(service, ": ")
+		keys, deploy, _ := strings.Cut(keys, " | ")
+		text += "  " + name + ": {image: REGISTRY/web:1, " + keys + ", deploy: {update_config: {monitor: 0s}, " + deploy + "}}\n"
+	}
+	return text + "volumes: {" + volumes + "}\n"
+}
+
+func (s *site) warns(stack swarm.StackName, words string) bool {
+	return slices.ContainsFunc(s.record(stack).Warnings, func(f swarm.Finding) bool { return strings.Contains(f.Text, words) })
+}
+
+func TestVolumesThatServicesMountTogetherAreCreatedOnOneNode(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	s.join("w1", "w2")
+	chain := []string{"a: volumes: ['va:/a']", "b: volumes: ['vb:/b']", "c: volumes: ['vc:/c']", "d: volumes: ['va:/a', 'vb:/b']", "e: volumes: ['vb:/b', 'vc:/c']"}
+	const abc = "va: {}, vb: {}, vc: {}"
+	s.push(map[string]string{
+		"chain/compose.yaml": stackOfServices(abc, chain...),
+		"waves/compose.yaml": stackOfServices(abc, "a: volumes: ['va:/a']", "b: volumes: ['vb:/b'], depends_on: [a]", "c: volumes: ['va:/a', 'vb:/b'], depends_on: [b]"),
+		"bound/compose.yaml": stackOfServices(abc, append(chain[:4:4], chain[4]+" | placement: {constraints: [node.hostname==w2]}")...),
+		"grown/compose.yaml": stackOfServices(abc, chain[0]),
+		"loose/compose.yaml": stackOfServices(abc, "a: volumes: ['va:/a'] | placement: {constraints: [node.hostname==w1]}", "b: volumes: ['vb:/b'] | placement: {constraints: [node.hostname==w2]}"),
+	})
+	s.healthy("grown")
+	s.push(map[string]string{"grown/compose.yaml": stackOfServices(abc, chain...)})
+	s.synced()
+	for stack, nodes := range map[swarm.StackName]int{"chain": 1, "waves": 1, "bound": 1, "grown": 1, "loose": 2} {
+		s.healthy(stack)
+		if on := replicas(s.config.Store.View(), stack); len(on) != nodes {
+			t.Errorf("%s runs on %v", stack, on)
+		}
+	}
+}
+
+func TestServicesThatShareAHostPathRunTogetherOrGetAWarning(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	s.join("w1", "w2")
+	s.push(map[string]string{
+		"near/compose.yaml": stackOfServices("", "a: volumes: ['/srv/media:/m:ro']", "b: volumes: ['/srv/media/new:/n']", "c: volumes: ['/srv/media/old:/o'], depends_on: [a]"),
+		"many/compose.yaml": stackOfServices("", "a: volumes: ['/srv/up:/u']", "b: volumes: ['/srv/up:/u:ro'] | replicas: 3"),
+		"none/compose.yaml": stackOfServices("", "a: volumes: ['/srv/up:/u']", "b: volumes: ['/srv/up2:/u'] | replicas: 3"),
+	})
+	for stack, warned := range map[swarm.StackName]bool{"near": false, "many": true, "none": false} {
+		if s.healthy(stack); s.warns(stack, "share the host path") != warned {
+			t.Errorf("%s has warnings %+v", stack, s.record(stack).Warnings)
+		}
+	}
+	if on := replicas(s.config.Store.View(), "near"); len(on) != 1 {
+		t.Errorf("near runs on %v", on)
+	}
+}
+
+func TestACommitThatScalesASingleWriterGetsAWarning(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	file := func(deploy string) map[string]string {
+		return map[string]string{"shop/compose.yaml": stackOfServices("va: {}, vb: {}, vc: {}",
+			"db: volumes: ['va:/a'] | "+deploy, "reader: volumes: ['vb:/b:ro'] | "+deploy, "cache: volumes: ['vc:/c'], x-gitswarm: {overlap: true} | "+deploy)}
+	}
+	s.push(file("replicas: 1"))
+	s.healthy("shop")
+	s.push(file("replicas: 2"))
+	s.synced()
+	if !s.warns("shop", "db writes volume va") || s.warns("shop", "reader writes") || s.warns("shop", "cache writes") {
+		t.Errorf("the warnings are %+v", s.record("shop").Warnings)
+	}
+}
