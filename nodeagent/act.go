@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
@@ -228,6 +229,13 @@ func (w *worker) create(ctx context.Context) error {
 	w.mu.Unlock()
 	if c.Spec.Files, c.Files, err = fillFiles(c.Spec.Files, c.Files, c.Spec.Env, w.templateValues(&c.Spec)); err != nil {
 		return err
+	}
+
+	if err := w.agent.checkVolumes(c.Service, c.Spec.Mounts); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(c.Spec.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume }) {
+		defer poke(w.agent.stamps.changed) // Create may create them
 	}
 
 	ctx, cancel := whole(ctx)

@@ -43,6 +43,7 @@ func (a *Agent) serveBackup(ctx context.Context, up wire.Attached, request swarm
 			return fmt.Errorf("it can't %s volumes", request.Task)
 		}
 		err = aside(ctx, volumes, request)
+		a.scanVolumes()
 	default:
 		return fmt.Errorf("its build does not know how to %q", request.Task)
 	}

@@ -85,6 +85,7 @@ type Agent struct {
 
 	managers managers
 	identity identity
+	stamps   volumeStamps
 
 	life    context.Context // of Run: workers live as long
 	working sync.WaitGroup
@@ -112,6 +113,7 @@ func New(config Config) *Agent {
 		tidy:     make(chan struct{}, 1),
 		renew:    make(chan struct{}, 1),
 		rekey:    make(chan struct{}, 1),
+		stamps:   volumeStamps{changed: make(chan struct{}, 1)},
 		upstream: newResolvers(config.Upstream),
 		managers: managers{path: filepath.Join(config.Dir, "managers")},
 		identity: identity{path: filepath.Join(config.Dir, "copy"), boot: config.Boot},
@@ -134,6 +136,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	group.Go(func() error { return a.keepTidy(ctx) })
 	group.Go(func() error { return a.runImageGC(ctx) })
 	group.Go(func() error { return a.watchOOMKills(ctx) })
+	group.Go(func() error { return a.keepVolumeStamps(ctx) })
 	group.Go(func() error { return a.keepSession(ctx) })
 	group.Go(func() error { return a.keepListening(ctx) })
 	group.Go(func() error { return a.keepPapers(ctx) })
@@ -182,6 +185,9 @@ func (a *Agent) take(delta wire.Delta) error {
 	}
 	a.passes.ask()
 	a.saves.add(delta)
+	if len(delta.Changes.Stamps) > 0 {
+		poke(a.stamps.changed)
+	}
 	if first || len(next.Assignment.Volumes) > 0 {
 		poke(a.tidy)
 	}

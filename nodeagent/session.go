@@ -172,7 +172,7 @@ func (a *Agent) speak(ctx context.Context, stream wire.Stream[wire.FromAgent, wi
 func (a *Agent) redescribe(was *swarm.NodeDescription) *wire.FromAgent {
 	now := a.describe()
 	now.Level = a.reportedLevel(now.Level)
-	if reflect.DeepEqual(now, *was) && !a.misses(now.Keys) {
+	if reflect.DeepEqual(now, *was) && !a.misses(now.Keys) && !a.lacksStamps() {
 		return nil
 	}
 	*was = now

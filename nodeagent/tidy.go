@@ -76,6 +76,9 @@ func (a *Agent) removeVolumes(ctx context.Context) {
 		if used[volume] {
 			continue // its task's end tidies again
 		}
+		if a.holdsNewerData(volume) {
+			continue // the managers take it back when they get the node's report
+		}
 		remove, keeps := a.config.Runtime.RemoveVolume, slices.Contains(aside, volume)
 		if containers, can := a.config.Runtime.(retirer); keeps && can {
 			remove = containers.RetireVolume
@@ -88,6 +91,7 @@ func (a *Agent) removeVolumes(ctx context.Context) {
 		removed = append(removed, volume)
 	}
 	if len(removed) > 0 {
+		a.scanVolumes() // no later description may list them
 		a.outbox.gone(removed)
 	}
 }

@@ -62,7 +62,7 @@ func (s Snapshot) stackOf(r swarm.StackRecord) Stack {
 		Head: string(r.Head.Revision), Accepted: string(r.Accepted.Revision), Running: string(r.Healthy.Revision),
 		Why: whyDifferent(r), Services: []Service{},
 		Problem: ProblemOf(r.Problem), Suspended: suspended(r), Removing: r.Removing,
-		Warnings: FindingsOf(warnings(r)),
+		Warnings: FindingsOf(s.withStorageWarnings(r, warnings(r))),
 	}
 
 	content, known := s.ContentOf(goal)

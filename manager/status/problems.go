@@ -27,6 +27,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.forgeProblems(),
 		s.movedProblems(),
 		backupProblems(s),
+		s.volumeProblems(),
 		startProblems(stacks),
 		s.hungCronProblems(),
 	)

@@ -46,7 +46,7 @@ func To(operation string) (Terms, bool) {
 		return Terms{Role: swarm.UserCI, Bound: true}, true
 
 	case "add-source", "set-source", "remove-source", "approve", "retry", "rollback", "redeploy", "restart", "scale", "suspend",
-		"resume", "rebalance", "release-volume", "remove-volume", "move-volume", "stop-move", "create-volume", "create-network", "remove-network", "exec", "run", "start-run", "trace-path",
+		"resume", "rebalance", "release-volume", "adopt-volume", "remove-volume", "move-volume", "stop-move", "create-volume", "create-network", "remove-network", "exec", "run", "start-run", "trace-path",
 		"set-availability", "set-role", "label-node", "remove-node", "get-webhook", "set-secret", "remove-secret", "refresh-secrets", "retry-certificates":
 		return Terms{Role: swarm.UserOperator}, true
 	case "list-images":

@@ -1,0 +1,136 @@
+package nodeagent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gitswarm/gitswarm/nodeagent/runtime"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// stamper is a Runtime that stores an identity with the files of each volume.
+type stamper interface {
+	StampVolume(swarm.AssignedVolume) (disk swarm.VolumeCopy, exists bool, err error)
+	ReportVolumes() (swarm.VolumeReport, error)
+}
+
+var _ stamper = (*runtime.Runtime)(nil)
+
+// volumeScanInterval is how soon a volume that vanished or was replaced is reported.
+const volumeScanInterval = 10 * time.Second
+
+// volumeStamps is the agent's knowledge of the volume directories.
+type volumeStamps struct {
+	changed chan struct{}                      // the assigned stamps, or the directories, may differ
+	disk    sync.Mutex                         // held while stamps are written or scanned
+	report  atomic.Pointer[swarm.VolumeReport] // of the last scan; heartbeats must not wait for the disk
+}
+
+func (a *Agent) assignedStamps() []swarm.AssignedVolume {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.held.Assignment.Stamps
+}
+
+// keepVolumeStamps writes the assigned stamps and keeps the volume report current.
+func (a *Agent) keepVolumeStamps(ctx context.Context) error {
+	tick := time.NewTicker(volumeScanInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-tick.C:
+		case <-a.stamps.changed:
+		}
+		a.scanVolumes()
+	}
+}
+
+// scanVolumes writes the assigned stamps, and has the node described again if its report changed.
+func (a *Agent) scanVolumes() {
+	volumes, can := a.config.Runtime.(stamper)
+	if !can {
+		return
+	}
+	a.stamps.disk.Lock()
+	defer a.stamps.disk.Unlock()
+	var errs []error
+	for _, want := range a.assignedStamps() {
+		_, _, err := volumes.StampVolume(want)
+		errs = append(errs, err)
+	}
+	report, err := volumes.ReportVolumes()
+	if err := errors.Join(append(errs, err)...); err != nil {
+		a.log.Error("identities of volumes were not all read or written", "err", err)
+	}
+	if old := a.stamps.report.Swap(&report); old != nil && !reflect.DeepEqual(*old, report) {
+		poke(a.rekey)
+	}
+}
+
+// volumeReport returns the last report, or nil if the runtime makes none.
+func (a *Agent) volumeReport() *swarm.VolumeReport {
+	if a.stamps.report.Load() == nil {
+		a.scanVolumes()
+	}
+	return a.stamps.report.Load()
+}
+
+// lacksStamps reports whether the managers need the volume report again: they discard it
+// while one of them runs an older build.
+func (a *Agent) lacksStamps() bool {
+	return a.stamps.report.Load() != nil && slices.ContainsFunc(a.assignedStamps(), func(v swarm.AssignedVolume) bool { return v.Stamp.UID == "" })
+}
+
+// inspectVolume stamps a volume and returns what is expected of it and what is there. A volume
+// that the assignment does not list passes every check.
+func (a *Agent) inspectVolume(id swarm.VolumeID) (want swarm.AssignedVolume, disk swarm.VolumeCopy, exists bool, err error) {
+	volumes, can := a.config.Runtime.(stamper)
+	if !can {
+		return want, disk, false, nil
+	}
+	a.stamps.disk.Lock()
+	defer a.stamps.disk.Unlock()
+	assigned := a.assignedStamps()
+	at := slices.IndexFunc(assigned, func(v swarm.AssignedVolume) bool { return v.ID == id })
+	if at < 0 {
+		return want, disk, false, nil
+	}
+	disk, exists, err = volumes.StampVolume(assigned[at])
+	return assigned[at], disk, exists, err
+}
+
+// checkVolumes refuses a container whose volumes are missing or hold other data than the
+// cluster expects. The managers may not know yet, and after a reboot there may be none to ask.
+func (a *Agent) checkVolumes(service swarm.ServiceID, mounts []swarm.Mount) error {
+	for _, mount := range mounts {
+		if mount.Kind != swarm.MountVolume || mount.Source == "" {
+			continue
+		}
+		want, disk, exists, err := a.inspectVolume(swarm.NewVolumeID(service.Stack(), mount.Source))
+		fault := want.Check(disk, exists)
+		if fault == "" && (err == nil || exists) { // a full disk takes no stamp, but the data is the right one
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		poke(a.stamps.changed)
+		return fmt.Errorf("volume %s %s", want.ID.Shown(), fault.Describe())
+	}
+	return nil
+}
+
+// holdsNewerData reports whether a volume that is to be removed may be newer than the one that
+// was given up, as when the order comes from a restored cluster backup.
+func (a *Agent) holdsNewerData(id swarm.VolumeID) bool {
+	want, disk, _, _ := a.inspectVolume(id) // an unreadable stamp must not keep a full disk from being freed
+	return disk.MovedTo == "" && disk.Stamp.NewerThan(want.Stamp)
+}
