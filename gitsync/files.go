@@ -44,6 +44,7 @@ func (t *Tree) noteNoStack(dir Entry) {
 type Folder struct {
 	root      *os.Root
 	submodule func(name string) bool
+	outlines  map[string]outline // by file; discovery needs each several times
 }
 
 // OpenFolder opens a folder, to be closed.
@@ -52,7 +53,7 @@ func OpenFolder(name string) (*Folder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open folder: %w", err)
 	}
-	return &Folder{root, Submodules(name)}, nil
+	return &Folder{root, Submodules(name), map[string]outline{}}, nil
 }
 
 // Close ends the use of the folder.
@@ -117,6 +118,9 @@ func (f *Folder) entries(dir string) ([]Entry, error) {
 }
 
 func (f *Folder) outline(file string) (outline, error) {
+	if cached, found := f.outlines[file]; found {
+		return cached, nil
+	}
 	if entry, err := f.Stat(file); err != nil || !entry.Mode.IsRegular() {
 		return outline{}, nil
 	}
@@ -124,7 +128,11 @@ func (f *Folder) outline(file string) (outline, error) {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, ErrTooLarge) {
 		return outline{}, nil
 	}
-	return readOutline(data), err
+	if err != nil {
+		return outline{}, err
+	}
+	f.outlines[file] = readOutline(data)
+	return f.outlines[file], nil
 }
 
 func (f *Folder) stackName(file string) (named, error) {

@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"reflect"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -70,6 +71,7 @@ func (v *validation) add(more compose.Report, over []swarm.Finding) {
 // validate judges what is at a path of this machine as a source would run it. A
 // file that is named and belongs to no stack is judged by itself.
 func (v *validation) validate(ctx context.Context, name, environment string) error {
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a short run with a small heap and much garbage
 	root, below, err := worktree.Find(name)
 	if err != nil {
 		return fmt.Errorf("validate: %w", err)

@@ -27,6 +27,9 @@ func newWorkTree(root string) *workTree {
 	}
 }
 
+// ListsSorted tells the Compose loader that it need not sort what ReadDir returns.
+func (*workTree) ListsSorted() {}
+
 // ReadDir lists a directory by name. The caller must not modify the result.
 func (t *workTree) ReadDir(dir string) ([]compose.Entry, error) {
 	if entries, cached := t.listings[dir]; cached {

@@ -174,6 +174,10 @@ func (c *Confined) List(name string) ([]Entry, error) {
 	return c.entries(real)
 }
 
+// sortedTree is a Tree whose listings are sorted by name. Every stack lists the root, so even
+// checking the order would make the cost quadratic in the number of stacks.
+type sortedTree interface{ ListsSorted() }
+
 func (c *Confined) entries(real string) ([]Entry, error) {
 	if entries, ok := c.folders[real]; ok {
 		return entries, nil
@@ -182,10 +186,9 @@ func (c *Confined) entries(real string) ([]Entry, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list folder %q: %w", real, err)
 	}
-	// Each stack lists the root again: do not copy a listing that the tree has sorted.
-	if byName := func(i, j int) bool { return entries[i].Name < entries[j].Name }; !sort.SliceIsSorted(entries, byName) {
+	if _, sorted := c.tree.(sortedTree); !sorted {
 		entries = slices.Clone(entries)
-		sort.Slice(entries, byName)
+		sort.Slice(entries, func(i, j int) bool { return entries[i].Name < entries[j].Name })
 	}
 	c.folders[real] = entries
 	return entries, nil
