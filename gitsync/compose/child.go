@@ -129,10 +129,7 @@ type remote struct {
 }
 
 func (r *remote) serve(project Project, scratch string) error {
-	if err := os.Mkdir(scratch, 0o700); err != nil {
-		return fmt.Errorf("make folder: %w", err)
-	}
-	defer os.RemoveAll(scratch)
+	defer os.RemoveAll(scratch) // created on demand: only include and extends need it
 
 	if err := sandbox.LimitCPU(maxCPU); err != nil {
 		return err

@@ -60,12 +60,15 @@ func withoutKey(from *files.Confined, result rendered) rendered {
 		return result
 	}
 	unknown := slices.Sorted(maps.Keys(from.Encrypted))
-	closed := keys.Closed{Known: keys.Of(Table()), Read: func(name string) (text []byte, hidden string) {
+	closed := keys.Closed{Read: func(name string) (text []byte, hidden string) {
 		if text, _ = from.Read(name, maxFileBytes); from.Encrypted[name] { // what can't be read stays refused
 			hidden = sops.Placeholder
 		}
 		return text, hidden
 	}}
+	if len(unknown) > 0 {
+		closed.Known = keys.Of(Table())
+	}
 	for i, found := range result.Findings {
 		if len(unknown) > 0 && found.Class == swarm.Refused && closed.MayMend(found) {
 			found.Class = swarm.Warned
