@@ -44,7 +44,8 @@ type worker struct {
 	listed   bool               // as a backend, in the assignment of the last network pass
 	applied  networkInputs      // as the last network pass saw them
 
-	kept swarm.TaskStatus // on disk
+	kept    swarm.TaskStatus // on disk
+	unsaved *kept            // the newest status that could not be written, if any
 }
 
 func newWorker(a *Agent, id swarm.TaskID) *worker {
@@ -84,9 +85,14 @@ func (w *worker) run(ctx context.Context) {
 			}
 			continue
 		}
+		var retry <-chan time.Time
+		if w.unsaved != nil && w.save(*w.unsaved) != nil {
+			retry = time.After(saveRetryInterval)
+		}
 		select {
 		case <-ctx.Done():
 			return
+		case <-retry:
 		case <-w.wake:
 		}
 	}
@@ -131,14 +137,28 @@ func (w *worker) report(status swarm.TaskStatus) {
 	w.kept = status
 	w.mu.Unlock()
 	if keep {
-		if err := w.agent.keep.saveTask(k); err != nil {
-			w.agent.log.Error("task status was not saved", "task", w.id, "err", err)
+		if err := w.save(k); err != nil {
+			w.agent.log.Error("task status was not saved; it is tried again", "task", w.id, "err", err)
 		}
 	}
 	w.agent.outbox.report(w.id, status)
 	if !status.State.Live() {
 		w.agent.log.Info("task ended", "task", w.id, "state", status.State.String(), "reason", status.Message)
 	}
+}
+
+// saveRetryInterval is the pause after a task's status could not be saved.
+const saveRetryInterval = time.Second
+
+// save writes a status to disk, or leaves it for run to retry. Without the retry, a task that
+// ended on a full disk would start again with the next daemon, next to its replacement.
+// Only run calls it, and adopt before run begins.
+func (w *worker) save(k kept) error {
+	err := w.agent.keep.saveTask(k)
+	if w.unsaved = nil; err != nil {
+		w.unsaved = &k
+	}
+	return err
 }
 
 // assign tells the worker what is wanted of its task.
