@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/e2e/lab"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -39,8 +40,10 @@ func TestAManagerAndTwoWorkersWorkBetweenTheStepsOfAnUpgrade(t *testing.T) {
 // The old leader n1 meets an upgraded follower, hands over, and leaves one old manager behind.
 func TestThreeManagersWorkBetweenTheStepsOfAnUpgrade(t *testing.T) {
 	eachRelease(t, 3, func(c *cluster) {
-		for _, node := range []string{"n2", "n1"} {
-			c.run("upgrade", "--node", node)
+		for i, node := range []string{"n2", "n1"} {
+			// Not on the node itself: an old leader would give it only 3 s to restart.
+			_, err := lab.Typed(c.t.Context())(c.Hosts[i], "upgrade", "--node", node)
+			must(c.t, err)
 			c.deployCanary()
 		}
 		c.run("upgrade")
