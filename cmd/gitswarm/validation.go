@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -72,6 +73,8 @@ func (v *validation) add(more compose.Report, over []swarm.Finding) {
 // file that is named and belongs to no stack is judged by itself.
 func (v *validation) validate(ctx context.Context, name, environment string) error {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a short run with a small heap and much garbage
+	// Stacks are loaded one at a time, so further threads would only spin while the loader works.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	root, below, err := worktree.Find(name)
 	if err != nil {
 		return fmt.Errorf("validate: %w", err)
