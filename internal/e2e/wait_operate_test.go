@@ -69,7 +69,7 @@ func (m *mixed) awaitCommit(s *drawnStack, asked int, commit string, may []strin
 	}
 }
 
-// awaitEverything waits for a commit and all stacks, as a pipeline does.
+// awaitEverything waits for all stacks that a commit changed, as a pipeline does.
 func (m *mixed) awaitEverything(commit string) {
 	var asked []int
 	for _, s := range m.stacks {
@@ -83,6 +83,9 @@ func (m *mixed) awaitEverything(commit string) {
 		if word == "healthy" {
 			m.running.Go(func() {
 				m.compare(s, asked[i], said, func() string {
+					if s.commit != commit {
+						return ""
+					}
 					if len(s.newest) == 0 {
 						return m.differs(s, s.must("removed"))
 					}
