@@ -53,10 +53,11 @@ func TestServicesThatShareAHostPathRunTogetherOrGetAWarning(t *testing.T) {
 	s.join("w1", "w2")
 	s.push(map[string]string{
 		"near/compose.yaml": stackOfServices("", "a: volumes: ['/srv/media:/m:ro']", "b: volumes: ['/srv/media/new:/n']", "c: volumes: ['/srv/media/old:/o'], depends_on: [a]"),
+		"temp/compose.yaml": stackOfServices("", "a: volumes: ['/tmp/up:/u']", "b: volumes: ['/tmp/up:/u'] | replicas: 3"),
 		"many/compose.yaml": stackOfServices("", "a: volumes: ['/srv/up:/u']", "b: volumes: ['/srv/up:/u:ro'] | replicas: 3"),
 		"none/compose.yaml": stackOfServices("", "a: volumes: ['/srv/up:/u']", "b: volumes: ['/srv/up2:/u'] | replicas: 3"),
 	})
-	for stack, warned := range map[swarm.StackName]bool{"near": false, "many": true, "none": false} {
+	for stack, warned := range map[swarm.StackName]bool{"near": false, "many": true, "temp": true, "none": false} {
 		if s.healthy(stack); s.warns(stack, "share the host path") != warned {
 			t.Errorf("%s has warnings %+v", stack, s.record(stack).Warnings)
 		}

@@ -14,7 +14,11 @@ func (s *Service) SharedHostPath(other *Service) (string, bool) {
 		return "", false
 	}
 	for _, pair := range [][2]*Service{{s, other}, {other, s}} {
-		for _, written := range pair[0].WrittenFolders() {
+		for _, own := range pair[0].Task.Mounts {
+			written := own.Source
+			if own.Kind != MountBind || own.ReadOnly || ofEachMachine(written) && !strings.HasPrefix(written, "/tmp/") {
+				continue // a directory below /tmp keeps no data, but services may exchange files there
+			}
 			for _, mount := range pair[1].Task.Mounts {
 				if mount.Kind == MountBind && (containsPath(written, mount.Source) || containsPath(mount.Source, written)) {
 					return written, true
