@@ -251,7 +251,7 @@ func TestNoVariableOfTheProcessReachesAStack(t *testing.T) {
 	if env := loaded.Stack.Services[0].Task.Env; len(env) != 0 {
 		t.Errorf("the container gets %v", env)
 	}
-	if len(loaded.Findings) != 3 {
+	if len(loaded.Findings) != 1 || !strings.Contains(loaded.Findings[0].Text, "AWS_SECRET_ACCESS_KEY, HOME, PATH") {
 		t.Errorf("what is left out is not warned about: %v", loaded.Findings)
 	}
 	if _, err := Load(t.Context(), Limits{}, treeOf("services: {web: {image: '${AWS_SECRET_ACCESS_KEY}'}}\n"), Project{Dir: "shop"}); err == nil {
