@@ -170,6 +170,7 @@ func (r *renderer) storeService(ctx context.Context, c *candidate, service *swar
 		return err
 	}
 	c.setHostAccess(service, r.store.View().Grants())
+	guardForwardAuth(service, c.pins)
 	return r.assignSpec(ctx, c.stack, service, c.pins...)
 }
 

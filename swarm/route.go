@@ -27,6 +27,19 @@ type Route struct {
 	Names  []string    `cbor:"16,keyasint,omitempty"` // of its certificate, beside those of Rule: "*.example.org"
 	Shared bool        `cbor:"17,keyasint,omitempty"` // a grant lets it answer at host names of other stacks, although its rule names none
 	Sealed Digest      `cbor:"18,keyasint,omitempty"` // blob: Steps, where a part of them comes from an encrypted file. Machines have them in memory alone
+
+	// GuardHost keeps its forward auth from reaching programs on the node. Only routes that a
+	// build before data level 15 accepted lack it.
+	GuardHost bool `cbor:"200,keyasint,omitempty"`
+}
+
+// WithoutGuardHost returns routes as builds before data level 15 know them.
+func WithoutGuardHost(routes []Route) []Route {
+	routes = slices.Clone(routes)
+	for i := range routes {
+		routes[i].GuardHost = false
+	}
+	return routes
 }
 
 // RoutePort is where replicas take requests.

@@ -150,6 +150,7 @@ func withoutLevel15(part swarm.Assignment) swarm.Assignment {
 	part.Services = slices.Clone(part.Services)
 	for i := range part.Services {
 		part.Services[i].Starting = nil
+		part.Services[i].Routes = swarm.WithoutGuardHost(part.Services[i].Routes)
 	}
 	return part
 }

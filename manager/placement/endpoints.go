@@ -48,6 +48,9 @@ func (p *Placer) allocateEndpoints(view *store.View, name swarm.StackName, targe
 		}
 		had, known := view.Endpoint(id)
 		others := func() []swarm.Endpoint { return overlaid(overlaid(free(), kept), decide.Endpoints) }
+		if !p.store.Speaks(guardHostLevel) {
+			service.Routes = swarm.WithoutGuardHost(service.Routes)
+		}
 		given, err := endpointFor(id, service, had, others, reserved, all, book)
 		given.Fixed, given.Stopping = fixed[id], had.Stopping
 		if err != nil {
@@ -240,3 +243,6 @@ func holders(endpoints []swarm.Endpoint, but swarm.ServiceID) []allocator.Holder
 	}
 	return all
 }
+
+// guardHostLevel is the data level that added swarm.Route.GuardHost.
+const guardHostLevel = 15

@@ -199,6 +199,7 @@ func since() map[string]int {
 		"swarm.UserToken.People":              LoginLevel,
 
 		"swarm.NodeDescription.Unserved": 15,
+		"swarm.Route.GuardHost":          15,
 		"swarm.Task.Exclusive":           15,
 		"swarm.TaskStatus.OOMKills":      15,
 		"swarm.TaskStatus.Unready":       15,

@@ -55,6 +55,9 @@ func (s *Server) newAsk(r *route, each *swarm.AskStep) (step, error) {
 		return a, s.askInside(r, a, service, at)
 	}
 	dialer := net.Dialer{Timeout: askTimeout, Resolver: &net.Resolver{PreferGo: true, Dial: s.dialResolver}, Control: s.keepOut}
+	if r.GuardHost {
+		dialer.Control = s.guardHost
+	}
 	a.client = &http.Client{
 		Timeout:       askTimeout,
 		Transport:     &http.Transport{DialContext: dialer.DialContext, MaxIdleConnsPerHost: 64, IdleConnTimeout: longestIdle, DisableCompression: true, TLSClientConfig: &tls.Config{RootCAs: s.roots}},
@@ -88,13 +91,10 @@ func (s *Server) keepOut(_, address string, _ syscall.RawConn) error {
 	if err != nil {
 		return err
 	}
-	if s.asksMachine {
-		return nil
-	}
-	if ip := at.Addr().Unmap(); ip.IsLoopback() || ip.IsLinkLocalUnicast() || ip.IsUnspecified() || ip.IsMulticast() {
+	if ip := at.Addr().Unmap(); !s.asksMachine && (ip.IsLoopback() || ip.IsLinkLocalUnicast() || ip.IsUnspecified() || ip.IsMulticast()) {
 		return fmt.Errorf("%s is an address of the machine itself", ip)
 	}
-	return s.checkHostAddress(at)
+	return nil
 }
 
 // secondResolver is whom Go asks if the first is silent, where it can read no resolv.conf.

@@ -5,7 +5,16 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"syscall"
 )
+
+// guardHost is the dial control of routes with swarm.Route.GuardHost.
+func (s *Server) guardHost(network, address string, conn syscall.RawConn) error {
+	if err := s.keepOut(network, address, conn); err != nil || s.asksMachine {
+		return err
+	}
+	return s.checkHostAddress(netip.MustParseAddrPort(address)) // keepOut has parsed it
+}
 
 // checkHostAddress refuses a connection to one of the node's own addresses, unless it ends at
 // the cluster: at the router itself, which is where the public name of an authentication

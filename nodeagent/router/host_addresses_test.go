@@ -8,7 +8,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// No connection is made: keepOut decides before one is.
+// No connection is made: guardHost decides before one is.
 func TestForwardAuthReachesOnlyTheClustersPortsOnTheNodesAddresses(t *testing.T) {
 	l := newLab(t)
 	l.table.Settings = &Settings{ClusterPorts: []swarm.Port{
@@ -26,7 +26,7 @@ func TestForwardAuthReachesOnlyTheClustersPortsOnTheNodesAddresses(t *testing.T)
 		}
 		for port, allowed := range map[uint16]bool{443: true, 9091: true, 53: false, 8080: false, 7001: false} {
 			for _, spelled := range []netip.Addr{ip, netip.AddrFrom16(ip.As16())} {
-				if err := l.keepOut("tcp", netip.AddrPortFrom(spelled, port).String(), nil); (err == nil) != allowed {
+				if err := l.guardHost("tcp", netip.AddrPortFrom(spelled, port).String(), nil); (err == nil) != allowed {
 					t.Errorf("%s, port %d: %v", spelled, port, err)
 				}
 			}
