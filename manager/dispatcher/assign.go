@@ -218,6 +218,9 @@ func assigned(t swarm.Task, offline bool) swarm.AssignedTask {
 		Desired: t.Desired, Job: t.Job, Addresses: t.Addresses, Offline: offline, Reload: t.Reload, Run: t.Run != nil,
 		Exclusive: t.Exclusive,
 	}
+	if !t.Status.State.Live() { // a node that lost its record of the end, on a full disk, must not start it again
+		a.Desired = max(a.Desired, swarm.DesiredStop)
+	}
 	if t.Claims != nil {
 		a.Generic = t.Claims.Resources.Generic
 	}

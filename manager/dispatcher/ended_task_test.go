@@ -1,0 +1,18 @@
+package dispatcher
+
+import (
+	"testing"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func TestAnEndedTaskIsNeverAssignedToRun(t *testing.T) {
+	for state, want := range map[swarm.TaskState]swarm.Desired{
+		swarm.TaskHealthy: swarm.DesiredRun, swarm.TaskComplete: swarm.DesiredStop, swarm.TaskFailed: swarm.DesiredStop, swarm.TaskRejected: swarm.DesiredStop,
+	} {
+		task := swarm.Task{Desired: swarm.DesiredRun, Status: swarm.TaskStatus{State: state}}
+		if got := assigned(task, false).Desired; got != want {
+			t.Errorf("a task that is %s is assigned to %s, want %s", state, got, want)
+		}
+	}
+}
