@@ -116,7 +116,7 @@ func (s *service) add(t swarm.Task, facts Facts, takes bool, all networks) {
 		})
 		return
 	}
-	if t.Status.State == swarm.TaskStarting && t.Desired == swarm.DesiredRun && all.up(t.Node) {
+	if (t.Status.State == swarm.TaskStarting || t.Status.Unready) && t.Desired == swarm.DesiredRun && all.up(t.Node) {
 		s.Starting = append(s.Starting, swarm.Backend{Task: t.ID, Slot: t.Slot, Node: t.Node, Addresses: t.Addresses, Hostname: facts.Hostname})
 	}
 	if s.servesOutside() && entrance.IP != "" {

@@ -12,11 +12,14 @@ func TestStartingTasksAreListedWhileNoReplicaIsHealthy(t *testing.T) {
 		return swarm.Task{ID: swarm.TaskID(fmt.Sprint(slot)), Service: "shop/web", Slot: slot, Node: node, Desired: desired, Status: swarm.TaskStatus{State: state}}
 	}
 	starting := task(1, swarm.TaskStarting, swarm.DesiredRun, "n1")
+	rebooted := task(2, swarm.TaskHealthy, swarm.DesiredRun, "n2")
+	rebooted.Status.Unready = true
 	for name, test := range map[string]struct {
 		other swarm.Task
 		want  string
 	}{
 		"both start":                     {task(2, swarm.TaskStarting, swarm.DesiredRun, "n2"), "[1 2]"},
+		"one starts after a reboot":      {rebooted, "[1 2]"},
 		"one is healthy":                 {task(2, swarm.TaskHealthy, swarm.DesiredRun, "n2"), "[]"},
 		"the healthy one drains":         {task(2, swarm.TaskHealthy, swarm.DesiredDrain, "n2"), "[1]"},
 		"one has no container yet":       {task(2, swarm.TaskPreparing, swarm.DesiredRun, "n2"), "[1]"},
