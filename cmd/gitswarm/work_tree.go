@@ -27,6 +27,9 @@ func newWorkTree(root string) *workTree {
 	}
 }
 
+// Unwrap gives the Compose loader the directory, where it looks for Git LFS pointers and encrypted files.
+func (t *workTree) Unwrap() compose.Tree { return t.Tree }
+
 // ListsSorted tells the Compose loader that it need not sort what ReadDir returns.
 func (*workTree) ListsSorted() {}
 

@@ -48,3 +48,14 @@ func TestAWorkTreeIsListedOnceAndHidesSubmodules(t *testing.T) {
 		t.Errorf("directories were listed %v times, want once each", counter.listed)
 	}
 }
+
+func TestAWorkTreeShowsGitLFSPointers(t *testing.T) {
+	root := t.TempDir()
+	pointer := "version https://git-lfs.github.com/spec/v1\noid sha256:" + strings.Repeat("a", 64) + "\nsize 12\n"
+	if err := os.WriteFile(filepath.Join(root, "cert.pem"), []byte(pointer), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if head, err := files.Confine(newWorkTree(root)).Head("cert.pem"); err != nil || !files.InLFS(head) {
+		t.Errorf("Head = %q, %v; want the pointer", head, err)
+	}
+}

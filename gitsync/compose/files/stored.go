@@ -62,7 +62,11 @@ func Cipher(head []byte) string {
 // Head is what a file of a folder of this machine begins with: all of it if that is at
 // most maxPointer bytes. It fails for other trees: a commit's may have to fetch the file.
 func (c *Confined) Head(name string) ([]byte, error) {
-	folder, is := c.tree.(folder)
+	tree := c.tree
+	if wrapper, is := tree.(interface{ Unwrap() Tree }); is {
+		tree = wrapper.Unwrap()
+	}
+	folder, is := tree.(folder)
 	if !is {
 		return nil, errors.ErrUnsupported
 	}
