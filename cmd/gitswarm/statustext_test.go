@@ -189,13 +189,13 @@ func (d *drawing) lostTasks(now time.Time) {
 		if slot == 12 {
 			service = "db"
 		}
-		old := d.task(name, service, slot%11, "x", swarm.TaskLost)
-		old.Node, old.Excused, old.Desired = "w2", "node lost", swarm.DesiredRemove
+		old := d.task(name, service, (slot-1)%11+1, "x", swarm.TaskHealthy)
+		old.Node, old.Excused, old.Desired = "w2", "node lost", swarm.DesiredStop
 		id := old.ID
-		successor := d.task(name, service, slot%11, "x", swarm.TaskHealthy)
+		successor := d.task(name, service, old.Slot, "x", swarm.TaskHealthy)
 		successor.Replaces = id
 		if slot == 12 {
-			successor.Status = swarm.TaskStatus{State: swarm.TaskNew, Message: "waits for volume db@w2"}
+			successor.Node, successor.Status = "", swarm.TaskStatus{State: swarm.TaskNew, Message: "waits for volume db@w2"}
 		}
 	}
 }
