@@ -44,6 +44,7 @@ func adoptCommand(a *cli.App) *cobra.Command {
 	cmd := actCommand(a, "adopt", "adopt", "Use the files on a node as a volume, although they are not the expected ones",
 		"A service waits if its volume's directory was replaced or holds an outdated copy. Adopt accepts the files on a node as they\n"+
 			"are; anything written elsewhere since is not in them. A volume of that name that is missing or on a lost node is given up.")
+	cmd.Use += " --node NODE"
 	cmd.Flags().Lookup("node").Usage = "node with the files"
 	_ = cmd.MarkFlagRequired("node") // the flag exists
 	return cmd
