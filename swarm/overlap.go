@@ -35,8 +35,8 @@ func (s *Service) WritesAlone() (Mount, bool) {
 
 // WritesSameData reports whether two containers on one node would write the same volume or
 // data directory.
-func (s *TaskSpec) WritesSameData(other *TaskSpec) bool {
-	return slices.ContainsFunc(s.Mounts, func(a Mount) bool {
+func (t *TaskSpec) WritesSameData(other *TaskSpec) bool {
+	return slices.ContainsFunc(t.Mounts, func(a Mount) bool {
 		return writesData(a) && slices.ContainsFunc(other.Mounts, func(b Mount) bool {
 			return writesData(b) && a.Kind == b.Kind && a.Source == b.Source
 		})

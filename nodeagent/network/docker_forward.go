@@ -31,7 +31,7 @@ func (n *Network) watchDocker(ctx context.Context) {
 			failure = ""
 		} else if err.Error() != failure && ctx.Err() == nil {
 			failure = err.Error()
-			n.log.Warn("Docker's FORWARD policy may drop containers' packets", "err", err)
+			n.log.Warn("the FORWARD policy of Docker may drop containers' packets", "err", err)
 		}
 		if sleep.For(ctx, dockerCheckInterval) != nil {
 			return

@@ -274,7 +274,7 @@ func (n *Network) setRelays(ctx context.Context, relays map[swarm.NodeID]relayMo
 	}
 	n.relays = relays
 	if _, err := n.set(ctx, n.last); err != nil && ctx.Err() == nil {
-		n.log.Warn("WireGuard relays were not changed; the next check retries", "err", err)
+		n.log.Warn("relays through WireGuard were not changed; the next check retries", "err", err)
 	}
 }
 
