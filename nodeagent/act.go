@@ -278,7 +278,10 @@ func (w *worker) start(ctx context.Context) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.seen.Silent, w.seen.Awaits = opening.awaited(), ""
+	w.seen.Awaits = ""
+	if w.seen.Unheard == "" || len(opening.ports) == 0 { // else it is revived, and did not listen before either
+		w.seen.Silent, w.seen.Unheard = opening.awaited(), ""
+	}
 	w.seen.Started, w.seen.Again = time.Now(), false
 	if w.seen.Container == converge.Exited { // it was that quick
 		w.seen.Started = w.seen.Ended

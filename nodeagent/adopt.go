@@ -62,6 +62,9 @@ func (w *worker) revive() {
 	w.mu.Lock()
 	seen, again := w.seen.Revived(w.want)
 	if again {
+		if seen.Last.State == swarm.TaskHealthy && !seen.Last.Unready && w.spec != nil && w.spec.Health == nil {
+			seen.Unheard = seen.Last.Message // it became healthy without listening, so do not wait for that again
+		}
 		seen.Last = converge.Status(w.want, seen)
 		w.seen, w.known = seen, false
 	}

@@ -61,6 +61,9 @@ func TestAProgramWithoutAHealthCheckIsHealthyOnceItListens(t *testing.T) {
 		n.is(web, "starting, does not listen at port 1 yet")
 		time.Sleep(listenPatience)
 		n.is(web, "healthy, it did not listen at port 1 within 10s")
+		powerCycle(n)
+		time.Sleep(aloneAfter + time.Second)
+		n.is(web, "healthy, it did not listen at port 1 within 10s") // without waiting for it again
 		late, err := net.Listen("tcp4", ":1")
 		if err != nil {
 			t.Fatal(err)
