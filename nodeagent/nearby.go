@@ -4,10 +4,10 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/nodeagent/network/addresses"
 )
 
 const (
@@ -68,7 +68,7 @@ func moved(from string) bool {
 		return false
 	}
 	own, err := wire.OwnNetworks()
-	return err == nil && len(own) > 0 && !slices.ContainsFunc(own, func(network netip.Prefix) bool { return network.Addr() == address })
+	return err == nil && len(own) > 0 && addresses.OnlyOnOwnLinks(address)
 }
 
 // dialed notes the address by which this machine reaches a manager.

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
+	"strings"
 
 	"github.com/vishvananda/netlink"
 )
@@ -48,4 +50,17 @@ func List() ([]Local, error) {
 		}
 	}
 	return all, nil
+}
+
+// OnlyOnOwnLinks reports whether every link with the address is one that gitswarm created. A
+// node puts its advertised address there when no other link has it, as behind NAT.
+func OnlyOnOwnLinks(ip netip.Addr) bool {
+	all, err := List()
+	return err == nil && !slices.ContainsFunc(all, func(a Local) bool {
+		if a.IP != ip {
+			return false
+		}
+		link, err := netlink.LinkByName(a.Link)
+		return err != nil || !strings.HasPrefix(link.Attrs().Alias, "gitswarm ")
+	})
 }
