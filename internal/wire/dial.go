@@ -148,6 +148,10 @@ func (c *Client) ask(ctx context.Context, method string, request any) (grpc.Clie
 	return stream, nil
 }
 
+// ErrSessionOver is the response to a request of a session that has ended. It counts as Lost,
+// so that the agent repeats the request in its next session instead of failing a task.
+var ErrSessionOver = status.Error(codes.Unavailable, "the session is over: open another")
+
 // Lost reports whether a connection is at fault, in err or in one of the errors that
 // it holds: another connection, or a later try, may do better.
 func Lost(err error) bool {

@@ -357,7 +357,7 @@ func TestBlobsGoOnlyToTheNodesWhoseTasksNameThem(t *testing.T) {
 		t.Errorf("n2: %v", err)
 	}
 	for _, session := range []string{"", "made up"} {
-		if _, err := two.client.Blob(t.Context(), session, secret); err == nil || !strings.Contains(err.Error(), "session is over") {
+		if _, err := two.client.Blob(t.Context(), session, secret); !wire.Lost(err) || !strings.Contains(err.Error(), "session is over") {
 			t.Errorf("session %q: %v", session, err)
 		}
 	}

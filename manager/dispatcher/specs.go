@@ -2,7 +2,6 @@ package dispatcher
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -83,7 +82,7 @@ func (d *Dispatcher) read(ctx context.Context, digest swarm.Digest) specFacts {
 func (d *Dispatcher) Blob(ctx context.Context, request wire.BlobRequest) ([]byte, error) {
 	node, live := d.nodeOf(request.Session)
 	if !live {
-		return nil, errors.New("the session is over: open another")
+		return nil, wire.ErrSessionOver
 	}
 	if err := d.authorize(ctx, node); err != nil {
 		return nil, err
@@ -132,7 +131,7 @@ func (d *Dispatcher) names(ctx context.Context, node swarm.NodeID, digest swarm.
 func (d *Dispatcher) Registry(ctx context.Context, request wire.RegistryRequest) (swarm.RegistryAccess, error) {
 	node, live := d.nodeOf(request.Session)
 	if !live {
-		return swarm.RegistryAccess{}, errors.New("the session is over: open another")
+		return swarm.RegistryAccess{}, wire.ErrSessionOver
 	}
 	if err := d.authorize(ctx, node); err != nil {
 		return swarm.RegistryAccess{}, err
