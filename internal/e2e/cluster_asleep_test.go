@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	shortLife  = time.Minute      // of certificates, the shortest there is
-	wakingTime = 30 * time.Second // for a cluster to heal by itself
+	shortLife  = time.Minute // of certificates, the shortest there is
+	wakingTime = time.Minute // for a cluster to heal by itself
 	wokenPort  = 8087
 )
 
