@@ -203,6 +203,10 @@ func (r *recovery) followsTheNewAuthority() {
 	r.m1.Stop()
 	must(r.t, r.m1.StartDaemon(r.t.Context(), "--api-listen", "0.0.0.0:2380"))
 	r.until("there is a leader", func() bool { return r.Leader(r.t.Context()) != nil })
+	r.until("the old authority is dropped", func() bool { // until then, cluster inspect prints both pins
+		text, exit := r.m1.Run(r.t.Context(), "cluster", "inspect")
+		return exit == 0 && !strings.Contains(text, "(replaces ")
+	})
 	r.enter(r.m1, "gitswarm token user ana --role operator -q > token", 0, "")
 	r.types(r.m1, replaced, "gitswarm cluster inspect", 0)
 	r.enter(r.w1, "gitswarm context add prod --host https://"+r.m1.Address+":2380 --token-file token --ca-pin "+r.fills["sha256:5a0c…"], 0, "")
