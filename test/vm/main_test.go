@@ -1,0 +1,181 @@
+//go:build vm
+
+package vm
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/e2e/lab"
+)
+
+var (
+	before    = flag.String("before", "", "the `commit` that is installed first, and upgraded")
+	beforeDeb = flag.String("before-deb", "", "a `file` to install first, instead of building the deb of -before")
+	newDeb    = flag.String("deb", "", "a `file` to upgrade to, instead of building the deb of HEAD")
+	hold      = flag.Bool("hold", false, "keep the machines running after a failed step, to debug and retry it")
+)
+
+const root = "../.."
+
+func TestMain(m *testing.M) {
+	lab.WipeIfAsked()
+	os.Exit(m.Run())
+}
+
+// cluster is a manager and a worker, with a registry and a git server on their network.
+type cluster struct {
+	*lab.Cluster
+	n1, n2  *machine
+	repo    *lab.Repo
+	repoURL string
+	dir     string
+}
+
+// TestTheDebOnStockDebian follows one cluster through all steps, because booting is expensive.
+func TestTheDebOnStockDebian(t *testing.T) {
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	c := newCluster(ctx, t)
+	for _, step := range []struct {
+		name string
+		run  func(context.Context) error
+	}{
+		{"boot", c.boot},
+		{"install", c.install},
+		{"join", c.join},
+		{"deploy", c.deploy},
+		{"upgrade", c.upgrade},
+		{"restart the daemon", c.restartDaemon},
+		{"apparmor", c.apparmor},
+		{"oom kill", c.oomKill},
+		{"doctor", c.doctor},
+		{"traffic", c.traffic},
+		{"reboot", c.reboot},
+		{"power cut", c.powerCut},
+	} {
+		passed := t.Run(step.name, func(t *testing.T) {
+			err := step.run(ctx)
+			for err != nil && *hold && c.awaitRetry(ctx, t, err) {
+				err = step.run(ctx)
+			}
+			if err != nil {
+				t.Error(err)
+			}
+		})
+		if !passed && (!*hold || ctx.Err() != nil) {
+			c.logState(ctx, t)
+			return
+		}
+	}
+}
+
+func newCluster(ctx context.Context, t *testing.T) *cluster {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	build := exec.CommandContext(ctx, "./image.sh")
+	build.Stderr = os.Stderr
+	image, err := build.Output()
+	must(err)
+
+	l, err := lab.New(ctx, os.Stderr)
+	must(err)
+	t.Cleanup(func() { must(l.Close()) })
+	c := &cluster{dir: t.TempDir()}
+	c.Cluster, err = l.NewCluster(0)
+	must(err)
+	t.Cleanup(func() { must(c.Close()) })
+	for i, m := range []**machine{&c.n1, &c.n2} {
+		*m, err = newMachine(ctx, c.Cluster, strings.TrimSpace(string(image)), c.dir, i+1)
+		must(err)
+		must((*m).powerOn(ctx))
+		t.Cleanup((*m).cutPower)
+	}
+
+	must(c.PushStandIn(ctx, "shell:1", lab.StandIn{}))
+	must(c.PushSoftware(ctx, "postgres"))
+	c.repo, c.repoURL, err = c.NewRepo("stacks")
+	must(err)
+	for commit, deb := range map[string]*string{*before: beforeDeb, "HEAD": newDeb} {
+		if *deb == "" {
+			*deb, err = buildDeb(ctx, t.TempDir(), commit)
+			must(err)
+		}
+	}
+	return c
+}
+
+// buildDeb packages the programs of a commit, as `make packages` does.
+func buildDeb(ctx context.Context, dir, commit string) (string, error) {
+	const script = `commit=$(git rev-parse --verify "$1^{commit}")
+git clone --quiet --shared --no-checkout . "$0/tree"
+git -C "$0/tree" checkout --quiet --detach "$commit"
+scripts/packages "$0/dist" "$0/tree"
+mv "$0"/dist/*.deb "$0/gitswarm.deb"`
+	return filepath.Join(dir, "gitswarm.deb"), command(ctx, root, "sh", "-ec", script, dir, commit)
+}
+
+// awaitRetry waits for whoever debugs a failed step, and reports whether to retry it.
+func (c *cluster) awaitRetry(ctx context.Context, t *testing.T, failure error) bool {
+	t.Logf("%v\nTo log in: nsenter --target %d --net ssh -i %s/key root@%s (likewise for n2)\nTo go on: touch %s/retry, or %[5]s/skip",
+		failure, c.n1.qemu.Process.Pid, c.n1.dir, c.n1.address, c.dir)
+	for ; ctx.Err() == nil; time.Sleep(time.Second) {
+		for name, retry := range map[string]bool{"retry": true, "skip": false} {
+			if os.Remove(filepath.Join(c.dir, name)) == nil {
+				return retry
+			}
+		}
+	}
+	return false
+}
+
+// logState logs the end of each console, and of each daemon's log if its machine is reachable.
+func (c *cluster) logState(ctx context.Context, t *testing.T) {
+	for _, m := range []*machine{c.n1, c.n2} {
+		console, _ := os.ReadFile(filepath.Join(m.dir, "console.log")) // there is none if QEMU did not start
+		t.Logf("console of %s:\n%s", m.name, console[max(0, len(console)-4096):])
+		if m.client != nil {
+			text, err := m.output(ctx, "journalctl -u gitswarm -n 60 --no-pager -o cat; gitswarm ps -a || true")
+			t.Logf("daemon of %s: %v\n%s", m.name, err, text)
+		}
+	}
+}
+
+// onBoth runs f for both machines concurrently.
+func (c *cluster) onBoth(f func(*machine) error) error {
+	other := make(chan error, 1)
+	go func() { other <- f(c.n2) }()
+	return errors.Join(f(c.n1), <-other)
+}
+
+// release pushes the stack, with a value that replaces every container but the database's.
+func (c *cluster) release(ctx context.Context, number int) error {
+	compose, err := os.ReadFile("testdata/compose.yaml")
+	if err != nil {
+		return err
+	}
+	env := fmt.Sprintf("REGISTRY=%s\nRELEASE=%d\n# %s\n", c.Registry, number, time.Now())
+	if err := c.repo.Write(map[string]string{"shop/compose.yaml": string(compose), "shop/.env": env}); err != nil {
+		return err
+	}
+	commit, err := c.repo.Push(fmt.Sprint("release ", number))
+	if err != nil {
+		return err
+	}
+	return c.n1.expect(ctx, fmt.Sprintf(`gitswarm source ls | grep -q stacks || gitswarm source add --yes --repo %s
+gitswarm status shop --wait --timeout %s --revision %s`, c.repoURL, timeout, commit))
+}

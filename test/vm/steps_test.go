@@ -1,0 +1,280 @@
+//go:build vm
+
+package vm
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/e2e/lab"
+)
+
+// boot checks that the machines are what this test is about, and enables their firewall with
+// only SSH, the other node and the published ports allowed.
+func (c *cluster) boot(ctx context.Context) error {
+	return c.onBoth(func(m *machine) error {
+		return m.expect(ctx, fmt.Sprintf(`systemctl is-system-running --wait || true
+systemctl --quiet is-active docker apparmor systemd-udevd
+ufw allow 22,8081,8082/tcp; ufw allow from %s; ufw allow from %s; ufw --force enable
+cat /etc/os-release; stat -f -c %%T /sys/fs/cgroup; iptables -S FORWARD`, c.n1.address, c.n2.address),
+			"trixie", "cgroup2fs", "-P FORWARD DROP")
+	})
+}
+
+func (c *cluster) install(ctx context.Context) error {
+	var certificate []byte
+	err := c.Within(func() error {
+		conn, err := tls.Dial("tcp", c.Registry, &tls.Config{InsecureSkipVerify: true}) // to fetch its self-signed certificate
+		if err != nil {
+			return err
+		}
+		certificate = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: conn.ConnectionState().PeerCertificates[0].Raw})
+		return conn.Close()
+	})
+	if err != nil {
+		return err
+	}
+	return c.onBoth(func(m *machine) error {
+		runtime := map[*machine]string{c.n1: "crun", c.n2: "runc"}[m]
+		err := m.expect(ctx, fmt.Sprintf(`echo '%s' >/etc/ssl/certs/lab.pem
+mkdir -p /etc/gitswarm; echo 'runtime: %s' >/etc/gitswarm/gitswarm.yaml`, certificate, runtime))
+		if err == nil {
+			err = m.installDeb(ctx, *beforeDeb)
+		}
+		if err != nil {
+			return err
+		}
+		return eventually(ctx, "the daemon listens", func() error {
+			return m.expect(ctx, "test -S /run/gitswarm/gitswarm.sock; systemctl is-enabled gitswarm", "enabled")
+		})
+	})
+}
+
+func (c *cluster) join(ctx context.Context) error {
+	text, err := c.n1.output(ctx, "gitswarm node ls || gitswarm init --heartbeat 30s --advertise "+c.n1.address+"\ngitswarm token worker")
+	if err != nil {
+		return err
+	}
+	token := regexp.MustCompile(`GSTKN-\S+`).FindString(text)
+	if err := c.n2.expect(ctx, "gitswarm join --token "+token+" "+net.JoinHostPort(c.n1.address, "2377")); err != nil {
+		return err
+	}
+	return eventually(ctx, "both nodes are ready", func() error {
+		return c.n1.expect(ctx, `test "$(gitswarm node ls | grep -cw ready)" = 2`)
+	})
+}
+
+func (c *cluster) deploy(ctx context.Context) error { return c.release(ctx, 1) }
+
+// keepsContainers fails if a container was restarted or replaced while action ran.
+func (c *cluster) keepsContainers(ctx context.Context, action func() error) error {
+	// The oldest process of each container, with its start time.
+	const list = `for procs in /sys/fs/cgroup/gitswarm/*/*/cgroup.procs; do
+	for pid in $(cat $procs); do cut -d' ' -f22,1 /proc/$pid/stat 2>/dev/null || true; done | sort -nk2 -k1 | head -1
+done`
+	before := make(map[*machine]string)
+	for _, m := range []*machine{c.n1, c.n2} {
+		var err error
+		if before[m], err = m.output(ctx, list); err != nil || before[m] == "" {
+			return errors.Join(fmt.Errorf("found no containers on %s", m.name), err)
+		}
+	}
+	if err := action(); err != nil {
+		return err
+	}
+	if err := c.awaitHealthy(ctx); err != nil {
+		return err
+	}
+	return c.onBoth(func(m *machine) error {
+		now, err := m.output(ctx, list)
+		if err == nil && now != before[m] {
+			err = fmt.Errorf("the containers of %s changed from\n%s\nto\n%s", m.name, before[m], now)
+		}
+		return err
+	})
+}
+
+func (c *cluster) awaitHealthy(ctx context.Context) error {
+	return eventually(ctx, "the stack is healthy", func() error {
+		return c.n1.expect(ctx, "gitswarm status shop --wait --timeout 2m")
+	})
+}
+
+// upgrade follows the documented steps: the package on every node, then `gitswarm upgrade`.
+func (c *cluster) upgrade(ctx context.Context) error {
+	return c.keepsContainers(ctx, func() error {
+		if err := c.onBoth(func(m *machine) error { return m.installDeb(ctx, *newDeb) }); err != nil {
+			return err
+		}
+		if err := c.n1.expect(ctx, "gitswarm upgrade"); err != nil {
+			return err
+		}
+		return c.onBoth(func(m *machine) error {
+			return m.expect(ctx, "cmp /usr/bin/gitswarm /proc/$(systemctl show -P MainPID gitswarm)/exe")
+		})
+	})
+}
+
+func (c *cluster) restartDaemon(ctx context.Context) error {
+	return c.keepsContainers(ctx, func() error {
+		return c.onBoth(func(m *machine) error { return m.expect(ctx, "systemctl restart gitswarm") })
+	})
+}
+
+// apparmor replaces the containers. The new ones must be confined, and their health checks,
+// exec and signals must work, with crun and with runc, with and without no-new-privileges.
+func (c *cluster) apparmor(ctx context.Context) error {
+	if err := c.release(ctx, 2); err != nil {
+		return err
+	}
+	const script = `gitswarm exec shop/%s -- sh -ec '
+echo "first: $(grep -c gitswarm-default /proc/1/attr/current), exec: $(grep -c gitswarm-default /proc/self/attr/current)"
+cat /proc/1/attr/current
+kill -0 1
+sleep 100000 & kill $!; wait $! || echo "killed: $?"'`
+	var errs []error
+	for _, service := range []string{"web1", "web2", "back"} {
+		errs = append(errs, c.n1.expect(ctx, fmt.Sprintf(script, service), "first: 1, exec: 1", "killed: 143"))
+	}
+	return errors.Join(append(errs,
+		c.n1.expect(ctx, "gitswarm exec shop/back -- cat /proc/1/attr/current", "gitswarm-default (enforce)"),
+		c.onBoth(func(m *machine) error {
+			return m.expect(ctx, `if dmesg | grep 'apparmor="DENIED".*gitswarm-default'; then false; fi`)
+		}))...)
+}
+
+// oomKill has the kernel kill a process of a running container, under cgroup v2.
+func (c *cluster) oomKill(ctx context.Context) error {
+	if err := c.n1.expect(ctx, "gitswarm exec shop/deaf -- tail /dev/zero || echo exit $?", "exit 137"); err != nil {
+		return err
+	}
+	return eventually(ctx, "the kill is reported", func() error {
+		return c.n1.expect(ctx, "gitswarm ps shop; gitswarm events shop", "out of memory: 1 process killed", "ran out of memory")
+	})
+}
+
+func (c *cluster) doctor(ctx context.Context) error {
+	return c.onBoth(func(m *machine) error {
+		return m.expect(ctx, "ufw allow 80,443/tcp; gitswarm doctor")
+	})
+}
+
+// traffic requests each published port through both nodes, and a service by its name from the
+// other node, over kernel WireGuard.
+func (c *cluster) traffic(ctx context.Context) error {
+	client := &http.Client{Transport: c.Client().Transport, Timeout: timeout / 60}
+	return eventually(ctx, "every path works", func() error {
+		for _, m := range []*machine{c.n1, c.n2} {
+			for _, port := range []string{"8081", "8082"} {
+				if _, err := lab.Get(ctx, client, "http://"+net.JoinHostPort(m.address, port)); err != nil {
+					return err
+				}
+			}
+		}
+		return c.n1.expect(ctx, `test -d /sys/module/wireguard
+gitswarm exec shop/web1 -- sh -c 'printf "GET / HTTP/1.0\r\n\r\n" | /bin/busybox nc -w 60 web2 80'`, "200 OK")
+	})
+}
+
+// reboot restarts the manager with `systemctl reboot`.
+func (c *cluster) reboot(ctx context.Context) error {
+	tasks, err := c.n1.output(ctx, "gitswarm exec shop/back -- rm -f /log/stops; gitswarm ps --node n1 | grep -w healthy | cut -d' ' -f1")
+	if err != nil {
+		return err
+	}
+	console := filepath.Join(c.n1.dir, "console.log")
+	if err := os.Truncate(console, 0); err != nil {
+		return err
+	}
+	_, _ = c.n1.output(ctx, "systemctl reboot") // the connection may close first
+	c.n1.disconnect()
+	var shutdown []byte
+	err = eventually(ctx, "n1 has shut down", func() (err error) {
+		if shutdown, err = os.ReadFile(console); err == nil && !strings.Contains(string(shutdown), "reboot: Restarting system") {
+			err = errors.New("the kernel has not restarted")
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if waiting := regexp.MustCompile(`Waiting for process.*`).Find(shutdown); waiting != nil {
+		return fmt.Errorf("the shutdown hung: %s", waiting)
+	}
+	if err := errors.Join(c.awaitHealthy(ctx), c.traffic(ctx)); err != nil {
+		return err
+	}
+	// The same tasks run again: no restart policy was involved.
+	return eventually(ctx, "the tasks run again", func() error {
+		return c.n1.expect(ctx, "gitswarm exec shop/back -- cat /log/stops; gitswarm exec shop/front -- true; gitswarm ps | grep -w healthy",
+			append(strings.Fields(tasks), "front\nback\n")...)
+	})
+}
+
+// powerCut kills the worker while PostgreSQL commits rows there. Every row that the client
+// saw committed must exist afterwards.
+func (c *cluster) powerCut(ctx context.Context) error {
+	const (
+		psql    = "psql -h 127.0.0.1 -U postgres -Atq -v ON_ERROR_STOP=1"
+		inDB    = "gitswarm exec shop/db -- env PGPASSWORD=secret "
+		minRows = 200
+	)
+	err := eventually(ctx, "PostgreSQL accepts connections", func() error {
+		return c.n1.expect(ctx, inDB+psql+" -c 'drop table if exists rows; create table rows (n int primary key)'")
+	})
+	if err == nil {
+		err = c.n2.expect(ctx, "sync") // the image's initdb does not
+	}
+	if err != nil {
+		return err
+	}
+
+	writing, stop := context.WithCancel(ctx)
+	defer stop()
+	rows, stdout := io.Pipe()
+	go func() {
+		stdout.CloseWithError(c.n1.stream(writing,
+			inDB+`sh -c "seq 10000000 | sed 's/.*/insert into rows values (&) returning n;/' | `+psql+`"`, nil, stdout))
+	}()
+	acknowledged := 0
+	lines := bufio.NewScanner(rows)
+	for lines.Scan() {
+		if n, _ := strconv.Atoi(lines.Text()); n == acknowledged+1 {
+			if acknowledged = n; n == minRows {
+				c.n2.cutPower()
+				stop()
+			}
+		}
+	}
+	if acknowledged < minRows {
+		return errors.Join(fmt.Errorf("the client stopped after %d rows", acknowledged), lines.Err())
+	}
+
+	if err := c.n2.powerOn(ctx); err != nil {
+		return err
+	}
+	var count string
+	err = eventually(ctx, "PostgreSQL has recovered", func() (err error) {
+		count, err = c.n1.output(ctx, fmt.Sprintf("%s%s -c 'select count(*) from rows where n <= %d'", inDB, psql, acknowledged))
+		return err
+	})
+	if err == nil && count != strconv.Itoa(acknowledged) {
+		err = fmt.Errorf("%s of %d acknowledged rows exist", count, acknowledged)
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(c.awaitHealthy(ctx), c.traffic(ctx))
+}
