@@ -101,6 +101,12 @@ test-upgrade: setup ## three-node clusters of each release upgrade under load (n
 	dirs='$(abspath $(RELEASE_DIRS))'; [ -n "$$dirs" ] || for release in $(RELEASES); do dirs+=" $$(scripts/release-build $$release)" || exit; done; \
 	go test -tags upgrades -count=1 -v -timeout 60m ./internal/e2e/upgrades -releases "$$dirs"
 
+.PHONY: test-vm
+test-vm: UPGRADE_FROM ?= $(shell git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2>/dev/null || echo b703e10)
+test-vm: setup ## the deb on two emulated Debian 13 VMs: install, join, deploy, upgrade, reboot, power cut (needs root; slow, run it nightly; keeps Debian in the cache; UPGRADE_FROM=COMMIT)
+	@scripts/setup --vm
+	go test -tags vm -count=1 -v -timeout 4h ./test/vm -before '$(UPGRADE_FROM)'
+
 .PHONY: test-docker
 test-docker: setup ## the docker command line, in PATH's version and Debian's, Traefik 3 and 2, Prometheus and a container with Docker's socket read a cluster of five (needs root; keeps Traefik in the cache; under 5 minutes)
 	traefiks=$$(scripts/traefik) && DOCKER_CLIENTS="$$(scripts/docker-clients)" TRAEFIKS="$$traefiks" go test -tags docker -count=1 -v -timeout 20m ./internal/e2e/docker
