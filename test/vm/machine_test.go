@@ -27,7 +27,8 @@ const timeout = 30 * time.Minute
 
 // kernelArgs relax only systemd's limits for starting. Its limits for stopping are under test.
 const kernelArgs = "root=/dev/vda ro console=ttyS0 net.ifnames=0 mitigations=off loglevel=6 nosoftlockup no_timer_check " +
-	"systemd.default_timeout_start_sec=1800 systemd.service_watchdogs=0 systemd.mask=serial-getty@ttyS0.service"
+	"systemd.default_timeout_start_sec=1800 systemd.service_watchdogs=0 systemd.show_status=false " +
+	"systemd.mask=serial-getty@ttyS0.service"
 
 // machine is a VM that the test administers as root over SSH.
 type machine struct {
