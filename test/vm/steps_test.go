@@ -63,7 +63,7 @@ mkdir -p /etc/gitswarm; echo 'runtime: %s' >/etc/gitswarm/gitswarm.yaml`, certif
 }
 
 func (c *cluster) join(ctx context.Context) error {
-	text, err := c.n1.output(ctx, "gitswarm node ls || gitswarm init --heartbeat 30s --advertise "+c.n1.address+"\ngitswarm token worker")
+	text, err := c.n1.output(ctx, "gitswarm node ls || gitswarm init --heartbeat 10s --advertise "+c.n1.address+"\ngitswarm token worker")
 	if err != nil {
 		return err
 	}
