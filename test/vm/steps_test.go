@@ -165,9 +165,15 @@ func (c *cluster) oomKill(ctx context.Context) error {
 	})
 }
 
+// doctor must report that ufw blocks HTTP and HTTPS, and nothing about the firewall once its
+// advice has been followed. Warnings do not change its exit code.
 func (c *cluster) doctor(ctx context.Context) error {
+	const advice = "ufw allow 80/tcp && ufw allow 443/tcp"
 	return c.onBoth(func(m *machine) error {
-		return m.expect(ctx, "ufw allow 80,443/tcp; gitswarm doctor")
+		if err := m.expect(ctx, "gitswarm doctor", advice); err != nil {
+			return err
+		}
+		return m.expect(ctx, advice+"; gitswarm doctor", "no other program's rules drop")
 	})
 }
 
