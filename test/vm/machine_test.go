@@ -30,6 +30,10 @@ const kernelArgs = "root=/dev/vda ro console=ttyS0 net.ifnames=0 mitigations=off
 	"systemd.default_timeout_start_sec=1800 systemd.service_watchdogs=0 systemd.show_status=false " +
 	"systemd.mask=serial-getty@ttyS0.service"
 
+// cpuModel lacks CMPXCHG16B. Under QEMU 7.2 the guest's slab allocator can double-fault right
+// after that instruction, with bits of the operand in EFLAGS.
+const cpuModel = "qemu64,-cx16"
+
 // machine is a VM that the test administers as root over SSH.
 type machine struct {
 	name, address, mac string
@@ -84,7 +88,7 @@ func newMachine(ctx context.Context, network *lab.Cluster, image, dir string, nu
 // powerOn starts QEMU, which is killed when ctx ends.
 func (m *machine) powerOn(ctx context.Context) error {
 	m.qemu = exec.CommandContext(ctx, "nice", "-n", "5", "qemu-system-x86_64",
-		"-accel", "tcg", "-smp", "2", "-m", "2048", "-nodefaults", "-display", "none",
+		"-accel", "tcg", "-cpu", cpuModel, "-smp", "2", "-m", "2048", "-nodefaults", "-display", "none",
 		"-chardev", "file,id=console,path=console.log,append=on", "-serial", "chardev:console",
 		"-kernel", filepath.Join(m.image, "vmlinuz"), "-initrd", filepath.Join(m.image, "initrd.img"), "-append", kernelArgs,
 		"-drive", "file=disk.img,format=raw,if=virtio", "-device", "virtio-rng-pci",
