@@ -184,6 +184,7 @@ bpf: ## compile the programs that the kernel runs for containers' sockets (needs
 lint: ## golangci-lint with .golangci.yml
 	$(GOLANGCI) run ./...
 	$(GOLANGCI) run --build-tags client ./cmd/gitswarm
+	$(GOLANGCI) run --build-tags vm,upgrades ./test/vm ./internal/e2e/upgrades
 
 .PHONY: released
 released: ## with a release: add to api/ what this version offers
