@@ -77,6 +77,7 @@ func TestANetworkOfTheClusterReachesTheNodesOfWhoeverUsesIt(t *testing.T) {
 		return ids
 	}
 	within(t, "n1 has the network", func() bool { return slices.Equal(networks(users), []swarm.NetworkID{"proxy", "shop/default"}) })
+	within(t, "n2 has its assignment", func() bool { return len(networks(others)) > 0 })
 	if got := networks(others); !slices.Equal(got, []swarm.NetworkID{"shop/default"}) {
 		t.Errorf("n2, which has no task on it, has %v", got)
 	}
