@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -12,17 +11,16 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/gitswarm/gitswarm/internal/e2e/lab"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/nodeagent/router"
 )
 
 func TestPrometheusReadsWhatContainersDoWithTheNetwork(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	address, err := lab.FreeAddress()
 	if err != nil {
 		t.Fatal(err)
 	}
-	address := listener.Addr().String()
-	listener.Close()
 	d := &daemon{config: Config{MetricsListen: address, Log: slog.New(slog.DiscardHandler)}, changed: make(chan struct{})}
 	d.setUsage(func(context.Context) ([]network.Usage, error) {
 		return []network.Usage{{Service: "shop/web", Queries: 3, Networks: []network.Traffic{{Network: "shop/default", Connections: 7, Received: 1024}}}}, nil

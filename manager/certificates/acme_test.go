@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/e2e/acme"
+	"github.com/gitswarm/gitswarm/internal/e2e/lab"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -33,15 +34,14 @@ func (c *cluster) withPebble(blocked ...string) (real, trial *front, root *x509.
 	if err != nil {
 		c.Fatal(err)
 	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	address, err := lab.FreeAddress()
 	if err != nil {
 		c.Fatal(err)
 	}
-	listener.Close()
 	ctx, cancel := context.WithTimeout(c.Context(), time.Minute)
 	defer cancel()
 	pebble, err := acme.Start(ctx, acme.Config{
-		Program: program, Dir: c.TempDir(), Address: listener.Addr().String(), HTTPPort: c.port, Names: c.names.Address, Blocked: blocked,
+		Program: program, Dir: c.TempDir(), Address: address, HTTPPort: c.port, Names: c.names.Address, Blocked: blocked,
 	})
 	if err != nil {
 		c.Fatal(err)

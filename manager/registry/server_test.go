@@ -27,6 +27,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/gitswarm/gitswarm/internal/e2e/lab"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -137,12 +138,10 @@ func TestWorksWithARealRegistry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	host, err := lab.FreeAddress()
 	if err != nil {
 		t.Fatal(err)
 	}
-	host := listener.Addr().String()
-	listener.Close()
 	files := map[string]string{
 		"htpasswd": "ana:" + string(hashed) + "\n",
 		"config.yml": fmt.Sprintf("version: 0.1\nlog: {level: error}\nstorage: {filesystem: {rootdirectory: %s}}\nhttp: {addr: %s}\nauth: {htpasswd: {realm: test, path: %s}}\n",

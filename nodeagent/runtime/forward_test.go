@@ -8,18 +8,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/e2e/lab"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // TestSendsWhatAContainerWritesAndKeepsItToo begins with a receiver that is away, which
 // the container does not notice.
 func TestSendsWhatAContainerWritesAndKeepsItToo(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	address, err := lab.FreeAddress()
 	if err != nil {
 		t.Fatal(err)
 	}
-	address := listener.Addr().String()
-	listener.Close()
 
 	r := shared.open(t)
 	spec := shell(t, "echo hello; echo oops >&2")

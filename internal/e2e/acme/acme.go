@@ -21,9 +21,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/gitswarm/gitswarm/internal/e2e/lab"
 )
 
 // Build returns the path of Pebble, which it builds once.
@@ -47,13 +50,12 @@ const life = 90 * 24 * time.Hour // of certificates
 
 // Config says how an authority runs.
 type Config struct {
-	Program  string    // required: what Build returned
-	Dir      string    // required: for its files
-	Address  string    // required: the host:port of its directory
-	HTTPPort int       // required: where it looks for answers to its challenges
-	Names    string    // required: the host:port of the DNS server that it asks
-	Blocked  []string  // optional: host names that it takes no order for; it breaks down at orders for their parents
-	Log      io.Writer // optional
+	Program  string   // required: what Build returned
+	Dir      string   // required: for its files
+	Address  string   // required: the host:port of its directory
+	HTTPPort int      // required: where it looks for answers to its challenges
+	Names    string   // required: the host:port of the DNS server that it asks
+	Blocked  []string // optional: host names that it takes no order for; it breaks down at orders for their parents
 
 	// Within runs what opens sockets and starts programs, so that these are in another
 	// network. Optional.
@@ -66,13 +68,15 @@ type Authority struct {
 	Roots     []byte // PEM: what its directory is recognised by
 
 	command    *exec.Cmd
+	exited     chan struct{}
+	output     bytes.Buffer // complete once exited is closed
 	management string
 	within     func(func() error) error
 }
 
 // Start runs an authority until Close.
 func Start(ctx context.Context, c Config) (*Authority, error) {
-	a := &Authority{Directory: "https://" + c.Address + "/dir", within: c.Within}
+	a := &Authority{Directory: "https://" + c.Address + "/dir", within: c.Within, exited: make(chan struct{})}
 	if a.within == nil {
 		a.within = func(what func() error) error { return what() }
 	}
@@ -82,8 +86,9 @@ func Start(ctx context.Context, c Config) (*Authority, error) {
 	}
 	a.Roots = certificate
 	host, _, _ := net.SplitHostPort(c.Address)
-	err = a.within(func() (err error) {
-		a.management, err = freeAddress(host)
+	err = a.within(func() error {
+		port, err := lab.FreePort()
+		a.management = net.JoinHostPort(host, strconv.Itoa(port))
 		return err
 	})
 	if err != nil {
@@ -100,13 +105,18 @@ func Start(ctx context.Context, c Config) (*Authority, error) {
 	}
 	a.command = exec.Command(c.Program, "-config", configFile, "-dnsserver", c.Names)
 	a.command.Env = append(os.Environ(), "PEBBLE_VA_NOSLEEP=1")
-	a.command.Stdout, a.command.Stderr = c.Log, c.Log
+	a.command.Stdout, a.command.Stderr = &a.output, &a.output
 	a.command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // Ctrl-C is for whoever started it
 	if err := a.within(a.command.Start); err != nil {
 		return nil, fmt.Errorf("start Pebble: %w", err)
 	}
+	go func() {
+		_ = a.command.Wait() // get reports an early exit
+		close(a.exited)
+	}()
 	if _, err := a.get(ctx, a.Directory); err != nil {
-		return nil, errors.Join(fmt.Errorf("start Pebble: %w", err), a.Close())
+		_ = a.Close() // it may have exited
+		return nil, fmt.Errorf("start Pebble: %w\n%s", err, &a.output)
 	}
 	return a, nil
 }
@@ -135,6 +145,8 @@ func (a *Authority) get(ctx context.Context, url string) ([]byte, error) {
 		select {
 		case <-ctx.Done():
 			return nil, errors.Join(err, ctx.Err())
+		case <-a.exited:
+			return nil, errors.Join(err, errors.New(a.command.ProcessState.String()))
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
@@ -151,16 +163,8 @@ func (a *Authority) dial(ctx context.Context, network, address string) (conn net
 // Close ends the authority.
 func (a *Authority) Close() error {
 	err := a.command.Process.Kill()
-	_ = a.command.Wait() // it was killed
+	<-a.exited
 	return err
-}
-
-func freeAddress(host string) (string, error) {
-	listener, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
-	if err != nil {
-		return "", err
-	}
-	return listener.Addr().String(), listener.Close()
 }
 
 // certificateFor makes a certificate for an address that is its own authority.
