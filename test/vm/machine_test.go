@@ -26,7 +26,9 @@ import (
 const timeout = 30 * time.Minute
 
 // kernelArgs relax only systemd's limits for starting. Its limits for stopping are under test.
-const kernelArgs = "root=/dev/vda ro console=ttyS0 net.ifnames=0 mitigations=off loglevel=6 nosoftlockup no_timer_check " +
+// Without norandmaps, QEMU translates the shared libraries again for every process.
+const kernelArgs = "root=/dev/vda ro console=ttyS0 net.ifnames=0 loglevel=6 nosoftlockup no_timer_check " +
+	"mitigations=off norandmaps init_on_alloc=0 " +
 	"systemd.default_timeout_start_sec=1800 systemd.service_watchdogs=0 systemd.show_status=false " +
 	"systemd.mask=serial-getty@ttyS0.service"
 
@@ -88,7 +90,7 @@ func newMachine(ctx context.Context, network *lab.Cluster, image, dir string, nu
 // powerOn starts QEMU, which is killed when ctx ends.
 func (m *machine) powerOn(ctx context.Context) error {
 	m.qemu = exec.CommandContext(ctx, "nice", "-n", "5", "qemu-system-x86_64",
-		"-accel", "tcg", "-cpu", cpuModel, "-smp", "2", "-m", "2048", "-nodefaults", "-display", "none",
+		"-accel", "tcg", "-cpu", cpuModel, "-smp", "1", "-m", "2048", "-nodefaults", "-display", "none",
 		"-chardev", "file,id=console,path=console.log,append=on", "-serial", "chardev:console",
 		"-kernel", filepath.Join(m.image, "vmlinuz"), "-initrd", filepath.Join(m.image, "initrd.img"), "-append", kernelArgs,
 		"-drive", "file=disk.img,format=raw,if=virtio", "-device", "virtio-rng-pci",
@@ -128,6 +130,7 @@ func (m *machine) connect(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		defer context.AfterFunc(ctx, func() { conn.Close() })()
 		session, channels, requests, err := ssh.NewClientConn(conn, address, config)
 		if err == nil {
 			m.client = ssh.NewClient(session, channels, requests)
@@ -151,7 +154,8 @@ func (m *machine) stream(ctx context.Context, script string, stdin io.Reader, st
 	defer session.Close()
 	ctx, cancel := context.WithTimeout(ctx, 2*timeout)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { session.Close() })()
+	client := m.client // closing only the session would wait for the machine to respond
+	defer context.AfterFunc(ctx, func() { client.Close() })()
 	var stderr bytes.Buffer
 	session.Stdin, session.Stdout, session.Stderr = stdin, stdout, &stderr
 	if err := session.Run("set -e; export DEBIAN_FRONTEND=noninteractive\n" + script); err != nil {
