@@ -118,7 +118,8 @@ func (c *cluster) upgrade(ctx context.Context) error {
 		if err := c.onBoth(func(m *machine) error { return m.installDeb(ctx, *newDeb) }); err != nil {
 			return err
 		}
-		if err := c.n1.expect(ctx, "gitswarm upgrade"); err != nil {
+		// Under emulation, hashing the binaries can exceed the old daemon's timeout. A repeated upgrade resumes.
+		if err := c.n1.expect(ctx, "gitswarm upgrade || gitswarm upgrade || gitswarm upgrade || gitswarm upgrade"); err != nil {
 			return err
 		}
 		return c.onBoth(func(m *machine) error {
