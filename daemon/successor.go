@@ -75,7 +75,7 @@ func (s *successor) examine(ctx context.Context, request swarm.UpgradeRequest) (
 		return path, answer, err
 	}
 	answer.Own = s.own
-	if answer.Digest, err = digestOf(path); err != nil {
+	if answer.Digest, err = s.digestOf(path); err != nil {
 		return path, answer, err
 	}
 	if request.Digest != "" && request.Digest != answer.Digest {
@@ -94,6 +94,17 @@ func (s *successor) examine(ctx context.Context, request swarm.UpgradeRequest) (
 	}
 	answer.Version, answer.Level = label(next), next.Level
 	return path, answer, follows(next)
+}
+
+// digestOf hashes the running binary only once, since the kernel keeps it from being written to.
+// Managers poll for it, and slow machines need seconds for it.
+func (s *successor) digestOf(path string) (swarm.Digest, error) {
+	file, fileErr := os.Stat(path)
+	running, runningErr := os.Stat(runningBuild)
+	if fileErr == nil && runningErr == nil && os.SameFile(file, running) {
+		return s.running()
+	}
+	return digestOf(path)
 }
 
 // label is a build in few words.

@@ -104,6 +104,15 @@ func TestTheBuildThatRunsIsNotInstalledAgain(t *testing.T) {
 	}
 }
 
+func TestTheRunningBinaryIsNotHashedAgain(t *testing.T) {
+	s, _ := newTestSuccessor(t)
+	self, err := os.Executable()
+	must(t, err)
+	if digest, err := s.digestOf(self); err != nil || digest != "sha256:running" {
+		t.Errorf("got %s, %v, want the cached digest", digest, err)
+	}
+}
+
 func TestRefusesABuildThatIsNotFitToRun(t *testing.T) {
 	s, dir := newTestSuccessor(t)
 	next := filepath.Join(dir, "next")

@@ -151,7 +151,11 @@ func (u *upgrade) survey(ctx context.Context, nodes []swarm.Node) ([]upgradable,
 func (u *upgrade) ask(ctx context.Context, node swarm.Node, install bool) (swarm.UpgradeAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWait)
 	defer cancel()
-	return u.Agents.Upgrade(ctx, node.ID, swarm.UpgradeRequest{Binary: u.Binary, Digest: swarm.Digest(u.Digest), Install: install})
+	response, err := u.Agents.Upgrade(ctx, node.ID, swarm.UpgradeRequest{Binary: u.Binary, Digest: swarm.Digest(u.Digest), Install: install})
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("it did not respond within %s: check its load, and run gitswarm upgrade again", answerWait)
+	}
+	return response, err
 }
 
 // reach asks until the node answers, and at least twice: the answer may be lost

@@ -28,6 +28,7 @@ type fleet struct {
 type fleetNode struct {
 	running, there swarm.UpgradeAnswer
 	refuses        string
+	hangs          bool
 	late           time.Time // when it is reached first
 	broken         bool      // what is there does not come up
 	back           time.Time
@@ -74,11 +75,14 @@ func (f *fleet) node(id swarm.NodeID) *swarm.Node {
 	return &f.cluster.Nodes[slices.IndexFunc(f.cluster.Nodes, func(n swarm.Node) bool { return n.ID == id })]
 }
 
-func (f *fleet) Upgrade(_ context.Context, id swarm.NodeID, request swarm.UpgradeRequest) (swarm.UpgradeAnswer, error) {
+func (f *fleet) Upgrade(ctx context.Context, id swarm.NodeID, request swarm.UpgradeRequest) (swarm.UpgradeAnswer, error) {
 	n := f.builds[id]
 	switch {
 	case time.Now().Before(n.back), time.Now().Before(n.late):
 		return swarm.UpgradeAnswer{}, errors.New("it is not connected to any manager")
+	case n.hangs:
+		<-ctx.Done()
+		return swarm.UpgradeAnswer{}, errors.New("rpc error: code = Canceled")
 	case n.refuses != "":
 		return swarm.UpgradeAnswer{Refused: n.refuses}, nil
 	}
@@ -166,6 +170,14 @@ func TestAnUpgradeTakesWorkersThenManagersAndTheLeaderLastOneAtATime(t *testing.
 		if f.cluster.Leader != "b" || !slices.Contains(f.said, "a hands over to another manager, which goes on") {
 			t.Errorf("%s leads in the end, want b, that a handed over to:\n%s", f.cluster.Leader, strings.Join(f.said, "\n"))
 		}
+	})
+}
+
+func TestATimeoutIsReportedAsOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, "x")
+		f.builds["x"].hangs = true
+		f.refused(api.Upgrading{}, "x: it did not respond within 30s")
 	})
 }
 

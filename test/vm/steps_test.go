@@ -119,7 +119,7 @@ func (c *cluster) upgrade(ctx context.Context) error {
 			return err
 		}
 		// Under emulation, hashing the binaries can exceed the old daemon's timeout. A repeated upgrade resumes.
-		if err := c.n1.expect(ctx, "gitswarm upgrade || gitswarm upgrade || gitswarm upgrade || gitswarm upgrade"); err != nil {
+		if err := eventually(ctx, "the upgrade succeeds", func() error { return c.n1.expect(ctx, "gitswarm upgrade") }); err != nil {
 			return err
 		}
 		return c.onBoth(func(m *machine) error {
