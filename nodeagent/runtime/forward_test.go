@@ -38,7 +38,8 @@ func TestSendsWhatAContainerWritesAndKeepsItToo(t *testing.T) {
 		t.Error(err)
 	}
 
-	if listener, err = net.Listen("tcp", address); err != nil {
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
 		t.Fatal(err)
 	}
 	defer listener.Close()
