@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/containerd/containerd/v2/client"
+	"github.com/containerd/containerd/v2/core/diff"
 	"github.com/containerd/containerd/v2/core/images"
 	"github.com/containerd/containerd/v2/core/remotes"
 	"github.com/containerd/errdefs"
@@ -132,6 +133,8 @@ func (s *imageStore) fetch(ctx context.Context, access func(context.Context) swa
 	_, err = s.client.Pull(ctx, name,
 		client.WithResolver(resolver),
 		client.WithPullUnpack,
+		// containerd syncs its record of a layer but not the layer's files, and never unpacks it again.
+		client.WithUnpackOpts([]client.UnpackOpt{client.WithUnpackApplyOpts(diff.WithSyncFs(true))}),
 		client.WithImageHandlerWrapper(s.makeSpace),
 		client.WithPullSnapshotter(snapshotter),
 		client.WithPullLabel(usedLabel, time.Now().UTC().Format(time.RFC3339)),

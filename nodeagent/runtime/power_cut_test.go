@@ -1,0 +1,41 @@
+package runtime
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"golang.org/x/sys/unix"
+)
+
+// dirtyPages counts the pages of a file that a power cut would lose.
+func dirtyPages(t *testing.T, name string) uint64 {
+	t.Helper()
+	file, err := os.Open(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	var stat unix.Cachestat_t
+	if err := unix.Cachestat(uint(file.Fd()), &unix.CachestatRange{}, &stat, 0); err != nil {
+		t.Skip("cachestat(2) needs Linux 6.5: ", err)
+	}
+	return stat.Dirty + stat.Writeback
+}
+
+func TestAPulledImageIsOnTheDisk(t *testing.T) {
+	r := shared.open(t)
+	name := "file-" + chance()
+	image, digest := push(t, "durable:v1", v1.Config{}, entry{path: name, mode: 0o644, data: "content"})
+	if err := r.Pull(t.Context(), image, digest, nil); err != nil {
+		t.Fatal(err)
+	}
+	unpacked, _ := filepath.Glob(filepath.Join(shared.dir, "containerd", "*.overlayfs", "snapshots", "*", "fs", name))
+	if len(unpacked) != 1 {
+		t.Fatalf("the layer was unpacked to %q", unpacked)
+	}
+	if dirty := dirtyPages(t, unpacked[0]); dirty > 0 {
+		t.Errorf("%d pages of %s are only in memory, although the image is recorded as complete", dirty, unpacked[0])
+	}
+}
