@@ -255,6 +255,9 @@ func (w *worker) create(ctx context.Context) error {
 }
 
 func (w *worker) start(ctx context.Context) error {
+	if err := w.awaitDependencies(ctx); err != nil {
+		return err
+	}
 	if err := w.awaitVolumes(ctx); err != nil {
 		return err
 	}

@@ -48,6 +48,8 @@ type AssignedTask struct {
 	// Depth is the length of the longest depends_on chain that starts at its service. When a
 	// node shuts down, the deepest tasks of a stack stop first.
 	Depth int `cbor:"190,keyasint,omitempty"`
+	// DependsOn is that of its service. Managers order first starts; the node orders those after a reboot.
+	DependsOn []Dependency `cbor:"191,keyasint,omitempty"`
 }
 
 // AssignedNetwork is a network that a node must have.

@@ -145,7 +145,7 @@ func withoutLevel15(part swarm.Assignment) swarm.Assignment {
 	part.Tasks = slices.Clone(part.Tasks) // other sessions share them
 	for i := range part.Tasks {
 		part.Tasks[i].Exclusive = false
-		part.Tasks[i].Depth = 0
+		part.Tasks[i].Depth, part.Tasks[i].DependsOn = 0, nil
 	}
 	part.Services = slices.Clone(part.Services)
 	for i := range part.Services {

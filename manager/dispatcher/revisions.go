@@ -16,9 +16,10 @@ type revisionCache struct {
 }
 
 type serviceSummary struct {
-	name     string
-	manifest swarm.Digest
-	depth    int // see swarm.AssignedTask.Depth
+	name      string
+	manifest  swarm.Digest
+	depth     int // see swarm.AssignedTask.Depth
+	dependsOn []swarm.Dependency
 }
 
 // load returns the services of a rendered stack, or none for the empty digest.
@@ -39,7 +40,7 @@ func (c *revisionCache) load(ctx context.Context, blobs Blobs, content swarm.Dig
 	}
 	depths := make(map[string]int)
 	for _, service := range stack.Services {
-		services = append(services, serviceSummary{service.Name, service.Task.Manifest, depthOf(&stack, service.Name, depths)})
+		services = append(services, serviceSummary{service.Name, service.Task.Manifest, depthOf(&stack, service.Name, depths), service.DependsOn})
 	}
 
 	c.mu.Lock()
@@ -64,8 +65,8 @@ func depthOf(stack *swarm.Stack, name string, depths map[string]int) int {
 	return depths[name]
 }
 
-// withDepths sets the Depth of a stack's tasks from its accepted revision. Without it, tasks
-// still run, and stop concurrently at shutdown.
+// withDepths sets Depth and DependsOn of a stack's tasks from its accepted revision. Without it,
+// tasks still run, and stop and start concurrently when their node reboots.
 func (d *Dispatcher) withDepths(ctx context.Context, view cluster, stack swarm.StackName, parts stackParts) stackParts {
 	if len(parts.tasks) == 0 {
 		return parts
@@ -75,13 +76,14 @@ func (d *Dispatcher) withDepths(ctx context.Context, view cluster, stack swarm.S
 	if err != nil && ctx.Err() == nil {
 		d.log.Warn("stop order is unknown", "stack", stack, "err", err)
 	}
-	depths := make(map[string]int, len(services))
+	byName := make(map[string]serviceSummary, len(services))
 	for _, service := range services {
-		depths[service.name] = service.depth
+		byName[service.name] = service
 	}
 	for _, tasks := range parts.tasks {
 		for i := range tasks {
-			tasks[i].Depth = depths[tasks[i].Service.Name()]
+			service := byName[tasks[i].Service.Name()]
+			tasks[i].Depth, tasks[i].DependsOn = service.depth, service.dependsOn
 		}
 	}
 	return parts

@@ -37,7 +37,7 @@ func TestAgentsThatKnowItGetTheDependencyDepthOfTheirTasks(t *testing.T) {
 	for agent, want := range map[*puppet]int{m.joinAs("n1", swarm.Level): 2, m.joinAs("n2", 14): 0} {
 		within(t, "the task arrives with its depth", func() bool {
 			tasks := agent.now().Assignment.Tasks
-			return len(tasks) == 1 && tasks[0].Depth == want
+			return len(tasks) == 1 && tasks[0].Depth == want && len(tasks[0].DependsOn) == want
 		})
 	}
 }
