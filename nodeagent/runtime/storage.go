@@ -98,6 +98,9 @@ func imageVolumes(b *blueprint) []swarm.Mount {
 // bindSource is a path of the node, which must be there unless the spec asks
 // for it to be made.
 func bindSource(m swarm.Mount) (string, error) {
+	if dir := missingMount(m.Source); dir != "" {
+		return "", environmentError("bind %s to %s: the file system at %s is not mounted; run `mount %[3]s` on the node, or mark it noauto in %s", m.Source, m.Target, dir, fstab)
+	}
 	_, err := os.Stat(m.Source)
 	if errors.Is(err, os.ErrNotExist) && m.CreateHost {
 		err = os.MkdirAll(m.Source, 0o755)
