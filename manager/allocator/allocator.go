@@ -29,7 +29,8 @@ type Pool struct {
 	Avoid []netip.Prefix // addresses of the nodes, which no network may shadow
 
 	// Routes are what the nodes reach: see swarm.NodeDescription.HostRoutes. No subnet contains a
-	// single address of them. Only a subnet or pool that an operator chose may overlap a wider one.
+	// single address of them. A subnet overlaps a wider one only if an operator chose it or
+	// its pool, or if nothing else is free.
 	Routes []netip.Prefix
 
 	Private netip.Prefix // where IPv6 subnets come from, see the function
@@ -166,8 +167,12 @@ func subnetFor(id swarm.NetworkID, want string, have []swarm.AllocatedNetwork, p
 		return asked, nil
 	}
 
-	for _, also := range [][]netip.Prefix{pool.surroundings(), nil} { // near the nodes only if nothing else is free
-		avoid := slices.Concat(taken, pool.routed, also)
+	// If nothing else is free, a subnet may be near the nodes, and at last inside of a summary
+	// route: VPNs route all of RFC 1918, of which they use little.
+	specific := slices.DeleteFunc(slices.Clone(pool.routed), func(p netip.Prefix) bool { return p.Bits() < cloudBits })
+	near := pool.surroundings()
+	for _, also := range [][]netip.Prefix{slices.Concat(pool.routed, near), pool.routed, slices.Concat(specific, near)} {
+		avoid := slices.Concat(taken, also)
 		slices.SortFunc(avoid, func(a, b netip.Prefix) int { return a.Masked().Addr().Compare(b.Masked().Addr()) })
 		for _, base := range bases {
 			same := slices.DeleteFunc(slices.Clone(avoid), func(p netip.Prefix) bool { return p.Addr().Is4() != base.Addr().Is4() })

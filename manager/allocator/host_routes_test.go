@@ -20,6 +20,7 @@ func TestSubnetsAreAllocatedAroundTheRoutesOfNodes(t *testing.T) {
 		{name: "a VPC behind the default route", routes: "10.0.7.0/24 10.0.7.1/32", want: "10.1.0.0/24"},
 		{name: "only the resolver tells of it", routes: "192.168.1.0/24 10.0.0.2/32", want: "10.1.0.0/24"},
 		{name: "all of 10/8 is routed", routes: "10.0.0.0/8 172.16.0.0/24", want: "172.17.0.0/24"},
+		{name: "a VPN routes all private ranges", routes: "10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 10.0.7.0/24 10.1.0.0/16 10.2.0.2/32", want: "10.3.0.0/24"},
 		{name: "a pool next to the nodes", bases: "10.0.0.0/20", routes: "10.0.0.0/24 10.0.1.2/32", want: "10.0.2.0/24"},
 		{name: "a pool inside of a route", bases: "10.200.0.0/16", routes: "10.0.0.0/8 10.200.0.1/32", want: "10.200.1.0/24"},
 		{name: "a subnet inside of a route", routes: "10.0.0.0/8", ask: "10.5.0.0/24", want: "10.5.0.0/24"},
