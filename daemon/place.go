@@ -245,9 +245,7 @@ func hasUplink4(a addresses.Local) bool {
 // sourceToward is the source address of packets to host:port, by the first of the networks that has a route there.
 func sourceToward(address string, networks ...string) (netip.Addr, bool) {
 	for _, network := range networks {
-		if conn, err := net.Dial(network, address); err == nil { // sends nothing
-			from := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
-			conn.Close()
+		if from, ok := addresses.Source(network, address); ok {
 			return from, true
 		}
 	}

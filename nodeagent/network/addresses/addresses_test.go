@@ -2,6 +2,8 @@ package addresses
 
 import (
 	"context"
+	"errors"
+	"net"
 	"net/netip"
 	"os"
 	"slices"
@@ -86,6 +88,50 @@ func TestAddressesAreListedWithTheirLinks(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestAStableAddressIsPreferredToATemporaryOne(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root may make namespaces")
+	}
+	_, path := emptyNamespace(t)
+	stable := netip.MustParseAddr("2001:db8::7")
+	var all []Local
+	var source netip.Addr
+	check(t, namespace.Enter(path, func() error {
+		for key, value := range map[string]string{"use_tempaddr": "2", "accept_dad": "0"} {
+			if err := os.WriteFile("/proc/sys/net/ipv6/conf/default/"+key, []byte(value), 0); err != nil {
+				return err
+			}
+		}
+		link := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0", Flags: net.FlagUp}}
+		if err := netlink.LinkAdd(link); err != nil {
+			return err
+		}
+		err := netlink.AddrAdd(link, &netlink.Addr{
+			IPNet: &net.IPNet{IP: stable.AsSlice(), Mask: net.CIDRMask(64, 128)},
+			Flags: unix.IFA_F_MANAGETEMPADDR | unix.IFA_F_NODAD, ValidLft: 7200, PreferedLft: 3600,
+		})
+		// The temporary address is tentative for a moment.
+		for end := time.Now().Add(time.Minute); err == nil; time.Sleep(10 * time.Millisecond) {
+			if routes, _ := netlink.RouteGet(net.ParseIP("2001:db8::1")); len(routes) > 0 && routes[0].Src != nil && !routes[0].Src.Equal(stable.AsSlice()) {
+				break
+			}
+			if time.Now().After(end) {
+				return errors.New("the kernel uses no temporary address")
+			}
+		}
+		if err != nil {
+			return err
+		}
+		source, _ = Source("udp", "[2001:db8::1]:9")
+		all, err = List()
+		return err
+	}))
+	all = slices.DeleteFunc(all, func(a Local) bool { return !a.IP.IsGlobalUnicast() })
+	if source != stable || len(all) != 2 || all[0].IP != stable {
+		t.Errorf("the source is %s and the addresses are %v, want %s first", source, all, stable)
 	}
 }
 
