@@ -161,7 +161,7 @@ func (s *Signers) checkSSH(text string, signed []byte, now time.Time) error {
 			refused = cmp.Or(refused, err)
 			continue
 		}
-		if err := sshsig.Verify(bytes.NewReader(signed), signature, key, signature.HashAlgorithm, namespace); err != nil {
+		if err := sshsig.Verify(bytes.NewReader(signed), signature, withoutTouch(key), signature.HashAlgorithm, namespace); err != nil {
 			return fmt.Errorf("its signature by %s does not fit: %w", p.principals, err)
 		}
 		return nil
