@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -35,6 +36,7 @@ type Credential struct{ Username, Password string }
 type File struct {
 	auths   map[string]Credential // by swarm.RegistryHost
 	helpers map[string]string     // likewise
+	scoped  map[string]Credential // by swarm.RegistryHost and path, as in Podman's auth.json
 	store   string                // helper for all other registries
 
 	results sync.Map // swarm.RegistryHost → helperResult
@@ -85,7 +87,7 @@ func parse(data []byte) (*File, error) {
 		return nil, errors.New(`it is not a docker config.json: write {"auths": {"REGISTRY": {"auth": "base64 of USER:PASSWORD"}}}`)
 	}
 
-	file := &File{auths: map[string]Credential{}, helpers: map[string]string{}, store: config.CredsStore}
+	file := &File{auths: map[string]Credential{}, scoped: map[string]Credential{}, helpers: map[string]string{}, store: config.CredsStore}
 	for _, registry := range slices.Sorted(maps.Keys(config.CredHelpers)) {
 		file.helpers[swarm.RegistryHost(registry)] = config.CredHelpers[registry]
 	}
@@ -103,24 +105,48 @@ func parse(data []byte) (*File, error) {
 			}
 			found = Credential{user, password}
 		}
-		file.auths[host] = cmp.Or(file.auths[host], found)
+		if name := scopeOf(registry); name != host && !strings.Contains(registry, "://") { // the path of a URL is that of the API
+			file.scoped[name] = found
+		} else {
+			file.auths[host] = cmp.Or(file.auths[host], found)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(file.scoped)) { // Docker ignores paths, so one may stand for its registry
+		host := swarm.RegistryHost(name)
+		file.auths[host] = cmp.Or(file.auths[host], file.scoped[name])
 	}
 	return file, nil
 }
 
-// Lookup returns the credential for a registry: that of its helper, or else its entry in auths.
-// If the helper fails, it returns the error together with that entry.
-func (f *File) Lookup(ctx context.Context, registry string) (Credential, error) {
+// scopeOf normalizes HOST[/PATH].
+func scopeOf(name string) string {
+	_, rest, _ := strings.Cut(name, "/")
+	return path.Join(swarm.RegistryHost(name), rest)
+}
+
+// entry returns the entry of auths with the longest path that contains a repository.
+func (f *File) entry(repository string) Credential {
+	for name := scopeOf(repository); strings.LastIndex(name, "/") > 0; name = path.Dir(name) {
+		if found := f.scoped[name]; found != (Credential{}) {
+			return found
+		}
+	}
+	return f.auths[swarm.RegistryHost(repository)]
+}
+
+// Lookup returns the credential for a repository, HOST[/PATH]: that of its registry's helper, or
+// else its entry in auths. If the helper fails, it returns the error together with that entry.
+func (f *File) Lookup(ctx context.Context, repository string) (Credential, error) {
 	if f == nil {
 		return Credential{}, nil
 	}
-	host := swarm.RegistryHost(registry)
+	host := swarm.RegistryHost(repository)
 	helper, named := f.helpers[host]
 	if !named {
 		helper = f.store
 	}
 	if helper == "" {
-		return f.auths[host], nil
+		return f.entry(repository), nil
 	}
 	result := f.result(host)
 	if time.Since(result.at) > helperTTL {
@@ -129,7 +155,7 @@ func (f *File) Lookup(ctx context.Context, registry string) (Credential, error) 
 			f.results.Store(host, result)
 		}
 	}
-	return cmp.Or(result.credential, f.auths[host]), result.err
+	return cmp.Or(result.credential, f.entry(repository)), result.err
 }
 
 // HelperFailure returns the error of the last run of a registry's helper, if it left the

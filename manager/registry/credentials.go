@@ -71,17 +71,17 @@ func (c *credentials) reload() {
 	c.config = config
 }
 
-// find returns the credential of a registry; it is empty if there is none.
-func (c *credentials) find(ctx context.Context, registry string) dockerconfig.Credential {
+// find returns the credential of a repository; it is empty if there is none.
+func (c *credentials) find(ctx context.Context, repository string) dockerconfig.Credential {
 	if c.changed() {
 		c.reload()
 	}
 	c.mu.Lock()
 	config := c.config
 	c.mu.Unlock()
-	found, err := config.Lookup(ctx, registry)
+	found, err := config.Lookup(ctx, repository)
 	if err != nil { // the image may be public
-		c.log.Warn("credential helper failed", "registry", registry, "err", err)
+		c.log.Warn("credential helper failed", "repository", repository, "err", err)
 	}
 	return found
 }

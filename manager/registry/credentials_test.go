@@ -170,3 +170,29 @@ func TestRefusesCredentialFilesThatItCannotHonour(t *testing.T) {
 		}
 	}
 }
+
+func TestEachRepositoryGetsTheCredentialOfItsLongestPath(t *testing.T) {
+	s := newServer(t)
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		user, _, _ := r.BasicAuth()
+		if user == "" || r.URL.Path != "/v2/" && !strings.Contains(r.URL.Path, "/for-"+user+"/") {
+			w.Header().Set("WWW-Authenticate", `Basic realm="x"`)
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		s.Config.Handler.ServeHTTP(w, r)
+	}))
+	defer front.Close()
+	host := strings.TrimPrefix(front.URL, "http://")
+	c := newClient(t, Config{CredentialsFile: configFile(t, strings.ReplaceAll(`{"auths": {
+		"HOST/blog": {"username": "blog", "password": "p"},
+		"HOST/shop/": {"username": "shop", "password": "p"},
+		"HOST/shop/pay": {"username": "pay", "password": "p"},
+		"https://HOST/v1/": {"username": "all", "password": "p"}}}`, "HOST", host))})
+	for _, repository := range []string{"blog/for-blog", "shop/for-shop", "shop/pay/for-pay", "shopping/for-all"} {
+		push(t, s.host()+"/"+repository+":1", image(t, "amd64", `{}`))
+		if _, err := c.Resolve(t.Context(), host+"/"+repository+":1", "linux/amd64"); err != nil {
+			t.Error(err)
+		}
+	}
+}

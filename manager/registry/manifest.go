@@ -31,7 +31,7 @@ const (
 
 // read fetches a manifest and the configuration of one platform.
 func (c *Client) read(ctx context.Context, ref name.Digest, platform v1.Platform, depth int) (Image, error) {
-	puller, err := c.puller(ctx, ref.Context().Registry)
+	puller, err := c.puller(ctx, ref.Context())
 	if err != nil {
 		return Image{}, err
 	}
@@ -94,7 +94,7 @@ func (c *Client) readIndex(ctx context.Context, ref name.Digest, index *v1.Index
 	}
 
 	one := ref.Context().Digest(chosen.Digest.String())
-	puller, err := c.puller(ctx, ref.Context().Registry)
+	puller, err := c.puller(ctx, ref.Context())
 	if err != nil {
 		return Image{}, err
 	}
@@ -124,7 +124,7 @@ func (c *Client) config(ctx context.Context, ref name.Digest, manifest []byte) (
 		return imageConfig{}, fmt.Errorf("its configuration: %w", err)
 	}
 
-	puller, err := c.puller(ctx, ref.Context().Registry)
+	puller, err := c.puller(ctx, ref.Context())
 	if err != nil {
 		return imageConfig{}, err
 	}

@@ -54,9 +54,10 @@ func rejectsToken(err error) bool {
 	return ok && slices.Contains([]int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden}, status.StatusCode)
 }
 
-// access is the cluster's way to a registry. A credential that it has none of
+// access is the cluster's way to a repository's registry. A credential that it has none of
 // may be in the credentials file.
-func (c *Client) access(ctx context.Context, host string) (swarm.RegistryAccess, error) {
+func (c *Client) access(ctx context.Context, repository name.Repository) (swarm.RegistryAccess, error) {
+	host := repository.RegistryStr()
 	var access swarm.RegistryAccess
 	if c.known != nil {
 		var err error
@@ -67,7 +68,7 @@ func (c *Client) access(ctx context.Context, host string) (swarm.RegistryAccess,
 	if access.Password != "" {
 		return access, nil
 	}
-	found := c.credentials.find(ctx, host)
+	found := c.credentials.find(ctx, repository.Name())
 	access.Username, access.Password = found.Username, found.Password
 	return access, nil
 }

@@ -176,7 +176,7 @@ func (c *Client) Auth(ctx context.Context, image string) (user, password string,
 	if err != nil {
 		return "", "", err
 	}
-	access, err := c.access(ctx, ref.Context().RegistryStr())
+	access, err := c.access(ctx, ref.Context())
 	return access.Username, access.Password, err
 }
 
@@ -248,7 +248,7 @@ func (c *Client) digest(ctx context.Context, ref, at name.Reference) (v1.Hash, e
 		return known.digest, nil
 	}
 
-	puller, err := c.puller(ctx, at.Context().Registry)
+	puller, err := c.puller(ctx, at.Context())
 	if err != nil {
 		return v1.Hash{}, err
 	}
@@ -280,11 +280,11 @@ func parseDigest(text string) (v1.Hash, error) {
 	return digest, nil
 }
 
-// puller returns the client of a registry, a new one where the way to it has
+// puller returns the client of a repository's registry, a new one where the way to it has
 // changed.
-func (c *Client) puller(ctx context.Context, registry name.Registry) (*remote.Puller, error) {
-	host := registry.RegistryStr()
-	access, err := c.access(ctx, host)
+func (c *Client) puller(ctx context.Context, repository name.Repository) (*remote.Puller, error) {
+	host := repository.RegistryStr()
+	access, err := c.access(ctx, repository)
 	if err != nil {
 		return nil, err
 	}
@@ -308,7 +308,7 @@ func (c *Client) puller(ctx context.Context, registry name.Registry) (*remote.Pu
 // locate returns the name by which an image is asked for: that of its registry's
 // mirror, if it has one. It says whether to speak TLS.
 func (c *Client) locate(ctx context.Context, ref name.Reference) (name.Reference, error) {
-	access, err := c.access(ctx, ref.Context().RegistryStr())
+	access, err := c.access(ctx, ref.Context())
 	if err != nil {
 		return nil, err
 	}

@@ -8,10 +8,10 @@ import (
 	"github.com/gitswarm/gitswarm/internal/dockerconfig"
 )
 
-// credentials finds user and password of a registry host by the docker-style
+// credentials finds user and password of HOST[/PATH] by the docker-style
 // config.json of Config.CredentialsFile, which is read anew each time. Without
 // a user the password is an identity token.
-func (s *imageStore) credentials(host string) (user, password string, err error) {
+func (s *imageStore) credentials(repository string) (user, password string, err error) {
 	if s.config.CredentialsFile == "" {
 		return "", "", nil
 	}
@@ -22,10 +22,10 @@ func (s *imageStore) credentials(host string) (user, password string, err error)
 	if err != nil {
 		return "", "", err
 	}
-	found, err := config.Lookup(context.Background(), host) // containerd passes no context; helpers have a timeout
+	found, err := config.Lookup(context.Background(), repository) // containerd passes no context; helpers have a timeout
 	if err != nil {
 		// The image may be public.
-		s.config.Log.Warn("credential helper failed", "registry", host, "err", err)
+		s.config.Log.Warn("credential helper failed", "repository", repository, "err", err)
 	}
 	return found.Username, found.Password, nil
 }

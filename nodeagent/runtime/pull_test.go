@@ -178,6 +178,23 @@ func TestCredentialsGoToTheirRegistryAlone(t *testing.T) {
 	}
 }
 
+func TestAPullUsesTheCredentialOfItsRepository(t *testing.T) {
+	f := newFront(t)
+	f.password = "shop"
+	image, digest := unique(t, "shop/web:v1")
+	file := t.TempDir() + "/config.json"
+	config := `{"auths": {"HOST/blog": {"username": "u", "password": "blog"}, "HOST/shop": {"username": "u", "password": "shop"}}}`
+	if err := os.WriteFile(file, []byte(strings.ReplaceAll(config, "HOST", strings.TrimPrefix(f.URL, "http://"))), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r := shared.runtime
+	r.imageStore.config.CredentialsFile = file
+	defer func() { r.imageStore.config.CredentialsFile = "" }()
+	if err := r.Pull(t.Context(), f.image(image), digest, nil); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestPullsFromAMirrorWithItsOwnCredentialUnderTheImagesName(t *testing.T) {
 	f := newFront(t)
 	f.password = "mirror's"

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/containerd/containerd/v2/core/remotes"
@@ -50,10 +51,14 @@ func (s *imageStore) resolver(access swarm.RegistryAccess, image string) (remote
 	own := swarm.RegistryOf(pulled)
 	httpClient := &http.Client{Transport: &tokenRenewal{inner: &retryafter.Transport{Inner: transport, Hosts: &s.busy}}}
 	credentials := func(host string) (user, password string, err error) {
-		if access.Password != "" && swarm.RegistryHost(host) == own {
+		switch {
+		case swarm.RegistryHost(host) != own:
+			return s.credentials(host)
+		case access.Password != "":
 			return access.Username, access.Password, nil
 		}
-		return s.credentials(host)
+		repository, _, _ := strings.Cut(pulled, "@")
+		return s.credentials(repository)
 	}
 	plain := func(host string) (bool, error) {
 		if access.PlainHTTP && swarm.RegistryHost(host) == own {
