@@ -97,6 +97,7 @@ func (n *Network) differences() []string {
 	if !host.Forwarding {
 		note("host", []change{setForwarding{}})
 	}
+	note("host", diffUplink(host))
 	note("host", diffTable(n.names.table(), n.want.host.Table, host.Table))
 	note("host", n.want.host.diffTable6(n.names.table6(), host))
 	note("host", n.want.host.staleTable6(n.names.table6(), host))

@@ -160,6 +160,8 @@ func (b *batch) do(c change) error {
 		return b.setDefault(c)
 	case setForwarding:
 		return b.kernel.sysctls(b.space, map[string]string{"net/ipv4/ip_forward": c.value()})
+	case openUplink:
+		return b.kernel.sysctls(b.space, map[string]string{c.key(): "1"})
 	case endClients:
 		return b.endClients(c)
 	case endAttempts:

@@ -31,6 +31,8 @@ type space struct {
 	Table6     *table                            // of family ip6
 	Frames     *table                            // of the host alone, of family bridge: what containers may send
 
+	ClosedUplink string // of the host alone, and only observed: see closedUplink
+
 	laid laid // of a container alone: what its tables were made by, if this process made it
 }
 

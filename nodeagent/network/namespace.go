@@ -138,6 +138,11 @@ func (k *linux) observe(name string) (*space, error) {
 		if s.Forwarding, err = k.forwarding(); err != nil {
 			return nil, err
 		}
+		if s.Forwarding { // else turning it on does so for every link
+			if s.ClosedUplink, err = k.closedUplink(link); err != nil {
+				return nil, err
+			}
+		}
 		s.Zones = k.zones()
 	} else if s.Default, s.Default6, err = observeDefaults(link); err != nil {
 		return nil, err
