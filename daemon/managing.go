@@ -147,6 +147,7 @@ func (m *runningManager) openAPI(d *daemon) *api.Server {
 		Machine: d, Node: m.now.node(), Managers: managers{m.Store},
 		Runs:    m.Leader,
 		Unheard: m.Dispatcher.Unheard,
+		Behind:  m.Store.Behind,
 		Proxy:   m.config.LoginProxy,
 		Pass:    forward.NewTransport(m.dial(identity.ProtocolAPI)),
 		Version: versionOf(m.now.node()), Scratch: filepath.Join(m.config.RunDir, "scratch"), Spool: m.config.DataDir, Log: m.config.Log,

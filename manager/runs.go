@@ -279,7 +279,7 @@ func (s *clusterState) stepRuns(ctx context.Context, name swarm.StackName) (askA
 	down, gone := lostNodes(view, tasks)
 	decision, starts := runs.Advance(runs.View{
 		Record: record, Tasks: tasks, Down: down, Gone: gone, Attached: s.attached.all(),
-		History: cluster.Settings.Defaulted().TaskHistory, Services: services, Next: cron.Next,
+		History: cluster.Settings.Defaulted().TaskHistory, Services: services, Next: cron.NextBehind(s.store.Behind()),
 	}, now)
 	decide := store.Decide{Decision: decision}
 	if len(starts) > 0 {

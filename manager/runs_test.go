@@ -54,6 +54,18 @@ func TestTheNextLeaderNeitherRepeatsNorForgetsAStart(t *testing.T) {
 	}
 }
 
+func TestAStartIsDueByTheWallClockAfterThatWasAhead(t *testing.T) {
+	s := withRuns(t)
+	node, _ := s.config.Store.View().Node("n1")
+	_, err := s.config.Store.Propose(t.Context(), store.Command{At: time.Now().Add(2 * time.Hour), PutNode: &node})
+	must(t, err) // the cluster's time stays there
+	_, err = s.manager.advanceRuns(t.Context(), "shop")
+	must(t, err)
+	if due := s.record("shop").Due["tidy"].At.Add(s.config.Store.Behind()).Round(time.Minute); due.Format("01-02 15:04") != "01-01 04:00" {
+		t.Errorf("by the wall clock the next start is at %s", due)
+	}
+}
+
 func TestARunEndsWithTheLeaderThatItsClientIsConnectedTo(t *testing.T) {
 	s := withRuns(t)
 	order := api.RunOrder{Service: "shop/web", Once: swarm.Once{Waits: true}, Attached: true}

@@ -48,6 +48,21 @@ func Next(line, zone string, after time.Time) (time.Time, error) {
 	return next, nil
 }
 
+// NextBehind returns Next for times of a clock that is behind the wall clock by so much, as
+// the cluster's time is: see store.Store.Behind. That never goes back, so it stays ahead
+// once a manager's clock was, and schedules must not. A clock that is behind catches up by
+// itself. Rounding to minutes makes managers agree.
+func NextBehind(behind time.Duration) func(line, zone string, after time.Time) (time.Time, error) {
+	ahead := max(-behind, 0).Round(time.Minute)
+	return func(line, zone string, after time.Time) (time.Time, error) {
+		next, err := Next(line, zone, after.Add(-ahead))
+		if err != nil {
+			return time.Time{}, err
+		}
+		return next.Add(ahead), nil
+	}
+}
+
 // Check says what is wrong with a schedule or its time zone.
 func Check(line, zone string) error {
 	_, err := Next(line, zone, time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC))

@@ -65,6 +65,8 @@ type Config struct {
 
 	// Unheard is optional. It lists the nodes that the leader has not heard from since its election.
 	Unheard func() map[swarm.NodeID]bool
+	// Behind is optional. It is how far the cluster's time is behind the wall clock.
+	Behind func() time.Duration
 
 	Proxy   page.Proxy        // optional: that knows who asks on the users' port
 	Explain func(error) error // optional: gives an error of the manager the form of Fail

@@ -39,6 +39,9 @@ func (s *reader) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 		},
 		NextRun: cron.Next,
 	}}
+	if s.Behind != nil {
+		shot.NextRun = cron.NextBehind(s.Behind())
+	}
 	if tags, knows := s.Rollouts.(interface {
 		Tag(image string) (swarm.Digest, bool)
 	}); knows {

@@ -113,7 +113,7 @@ func (n *Notifier) look(ctx, sending context.Context, messages *sync.WaitGroup) 
 	situation := facts(view, now)
 	var recheck time.Time
 	if n.Store.Speaks(cronAlertLevel) {
-		situation.CronJobs, recheck = cronJobs(view, situation)
+		situation.CronJobs, recheck = cronJobs(view, situation, n.Store.Behind())
 	}
 	states, found, askAt := news.Find(situation, told.States)
 	askAt = sooner(askAt, recheck)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -64,6 +65,10 @@ func (s *step) schedule(service swarm.Service) {
 		due = s.next(service.Schedule, s.now)
 		s.note(service.Name, due)
 	}
+	if moved, ok := s.realigned(due); ok {
+		due = moved
+		s.note(service.Name, due)
+	}
 	if s.now.Before(due.At) {
 		s.ask(due.At)
 		return
@@ -88,6 +93,23 @@ func (s *step) schedule(service swarm.Service) {
 	default:
 		s.leaveOut(service.Name, due, next, "the last one still runs")
 	}
+}
+
+// realigned moves a coming start to the nearest time of its schedule, if it is at none any more
+// because the wall clock was corrected. One that is overdue is made up as it is.
+func (s *step) realigned(due swarm.Due) (_ swarm.Due, moved bool) {
+	if due.Why != "" || s.now.Sub(due.At) >= time.Minute || strings.Contains(due.Schedule.Line, "@every") {
+		return due, false
+	}
+	distance := s.next(due.Schedule, due.At.Add(-time.Second)).At.Sub(due.At)
+	if distance == 0 {
+		return due, false
+	}
+	after := due.At.Add(-distance)
+	if after.Before(s.now) {
+		after = s.now
+	}
+	return s.next(due.Schedule, after), true
 }
 
 func (s *step) next(schedule swarm.Schedule, after time.Time) swarm.Due {
