@@ -57,6 +57,10 @@ func (p paths) checkHostAccess(c Container) error {
 func (p paths) bindRule(resolved string) (rule, why string) {
 	self, _ := os.Executable() // without it, one path fewer is protected
 	own := []string{p.config.Dir, p.config.RunDir, p.config.Socket, p.config.CredentialsFile, self}
+	parts, _ := os.ReadDir(p.config.Dir) // each may be a symlink to another disk, or be mounted from one
+	for _, part := range parts {
+		own = append(own, filepath.Join(p.config.Dir, part.Name()))
+	}
 	at := slices.IndexFunc(own, func(dir string) bool { return overlaps(resolved, dir) })
 	info, err := os.Stat(resolved)
 	switch {

@@ -20,12 +20,12 @@ func TestHostPathsAreJudgedByWhatTheyResolveTo(t *testing.T) {
 	}
 	defer os.RemoveAll(root)
 	at := func(name string) string { return root + "/" + name }
-	for _, dir := range []string{"disk/data/volumes", "disk/data-of-app", "run", "app"} {
+	for _, dir := range []string{"disk/data/volumes", "disk/data-of-app", "run", "app", "ssd/containerd", "ssd/media"} {
 		err = errors.Join(err, os.MkdirAll(at(dir), 0o700))
 	}
 	for link, target := range map[string]string{
 		"data": "disk/data", "app/etc": "/etc", "app/socket": "../run/api", "app/volumes": "../disk/data/volumes",
-		"app/own": "../disk/data-of-app", "app/null": "/dev/null",
+		"app/own": "../disk/data-of-app", "app/null": "/dev/null", "disk/data/containerd": "../../ssd/containerd",
 	} {
 		err = errors.Join(err, os.Symlink(target, at(link)))
 	}
@@ -59,6 +59,7 @@ func TestHostPathsAreJudgedByWhatTheyResolveTo(t *testing.T) {
 		"data": "sensitive-bind", "disk/data": "sensitive-bind", "disk": "sensitive-bind", "": "sensitive-bind",
 		"app/volumes": "sensitive-bind", "app/volumes/new/dir": "sensitive-bind", "app/volumes/../keys": "sensitive-bind",
 		"app/etc": "sensitive-bind", "app/etc/new.d": "sensitive-bind", "run": "sensitive-bind",
+		"ssd": "sensitive-bind", "ssd/containerd/new": "sensitive-bind", "ssd/media": "",
 		"run/api": "runtime-socket", "app/socket": "runtime-socket",
 	}
 	for name, rule := range binds {
