@@ -65,21 +65,26 @@ func Compose(box swarm.Box, reasons bool) Message {
 	return m
 }
 
+// grouped merges news of the same kind. The sentences about one subject keep their order, so that
+// the last one is its current state.
 func grouped(all []swarm.News) []*group {
 	var groups []*group
-	found := make(map[swarm.News]*group)
+	found := make(map[swarm.News]int) // index in groups
+	latest := make(map[[2]string]int) // likewise, by kind and name
 	for _, n := range all {
-		key := swarm.News{Event: n.Event, Revision: n.Revision, Plan: n.Plan, Again: n.Again, Node: kindOf(n)}
-		g := found[key]
-		if g == nil {
-			g = &group{News: n}
-			found[key] = g
-			groups = append(groups, g)
-		}
 		name := string(n.Stack) + n.Node + string(n.Source) // one of them is set
 		if n.CronJob != "" {
 			name += "/" + n.CronJob
 		}
+		key := swarm.News{Event: n.Event, Revision: n.Revision, Plan: n.Plan, Again: n.Again, Node: kindOf(n)}
+		subject := [2]string{kindOf(n), name}
+		at, exists := found[key]
+		if !exists || at < latest[subject] {
+			at = len(groups)
+			groups = append(groups, &group{News: n})
+		}
+		found[key], latest[subject] = at, at
+		g := groups[at]
 		if !slices.Contains(g.names, name) {
 			g.names = append(g.names, name)
 		}

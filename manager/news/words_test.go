@@ -1,0 +1,16 @@
+package news
+
+import (
+	"testing"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func TestAMessageEndsWithTheNewestStateOfEachStack(t *testing.T) {
+	down := func(stack swarm.StackName) swarm.News { return swarm.News{Event: swarm.NewsDown, Stack: stack} }
+	up := swarm.News{Event: swarm.NewsHealthy, Stack: "shop", Again: true}
+	got := Compose(swarm.Box{News: []swarm.News{down("shop"), up, down("blog"), down("shop")}}, false).Text()
+	if want := "stacks shop and blog are down\nstack shop is healthy again\nstack shop is down"; got != want {
+		t.Errorf("the message is\n%s\nwant\n%s", got, want)
+	}
+}
