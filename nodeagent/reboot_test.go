@@ -180,3 +180,19 @@ func TestASidecarWaitsForItsNetworkAfterAReboot(t *testing.T) {
 		}
 	})
 }
+
+func TestAVolumeThatWasReleasedWhileItsNodeWasOffIsSetAside(t *testing.T) {
+	bubble(t, func(n *node) {
+		assignment := serveWeb(n, swarm.TaskSpec{Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: "data"}}})
+		powerCycle(n)
+		advance(time.Second)
+		assignment.Tasks = slices.Clone(assignment.Tasks)
+		assignment.Tasks[0].Desired = swarm.DesiredStop
+		assignment.Volumes, assignment.Aside = []swarm.VolumeID{"shop/data"}, []swarm.VolumeID{"shop/data"}
+		n.manager.assign(assignment)
+		advance(time.Minute)
+		if told := n.runtime.Told(); !slices.Contains(told, "set aside volume shop/data") {
+			t.Errorf("the runtime was told %q", told)
+		}
+	})
+}

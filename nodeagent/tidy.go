@@ -100,7 +100,8 @@ func (a *Agent) volumesInUse() map[swarm.VolumeID]bool {
 	used := make(map[swarm.VolumeID]bool)
 	for _, w := range a.everyone() {
 		w.mu.Lock()
-		if w.spec != nil && w.seen.Traces && w.seen.Container != converge.Exited { // one that ended keeps its log alone
+		ended := w.seen.Container == converge.Exited || w.seen.Container == converge.Absent && w.seen.Over()
+		if w.spec != nil && w.seen.Traces && !ended { // one that ended keeps its log alone
 			for _, mount := range w.spec.Mounts {
 				if mount.Kind == swarm.MountVolume {
 					used[swarm.NewVolumeID(w.task.Service.Stack(), mount.Source)] = true

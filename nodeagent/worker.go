@@ -85,6 +85,9 @@ func (w *worker) run(ctx context.Context) {
 			}
 			continue
 		}
+		if !status.State.Live() {
+			poke(w.agent.tidy) // a volume that was given up may have waited for this task
+		}
 		var retry <-chan time.Time
 		if w.unsaved != nil && w.save(*w.unsaved) != nil {
 			retry = time.After(saveRetryInterval)
