@@ -72,7 +72,7 @@ func (s Snapshot) refusals() []Problem {
 		if latest := current[at.service]; latest.Spec != task.Spec && latest.Created.After(task.Created) {
 			continue
 		}
-		if refused(task) && at.node != "" && s.there(at.node) && s.Now.Sub(task.Status.Since) < refusalShown {
+		if refused(task) && at.node != "" && s.there(at.node) && s.Now.Sub(task.Status.Since) < refusalShown && !s.tiedElsewhere(at.service, at.node) {
 			texts[at.node] = append(texts[at.node], fmt.Sprintf("%s: %s", at.service, task.Status.Message))
 		}
 	}
@@ -83,6 +83,22 @@ func (s Snapshot) refusals() []Problem {
 		found = append(found, Problem{Kind: "NODE", Subject: name, Text: "cannot run " + FirstFew(texts[id]), Command: "gitswarm node ps " + name + " -a"})
 	}
 	return found
+}
+
+// tiedElsewhere reports whether a service has volumes, and none of them on the node.
+func (s Snapshot) tiedElsewhere(service swarm.ServiceID, node swarm.NodeID) (tied bool) {
+	for _, volume := range s.Volumes {
+		if !volume.Current() || volume.Node == "" || swarm.ServiceID(volume.ID).Stack() != service.Stack() {
+			continue
+		}
+		if services, _ := s.mounting(volume.ID); slices.Contains(services, service.Name()) {
+			if volume.Node == node {
+				return false
+			}
+			tied = true
+		}
+	}
+	return tied
 }
 
 // refused reports whether a node could not prepare a task, for no fault of the

@@ -65,7 +65,7 @@ func specOf(task swarm.Task) swarm.Digest {
 func (s Snapshot) taskOf(task swarm.Task) Task {
 	view := Task{
 		ID: string(task.ID), Service: string(task.Service), Slot: task.Slot,
-		Node: string(task.Node), State: task.ObservedState(s.there(task.Node)), Desired: task.Desired.String(),
+		Node: string(task.Node), State: task.ObservedState(s.NodeState(task.Node) == swarm.NodeReady), Desired: task.Desired.String(),
 		Revision: string(task.Revision), Spec: string(task.Spec),
 		Since: task.Status.Since, Created: task.Created, Started: optionalTime(task.Status.Started),
 		Exit: task.Status.Exit, Excused: task.Excused,

@@ -1,0 +1,33 @@
+package status
+
+import (
+	"testing"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func TestATaskOnANodeThatHasNotReportedIsUnknown(t *testing.T) {
+	task := swarm.Task{Service: "shop/db", Node: "n1", Status: swarm.TaskStatus{State: swarm.TaskHealthy}}
+	for state, want := range map[swarm.NodeState]string{swarm.NodeReady: "healthy", swarm.NodeUnknown: "unknown", swarm.NodeDown: "unknown"} {
+		if got := (Snapshot{Nodes: []swarm.Node{{ID: "n1", State: state}}}).taskOf(task).State; got != want {
+			t.Errorf("on a node that is %s, the task is %s, want %s", state, got, want)
+		}
+	}
+}
+
+func TestANodeIsNotNamedForAServiceWhoseVolumeHasLeftIt(t *testing.T) {
+	stack := &swarm.Stack{Services: []swarm.Service{{Name: "db", Task: swarm.TaskSpec{Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: "data"}}}}}}
+	rejected := swarm.Task{Service: "shop/db", Node: "n1", Status: swarm.TaskStatus{State: swarm.TaskRejected, Cause: swarm.CauseEnvironment}}
+	for volumeOn, want := range map[swarm.NodeID]int{"n1": 1, "n2": 0} {
+		s := Snapshot{
+			Stacks:  []swarm.StackRecord{{Name: "shop", Accepted: swarm.Rendered{Content: "v1"}}},
+			Content: func(swarm.Digest) (*swarm.Stack, bool) { return stack, true },
+			Nodes:   []swarm.Node{{ID: "n1", State: swarm.NodeReady}},
+			Tasks:   map[swarm.StackName][]swarm.Task{"shop": {rejected}},
+			Volumes: []swarm.KeptVolume{{ID: "shop/data", Node: volumeOn}},
+		}
+		if got := s.refusals(); len(got) != want {
+			t.Errorf("with the volume on %s, the problems are %+v", volumeOn, got)
+		}
+	}
+}
