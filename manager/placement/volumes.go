@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -65,7 +66,7 @@ func newVolumes(view *store.View, service swarm.Service, task swarm.Task) []swar
 // may have. A slot stays with the one on the node where it last ran. One that
 // never ran takes any that no other slot of its service uses, and makes one of
 // its own if there is none; but a volume that other services mount too is
-// shared.
+// shared. Slot 1 takes the original, not a copy that an added replica left behind.
 func usableVolumes(stackView reconciler.View, service swarm.Service, task swarm.Task, id swarm.VolumeID, kept []swarm.KeptVolume) []swarm.KeptVolume {
 	last := lastNode(stackView.Tasks, task)
 	for _, volume := range kept {
@@ -73,14 +74,40 @@ func usableVolumes(stackView reconciler.View, service swarm.Service, task swarm.
 			return []swarm.KeptVolume{volume}
 		}
 	}
-	if shared(stackView, service, id) {
+	if !shared(stackView, service, id) {
+		kept = slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool {
+			return slices.ContainsFunc(stackView.Tasks, func(t swarm.Task) bool {
+				return t.Service == task.Service && t.Slot != task.Slot && t.Node == v.Node && t.Status.State.Live()
+			})
+		})
+	}
+	if task.Slot > 1 || len(kept) < 2 {
 		return kept
 	}
-	return slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool {
-		return slices.ContainsFunc(stackView.Tasks, func(t swarm.Task) bool {
-			return t.Service == task.Service && t.Slot != task.Slot && t.Node == v.Node && t.Status.State.Live()
+	return originals(stackView, id, kept)
+}
+
+// originals returns, of several volumes of one name, those that a service's first replica uses,
+// or all if none does, and of these the ones with the oldest data. The task history cannot say
+// which one slot 1 had: it ends when a service is scaled to 0 or renamed.
+func originals(stackView reconciler.View, id swarm.VolumeID, kept []swarm.KeptVolume) []swarm.KeptVolume {
+	inUse := slices.DeleteFunc(slices.Clone(kept), func(v swarm.KeptVolume) bool {
+		return !slices.ContainsFunc(stackView.Tasks, func(t swarm.Task) bool {
+			if t.Node != v.Node || t.Slot > 1 || t.Run != nil || !t.Status.State.Live() {
+				return false
+			}
+			service, _ := ServiceOf(stackView, t)
+			return slices.Contains(MountedVolumes(t.Service.Stack(), service), id)
 		})
 	})
+	if len(inUse) > 0 {
+		kept = inUse
+	}
+	byAge := func(a, b swarm.KeptVolume) int { // the stamp follows the data through restores, the record does not
+		return cmp.Or(a.Stamp.Created, a.Created).Compare(cmp.Or(b.Stamp.Created, b.Created))
+	}
+	oldest := slices.MinFunc(kept, byAge)
+	return slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool { return byAge(v, oldest) > 0 })
 }
 
 // shared reports whether others than this service may mount the volume.

@@ -53,3 +53,31 @@ func TestASlotStaysWithItsVolume(t *testing.T) {
 		}
 	}
 }
+
+func TestAFirstSlotWithoutHistoryTakesTheOriginalVolume(t *testing.T) {
+	day := func(n int) time.Time { return time.Date(2026, 1, n, 0, 0, 0, 0, time.UTC) }
+	mounts := swarm.TaskSpec{Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: "data"}}}
+	stack := &swarm.Stack{Services: []swarm.Service{{Name: "db", Spec: "db", Task: mounts}, {Name: "other", Spec: "other", Task: mounts}}}
+	for claim, c := range map[string]struct {
+		onB   swarm.KeptVolume // the volume on a is of day 2
+		tasks []swarm.Task
+		want  string
+	}{
+		"the older one":              {swarm.KeptVolume{Created: day(1)}, nil, "[b]"},
+		"older data, restored later": {swarm.KeptVolume{Created: day(3), Stamp: swarm.VolumeStamp{Created: day(1)}}, nil, "[b]"},
+		"either of the same age":     {swarm.KeptVolume{Created: day(2)}, nil, "[a b]"},
+		"the one in use":             {swarm.KeptVolume{Created: day(3)}, []swarm.Task{{Service: "shop/other", Spec: "other", Slot: 1, Node: "b"}}, "[b]"},
+		"not an added replica's":     {swarm.KeptVolume{Created: day(3)}, []swarm.Task{{Service: "shop/db", Spec: "db", Slot: 2, Node: "b"}}, "[a]"},
+	} {
+		c.onB.ID, c.onB.Node = "shop/data", "b"
+		kept := []swarm.KeptVolume{{ID: "shop/data", Node: "a", Created: day(2)}, c.onB}
+		stackView := reconciler.View{Record: swarm.StackRecord{Name: "shop"}, Accepted: stack, Tasks: c.tasks}
+		var nodes []swarm.NodeID
+		for _, volume := range usableVolumes(stackView, stack.Services[0], swarm.Task{Service: "shop/db", Slot: 1}, "shop/data", kept) {
+			nodes = append(nodes, volume.Node)
+		}
+		if got := fmt.Sprint(nodes); got != c.want {
+			t.Errorf("%s: slot 1 may go to %s, want %s", claim, got, c.want)
+		}
+	}
+}
