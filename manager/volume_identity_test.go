@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -87,4 +88,20 @@ func TestAServiceWaitsWhileItsVolumeIsMissing(t *testing.T) {
 	})
 	s.reportVolumes("n1", data)
 	s.runsOn("n1")
+}
+
+func TestAServiceIsPointedToItsFilesOnANodeThatJoinedAgain(t *testing.T) {
+	s, _ := siteWithVolume(t, database("store"))
+	data := storeCopy(swarm.VolumeStamp{UID: "a", Generation: 1})
+	s.reportVolumes("n1", data)
+	s.set("n1", "", func(n *swarm.Node) { n.State = swarm.NodeDown })
+	s.reportVolumes("spare", data)
+	s.until("db names the files", func(v *store.View) bool {
+		return slices.ContainsFunc(v.Tasks("shop"), func(task swarm.Task) bool {
+			return strings.Contains(task.Status.Message, "`gitswarm volume adopt shop/store --node spare`")
+		})
+	})
+	_, err := s.manager.AdoptVolume(t.Context(), "shop/store", "spare", "ana")
+	must(t, err)
+	s.until("db runs on spare", func(v *store.View) bool { return replicas(v, "shop")["spare"] == 1 })
 }

@@ -20,6 +20,8 @@ func pinToData(w *scheduler.Wanted, stackView reconciler.View, service swarm.Ser
 		sound := slices.DeleteFunc(slices.Clone(usable), func(v swarm.KeptVolume) bool { return v.Fault != "" })
 		if w.Volumes = append(w.Volumes, sound...); len(sound) == 0 {
 			w.Blocked = fmt.Sprintf("volume %s on %s %s", id.Shown(), hostnameIn(nodes, usable[0].Node), usable[0].Fault.Describe())
+		} else if len(sound) == 1 {
+			w.Blocked = cmp.Or(w.Blocked, foundElsewhere(nodes, sound[0], records))
 		}
 		return true
 	}
@@ -46,6 +48,21 @@ func pinToData(w *scheduler.Wanted, stackView reconciler.View, service swarm.Ser
 		return why != ""
 	}
 	return true
+}
+
+// foundElsewhere explains how to use the files of a volume whose node is lost if another node has
+// them, as after that node left and joined again under a new ID. Otherwise it returns "".
+func foundElsewhere(nodes []swarm.Node, volume swarm.KeptVolume, records []swarm.KeptVolume) string {
+	if home := nodeIn(nodes, volume.Node); home.ID != "" && home.State != swarm.NodeDown {
+		return ""
+	}
+	for _, found := range swarm.UnrecordedCopies(volume.ID, nodes, records) {
+		if found.Stamp.Satisfies(volume.Stamp) && nodeIn(nodes, found.Node).State == swarm.NodeReady {
+			return fmt.Sprintf("the node of volume %[1]s is lost, but %[2]s has its files: `gitswarm volume adopt %[1]s --node %[3]s`",
+				volume.ID.Shown(), hostnameIn(nodes, found.Node), found.Node) // by ID: the lost node may have the same hostname
+		}
+	}
+	return ""
 }
 
 // AwaitedNode explains why a volume that the cluster does not know cannot start empty yet, or
