@@ -10,6 +10,9 @@ import (
 // shrink orders replicas by how long a smaller service keeps them. The first to go
 // are those that go already, then those without a node, then those of the
 // busiest node, of these the ones that do not run, then the highest slots.
+//
+// A single writer keeps its lowest slot whatever its state: that replica has the data, and those
+// that were added may have started on empty volumes.
 func (s *situation) shrink(sv *service, replicas []*replica) []*replica {
 	slices.SortFunc(replicas, func(a, b *replica) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), byReplica(a, b))
@@ -27,6 +30,12 @@ func (s *situation) shrink(sv *service, replicas []*replica) []*replica {
 	slices.SortStableFunc(replicas, func(a, b *replica) int {
 		return cmp.Or(cmp.Compare(s.standing(sv, a), s.standing(sv, b)), cmp.Compare(turn[a], turn[b]))
 	})
+	if _, alone := sv.want.WritesAlone(); alone {
+		first := slices.MinFunc(replicas, byReplica)
+		at := slices.Index(replicas, first)
+		copy(replicas[1:], replicas[:at])
+		replicas[0] = first
+	}
 	return replicas
 }
 
