@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/containerd/containerd/v2/client"
@@ -91,9 +90,9 @@ func (s *imageStore) makeSpace(next images.Handler) images.Handler {
 
 // retryWithSpace repeats a pull that filled the disk, after removing all unused images.
 func (s *imageStore) retryWithSpace(ctx context.Context, fetch func() error) error {
+	s.keepReserve()
 	err := fetch()
-	full := err != nil && strings.Contains(err.Error(), syscall.ENOSPC.Error()) // gRPC keeps only the text of an errno
-	if full && s.collect(ctx, math.MaxInt64) {
+	if isDiskFull(err) && s.collect(ctx, math.MaxInt64) {
 		return fetch()
 	}
 	return err
@@ -231,14 +230,15 @@ func (r *Runtime) RemoveImage(ctx context.Context, image swarm.NodeImage) (remov
 		return false, err
 	}
 	for _, cid := range refs[name].ended {
-		if err := r.client.SnapshotService(snapshotter).Remove(ctx, cid); err != nil && !errdefs.IsNotFound(err) {
+		err := r.withReserve(func() error { return r.client.SnapshotService(snapshotter).Remove(ctx, cid) })
+		if err != nil && !errdefs.IsNotFound(err) {
 			return false, fmt.Errorf("remove image %s: remove the layer of container %s: %w", name, cid, err)
 		}
 	}
 	r.mu.Lock()
 	delete(r.images, name)
 	r.mu.Unlock()
-	err = r.client.ImageService().Delete(ctx, name, images.SynchronousDelete())
+	err = r.withReserve(func() error { return r.client.ImageService().Delete(ctx, name, images.SynchronousDelete()) })
 	if err != nil && !errdefs.IsNotFound(err) {
 		return false, fmt.Errorf("remove image %s: %w", name, err)
 	}

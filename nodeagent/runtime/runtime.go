@@ -119,6 +119,7 @@ func Open(ctx context.Context, config Config) (_ *Runtime, err error) {
 		return nil, err
 	}
 	r.imageStore = newImageStore(r.paths, r.client, &r.mu)
+	r.keepReserve()
 	r.volumeStore = &volumeStore{
 		paths: r.paths, client: r.client, log: r.log, pulled: r.imageStore, list: r.List, locks: make(map[string]*sync.Mutex),
 	}

@@ -1,0 +1,45 @@
+package runtime
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// reserveSize is the disk space set aside for removing images from a full disk: containerd has
+// to write its database before it deletes anything.
+const reserveSize = 4 << 20
+
+func (s *imageStore) reserveFile() string {
+	return filepath.Join(s.config.Dir, "containerd", "reserve")
+}
+
+// keepReserve allocates the reserve if the disk has space to spare. Errors are ignored: without
+// a reserve, only a removal from a full disk fails, and that is reported.
+func (s *imageStore) keepReserve() {
+	var fs unix.Statfs_t
+	if s.config.Socket != "" || unix.Statfs(s.config.Dir, &fs) != nil || int64(fs.Bavail)*fs.Bsize < 2*reserveSize {
+		return
+	}
+	if file, err := os.OpenFile(s.reserveFile(), os.O_WRONLY|os.O_CREATE, 0o600); err == nil {
+		_ = unix.Fallocate(int(file.Fd()), 0, 0, reserveSize)
+		_ = file.Close()
+	}
+}
+
+// withReserve runs remove, and retries it with the reserve released if the disk is full.
+func (s *imageStore) withReserve(remove func() error) error {
+	defer s.keepReserve()
+	err := remove()
+	if isDiskFull(err) && os.Remove(s.reserveFile()) == nil {
+		return remove()
+	}
+	return err
+}
+
+func isDiskFull(err error) bool {
+	return err != nil && strings.Contains(err.Error(), syscall.ENOSPC.Error()) // gRPC keeps only the text of an errno
+}
