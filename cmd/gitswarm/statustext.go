@@ -192,7 +192,8 @@ func writeStack(a *cli.App, w io.Writer, page api.Status, stack api.Stack, tasks
 		a.Paint.Word(string(stack.Sync)), lastRollout(page.Now, stack))
 	var own []api.Problem
 	for _, problem := range page.Problems {
-		if problem.Subject == stack.Name && problem.Kind != "NODE" || problem.Subject == stack.Source {
+		owner, _, _ := strings.Cut(problem.Subject, "/") // volumes are named STACK/VOLUME
+		if owner == stack.Name && problem.Kind != "NODE" || problem.Subject == stack.Source {
 			own = append(own, problem)
 		}
 	}

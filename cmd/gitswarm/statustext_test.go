@@ -295,3 +295,12 @@ func TestAProblemKeepsWhatAProgramSaidLast(t *testing.T) {
 		t.Errorf("the table is %q, want %q", out.String(), want)
 	}
 }
+
+func TestTheStatusOfAStackShowsTheProblemsOfItsVolumes(t *testing.T) {
+	page := api.Status{Problems: []api.Problem{{Kind: "FAIL", Subject: "shop/data"}, {Kind: "FAIL", Subject: "shopping/cart"}}}
+	var out bytes.Buffer
+	writeStack(&cli.App{}, &out, page, api.Stack{Name: "shop", Source: "stacks"}, nil)
+	if !strings.Contains(out.String(), "shop/data") || strings.Contains(out.String(), "shopping/cart") {
+		t.Errorf("the page is\n%s", &out)
+	}
+}
