@@ -52,6 +52,7 @@ func (s *Service) ScaleWarning(replicas int) string {
 	if mount.Kind == MountBind {
 		data = "the host path " + mount.Source
 	}
-	return fmt.Sprintf("%[1]s writes %[2]s, which is not replicated: a replica on another node starts EMPTY and serves under the same name; "+
+	return fmt.Sprintf("%[1]s writes %[2]s, which is not replicated: a replica on another node starts EMPTY and serves under the same name, "+
+		"and one on the same node writes the SAME FILES, which can corrupt a database; "+
 		"keep one replica of %[1]s unless the application replicates its own data", s.Name, data)
 }
