@@ -86,7 +86,8 @@ type Dispatcher struct {
 	admission *admission
 	contact   *contact
 	reports   *reports
-	urgent    chan struct{} // the next heartbeat should not wait
+	urgent    chan struct{}      // the next heartbeat should not wait
+	refreshes chan chan struct{} // requests to bring view up to date; each is closed when that is done
 	wanted    *wanted
 
 	mu       sync.Mutex
@@ -122,22 +123,23 @@ func New(config Config) *Dispatcher {
 	}
 	log := cmp.Or(config.Log, slog.New(slog.DiscardHandler))
 	d := &Dispatcher{
-		config:   config,
-		log:      log,
-		contact:  newContact(),
-		reports:  newReports(config.Store, log),
-		urgent:   make(chan struct{}, 1),
-		wanted:   &wanted{store: config.Store, log: log, stacks: make(chan []swarm.StackName, 16)},
-		settings: agentSettings{heartbeat: cmp.Or(config.Heartbeat, defaultHeartbeat)},
-		ready:    make(chan struct{}),
-		stacks:   newStackIndex(),
-		nodes:    new(nodeList),
-		hosts:    new(hostNames),
-		down:     make(map[swarm.NodeID]bool),
-		sessions: make(map[swarm.NodeID]*session),
-		byID:     make(map[string]*session),
-		changed:  make(chan struct{}),
-		unsent:   unsent{heard: make(map[swarm.NodeID]bool)},
+		config:    config,
+		log:       log,
+		contact:   newContact(),
+		reports:   newReports(config.Store, log),
+		urgent:    make(chan struct{}, 1),
+		refreshes: make(chan chan struct{}),
+		wanted:    &wanted{store: config.Store, log: log, stacks: make(chan []swarm.StackName, 16)},
+		settings:  agentSettings{heartbeat: cmp.Or(config.Heartbeat, defaultHeartbeat)},
+		ready:     make(chan struct{}),
+		stacks:    newStackIndex(),
+		nodes:     new(nodeList),
+		hosts:     new(hostNames),
+		down:      make(map[swarm.NodeID]bool),
+		sessions:  make(map[swarm.NodeID]*session),
+		byID:      make(map[string]*session),
+		changed:   make(chan struct{}),
+		unsent:    unsent{heard: make(map[swarm.NodeID]bool)},
 	}
 	d.admission = &admission{
 		local: config.Local, store: config.Store, role: config.Role, log: log,
@@ -173,15 +175,43 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 func (d *Dispatcher) follow(ctx context.Context) error {
 	changes := d.config.Store.Subscribe()
 	defer changes.Close()
+	var requested chan struct{}
 	for {
 		touched, view, more := d.collect(changes)
-		if !touched.Empty() {
+		if !touched.Empty() || requested != nil {
 			d.refresh(ctx, view, touched)
+		}
+		if requested != nil {
+			close(requested)
+			requested = nil
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-more:
+		case requested = <-d.refreshes:
+		}
+	}
+}
+
+// awaitView returns once view has reached an index that the store has applied. The view lags
+// during a refresh, and stays behind entries that concern no node.
+func (d *Dispatcher) awaitView(ctx context.Context, index uint64) error {
+	d.mu.Lock()
+	reached := d.view.Index() >= index
+	d.mu.Unlock()
+	if reached {
+		return nil
+	}
+	done := make(chan struct{})
+	for requests := d.refreshes; ; {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case requests <- done:
+			requests = nil
+		case <-done:
+			return nil
 		}
 	}
 }

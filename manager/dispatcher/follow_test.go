@@ -27,3 +27,21 @@ func TestNoNodeIsWaitedForWhereNothingConcernsOne(t *testing.T) {
 		t.Error("the node follows what has not happened")
 	}
 }
+
+// Another manager may have given the agent the index of an entry that concerns no node.
+func TestAnAgentNeverGetsADeltaOlderThanItsAssignment(t *testing.T) {
+	m := newManager(t)
+	m.shop(m.task(web1, "n1"))
+	before := m.join("n1", wire.Held{})
+	before.sees("task shop/web.1.a run\nnetwork shop/default\nservice shop/web www@shop/default")
+	before.applies()
+	within(t, "the dispatcher is idle", func() bool { return m.dispatcher.Follow(m.store.View().Index()) })
+
+	held := before.now()
+	held.Index = m.propose(store.Command{PutToken: &swarm.UserToken{ID: "a", Name: "ana", Role: "viewer", Hash: []byte("a hash")}})
+	after := m.join("n1", held)
+	within(t, "the agent has a delta", func() bool { return len(after.got()) > 0 })
+	if index := after.got()[0].Index; index < held.Index {
+		t.Errorf("an agent at index %d got a delta of index %d", held.Index, index)
+	}
+}

@@ -155,7 +155,10 @@ func (d *Dispatcher) admit(ctx context.Context, s *session, hello wire.Hello) er
 		return ctx.Err()
 	case <-d.ready:
 	}
-	return d.admission.admit(ctx, s, hello)
+	if err := d.admission.admit(ctx, s, hello); err != nil {
+		return err
+	}
+	return d.awaitView(ctx, hello.Index) // an agent refuses a delta that is older than what it has
 }
 
 // With more sessions than this, each agent sends fewer heartbeats.
