@@ -2,7 +2,6 @@ package dispatcher
 
 import (
 	"context"
-	"slices"
 	"testing"
 	"time"
 
@@ -38,23 +37,30 @@ func TestAnAgentThatDoesNotKnowUpgradesIsToldApart(t *testing.T) {
 }
 
 func TestANodeThatWasToldToInstallIsNotDownIfItsResponseIsLost(t *testing.T) {
-	c := newTrio(t)
-	leader := c.leader()
-	upgraded, dead := leader.join("n1", wire.Held{}), leader.join("n2", wire.Held{})
+	m := newManager(t)
+	upgraded := m.join("n1", wire.Held{})
+	// downAt reports whether n1 would be down at that time if it sent no more heartbeats.
+	downAt := func(at time.Time) bool {
+		d := m.dispatcher
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		return d.term != nil && d.term.presence.wrongStates(at)["n1"] == swarm.NodeDown
+	}
+	var restarted time.Time
+	within(t, "a restart takes longer than a node may be silent", func() bool {
+		restarted = time.Now().Add(restartTime)
+		return downAt(restarted)
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	go func() {
 		upgraded.attach()
 		cancel() // the client's connection ends with the daemon
 	}()
-	if _, err := leader.dispatcher.Upgrade(ctx, "n1", swarm.UpgradeRequest{Install: true}); err == nil {
+	if _, err := m.dispatcher.Upgrade(ctx, "n1", swarm.UpgradeRequest{Install: true}); err == nil {
 		t.Fatal("there was a response")
 	}
-	upgraded.mute()
-	time.Sleep(beat) // so that n1 is silent for longer
-	dead.mute()
-	within(t, "n2 is down", func() bool { return slices.Contains(leader.downs(), "n2") })
-	if slices.Contains(leader.downs(), "n1") {
+	if downAt(restarted) {
 		t.Error("n1 is down while it restarts")
 	}
 }
