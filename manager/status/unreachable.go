@@ -35,6 +35,7 @@ func (s nodeProblems) unservedProblem(node swarm.Node) []Problem {
 	for _, id := range unserved.Services {
 		names = append(names, string(id))
 	}
-	text := fmt.Sprintf("does not serve %s: %s", FirstFew(names), unserved.Reason)
-	return []Problem{{Kind: "NODE", Subject: s.Hostname(node.ID), Text: text, Command: "gitswarm doctor"}}
+	name := s.Hostname(node.ID)
+	text := fmt.Sprintf("does not serve %s: %s; run this on %s", FirstFew(names), unserved.Reason, name)
+	return []Problem{{Kind: "NODE", Subject: name, Text: text, Command: "gitswarm doctor"}}
 }
