@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"net/url"
@@ -97,13 +96,7 @@ func confirmDrain(ctx context.Context, a *cli.App, nodes []string, yes bool) err
 		warn("stops what no other machine can take, until "+name+" is activated", node.MustStop)
 		warn("moves replicas away from their data, which stays in these folders of "+name, node.LeftBehind)
 	}
-	if harmed == 0 || yes || !cli.IsTerminal(a.Stdin) || !cli.IsTerminal(a.Stderr) {
-		return nil
-	}
-
-	fmt.Fprint(a.Stderr, "Drain all the same? [y/N] ")
-	answer, _ := bufio.NewReader(a.Stdin).ReadString('\n') // the end of input is a no
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+	if harmed > 0 && !yes && a.Interactive() && !a.Confirm("Drain all the same?") {
 		return fmt.Errorf("nothing was drained")
 	}
 	return nil

@@ -1,10 +1,11 @@
 package main
 
 import (
-	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -52,18 +53,18 @@ func confirmScale(ctx context.Context, a *cli.App, stack string, replicas map[st
 	if err != nil {
 		return err
 	}
-	// Older daemons reject dry_run as an unknown field. Any other error recurs in the real request.
 	var tried api.Done
-	_ = client.Post(ctx, "/v1/stacks/"+url.PathEscape(stack)+"/scale", map[string]any{"replicas": replicas, "dry_run": true}, &tried)
+	err = client.Post(ctx, "/v1/stacks/"+url.PathEscape(stack)+"/scale", map[string]any{"replicas": replicas, "dry_run": true}, &tried)
+	if failure, ok := errors.AsType[*api.Failure](err); ok && failure.Status == http.StatusUnprocessableEntity {
+		return nil // an older daemon rejects dry_run as an unknown field; an invalid request is rejected again
+	}
+	if err != nil {
+		return err
+	}
 	for _, warning := range tried.Warnings {
 		fmt.Fprintln(a.Stderr, a.Paint.Yellow("warning:"), warning)
 	}
-	if len(tried.Warnings) == 0 || yes || !cli.IsTerminal(a.Stdin) || !cli.IsTerminal(a.Stderr) {
-		return nil
-	}
-	fmt.Fprint(a.Stderr, "Scale anyway? [y/N] ")
-	answer, _ := bufio.NewReader(a.Stdin).ReadString('\n') // the end of input is a no
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+	if len(tried.Warnings) > 0 && !yes && a.Interactive() && !a.Confirm("Scale anyway?") {
 		return fmt.Errorf("%s was not scaled", stack)
 	}
 	return nil

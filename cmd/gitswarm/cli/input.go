@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"os"
@@ -72,6 +73,17 @@ func ReadLine(a *App, name string) (string, error) {
 	default:
 		return line, nil
 	}
+}
+
+// Interactive reports whether a person can see a question and answer it.
+func (a *App) Interactive() bool { return IsTerminal(a.Stdin) && IsTerminal(a.Stderr) }
+
+// Confirm asks a yes/no question. Anything but "y" or "yes", and the end of input, is a no.
+func (a *App) Confirm(question string) bool {
+	fmt.Fprint(a.Stderr, question, " [y/N] ")
+	answer, _ := bufio.NewReader(a.Stdin).ReadString('\n')
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	return answer == "y" || answer == "yes"
 }
 
 // readAtMost reads all of r, and fails instead of truncating it.

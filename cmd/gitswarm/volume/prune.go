@@ -1,11 +1,9 @@
 package volume
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -88,12 +86,10 @@ func confirmPrune(a *cli.App, volumes []api.Volume, yes bool) error {
 	for _, volume := range volumes {
 		fmt.Fprintf(a.Stderr, "  %s on %s\n", volume.ID, nodeOf(volume))
 	}
-	if !cli.IsTerminal(a.Stdin) || !cli.IsTerminal(a.Stderr) {
+	if !a.Interactive() {
 		return fmt.Errorf("delete %s with their data: nobody can be asked here; add --yes", cli.Counted(len(volumes), "volume"))
 	}
-	fmt.Fprintf(a.Stderr, "Delete %s with their data? [y/N] ", cli.Counted(len(volumes), "volume"))
-	answer, _ := bufio.NewReader(a.Stdin).ReadString('\n') // the end of input is a no
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+	if !a.Confirm("Delete " + cli.Counted(len(volumes), "volume") + " with their data?") {
 		return fmt.Errorf("nothing was deleted")
 	}
 	return nil
