@@ -139,7 +139,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 		RenewAt: func() time.Time { return now.self.RenewAt(time.Now(), luck) },
 		Removed: d.removedBy,
 		Describe: func() swarm.NodeDescription {
-			description := describe(links, d.config.Offer)
+			description := describe(links, d.config.Offer, d.config.Log)
 			now, _ := d.membership() // the machine may have another address by now
 			description.Address, description.DataPath, description.Keys = now.place.Advertise, now.place.dataPath(), links.Keys()
 			description.BusyPorts = slices.DeleteFunc(description.BusyPorts, routes.Holds)

@@ -69,5 +69,5 @@ type Offer struct {
 
 // pool is where networks get their addresses.
 func (c Config) pool() allocator.Pool {
-	return allocator.Pool{Bases: c.AddressPool, Avoid: hostSubnets(), Routes: hostRoutes()}
+	return allocator.Pool{Bases: c.AddressPool, Avoid: hostSubnets(), Routes: hostRoutes(c.Log)}
 }

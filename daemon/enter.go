@@ -186,7 +186,7 @@ func (d *daemon) join(ctx context.Context, j api.Joining) (membership, error) {
 	if err != nil {
 		return membership{}, err
 	}
-	description := describe(nil, d.config.Offer)
+	description := describe(nil, d.config.Offer, d.config.Log)
 	description.Address, description.DataPath = place.Advertise, place.dataPath()
 	key, answer, err := d.config.apply(ctx, first, token, wire.JoinRequest{Description: description, Availability: j.Availability})
 	if err != nil {

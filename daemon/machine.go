@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"hash/fnv"
+	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -93,14 +94,14 @@ func (c Config) instance() string {
 
 // describe says what this machine is and has. Without links it can't tell which
 // ports are busy.
-func describe(links *network.Network, offer Offer) swarm.NodeDescription {
+func describe(links *network.Network, offer Offer, log *slog.Logger) swarm.NodeDescription {
 	hostname, _ := os.Hostname() // empty is shown as such
 	var busy []swarm.Port
 	if links != nil {
 		busy, _ = links.Listening() // a machine that can't tell has none to refuse
 	}
 	var routes []string
-	for _, route := range hostRoutes() {
+	for _, route := range hostRoutes(log) {
 		routes = append(routes, route.String())
 	}
 	return swarm.NodeDescription{
@@ -119,8 +120,11 @@ func totalMemory() int64 {
 }
 
 // hostRoutes are the destinations that this machine reaches; none if they cannot be listed.
-func hostRoutes() []netip.Prefix {
-	routes, _ := addresses.HostRoutes()
+func hostRoutes(log *slog.Logger) []netip.Prefix {
+	routes, err := addresses.HostRoutes()
+	if err != nil {
+		log.Warn("host routes were not read; a new container subnet may overlap them", "err", err)
+	}
 	return routes
 }
 
