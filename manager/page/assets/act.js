@@ -34,16 +34,22 @@ function Harmed({ how, replicas }) {
 function Question({ run, command, yes, no }) {
   const dialog = useRef();
   const [node, setNode] = useState({});
+  const [warnings, setWarnings] = useState(run.dryRun ? null : []); // null until the dry run has ended
   useEffect(() => {
     dialog.current.showModal();
     if (run.stops) ask(run.stops).then(setNode, () => {});
+    if (run.dryRun) {
+      const [method, path, body] = run.request;
+      act(method, path, { ...body, dry_run: true }).then((done) => setWarnings(done.warnings ?? []), (failed) => setWarnings([`The dry run failed: ${failed.message}`]));
+    }
   }, []);
   return html`<dialog ref=${dialog} onClose=${no} aria-labelledby="question">
     <h2 id="question">${run.name}?</h2>
     <p>${run.asks}</p>
     <${Harmed} how="This stops what no other machine can take, until this one is active again:" replicas=${node.mustStop} />
     <${Harmed} how="These replicas move away from their data, which stays in these folders of this machine:" replicas=${node.leftBehind} />
+    ${warnings?.map((warning) => html`<p class="wait" key=${warning}>${warning}</p>`)}
     <p><code>${command}</code></p>
-    <form method="dialog"><button autofocus>Cancel</button><button type="button" class="main" onClick=${yes}>${run.name}</button></form>
+    <form method="dialog"><button autofocus>Cancel</button><button type="button" class="main" disabled=${!warnings} onClick=${yes}>${run.name}</button></form>
   </dialog>`;
 }

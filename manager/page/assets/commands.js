@@ -10,7 +10,7 @@ const runs = [
   [/^rollback (\S+)(?: (\S+))?$/, { name: "Roll back", send: (name, to) => stack(name, "rollback", to ? { to } : {}), asks: (name, to) => `${name} goes back to ${to ?? "the last healthy revision before this one"}; ${one}.` }],
   [/^restart ([^\s/]+)$/, { name: "Restart", send: (name) => stack(name, "restart", {}), asks: (name) => `All containers of ${name} are replaced; ${one}.` }],
   [/^redeploy (\S+) --pull$/, { name: "Use newer images", send: (name) => stack(name, "redeploy", { pull: true }), asks: (name) => `${name} gets the images that its tags name now; ${one}.` }],
-  [/^scale ([^\s/]+)\/([^\s=]+)=(\d+)$/, { name: "Scale", send: (name, service, count) => stack(name, "scale", { replicas: { [service]: Number(count) } }), asks: (name, service, count) => `${name}/${service} has ${count} replicas then. Those beyond stop.` }],
+  [/^scale ([^\s/]+)\/([^\s=]+)=(\d+)$/, { name: "Scale", dryRun: true, send: (name, service, count) => stack(name, "scale", { replicas: { [service]: Number(count) } }), asks: (name, service, count) => `${name}/${service} has ${count} replicas then. Those beyond stop.` }],
   [/^suspend (\S+)$/, { name: "Suspend", send: (name) => stack(name, "suspend", {}) }],
   [/^resume (\S+)$/, { name: "Resume", send: (name) => stack(name, "resume") }],
   [/^node drain (\S+)$/, { name: "Drain", send: (name) => node(name, "drained"), asks: (name) => `All tasks of ${name} move to other machines.`, stops: (name) => `v1/nodes/${encodeURIComponent(name)}` }],
@@ -43,7 +43,7 @@ export function runOf(command) {
   const [entry, given] = find(runs, command);
   return entry && {
     name: entry.name, role: entry.role ?? "operator",
-    request: entry.send(...given), asks: entry.asks?.(...given), stops: entry.stops?.(...given),
+    request: entry.send(...given), asks: entry.asks?.(...given), stops: entry.stops?.(...given), dryRun: entry.dryRun,
   };
 }
 

@@ -4,14 +4,17 @@ import { live } from "./live.js";
 import { ago } from "./time.js";
 import { Act } from "./act.js";
 import { useAnswer } from "./answer.js";
+import { List } from "./problems.js";
 import { Tasks } from "./tasks.js";
 
 export function Machine({ names: [name] }) {
   const node = [...live.nodes.values()].find((each) => each.hostname === name || each.id === name);
   const [tasks, problem] = useAnswer("v1/tasks", { node: name }, live.tasks.get(name));
+  const problems = live.cluster.problems.filter((each) => each.kind === "NODE" && each.subject === node?.hostname);
   return html`
     <p class="back"><a href="#/">Overview</a></p>
     <div class="line"><h1 tabindex="-1">${name}</h1>${node && html`<${Word} word=${node.state} /><${Word} word=${node.availability} />`}</div>
+    ${problems.length > 0 && html`<section class="problems" aria-label="Needs attention"><${List} problems=${problems} of=${node.hostname} /></section>`}
     ${node && html`<dl class="facts">
       <div><dt>Role</dt><dd>${node.role}${node.leader && ", leads"}</dd></div>
       <div><dt>Address</dt><dd>${node.address || "–"}</dd></div>

@@ -25,6 +25,7 @@ function Service({ service, revision, tasks = [] }) {
       <span class="image muted">${service.image}</span>
       ${service.ports && html`<span class="muted">${service.ports.join(", ")}</span>`}
     </div>
+    ${service.unreachable && html`<p class="bad">${service.unreachable}</p>`}
     ${service.starts && html`<p class="muted">starts ${service.starts.schedule}${service.starts.next && `, next in ${span(Date.parse(service.starts.next) - now())}`}</p>`}
     <ul class="replicas">${shown.map((line) => html`<${Replica} key=${line[0].slot || line[0].node} line=${line} revision=${revision} />`)}</ul>
     ${shown.length < replicas.length && html`<button class="more" onClick=${() => setAll(true)}>Show ${replicas.length - shown.length} more, healthy</button>`}

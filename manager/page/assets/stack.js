@@ -23,7 +23,8 @@ export function Stack({ names: [name, at = "", revision] }) {
   const stack = live.stacks.get(name);
   if (!stack) return html`<h1 tabindex="-1">${name}</h1><p>There is no stack of this name. <a href="#/">The overview</a> has them all.</p>`;
   const tab = tabs.find((each) => each.at === at) ?? tabs[0];
-  const problems = live.cluster.problems.filter((problem) => !["NODE", "ROLL"].includes(problem.kind) && (problem.subject === name || problem.subject === stack.source));
+  const concerns = (subject) => subject === name || subject === stack.source || subject.startsWith(`${name}/`); // the last is a volume
+  const problems = live.cluster.problems.filter((problem) => !["NODE", "ROLL"].includes(problem.kind) && concerns(problem.subject));
   return html`
     <p class="back"><a href="#/">Overview</a></p>
     <div class="line">
