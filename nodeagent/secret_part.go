@@ -34,7 +34,7 @@ func (w *worker) reveal(ctx context.Context, spec *swarm.TaskSpec) error {
 }
 
 // leastHidden is how long a value is that no message may quote. Shorter ones are seldom
-// secrets, and often words that messages need.
+// secrets, and often words that messages need: they are hidden only between quotation marks.
 const leastHidden = 8
 
 // withoutSecrets takes out of a message what it quotes of the secret part of a task's spec:
@@ -61,6 +61,8 @@ func withoutSecrets(message string, spec *swarm.TaskSpec) string {
 	for _, value := range values {
 		if len(value) >= leastHidden {
 			pairs = append(pairs, value, conceal.Hidden, strings.Trim(strconv.Quote(value), `"`), conceal.Hidden)
+		} else if value != "" {
+			pairs = append(pairs, `"`+value+`"`, conceal.Hidden, "`"+value+"`", conceal.Hidden)
 		}
 	}
 	return strings.NewReplacer(pairs...).Replace(message)

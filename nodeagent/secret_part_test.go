@@ -82,3 +82,12 @@ func TestNoMessageQuotesASecretEnvironment(t *testing.T) {
 		})
 	}
 }
+
+func TestAShortSecretIsHiddenWhereAnErrorQuotesIt(t *testing.T) {
+	spec := &swarm.TaskSpec{Entrypoint: []string{"s3cr3t"}, Env: map[string]string{"A": "not", "B": ""}}
+	conceal.Refer(spec, "hmac-sha256:1")
+	got := withoutSecrets("executable \"s3cr3t\" not found (executable file `s3cr3t` not found in \"\")", spec)
+	if want := `executable (encrypted) not found (executable file (encrypted) not found in "")`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
