@@ -65,6 +65,7 @@ var (
 	runtimes = figure("stacks_running", "stacks by how they run, as `gitswarm status` says", "runtime")
 	audited  = figure("stacks_audited", "stacks that offend against a rule whose effect is audit", "rule")
 	replicas = figure("service_replicas", "replicas of a service by state: healthy, and wanted", "service", "state")
+	problems = figure("service_problems", "1 for each reason why a service needs attention", "service", "reason")
 	netPaths = figure("network_paths", "paths between nodes that do not work as configured, by state: blocked, relayed, unknown", "state")
 	leads    = figure("leader", "1 at the manager that leads, 0 at the others")
 
@@ -83,11 +84,12 @@ func figure(name, help string, labels ...string) *prometheus.Desc {
 
 // Describe implements prometheus.Collector.
 func (m meters) Describe(to chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{nodesIn, tasksIn, stacksIn, runtimes, audited, replicas, netPaths, leads, connections, received, sent, dropped, refused, queries, failures} {
+	for _, desc := range []*prometheus.Desc{nodesIn, tasksIn, stacksIn, runtimes, audited, replicas, problems, netPaths, leads, connections, received, sent, dropped, refused, queries, failures} {
 		to <- desc
 	}
 	describeRoutes(to)
 	describeTasks(to)
+	describeImages(to)
 	describeAsSwarm(to)
 }
 
@@ -124,6 +126,7 @@ func (m meters) Collect(to chan<- prometheus.Metric) {
 		count(queries, s.Queries)
 		count(failures, s.Failures)
 	}
+	m.ofImages(ctx, to)
 }
 
 // ofCluster tells what a manager knows of the cluster.
@@ -192,6 +195,9 @@ func (m meters) ofStacks(to chan<- prometheus.Metric) {
 	}
 	for runtime, n := range counts {
 		to <- prometheus.MustNewConstMetric(runtimes, prometheus.GaugeValue, float64(n), string(runtime))
+	}
+	for _, condition := range manager.api.Conditions(ctx) {
+		to <- prometheus.MustNewConstMetric(problems, prometheus.GaugeValue, 1, string(condition.Service), condition.Reason)
 	}
 }
 

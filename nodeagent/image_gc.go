@@ -1,10 +1,13 @@
 package nodeagent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
@@ -28,6 +31,8 @@ type imageStore interface {
 }
 
 var _ imageStore = (*runtime.Runtime)(nil)
+
+var errNoImageStore = errors.New("the node has no image store")
 
 // listImages returns the node's images with the reason why each is kept. Only a manager knows
 // what a rollback needs, so it fails without one, and then no image is removed.
@@ -84,6 +89,7 @@ func (a *Agent) removeImages(ctx context.Context, store imageStore, pick func(sw
 		if errs = append(errs, err); gone {
 			a.log.Info("image removed", "image", image.Repository, "digest", image.Manifest, "size", bytesize.Text(image.Size))
 			removed = append(removed, image)
+			a.images.removed.Add(1)
 		}
 	}
 	return removed, errors.Join(errs...)
@@ -123,11 +129,50 @@ func (a *Agent) runImageGC(ctx context.Context) error {
 	}
 }
 
+// ImageStats describes a node's images for its metrics.
+type ImageStats struct {
+	Bytes        int64  // a layer counts once for each image that has it
+	Removed      uint64 // since the agent started
+	DiskPressure bool
+}
+
+// imageMeter holds what ImageStats needs between calls.
+type imageMeter struct {
+	removed atomic.Uint64
+
+	mu       sync.Mutex
+	bytes    int64
+	measured time.Time
+}
+
+// ImageStats reads the sizes at most once per diskCheckInterval, because that takes requests to
+// containerd for every layer.
+func (a *Agent) ImageStats(ctx context.Context) (ImageStats, error) {
+	store, ok := a.config.Runtime.(imageStore)
+	if !ok {
+		return ImageStats{}, errNoImageStore
+	}
+	m := &a.images
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if time.Since(m.measured) >= diskCheckInterval {
+		images, err := store.Images(ctx)
+		if err = cmp.Or(err, ctx.Err()); err != nil { // after a timeout, sizes are missing
+			return ImageStats{}, err
+		}
+		m.bytes, m.measured = 0, time.Now()
+		for _, image := range images {
+			m.bytes += image.Size
+		}
+	}
+	return ImageStats{Bytes: m.bytes, Removed: m.removed.Load(), DiskPressure: store.DiskPressure(0)}, nil
+}
+
 // serveImages serves `gitswarm image ls` and `gitswarm image prune`.
 func (a *Agent) serveImages(ctx context.Context, up wire.Attached, request swarm.ImageRequest) (err error) {
 	store, ok := a.config.Runtime.(imageStore)
 	if !ok {
-		return errors.New("the node has no image store")
+		return errNoImageStore
 	}
 	var response swarm.ImageResponse
 	if request.Prune {

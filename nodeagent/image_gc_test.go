@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
@@ -60,10 +61,34 @@ func TestImageCollectionRemovesTheOldestUnusedImagesAndNothingThatIsNeeded(t *te
 		collect(0, "running", "previous", "cron", "older", "newer")
 		collect(2, "running", "previous", "cron", "newer")
 		collect(100, "running", "previous", "cron")
+		if removed := n.agent.images.removed.Load(); removed != 3 {
+			t.Errorf("%d images are counted as removed, want 3", removed)
+		}
 
 		n.stop()
 		n.start()
 		add("unknown", 30, swarm.ImageUnused)
 		collect(100, "running", "previous", "cron", "unknown") // the manager's response is an error
+	})
+}
+
+func TestImageSizesAreReadOncePerInterval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := &smallDisk{capacity: 2, images: []swarm.NodeImage{{Size: 1}, {Size: 20}}}
+		agent := New(Config{Runtime: struct {
+			Runtime
+			*smallDisk
+		}{smallDisk: disk}})
+		expect := func(want ImageStats) {
+			t.Helper()
+			if got, err := agent.ImageStats(t.Context()); err != nil || got != want {
+				t.Errorf("got %+v, %v; want %+v", got, err, want)
+			}
+		}
+		expect(ImageStats{Bytes: 21})
+		disk.images = append(disk.images, swarm.NodeImage{Size: 300})
+		expect(ImageStats{Bytes: 21, DiskPressure: true})
+		time.Sleep(diskCheckInterval)
+		expect(ImageStats{Bytes: 321, DiskPressure: true})
 	})
 }

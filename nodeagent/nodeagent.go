@@ -86,6 +86,7 @@ type Agent struct {
 	managers managers
 	identity identity
 	stamps   volumeStamps
+	images   imageMeter
 
 	life    context.Context // of Run: workers live as long
 	working sync.WaitGroup

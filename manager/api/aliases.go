@@ -130,6 +130,11 @@ func NewStatus(s Snapshot) Status { return status.New(s) }
 // Page is what an admin reads of the cluster now, for those within this process.
 func (s *Server) Page(ctx context.Context) Status { return status.New(s.reader.snapshot(ctx).Snapshot) }
 
+// Conditions lists what is wrong with services now, for those within this process.
+func (s *Server) Conditions(ctx context.Context) []status.Condition {
+	return s.reader.snapshot(ctx).Conditions()
+}
+
 // Matches reports whether text names the revision, see status.Matches.
 func Matches(revision swarm.Revision, text string) bool { return status.Matches(revision, text) }
 

@@ -44,6 +44,22 @@ groups:
           summary: "{{ $labels.service }} lacks {{ $value }} replicas"
           description: "`gitswarm inspect {{ $labels.service }}` says what they wait for."
 
+      - alert: ServiceProblem
+        expr: max by (service, reason) (gitswarm_service_problems) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.service }}: {{ $labels.reason }}"
+          description: "`gitswarm status` and `gitswarm inspect {{ $labels.service }}` have the details."
+
+      - alert: ImageDiskPressure
+        expr: gitswarm_image_disk_pressure > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is low on disk space, and removing unused images did not help"
+          description: "`gitswarm image ls` shows why the other images are kept."
+
       - alert: RolloutFailed
         expr: max by (stack) (increase(gitswarm_rollouts_total{phase=~"failed|rolled-back"}[10m])) > 0
         labels: {severity: warning}
