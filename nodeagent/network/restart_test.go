@@ -78,8 +78,8 @@ func TestALookupOutlivesARestart(t *testing.T) {
 		return err
 	}
 	connected := make(chan error, 1)
-	go func() { // its first packet is lost, and sent again after a second
-		c, err := l.dial(client, "tcp", "127.0.0.11:53")
+	go func() { // its SYN is dropped and retransmitted for as long as the restart takes
+		c, err := l.dialWithin(time.Minute, client, "tcp", "127.0.0.11:53")
 		if err == nil {
 			err = c.Close()
 		}
@@ -91,7 +91,7 @@ func TestALookupOutlivesARestart(t *testing.T) {
 	}
 	l.open()
 	l.set()
-	if err := ask(5 * time.Second); err != nil {
+	if err := ask(time.Minute); err != nil {
 		t.Errorf("asked again, it ends with %v", err)
 	}
 	if err := <-connected; err != nil {
