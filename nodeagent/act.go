@@ -19,6 +19,7 @@ import (
 const (
 	leaveTimeout = 2 * time.Second  // for the load balancers to let go of a task
 	atomTimeout  = 30 * time.Second // for what the end of the agent does not interrupt
+	stepTimeout  = 5 * time.Minute  // for the same while the agent runs: all containers start at once on a cold disk
 	retryAfter   = time.Second      // between two tries to stop, to remove, or to ask a manager
 )
 
@@ -296,7 +297,15 @@ func (w *worker) start(ctx context.Context) error {
 
 // whole gives a context for what must not be left half done.
 func whole(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.WithoutCancel(ctx), atomTimeout)
+	step, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
+	stop := context.AfterFunc(ctx, func() {
+		_ = sleep.For(step, atomTimeout) // returns early if the step is done
+		cancel()
+	})
+	return step, func() {
+		stop()
+		cancel()
+	}
 }
 
 // leave waits until no load balancer of this node names the task.

@@ -53,6 +53,32 @@ func TestARebootedNodeBalancesToItsTaskAgainWithoutAManager(t *testing.T) {
 	})
 }
 
+func TestATaskRunsAgainAfterASlowBoot(t *testing.T) {
+	bubble(t, func(n *node) {
+		serveWeb(n, swarm.TaskSpec{})
+		n.runtime.Behave = func(runtime.Container) agenttest.Behaviour { return agenttest.Behaviour{Creating: 2 * time.Minute} }
+		powerCycle(n)
+		advance(3 * time.Minute)
+		if got := n.runtime.Running(); !slices.Equal(got, []swarm.TaskID{web}) {
+			t.Errorf("%v run, want %s", got, web)
+		}
+	})
+}
+
+func TestASlowContainerDoesNotHoldUpTheEndOfTheAgent(t *testing.T) {
+	bubble(t, func(n *node) {
+		n.runtime.Behave = func(runtime.Container) agenttest.Behaviour { return agenttest.Behaviour{Creating: time.Hour} }
+		serveWeb(n, swarm.TaskSpec{})
+		began := time.Now()
+		n.stop()
+		if took := time.Since(began); took != atomTimeout {
+			t.Errorf("the agent stopped after %s, want %s", took, atomTimeout)
+		}
+		n.runtime.Behave = nil
+		n.start()
+	})
+}
+
 func TestARebootedTaskIsUnreadyUntilItsHealthCheckPasses(t *testing.T) {
 	bubble(t, func(n *node) {
 		var exit atomic.Int32

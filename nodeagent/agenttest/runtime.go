@@ -23,6 +23,7 @@ type Behaviour struct {
 	Pull      time.Duration // how long its image takes
 	PullError error
 	Create    error
+	Creating  time.Duration // how long Create takes
 	Start     error
 	Copy      time.Duration // how long its volumes take to be filled before it runs
 	Exits     bool          // by itself
@@ -141,10 +142,15 @@ func (r *Runtime) Pull(ctx context.Context, image string, _ swarm.Digest, progre
 }
 
 // Create makes a container that has not started.
-func (r *Runtime) Create(_ context.Context, c runtime.Container) error {
+func (r *Runtime) Create(ctx context.Context, c runtime.Container) error {
 	var b Behaviour
 	if r.Behave != nil {
 		b = r.Behave(c)
+	}
+	if b.Creating > 0 {
+		if err := sleep.For(ctx, b.Creating); err != nil {
+			return err
+		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
