@@ -30,7 +30,7 @@ func TestAPasswordThatTheClusterWasGivenReachesTheNodeThatPulls(t *testing.T) {
 	must(t, os.WriteFile(wrong, []byte("s3cre"), 0o600))
 	must(t, os.WriteFile(right, []byte("\ufeffs3cret\r\n"), 0o600))
 	expect(t, "a wrong password", w.run(1, "registry", "login", host, "-u", "ana", "--password-file", wrong), "does not take")
-	w.run(0, "registry", "login", host, "-u", "ana", "--password-file", right)
+	expect(t, "a login with a path", w.run(0, "registry", "login", host+"/app", "-u", "ana", "--password-file", right), "for all images of "+host)
 	w.wait(w.first, 0)
 	if found := filesThatHold(t, filepath.Join(w.Dir, "data"), "s3cret"); len(found) > 0 {
 		t.Errorf("the password is in clear on the disk: %v", found)

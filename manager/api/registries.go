@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -64,6 +65,9 @@ func (s registryOperations) setRegistry(ctx context.Context, in *struct{ Body Re
 		}
 		change.Credential = &swarm.Credential{Username: r.Username, Password: *r.Password}
 		text = "registry " + change.Host + " accepted the credential; every node pulls with it"
+		if _, path, _ := strings.Cut(r.Host, "/"); path != "" && !strings.Contains(r.Host, "://") {
+			text += "\nIt is used for all images of " + change.Host + ", not only for " + path + ". For a token per path, use registry_config."
+		}
 	}
 	if err := s.Registries.SetRegistry(ctx, change, access.By(ctx)); err != nil {
 		return nil, err
