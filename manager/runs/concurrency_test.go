@@ -16,7 +16,9 @@ func TestManualAndScheduledRunsRespectConcurrency(t *testing.T) {
 			view := View{
 				Tasks: []swarm.Task{task}, Services: []swarm.Service{service},
 				Record: swarm.StackRecord{Due: map[string]swarm.Due{"web": {Schedule: service.Schedule, At: now}}},
-				Next:   func(_, _ string, after time.Time) (time.Time, error) { return after.Truncate(time.Hour).Add(time.Hour), nil },
+				Next: func(_, _ string, after time.Time) (time.Time, error) {
+					return after.Truncate(time.Hour).Add(time.Hour), nil
+				},
 			}
 			if _, refused := Conflict(view, service); refused != exclusive {
 				t.Errorf("%s, next to %+v: a manual run is refused: %v", overlap, task.Run, refused)
