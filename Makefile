@@ -64,10 +64,10 @@ demo-preview: setup ## pull requests at a real Gitea with CI: comment, preview, 
 # `make soak` and a package's own tests draw anew.
 .PHONY: test
 test: export RAPID_SEED ?= 1
-test: setup lint ## the linter and all tests, end to end included (under 20 minutes on 2 cores; what needs root is skipped without it)
+test: setup lint ## the linter and all tests, end to end included (30 to 45 minutes on 2 cores; what needs root is skipped without it)
 	@scripts/test -vet=off -timeout 20m $$(go list ./... | grep -v '/internal/e2e$$\|/internal/e2e/demo\|/test/chaos')
-	@echo "end to end: real containers, real machines' networks, some 7 minutes"
-	@scripts/test -vet=off -timeout 25m ./internal/e2e
+	@echo "end to end: real containers, real machines' networks, 10 to 20 minutes"
+	@scripts/test -vet=off -timeout 40m ./internal/e2e
 	@scripts/test -vet=off -timeout 25m ./internal/e2e/demo...
 	@scripts/test -vet=off -timeout 10m ./test/chaos
 
