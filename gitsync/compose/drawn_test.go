@@ -42,6 +42,9 @@ func TestNoKeyOfADrawnFileIsLost(t *testing.T) {
 		}
 		all := spots(nil, top, "", "")
 		for _, warning := range was.warnings {
+			if strings.HasPrefix(warning.Text, "the IPv6 subnet") {
+				continue // it is about one entry of ipam, whose IPv4 subnet does have an effect
+			}
 			for _, s := range all {
 				if s.rule == warning.Rule && strings.Contains(warning.Text, "has no effect") && !s.anchored() && loadDrawn(t, w, s.without(t, top)).stack != was.stack {
 					t.Fatalf("%s\nhas an effect in\n%s", FindingText(warning), text)
