@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 )
@@ -49,21 +48,21 @@ func (p paths) recordParent(id, parent string) error {
 }
 
 // sweepCgroups removes control groups that runc left, and this daemon's above them once
-// they are empty. One with processes in it stays, and so do the parents that specs name.
+// no task is left. One with processes in it stays, and so do the parents that specs name.
 func (r *Runtime) sweepCgroups(owned map[string]bool) error {
-	errs := []error{sweepBelow(r.log, r.cgroupsBelow(""), owned)}
+	errs := []error{r.sweepBelow(r.cgroupsBelow(""), owned)}
 	records, _ := os.ReadDir(r.parentsDir()) // most daemons have none
 	for _, record := range records {
 		parent, err := os.ReadFile(filepath.Join(r.parentsDir(), record.Name()))
 		if err == nil {
-			err = sweepBelow(r.log, r.cgroupsBelow(string(parent)), owned)
+			err = r.sweepBelow(r.cgroupsBelow(string(parent)), owned)
 		}
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }
 
-func sweepBelow(log *slog.Logger, path string, owned map[string]bool) error {
+func (r *Runtime) sweepBelow(path string, owned map[string]bool) error {
 	all := "/sys/fs/cgroup"
 	if !unified() {
 		all += "/*"
@@ -75,14 +74,17 @@ func sweepBelow(log *slog.Logger, path string, owned map[string]bool) error {
 	}
 	for _, group := range groups {
 		info, err := os.Stat(group)
-		if err != nil || !info.IsDir() || owned[filepath.Base(group)] {
+		if err != nil || !info.IsDir() {
 			continue
 		}
-		if err := removeGroup(group); err != nil {
-			log.Warn("control group was not removed", "path", group, "err", err)
+		if err := r.removeUnowned(filepath.Base(group), owned, func() error { return removeGroup(group) }); err != nil {
+			r.log.Warn("control group was not removed", "path", group, "err", err)
 		}
 	}
 
+	if len(r.withPlanned(owned)) > 0 {
+		return nil // the OCI runtime may be about to create a group below them
+	}
 	for _, above := range []string{all, filepath.Dir(all)} {
 		groups, _ := filepath.Glob(above) // the pattern is right
 		for _, group := range groups {

@@ -93,14 +93,17 @@ func containerID(id swarm.TaskID) string {
 // lock finds or makes the task and holds it: no other Create, Start or
 // Remove of the task runs until unlock.
 func (r *Runtime) lock(id swarm.TaskID) (_ *task, unlock func()) {
+	cid := containerID(id)
 	for {
+		r.containerIDs.Lock(cid)
 		r.mu.Lock()
 		t := r.tasks[id]
 		if t == nil {
-			t = &task{id: id, cid: containerID(id)}
+			t = &task{id: id, cid: cid}
 			r.tasks[id] = t
 		}
 		r.mu.Unlock()
+		_ = r.containerIDs.Unlock(cid) // fails only for a name that is not locked
 
 		t.op.Lock()
 		r.mu.Lock()

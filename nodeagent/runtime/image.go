@@ -147,7 +147,7 @@ func (s *imageStore) viewImage(ctx context.Context, im *image, f func(root *os.F
 	if err != nil {
 		return fmt.Errorf("view image: %w", err)
 	}
-	defer func() { _ = snapshots.Remove(context.WithoutCancel(ctx), key) }() // Sweep takes what is left
+	defer func() { _ = snapshots.Remove(context.WithoutCancel(ctx), key) }() // the next Open removes what is left
 
 	return mount.WithReadonlyTempMount(ctx, mounts, func(path string) error {
 		root, err := os.Open(path)

@@ -208,6 +208,15 @@ func judgePull(name string, err error) error {
 	if errors.Is(err, syscall.ENOSPC) || strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
 		return &Error{Cause: swarm.CauseEnvironment, Err: fmt.Errorf("%w: free space on the node", err)}
 	}
+	// An extraction also fails for reasons that are not in the layer. containerd's API passes on only their text.
+	for _, sign := range []string{
+		"failed to mount", context.Canceled.Error(), context.DeadlineExceeded.Error(),
+		syscall.EIO.Error(), syscall.EROFS.Error(), syscall.EDQUOT.Error(), syscall.ENOMEM.Error(), syscall.EMFILE.Error(),
+	} {
+		if strings.Contains(err.Error(), sign) {
+			return &Error{Cause: swarm.CauseEnvironment, Err: err}
+		}
+	}
 	for _, sign := range []string{"failed to extract layer", "mismatched rootfs", "no match for platform"} {
 		if strings.Contains(err.Error(), sign) {
 			return &Error{Cause: swarm.CauseContent, Err: err}

@@ -26,6 +26,7 @@ import (
 	"github.com/containerd/containerd/v2/core/mount"
 	"github.com/containerd/containerd/v2/defaults"
 	"github.com/containerd/containerd/v2/pkg/namespaces"
+	"github.com/moby/locker"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials/insecure"
@@ -80,6 +81,8 @@ type Runtime struct {
 	work   sync.WaitGroup
 	exits  chan Exit
 
+	containerIDs locker.Locker // held while a task claims its ID, and while Sweep removes leftovers of that ID; taken before mu
+
 	mu    sync.Mutex
 	tasks map[swarm.TaskID]*task
 }
@@ -128,6 +131,9 @@ func Open(ctx context.Context, config Config) (_ *Runtime, err error) {
 	}
 	if err := r.adopt(r.namespaced(ctx)); err != nil {
 		return nil, fmt.Errorf("adopt containers: %w", err)
+	}
+	if err := r.sweepSnapshots(r.namespaced(ctx)); err != nil {
+		r.log.Warn("snapshots of interrupted pulls were not removed", "err", err)
 	}
 	return r, nil
 }

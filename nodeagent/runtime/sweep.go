@@ -14,8 +14,9 @@ import (
 )
 
 // Sweep removes what an unclean end left behind: containers of tasks that are
-// not to be kept, snapshots, directories, mounts and control groups without a
-// container, and builds that no container was made with.
+// not to be kept, directories, mounts and control groups without a container,
+// and builds that no container was made with. It may run while images are
+// pulled and containers are created.
 func (r *Runtime) Sweep(ctx context.Context, keep func(swarm.TaskID) bool) error {
 	ctx = r.namespaced(ctx)
 	all, err := r.List(ctx)
@@ -39,7 +40,7 @@ func (r *Runtime) Sweep(ctx context.Context, keep func(swarm.TaskID) bool) error
 		builds[filepath.Dir(record.Runtime.Name)] = true
 	}
 	owned = r.withPlanned(owned)
-	errs = append(errs, r.sweepSnapshots(ctx, owned), r.sweepDirs(owned), r.sweepCgroups(owned), r.dropBuilds(builds))
+	errs = append(errs, r.sweepDirs(owned), r.sweepCgroups(owned), r.dropBuilds(builds))
 	return errors.Join(errs...)
 }
 
@@ -53,11 +54,36 @@ func (r *Runtime) withPlanned(owned map[string]bool) map[string]bool {
 	return owned
 }
 
-func (r *Runtime) sweepSnapshots(ctx context.Context, owned map[string]bool) error {
+// removeUnowned calls remove unless the container ID has an owner, also one that was added since
+// owned was collected. A task with that ID waits until remove has returned.
+func (r *Runtime) removeUnowned(cid string, owned map[string]bool, remove func() error) error {
+	if owned[cid] {
+		return nil
+	}
+	r.containerIDs.Lock(cid)
+	defer func() { _ = r.containerIDs.Unlock(cid) }() // fails only for a name that is not locked
+	if r.withPlanned(owned)[cid] {
+		return nil
+	}
+	return remove()
+}
+
+// sweepSnapshots removes the snapshots of interrupted pulls, views and creations, which a lease
+// would keep for a day. It must run before the first pull: a layer that is being unpacked has a
+// snapshot without a container too.
+func (r *Runtime) sweepSnapshots(ctx context.Context) error {
+	records, err := r.client.ContainerService().List(ctx)
+	if err != nil {
+		return fmt.Errorf("list containers: %w", err)
+	}
+	owned := make(map[string]bool, len(records))
+	for _, record := range records {
+		owned[record.SnapshotKey] = true
+	}
 	service := r.client.SnapshotService(snapshotter)
 	var orphans []string
-	err := service.Walk(ctx, func(_ context.Context, info snapshots.Info) error {
-		if info.Kind == snapshots.KindActive && !owned[info.Name] {
+	err = service.Walk(ctx, func(_ context.Context, info snapshots.Info) error {
+		if info.Kind != snapshots.KindCommitted && !owned[info.Name] {
 			orphans = append(orphans, info.Name)
 		}
 		return nil
@@ -81,9 +107,7 @@ func (r *Runtime) sweepDirs(owned map[string]bool) error {
 			return fmt.Errorf("list task directories: %w", err)
 		}
 		for _, e := range entries {
-			if !owned[e.Name()] {
-				errs = append(errs, r.clearDirs(e.Name()))
-			}
+			errs = append(errs, r.removeUnowned(e.Name(), owned, func() error { return r.clearDirs(e.Name()) }))
 		}
 	}
 	return errors.Join(errs...)
