@@ -174,7 +174,10 @@ func logsCommand(r swarm.StackRecord, revision swarm.Revision) string {
 	if r.Rollout.FailedBy == "" {
 		return "gitswarm inspect " + string(r.Name)
 	}
-	service, _, _ := strings.Cut(r.Rollout.FailedBy, ".")
+	service := r.Rollout.FailedBy // "web.1", or "web@NODE" for a global service; the name may have dots too
+	if i := strings.LastIndexAny(service, ".@"); i > 0 {
+		service = service[:i]
+	}
 	return fmt.Sprintf("gitswarm logs %s/%s --revision %s", r.Name, service, shortCommit(revision))
 }
 

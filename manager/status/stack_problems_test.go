@@ -31,3 +31,12 @@ func TestNobodyIsToldToStartWhatDockerRuns(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLogsCommandOfAFailedRolloutNamesTheService(t *testing.T) {
+	for failedBy, want := range map[string]string{"web.1": "web", "relay@k3v9": "relay", "api.v2.10": "api.v2", "agent.v2@k3v9": "agent.v2"} {
+		record := swarm.StackRecord{Name: "shop", Rollout: swarm.Rollout{FailedBy: failedBy}}
+		if got := logsCommand(record, "main@sha1:0123456789"); !strings.HasPrefix(got, "gitswarm logs shop/"+want+" --revision ") {
+			t.Errorf("%s: %s", failedBy, got)
+		}
+	}
+}
