@@ -15,7 +15,7 @@ type Backup = status.Backup
 // Backups keeps backups of volumes.
 type Backups interface {
 	Backups() []swarm.Backup // by volume and age, the oldest first
-	// Begin begins a backup now, and returns the one that is being written already.
+	// Begin returns a running backup that will hold everything written before the call.
 	Begin(ctx context.Context, volume swarm.VolumeID, by string) (swarm.Backup, error)
 	RemoveBackup(ctx context.Context, volume swarm.VolumeID, backup, by string) error
 	Restores() []swarm.Restore // likewise

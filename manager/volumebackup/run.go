@@ -17,6 +17,8 @@ import (
 // longest is how long a command may take. One that hangs must not keep later ones away.
 const longest = 24 * time.Hour
 
+const dumpPollInterval = 200 * time.Millisecond
+
 // beginDue begins what is due, and removes what is no longer kept.
 func (t *term) beginDue(ctx context.Context) error {
 	view, now := t.Store.View(), t.Store.Now()
@@ -56,16 +58,39 @@ func (t *term) beginDue(ctx context.Context) error {
 	return t.forgetRestores(ctx, view, now)
 }
 
-// Begin begins a backup of a volume now, and returns it as it was begun.
+// Begin returns a running backup of a volume that will hold everything written before the call.
+// It waits for a dump that began earlier. Callers that wait together share the next one.
 func (m *Maker) Begin(ctx context.Context, volume swarm.VolumeID, by string) (backup swarm.Backup, err error) {
-	err = m.ask(ctx, func(ctx context.Context, t *term) (err error) {
-		backup, err = t.beginAsked(ctx, volume, by)
-		return err
-	})
+	if err = m.awaitDump(ctx, volume); err == nil {
+		err = m.ask(ctx, func(ctx context.Context, t *term) (err error) {
+			backup, err = t.beginAsked(ctx, volume, by)
+			return err
+		})
+	}
 	if err != nil {
 		return swarm.Backup{}, fmt.Errorf("back up volume %s: %w", volume.Shown(), err)
 	}
 	return backup, nil
+}
+
+// awaitDump returns once the volume's running dump, if any, has ended. A backup of the files needs
+// no wait: nothing writes to the volume between its copy and its end.
+func (m *Maker) awaitDump(ctx context.Context, volume swarm.VolumeID) error {
+	earlier, running := Running(m.Store.View().BackupsOf(volume))
+	if !running || earlier.Files {
+		return nil
+	}
+	for {
+		if err := sleep.For(ctx, dumpPollInterval); err != nil {
+			return err
+		}
+		if !m.Store.IsLeader() {
+			return store.ErrNotLeader
+		}
+		if current, _ := Running(m.Store.View().BackupsOf(volume)); current.ID != earlier.ID {
+			return nil
+		}
+	}
 }
 
 func (t *term) beginAsked(ctx context.Context, volume swarm.VolumeID, by string) (swarm.Backup, error) {

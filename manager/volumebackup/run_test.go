@@ -1,0 +1,71 @@
+package volumebackup
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// serveRequests plays the loop of Lead, without its schedule.
+func (s *scene) serveRequests() {
+	for {
+		select {
+		case request := <-s.asked:
+			request.ended <- request.begin(s.Context(), s.term)
+		case <-s.Context().Done():
+			return
+		}
+	}
+}
+
+func TestARequestedBackupIsNeverAnEarlierDump(t *testing.T) {
+	s := newScene(t)
+	go s.serveRequests()
+	earlier := swarm.Backup{Volume: "shop/data", ID: "20261222-031500", Service: "shop/db", Node: "n2"}
+	s.do(store.Command{PutBackup: &earlier})
+
+	ctx, cancel := context.WithTimeout(t.Context(), 2*dumpPollInterval)
+	defer cancel()
+	if got, err := s.Begin(ctx, "shop/data", "ana"); !errors.Is(err, context.DeadlineExceeded) {
+		t.Fatalf("during a dump, Begin returned backup %q and %v", got.ID, err)
+	}
+
+	earlier.Files = true
+	s.do(store.Command{PutBackup: &earlier})
+	if got, err := s.Begin(t.Context(), "shop/data", "ana"); err != nil || got.ID != earlier.ID {
+		t.Errorf("while the service is stopped for a backup, Begin returned backup %q and %v", got.ID, err)
+	}
+}
+
+// firstDone runs a function when Begin first waits.
+type firstDone struct {
+	context.Context
+	run func()
+}
+
+func (c *firstDone) Done() <-chan struct{} {
+	if run := c.run; run != nil {
+		c.run = nil
+		run()
+	}
+	return c.Context.Done()
+}
+
+func TestWaitingRequestsShareTheNextDump(t *testing.T) {
+	s := newScene(t)
+	go s.serveRequests()
+	earlier := swarm.Backup{Volume: "shop/data", ID: "20261222-031500", Service: "shop/db", Node: "n2"}
+	next := swarm.Backup{Volume: "shop/data", ID: "20261222-031600", Service: "shop/db", Node: "n2"}
+	s.do(store.Command{PutBackup: &earlier})
+	ctx := &firstDone{Context: t.Context(), run: func() {
+		earlier.Ended = s.Store.Now()
+		s.do(store.Command{PutBackup: &earlier})
+		s.do(store.Command{PutBackup: &next})
+	}}
+	if got, err := s.Begin(ctx, "shop/data", "ana"); err != nil || got.ID != next.ID {
+		t.Errorf("Begin returned backup %q and %v, want %s", got.ID, err, next.ID)
+	}
+}
