@@ -54,7 +54,11 @@ func (r *Runtime) observe(record containers.Container, process *tasktypes.Proces
 		SpecDigest: swarm.Digest(record.Labels[specLabel]), Service: swarm.ServiceID(record.Labels[serviceLabel]),
 	}
 	o.Slot, _ = strconv.Atoi(record.Labels[slotLabel]) // written by labels
-	switch exit, ok := r.readExit(o.ID, record.ID); {
+	exit, ok := r.readExit(o.ID, record.ID)
+	if !ok {
+		exit, ok = r.rememberedExit(o.ID)
+	}
+	switch {
 	case ok:
 		o.State, o.Exit = StateExited, &exit
 	case process == nil:
@@ -67,6 +71,16 @@ func (r *Runtime) observe(record containers.Container, process *tasktypes.Proces
 		o.State, o.Pid = StateRunning, int(process.Pid)
 	}
 	return o
+}
+
+// rememberedExit returns an exit that this daemon has seen. On a full disk it has no record.
+func (r *Runtime) rememberedExit(id swarm.TaskID) (Exit, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if t := r.tasks[id]; t != nil && t.life != nil && t.life.exit != nil {
+		return *t.life.exit, true
+	}
+	return Exit{}, false
 }
 
 // adopt takes over the containers that an earlier daemon left.

@@ -2,12 +2,15 @@ package runtime
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // TestAnEndIsToldBeforeItsCleanup, which takes long on a busy machine. Who
@@ -104,5 +107,24 @@ func TestNothingOfAContainerRunsWhenItsEndIsTold(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A full disk has no space for the record of an exit. Here a directory is in its way.
+func TestAnExitWithoutARecordFreesTheVolume(t *testing.T) {
+	r := shared.open(t)
+	spec := shell(t, "sleep 60")
+	spec.Mounts = []swarm.Mount{{Kind: swarm.MountVolume, Source: "unrecorded", Target: "/data"}}
+	c := started(t, spec)
+	mkdir(t, r.dir(containerID(c.ID))+"/exit/blocked")
+	if err := r.Stop(t.Context(), c.ID, "", 0); err != nil {
+		t.Fatal(err)
+	}
+	l, err := r.alive(c.ID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(l.awaitCleanup(t.Context()), r.RemoveVolume(t.Context(), swarm.NewVolumeID(c.Service.Stack(), "unrecorded"))); err != nil {
+		t.Error(err)
 	}
 }
