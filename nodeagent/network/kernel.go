@@ -181,7 +181,8 @@ func (b *batch) addBridge(c addBridge) error {
 		return err
 	}
 	attrs := netlink.NewLinkAttrs()
-	attrs.Name, attrs.MTU, attrs.HardwareAddr = c.name, c.link.MTU, mac
+	// setLink sets the MTU: the kernel resets one that is given here when the last port leaves.
+	attrs.Name, attrs.HardwareAddr = c.name, mac
 	bridge := &netlink.Bridge{LinkAttrs: attrs}
 	if err := addLink(b.link, bridge); err != nil {
 		return err

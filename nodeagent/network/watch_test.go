@@ -72,3 +72,17 @@ func TestWhatOthersChangeIsPutRightAtOnce(t *testing.T) {
 		return ""
 	})
 }
+
+func TestABridgeKeepsItsMTUWithoutPorts(t *testing.T) {
+	l := newLab(t)
+	l.config = shop(1)
+	l.config.Networks[0].MTU = 1400
+	l.set()
+	bridge := l.network.names.bridge(l.config.Networks[0].ID)
+	for _, task := range l.config.Endpoints {
+		l.run("host", "ip", "link", "del", l.network.names.veth(task.Task, l.config.Networks[0].ID))
+	}
+	if shown := l.run("host", "ip", "link", "show", "dev", bridge) + l.run("host", "ip", "link", "show", "master", bridge); strings.Count(shown, "mtu") != 1 || !strings.Contains(shown, "mtu 1400") {
+		t.Errorf("the bridge and its ports are:\n%s", shown)
+	}
+}
