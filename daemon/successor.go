@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/gitswarm/gitswarm/internal/build"
 	"github.com/gitswarm/gitswarm/internal/durable"
 	"github.com/gitswarm/gitswarm/manager/api"
@@ -42,6 +44,22 @@ type successor struct {
 	key     func() []byte // that opens this manager's keyring; nil where none is needed
 	log     *slog.Logger
 	turn    sync.Mutex // held by whoever replaces files
+
+	lastFile   fileVersion // the build that was hashed last; guarded by turn
+	lastDigest swarm.Digest
+}
+
+// A fileVersion changes with every write to a file: nobody can set its ctime back.
+type fileVersion struct {
+	device, inode uint64
+	size          int64
+	changed       unix.Timespec
+}
+
+func statVersion(path string) (fileVersion, error) {
+	var stat unix.Stat_t
+	err := unix.Stat(path, &stat)
+	return fileVersion{stat.Dev, stat.Ino, stat.Size, stat.Ctim}, err
 }
 
 func newSuccessor(log *slog.Logger) (*successor, error) {
@@ -96,15 +114,24 @@ func (s *successor) examine(ctx context.Context, request swarm.UpgradeRequest) (
 	return path, answer, follows(next)
 }
 
-// digestOf hashes the running binary only once, since the kernel keeps it from being written to.
-// Managers poll for it, and slow machines need seconds for it.
+// digestOf hashes a file again only after it has changed. Managers poll for the digest, and slow
+// machines need seconds for it.
 func (s *successor) digestOf(path string) (swarm.Digest, error) {
-	file, fileErr := os.Stat(path)
-	running, runningErr := os.Stat(runningBuild)
-	if fileErr == nil && runningErr == nil && os.SameFile(file, running) {
+	file, err := statVersion(path)
+	if err != nil {
+		return "", fmt.Errorf("read %s: %w", path, err)
+	}
+	if running, err := statVersion(runningBuild); err == nil && file == running {
 		return s.running()
 	}
-	return digestOf(path)
+	if file != s.lastFile {
+		sum, err := digestOf(path)
+		if err != nil {
+			return "", err
+		}
+		s.lastFile, s.lastDigest = file, sum
+	}
+	return s.lastDigest, nil
 }
 
 // label is a build in few words.
@@ -224,8 +251,11 @@ func copyBinary(target, source string, want swarm.Digest) (err error) {
 	}()
 	defer to.Close()
 
-	sum := sha256.New()
-	if _, err := io.Copy(io.MultiWriter(to, sum), from); err != nil {
+	sum, content := sha256.New(), io.Reader(from)
+	if want != "" {
+		content = io.TeeReader(from, sum)
+	}
+	if _, err := io.Copy(to, content); err != nil {
 		return err
 	}
 	if got := digest(sum.Sum(nil)); want != "" && got != want {

@@ -113,6 +113,25 @@ func TestTheRunningBinaryIsNotHashedAgain(t *testing.T) {
 	}
 }
 
+func TestABuildIsHashedAgainOnlyAfterAChange(t *testing.T) {
+	s, dir := newTestSuccessor(t)
+	next := filepath.Join(dir, "next")
+	writeProgram(t, next, "first")
+	_, err := s.digestOf(next)
+	must(t, err)
+	s.lastDigest = "sha256:remembered"
+	if got, err := s.digestOf(next); err != nil || got != "sha256:remembered" {
+		t.Errorf("the unchanged file has the digest %s (%v)", got, err)
+	}
+
+	writeProgram(t, next, "the second")
+	want, err := digestOf(next)
+	must(t, err)
+	if got, err := s.digestOf(next); err != nil || got != want {
+		t.Errorf("the changed file has the digest %s (%v), want %s", got, err, want)
+	}
+}
+
 func TestRefusesABuildThatIsNotFitToRun(t *testing.T) {
 	s, dir := newTestSuccessor(t)
 	next := filepath.Join(dir, "next")
