@@ -27,7 +27,21 @@ func (s nodeProblems) all() []Problem {
 		found = append(found, s.copyProblem(node)...)
 		found = append(found, s.spaceProblem(node)...)
 	}
-	return slices.Concat(found, s.hostPortProblems(), s.refusals())
+	return slices.Concat(found, s.unknownNodes(), s.hostPortProblems(), s.refusals())
+}
+
+// unknownNodes names the nodes that have just joined, or that the leader has not heard since its
+// election. They share one line, because an election may leave all of them unknown for a moment.
+func (s nodeProblems) unknownNodes() []Problem {
+	unknown := slices.DeleteFunc(slices.Clone(s.Nodes), func(n swarm.Node) bool { return n.State != swarm.NodeUnknown })
+	if len(unknown) == 0 {
+		return nil
+	}
+	text := "has not reported to the leader yet; its tasks and published ports may not work"
+	if len(unknown) > 1 {
+		text += fmt.Sprintf(" (+%d more)", len(unknown)-1)
+	}
+	return []Problem{{Kind: "NODE", Subject: s.Hostname(unknown[0].ID), Text: text, Command: "gitswarm node ls"}}
 }
 
 // spaceProblem names a disk that is almost full, before a commit meets it.

@@ -1,7 +1,9 @@
 package status
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -29,5 +31,13 @@ func TestANodeIsNotNamedForAServiceWhoseVolumeHasLeftIt(t *testing.T) {
 		if got := s.refusals(); len(got) != want {
 			t.Errorf("with the volume on %s, the problems are %+v", volumeOn, got)
 		}
+	}
+}
+
+func TestNodesThatHaveNotReportedShareOneLine(t *testing.T) {
+	nodes := []swarm.Node{{ID: "n1", State: swarm.NodeReady}, {ID: "n2", State: swarm.NodeUnknown}, {ID: "n3", State: swarm.NodeUnknown}}
+	got := nodeProblems{Snapshot{Nodes: nodes, Now: time.Now()}}.all()
+	if len(got) != 1 || got[0].Subject != "n2" || !strings.HasSuffix(got[0].Text, "(+1 more)") {
+		t.Errorf("the problems are %+v", got)
 	}
 }
