@@ -121,7 +121,7 @@ soak: setup ## long loops of all that may fail by chance, then a table (needs ro
 
 .PHONY: chaos
 chaos: SEEDS = 1
-chaos: setup ## real clusters under random operations and faults (needs root; about a minute per run; SEED, SEEDS, NODES, DURATION, BINARY, UPGRADE_FROM)
+chaos: setup ## real clusters under random operations and faults (needs root; 1 to 2 minutes per run; SEED, SEEDS, NODES, DURATION, BINARY, UPGRADE_FROM)
 	go run ./test/chaos -seeds $(SEEDS) $(if $(SEED),-seed $(SEED)) $(if $(NODES),-nodes $(NODES)) $(if $(DURATION),-duration $(DURATION)) \
 		$(if $(BINARY),-binary '$(BINARY)') $(if $(UPGRADE_FROM),-upgrade-from '$(UPGRADE_FROM)')
 
