@@ -49,7 +49,7 @@ type successor struct {
 	lastDigest swarm.Digest
 }
 
-// A fileVersion changes with every write to a file: nobody can set its ctime back.
+// A fileVersion changes with every write to a file: unlike mtime, ctime cannot be set by a program.
 type fileVersion struct {
 	device, inode uint64
 	size          int64

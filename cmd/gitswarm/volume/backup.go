@@ -82,7 +82,8 @@ func backupCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "backup STACK/VOLUME", Short: "Back up a volume now", Args: cobra.ExactArgs(1),
 		Long: "Back up a volume now, as x-gitswarm: {backup: …} of the service that uses it says, and wait until the backup is on\n" +
-			"another node. Without a command there, the service is stopped meanwhile. If you interrupt the wait, the backup goes on.",
+			"another node. Without a command there, the service is stopped meanwhile. A dump that is already running finishes\n" +
+			"first. Once the new backup has begun, it continues if you interrupt the command.",
 		Example: "  gitswarm volume backup shop/data",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := a.Client()
