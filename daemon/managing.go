@@ -182,11 +182,12 @@ func (m *runningManager) run(ctx context.Context, seek func(context.Context) []s
 		Agents: agents, Nodes: m.port.For(identity.ProtocolWire), Seek: seek,
 		Services: wire.Services{Join: control, Admit: control.Admit, Enter: control.Enter, Refusals: m.port.Refusals()},
 	}
+	forwarded := m.port.For(identity.ProtocolAPI) // before Serve, which closes connections that have no listener
 
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return m.port.Serve(ctx) })
 	group.Go(func() error { return m.Run(ctx, serving) })
-	group.Go(func() error { return m.api.ServeManagers(ctx, m.port.For(identity.ProtocolAPI)) })
+	group.Go(func() error { return m.api.ServeManagers(ctx, forwarded) })
 	group.Go(func() error { return m.keepKeys(ctx) })
 	group.Go(func() error { return m.keepDisk(ctx) })
 	if m.config.APIListen != "" {

@@ -172,13 +172,14 @@ func (c *town) open(t testing.TB) (address string, log *journal) {
 	log = &journal{}
 	logger := slog.New(slog.NewTextHandler(log, nil))
 	port := identity.Listen(l, func() *tls.Config { return m1.Server(identity.ProtocolWire) }, logger)
+	listener := port.For(identity.ProtocolWire) // before Serve, which closes connections that have no listener
 	services := Services{Agents: c, Managers: c, Join: c, Refusals: identity.NewRefusals(logger), Admit: c.admit}
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var parts sync.WaitGroup
 	for _, serve := range []func() error{
 		func() error { return port.Serve(ctx) },
-		func() error { return Serve(ctx, port.For(identity.ProtocolWire), services) },
+		func() error { return Serve(ctx, listener, services) },
 	} {
 		parts.Go(func() {
 			if err := serve(); err != nil {

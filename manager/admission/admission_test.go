@@ -63,12 +63,13 @@ func (g *gate) open() {
 	g.address = listener.Addr().String()
 	control := admission.Control{Store: g.store, Log: slog.New(slog.DiscardHandler)}
 	port := identity.Listen(listener, func() *tls.Config { return g.self.Server(identity.ProtocolWire) }, control.Log)
+	nodes := port.For(identity.ProtocolWire) // before Serve, which closes connections that have no listener
 	port.Admit = control.Admit
 	ctx, cancel := context.WithCancel(context.Background())
 	var parts sync.WaitGroup
 	parts.Go(func() { _ = port.Serve(ctx) })
 	parts.Go(func() {
-		_ = wire.Serve(ctx, port.For(identity.ProtocolWire), wire.Services{Join: control, Enter: control.Enter})
+		_ = wire.Serve(ctx, nodes, wire.Services{Join: control, Enter: control.Enter})
 	})
 	g.Cleanup(func() {
 		cancel()
