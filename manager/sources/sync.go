@@ -21,6 +21,8 @@ func (s *Sources) SyncSource(ctx context.Context, id swarm.SourceID) error {
 	case source.Suspended != "":
 		return fmt.Errorf("sync source %s: it is suspended: %s", id, source.Suspended)
 	}
+	ctx, stop := s.config.Store.WhileLeader(ctx)
+	defer stop()
 	answered := s.watches.nextAnswer(id, now())
 	again := time.NewTicker(askEvery)
 	defer again.Stop()
@@ -31,7 +33,7 @@ func (s *Sources) SyncSource(ctx context.Context, id swarm.SourceID) error {
 			return nil
 		case <-again.C: // the watch may have begun just now, or answered what was asked before
 		case <-ctx.Done():
-			return fmt.Errorf("sync source %s: the repository has not answered: %w", id, ctx.Err())
+			return fmt.Errorf("sync source %s: the repository has not answered: %w", id, context.Cause(ctx))
 		}
 	}
 }

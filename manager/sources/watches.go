@@ -156,10 +156,14 @@ func (s *Watches) areAsSet(id swarm.SourceID) bool {
 
 // Retry looks again at what waits of a source's last commit.
 func (s *Watches) Retry(ctx context.Context, source swarm.SourceID) error {
+	leading, stop := s.config.Store.WhileLeader(ctx)
+	defer stop()
 	select {
 	case s.retries <- source:
-	case <-ctx.Done():
-		return fmt.Errorf("try what waits of source %s again: %w", source, ctx.Err())
+	case <-leading.Done(): // a new leader reads every source again
+		if ctx.Err() != nil {
+			return fmt.Errorf("try what waits of source %s again: %w", source, ctx.Err())
+		}
 	}
 	return nil
 }

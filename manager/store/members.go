@@ -72,9 +72,6 @@ func (s *Store) Leader() (Member, bool) {
 	return s.member(raft.Server{ID: id, Address: full}), true
 }
 
-// IsLeader reports whether this manager leads, as far as it knows.
-func (s *Store) IsLeader() bool { return s.raft.State() == raft.Leader }
-
 // LastContact is when this manager last heard of the leader, zero if never,
 // now if it leads.
 func (s *Store) LastContact() time.Time {

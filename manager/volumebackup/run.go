@@ -80,12 +80,11 @@ func (m *Maker) awaitDump(ctx context.Context, volume swarm.VolumeID) error {
 	if !running || earlier.Files {
 		return nil
 	}
+	ctx, stop := m.Store.WhileLeader(ctx)
+	defer stop()
 	for {
-		if err := sleep.For(ctx, dumpPollInterval); err != nil {
-			return err
-		}
-		if !m.Store.IsLeader() {
-			return store.ErrNotLeader
+		if sleep.For(ctx, dumpPollInterval) != nil {
+			return context.Cause(ctx)
 		}
 		if current, _ := Running(m.Store.View().BackupsOf(volume)); current.ID != earlier.ID {
 			return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -67,5 +68,23 @@ func TestWaitingRequestsShareTheNextDump(t *testing.T) {
 	}}
 	if got, err := s.Begin(ctx, "shop/data", "ana"); err != nil || got.ID != next.ID {
 		t.Errorf("Begin returned backup %q and %v, want %s", got.ID, err, next.ID)
+	}
+}
+
+func TestRequestsFailOnAFormerLeader(t *testing.T) {
+	s := newScene(t)
+	s.do(store.Command{PutBackup: &swarm.Backup{Volume: "shop/dumping", ID: "20261222-031500", Service: "shop/db", Node: "n2"}})
+	if err := s.Store.Close(); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	for _, volume := range []swarm.VolumeID{"shop/data", "shop/dumping"} {
+		if _, err := s.Begin(ctx, volume, "ana"); !errors.Is(err, store.ErrNotLeader) {
+			t.Errorf("Begin(%s) = %v, want ErrNotLeader", volume, err)
+		}
+	}
+	if _, err := s.Restore(ctx, "shop/data", "", "", "ana"); !errors.Is(err, store.ErrNotLeader) {
+		t.Errorf("Restore = %v, want ErrNotLeader", err)
 	}
 }

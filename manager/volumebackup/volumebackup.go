@@ -114,11 +114,13 @@ func (m *Maker) Lead(ctx context.Context, contents Contents, users Users) error 
 
 // ask has whoever leads begin something.
 func (m *Maker) ask(ctx context.Context, begin func(context.Context, *term) error) error {
+	leading, stop := m.Store.WhileLeader(ctx)
+	defer stop()
 	ended := make(chan error, 1)
 	select {
 	case m.asked <- asking{begin, ended}:
-	case <-ctx.Done():
-		return ctx.Err()
+	case <-leading.Done():
+		return context.Cause(leading)
 	}
 	select {
 	case err := <-ended:
