@@ -61,7 +61,7 @@ const refusalShown = time.Hour
 
 // refusals names the nodes that could not prepare a task, most often because they
 // cannot pull its image, and have not prepared one of that service since: "w2
-// cannot run shop/web: pull registry.example.org/app:1: 401 Unauthorized".
+// could not start shop/web 3m ago: pull registry.example.org/app:1: 401 Unauthorized".
 func (s Snapshot) refusals() []Problem {
 	type place struct {
 		node    swarm.NodeID
@@ -87,14 +87,14 @@ func (s Snapshot) refusals() []Problem {
 			continue
 		}
 		if refused(task) && at.node != "" && s.there(at.node) && s.Now.Sub(task.Status.Since) < refusalShown && !s.tiedElsewhere(at.service, at.node) {
-			texts[at.node] = append(texts[at.node], fmt.Sprintf("%s: %s", at.service, task.Status.Message))
+			texts[at.node] = append(texts[at.node], fmt.Sprintf("%s %s ago: %s", at.service, Ago(s.Now.Sub(task.Status.Since)), task.Status.Message))
 		}
 	}
 	var found []Problem
 	for _, id := range slices.Sorted(maps.Keys(texts)) {
 		slices.Sort(texts[id])
 		name := s.Hostname(id)
-		found = append(found, Problem{Kind: "NODE", Subject: name, Text: "cannot run " + FirstFew(texts[id]), Command: "gitswarm node ps " + name + " -a"})
+		found = append(found, Problem{Kind: "NODE", Subject: name, Text: "could not start " + FirstFew(texts[id]), Command: "gitswarm node ps " + name + " -a"})
 	}
 	return found
 }
