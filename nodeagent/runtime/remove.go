@@ -57,6 +57,9 @@ func (r *Runtime) clear(ctx context.Context, t *task) error {
 	if err != nil && !errdefs.IsNotFound(err) {
 		return fmt.Errorf("delete snapshot: %w", err)
 	}
+	if err == nil {
+		r.requestLayerGC()
+	}
 
 	r.mu.Lock()
 	t.life = nil

@@ -81,6 +81,8 @@ type Runtime struct {
 	work   sync.WaitGroup
 	exits  chan Exit
 
+	layerGC chan struct{} // holds a pending requestLayerGC
+
 	containerIDs locker.Locker // held while a task claims its ID, and while Sweep removes leftovers of that ID; taken before mu
 
 	mu    sync.Mutex
@@ -122,6 +124,7 @@ func Open(ctx context.Context, config Config) (_ *Runtime, err error) {
 		return nil, err
 	}
 	r.imageStore = newImageStore(r.paths, r.client, &r.mu)
+	r.work.Go(func() { r.runLayerGC(r.ctx) })
 	r.keepReserve()
 	r.volumeStore = &volumeStore{
 		paths: r.paths, client: r.client, log: r.log, pulled: r.imageStore, list: r.List, locks: make(map[string]*sync.Mutex),
@@ -145,6 +148,7 @@ func prepare(ctx context.Context, config Config) (*Runtime, error) {
 	}
 	r := &Runtime{
 		paths: paths{config}, log: config.Log, exits: make(chan Exit, exitBuffer), tasks: make(map[swarm.TaskID]*task),
+		layerGC: make(chan struct{}, 1),
 	}
 	if r.log == nil {
 		r.log = slog.New(slog.DiscardHandler)

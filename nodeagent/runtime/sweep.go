@@ -95,6 +95,7 @@ func (r *Runtime) sweepSnapshots(ctx context.Context) error {
 		if err := service.Remove(ctx, name); err != nil && !errdefs.IsNotFound(err) {
 			return fmt.Errorf("remove snapshot %s: %w", name, err)
 		}
+		r.requestLayerGC()
 	}
 	return nil
 }

@@ -1,0 +1,53 @@
+package runtime
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/containerd/containerd/v2/core/leases"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+)
+
+// layerGCDelay lets a burst of removals share one collection.
+const layerGCDelay = 2 * time.Second
+
+// requestLayerGC schedules a garbage collection after a snapshot was removed. containerd schedules
+// one itself, but ignores removals that happen while a collection is deleting files. Such a layer
+// would stay on disk until the next removal.
+func (r *Runtime) requestLayerGC() {
+	select {
+	case r.layerGC <- struct{}{}:
+	default: // one is pending
+	}
+}
+
+// runLayerGC serves requestLayerGC until ctx ends.
+func (r *Runtime) runLayerGC(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.layerGC:
+		}
+		if sleep.For(ctx, layerGCDelay) != nil {
+			return
+		}
+		if err := r.collectLayers(ctx); err != nil && ctx.Err() == nil {
+			r.log.Warn("layers of removed containers may stay on disk until the next removal", "err", err)
+		}
+	}
+}
+
+// collectLayers deletes an empty lease, because containerd's API has no call that only collects.
+func (r *Runtime) collectLayers(ctx context.Context) error {
+	lease, err := r.client.LeasesService().Create(ctx, leases.WithRandomID(), leases.WithExpiration(time.Hour))
+	if err == nil {
+		err = r.client.LeasesService().Delete(ctx, lease, leases.SynchronousDelete)
+	}
+	if err != nil {
+		return fmt.Errorf("collect garbage: %w", err)
+	}
+	return nil
+}
