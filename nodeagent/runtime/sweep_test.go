@@ -9,7 +9,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/containerd/v2/core/snapshots"
+	"github.com/containerd/containerd/v2/pkg/namespaces"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -29,6 +31,16 @@ func awaitSnapshots(t *testing.T, dir string, ok func(count int) bool) {
 	}
 }
 
+// checkUnpacking returns an error unless containerd has recorded a snapshot for a layer being unpacked.
+func checkUnpacking(ctx context.Context, containerd *client.Client) error {
+	missing := errors.New("the layer has no snapshot")
+	err := containerd.SnapshotService(snapshotter).Walk(ctx, func(context.Context, snapshots.Info) error {
+		missing = nil
+		return nil
+	}, "name~=^"+snapshots.UnpackKeyPrefix)
+	return errors.Join(err, missing)
+}
+
 func TestSweepLeavesARunningPullAlone(t *testing.T) {
 	r, f := shared.open(t), newFront(t)
 	image, digest := unique(t, "swept:v1")
@@ -37,14 +49,7 @@ func TestSweepLeavesARunningPullAlone(t *testing.T) {
 	go func() { pulled <- r.Pull(t.Context(), f.image(image), digest, nil) }()
 	f.gate <- struct{}{} // the config; the layer waits
 
-	unpacking := func() error {
-		missing := errors.New("the layer has no snapshot")
-		err := r.client.SnapshotService(snapshotter).Walk(r.namespaced(t.Context()), func(context.Context, snapshots.Info) error {
-			missing = nil
-			return nil
-		}, "name~=^"+snapshots.UnpackKeyPrefix)
-		return errors.Join(err, missing)
-	}
+	unpacking := func() error { return checkUnpacking(r.namespaced(t.Context()), r.client) }
 	err := errors.Join(eventually(unpacking), r.Sweep(t.Context(), func(swarm.TaskID) bool { return true }), unpacking())
 	close(f.gate)
 	if err := errors.Join(err, <-pulled); err != nil {
@@ -61,6 +66,15 @@ func TestTheSnapshotOfAnInterruptedPullIsRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.gate <- struct{}{} // the config; the layer waits
+	containerd, err := connect(filepath.Join(config.RunDir, "containerd.sock"), config.Namespace)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The directory appears before its record, and only a recorded snapshot is swept.
+	ctx := namespaces.WithNamespace(t.Context(), config.Namespace)
+	if err := errors.Join(eventually(func() error { return checkUnpacking(ctx, containerd) }), containerd.Close()); err != nil {
+		t.Fatal(err)
+	}
 	awaitSnapshots(t, config.Dir, func(count int) bool { return count == 1 })
 	d.kill()
 
