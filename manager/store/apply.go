@@ -33,9 +33,14 @@ type change struct {
 // apply writes one command into the state, wholly or, if it returns an error,
 // not at all. The index and the cluster's time move on either way.
 func apply(db *memdb.MemDB, index uint64, c Command) (marks, error) {
-	txn := db.Txn(true)
-	defer txn.Abort() // nothing, once it was committed
+	txn, touched, err := stage(db, index, c)
+	txn.Commit()
+	return touched, err
+}
 
+// stage is apply without the commit. The caller must commit the transaction, even after an error.
+func stage(db *memdb.MemDB, index uint64, c Command) (*memdb.Txn, marks, error) {
+	txn := db.Txn(true)
 	m, _ := get[meta](txn, tableMeta, tableMeta)
 	m.Index = index
 	if c.At.After(m.Now) {
@@ -47,13 +52,11 @@ func apply(db *memdb.MemDB, index uint64, c Command) (marks, error) {
 		txn.Abort()
 		txn = db.Txn(true)
 		put(txn, tableMeta, m)
-		txn.Commit()
-		return newMarks(), err
+		return txn, newMarks(), err
 	}
 	put(txn, tableMeta, ch.meta)
 	put(txn, tableTasks, *ch.tasks)
-	txn.Commit()
-	return ch.marks, nil
+	return txn, ch.marks, nil
 }
 
 func (ch *change) command(c Command) error {

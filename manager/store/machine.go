@@ -40,10 +40,12 @@ func (m *machine) Apply(entry *raft.Log) any {
 	if err != nil {
 		return m.latch.fail(fmt.Sprintf("apply log entry %d", entry.Index), err)
 	}
-	touched, err := apply(m.db.Load(), entry.Index, c)
-	m.clock.reach(c.At)
-	m.reach(entry.Index)
-	m.hub.touch(entry.Index, touched)
+	txn, touched, err := stage(m.db.Load(), entry.Index, c)
+	m.hub.publish(entry.Index, touched, func() {
+		txn.Commit()
+		m.clock.reach(c.At)
+		m.reach(entry.Index)
+	})
 	if m.agreed != nil {
 		if err := m.agreed.set(entry.Index); err != nil {
 			return m.latch.fail("record the applied index", err)
@@ -96,12 +98,12 @@ func (m *machine) Restore(from io.ReadCloser) error {
 
 // hold makes db the state.
 func (m *machine) hold(db *memdb.MemDB) {
-	m.db.Store(db)
 	view := newView(db)
-	index := view.Index()
-	m.clock.reach(view.Now())
-	m.reach(index)
-	m.hub.touch(index, marks{everything: true})
+	m.hub.publish(view.Index(), marks{everything: true}, func() {
+		m.db.Store(db)
+		m.clock.reach(view.Now())
+		m.reach(view.Index())
+	})
 }
 
 // readEntries are entries that this manager appends, with the commands that it

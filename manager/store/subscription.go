@@ -88,18 +88,19 @@ func (m *marks) touched() Touched {
 // Subscription tells one reader what commands touched. It forgets nothing
 // that was not taken.
 type Subscription struct {
-	hub    *hub
-	mu     sync.Mutex
+	hub    *hub // hub.mu guards the other fields
 	since  marks
 	change chan struct{} // closed once since is not empty
 }
 
 // Take returns what was touched since the last Take, and a channel that is
 // closed when there is more. A View that is taken after it shows at least
-// these changes. The first Take says Everything.
+// these changes. Conversely, a Take includes every change that an earlier View,
+// or an earlier Take of another subscription, has shown. The first Take says
+// Everything.
 func (s *Subscription) Take() (Touched, <-chan struct{}) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.hub.mu.Lock()
+	defer s.hub.mu.Unlock()
 
 	if s.since.empty() {
 		return Touched{Index: s.since.index, Changed: s.since.changed}, s.change
@@ -119,9 +120,6 @@ func (s *Subscription) Close() {
 }
 
 func (s *Subscription) touch(m marks) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
 	if s.since.empty() && !m.empty() {
 		close(s.change)
 	}
@@ -148,10 +146,14 @@ func (h *hub) subscribe() *Subscription {
 	return s
 }
 
-// touch tells of the command of that index, also where it changed nothing.
-func (h *hub) touch(index uint64, m marks) {
+// publish calls commit, which makes the command at index visible to views, and notifies all
+// subscriptions, even if the command changed nothing. To Take, both are one atomic step. Otherwise
+// a control loop that one subscription wakes could read a cache that another has not updated yet,
+// find nothing to do, and never be woken for that change again.
+func (h *hub) publish(index uint64, m marks, commit func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	commit()
 	h.index = index
 	if !m.empty() {
 		h.changed = index

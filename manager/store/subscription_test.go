@@ -98,3 +98,32 @@ func TestASubscriptionNeverMisses(t *testing.T) {
 	proposers.Wait()
 	readers.Wait()
 }
+
+// The reconcile loop is woken by its own subscription, but reads the nodes from a cache that
+// follows another one. If that cache could lag, a drain would be lost.
+func TestATakeIsNeverBehindAViewOrAnotherSubscription(t *testing.T) {
+	s := newPlace(t).open(t)
+	loop, cache := s.Subscribe(), s.Subscribe()
+	done := make(chan struct{})
+	var reader sync.WaitGroup
+	defer reader.Wait()
+	defer close(done)
+	reader.Go(func() {
+		for {
+			select {
+			case <-done:
+				return
+			default:
+			}
+			woken, _ := loop.Take()
+			seen := max(woken.Index, s.View().Index())
+			if cached, _ := cache.Take(); cached.Index < seen {
+				t.Errorf("Take returned the changes up to index %d, but index %d was already visible", cached.Index, seen)
+				return
+			}
+		}
+	})
+	for range 300 {
+		propose(t, s, putSource("main"))
+	}
+}
