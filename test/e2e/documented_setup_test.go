@@ -73,6 +73,7 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm approve COMMIT", before: []string{"gitswarm source add --repo https://git.example.org/team/stacks.git"}, overrides: map[string]string{"COMMIT": "$(echo PLAN | cut -c3-9)"}, after: []string{"gitswarm source rm $(other)"}},
 
 	{prefix: "gitswarm rollback", after: []string{"gitswarm retry shop --wait"}},
+	{prefix: "gitswarm restart", after: []string{"gitswarm status shop --wait"}},
 	{prefix: "gitswarm retry blog", before: []string{"fails"}},
 	{prefix: "gitswarm apply", after: []string{"gitswarm resume shop --wait"}},
 	{prefix: "gitswarm resume", before: []string{"gitswarm suspend shop"}},
