@@ -46,11 +46,7 @@ func (s *Store) Propose(ctx context.Context, c Command) (uint64, error) {
 	if err := ctx.Err(); err != nil {
 		return 0, fmt.Errorf("propose %s: %w", name, err)
 	}
-	index, err := s.propose(ctx, c, entry)
-	if err != nil {
-		return index, fmt.Errorf("propose %s: %w", name, err)
-	}
-	return index, nil
+	return s.propose(ctx, c, entry) // not wrapped: users see these errors, and do not know the command's name
 }
 
 func (s *Store) propose(ctx context.Context, c Command, entry []byte) (uint64, error) {
