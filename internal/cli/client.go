@@ -114,7 +114,11 @@ func (c *Client) noteStale(answer *http.Response) {
 	if at, err := time.Parse(time.RFC3339, since); err == nil {
 		when = ", as of " + Ago(time.Now(), at)
 	}
-	fmt.Fprintf(c.app.Stderr, "stale: the cluster has no leader; showing one manager's last known state%s → gitswarm status\n", when)
+	hint := " → gitswarm status"
+	if strings.HasSuffix(answer.Request.URL.Path, "/v1/status") {
+		hint = ""
+	}
+	fmt.Fprintf(c.app.Stderr, "stale: the cluster has no leader; showing one manager's last known state%s%s\n", when, hint)
 }
 
 func refusal(answer *http.Response) error {
