@@ -93,7 +93,7 @@ func (s *Server) await(ctx context.Context, goal Goal, emit emitter) (Outcome, e
 			}
 		}
 		if waitForChangeOrTick(ctx, changed, max(waitDebounce, waitDelayFactor*time.Since(start))) != nil {
-			return status.TimedOut(outcome, pending), nil
+			return status.TimedOut(outcome, snap.Pending(goal, seen)), nil
 		}
 	}
 }

@@ -39,6 +39,13 @@ func (s Snapshot) JudgeAll(goal Goal, seen Progress) (outcome Outcome, pending [
 	return wait{s, goal, seen}.judgeAll()
 }
 
+// Pending returns the same lines as JudgeAll, with the details that change too often to print as
+// progress, such as the output of a failing health check.
+func (s Snapshot) Pending(goal Goal, seen Progress) []string {
+	_, pending, _ := wait{s, goal, seen}.judgeAll()
+	return pending
+}
+
 // wait is a wait for a goal, as far as it is.
 type wait struct {
 	Snapshot
@@ -245,7 +252,8 @@ func problemOutcome(r swarm.StackRecord) (Outcome, bool) {
 	case swarm.ProblemLoad, swarm.ProblemPolicy:
 		return Outcome{CodeRefused, "refused", fmt.Sprintf("%s: %s refused: %s", r.Name, r.Head.Revision.Short(), refusal(r.Problem))}, true
 	case swarm.ProblemApproval:
-		return Outcome{CodeHeld, "approval", fmt.Sprintf("%s: %s → gitswarm approve %s", text, r.Problem.Text, r.Problem.Plan)}, true
+		problem := waitProblem(r)
+		return Outcome{CodeHeld, "approval", fmt.Sprintf("%s: %s → %s", r.Name, problem.Text, problem.Command)}, true
 	case swarm.ProblemApplied:
 		return Outcome{CodeHeld, "suspended", fmt.Sprintf("%s: %s → %s", r.Name, heldBack(r), r.EndHold())}, true
 	case swarm.ProblemQuarantine:

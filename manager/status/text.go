@@ -30,6 +30,9 @@ func (s Snapshot) progress(r swarm.StackRecord, stack Stack) string {
 			parts = append(parts, s.pullProgress(task))
 		}
 	}
+	if reason := s.stillStarting(r); reason != "" && !s.steady {
+		parts = append(parts, reason)
+	}
 	if stack.Rollout != nil && stack.Rollout.Deadline != nil && !s.steady {
 		parts = append(parts, "deadline in "+Ago(stack.Rollout.Deadline.Sub(s.Now)))
 	}
@@ -40,6 +43,17 @@ func (s Snapshot) progress(r swarm.StackRecord, stack Stack) string {
 		parts = []string{"all replicas replaced, monitoring"}
 	}
 	return text + " " + strings.Join(slices.Compact(parts), ", ")
+}
+
+// stillStarting says why a running task of the stack has not become healthy yet, such as "web.1
+// health check fails: connection refused". It returns "" if no task reports a reason.
+func (s Snapshot) stillStarting(r swarm.StackRecord) string {
+	for _, task := range s.Tasks[r.Name] {
+		if task.Status.State == swarm.TaskStarting && task.Desired == swarm.DesiredRun && task.Status.Message != "" {
+			return s.nameOf(task) + " " + shortMessage(task)
+		}
+	}
+	return ""
 }
 
 // pullProgress describes the image pull of a task: "w4 pulling 61%".

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -86,5 +87,20 @@ func TestWaitForCommitWithInvalidConfigIsRefused(t *testing.T) {
 	status.RefusedReason = "" // a later commit fixed it
 	if fixed, old := codeOf(snap, Goal{Stack: "shop"}), codeOf(snap, Goal{Revision: "dddd"}); fixed != CodeHealthy || old != CodeRefused {
 		t.Errorf("after the fix: code %d for the stack, %d for the invalid commit", fixed, old)
+	}
+}
+
+func TestFailingHealthCheckIsReportedOnTimeoutButNotAsProgress(t *testing.T) {
+	next := rendered("bbbb")
+	task := runningTask("bbbb", swarm.TaskStarting)
+	task.Status.Message = "health check fails: connection refused after 3 ms"
+	snapshot := oneStackOf(swarm.StackRecord{Head: next, Accepted: next, Rollout: swarm.Rollout{ID: 1, To: next, Phase: swarm.PhaseProgressing}}, task)
+
+	const reason = "web.1 health check fails: connection refused after 3 ms"
+	if _, progress, _ := snapshot.JudgeAll(Goal{}, Progress{}); len(progress) != 1 || strings.Contains(progress[0], reason) {
+		t.Errorf("progress = %q, want one line without the output of the health check", progress)
+	}
+	if pending := snapshot.Pending(Goal{}, Progress{}); len(pending) != 1 || !strings.Contains(pending[0], reason) {
+		t.Errorf("pending = %q, want one line with %q", pending, reason)
 	}
 }
