@@ -138,3 +138,10 @@ func TestYAMLDocumentsAreSeparated(t *testing.T) {
 		t.Errorf("got %q, want %q", out.String(), want)
 	}
 }
+
+func TestMissingArgumentShowsUsage(t *testing.T) {
+	const want = "(usage: gitswarm source sync SOURCE)"
+	if code, stderr := runProcess(process(t, noDaemon, "source", "sync")); code != 1 || !strings.Contains(stderr, want) {
+		t.Errorf("exit code %d, stderr %q; want 1 and %q", code, stderr, want)
+	}
+}

@@ -11,6 +11,7 @@ import (
 // execute runs the command line and rejects unknown subcommands. Cobra does so only at the top
 // level: for `gitswarm volume bogus` and `gitswarm help bogus` it prints help and reports success.
 func execute(ctx context.Context, root *cobra.Command) error {
+	addUsageToArgErrors(root)
 	var unknown error
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
@@ -32,6 +33,22 @@ func execute(ctx context.Context, root *cobra.Command) error {
 		return err
 	}
 	return unknown
+}
+
+// addUsageToArgErrors makes the argument errors of all commands below parent show the expected
+// arguments. Cobra's own errors only count them.
+func addUsageToArgErrors(parent *cobra.Command) {
+	for _, child := range parent.Commands() {
+		addUsageToArgErrors(child)
+		if validate := child.Args; validate != nil {
+			child.Args = func(cmd *cobra.Command, args []string) error {
+				if err := validate(cmd, args); err != nil {
+					return fmt.Errorf("%w (usage: %s %s)", err, parent.CommandPath(), cmd.Use)
+				}
+				return nil
+			}
+		}
+	}
 }
 
 // checkSubcommand returns an error if cmd only groups other commands and has arguments left over.
