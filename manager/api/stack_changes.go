@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -170,14 +172,16 @@ func servicesText(stack string, services []string) string {
 const maxReplicas = 10_000
 
 func (s *Server) scale(ctx context.Context, in *onStack[scaleBody]) (*body[Done], error) {
-	var services []string
-	for service, replicas := range in.Body.Replicas {
+	var counts []string
+	services := slices.Sorted(maps.Keys(in.Body.Replicas))
+	for _, service := range services {
+		replicas := in.Body.Replicas[service]
 		if replicas < 0 || replicas > maxReplicas {
 			return nil, Invalid(fmt.Sprintf("invalid replica count %d for %s", replicas, service), fmt.Sprintf("must be from 0 to %d", maxReplicas))
 		}
-		services = append(services, service)
+		counts = append(counts, fmt.Sprintf("%s/%s to %d", in.Stack, service, replicas))
 	}
-	text := in.Stack + " is scaled until a revision changes the service"
+	text := fmt.Sprintf("scaled %s until a commit changes the service", strings.Join(counts, ", "))
 	if in.Body.DryRun {
 		text = in.Stack + " is unchanged"
 	}
