@@ -31,7 +31,7 @@ func addCommand(a *cli.App) *cobra.Command {
 		Use: "add NAME URL", Short: "Send alerts to Slack, a webhook or email", Args: cobra.ExactArgs(2),
 		Long: "Add a receiver for alerts and notifications, or update an existing one. The URL selects the receiver type:\n\n" +
 			"  https://hooks.slack.com/…   Slack; with --kind slack also Mattermost, Rocket.Chat and Discord (append /slack)\n" +
-			"  https://…                   a webhook that receives JSON\n" +
+			"  https://…, http://…         a webhook that receives JSON\n" +
 			"  smtp://USER@HOST:587        email; use smtps://HOST for implicit TLS\n\n" +
 			"A chat webhook URL is a secret, so keep it off the command line, where other users of the host can see\n" +
 			"it. If you pass - as the URL, the command reads it from standard input instead. gitswarm never displays\n" +
@@ -106,7 +106,7 @@ func listCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			receivers := []api.Receiver{}
 			return a.List(cmd, "/v1/notifications", &receivers, func(bool) {
-				list := a.Table("NAME", "KIND", "TO", "NEWS", "STACKS", "PROBLEM")
+				list := a.Table("NAME", "KIND", "TO", "EVENTS", "STACKS", "PROBLEM")
 				for _, r := range receivers {
 					to := r.Host
 					if len(r.To) > 0 {

@@ -122,7 +122,7 @@ func contextListCommand(a *cli.App) *cobra.Command {
 				views = append(views, shown{c.Name, c.Host, c.Name == known.Current, c.Token != "", c.CA != ""})
 			}
 			return a.Show(views, func(bool) {
-				list := a.Table("NAME", "IN USE", "HOST", "TOKEN", "AUTHORITY")
+				list := a.Table("NAME", "IN USE", "HOST", "TOKEN", "CA")
 				for _, v := range views {
 					list.Add(v.Name, cli.Pick(v.Current, "yes", "-"), v.Host, cli.Pick(v.Token, "yes", "-"), cli.Pick(v.Pinned, "pinned", "system's"))
 				}

@@ -26,7 +26,7 @@ func Command(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var routes []api.Route
 			return a.List(cmd, "/v1/routes", &routes, func(bool) {
-				list := a.Table("SERVICE", "RULE", "ANSWERS", "PROBLEM")
+				list := a.Table("SERVICE", "RULE", "SCHEMES", "PROBLEM")
 				for _, r := range routes {
 					schemes := cli.Pick(r.HTTP, "http", "")
 					if r.HTTPS {
@@ -70,7 +70,7 @@ func CertificateCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var certificates []api.HostName
 			return a.List(cmd, "/v1/certificates", &certificates, func(bool) {
-				list := a.Table("HOST", "ISSUER", "EXPIRES", "NEXT TRY", "PROBLEM")
+				list := a.Table("HOST", "ISSUER", "EXPIRES", "NEXT ATTEMPT", "PROBLEM")
 				for _, c := range certificates {
 					expires, next := "-", "-"
 					if c.Expires != nil {

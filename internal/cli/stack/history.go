@@ -46,7 +46,7 @@ func historyCommand(a *cli.App) *cobra.Command {
 }
 
 func writeHistory(a *cli.App, rollouts []api.Rollout, wide bool) {
-	list := a.Table("WHEN", "REVISION", "RESULT", "TOOK", "WHAT", "WHY")
+	list := a.Table("WHEN", "REVISION", "RESULT", "DURATION", "CHANGE", "REASON")
 	for _, rollout := range rollouts {
 		when, revision := cli.Ago(time.Now(), rollout.Began), cli.ShortRevision(rollout.Revision)
 		if wide {

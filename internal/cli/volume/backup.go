@@ -56,7 +56,7 @@ func listBackups(ctx context.Context, client *cli.Client, volume ...string) ([]a
 
 func showBackups(a *cli.App, backups []api.Backup) {
 	now := time.Now()
-	list := a.Table("VOLUME", "BACKUP", "AGE", "SIZE", "NODE", "DATA", "NOTE")
+	list := a.Table("VOLUME", "BACKUP", "AGE", "SIZE", "NODE", "IDENTITY", "NOTE")
 	for _, backup := range backups {
 		size, note := bytesize.Text(backup.Size), backup.Note
 		switch {

@@ -73,7 +73,7 @@ func listCommand(a *cli.App) *cobra.Command {
 			volumes := []api.Volume{}
 			return a.List(cmd, "/v1/volumes", &volumes, func(bool) {
 				now := time.Now()
-				list := a.Table("VOLUME", "NODE", "CREATED", "KEEPS", "DATA", "NOTE")
+				list := a.Table("VOLUME", "NODE", "CREATED", "REPLICAS", "IDENTITY", "NOTE")
 				for _, volume := range volumes {
 					list.Add(volume.ID, cli.OrDash(volume.Hostname), cli.Ago(now, volume.Created), cli.OrDash(strings.Join(volume.Pins, ", ")),
 						cli.OrDash(formatIdentity(volume.UID, volume.Generation)), cli.OrDash(statusNote(volume, now)))
