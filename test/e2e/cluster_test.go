@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -184,7 +183,7 @@ func (c *cluster) letGo(service string) {
 	commit, err := c.repo.Push(stack + ": without " + name)
 	must(c.t, err)
 	said, exit := c.leader().Run(context.Background(), "status", "--wait", "--revision", commit, "--timeout", "90s")
-	if plan := regexp.MustCompile(`gitswarm approve (\S+?)` + "`").FindStringSubmatch(said); exit == 6 && plan != nil {
+	if plan := planID.FindStringSubmatch(said); exit == 6 && plan != nil {
 		c.on(c.leader(), 0, "approve", plan[1])
 		said, exit = c.leader().Run(context.Background(), "status", "--wait", "--revision", commit, "--timeout", "90s")
 	}

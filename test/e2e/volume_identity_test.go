@@ -49,5 +49,5 @@ func TestServiceDoesNotStartOnMissingVolume(t *testing.T) {
 	c.until("status suggests adopting the files", prints("gitswarm volume adopt desk/notes --node "+volumeHost.Name, "status"))
 	c.on(c.leader(), 0, "volume", "adopt", "desk/notes", "--node", volumeHost.Name)
 	c.until("the service has its data", prints("first", "exec", "desk/notes", "--", "cat", "/notes/page"))
-	expect(t, "scale", c.on(c.leader(), 0, "scale", "desk/notes=2"), "warning:", "starts EMPTY", "is scaled")
+	expect(t, "scale", c.on(c.leader(), 0, "scale", "desk/notes=2"), "warning:", "starts EMPTY", "scaled desk/notes to 2")
 }
