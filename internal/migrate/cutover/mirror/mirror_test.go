@@ -147,7 +147,11 @@ func mutate(t *rapid.T, root string) {
 	case 5:
 		_ = os.Symlink("a", other)
 	case 6:
-		_ = os.Chmod(name, os.FileMode(rapid.IntRange(0, 0o777).Draw(t, "mode")))
+		mode := os.FileMode(rapid.IntRange(0, 0o777).Draw(t, "mode"))
+		if os.Getuid() != 0 {
+			mode |= 0o600 // only root can copy a file that its owner cannot read or write
+		}
+		_ = os.Chmod(name, mode)
 		_ = os.Chtimes(name, time.Unix(1e9, 5000), time.Unix(1e9, 5000)) // an old mtime, so that the next change is detectable
 	}
 }
