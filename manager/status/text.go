@@ -45,11 +45,11 @@ func (s Snapshot) progress(r swarm.StackRecord, stack Stack) string {
 	return text + " " + strings.Join(slices.Compact(parts), ", ")
 }
 
-// stillStarting says why a running task of the stack has not become healthy yet, such as "web.1
+// stillStarting returns the reason why a running task of the stack is not healthy yet, such as "web.1
 // health check fails: connection refused". It returns "" if no task reports a reason.
 func (s Snapshot) stillStarting(r swarm.StackRecord) string {
 	for _, task := range s.Tasks[r.Name] {
-		if task.Status.State == swarm.TaskStarting && task.Desired == swarm.DesiredRun && task.Status.Message != "" {
+		if task.Status.State == swarm.TaskStarting && task.Desired == swarm.DesiredRun && task.Status.Message != "" && !s.unobserved(task) {
 			return s.nameOf(task) + " " + shortMessage(task)
 		}
 	}

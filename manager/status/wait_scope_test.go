@@ -103,4 +103,9 @@ func TestFailingHealthCheckIsReportedOnTimeoutButNotAsProgress(t *testing.T) {
 	if pending := snapshot.Pending(Goal{}, Progress{}); len(pending) != 1 || !strings.Contains(pending[0], reason) {
 		t.Errorf("pending = %q, want one line with %q", pending, reason)
 	}
+
+	snapshot.Nodes[0].State = swarm.NodeDown
+	if pending := snapshot.Pending(Goal{}, Progress{}); len(pending) != 1 || strings.Contains(pending[0], reason) {
+		t.Errorf("pending = %q, want one line without the last report of a node that is down", pending)
+	}
 }
