@@ -96,7 +96,7 @@ type Subscription struct {
 // Take returns what was touched since the last Take, and a channel that is
 // closed when there is more. A View that is taken after it shows at least
 // these changes. Conversely, a Take includes every change that an earlier View,
-// or an earlier Take of another subscription, has shown. The first Take says
+// or an earlier Take of another subscription, has shown. The first Take sets
 // Everything.
 func (s *Subscription) Take() (Touched, <-chan struct{}) {
 	s.hub.mu.Lock()
