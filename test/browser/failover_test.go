@@ -146,16 +146,3 @@ func TestSessionSurvivesManagerFailover(t *testing.T) {
 	}
 	t.Logf("powered off %s: UI recovered after %s", second.Name, waitForDown(1))
 }
-
-// wait polls until the JavaScript expression condition is true.
-func (v *visitor) wait(timeout time.Duration, condition string) {
-	v.Helper()
-	ok := false
-	if err := lab.Poll(v.ctx, timeout, condition, func() bool {
-		ok, _ = chromedp.Run(v.ctx, chromedp.Evaluate[bool](condition)) // the browser may be busy
-		return ok
-	}); err != nil {
-		text, _ := chromedp.Run(v.ctx, chromedp.Evaluate[string]("document.body.innerText"))
-		v.Fatalf("%v; page text:\n%s", err, text)
-	}
-}

@@ -10,13 +10,11 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/fakecluster"
 	"github.com/gitswarm/gitswarm/internal/testutil/gitea"
-	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -56,19 +54,6 @@ func startForge(t *testing.T) *forge {
 	return f
 }
 
-// waitTextAfterRedirect waits for text to appear, tolerating navigations in the meantime.
-func (v *visitor) waitTextAfterRedirect(text string) {
-	v.Helper()
-	body := ""
-	err := lab.Poll(v.ctx, 20*time.Second, "page contains "+text, func() bool {
-		body, _ = chromedp.Run(v.ctx, chromedp.Evaluate[string]("document.body.innerText")) // fails during navigation
-		return strings.Contains(body, text)
-	})
-	if err != nil {
-		v.Fatalf("%v; page text:\n%s", err, body)
-	}
-}
-
 // adminRequest calls the API as an admin, to grant or revoke the Gitea user's access.
 func (v *visitor) adminRequest(method, path, body string) {
 	v.Helper()
@@ -99,9 +84,9 @@ func TestOIDCLoginWithGitea(t *testing.T) {
 	v.failOnConsole.Store(false) // ignore console errors from Gitea's pages
 
 	v.click(loginButton)
-	v.waitTextAfterRedirect("Password")
+	v.waitText("Password")
 	v.do(chromedp.WaitVisible("#user_name"), chromedp.SetValue("#user_name", gitea.User), chromedp.SetValue("#password", f.password), chromedp.Submit("#password"))
-	v.waitTextAfterRedirect("Unregistered Redirect URI")
+	v.waitText("Unregistered Redirect URI")
 	v.do(chromedp.Navigate(v.url))
 	v.waitText("ask an admin to register " + v.url + "/login/callback with it")
 
@@ -109,24 +94,24 @@ func TestOIDCLoginWithGitea(t *testing.T) {
 		t.Fatal(err)
 	}
 	v.click(loginButton)
-	v.waitTextAfterRedirect("Authorize Application")
+	v.waitText("Authorize Application")
 	v.click("Authorize Application")
-	v.waitTextAfterRedirect("the OpenID provider rejected the cluster's client ID or secret")
+	v.waitText("the OpenID provider rejected the cluster's client ID or secret")
 	cluster.Login.Secret = application.Secret
 	v.click(loginButton)
-	v.waitTextAfterRedirect("no rule grants you access to this cluster: team@example.org")
+	v.waitText("no rule grants you access to this cluster: team@example.org")
 
 	v.adminRequest(http.MethodPost, "/v1/tokens/people", `{"kind":"domain","value":"example.org","role":"operator"}`)
 	v.do(chromedp.Navigate(v.url + "/#/stacks/shop"))
 	v.click(loginButton)
-	v.waitTextAfterRedirect("web.1 on")
+	v.waitText("web.1 on")
 	v.waitText("team@example.org")
 	v.failOnConsole.Store(true)
 
 	v.click("Log out")
-	v.waitTextAfterRedirect("Access token")
+	v.waitText("Access token")
 	v.click(loginButton)
-	v.waitTextAfterRedirect("web.1 on")
+	v.waitText("web.1 on")
 	v.adminRequest(http.MethodDelete, "/v1/tokens/domain:example.org", "")
 	v.waitText("Access token")
 }
@@ -138,6 +123,6 @@ func TestTokenLoginWorksWhileProviderIsDown(t *testing.T) {
 	cluster.Login = swarm.LoginSettings{Issuer: provider.URL, Client: "gitswarm"}
 	v := visit(t, cluster)
 	v.click("Log in with " + strings.TrimPrefix(provider.URL, "https://"))
-	v.waitTextAfterRedirect("the OpenID provider is not responding")
+	v.waitText("the OpenID provider is not responding")
 	v.login("viewer")
 }

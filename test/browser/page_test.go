@@ -21,8 +21,8 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/testutil/fakecluster"
+	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -114,11 +114,25 @@ func (v *visitor) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
+// wait polls until the JavaScript expression condition is true. Unlike chromedp.Poll, which runs
+// inside one document, it continues across reloads and redirects.
+func (v *visitor) wait(timeout time.Duration, condition string) {
+	v.Helper()
+	err := lab.Poll(v.ctx, timeout, condition, func() bool {
+		ok, _ := chromedp.Run(v.ctx, chromedp.Evaluate[bool](condition)) // fails during a navigation
+		return ok
+	})
+	if err != nil {
+		text, _ := chromedp.Run(v.ctx, chromedp.Evaluate[string]("document.body.innerText"))
+		v.Fatalf("%v; page text:\n%s", err, text)
+	}
+}
+
 // waitText waits until the page contains text.
 func (v *visitor) waitText(text string) {
 	v.Helper()
 	quoted, _ := json.Marshal(text)
-	v.do(chromedp.Poll[chromedp.Void]("document.body.innerText.includes("+string(quoted)+")", chromedp.WithPollingTimeout(15*time.Second)))
+	v.wait(20*time.Second, "document.body.innerText.includes("+string(quoted)+")")
 }
 
 // click clicks the link, button or tab with the given accessible name.
@@ -337,10 +351,7 @@ func TestPersistentStartupFailureShowsError(t *testing.T) {
 	v.failOnConsole.Store(false)
 	v.abortModules.Store(1000)
 	v.do(chromedp.Reload())
-	for body := ""; !strings.Contains(body, "The web UI failed to start: TypeError") && t.Context().Err() == nil; {
-		body, _ = chromedp.Run(v.ctx, chromedp.Evaluate[string]("document.body.innerText")) // fails during a reload
-		_ = sleep.For(t.Context(), 50*time.Millisecond)
-	}
+	v.waitText("The web UI failed to start: TypeError")
 	v.abortModules.Store(0)
 	v.do(chromedp.Reload())
 	v.waitText("Access token")
