@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -35,7 +36,8 @@ type visitor struct {
 
 	inFlight      sync.Map     // cancel functions of in-flight requests
 	sent          atomic.Int64 // bytes
-	abortModules  atomic.Int64 // number of upcoming module requests to abort
+	loads         atomic.Int64 // page loads so far
+	abortUntil    atomic.Int64 // module requests are aborted while loads is below this
 	failOnConsole atomic.Bool  // whether browser console messages fail the test
 }
 
@@ -53,7 +55,10 @@ func visitManagers(t *testing.T, cluster *fakecluster.Cluster, managers int) *vi
 	}
 	var next atomic.Int64
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "k.js") && v.abortModules.Add(-1) >= 0 {
+		if r.URL.Path == "/" {
+			v.loads.Add(1)
+		}
+		if strings.HasSuffix(r.URL.Path, "k.js") && v.loads.Load() < v.abortUntil.Load() {
 			panic(http.ErrAbortHandler)
 		}
 		ctx, cancel := context.WithCancel(r.Context())
@@ -325,11 +330,13 @@ func TestStartupRetriesFailedModuleLoad(t *testing.T) {
 	v := visit(t, fakecluster.Example(t.Context()))
 	v.do(chromedp.WaitVisible("#token"))
 	v.failOnConsole.Store(false)
-	v.abortModules.Store(2)
+	// Chromium retries single requests by itself, so abort all of them for one page load.
+	want := v.loads.Load() + 2
+	v.abortUntil.Store(want)
 	v.do(chromedp.Reload())
 	v.waitText("Access token")
-	if v.abortModules.Load() > 0 {
-		t.Error("module requests were not aborted")
+	if got := v.loads.Load(); got != want {
+		t.Errorf("page loads = %d, want %d", got, want)
 	}
 }
 
@@ -338,10 +345,10 @@ func TestFailedLazyLoadShowsError(t *testing.T) {
 	v.do(chromedp.WaitVisible("#token"))
 	v.login("viewer")
 	v.failOnConsole.Store(false)
-	v.abortModules.Store(1000)
+	v.abortUntil.Store(math.MaxInt64)
 	v.click("shop")
 	v.waitText("Failed to load this page")
-	v.abortModules.Store(0)
+	v.abortUntil.Store(0)
 	v.do(chromedp.Click(chromedp.CSS("button.main")), chromedp.WaitVisible(".replica"))
 }
 
@@ -349,10 +356,10 @@ func TestPersistentStartupFailureShowsError(t *testing.T) {
 	v := visit(t, fakecluster.Example(t.Context()))
 	v.do(chromedp.WaitVisible("#token"))
 	v.failOnConsole.Store(false)
-	v.abortModules.Store(1000)
+	v.abortUntil.Store(math.MaxInt64)
 	v.do(chromedp.Reload())
 	v.waitText("The web UI failed to start: TypeError")
-	v.abortModules.Store(0)
+	v.abortUntil.Store(0)
 	v.do(chromedp.Reload())
 	v.waitText("Access token")
 }
