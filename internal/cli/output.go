@@ -159,6 +159,18 @@ func Ago(now, then time.Time) string {
 	return api.Ago(now.Sub(then)) + " ago"
 }
 
+// TimeLeft formats the time until an expiry. It allows for the time that has passed since the expiry
+// was set, so that a lifetime of seven days shows as "7d" at first, not as "6d".
+func TimeLeft(d time.Duration) string {
+	switch {
+	case d >= 48*time.Hour:
+		d = d.Round(time.Hour)
+	case d >= time.Hour:
+		d = d.Round(time.Minute)
+	}
+	return api.Ago(d)
+}
+
 // Elapsed formats the duration between two times, such as "12s". It returns "-" if there is no end
 // time.
 func Elapsed(began time.Time, ended *time.Time) string {

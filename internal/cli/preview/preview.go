@@ -135,7 +135,7 @@ func listCommand(a *cli.App) *cobra.Command {
 			return a.List(cmd, "/v1/previews", &previews, func(bool) {
 				list := a.Table("NAME", "RUNTIME", "REVISION", "EXPIRES IN", "STACKS", "ADDRESSES")
 				for _, p := range previews {
-					list.Add(p.Name, string(p.Runtime), swarm.Revision(p.Revision).Short(), api.Ago(max(time.Until(p.Until), 0)), strings.Join(p.Stacks, " "), strings.Join(p.URLs, " "))
+					list.Add(p.Name, string(p.Runtime), swarm.Revision(p.Revision).Short(), cli.TimeLeft(time.Until(p.Until)), strings.Join(p.Stacks, " "), strings.Join(p.URLs, " "))
 				}
 				list.Write(a.Stdout)
 			})

@@ -125,7 +125,7 @@ func tokenListCommand(a *cli.App) *cobra.Command {
 			return a.Show(tokens, func(bool) {
 				list := a.Table("ID", "NAME", "ROLE", "SOURCE", "CREATED", "EXPIRES")
 				for _, token := range tokens {
-					expires := "in " + api.Ago(time.Until(token.Expires))
+					expires := "in " + cli.TimeLeft(time.Until(token.Expires))
 					switch {
 					case token.Expired:
 						expires = "expired"
