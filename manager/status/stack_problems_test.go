@@ -58,6 +58,7 @@ func TestShortenedOutputNamesCommandForFullOutput(t *testing.T) {
 	for message, want := range map[string]string{
 		"exited 1\n": "web 0/1: web.1 exited 1",
 		"unhealthy: Traceback:\n  File \"a.py\"\nOSError: no route to db": "web 0/1: web.1 unhealthy: OSError: no route to db (full output: gitswarm ps --all shop/web)",
+		"unhealthy: Traceback:\n" + strings.Repeat("é", 150):              "web 0/1: web.1 unhealthy: " + strings.Repeat("é", 44) + "… (full output: gitswarm ps --all shop/web)",
 	} {
 		task := runningTask("aaaa", swarm.TaskFailed)
 		task.Status.Message = message

@@ -70,6 +70,11 @@ func shortMessage(task swarm.Task) string {
 	if summary == strings.TrimSpace(task.Status.Message) {
 		return summary
 	}
+	// Leave room for the command within the 200 bytes that gitswarm status prints of a line.
+	const maxSummary = 100
+	if len(summary) > maxSummary {
+		summary = strings.ToValidUTF8(summary[:maxSummary], "") + "…"
+	}
 	return fmt.Sprintf("%s (full output: gitswarm ps --all %s)", summary, task.Service)
 }
 
