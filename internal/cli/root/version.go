@@ -20,6 +20,9 @@ func versionCommand(a *cli.App) *cobra.Command {
 			}{Client: build.ForCaller(cmd.Context())}
 			client, err := a.Client()
 			if err != nil {
+				if a.Output == "" {
+					fmt.Fprintf(a.Stdout, "client  %s\n", VersionLine(versions.Client))
+				}
 				return err
 			}
 			var daemon api.Version
