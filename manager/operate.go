@@ -279,7 +279,17 @@ func (m *Manager) Rebalance(ctx context.Context, name swarm.StackName, by string
 		}
 	}
 	moves := reconciler.Moves(stacks, m.placer.Load(), m.store.Now())
+	moving := make(map[swarm.StackName]bool)
+	for service := range moves {
+		moving[service.Stack()] = true
+	}
 	for _, stack := range stacks {
+		// Stacks move concurrently, so one without a planned move could take the room that is
+		// meant for another. A stack that cannot move yet is evaluated when it can.
+		deferred := stack.Record.Suspended != "" || !stack.Record.Rollout.Phase.Ended()
+		if name == "" && !moving[stack.Record.Name] && !deferred {
+			continue
+		}
 		if err := m.operate(ctx, by, store.Operate{Stack: stack.Record.Name, Rebalance: true}); err != nil {
 			return nil, fmt.Errorf("rebalance %s: %w", stack.Record.Name, err)
 		}

@@ -22,6 +22,8 @@ type situation struct {
 	services []*service                                     // by name
 	refuge   bool                                           // a node takes new tasks: where none does, no task is given up for lost
 	edges    map[*swarm.Stack]map[string][]swarm.Dependency // see dependencies
+
+	spreadOnly bool // a rebalance moves no replica only to even out the load; see Moves
 }
 
 // A comparison says where tasks differ from what is wanted, and which of them may

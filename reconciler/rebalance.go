@@ -61,7 +61,8 @@ func (s *judgement) nextMove() (next *replica, to swarm.NodeID, failed *task) {
 
 // Moves counts, by service, the replicas that a rebalance of the stacks would
 // move as things are: the stacks take turns, with one replica each. Their Load
-// is one and the same.
+// is one and the same. Moves that spread a service are counted first, because
+// they happen whatever the load is; other replicas only even out what remains.
 func Moves(stacks []View, load map[swarm.NodeID]int, now time.Time) map[swarm.ServiceID]int {
 	load = maps.Clone(load)
 	var steps []*step
@@ -70,19 +71,22 @@ func Moves(stacks []View, load map[swarm.NodeID]int, now time.Time) map[swarm.Se
 		steps = append(steps, newStep(view, now))
 	}
 	moves := make(map[swarm.ServiceID]int)
-	for len(steps) > 0 {
-		steps = slices.DeleteFunc(steps, func(s *step) (done bool) {
-			next, to, _ := s.nextMove()
-			if next == nil {
-				return true
-			}
-			moving := s.keeper(next, next.service.goal())
-			load[moving.Node]--
-			load[to]++
-			moving.Node = to
-			moves[moving.Service]++
-			return false
-		})
+	for _, spreadOnly := range []bool{true, false} {
+		for active := slices.Clone(steps); len(active) > 0; {
+			active = slices.DeleteFunc(active, func(s *step) (done bool) {
+				s.spreadOnly = spreadOnly
+				next, to, _ := s.nextMove()
+				if next == nil {
+					return true
+				}
+				moving := s.keeper(next, next.service.goal())
+				load[moving.Node]--
+				load[to]++
+				moving.Node = to
+				moves[moving.Service]++
+				return false
+			})
+		}
 	}
 	return moves
 }
@@ -225,7 +229,7 @@ func (s *comparison) betweenNodes(sv *service, places []*place) (from, to *place
 	if len(from.replicas)-len(to.replicas) > 1 {
 		return from, to
 	}
-	if s.view.Load == nil || len(from.replicas)-len(to.replicas) < 1 || from.load-to.load < 2 {
+	if s.spreadOnly || s.view.Load == nil || len(from.replicas)-len(to.replicas) < 1 || from.load-to.load < 2 {
 		return nil, nil
 	}
 	return from, to
