@@ -216,7 +216,7 @@ func TestTheSecretPartOfARouteIsInMemoryAlone(t *testing.T) {
 		n.manager.assign(assignment)
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if got := shown.last.Routes[0].Route; got.Closed != "" || len(got.Steps) != 1 || got.Steps[0].Auth.Users[0] != "ana:hunter2" {
+		if got := shown.last.Load().Routes[0].Route; got.Closed != "" || len(got.Steps) != 1 || got.Steps[0].Auth.Users[0] != "ana:hunter2" {
 			t.Errorf("the router has %+v", got)
 		}
 		if data, err := os.ReadFile(filepath.Join(n.dir, "assignment")); err != nil || bytes.Contains(data, []byte("hunter2")) {
@@ -231,7 +231,7 @@ func TestTheSecretPartOfARouteIsInMemoryAlone(t *testing.T) {
 		n.manager.assign(assignment)
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if got := shown.last.Routes[0].Route; got.Closed == "" {
+		if got := shown.last.Load().Routes[0].Route; got.Closed == "" {
 			t.Errorf("without its secret part, the router has %+v", got)
 		}
 	})

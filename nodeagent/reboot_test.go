@@ -141,7 +141,7 @@ func TestRebootedNodeServesHTTPSWithoutManager(t *testing.T) {
 		}
 		powerCycle(n)
 		advance(2 * aloneAfter)
-		served := proxy.last.Certificates
+		served := proxy.last.Load().Certificates
 		if len(served) != 1 || !slices.Equal(served[0].Names, []string{"shop.example.org"}) {
 			t.Fatalf("certificates are %+v", served)
 		}
@@ -151,7 +151,7 @@ func TestRebootedNodeServesHTTPSWithoutManager(t *testing.T) {
 
 		n.manager.pipe.Mend()
 		advance(time.Minute)
-		if served := proxy.last.Certificates; len(served) != 1 || string(served[0].Key) != "key" {
+		if served := proxy.last.Load().Certificates; len(served) != 1 || string(served[0].Key) != "key" {
 			t.Errorf("with a manager, certificates are %+v", served)
 		}
 	})

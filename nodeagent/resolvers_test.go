@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/nodeagent/network"
@@ -13,12 +14,12 @@ import (
 )
 
 // tables is a fake Router that records its last table.
-type tables struct{ last *router.Table }
+type tables struct{ last atomic.Pointer[router.Table] }
 
 func (r *tables) Listen(_, _ []netip.AddrPort) map[netip.AddrPort]string { return nil }
 
 func (r *tables) Serve(t *router.Table) error {
-	r.last = t
+	r.last.Store(t)
 	return nil
 }
 
@@ -31,7 +32,7 @@ func TestRouterUsesNodeResolvers(t *testing.T) {
 		if err := agent.serveRoutes(t.Context(), config); err != nil {
 			t.Fatal(err)
 		}
-		return fake.last.Settings.Resolvers
+		return fake.last.Load().Settings.Resolvers
 	}
 	if got, want := serve(), []string{"192.0.2.53:53", "192.0.2.54:5353"}; !slices.Equal(got, want) || agent.upstream.changed() {
 		t.Errorf("resolvers = %q, want %q", got, want)
