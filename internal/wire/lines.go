@@ -85,7 +85,7 @@ func (m *merge) run(ctx context.Context) error {
 	for {
 		first, missing, open := m.look()
 		if open == 0 {
-			return nil
+			return ctx.Err() // sources also end when they are canceled
 		}
 		if first != nil && missing == 0 {
 			if err := m.pass(first); err != nil {

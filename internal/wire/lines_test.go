@@ -101,3 +101,24 @@ func TestMergeStopsItsReadersWhenNobodyListens(t *testing.T) {
 		}
 	})
 }
+
+// Cancellation ends the sources too, which must not be mistaken for the end of the logs.
+func TestCanceledMergeIsNotReportedAsComplete(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		slow := func(ctx context.Context, emit func(swarm.LogLine) error) error {
+			_ = emit(swarm.LogLine{})
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		err := MergeLines(ctx, []Lines{slow}, false, func(swarm.LogLine, error) error {
+			cancel()
+			synctest.Wait() // the source has ended
+			return nil
+		})
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("MergeLines() = %v, want %v", err, context.Canceled)
+		}
+	})
+}
