@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -58,4 +60,22 @@ func TestAFullDiskStopsTheStoreAndLosesNothing(t *testing.T) {
 		}
 	}
 	propose(t, s, putSource("after"))
+}
+
+// Once Raft has shut down, it never responds to an entry that was committed but not yet applied.
+// Whoever waits for such an entry must get the store's failure, without anyone calling Close.
+func TestStoreFailureEndsWaitsForRaft(t *testing.T) {
+	s := newPlace(t).open(t)
+	defer s.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+
+	err := s.await(ctx, func() error {
+		_ = s.latch.fail("create next log segment", syscall.ENOSPC)
+		<-t.Context().Done()
+		return nil
+	})
+	if !errors.Is(err, ErrFailed) {
+		t.Errorf("await() = %v, want %v", err, ErrFailed)
+	}
 }

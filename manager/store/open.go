@@ -70,6 +70,7 @@ func open(cfg Config) (_ *Store, err error) {
 	}
 	s := &Store{node: cfg.Node, peers: cfg.Peers, latch: newLatch(), machine: &machine{clock: clock{wall: cfg.Clock}}, lock: locked, closed: make(chan struct{})}
 	s.machine.latch = s.latch
+	s.endWaits = sync.OnceFunc(func() { close(s.closed) })
 	if s.log, err = openLog(filepath.Join(cfg.Dir, logDir), cfg.Dir, cfg.Keyring, cfg.files(), s.latch); err != nil {
 		return nil, err
 	}
@@ -87,7 +88,10 @@ func open(cfg Config) (_ *Store, err error) {
 		return nil, err
 	}
 	s.stop = sync.OnceValue(s.raft.Shutdown) // raft's second Shutdown would not wait
-	s.latch.run(func() { s.stop() })
+	s.latch.run(func() {
+		s.stop()
+		s.endWaits() // Raft does not respond to entries that it had yet to apply
+	})
 	if err := s.awaitLead(cfg, way.LocalAddr()); err != nil {
 		held = nil
 		return nil, errors.Join(err, s.Close())

@@ -74,8 +74,9 @@ type Store struct {
 	leaving   atomic.Bool        // this manager hands over: it takes no command
 	watching  sync.WaitGroup
 	closing   sync.Once
-	closed    chan struct{}
-	err       error // of Close
+	closed    chan struct{} // closed by Close or after a failure; every wait for Raft also selects on it
+	endWaits  func()        // closes closed, once
+	err       error         // of Close
 }
 
 // reason turns raft's errors into the store's.
@@ -129,7 +130,7 @@ func (s *Store) Snapshot() error {
 // Close stops raft and gives the folder free. Views stay usable.
 func (s *Store) Close() error {
 	s.closing.Do(func() {
-		close(s.closed)
+		s.endWaits()
 		s.watching.Wait()
 		s.err = s.stop().Error()
 		s.err = errors.Join(s.err, s.log.close(), s.lock.Close())
