@@ -63,7 +63,7 @@ func TestAFullDiskStopsTheStoreAndLosesNothing(t *testing.T) {
 }
 
 // Once Raft has shut down, it never responds to an entry that was committed but not yet applied.
-// Whoever waits for such an entry must get the store's failure, without anyone calling Close.
+// Pending callers must get the store's error before Close is called.
 func TestStoreFailureEndsWaitsForRaft(t *testing.T) {
 	s := newPlace(t).open(t)
 	defer s.Close()

@@ -330,7 +330,7 @@ func TestStartupRetriesFailedModuleLoad(t *testing.T) {
 	v := visit(t, fakecluster.Example(t.Context()))
 	v.do(chromedp.WaitVisible("#token"))
 	v.failOnConsole.Store(false)
-	// Chromium retries single requests by itself, so abort all of them for one page load.
+	// Chromium retries a failed request automatically, so abort all requests for one page load.
 	want := v.loads.Load() + 2
 	v.abortUntil.Store(want)
 	v.do(chromedp.Reload())
