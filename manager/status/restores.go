@@ -1,0 +1,35 @@
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Restore is the API view of a restore of a volume from a backup.
+type Restore struct {
+	Volume  string    `json:"volume"`
+	ID      string    `json:"id" doc:"start time in UTC"`
+	Backup  string    `json:"backup"`
+	Phase   string    `json:"phase" enum:"stopping,copying,starting,filling,done,returning,failed"`
+	Since   time.Time `json:"since" doc:"when the phase started"`
+	Node    string    `json:"node,omitempty" doc:"hostname of the node that the volume is restored to"`
+	Problem string    `json:"problem,omitempty" doc:"why the restore failed and the previous data was put back"`
+	By      string    `json:"by,omitempty"`
+
+	Note string `json:"note,omitempty" doc:"why the newest backup was not used"`
+}
+
+// RestoreOf returns the API view of a restore.
+func RestoreOf(s Snapshot, r swarm.Restore) Restore {
+	note := ""
+	if newest, _ := newestBackup(s.Backups, r.Volume); newest.ID > r.Backup && s.hasBackupBeforeReset(newest) {
+		note = fmt.Sprintf("skipped the newer backup %s, which was taken after the volume started empty; to restore it, pass --backup %[1]s", newest.ID)
+	}
+	return Restore{
+		Note:   note,
+		Volume: r.Volume.Shown(), ID: r.ID, Backup: r.Backup, Phase: r.Phase.String(), Since: r.Since,
+		Node: s.Hostname(r.To), Problem: r.Problem, By: r.By,
+	}
+}
