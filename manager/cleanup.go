@@ -104,6 +104,9 @@ func (s *clusterState) liveBlobs(ctx context.Context, view *store.View) (map[swa
 	for _, registry := range view.Registries() {
 		live[registry.Credential] = true
 	}
+	for _, target := range view.BackupTargets() {
+		live[target.Credential], live[target.Identity] = true, true
+	}
 	for _, secret := range view.Secrets() {
 		live[secret.Content] = true
 	}

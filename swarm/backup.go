@@ -2,6 +2,10 @@ package swarm
 
 import "time"
 
+// RecoveryLevel is the first data level (state format version) that supports staged restores,
+// backup targets, restore drills and standby copies.
+const RecoveryLevel = 16
+
 // BackupPolicy configures the backups of a service's volume and their retention. It corresponds to
 // x-gitswarm.backup in the Compose file.
 type BackupPolicy struct {
@@ -12,15 +16,45 @@ type BackupPolicy struct {
 	TimeZone string        `cbor:"5,keyasint,omitempty"` // time zone of Schedule; empty means UTC
 	Keep     int           `cbor:"6,keyasint,omitempty"` // maximum number of successful backups to retain; 0 means unlimited
 	KeepFor  time.Duration `cbor:"7,keyasint,omitempty"` // maximum age of a backup; 0 means unlimited
+
+	Type        DatabaseType  `cbor:"8,keyasint,omitempty"`  // selects built-in commands in place of Command and Restore
+	Timeout     time.Duration `cbor:"9,keyasint,omitempty"`  // limit for one backup; 0 means the default
+	Periods     KeepPeriods   `cbor:"10,keyasint,omitzero"`  // backups to retain in addition to Keep and KeepFor
+	Target      string        `cbor:"11,keyasint,omitempty"` // name of a BackupTarget, or NoBackupTarget; empty selects the default target
+	Incremental bool          `cbor:"12,keyasint,omitempty"` // file backups go into a restic repository on the target
+	Verify      DrillPolicy   `cbor:"13,keyasint,omitzero"`
 }
 
-// Backup is a point-in-time copy of a volume, stored as a file on a node.
+// Dumps reports whether backups are the output of a command, as opposed to an archive of files.
+func (p BackupPolicy) Dumps() bool { return p.Type != "" || len(p.Command) > 0 }
+
+// DatabaseType names a database server with built-in dump and restore commands.
+type DatabaseType string
+
+// The database types.
+const (
+	Postgres DatabaseType = "postgres"
+	MySQL    DatabaseType = "mysql"
+	MariaDB  DatabaseType = "mariadb"
+	Redis    DatabaseType = "redis"
+	MongoDB  DatabaseType = "mongodb"
+)
+
+// KeepPeriods is the number of days, weeks and months for which the newest backup is retained.
+type KeepPeriods struct {
+	Daily   int `cbor:"1,keyasint,omitempty"`
+	Weekly  int `cbor:"2,keyasint,omitempty"`
+	Monthly int `cbor:"3,keyasint,omitempty"`
+}
+
+// Backup is a point-in-time copy of a volume, stored as a file on a node, on a backup target, or
+// both.
 type Backup struct {
 	Volume  VolumeID  `cbor:"1,keyasint,omitempty"`
 	ID      string    `cbor:"2,keyasint,omitempty"` // start time in UTC, "20261221-031500"; unique per volume
 	Service ServiceID `cbor:"3,keyasint,omitempty"` // service that ran the backup command or was stopped for the backup
 	From    NodeID    `cbor:"4,keyasint,omitempty"` // node that ran the service
-	Node    NodeID    `cbor:"5,keyasint,omitempty"` // node that stores the file
+	Node    NodeID    `cbor:"5,keyasint,omitempty"` // node that stores the file; empty if there is only an off-site copy
 	Began   time.Time `cbor:"6,keyasint,omitzero"`
 	Ended   time.Time `cbor:"7,keyasint,omitzero"` // zero while the backup is in progress
 	Size    int64     `cbor:"8,keyasint,omitempty"`
@@ -31,7 +65,23 @@ type Backup struct {
 	Tree    Digest    `cbor:"13,keyasint,omitempty"` // with Files: digest of the names, contents and attributes
 
 	Stamp VolumeStamp `cbor:"160,keyasint,omitzero"` // the volume's stamp; see Identity
+
+	Type    DatabaseType  `cbor:"20,keyasint,omitempty"` // set if a built-in command wrote the backup
+	Failure BackupFailure `cbor:"21,keyasint,omitempty"` // the kind of Problem
+	Offsite OffsiteCopy   `cbor:"22,keyasint,omitzero"`
+	Drill   Drill         `cbor:"23,keyasint,omitzero"` // the latest restore drill of this backup
 }
+
+// BackupFailure classifies a failed backup. It is empty for any other cause.
+type BackupFailure string
+
+// The kinds of failure.
+const (
+	BackupCanceled    BackupFailure = "canceled"
+	BackupInterrupted BackupFailure = "interrupted" // by a leader change
+	BackupTimedOut    BackupFailure = "timeout"
+	BackupNoSpace     BackupFailure = "no-space" // on Backup.Node
+)
 
 // Good reports whether the backup completed successfully.
 func (b Backup) Good() bool { return !b.Ended.IsZero() && b.Problem == "" }

@@ -59,6 +59,15 @@ type Restore struct {
 
 	Before VolumeStamp `cbor:"160,keyasint,omitzero"` // the volume's stamp if the restore fails
 	After  VolumeStamp `cbor:"161,keyasint,omitzero"` // the volume's stamp if the restore succeeds
+
+	Staging Staging `cbor:"170,keyasint,omitzero"`
+}
+
+// Staging is the state of a restore into a new generation of the volume.
+type Staging struct {
+	Began  time.Time `cbor:"1,keyasint,omitzero"`  // zero for a restore that an older build started
+	Source VolumeID  `cbor:"2,keyasint,omitempty"` // volume that the backup belongs to
+	Drill  bool      `cbor:"3,keyasint,omitempty"` // the staged copy is verified and then deleted; the volume is not touched
 }
 
 // SetAsideFor is how long a node retains a volume's previous contents after the volume is restored

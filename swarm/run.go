@@ -12,6 +12,8 @@ type Run struct {
 	Attached bool      `cbor:"3,keyasint,omitempty"` // the task is stopped when that user disconnects
 	Until    time.Time `cbor:"4,keyasint,omitzero"`  // deadline; zero means none
 	Due      time.Time `cbor:"5,keyasint,omitzero"`  // time for which the run was scheduled
+
+	Restore string `cbor:"6,keyasint,omitempty"` // ID of the restore or drill whose staged volume the task mounts
 }
 
 // Once holds the settings that a one-off run overrides: the service's entrypoint, command and

@@ -68,6 +68,10 @@ type TaskSpec struct {
 
 	Once *Once `cbor:"130,keyasint,omitempty"` // of a Run alone
 
+	// Leased is set if the task writes to a volume with automatic failover. Its container is killed
+	// when its lease expires; see LeaseDuration.
+	Leased bool `cbor:"131,keyasint,omitempty"`
+
 	HostAccess HostAccess `cbor:"200,keyasint,omitzero"`
 }
 

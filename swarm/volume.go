@@ -23,6 +23,9 @@ type KeptVolume struct {
 	Stamp      VolumeStamp `cbor:"160,keyasint,omitzero"`
 	StampState StampState  `cbor:"161,keyasint,omitempty"`
 	Fault      VolumeFault `cbor:"162,keyasint,omitempty"` // from the node's last report; while it is set, tasks that use the volume are not scheduled
+
+	Standby  StandbyCopy `cbor:"170,keyasint,omitzero"`
+	Failover Failover    `cbor:"171,keyasint,omitzero"`
 }
 
 // clusterVolumes takes the place of the stack name in the ID of a cluster-scoped volume. It is not

@@ -104,17 +104,29 @@ func unsupportedCgroupParents(view *store.View, stackView reconciler.View) (foun
 	return found
 }
 
-// unsupportedBackups reports services whose volumes some nodes would not back up.
+// unsupportedBackups reports services whose volumes some nodes would not back up or copy.
 func unsupportedBackups(view *store.View, stackView reconciler.View) (found []string) {
 	for _, service := range stackView.Accepted.Services {
-		if service.Backup == nil {
-			continue
+		if service.Backup != nil {
+			if older := nodesBelow(view, backupLevel(*service.Backup)); older != "" {
+				found = append(found, fmt.Sprintf("back up the volume of %s/%s: %s", stackView.Record.Name, service.Name, older))
+			}
 		}
-		if older := nodesBelow(view, store.BackupsLevel); older != "" {
-			found = append(found, fmt.Sprintf("back up the volume of %s/%s: %s", stackView.Record.Name, service.Name, older))
+		if service.Standby != nil {
+			if older := nodesBelow(view, swarm.RecoveryLevel); older != "" {
+				found = append(found, fmt.Sprintf("keep a standby copy of %s/%s: %s", stackView.Record.Name, service.Name, older))
+			}
 		}
 	}
 	return found
+}
+
+// backupLevel returns the first data level that supports every option of a backup policy.
+func backupLevel(p swarm.BackupPolicy) int {
+	if p.Type != "" || p.Timeout != 0 || p.Periods != (swarm.KeepPeriods{}) || p.Target != "" || p.Incremental || !reflect.ValueOf(p.Verify).IsZero() {
+		return swarm.RecoveryLevel
+	}
+	return store.BackupsLevel
 }
 
 // nodesBelow returns a message that lists the nodes below a data level and how to upgrade them, or

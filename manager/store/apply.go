@@ -117,6 +117,16 @@ func (ch *change) command(c Command) error {
 		return ch.putBackup(*c.PutBackup)
 	case c.DropBackup != nil:
 		return ch.dropBackup(*c.DropBackup)
+	case c.AmendBackup != nil:
+		return ch.amendBackup(*c.AmendBackup)
+	case c.PutBackupTarget != nil:
+		return ch.putBackupTarget(*c.PutBackupTarget)
+	case c.DropBackupTarget != nil:
+		return ch.dropBackupTarget(*c.DropBackupTarget)
+	case c.PutStateBackup != nil:
+		return ch.putStateBackup(*c.PutStateBackup)
+	case c.UpdateStandby != nil:
+		return ch.updateStandby(*c.UpdateStandby)
 	case c.PutRestore != nil:
 		return ch.putRestore(*c.PutRestore)
 	case c.DropRestore != nil:

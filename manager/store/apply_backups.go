@@ -45,6 +45,34 @@ func (ch *change) putBackup(next swarm.Backup) error {
 	return nil
 }
 
+// AmendBackup changes the parts of a finished backup's record that are set.
+type AmendBackup struct {
+	Volume  swarm.VolumeID     `cbor:"1,keyasint,omitempty"`
+	ID      string             `cbor:"2,keyasint,omitempty"`
+	Node    *swarm.NodeID      `cbor:"3,keyasint,omitempty"` // the file was copied to this node, or deleted if it is empty
+	Offsite *swarm.OffsiteCopy `cbor:"4,keyasint,omitempty"`
+	Drill   *swarm.Drill       `cbor:"5,keyasint,omitempty"`
+}
+
+func (ch *change) amendBackup(amend AmendBackup) error {
+	backup, ok := get[swarm.Backup](ch.txn, tableBackups, backupKey(amend.Volume, amend.ID))
+	if !ok {
+		return fmt.Errorf("update backup %s of volume %s: %w", amend.ID, amend.Volume, ErrNotFound)
+	}
+	if amend.Node != nil {
+		backup.Node = *amend.Node
+	}
+	if amend.Offsite != nil {
+		backup.Offsite = *amend.Offsite
+	}
+	if amend.Drill != nil {
+		backup.Drill = *amend.Drill
+	}
+	put(ch.txn, tableBackups, backup)
+	ch.marks.stack(swarm.ServiceID(amend.Volume).Stack())
+	return nil
+}
+
 // dropBackup removes the record of a backup whose file has been deleted.
 func (ch *change) dropBackup(ref swarm.Backup) error {
 	backup, ok := get[swarm.Backup](ch.txn, tableBackups, backupKey(ref.Volume, ref.ID))

@@ -62,6 +62,12 @@ type Command struct {
 	SetIdle *SetIdle `cbor:"200,keyasint,omitempty"` // the leader, or for whom a preview is to start again
 
 	AdoptVolume *AdoptVolume `cbor:"160,keyasint,omitempty"` // operator
+
+	AmendBackup      *AmendBackup        `cbor:"134,keyasint,omitempty"` // the leader
+	PutBackupTarget  *swarm.BackupTarget `cbor:"135,keyasint,omitempty"` // operator
+	DropBackupTarget *string             `cbor:"136,keyasint,omitempty"` // operator; its Name
+	PutStateBackup   *swarm.StateBackup  `cbor:"137,keyasint,omitempty"` // the leader
+	UpdateStandby    *UpdateStandby      `cbor:"138,keyasint,omitempty"` // the leader
 }
 
 // SawSource records that a source answered, or why it did not.

@@ -204,6 +204,20 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Task]("Exclusive"):           15,
 		fieldOf[swarm.TaskStatus]("OOMKills"):      15,
 		fieldOf[swarm.TaskStatus]("Unready"):       15,
+
+		fieldOf[Command]("AmendBackup"):       swarm.RecoveryLevel,
+		fieldOf[Command]("PutBackupTarget"):   swarm.RecoveryLevel,
+		fieldOf[Command]("DropBackupTarget"):  swarm.RecoveryLevel,
+		fieldOf[Command]("PutStateBackup"):    swarm.RecoveryLevel,
+		fieldOf[Command]("UpdateStandby"):     swarm.RecoveryLevel,
+		fieldOf[swarm.Backup]("Type"):         swarm.RecoveryLevel,
+		fieldOf[swarm.Backup]("Failure"):      swarm.RecoveryLevel,
+		fieldOf[swarm.Backup]("Offsite"):      swarm.RecoveryLevel,
+		fieldOf[swarm.Backup]("Drill"):        swarm.RecoveryLevel,
+		fieldOf[swarm.KeptVolume]("Standby"):  swarm.RecoveryLevel,
+		fieldOf[swarm.KeptVolume]("Failover"): swarm.RecoveryLevel,
+		fieldOf[swarm.Restore]("Staging"):     swarm.RecoveryLevel,
+		fieldOf[swarm.Run]("Restore"):         swarm.RecoveryLevel,
 	}
 })
 

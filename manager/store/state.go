@@ -39,6 +39,9 @@ type row struct {
 	Backup   *swarm.Backup           `cbor:"130,keyasint,omitempty"`
 	Restore  *swarm.Restore          `cbor:"131,keyasint,omitempty"`
 
+	BackupTarget *swarm.BackupTarget `cbor:"135,keyasint,omitempty"`
+	StateBackup  *swarm.StateBackup  `cbor:"137,keyasint,omitempty"`
+
 	Certificate *swarm.HostCertificate `cbor:"150,keyasint,omitempty"`
 	Issuer      *Issuer                `cbor:"152,keyasint,omitempty"`
 
@@ -84,6 +87,8 @@ func writeState(to io.Writer, txn *memdb.Txn) error {
 	writeTable(w, txn, tableIssuers, func(v *Issuer) row { return row{Issuer: v} })
 	writeTable(w, txn, tableReceivers, func(v *swarm.Receiver) row { return row{Receiver: v} })
 	writeTable(w, txn, tableTold, func(v *swarm.Told) row { return row{Told: v} })
+	writeTable(w, txn, tableBackupTargets, func(v *swarm.BackupTarget) row { return row{BackupTarget: v} })
+	writeTable(w, txn, tableStateBackups, func(v *swarm.StateBackup) row { return row{StateBackup: v} })
 	rows := w.rows
 	w.row(row{Rows: &rows})
 
@@ -301,6 +306,10 @@ func (r row) put(txn *memdb.Txn, tasks *tasks) error {
 		return txn.Insert(tableBackups, r.Backup)
 	case r.Restore != nil:
 		return txn.Insert(tableRestores, r.Restore)
+	case r.BackupTarget != nil:
+		return txn.Insert(tableBackupTargets, r.BackupTarget)
+	case r.StateBackup != nil:
+		return txn.Insert(tableStateBackups, r.StateBackup)
 	case r.Certificate != nil:
 		return txn.Insert(tableCertificates, r.Certificate)
 	case r.Issuer != nil:

@@ -34,6 +34,9 @@ const (
 	tableBackups    = "backups"  // of volumes
 	tableRestores   = "restores" // likewise
 
+	tableBackupTargets = "backup_targets"
+	tableStateBackups  = "state_backups"
+
 	tableCertificates = "certificates" // of host names
 	tableIssuers      = "issuers"      // likewise
 
@@ -105,6 +108,8 @@ func schema() *memdb.DBSchema {
 	table(s, tableSecrets, key[ExternalSecret]{func(v *ExternalSecret) string { return secretKey(v.Kind, v.Name) }})
 	table(s, tableBackups, key[swarm.Backup]{func(v *swarm.Backup) string { return backupKey(v.Volume, v.ID) }})
 	table(s, tableRestores, key[swarm.Restore]{func(v *swarm.Restore) string { return backupKey(v.Volume, v.ID) }})
+	table(s, tableBackupTargets, key[swarm.BackupTarget]{func(v *swarm.BackupTarget) string { return v.Name }})
+	table(s, tableStateBackups, key[swarm.StateBackup]{func(v *swarm.StateBackup) string { return v.Target }})
 	table(s, tableCertificates, key[swarm.HostCertificate]{func(v *swarm.HostCertificate) string { return v.ID }})
 	table(s, tableIssuers, key[Issuer]{func(v *Issuer) string { return v.Name }})
 	table(s, tableReceivers, key[swarm.Receiver]{func(v *swarm.Receiver) string { return v.Name }})

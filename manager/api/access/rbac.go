@@ -53,10 +53,13 @@ func RequirementsFor(operation string) (Requirements, bool) {
 		return Requirements{Role: swarm.UserViewer}, true
 	case "prune-images":
 		return Requirements{Role: swarm.UserOperator}, true
-	case "list-volume-backups", "list-volume-restores":
+	case "list-volume-backups", "list-volume-restores", "list-backup-targets":
 		return Requirements{Role: swarm.UserViewer, Stale: true}, true
-	case "back-up-volume", "remove-volume-backup", "restore-volume":
+	case "back-up-volume", "cancel-volume-backup", "remove-volume-backup", "download-volume-backup", "verify-volume-backup",
+		"restore-volume", "cancel-volume-restore", "sync-volume", "fail-over-volume":
 		return Requirements{Role: swarm.UserOperator}, true
+	case "set-backup-target", "remove-backup-target", "get-backup-key", "back-up-state":
+		return Requirements{Role: swarm.UserAdmin}, true
 	case "announce", "announce-signed": // authenticated by the webhook secret, in the URL or as a signature
 		return Requirements{Brief: true}, true
 

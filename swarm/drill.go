@@ -1,0 +1,21 @@
+package swarm
+
+import "time"
+
+// DrillPolicy configures restore drills. It corresponds to x-gitswarm.backup.verify.
+type DrillPolicy struct {
+	Every   time.Duration `cbor:"1,keyasint,omitempty"` // 0 means no scheduled drills
+	Query   string        `cbor:"2,keyasint,omitempty"` // run with the client of BackupPolicy.Type
+	Command []string      `cbor:"3,keyasint,omitempty"` // run in the restored copy's container; must exit with 0
+}
+
+// Drill is the result of restoring a backup into a scratch copy to check that it is usable.
+type Drill struct {
+	Began   time.Time `cbor:"1,keyasint,omitzero"`
+	Ended   time.Time `cbor:"2,keyasint,omitzero"`  // zero while the drill is in progress
+	Problem string    `cbor:"3,keyasint,omitempty"` // why the drill failed; empty on success
+	Output  string    `cbor:"4,keyasint,omitempty"` // last line of the query's output
+}
+
+// Failed reports whether the drill ended with an error.
+func (d Drill) Failed() bool { return d.Problem != "" }

@@ -1,0 +1,50 @@
+package swarm
+
+import "time"
+
+// NoBackupTarget is the BackupPolicy.Target that keeps backups inside the cluster.
+const NoBackupTarget = "none"
+
+// BackupTarget is a location in S3-compatible storage that holds encrypted backups.
+type BackupTarget struct {
+	Name       string    `cbor:"1,keyasint,omitempty"`
+	Location   Bucket    `cbor:"2,keyasint,omitzero"`
+	Credential Digest    `cbor:"3,keyasint,omitempty"` // secret blob: Credential, with the access key as the user name
+	Identity   Digest    `cbor:"4,keyasint,omitempty"` // secret blob: the age identity, as text; it never leaves the managers
+	Recipient  string    `cbor:"5,keyasint,omitempty"` // the age public key of Identity
+	Default    bool      `cbor:"6,keyasint,omitempty"` // receives the backups of policies that name no target
+	Created    time.Time `cbor:"7,keyasint,omitzero"`
+
+	StateInterval time.Duration `cbor:"8,keyasint,omitempty"` // between backups of the cluster's state; 0 means the default
+	ReadOnly      bool          `cbor:"9,keyasint,omitempty"` // backups are restored from it, but never written or deleted
+}
+
+// Bucket says where a backup target is and how to connect to it.
+type Bucket struct {
+	Endpoint  string `cbor:"1,keyasint,omitempty"` // URL; empty means Amazon S3
+	Region    string `cbor:"2,keyasint,omitempty"`
+	Name      string `cbor:"3,keyasint,omitempty"`
+	Prefix    string `cbor:"4,keyasint,omitempty"` // without a leading or trailing slash
+	Authority []byte `cbor:"5,keyasint,omitempty"` // PEM: additional trusted roots
+}
+
+// BucketAccess is a Bucket with its credentials. It is secret.
+type BucketAccess struct {
+	Bucket    Bucket `cbor:"1,keyasint,omitzero"`
+	AccessKey string `cbor:"2,keyasint,omitempty"`
+	SecretKey string `cbor:"3,keyasint,omitempty"`
+}
+
+// OffsiteCopy describes the copy of a backup on a backup target.
+type OffsiteCopy struct {
+	Target   string    `cbor:"1,keyasint,omitempty"` // empty if the backup is not meant to leave the cluster
+	Object   string    `cbor:"2,keyasint,omitempty"` // key of the object or restic repository, below the prefix
+	Snapshot string    `cbor:"3,keyasint,omitempty"` // restic snapshot ID of an incremental backup
+	Size     int64     `cbor:"4,keyasint,omitempty"` // bytes stored, after compression
+	Uploaded time.Time `cbor:"5,keyasint,omitzero"`  // zero until the copy is complete
+	Problem  string    `cbor:"6,keyasint,omitempty"` // why the last upload failed
+	Locked   time.Time `cbor:"7,keyasint,omitzero"`  // an object lock prevents deletion until then
+}
+
+// Stored reports whether the target has a complete copy.
+func (c OffsiteCopy) Stored() bool { return !c.Uploaded.IsZero() }

@@ -1,0 +1,32 @@
+package swarm
+
+import "time"
+
+// StandbyPolicy keeps a copy of a service's volumes on another node. It corresponds to
+// x-gitswarm.standby and x-gitswarm.failover.
+type StandbyPolicy struct {
+	Interval    time.Duration `cbor:"1,keyasint,omitempty"` // between syncs
+	MaxPause    time.Duration `cbor:"2,keyasint,omitempty"` // limit for freezing the service during a sync; 0 means the default
+	MaxDataLoss time.Duration `cbor:"3,keyasint,omitempty"` // failover is automatic up to this loss; 0 means manual failover only
+}
+
+// StandbyCopy is the state of a volume's copy on another node.
+type StandbyCopy struct {
+	Node      NodeID        `cbor:"1,keyasint,omitempty"`
+	Taken     time.Time     `cbor:"2,keyasint,omitzero"`  // the copy has every write up to this time; zero until the first sync completes
+	Sent      int64         `cbor:"3,keyasint,omitempty"` // bytes sent by the last successful sync
+	Pause     time.Duration `cbor:"4,keyasint,omitempty"` // how long that sync froze the service
+	Attempted time.Time     `cbor:"5,keyasint,omitzero"`
+	Problem   string        `cbor:"6,keyasint,omitempty"` // why the last sync failed; empty on success
+}
+
+// Usable reports whether the service can start from the copy.
+func (c StandbyCopy) Usable() bool { return c.Node != "" && !c.Taken.IsZero() }
+
+// Failover records that a volume was last started from its standby copy.
+type Failover struct {
+	From NodeID        `cbor:"1,keyasint,omitempty"`
+	At   time.Time     `cbor:"2,keyasint,omitzero"`
+	Loss time.Duration `cbor:"3,keyasint,omitempty"` // upper bound for the period whose writes were lost
+	By   string        `cbor:"4,keyasint,omitempty"` // user who requested it; empty if it was automatic
+}
