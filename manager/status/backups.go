@@ -13,7 +13,7 @@ type Backup struct {
 	Volume   string     `json:"volume"`
 	ID       string     `json:"id" doc:"start time in UTC"`
 	Service  string     `json:"service" doc:"service that ran the backup command or was stopped for the backup"`
-	Node     string     `json:"node" doc:"node that stores the backup"`
+	Node     string     `json:"node" doc:"node that stores the backup; empty if there is only an off-site copy"`
 	Hostname string     `json:"hostname,omitempty"`
 	Began    time.Time  `json:"began"`
 	Ended    *time.Time `json:"ended,omitempty" doc:"absent while the backup is in progress"`
@@ -25,6 +25,33 @@ type Backup struct {
 
 	UID        string `json:"uid,omitempty" doc:"identity of the volume's data"`
 	Generation uint64 `json:"generation,omitempty" doc:"generation of the volume"`
+
+	Type    string       `json:"type,omitempty" doc:"database type, if a built-in command wrote the backup"`
+	Files   bool         `json:"files,omitempty" doc:"the backup is an archive of files, not the output of a command"`
+	Failure string       `json:"failure,omitempty" enum:"canceled,interrupted,timeout,no-space" doc:"kind of problem; absent for other causes"`
+	Usable  bool         `json:"usable" doc:"the backup is complete, has not failed a drill, and is off-site or on a node that is not down"`
+	Where   string       `json:"where,omitempty" doc:"node and backup target that hold a complete copy, for display"`
+	Offsite *OffsiteCopy `json:"offsite,omitempty" doc:"present if the backup is meant for a backup target"`
+	Drill   *Drill       `json:"drill,omitempty" doc:"latest restore drill of this backup"`
+}
+
+// OffsiteCopy is the API view of a backup's copy on a backup target.
+type OffsiteCopy struct {
+	Target   string     `json:"target"`
+	Object   string     `json:"object,omitempty" doc:"key of the object or restic repository, below the target's prefix"`
+	Snapshot string     `json:"snapshot,omitempty" doc:"restic snapshot ID of an incremental backup"`
+	Size     int64      `json:"size,omitempty" doc:"bytes stored, after compression"`
+	Uploaded *time.Time `json:"uploaded,omitempty" doc:"absent until the copy is complete"`
+	Problem  string     `json:"problem,omitempty" doc:"why the last upload failed"`
+	Locked   *time.Time `json:"locked,omitempty" doc:"an object lock prevents deletion until then"`
+}
+
+// Drill is the API view of a restore drill.
+type Drill struct {
+	Began   time.Time  `json:"began"`
+	Ended   *time.Time `json:"ended,omitempty" doc:"absent while the drill is in progress"`
+	Problem string     `json:"problem,omitempty" doc:"why the drill failed"`
+	Output  string     `json:"output,omitempty" doc:"last line of the query's output"`
 }
 
 // BackupOf returns the API view of a volume backup.
@@ -33,19 +60,72 @@ func BackupOf(s Snapshot, b swarm.Backup) Backup {
 		Volume: b.Volume.Shown(), ID: b.ID, Service: string(b.Service), Node: string(b.Node), Hostname: s.Hostname(b.Node),
 		Began: b.Began, Ended: optionalTime(b.Ended), Size: b.Size, Digest: string(b.Digest), By: b.By, Problem: b.Problem,
 		UID: b.Stamp.UID, Generation: b.Stamp.Generation,
+		Type: string(b.Type), Files: b.Files, Failure: string(b.Failure),
+		Usable: s.usable(b), Where: s.backupLocation(b), Note: s.backupNote(b),
 	}
-	switch {
-	case !b.Good():
-	case !s.there(b.Node):
-		view.Note = "its node has left the cluster"
-	case s.NodeState(b.Node) == swarm.NodeDown:
-		view.Note = "its node is down"
-	case s.hasBackupBeforeReset(b):
-		view.Note = "taken after the volume started empty; older backups have the earlier data"
-	case b.Node == b.From:
-		view.Note = "stored on the volume's own node because no other node was available"
+	if c := b.Offsite; c.Target != "" {
+		view.Offsite = &OffsiteCopy{
+			Target: c.Target, Object: c.Object, Snapshot: c.Snapshot, Size: c.Size,
+			Uploaded: optionalTime(c.Uploaded), Problem: c.Problem, Locked: optionalTime(c.Locked),
+		}
+	}
+	if d := b.Drill; !d.Began.IsZero() {
+		view.Drill = &Drill{Began: d.Began, Ended: optionalTime(d.Ended), Problem: d.Problem, Output: d.Output}
 	}
 	return view
+}
+
+// backupNote returns why a successful backup may not be usable, now or later.
+func (s Snapshot) backupNote(b swarm.Backup) string {
+	onlyLocal := !b.Offsite.Stored()
+	switch {
+	case !b.Good():
+		return ""
+	case onlyLocal && !s.there(b.Node):
+		return "its node has left the cluster"
+	case onlyLocal && s.NodeState(b.Node) == swarm.NodeDown:
+		return "its node is down"
+	case b.Drill.Failed():
+		return "failed a restore drill: " + b.Drill.Problem
+	case s.hasBackupBeforeReset(b):
+		return "taken after the volume started empty; older backups have the earlier data"
+	case onlyLocal && b.Offsite.Problem != "":
+		return "not uploaded to " + b.Offsite.Target + ": " + b.Offsite.Problem
+	case s.besideVolume(b):
+		return "stored on the same node as the volume"
+	}
+	return ""
+}
+
+// available reports whether a node can be asked for its files, or is expected to report shortly.
+func (s Snapshot) available(node swarm.NodeID) bool {
+	return s.there(node) && s.NodeState(node) != swarm.NodeDown
+}
+
+// usable reports whether a backup can be read now and is not known to be damaged.
+func (s Snapshot) usable(b swarm.Backup) bool {
+	return b.Good() && !b.Drill.Failed() && (b.Offsite.Stored() || s.available(b.Node))
+}
+
+// besideVolume reports whether a backup's only copy would be lost together with its volume.
+func (s Snapshot) besideVolume(b swarm.Backup) bool {
+	return !b.Offsite.Stored() && slices.ContainsFunc(s.Volumes, func(v swarm.KeptVolume) bool {
+		return v.ID == b.Volume && v.Current() && v.Node == b.Node
+	})
+}
+
+// backupLocation returns where a successful backup is stored, such as "w2 and target s3". It omits
+// a lost node if the target has a copy.
+func (s Snapshot) backupLocation(b swarm.Backup) string {
+	switch {
+	case !b.Good():
+		return ""
+	case !b.Offsite.Stored():
+		return s.Hostname(b.Node)
+	case s.available(b.Node):
+		return s.Hostname(b.Node) + " and target " + b.Offsite.Target
+	}
+	return "target " + b.Offsite.Target
 }
 
 // hasBackupBeforeReset reports whether the backup's volume has an older successful backup, taken

@@ -19,6 +19,10 @@ type Restore struct {
 	By      string    `json:"by,omitempty"`
 
 	Note string `json:"note,omitempty" doc:"why the newest backup was not used"`
+
+	Began  *time.Time `json:"began,omitempty"`
+	Source string     `json:"source,omitempty" doc:"volume that the backup belongs to, if it is another one"`
+	Drill  bool       `json:"drill,omitempty" doc:"a restore drill: the volume is not touched"`
 }
 
 // RestoreOf returns the API view of a restore.
@@ -27,9 +31,14 @@ func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 	if newest, _ := newestBackup(s.Backups, r.Volume); newest.ID > r.Backup && s.hasBackupBeforeReset(newest) {
 		note = fmt.Sprintf("skipped the newer backup %s, which was taken after the volume started empty; to restore it, pass --backup %[1]s", newest.ID)
 	}
-	return Restore{
+	view := Restore{
 		Note:   note,
 		Volume: r.Volume.Shown(), ID: r.ID, Backup: r.Backup, Phase: r.Phase.String(), Since: r.Since,
 		Node: s.Hostname(r.To), Problem: r.Problem, By: r.By,
+		Began: optionalTime(r.Staging.Began), Drill: r.Staging.Drill,
 	}
+	if r.Staging.Source != r.Volume {
+		view.Source = r.Staging.Source.Shown()
+	}
+	return view
 }

@@ -33,6 +33,10 @@ type Snapshot struct {
 	Volumes []swarm.KeptVolume                                          // by id and node
 	NextRun func(line, zone string, after time.Time) (time.Time, error) // of a cron schedule; without it no run is overdue
 
+	Restores      []swarm.Restore      // by volume and age, including drills
+	BackupTargets []swarm.BackupTarget // by name
+	StateBackups  []swarm.StateBackup  // by target
+
 	steady bool // omit percentages and countdowns, so that a text changes only when the state does
 }
 

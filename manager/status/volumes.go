@@ -28,6 +28,30 @@ type Volume struct {
 	Generation uint64 `json:"generation,omitempty" doc:"increases with each move, restore and replacement"`
 	Fault      string `json:"fault,omitempty" enum:"missing,replaced,stale" doc:"why the files on its node are not used"`
 	Unrecorded bool   `json:"unrecorded,omitempty" doc:"its node has these files, but the cluster has no record of them"`
+
+	Standby  *StandbyCopy `json:"standby,omitempty" doc:"its standby copy on another node"`
+	Failover *Failover    `json:"failover,omitempty" doc:"most recent failover to a standby copy"`
+}
+
+// StandbyCopy is the API view of a volume's standby copy.
+type StandbyCopy struct {
+	Node      string     `json:"node,omitempty" doc:"absent if no node can hold the copy"`
+	Hostname  string     `json:"hostname,omitempty"`
+	Taken     *time.Time `json:"taken,omitempty" doc:"the copy has every write up to this time; absent until the first sync completes"`
+	Usable    bool       `json:"usable" doc:"the copy is complete and its node is not down"`
+	Sent      int64      `json:"sent" doc:"bytes sent by the last successful sync"`
+	Pause     float64    `json:"pauseSeconds" doc:"how long that sync froze the service"`
+	Attempted *time.Time `json:"attempted,omitempty"`
+	Problem   string     `json:"problem,omitempty" doc:"why the last sync failed"`
+}
+
+// Failover is the API view of a volume's failover to its standby copy.
+type Failover struct {
+	From     string    `json:"from" doc:"ID of the node that held the volume before"`
+	Hostname string    `json:"hostname,omitempty"`
+	At       time.Time `json:"at"`
+	Loss     float64   `json:"lossSeconds" doc:"upper bound for the period whose writes were lost"`
+	By       string    `json:"by,omitempty" doc:"user who requested it; absent if it was automatic"`
 }
 
 // VolumeMove is the progress of a volume's migration to another node. Sizes are totals for all
@@ -66,6 +90,15 @@ func (s Snapshot) VolumeOf(volume swarm.KeptVolume) Volume {
 			To: string(move.To), Hostname: s.Hostname(move.To), Began: move.Began, Size: move.Size, Copied: move.Copied, Checked: move.Checked,
 			Ended: optionalTime(move.Ended), Problem: move.Problem,
 		}
+	}
+	if c := volume.Standby; volume.Current() && (c.Node != "" || c.Problem != "") {
+		view.Standby = &StandbyCopy{
+			Node: string(c.Node), Hostname: s.Hostname(c.Node), Taken: optionalTime(c.Taken), Usable: c.Usable() && s.available(c.Node),
+			Sent: c.Sent, Pause: c.Pause.Seconds(), Attempted: optionalTime(c.Attempted), Problem: c.Problem,
+		}
+	}
+	if f := volume.Failover; !f.At.IsZero() {
+		view.Failover = &Failover{From: string(f.From), Hostname: s.Hostname(f.From), At: f.At, Loss: f.Loss.Seconds(), By: f.By}
 	}
 	if volume.Moved() {
 		view.Services, view.Unused, view.Removal = nil, true, optionalTime(volume.Move.Ended.Add(swarm.MovedKept))
