@@ -16,6 +16,16 @@ type Notification struct {
 	Again    bool              `cbor:"10,keyasint,omitempty"` // with NewsHealthy: this is a recovery from a problem that was notified earlier
 
 	CronJob string `cbor:"210,keyasint,omitempty"` // service in Stack, if the notification is about its cron job
+
+	Data DataSubject `cbor:"211,keyasint,omitzero"` // set if the notification is about a backup, restore or standby copy
+}
+
+// DataSubject identifies what a notification about data safety refers to.
+type DataSubject struct {
+	Kind   string `cbor:"1,keyasint,omitempty"` // for example "backup" or "standby copy"
+	Volume string `cbor:"2,keyasint,omitempty"` // as in VolumeID.Shown; empty for a backup of the cluster's state
+	Target string `cbor:"3,keyasint,omitempty"` // backup target, for a backup of the cluster's state
+	Detail string `cbor:"4,keyasint,omitempty"` // ages, data loss and advice; never quotes container output
 }
 
 // NotificationEvent classifies notifications by the action they call for.
@@ -36,6 +46,15 @@ const (
 
 	NewsCronFailed  NotificationEvent = "cron-failed"  // a scheduled run failed
 	NewsCronOverdue NotificationEvent = "cron-overdue" // a run was still active when the next one was due, or cannot start
+
+	NewsBackupFailed  NotificationEvent = "backup-failed"  // a backup of a volume or of the cluster's state failed, or was not uploaded
+	NewsBackupOverdue NotificationEvent = "backup-overdue" // a scheduled backup or restore drill has not completed in time
+	NewsBackupAtRisk  NotificationEvent = "backup-at-risk" // the newest backup is only on the volume's own node or on a lost node
+	NewsDrillFailed   NotificationEvent = "drill-failed"   // a backup did not pass its restore drill
+	NewsRestoring     NotificationEvent = "restoring"      // a volume is being restored
+	NewsRestoreFailed NotificationEvent = "restore-failed" // a restore failed
+	NewsStandbyStale  NotificationEvent = "standby-stale"  // a standby copy is missing or has fallen behind
+	NewsFailover      NotificationEvent = "failover"       // a service started from its standby copy
 )
 
 // NewsEvents returns all events in the order in which they are documented.
@@ -43,6 +62,8 @@ func NewsEvents() []NotificationEvent {
 	return []NotificationEvent{
 		NewsRolledBack, NewsFailed, NewsRefused, NewsApproval, NewsWaiting, NewsHealthy, NewsDegraded, NewsDown,
 		NewsNodeLost, NewsUnreadable, NewsCronFailed, NewsCronOverdue,
+		NewsBackupFailed, NewsBackupOverdue, NewsBackupAtRisk, NewsDrillFailed, NewsRestoring, NewsRestoreFailed,
+		NewsStandbyStale, NewsFailover,
 	}
 }
 
