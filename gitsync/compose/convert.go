@@ -59,6 +59,7 @@ func (c *conversion) stack() (rendered, error) {
 	c.leftOut()
 	stack.Networks = c.networks()
 	stack.Volumes = c.volumes()
+	backup.ApplyStandby(stack, c.refuseKey, c.warnKey)
 	volumes.SayStopFirst(*stack, c.warnKey)
 	return c.result, nil
 }
@@ -112,6 +113,7 @@ func (c *conversion) service(from types.ServiceConfig) (swarm.Service, error) {
 	})
 	service.Task = task
 	service.Backup = c.backup(from, task.Mounts)
+	service.Standby = c.standby(from)
 	c.sharedNetwork(&service.Task, from)
 	c.sharedNamespaces(&service.Task, from)
 	service.Task.PostStart, service.Task.PreStop = c.hooks(from.Name, "post_start", from.PostStart), c.hooks(from.Name, "pre_stop", from.PreStop)

@@ -26,3 +26,12 @@ func (c *conversion) backup(from types.ServiceConfig, mounts []swarm.Mount) *swa
 		c.refuseKey(from.Name, prefix+key, format, args...)
 	})
 }
+
+// standby parses a service's x-gitswarm.standby and x-gitswarm.failover. It returns nil if the
+// service has no standby copy.
+func (c *conversion) standby(from types.ServiceConfig) *swarm.StandbyPolicy {
+	keys := c.extension("services."+from.Name+".x-gitswarm", from.Extensions)
+	return backup.ReadStandby(keys, func(key, format string, args ...any) {
+		c.refuseKey(from.Name, "x-gitswarm."+key, format, args...)
+	})
+}

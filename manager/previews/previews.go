@@ -104,7 +104,7 @@ func (b *builder) finding(class swarm.Class, service, key, text string) swarm.Fi
 }
 
 // applyLimits caps the service's replicas and resources to protect production, and disables cron
-// schedules, backups and rebalancing.
+// schedules, backups, standby copies and rebalancing.
 func (b *builder) applyLimits(service *swarm.Service) {
 	most := max(b.Rules.Replicas, 1)
 	switch {
@@ -115,6 +115,7 @@ func (b *builder) applyLimits(service *swarm.Service) {
 	}
 	service.Replicas = min(service.Replicas, most)
 	service.Schedule, service.Backup, service.Rebalance = swarm.Schedule{}, nil, false
+	service.Standby, service.Task.Leased = nil, false
 
 	task := &service.Task
 	for _, one := range []struct{ to, reserved, most *int64 }{

@@ -220,7 +220,7 @@ services:
   db:
     image: db
     volumes: ["data:/data"]
-    x-gitswarm: {backup: {schedule: "0 4 * * *"}}
+    x-gitswarm: {backup: {schedule: "0 4 * * *", verify: daily}, standby: true, failover: {max_data_loss: 5m}}
 volumes: {data: {}}
 `)
 	if len(result.Refused) > 0 || result.Stack.Was != "" {
@@ -241,7 +241,7 @@ volumes: {data: {}}
 		if task.StopGrace > 2*time.Second || len(task.PreStop) > 0 {
 			t.Errorf("%s: shutdown can delay production: %+v", service.Name, task)
 		}
-		if service.Schedule.Line != "" || service.Backup != nil || task.Logging != (swarm.Logging{}) || task.OOMScoreAdj < 100 {
+		if service.Schedule.Line != "" || service.Backup != nil || service.Standby != nil || task.Leased || task.Logging != (swarm.Logging{}) || task.OOMScoreAdj < 100 {
 			t.Errorf("%s: production schedule, backup, logging or OOM score was kept: %+v", service.Name, service)
 		}
 	}

@@ -1,8 +1,9 @@
-// Package backup parses and validates x-gitswarm.backup, which sets the backup command, schedule
-// and retention for a service's volume. It does not run backups.
+// Package backup parses and validates the keys that protect a service's volumes: x-gitswarm.backup,
+// x-gitswarm.standby and x-gitswarm.failover. It does not run backups or copy data.
 package backup
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -14,11 +15,14 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// defaultKeep is the default number of successful backups to retain.
-const defaultKeep = 7
+const (
+	defaultKeep = 7 // successful backups to retain
+	maxKeep     = 1000
 
-// parser holds the backup mapping and the callback that reports errors. Keys are relative to
-// x-gitswarm.backup.
+	databaseSchedule = "@daily" // default schedule of a policy with a type
+)
+
+// parser holds a mapping and the callback that reports errors. Keys are relative to the mapping.
 type parser struct {
 	keys   map[string]any
 	refuse func(key, format string, args ...any)
@@ -31,8 +35,16 @@ func Read(keys map[string]any, mounts []swarm.Mount, refuse func(key, format str
 	policy := &swarm.BackupPolicy{
 		Volume: r.volume(mounts), Command: r.command("command"), Restore: r.command("restore"),
 		Schedule: r.text("schedule"), TimeZone: r.text("time_zone"),
+		Type: r.databaseType(), Timeout: r.duration("timeout", time.Second),
 	}
-	if len(policy.Command) == 0 && len(policy.Restore) > 0 {
+	if policy.Type != "" {
+		policy.Schedule = cmp.Or(policy.Schedule, databaseSchedule)
+		for _, key := range []string{"command", "restore"} {
+			if keys[key] != nil {
+				refuse(key, "conflicts with type: %s, which has built-in commands; remove one of the two", policy.Type)
+			}
+		}
+	} else if len(policy.Command) == 0 && len(policy.Restore) > 0 {
 		refuse("restore", "requires command:, whose output it restores; omit both to back up the volume's files")
 	}
 	if policy.Schedule != "" {
@@ -43,7 +55,44 @@ func Read(keys map[string]any, mounts []swarm.Mount, refuse func(key, format str
 		refuse("time_zone", "requires a schedule")
 	}
 	r.retention(policy)
+	r.offsite(policy)
+	policy.Verify = r.verify(policy)
 	return policy
+}
+
+func (r parser) databaseType() swarm.DatabaseType {
+	kind := swarm.DatabaseType(r.text("type"))
+	switch kind {
+	case "", swarm.Postgres, swarm.MySQL, swarm.MariaDB, swarm.Redis, swarm.MongoDB:
+	case "valkey":
+		return swarm.Redis
+	default:
+		r.refuse("type", "unknown database type %q; use postgres, mysql, mariadb, redis, valkey or mongodb, or set command: and restore:", kind)
+	}
+	return kind
+}
+
+// offsite parses the target and incremental keys.
+func (r parser) offsite(policy *swarm.BackupPolicy) {
+	policy.Target = r.text("target")
+	if strings.ContainsAny(policy.Target, ":/@ \t\n") {
+		// The value is not repeated, because a URL may contain credentials.
+		r.refuse("target", "must be the name of one of the cluster's backup targets, or none; the bucket is configured in the cluster, not in the stack")
+	}
+	switch text := r.text("incremental"); strings.ToLower(text) {
+	case "", "false":
+		return
+	case "true":
+		policy.Incremental = true
+	default:
+		r.refuse("incremental", "invalid value %q; must be true or false", text)
+		return
+	}
+	if policy.Dumps() {
+		r.refuse("incremental", "applies only to backups of the volume's files; remove it, or remove type: and command:")
+	} else if policy.Target == swarm.NoBackupTarget {
+		r.refuse("incremental", "requires a backup target, which stores the restic repository; remove it, or remove target: none")
+	}
 }
 
 // RefuseSecond rejects a second backup policy for the same volume. Each volume has a single list of
@@ -67,12 +116,7 @@ func RefuseSecond(services []swarm.Service, refuse func(service, key, format str
 // volume returns the volume to back up. If `volume:` is not set, it defaults to the service's only
 // writable volume.
 func (r parser) volume(mounts []swarm.Mount) string {
-	var names []string
-	for _, mount := range mounts {
-		if mount.Kind == swarm.MountVolume && mount.Source != "" && !mount.ReadOnly && !slices.Contains(names, mount.Source) {
-			names = append(names, mount.Source)
-		}
-	}
+	names := writableVolumes(mounts)
 	named := r.text("volume")
 	switch {
 	case len(names) == 0:
@@ -87,6 +131,38 @@ func (r parser) volume(mounts []swarm.Mount) string {
 		return names[0]
 	}
 	return ""
+}
+
+// writableVolumes returns the names of the node-local volumes that are mounted read-write.
+func writableVolumes(mounts []swarm.Mount) (names []string) {
+	for _, mount := range mounts {
+		if mount.Kind == swarm.MountVolume && mount.Source != "" && !mount.ReadOnly && !slices.Contains(names, mount.Source) {
+			names = append(names, mount.Source)
+		}
+	}
+	return names
+}
+
+// mapping returns a parser for the mapping under key. It returns false if the value is not a mapping.
+func (r parser) mapping(key string) (parser, bool) {
+	keys, ok := r.keys[key].(map[string]any)
+	return parser{keys, func(child, format string, args ...any) {
+		r.refuse(strings.TrimSuffix(key+"."+child, "."), format, args...)
+	}}, ok
+}
+
+// duration returns the value of a duration key, or 0 if it is not set or invalid.
+func (r parser) duration(key string, minimum time.Duration) time.Duration {
+	text := r.text(key)
+	if text == "" {
+		return 0
+	}
+	value, err := time.ParseDuration(text)
+	if err != nil || value < minimum {
+		r.refuse(key, "%q is not a duration of at least %s; use a value such as 30s, 5m or 2h", text, minimum)
+		return 0
+	}
+	return value
 }
 
 // text returns the value of a scalar key.
@@ -127,14 +203,24 @@ func (r parser) command(key string) []string {
 	return words
 }
 
-// retention parses the keep key, which is a number of backups or a maximum age in days.
+// retention parses the keep key, which is a number of backups, a maximum age in days, or a mapping
+// of periods.
 func (r parser) retention(policy *swarm.BackupPolicy) {
+	if keep, ok := r.mapping("keep"); ok {
+		last := keep.count("last")
+		policy.Periods = swarm.KeepPeriods{Daily: keep.count("daily"), Weekly: keep.count("weekly"), Monthly: keep.count("monthly")}
+		if last == 0 && policy.Periods == (swarm.KeepPeriods{}) {
+			r.refuse("keep", "retains no backups; set last, daily, weekly or monthly, as in {daily: 7, weekly: 4}")
+		}
+		policy.Keep = max(last, 1) // 0 would mean unlimited
+		return
+	}
 	text := r.text("keep")
 	if text == "" {
 		policy.Keep = defaultKeep
 		return
 	}
-	if number, err := strconv.Atoi(text); err == nil && number > 0 && number <= 1000 {
+	if number, err := strconv.Atoi(text); err == nil && number > 0 && number <= maxKeep {
 		policy.Keep = number
 		return
 	}
@@ -145,4 +231,15 @@ func (r parser) retention(policy *swarm.BackupPolicy) {
 		}
 	}
 	r.refuse("keep", "%q is not a valid retention; use a number of backups up to 1000, such as 7, or an age in days, such as 30d", text)
+}
+
+// count returns the value of a key of the keep mapping, or 0 if it is not set.
+func (r parser) count(key string) int {
+	text := cmp.Or(r.text(key), "0")
+	number, err := strconv.Atoi(text)
+	if err != nil || number < 0 || number > maxKeep {
+		r.refuse(key, "%q is not a valid number of backups; use a number up to %d", text, maxKeep)
+		return 1
+	}
+	return number
 }

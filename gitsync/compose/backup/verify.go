@@ -1,0 +1,48 @@
+package backup
+
+import (
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const day = 24 * time.Hour
+
+// verify parses the verify key, which is an interval or a mapping.
+func (r parser) verify(policy *swarm.BackupPolicy) swarm.DrillPolicy {
+	if r.keys["verify"] == nil {
+		return swarm.DrillPolicy{}
+	}
+	if policy.Type == "" && len(policy.Command) > 0 && len(policy.Restore) == 0 {
+		r.refuse("verify", "requires restore:, because a drill restores the output of command:")
+	}
+	verify, ok := r.mapping("verify")
+	if !ok {
+		return swarm.DrillPolicy{Every: r.drillInterval("verify")}
+	}
+	drill := swarm.DrillPolicy{Every: verify.drillInterval("every"), Query: verify.text("query"), Command: verify.command("command")}
+	switch {
+	case drill.Query != "" && policy.Type == "":
+		verify.refuse("query", "requires type:, which selects the database client; use command: instead")
+	case drill.Query != "" && len(drill.Command) > 0:
+		verify.refuse("query", "conflicts with command:; remove one of the two")
+	}
+	return drill
+}
+
+func (r parser) drillInterval(key string) time.Duration {
+	text := r.text(key)
+	switch text {
+	case "daily":
+		return day
+	case "weekly", "":
+		return 7 * day
+	case "monthly":
+		return 30 * day
+	}
+	every, err := time.ParseDuration(text)
+	if err != nil || every < time.Minute {
+		r.refuse(key, "%q is not a valid interval; use daily, weekly, monthly, or a duration of at least 1m", text)
+	}
+	return every
+}
