@@ -18,6 +18,30 @@ type StandbyCopy struct {
 	Pause     time.Duration `cbor:"4,keyasint,omitempty"` // how long that sync froze the service
 	Attempted time.Time     `cbor:"5,keyasint,omitzero"`
 	Problem   string        `cbor:"6,keyasint,omitempty"` // why the last sync failed; empty on success
+
+	Stamp  VolumeStamp   `cbor:"7,keyasint,omitzero"`  // of the data in the copy; see KeptVolume.StandbyOutdated
+	Policy StandbyPolicy `cbor:"8,keyasint,omitzero"`  // in effect: the strictest of the services that mount the volume
+	Next   NodeID        `cbor:"9,keyasint,omitempty"` // receives a copy that replaces the one on Node once it is complete
+
+	// Waiting says why the volume, whose node is down, does not fail over, or why its last failover
+	// was abandoned.
+	Waiting   string    `cbor:"10,keyasint,omitempty"`
+	Promotion Promotion `cbor:"11,keyasint,omitzero"`
+}
+
+// Promotion is a failover in progress.
+type Promotion struct {
+	Began time.Time `cbor:"1,keyasint,omitzero"`  // zero if there is none
+	By    string    `cbor:"2,keyasint,omitempty"` // user who requested it; empty if it is automatic
+}
+
+// FailingOver reports whether the volume's standby copy is about to replace it.
+func (v KeptVolume) FailingOver() bool { return v.Current() && !v.Standby.Promotion.Began.IsZero() }
+
+// StandbyOutdated reports whether the standby copy was taken before the volume's data was restored
+// or replaced.
+func (v KeptVolume) StandbyOutdated() bool {
+	return v.Standby.Usable() && !v.Standby.Stamp.Satisfies(v.Stamp)
 }
 
 // Usable reports whether the service can start from the copy.
@@ -29,4 +53,8 @@ type Failover struct {
 	At   time.Time     `cbor:"2,keyasint,omitzero"`
 	Loss time.Duration `cbor:"3,keyasint,omitempty"` // upper bound for the period whose writes were lost
 	By   string        `cbor:"4,keyasint,omitempty"` // user who requested it; empty if it was automatic
+
+	// SetAside is when From, back in the cluster, set its data aside. It deletes the data SetAsideFor
+	// later.
+	SetAside time.Time `cbor:"5,keyasint,omitzero"`
 }

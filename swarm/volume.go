@@ -46,11 +46,14 @@ const (
 	MovedKept = 24 * time.Hour
 )
 
-// Moving reports whether the volume is being moved to another node. It cannot be used until the
-// move ends.
+// Moving reports whether the volume is being moved to another node.
 func (v KeptVolume) Moving() bool {
 	return v.Move != nil && v.Move.Ended.IsZero() && v.Dropped.IsZero()
 }
+
+// Precopying reports whether the volume is being copied to the destination of a move while its
+// services still run. After that, it cannot be used until the move ends.
+func (v KeptVolume) Precopying() bool { return v.Moving() && v.Move.Precopy }
 
 // Moved reports whether the volume was moved to another node. The record then describes the unused
 // copy left on the source node.
@@ -78,6 +81,10 @@ type VolumeMove struct {
 	Checked int64     `cbor:"5,keyasint,omitempty"` // bytes of Size verified so far, after the copy
 	Ended   time.Time `cbor:"6,keyasint,omitzero"`
 	Problem string    `cbor:"7,keyasint,omitempty"` // why the move failed; empty on success
+
+	Synced  bool `cbor:"8,keyasint,omitempty"`  // the files go from node to node as a standby copy; false for nodes below RecoveryLevel
+	Precopy bool `cbor:"9,keyasint,omitempty"`  // the services have not been asked to stop yet
+	Drain   bool `cbor:"10,keyasint,omitempty"` // started by a drain of the source node
 }
 
 // VolumeRequest is a request to a node to send or receive a volume's files.
