@@ -100,6 +100,8 @@ const (
 	SetAside     BackupTask = "set aside" // move the volume's contents aside under ID, leaving it empty
 	PutBack      BackupTask = "put back"  // replace the volume's contents with those set aside
 	ForgetAside  BackupTask = "forget"    // delete the contents that were set aside
+
+	MeasureBackups BackupTask = "measure" // report the bytes that backups may still use, as VolumeFrame.Free
 )
 
 // BackupRequest is a request to a node to operate on a backup file or perform a step of a restore.

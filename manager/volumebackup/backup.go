@@ -1,6 +1,7 @@
 package volumebackup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -156,18 +157,23 @@ func (t *term) begin(ctx context.Context, s target, task swarm.Task, by string) 
 		}
 		return backup, err
 	}
-	t.running.Go(func() { t.runBackup(ctx, backup, task, s.policy) })
+	writing, cancel := context.WithCancelCause(ctx)
+	t.cancels.Store(backup.Volume, cancel)
+	t.running.Go(func() {
+		defer cancel(nil)
+		t.runBackup(ctx, writing, backup, task, s.policy)
+	})
 	return backup, nil
 }
 
 // runBackup writes a backup and records the result, unless this manager has lost leadership.
-func (t *term) runBackup(ctx context.Context, backup swarm.Backup, task swarm.Task, policy swarm.BackupPolicy) {
-	err := t.write(ctx, &backup, task, policy)
+func (t *term) runBackup(ctx, writing context.Context, backup swarm.Backup, task swarm.Task, policy swarm.BackupPolicy) {
+	err := t.write(writing, &backup, task, policy)
 	if ctx.Err() != nil {
 		return
 	}
 	if err != nil {
-		backup.Problem = err.Error()
+		backup.Problem = cmp.Or(context.Cause(writing), err).Error()
 	}
 	backup.Ended = t.Store.Now()
 	t.retryUntilRecorded(ctx, backup.Volume, func() error { return t.put(ctx, backup) })

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
 	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -17,14 +19,15 @@ type target struct {
 	volume  swarm.VolumeID
 	service swarm.ServiceID
 	policy  swarm.BackupPolicy
-	mounted bool // the service mounts it as a node-local volume
+	mounted bool          // the service mounts it as a node-local volume
+	spec    swarm.Service // of the revision that runs
 }
 
 // targets returns the backup targets of all accepted stacks, sorted by volume.
 func (t *term) targets(ctx context.Context, view *store.View) ([]target, error) {
 	var found []target
 	for record := range view.EachStack() {
-		stack, err := t.contents(ctx, cmp.Or(record.Accepted.Content, record.Healthy.Content))
+		stack, err := t.contents(ctx, status.Target(*record).Content)
 		if err != nil {
 			return nil, fmt.Errorf("read stack %s: %w", record.Name, err)
 		}
@@ -35,7 +38,7 @@ func (t *term) targets(ctx context.Context, view *store.View) ([]target, error) 
 			if service.Backup != nil {
 				id := swarm.NewVolumeID(record.Name, service.Backup.Volume)
 				mounted := slices.Contains(placement.MountedVolumes(record.Name, service), id)
-				found = append(found, target{id, swarm.NewServiceID(record.Name, service.Name), *service.Backup, mounted})
+				found = append(found, target{id, swarm.NewServiceID(record.Name, service.Name), dbdump.Resolve(*service.Backup), mounted, service})
 			}
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -49,6 +50,20 @@ type Config struct {
 	Store *store.Store // required
 	Nodes Nodes        // required
 	Log   *slog.Logger // required
+
+	Blobs Blobs // required for backup targets
+	Runs  Runs  // required for services without a long-running task
+}
+
+// Blobs reads content by digest.
+type Blobs interface {
+	Get(ctx context.Context, digest swarm.Digest) ([]byte, error)
+}
+
+// Runs starts and stops one-off tasks.
+type Runs interface {
+	StartRun(ctx context.Context, order control.RunOrder, by string) (swarm.TaskID, error)
+	EndRun(id swarm.TaskID)
 }
 
 // Contents loads a rendered stack. It returns nil for the empty digest.
@@ -83,6 +98,9 @@ type term struct {
 	users    Users
 	running  sync.WaitGroup
 	filling  map[string]bool // restores whose copy or command this leader started, by restoreKey
+
+	busy    sync.Map // keys of the work that background is running
+	cancels sync.Map // context.CancelCauseFunc of each running backup, by swarm.VolumeID
 }
 
 // Lead runs scheduled and requested backups and restores until ctx is done. The next leader retries

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/fsutil/tree"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // Pack writes an archive of dir to a stream and returns its Sum. It fails if a file is modified
@@ -178,4 +179,9 @@ func (c *progressReader) Read(p []byte) (int, error) {
 	c.total += int64(n)
 	c.count(int64(n))
 	return n, err
+}
+
+// SumLike returns the Sum of dir in the form of another digest, so that the two can be compared.
+func SumLike(ctx context.Context, dir string, like swarm.Digest, read func(bytes int64)) (Sum, error) {
+	return pack(ctx, dir, nil, read)
 }
