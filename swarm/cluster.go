@@ -18,6 +18,10 @@ type Cluster struct {
 	Version    uint64          `cbor:"7,keyasint,omitempty"` // raft index of its last change; a command on an older one is stale
 	KeyEdition uint64          `cbor:"8,keyasint,omitempty"` // of the keys that nodes should have for their conduits
 	KeysSince  time.Time       `cbor:"9,keyasint,omitzero"`  // when KeyEdition began
+
+	// Rehearsal marks a trial restore of another cluster, which may still be running. It must not
+	// act on anything that the two share.
+	Rehearsal bool `cbor:"20,keyasint,omitempty"`
 }
 
 // ClusterSettings is what `init` is told and `cluster set` changes. Zero means

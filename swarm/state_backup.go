@@ -2,6 +2,9 @@ package swarm
 
 import "time"
 
+// DefaultStateInterval is the time between backups of the cluster's state if the target sets none.
+const DefaultStateInterval = time.Hour
+
 // StateBackup records the backups of the cluster's own state to one backup target.
 type StateBackup struct {
 	Target    string    `cbor:"1,keyasint,omitempty"`
@@ -10,8 +13,19 @@ type StateBackup struct {
 	Size      int64     `cbor:"4,keyasint,omitempty"`
 	Attempted time.Time `cbor:"5,keyasint,omitzero"`
 	Problem   string    `cbor:"6,keyasint,omitempty"` // why the last attempt failed; empty on success
+	Covers    Digest    `cbor:"8,keyasint,omitempty"` // of the stacks, secrets, certificates and settings in that backup
 
-	// Recovering lists the volumes that still have to be restored from the target after the whole
-	// cluster was restored from it.
-	Recovering []VolumeID `cbor:"7,keyasint,omitempty"`
+	// Recovering lists the volumes that are still lost after the whole cluster was restored from
+	// the target, whether or not they have a backup. It is sorted.
+	Recovering []VolumeID   `cbor:"7,keyasint,omitempty"`
+	Recovery   SiteRecovery `cbor:"9,keyasint,omitzero"`
+}
+
+// SiteRecovery records that the whole cluster was restored from a backup target.
+type SiteRecovery struct {
+	Began    time.Time  `cbor:"1,keyasint,omitzero"`
+	State    time.Time  `cbor:"2,keyasint,omitzero"`  // when the restored state was backed up
+	After    time.Time  `cbor:"3,keyasint,omitzero"`  // no volume is restored earlier, so that surviving nodes can reconnect
+	Volumes  []VolumeID `cbor:"4,keyasint,omitempty"` // all that were lost; sorted
+	Unlisted []string   `cbor:"5,keyasint,omitempty"` // targets whose newer backups have yet to be imported
 }
