@@ -166,6 +166,9 @@ func (w *worker) fetched(spec *swarm.TaskSpec, files map[swarm.Digest][]byte, of
 	defer w.mu.Unlock()
 	w.spec, w.specAt, w.files = spec, reloadNumber(of), files
 	w.seen.Fetched, w.seen.Check = true, spec.Health
+	if spec.Leased { // an adopted container whose spec was not on disk
+		poke(w.agent.leaseWanted)
+	}
 }
 
 // learn reads the task's spec if it is on disk: of a task that is adopted.
@@ -267,6 +270,9 @@ func (w *worker) start(ctx context.Context) error {
 		return err
 	}
 	defer started()
+	if err := w.awaitLease(ctx); err != nil {
+		return err
+	}
 	release, err := w.agent.starts.take(ctx, "")
 	if err != nil {
 		return err

@@ -41,15 +41,17 @@ func (a *Agent) adopt(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list containers: %w", err)
 	}
+	fenced := make(map[swarm.TaskID]bool)
 	for _, f := range found {
 		a.adopted(f.ID).find(f)
+		fenced[f.ID] = f.Exit != nil && f.Exit.Fenced
 	}
 	for i := range held.Assignment.Tasks {
 		task := held.Assignment.Tasks[i]
 		w := a.adopted(task.ID)
 		w.assign(task, networksOf(held.Assignment, task.Addresses))
 		interrupted := w.seen.Recovering && (w.seen.Container == converge.Absent || w.seen.Lost)
-		if a.config.Rebooted || interrupted { // the latter: the daemon restarted before it had revived the task
+		if a.config.Rebooted || fenced[task.ID] || interrupted { // the latter: the daemon restarted before it had revived the task
 			w.revive()
 		}
 	}

@@ -77,6 +77,8 @@ type Agent struct {
 	keys      []swarm.NodeKey    // of the last Set
 	conflicts []network.Conflict // of the last Set
 
+	leaseWanted chan struct{} // a task waits for its first lease
+
 	routing   bool // the router has routes
 	hostPorts hostPorts
 	upstream  resolvers
@@ -119,6 +121,8 @@ func New(config Config) *Agent {
 		managers: managers{path: filepath.Join(config.Dir, "managers")},
 		identity: identity{path: filepath.Join(config.Dir, "copy"), boot: config.Boot},
 		workers:  make(map[swarm.TaskID]*worker),
+
+		leaseWanted: make(chan struct{}, 1),
 	}
 }
 
@@ -139,6 +143,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	group.Go(func() error { return a.watchOOMKills(ctx) })
 	group.Go(func() error { return a.keepVolumeStamps(ctx) })
 	group.Go(func() error { return a.keepSession(ctx) })
+	group.Go(func() error { return a.keepLeases(ctx) })
 	group.Go(func() error { return a.runDiscovery(ctx) })
 	group.Go(func() error { return a.keepPapers(ctx) })
 	group.Go(func() error { return a.watchLogErrors(ctx) })

@@ -42,6 +42,7 @@ type worker struct {
 	reloaded time.Time          // when its program last got new files
 	specAt   uint64             // the number of the task's last reload when spec was read
 	starting bool               // its container may begin to write at any moment
+	lease    time.Duration      // when its lease expires, by the runtime's lease clock
 	listed   bool               // as a backend, in the assignment of the last network pass
 	applied  networkInputs      // as the last network pass saw them
 
@@ -199,6 +200,9 @@ func (w *worker) ended(exit runtime.Exit) {
 	w.seen.Container = converge.Exited
 	w.seen.Ended, w.seen.Exit, w.seen.OOM, w.seen.Lost = exit.At, exit.Code, exit.OOM, exit.Lost
 	w.seen.NotExecutable = exit.NotExecutable
+	if exit.Fenced {
+		w.reviveFenced()
+	}
 	w.notify()
 }
 

@@ -28,6 +28,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/manager/internal/leases"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -89,6 +90,7 @@ type Dispatcher struct {
 	urgent    chan struct{}      // the next heartbeat should not wait
 	refreshes chan chan struct{} // requests to bring view up to date; each is closed when that is done
 	wanted    *wakeQueue
+	leases    leases.Table
 
 	mu       sync.Mutex
 	began    time.Time // Run
@@ -141,6 +143,7 @@ func New(config Config) *Dispatcher {
 		changed:   make(chan struct{}),
 		unsent:    pendingBeat{heard: make(map[swarm.NodeID]bool)},
 	}
+	d.leases.Log, _ = config.Store.(leaseLog)
 	d.admission = &admission{
 		local: config.Local, store: config.Store, role: config.Role, log: log,
 		heartbeat: d.heartbeat, firstClaims: make(map[swarm.NodeID]firstAsked),

@@ -25,7 +25,8 @@ type specs struct {
 
 type specFacts struct {
 	Facts
-	registry string // that the image is from
+	registry string   // that the image is from
+	written  []string // the named volumes that a leased task writes to
 }
 
 func (s *specs) known(digest swarm.Digest) (specFacts, bool) {
@@ -67,7 +68,15 @@ func (d *Dispatcher) read(ctx context.Context, digest swarm.Digest) specFacts {
 		return specFacts{}
 	}
 
-	facts := specFacts{Facts{Hostname: spec.Hostname, Networks: spec.Networks, Checked: spec.Health != nil, Shares: spec.Beside()}, swarm.RegistryOf(spec.Image)}
+	facts := specFacts{
+		Facts:    Facts{Hostname: spec.Hostname, Networks: spec.Networks, Checked: spec.Health != nil, Shares: spec.Beside()},
+		registry: swarm.RegistryOf(spec.Image),
+	}
+	for _, mount := range spec.Mounts {
+		if spec.Leased && mount.Kind == swarm.MountVolume && mount.Source != "" && !mount.ReadOnly {
+			facts.written = append(facts.written, mount.Source)
+		}
+	}
 	for _, file := range spec.Files {
 		facts.Files = append(facts.Files, file.Content)
 	}

@@ -44,6 +44,15 @@ func (a Answers) ReadIndex(ctx context.Context) (wire.ProposeReply, error) {
 	return reply(index, err)
 }
 
+// GrantLeases serves a lease request that another manager forwards.
+func (a Answers) GrantLeases(ctx context.Context, request wire.LeaseRequest) (wire.LeaseResponse, error) {
+	granter, ok := a.Sessions.(wire.LeaseGranter)
+	if !ok {
+		return wire.LeaseResponse{}, wire.ErrNoLeases
+	}
+	return granter.GrantLeases(ctx, request)
+}
+
 // PutBlob stores a blob that another manager sends.
 func (a Answers) PutBlob(ctx context.Context, digest swarm.Digest, from io.Reader) error {
 	return a.Content.Take(ctx, digest, from)

@@ -118,6 +118,15 @@ func (p *Peers) Beat(ctx context.Context, address string, beat wire.Beat) (wire.
 	return client.Beat(ctx, beat)
 }
 
+// GrantLeases forwards an agent's lease request to the leader at address.
+func (p *Peers) GrantLeases(ctx context.Context, address string, request wire.LeaseRequest) (wire.LeaseResponse, error) {
+	client, err := p.client(address)
+	if err != nil {
+		return wire.LeaseResponse{}, err
+	}
+	return client.GrantLeases(ctx, request)
+}
+
 // Relay opens a stream through the manager at address, until ctx ends.
 func (p *Peers) Relay(ctx context.Context, address string) (wire.Relayed, error) {
 	client, err := p.client(address)

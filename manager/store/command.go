@@ -12,6 +12,9 @@ type Command struct {
 	At time.Time `cbor:"1,keyasint,omitzero"`  // the cluster's time becomes max(last, At); Propose sets it unless it is
 	By string    `cbor:"2,keyasint,omitempty"` // the person who asked, or empty for the cluster itself
 
+	// Term, if set, is the only Raft term in which the command may be proposed, by that term's leader.
+	Term uint64 `cbor:"3,keyasint,omitempty"`
+
 	PutSource    *swarm.Source      `cbor:"10,keyasint,omitempty"` // operator
 	RemoveSource *swarm.SourceID    `cbor:"11,keyasint,omitempty"` // operator
 	SawSource    *SawSource         `cbor:"12,keyasint,omitempty"` // gitsync

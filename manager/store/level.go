@@ -205,6 +205,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.TaskStatus]("OOMKills"):      15,
 		fieldOf[swarm.TaskStatus]("Unready"):       15,
 
+		fieldOf[Command]("Term"):              swarm.RecoveryLevel,
 		fieldOf[Command]("AmendBackup"):       swarm.RecoveryLevel,
 		fieldOf[Command]("PutBackupTarget"):   swarm.RecoveryLevel,
 		fieldOf[Command]("DropBackupTarget"):  swarm.RecoveryLevel,

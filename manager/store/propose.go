@@ -154,6 +154,10 @@ func (s *Store) appendFor(ctx context.Context, c Command, entry []byte) (index u
 	}
 	done := make(chan outcome, 1)
 	go func() { // ends when raft answers
+		if c.Term != 0 && c.Term != s.raft.CurrentTerm() {
+			done <- outcome{0, fmt.Errorf("%w: term %d has ended", ErrStale, c.Term)}
+			return
+		}
 		defer s.machine.read.keep(entry, c)()
 		index, err := s.append(entry)
 		done <- outcome{index, err}
@@ -204,7 +208,7 @@ func (s *Store) ended(err error) error {
 }
 
 // leaders reports whether the command is a leader's own.
-func (c Command) leaders() bool { return c.Lead != nil || c.Decide != nil }
+func (c Command) leaders() bool { return c.Lead != nil || c.Decide != nil || c.Term != 0 }
 
 // harmless reports whether the command may be applied twice, also with others
 // between: a report of what a task, a node or a source is only moves states on,

@@ -277,10 +277,14 @@ func (b *blueprint) labels() map[string]string {
 
 // output sends what the container writes to its log.
 func (r *Runtime) output(b *blueprint) cio.Creator {
-	u := shim.Work{
+	work := shim.Work{
 		Dir: r.dir(b.id), Log: logRetention(b.Spec.Logging, r.config.TaskLog), Stdin: b.Spec.StdinOpen, Cgroup: b.cgroup,
 		HostPID: b.Spec.HostPID || b.Spec.PIDOf != "", Runner: r.runner, Root: r.runcRoot(), Process: r.secretFile(b), Relay: r.relay(b),
-	}.URL()
+	}
+	if b.Spec.Leased {
+		work.Lease = r.leaseFile(b.id)
+	}
+	u := work.URL()
 	if b.Spec.TTY {
 		return cio.TerminalLogURI(u)
 	}

@@ -30,6 +30,7 @@ type Exit struct {
 	OOM  bool // the kernel killed one of its processes for lack of memory
 	Lost bool // it ended with the node or with its shim; Code is made up
 
+	Fenced        bool   // it was killed because its lease expired
 	NotExecutable string // why its command could not be executed, if that is why it ended
 }
 

@@ -43,7 +43,7 @@ func (r *Runtime) readExit(id swarm.TaskID, cid string) (Exit, bool) {
 }
 
 func asExit(id swarm.TaskID, e shim.Exit) Exit {
-	return Exit{ID: id, Code: e.Code, At: e.At, OOM: e.OOM, Lost: e.Lost}
+	return Exit{ID: id, Code: e.Code, At: e.At, OOM: e.OOM, Lost: e.Lost, Fenced: e.Fenced}
 }
 
 // recordExit persists exit so that it survives a daemon restart.

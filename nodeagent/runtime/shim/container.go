@@ -38,6 +38,7 @@ type container struct {
 	written  chan struct{} // closed when all output is in the log
 
 	runs   atomic.Bool // it was started
+	fenced atomic.Bool // it was killed because its lease expired
 	wanted context.Context
 	giveUp context.CancelFunc // ends wanted, and the runtime that starts the container
 
@@ -86,6 +87,13 @@ func (c *container) start() error {
 	defer c.mu.Unlock()
 	if c.runs.Load() || c.first.over() {
 		return notNow("container was already started")
+	}
+	if c.work.Lease != "" {
+		expiry := readLease(c.work.Lease)
+		if LeaseClock() >= expiry {
+			return notNow("the container's lease has expired")
+		}
+		go c.enforceLease(expiry)
 	}
 	note := filepath.Join(c.bundle, remainsFile)
 	if err := os.WriteFile(note, []byte(c.path+"\n"+c.root+"\n"), 0o600); err != nil {
@@ -158,7 +166,7 @@ func (c *container) record() {
 	if c.work.HostPID { // the kernel ends the others only with a namespace of their own
 		KillGroup(c.work.Cgroup)
 	}
-	exit := Exit{Code: c.first.code, At: c.first.at, OOM: OOMKilled(c.work.Cgroup)}
+	exit := Exit{Code: c.first.code, At: c.first.at, OOM: OOMKilled(c.work.Cgroup), Fenced: c.fenced.Load()}
 	if err := WriteExit(c.work.Dir, exit); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		fmt.Fprintln(os.Stderr, "shim: failed to record exit:", err)
 	}

@@ -18,6 +18,8 @@ type Exit struct {
 	At   time.Time `json:"at"`
 	OOM  bool      `json:"oom,omitempty"`  // the kernel killed one of its processes for lack of memory
 	Lost bool      `json:"lost,omitempty"` // Code is made up: no one saw the end
+
+	Fenced bool `json:"fenced,omitempty"` // it was killed because its lease expired
 }
 
 // ReadExit reads the record in a task's directory; ok is false if there is

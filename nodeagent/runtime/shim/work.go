@@ -24,6 +24,7 @@ type Work struct {
 	Root    string // folder of that runtime's records
 	Process string // optional: file in memory with a Process
 	Relay   Relay  // optional
+	Lease   string // optional: file with the lease without which the container must not run
 }
 
 // LogDir is where the log of a task is whose Work has the given Dir.
@@ -41,6 +42,9 @@ func (w Work) URL() *url.URL {
 	query.Set("root", w.Root)
 	if w.Process != "" {
 		query.Set("process", w.Process)
+	}
+	if w.Lease != "" {
+		query.Set("lease", w.Lease)
 	}
 	if w.Relay != (Relay{}) {
 		query["relay"] = []string{w.Relay.Socket, w.Relay.Daemon, w.Relay.Name}
@@ -72,5 +76,6 @@ func parseWork(text string) (Work, error) {
 	return Work{
 		Dir: u.Path, Relay: relay, Log: tasklog.Options{Size: size, Files: files}, Stdin: stdin, Cgroup: query.Get("cgroup"),
 		HostPID: hostPID, Runner: query.Get("runner"), Root: query.Get("root"), Process: query.Get("process"),
+		Lease: query.Get("lease"),
 	}, nil
 }

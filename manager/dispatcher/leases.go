@@ -1,0 +1,97 @@
+package dispatcher
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/manager/internal/leases"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// ErrNodeBack is returned by Fence if the node asks for a lease before its last one has expired.
+var ErrNodeBack = leases.ErrNodeBack
+
+var errNoLeases = errors.New("this manager cannot grant leases")
+
+// leaseLog is a Store that can back leases.
+type leaseLog interface {
+	leases.Log
+	LeaderTerm() uint64
+}
+
+// leasePeers are Peers that forward lease requests.
+type leasePeers interface {
+	GrantLeases(ctx context.Context, address string, request wire.LeaseRequest) (wire.LeaseResponse, error)
+}
+
+var (
+	_ leaseLog          = (*store.Store)(nil)
+	_ wire.LeaseServer  = (*Dispatcher)(nil)
+	_ wire.LeaseGranter = (*Dispatcher)(nil)
+)
+
+// RenewLeases serves an agent's lease request, through the leader.
+func (d *Dispatcher) RenewLeases(ctx context.Context, request wire.LeaseRequest) (wire.LeaseResponse, error) {
+	node, live := d.nodeOf(request.Session)
+	if !live {
+		return wire.LeaseResponse{}, wire.ErrSessionOver
+	}
+	if err := d.authorize(ctx, node); err != nil {
+		return wire.LeaseResponse{}, err
+	}
+	request = wire.LeaseRequest{Node: node, Tasks: request.Tasks}
+	leader, known := d.config.Store.Leader()
+	if peers, ok := d.config.Peers.(leasePeers); ok && known && leader.Node != d.config.Local {
+		return peers.GrantLeases(ctx, leader.Address, request)
+	}
+	return d.GrantLeases(ctx, request)
+}
+
+// GrantLeases grants a lease to those of a node's tasks whose volumes are still on that node. It
+// fails unless this manager is the leader.
+func (d *Dispatcher) GrantLeases(ctx context.Context, request wire.LeaseRequest) (wire.LeaseResponse, error) {
+	if d.leases.Log == nil {
+		return wire.LeaseResponse{}, errNoLeases
+	}
+	if err := d.leases.Grant(ctx, request.Node); err != nil {
+		return wire.LeaseResponse{}, err
+	}
+	var response wire.LeaseResponse
+	view := d.config.Store.View()
+	for _, task := range view.TasksOn(request.Node) {
+		if slices.Contains(request.Tasks, task.ID) && d.mayWrite(ctx, view, task) {
+			response.Granted = append(response.Granted, task.ID)
+		}
+	}
+	return response, nil
+}
+
+// mayWrite reports whether every volume that a task writes to is the live one.
+func (d *Dispatcher) mayWrite(ctx context.Context, view *store.View, task swarm.Task) bool {
+	if task.Run != nil && task.Run.Restore != "" {
+		return true // it writes to a staged copy
+	}
+	names := d.read(ctx, task.Spec).written
+	for _, name := range names {
+		id := swarm.NewVolumeID(task.Service.Stack(), name)
+		live := func(v swarm.KeptVolume) bool { return v.ID == id && v.Node == task.Node && v.Current() }
+		if !slices.ContainsFunc(view.VolumesOf(swarm.ServiceID(id).Stack()), live) {
+			return false
+		}
+	}
+	return len(names) > 0 // none if the spec cannot be read
+}
+
+// Fence waits until no container with swarm.TaskSpec.Leased can be running on a node, and then calls
+// commit while the node cannot get a new lease. lastWrite is the latest time at which such a container
+// can have been running. commit must put term into store.Command.Term.
+func (d *Dispatcher) Fence(ctx context.Context, node swarm.NodeID, commit func(lastWrite time.Time, term uint64) error) error {
+	if d.leases.Log == nil {
+		return errNoLeases
+	}
+	return d.leases.Fence(ctx, node, commit)
+}
