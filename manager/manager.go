@@ -152,6 +152,9 @@ func (l *leader) optionalControllers() (all []controller) {
 	if c.Hosts != nil {
 		all = append(all, c.Hosts.Lead)
 	}
+	if cluster, _ := l.store.View().Cluster(); cluster.Rehearsal {
+		return all // the original cluster reports to forges and sends the alerts
+	}
 	if c.Feedback != nil {
 		all = append(all, func(ctx context.Context) error { return c.Feedback.Lead(ctx, l.content) })
 	}

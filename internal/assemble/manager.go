@@ -101,7 +101,7 @@ func Manager(c Config) (_ *Parts, err error) {
 		Elsewhere: c.Secrets,
 		Used:      func(ctx context.Context) ([]store.ExternalSecret, error) { return p.Leader.ExternalSecrets(ctx) },
 	})
-	p.Backups = volumebackup.New(volumebackup.Config{Store: p.Store, Nodes: p.Dispatcher, Log: p.log})
+	p.Backups = volumebackup.New(volumebackup.Config{Store: p.Store, Nodes: p.Dispatcher, Blobs: p.Blobs, Log: p.log})
 	p.Hosts = certificates.New(certificates.Config{
 		Store: p.Store, Blobs: p.Blobs, Nodes: p.Dispatcher, Records: c.Records, Log: p.log,
 		Settings: func(view *store.View) swarm.CertificateSettings {
@@ -118,7 +118,7 @@ func Manager(c Config) (_ *Parts, err error) {
 	reviewer := feedback.NewReviewer(forges, p.Previews)
 	c.Leader.Previews, c.Leader.Reviews = p.Previews, reviewer
 	p.Leader, err = manager.New(c.Leader)
-	p.Previews.Stacks, reviewer.Planner = p.Leader, p.Leader
+	p.Previews.Stacks, reviewer.Planner, p.Backups.Runs = p.Leader, p.Leader, p.Leader
 	return p, err
 }
 

@@ -97,6 +97,7 @@ type Open struct {
 	Volume  *swarm.VolumeRequest  `cbor:"120,keyasint,omitempty"`
 	Pull    *swarm.PullRequest    `cbor:"121,keyasint,omitempty"`
 	Backup  *swarm.BackupRequest  `cbor:"130,keyasint,omitempty"` // its frames are those of Volume
+	Sync    *swarm.SyncRequest    `cbor:"140,keyasint,omitempty"`
 	Images  *swarm.ImageRequest   `cbor:"190,keyasint,omitempty"`
 }
 
@@ -114,6 +115,7 @@ type UpFrame struct {
 	Found   *swarm.FoundRoute     `cbor:"40,keyasint,omitempty"`
 	Quiet   []time.Duration       `cbor:"41,keyasint,omitempty"` // in the order of the question
 	Volume  *swarm.VolumeFrame    `cbor:"120,keyasint,omitempty"`
+	Sync    *swarm.SyncFrame      `cbor:"140,keyasint,omitempty"`
 	Pulled  bool                  `cbor:"121,keyasint,omitempty"`
 	Images  *swarm.ImageResponse  `cbor:"190,keyasint,omitempty"`
 }
@@ -122,6 +124,7 @@ type UpFrame struct {
 type DownFrame struct {
 	Exec   *swarm.ExecFrame   `cbor:"1,keyasint,omitempty"`
 	Volume *swarm.VolumeFrame `cbor:"120,keyasint,omitempty"`
+	Sync   *swarm.SyncFrame   `cbor:"140,keyasint,omitempty"`
 }
 
 // BlobRequest asks for the content of a digest that the node's tasks name.

@@ -218,6 +218,11 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.KeptVolume]("Standby"):  swarm.RecoveryLevel,
 		fieldOf[swarm.KeptVolume]("Failover"): swarm.RecoveryLevel,
 		fieldOf[swarm.Restore]("Staging"):     swarm.RecoveryLevel,
+		fieldOf[swarm.Notification]("Data"):   swarm.RecoveryLevel,
+		fieldOf[swarm.Cluster]("Rehearsal"):   swarm.RecoveryLevel,
+		fieldOf[swarm.VolumeMove]("Synced"):   swarm.RecoveryLevel,
+		fieldOf[swarm.VolumeMove]("Precopy"):  swarm.RecoveryLevel,
+		fieldOf[swarm.VolumeMove]("Drain"):    swarm.RecoveryLevel,
 		fieldOf[swarm.Run]("Restore"):         swarm.RecoveryLevel,
 	}
 })

@@ -24,7 +24,7 @@ func RequirementsFor(operation string) (Requirements, bool) {
 		return Requirements{Here: true}, true
 	case "version":
 		return Requirements{Role: swarm.UserViewer, Bound: true, Here: true}, true
-	case "machine", "begin", "join", "leave", "unlock", "restore":
+	case "machine", "begin", "join", "leave", "unlock", "restore", "restore-from-bucket", "list-bucket-states":
 		return Requirements{Role: swarm.UserAdmin, Here: true, Socket: true}, true
 
 	case "status", "list-stacks", "get-stack", "history", "diff", "inspect", "list-services", "list-tasks",
@@ -49,7 +49,7 @@ func RequirementsFor(operation string) (Requirements, bool) {
 		"resume", "rebalance", "release-volume", "adopt-volume", "remove-volume", "move-volume", "stop-move", "create-volume", "create-network", "remove-network", "exec", "run", "start-run", "trace-path",
 		"set-availability", "set-role", "label-node", "remove-node", "get-webhook", "set-secret", "remove-secret", "refresh-secrets", "retry-certificates":
 		return Requirements{Role: swarm.UserOperator}, true
-	case "list-images":
+	case "list-images", "get-recovery":
 		return Requirements{Role: swarm.UserViewer}, true
 	case "prune-images":
 		return Requirements{Role: swarm.UserOperator}, true
