@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"time"
 )
@@ -9,27 +10,35 @@ import (
 // some may be skipped.
 type RestorePhase int
 
-// The restore phases.
+// The restore phases. Those up to RestoreFilling belong to in-place restores, which only older
+// builds start.
 const (
 	RestoreStopping  RestorePhase = 10 // stop the volume's users, then set its contents aside
 	RestoreCopying   RestorePhase = 15 // file-level backup: copy the files into the volume
 	RestoreStarting  RestorePhase = 20 // start the service, on an empty volume if a restore command will fill it
 	RestoreFilling   RestorePhase = 30 // the service's restore command reads the backup
+	RestorePreparing RestorePhase = 31 // pull the image and read the backup, while the service runs
+	RestoreHolding   RestorePhase = 32 // lock the volume and stop its users
+	RestoreLoading   RestorePhase = 33 // the restore command reads a dump into the staged copy
+	RestoreVerifying RestorePhase = 34 // start the service on the staged copy, unreachable by clients
+	RestoreSwitching RestorePhase = 35 // the node exchanges the volume for the staged copy
+	RestoreResuming  RestorePhase = 36 // the volume has the restored data; start its services
 	RestoreDone      RestorePhase = 40
-	RestoreReturning RestorePhase = 50 // undo a failed restore: stop the services that use the volume, then put its old contents back
+	RestoreReturning RestorePhase = 50 // undo a failed restore
 	RestoreFailed    RestorePhase = 60
 )
 
-// String returns the phase's name in the API.
+// String returns the phase's name in the API. Several phases share a name, because clients know
+// only these; see Describe.
 func (p RestorePhase) String() string {
 	switch p {
-	case RestoreStopping:
+	case RestoreStopping, RestoreHolding:
 		return "stopping"
-	case RestoreCopying:
+	case RestoreCopying, RestorePreparing:
 		return "copying"
-	case RestoreStarting:
+	case RestoreStarting, RestoreResuming:
 		return "starting"
-	case RestoreFilling:
+	case RestoreFilling, RestoreLoading, RestoreVerifying, RestoreSwitching:
 		return "filling"
 	case RestoreDone:
 		return "done"
@@ -41,6 +50,27 @@ func (p RestorePhase) String() string {
 	return fmt.Sprintf("phase %d", int(p))
 }
 
+// Describe returns what happens in the phase, for users.
+func (p RestorePhase) Describe() string {
+	switch p {
+	case RestorePreparing, RestoreCopying:
+		return "reading the backup"
+	case RestoreStopping, RestoreHolding:
+		return "stopping the services that use the volume"
+	case RestoreFilling, RestoreLoading:
+		return "loading the backup"
+	case RestoreVerifying:
+		return "verifying the restored data"
+	case RestoreSwitching:
+		return "switching to the restored data"
+	case RestoreStarting, RestoreResuming:
+		return "starting the service"
+	case RestoreReturning:
+		return "cleaning up after a failure"
+	}
+	return p.String()
+}
+
 // Ended reports whether p is a terminal phase.
 func (p RestorePhase) Ended() bool { return p == RestoreDone || p == RestoreFailed }
 
@@ -50,7 +80,7 @@ type Restore struct {
 	ID      string       `cbor:"2,keyasint,omitempty"` // same format as Backup.ID
 	Backup  string       `cbor:"3,keyasint,omitempty"`
 	Service ServiceID    `cbor:"4,keyasint,omitempty"` // service whose restore command reads the backup
-	Node    NodeID       `cbor:"5,keyasint,omitempty"` // node with the volume's previous contents; empty if they are lost
+	Node    NodeID       `cbor:"5,keyasint,omitempty"` // node with the volume's previous contents; empty if an in-place restore found them lost
 	To      NodeID       `cbor:"6,keyasint,omitempty"` // node that holds the volume after the restore
 	Phase   RestorePhase `cbor:"7,keyasint,omitempty"`
 	Since   time.Time    `cbor:"8,keyasint,omitzero"` // when Phase was entered
@@ -68,7 +98,46 @@ type Staging struct {
 	Began  time.Time `cbor:"1,keyasint,omitzero"`  // zero for a restore that an older build started
 	Source VolumeID  `cbor:"2,keyasint,omitempty"` // volume that the backup belongs to
 	Drill  bool      `cbor:"3,keyasint,omitempty"` // the staged copy is verified and then deleted; the volume is not touched
+
+	SkipVerify bool           `cbor:"4,keyasint,omitempty"` // do not start the service on the staged copy before the switch
+	OnlyIfLost bool           `cbor:"5,keyasint,omitempty"` // fail if the volume's own data becomes available before the switch
+	Failure    RestoreFailure `cbor:"6,keyasint,omitempty"` // the kind of Restore.Problem
+	Output     string         `cbor:"7,keyasint,omitempty"` // last line that the verify command wrote
+	Warning    string         `cbor:"8,keyasint,omitempty"` // why the service did not start after the switch
 }
+
+// RestoreFailure classifies a failed restore. It is empty for any other cause.
+type RestoreFailure string
+
+// The kinds of failure. None of them says anything about the backup.
+const (
+	RestoreCanceled    RestoreFailure = "canceled"
+	RestoreInterrupted RestoreFailure = "interrupted" // by a leader change or the loss of Restore.To
+	RestoreNotNeeded   RestoreFailure = "not-needed"  // see Staging.OnlyIfLost
+)
+
+// Staged reports whether the restore fills a staged copy, as opposed to the volume itself.
+func (r Restore) Staged() bool { return !r.Staging.Began.IsZero() }
+
+// Key identifies the restore among those of all volumes.
+func (r Restore) Key() string { return string(r.Volume) + " " + r.ID }
+
+// stagedVolumes takes the place of the stack name in the ID of a staged copy. It is not a valid
+// stack name, and nodes do not report volumes whose IDs start with a dot.
+const stagedVolumes = ".staged"
+
+// StagedVolume returns the ID under which the node keeps the restore's staged copy. The cluster has
+// no volume record for it.
+func (r Restore) StagedVolume() VolumeID {
+	sum := sha256.Sum256([]byte(r.Volume))
+	return NewVolumeID(stagedVolumes, fmt.Sprintf("%s-%x", r.ID, sum[:8]))
+}
+
+// The node operations of a staged restore. BackupRequest.ID is the ID of the restore.
+const (
+	SwitchToStaged BackupTask = "switch"  // make the staged copy the volume, and set the previous contents aside under ID
+	DiscardStaged  BackupTask = "discard" // delete the staged copy
+)
 
 // SetAsideFor is how long a node retains a volume's previous contents after the volume is restored
 // or replaced.

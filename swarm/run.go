@@ -13,8 +13,12 @@ type Run struct {
 	Until    time.Time `cbor:"4,keyasint,omitzero"`  // deadline; zero means none
 	Due      time.Time `cbor:"5,keyasint,omitzero"`  // time for which the run was scheduled
 
-	Restore string `cbor:"6,keyasint,omitempty"` // ID of the restore or drill whose staged volume the task mounts
+	Restore string `cbor:"6,keyasint,omitempty"` // Key of the restore or drill whose staged copy the task mounts
 }
+
+// ForRestore reports whether the task belongs to a restore or a restore drill. Such a task writes
+// to none of its service's volumes.
+func (t Task) ForRestore() bool { return t.Run != nil && t.Run.Restore != "" }
 
 // Once holds the settings that a one-off run overrides: the service's entrypoint, command and
 // environment.
@@ -23,19 +27,34 @@ type Once struct {
 	Entrypoint []string          `cbor:"2,keyasint,omitempty"` // nil inherits the service's entrypoint
 	Command    []string          `cbor:"3,keyasint,omitempty"` // nil inherits the service's command
 	Env        map[string]string `cbor:"4,keyasint,omitempty"` // merged over the service's environment
+
+	Restore *RestoreMounts `cbor:"5,keyasint,omitempty"` // set if the task belongs to a restore; it then accepts no connections
 }
+
+// RestoreMounts describes the storage of a restore's task. The task can write only to the staged
+// copy. Its writes to any other volume or directory of the node go to a scratch layer.
+type RestoreMounts struct {
+	// Shadowed maps the targets of anonymous volumes to the named volumes that they stand in for.
+	Shadowed map[string]VolumeID `cbor:"1,keyasint,omitempty"`
+}
+
+// ForRestore reports whether the spec is that of a restore's task.
+func (t *TaskSpec) ForRestore() bool { return t.Once != nil && t.Once.Restore != nil }
 
 // Waits reports whether the container idles until an exec starts its process.
 func (t *TaskSpec) Waits() bool { return t.Once != nil && t.Once.Waits }
 
 // OfRun returns the spec for a one-off run. It applies the overrides in Once, and removes the
-// health check and hooks, which apply only to replicas. Call it after merging the spec's secret
-// part (see secretspec.Join), because that merge would undo the overrides.
+// health check and hooks, which apply only to replicas and to restores that run the service. Call
+// it after merging the spec's secret part (see secretspec.Join), because that merge would undo the
+// overrides.
 func (t TaskSpec) OfRun() TaskSpec {
 	if t.Once == nil {
 		return t
 	}
-	t.Health, t.PostStart, t.PreStop = nil, nil, nil
+	if !t.ForRestore() || t.Waits() {
+		t.Health, t.PostStart, t.PreStop = nil, nil, nil
+	}
 	if t.Once.Entrypoint != nil {
 		t.Entrypoint, t.Command = t.Once.Entrypoint, nil
 	}

@@ -54,6 +54,8 @@ type ExecRequest struct {
 	Whole      bool     `cbor:"130,keyasint,omitempty"` // its output counts to the last byte, however slowly it is read
 
 	Program bool `cbor:"131,keyasint,omitempty"` // instead of Args: what the task waits for, see Once.Waits
+
+	ReadsAll bool `cbor:"132,keyasint,omitempty"` // with Stdin: exiting with 0 before the end of the input is an error
 }
 
 // ExecFrame is one piece of a process's conversation, in either direction.

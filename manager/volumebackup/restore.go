@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -19,7 +20,7 @@ const startTimeout = 15 * time.Minute
 
 // isRestoring reports whether a restore of volume is in progress.
 func isRestoring(view *store.View, volume swarm.VolumeID) bool {
-	return slices.ContainsFunc(view.Restores(), func(r swarm.Restore) bool { return r.Volume == volume && !r.Phase.Ended() })
+	return slices.ContainsFunc(view.Restores(), func(r swarm.Restore) bool { return r.Volume == volume && !r.Phase.Ended() && !r.Staging.Drill })
 }
 
 // Restores returns all restores, sorted by volume and then oldest first.
@@ -383,4 +384,11 @@ func (t *term) checkNoJobs(view *store.View, volume swarm.VolumeID, node swarm.N
 		}
 	}
 	return nil
+}
+
+// restoreWorkers tracks the restores that this leader is working on.
+type restoreWorkers struct {
+	cancels sync.Map // context.CancelCauseFunc of each restore that has not reached its switch, by Key
+	cleaned sync.Map // keys of the failed restores whose staged copy is known to be deleted
+	filling sync.Map // keys of the in-place restores whose copy or command this leader started
 }
