@@ -64,7 +64,8 @@ type SyncFailure string
 const (
 	SyncNoSpace      SyncFailure = "no-space"
 	SyncPauseTooLong SyncFailure = "pause"
-	SyncNoCopy       SyncFailure = "no-copy" // there is no usable copy to promote
+	SyncNoCopy       SyncFailure = "no-copy"      // there is no usable copy to promote
+	SyncDisconnected SyncFailure = "disconnected" // the connection between the nodes broke
 )
 
 // SyncError is a failure of a standby operation that callers can react to.
@@ -86,6 +87,7 @@ const (
 	StandbyInspect StandbyAction = "inspect"
 	StandbyPromote StandbyAction = "promote"
 	StandbyRemove  StandbyAction = "remove"
+	StandbyRetire  StandbyAction = "retire"
 )
 
 // SyncRequest is a request to a node to act on standby copies.
@@ -93,7 +95,6 @@ type SyncRequest struct {
 	Action    StandbyAction `cbor:"1,keyasint,omitempty"`
 	Sync      VolumeSync    `cbor:"2,keyasint,omitzero"`  // only Volumes is set, except to send or receive
 	Ticket    string        `cbor:"3,keyasint,omitempty"` // secret; authorizes one connection between the two nodes
-	PeerKey   string        `cbor:"4,keyasint,omitempty"` // Node.Key of the other node
 	Now       time.Time     `cbor:"5,keyasint,omitzero"`  // the leader's clock before it sent the request
 	NotBefore time.Time     `cbor:"6,keyasint,omitzero"`  // with StandbyPromote: older copies are refused
 }

@@ -96,11 +96,11 @@ func (v *volumeStore) UnpackVolume(ctx context.Context, id swarm.VolumeID, from 
 	if err := archive.Unpack(ctx, from, staged); err != nil {
 		return err
 	}
-	sum, err := archive.SumOf(ctx, staged, progress)
+	want := digest()
+	sum, err := archive.SumLike(ctx, staged, want, progress)
 	if err != nil {
 		return err
 	}
-	want := digest()
 	if sum.Digest != want {
 		return fmt.Errorf("the copy of volume %s does not match what was sent: got digest %s, want %s", id, sum.Digest, want)
 	}
@@ -125,7 +125,7 @@ func (v *volumeStore) verifyExisting(ctx context.Context, id swarm.VolumeID, wan
 	if err := v.checkUnused(ctx, id); err != nil {
 		return fmt.Errorf("volume %s already exists: %w", id, err)
 	}
-	sum, err := archive.SumOf(ctx, filepath.Join(v.config.Dir, "volumes", name), progress)
+	sum, err := archive.SumLike(ctx, filepath.Join(v.config.Dir, "volumes", name), want, progress)
 	if err == nil && sum.Digest != want {
 		err = fmt.Errorf("volume %s already exists with different contents", id)
 	}
