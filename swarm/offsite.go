@@ -48,3 +48,42 @@ type OffsiteCopy struct {
 
 // Stored reports whether the target has a complete copy.
 func (c OffsiteCopy) Stored() bool { return !c.Uploaded.IsZero() }
+
+// OffsiteTask is an operation that a node performs on a backup target.
+type OffsiteTask string
+
+// The off-site operations. A snapshot is an incremental backup in a restic repository.
+const (
+	CheckTarget     OffsiteTask = "check"            // verify that the node can back up to the target; with Password, create the repository
+	UploadDump      OffsiteTask = "upload dump"      // run Exec and upload its output
+	UploadFiles     OffsiteTask = "upload files"     // upload an archive of an unused volume
+	UploadStored    OffsiteTask = "upload stored"    // upload a backup file that the node stores
+	CreateSnapshot  OffsiteTask = "create snapshot"  // of an unused volume
+	RestoreSnapshot OffsiteTask = "restore snapshot" // atomically create the volume Into from a snapshot
+	PackSnapshot    OffsiteTask = "pack snapshot"    // stream a snapshot as an archive, in volume frames
+	PruneSnapshots  OffsiteTask = "prune snapshots"  // delete the snapshots that are not in Keep, and unreferenced data
+)
+
+// OffsiteRequest asks a node to operate on a backup target. It is secret, and the node never stores
+// it.
+type OffsiteRequest struct {
+	Task      OffsiteTask  `cbor:"1,keyasint,omitempty"`
+	Access    BucketAccess `cbor:"2,keyasint,omitzero"`
+	Recipient string       `cbor:"3,keyasint,omitempty"` // age public key
+	Password  string       `cbor:"4,keyasint,omitempty"` // of the volume's restic repository
+	Backup    Backup       `cbor:"5,keyasint,omitzero"`
+	Exec      *ExecRequest `cbor:"6,keyasint,omitempty"`
+	SizeHint  int64        `cbor:"7,keyasint,omitempty"` // expected size of the object; 0 means unknown
+	Into      VolumeID     `cbor:"8,keyasint,omitempty"`
+	Keep      []string     `cbor:"9,keyasint,omitempty"` // backup IDs
+}
+
+// OffsiteResponse is the result of an OffsiteRequest.
+type OffsiteResponse struct {
+	Size     int64  `cbor:"1,keyasint,omitempty"` // for Backup.Size
+	Digest   Digest `cbor:"2,keyasint,omitempty"` // of a dump
+	Tree     Digest `cbor:"3,keyasint,omitempty"` // of the files in an archive
+	Stored   int64  `cbor:"4,keyasint,omitempty"` // bytes added to the bucket
+	Snapshot string `cbor:"5,keyasint,omitempty"`
+	Outage   string `cbor:"6,keyasint,omitempty"` // the request failed because of the target, not the data; the other fields are unset
+}

@@ -21,6 +21,12 @@ func (ch *change) putBackupTarget(next swarm.BackupTarget) error {
 	if next.Name == "" {
 		return errors.New("put backup target: name is required")
 	}
+	for _, other := range list[swarm.BackupTarget](ch.txn, tableBackupTargets, byID) {
+		if next.Default && other.Default {
+			other.Default = false
+			put(ch.txn, tableBackupTargets, other)
+		}
+	}
 	put(ch.txn, tableBackupTargets, next)
 	ch.event(swarm.Event{Kind: "operator", Text: "backup target " + next.Name + " was set" + ch.byWhom()})
 	return nil
@@ -35,6 +41,51 @@ func (ch *change) dropBackupTarget(name string) error {
 	if state, ok := get[swarm.StateBackup](ch.txn, tableStateBackups, name); ok {
 		remove(ch.txn, tableStateBackups, state)
 	}
+	ch.forgetOffsiteCopies(name)
 	ch.event(swarm.Event{Kind: "operator", Text: "backup target " + name + " was removed" + ch.byWhom()})
+	return nil
+}
+
+// forgetOffsiteCopies removes the references of finished backups to a target. Backups that have no
+// other copy are dropped.
+func (ch *change) forgetOffsiteCopies(target string) {
+	for _, backup := range list[swarm.Backup](ch.txn, tableBackups, byID) {
+		if backup.Offsite.Target != target || backup.Ended.IsZero() {
+			continue
+		}
+		if backup.Good() && backup.Node == "" {
+			remove(ch.txn, tableBackups, backup)
+		} else {
+			backup.Offsite = swarm.OffsiteCopy{}
+			put(ch.txn, tableBackups, backup)
+		}
+		ch.marks.stack(swarm.ServiceID(backup.Volume).Stack())
+	}
+}
+
+// ImportBackups records backups that were found on a target. It replaces the record of a failed
+// backup with the same ID, but not that of a running or successful one.
+type ImportBackups struct {
+	Target  string         `cbor:"1,keyasint,omitempty"`
+	Backups []swarm.Backup `cbor:"2,keyasint,omitempty"`
+}
+
+func (ch *change) importBackups(found ImportBackups) error {
+	if _, ok := get[swarm.BackupTarget](ch.txn, tableBackupTargets, found.Target); !ok {
+		return fmt.Errorf("import backups from target %q: %w", found.Target, ErrNotFound)
+	}
+	imported := 0
+	for _, backup := range found.Backups {
+		old, exists := get[swarm.Backup](ch.txn, tableBackups, backupKey(backup.Volume, backup.ID))
+		if exists && old.Problem == "" {
+			continue
+		}
+		put(ch.txn, tableBackups, backup)
+		ch.marks.stack(swarm.ServiceID(backup.Volume).Stack())
+		imported++
+	}
+	if imported > 0 {
+		ch.event(swarm.Event{Kind: "backup", Text: fmt.Sprintf("backups imported from target %s: %d", found.Target, imported)})
+	}
 	return nil
 }
