@@ -98,26 +98,28 @@ type Open struct {
 	Pull    *swarm.PullRequest    `cbor:"121,keyasint,omitempty"`
 	Backup  *swarm.BackupRequest  `cbor:"130,keyasint,omitempty"` // its frames are those of Volume
 	Sync    *swarm.SyncRequest    `cbor:"140,keyasint,omitempty"`
+	Offsite *swarm.OffsiteRequest `cbor:"131,keyasint,omitempty"`
 	Images  *swarm.ImageRequest   `cbor:"190,keyasint,omitempty"`
 }
 
 // UpFrame is one message of an agent on an attached stream. Stream is set in
 // the first alone.
 type UpFrame struct {
-	Stream  string                `cbor:"1,keyasint,omitempty"`
-	Lines   []swarm.LogLine       `cbor:"2,keyasint,omitempty"`
-	Exec    *swarm.ExecFrame      `cbor:"3,keyasint,omitempty"`
-	Usage   []swarm.Usage         `cbor:"4,keyasint,omitempty"`
-	Error   string                `cbor:"5,keyasint,omitempty"` // why the stream ends early
-	Upgrade *swarm.UpgradeAnswer  `cbor:"6,keyasint,omitempty"`
-	FarEnds []swarm.WireGuardPeer `cbor:"7,keyasint,omitempty"`
-	Trace   *swarm.Trace          `cbor:"8,keyasint,omitempty"`
-	Found   *swarm.FoundRoute     `cbor:"40,keyasint,omitempty"`
-	Quiet   []time.Duration       `cbor:"41,keyasint,omitempty"` // in the order of the question
-	Volume  *swarm.VolumeFrame    `cbor:"120,keyasint,omitempty"`
-	Sync    *swarm.SyncFrame      `cbor:"140,keyasint,omitempty"`
-	Pulled  bool                  `cbor:"121,keyasint,omitempty"`
-	Images  *swarm.ImageResponse  `cbor:"190,keyasint,omitempty"`
+	Stream  string                 `cbor:"1,keyasint,omitempty"`
+	Lines   []swarm.LogLine        `cbor:"2,keyasint,omitempty"`
+	Exec    *swarm.ExecFrame       `cbor:"3,keyasint,omitempty"`
+	Usage   []swarm.Usage          `cbor:"4,keyasint,omitempty"`
+	Error   string                 `cbor:"5,keyasint,omitempty"` // why the stream ends early
+	Upgrade *swarm.UpgradeAnswer   `cbor:"6,keyasint,omitempty"`
+	FarEnds []swarm.WireGuardPeer  `cbor:"7,keyasint,omitempty"`
+	Trace   *swarm.Trace           `cbor:"8,keyasint,omitempty"`
+	Found   *swarm.FoundRoute      `cbor:"40,keyasint,omitempty"`
+	Quiet   []time.Duration        `cbor:"41,keyasint,omitempty"` // in the order of the question
+	Volume  *swarm.VolumeFrame     `cbor:"120,keyasint,omitempty"`
+	Sync    *swarm.SyncFrame       `cbor:"140,keyasint,omitempty"`
+	Offsite *swarm.OffsiteResponse `cbor:"131,keyasint,omitempty"`
+	Pulled  bool                   `cbor:"121,keyasint,omitempty"`
+	Images  *swarm.ImageResponse   `cbor:"190,keyasint,omitempty"`
 }
 
 // DownFrame is one message of a manager on an attached stream.

@@ -119,6 +119,8 @@ func (ch *change) command(c Command) error {
 		return ch.dropBackup(*c.DropBackup)
 	case c.AmendBackup != nil:
 		return ch.amendBackup(*c.AmendBackup)
+	case c.ImportBackups != nil:
+		return ch.importBackups(*c.ImportBackups)
 	case c.PutBackupTarget != nil:
 		return ch.putBackupTarget(*c.PutBackupTarget)
 	case c.DropBackupTarget != nil:

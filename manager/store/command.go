@@ -70,6 +70,7 @@ type Command struct {
 	PutBackupTarget  *swarm.BackupTarget `cbor:"135,keyasint,omitempty"` // operator
 	DropBackupTarget *string             `cbor:"136,keyasint,omitempty"` // operator; its Name
 	PutStateBackup   *swarm.StateBackup  `cbor:"137,keyasint,omitempty"` // the leader
+	ImportBackups    *ImportBackups      `cbor:"139,keyasint,omitempty"` // the leader
 	UpdateStandby    *UpdateStandby      `cbor:"138,keyasint,omitempty"` // the leader
 }
 

@@ -223,6 +223,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.VolumeMove]("Synced"):   swarm.RecoveryLevel,
 		fieldOf[swarm.VolumeMove]("Precopy"):  swarm.RecoveryLevel,
 		fieldOf[swarm.VolumeMove]("Drain"):    swarm.RecoveryLevel,
+		fieldOf[Command]("ImportBackups"):     swarm.RecoveryLevel,
 		fieldOf[swarm.Run]("Restore"):         swarm.RecoveryLevel,
 	}
 })

@@ -46,6 +46,7 @@ var homes = map[string][]string{
 	"github.com/spf13/cobra":                 {"cmd/...", "internal/cli", "internal/cli/...", "internal/migrate", "internal/migrate/cutover"},
 	"google.golang.org/grpc":                 {"internal/wire", "nodeagent/runtime"},
 	"github.com/fxamacker/cbor":              {"internal/codec"},
+	"github.com/minio/minio-go/v7":           {"internal/offsite", "internal/testutil/seaweed"},
 	"github.com/wneessen/go-mail":            {"manager/notify"},
 	"github.com/robfig/cron/v3":              {"internal/cron"},
 	"github.com/chromedp":                    {"test/browser"},
