@@ -10,14 +10,27 @@ import (
 )
 
 var (
+	//go:embed common.sh
+	common string
 	//go:embed postgres.sh
 	postgres string
+	//go:embed mysql.sh
+	mysql string
+	//go:embed redis.sh
+	redis string
+	//go:embed mongodb.sh
+	mongodb string
 )
 
-var scripts = map[swarm.DatabaseType]string{swarm.Postgres: postgres}
+// scripts define the shell functions dump, restore and query.
+var scripts = map[swarm.DatabaseType]string{
+	swarm.Postgres: postgres, swarm.MySQL: mysql, swarm.MariaDB: mysql, swarm.Redis: redis, swarm.MongoDB: mongodb,
+}
 
 // Resolve returns the policy with Command and Restore filled in from Type, and Verify.Command from
-// Verify.Query. A policy without a type is returned unchanged.
+// Verify.Query. A policy without a type is returned unchanged. Run the commands with Env.
+//
+// Restore deletes everything that the server holds. After it, the server must be restarted.
 func Resolve(policy swarm.BackupPolicy) swarm.BackupPolicy {
 	if policy.Type == "" {
 		return policy
@@ -31,5 +44,5 @@ func Resolve(policy swarm.BackupPolicy) swarm.BackupPolicy {
 
 // command returns the command line that calls one function of a type's script.
 func command(kind swarm.DatabaseType, args ...string) []string {
-	return append([]string{"sh", "-c", scripts[kind] + `"$@"`, string(kind)}, args...)
+	return append([]string{"sh", "-c", common + scripts[kind] + `"$@"`, string(kind)}, args...)
 }

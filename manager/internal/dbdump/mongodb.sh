@@ -1,0 +1,104 @@
+# shellcheck shell=sh disable=SC2154 # common.sh precedes this file
+
+connect() {
+	shell=$(program mongosh mongo) || exit
+	GITSWARM_USER=$(setting MONGO_INITDB_ROOT_USERNAME) && GITSWARM_PASSWORD=$(setting MONGO_INITDB_ROOT_PASSWORD) || exit
+	export GITSWARM_USER GITSWARM_PASSWORD
+	await ready
+}
+
+ready() {
+	find_server mongod || return
+	case $args in *docker-entrypoint-temp-mongod.pid*) return 1 ;; esac
+	port=$(option --port) config=$(option --config)$(option -f)
+	[ -n "$port" ] || [ ! -r "$config" ] || port=$(sed -n 's/^\([^#]*[ {,]\)\{0,1\}port *[:=] *\([0-9]*\).*/\2/p' "$config")
+	port=${port:-27017}
+	error=$(js 'print("ready")' 2>&1) && return
+	case $error in *'Authentication failed'*) fail "authentication failed; check MONGO_INITDB_ROOT_USERNAME and MONGO_INITDB_ROOT_PASSWORD" ;; esac
+	return 1
+}
+
+# js CODE: runs the code in mongosh or the older mongo shell, and prints its last line of output.
+js() {
+	printed=$("$shell" --quiet --norc --host 127.0.0.1 --port "$port" --eval "
+		function env(name) { return typeof process == 'undefined' ? _getEnv(name) : process.env[name] }
+		function run(database, command) {
+			var reply = db.getSiblingDB(database).runCommand(command);
+			if (!reply.ok) throw new Error(reply.errmsg);
+			return reply;
+		}
+		if (env('GITSWARM_USER') && !db.getSiblingDB('admin').auth(env('GITSWARM_USER'), env('GITSWARM_PASSWORD'))) quit(1);
+		$1" </dev/null) || fail "$printed"
+	printf %s "${printed##*"$newline"}"
+}
+
+# tool PROGRAM ARG...: runs mongodump or mongorestore, with the password in a configuration file.
+tool() {
+	[ -z "$GITSWARM_USER" ] || set -- "$@" --username "$GITSWARM_USER" --authenticationDatabase admin --config /dev/fd/5
+	"$@" --host 127.0.0.1 --port "$port" --archive 5<<YAML
+password: '$(printf %s "$GITSWARM_PASSWORD" | sed "s/'/''/g")'
+YAML
+}
+
+# The header names the member's address if the server is in a replica set. Only then is there an
+# oplog, which makes the dump consistent across collections.
+dump() {
+	connect
+	member=$(js 'print(" " + (run("admin", {isMaster: 1}).me || ""))') || exit
+	member=${member# }
+	printf '%s\n' "gitswarm mongodb dump $member"
+	tool mongodump ${member:+--oplog}
+}
+
+restore() {
+	expect_header 'gitswarm mongodb dump '
+	export GITSWARM_MEMBER="${header:-}"
+	connect
+	become_primary
+	clear_server >/dev/null || exit
+	# Without --drop, an existing user is left as it is, so the password in the Compose file stays valid.
+	{ log=$(tool mongorestore --stopOnError ${header:+--oplogReplay} 2>&1) && cat >/dev/null; } ||
+		fail "$(printf '%s\n' "$log" | sed '/document(s) restored successfully/d' | tail -n 1)"
+}
+
+# A replica set's configuration is not part of a dump, and an empty member accepts no writes.
+become_primary() {
+	js "if (run('admin', {isMaster: 1}).isreplicaset) {
+		var options = run('admin', {getCmdLineOpts: 1}).parsed.replication;
+		var member = {_id: 0, host: env('GITSWARM_MEMBER') || 'localhost:$port'};
+		try {
+			run('admin', {replSetInitiate: {_id: (options.replSet || options.replSetName).split('/')[0], members: [member]}});
+		} catch (e) {
+			if (!/already initialized/.test(e.message)) throw e; // a health check may initiate the set too
+		}
+	}
+	print('')" >/dev/null || exit
+	await primary
+}
+
+primary() { [ "$(js 'print(run("admin", {isMaster: 1}).ismaster)')" = true ]; }
+
+# clear_server removes what the entrypoint created, except for the root user.
+clear_server() {
+	js "var admin = db.getSiblingDB('admin');
+	for (var user of admin.getCollection('system.users').find().toArray()) {
+		if (user.db != 'admin' || user.user != env('GITSWARM_USER')) run(user.db, {dropUser: user.user});
+	}
+	for (var role of admin.getCollection('system.roles').find().toArray()) run(role.db, {dropRole: role.role});
+	for (var database of run('admin', {listDatabases: 1}).databases) {
+		if (!['admin', 'config', 'local'].includes(database.name)) run(database.name, {dropDatabase: 1});
+	}
+	print('')"
+}
+
+query() {
+	connect
+	output=$(js "db = db.getSiblingDB(env('MONGO_INITDB_DATABASE') || 'test');
+	var result = (${1%;}
+	);
+	if (result && result.hasNext) result = result.hasNext() ? [result.next()] : [];
+	if (Array.isArray(result)) result = result.length ? result[0] : '';
+	if (result && result.toNumber) result = result.toNumber();
+	print(result === undefined ? 'null' : typeof result == 'object' ? JSON.stringify(result) : String(result))") || exit
+	judge "$output"
+}

@@ -1,0 +1,52 @@
+package dbdump
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// shellWord matches one word of a shell command, with its quotes and command substitutions.
+const shellWord = `((?:'[^']*'|"(?:\$\([^)]*\)|\\.|[^"\\])*"|\$\([^)]*\)|` + "`[^`]*`" + `|\\.|[^\s'"\\;&|<>()])+)`
+
+var (
+	passwordOption = regexp.MustCompile(`--requirepass(?:\s|\\\n)+` + shellWord)
+	configArgument = regexp.MustCompile(`(?:redis|valkey)-server(?:\s|\\\n)+` + shellWord)
+)
+
+// Env returns the variables that a type's commands need in addition to the container's own. They
+// may contain a password.
+//
+// Redis overwrites its command line in /proc, so its password and configuration file are taken from
+// the service's spec. Each value is a shell word, which the script expands in the container.
+func Env(kind swarm.DatabaseType, task swarm.TaskSpec) []string {
+	if kind != swarm.Redis {
+		return nil
+	}
+	var password, config string
+	args := slices.Concat(task.Entrypoint, task.Command)
+	for i, arg := range args {
+		switch {
+		case i > 0 && args[i-1] == "--requirepass":
+			password = quote(arg)
+		case i > 0 && strings.HasSuffix(args[0], "sh") && strings.HasPrefix(args[i-1], "-") && strings.HasSuffix(args[i-1], "c"):
+			password, config = submatch(passwordOption, arg), submatch(configArgument, arg)
+		case strings.HasPrefix(arg, "--requirepass "): // the server splits an option and its value
+			password = quote(strings.Trim(strings.TrimPrefix(arg, "--requirepass "), ` "'`))
+		case i == 0 && strings.HasSuffix(arg, ".conf"), i > 0 && strings.HasSuffix(args[i-1], "-server"):
+			config = quote(arg)
+		}
+	}
+	return []string{"GITSWARM_REDIS_PASSWORD=" + password, "GITSWARM_REDIS_CONFIG=" + config}
+}
+
+func submatch(pattern *regexp.Regexp, text string) string {
+	if match := pattern.FindStringSubmatch(text); match != nil {
+		return match[1]
+	}
+	return ""
+}
+
+func quote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
