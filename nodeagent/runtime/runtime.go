@@ -75,6 +75,7 @@ type Runtime struct {
 	childShims childShims
 	forwards   logForwarders
 	apparmor   defaultProfile
+	pauses     pauses
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -106,6 +107,7 @@ func Open(ctx context.Context, config Config) (_ *Runtime, err error) {
 	signal.Notify(ended, syscall.SIGCHLD)
 	r.work.Go(func() { r.childShims.reap(r.ctx, ended) })
 	r.childShims.find()
+	r.thawAll()
 	defer func() {
 		if err != nil {
 			r.Close()
