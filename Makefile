@@ -4,6 +4,7 @@ SHELL := /bin/bash
 export CGO_ENABLED ?= 0
 # Tests then share compiled packages with the binaries that they build, and with other checkouts.
 export GOFLAGS += -trimpath
+export PATH := $(CURDIR)/bin/tools:$(PATH)
 
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X main.version=$(VERSION)
@@ -57,6 +58,11 @@ demo-preview: setup ## pull request previews with a real Gitea and CI runner (ne
 	@scripts/setup --docker
 	@gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" go run ./test/demo/preview -screenshots '$(SCREENSHOTS)'
 
+.PHONY: setup-data
+setup-data: setup ## install SeaweedFS and restic from conda-forge, and other programs for the backup tests
+	@scripts/setup --data
+	@scripts/conda-tools weed=seaweedfs 'restic=restic>=0.17'
+
 .PHONY: docs
 docs: ## the manual as a static site with search, in site/
 	@scripts/setup --docs
@@ -77,7 +83,7 @@ SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/c
 CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|TasksOfADeadWorker|FirstRouteServesHTTPS|VolumesKeepTheirData|SecretReachesOnly
 # The packages in which goroutines share the most state.
 CONCURRENT := ./internal/supervisor ./internal/wire ./manager/dispatcher ./manager/store ./manager/volumebackup ./nodeagent ./nodeagent/router
-TAGS := browser,docker,packages,upgrades,vm
+TAGS := browser,data,docker,packages,upgrades,vm
 
 .PHONY: test-short
 test-short: ## the fast unit tests (no root; under 2 minutes)
@@ -90,12 +96,12 @@ test: setup ## linter, unit tests and the core end-to-end tests (under 10 minute
 .PHONY: ci
 ci: ## what .ci/run runs: make test, then all other checks that every change must pass (needs root; under 45 minutes)
 	@unshare --net --mount mount -t tmpfs probe /tmp || { echo "make ci needs root with namespaces and mounts; tests would be skipped otherwise" >&2; exit 1; }
-	@scripts/stages setup lint-scripts verify docs vet cross test test-kernel test-e2e-rest test-demos test-chaos test-page-short race-short
+	@scripts/stages setup-data lint-scripts verify docs vet cross test test-kernel test-e2e-rest test-demos test-chaos test-page-short race-short
 
 .PHONY: nightly
-nightly: setup ## everything that make ci leaves out (needs root; several hours)
+nightly: setup-data ## everything that make ci leaves out (needs root; several hours)
 	@scripts/stages --keep-going race test-page test-docker test-traefik test-import test-upgrade test-packages \
-		test-shares test-vm demo-preview chaos soak
+		test-shares test-data test-vm demo-preview chaos soak
 
 .PHONY: test-unit
 test-unit: setup
@@ -114,7 +120,7 @@ test-e2e-rest: setup
 	@$(TEST) -timeout 40m ./test/e2e -skip '$(CORE_E2E)'
 
 .PHONY: test-demos
-test-demos: setup
+test-demos: setup-data
 	@$(TEST) -timeout 25m ./test/demo/...
 
 .PHONY: test-chaos
@@ -180,7 +186,7 @@ soak: setup ## long loops of everything that can fail by chance (needs root; und
 
 .PHONY: chaos
 chaos: SEEDS = 1
-chaos: setup ## real clusters under random operations and faults (needs root; 1 to 2 minutes per run; SEED, SEEDS, NODES, DURATION, BINARY, UPGRADE_FROM)
+chaos: setup-data ## real clusters under random operations and faults (needs root; 1 to 2 minutes per run; SEED, SEEDS, NODES, DURATION, BINARY, UPGRADE_FROM)
 	go run ./test/chaos -seeds $(SEEDS) $(if $(SEED),-seed $(SEED)) $(if $(NODES),-nodes $(NODES)) $(if $(DURATION),-duration $(DURATION)) \
 		$(if $(BINARY),-binary '$(BINARY)') $(if $(UPGRADE_FROM),-upgrade-from '$(UPGRADE_FROM)')
 

@@ -17,6 +17,7 @@ jobs:
         with: {fetch-depth: 0, persist-credentials: false}
       - uses: actions/setup-go@v5
         with: {go-version-file: go.mod}
+      - uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env env "PATH=$PATH" make ci
 
   govulncheck:
