@@ -1,0 +1,105 @@
+package offsite
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/gitswarm/gitswarm/internal/backoff"
+	"github.com/gitswarm/gitswarm/internal/sleep"
+)
+
+// StorageError is a failure of the storage service or of the connection to it, as opposed to a
+// failure of the data's source. For a missing object, it matches fs.ErrNotExist.
+type StorageError struct {
+	Op  string // such as "upload s3://bucket/key"
+	Err error
+}
+
+// hints maps S3 error codes to their remedies.
+var hints = map[string]string{
+	"AccessDenied":                 "check the access key's permissions",
+	"InvalidAccessKeyId":           "check the access key and the endpoint",
+	"SignatureDoesNotMatch":        "check the secret key",
+	"NoSuchBucket":                 "create the bucket first",
+	"AuthorizationHeaderMalformed": "check the region",
+	"PermanentRedirect":            "check the region and the endpoint",
+	"RequestTimeTooSkewed":         "check the node's clock",
+}
+
+// Error implements error.
+func (e *StorageError) Error() string {
+	cause := e.Err
+	if request, ok := errors.AsType[*url.Error](cause); ok {
+		cause = request.Err // Op already names the object
+	}
+	if code := errorCode(cause); hints[code] != "" {
+		return e.Op + ": " + code + "; " + hints[code]
+	}
+	return e.Op + ": " + cause.Error()
+}
+
+// Unwrap returns the cause.
+func (e *StorageError) Unwrap() error { return e.Err }
+
+// Is implements errors.Is.
+func (e *StorageError) Is(target error) bool {
+	return target == fs.ErrNotExist && errorCode(e.Err) == "NoSuchKey"
+}
+
+// IsStorageError reports whether err wraps a StorageError.
+func IsStorageError(err error) bool {
+	_, ok := errors.AsType[*StorageError](err)
+	return ok
+}
+
+func errorCode(err error) string {
+	response, _ := errors.AsType[minio.ErrorResponse](err)
+	return response.Code
+}
+
+func isTransient(err error) bool {
+	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
+		return response.StatusCode >= 500 && response.StatusCode != http.StatusNotImplemented ||
+			response.StatusCode == http.StatusTooManyRequests || response.StatusCode == http.StatusRequestTimeout ||
+			response.Code == "RequestTimeout" || response.Code == "BadDigest" || response.Code == "InternalError"
+	}
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return !untrusted && !errors.Is(err, http.ErrSchemeMismatch)
+}
+
+// request sends a request that is cheap to repeat later, so it gives up soon.
+func (t *Target) request(ctx context.Context, verb, key string, send func() error) error {
+	return t.retry(ctx, t.timeout/10, verb, key, send)
+}
+
+// retry calls send until it succeeds, fails permanently, or has been failing for longer than
+// window. It returns a StorageError, or the cause of ctx.
+func (t *Target) retry(ctx context.Context, window time.Duration, verb, key string, send func() error) error {
+	delays := backoff.Backoff{Base: 200 * time.Millisecond, Limit: 5 * time.Second}
+	var deadline time.Time
+	for {
+		err := send()
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if deadline.IsZero() {
+			deadline = time.Now().Add(window)
+		}
+		if !isTransient(err) || time.Now().After(deadline) {
+			return &StorageError{Op: verb + " s3://" + t.bucket() + "/" + t.object(key), Err: err}
+		}
+		if sleep.For(ctx, delays.Next()) != nil {
+			return context.Cause(ctx)
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package offsite
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+	"time"
+)
+
+// markerKey names the marker, which is not encrypted.
+const markerKey = "gitswarm.json"
+
+// format is the version of the bucket's layout.
+const format = 1
+
+// Errors for a location that holds other backups.
+var (
+	ErrWrongKey     = errors.New("the backups there are encrypted with a different key")
+	ErrOtherCluster = errors.New("another cluster writes its backups there")
+)
+
+// Marker records which cluster writes to a location, and with which key.
+type Marker struct {
+	Format    int    `json:"format"`
+	Cluster   string `json:"cluster"`
+	Recipient string `json:"recipient"`
+}
+
+// Marker returns the location's marker. The error matches fs.ErrNotExist if no cluster has claimed
+// the location, and ErrWrongKey if the marker names another key than the target's.
+func (t *Target) Marker(ctx context.Context) (Marker, error) {
+	from := &download{Target: t, ctx: ctx, key: markerKey}
+	defer from.close()
+	data, err := io.ReadAll(io.LimitReader(from, 64<<10))
+	if err != nil {
+		return Marker{}, err
+	}
+	var marker Marker
+	switch location := URL(t.access.Bucket); {
+	case json.Unmarshal(data, &marker) != nil || marker.Format < 1:
+		return Marker{}, fmt.Errorf("%s/%s was not written by gitswarm; check the location and the endpoint", location, markerKey)
+	case marker.Format > format:
+		return marker, fmt.Errorf("%s was written by a newer version of gitswarm; run `gitswarm upgrade`", location)
+	case marker.Recipient != t.Recipient():
+		return marker, fmt.Errorf("%s: %w (public key %s)", location, ErrWrongKey, marker.Recipient)
+	}
+	return marker, nil
+}
+
+// Claim verifies that the cluster may write to and delete from the location, and writes the marker
+// if there is none. Call it before each backup or deletion, because another cluster may have taken
+// the location over.
+func (t *Target) Claim(ctx context.Context, cluster string) error {
+	marker, err := t.Marker(ctx)
+	if errors.Is(err, fs.ErrNotExist) {
+		return t.TakeOver(ctx, cluster)
+	}
+	if err == nil && marker.Cluster != cluster {
+		return fmt.Errorf("%s: %w (cluster ID %s)", URL(t.access.Bucket), ErrOtherCluster, marker.Cluster)
+	}
+	return err
+}
+
+// TakeOver writes the marker unconditionally. The previous cluster's next Claim fails.
+func (t *Target) TakeOver(ctx context.Context, cluster string) error {
+	data, err := json.Marshal(Marker{Format: format, Cluster: cluster, Recipient: t.Recipient()})
+	if err != nil {
+		return err
+	}
+	return t.putBytes(ctx, markerKey, append(data, '\n'))
+}
+
+// Probe writes, reads, lists and deletes a small object. If the bucket locks new objects, the
+// object remains and Probe returns the duration of the lock.
+func (t *Target) Probe(ctx context.Context) (lock time.Duration, err error) {
+	content := rand.Text()
+	key := "probe-" + content + ".age"
+	if err := t.putText(ctx, key, content); err != nil {
+		return 0, err
+	}
+	var read strings.Builder
+	if err = t.Get(ctx, key, GetOptions{}, &read); err == nil && read.String() != content {
+		err = fmt.Errorf("read %s: the content differs from what was written", key)
+	}
+	if err == nil {
+		_, err = t.List(ctx, "")
+	}
+	deleteErr := t.Delete(ctx, key)
+	if locked, ok := errors.AsType[*LockedError](deleteErr); ok {
+		return time.Until(locked.Until), err
+	}
+	if err != nil {
+		return 0, err
+	}
+	return 0, deleteErr
+}
+
+func (t *Target) putText(ctx context.Context, key, text string) error {
+	_, err := t.Put(ctx, key, PutOptions{}, func(to io.Writer) error {
+		_, err := io.WriteString(to, text)
+		return err
+	})
+	return err
+}
