@@ -132,6 +132,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 			peer := now.self.Peer()
 			return peer.Role, peer.Issuer
 		},
+		Direct:  now.self.Direct,
 		Upgrade: d.successor.upgrade,
 		Restart: d.restart,
 		Renew:   d.renew,

@@ -12,6 +12,7 @@ package nodeagent
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -52,6 +53,7 @@ type Config struct {
 	Removed  func(address string)                                                    // optional: called whenever the manager there says that the cluster has removed this node
 	Upgrade  Upgrade                                                                 // optional: looks at another build of the daemon, and installs it
 	Restart  func()                                                                  // required with Upgrade: begins the daemon anew, as the build that was installed
+	Direct   func(other swarm.NodeID) *tls.Config                                    // optional: secures a connection to another node; without it, volume data goes through the managers
 	Log      *slog.Logger                                                            // optional
 	Parallel int                                                                     // optional: images pulled, and containers started, at once; 8 unless set
 	Upstream []string                                                                // optional: resolvers for containers; the host's unless set

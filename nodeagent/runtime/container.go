@@ -296,6 +296,7 @@ func (r *Runtime) output(b *blueprint) cio.Creator {
 // any more. The replica's last container is cleaned up first, and what volumes
 // begin with is copied, for as long as it takes: only that ends with ctx.
 func (r *Runtime) Start(ctx context.Context, id swarm.TaskID) (pid int, err error) {
+	defer r.deferPauses(containerID(id))()
 	copying := r.namespaced(ctx)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(copying), undoTimeout)
 	defer cancel()
