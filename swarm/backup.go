@@ -109,4 +109,6 @@ type BackupRequest struct {
 	Volume VolumeID   `cbor:"1,keyasint,omitempty"`
 	ID     string     `cbor:"2,keyasint,omitempty"` // ID of the backup or the restore
 	Task   BackupTask `cbor:"3,keyasint,omitempty"`
+
+	Stamp VolumeStamp `cbor:"20,keyasint,omitzero"` // with SwitchToStaged: the new stamp of the volume
 }

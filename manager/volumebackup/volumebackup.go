@@ -99,6 +99,8 @@ type term struct {
 	running  sync.WaitGroup
 	filling  map[string]bool // restores whose copy or command this leader started, by restoreKey
 
+	restores restoreWorkers
+
 	busy    sync.Map // keys of the work that background is running
 	cancels sync.Map // context.CancelCauseFunc of each running backup, by swarm.VolumeID
 }
