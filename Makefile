@@ -141,6 +141,12 @@ test-shares: setup ## NFS and SMB volumes against real servers, in a kernel that
 	@scripts/setup --kernel
 	set -o pipefail; go test -count=1 -v -exec $(CURDIR)/scripts/kernel ./nodeagent/runtime -run '^TestShares' | tee /dev/stderr | grep "^--- PASS: TestSharesMount" >/dev/null
 
+.PHONY: test-data
+test-data: setup-data ## dumps and restores of five real database servers, and the slow backup tests (needs root)
+	@scripts/setup --databases
+	@scripts/databases
+	@$(TEST) -timeout 30m -tags data ./manager/internal/dbdump
+
 .PHONY: test-import
 test-import: setup ## migrate a Compose project and ten Docker Swarm stacks with their data, under load (needs root; installs docker.io; about 5 minutes)
 	@scripts/setup --docker

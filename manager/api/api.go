@@ -124,7 +124,7 @@ func New(config Config) *Server {
 	api := humago.New(s.mux, settings)
 
 	for _, register := range []func(router){
-		s.stackRoutes, s.stackChangeRoutes, s.sourceRoutes, s.volumeRoutes, s.backupRoutes, s.restoreRoutes,
+		s.stackRoutes, s.stackChangeRoutes, s.sourceRoutes, s.volumeRoutes, s.backupRoutes, s.restoreRoutes, s.drillRoutes,
 		s.networkRoutes, s.nodeRoutes, s.clusterRoutes, s.machineRoutes, s.registryRoutes, s.certificateRoutes,
 		s.secretRoutes, s.receiverRoutes, s.tokenRoutes, s.planRoutes, s.previewRoutes, s.streamRoutes,
 	} {
