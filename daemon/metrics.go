@@ -91,6 +91,7 @@ func (m meters) Describe(to chan<- *prometheus.Desc) {
 	describeTasks(to)
 	describeImages(to)
 	describeSwarm(to)
+	describeVolumes(to)
 }
 
 // Collect implements prometheus.Collector.
@@ -186,7 +187,9 @@ func (m meters) ofStacks(to chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), measureTime)
 	defer cancel()
 	counts := map[api.Runtime]int{api.RuntimeHealthy: 0, api.RuntimeDegraded: 0, api.RuntimeDown: 0, api.RuntimeUnknown: 0}
-	for _, stack := range manager.api.Page(ctx).Stacks {
+	page := manager.api.Page(ctx)
+	collectVolumes(to, page)
+	for _, stack := range page.Stacks {
 		counts[stack.Runtime]++
 		for _, service := range stack.Services {
 			to <- prometheus.MustNewConstMetric(replicas, prometheus.GaugeValue, float64(service.Replicas.Well), service.ID, "healthy")

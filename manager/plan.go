@@ -12,6 +12,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/pullrequests"
 	"github.com/gitswarm/gitswarm/manager/sources"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/policy/rulefile"
@@ -246,6 +247,10 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	plan := control.StackPlan{Name: c.found.Name, Problem: c.problem, Findings: c.loaded.Findings}
 	if c.stack == nil {
 		return plan
+	}
+	for _, f := range (status.Snapshot{Nodes: p.view.Nodes(), BackupTargets: p.view.BackupTargets()}).ProtectionWarnings(c.stack) {
+		f.File, f.Line = c.place(f.Service, "x-gitswarm")
+		plan.Findings = append(slices.Clip(plan.Findings), f)
 	}
 	stackView, found, err := p.viewStack(ctx, p.view, c.found.Name)
 	if err != nil {

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -27,6 +28,9 @@ func (a *advancer) runtimeEvent(ctx context.Context, stackView reconciler.View, 
 			stack, err := a.content(ctx, digest)
 			return stack, err == nil && stack != nil
 		},
+	}
+	if slices.ContainsFunc(stackView.Tasks, func(t swarm.Task) bool { return t.Excused != "" }) {
+		snapshot.Volumes = a.store.View().Volumes() // to recognize a stop for a backup, restore or move
 	}
 	change := snapshot.NewsOf(record, a.unreported[record.Name])
 	if a.unreported[record.Name] = change.Since; change.Since.IsZero() {

@@ -46,14 +46,19 @@ func (s *comparison) withDefinition(sv *service, steps []swarm.Step) []swarm.Ste
 	if slices.ContainsFunc(steps, has(swarm.Start, swarm.Stop)) { // these steps already show the scaling
 		from.Replicas = want.Replicas
 	}
+	reasons := protectionChanges(from, want)
 	from.Task, from.Spec, from.Line = want.Task, want.Spec, want.Line
+	from.Backup, from.Standby = want.Backup, want.Standby
 	if rest := fields(from, want); rest != "" {
 		changed = append(changed, rest)
 	}
-	if len(changed) == 0 {
+	if len(changed) > 0 {
+		reasons = append(reasons, strings.Join(changed, ", ")+" changed")
+	}
+	if len(reasons) == 0 {
 		return steps
 	}
-	adjust.Why = strings.Join(changed, ", ") + " changed"
+	adjust.Why = strings.Join(reasons, "; ")
 	return append(steps, adjust)
 }
 

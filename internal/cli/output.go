@@ -65,7 +65,7 @@ func (p Palette) Problem(kind string) string {
 	switch kind {
 	case "ROLL":
 		return p.Cyan(padded)
-	case "ASK", "WAIT", "HOLD":
+	case "WARN", "ASK", "WAIT", "HOLD":
 		return p.Yellow(padded)
 	}
 	return p.Red(padded)

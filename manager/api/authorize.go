@@ -30,6 +30,12 @@ func restrictTo(c access.Caller, snap lookup) lookup {
 		_, visible := tasks[endpoint.Service.Stack()]
 		return !visible
 	})
+	snap.Restricted, snap.Restores = true, slices.Clone(snap.Restores)
+	for i, restore := range snap.Restores {
+		if _, visible := tasks[swarm.ServiceID(restore.Staging.Source).Stack()]; !visible {
+			snap.Restores[i].Staging.Source = ""
+		}
+	}
 	snap.Tasks, snap.Ports = tasks, maps.Clone(snap.Ports)
 	maps.DeleteFunc(snap.Ports, func(id swarm.ServiceID, _ []swarm.Port) bool {
 		_, visible := tasks[id.Stack()]

@@ -35,9 +35,12 @@ func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 	}); ok {
 		snap.Tag = tags.Tag
 	}
-	snap.Volumes = view.Volumes()
+	snap.Volumes, snap.Rehearsal = view.Volumes(), s.cluster().Rehearsal
+	if offsite, ok := view.(offsiteRecords); ok {
+		snap.BackupTargets, snap.StateBackups = offsite.BackupTargets(), offsite.StateBackups()
+	}
 	if s.Backups != nil {
-		snap.Backups = s.Backups.Backups()
+		snap.Backups, snap.Restores = s.Backups.Backups(), s.Backups.Restores()
 	}
 	if s.Managers != nil && s.leader() == s.Node {
 		snap.Members = s.Managers.Members()
@@ -59,6 +62,12 @@ func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 		snap.Ports[endpoint.Service] = endpoint.Ports
 	}
 	return restrictTo(access.CallerOf(ctx), snap)
+}
+
+// offsiteRecords is an optional extension of View.
+type offsiteRecords interface {
+	BackupTargets() []swarm.BackupTarget
+	StateBackups() []swarm.StateBackup
 }
 
 // later returns the cluster time or the local time, whichever is later. Ages cannot be computed

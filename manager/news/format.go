@@ -30,6 +30,7 @@ type group struct {
 	swarm.Notification          // the first notification
 	names              []string // subjects of all notifications
 	reasons            []string
+	details            []string // of notifications about data safety, each with its subject
 }
 
 // Compose formats the notifications in an outbox as one message. Failure reasons can quote
@@ -44,6 +45,7 @@ func Compose(box swarm.Outbox, reasons bool) Message {
 			break
 		}
 		m.Lines = append(m.Lines, g.sentence())
+		m.Lines = append(m.Lines, g.detailLines()...)
 		for _, reason := range g.reasons {
 			if reasons {
 				m.Lines = append(m.Lines, "  "+reason)
@@ -77,8 +79,12 @@ func groupNotifications(all []swarm.Notification) []*group {
 		if n.CronJob != "" {
 			name += "/" + n.CronJob
 		}
-		key := swarm.Notification{Event: n.Event, Revision: n.Revision, Plan: n.Plan, Again: n.Again, Node: kindOf(n)}
-		subject := [2]string{kindOf(n), name}
+		if n.Data.Kind != "" {
+			name = n.Data.Volume + n.Data.Target
+		}
+		kind := kindOf(n) + n.Data.Kind
+		key := swarm.Notification{Event: n.Event, Revision: n.Revision, Plan: n.Plan, Again: n.Again, Node: kind}
+		subject := [2]string{kind, name}
 		idx, exists := found[key]
 		if !exists || idx < latest[subject] {
 			idx = len(groups)
@@ -88,6 +94,9 @@ func groupNotifications(all []swarm.Notification) []*group {
 		g := groups[idx]
 		if !slices.Contains(g.names, name) {
 			g.names = append(g.names, name)
+			if n.Data.Detail != "" {
+				g.details = append(g.details, name+": "+n.Data.Detail)
+			}
 		}
 		if n.Why != "" && len(g.reasons) < maxReasons {
 			g.reasons = append(g.reasons, name+": "+truncate(n.Why))
@@ -104,6 +113,10 @@ func kindOf(n swarm.Notification) string {
 		return "source"
 	case n.CronJob != "":
 		return "cron job"
+	case n.Data.Volume != "":
+		return "volume"
+	case n.Data.Target != "":
+		return "target"
 	}
 	return "stack"
 }
@@ -130,6 +143,8 @@ func (g *group) sentence() string {
 		text = fmt.Sprintf("%d %s (%s and %d more)", len(names), kind, strings.Join(names[:maxNames], ", "), more)
 	}
 	switch {
+	case g.Data.Kind != "":
+		return g.dataSentence(text)
 	case g.Event == swarm.NewsHealthy && g.Node != "":
 		text += " became reachable again"
 	case g.Event == swarm.NewsDegraded && g.Node != "":
@@ -178,6 +193,15 @@ func phrase(event swarm.NotificationEvent, plural bool) string {
 
 		swarm.NewsCronFailed:  {"failed", "failed"},
 		swarm.NewsCronOverdue: {"is overdue", "are overdue"},
+
+		swarm.NewsBackupFailed:  {"backup failed", "backups failed"},
+		swarm.NewsBackupOverdue: {"backup or drill is overdue", "backups or drills are overdue"},
+		swarm.NewsBackupAtRisk:  {"backup is at risk", "backups are at risk"},
+		swarm.NewsDrillFailed:   {"restore drill failed", "restore drills failed"},
+		swarm.NewsRestoring:     {"restore is in progress", "restores are in progress"},
+		swarm.NewsRestoreFailed: {"restore failed", "restores failed"},
+		swarm.NewsStandbyStale:  {"standby copy is stale", "standby copies are stale"},
+		swarm.NewsFailover:      {"failed over", "failed over"},
 	}[event]
 	if plural {
 		return forms[1]

@@ -10,8 +10,10 @@ import (
 	"cmp"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -30,6 +32,9 @@ type Situation struct {
 	Sources []swarm.Source
 
 	CronJobs []CronJob
+
+	Data           []status.DataCheck
+	DataIncomplete bool // a stack could not be loaded, so Data may lack its checks
 }
 
 // An observation is the current state of something that can raise an alert, such as a stack or a
@@ -69,7 +74,7 @@ func Find(cluster Situation, notified map[string]string) (states map[string]stri
 		}
 	}
 	for subject := range notified {
-		if !known[subject] {
+		if mayExist := cluster.DataIncomplete && strings.HasPrefix(subject, dataPrefix); !known[subject] && !mayExist {
 			states[subject] = "" // the subject no longer exists
 		}
 	}
@@ -92,6 +97,9 @@ func observeAll(cluster Situation) []observation {
 	}
 	for _, job := range cluster.CronJobs {
 		all = append(all, observeCronJob(job))
+	}
+	for _, check := range cluster.Data {
+		all = append(all, observeData(check))
 	}
 	return all
 }

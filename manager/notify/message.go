@@ -33,6 +33,10 @@ type item struct {
 	Reason   string                  `json:"reason,omitempty"`
 	Plan     string                  `json:"plan,omitempty"`
 	CronJob  string                  `json:"cronJob,omitempty"`
+	Check    string                  `json:"check,omitempty"`
+	Volume   string                  `json:"volume,omitempty"`
+	Target   string                  `json:"target,omitempty"`
+	Detail   string                  `json:"detail,omitempty"`
 }
 
 func newMessage(r swarm.Receiver, box swarm.Outbox) message {
@@ -42,7 +46,10 @@ func newMessage(r swarm.Receiver, box swarm.Outbox) message {
 		Title: composed.Title, Text: composed.Text(), More: box.More,
 	}
 	for _, n := range box.News {
-		entry := item{n.At.UTC(), n.Event, n.Stack, n.Node, n.Source, n.Revision, n.Author, n.Why, n.Plan, n.CronJob}
+		entry := item{
+			n.At.UTC(), n.Event, n.Stack, n.Node, n.Source, n.Revision, n.Author, n.Why, n.Plan, n.CronJob,
+			n.Data.Kind, n.Data.Volume, n.Data.Target, n.Data.Detail,
+		}
 		if !r.Reasons {
 			entry.Reason = ""
 		}

@@ -70,8 +70,12 @@ func New(config Config) *Notifier {
 	return &Notifier{Config: config, changed: make(chan struct{}, 1), deliveries: make(map[string]*deliveryState)}
 }
 
-// Lead sends notifications until ctx is canceled.
-func (n *Notifier) Lead(ctx context.Context) error {
+// Lead is LeadWith without the alerts about backups, restores and standby copies.
+func (n *Notifier) Lead(ctx context.Context) error { return n.LeadWith(ctx, nil) }
+
+// LeadWith sends notifications until ctx is canceled. It reads the backup and standby policies of
+// stacks from contents.
+func (n *Notifier) LeadWith(ctx context.Context, contents Contents) error {
 	n.mu.Lock()
 	n.deliveries = make(map[string]*deliveryState)
 	n.mu.Unlock()
@@ -90,7 +94,7 @@ func (n *Notifier) Lead(ctx context.Context) error {
 	for ctx.Err() == nil {
 		_, changed := sub.Take()
 		var recheckC <-chan time.Time
-		if nextRun := n.evaluate(ctx, sendCtx, &wg); !nextRun.IsZero() {
+		if nextRun := n.evaluate(ctx, sendCtx, contents, &wg); !nextRun.IsZero() {
 			recheckC = time.After(nextRun.Sub(n.Store.Now()))
 		}
 		select {
@@ -106,7 +110,7 @@ func (n *Notifier) Lead(ctx context.Context) error {
 
 // evaluate queues new notifications and starts the deliveries that are due. It returns when to call
 // it again even if nothing changes; a zero time means never.
-func (n *Notifier) evaluate(ctx, sendCtx context.Context, wg *sync.WaitGroup) (nextRun time.Time) {
+func (n *Notifier) evaluate(ctx, sendCtx context.Context, contents Contents, wg *sync.WaitGroup) (nextRun time.Time) {
 	view := n.Store.View()
 	receivers := view.Receivers()
 	if len(receivers) == 0 {
@@ -119,6 +123,7 @@ func (n *Notifier) evaluate(ctx, sendCtx context.Context, wg *sync.WaitGroup) (n
 	if n.Store.Speaks(cronAlertLevel) {
 		situation.CronJobs, recheck = cronJobs(view, situation, n.Store.Behind())
 	}
+	recheck = sooner(recheck, n.addDataChecks(ctx, view, contents, &situation))
 	states, found, nextRun := news.Find(situation, notified.States)
 	nextRun = sooner(nextRun, recheck)
 	next := swarm.Told{States: states, Boxes: make(map[string]swarm.Outbox), Version: notified.Version}

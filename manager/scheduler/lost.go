@@ -26,7 +26,7 @@ func (s *search) lost() string {
 			}
 		}
 		if !reached {
-			return "volume " + string(volume.ID) + " is on " + node + ". To start with an EMPTY volume instead, run `gitswarm volume release " + string(volume.ID) + "`"
+			return "volume " + string(volume.ID) + " is on " + node + ". `gitswarm status` lists the options"
 		}
 	}
 	return s.drained()

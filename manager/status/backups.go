@@ -1,7 +1,6 @@
 package status
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -81,10 +80,10 @@ func (s Snapshot) backupNote(b swarm.Backup) string {
 	switch {
 	case !b.Good():
 		return ""
-	case onlyLocal && !s.there(b.Node):
-		return "its node has left the cluster"
 	case onlyLocal && s.NodeState(b.Node) == swarm.NodeDown:
 		return "its node is down"
+	case onlyLocal && !s.there(b.Node):
+		return "its node has left the cluster"
 	case b.Drill.Failed():
 		return "failed a restore drill: " + b.Drill.Problem
 	case s.hasBackupBeforeReset(b):
@@ -97,14 +96,9 @@ func (s Snapshot) backupNote(b swarm.Backup) string {
 	return ""
 }
 
-// available reports whether a node can be asked for its files, or is expected to report shortly.
-func (s Snapshot) available(node swarm.NodeID) bool {
-	return s.there(node) && s.NodeState(node) != swarm.NodeDown
-}
-
 // usable reports whether a backup can be read now and is not known to be damaged.
 func (s Snapshot) usable(b swarm.Backup) bool {
-	return b.Good() && !b.Drill.Failed() && (b.Offsite.Stored() || s.available(b.Node))
+	return b.Good() && !b.Drill.Failed() && (b.Offsite.Stored() || s.there(b.Node))
 }
 
 // besideVolume reports whether a backup's only copy would be lost together with its volume.
@@ -122,7 +116,7 @@ func (s Snapshot) backupLocation(b swarm.Backup) string {
 		return ""
 	case !b.Offsite.Stored():
 		return s.Hostname(b.Node)
-	case s.available(b.Node):
+	case s.there(b.Node):
 		return s.Hostname(b.Node) + " and target " + b.Offsite.Target
 	}
 	return "target " + b.Offsite.Target
@@ -132,46 +126,5 @@ func (s Snapshot) backupLocation(b swarm.Backup) string {
 // before the volume was recreated empty.
 func (s Snapshot) hasBackupBeforeReset(b swarm.Backup) bool {
 	started := b.Identity(s.Volumes).Created
-	return slices.ContainsFunc(s.Backups, func(old swarm.Backup) bool { return old.Volume == b.Volume && old.Good() && old.Began.Before(started) })
-}
-
-// backupProblems reports volumes whose latest backup failed. It skips volumes that are no longer
-// configured for backups.
-func backupProblems(s Snapshot) []Problem {
-	var found []Problem
-	for i, last := range s.Backups {
-		newer := i+1 < len(s.Backups) && s.Backups[i+1].Volume == last.Volume
-		if last.Problem == "" || newer || !backupConfigured(s, last) {
-			continue
-		}
-		text := fmt.Sprintf("not backed up (failed %s ago): %s", Ago(s.Now.Sub(last.Ended)), last.Problem)
-		if good, ok := newestBackup(s.Backups, last.Volume); ok {
-			text += fmt.Sprintf(". The newest backup is from %s ago", Ago(s.Now.Sub(good.Began)))
-		} else {
-			text += ". There is no backup"
-		}
-		found = append(found, Problem{Kind: "FAIL", Subject: last.Volume.Shown(), Text: text, Command: "gitswarm volume backups " + last.Volume.Shown()})
-	}
-	return found
-}
-
-// backupConfigured reports whether the service that produced a backup is still configured to back
-// up the same volume.
-func backupConfigured(s Snapshot, b swarm.Backup) bool {
-	record, known := s.Record(b.Service.Stack())
-	if !known {
-		return false
-	}
-	stack, _ := s.ContentOf(record.Accepted)
-	service, exists := stack.Service(b.Service.Name())
-	return exists && service.Backup != nil && swarm.NewVolumeID(record.Name, service.Backup.Volume) == b.Volume
-}
-
-func newestBackup(backups []swarm.Backup, volume swarm.VolumeID) (swarm.Backup, bool) {
-	for _, b := range slices.Backward(backups) {
-		if b.Volume == volume && b.Good() {
-			return b, true
-		}
-	}
-	return swarm.Backup{}, false
+	return slices.ContainsFunc(s.backupsOf(b.Volume), func(old swarm.Backup) bool { return old.Good() && old.Began.Before(started) })
 }

@@ -57,7 +57,7 @@ func (s Snapshot) cronJob(id swarm.ServiceID, due swarm.Due) CronJob {
 	job := CronJob{Service: id}
 	var last swarm.Task
 	for _, task := range s.Tasks[id.Stack()] {
-		if task.Service != id || task.Run == nil {
+		if task.Service != id || task.Run == nil || task.ForRestore() {
 			continue
 		}
 		scheduled := !task.Run.Due.IsZero()

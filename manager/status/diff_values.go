@@ -61,7 +61,7 @@ func (v values) addRedacted(service swarm.Service) {
 		}
 		secret := []any{file.Content, service.Labels} // see withoutSecrets
 		if backup := service.Backup; backup != nil {
-			secret = append(secret, backup.Command, backup.Restore)
+			secret = append(secret, backup.Command, backup.Restore, backup.Verify.Command, backup.Verify.Query)
 		}
 		v["encrypted values"] = value{hidden, fmt.Sprintf("%q", secret)}
 	}

@@ -63,10 +63,13 @@ func withoutSecrets(service swarm.Service) swarm.Service {
 	service.Labels, service.Task.ServiceLabels = redactValues(service.Labels), redactValues(service.Task.ServiceLabels)
 	if service.Backup != nil {
 		backup := *service.Backup
-		for _, command := range []*[]string{&backup.Command, &backup.Restore} {
+		for _, command := range []*[]string{&backup.Command, &backup.Restore, &backup.Verify.Command} {
 			if len(*command) > 0 {
 				*command = []string{hidden}
 			}
+		}
+		if backup.Verify.Query != "" {
+			backup.Verify.Query = hidden
 		}
 		service.Backup = &backup
 	}

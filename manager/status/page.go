@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,6 +36,10 @@ func New(s Snapshot) Status {
 		page.Sources = append(page.Sources, SourceOf(source, s.Stacks))
 	}
 
+	if !s.Restricted {
+		page.StateBackups = s.stateBackups()
+	}
+
 	page.Problems = append(page.Problems, s.problems(page.Stacks)...)
 	names := HostNames(s.Nodes)
 	for i := range page.Problems {
@@ -48,6 +53,10 @@ func (s Snapshot) StackOf(r swarm.StackRecord) Stack {
 	stack := s.stackOf(r)
 	if r.IsIdle() && stack.Runtime == RuntimeHealthy {
 		stack.Runtime = RuntimeIdle
+	}
+	stack.Volumes = s.ProtectionOf(r)
+	if stack.Runtime == RuntimeHealthy && slices.ContainsFunc(stack.Volumes, func(v Protection) bool { return v.Restore != nil }) {
+		stack.Runtime = RuntimeDegraded // its containers are healthy, but do not have the data that the operator asked for
 	}
 	return stack
 }

@@ -46,8 +46,24 @@ type Status struct {
 
 	Previews []Stack `json:"previews,omitempty" doc:"stacks of pull request previews; excluded from all other fields"`
 
+	StateBackups []StateBackup `json:"stateBackups,omitempty" doc:"backups of the cluster's own state, by backup target"`
+
 	Machine    *Place      `json:"machine,omitempty" doc:"present only if this host is not a manager; all other fields are then empty"`
 	Leaderless *Leaderless `json:"leaderless,omitempty" doc:"present only while there is no leader; the status is then stale"`
+}
+
+// Protected returns the protected volumes of all stacks. A shared volume appears once.
+func (s Status) Protected() []Protection {
+	var all []Protection
+	seen := map[string]bool{}
+	for _, stack := range s.Stacks {
+		for _, volume := range stack.Volumes {
+			if !seen[volume.Volume] {
+				all, seen[volume.Volume] = append(all, volume), true
+			}
+		}
+	}
+	return all
 }
 
 // Count is how many of how many are well.
@@ -68,10 +84,12 @@ func (c Count) Full() bool { return c.Well >= c.Of }
 
 // Problem is one line of the page's top: what is wrong, and what to type.
 type Problem struct {
-	Kind    string `json:"kind" enum:"NODE,GIT,FAIL,DENY,DOWN,ASK,WAIT,HOLD,ROLL"`
+	Kind    string `json:"kind" enum:"NODE,GIT,FAIL,DENY,DOWN,WARN,ASK,WAIT,HOLD,ROLL"`
 	Subject string `json:"subject" doc:"a stack, node or source"`
 	Text    string `json:"text"`
 	Command string `json:"command,omitempty" doc:"suggested command to run next"`
+
+	Advice *Advice `json:"advice,omitempty" doc:"present if there are several ways out"`
 }
 
 // Stack is a stack as users see it.
@@ -96,6 +114,8 @@ type Stack struct {
 	Warnings  []Finding     `json:"warnings,omitempty"`
 
 	Preview *PreviewMark `json:"preview,omitempty" doc:"present only for preview stacks"`
+
+	Volumes []Protection `json:"volumes,omitempty" doc:"volumes with backups, a standby copy or a restore"`
 }
 
 // Service is a service as users see it.

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -23,19 +24,26 @@ type Restore struct {
 	Began  *time.Time `json:"began,omitempty"`
 	Source string     `json:"source,omitempty" doc:"volume that the backup belongs to, if it is another one"`
 	Drill  bool       `json:"drill,omitempty" doc:"a restore drill: the volume is not touched"`
+
+	Step    string `json:"step,omitempty" doc:"what the restore is doing; absent once it has ended"`
+	Warning string `json:"warning,omitempty" doc:"a problem after the data was restored"`
+	Failure string `json:"failure,omitempty" enum:"canceled,interrupted,not-needed" doc:"kind of problem; absent for other causes"`
 }
 
 // RestoreOf returns the API view of a restore.
 func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 	note := ""
-	if newest, _ := newestBackup(s.Backups, r.Volume); newest.ID > r.Backup && s.hasBackupBeforeReset(newest) {
+	if newest, _ := newestWhere(s.backupsOf(cmp.Or(r.Staging.Source, r.Volume)), swarm.Backup.Good); newest.ID > r.Backup && s.hasBackupBeforeReset(newest) {
 		note = fmt.Sprintf("skipped the newer backup %s, which was taken after the volume started empty; to restore it, pass --backup %[1]s", newest.ID)
 	}
 	view := Restore{
 		Note:   note,
 		Volume: r.Volume.Shown(), ID: r.ID, Backup: r.Backup, Phase: r.Phase.String(), Since: r.Since,
 		Node: s.Hostname(r.To), Problem: r.Problem, By: r.By,
-		Began: optionalTime(r.Staging.Began), Drill: r.Staging.Drill,
+		Began: optionalTime(r.Staging.Began), Drill: r.Staging.Drill, Warning: r.Staging.Warning, Failure: string(r.Staging.Failure),
+	}
+	if !r.Phase.Ended() {
+		view.Step = r.Phase.Describe()
 	}
 	if r.Staging.Source != r.Volume {
 		view.Source = r.Staging.Source.Shown()

@@ -48,6 +48,8 @@ func (s Snapshot) NewsOf(r swarm.StackRecord, since time.Time) News {
 		return News{Since: since, AskAt: s.Now.Add(lastsEnough)}
 	case stack.Runtime == reported:
 		return News{}
+	case reported == RuntimeHealthy && s.onlyPlannedStops(r, stack):
+		return News{AskAt: s.Now.Add(failureDebounce)}
 	case since.IsZero():
 		since = s.Now
 	}

@@ -36,6 +36,8 @@ type Snapshot struct {
 	Restores      []swarm.Restore      // by volume and age, including drills
 	BackupTargets []swarm.BackupTarget // by name
 	StateBackups  []swarm.StateBackup  // by target
+	Rehearsal     bool                 // the cluster is a trial restore of another one
+	Restricted    bool                 // the caller may see only some stacks, and nothing about the cluster's own state
 
 	steady bool // omit percentages and countdowns, so that a text changes only when the state does
 }

@@ -65,6 +65,7 @@ func (s Snapshot) withStorageWarnings(r swarm.StackRecord, known []swarm.Finding
 	found := s.ScaleWarnings(r, r.Scale)
 	if content, _ := s.ContentOf(Target(r)); content != nil {
 		found = append(found, SharedPathWarnings(content, func(a, b *swarm.Service) bool { return RunApart(s.Tasks[r.Name], a.Name, b.Name) })...)
+		found = append(found, s.failoverWarnings(content)...)
 	}
 	for _, finding := range found {
 		if !slices.ContainsFunc(known, func(f swarm.Finding) bool { return f.Text == finding.Text }) {

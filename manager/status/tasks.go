@@ -74,6 +74,9 @@ func (s Snapshot) taskOf(task swarm.Task) Task {
 	if task.Run != nil {
 		view.RunBy = cmp.Or(task.Run.By, "schedule")
 	}
+	if task.ForRestore() {
+		view.RunBy = "restore " + task.Run.Restore
+	}
 	if task.Node != "" {
 		view.Hostname = s.Hostname(task.Node)
 	}

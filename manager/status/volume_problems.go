@@ -16,8 +16,10 @@ func (s Snapshot) volumeProblems() []Problem {
 			continue
 		}
 		if view := s.VolumeOf(volume); len(view.Services) > 0 {
-			text, command := s.volumeRemedy(volume)
-			found = append(found, Problem{Kind: "FAIL", Subject: view.ID, Text: "on " + view.Hostname + " " + volume.Fault.Describe() + ". " + text, Command: command})
+			problem := Problem{Kind: "FAIL", Subject: view.ID}
+			problem.Text, problem.Command, problem.Advice = s.volumeRemedy(volume)
+			problem.Text = "on " + view.Hostname + " " + volume.Fault.Describe() + ". " + problem.Text
+			found = append(found, problem)
 		}
 	}
 	return found
@@ -25,7 +27,7 @@ func (s Snapshot) volumeProblems() []Problem {
 
 // volumeRemedy returns the recovery options for a faulty volume and a suggested command that
 // deletes no data.
-func (s Snapshot) volumeRemedy(volume swarm.KeptVolume) (text, command string) {
+func (s Snapshot) volumeRemedy(volume swarm.KeptVolume) (text, command string, advice *Advice) {
 	name := volume.ID.Shown()
 	disk, exists := s.volumeReport(volume.Node).Find(volume.ID)
 	lastResort := fmt.Sprintf("run `gitswarm volume release %s` to start with an EMPTY volume", name)
@@ -34,16 +36,27 @@ func (s Snapshot) volumeRemedy(volume swarm.KeptVolume) (text, command string) {
 	}
 	if disk.MovedTo != "" && s.there(disk.MovedTo) && s.NodeState(disk.MovedTo) != swarm.NodeReady {
 		newer := s.Hostname(disk.MovedTo)
-		return fmt.Sprintf("Start %s, which has the newer data. If it is permanently lost, %s", newer, lastResort), "gitswarm node inspect " + newer
+		return fmt.Sprintf("Start %s, which has the newer data. If it is permanently lost, %s", newer, lastResort), "gitswarm node inspect " + newer, nil
 	}
 	if others := swarm.UnrecordedCopies(volume.ID, s.Nodes, s.Volumes); len(others) > 0 {
 		other := s.Hostname(others[0].Node)
-		return fmt.Sprintf("Node %s has a volume with that name. To use it, run `gitswarm volume adopt %s --node %[1]s`", other, name), "gitswarm volume ls"
+		return fmt.Sprintf("Node %s has a volume with that name. To use it, run `gitswarm volume adopt %s --node %[1]s`", other, name), "gitswarm volume ls", nil
 	}
-	if slices.ContainsFunc(s.Backups, func(b swarm.Backup) bool { return b.Volume == volume.ID && b.Good() }) {
-		return "Put its directory back or restore a backup", "gitswarm volume restore " + name
+	copies := s.copyOptions(volume)
+	possible := slices.IndexFunc(copies, func(o Option) bool { return o.Command != "" })
+	if possible < 0 {
+		return "Put its directory back (is a disk not mounted?). There is no usable backup; as a last resort, " + lastResort, "gitswarm volume inspect " + name, nil
 	}
-	return "Put its directory back (is a disk not mounted?). There is no backup; as a last resort, " + lastResort, "gitswarm volume inspect " + name
+	wait := Option{Kind: "wait", Text: "Put its directory back (is a disk not mounted?): no data is lost"}
+	last := s.releaseOption(volume)
+	if exists {
+		last = Option{"adopt", "As a last resort, use these files as they are", fmt.Sprintf("gitswarm volume adopt %s --node %s", name, s.Hostname(volume.Node))}
+	}
+	text = "Put its directory back or restore a backup"
+	if copies[possible].Kind == "failover" {
+		text = "Put its directory back or fail over"
+	}
+	return text, copies[possible].Command, &Advice{slices.Concat([]Option{wait}, copies, []Option{last})}
 }
 
 func (s Snapshot) volumeReport(id swarm.NodeID) *swarm.VolumeReport {

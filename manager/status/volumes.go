@@ -31,6 +31,8 @@ type Volume struct {
 
 	Standby  *StandbyCopy `json:"standby,omitempty" doc:"its standby copy on another node"`
 	Failover *Failover    `json:"failover,omitempty" doc:"most recent failover to a standby copy"`
+
+	Protection *Protection `json:"protection,omitempty" doc:"present if the volume has backups, a standby copy or a restore"`
 }
 
 // StandbyCopy is the API view of a volume's standby copy.
@@ -43,6 +45,10 @@ type StandbyCopy struct {
 	Pause     float64    `json:"pauseSeconds" doc:"how long that sync froze the service"`
 	Attempted *time.Time `json:"attempted,omitempty"`
 	Problem   string     `json:"problem,omitempty" doc:"why the last sync failed"`
+
+	Outdated    bool   `json:"outdated,omitempty" doc:"the copy was taken before the volume was restored or replaced"`
+	Waiting     string `json:"waiting,omitempty" doc:"why the volume does not fail over automatically"`
+	FailingOver bool   `json:"failingOver,omitempty" doc:"the copy is about to replace the volume"`
 }
 
 // Failover is the API view of a volume's failover to its standby copy.
@@ -52,6 +58,8 @@ type Failover struct {
 	At       time.Time `json:"at"`
 	Loss     float64   `json:"lossSeconds" doc:"upper bound for the period whose writes were lost"`
 	By       string    `json:"by,omitempty" doc:"user who requested it; absent if it was automatic"`
+
+	KeptUntil *time.Time `json:"keptUntil,omitempty" doc:"when the former node deletes the data that it set aside; absent until it has come back"`
 }
 
 // VolumeMove is the progress of a volume's migration to another node. Sizes are totals for all
@@ -65,6 +73,7 @@ type VolumeMove struct {
 	Checked  int64      `json:"checked" doc:"bytes verified after the copy"`
 	Ended    *time.Time `json:"ended,omitempty"`
 	Problem  string     `json:"problem,omitempty" doc:"why the move failed"`
+	Precopy  bool       `json:"precopy,omitempty" doc:"the files are being copied while the services still run"`
 }
 
 // VolumeOf returns the API view of a volume, including the replicas pinned to its node.
@@ -88,20 +97,38 @@ func (s Snapshot) VolumeOf(volume swarm.KeptVolume) Volume {
 	if move := volume.Move; move != nil {
 		view.Move = &VolumeMove{
 			To: string(move.To), Hostname: s.Hostname(move.To), Began: move.Began, Size: move.Size, Copied: move.Copied, Checked: move.Checked,
-			Ended: optionalTime(move.Ended), Problem: move.Problem,
+			Ended: optionalTime(move.Ended), Problem: move.Problem, Precopy: volume.Precopying(),
 		}
 	}
-	if c := volume.Standby; volume.Current() && (c.Node != "" || c.Problem != "") {
-		view.Standby = &StandbyCopy{
-			Node: string(c.Node), Hostname: s.Hostname(c.Node), Taken: optionalTime(c.Taken), Usable: c.Usable() && s.available(c.Node),
-			Sent: c.Sent, Pause: c.Pause.Seconds(), Attempted: optionalTime(c.Attempted), Problem: c.Problem,
-		}
-	}
-	if f := volume.Failover; !f.At.IsZero() {
-		view.Failover = &Failover{From: string(f.From), Hostname: s.Hostname(f.From), At: f.At, Loss: f.Loss.Seconds(), By: f.By}
+	if volume.Current() {
+		view.Standby, view.Failover = s.standbyOf(volume), s.failoverOf(volume.Failover)
+		view.Protection = s.protectionOfVolume(volume.ID, volume.Asked)
 	}
 	if volume.Moved() {
 		view.Services, view.Unused, view.Removal = nil, true, optionalTime(volume.Move.Ended.Add(swarm.MovedKept))
+	}
+	return view
+}
+
+func (s Snapshot) standbyOf(volume swarm.KeptVolume) *StandbyCopy {
+	c := volume.Standby
+	if c.Node == "" && c.Problem == "" {
+		return nil
+	}
+	return &StandbyCopy{
+		Node: string(c.Node), Hostname: s.Hostname(c.Node), Taken: optionalTime(c.Taken), Usable: c.Usable() && s.there(c.Node),
+		Sent: c.Sent, Pause: c.Pause.Seconds(), Attempted: optionalTime(c.Attempted), Problem: c.Problem,
+		Outdated: volume.StandbyOutdated(), Waiting: c.Waiting, FailingOver: volume.FailingOver(),
+	}
+}
+
+func (s Snapshot) failoverOf(f swarm.Failover) *Failover {
+	if f.At.IsZero() {
+		return nil
+	}
+	view := &Failover{From: string(f.From), Hostname: s.Hostname(f.From), At: f.At, Loss: f.Loss.Seconds(), By: f.By}
+	if !f.SetAside.IsZero() {
+		view.KeptUntil = optionalTime(f.SetAside.Add(swarm.SetAsideFor))
 	}
 	return view
 }
@@ -174,7 +201,7 @@ func (s Snapshot) pins(volume swarm.KeptVolume) []string {
 	var pinned []string
 	for _, service := range content.Services {
 		for _, task := range s.Tasks[record.Name] {
-			onNode := task.Node == volume.Node && task.Service.Name() == service.Name && task.Status.State.Live()
+			onNode := task.Node == volume.Node && task.Service.Name() == service.Name && task.Status.State.Live() && !task.ForRestore()
 			if name := swarm.SlotName(service.Name, task.Slot); onNode && mounts(service, id.Name()) && !slices.Contains(pinned, name) {
 				pinned = append(pinned, name)
 			}

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -60,6 +62,7 @@ func writeStatus(a *cli.App, w io.Writer, page api.Status, all bool) {
 	if hide {
 		fmt.Fprintf(w, "… %d healthy and synced (-a shows them)\n", calm)
 	}
+	writeVolumes(a, w, page.Now, page.Protected(), all)
 	if len(page.Previews) > 0 {
 		fmt.Fprintf(w, "\nnot counted: %s in previews → gitswarm preview ls\n", cli.Plural(len(page.Previews), "stack"))
 	}
@@ -141,6 +144,50 @@ func writeProblems(w io.Writer, paint cli.Palette, problems []api.Problem) {
 			line += strings.Repeat(" ", max(width-utf8.RuneCountInString(texts[i]), 0)) + "  → " + paint.Cyan(problem.Command)
 		}
 		fmt.Fprintln(w, line)
+		if problem.Advice != nil {
+			writeOptions(w, paint, problem.Advice.Options)
+		}
+	}
+}
+
+// writeOptions prints the ways out of a problem as a numbered list.
+func writeOptions(w io.Writer, paint cli.Palette, options []status.Option) {
+	for i, option := range options {
+		line := fmt.Sprintf("      %d. %s", i+1, option.Text)
+		if option.Command != "" {
+			line += "  → " + paint.Cyan(option.Command)
+		}
+		fmt.Fprintln(w, line)
+	}
+}
+
+// writeVolumes prints the newest usable copy of each volume. If there are many, it only counts
+// those without problems unless all is set.
+func writeVolumes(a *cli.App, w io.Writer, now time.Time, volumes []status.Protection, all bool) {
+	list := a.Table("VOLUME", "NEWEST COPY", "WHERE", "OFF-SITE")
+	hidden := 0
+	for _, volume := range volumes {
+		if !all && len(volumes) > calmShown && len(volume.Problems) == 0 {
+			hidden++
+			continue
+		}
+		newest, where, offsite := "none", "-", "-"
+		if c := volume.Newest; c != nil {
+			newest, where = c.Kind+", "+cli.Ago(now, c.Taken), c.Where
+		}
+		if volume.Offsite != nil {
+			offsite = cli.Ago(now, volume.Offsite.Taken)
+		}
+		list.Add(volume.Volume, newest, where, offsite)
+	}
+	if len(volumes) > 0 {
+		fmt.Fprintln(w)
+	}
+	if hidden < len(volumes) {
+		list.Write(w)
+	}
+	if hidden > 0 {
+		fmt.Fprintf(w, "… %s whose copies have no problems (-a shows them)\n", cli.Plural(hidden, "volume"))
 	}
 }
 
@@ -193,7 +240,8 @@ func writeStack(a *cli.App, w io.Writer, page api.Status, stack api.Stack, tasks
 	var own []api.Problem
 	for _, problem := range page.Problems {
 		owner, _, _ := strings.Cut(problem.Subject, "/") // volumes are named STACK/VOLUME
-		if owner == stack.Name && problem.Kind != "NODE" || problem.Subject == stack.Source {
+		shared := slices.ContainsFunc(stack.Volumes, func(v status.Protection) bool { return v.Volume == problem.Subject })
+		if (owner == stack.Name || shared) && problem.Kind != "NODE" || problem.Subject == stack.Source {
 			own = append(own, problem)
 		}
 	}
@@ -216,6 +264,7 @@ func writeStack(a *cli.App, w io.Writer, page api.Status, stack api.Stack, tasks
 	}
 	services.Write(w)
 	writeStarts(a, w, page.Now, stack.Services)
+	writeVolumes(a, w, page.Now, stack.Volumes, true)
 	if len(tasks) > 0 {
 		fmt.Fprintln(w)
 		TaskTable(a, page.Now, tasks, false).Write(w)

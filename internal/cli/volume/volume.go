@@ -73,10 +73,10 @@ func listCommand(a *cli.App) *cobra.Command {
 			volumes := []api.Volume{}
 			return a.List(cmd, "/v1/volumes", &volumes, func(bool) {
 				now := time.Now()
-				list := a.Table("VOLUME", "NODE", "CREATED", "REPLICAS", "IDENTITY", "NOTE")
+				list := a.Table("VOLUME", "NODE", "CREATED", "REPLICAS", "IDENTITY", "NEWEST COPY", "NOTE")
 				for _, volume := range volumes {
 					list.Add(volume.ID, cli.OrDash(volume.Hostname), cli.Ago(now, volume.Created), cli.OrDash(strings.Join(volume.Pins, ", ")),
-						cli.OrDash(formatIdentity(volume.UID, volume.Generation)), cli.OrDash(statusNote(volume, now)))
+						cli.OrDash(formatIdentity(volume.UID, volume.Generation)), newestCopy(volume, now), cli.OrDash(statusNote(volume, now)))
 				}
 				list.Write(a.Stdout)
 			})
@@ -84,11 +84,45 @@ func listCommand(a *cli.App) *cobra.Command {
 	})
 }
 
-// statusNote returns the NOTE column for volume, which describes a fault, move or pending removal.
+// newestCopy returns the NEWEST COPY column, such as "backup on w2, 3h ago".
+func newestCopy(volume api.Volume, now time.Time) string {
+	switch p := volume.Protection; {
+	case p == nil:
+		return "-"
+	case p.Newest == nil:
+		return "none"
+	default:
+		return fmt.Sprintf("%s on %s, %s", p.Newest.Kind, p.Newest.Where, cli.Ago(now, p.Newest.Taken))
+	}
+}
+
+// protectionNote describes a restore, a failover or a problem with the volume's copies.
+func protectionNote(volume api.Volume, now time.Time) string {
+	var notes []string
+	if volume.Standby != nil && volume.Standby.FailingOver {
+		return "failing over to " + volume.Standby.Hostname
+	}
+	if p := volume.Protection; p != nil {
+		if r := p.Restore; r != nil && r.Phase != swarm.RestoreFailed.String() {
+			return fmt.Sprintf("restoring backup %s: %s", r.Backup, r.Step)
+		}
+		if len(p.Problems) > 0 {
+			notes = append(notes, strings.Join(p.Problems, ", ")+"; see gitswarm status")
+		}
+	}
+	if f := volume.Failover; f != nil && f.KeptUntil != nil && f.KeptUntil.After(now) {
+		notes = append(notes, fmt.Sprintf("%s keeps the data from before the failover for %s", f.Hostname, api.Ago(f.KeptUntil.Sub(now))))
+	}
+	return strings.Join(notes, "; ")
+}
+
+// statusNote returns the NOTE column for volume, which describes a fault, restore, move or pending removal.
 // It returns "" if there is nothing to report.
 func statusNote(volume api.Volume, now time.Time) string {
-	move := volume.Move
+	move, protection := volume.Move, protectionNote(volume, now)
 	switch {
+	case protection != "" && (volume.Fault == "" && !moving(volume) || volume.Protection != nil && volume.Protection.Restore != nil):
+		return protection
 	case volume.Mounts != "":
 		return "backed by " + volume.Mounts
 	case volume.Fault != "":
@@ -97,7 +131,7 @@ func statusNote(volume api.Volume, now time.Time) string {
 		return "found on the node, not in use"
 	case volume.Dropped != nil:
 		return "abandoned " + cli.Ago(now, *volume.Dropped) + ", pending removal"
-	case move != nil && move.Ended == nil:
+	case moving(volume):
 		return "moving to " + move.Hostname + ": " + moveProgress(*move)
 	case move != nil && move.Problem == "" && volume.Removal.Before(now):
 		return fmt.Sprintf("moved to %s %s; this copy is removed once that node has the volume and is ready", move.Hostname, cli.Ago(now, *move.Ended))
@@ -110,6 +144,8 @@ func statusNote(volume api.Volume, now time.Time) string {
 	}
 	return ""
 }
+
+func moving(volume api.Volume) bool { return volume.Move != nil && volume.Move.Ended == nil }
 
 func actionCommand(a *cli.App, name, verb, summary, long string) *cobra.Command {
 	var node string

@@ -5,6 +5,7 @@ import { ago, shortRevision } from "./time.js";
 import { Problems } from "./problems.js";
 import { Nodes } from "./machines.js";
 import { Stacks } from "./stacks.js";
+import { Volumes } from "./volumes.js";
 
 export function Overview() {
   const { cluster } = live;
@@ -15,7 +16,8 @@ export function Overview() {
     <${Summary} cluster=${cluster} />
     <${Problems} problems=${cluster.problems} />
     <${Nodes} />
-    <${Stacks} stacks=${live.stacks} />`;
+    <${Stacks} stacks=${live.stacks} />
+    <${Volumes} stacks=${[...live.stacks.values()]} />`;
 }
 
 // Summary corresponds to the first line of `gitswarm status`.

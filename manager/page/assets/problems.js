@@ -19,13 +19,18 @@ export function Problems({ problems }) {
 }
 
 export const List = ({ problems, of }) => problems.length > 0 && html`
-  <ul>${problems.map((problem) => html`<${Problem} key=${problem.kind + problem.subject + problem.command} of=${of} ...${problem} />`)}</ul>`;
+  <ul>${problems.map((problem, i) => html`<${Problem} key=${problem.kind + problem.subject + problem.command + i} of=${of} ...${problem} />`)}</ul>`;
 
-const Problem = ({ kind, subject, text, command, of }) => html`<li>
+const Problem = ({ kind, subject, text, command, advice, of }) => html`<li>
   <${StatusBadge} word=${kind} />
-  <div>${subject !== of && html`<strong><${Subject} name=${subject} /></strong> `}${text}</div>
+  <div>${subject !== of && html`<strong><${Subject} name=${subject} /></strong> `}${text}${advice && html`<${Options} options=${advice.options} />`}</div>
   ${command && html`<div class="help"><${Remedy} command=${command} subject=${subject} of=${of} /><${Command} text=${command} /></div>`}
 </li>`;
+
+// Options lists the ways out of a problem, the one that loses the least data first.
+const Options = ({ options }) => html`<ol class="options">
+  ${options.map(({ text, command }) => html`<li>${text} ${command && html`<${Command} text=${command} />`}</li>`)}
+</ol>`;
 
 // Remedy is a button that runs the command or a link to its output. Approvals link to the plan for review.
 function Remedy({ command, subject, of }) {

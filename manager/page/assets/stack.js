@@ -9,6 +9,7 @@ import { Logs } from "./logs.js";
 import { Usage } from "./usage.js";
 import { History } from "./history.js";
 import { Changes } from "./plan.js";
+import { Volumes } from "./volumes.js";
 import { StackActions } from "./acts.js";
 
 const tabs = [
@@ -23,7 +24,8 @@ export function Stack({ names: [name, at = "", revision] }) {
   const stack = live.stacks.get(name);
   if (!stack) return html`<h1 tabindex="-1">${name}</h1><p>Stack not found. See the <a href="#/">overview</a> for all stacks.</p>`;
   const tab = tabs.find((item) => item.at === at) ?? tabs[0];
-  const concerns = (subject) => subject === name || subject === stack.source || subject.startsWith(`${name}/`); // the prefix matches volumes
+  const concerns = (subject) => subject === name || subject === stack.source || subject.startsWith(`${name}/`) // the prefix matches volumes
+    || stack.volumes?.some((volume) => volume.volume === subject);
   const problems = live.cluster.problems.filter((problem) => !["NODE", "ROLL"].includes(problem.kind) && concerns(problem.subject));
   return html`
     <p class="back"><a href="#/">Overview</a></p>
@@ -35,6 +37,7 @@ export function Stack({ names: [name, at = "", revision] }) {
     ${problems.length > 0 && html`<section class="problems" aria-label="Needs attention"><${List} problems=${problems} of=${name} /></section>`}
     <${Findings} findings=${[...(stack.problem?.findings ?? []), ...(stack.warnings ?? [])]} />
     <${Rollout} stack=${stack} />
+    <${Volumes} stacks=${[stack]} />
     <nav class="tabs" aria-label="Stack sections">
       ${tabs.filter((item) => item === tab || !item.shown || item.shown(stack)).map((item) => html`<a href="#/stacks/${encodeURIComponent(name)}${item.at && `/${item.at}`}" aria-current=${item === tab ? "page" : null}>${item.name}</a>`)}
     </nav>

@@ -1,0 +1,154 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A DataCheck is the verdict on one aspect of the safety of a volume or of the cluster's state.
+// Status, metrics and alerts are all derived from these checks.
+type DataCheck struct {
+	Kind   DataKind
+	Stack  swarm.StackName // empty for the cluster's state
+	Volume swarm.VolumeID  // likewise
+	Target string          // backup target, for the cluster's state
+
+	Event     swarm.NotificationEvent // NewsHealthy if the check passes; empty if the records cannot tell
+	Instance  string                  // distinguishes failures that each deserve an alert, such as two restores
+	Text      string                  // what is wrong; never quotes container output
+	Cause     string                  // may quote container output
+	Command   string
+	NotBefore time.Time // until then the failure may resolve by itself, so it raises no alert
+	Silent    bool      // the check passes, but not because a problem was solved
+}
+
+// DataKind names the aspect that a DataCheck covers. The names are stored with the alert states.
+type DataKind string
+
+// The kinds of checks.
+const (
+	CheckBackup         DataKind = "backup"
+	CheckBackupSchedule DataKind = "backup schedule"
+	CheckBackupLocation DataKind = "backup location"
+	CheckUpload         DataKind = "upload"
+	CheckDrill          DataKind = "restore drill"
+	CheckRestore        DataKind = "restore"
+	CheckStandby        DataKind = "standby copy"
+	CheckFailover       DataKind = "failover"
+	CheckStateBackup    DataKind = "state backup"
+)
+
+var passed = DataCheck{Event: swarm.NewsHealthy}
+
+func (c DataCheck) failing() bool { return c.Event != "" && c.Event != swarm.NewsHealthy }
+
+// DataChecks evaluates the volumes of all stacks except previews, and the backups of the cluster's
+// state.
+func (s Snapshot) DataChecks() []DataCheck {
+	var all []DataCheck
+	for _, r := range s.Stacks {
+		if r.Preview != nil {
+			continue
+		}
+		for _, p := range s.protectedVolumes(r) {
+			all = append(all, p.checks()...)
+		}
+	}
+	return append(all, s.stateChecks()...)
+}
+
+func (p *protected) checks() []DataCheck {
+	var all []DataCheck
+	add := func(kind DataKind, c DataCheck) {
+		c.Kind, c.Stack, c.Volume = kind, p.stack.Name, p.id
+		all = append(all, c)
+	}
+	add(CheckRestore, p.checkRestore())
+	if len(p.backedUpBy) > 0 {
+		add(CheckBackup, p.checkPolicies(p.checkLastBackup))
+		add(CheckBackupSchedule, p.checkPolicies(p.checkSchedule))
+		add(CheckUpload, p.checkPolicies(p.checkUpload))
+		add(CheckBackupLocation, p.checkPolicies(p.checkLocation))
+		add(CheckDrill, p.checkPolicies(p.checkDrill))
+	}
+	if len(p.standbyOf) > 0 {
+		add(CheckStandby, p.checkStandby())
+		add(CheckFailover, p.checkFailover())
+	}
+	return all
+}
+
+// dataProblems turns the failing checks into lines of the status page.
+func (s Snapshot) dataProblems() []Problem {
+	var found []Problem
+	names := HostNames(s.Nodes)
+	checks := s.DataChecks()
+	for i, c := range checks {
+		// The line about a failed backup already has the age of the newest one.
+		if !c.failing() || c.Kind == CheckBackupSchedule && checks[i-1].failing() {
+			continue
+		}
+		problem := Problem{Kind: "FAIL", Subject: c.Volume.Shown(), Text: c.Text, Command: c.Command}
+		switch c.Event {
+		case swarm.NewsRestoring:
+			problem.Kind = "WAIT"
+		case swarm.NewsBackupAtRisk, swarm.NewsStandbyStale, swarm.NewsFailover:
+			problem.Kind = "WARN"
+		}
+		if c.Kind == CheckStateBackup {
+			problem.Subject = "cluster state"
+		}
+		if c.Cause != "" {
+			problem.Text += ": " + names.Replace(c.Cause)
+		}
+		if !slices.Contains(found, problem) { // stacks can share a volume
+			found = append(found, problem)
+		}
+	}
+	return found
+}
+
+// lastRestore returns the volume's most recent restore, ignoring drills.
+func (s Snapshot) lastRestore(id swarm.VolumeID) (swarm.Restore, bool) {
+	for i := len(s.Restores) - 1; i >= 0; i-- {
+		if r := &s.Restores[i]; r.Volume == id && !r.Staging.Drill {
+			return *r, true
+		}
+	}
+	return swarm.Restore{}, false
+}
+
+// openRestore returns the restore that is in progress, or that failed and still matters. A failure
+// is superseded when an operator accepts the volume's data by backing it up, or when the volume is
+// released or fails over. Scheduled backups do not count: they may copy a half-filled volume.
+func (p *protected) openRestore() (swarm.Restore, bool) {
+	r, ok := p.lastRestore(p.id)
+	if !ok || r.Phase != swarm.RestoreFailed {
+		return r, ok && !r.Phase.Ended()
+	}
+	accepted := slices.ContainsFunc(p.backups, func(b swarm.Backup) bool { return b.Good() && b.By != "" && b.Began.After(r.Since) })
+	replaced := latest(p.volume.Created, p.volume.Failover.At).After(r.Since)
+	withdrawn := r.Staging.Failure != "" && r.Staging.Failure != swarm.RestoreInterrupted
+	return r, !accepted && !replaced && !withdrawn
+}
+
+func (p *protected) checkRestore() DataCheck {
+	r, open := p.openRestore()
+	switch {
+	case !open:
+		return DataCheck{Event: swarm.NewsHealthy, Silent: r.Phase != swarm.RestoreDone}
+	case r.Phase == swarm.RestoreFailed:
+		return DataCheck{
+			Event: swarm.NewsRestoreFailed, Instance: r.ID, Cause: r.Problem, Command: "gitswarm volume backups " + p.id.Shown(),
+			Text: fmt.Sprintf("the restore of backup %s failed %s ago", r.Backup, p.age(r.Since)),
+		}
+	}
+	return DataCheck{
+		Event: swarm.NewsRestoring, Instance: r.ID, Command: "gitswarm volume inspect " + p.id.Shown(),
+		Text: fmt.Sprintf("being restored from backup %s, for %s so far: %s", r.Backup, p.age(cmp.Or(r.Staging.Began, r.Since)), r.Phase.Describe()),
+	}
+}

@@ -1,0 +1,230 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	// A backup is overdue half a period after it was due, within these limits.
+	minBackupGrace = time.Minute
+	maxBackupGrace = time.Hour
+
+	maxDrillGrace = 24 * time.Hour
+	uploadGrace   = 6 * time.Hour // for an upload that neither completes nor fails
+
+	// relocationGrace delays the alert about a backup's location. In that time its node may come
+	// back, or the leader may copy the backup to another node.
+	relocationGrace = 30 * time.Second
+)
+
+// series is the backups that one service makes of a volume.
+type series struct {
+	service string
+	policy  swarm.BackupPolicy
+	backups []swarm.Backup // oldest first
+}
+
+// checkPolicies applies a check to each backup policy of the volume and returns the first failure.
+// Backups made by a service that no longer has a policy, such as a renamed one, count for all.
+func (p *protected) checkPolicies(check func(series) DataCheck) (result DataCheck) {
+	for _, service := range p.backedUpBy {
+		backups := p.backups
+		if len(p.backedUpBy) > 1 {
+			backups = slices.DeleteFunc(slices.Clone(backups), func(b swarm.Backup) bool {
+				made := func(other swarm.Service) bool { return b.Service == swarm.NewServiceID(p.stack.Name, other.Name) }
+				return !made(service) && slices.ContainsFunc(p.backedUpBy, made)
+			})
+		}
+		c := check(series{service.Name, *service.Backup, backups})
+		if c.failing() {
+			c.Command = cmp.Or(c.Command, "gitswarm volume backups "+p.id.Shown())
+			return c
+		}
+		if result.Event == "" {
+			result = c
+		}
+	}
+	return result
+}
+
+// describeNewest returns the age of the newest usable backup, as a clause.
+func (p *protected) describeNewest(backups []swarm.Backup) string {
+	if b, ok := newestWhere(backups, p.usable); ok {
+		return "the newest backup is " + p.age(b.Began) + " old"
+	}
+	return "there is no usable backup"
+}
+
+// checkLastBackup fails from a failed backup until one succeeds. Canceled and interrupted backups
+// are not failures; if no other backup follows, checkSchedule reports it.
+func (p *protected) checkLastBackup(of series) DataCheck {
+	last, ok := newestWhere(of.backups, func(b swarm.Backup) bool {
+		return !b.Ended.IsZero() && b.Failure != swarm.BackupCanceled && b.Failure != swarm.BackupInterrupted
+	})
+	switch {
+	case !ok:
+		return DataCheck{}
+	case last.Good():
+		return passed
+	}
+	return DataCheck{
+		Event: swarm.NewsBackupFailed, Cause: last.Problem,
+		Text: fmt.Sprintf("not backed up (failed %s ago; %s)", p.age(last.Ended), p.describeNewest(of.backups)),
+	}
+}
+
+// checkSchedule fails if a scheduled backup has not completed in time. It needs no record of an
+// attempt, so it also detects backups that never start.
+func (p *protected) checkSchedule(of series) DataCheck {
+	neverRan := p.stack.Healthy.Content == "" || p.volume.ID == "" && !of.policy.Dumps()
+	if of.policy.Schedule == "" || p.NextRun == nil || neverRan {
+		return DataCheck{Event: swarm.NewsHealthy, Silent: true}
+	}
+	good, exists := newestWhere(of.backups, swarm.Backup.Good)
+	if exists && !p.overdue(of, good.Began, good.Ended.Sub(good.Began), false) {
+		return passed
+	}
+	since := p.configuredSince(of.service, func(s swarm.Service) bool { return s.Backup != nil && s.Backup.Schedule == of.policy.Schedule })
+	if !exists {
+		since = latest(since, p.volume.Created)
+	}
+	if !p.overdue(of, since, 0, !exists && of.policy.Dumps()) { // the first dump is due at once
+		return DataCheck{}
+	}
+
+	c := DataCheck{
+		Event: swarm.NewsBackupOverdue, Command: "gitswarm volume backup " + p.id.Shown(),
+		Text: fmt.Sprintf("backup is overdue (schedule %q; %s)", of.policy.Schedule, p.describeNewest(of.backups)),
+	}
+	if running, ok := newestWhere(of.backups, func(b swarm.Backup) bool { return b.Ended.IsZero() }); ok {
+		c.Text += fmt.Sprintf(": backup %s has been running for %s", running.ID, p.age(running.Began))
+		c.Command = "gitswarm volume backups " + p.id.Shown()
+	}
+	return c
+}
+
+// overdue reports whether the first backup that was scheduled after from should have completed. The
+// took argument is the duration of the previous backup.
+func (p *protected) overdue(of series, from time.Time, took time.Duration, dueAtOnce bool) bool {
+	due, err := p.NextRun(of.policy.Schedule, of.policy.TimeZone, latest(from, time.Unix(0, 0)))
+	if err != nil {
+		return false
+	}
+	following, err := p.NextRun(of.policy.Schedule, of.policy.TimeZone, due)
+	if err != nil {
+		return false
+	}
+	grace := min(max(following.Sub(due)/2, minBackupGrace), maxBackupGrace) + took
+	if dueAtOnce {
+		due = from
+	}
+	return p.Now.After(due.Add(grace))
+}
+
+// checkUpload fails from a failed upload until one succeeds.
+func (p *protected) checkUpload(of series) DataCheck {
+	if name := of.policy.Target; name != "" && name != swarm.NoBackupTarget && !p.hasTarget(name) {
+		return DataCheck{
+			Event: swarm.NewsBackupFailed, Command: listTargets,
+			Text: "backups are not uploaded: backup target " + name + " does not exist",
+		}
+	}
+	last, ok := newestWhere(of.backups, func(b swarm.Backup) bool {
+		c := b.Offsite
+		return b.Good() && c.Target != "" && (c.Stored() || c.Problem != "" || p.Now.Sub(b.Ended) > uploadGrace)
+	})
+	switch {
+	case of.policy.Target == swarm.NoBackupTarget || ok && !p.hasTarget(last.Offsite.Target):
+		return DataCheck{Event: swarm.NewsHealthy, Silent: true}
+	case !ok:
+		return DataCheck{}
+	case last.Offsite.Stored():
+		return passed
+	}
+	newest := "there is no off-site copy"
+	if b, ok := newestWhere(of.backups, func(b swarm.Backup) bool { return b.Offsite.Stored() }); ok {
+		newest = "the newest off-site copy is " + p.age(b.Began) + " old"
+	}
+	return DataCheck{
+		Event: swarm.NewsBackupFailed, Cause: last.Offsite.Problem, Command: listTargets,
+		Text: fmt.Sprintf("backup %s was not uploaded to %s (%s)", last.ID, last.Offsite.Target, newest),
+	}
+}
+
+func (s Snapshot) hasTarget(name string) bool {
+	return slices.ContainsFunc(s.BackupTargets, func(t swarm.BackupTarget) bool { return t.Name == name })
+}
+
+// checkLocation fails if the newest backup is only on a lost node, or only on the volume's node.
+func (p *protected) checkLocation(of series) DataCheck {
+	b, ok := newestWhere(of.backups, swarm.Backup.Good)
+	node := p.Hostname(b.Node)
+	c := DataCheck{Event: swarm.NewsBackupAtRisk, Command: "gitswarm volume backup " + p.id.Shown()}
+	switch {
+	case !ok:
+		return DataCheck{}
+	case b.Offsite.Stored():
+		return passed
+	case !p.there(b.Node):
+		c.Text = fmt.Sprintf("the last backup is only on %s (%s)", p.describeLost(b.Node), p.describeNewest(of.backups))
+		c.NotBefore = p.node(b.Node).Since.Add(relocationGrace)
+		if p.volume.Node != "" && !p.there(p.volume.Node) { // no new backup can be made
+			c.Command = ""
+		}
+	case !p.besideVolume(b):
+		return passed
+	case p.hasTarget(b.Offsite.Target): // the upload is pending, or checkUpload reports it
+		return DataCheck{}
+	case len(p.Nodes) == 1 && of.policy.Target == swarm.NoBackupTarget: // the user chose this
+		return DataCheck{Event: swarm.NewsHealthy, Silent: true}
+	default:
+		c.Text = "the newest backup is only on " + node + ", the volume's own node, and would be lost with it"
+		c.NotBefore = latest(b.Ended, p.volume.Created).Add(relocationGrace)
+		if !slices.ContainsFunc(p.Nodes, func(n swarm.Node) bool { return n.ID != b.Node && n.State == swarm.NodeReady }) {
+			c.Command = addTarget
+		}
+	}
+	return c
+}
+
+// lastDrilled returns the backup with the most recently ended drill that matches.
+func lastDrilled(backups []swarm.Backup, matches func(swarm.Drill) bool) (last swarm.Backup, ok bool) {
+	for i := range backups {
+		if d := backups[i].Drill; d.Ended.After(last.Drill.Ended) && matches(d) {
+			last, ok = backups[i], true
+		}
+	}
+	return last, ok
+}
+
+// checkDrill fails from a failed restore drill until one passes, and if the scheduled drill
+// does not take place.
+func (p *protected) checkDrill(of series) DataCheck {
+	last, drilled := lastDrilled(of.backups, func(swarm.Drill) bool { return true })
+	verify := "gitswarm volume backups verify " + p.id.Shown()
+	if last.Drill.Failed() {
+		return DataCheck{
+			Event: swarm.NewsDrillFailed, Cause: last.Drill.Problem, Command: verify,
+			Text: fmt.Sprintf("backup %s failed its restore drill %s ago", last.ID, p.age(last.Drill.Ended)),
+		}
+	}
+	every := of.policy.Verify.Every
+	late := func(from time.Time) bool { return p.Now.Sub(from) > every+min(every+maxBackupGrace, maxDrillGrace) }
+	untested := slices.IndexFunc(of.backups, func(b swarm.Backup) bool { return b.Good() && b.Ended.After(last.Drill.Began) })
+	if every > 0 && untested >= 0 && late(of.backups[untested].Ended) &&
+		late(p.configuredSince(of.service, func(s swarm.Service) bool { return s.Backup != nil && s.Backup.Verify.Every == every })) {
+		return DataCheck{
+			Event: swarm.NewsBackupOverdue, Command: verify,
+			Text: "restore drill is overdue: no backup has been tested for " + p.age(of.backups[untested].Ended),
+		}
+	}
+	if !drilled {
+		return DataCheck{}
+	}
+	return passed
+}

@@ -1,0 +1,76 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	standbyGrace   = 30 * time.Second // added to a multiple of the interval
+	firstSyncGrace = time.Hour        // the first sync sends the whole volume
+)
+
+// checkStandby fails if the standby copy is missing, unusable or behind its interval. A failed sync
+// shows at once, but raises an alert only if the next one does not succeed either.
+func (p *protected) checkStandby() DataCheck {
+	v := p.volume
+	if v.Node == "" || !p.there(v.Node) { // lostVolumeProblems covers a volume whose node is down
+		return DataCheck{}
+	}
+	standby, service := v.Standby, p.standbyOf[0]
+	policy := cmp.Or(standby.Policy, *service.Standby)
+	c := DataCheck{Event: swarm.NewsStandbyStale, Cause: standby.Problem, Command: "gitswarm volume sync " + p.id.Shown()}
+	if !standby.Usable() {
+		since := latest(v.Created, v.Failover.At, p.configuredSince(service.Name, func(s swarm.Service) bool { return s.Standby != nil }))
+		if standby.Problem == "" && p.Now.Sub(since) < firstSyncGrace {
+			return DataCheck{}
+		}
+		c.Text, c.NotBefore = "has no standby copy", since.Add(standbyGrace)
+		if standby.Node == "" {
+			c.Command = "gitswarm node ls"
+		}
+		return c
+	}
+
+	age := p.Now.Sub(standby.Taken)
+	c.Text = fmt.Sprintf("the standby copy on %s is %s old", p.Hostname(standby.Node), Ago(age))
+	c.NotBefore = standby.Taken.Add(2*policy.Interval + standbyGrace)
+	switch {
+	case !p.there(standby.Node):
+		c.Text, c.Command = "the standby copy is on "+p.describeLost(standby.Node), "gitswarm node ls"
+	case policy.MaxDataLoss > 0 && age > max(policy.MaxDataLoss, policy.Interval+standbyGrace):
+		c.Text, c.NotBefore = c.Text+", too old for automatic failover", time.Time{}
+	case standby.Problem != "":
+		c.Text += " and its last sync failed"
+	case age > 3*policy.Interval+2*standbyGrace:
+		c.Text += fmt.Sprintf(", although its interval is %s", Ago(policy.Interval))
+	default:
+		return passed
+	}
+	return c
+}
+
+// checkFailover reports a failover for as long as the former node would keep the lost writes.
+func (p *protected) checkFailover() DataCheck {
+	f := p.volume.Failover
+	if f.At.IsZero() || p.Now.Sub(f.At) > swarm.SetAsideFor {
+		return DataCheck{Event: swarm.NewsHealthy, Silent: true}
+	}
+	how := "automatically"
+	if f.By != "" {
+		how = "at the request of " + f.By
+	}
+	return DataCheck{
+		Event: swarm.NewsFailover, Instance: f.At.UTC().Format(time.RFC3339), Command: "gitswarm volume inspect " + p.id.Shown(),
+		Text: fmt.Sprintf("failed over from %s to %s %s ago %s; up to %s of writes were lost",
+			p.Hostname(f.From), p.Hostname(p.volume.Node), p.age(f.At), how, atMost(f.Loss)),
+	}
+}
+
+// atMost formats an upper bound, so unlike Ago it rounds up.
+func atMost(d time.Duration) string {
+	return (max(d, 0) + time.Second - 1).Truncate(time.Second).String()
+}

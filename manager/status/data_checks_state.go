@@ -1,0 +1,92 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Commands that status suggests for backup targets.
+const (
+	listTargets = "gitswarm backup-target ls"
+	addTarget   = "gitswarm backup-target add --help"
+)
+
+// stateRetryGrace delays the alert about a failed state backup, so that a retry can succeed first.
+const stateRetryGrace = 30 * time.Second
+
+// StateBackup is the API view of the backups of the cluster's state to one backup target.
+type StateBackup struct {
+	Target  string     `json:"target"`
+	Taken   *time.Time `json:"taken,omitempty" doc:"of the newest successful backup; absent if there is none"`
+	Problem string     `json:"problem,omitempty" doc:"why the last attempt failed"`
+}
+
+// stateBackups returns a view for each backup target that the cluster writes to.
+func (s Snapshot) stateBackups() (views []StateBackup) {
+	for _, target := range s.BackupTargets {
+		if state := s.stateBackup(target.Name); !target.ReadOnly {
+			views = append(views, StateBackup{Target: target.Name, Taken: optionalTime(state.Taken), Problem: state.Problem})
+		}
+	}
+	return views
+}
+
+func (s Snapshot) stateBackup(target string) swarm.StateBackup {
+	for _, state := range s.StateBackups {
+		if state.Target == target {
+			return state
+		}
+	}
+	return swarm.StateBackup{}
+}
+
+// stateChecks fails for each target whose last state backup failed or is overdue.
+func (s Snapshot) stateChecks() (all []DataCheck) {
+	for _, target := range s.BackupTargets {
+		if target.ReadOnly || s.Restricted {
+			continue
+		}
+		state := s.stateBackup(target.Name)
+		newest := "there is none yet"
+		if !state.Taken.IsZero() {
+			newest = "the newest is " + s.age(state.Taken) + " old"
+		}
+		interval := cmp.Or(target.StateInterval, swarm.DefaultStateInterval)
+		since := latest(state.Taken, target.Created, state.Recovery.Began)
+		c := DataCheck{Kind: CheckStateBackup, Target: target.Name, Command: listTargets}
+		switch {
+		case state.Problem != "":
+			c.Event, c.Cause, c.NotBefore = swarm.NewsBackupFailed, state.Problem, since.Add(stateRetryGrace)
+			c.Text = fmt.Sprintf("the backup to %s failed (%s)", target.Name, newest)
+		case s.Now.Sub(since) > 2*interval+minBackupGrace:
+			c.Event, c.Text = swarm.NewsBackupOverdue, fmt.Sprintf("the backup to %s is overdue (%s)", target.Name, newest)
+		case !state.Taken.IsZero():
+			c.Event = swarm.NewsHealthy
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// recoveryProblems reports that the cluster is a rehearsal, and the volumes that are still lost
+// after the whole cluster was restored from a backup target.
+func (s Snapshot) recoveryProblems() (found []Problem) {
+	if s.Rehearsal {
+		found = append(found, Problem{
+			Kind: "HOLD", Subject: "cluster",
+			Text: "this is a rehearsal of a restore: backup targets are read-only, and alerts, cron jobs and certificate renewals are off",
+		})
+	}
+	for _, state := range s.StateBackups {
+		if n := len(state.Recovering); n > 0 && !s.Restricted {
+			found = append(found, Problem{
+				Kind: "WAIT", Subject: "cluster", Command: "gitswarm restore --follow",
+				Text: fmt.Sprintf("being restored from %s: %d of %d volumes are not back yet", state.Target, n, max(len(state.Recovery.Volumes), n)),
+			})
+		}
+	}
+	return found
+}

@@ -1,0 +1,221 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Protection says how much of a volume's data would survive the loss of its node.
+type Protection struct {
+	Volume  string `json:"volume"`
+	Newest  *Copy  `json:"newest,omitempty" doc:"newest usable copy of any kind; absent if there is none"`
+	Backup  *Copy  `json:"backup,omitempty" doc:"newest usable backup"`
+	Offsite *Copy  `json:"offsite,omitempty" doc:"newest usable backup on a backup target"`
+	Standby *Copy  `json:"standby,omitempty" doc:"the standby copy, if it is usable"`
+
+	WantsBackup  bool       `json:"wantsBackup,omitempty" doc:"a service configures backups for the volume"`
+	WantsStandby bool       `json:"wantsStandby,omitempty" doc:"a service configures a standby copy for the volume"`
+	Verified     *time.Time `json:"verified,omitempty" doc:"when a backup last passed a restore drill"`
+	Restore      *Restore   `json:"restore,omitempty" doc:"restore that is in progress, or that failed and has not been superseded"`
+	Problems     []string   `json:"problems,omitempty" doc:"names of the notification events that currently apply, such as backup-overdue"`
+}
+
+// Copy is a copy of a volume from which its services can start.
+type Copy struct {
+	Kind  string    `json:"kind" enum:"backup,standby"`
+	ID    string    `json:"id,omitempty" doc:"ID of the backup"`
+	Taken time.Time `json:"taken" doc:"the copy has every write up to this time"`
+	Where string    `json:"where" doc:"node and backup target that hold it, for display"`
+}
+
+// protected is a volume as one stack sees it, with all records about its copies.
+type protected struct {
+	Snapshot
+	stack   swarm.StackRecord
+	id      swarm.VolumeID
+	volume  swarm.KeptVolume // its current record; zero if it has none
+	backups []swarm.Backup   // oldest first
+
+	backedUpBy []swarm.Service // services whose backup policy names the volume
+	standbyOf  []swarm.Service // services that mount the volume and have a standby policy
+}
+
+// protectedVolumes returns the volumes, sorted by ID, for which the running revision of a stack
+// configures backups or a standby copy, and those that are restored for one of its services.
+func (s Snapshot) protectedVolumes(r swarm.StackRecord) []*protected {
+	if r.Removing {
+		return nil
+	}
+	var all []*protected
+	find := func(id swarm.VolumeID) *protected {
+		i, found := slices.BinarySearchFunc(all, id, func(p *protected, id swarm.VolumeID) int { return cmp.Compare(p.id, id) })
+		if !found {
+			all = slices.Insert(all, i, &protected{Snapshot: s, stack: r, id: id, volume: s.currentVolume(id), backups: s.backupsOf(id)})
+		}
+		return all[i]
+	}
+	if content, _ := s.ContentOf(Target(r)); content != nil {
+		for _, service := range content.Services {
+			if service.Backup != nil {
+				p := find(swarm.NewVolumeID(r.Name, service.Backup.Volume))
+				p.backedUpBy = append(p.backedUpBy, service)
+			}
+			if service.Standby == nil {
+				continue
+			}
+			for _, id := range namedVolumes(r.Name, service) {
+				p := find(id)
+				p.standbyOf = append(p.standbyOf, service)
+			}
+		}
+	}
+	for _, restore := range s.Restores {
+		if restore.Service.Stack() == r.Name && !restore.Staging.Drill {
+			find(restore.Volume)
+		}
+	}
+	return all
+}
+
+// namedVolumes returns the node-local named volumes that a service mounts.
+func namedVolumes(stack swarm.StackName, service swarm.Service) (ids []swarm.VolumeID) {
+	for _, mount := range service.Task.Mounts {
+		if mount.Kind == swarm.MountVolume && mount.Source != "" {
+			ids = append(ids, swarm.NewVolumeID(stack, mount.Source))
+		}
+	}
+	return ids
+}
+
+// currentVolume returns the live record of a volume. If several nodes have one, it prefers a node
+// that is not down.
+func (s Snapshot) currentVolume(id swarm.VolumeID) (current swarm.KeptVolume) {
+	for i := range s.Volumes {
+		if v := &s.Volumes[i]; v.ID == id && v.Current() && !s.there(current.Node) {
+			current = *v
+		}
+	}
+	return current
+}
+
+// backupsOf returns the backups of a volume, oldest first.
+func (s Snapshot) backupsOf(id swarm.VolumeID) []swarm.Backup {
+	from := sort.Search(len(s.Backups), func(i int) bool { return s.Backups[i].Volume >= id })
+	to := sort.Search(len(s.Backups), func(i int) bool { return s.Backups[i].Volume > id })
+	return s.Backups[from:to]
+}
+
+// newestWhere returns the newest backup that matches.
+func newestWhere(backups []swarm.Backup, matches func(swarm.Backup) bool) (swarm.Backup, bool) {
+	for _, b := range slices.Backward(backups) {
+		if matches(b) {
+			return b, true
+		}
+	}
+	return swarm.Backup{}, false
+}
+
+// ProtectionOf returns the protection of a stack's volumes, sorted by volume.
+func (s Snapshot) ProtectionOf(r swarm.StackRecord) []Protection {
+	var all []Protection
+	for _, p := range s.protectedVolumes(r) {
+		if view := p.view(); view.WantsBackup || view.WantsStandby || view.Restore != nil {
+			all = append(all, view)
+		}
+	}
+	return all
+}
+
+func (p *protected) view() Protection {
+	view := Protection{
+		Volume: p.id.Shown(), WantsBackup: len(p.backedUpBy) > 0, WantsStandby: len(p.standbyOf) > 0,
+		Backup:  p.backupCopy(p.backups, p.usable),
+		Offsite: p.backupCopy(p.backups, func(b swarm.Backup) bool { return p.usable(b) && b.Offsite.Stored() }),
+		Standby: p.standbyCopy(p.volume),
+	}
+	view.Newest = view.Backup
+	if view.Standby != nil && (view.Backup == nil || view.Standby.Taken.After(view.Backup.Taken)) {
+		view.Newest = view.Standby
+	}
+	if tested, ok := lastDrilled(p.backups, func(d swarm.Drill) bool { return !d.Failed() }); ok {
+		view.Verified = &tested.Drill.Ended
+	}
+	if restore, ok := p.openRestore(); ok {
+		shown := RestoreOf(p.Snapshot, restore)
+		view.Restore = &shown
+	}
+	for _, check := range p.checks() {
+		if event := string(check.Event); check.failing() && !slices.Contains(view.Problems, event) {
+			view.Problems = append(view.Problems, event)
+		}
+	}
+	return view
+}
+
+// backupCopy returns the newest backup that matches, or nil.
+func (s Snapshot) backupCopy(backups []swarm.Backup, matches func(swarm.Backup) bool) *Copy {
+	b, ok := newestWhere(backups, matches)
+	if !ok {
+		return nil
+	}
+	return &Copy{Kind: "backup", ID: b.ID, Taken: b.Began, Where: s.backupLocation(b)}
+}
+
+// standbyCopy returns a volume's standby copy if it is usable and holds the volume's current data,
+// or nil.
+func (s Snapshot) standbyCopy(v swarm.KeptVolume) *Copy {
+	if !v.Standby.Usable() || !s.there(v.Standby.Node) || v.StandbyOutdated() {
+		return nil
+	}
+	return &Copy{Kind: "standby", Taken: v.Standby.Taken, Where: s.Hostname(v.Standby.Node)}
+}
+
+// protectionOfVolume returns the protection of a volume as the first stack that protects it sees
+// it, or nil.
+func (s Snapshot) protectionOfVolume(id swarm.VolumeID, shared bool) *Protection {
+	for i := range s.Stacks {
+		if !shared && s.Stacks[i].Name != swarm.ServiceID(id).Stack() {
+			continue
+		}
+		for _, view := range s.ProtectionOf(s.Stacks[i]) {
+			if view.Volume == id.Shown() {
+				return &view
+			}
+		}
+	}
+	return nil
+}
+
+// configuredSince returns since when a service has had a setting without interruption, according to
+// the stack's history. It returns the zero time if the history does not go back far enough.
+func (p *protected) configuredSince(service string, has func(swarm.Service) bool) time.Time {
+	since := cmp.Or(p.stack.Rollout.Over, p.stack.Rollout.Began)
+	if !p.stack.Rollout.Phase.Ended() {
+		since = p.Now
+	}
+	for _, ended := range p.stack.History {
+		if ended.Phase != swarm.PhaseHealthy {
+			continue
+		}
+		content, _ := p.ContentOf(ended.To)
+		if earlier, ok := content.Service(service); !ok || !has(earlier) {
+			return since
+		}
+		since = ended.Over
+	}
+	if len(p.stack.History) >= swarm.HistoryLimit {
+		return time.Time{}
+	}
+	return since
+}
+
+func latest(first time.Time, more ...time.Time) time.Time {
+	return slices.MaxFunc(append(more, first), time.Time.Compare)
+}
+
+// age formats the time since t.
+func (s Snapshot) age(t time.Time) string { return Ago(s.Now.Sub(t)) }

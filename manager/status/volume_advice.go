@@ -1,0 +1,153 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Advice lists the ways out of a problem.
+type Advice struct {
+	Options []Option `json:"options" doc:"ordered by the data that they lose, least first"`
+}
+
+// Option is one way out of a problem.
+type Option struct {
+	Kind    string `json:"kind" enum:"wait,failover,restore,adopt,release"`
+	Text    string `json:"text" doc:"what it does and what it costs, or why it is not possible"`
+	Command string `json:"command,omitempty" doc:"absent if the option is not possible or needs no command"`
+}
+
+// lostVolumeProblems reports volumes that are in use but on a node that is down or gone.
+func (s Snapshot) lostVolumeProblems() []Problem {
+	var found []Problem
+	for _, v := range s.Volumes {
+		if !v.Current() || v.Node == "" || s.there(v.Node) || s.currentVolume(v.ID).Node != v.Node {
+			continue
+		}
+		restore, restored := s.lastRestore(v.ID)
+		if restored && !restore.Phase.Ended() || len(s.externalUsers(v.ID)) == 0 {
+			continue
+		}
+		problem := Problem{Kind: "DOWN", Subject: v.ID.Shown(), Text: "is on " + s.describeLost(v.Node)}
+		if v.FailingOver() {
+			problem.Kind = "WAIT"
+			problem.Text += fmt.Sprintf("; failing over to the standby copy on %s, which is %s old", s.Hostname(v.Standby.Node), s.age(v.Standby.Taken))
+			found = append(found, problem)
+			continue
+		}
+		var wait []Option
+		if name := s.Hostname(v.Node); s.node(v.Node).ID != "" {
+			wait = []Option{{"wait", "Wait for " + name + " if it can come back: no data is lost", "gitswarm node inspect " + name}}
+		}
+		problem.Advice = &Advice{slices.Concat(wait, s.copyOptions(v), []Option{s.releaseOption(v)})}
+		found = append(found, problem)
+	}
+	return found
+}
+
+func (s Snapshot) node(id swarm.NodeID) swarm.Node {
+	if i := slices.IndexFunc(s.Nodes, func(n swarm.Node) bool { return n.ID == id }); i >= 0 {
+		return s.Nodes[i]
+	}
+	return swarm.Node{}
+}
+
+// describeLost names a node that is down or gone: "w2, which is down".
+func (s Snapshot) describeLost(id swarm.NodeID) string {
+	if s.node(id).ID == "" {
+		return "a node that has left the cluster"
+	}
+	return s.Hostname(id) + ", which is down"
+}
+
+// copyOptions returns the options that recover a volume from a copy: failover, then restore.
+func (s Snapshot) copyOptions(v swarm.KeptVolume) (options []Option) {
+	if v.Standby.Node != "" || v.Standby.Policy.Interval != 0 {
+		options = append(options, s.failoverOption(v))
+	}
+	return append(options, s.restoreOption(v.ID))
+}
+
+func (s Snapshot) failoverOption(v swarm.KeptVolume) Option {
+	standby := v.Standby
+	switch {
+	case !standby.Usable():
+		return Option{Kind: "failover", Text: "Failover is not possible: the first sync of the standby copy did not complete"}
+	case !s.there(standby.Node):
+		return Option{Kind: "failover", Text: "Failover is not possible: the standby copy is on " + s.describeLost(standby.Node)}
+	}
+	text := fmt.Sprintf("Fail over to the standby copy on %s, which is %s old", s.Hostname(standby.Node), s.age(standby.Taken))
+	if v.StandbyOutdated() {
+		text += " and predates the volume's last restore"
+	}
+	switch {
+	case standby.Waiting != "":
+		text += " (not automatic: " + strings.TrimSuffix(standby.Waiting, ".") + ")"
+	case standby.Policy.MaxDataLoss > 0 && v.Fault == "":
+		text += " (this happens automatically)"
+	}
+	return Option{"failover", text, "gitswarm volume failover " + v.ID.Shown()}
+}
+
+// restoreOption names the backup that `volume restore` takes by default.
+func (s Snapshot) restoreOption(id swarm.VolumeID) Option {
+	backups := s.backupsOf(id)
+	b, ok := newestWhere(backups, s.usable)
+	if !ok {
+		text := "A restore is not possible: there is no backup"
+		if b, ok := newestWhere(backups, swarm.Backup.Good); ok {
+			text = fmt.Sprintf("A restore is not possible: backup %s is not usable (%s)", b.ID, s.backupNote(b))
+		}
+		return Option{Kind: "restore", Text: text}
+	}
+	command := "gitswarm volume restore " + id.Shown()
+	if s.hasBackupBeforeReset(b) { // the command would prefer the earlier data, or ask
+		command += " --backup " + b.ID
+	}
+	text := fmt.Sprintf("Restore the backup on %s, which is %s old", s.backupLocation(b), s.age(b.Began))
+	if s.hasBackupBeforeReset(b) {
+		text += " and was taken after the volume started empty"
+	}
+	return Option{"restore", text, command}
+}
+
+func (s Snapshot) releaseOption(v swarm.KeptVolume) Option {
+	text := "As a last resort, start with an EMPTY volume"
+	if old, ok := v.Former(s.Volumes); ok {
+		text = fmt.Sprintf("Go back to the copy that a move left on %s, which is %s old", s.Hostname(old.Node), s.age(old.Move.Began))
+	}
+	return Option{"release", text, "gitswarm volume release " + v.ID.Shown()}
+}
+
+// RemovalWarnings lists the data that the cluster loses access to when a node is removed.
+func (s Snapshot) RemovalWarnings(node swarm.NodeID) []string {
+	var warnings []string
+	name := s.Hostname(node)
+	for _, v := range s.Volumes {
+		switch {
+		case !v.Current():
+		case v.Node == node && v.Orphan.IsZero():
+			warnings = append(warnings, fmt.Sprintf("volume %s was on %s; run `gitswarm status` for the ways to recover it", v.ID.Shown(), name))
+		case v.Standby.Node == node:
+			warnings = append(warnings, fmt.Sprintf("the standby copy of volume %s was on %s; the volume cannot fail over until another node has one", v.ID.Shown(), name))
+		}
+	}
+	onlyThere := func(b swarm.Backup) bool { return b.Node == node && !b.Offsite.Stored() }
+	for rest := s.Backups; len(rest) > 0; {
+		id := rest[0].Volume
+		backups := s.backupsOf(id)
+		rest = rest[len(backups):]
+		if b, ok := newestWhere(backups, swarm.Backup.Good); !ok || !onlyThere(b) {
+			continue
+		}
+		text := fmt.Sprintf("the only backups of volume %s were on %s", id.Shown(), name)
+		if b, ok := newestWhere(backups, func(b swarm.Backup) bool { return s.usable(b) && !onlyThere(b) }); ok {
+			text = fmt.Sprintf("the newest backup of volume %s was only on %s, and the next one is %s old", id.Shown(), name, s.age(b.Began))
+		}
+		warnings = append(warnings, fmt.Sprintf("%s; run `gitswarm volume backup %s`", text, id.Shown()))
+	}
+	return warnings
+}
