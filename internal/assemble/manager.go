@@ -131,7 +131,7 @@ type reporters struct {
 func (t reporters) Lead(ctx context.Context, contents func(context.Context, swarm.Digest) (*swarm.Stack, error)) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return t.forges.Lead(ctx, contents) })
-	group.Go(func() error { return t.notifier.Lead(ctx) })
+	group.Go(func() error { return t.notifier.LeadWith(ctx, contents) })
 	return group.Wait()
 }
 
