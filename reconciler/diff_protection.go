@@ -32,9 +32,9 @@ func protectionChanges(from, to swarm.Service) (changes []string) {
 	switch {
 	case old.MaxDataLoss == next.MaxDataLoss:
 	case next.MaxDataLoss == 0:
-		changes = append(changes, "failover is no longer automatic")
+		changes = append(changes, "failover to the standby copy is no longer automatic")
 	default:
-		changes = append(changes, "automatic failover with up to "+next.MaxDataLoss.String()+" of data loss")
+		changes = append(changes, "automatic failover to the standby copy with up to "+next.MaxDataLoss.String()+" of data loss")
 	}
 	return changes
 }

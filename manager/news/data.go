@@ -19,12 +19,12 @@ func observeData(c status.DataCheck) observation {
 		inFlux:  c.Event == "", silent: c.Silent, notBefore: c.NotBefore,
 	}
 	s.notification = swarm.Notification{
-		Event: c.Event, Stack: c.Stack, Why: c.Cause,
+		Event: c.Event, Stack: c.Stack,
 		Data: swarm.DataSubject{Kind: string(c.Kind), Volume: c.Volume.Shown(), Target: c.Target},
 	}
 	if c.Event != swarm.NewsHealthy {
 		s.state = strings.TrimSpace(string(c.Event) + " " + c.Instance)
-		s.notification.Data.Detail = c.Text + "; run: " + c.Command
+		s.notification.Why, s.notification.Data.Detail = c.Cause, c.Text+"; run: "+c.Command
 	}
 	return s
 }

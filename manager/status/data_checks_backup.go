@@ -174,7 +174,7 @@ func (p *protected) checkLocation(of series) DataCheck {
 		c.Text = fmt.Sprintf("the last backup is only on %s (%s)", p.describeLost(b.Node), p.describeNewest(of.backups))
 		c.NotBefore = p.node(b.Node).Since.Add(relocationGrace)
 		if p.volume.Node != "" && !p.there(p.volume.Node) { // no new backup can be made
-			c.Command = ""
+			c.Command = "gitswarm node ls"
 		}
 	case !p.besideVolume(b):
 		return passed

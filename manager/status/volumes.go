@@ -112,7 +112,7 @@ func (s Snapshot) VolumeOf(volume swarm.KeptVolume) Volume {
 
 func (s Snapshot) standbyOf(volume swarm.KeptVolume) *StandbyCopy {
 	c := volume.Standby
-	if c.Node == "" && c.Problem == "" {
+	if c.Node == "" && c.Problem == "" && c.Waiting == "" {
 		return nil
 	}
 	return &StandbyCopy{

@@ -1,0 +1,61 @@
+package status
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func TestAdviceLosesTheLeastDataFirst(t *testing.T) {
+	for name, tt := range map[string]struct {
+		arrange  func(*estate)
+		commands string
+		text     string
+	}{
+		"both copies":       {func(e *estate) { e.down(1) }, "node inspect,volume failover,volume restore,volume release", "w3, which is 90s old"},
+		"node removed":      {func(e *estate) { e.Nodes = e.Nodes[1:] }, "volume failover,volume restore,volume release", "w2, which is 9h old"},
+		"standby node down": {func(e *estate) { e.down(1); e.down(3) }, "node inspect,volume restore,volume release", "Failover is not possible"},
+		"backup node down":  {func(e *estate) { e.down(1); e.down(2) }, "node inspect,volume failover,volume release", "(its node is down)"},
+		"not automatic":     {func(e *estate) { e.down(1); e.Volumes[0].Standby.Waiting = "too old" }, "node inspect,volume failover,volume restore,volume release", "not automatic: too old"},
+		"failing over":      {func(e *estate) { e.down(1); e.Volumes[0].Standby.Promotion.Began = noon }, "", "failing over to the standby copy on w3"},
+		"being restored":    {func(e *estate) { e.down(1); e.restore(swarm.RestoreLoading, 0) }, "", "being restored"},
+		"directory missing": {func(e *estate) { e.Volumes[0].Fault = swarm.VolumeMissing }, "volume failover,volume restore,volume release", "Put its directory back"},
+		"node is up":        {func(*estate) {}, "", ""},
+	} {
+		e := newEstate()
+		e.backup(9 * time.Hour)
+		e.standby(90 * time.Second)
+		tt.arrange(e)
+		var commands, texts []string
+		for _, p := range New(e.Snapshot).Problems {
+			if texts = append(texts, p.Text); p.Advice == nil {
+				continue
+			}
+			for _, option := range p.Advice.Options {
+				if texts = append(texts, option.Text); option.Command != "" {
+					commands = append(commands, strings.Join(strings.Fields(option.Command)[1:3], " "))
+				}
+			}
+		}
+		if got := strings.Join(commands, ","); got != tt.commands || !strings.Contains(strings.Join(texts, "\n"), tt.text) {
+			t.Errorf("%s: got commands %q and texts %q, want %q and %q", name, got, texts, tt.commands, tt.text)
+		}
+	}
+}
+
+func TestRemovalWarningsNameTheDataOnTheNode(t *testing.T) {
+	e := newEstate()
+	e.backup(time.Hour)
+	e.standby(0)
+	for node, want := range map[swarm.NodeID]string{"w1": "volume shop/data was on w1", "w2": "the only backups", "w3": "the standby copy"} {
+		if got := e.RemovalWarnings(node); len(got) != 1 || !strings.HasPrefix(got[0], want) {
+			t.Errorf("%s: got %q, want one warning that starts with %q", node, got, want)
+		}
+	}
+	e.Backups[0].Offsite = swarm.OffsiteCopy{Target: "s3", Uploaded: noon}
+	if got := e.RemovalWarnings("w2"); got != nil {
+		t.Errorf("got %q for a node whose backups are also off-site", got)
+	}
+}
