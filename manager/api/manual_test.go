@@ -32,8 +32,9 @@ func commandsByOperation() map[string][]string {
 		"suspend": {"suspend"}, "resume": {"resume"}, "rebalance": {"rebalance"}, "exec": {"exec"}, "run": {"run"}, "start-run": nil, "trace-path": {"network check"},
 		"add-source": {"source add"}, "set-source": {"source set"}, "remove-source": {"source rm"}, "get-webhook": {"source webhook"},
 		"list-volume-backups": {"volume backups"}, "back-up-volume": {"volume backup"}, "remove-volume-backup": {"volume backups rm"}, "list-volume-restores": nil, "restore-volume": {"volume restore"},
-		"verify-volume-backup": {"volume backups verify"},
-		"release-volume":       {"volume release"}, "adopt-volume": {"volume adopt"}, "remove-volume": {"volume rm"}, "create-volume": {"volume create"}, "move-volume": {"volume move"}, "stop-move": {"volume move --cancel"}, "create-network": {"network create"}, "remove-network": {"network rm"},
+		"plan-volume-restore": {"volume restore"}, "cancel-volume-restore": {"volume restore"}, "download-volume-backup": {"volume backups download"},
+		"cancel-volume-backup": {"volume backup"}, "verify-volume-backup": {"volume backups verify"},
+		"release-volume": {"volume release"}, "adopt-volume": {"volume adopt"}, "remove-volume": {"volume rm"}, "create-volume": {"volume create"}, "move-volume": {"volume move"}, "stop-move": {"volume move --cancel"}, "create-network": {"network create"}, "remove-network": {"network rm"},
 		"set-availability": {"node drain", "node pause", "node activate"}, "set-role": {"node promote", "node demote"}, "label-node": {"node label"}, "remove-node": {"node rm"},
 
 		"join-token": {"token worker", "token manager"}, "list-tokens": {"token ls"}, "add-token": {"token user"}, "trust-jobs": {"token trust github", "token trust gitlab", "token trust forgejo"}, "trust-people": {"token trust email", "token trust domain", "token trust group"}, "remove-token": {"token rm"},
