@@ -79,8 +79,8 @@ func TestDecidingPackagesTouchNothing(t *testing.T) {
 				t.Errorf("%s decides, so it may not import %q", p.name(), imp)
 			}
 			inside, ours := strings.CutPrefix(imp, module)
-			if ours && inside != "swarm" {
-				t.Errorf("%s imports %s: a deciding package knows the nouns and no other package", p.name(), inside)
+			if ours && inside != "swarm" && !slices.Contains(deciding, inside) {
+				t.Errorf("%s imports %s: a pure package may import only swarm and other pure packages", p.name(), inside)
 			}
 		}
 	}
