@@ -4,6 +4,9 @@
 // The stream is a zstd-compressed tar archive, so it can be extracted without gitswarm. Sockets are
 // skipped, because the process that listens on one recreates it. The package never follows symbolic
 // links or writes outside the given directory.
+//
+// The holes of sparse files are stored and hashed as zeros up to maxDenseHoles, which older builds
+// can read and verify. Beyond that, they cost nothing; see sparse_format.go.
 package archive
 
 import (
@@ -20,7 +23,8 @@ import (
 
 // Sum summarizes a directory's contents. Two directories with the same Digest have the same names,
 // contents, owners, modes, modification times, links and extended attributes. Holes are not part of
-// the digest, because their boundaries depend on the file system.
+// the digest, because their boundaries depend on the file system, but large ones change its form;
+// use SumLike to verify a copy.
 type Sum struct {
 	Entries int64 // number of files, directories and links
 	Bytes   int64 // total file size, including holes
@@ -31,6 +35,10 @@ type Sum struct {
 type hasher struct {
 	sum  Sum
 	hash hash.Hash
+
+	// sparseFrom is the number of the first entry whose content is hashed by a blockHasher, counted
+	// from 1. It is 0 if all content is hashed in full.
+	sparseFrom int64
 }
 
 func newHasher() *hasher { return &hasher{hash: sha256.New()} }
@@ -51,6 +59,9 @@ func (s *hasher) add(h *tar.Header) {
 
 func (s *hasher) result() Sum {
 	s.sum.Digest = swarm.Digest("sha256:" + hex.EncodeToString(s.hash.Sum(nil)))
+	if s.sparseFrom > 0 {
+		s.sum.Digest = swarm.Digest(fmt.Sprintf(sparseDigestPrefix, s.sparseFrom)) + s.sum.Digest
+	}
 	return s.sum
 }
 

@@ -26,36 +26,49 @@ func Pack(ctx context.Context, dir string, to io.Writer, read func(bytes int64))
 	if err != nil {
 		return Sum{}, err
 	}
-	packed := tar.NewWriter(compressed)
-	sum, err := pack(ctx, dir, packed, read)
+	p := packer{out: compressed, to: tar.NewWriter(compressed), sum: newHasher(), read: read}
+	sum, err := p.pack(ctx, dir)
 	if err == nil {
-		err = packed.Close()
+		err = p.to.Close()
 	}
 	return sum, errors.Join(err, compressed.Close())
 }
 
 // SumOf returns the Sum that Pack would return for dir, without writing an archive.
 func SumOf(ctx context.Context, dir string, read func(bytes int64)) (Sum, error) {
-	return pack(ctx, dir, nil, read)
+	p := packer{sum: newHasher(), read: read}
+	return p.pack(ctx, dir)
 }
 
-func pack(ctx context.Context, dir string, to *tar.Writer, read func(int64)) (Sum, error) {
-	if read == nil {
-		read = func(int64) {}
+// SumLike returns the Sum of dir in the form of another digest, so that the two can be compared
+// even if the file systems keep different holes.
+func SumLike(ctx context.Context, dir string, like swarm.Digest, read func(bytes int64)) (Sum, error) {
+	p := packer{sum: newHasher(), fixedForm: true, read: read}
+	_, _ = fmt.Sscanf(string(like), sparseDigestPrefix, &p.sum.sparseFrom) // stays 0 without the prefix
+	return p.pack(ctx, dir)
+}
+
+type packer struct {
+	ctx       context.Context
+	out       io.Writer   // the stream below to
+	to        *tar.Writer // nil if only the sum is needed
+	sum       *hasher
+	fixedForm bool  // sum.sparseFrom was given
+	holeBytes int64 // in the files so far
+	links     tree.Links
+	read      func(int64)
+	buf       []byte
+}
+
+func (p *packer) pack(ctx context.Context, dir string) (Sum, error) {
+	p.ctx, p.links, p.buf = ctx, tree.Links{}, make([]byte, bufferSize)
+	if p.read == nil {
+		p.read = func(int64) {}
 	}
-	p := packer{ctx: ctx, to: to, sum: newHasher(), links: tree.Links{}, read: read}
 	if err := walk(ctx, dir, p.add); err != nil {
 		return Sum{}, fmt.Errorf("pack %s: %w", dir, err)
 	}
 	return p.sum.result(), nil
-}
-
-type packer struct {
-	ctx   context.Context
-	to    *tar.Writer // nil if only the sum is needed
-	sum   *hasher
-	links tree.Links
-	read  func(int64)
 }
 
 func (p *packer) add(e entry) error {
@@ -112,13 +125,13 @@ func (p *packer) addFile(e entry, header *tar.Header) error {
 	if err != nil {
 		return err
 	}
-	if len(holes) > 0 {
-		header.PAXRecords[recordHoles] = formatHoles(holes)
+	in := &progressReader{ctx: p.ctx, file: file, count: p.read}
+	if p.skipsHoles(holes) {
+		err = p.addSparse(in, header, holes)
+	} else {
+		err = p.addDense(in, header, largestHoles(holes))
 	}
-	if err := p.writeHeader(header); err != nil {
-		return err
-	}
-	err = p.copyContent(file, header.Size, holes, onDisk(e.stat))
+	p.read(onDisk(e.stat) - in.total) // progress adds up to the file's size on disk
 	var now unix.Stat_t
 	if err == nil {
 		err = unix.Fstat(int(file.Fd()), &now)
@@ -129,37 +142,53 @@ func (p *packer) addFile(e entry, header *tar.Header) error {
 	return err
 }
 
-// copyContent copies a file's content into the archive and the hash. The progress that it reports
-// adds up to the file's size on disk.
-func (p *packer) copyContent(file *os.File, size int64, holes []hole, onDisk int64) error {
+// addDense adds a file with zeros in place of its holes.
+func (p *packer) addDense(in *progressReader, header *tar.Header, holes []hole) error {
+	if len(holes) > 0 {
+		header.PAXRecords[recordHoles] = formatHoles(holes)
+	}
+	if err := p.writeHeader(header); err != nil {
+		return err
+	}
 	var to io.Writer = p.sum.hash
 	if p.to != nil {
 		to = io.MultiWriter(p.sum.hash, p.to)
 	}
-	in, at := &progressReader{ctx: p.ctx, file: file, count: p.read}, int64(0)
-	for _, h := range append(holes, hole{size, size}) {
-		if _, err := file.Seek(at, io.SeekStart); err != nil {
+	at := int64(0)
+	for _, h := range append(holes, hole{header.Size, header.Size}) {
+		if _, err := in.file.Seek(at, io.SeekStart); err != nil {
 			return err
 		}
-		if err := copyExactly(to, in, h.from-at); err != nil {
+		if err := copyExactly(to, in, h.from-at, p.buf); err != nil {
 			return err
 		}
-		if err := copyExactly(to, zeros{}, h.to-h.from); err != nil {
+		if err := copyExactly(to, zeros{}, h.to-h.from, p.buf); err != nil {
 			return err
 		}
 		at = h.to
 	}
-	p.read(onDisk - in.total)
 	return nil
 }
 
-// copyExactly copies n bytes. It returns io.ErrUnexpectedEOF if fewer are available.
-func copyExactly(to io.Writer, from io.Reader, n int64) error {
-	copied, err := io.CopyBuffer(struct{ io.Writer }{to}, io.LimitReader(from, n), make([]byte, min(n, 256<<10)+1))
-	if err == nil && copied < n {
-		err = io.ErrUnexpectedEOF
+// bufferSize is a multiple of blockSize.
+const bufferSize = 256 << 10
+
+// copyExactly copies n bytes, filling buf for every write but the last. It returns
+// io.ErrUnexpectedEOF if fewer are available.
+func copyExactly(to io.Writer, from io.Reader, n int64, buf []byte) error {
+	for n > 0 {
+		chunk := buf[:min(n, int64(len(buf)))]
+		if _, err := io.ReadFull(from, chunk); errors.Is(err, io.EOF) {
+			return io.ErrUnexpectedEOF
+		} else if err != nil {
+			return err
+		}
+		if _, err := to.Write(chunk); err != nil {
+			return err
+		}
+		n -= int64(len(chunk))
 	}
-	return err
+	return nil
 }
 
 // progressReader reads a file, reporting progress, until its context is done.
@@ -179,9 +208,4 @@ func (c *progressReader) Read(p []byte) (int, error) {
 	c.total += int64(n)
 	c.count(int64(n))
 	return n, err
-}
-
-// SumLike returns the Sum of dir in the form of another digest, so that the two can be compared.
-func SumLike(ctx context.Context, dir string, like swarm.Digest, read func(bytes int64)) (Sum, error) {
-	return pack(ctx, dir, nil, read)
 }

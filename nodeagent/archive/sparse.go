@@ -24,10 +24,10 @@ const (
 	minHoleSize = 64 << 10 // bytes; smaller holes are just as fast to copy
 )
 
-// findHoles returns the holes in file that are large enough to be worth preserving.
+// findHoles returns the holes in file. They begin at a multiple of blockSize, and end at one or at
+// the end of the file.
 func findHoles(file *os.File, size int64) ([]hole, error) {
 	var holes []hole
-	minSize := int64(minHoleSize)
 	for at := int64(0); at < size; {
 		begin, end, err := tree.NextData(file, at)
 		if errors.Is(err, io.EOF) { // the hole extends to the end of the file
@@ -35,16 +35,26 @@ func findHoles(file *os.File, size int64) ([]hole, error) {
 		} else if err != nil {
 			return nil, fmt.Errorf("find holes: %w", err)
 		}
-		if begin = min(begin, size); begin-at >= minSize {
-			holes = append(holes, hole{at, begin})
+		h := hole{(at + blockSize - 1) / blockSize * blockSize, begin / blockSize * blockSize}
+		if begin >= size {
+			h.to = size
+		}
+		if h.from < h.to {
+			holes = append(holes, h)
 		}
 		at = end
-		for len(holes) > maxHoles {
-			minSize *= 2
-			holes = slices.DeleteFunc(holes, func(h hole) bool { return h.to-h.from < minSize })
-		}
 	}
 	return holes, nil
+}
+
+// largestHoles returns the holes that are worth listing in recordHoles. It modifies its argument.
+func largestHoles(holes []hole) []hole {
+	for minSize := int64(minHoleSize); ; minSize *= 2 {
+		holes = slices.DeleteFunc(holes, func(h hole) bool { return h.to-h.from < minSize })
+		if len(holes) <= maxHoles {
+			return holes
+		}
+	}
 }
 
 func formatHoles(holes []hole) string {

@@ -36,11 +36,11 @@ func Unpack(ctx context.Context, from io.Reader, dir string) error {
 	}
 	defer root.Close()
 
-	u := unpacker{ctx: ctx, root: root}
+	u := unpacker{ctx: ctx, root: root, buf: make([]byte, bufferSize)}
 	defer u.closeDirs()
-	packed := tar.NewReader(plain)
+	packed := &entryReader{in: plain}
 	for {
-		header, err := packed.Next()
+		header, err := packed.next()
 		if errors.Is(err, io.EOF) {
 			break
 		}
@@ -48,7 +48,7 @@ func Unpack(ctx context.Context, from io.Reader, dir string) error {
 			err = ctx.Err()
 		}
 		if err == nil {
-			err = u.add(header, packed)
+			err = u.add(header, packed.content)
 		}
 		if err != nil {
 			return fmt.Errorf("unpack into %s: %w", dir, err)
@@ -69,6 +69,7 @@ func Unpack(ctx context.Context, from io.Reader, dir string) error {
 type unpacker struct {
 	ctx  context.Context
 	root *os.File
+	buf  []byte
 	open []openDir // stack of directories from the root to the parent of the last entry
 }
 
@@ -173,15 +174,19 @@ func (u *unpacker) link(target, at string) error {
 }
 
 func (u *unpacker) file(at string, header *tar.Header, content io.Reader) (err error) {
-	holes, err := parseHoles(header.PAXRecords[recordHoles], header.Size)
-	if err != nil {
-		return err
-	}
 	file, err := open(at, unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
+	content = contextReader{u.ctx, content}
+	if isSparse(header) {
+		return unpackSparse(file, header, content, u.buf)
+	}
+	holes, err := parseHoles(header.PAXRecords[recordHoles], header.Size)
+	if err != nil {
+		return err
+	}
 	if err := file.Truncate(header.Size); err != nil {
 		return err
 	}
@@ -190,10 +195,10 @@ func (u *unpacker) file(at string, header *tar.Header, content io.Reader) (err e
 		if _, err := file.Seek(last, io.SeekStart); err != nil {
 			return err
 		}
-		if err := copyExactly(file, contextReader{u.ctx, content}, h.from-last); err != nil {
+		if err := copyExactly(file, content, h.from-last, u.buf); err != nil {
 			return err
 		}
-		if err := copyExactly(io.Discard, contextReader{u.ctx, content}, h.to-h.from); err != nil {
+		if err := copyExactly(io.Discard, content, h.to-h.from, u.buf); err != nil {
 			return err
 		}
 		last = h.to
