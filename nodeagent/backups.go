@@ -25,6 +25,12 @@ func (a *Agent) serveBackup(ctx context.Context, up wire.Attached, request swarm
 			return err
 		}
 		return send(swarm.VolumeFrame{Size: size, Digest: from.digest})
+	case swarm.MeasureBackups:
+		free, err := files.Available()
+		if err != nil {
+			return err
+		}
+		return send(swarm.VolumeFrame{Free: free})
 	case swarm.RemoveBackup:
 		err = files.Remove(request.Volume, request.ID)
 	default:

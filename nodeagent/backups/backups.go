@@ -42,11 +42,13 @@ func name(volume swarm.VolumeID, id string) (string, error) {
 
 // Write stores a stream as a backup. After reading the whole stream, it calls the digest function
 // to get the expected SHA-256 digest and verifies the data. A failed write leaves no partial file.
+// Write fails before the disk is full.
 func (f Files) Write(volume swarm.VolumeID, id string, from io.Reader, digest func() swarm.Digest) (size int64, err error) {
 	name, err := name(volume, id)
 	if err != nil {
 		return 0, err
 	}
+	f.removeAbandoned()
 	path := filepath.Join(f.Dir, name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return 0, fmt.Errorf("store backup: %w", err)
@@ -56,9 +58,10 @@ func (f Files) Write(volume swarm.VolumeID, id string, from io.Reader, digest fu
 		return 0, fmt.Errorf("store backup: %w", err)
 	}
 	defer os.Remove(file.Name()) // no-op after a successful rename
+	_ = lock(file)               // where locks do not work, removeAbandoned deletes nothing
 
 	sum := sha256.New()
-	size, err = io.Copy(io.MultiWriter(file, sum), from)
+	size, err = io.Copy(io.MultiWriter(reserveWriter{file}, sum), from)
 	if err == nil && digestOf(sum) != digest() {
 		err = errors.New("checksum mismatch: the received data differs from what was sent")
 	}

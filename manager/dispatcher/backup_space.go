@@ -1,0 +1,21 @@
+package dispatcher
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// BackupSpace returns how many bytes of backups a node can still store.
+func (s *streams) BackupSpace(ctx context.Context, node swarm.NodeID) (int64, error) {
+	m, err := s.call(ctx, node, wire.Open{Backup: &swarm.BackupRequest{Task: swarm.MeasureBackups}})
+	if err != nil {
+		return 0, err
+	}
+	if m.Volume == nil {
+		return 0, fmt.Errorf("node %q: %w", node, errNoBackups)
+	}
+	return m.Volume.Free, nil
+}
