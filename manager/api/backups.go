@@ -25,6 +25,11 @@ type Backups interface {
 	Restore(ctx context.Context, volume swarm.VolumeID, backup string, to swarm.NodeID, by string) (swarm.Restore, error)
 }
 
+// backupCanceler is implemented by Backups that can stop a running backup.
+type backupCanceler interface {
+	CancelBackup(ctx context.Context, volume swarm.VolumeID, by string) (swarm.Backup, error)
+}
+
 type (
 	volumeBackupBody struct {
 		Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
@@ -40,6 +45,7 @@ var errNoBackups = Conflict("this manager does not support volume backups", "try
 func (s *Server) backupRoutes(to router) {
 	add(to, reading("list-volume-backups", "/v1/volumes/backups", "List volume backups, oldest first"), s.listBackups)
 	add(to, acting("back-up-volume", "/v1/volumes/backups", "Back up a volume now"), s.backUpVolume)
+	add(to, acting("cancel-volume-backup", "/v1/volumes/backups/cancel", "Cancel the running backup of a volume"), s.cancelBackup)
 	add(to, acting("remove-volume-backup", "/v1/volumes/backups/remove", "Delete a backup"), s.removeBackup)
 }
 
@@ -64,6 +70,21 @@ func (s *Server) backUpVolume(ctx context.Context, in *struct{ Body volumeBackup
 		return nil, err
 	}
 	return answer(status.BackupOf(s.snapshot(ctx).Snapshot, backup))
+}
+
+func (s *Server) cancelBackup(ctx context.Context, in *struct{ Body volumeBackupBody }) (*body[Done], error) {
+	canceler, ok := s.Backups.(backupCanceler)
+	if !ok {
+		return nil, errNoBackups
+	}
+	backup, err := canceler.CancelBackup(ctx, swarm.NewExternalVolumeID(in.Body.Volume), access.By(ctx))
+	if err != nil {
+		return nil, err
+	}
+	if backup.Good() {
+		return answer(Done{Text: fmt.Sprintf("backup %s of volume %s finished before it could be canceled", backup.ID, in.Body.Volume)})
+	}
+	return answer(Done{Text: fmt.Sprintf("canceled backup %s of volume %s", backup.ID, in.Body.Volume)})
 }
 
 func (s *Server) removeBackup(ctx context.Context, in *struct{ Body removeBackupBody }) (*body[Done], error) {

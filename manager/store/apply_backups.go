@@ -67,6 +67,13 @@ func (ch *change) amendBackup(amend AmendBackup) error {
 	}
 	if amend.Drill != nil {
 		backup.Drill = *amend.Drill
+		text := fmt.Sprintf("backup %s of volume %s passed a restore drill", backup.ID, backup.Volume.Shown())
+		if backup.Drill.Failed() {
+			text = fmt.Sprintf("backup %s of volume %s failed a restore drill: %s", backup.ID, backup.Volume.Shown(), backup.Drill.Problem)
+		}
+		if !backup.Drill.Ended.IsZero() {
+			ch.event(swarm.Event{Kind: "backup", Stack: backup.Service.Stack(), Text: text})
+		}
 	}
 	put(ch.txn, tableBackups, backup)
 	ch.marks.stack(swarm.ServiceID(amend.Volume).Stack())

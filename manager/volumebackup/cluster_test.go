@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,6 +31,7 @@ type agents struct {
 	faults  map[string]error
 	blocked map[string]chan struct{}
 	calls   []string // "operation target"
+	space   sync.Map // int64 bytes that a node can store, by NodeID; unlimited by default
 }
 
 // enter records an operation, waits while it is blocked and returns its injected error.
@@ -120,8 +122,18 @@ func (a *agents) KeepBackup(ctx context.Context, b swarm.Backup, from io.ReadClo
 	if err = errors.Join(err, a.enter(ctx, "keep", b.Node)); err != nil {
 		return 0, "", err
 	}
+	if free, _ := a.BackupSpace(ctx, b.Node); int64(len(data)) > free {
+		return 0, "", errors.New("not enough disk space")
+	}
 	a.set(fileKey(b.Node, b.ID), string(data))
 	return int64(len(data)), swarm.Digest("file:" + string(data)), nil
+}
+
+func (a *agents) BackupSpace(_ context.Context, node swarm.NodeID) (int64, error) {
+	if free, limited := a.space.Load(node); limited {
+		return int64(free.(int)), a.fault("measure")
+	}
+	return 1 << 40, a.fault("measure")
 }
 
 func (a *agents) ReadBackup(ctx context.Context, b swarm.Backup, to io.Writer) error {
@@ -187,6 +199,7 @@ type cluster struct {
 	stacks   sync.Map // *swarm.Stack by digest
 	logged   sync.Map // log lines
 	tasks    int
+	skipped  *atomic.Int64 // nanoseconds added to the wall clock
 }
 
 func dumps() swarm.BackupPolicy {
@@ -207,12 +220,14 @@ func inCluster(t *testing.T, policy swarm.BackupPolicy, test func(*cluster)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		state, err := store.Open(store.Config{Dir: t.TempDir(), Node: "m", Keyring: keyring})
+		skipped := new(atomic.Int64)
+		wall := func() time.Time { return time.Now().Add(time.Duration(skipped.Load())) }
+		state, err := store.Open(store.Config{Dir: t.TempDir(), Node: "m", Keyring: keyring, Clock: wall})
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { state.Close() })
-		c := &cluster{T: t, agents: &agents{
+		c := &cluster{T: t, skipped: skipped, agents: &agents{
 			data: map[string]string{"n1": "rows"}, faults: map[string]error{}, blocked: map[string]chan struct{}{},
 		}}
 		c.Controller = New(Config{Store: state, Nodes: c.agents, Log: slog.New(slog.NewTextHandler(logSink{&c.logged}, nil))})
@@ -261,6 +276,9 @@ func (c *cluster) loadStack(_ context.Context, digest swarm.Digest) (*swarm.Stac
 		return nil, err
 	}
 	value, _ := c.stacks.Load(digest)
+	if err, unreadable := value.(error); unreadable {
+		return nil, err
+	}
 	stack, _ := value.(*swarm.Stack)
 	return stack, nil
 }
@@ -304,13 +322,14 @@ func (c *cluster) advance(d time.Duration) {
 // controller evaluate its schedules once.
 func (c *cluster) skip(d time.Duration) {
 	c.Helper()
+	c.skipped.Add(int64(d))
 	c.do(store.Command{At: c.Store.Now().Add(d), PutGrants: &store.PutGrants{}})
 	c.advance(scheduleInterval)
 }
 
 func (c *cluster) setNode(id swarm.NodeID, state swarm.NodeState) {
 	c.Helper()
-	c.do(store.Command{PutNode: &swarm.Node{ID: id, State: state, Description: swarm.NodeDescription{Level: level}}})
+	c.do(store.Command{PutNode: &swarm.Node{ID: id, State: state, Description: swarm.NodeDescription{Level: swarm.Level}}})
 }
 
 // reportVolume makes n1 report its copy of the volume with stamp, or no copy if stamp is zero.
@@ -320,18 +339,21 @@ func (c *cluster) reportVolume(stamp swarm.VolumeStamp) {
 	if stamp.UID != "" {
 		report.Copies = []swarm.VolumeCopy{{ID: "shop/data", Stamp: stamp}}
 	}
-	c.do(store.Command{PutNode: &swarm.Node{ID: "n1", Description: swarm.NodeDescription{Hostname: "alpha", Level: level, Volumes: report}}})
+	c.do(store.Command{PutNode: &swarm.Node{ID: "n1", Description: swarm.NodeDescription{Hostname: "alpha", Level: swarm.Level, Volumes: report}}})
 }
 
-// deploy accepts a stack whose service db has the given policy.
-func (c *cluster) deploy(name swarm.StackName, policy swarm.BackupPolicy) {
+// deploy accepts a stack whose service db has the given policy, and returns the revision.
+func (c *cluster) deploy(name swarm.StackName, policy swarm.BackupPolicy, changes ...func(*swarm.Service)) swarm.Rendered {
 	c.Helper()
-	digest := swarm.Digest(fmt.Sprint(name, policy))
-	c.stacks.Store(digest, &swarm.Stack{Services: []swarm.Service{{Name: "web"}, {
-		Name: "db", Backup: &policy, Task: swarm.TaskSpec{Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: policy.Volume}}},
-	}}})
-	c.do(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{Name: name, Head: swarm.Rendered{Content: digest}}}}})
+	db := swarm.Service{Name: "db", Backup: &policy, Task: swarm.TaskSpec{Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: policy.Volume}}}}
+	for _, change := range changes {
+		change(&db)
+	}
+	revision := swarm.Rendered{Content: swarm.Digest(fmt.Sprint(name, policy, len(changes)))}
+	c.stacks.Store(revision.Content, &swarm.Stack{Services: []swarm.Service{{Name: "web"}, db}})
+	c.do(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{Name: name, Head: revision}}}})
 	c.decide(name, swarm.Decision{Rollout: &swarm.Rollout{Phase: swarm.PhaseHealthy, Began: c.Store.Now()}})
+	return revision
 }
 
 func (c *cluster) decide(name swarm.StackName, decision swarm.Decision) {

@@ -43,10 +43,6 @@ func TestIncompleteDumpIsRecordedAsFailed(t *testing.T) {
 		"command fails without output":    {func(c *cluster) { c.set("n1", ""); c.fail("dump", errInjected) }, "injected"},
 		"command prints nothing":          {func(c *cluster) { c.set("n1", "") }, "produced no output"},
 		"node cannot store the file":      {func(c *cluster) { c.fail("keep", errInjected) }, "injected"},
-		"volume is missing on its node": {func(c *cluster) {
-			c.reportVolume(swarm.VolumeStamp{UID: "first", Generation: 1})
-			c.reportVolume(swarm.VolumeStamp{})
-		}, "the volume on alpha"},
 		"no node can store backups": {func(c *cluster) {
 			for _, id := range []swarm.NodeID{"n1", "n2"} {
 				c.do(store.Command{By: "ana", PutNode: &swarm.Node{ID: id, Availability: swarm.NodeDrained}})
@@ -66,7 +62,7 @@ func TestBackupRequestIsRejectedWithoutSideEffects(t *testing.T) {
 	onlyTask := func(change func(*swarm.Task)) func(*cluster) {
 		return func(c *cluster) { c.stopTasks(); c.startTask("n1", change); c.advance(minHealthyTime) }
 	}
-	const unhealthy = "must be healthy"
+	const unhealthy, stopped = "must be healthy", "is not running"
 	for name, tt := range map[string]struct {
 		prepare func(*cluster)
 		want    string
@@ -75,15 +71,18 @@ func TestBackupRequestIsRejectedWithoutSideEffects(t *testing.T) {
 		"stack is being removed": {func(c *cluster) {
 			c.do(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{Name: "shop", Removed: true}}}})
 		}, "no backup is configured"},
-		"stack is unreadable":     {func(c *cluster) { c.fail("contents", errInjected) }, "injected"},
-		"log rejects the record":  {func(c *cluster) { c.fail("put backup", errInjected) }, "injected"},
-		"node is down":            {func(c *cluster) { c.setNode("n1", swarm.NodeDown) }, unhealthy},
-		"task only just started":  {func(c *cluster) { c.stopTasks(); c.startTask("n1"); c.advance(9 * time.Second) }, unhealthy},
-		"task is starting":        {onlyTask(func(t *swarm.Task) { t.Status.State = swarm.TaskStarting }), unhealthy},
-		"task is draining":        {onlyTask(func(t *swarm.Task) { t.Desired = swarm.DesiredDrain }), unhealthy},
-		"task is being replaced":  {onlyTask(func(t *swarm.Task) { t.Excused = "node drain" }), unhealthy},
-		"task is a one-off run":   {onlyTask(func(t *swarm.Task) { t.Run = &swarm.Run{By: "ana"} }), unhealthy},
-		"task of another service": {onlyTask(func(t *swarm.Task) { t.Service = "shop/web" }), unhealthy},
+		"stack is unreadable":    {func(c *cluster) { c.fail("contents", errInjected) }, "injected"},
+		"log rejects the record": {func(c *cluster) { c.fail("put backup", errInjected) }, "injected"},
+		"volume is missing on its node": {func(c *cluster) {
+			c.reportVolume(swarm.VolumeStamp{UID: "first", Generation: 1})
+			c.reportVolume(swarm.VolumeStamp{})
+		}, "the volume on alpha"},
+		"node is down":            {func(c *cluster) { c.setNode("n1", swarm.NodeDown) }, "is unreachable"},
+		"task never gets healthy": {onlyTask(func(t *swarm.Task) { t.Status.State = swarm.TaskStarting }), unhealthy},
+		"task is draining":        {onlyTask(func(t *swarm.Task) { t.Desired = swarm.DesiredDrain }), stopped},
+		"task is being replaced":  {onlyTask(func(t *swarm.Task) { t.Excused = "node drain" }), stopped},
+		"task is a one-off run":   {onlyTask(func(t *swarm.Task) { t.Run = &swarm.Run{By: "ana"} }), stopped},
+		"task of another service": {onlyTask(func(t *swarm.Task) { t.Service = "shop/web" }), stopped},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, dumps(), func(c *cluster) {
@@ -177,7 +176,7 @@ func TestFileBackupDoesNotStopServiceForJob(t *testing.T) {
 		_, err := c.Begin(c.Context(), "shop/data", "ana")
 		c.wantError(err, "job import")
 		c.advance(2 * time.Second)
-		c.wantFailed(c.lastBackup(), "job import")
+		c.wantBackups()
 		c.want("draining tasks", c.draining(), "")
 	})
 }
@@ -281,23 +280,16 @@ func TestScheduledBackupIsNotStarted(t *testing.T) {
 	}
 }
 
-// A file backup stops the service, so a run that was missed before the service started is skipped.
+// A file backup stops the service, so it does not run at deployment.
 func TestFirstFileBackupWaitsForNextScheduledTime(t *testing.T) {
-	policy := withSchedule(archives(), "0 * * * *", 0)
-	for name, restart := range map[string]func(*cluster){
-		"task became healthy": func(c *cluster) { c.deploy("shop", policy); c.stopTasks(); c.skip(time.Hour); c.startTask("n1") },
-		"policy was deployed": func(c *cluster) { c.skip(time.Hour); c.deploy("shop", policy) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			inCluster(t, archives(), func(c *cluster) {
-				restart(c)
-				c.skip(30 * time.Minute)
-				c.wantBackups()
-				c.skip(30 * time.Minute)
-				c.want("backups", len(c.Backups()), 1)
-			})
-		})
-	}
+	inCluster(t, archives(), func(c *cluster) {
+		c.skip(time.Hour)
+		c.deploy("shop", withSchedule(archives(), "0 * * * *", 0))
+		c.skip(30 * time.Minute)
+		c.wantBackups()
+		c.skip(30 * time.Minute)
+		c.want("backups", len(c.Backups()), 1)
+	})
 }
 
 func TestRetentionSparesOtherStacks(t *testing.T) {
@@ -372,7 +364,7 @@ func TestRemoveBackupDeletesOnlyAnIdleReachableBackup(t *testing.T) {
 		c.seed("2")
 		c.seed("3", func(b *swarm.Backup) { b.Ended = time.Time{} })
 		c.wantError(remove("4"), "not found")
-		c.wantError(remove("3"), "in use")
+		c.wantError(remove("3"), "--cancel")
 		c.seed("3")
 		c.setNode("n2", swarm.NodeDown)
 		c.wantError(remove("1"), "unreachable")

@@ -33,15 +33,18 @@ func recordOn(view *store.View, id swarm.VolumeID, node swarm.NodeID) swarm.Kept
 // expiredBySeries applies the retention policy to each series of backups separately. As a result,
 // backups of a volume that started empty never evict the backups of its earlier data.
 func expiredBySeries(policy swarm.BackupPolicy, backups []swarm.Backup, records []swarm.KeptVolume, now time.Time) []swarm.Backup {
-	all := Expired(policy, backups, now)
-	return slices.DeleteFunc(all, func(b swarm.Backup) bool {
-		if !b.Good() {
-			return false
+	series := make(map[time.Time][]swarm.Backup)
+	for _, b := range backups {
+		created := b.Identity(records).Created.UTC()
+		series[created] = append(series[created], b)
+	}
+	expired := make(map[string]bool)
+	for _, members := range series {
+		for _, b := range Expired(policy, members, now) {
+			expired[b.ID] = true
 		}
-		created := b.Identity(records).Created
-		series := slices.DeleteFunc(slices.Clone(backups), func(other swarm.Backup) bool { return !other.Identity(records).Created.Equal(created) })
-		return !slices.ContainsFunc(Expired(policy, series, now), func(e swarm.Backup) bool { return e.ID == b.ID })
-	})
+	}
+	return slices.DeleteFunc(Expired(policy, backups, now), func(b swarm.Backup) bool { return b.Good() && !expired[b.ID] })
 }
 
 // recoveryWindow is the period after a volume starts empty during which a restore defaults to a

@@ -3,6 +3,7 @@ package volumebackup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -18,23 +19,25 @@ import (
 type target struct {
 	volume  swarm.VolumeID
 	service swarm.ServiceID
-	policy  swarm.BackupPolicy
-	mounted bool          // the service mounts it as a node-local volume
-	spec    swarm.Service // of the revision that runs
+	policy  swarm.BackupPolicy // with the commands of its Type filled in
+	mounted bool               // the service mounts it as a node-local volume
+	spec    swarm.Service      // of the revision that runs
 }
 
-// targets returns the backup targets of all accepted stacks, sorted by volume.
+// targets returns the backup targets of all stacks, sorted by volume. If some stacks cannot be
+// read, it returns the targets of the others together with an error.
 func (t *term) targets(ctx context.Context, view *store.View) ([]target, error) {
 	var found []target
+	var errs []error
 	for record := range view.EachStack() {
-		stack, err := t.contents(ctx, status.Target(*record).Content)
-		if err != nil {
-			return nil, fmt.Errorf("read stack %s: %w", record.Name, err)
-		}
-		if stack == nil || record.Removing {
+		if record.Leaves() {
 			continue
 		}
-		for _, service := range stack.Services {
+		services, err := t.runningServices(ctx, view, *record)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("read stack %s: %w", record.Name, err))
+		}
+		for _, service := range services {
 			if service.Backup != nil {
 				id := swarm.NewVolumeID(record.Name, service.Backup.Volume)
 				mounted := slices.Contains(placement.MountedVolumes(record.Name, service), id)
@@ -43,33 +46,69 @@ func (t *term) targets(ctx context.Context, view *store.View) ([]target, error) 
 		}
 	}
 	slices.SortStableFunc(found, func(a, b target) int { return cmp.Compare(a.volume, b.volume) })
-	return found, nil
+	return found, errors.Join(errs...)
+}
+
+// runningServices returns the services of the revision that a stack should run. An unfinished
+// rollout or rollback leaves some services on another revision; those are returned as they run.
+func (t *term) runningServices(ctx context.Context, view *store.View, record swarm.StackRecord) ([]swarm.Service, error) {
+	wanted := status.Target(record).Content
+	stack, err := t.contents(ctx, wanted)
+	if stack == nil || err != nil {
+		return nil, err
+	}
+	if record.Accepted.Content == record.Healthy.Content {
+		return stack.Services, nil
+	}
+	digest := record.Healthy.Content
+	if digest == wanted {
+		digest = record.Accepted.Content
+	}
+	other, err := t.contents(ctx, digest)
+	if other == nil || err != nil {
+		return stack.Services, err
+	}
+	tasks, services := view.Tasks(record.Name), slices.Clone(stack.Services)
+	runs := func(service swarm.Service) bool {
+		return slices.ContainsFunc(tasks, func(task swarm.Task) bool {
+			return task.Service.Name() == service.Name && task.Spec == service.Spec && isReplica(task) && task.Status.State == swarm.TaskHealthy
+		})
+	}
+	for i, service := range services {
+		if former, exists := other.Service(service.Name); exists && !runs(service) && runs(former) {
+			services[i] = former
+		}
+	}
+	return services, nil
 }
 
 // target returns the backup target for volume.
 func (t *term) target(ctx context.Context, view *store.View, volume swarm.VolumeID) (target, error) {
 	all, err := t.targets(ctx, view)
+	if at := slices.IndexFunc(all, func(s target) bool { return s.volume == volume }); at >= 0 {
+		return all[at], nil
+	}
 	if err != nil {
 		return target{}, err
 	}
-	at := slices.IndexFunc(all, func(s target) bool { return s.volume == volume })
-	if at < 0 {
-		return target{}, fmt.Errorf("no backup is configured for volume %s; add x-gitswarm: {backup: …} to the service that uses it (see docs/guides/volume-backups.md)", volume.Shown())
-	}
-	return all[at], nil
+	return target{}, fmt.Errorf("no backup is configured for volume %s; add x-gitswarm: {backup: …} to the service that uses it (see docs/guides/volume-backups.md)", volume.Shown())
 }
 
 // minHealthyTime is how long a task must be healthy before a backup or restore command runs in it.
 // Many databases accept connections during initialization and then restart.
 const minHealthyTime = 10 * time.Second
 
+// isReplica reports whether a task is a replica that is meant to keep running.
+func isReplica(task swarm.Task) bool {
+	return task.Run == nil && task.Status.State.Live() && task.Desired <= swarm.DesiredRun && task.Excused == ""
+}
+
 // healthyTask returns the lowest-numbered replica of service that has been healthy for
 // minHealthyTime.
 func healthyTask(view *store.View, service swarm.ServiceID, now time.Time) (swarm.Task, bool) {
 	tasks := slices.DeleteFunc(view.Tasks(service.Stack()), func(t swarm.Task) bool {
-		node, _ := view.Node(t.Node)
-		healthy := t.Service == service && t.Run == nil && t.Status.State == swarm.TaskHealthy && t.Desired == swarm.DesiredRun && t.Excused == ""
-		return !healthy || node.State != swarm.NodeReady || now.Sub(t.Status.Healthy) < minHealthyTime
+		healthy := t.Service == service && isReplica(t) && t.Status.State == swarm.TaskHealthy && t.Desired == swarm.DesiredRun
+		return !healthy || !nodeReady(view, t.Node) || now.Sub(t.Status.Healthy) < minHealthyTime
 	})
 	if len(tasks) == 0 {
 		return swarm.Task{}, false

@@ -1,14 +1,15 @@
 // Package volumebackup backs up and restores volumes according to each service's x-gitswarm.backup
 // schedule and retention policy. A backup is the output of a command in the service's container (a
-// dump) or an archive of the volume's files, and is stored on another node. Progress is recorded in
-// the Raft log, so backups and restores recover from a leader failover. The package never inspects
-// the contents of a backup.
+// dump) or an archive of the volume's files, and is stored on another node or a backup target.
+// Progress is recorded in the Raft log, so backups and restores recover from a leader failover. The
+// package never inspects the contents of a backup.
 //
 // See DESIGN.md for the design rationale.
 package volumebackup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -103,6 +104,11 @@ type term struct {
 
 	busy    sync.Map // keys of the work that background is running
 	cancels sync.Map // context.CancelCauseFunc of each running backup, by swarm.VolumeID
+	retryAt sync.Map // time.Time before which failed periodic work is not repeated, by key
+
+	// These are used only on the Lead goroutine.
+	postponed map[swarm.ServiceID]postponement
+	drills    map[swarm.VolumeID]time.Time // when this leader last tried to start each volume's scheduled drill
 }
 
 // Lead runs scheduled and requested backups and restores until ctx is done. The next leader retries
@@ -126,7 +132,7 @@ func (m *Controller) Lead(ctx context.Context, contents Contents, users Users) e
 		case <-restore.C:
 			err = t.advanceRestores(ctx)
 		case <-due.C:
-			err = t.beginDue(ctx)
+			err = t.reconcile(ctx)
 		}
 		if err != nil && ctx.Err() == nil {
 			m.Log.Warn("failed to reconcile volume backups; retrying", "err", err)
@@ -159,8 +165,8 @@ func (t *term) failInterrupted(ctx context.Context) error {
 		if !backup.Ended.IsZero() {
 			continue
 		}
-		backup.Ended, backup.Problem = t.Store.Now(), "interrupted by a leader change; will retry"
-		if err := t.put(ctx, backup); err != nil {
+		interrupted := backupError{swarm.BackupInterrupted, errors.New("interrupted by a leader change; will retry")}
+		if err := t.put(ctx, t.ended(backup, interrupted)); err != nil {
 			return err
 		}
 	}

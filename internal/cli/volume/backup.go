@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -16,8 +17,8 @@ import (
 
 func backupsCommand(a *cli.App) *cobra.Command {
 	cmd := a.ListFlags(&cobra.Command{
-		Use: "backups [STACK/VOLUME]", Short: "List volume backups and the nodes that store them", Args: cobra.MaximumNArgs(1),
-		Long: "List volume backups and the nodes that store them, oldest first. Backups are configured per service,\n" +
+		Use: "backups [STACK/VOLUME]", Short: "List volume backups and where they are stored", Args: cobra.MaximumNArgs(1),
+		Long: "List volume backups and where they are stored, oldest first. Backups are configured per service,\n" +
 			"with `x-gitswarm: {backup: …}` in the Compose file.",
 		Example: "  gitswarm volume backups\n  gitswarm volume backups shop/data",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -41,6 +42,7 @@ func backupsCommand(a *cli.App) *cobra.Command {
 			return cli.PostAndShow(a, cmd, "/v1/volumes/backups/remove", map[string]string{"volume": args[0], "backup": args[1]})
 		},
 	}))
+	cmd.AddCommand(verifyCommand(a))
 	return cmd
 }
 
@@ -56,7 +58,7 @@ func listBackups(ctx context.Context, client *cli.Client, volume ...string) ([]a
 
 func showBackups(a *cli.App, backups []api.Backup) {
 	now := time.Now()
-	list := a.Table("VOLUME", "BACKUP", "AGE", "SIZE", "NODE", "IDENTITY", "NOTE")
+	list := a.Table("VOLUME", "BACKUP", "AGE", "SIZE", "LOCATION", "IDENTITY", "DRILL", "NOTE")
 	for _, backup := range backups {
 		size, note := bytesize.Text(backup.Size), backup.Note
 		switch {
@@ -65,40 +67,76 @@ func showBackups(a *cli.App, backups []api.Backup) {
 		case backup.Problem != "":
 			size, note = "", "failed: "+backup.Problem
 		}
-		list.Add(backup.Volume, backup.ID, cli.Ago(now, backup.Began), cli.OrDash(size), cli.OrDash(backup.Hostname),
-			cli.OrDash(formatIdentity(backup.UID, backup.Generation)), cli.OrDash(note))
+		list.Add(backup.Volume, backup.ID, cli.Ago(now, backup.Began), cli.OrDash(size), cli.OrDash(location(backup)),
+			cli.OrDash(formatIdentity(backup.UID, backup.Generation)), drillColumn(backup), cli.OrDash(note))
 	}
 	list.Write(a.Stdout)
 }
 
+// location returns where a backup is stored. Older managers report only the node.
+func location(backup api.Backup) string { return cmp.Or(backup.Where, backup.Hostname) }
+
+// drillColumn returns the outcome of a backup's latest restore drill.
+func drillColumn(backup api.Backup) string {
+	switch drill := backup.Drill; {
+	case drill == nil:
+		return "-"
+	case drill.Ended == nil:
+		return "running"
+	case drill.Problem != "":
+		return "failed"
+	}
+	return "passed"
+}
+
 func backupCommand(a *cli.App) *cobra.Command {
-	return a.ListFlags(&cobra.Command{
+	var cancel bool
+	cmd := a.ListFlags(&cobra.Command{
 		Use: "backup STACK/VOLUME", Short: "Back up a volume now", Args: cobra.ExactArgs(1),
 		Long: "Back up a volume now, using the `x-gitswarm: {backup: …}` settings of the service that mounts it, and\n" +
-			"wait until the backup is stored on another node. If the settings include no dump command, gitswarm stops\n" +
-			"the service during the backup.\n\n" +
+			"wait until the backup is stored on another node or a backup target. If the settings include no dump\n" +
+			"command or database type, gitswarm stops the service during the backup.\n\n" +
 			"If a dump is already running, gitswarm waits for it to finish before it starts the new backup. Once the\n" +
-			"new backup has started, it continues even if you interrupt the command.",
-		Example: "  gitswarm volume backup shop/data",
+			"new backup has started, it continues even if you interrupt the command. To stop it, use --cancel.",
+		Example: "  gitswarm volume backup shop/data\n  gitswarm volume backup shop/data --cancel",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
+			if cancel {
+				return cli.PostAndShow(a, cmd, "/v1/volumes/backups/cancel", map[string]string{"volume": args[0]})
 			}
-			var backup api.Backup
-			if err := client.Post(cmd.Context(), "/v1/volumes/backups", map[string]string{"volume": args[0]}, &backup); err != nil {
-				return err
-			}
-			if backup, err = awaitBackup(cmd.Context(), client, backup); err != nil {
-				return err
-			}
-			if backup.Problem != "" {
-				return fmt.Errorf("back up volume %s: %s", backup.Volume, backup.Problem)
-			}
-			return a.Show(backup, func(bool) {
-				fmt.Fprintf(a.Stdout, "backup %s of volume %s is on %s: %s\n", backup.ID, backup.Volume, backup.Hostname, bytesize.Text(backup.Size))
-			})
+			return backUp(cmd.Context(), a, args[0])
 		},
+	})
+	cmd.Flags().BoolVar(&cancel, "cancel", false, "stop the running backup instead of starting one")
+	return cmd
+}
+
+// backUp takes a backup of a volume and waits for the result.
+func backUp(ctx context.Context, a *cli.App, volume string) error {
+	client, err := a.Client()
+	if err != nil {
+		return err
+	}
+	earlier, _ := listBackups(ctx, client, volume) // only for the notice; the request below reports errors
+	for _, b := range earlier {
+		if b.Ended == nil {
+			fmt.Fprintf(a.Stderr, "waiting for backup %s, which is in progress; to stop it, run `gitswarm volume backup %s --cancel`\n", b.ID, volume)
+		}
+	}
+	var backup api.Backup
+	if err := client.Post(ctx, "/v1/volumes/backups", map[string]string{"volume": volume}, &backup); err != nil {
+		return err
+	}
+	if backup, err = awaitBackup(ctx, client, backup); err != nil {
+		return err
+	}
+	if backup.Problem != "" {
+		return fmt.Errorf("back up volume %s: %s", backup.Volume, backup.Problem)
+	}
+	if offsite := backup.Offsite; offsite != nil && offsite.Uploaded == nil {
+		fmt.Fprintf(a.Stderr, "warning: the backup is not on target %s yet: %s\n", offsite.Target, offsite.Problem)
+	}
+	return a.Show(backup, func(bool) {
+		fmt.Fprintf(a.Stdout, "backup %s of volume %s is on %s: %s\n", backup.ID, backup.Volume, location(backup), bytesize.Text(backup.Size))
 	})
 }
 

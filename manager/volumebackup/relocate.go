@@ -1,0 +1,70 @@
+package volumebackup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// besideVolume reports whether a backup's only copy would be lost together with its volume.
+func besideVolume(view *store.View, b swarm.Backup) bool {
+	kept, _ := placement.VolumesNamed(view, b.Volume)
+	if len(kept) == 1 {
+		return !b.Offsite.Stored() && b.Node == kept[0].Node
+	}
+	return !b.Offsite.Stored() && b.Node == b.From && len(kept) > 0 // each replica has its own data
+}
+
+// relocate moves the newest backup that is stored beside its volume to another node. That happens
+// in a cluster of one node, and when a volume moves or fails over to a node that has its backups.
+func (t *term) relocate(ctx context.Context, volume swarm.VolumeID) error {
+	view := t.Store.View()
+	if !t.Store.Speaks(swarm.RecoveryLevel) {
+		return nil
+	}
+	for _, b := range slices.Backward(view.BackupsOf(volume)) {
+		key := "move " + string(volume) + " " + b.ID
+		if !b.Good() || !besideVolume(view, b) || !nodeReady(view, b.Node) || inUse(view, b) || t.backingOff(key) {
+			continue
+		}
+		if Choose(view.Nodes(), b.Node, nil) == b.Node {
+			return nil
+		}
+		if err := t.moveBackup(ctx, view, b); err != nil {
+			t.backOff(key)
+			return fmt.Errorf("move backup %s of volume %s off the volume's node: %w", b.ID, volume, err)
+		}
+		return nil
+	}
+	return nil
+}
+
+// moveBackup copies a backup to another node, records the new location and deletes the old file.
+func (t *term) moveBackup(ctx context.Context, view *store.View, b swarm.Backup) error {
+	nodes := t.storageNodes(ctx, view, b.Node, b.Size)
+	if len(nodes) == 0 || nodes[0].node == b.Node || nodes[0].free != unknownSpace && nodes[0].free <= b.Size {
+		return errors.New("no other node has enough space")
+	}
+	moved := b
+	moved.Node = nodes[0].node
+	copying, cancel := context.WithTimeout(ctx, timeout(swarm.BackupPolicy{}, []swarm.Backup{b}))
+	defer cancel()
+	_, _, _, err := t.store(copying, moved, func(ctx context.Context, to io.Writer) error { return t.Nodes.ReadBackup(ctx, b, to) })
+	if err != nil {
+		return err
+	}
+	_, err = t.propose(ctx, store.Command{AmendBackup: &store.AmendBackup{Volume: b.Volume, ID: b.ID, Node: &moved.Node}})
+	switch { // after any other error, the record may name either node, so both files stay
+	case err == nil:
+		t.deleteFile(ctx, view, b)
+	case errors.Is(err, store.ErrNotFound): // deleted in the meantime
+		t.deleteFile(ctx, view, moved)
+	}
+	return err
+}

@@ -1,0 +1,152 @@
+package volumebackup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	maxCandidates  = 5 // nodes whose free space is measured, besides the volume's own
+	maxAttempts    = 3 // nodes on which one backup is tried
+	measureTimeout = 5 * time.Second
+)
+
+// spaceMeter is implemented by Nodes that can report the space for backups.
+type spaceMeter interface {
+	// BackupSpace returns how many bytes of backups a node can still store.
+	BackupSpace(ctx context.Context, node swarm.NodeID) (int64, error)
+}
+
+// write takes a backup and stores it. It fills in the record's location, size and digests.
+func (t *term) write(ctx context.Context, backup *swarm.Backup, s target, task swarm.TaskID) error {
+	if backup.Files {
+		return t.writeToCluster(ctx, backup, nil)
+	}
+	if task == "" {
+		id, err := t.startIdleTask(ctx, backup.Service)
+		if err != nil {
+			return err
+		}
+		defer t.Runs.EndRun(id)
+		started, err := t.awaitRunning(ctx, id)
+		if err != nil {
+			return err
+		}
+		task, backup.From = id, started.Node
+	}
+	dump := &swarm.ExecRequest{Task: task, Args: s.policy.Command, Env: dbdump.Env(s.policy.Type, s.spec.Task), Whole: true}
+	return t.writeToCluster(ctx, backup, dump)
+}
+
+var errNoStorage = errors.New("no node is available to store the backup; see `gitswarm node ls`")
+
+// writeToCluster stores a backup on a node. If the node fails to store it, the backup is taken
+// again for the next best node. The dump is nil for a file backup.
+func (t *term) writeToCluster(ctx context.Context, backup *swarm.Backup, dump *swarm.ExecRequest) error {
+	view := t.Store.View()
+	nodes := t.storageNodes(ctx, view, backup.From, expectedSize(view.BackupsOf(backup.Volume)))
+	err := errNoStorage
+	for _, c := range nodes[:min(len(nodes), maxAttempts)] {
+		if backup.Node != c.node { // the record names the node, so that an interrupted write is cleaned up
+			backup.Node = c.node
+			if err := t.put(ctx, *backup); err != nil {
+				return err
+			}
+		}
+		var retry bool
+		if retry, err = t.writeToNode(ctx, backup, dump); !retry {
+			break
+		}
+		t.Log.Warn("failed to store backup", "volume", backup.Volume, "node", c.node, "err", err)
+	}
+	return err
+}
+
+// writeToNode streams a backup to backup.Node. It reports whether a failure was that node's.
+func (t *term) writeToNode(ctx context.Context, backup *swarm.Backup, dump *swarm.ExecRequest) (nodeFailed bool, err error) {
+	var files swarm.Digest
+	var sent countingWriter
+	size, digest, nodeFailed, err := t.store(ctx, *backup, func(ctx context.Context, to io.Writer) (err error) {
+		sent.to = to
+		files, err = t.produce(ctx, *backup, dump, &sent)
+		return err
+	})
+	if err == nil {
+		backup.Size, backup.Digest, backup.Tree = size, digest, files
+	}
+	if !nodeFailed {
+		return false, err
+	}
+	if node, _ := t.Store.View().Node(backup.Node); ctx.Err() == nil {
+		if free := t.freeSpace(ctx, node); free != unknownSpace && free < sent.bytes {
+			err = backupError{swarm.BackupNoSpace, err}
+		}
+	}
+	return true, err
+}
+
+// store sends the output of produce to backup.Node. It returns once produce has returned.
+func (t *term) store(ctx context.Context, backup swarm.Backup, produce func(context.Context, io.Writer) error) (size int64, digest swarm.Digest, nodeFailed bool, err error) {
+	producing, stop := context.WithCancel(ctx)
+	content, output := io.Pipe()
+	produced := make(chan error, 1)
+	go func() {
+		err := produce(producing, output)
+		output.CloseWithError(err)
+		produced <- err
+	}()
+	size, digest, err = t.Nodes.KeepBackup(ctx, backup, content)
+	stop()
+	sourceErr := <-produced
+	return size, digest, err != nil && ctx.Err() == nil && !errors.Is(err, sourceErr), err
+}
+
+// expectedSize returns the size of the newest successful backup, or 0.
+func expectedSize(backups []swarm.Backup) int64 {
+	for _, b := range slices.Backward(backups) {
+		if b.Good() {
+			return b.Size
+		}
+	}
+	return 0
+}
+
+// storageNodes returns the best nodes for a backup of a volume on the given node, best first.
+func (t *term) storageNodes(ctx context.Context, view *store.View, from swarm.NodeID, size int64) []candidate {
+	nodes := rankNodes(view.Nodes(), from, view.Backups())
+	if last := len(nodes) - 1; last > maxCandidates {
+		nodes = append(nodes[:maxCandidates], nodes[last]) // the volume's own node ranks last
+	}
+	candidates := make([]candidate, len(nodes))
+	var measuring sync.WaitGroup
+	for i, node := range nodes {
+		measuring.Go(func() { candidates[i] = candidate{node.ID, t.freeSpace(ctx, node)} })
+	}
+	measuring.Wait()
+	orderBySpace(candidates, from, size)
+	return candidates
+}
+
+// freeSpace returns how many bytes of backups a node can still store, or unknownSpace.
+func (t *term) freeSpace(ctx context.Context, node swarm.Node) int64 {
+	meter, ok := t.Nodes.(spaceMeter)
+	if !ok || node.Description.Level < swarm.RecoveryLevel {
+		return unknownSpace
+	}
+	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
+	defer cancel()
+	free, err := meter.BackupSpace(ctx, node.ID)
+	if err != nil {
+		t.Log.Warn("failed to measure the space for backups", "node", node.ID, "err", err)
+		return unknownSpace
+	}
+	return free
+}
