@@ -35,6 +35,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 		kept, dropped := VolumesNamed(view, id)
 		w.Dropped = append(w.Dropped, dropped...)
 		if service.Mode.PerNode() {
+			blockUntilRecovered(&w, view, id)
 			continue // each node has its own copy
 		}
 		records := slices.Concat(kept, dropped)
@@ -47,6 +48,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 			w.NewVolumes = append(w.NewVolumes, id)
 		}
 	}
+	blockInRehearsal(&w, view, service, task)
 	colocateWithOwner(&w, stackView, service, task)
 	if !service.Mode.PerNode() {
 		w.Volumes = append(w.Volumes, inheritedVolumes(view, stackView, service, task)...)

@@ -58,14 +58,23 @@ type Restored struct {
 // Nothing is there unless it returns without an error. Errors: those of
 // backup.Read, of the disk and of ctx.
 func Backup(ctx context.Context, from io.Reader, key backup.Key, place Place) (Restored, error) {
-	restored, err := makeAll(ctx, from, key, place)
+	return Site(ctx, from, key, place, nil)
+}
+
+// Plan decides how a state is changed when its cluster has lost all nodes. It can store the blobs
+// that the changes refer to, but cannot read those of the backup yet.
+type Plan func(backup.Header, *store.View, *blobs.Blobs) (store.Site, error)
+
+// Site is like Backup, but applies a plan to the state in the same atomic step.
+func Site(ctx context.Context, from io.Reader, key backup.Key, place Place, plan Plan) (Restored, error) {
+	restored, err := makeAll(ctx, from, key, place, plan)
 	if err != nil {
 		return Restored{}, fmt.Errorf("restore backup into %s: %w", place.Dir, err)
 	}
 	return restored, nil
 }
 
-func makeAll(ctx context.Context, from io.Reader, key backup.Key, place Place) (Restored, error) {
+func makeAll(ctx context.Context, from io.Reader, key backup.Key, place Place, plan Plan) (Restored, error) {
 	if place.Dir == "" || place.Node == "" || place.Now.IsZero() {
 		return Restored{}, errors.New("Dir, Node and Now are required")
 	}
@@ -80,7 +89,7 @@ func makeAll(ctx context.Context, from io.Reader, key backup.Key, place Place) (
 		return Restored{}, err
 	}
 
-	b := &builder{ctx: ctx, dir: making, place: place}
+	b := &builder{ctx: ctx, dir: making, place: place, plan: plan}
 	summary, err := backup.Read(from, key, b)
 	if err == nil {
 		err = b.finish()
@@ -152,6 +161,8 @@ type builder struct {
 	ctx      context.Context // of the one call that it is for
 	dir      string
 	place    Place
+	plan     Plan // optional
+	header   backup.Header
 	keyring  *seal.Keyring
 	blobs    *blobs.Blobs
 	imported store.Imported
@@ -161,6 +172,7 @@ type builder struct {
 // before anything is sealed, so that nothing of the cluster touches the disk in
 // clear.
 func (b *builder) Begin(h backup.Header) (err error) {
+	b.header = h
 	if b.keyring, err = seal.Create(filepath.Join(b.dir, KeyringFile)); err != nil {
 		return err
 	}
@@ -178,9 +190,13 @@ func (b *builder) Begin(h backup.Header) (err error) {
 
 // State implements backup.Receiver.
 func (b *builder) State(from io.Reader) (err error) {
-	b.imported, err = store.Import(store.Config{
+	var plan func(*store.View) (store.Site, error)
+	if b.plan != nil {
+		plan = func(view *store.View) (store.Site, error) { return b.plan(b.header, view, b.blobs) }
+	}
+	b.imported, err = store.ImportSite(store.Config{
 		Dir: filepath.Join(b.dir, StoreDir), Node: b.place.Node, Address: b.place.Address, Keyring: b.keyring,
-	}, from, b.place.Now)
+	}, from, b.place.Now, plan)
 	return err
 }
 

@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -15,6 +16,10 @@ func (ch *change) putStateBackup(next swarm.StateBackup) error {
 	if _, ok := get[swarm.BackupTarget](ch.txn, tableBackupTargets, next.Target); !ok {
 		return fmt.Errorf("record state backup to target %q: %w", next.Target, ErrNotFound)
 	}
+	old, _ := get[swarm.StateBackup](ch.txn, tableStateBackups, next.Target)
 	put(ch.txn, tableStateBackups, next)
+	if !slices.Equal(old.Recovering, next.Recovering) {
+		ch.marks.everything = true // any stack may be waiting for one of the volumes
+	}
 	return nil
 }

@@ -36,14 +36,20 @@ type Imported struct {
 // workers. The index goes far ahead: agents and managers of that cluster may
 // have seen later ones than the exported, and take no earlier one.
 func Import(cfg Config, from io.Reader, now time.Time) (Imported, error) {
-	imported, err := load(cfg, from, now)
+	return ImportSite(cfg, from, now, nil)
+}
+
+// ImportSite is like Import, for a cluster that has lost all of its nodes. The changes that plan
+// returns for the exported state are part of the import, so no leader ever acts without them.
+func ImportSite(cfg Config, from io.Reader, now time.Time, plan func(*View) (Site, error)) (Imported, error) {
+	imported, err := load(cfg, from, now, plan)
 	if err != nil {
 		return Imported{}, fmt.Errorf("import into store %s: %w", cfg.Dir, err)
 	}
 	return imported, nil
 }
 
-func load(cfg Config, from io.Reader, now time.Time) (Imported, error) {
+func load(cfg Config, from io.Reader, now time.Time, plan func(*View) (Site, error)) (Imported, error) {
 	if cfg.Dir == "" || cfg.Node == "" || cfg.Keyring == nil {
 		return Imported{}, errors.New("Dir, Node and Keyring are required")
 	}
@@ -54,8 +60,18 @@ func load(cfg Config, from io.Reader, now time.Time) (Imported, error) {
 	if err != nil {
 		return Imported{}, err
 	}
+	exported := newView(db)
 	awaitVolumeReports(db, cfg.Node)
 	view := afresh(db, cfg.Node, now)
+	if plan != nil {
+		site, err := plan(exported)
+		if err != nil {
+			return Imported{}, err
+		}
+		if view, err = site.apply(db); err != nil {
+			return Imported{}, err
+		}
+	}
 	if err := begin(cfg, view); err != nil {
 		return Imported{}, err
 	}

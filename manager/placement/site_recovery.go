@@ -1,0 +1,39 @@
+package placement
+
+import (
+	"slices"
+
+	"github.com/gitswarm/gitswarm/manager/scheduler"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// blockInRehearsal keeps a trial restore from repeating the cron jobs of the original cluster and
+// from writing to its network shares.
+func blockInRehearsal(w *scheduler.Wanted, view *store.View, service swarm.Service, task swarm.Task) {
+	scheduled := task.Run != nil && !task.Run.Due.IsZero()
+	writesShare := slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool {
+		return m.Kind == swarm.MountFilesystem && m.Filesystem != "tmpfs" && !m.ReadOnly
+	})
+	if !scheduled && !writesShare {
+		return
+	}
+	switch cluster, _ := view.Cluster(); {
+	case !cluster.Rehearsal:
+	case writesShare:
+		w.Blocked = "this cluster is a rehearsal, and the service would write to a network share that the original cluster may be using"
+	default:
+		w.Blocked = "this cluster is a rehearsal, which does not run cron jobs"
+	}
+}
+
+// blockUntilRecovered keeps a global service from creating an empty volume on a new node while a
+// site recovery may still restore it. Other services are pinned to the lost node by the volume's
+// record.
+func blockUntilRecovered(w *scheduler.Wanted, view *store.View, id swarm.VolumeID) {
+	for _, record := range view.StateBackups() {
+		if slices.Contains(record.Recovering, id) {
+			w.Blocked = "volume " + id.Shown() + " has not been restored yet. To see why, run `gitswarm restore --follow`"
+		}
+	}
+}
