@@ -44,7 +44,7 @@ func (s Snapshot) onlyPlannedStops(r swarm.StackRecord, stack Stack) bool {
 // stoppedOnPurpose reports whether each missing replica of a service with volumes was stopped by
 // the cluster, and is waiting for its volume or starting again within its progress deadline.
 func (s Snapshot) stoppedOnPurpose(r swarm.StackRecord, service swarm.Service) bool {
-	ids := namedVolumes(r.Name, service)
+	ids := namedVolumes(r.Name, service, false)
 	locked := slices.ContainsFunc(s.Volumes, func(v swarm.KeptVolume) bool {
 		return slices.Contains(ids, v.ID) && (v.Held || v.Moving() && !v.Precopying())
 	})

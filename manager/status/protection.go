@@ -67,7 +67,7 @@ func (s Snapshot) protectedVolumes(r swarm.StackRecord) []*protected {
 			if service.Standby == nil {
 				continue
 			}
-			for _, id := range namedVolumes(r.Name, service) {
+			for _, id := range namedVolumes(r.Name, service, true) {
 				p := find(id)
 				p.standbyOf = append(p.standbyOf, service)
 			}
@@ -81,10 +81,11 @@ func (s Snapshot) protectedVolumes(r swarm.StackRecord) []*protected {
 	return all
 }
 
-// namedVolumes returns the node-local named volumes that a service mounts.
-func namedVolumes(stack swarm.StackName, service swarm.Service) (ids []swarm.VolumeID) {
+// namedVolumes returns the node-local named volumes that a service mounts, or only those that it
+// can write to.
+func namedVolumes(stack swarm.StackName, service swarm.Service, writable bool) (ids []swarm.VolumeID) {
 	for _, mount := range service.Task.Mounts {
-		if mount.Kind == swarm.MountVolume && mount.Source != "" {
+		if mount.Kind == swarm.MountVolume && mount.Source != "" && !(writable && mount.ReadOnly) {
 			ids = append(ids, swarm.NewVolumeID(stack, mount.Source))
 		}
 	}

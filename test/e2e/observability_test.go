@@ -103,8 +103,8 @@ func (p prometheus) checkDashboards() {
 		must(p.t, json.Unmarshal(text, &dashboard))
 		for _, panel := range dashboard.Panels {
 			for _, target := range panel.Targets {
-				if strings.Contains(target.Expr, "_http_") {
-					p.query(variables.Replace(target.Expr)) // there is no HTTP traffic, so the query only has to be valid
+				if strings.Contains(target.Expr, "_http_") || strings.Contains(target.Expr, "_volume_") {
+					p.query(variables.Replace(target.Expr)) // there is no HTTP traffic and no backup, so the query only has to be valid
 					continue
 				}
 				expr := fmt.Sprintf("%s: panel %s has data: %s", filepath.Base(file), panel.Title, target.Expr)

@@ -52,6 +52,22 @@ groups:
           summary: "{{ $labels.service }}: {{ $labels.reason }}"
           description: "Run `gitswarm status` or `gitswarm inspect {{ $labels.service }}` for details."
 
+      - alert: VolumeNotProtected
+        expr: max by (volume, reason) (gitswarm_volume_problems{reason!~"restoring|failover"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.volume }}: {{ $labels.reason }}"
+          description: "Run `gitswarm status` for the age of the volume's newest usable copy and a suggested fix."
+
+      - alert: ClusterStateNotBackedUp
+        expr: min by (target) (gitswarm_state_backup_age_seconds) > 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster's state has not been backed up to {{ $labels.target }} for a day"
+          description: "Run `gitswarm status` for the error."
+
       - alert: ImageDiskPressure
         expr: gitswarm_image_disk_pressure > 0
         for: 15m
