@@ -79,6 +79,7 @@ type Controller struct {
 
 	requests chan leaderRequest
 	propose  func(context.Context, store.Command) (uint64, error) // Store.Propose; replaced in tests
+	offsite  offsiteState
 }
 
 // leaderRequest is an operation to run on the Lead goroutine.
