@@ -8,12 +8,16 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
+	"regexp"
 	"strings"
 	"time"
 )
 
 // markerKey names the marker, which is not encrypted.
 const markerKey = "gitswarm.json"
+
+const probePrefix = "probe-"
 
 // format is the version of the bucket's layout.
 const format = 1
@@ -79,7 +83,7 @@ func (t *Target) TakeOver(ctx context.Context, cluster string) error {
 // object remains and Probe returns the duration of the lock.
 func (t *Target) Probe(ctx context.Context) (lock time.Duration, err error) {
 	content := rand.Text()
-	key := "probe-" + content + ".age"
+	key := probePrefix + content + ".age"
 	if err := t.putText(ctx, key, content); err != nil {
 		return 0, err
 	}
@@ -98,6 +102,33 @@ func (t *Target) Probe(ctx context.Context) (lock time.Duration, err error) {
 		return 0, err
 	}
 	return 0, deleteErr
+}
+
+// DeleteProbes deletes the objects that Probe had to leave behind, once their locks have ended.
+func (t *Target) DeleteProbes(ctx context.Context) error {
+	objects, err := t.List(ctx, "")
+	for _, object := range objects {
+		if err == nil && isProbe(object.Key) && time.Since(object.Modified) > time.Hour {
+			err = t.Delete(ctx, object.Key)
+			if _, locked := errors.AsType[*LockedError](err); locked {
+				err = nil
+			}
+		}
+	}
+	return err
+}
+
+var isProbe = regexp.MustCompile(`^` + probePrefix + `[A-Z2-7]{26,}\.age$`).MatchString
+
+// Ping verifies that the target responds and accepts the credentials.
+func (t *Target) Ping(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, t.timeout/2, &StorageError{Op: "connect to " + URL(t.access.Bucket), Err: os.ErrDeadlineExceeded})
+	defer cancel()
+	_, err := t.Marker(ctx)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 func (t *Target) putText(ctx context.Context, key, text string) error {

@@ -127,22 +127,6 @@ func (t *Target) deleteVersion(ctx context.Context, key, version string) error {
 	})
 }
 
-// DeleteAll deletes everything below dir, which ends with a slash.
-func (t *Target) DeleteAll(ctx context.Context, dir string) error {
-	objects, err := t.List(ctx, dir)
-	for _, object := range objects {
-		if err != nil {
-			break
-		}
-		if strings.HasSuffix(object.Key, "/") {
-			err = t.DeleteAll(ctx, object.Key)
-		} else {
-			err = t.Delete(ctx, object.Key)
-		}
-	}
-	return err
-}
-
 // AbortUploads deletes the parts of unfinished uploads whose keys start with prefix and for which
 // abandoned returns true. A process that is killed during Put leaves such parts behind.
 func (t *Target) AbortUploads(ctx context.Context, prefix string, abandoned func(key string, began time.Time) bool) error {

@@ -1,0 +1,171 @@
+package nodeagent
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/internal/offsite"
+	"github.com/gitswarm/gitswarm/internal/restic"
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/nodeagent/archive"
+	"github.com/gitswarm/gitswarm/nodeagent/runtime"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// volumeDirs is a Runtime whose volumes external programs can read and create.
+type volumeDirs interface {
+	volumeMover
+	UnusedVolumeDir(ctx context.Context, id swarm.VolumeID) (string, error)
+	ScratchDir() (string, error)
+	InstallVolume(id swarm.VolumeID, dir string) error
+}
+
+var _ volumeDirs = (*runtime.Runtime)(nil)
+
+// pingInterval is the time between checks of the target while restic runs.
+const pingInterval = 15 * time.Second
+
+// runRestic performs an operation on a volume's restic repository. restic retries a failed request
+// for 15 minutes, during which a service may be stopped, so it is interrupted once the target has
+// failed two checks in a row.
+func (c *offsiteCall) runRestic(ctx context.Context) error {
+	if err := restic.CheckInstalled(ctx); err != nil {
+		return err
+	}
+	if err := c.target.Ping(ctx); err != nil {
+		return err
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	watching, stop := context.WithCancel(ctx)
+	group.Go(func() error {
+		defer stop()
+		return c.resticTask(ctx)
+	})
+	group.Go(func() error {
+		for failed := false; sleep.For(watching, pingInterval) == nil; {
+			err := c.target.Ping(watching)
+			if failed && offsite.IsStorageError(err) {
+				return err
+			}
+			failed = err != nil
+		}
+		return nil
+	})
+	return group.Wait()
+}
+
+func (c *offsiteCall) resticTask(ctx context.Context) error {
+	volumes, ok := c.agent.config.Runtime.(volumeDirs)
+	if !ok {
+		return errors.New("the node's runtime cannot read volumes")
+	}
+	backup := c.request.Backup
+	repository := restic.Repository{
+		URL: c.target.RepositoryURL(backup.Volume), Password: c.request.Password, Access: c.request.Access,
+		Dir: filepath.Join(c.agent.config.Backups, ".restic"),
+	}
+	switch c.request.Task {
+	case swarm.CheckTarget:
+		return c.prepareRepository(ctx, repository)
+	case swarm.CreateSnapshot:
+		dir, err := volumes.UnusedVolumeDir(ctx, backup.Volume)
+		if err != nil {
+			return err
+		}
+		summary, err := repository.Backup(ctx, dir, backup.ID)
+		c.response = swarm.OffsiteResponse{Size: summary.Size, Stored: summary.Added, Snapshot: summary.Snapshot}
+		return err
+	case swarm.RestoreSnapshot:
+		return c.extract(ctx, volumes, repository, func(dir string) error { return volumes.InstallVolume(c.request.Into, dir) })
+	case swarm.PackSnapshot:
+		return c.packSnapshot(ctx, volumes, repository)
+	case swarm.PruneSnapshots:
+		if err := c.prepareRepository(ctx, repository); err != nil {
+			return err
+		}
+		return repository.Prune(ctx, c.request.Keep)
+	}
+	return fmt.Errorf("unknown off-site operation %q; run `gitswarm upgrade`", c.request.Task)
+}
+
+// prepareRepository creates the repository, or removes its stale locks.
+func (c *offsiteCall) prepareRepository(ctx context.Context, repository restic.Repository) error {
+	volume := c.request.Backup.Volume
+	if err := c.target.PutRepositoryPassword(ctx, volume, repository.Password); err != nil {
+		return err
+	}
+	dir := offsite.RepositoryKey(volume)
+	if _, err := c.target.Stat(ctx, dir+"/config"); errors.Is(err, fs.ErrNotExist) {
+		return c.initRepository(ctx, repository, dir)
+	} else if err != nil {
+		return err
+	}
+	if locks, err := c.target.List(ctx, dir+"/locks/"); err != nil || len(locks) == 0 {
+		return err
+	}
+	return repository.Unlock(ctx)
+}
+
+// initRepository creates a repository. An interrupted attempt leaves a key without a config, which
+// would make restic refuse all later ones.
+func (c *offsiteCall) initRepository(ctx context.Context, repository restic.Repository, dir string) error {
+	index, err := c.target.List(ctx, dir+"/index/")
+	if err != nil {
+		return err
+	}
+	if len(index) > 0 {
+		return fmt.Errorf("the restic repository %s has lost its config object; restore that object, or delete the rest of the repository", repository.URL)
+	}
+	keys, err := c.target.List(ctx, dir+"/keys/")
+	for _, key := range keys {
+		err = errors.Join(err, c.target.Delete(ctx, key.Key))
+	}
+	if err != nil {
+		return err
+	}
+	return repository.Init(ctx)
+}
+
+// extract restores the snapshot into a temporary directory and passes that to use.
+func (c *offsiteCall) extract(ctx context.Context, volumes volumeDirs, repository restic.Repository, use func(dir string) error) error {
+	scratch, err := volumes.ScratchDir()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(scratch)
+	dir, err := repository.Restore(ctx, c.request.Backup.Offsite.Snapshot, scratch)
+	if err != nil {
+		return err
+	}
+	return use(dir)
+}
+
+// packSnapshot sends a snapshot as an archive. It goes through the disk, because the archives that
+// `restic dump` writes lack hard links, holes and most extended attributes.
+func (c *offsiteCall) packSnapshot(ctx context.Context, volumes volumeDirs, repository restic.Repository) error {
+	backup := c.request.Backup
+	if _, free, err := volumes.MeasureVolume(ctx, backup.Volume); err == nil && free < backup.Size {
+		return fmt.Errorf("unpacking the incremental backup needs %s of disk space, but only %s are free; read it with restic instead (see docs/guides/offsite-backups.md)",
+			bytesize.Text(backup.Size), bytesize.Text(free))
+	}
+	send := func(frame swarm.VolumeFrame) error { return c.up.Send(&wire.UpFrame{Volume: &frame}) }
+	return c.extract(ctx, volumes, repository, func(dir string) error {
+		buffered := bufio.NewWriterSize(&frameWriter{send: send}, wire.ChunkSize)
+		sum, err := archive.Pack(ctx, dir, buffered, nil)
+		if err != nil {
+			return err
+		}
+		c.response.Tree = sum.Digest
+		return buffered.Flush()
+	})
+}
