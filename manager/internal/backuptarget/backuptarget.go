@@ -8,7 +8,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/internal/offsite"
-	"github.com/gitswarm/gitswarm/manager/blobs"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -16,13 +16,22 @@ import (
 // Targets gives access to the backup targets in a manager's state.
 type Targets struct {
 	Store *store.Store // required
-	Blobs *blobs.Blobs // required
+	Blobs Blobs        // required
+}
+
+// Blobs reads content by digest. For Set, it must also be a secretWriter.
+type Blobs interface {
+	Get(ctx context.Context, digest swarm.Digest) ([]byte, error)
+}
+
+type secretWriter interface {
+	PutSecret(ctx context.Context, data []byte) (swarm.Digest, error)
 }
 
 func (t Targets) get(name string) (swarm.BackupTarget, error) {
 	target, ok := t.Store.View().BackupTarget(name)
 	if !ok {
-		return target, fmt.Errorf("backup target %s: %w", name, store.ErrNotFound)
+		return target, failure.NotFound("backup target "+name+" does not exist", "see `gitswarm backup-target ls`")
 	}
 	return target, nil
 }

@@ -1,0 +1,162 @@
+package volumebackup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/offsite"
+	"github.com/gitswarm/gitswarm/manager/internal/backuptarget"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	catalogInterval = time.Hour      // between comparisons of the records with a target's contents
+	pruneInterval   = 24 * time.Hour // minimum time between prunes of a restic repository
+)
+
+// reconcileOffsite starts the upkeep of backup targets that is due. It does not block.
+func (t *term) reconcileOffsite(ctx context.Context) {
+	for _, target := range t.Store.View().BackupTargets() {
+		name := target.Name
+		t.upkeep(ctx, fmt.Sprintf("read the catalog of target %s (added %s)", name, target.Created.Format(time.RFC3339)), catalogInterval, func(ctx context.Context) error {
+			_, err := t.backupTargets().Import(ctx, name)
+			if errors.Is(err, backuptarget.ErrUnreadable) {
+				t.Log.Warn("skipped unreadable backups", "target", name, "err", err)
+				return nil
+			}
+			return err
+		})
+		if target.ReadOnly {
+			continue
+		}
+		t.upkeep(ctx, "upload to target "+name, 0, func(ctx context.Context) error { return t.uploadPending(ctx, name) })
+		t.upkeep(ctx, "clean up target "+name, catalogInterval, func(ctx context.Context) error { return t.cleanUpTarget(ctx, name) })
+	}
+	for _, id := range t.offsite.prunable() {
+		t.upkeep(ctx, fmt.Sprintf("prune %s on target %s", id.volume, id.target), pruneInterval, func(ctx context.Context) error {
+			return t.offsite.exclusively(ctx, id, func(ctx context.Context) error { return t.pruneRepository(ctx, id) })
+		})
+	}
+}
+
+// upkeep runs work in the background, at most once per interval, and retries it with backoff.
+func (t *term) upkeep(ctx context.Context, key string, interval time.Duration, work func(context.Context) error) {
+	if !t.offsite.due(key, time.Now()) {
+		return
+	}
+	t.background(ctx, key, func(ctx context.Context) error {
+		err := work(ctx)
+		t.offsite.finished(key, time.Now(), interval, err)
+		return err
+	})
+}
+
+// awaitsUpload reports whether a backup belongs on a target but is only on a node.
+func awaitsUpload(backup swarm.Backup, target string) bool {
+	return backup.Good() && backup.Offsite.Target == target && !backup.Offsite.Stored() && backup.Node != ""
+}
+
+// uploadPending uploads the backups that were stored on nodes during an outage, newest first.
+func (t *term) uploadPending(ctx context.Context, target string) error {
+	view := t.Store.View()
+	pending := slices.DeleteFunc(view.Backups(), func(b swarm.Backup) bool { return !awaitsUpload(b, target) || !nodeReady(view, b.Node) })
+	if len(pending) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(pending, func(a, b swarm.Backup) int { return b.Began.Compare(a.Began) })
+	client, err := t.openForWriting(ctx, target)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	var errs []error
+	for _, backup := range pending {
+		if err := t.uploadStored(ctx, client, backup); err != nil { // another node may still reach the target
+			errs = append(errs, fmt.Errorf("upload backup %s of volume %s: %w", backup.ID, backup.Volume.Shown(), err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// uploadStored has a node upload a backup that it stores, and records the outcome. The node keeps
+// its copy until the backup expires.
+func (t *term) uploadStored(ctx context.Context, client *offsite.Target, backup swarm.Backup) error {
+	stillPending := func() bool {
+		return slices.ContainsFunc(t.Store.View().BackupsOf(backup.Volume), func(b swarm.Backup) bool {
+			return b.ID == backup.ID && awaitsUpload(b, backup.Offsite.Target)
+		})
+	}
+	if !stillPending() {
+		return nil
+	}
+	next := withObject(backup, false)
+	response, err := t.callOffsite(ctx, client, backup.Node, swarm.OffsiteRequest{Task: swarm.UploadStored, Backup: next, SizeHint: backup.Size}, nil)
+	if err == nil {
+		next.Offsite.Size, next.Offsite.Uploaded = response.Stored, t.Store.Now()
+		err = client.PutManifest(ctx, next)
+	}
+	if err != nil {
+		if ctx.Err() == nil && stillPending() && backup.Offsite.Problem != err.Error() {
+			backup.Offsite.Problem = err.Error()
+			return errors.Join(err, t.amendOffsite(ctx, backup))
+		}
+		return err
+	}
+	if err = t.amendOffsite(ctx, next); errors.Is(err, store.ErrNotFound) { // it expired during the upload
+		return t.deleteObjects(ctx, next)
+	}
+	return err
+}
+
+// cleanUpTarget deletes what killed uploads and locked probes have left on a target.
+func (t *term) cleanUpTarget(ctx context.Context, name string) error {
+	client, err := t.openForWriting(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	// A backup is recorded before its upload begins, so an upload without such a record is dead.
+	err = client.AbortUploads(ctx, offsite.VolumesDir, func(key string, _ time.Time) bool {
+		return !slices.ContainsFunc(t.Store.View().Backups(), func(b swarm.Backup) bool {
+			return (b.Ended.IsZero() || awaitsUpload(b, name)) && offsite.DataKey(b) == key
+		})
+	})
+	return errors.Join(err, client.DeleteProbes(ctx))
+}
+
+// pruneRepository frees the space of a repository's deleted snapshots, and deletes the snapshots of
+// failed backups.
+func (t *term) pruneRepository(ctx context.Context, id repositoryID) error {
+	view := t.Store.View()
+	if target, ok := view.BackupTarget(id.target); !ok || target.ReadOnly {
+		return nil
+	}
+	if _, running := Running(view.BackupsOf(id.volume)); running {
+		return errors.New("a backup of the volume is running")
+	}
+	node := repositoryNode(view, id.volume)
+	if node == "" {
+		return errNoRepositoryNode
+	}
+	client, err := t.openForWriting(ctx, id.target)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	contents, err := client.Contents(ctx, id.volume)
+	if err != nil {
+		return err
+	}
+	request := swarm.OffsiteRequest{Task: swarm.PruneSnapshots, Backup: withObject(swarm.Backup{Volume: id.volume, Files: true}, true), Keep: contents.IDs}
+	for _, backup := range view.BackupsOf(id.volume) {
+		if backup.Offsite.Snapshot != "" {
+			request.Keep = append(request.Keep, backup.ID)
+		}
+	}
+	_, err = t.callOffsite(ctx, client, node, request, nil)
+	return err
+}
