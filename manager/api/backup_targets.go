@@ -1,0 +1,189 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/gitswarm/gitswarm/internal/duration"
+	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+)
+
+// backupTargetOwner is a Backups that supports backup targets.
+type backupTargetOwner interface {
+	BackupTargets() control.BackupTargets
+}
+
+// BackupTarget is a location in S3-compatible storage that holds encrypted backups.
+type BackupTarget struct {
+	Name          string     `json:"name"`
+	URL           string     `json:"url" doc:"s3://BUCKET/PREFIX"`
+	Endpoint      string     `json:"endpoint,omitempty" doc:"empty for Amazon S3"`
+	Region        string     `json:"region,omitempty"`
+	Recipient     string     `json:"recipient" doc:"the age public key that backups are encrypted to"`
+	Default       bool       `json:"default" doc:"whether it receives the backups of services that name no target"`
+	ReadOnly      bool       `json:"readOnly"`
+	StateInterval string     `json:"stateInterval,omitempty" doc:"time between backups of the cluster's state, unless it is the default"`
+	StateBackup   *time.Time `json:"stateBackup,omitempty" doc:"time of the newest backup of the cluster's state"`
+	Backups       int        `json:"backups" doc:"number of volume backups on the target"`
+	Size          int64      `json:"size" doc:"their size in bytes; an incremental backup counts with the data that it added"`
+	Pending       int        `json:"pending" doc:"number of volume backups that wait on nodes for their upload"`
+	Problem       string     `json:"problem,omitempty" doc:"why the last upload failed"`
+	Created       time.Time  `json:"created"`
+}
+
+// BackupTargetRequest adds or updates a backup target. Omitted fields keep their values.
+type BackupTargetRequest struct {
+	Name          string  `json:"name" minLength:"1" maxLength:"63"`
+	URL           string  `json:"url,omitempty" doc:"s3://BUCKET/PREFIX; required for a new target, and not allowed otherwise"`
+	Endpoint      *string `json:"endpoint,omitempty" doc:"URL of the S3 server; empty for Amazon S3"`
+	Region        *string `json:"region,omitempty" maxLength:"255"`
+	Authority     string  `json:"authority,omitempty" maxLength:"262144" doc:"PEM CA certificates to trust for the endpoint"`
+	AccessKey     string  `json:"accessKey,omitempty"`
+	SecretKey     string  `json:"secretKey,omitempty" doc:"never returned"`
+	Key           string  `json:"key,omitempty" doc:"age identity for a new target; generated if omitted"`
+	Default       *bool   `json:"default,omitempty"`
+	ReadOnly      *bool   `json:"readOnly,omitempty"`
+	StateInterval string  `json:"stateInterval,omitempty" maxLength:"32" doc:"time between backups of the cluster's state, such as 15m"`
+	TakeOver      bool    `json:"takeOver,omitempty" doc:"write to a location that belongs to another cluster"`
+}
+
+// BackupTargetResponse is the result of a BackupTargetRequest.
+type BackupTargetResponse struct {
+	Text     string `json:"text"`
+	Key      string `json:"key,omitempty" doc:"the age identity, if one was generated; store it outside the cluster"`
+	Imported int    `json:"imported" doc:"number of volume backups that were found on the target"`
+}
+
+// BackupKey is the key that decrypts the backups on a target.
+type BackupKey struct {
+	Key string `json:"key" doc:"age identity"`
+}
+
+var errNoBackupTargets = Conflict("this manager does not support backup targets", "try another manager")
+
+func (s *Server) backupTargetRoutes(to router) {
+	add(to, reading("list-backup-targets", "/v1/backup-targets", "List backup targets, without their credentials"), s.listBackupTargets)
+	add(to, acting("set-backup-target", "/v1/backup-targets", "Add or update a backup target; access is verified first"), s.setBackupTarget)
+	add(to, acting("get-backup-key", "/v1/backup-targets/{target}/key", "Get the key that decrypts a target's backups"), s.getBackupKey)
+	add(to, huma.Operation{
+		OperationID: "remove-backup-target", Method: http.MethodDelete, Path: "/v1/backup-targets/{target}",
+		Summary: "Remove a backup target and its key; the bucket is not changed", DefaultStatus: http.StatusOK,
+	}, s.removeBackupTarget)
+}
+
+func (s *Server) listBackupTargets(context.Context, *none) (*body[[]BackupTarget], error) {
+	targets := []BackupTarget{}
+	owner, ok := s.Backups.(backupTargetOwner)
+	if !ok {
+		return answer(targets)
+	}
+	for _, usage := range owner.BackupTargets().List() {
+		t := usage.Target
+		target := BackupTarget{
+			Name: t.Name, URL: usage.URL, Endpoint: t.Location.Endpoint, Region: t.Location.Region, Recipient: t.Recipient,
+			Default: t.Default, ReadOnly: t.ReadOnly, Created: t.Created,
+			Backups: usage.Backups, Size: usage.Size, Pending: usage.Pending, Problem: usage.Problem,
+		}
+		if t.StateInterval != 0 {
+			target.StateInterval = t.StateInterval.String()
+		}
+		if !usage.State.Taken.IsZero() {
+			target.StateBackup = &usage.State.Taken
+		}
+		targets = append(targets, target)
+	}
+	return answer(targets)
+}
+
+func (s *Server) setBackupTarget(ctx context.Context, in *struct{ Body BackupTargetRequest }) (*body[BackupTargetResponse], error) {
+	owner, ok := s.Backups.(backupTargetOwner)
+	if !ok {
+		return nil, errNoBackupTargets
+	}
+	r := in.Body
+	change := control.BackupTargetChange{
+		Name: r.Name, URL: r.URL, Key: r.Key, Endpoint: r.Endpoint, Region: r.Region, Authority: []byte(r.Authority),
+		AccessKey: r.AccessKey, SecretKey: r.SecretKey, Default: r.Default, ReadOnly: r.ReadOnly, TakeOver: r.TakeOver,
+	}
+	if (r.AccessKey == "") != (r.SecretKey == "") {
+		return nil, Invalid("an access key and its secret key must be set together", "")
+	}
+	if r.StateInterval != "" {
+		interval, err := duration.Parse(r.StateInterval)
+		if err != nil {
+			return nil, Invalid(fmt.Sprintf("invalid state interval %q", r.StateInterval), "use a duration such as 15m or 1d")
+		}
+		change.StateInterval = &interval
+	}
+	result, err := owner.BackupTargets().Set(ctx, change, access.By(ctx))
+	if err != nil {
+		return nil, err
+	}
+	return answer(BackupTargetResponse{Text: describeBackupTarget(result, r.URL != ""), Key: result.GeneratedKey, Imported: result.Imported})
+}
+
+func describeBackupTarget(result control.BackupTargetResult, added bool) string {
+	target := result.Target
+	lines := []string{"added backup target " + target.Name}
+	switch {
+	case !added:
+		lines[0] = "updated backup target " + target.Name
+	case target.ReadOnly:
+		lines[0] += " (read-only)"
+	case target.Default:
+		lines[0] += "; from now on, backups go there unless a service names another target"
+	default:
+		lines[0] += "; use it with x-gitswarm.backup.target: " + target.Name
+	}
+	if result.Lock > 0 {
+		lines = append(lines, fmt.Sprintf("The bucket locks new objects for %.0f hours, so no backup is deleted earlier.", result.Lock.Hours()))
+	}
+	if result.Imported > 0 {
+		lines = append(lines, fmt.Sprintf("Volume backups found on the target: %d. See `gitswarm volume backups`.", result.Imported))
+	}
+	if result.Warning != "" {
+		lines = append(lines, "warning: "+result.Warning)
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (s *Server) getBackupKey(ctx context.Context, in *struct {
+	Target string `path:"target" maxLength:"63"`
+}) (*body[BackupKey], error) {
+	owner, ok := s.Backups.(backupTargetOwner)
+	if !ok {
+		return nil, errNoBackupTargets
+	}
+	key, err := owner.BackupTargets().Key(ctx, in.Target)
+	if err != nil {
+		return nil, err
+	}
+	return answer(BackupKey{Key: key})
+}
+
+func (s *Server) removeBackupTarget(ctx context.Context, in *struct {
+	Target string `path:"target" maxLength:"63"`
+	Force  bool   `query:"force" doc:"remove it even if it holds backups"`
+}) (*body[Done], error) {
+	owner, ok := s.Backups.(backupTargetOwner)
+	if !ok {
+		return nil, errNoBackupTargets
+	}
+	if err := owner.BackupTargets().Remove(ctx, in.Target, in.Force, access.By(ctx)); err != nil {
+		return nil, err
+	}
+	text, hasDefault := "removed backup target "+in.Target+"; its backups remain in the bucket", false
+	for _, usage := range owner.BackupTargets().List() {
+		hasDefault = hasDefault || usage.Target.Default
+	}
+	if !hasDefault {
+		text += "\nThere is no default target now, so backups stay in the cluster unless a service names a target."
+	}
+	return answer(Done{Text: text})
+}
