@@ -90,6 +90,8 @@ func (a *Agent) fill(ctx context.Context, up wire.Attached, open wire.Open, hear
 		return a.serveImages(ctx, up, *open.Images)
 	case open.Backup != nil:
 		return a.serveBackup(ctx, up, *open.Backup, heard)
+	case open.Offsite != nil:
+		return a.serveOffsite(ctx, up, *open.Offsite)
 	case open.Volume != nil:
 		return a.serveVolume(ctx, up, *open.Volume, heard)
 	case open.Find != "":

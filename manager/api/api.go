@@ -125,6 +125,7 @@ func New(config Config) *Server {
 
 	for _, register := range []func(router){
 		s.stackRoutes, s.stackChangeRoutes, s.sourceRoutes, s.volumeRoutes, s.backupRoutes, s.restoreRoutes, s.drillRoutes,
+		s.backupTargetRoutes,
 		s.networkRoutes, s.nodeRoutes, s.clusterRoutes, s.machineRoutes, s.registryRoutes, s.certificateRoutes,
 		s.secretRoutes, s.receiverRoutes, s.tokenRoutes, s.planRoutes, s.previewRoutes, s.streamRoutes,
 	} {

@@ -33,6 +33,8 @@ func commandsByOperation() map[string][]string {
 		"add-source": {"source add"}, "set-source": {"source set"}, "remove-source": {"source rm"}, "get-webhook": {"source webhook"},
 		"list-volume-backups": {"volume backups"}, "back-up-volume": {"volume backup"}, "remove-volume-backup": {"volume backups rm"}, "list-volume-restores": nil, "restore-volume": {"volume restore"},
 		"plan-volume-restore": {"volume restore"}, "cancel-volume-restore": {"volume restore"}, "download-volume-backup": {"volume backups download"},
+		"list-backup-targets": {"backup-target ls"}, "set-backup-target": {"backup-target add", "backup-target set"},
+		"remove-backup-target": {"backup-target rm"}, "get-backup-key": {"backup-target key"},
 		"cancel-volume-backup": {"volume backup"}, "verify-volume-backup": {"volume backups verify"},
 		"release-volume": {"volume release"}, "adopt-volume": {"volume adopt"}, "remove-volume": {"volume rm"}, "create-volume": {"volume create"}, "move-volume": {"volume move"}, "stop-move": {"volume move --cancel"}, "create-network": {"network create"}, "remove-network": {"network rm"},
 		"set-availability": {"node drain", "node pause", "node activate"}, "set-role": {"node promote", "node demote"}, "label-node": {"node label"}, "remove-node": {"node rm"},

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/backuptarget"
 	"github.com/gitswarm/gitswarm/internal/cli/image"
 	"github.com/gitswarm/gitswarm/internal/cli/machine"
 	"github.com/gitswarm/gitswarm/internal/cli/network"
@@ -78,7 +79,7 @@ func Command(a *cli.App) *cobra.Command {
 	Add(root, GroupOperate, stack.OperateCommands(a)...)
 	Add(root, GroupMachine, cluster.Commands(a)...)
 	Add(root, GroupMachine, machine.Command(a), token.Command(a), node.Command(a), volume.Command(a), image.Command(a),
-		network.Command(a), notify.Command(a), preview.Command(a), registry.Command(a), route.Command(a),
+		network.Command(a), notify.Command(a), preview.Command(a), registry.Command(a), backuptarget.Command(a), route.Command(a),
 		route.CertificateCommand(a), secret.Command(a), contextCommand(a), versionCommand(a))
 	return root
 }
