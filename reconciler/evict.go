@@ -29,7 +29,7 @@ const (
 // taking it from there is the rollout's.
 func (s *situation) unwelcome(sv *service, t *task) string {
 	node := s.node(t.Node)
-	if node == nil || t.lost || !t.live() {
+	if node == nil || t.lost || !t.live() || s.view.Precopying[t.ID] {
 		return ""
 	}
 	if node.Availability == swarm.NodeDrained {

@@ -35,6 +35,10 @@ type View struct {
 	// the stack has no healthy content.
 	Previous *swarm.Stack
 
+	// Precopying are the tasks whose volumes are being copied to another node while they run.
+	// A drain leaves them alone, because the move stops them.
+	Precopying map[swarm.TaskID]bool
+
 	History int // ended tasks kept for a slot; 5 unless set
 }
 

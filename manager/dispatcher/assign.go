@@ -300,7 +300,7 @@ type volumesToRemove struct {
 
 func volumesToRemoveOn(view cluster, node swarm.NodeID) (volumes volumesToRemove) {
 	for _, volume := range view.VolumesOn(node) {
-		if !volume.Held && !volume.Moving() { // writing a stamp would change files that are being copied
+		if !volume.Held && (!volume.Moving() || volume.Move.Synced) { // writing a stamp would change files that are being copied
 			volumes.stamps = append(volumes.stamps, volume.Assigned())
 		}
 		if volume.Dropped.IsZero() {

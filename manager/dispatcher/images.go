@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -28,9 +29,9 @@ func (s *streams) Images(ctx context.Context, node swarm.NodeID, request swarm.I
 	return m.Images.Images, nil
 }
 
-// NeededImages returns the images that the session's node must keep. For each stack with a task on
-// that node, these are the images that it needs now or after a rollback. The node may prune all
-// other images, so NeededImages never returns a partial list.
+// NeededImages returns the images that the session's node must keep. For each stack with a task or
+// a standby copy on that node, these are the images that it needs now or after a rollback. The node
+// may prune all other images, so NeededImages never returns a partial list.
 func (d *Dispatcher) NeededImages(ctx context.Context, session string) ([]swarm.NeededImage, error) {
 	node, live := d.nodeOf(session)
 	if !live {
@@ -40,7 +41,7 @@ func (d *Dispatcher) NeededImages(ctx context.Context, session string) ([]swarm.
 		return nil, err
 	}
 	view := d.config.Store.View()
-	var stacks []swarm.StackName
+	stacks := stacksWithCopiesOn(view, node)
 	for _, task := range view.TasksOn(node) {
 		stacks = append(stacks, task.Service.Stack())
 	}
@@ -62,6 +63,22 @@ func (d *Dispatcher) NeededImages(ctx context.Context, session string) ([]swarm.
 		}
 	}
 	return needed, nil
+}
+
+// stacksWithCopiesOn returns the stacks that may start on a node after a failover or a move.
+func stacksWithCopiesOn(view *store.View, node swarm.NodeID) (stacks []swarm.StackName) {
+	for _, v := range view.Volumes() {
+		if !v.Current() || v.Standby.Node != node && v.Standby.Next != node && (!v.Moving() || v.Move.To != node) {
+			continue
+		}
+		stacks = append(stacks, swarm.ServiceID(v.ID).Stack())
+		if v.Asked { // any stack may mount an external volume
+			for _, task := range view.TasksOn(v.Node) {
+				stacks = append(stacks, task.Service.Stack())
+			}
+		}
+	}
+	return stacks
 }
 
 type neededRevision struct {

@@ -113,7 +113,10 @@ func (d demand) volumeElsewhere(r *nodeUsage) refusal {
 		return reason("an old copy of volume " + string(d.Dropped[at].ID) + " is still being removed")
 	}
 	for _, volume := range d.Volumes {
-		if volume.Moving() {
+		if volume.FailingOver() {
+			return reason("volume " + string(volume.ID) + " is failing over to node " + string(volume.Standby.Node) + ", so it is unavailable")
+		}
+		if volume.Moving() && !volume.Precopying() {
 			return reason("volume " + string(volume.ID) + " is moving to node " + string(volume.Move.To) + ", so it is unavailable")
 		}
 		if volume.Held {

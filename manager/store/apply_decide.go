@@ -180,6 +180,7 @@ func (ch *change) keep(v swarm.KeptVolume) {
 	if known {
 		v.Created, v.Move, v.Asked, v.Held = old.Created, old.Move, old.Asked, old.Held
 		v.Stamp, v.StampState, v.Fault = old.Stamp, old.StampState, old.Fault
+		v.Standby, v.Failover = old.Standby, old.Failover
 	}
 	if v.Created.IsZero() {
 		v.Created = ch.now

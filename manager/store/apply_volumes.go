@@ -45,8 +45,11 @@ func (ch *change) moveVolumes(m MoveVolumes) error {
 		if !exists || !v.Dropped.IsZero() || v.Moved() || !begins && (!v.Moving() || !v.Move.Began.Equal(m.Move.Began)) {
 			return fmt.Errorf("move volume %s: this move is not in progress: %w", id, ErrStale)
 		}
-		if reason := ch.moveBlocker(v, m.Move.To); begins && reason != "" {
+		if reason := ch.moveBlocker(v, m.Move); begins && reason != "" {
 			return fmt.Errorf("move volume %s: %s: %w", id, reason, ErrStale)
+		}
+		if v.Held && v.Precopying() && !m.Move.Precopy && m.Move.Ended.IsZero() {
+			return fmt.Errorf("move volume %s: it is being backed up: %w", id, ErrStale)
 		}
 		volumes = append(volumes, v)
 	}
@@ -54,10 +57,15 @@ func (ch *change) moveVolumes(m MoveVolumes) error {
 		m.Move.Problem = ch.arrivalProblem(m)
 	}
 	for _, v := range volumes {
-		began := !v.Moving()
+		began, precopying := !v.Moving(), v.Precopying()
 		move := m.Move
+		move.Precopy = move.Precopy && (began || precopying) // a cancellation may be based on an earlier state
 		v.Move = &move
 		put(ch.txn, tableVolumes, v)
+		if move.Synced && (began || precopying != v.Precopying() || !move.Ended.IsZero()) {
+			ch.markUsers(v)
+			ch.setFormerAside(v.ID, move.To)
+		}
 		if began || !move.Ended.IsZero() { // intermediate progress does not affect tasks
 			ch.marks.stack(swarm.ServiceID(v.ID).Stack())
 			ch.marks.node(v.Node)
@@ -65,6 +73,15 @@ func (ch *change) moveVolumes(m MoveVolumes) error {
 		}
 	}
 	return nil
+}
+
+// markUsers notifies the watchers of every stack that may have a task on a volume.
+func (ch *change) markUsers(v swarm.KeptVolume) {
+	ch.marks.stack(swarm.ServiceID(v.ID).Stack())
+	ch.marks.node(v.Node)
+	for task := range ch.tasks.on(v.Node) {
+		ch.marks.stack(task.Service.Stack())
+	}
 }
 
 // returnVolumes undoes a completed move. The copies left on the source node become current again,
@@ -77,7 +94,7 @@ func (ch *change) returnVolumes(m MoveVolumes) error {
 		}
 		move := *v.Move
 		move.Problem = m.Move.Problem
-		v.Move = &move
+		v.Move, v.Standby = &move, swarm.StandbyCopy{}
 		if dest, exists := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(id, move.To)); exists {
 			v.Orphan = dest.Orphan
 			if dest.Stamp.UID != "" {
@@ -96,7 +113,10 @@ func (ch *change) returnVolumes(m MoveVolumes) error {
 }
 
 // moveBlocker returns the reason why a volume cannot start moving to a node, or "".
-func (ch *change) moveBlocker(volume swarm.KeptVolume, to swarm.NodeID) string {
+func (ch *change) moveBlocker(volume swarm.KeptVolume, move swarm.VolumeMove) string {
+	if volume.FailingOver() {
+		return "it is failing over"
+	}
 	if volume.Fault != "" {
 		return "it " + volume.Fault.Describe()
 	}
@@ -105,9 +125,9 @@ func (ch *change) moveBlocker(volume swarm.KeptVolume, to swarm.NodeID) string {
 	}
 	for _, other := range list[swarm.KeptVolume](ch.txn, tableVolumes, byIDPrefix, volumeKey(volume.ID, "")) {
 		switch {
-		case other.Node == to:
+		case other.Node == move.To && (other.Current() || !move.Synced): // a synced move sets an old copy aside
 			return "the destination node already has a volume with that name"
-		case other.Moving() && other.Move.To == to:
+		case other.Moving() && other.Move.To == move.To:
 			return "another volume with that name is moving to the destination node"
 		}
 	}
@@ -144,15 +164,27 @@ func (ch *change) recordMove(v swarm.KeptVolume) {
 	}
 	ch.event(swarm.Event{Kind: "volume", Node: v.Node, Text: text})
 	_, taken := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(v.ID, v.Move.To))
-	if v.Moving() || !exists || taken {
+	if v.Moving() || !exists || taken || v.Move.Precopy { // until the services stop, the destination has only a standby copy
 		return
 	}
 	dest := swarm.KeptVolume{ID: v.ID, Node: v.Move.To, Created: v.Created, Orphan: v.Orphan, Asked: v.Asked}
 	if v.Move.Problem != "" {
-		dest.Dropped, dest.Stamp = ch.now, v.Stamp
+		dest.Dropped, dest.Stamp, dest.Aside = ch.now, v.Stamp, v.Move.Synced && v.Standby.Node == dest.Node
 	} else {
 		ch.nextGeneration(&dest, v.Stamp)
+		dest.Standby, dest.Failover = standbyAfterMove(v, dest), v.Failover
 	}
 	put(ch.txn, tableVolumes, ch.reconcileWithReport(dest))
 	ch.marks.node(dest.Node)
+}
+
+// standbyAfterMove returns the standby state of a volume that has moved. A copy on a third node stays
+// usable, because a move does not change the data.
+func standbyAfterMove(old, moved swarm.KeptVolume) swarm.StandbyCopy {
+	standby := old.Standby
+	if !standby.Usable() || standby.Node == moved.Node || old.StandbyOutdated() {
+		return swarm.StandbyCopy{Policy: standby.Policy}
+	}
+	standby.Stamp, standby.Next = moved.Stamp, ""
+	return standby
 }
