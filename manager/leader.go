@@ -68,6 +68,7 @@ func (l *leader) controllers() []controller {
 		l.commits.follow, // calls accept
 		l.stacks.follow,  // calls advance
 		l.moveVolumes,
+		l.keepStandbyCopies,
 		l.followRuns,
 		l.cleanUpHourly,
 		l.voters().Lead,

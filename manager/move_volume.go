@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,12 +9,11 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
-	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/internal/errtext"
+	"github.com/gitswarm/gitswarm/manager/internal/revive"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/manager/volumes"
-	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -32,7 +32,9 @@ func (l *leader) moveVolumes(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	return volumes.New(volumes.Config{Store: l.store, Agents: agents, Users: l.mountedOn, Log: l.log}).Run(ctx)
+	return volumes.New(volumes.Config{
+		Store: l.store, Agents: agents, Users: l.mountedOn, Log: l.log, Prepare: l.prepareMove, Arriving: l.reviveOnSwitchover,
+	}).Run(ctx)
 }
 
 // MoveVolume starts migrating a volume to another node. If a service mounts the volume together
@@ -57,38 +59,115 @@ func (m *Manager) beginMove(ctx context.Context, id swarm.VolumeID, from, to swa
 	if err != nil {
 		return nil, err
 	}
-	if err := checkMoveNodes(view, volume.Node, to); err != nil {
-		return nil, err
-	}
-	group, users, err := m.moveGroup(ctx, view, volume)
+	group, users, err := m.checkMove(ctx, view, volume, to)
 	if err != nil {
 		return nil, err
-	}
-	for _, other := range group {
-		if err := checkNameFree(view, other, to); err != nil {
-			return nil, err
-		}
-	}
-	reason, err := m.placer.Unsuited(view, users, group, to, func(name swarm.StackName) (reconciler.View, error) {
-		stackView, _, err := m.viewStack(ctx, view, name)
-		return stackView, err
-	})
-	if err != nil {
-		return nil, err
-	}
-	if reason != "" {
-		return nil, fmt.Errorf("node %s cannot run %s", hostname(view, to), reason)
 	}
 	size, err := checkFreeSpace(ctx, view, agents, group, volume.Node, to)
 	if err == nil {
-		err = m.pullImages(ctx, view, agents, users, to)
+		err = m.pullImages(ctx, view, users, to)
 	}
 	if err != nil {
 		return nil, err
 	}
+	synced := m.canSync(view, volume.Node, to)
 	return group, m.propose(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{
-		Node: volume.Node, Volumes: group, Move: swarm.VolumeMove{To: to, Began: m.store.Now(), Size: size},
+		Node: volume.Node, Volumes: group, Move: swarm.VolumeMove{To: to, Began: m.store.Now(), Size: size, Synced: synced, Precopy: synced},
 	}})
+}
+
+// canSync reports whether the nodes can copy volumes to each other while services run.
+func (s *clusterState) canSync(view *store.View, nodes ...swarm.NodeID) bool {
+	_, syncs := s.config.Agents.(volumes.Syncer)
+	_, moves := s.config.Agents.(volumeAgents)
+	return syncs && moves && s.store.Speaks(swarm.RecoveryLevel) && !slices.ContainsFunc(nodes, func(id swarm.NodeID) bool {
+		node, _ := view.Node(id)
+		return node.Description.Level < swarm.RecoveryLevel
+	})
+}
+
+// checkMove runs the checks of a move that need no request to a node. It returns the volumes that move
+// together and the tasks that use them.
+func (s *clusterState) checkMove(ctx context.Context, view *store.View, volume swarm.KeptVolume, to swarm.NodeID) ([]swarm.VolumeID, []swarm.Task, error) {
+	if err := checkMoveNodes(view, volume.Node, to); err != nil {
+		return nil, nil, err
+	}
+	group, _, err := s.volumeGroup(ctx, view, volume.Node, volume.ID)
+	if err != nil {
+		return nil, nil, err
+	}
+	users, err := s.checkMovable(view, volume.Node, group)
+	if err != nil {
+		return nil, nil, err
+	}
+	return group, users, s.checkDestination(ctx, view, users, group, to, s.canSync(view, volume.Node, to))
+}
+
+// checkDestination returns an error if a node cannot take the volumes or run the tasks. A synced move
+// may go to a node with an old copy of a volume, because it sets that aside.
+func (s *clusterState) checkDestination(ctx context.Context, view *store.View, tasks []swarm.Task, group []swarm.VolumeID, to swarm.NodeID, synced bool) error {
+	for _, id := range group {
+		if err := checkNameFree(view, id, to); err != nil && (!synced || !hasOldCopy(view, id, to)) {
+			return err
+		}
+	}
+	return s.checkRunnable(ctx, view, tasks, group, to)
+}
+
+func (s *clusterState) checkRunnable(ctx context.Context, view *store.View, tasks []swarm.Task, group []swarm.VolumeID, to swarm.NodeID) error {
+	reason, err := s.placer.Unsuited(view, tasks, group, to, s.viewer(ctx, view))
+	if reason != "" {
+		return fmt.Errorf("node %s cannot run %s", hostname(view, to), reason)
+	}
+	return err
+}
+
+// hasOldCopy reports whether a node has a copy of a volume that was released or moved away.
+func hasOldCopy(view *store.View, id swarm.VolumeID, node swarm.NodeID) bool {
+	_, old := placement.VolumesNamed(view, id)
+	return slices.ContainsFunc(old, func(v swarm.KeptVolume) bool { return v.Node == node })
+}
+
+// prepareMove pulls the images of a move in progress, and checks that its services can still run on
+// the destination. Rollouts may change them while the volumes are copied.
+func (s *clusterState) prepareMove(ctx context.Context, move volumes.Move) error {
+	view := s.store.View()
+	group, _, err := s.volumeGroup(ctx, view, move.Node, move.Volumes[0])
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(group, func(id swarm.VolumeID) bool { return !slices.Contains(move.Volumes, id) }) {
+		return errors.New("its services have started to use another volume; start the move again")
+	}
+	users := s.mountedOn(view, move.Node, move.Volumes)
+	slices.SortStableFunc(users, func(a, b swarm.Task) int {
+		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Slot, b.Slot))
+	})
+	users = slices.CompactFunc(slices.DeleteFunc(users, func(t swarm.Task) bool { return t.Job }), func(a, b swarm.Task) bool { return a.Replica() == b.Replica() })
+	if err := s.checkRunnable(ctx, view, users, move.Volumes, move.To); err != nil {
+		return err
+	}
+	return s.pullImages(ctx, view, users, move.To)
+}
+
+// reviveOnSwitchover lets services that gave up start again if their volumes move to the standby
+// node, as they would after a failover.
+func (s *clusterState) reviveOnSwitchover(ctx context.Context, move volumes.Move) {
+	view := s.store.View()
+	if volume, _ := volumeOn(view, move.Volumes[0], move.Node); volume.Standby.Node != move.To {
+		return
+	}
+	_, services, _ := s.volumeGroup(ctx, view, move.Node, move.Volumes[0])
+	for _, task := range firstReplicas(services) {
+		record, _ := view.Stack(task.Service.Stack())
+		decision := swarm.Decision{Stack: record.Name, Version: record.Version, Desire: revive.Desires(view.Tasks(record.Name), task.Service, "volume moves")}
+		if len(decision.Desire) == 0 {
+			continue
+		}
+		if err := s.propose(ctx, store.Command{Decide: &store.Decide{Decision: decision}}); err != nil {
+			s.log.Warn("failed to restart a service after a switchover", "service", task.Service, "err", err)
+		}
+	}
 }
 
 // findMovable returns the volume to move. It returns an error for a volume that is not stored on a
@@ -130,7 +209,7 @@ func checkIdle(view *store.View, volume swarm.KeptVolume) error {
 	if volume.Fault != "" {
 		return fmt.Errorf("volume %s on %s %s; run `gitswarm status` to see how to repair it", volume.ID.Shown(), hostname(view, volume.Node), volume.Fault.Describe())
 	}
-	restoring := func(r swarm.Restore) bool { return r.Volume == volume.ID && !r.Phase.Ended() }
+	restoring := func(r swarm.Restore) bool { return r.Volume == volume.ID && !r.Phase.Ended() && !r.Staging.Drill }
 	if volume.Held || slices.ContainsFunc(view.Restores(), restoring) {
 		return fmt.Errorf("volume %s is being backed up or restored; `gitswarm events` shows when that has finished", volume.ID.Shown())
 	}
@@ -154,7 +233,7 @@ func checkMoveNodes(view *store.View, from, to swarm.NodeID) error {
 		node, _ := view.Node(id)
 		switch {
 		case node.State != swarm.NodeReady:
-			return fmt.Errorf("node %s, which holds the volume, is %s; run `gitswarm volume release` to start its services on another node without the data", hostname(view, id), node.State)
+			return fmt.Errorf("node %s, which holds the volume, is %s; start it, or run `gitswarm status` to see how to fail over or restore the volume", hostname(view, id), node.State)
 		case node.Description.Level < store.MoveLevel:
 			return fmt.Errorf("node %s runs an older build that cannot move volumes; run `gitswarm upgrade`", hostname(view, id))
 		}
@@ -181,40 +260,58 @@ func checkNameFree(view *store.View, id swarm.VolumeID, node swarm.NodeID) error
 	return nil
 }
 
-// moveGroup returns the volumes that must move together with the given volume, and the tasks that
-// use them. Two volumes on a node must move together if one service mounts both.
-func (m *Manager) moveGroup(ctx context.Context, view *store.View, volume swarm.KeptVolume) ([]swarm.VolumeID, []swarm.Task, error) {
-	found := []swarm.VolumeID{volume.ID}
+// volumeGroup returns the volumes that must move together with the given volume, and the services
+// that mount them. Two volumes on a node must move together if one service mounts both.
+func (s *clusterState) volumeGroup(ctx context.Context, view *store.View, node swarm.NodeID, first swarm.VolumeID) (found []swarm.VolumeID, all []stackService, err error) {
+	found = []swarm.VolumeID{first}
 	for i := 0; i < len(found); i++ {
-		services, err := m.mountingServices(ctx, view, volume.Node, found[i])
+		services, err := s.mountingServices(ctx, view, node, found[i])
 		if err != nil {
 			return nil, nil, err
 		}
 		for _, service := range services {
 			for _, id := range placement.MountedVolumes(service.stack, service.Service) {
 				kept, _ := placement.VolumesNamed(view, id)
-				here := slices.IndexFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == volume.Node })
-				if here < 0 || slices.Contains(found, id) {
-					continue
+				if slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == node }) && !slices.Contains(found, id) {
+					found = append(found, id)
 				}
-				if err := checkIdle(view, kept[here]); err != nil {
-					return nil, nil, err
-				}
-				found = append(found, id)
 			}
 		}
+		all = append(all, services...)
 	}
 	slices.Sort(found)
-	users := m.mountedOn(view, volume.Node, found)
-	for _, task := range users {
-		if _, replica := m.serviceOfTask(view, task); task.Job || !replica {
-			return nil, nil, fmt.Errorf("task %s is using the volume, and a move would interrupt it; wait until it finishes", task.ID)
-		}
-		if record, _ := view.Stack(task.Service.Stack()); placement.IsRolling(record) {
-			return nil, nil, fmt.Errorf("a rollout of stack %[1]s is in progress; wait for it with `gitswarm status %[1]s --wait`", record.Name)
+	return found, all, nil
+}
+
+// firstReplicas returns one stand-in task for each of the services.
+func firstReplicas(services []stackService) (tasks []swarm.Task) {
+	for _, service := range services {
+		task := firstReplica(service.stack, service.Service)
+		if !slices.ContainsFunc(tasks, func(t swarm.Task) bool { return t.Service == task.Service }) {
+			tasks = append(tasks, task)
 		}
 	}
-	return found, users, nil
+	return tasks
+}
+
+// checkMovable returns the tasks that use a group of volumes, or an error if a move would disturb
+// something else that is in progress.
+func (s *clusterState) checkMovable(view *store.View, node swarm.NodeID, group []swarm.VolumeID) ([]swarm.Task, error) {
+	for _, volume := range view.VolumesOn(node) {
+		if err := checkIdle(view, volume); err != nil && slices.Contains(group, volume.ID) {
+			return nil, err
+		}
+	}
+	users := s.mountedOn(view, node, group)
+	for _, task := range users {
+		if _, replica := s.serviceOfTask(view, task); task.Job || !replica {
+			return nil, fmt.Errorf("task %s is using the volume, and a move would interrupt it; wait until it finishes", task.ID)
+		}
+		if record, _ := view.Stack(task.Service.Stack()); placement.IsRolling(record) {
+			return nil, fmt.Errorf("a rollout of stack %[1]s is in progress; wait for it with `gitswarm status %[1]s --wait`", record.Name)
+		}
+	}
+	return users, nil
 }
 
 // stackService is a service and the name of its stack.
@@ -226,12 +323,12 @@ type stackService struct {
 // mountingServices returns the services that mount a volume on the given node. Services of the
 // volume's own stack always count. Services of other stacks count only if they have a live task on
 // that node.
-func (m *Manager) mountingServices(ctx context.Context, view *store.View, node swarm.NodeID, id swarm.VolumeID) ([]stackService, error) {
+func (s *clusterState) mountingServices(ctx context.Context, view *store.View, node swarm.NodeID, id swarm.VolumeID) ([]stackService, error) {
 	var all []stackService
 	name := swarm.ServiceID(id).Stack()
 	if record, found := view.Stack(name); found {
 		for _, digest := range []swarm.Digest{record.Accepted.Content, record.Healthy.Content} {
-			stack, err := m.content(ctx, digest)
+			stack, err := s.content(ctx, digest)
 			if err != nil {
 				return nil, err
 			}
@@ -244,7 +341,7 @@ func (m *Manager) mountingServices(ctx context.Context, view *store.View, node s
 		}
 	}
 	for _, task := range view.TasksOn(node) {
-		if service, found := m.serviceOfTask(view, task); found && task.Status.State.Live() {
+		if service, found := s.serviceOfTask(view, task); found && task.Status.State.Live() {
 			all = append(all, stackService{task.Service.Stack(), service})
 		}
 	}
@@ -267,7 +364,7 @@ func (s *clusterState) mountedOn(view *store.View, node swarm.NodeID, ids []swar
 	var users []swarm.Task
 	for _, task := range view.TasksOn(node) {
 		mounts := func(id swarm.VolumeID) bool { return slices.Contains(ids, id) }
-		if task.Status.State.Live() && slices.ContainsFunc(s.mountedBy(view, task), mounts) {
+		if task.Status.State.Live() && !task.ForRestore() && slices.ContainsFunc(s.mountedBy(view, task), mounts) {
 			users = append(users, task)
 		}
 	}
@@ -279,11 +376,8 @@ func (s *clusterState) mountedOn(view *store.View, node swarm.NodeID, ids []swar
 func (s *clusterState) mountedBy(view *store.View, task swarm.Task) []swarm.VolumeID {
 	service, found := s.serviceOfTask(view, task)
 	if !found {
-		data, err := s.blobs.Get(context.Background(), task.Spec)
-		if err == nil {
-			err = codec.Decode(data, &service.Task)
-		}
-		if err != nil { // safe to ignore: the node refuses to copy a volume that is in use
+		var err error
+		if service.Task, err = s.specOf(context.Background(), task); err != nil { // safe to ignore: the node refuses to copy a volume that is in use
 			return nil
 		}
 	}
@@ -292,19 +386,29 @@ func (s *clusterState) mountedBy(view *store.View, task swarm.Task) []swarm.Volu
 
 // pullImages pre-pulls the tasks' images on the destination node, so that the pull does not add to
 // the downtime.
-func (m *Manager) pullImages(ctx context.Context, view *store.View, agents volumeAgents, tasks []swarm.Task, to swarm.NodeID) error {
+func (s *clusterState) pullImages(ctx context.Context, view *store.View, tasks []swarm.Task, to swarm.NodeID) error {
 	for _, task := range tasks {
-		service, _ := m.serviceOfTask(view, task)
-		access, err := RegistryAccess(m.store, m.blobs)(ctx, swarm.RegistryOf(service.Task.Image))
-		if err != nil {
-			return err
+		service, found := s.serviceOfTask(view, task)
+		if !found {
+			continue
 		}
-		request := swarm.PullRequest{Image: service.Task.Image, Manifest: service.Task.Manifest, Access: access}
-		if err := agents.Pull(ctx, to, request); err != nil {
+		if err := s.pullImage(ctx, to, service); err != nil {
 			return fmt.Errorf("pull image for %s: %w", task.Service, err)
 		}
 	}
 	return nil
+}
+
+func (s *clusterState) pullImage(ctx context.Context, node swarm.NodeID, service swarm.Service) error {
+	agents, ok := s.config.Agents.(volumeAgents)
+	if !ok {
+		return errNoMoves
+	}
+	access, err := RegistryAccess(s.store, s.blobs)(ctx, swarm.RegistryOf(service.Task.Image))
+	if err != nil {
+		return err
+	}
+	return agents.Pull(ctx, node, swarm.PullRequest{Image: service.Task.Image, Manifest: service.Task.Manifest, Access: access})
 }
 
 // measureTimeout limits how long nodes may take to measure volume sizes.
@@ -327,8 +431,16 @@ func checkFreeSpace(ctx context.Context, view *store.View, agents volumeAgents, 
 	if err != nil {
 		return 0, err
 	}
-	if existing > 0 {
-		return 0, fmt.Errorf("node %s has files for volume %s that the cluster has no record of; inspect them under volumes in its data directory", hostname(view, to), ids[0])
+	if existing > 0 && !hasOldCopy(view, ids[0], to) {
+		return 0, fmt.Errorf("node %[1]s has files for volume %[2]s that the cluster has no record of; inspect them under volumes in its data directory, and delete them with `gitswarm volume rm %[2]s --node %[1]s`", hostname(view, to), ids[0].Shown())
+	}
+	if syncer, ok := agents.(volumes.Syncer); ok {
+		copies, _ := syncer.InspectStandby(ctx, to, ids) // an older node has none
+		for _, standby := range copies {
+			if !standby.Promoted {
+				free += standby.Size
+			}
+		}
 	}
 	if need := total + total/20; free < need { // 5% headroom for directories and other writes on the node
 		return 0, fmt.Errorf("node %s has %s free, but %s is needed; see `gitswarm volume prune` and `gitswarm volume ls` for what can be deleted", hostname(view, to), bytesize.Text(free), bytesize.Text(need))
@@ -336,14 +448,17 @@ func checkFreeSpace(ctx context.Context, view *store.View, agents volumeAgents, 
 	return total, nil
 }
 
-// StopMove cancels a volume move. The volume's services restart on its current node.
+// StopMove cancels a volume move. The volume's services run on its current node.
 func (m *Manager) StopMove(ctx context.Context, id swarm.VolumeID, by string) error {
 	for _, move := range volumes.Underway(m.store.View().MovingVolumes()) {
-		if !slices.Contains(move.Volumes, id) {
-			continue
+		if slices.Contains(move.Volumes, id) {
+			return m.cancelMove(ctx, move, by)
 		}
-		move.Ended, move.Problem = m.store.Now(), "canceled by "+operator(by)
-		return m.propose(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: move.Node, Volumes: move.Volumes, Move: move.VolumeMove}})
 	}
 	return fmt.Errorf("cancel move of volume %s: no move is in progress; run `gitswarm volume ls` to see where the volume is", id.Shown())
+}
+
+func (m *Manager) cancelMove(ctx context.Context, move volumes.Move, by string) error {
+	move.Ended, move.Problem = m.store.Now(), "canceled by "+operator(by)
+	return m.propose(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: move.Node, Volumes: move.Volumes, Move: move.VolumeMove}})
 }

@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/manager/blobs"
+	"github.com/gitswarm/gitswarm/manager/internal/standby"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/registry"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -37,6 +39,8 @@ type clusterState struct {
 	allocating lock
 
 	attached attachedRuns
+
+	standby atomic.Pointer[standby.Controller] // nil unless this manager leads
 }
 
 // lock is a channel-based mutex. It is used where the holder may wait on a timer, for example

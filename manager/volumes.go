@@ -22,7 +22,7 @@ func (m *Manager) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node swa
 		return fmt.Errorf("release volume %s: %w", id.Shown(), err)
 	}
 	if user := m.userOf(view, volume); user != "" && !isLost(view, volume.Node) {
-		return fmt.Errorf("release volume %s: in use by %s on node %s; drain that node or scale the service down first", id.Shown(), user, hostname(view, volume.Node))
+		return fmt.Errorf("release volume %s: in use by %s on node %s; scale the service down first, or keep the data with `gitswarm volume move %[1]s NODE`", id.Shown(), user, hostname(view, volume.Node))
 	}
 	old, left := volume.Former(view.Volumes())
 	volume.Aside = true
@@ -110,6 +110,9 @@ func volumeOn(view *store.View, id swarm.VolumeID, node swarm.NodeID) (swarm.Kep
 		}
 		if found[0].Moving() {
 			return found[0], fmt.Errorf("the volume is moving to node %s; to cancel, run `gitswarm volume move %s --cancel`", hostname(view, found[0].Move.To), id.Shown())
+		}
+		if found[0].FailingOver() {
+			return found[0], fmt.Errorf("the volume is failing over to node %s; `gitswarm volume ls` shows when that has finished", hostname(view, found[0].Standby.Node))
 		}
 		return found[0], nil
 	}

@@ -25,6 +25,7 @@ type (
 	}
 	availabilityBody struct {
 		Availability string `json:"availability" enum:"active,paused,drained"`
+		KeepVolumes  bool   `json:"keepVolumes,omitempty" doc:"a drain stops the replicas that have volumes instead of moving them"`
 	}
 	roleBody struct {
 		Role string `json:"role" enum:"worker,manager"`
@@ -52,7 +53,10 @@ func (s *Server) listNodes(ctx context.Context, _ *none) (*body[[]Node], error) 
 	return answer(s.snapshot(ctx).NodesOf(s.leader()))
 }
 
-func (s *Server) getNode(ctx context.Context, in *oneNode) (*body[Node], error) {
+func (s *Server) getNode(ctx context.Context, in *struct {
+	Node        string `path:"node" maxLength:"255" doc:"node ID, ID prefix or hostname"`
+	KeepVolumes bool   `query:"keepVolumes" doc:"describe a drain that moves no volumes"`
+}) (*body[Node], error) {
 	named, err := s.node(in.Node)
 	if err != nil {
 		return nil, err
@@ -67,6 +71,9 @@ func (s *Server) getNode(ctx context.Context, in *oneNode) (*body[Node], error) 
 				node.MustStop = drains.MustStop(ctx, named.ID)
 				node.LeftBehind = drains.LeftBehind(ctx, named.ID, node.MustStop)
 			}
+			if mover, can := s.Nodes.(drainMover); can && !in.KeepVolumes {
+				node.Moves, node.MustStop = mover.PlanDrainMoves(ctx, named.ID, node.MustStop)
+			}
 			return answer(node)
 		}
 	}
@@ -77,6 +84,13 @@ func (s *Server) getNode(ctx context.Context, in *oneNode) (*body[Node], error) 
 type drainPlanner interface {
 	MustStop(ctx context.Context, node swarm.NodeID) []string
 	LeftBehind(ctx context.Context, node swarm.NodeID, stops []string) []string
+}
+
+// drainMover moves the volumes of a node that is drained.
+type drainMover interface {
+	PlanDrainMoves(ctx context.Context, node swarm.NodeID, stops []string) (moves, remaining []string)
+	MoveVolumesOff(ctx context.Context, node swarm.NodeID, by string) (lines []string)
+	CancelDrainMoves(ctx context.Context, node swarm.NodeID, by string) error
 }
 
 // peersTime is how long a node may take to report its peers.
@@ -176,9 +190,23 @@ func (s *Server) setAvailability(ctx context.Context, in *onNode[availabilityBod
 	case swarm.NodePaused:
 		text = "%s is paused: it keeps its tasks and gets no new ones"
 	}
-	return s.onNode(in.Node, text, func(node swarm.NodeID) error {
-		return s.Nodes.SetAvailability(ctx, node, wanted, access.By(ctx))
+	var moves []string
+	done, err := s.onNode(in.Node, text, func(node swarm.NodeID) error {
+		mover, can := s.Nodes.(drainMover)
+		if can && wanted == swarm.NodeDrained && !in.Body.KeepVolumes {
+			moves = mover.MoveVolumesOff(ctx, node, access.By(ctx))
+		}
+		err := s.Nodes.SetAvailability(ctx, node, wanted, access.By(ctx))
+		if err != nil || !can || wanted == swarm.NodeDrained {
+			return err
+		}
+		return mover.CancelDrainMoves(ctx, node, access.By(ctx))
 	})
+	if err != nil {
+		return nil, err
+	}
+	done.Body.Text = strings.Join(append([]string{done.Body.Text}, moves...), "\n  ")
+	return done, nil
 }
 
 func (s *Server) setRole(ctx context.Context, in *onNode[roleBody]) (*body[Done], error) {
@@ -215,9 +243,18 @@ func (s *Server) removeNode(ctx context.Context, in *struct {
 	Node  string `path:"node" maxLength:"255" doc:"node ID, ID prefix or hostname"`
 	Force bool   `query:"force" doc:"remove the node even if it is not down"`
 }) (*body[Done], error) {
-	return s.onNode(in.Node, "removed %s from the cluster and revoked its certificate", func(node swarm.NodeID) error {
+	var warnings []string
+	done, err := s.onNode(in.Node, "removed %s from the cluster and revoked its certificate", func(node swarm.NodeID) error {
+		warnings = s.snapshot(ctx).RemovalWarnings(node)
 		return s.Nodes.RemoveNode(ctx, node, in.Force, access.By(ctx))
 	})
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range warnings {
+		done.Body.Text += "\nwarning: " + warning
+	}
+	return done, nil
 }
 
 func optionalTime(t time.Time) *time.Time {

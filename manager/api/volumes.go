@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,8 @@ func (s *Server) volumeRoutes(to router) {
 	add(to, acting("move-volume", "/v1/volumes/move", "Move a volume to another node; the volume list shows progress"), s.moveVolume)
 	add(to, acting("adopt-volume", "/v1/volumes/adopt", "Adopt existing files on a node as the volume"), s.adoptVolume)
 	add(to, acting("stop-move", "/v1/volumes/stop-move", "Cancel a volume move"), s.stopMove)
+	add(to, acting("sync-volume", "/v1/volumes/sync", "Update a volume's standby copy now"), s.syncVolume)
+	add(to, acting("fail-over-volume", "/v1/volumes/failover", "Start a volume's services from its standby copy; the volume list shows progress"), s.failOverVolume)
 }
 
 // volumeMover is an optional extension of Volumes. It moves volumes between nodes.
@@ -116,7 +119,7 @@ func (s *Server) stopMove(ctx context.Context, in *struct{ Body volumeBody }) (*
 	if err := volumes.StopMove(ctx, swarm.NewExternalVolumeID(in.Body.Volume), access.By(ctx)); err != nil {
 		return nil, err
 	}
-	return answer(Done{Text: fmt.Sprintf("canceled the move of volume %s; it stays on its node and its services are restarting", in.Body.Volume)})
+	return answer(Done{Text: fmt.Sprintf("canceled the move of volume %s; it stays on its node with its services", in.Body.Volume)})
 }
 
 func (s *Server) listVolumes(ctx context.Context, _ *none) (*body[[]Volume], error) {
@@ -155,14 +158,14 @@ func (s *Server) adoptVolume(ctx context.Context, in *struct{ Body adoptBody }) 
 		return nil, err
 	}
 	text := fmt.Sprintf("volume %s now uses the files on %s", in.Body.Volume, s.hostname(node.ID))
-	if previous != "" {
+	if s.isMember(previous) {
 		text += fmt.Sprintf("; %s keeps its old copy for one day in volumes/.aside under its data directory", s.hostname(previous))
 	}
 	return answer(Done{Text: text})
 }
 
 func (s *Server) releaseVolume(ctx context.Context, in *struct{ Body volumeBody }) (*body[Done], error) {
-	volume, err := s.volume(in.Body, swarm.KeptVolume.Moved)
+	volume, err := s.volume(in.Body, isFormer)
 	if err != nil {
 		return nil, err
 	}
@@ -175,18 +178,31 @@ func (s *Server) releaseVolume(ctx context.Context, in *struct{ Body volumeBody 
 		return answer(Done{Text: fmt.Sprintf("volume %s reverted to its old copy on %s, from %s ago when it moved to %s; release it again to start with an empty volume",
 			volume.ID.Shown(), s.hostname(old.Node), Ago(view.Now().Sub(old.Move.Began)), s.hostname(volume.Node))})
 	}
-	return answer(Done{Text: fmt.Sprintf("released volume %s: its replicas may start on another node with an EMPTY volume; %s keeps the old data for one day in volumes/.aside under its data directory", volume.ID.Shown(), s.hostname(volume.Node))})
+	text := fmt.Sprintf("released volume %s: its replicas may start on another node with an EMPTY volume", volume.ID.Shown())
+	if s.isMember(volume.Node) {
+		text += fmt.Sprintf("; %s keeps the old data for one day in volumes/.aside under its data directory", s.hostname(volume.Node))
+	}
+	return answer(Done{Text: text})
 }
 
 func (s *Server) removeVolume(ctx context.Context, in *struct{ Body volumeBody }) (*body[Done], error) {
 	volume, err := s.volume(in.Body, nil)
 	if err != nil {
-		return nil, err
+		text, copyErr := s.removeCopy(ctx, in.Body)
+		if text == "" {
+			return nil, cmp.Or(copyErr, err)
+		}
+		return answer(Done{Text: text})
 	}
 	if err := s.Volumes.RemoveVolume(ctx, volume.ID, volume.Node, access.By(ctx)); err != nil {
 		return nil, err
 	}
 	return answer(Done{Text: fmt.Sprintf("removed volume %s from %s", volume.ID.Shown(), s.hostname(volume.Node))})
+}
+
+// isMember reports whether a node is still in the cluster.
+func (s *Server) isMember(id swarm.NodeID) bool {
+	return slices.ContainsFunc(s.View().Nodes(), func(n swarm.Node) bool { return n.ID == id })
 }
 
 // volume returns the one volume that a request refers to. If several nodes have a copy, the

@@ -1,7 +1,7 @@
-// Package volumes migrates volumes between nodes. It stops the tasks that use a volume, has the
-// agents copy its files, and records the new location in the Raft log. Progress is stored in the
-// log too, so a new leader resumes a move. The package does not start tasks; the scheduler places
-// them where their volumes are.
+// Package volumes migrates volumes between nodes. It has the agents copy a volume's files while
+// its tasks run, stops the tasks, sends what changed, and records the new location in the Raft log.
+// Progress is stored in the log too, so a new leader resumes a move. The package does not start
+// tasks; the scheduler places them where their volumes are.
 package volumes
 
 import (
@@ -32,24 +32,37 @@ type Agents interface {
 	CopyVolume(ctx context.Context, volume swarm.VolumeID, from, to swarm.NodeID, progress func(checked bool, bytes int64)) error
 }
 
-// Config holds the dependencies of a Mover. All fields are required.
+// Config holds the dependencies of a Mover. Fields are required unless they say otherwise.
 type Config struct {
 	Store  *store.Store
 	Agents Agents
 	Users  func(view *store.View, node swarm.NodeID, volumes []swarm.VolumeID) []swarm.Task // returns the live tasks that mount any of the volumes
 	Log    *slog.Logger
+
+	// Prepare readies the destination of a synced move, and returns an error if the services could
+	// not run there. It is called again just before they stop. Optional.
+	Prepare func(context.Context, Move) error
+	// Arriving is called just before a synced move is recorded as complete. Optional.
+	Arriving func(context.Context, Move)
 }
 
 // A Mover executes the volume moves recorded in the Raft log. It lives for one leader term.
 type Mover struct {
 	Config
-	copies map[string]context.CancelFunc // keyed by Move.key
-	done   sync.WaitGroup
+	copies    map[string]context.CancelFunc // keyed by Move.stage
+	precopies chan struct{}                 // semaphore
+	done      sync.WaitGroup
 }
 
 // New returns a Mover.
 func New(config Config) *Mover {
-	return &Mover{Config: config, copies: make(map[string]context.CancelFunc)}
+	if config.Prepare == nil {
+		config.Prepare = func(context.Context, Move) error { return nil }
+	}
+	if config.Arriving == nil {
+		config.Arriving = func(context.Context, Move) {}
+	}
+	return &Mover{Config: config, copies: make(map[string]context.CancelFunc), precopies: make(chan struct{}, maxPrecopies)}
 }
 
 // Move is a group of volumes that move together from one node to another.
@@ -57,16 +70,21 @@ type Move struct {
 	Node    swarm.NodeID
 	Volumes []swarm.VolumeID
 	swarm.VolumeMove
+
+	maxPause time.Duration // of the volumes' standby policy
 }
 
 func (m Move) key() string { return fmt.Sprint(m.Node, m.Began.UnixNano()) }
+
+// stage identifies the part of a move that one goroutine carries out.
+func (m Move) stage() string { return fmt.Sprint(m.key(), m.Precopy) }
 
 // Underway groups moving volumes by the move that they belong to. The volumes must be ordered by
 // ID.
 func Underway(volumes []swarm.KeptVolume) []Move {
 	var moves []Move
 	for _, v := range volumes {
-		move := Move{Node: v.Node, Volumes: []swarm.VolumeID{v.ID}, VolumeMove: *v.Move}
+		move := Move{Node: v.Node, Volumes: []swarm.VolumeID{v.ID}, VolumeMove: *v.Move, maxPause: v.Standby.Policy.MaxPause}
 		at := slices.IndexFunc(moves, func(m Move) bool { return m.key() == move.key() })
 		if at < 0 {
 			moves = append(moves, move)
@@ -110,7 +128,7 @@ func (m *Mover) step(ctx context.Context) error {
 	view := m.Store.View()
 	moves := Underway(view.MovingVolumes())
 	for key, cancel := range m.copies {
-		if !slices.ContainsFunc(moves, func(move Move) bool { return move.key() == key }) { // finished or canceled
+		if !slices.ContainsFunc(moves, func(move Move) bool { return move.stage() == key }) { // finished or canceled
 			cancel()
 			delete(m.copies, key)
 		}
@@ -120,28 +138,44 @@ func (m *Mover) step(ctx context.Context) error {
 		errs = append(errs, m.stop(ctx, view, m.Users(view, v.Node, []swarm.VolumeID{v.ID}), Move{VolumeMove: *v.Move}))
 	}
 	for _, move := range moves {
-		if problem := lostNodeProblem(view, move); problem != "" {
-			errs = append(errs, m.end(ctx, move, problem))
-			continue
-		}
-		if m.copies[move.key()] != nil {
-			continue
-		}
-		if users := m.Users(view, move.Node, move.Volumes); len(users) > 0 {
-			errs = append(errs, m.stop(ctx, view, users, move))
-			continue
-		}
-		copyCtx, cancel := context.WithCancel(ctx)
-		m.copies[move.key()] = cancel
-		m.done.Go(func() { m.copy(copyCtx, move) })
+		errs = append(errs, m.advance(ctx, view, move))
 	}
 	return errors.Join(errs...)
 }
 
-// lostNodeProblem returns a description if the move's source or destination node is down or
-// removed, and "" otherwise.
-func lostNodeProblem(view *store.View, move Move) string {
-	for _, id := range []swarm.NodeID{move.Node, move.To} {
+// advance starts the next stage of a move, if it is due.
+func (m *Mover) advance(ctx context.Context, view *store.View, move Move) error {
+	users := m.Users(view, move.Node, move.Volumes)
+	run, needed := m.copy, []swarm.NodeID{move.Node, move.To}
+	switch _, canSync := m.Agents.(Syncer); {
+	case move.Synced && !canSync:
+		return m.end(ctx, move, "this manager cannot sync volumes")
+	case move.Precopy:
+		run = m.precopy
+	case move.Synced && len(users) == 0:
+		run, needed = m.cutOver, needed[1:] // the destination may have all the data already
+	}
+	if problem := lostNodeProblem(view, needed); problem != "" {
+		return m.end(ctx, move, problem)
+	}
+	if m.copies[move.stage()] != nil {
+		if move.Synced && !move.Precopy && len(users) > 0 { // it was placed just as the services were asked to stop
+			return m.end(ctx, move, "task "+string(users[0].ID)+" started during the final copy")
+		}
+		return nil
+	}
+	if len(users) > 0 && !move.Precopy {
+		return m.stop(ctx, view, users, move)
+	}
+	copyCtx, cancel := context.WithCancel(ctx)
+	m.copies[move.stage()] = cancel
+	m.done.Go(func() { run(copyCtx, move) })
+	return nil
+}
+
+// lostNodeProblem returns a description if one of the nodes is down or removed, and "" otherwise.
+func lostNodeProblem(view *store.View, nodes []swarm.NodeID) string {
+	for _, id := range nodes {
 		if node, known := view.Node(id); !known || node.State == swarm.NodeDown {
 			return "node " + hostname(view, id) + " was lost"
 		}
@@ -192,20 +226,29 @@ func (m *Mover) stop(ctx context.Context, view *store.View, users []swarm.Task, 
 	return errors.Join(errs...)
 }
 
-// copy copies the volumes of a move and records the result.
+// copy copies the volumes of a move whole, through this manager, and records the result. It serves
+// older nodes, and a source whose disk is too full for a sync.
 func (m *Mover) copy(ctx context.Context, move Move) {
-	problem := ""
+	var err error
 	tracker := &progressTracker{mover: m, move: move}
 	for _, volume := range move.Volumes {
-		err := m.Agents.CopyVolume(ctx, volume, move.Node, move.To, func(checked bool, bytes int64) { tracker.progress(ctx, checked, bytes) })
+		err = m.Agents.CopyVolume(ctx, volume, move.Node, move.To, func(checked bool, bytes int64) { tracker.progress(ctx, checked, bytes) })
 		if err != nil {
-			problem = withHostnames(m.Store.View(), move, err.Error())
 			break
 		}
 		tracker.next()
 	}
+	m.finish(ctx, tracker.snapshot(), err)
+}
+
+// finish records the end of a move, and retries until that succeeds. A nil cause means success.
+func (m *Mover) finish(ctx context.Context, move Move, cause error) {
+	problem := ""
+	if cause != nil {
+		problem = withHostnames(m.Store.View(), move, cause.Error())
+	}
 	for ctx.Err() == nil { // if ctx is done, the move was canceled or the next leader restarts it
-		err := m.end(ctx, tracker.snapshot(), problem)
+		err := m.end(ctx, move, problem)
 		if err == nil || errors.Is(err, store.ErrStale) || errors.Is(err, store.ErrNotLeader) {
 			return
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 )
 
 func nodeDrainCommand(a *cli.App) *cobra.Command {
-	var wait, yes bool
+	var wait, yes, keepVolumes bool
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use: "drain NODE…", Short: "Move all tasks off nodes, for example for maintenance", Args: cobra.MinimumNArgs(1),
@@ -24,31 +25,57 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 			"replica, the old one stops only after its replacement is healthy; otherwise it stops first. If no other\n" +
 			"node has the memory, CPU or label that a task requires, the task keeps running on this node until another\n" +
 			"node can take it. Run `gitswarm ps` to see what is missing.\n\n" +
-			"Some replicas are stopped instead of moved. If a volume, a host port or max_replicas_per_node prevents a\n" +
-			"replica from running on any other node, gitswarm stops it until you run `gitswarm node activate`. If a\n" +
+			"Volumes move with their services, as with `gitswarm volume move`: they are copied while the services run,\n" +
+			"which then stop briefly. For a quick reboot of a node with large volumes, pass --keep-volumes.\n\n" +
+			"Some replicas are stopped instead of moved. If a volume that stays, a host port or max_replicas_per_node\n" +
+			"prevents a replica from running elsewhere, gitswarm stops it until you run `gitswarm node activate`. If a\n" +
 			"replica still runs an older revision because the newer one failed there, gitswarm stops it permanently.\n\n" +
-			"Before it drains the node, the command lists the replicas that will be stopped. It also lists replicas\n" +
-			"that write to bind mounts, because their data stays on the node. On a terminal, the command then prompts\n" +
-			"for confirmation; otherwise it only prints a warning. If a replica with a volume must keep running, move\n" +
-			"the volume first with `gitswarm volume move`.",
+			"Before it drains the node, the command lists the volumes that move and the replicas that will be stopped.\n" +
+			"It also lists replicas that write to bind mounts, because their data stays on the node. On a terminal, the\n" +
+			"command then prompts for confirmation; otherwise it only prints a warning.",
 		Example: "  gitswarm node drain w2 --wait && ssh w2 reboot\n  gitswarm node activate w2",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := confirmDrain(cmd.Context(), a, args, yes); err != nil {
-				return err
+			body, query := map[string]any{"availability": swarm.NodeDrained}, url.Values{}
+			if keepVolumes {
+				body["keepVolumes"], query["keepVolumes"] = true, []string{"true"}
 			}
-			if err := postEach(cmd.Context(), a, args, "/availability", map[string]any{"availability": swarm.NodeDrained}); err != nil || !wait {
+			nodes, err := confirmDrain(cmd.Context(), a, args, query, yes)
+			if err == nil && len(nodes) == len(args) {
+				err = pauseTogether(cmd.Context(), a, nodes)
+			}
+			if err == nil {
+				err = postEach(cmd.Context(), a, args, "/availability", body)
+			}
+			if err != nil || !wait {
 				return err
 			}
 			return awaitEmpty(cmd.Context(), a, args, timeout)
 		},
 	}
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not prompt for confirmation")
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until no tasks are running on the nodes")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until no tasks are running on the nodes and their volumes have moved")
+	cmd.Flags().BoolVar(&keepVolumes, "keep-volumes", false, "leave volumes on the nodes, and stop the replicas that use them")
 	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "maximum time to wait")
 	return a.ListFlags(cmd)
 }
 
-// awaitEmpty waits until no task runs on nodes.
+// pauseTogether pauses nodes that are drained together, so that no volume moves from one to another.
+func pauseTogether(ctx context.Context, a *cli.App, nodes []api.Node) error {
+	if len(nodes) < 2 || !slices.ContainsFunc(nodes, func(n api.Node) bool { return len(n.Moves) > 0 }) {
+		return nil
+	}
+	for _, node := range nodes {
+		if node.Availability != string(swarm.NodeActive) {
+			continue
+		}
+		if err := a.Post(ctx, "/v1/nodes/"+node.ID+"/availability", map[string]any{"availability": swarm.NodePaused}, &api.Done{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitEmpty waits until no task runs on nodes, and no volume is moving off them.
 func awaitEmpty(ctx context.Context, a *cli.App, nodes []string, timeout time.Duration) error {
 	client, err := a.Client()
 	if err != nil {
@@ -56,13 +83,21 @@ func awaitEmpty(ctx context.Context, a *cli.App, nodes []string, timeout time.Du
 	}
 	ends := time.Now().Add(timeout)
 	for _, name := range nodes {
-		for {
+		for watched := make(map[string]bool); ; {
 			var node api.Node
-			if err := client.Get(ctx, "/v1/nodes/"+url.PathEscape(name), nil, &node); err != nil {
+			if err := client.Get(ctx, "/v1/nodes/"+url.PathEscape(name), url.Values{"keepVolumes": {"true"}}, &node); err != nil {
 				return err
 			}
-			if node.Tasks == 0 {
+			moving, err := countMoves(ctx, a, client, node.ID, watched)
+			if err != nil {
+				return err
+			}
+			if node.Tasks == 0 && moving == 0 {
 				break
+			}
+			if time.Now().After(ends) && moving > 0 {
+				return &cli.ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("drain %s: timed out with %s still moving (see `gitswarm volume ls`)",
+					name, cli.Plural(moving, "volume"))}
 			}
 			if time.Now().After(ends) {
 				return &cli.ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("drain %s: timed out with %s still running (see `gitswarm node ps %s`)",
@@ -76,33 +111,56 @@ func awaitEmpty(ctx context.Context, a *cli.App, nodes []string, timeout time.Du
 	return nil
 }
 
-// confirmDrain names what a drain of the nodes stops or parts from its data, and asks
-// where a person can answer.
-func confirmDrain(ctx context.Context, a *cli.App, nodes []string, yes bool) error {
+// countMoves returns the number of volumes that are moving off a node. It warns about a move that has
+// failed since an earlier call, which added the volume to watched.
+func countMoves(ctx context.Context, a *cli.App, client *cli.Client, node string, watched map[string]bool) (int, error) {
+	var volumes []api.Volume
+	if err := client.Get(ctx, "/v1/volumes", nil, &volumes); err != nil {
+		return 0, err
+	}
+	moving := 0
+	for _, v := range volumes {
+		switch {
+		case v.Node != node || v.Move == nil || v.Dropped != nil:
+		case v.Move.Ended == nil:
+			watched[v.ID] = true
+			moving++
+		case v.Move.Problem != "" && watched[v.ID]:
+			delete(watched, v.ID)
+			fmt.Fprintf(a.Stderr, "%s volume %s was not moved, so its replicas stop until the node is activated: %s\n", a.Paint.Yellow("warning:"), v.ID, v.Move.Problem)
+		}
+	}
+	return moving, nil
+}
+
+// confirmDrain names what a drain of the nodes moves, stops or parts from its data, and asks
+// where a person can answer. It returns the nodes that exist.
+func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Values, yes bool) (found []api.Node, err error) {
 	client, err := a.Client()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	harmed := 0
 	for _, name := range nodes {
 		var node api.Node
-		if err := client.Get(ctx, "/v1/nodes/"+url.PathEscape(name), nil, &node); err != nil {
+		if err := client.Get(ctx, "/v1/nodes/"+url.PathEscape(name), query, &node); err != nil {
 			continue // the drain itself says what is wrong with it
 		}
-		if node.Availability == "drained" {
-			continue
+		if found = append(found, node); node.Availability == "drained" {
+			node.MustStop, node.LeftBehind = nil, nil
 		}
-		harmed += len(node.MustStop) + len(node.LeftBehind)
+		harmed += len(node.Moves) + len(node.MustStop) + len(node.LeftBehind)
 		warn := func(what string, replicas []string) {
 			if len(replicas) > 0 {
 				fmt.Fprintf(a.Stderr, "%s draining %s %s:\n  %s\n", a.Paint.Yellow("warning:"), name, what, strings.Join(replicas, "\n  "))
 			}
 		}
+		warn("moves these volumes, and stops their services briefly", node.Moves)
 		warn("stops these replicas, which cannot run on another node, until "+name+" is activated", node.MustStop)
 		warn("moves these replicas away from their data, which stays in bind mounts on "+name, node.LeftBehind)
 	}
 	if harmed > 0 && !yes && a.Interactive() && !a.Confirm("Drain anyway?") {
-		return fmt.Errorf("nothing was drained")
+		return nil, fmt.Errorf("nothing was drained")
 	}
-	return nil
+	return found, nil
 }

@@ -23,13 +23,13 @@ func moveCommand(a *cli.App) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use: "move STACK/VOLUME NODE", Short: "Migrate a volume and its services to another node",
-		Long: "Migrate a volume to another node. gitswarm stops the services that use the volume, copies and verifies\n" +
-			"the files, and then starts the services on the new node. If these services mount other volumes, gitswarm\n" +
-			"moves those too.\n\n" +
+		Long: "Migrate a volume to another node. gitswarm copies the files while the services that use the volume\n" +
+			"run. It then stops the services, sends what has changed, and starts them on the new node. If that node has\n" +
+			"a standby copy, only the changes are sent. If the services mount other volumes, gitswarm moves those too.\n\n" +
 			"The old node retains its copy for one day. `gitswarm volume ls` lists the copy, and\n" +
 			"`gitswarm volume rm STACK/VOLUME --node NODE` deletes it sooner.\n\n" +
-			"If you press Ctrl-C, a disk fills up or a node is lost, gitswarm cancels the move and restarts the\n" +
-			"services on the original node with all of their data. If you close the terminal, the move continues, and\n" +
+			"If you press Ctrl-C, a disk fills up or a node is lost, gitswarm cancels the move, and the services\n" +
+			"run on the original node with all of their data. If you close the terminal, the move continues, and\n" +
 			"you can follow its progress with `gitswarm volume ls`.",
 		Example: "  gitswarm volume move shop/db-data w2\n  gitswarm volume move shop/db-data --cancel",
 		Args:    cobra.RangeArgs(1, 2),
@@ -120,15 +120,26 @@ func followMove(ctx context.Context, a *cli.App, client *cli.Client, name string
 // finishMove reports the result of a move and waits for the volume's services to start.
 func finishMove(ctx context.Context, a *cli.App, volume api.Volume, timeout time.Duration) error {
 	move := volume.Move
+	if move.Problem != "" && move.Precopy {
+		return fmt.Errorf("volume %s was not moved; it stays on %s: %s", volume.ID, nodeName(volume), move.Problem)
+	}
 	if move.Problem != "" {
 		return fmt.Errorf("volume %s was not moved; its services are restarting on %s: %s", volume.ID, nodeName(volume), move.Problem)
 	}
 	fmt.Fprintf(a.Stdout, "volume %s is on %s; %s keeps the old copy for one day\n", volume.ID, move.Hostname, nodeName(volume))
 	moved, err := selectVolumes(ctx, a, func(v api.Volume) bool { return v.ID == volume.ID && v.Node == move.To })
-	if err != nil || len(moved) == 0 || len(moved[0].Services) == 0 || strings.Contains(moved[0].Services[0], "/") { // shared by several stacks
+	if err != nil || len(moved) == 0 {
 		return err
 	}
-	return cli.AwaitGoal(ctx, a, api.Goal{Stack: swarm.ServiceID(volume.ID).Stack(), Services: moved[0].Services, Accepted: true}, timeout)
+	return awaitServices(ctx, a, moved[0], timeout)
+}
+
+// awaitServices waits until the services of a volume are healthy.
+func awaitServices(ctx context.Context, a *cli.App, volume api.Volume, timeout time.Duration) error {
+	if len(volume.Services) == 0 || strings.Contains(volume.Services[0], "/") { // shared by several stacks
+		return nil
+	}
+	return cli.AwaitGoal(ctx, a, api.Goal{Stack: swarm.ServiceID(volume.ID).Stack(), Services: volume.Services, Accepted: true}, timeout)
 }
 
 // movingVolume returns the named volume. If several nodes have a volume with that name, it returns
@@ -144,9 +155,11 @@ func movingVolume(ctx context.Context, a *cli.App, name string) (api.Volume, err
 	return slices.MaxFunc(volumes, func(v, w api.Volume) int { return v.Move.Began.Compare(w.Move.Began) }), nil
 }
 
-// moveStage returns the current stage of move: "stopping", "copied" or "checked".
+// moveStage returns the current stage of move: "precopy", "stopping", "copied" or "checked".
 func moveStage(move api.VolumeMove) string {
 	switch {
+	case move.Precopy:
+		return "precopy"
 	case move.Checked > 0:
 		return "checked"
 	case move.Copied > 0:
@@ -157,6 +170,8 @@ func moveStage(move api.VolumeMove) string {
 
 func moveProgress(move api.VolumeMove) string {
 	switch moveStage(move) {
+	case "precopy":
+		return fmt.Sprintf("%s of %s copied while its services run", bytesize.Text(move.Copied), bytesize.Text(move.Size))
 	case "checked":
 		return fmt.Sprintf("%s of %s verified", bytesize.Text(move.Checked), bytesize.Text(move.Size))
 	case "copied":

@@ -1,0 +1,96 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// FailoverPlan describes a failover of volumes to their standby copies.
+type FailoverPlan = control.FailoverPlan
+
+// standbyKeeper is an optional extension of Volumes. It manages copies of volumes on other nodes.
+type standbyKeeper interface {
+	SyncVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID) (swarm.StandbyCopy, error)
+	FailOverVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, options control.FailoverOptions, by string) (FailoverPlan, error)
+	// RemoveCopy deletes a standby copy or unrecorded files, and says which. It returns "" if the node
+	// has neither.
+	RemoveCopy(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) (string, error)
+}
+
+var errNoStandby = errors.New("this daemon cannot keep standby copies")
+
+func isFormer(v swarm.KeptVolume) bool { return !v.Current() }
+
+func (s *Server) syncVolume(ctx context.Context, in *struct{ Body volumeBody }) (*body[Done], error) {
+	keeper, ok := s.Volumes.(standbyKeeper)
+	if !ok {
+		return nil, errNoStandby
+	}
+	volume, err := s.volume(in.Body, isFormer)
+	if err != nil {
+		return nil, err
+	}
+	standby, err := keeper.SyncVolume(ctx, volume.ID, volume.Node)
+	if err != nil {
+		return nil, err
+	}
+	text := fmt.Sprintf("synced volume %s to %s: sent %s, paused for %s",
+		volume.ID.Shown(), s.hostname(standby.Node), bytesize.Text(standby.Sent), standby.Pause.Round(time.Millisecond))
+	if standby.Problem != "" {
+		text += "\nwarning: " + standby.Problem
+	}
+	return answer(Done{Text: text})
+}
+
+type failoverBody struct {
+	Volume   string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
+	Node     string `json:"node,omitempty" maxLength:"255" doc:"ID or hostname of the volume's node; optional if only one node has the volume"`
+	DryRun   bool   `json:"dryRun,omitempty" doc:"only describe what would happen"`
+	Lossless bool   `json:"lossless,omitempty" doc:"refuse if any writes would be lost"`
+}
+
+func (s *Server) failOverVolume(ctx context.Context, in *struct{ Body failoverBody }) (*body[FailoverPlan], error) {
+	keeper, ok := s.Volumes.(standbyKeeper)
+	if !ok {
+		return nil, errNoStandby
+	}
+	volume, err := s.volume(volumeBody{Volume: in.Body.Volume, Node: in.Body.Node}, isFormer)
+	if err != nil {
+		return nil, err
+	}
+	options := control.FailoverOptions{DryRun: in.Body.DryRun, Lossless: in.Body.Lossless}
+	plan, err := keeper.FailOverVolume(ctx, volume.ID, volume.Node, options, access.By(ctx))
+	if err != nil {
+		return nil, err
+	}
+	return answer(plan)
+}
+
+// removeCopy deletes a copy that has no volume record. It returns "" if the request names none.
+func (s *Server) removeCopy(ctx context.Context, request volumeBody) (text string, err error) {
+	keeper, ok := s.Volumes.(standbyKeeper)
+	if !ok || request.Node == "" {
+		return "", nil
+	}
+	node, err := s.node(request.Node)
+	if err != nil {
+		return "", nil //nolint:nilerr // the caller reports that the volume was not found
+	}
+	id := swarm.NewExternalVolumeID(request.Volume)
+	what, err := keeper.RemoveCopy(ctx, id, node.ID, access.By(ctx))
+	if err != nil || what == "" {
+		return "", err
+	}
+	text = fmt.Sprintf("removed %s of volume %s from %s", what, id.Shown(), s.hostname(node.ID))
+	if _, stray := node.Description.Volumes.Find(id); !stray {
+		text += "; a new copy is made unless you remove the service's standby policy"
+	}
+	return text, nil
+}

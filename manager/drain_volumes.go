@@ -1,0 +1,171 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/manager/volumes"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// drainMove is a group of volumes that a drain moves, or cannot move.
+type drainMove struct {
+	volumes []swarm.VolumeID
+	tasks   []swarm.Task // one for each service
+	to      swarm.NodeID
+	err     error
+}
+
+// PlanDrainMoves describes the moves that a drain of a node would start. It also returns the stops,
+// from MustStop, that these moves would not avoid.
+func (m *Manager) PlanDrainMoves(ctx context.Context, node swarm.NodeID, stops []string) (moves, remaining []string) {
+	view := m.store.View()
+	remaining = slices.Clone(stops)
+	for _, move := range m.planDrain(ctx, view, node, func(drainMove) error { return nil }) {
+		if move.err != nil {
+			continue
+		}
+		moves = append(moves, strings.Join(shownNames(move.volumes), " and ")+" to "+hostname(view, move.to))
+		for _, task := range m.mountedOn(view, node, move.volumes) {
+			replica := fmt.Sprintf("%s/%s: its volume ", task.Service.Stack(), swarm.SlotName(task.Service.Name(), task.Slot))
+			remaining = slices.DeleteFunc(remaining, func(stop string) bool { return strings.HasPrefix(stop, replica) })
+		}
+	}
+	return moves, remaining
+}
+
+// MoveVolumesOff starts moving the volumes of a node's services to other nodes, and returns a line
+// about each. Call it just before the node is drained: a replica keeps running on a drained node only
+// while its volumes are being copied.
+func (m *Manager) MoveVolumesOff(ctx context.Context, node swarm.NodeID, by string) (lines []string) {
+	view := m.store.View()
+	begin := func(move drainMove) error {
+		size, err := checkFreeSpace(ctx, view, m.config.Agents.(volumeAgents), move.volumes, node, move.to)
+		if err != nil {
+			return err
+		}
+		return m.propose(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: node, Volumes: move.volumes, Move: swarm.VolumeMove{
+			To: move.to, Began: m.store.Now(), Size: size, Synced: true, Precopy: true, Drain: true,
+		}}})
+	}
+	for _, move := range m.planDrain(ctx, view, node, begin) {
+		names := strings.Join(shownNames(move.volumes), " and ")
+		if move.err != nil {
+			lines = append(lines, fmt.Sprintf("not moving %s: %v", names, move.err))
+		} else {
+			lines = append(lines, fmt.Sprintf("moving %s to %s", names, hostname(view, move.to)))
+		}
+	}
+	return lines
+}
+
+// CancelDrainMoves cancels the moves that a drain of a node started, unless their services have
+// stopped already.
+func (m *Manager) CancelDrainMoves(ctx context.Context, node swarm.NodeID, by string) error {
+	for _, move := range volumes.Underway(m.store.View().MovingVolumes()) {
+		if move.Node != node || !move.Drain || !move.Precopy {
+			continue
+		}
+		if err := m.cancelMove(ctx, move, by); err != nil && !errors.Is(err, store.ErrStale) {
+			return err
+		}
+	}
+	return nil
+}
+
+// planDrain chooses a destination for each group of volumes that services mount on a node. A
+// destination is chosen only if accept returns nil for it.
+func (m *Manager) planDrain(ctx context.Context, view *store.View, node swarm.NodeID, accept func(drainMove) error) (moves []drainMove) {
+	if record, _ := view.Node(node); record.State != swarm.NodeReady || !m.canSync(view, node) {
+		return nil
+	}
+	for _, volume := range view.VolumesOn(node) {
+		planned := func(move drainMove) bool { return slices.Contains(move.volumes, volume.ID) }
+		if !volume.Current() || volume.Moving() || slices.ContainsFunc(moves, planned) {
+			continue
+		}
+		services, err := m.mountingServices(ctx, view, node, volume.ID)
+		if err != nil || len(services) == 0 { // a global service has its own volume on each node
+			continue
+		}
+		move := drainMove{volumes: []swarm.VolumeID{volume.ID}}
+		if move.err = m.describeDrainMove(ctx, view, volume, &move); move.err == nil {
+			move.to, move.err = m.chooseDestination(ctx, view, volume, move, moves, accept)
+		}
+		moves = append(moves, move)
+	}
+	return moves
+}
+
+// describeDrainMove fills in the volumes and tasks of a move, or returns why the volume must stay.
+func (m *Manager) describeDrainMove(ctx context.Context, view *store.View, volume swarm.KeptVolume, move *drainMove) error {
+	group, services, err := m.volumeGroup(ctx, view, volume.Node, volume.ID)
+	if err != nil {
+		return err
+	}
+	move.volumes, move.tasks = group, firstReplicas(services)
+	for _, service := range services {
+		if service.WritesFolders() {
+			return fmt.Errorf("service %s/%s also writes to bind mounts on this node", service.stack, service.Name)
+		}
+	}
+	_, err = m.checkMovable(view, volume.Node, group)
+	return err
+}
+
+// chooseDestination returns the first node that can take a move in addition to the earlier ones. The
+// standby node comes first, then the others by load.
+func (m *Manager) chooseDestination(ctx context.Context, view *store.View, volume swarm.KeptVolume, move drainMove, earlier []drainMove, accept func(drainMove) error) (swarm.NodeID, error) {
+	load := m.placer.Load()
+	for _, other := range earlier {
+		load[other.to] += len(other.tasks)
+	}
+	load[volume.Standby.Node] = -1
+	nodes := slices.DeleteFunc(view.Nodes(), func(n swarm.Node) bool {
+		return n.ID == volume.Node || !placement.TakesTasks(n) || !m.canSync(view, n.ID)
+	})
+	slices.SortStableFunc(nodes, func(a, b swarm.Node) int { return cmp.Compare(load[a.ID], load[b.ID]) })
+
+	var first error
+	for _, node := range nodes {
+		tasks, ids := slices.Clone(move.tasks), slices.Clone(move.volumes)
+		for _, other := range earlier {
+			if other.to == node.ID {
+				tasks, ids = append(tasks, other.tasks...), append(ids, other.volumes...)
+			}
+		}
+		move.to = node.ID
+		err := m.checkDestination(ctx, view, tasks, ids, node.ID, true)
+		if err == nil {
+			err = accept(move)
+		}
+		if err == nil {
+			return node.ID, nil
+		}
+		first = cmp.Or(first, err)
+	}
+	return "", cmp.Or(first, errors.New("no other node accepts replicas"))
+}
+
+// precopyingTasks returns the tasks that a synced move stops when their volumes have been copied.
+func (s *clusterState) precopyingTasks(view *store.View) map[swarm.TaskID]bool {
+	var tasks map[swarm.TaskID]bool
+	for _, move := range volumes.Underway(view.MovingVolumes()) {
+		if !move.Synced {
+			continue
+		}
+		if tasks == nil {
+			tasks = make(map[swarm.TaskID]bool)
+		}
+		for _, task := range s.mountedOn(view, move.Node, move.Volumes) {
+			tasks[task.ID] = true
+		}
+	}
+	return tasks
+}

@@ -1,0 +1,290 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/internal/leases"
+	"github.com/gitswarm/gitswarm/manager/internal/revive"
+	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	failoverTimeout = 2 * time.Minute // for retries of one failover
+	failoverRetry   = 250 * time.Millisecond
+)
+
+// Plan describes what a failover of a group would do now.
+type Plan struct {
+	To         swarm.NodeID
+	Taken      time.Time // writes after this time are lost, unless Switchover is set
+	Switchover bool      // the volumes are intact and their node is up, so they move without loss
+	Risks      []string  // each prevents an automatic failover; a user may accept them
+}
+
+// Plan returns what a failover of a group would do, or an error if there can be none.
+func (c *Controller) Plan(ctx context.Context, g Group) (plan Plan, err error) {
+	view := c.Store.View()
+	plan = Plan{To: g.standby().Node, Taken: g.taken(), Switchover: !isLost(view, g.Node) && !g.faulty()}
+	if err := checkCopy(view, g); err != nil {
+		return plan, finalError{err}
+	}
+	if plan.Switchover {
+		return plan, nil
+	}
+	if plan.Taken, err = c.verifyCopies(ctx, g); err != nil {
+		return plan, err
+	}
+	users := c.Users(view, g.Node, g.IDs())
+	if !isLost(view, g.Node) && len(users) > 0 {
+		return plan, fmt.Errorf("%s is still running on %s; scale its service to 0 first", users[0].ID, hostname(view, g.Node))
+	}
+	for _, v := range g.Volumes {
+		if v.StandbyOutdated() {
+			plan.Risks = append(plan.Risks, "the copy was taken before volume "+v.ID.Shown()+" was restored or replaced, so it has the earlier data")
+		}
+	}
+	for _, task := range users {
+		if !c.isFenced(ctx, task, g) {
+			plan.Risks = append(plan.Risks, fmt.Sprintf("%s/%s holds no lease, so it may still be running on %s and accepting writes",
+				task.Service.Stack(), swarm.SlotName(task.Service.Name(), task.Slot), hostname(view, g.Node)))
+		}
+	}
+	node, _ := view.Node(plan.To)
+	reason, err := c.unsuitable(ctx, view, g, node)
+	if reason != "" {
+		plan.Risks = append(plan.Risks, reason)
+	}
+	plan.Risks = slices.Compact(plan.Risks)
+	return plan, err
+}
+
+// checkCopy returns an error if the group has no copy that could replace it now.
+func checkCopy(view *store.View, g Group) error {
+	to := g.standby().Node
+	for _, v := range g.Volumes {
+		if !v.Standby.Usable() || v.Standby.Node != to {
+			return fmt.Errorf("volume %s has no complete standby copy", v.ID.Shown())
+		}
+	}
+	if restore, found := g.restoring(view); found {
+		return fmt.Errorf("volume %s is being restored", restore.Volume.Shown())
+	}
+	node, known := view.Node(to)
+	if !known {
+		return errors.New("the node with the standby copy has left the cluster")
+	}
+	if reason := cannotHold(view, g, node); reason != "" {
+		return errors.New("the standby copy is unavailable: " + reason)
+	}
+	return nil
+}
+
+// isFenced reports whether a task has certainly stopped writing to the group once its node's lease
+// has expired.
+func (c *Controller) isFenced(ctx context.Context, task swarm.Task, g Group) bool {
+	spec, err := c.Spec(ctx, task)
+	writes := func(m swarm.Mount) bool {
+		return m.Kind == swarm.MountVolume && !m.ReadOnly && slices.Contains(g.IDs(), swarm.NewVolumeID(task.Service.Stack(), m.Source))
+	}
+	return err == nil && (spec.Leased || !slices.ContainsFunc(spec.Mounts, writes))
+}
+
+// Begin starts a failover of a group whose own data is unavailable. The argument by names the user,
+// and is empty for an automatic failover.
+func (c *Controller) Begin(ctx context.Context, g Group, plan Plan, by string) error {
+	_, err := c.Store.Propose(ctx, store.Command{By: by, UpdateStandby: &store.UpdateStandby{Node: g.Node, Volumes: g.IDs(), Begin: plan.To}})
+	return err
+}
+
+// refusal identifies a situation in which an automatic failover would lose too much.
+type refusal struct {
+	taken, down time.Time
+	limit       time.Duration
+}
+
+func refusalFor(view *store.View, g Group) refusal {
+	node, _ := view.Node(g.Node)
+	return refusal{g.taken(), node.Since, g.Policy.MaxDataLoss}
+}
+
+// decide starts an automatic failover, or records why there is none.
+func (c *Controller) decide(ctx context.Context, g Group, m *memory) error {
+	view := c.Store.View()
+	if m.refused == refusalFor(view, g) {
+		return nil
+	}
+	plan, err := c.Plan(ctx, g)
+	if err != nil && !isFinal(err) && m.unanswered < maxFailures { // the node may be looking for the new leader
+		m.unanswered++
+		return nil
+	}
+	if err == nil {
+		m.unanswered = 0
+	}
+	reason := ""
+	switch node, _ := view.Node(g.Node); {
+	case err != nil:
+		reason = describe(view, err)
+	case plan.Switchover:
+		return nil // the node is back
+	case node.Availability == swarm.NodeDrained:
+		reason = hostname(view, g.Node) + " was drained, so it is probably down for maintenance"
+	case node.AwaitsVolumeReport():
+		reason = hostname(view, g.Node) + " has not connected since the cluster was restored"
+	case node.Since.Sub(plan.Taken) > g.Policy.MaxDataLoss:
+		reason = tooMuchLoss(node.Since.Sub(plan.Taken), g.Policy)
+	case len(plan.Risks) > 0:
+		reason = status.FirstFew(plan.Risks)
+	default:
+		return c.Begin(ctx, g, plan, "")
+	}
+	return c.record(ctx, g, func(_ swarm.KeptVolume, s *swarm.StandbyCopy) { s.Waiting = reason })
+}
+
+func tooMuchLoss(loss time.Duration, policy swarm.StandbyPolicy) string {
+	return fmt.Sprintf("%s of writes could be lost, and max_data_loss is %s", (loss + time.Second - 1).Truncate(time.Second), policy.MaxDataLoss)
+}
+
+// A finalError ends a failover without another attempt.
+type finalError struct{ error }
+
+func isFinal(err error) bool {
+	_, final := errors.AsType[finalError](err)
+	return final || failureOf(err) == swarm.SyncNoCopy
+}
+
+// failOver carries out the failover in progress, or abandons it. Every step can be repeated, so a new
+// leader starts from the top.
+func (c *Controller) failOver(ctx context.Context, g Group, m *memory) error {
+	g.Volumes = slices.DeleteFunc(slices.Clone(g.Volumes), func(v swarm.KeptVolume) bool { return !v.FailingOver() })
+	for deadline := time.Now().Add(failoverTimeout); ; {
+		err := c.tryFailOver(ctx, g, m)
+		if errors.Is(err, leases.ErrNodeBack) {
+			err = finalError{errNodeBack(c.Store.View(), g)}
+		}
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		if isFinal(err) || time.Now().After(deadline) {
+			return c.propose(ctx, store.UpdateStandby{Node: g.Node, Volumes: g.IDs(), Abandon: describe(c.Store.View(), err)})
+		}
+		if err := sleep.For(ctx, failoverRetry); err != nil {
+			return err
+		}
+	}
+}
+
+func errNodeBack(view *store.View, g Group) error {
+	return errors.New(hostname(view, g.Node) + " is back, with all of the data")
+}
+
+func (c *Controller) tryFailOver(ctx context.Context, g Group, m *memory) error {
+	view := c.Store.View()
+	if err := checkFailover(view, g); err != nil {
+		return err
+	}
+	if isLost(view, g.Node) {
+		return c.Agents.Fence(ctx, g.Node, func(lastWrite time.Time, term uint64) error {
+			return c.promote(ctx, g, m, c.Store.Now().Add(-time.Since(lastWrite)), term) // in the cluster's time
+		})
+	}
+	if users := c.Users(view, g.Node, g.IDs()); len(users) > 0 { // none can start while the failover is in progress
+		return fmt.Errorf("%s is still running on %s", users[0].ID, hostname(view, g.Node))
+	}
+	return c.promote(ctx, g, m, c.Store.Now(), 0)
+}
+
+// checkFailover returns an error if the failover in progress cannot complete now.
+func checkFailover(view *store.View, g Group) error {
+	to := g.standby().Node
+	if !isLost(view, g.Node) && !g.faulty() {
+		return finalError{errNodeBack(view, g)}
+	}
+	if err := checkCopy(view, g); err != nil {
+		if node, _ := view.Node(to); node.State == swarm.NodeUnknown {
+			return err
+		}
+		return finalError{err}
+	}
+	for _, id := range g.IDs() {
+		if _, recorded := volumeOn(view, id, to); recorded { // the node would remove the promoted files
+			return fmt.Errorf("%s has not removed its old files of volume %s", hostname(view, to), id.Shown())
+		}
+	}
+	return nil
+}
+
+// promote makes the copies the volumes. The old node cannot write after lastWrite, except with
+// tasks that hold no lease.
+func (c *Controller) promote(ctx context.Context, g Group, m *memory, lastWrite time.Time, term uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
+	defer cancel()
+	view, standby := c.Store.View(), g.standby()
+	if err := checkFailover(view, g); err != nil {
+		return err
+	}
+	taken, err := c.verifyCopies(ctx, g)
+	if err != nil {
+		return err
+	}
+	users, automatic := c.Users(view, g.Node, g.IDs()), standby.Promotion.By == ""
+	if slices.ContainsFunc(users, func(task swarm.Task) bool { return !c.isFenced(ctx, task, g) }) {
+		if lastWrite = c.Store.Now(); automatic {
+			return finalError{errors.New("a task that writes to the volume holds no lease")}
+		}
+	}
+	node, _ := view.Node(g.Node)
+	loss := max(later(lastWrite, node.Since).Sub(taken), 0)
+	if automatic && loss > g.Policy.MaxDataLoss {
+		m.refused = refusalFor(view, g)
+		return finalError{errors.New(tooMuchLoss(loss, g.Policy))}
+	}
+	if _, err := c.Agents.PromoteStandby(ctx, standby.Node, g.IDs(), taken); err != nil {
+		return err
+	}
+
+	complete := store.CompleteFailover{Loss: loss}
+	for _, task := range users {
+		complete.Desire = append(complete.Desire, swarm.Desire{Task: task.ID, Desired: swarm.DesiredStop, Excused: "volume failed over"})
+	}
+	for _, service := range g.Services {
+		complete.Desire = append(complete.Desire, revive.Desires(view.Tasks(service.Stack), service.ID(), "volume failed over")...)
+	}
+	_, err = c.Store.Propose(ctx, store.Command{Term: term, UpdateStandby: &store.UpdateStandby{Node: g.Node, Volumes: g.IDs(), Complete: &complete}})
+	return err
+}
+
+// verifyCopies returns the time up to which the copies on the standby node's disk have every write.
+// That can differ from the records, for example if the last sync was not recorded.
+func (c *Controller) verifyCopies(ctx context.Context, g Group) (taken time.Time, err error) {
+	to := g.standby().Node
+	copies, err := c.inspect(ctx, to, g.IDs())
+	if err != nil {
+		return taken, err
+	}
+	for i, v := range g.Volumes {
+		at := slices.IndexFunc(copies, func(found swarm.StandbyInfo) bool { return found.Volume == v.ID })
+		usable := at >= 0 && !copies[at].Taken.IsZero() && copies[at].Stamp.UID == v.Standby.Stamp.UID
+		if usable && copies[at].Promoted { // by an earlier attempt, whose files may have been removed since
+			size, _, err := c.Agents.MeasureVolume(ctx, to, v.ID)
+			if err != nil {
+				return taken, err
+			}
+			usable = size > 0
+		}
+		if !usable {
+			return taken, finalError{fmt.Errorf("%s no longer has the standby copy of volume %s", hostname(c.Store.View(), to), v.ID.Shown())}
+		}
+		if i == 0 || copies[at].Taken.Before(taken) {
+			taken = copies[at].Taken
+		}
+	}
+	return taken, nil
+}

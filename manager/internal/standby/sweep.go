@@ -1,0 +1,172 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	sweepInterval     = 2 * time.Second
+	firstFullSweep    = time.Minute // finds what an earlier leader left behind
+	fullSweepInterval = time.Hour
+	removeTimeout     = 10 * time.Minute
+)
+
+// sweeper tracks the nodes that may have copies which no record refers to.
+type sweeper struct {
+	mu     sync.Mutex
+	needed map[location]bool       // as of the last step
+	wanted map[swarm.VolumeID]bool // volumes that have a standby policy
+	dirty  map[swarm.NodeID]bool
+}
+
+type location struct {
+	volume swarm.VolumeID
+	node   swarm.NodeID
+}
+
+// needsCopyOn reports whether a volume has or is getting a copy on a node.
+func needsCopyOn(v swarm.KeptVolume, node swarm.NodeID) bool {
+	return v.Standby.Node == node || v.Standby.Next == node || v.Moving() && v.Move.To == node
+}
+
+// observe marks the nodes whose copies have stopped being needed since the last call.
+func (s *sweeper) observe(view *store.View, groups map[string]Group) {
+	needed, wanted := make(map[location]bool), make(map[swarm.VolumeID]bool)
+	for _, g := range groups {
+		for _, v := range g.Volumes {
+			needed[location{v.ID, v.Standby.Node}], needed[location{v.ID, v.Standby.Next}] = true, true
+			wanted[v.ID] = g.Policy.Interval != 0
+		}
+	}
+	for _, v := range view.MovingVolumes() {
+		if v.Move.Synced {
+			needed[location{v.ID, v.Move.To}] = true
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.dirty == nil {
+		s.dirty = make(map[swarm.NodeID]bool)
+	}
+	for at := range s.needed {
+		if !needed[at] && at.node != "" {
+			s.dirty[at.node] = true
+		}
+	}
+	s.needed, s.wanted = needed, wanted
+}
+
+// take returns the dirty nodes that are ready. The others stay dirty until they return.
+func (s *sweeper) take(view *store.View, all bool) (ready []swarm.NodeID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if all && s.dirty != nil {
+		for _, node := range view.Nodes() {
+			s.dirty[node.ID] = true
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.dirty)) {
+		switch node, known := view.Node(id); {
+		case !known || node.Description.Level < swarm.RecoveryLevel:
+			delete(s.dirty, id)
+		case node.State == swarm.NodeReady:
+			delete(s.dirty, id)
+			ready = append(ready, id)
+		}
+	}
+	return ready
+}
+
+func (s *sweeper) markDirty(node swarm.NodeID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.dirty[node] = true
+}
+
+func (s *sweeper) isWanted(id swarm.VolumeID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.wanted[id]
+}
+
+// sweepNodes removes copies that are no longer needed, until ctx is done. What it fails to remove is
+// found again by the next full sweep.
+func (c *Controller) sweepNodes(ctx context.Context) {
+	for full := time.Now().Add(firstFullSweep); sleep.For(ctx, sweepInterval) == nil; {
+		all := time.Now().After(full)
+		if all {
+			full = time.Now().Add(fullSweepInterval)
+		}
+		for _, node := range c.sweeper.take(c.Store.View(), all) {
+			if err := c.sweep(ctx, node); err != nil && ctx.Err() == nil {
+				c.Log.Warn("failed to remove unused standby copies", "node", node, "err", err)
+			}
+		}
+	}
+}
+
+func (c *Controller) sweep(ctx context.Context, node swarm.NodeID) error {
+	if !c.Store.Speaks(swarm.RecoveryLevel) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, removeTimeout)
+	defer cancel()
+	copies, err := c.inspect(ctx, node, nil)
+	errs := []error{err}
+	for _, found := range copies {
+		switch fateOf(c.Store.View(), node, found, c.sweeper.isWanted(found.Volume)) {
+		case fateUndecided:
+			c.sweeper.markDirty(node)
+		case fateRetire:
+			errs = append(errs, c.retire(ctx, node, found.Volume))
+		case fateRemove:
+			errs = append(errs, c.Agents.RemoveStandby(ctx, node, []swarm.VolumeID{found.Volume}))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// A fate is what becomes of a copy on a node's disk.
+type fate int
+
+const (
+	fateKeep      fate = iota
+	fateUndecided      // keep it, and look again soon
+	fateRetire         // set it aside: it may have data that exists nowhere else
+	fateRemove
+)
+
+// fateOf decides about a copy. The wanted argument says whether its volume has a standby policy.
+func fateOf(view *store.View, node swarm.NodeID, found swarm.StandbyInfo, wanted bool) fate {
+	kept, _ := placement.VolumesNamed(view, found.Volume)
+	if slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return needsCopyOn(v, node) }) {
+		return fateKeep
+	}
+	if found.Taken.IsZero() || found.Promoted {
+		return fateRemove
+	}
+	if slices.ContainsFunc(view.Nodes(), func(n swarm.Node) bool { return n.AwaitsVolumeReport() }) {
+		return fateKeep // the records were restored from a backup
+	}
+	at := slices.IndexFunc(kept, func(v swarm.KeptVolume) bool { return v.Stamp.UID == found.Stamp.UID })
+	if at < 0 {
+		return fateRetire
+	}
+	switch v := kept[at]; {
+	case v.Fault != "" || isLost(view, v.Node) || wanted && !v.Standby.Usable():
+		return fateUndecided
+	case !isCopyOf(found, node, v):
+		return fateRetire
+	}
+	return fateRemove
+}

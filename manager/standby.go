@@ -1,0 +1,208 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/codec"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/standby"
+	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// keepStandbyCopies runs the standby controller for one leader term.
+func (l *leader) keepStandbyCopies(ctx context.Context) error {
+	agents, ok := l.config.Agents.(standby.Agents)
+	if !ok {
+		return nil
+	}
+	controller := standby.New(standby.Config{
+		Store: l.store, Agents: agents, Content: l.content, Log: l.log,
+		Users: l.mountedOn, Spec: l.specOf, Unsuited: l.unsuitedFor, Pull: l.pullImage,
+	})
+	l.standby.Store(controller)
+	defer l.standby.CompareAndSwap(controller, nil)
+	return controller.Run(ctx)
+}
+
+// specOf returns the spec that a task runs with.
+func (s *clusterState) specOf(ctx context.Context, task swarm.Task) (spec swarm.TaskSpec, err error) {
+	data, err := s.blobs.Get(ctx, task.Spec)
+	if err == nil {
+		err = codec.Decode(data, &spec)
+	}
+	return spec, err
+}
+
+// unsuitedFor explains why the services of a group of volumes could not run on a node, or returns
+// "". Services that are stopped now count too.
+func (s *clusterState) unsuitedFor(ctx context.Context, view *store.View, g standby.Group, node swarm.NodeID) (string, error) {
+	var tasks []swarm.Task
+	for _, service := range g.Services {
+		tasks = append(tasks, firstReplica(service.Stack, service.Service))
+	}
+	return s.placer.Unsuited(view, tasks, g.IDs(), node, s.viewer(ctx, view))
+}
+
+// firstReplica returns a task that stands in for a service when the scheduler is asked about a node.
+func firstReplica(stack swarm.StackName, service swarm.Service) swarm.Task {
+	id := swarm.NewServiceID(stack, service.Name)
+	return swarm.Task{ID: swarm.TaskID(id), Service: id, Slot: 1, Spec: service.Spec}
+}
+
+// standbyOf returns the controller and the record of the volume that a request refers to.
+func (m *Manager) standbyOf(id swarm.VolumeID, node swarm.NodeID) (*standby.Controller, swarm.KeptVolume, error) {
+	if !m.store.Speaks(swarm.RecoveryLevel) {
+		return nil, swarm.KeptVolume{}, errors.New("some managers run an older build; run `gitswarm upgrade`")
+	}
+	controller := m.standby.Load()
+	if controller == nil {
+		return nil, swarm.KeptVolume{}, errors.New("this manager is not the leader yet; try again")
+	}
+	volume, err := volumeOn(m.store.View(), id, node)
+	if err == nil && !volume.Current() {
+		err = errors.New("this is the old copy from before a move; see `gitswarm volume ls`")
+	}
+	return controller, volume, err
+}
+
+// SyncVolume updates a volume's standby copy now, and returns the copy's new state.
+func (m *Manager) SyncVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID) (swarm.StandbyCopy, error) {
+	controller, volume, err := m.standbyOf(id, node)
+	if err == nil {
+		err = controller.SyncNow(ctx, volume)
+	}
+	if err == nil {
+		volume, err = volumeOn(m.store.View(), id, volume.Node)
+	}
+	if err != nil {
+		return swarm.StandbyCopy{}, fmt.Errorf("sync volume %s: %w", id.Shown(), err)
+	}
+	return volume.Standby, nil
+}
+
+// FailOverVolume starts a volume's services on the node with its standby copy. It returns once that
+// has begun; the volume's record shows the progress.
+func (m *Manager) FailOverVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, options control.FailoverOptions, by string) (control.FailoverPlan, error) {
+	plan, err := m.failOver(ctx, id, node, options, by)
+	if err != nil {
+		return plan, fmt.Errorf("fail over volume %s: %w", id.Shown(), err)
+	}
+	return plan, nil
+}
+
+func (m *Manager) failOver(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, options control.FailoverOptions, by string) (none control.FailoverPlan, err error) {
+	controller, volume, err := m.standbyOf(id, node)
+	if err != nil {
+		return none, err
+	}
+	group, err := controller.GroupOf(ctx, volume)
+	if err != nil {
+		return none, err
+	}
+	view := m.store.View()
+	plan, err := controller.Plan(ctx, group)
+	switch {
+	case err != nil && plan.Switchover:
+		return none, fmt.Errorf("%w; to move it to a node of your choice, run `gitswarm volume move %s NODE`", err, id.Shown())
+	case err != nil:
+		return none, fmt.Errorf("%w; run `gitswarm status` to see the other ways to recover it", err)
+	case options.Lossless && !plan.Switchover:
+		return none, fmt.Errorf("its data on %s has become unavailable, so writes would be lost; run the command again to see which", hostname(view, volume.Node))
+	case plan.Switchover && options.DryRun:
+		_, _, err = m.checkMove(ctx, view, volume, plan.To)
+	case plan.Switchover:
+		_, err = m.beginMove(ctx, id, volume.Node, plan.To, by)
+	case !options.DryRun:
+		err = controller.Begin(ctx, group, plan, operator(by))
+	}
+	return m.describeFailover(view, group, plan), err
+}
+
+func (m *Manager) describeFailover(view *store.View, g standby.Group, plan standby.Plan) control.FailoverPlan {
+	described := control.FailoverPlan{
+		Volumes: shownNames(g.IDs()), From: string(g.Node), To: string(plan.To), Switchover: plan.Switchover, Taken: plan.Taken, Warnings: plan.Risks,
+	}
+	names, from, to := strings.Join(described.Volumes, " and "), hostname(view, g.Node), hostname(view, plan.To)
+	if plan.Switchover {
+		described.Text = fmt.Sprintf("%s is up, so no data is lost: the services of %s stop briefly and start on %s.", from, names, to)
+		return described
+	}
+	described.Text = fmt.Sprintf("The services of %s start on %s, from the standby copy of %s (%s ago).\nWrites after that time are LOST",
+		names, to, plan.Taken.Format("2006-01-02 15:04:05 UTC"), status.Ago(m.store.Now().Sub(plan.Taken)))
+	switch node, known := view.Node(g.Node); {
+	case !known:
+		described.Text += "."
+	case node.State == swarm.NodeDown:
+		described.Text += fmt.Sprintf("; %s went down %s after the copy was taken.\nIf %[1]s returns, it sets its data aside and keeps it for one day.",
+			from, status.Ago(node.Since.Sub(plan.Taken)))
+	default:
+		described.Text += ".\n" + from + " sets its remaining files aside and keeps them for one day."
+	}
+	return described
+}
+
+func shownNames(ids []swarm.VolumeID) []string {
+	names := make([]string, len(ids))
+	for i, id := range ids {
+		names[i] = id.Shown()
+	}
+	return names
+}
+
+// RemoveCopy deletes a copy of a volume that has no record of its own: a standby copy, or files that
+// a node reports. It returns a description of what it deleted, or "" if the node has neither.
+func (m *Manager) RemoveCopy(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) (string, error) {
+	view := m.store.View()
+	kept, _ := placement.VolumesNamed(view, id)
+	record, _ := view.Node(node)
+	_, stray := record.Description.Volumes.Find(id)
+	owner := slices.IndexFunc(kept, func(v swarm.KeptVolume) bool { return v.Standby.Node == node })
+	unavailable := func(v swarm.KeptVolume) bool {
+		return v.Fault != "" || v.Moving() || v.FailingOver() || isLost(view, v.Node)
+	}
+	var what string
+	var err error
+	switch {
+	case !stray && owner < 0:
+		return "", nil
+	case slices.ContainsFunc(kept, unavailable):
+		err = errors.New("the volume is moving or unavailable, so this copy may be needed; see `gitswarm status`")
+	case stray:
+		what, err = "the unused files", m.removeStray(ctx, view, id, node, len(kept) > 0, by)
+	default:
+		what, err = "the standby copy", m.removeStandby(ctx, kept[owner], by)
+	}
+	if err != nil {
+		return "", fmt.Errorf("remove volume %s from %s: %w", id.Shown(), hostname(view, node), err)
+	}
+	return what, nil
+}
+
+func (m *Manager) removeStray(ctx context.Context, view *store.View, id swarm.VolumeID, node swarm.NodeID, elsewhere bool, by string) error {
+	if !elsewhere { // a stack that refers to the volume would start on these files
+		if err := errors.Join(m.unnamed(ctx, view, id), m.uncalled(ctx, view, id)); err != nil {
+			return err
+		}
+	}
+	return m.propose(ctx, store.Command{By: by, UpdateStandby: &store.UpdateStandby{Node: node, Volumes: []swarm.VolumeID{id}, Discard: &store.DiscardFiles{}}})
+}
+
+// removeStandby forgets a volume's standby copy and deletes it. A node that is down deletes it when
+// it returns.
+func (m *Manager) removeStandby(ctx context.Context, volume swarm.KeptVolume, by string) error {
+	ids := []swarm.VolumeID{volume.ID}
+	if agents, ok := m.config.Agents.(standby.Agents); ok && !isLost(m.store.View(), volume.Standby.Node) {
+		if err := agents.RemoveStandby(ctx, volume.Standby.Node, ids); err != nil {
+			return err
+		}
+	}
+	update := store.UpdateStandby{Node: volume.Node, Volumes: ids, Copies: []swarm.StandbyCopy{{Policy: volume.Standby.Policy}}}
+	return m.propose(ctx, store.Command{By: by, UpdateStandby: &update})
+}

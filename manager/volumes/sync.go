@@ -1,0 +1,145 @@
+package volumes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	maxPrecopies = 4 // moves that copy at the same time while their services run
+	maxPasses    = 6
+	shortPass    = time.Second // a pass this fast leaves little for the next one
+	smallPass    = 8 << 20     // bytes; likewise
+)
+
+// Syncer is implemented by Agents that can carry out moves with VolumeMove.Synced set.
+type Syncer interface {
+	SyncVolumes(ctx context.Context, request swarm.VolumeSync, progress func(swarm.SyncProgress)) (swarm.SyncResult, error)
+	InspectStandby(ctx context.Context, node swarm.NodeID, volumes []swarm.VolumeID) ([]swarm.StandbyInfo, error)
+	PromoteStandby(ctx context.Context, node swarm.NodeID, volumes []swarm.VolumeID, notBefore time.Time) ([]swarm.StandbyInfo, error)
+}
+
+// precopy copies most of the data while the services run, and then records that they must stop.
+func (m *Mover) precopy(ctx context.Context, move Move) {
+	tracker := &progressTracker{mover: m, move: move}
+	err := m.Prepare(ctx, move)
+	for err == nil {
+		if err = m.converge(ctx, move, tracker); err != nil {
+			break
+		}
+		if isBusy(m.Store.View(), move, m.Users) {
+			for err == nil && isBusy(m.Store.View(), move, m.Users) {
+				err = sleep.For(ctx, retryDelay)
+			}
+			continue // the wait may have been long
+		}
+		if err = m.Prepare(ctx, move); err != nil { // the stack may have changed
+			break
+		}
+		stopping := tracker.snapshot()
+		stopping.Precopy = false
+		if m.propose(ctx, stopping) == nil {
+			return
+		}
+		err = sleep.For(ctx, retryDelay)
+	}
+	m.finish(ctx, tracker.snapshot(), err)
+}
+
+// converge repeats a live sync until another pass would not shorten the final one.
+func (m *Mover) converge(ctx context.Context, move Move, tracker *progressTracker) error {
+	select {
+	case m.precopies <- struct{}{}:
+		defer func() { <-m.precopies }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	var previous swarm.SyncResult
+	for pass := range maxPasses {
+		began := time.Now()
+		result, err := m.sync(ctx, move, swarm.SyncLive, func(p swarm.SyncProgress) { tracker.progress(ctx, false, min(p.Done, move.Size)) })
+		if failed, ok := errors.AsType[*swarm.SyncError](err); ok && failed.Failure == swarm.SyncPauseTooLong || isSourceFull(err, move) {
+			return nil // the move still works, with a longer stop
+		}
+		if err != nil || time.Since(began) < shortPass || pass > 0 && (result.Sent < smallPass || result.Sent > previous.Sent*3/4) {
+			return err
+		}
+		previous = result
+	}
+	return nil
+}
+
+func (m *Mover) sync(ctx context.Context, move Move, mode swarm.SyncMode, progress func(swarm.SyncProgress)) (swarm.SyncResult, error) {
+	request := swarm.VolumeSync{Volumes: move.Volumes, From: move.Node, To: move.To, Mode: mode, MaxPause: move.maxPause}
+	return m.Agents.(Syncer).SyncVolumes(ctx, request, progress)
+}
+
+// isSourceFull reports whether a sync failed because the source has no room for its index.
+func isSourceFull(err error, move Move) bool {
+	failed, ok := errors.AsType[*swarm.SyncError](err)
+	return ok && failed.Failure == swarm.SyncNoSpace && failed.Node == move.Node
+}
+
+// isBusy reports whether stopping the services now would make them wait for something else: a job, a
+// backup, or the removal of an old copy on the destination.
+func isBusy(view *store.View, move Move, users func(*store.View, swarm.NodeID, []swarm.VolumeID) []swarm.Task) bool {
+	moves := func(v swarm.KeptVolume) bool { return slices.Contains(move.Volumes, v.ID) }
+	backedUp := func(v swarm.KeptVolume) bool {
+		return moves(v) && (v.Held || slices.ContainsFunc(view.BackupsOf(v.ID), func(b swarm.Backup) bool { return b.Ended.IsZero() }))
+	}
+	return slices.ContainsFunc(view.VolumesOn(move.Node), backedUp) ||
+		slices.ContainsFunc(view.VolumesOn(move.To), func(v swarm.KeptVolume) bool { return moves(v) && !v.Dropped.IsZero() }) ||
+		slices.ContainsFunc(users(view, move.Node, move.Volumes), func(t swarm.Task) bool { return t.Job })
+}
+
+// cutOver sends the remaining changes of volumes that are no longer in use, and makes the copies the
+// destination's volumes.
+func (m *Mover) cutOver(ctx context.Context, move Move) {
+	syncer := m.Agents.(Syncer)
+	taken, err := finalCopy(ctx, syncer, move)
+	if err == nil && taken.IsZero() {
+		var result swarm.SyncResult
+		tracker := &progressTracker{mover: m, move: move, reportedAt: time.Now()}
+		result, err = m.sync(ctx, move, swarm.SyncFinal, func(p swarm.SyncProgress) { tracker.progress(ctx, true, min(p.Done, move.Size)) })
+		taken = result.Taken
+	}
+	if isSourceFull(err, move) {
+		m.copy(ctx, move)
+		return
+	}
+	if err == nil {
+		_, err = syncer.PromoteStandby(ctx, move.To, move.Volumes, taken)
+	}
+	if err == nil {
+		move.Copied, move.Checked = move.Size, move.Size
+		m.Arriving(ctx, move)
+	}
+	m.finish(ctx, move, err)
+}
+
+// finalCopy returns when an earlier leader took the final copy for this move, or zero if none did.
+// Nothing can have written to the volumes since, so the move completes even if its source is lost.
+func finalCopy(ctx context.Context, syncer Syncer, move Move) (taken time.Time, err error) {
+	copies, err := syncer.InspectStandby(ctx, move.To, move.Volumes)
+	for deadline := time.Now().Add(reconnectTimeout); err != nil && time.Now().Before(deadline) && sleep.For(ctx, retryDelay) == nil; {
+		copies, err = syncer.InspectStandby(ctx, move.To, move.Volumes)
+	}
+	if err != nil {
+		return taken, fmt.Errorf("inspect the copy: %w", err)
+	}
+	stale := func(c swarm.StandbyInfo) bool { return !c.Final || c.From != move.Node || c.Taken.Before(move.Began) }
+	if len(copies) != len(move.Volumes) || slices.ContainsFunc(copies, stale) {
+		return taken, nil
+	}
+	return slices.MinFunc(copies, func(a, b swarm.StandbyInfo) int { return a.Taken.Compare(b.Taken) }).Taken, nil
+}
+
+// reconnectTimeout is how long a node may take to find a manager after a leader change.
+const reconnectTimeout = 10 * time.Second
