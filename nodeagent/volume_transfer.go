@@ -12,8 +12,8 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Volumes move between nodes through a manager, because agents do not listen on a port. The source
-// node packs the volume. The destination unpacks it next to its other volumes and verifies it
+// A volume that cannot be synced (see volume_sync.go) moves in one piece through a manager. The
+// source node packs the volume. The destination unpacks it next to its other volumes and verifies it
 // before putting it in place.
 
 // volumeMover is a Runtime that can transfer volumes to and from other nodes.

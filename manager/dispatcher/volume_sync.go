@@ -46,21 +46,17 @@ func (s *streams) SyncVolumes(ctx context.Context, sync swarm.VolumeSync, progre
 		cancel(fmt.Errorf("the sync made no progress for %s: check the disks of both nodes", syncStallTimeout))
 	})
 	defer stalled.Stop()
-	var last swarm.SyncProgress
+	alive := func() { stalled.Reset(syncStallTimeout) }
 	var result swarm.SyncResult
 	srcDone, dstDone := make(chan error, 1), make(chan error, 1)
 	go func() { // ends with ctx
-		_, err := dst.relayTo(src, func(swarm.SyncProgress) {})
+		_, err := dst.relayTo(src, func(swarm.SyncProgress) { alive() })
 		dstDone <- err
 	}()
 	go func() { // ends with ctx
 		var err error
 		result, err = src.relayTo(dst, func(now swarm.SyncProgress) {
-			if now != last {
-				last = now
-				stalled.Reset(syncStallTimeout)
-			}
-			if progress != nil {
+			if alive(); progress != nil {
 				progress(now)
 			}
 		})
@@ -159,16 +155,19 @@ func (s syncStream) next() (*swarm.SyncFrame, error) {
 	return syncFrame(s.node, m, err)
 }
 
-// relayTo forwards the node's data to the other node until the node reports its result.
+// relayTo forwards the node's data to the other node until the node reports its result. It calls
+// progress when the node's progress changes.
 func (s syncStream) relayTo(other syncStream, progress func(swarm.SyncProgress)) (swarm.SyncResult, error) {
+	var last swarm.SyncProgress
 	for {
 		switch frame, err := s.next(); {
 		case err != nil:
 			return swarm.SyncResult{}, err
 		case frame.Result != nil:
 			return *frame.Result, nil
-		case frame.Progress != nil:
-			progress(*frame.Progress)
+		case frame.Progress != nil && *frame.Progress != last:
+			last = *frame.Progress
+			progress(last)
 		case len(frame.Data) > 0:
 			other.send(frame)
 		}
