@@ -90,6 +90,7 @@ type Agent struct {
 	managers managers
 	identity identity
 	stamps   volumeStamps
+	syncs    volumeSyncs
 	images   imageMeter
 
 	life    context.Context // of Run: workers live as long
@@ -144,6 +145,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	group.Go(func() error { return a.runImageGC(ctx) })
 	group.Go(func() error { return a.watchOOMKills(ctx) })
 	group.Go(func() error { return a.keepVolumeStamps(ctx) })
+	group.Go(func() error { return a.runStandbyCleanup(ctx) })
 	group.Go(func() error { return a.keepSession(ctx) })
 	group.Go(func() error { return a.keepLeases(ctx) })
 	group.Go(func() error { return a.runDiscovery(ctx) })
