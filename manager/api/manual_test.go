@@ -35,6 +35,7 @@ func commandsByOperation() map[string][]string {
 		"plan-volume-restore": {"volume restore"}, "cancel-volume-restore": {"volume restore"}, "download-volume-backup": {"volume backups download"},
 		"list-backup-targets": {"backup-target ls"}, "set-backup-target": {"backup-target add", "backup-target set"},
 		"remove-backup-target": {"backup-target rm"}, "get-backup-key": {"backup-target key"},
+		"sync-volume": {"volume sync"}, "fail-over-volume": {"volume failover"},
 		"cancel-volume-backup": {"volume backup"}, "verify-volume-backup": {"volume backups verify"},
 		"release-volume": {"volume release"}, "adopt-volume": {"volume adopt"}, "remove-volume": {"volume rm"}, "create-volume": {"volume create"}, "move-volume": {"volume move"}, "stop-move": {"volume move --cancel"}, "create-network": {"network create"}, "remove-network": {"network rm"},
 		"set-availability": {"node drain", "node pause", "node activate"}, "set-role": {"node promote", "node demote"}, "label-node": {"node label"}, "remove-node": {"node rm"},

@@ -241,6 +241,7 @@ func (ch *change) dropVolumes(volumes []swarm.KeptVolume) error {
 		default:
 			remove(ch.txn, tableVolumes, kept)
 			ch.removeFromReport(kept)
+			ch.noteSetAside(kept)
 		}
 		ch.marks.node(v.Node)
 	}
