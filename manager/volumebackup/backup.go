@@ -116,7 +116,12 @@ func (t *term) newBackup(view *store.View, s target, from swarm.Task, by string)
 func (t *term) begin(ctx context.Context, s target, from swarm.Task, by string) (swarm.Backup, error) {
 	view := t.Store.View()
 	backup := t.newBackup(view, s, from, by)
-	backup.Node = Choose(view.Nodes(), from.Node, view.Backups())
+	if t.Store.Speaks(swarm.RecoveryLevel) {
+		backup.Offsite.Target = offsiteTarget(view, s.service, s.policy)
+	}
+	if backup.Offsite.Target == "" {
+		backup.Node = Choose(view.Nodes(), from.Node, view.Backups())
+	}
 	if err := t.put(ctx, backup); err != nil {
 		if errors.Is(err, store.ErrUncertain) { // the record may have been committed, so mark it as ended
 			t.running.Go(func() { t.finish(ctx, backup, err) })

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/offsite"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -14,8 +15,8 @@ import (
 const (
 	deleteTimeout = time.Minute
 
-	// maxFailedRecords is how many records of failed backups wait for their leftovers to be deleted.
-	// Older ones are dropped without that.
+	// maxFailedRecords is how many records without a usable copy wait for their leftovers to be
+	// deleted. Older ones are dropped without that.
 	maxFailedRecords = 10
 )
 
@@ -45,19 +46,20 @@ func irreplaceable(view *store.View, b swarm.Backup) bool {
 // applyRetention deletes the backups that a target's policy no longer retains.
 func (t *term) applyRetention(ctx context.Context, s target, volumeOf map[swarm.ServiceID]swarm.VolumeID) error {
 	view := t.Store.View()
-	backups := excludeOtherServices(view.BackupsOf(s.volume), s.service, volumeOf)
+	backups := ownBackups(view, s, volumeOf)
 	var errs []error
-	failed := 0
+	leftovers := 0
 	for _, expired := range expiredBySeries(s.policy, backups, recordsOf(view, s.volume), t.Store.Now()) {
 		view = t.Store.View() // deleting takes time, during which a restore may start or a node may fail
 		b, err := findBackup(view, s.volume, expired.ID)
 		if err != nil || inUse(view, b) || irreplaceable(view, b) {
 			continue
 		}
-		if !b.Good() {
-			failed++
+		leftover := !b.Good() || b.Node == "" && !b.Offsite.Stored()
+		if leftover {
+			leftovers++
 		}
-		if gone, err := t.deleteCopies(ctx, view, b); !gone && (b.Good() || failed <= maxFailedRecords) {
+		if gone, err := t.deleteCopies(ctx, view, b); !gone && (!leftover || leftovers <= maxFailedRecords) {
 			errs = append(errs, err)
 			continue
 		}
@@ -68,10 +70,27 @@ func (t *term) applyRetention(ctx context.Context, s target, volumeOf map[swarm.
 	return errors.Join(errs...)
 }
 
-// deleteCopies deletes the copies of an expired backup and reports whether none is left. A copy on
-// an unreachable node is skipped until the node returns.
+// deleteCopies deletes the copies of an expired backup and reports whether none is left. A copy
+// that is locked or unreachable does not hold up the deletion of the other.
 func (t *term) deleteCopies(ctx context.Context, view *store.View, b swarm.Backup) (gone bool, err error) {
-	return t.deleteFile(ctx, view, b), nil
+	offsiteGone, key := b.Offsite.Target == "", "delete from "+b.Offsite.Target+" "+string(b.Volume)
+	if !offsiteGone && !b.Offsite.Locked.After(t.Store.Now()) && !t.backingOff(key) {
+		deleting, cancel := context.WithTimeout(ctx, deleteTimeout)
+		defer cancel()
+		err = t.deleteOffsite(deleting, b)
+		offsiteGone = err == nil
+		if locked, ok := errors.AsType[*offsite.LockedError](err); ok && locked.Until.After(t.Store.Now()) {
+			err = nil
+		} else if err != nil {
+			t.backOff(key)
+		}
+	}
+	fileGone := t.deleteFile(ctx, view, b)
+	if fileGone && !offsiteGone && b.Node != "" && b.Good() {
+		_, amendErr := t.propose(ctx, store.Command{AmendBackup: &store.AmendBackup{Volume: b.Volume, ID: b.ID, Node: new(swarm.NodeID)}})
+		err = errors.Join(err, amendErr)
+	}
+	return fileGone && offsiteGone, err
 }
 
 // RemoveBackup deletes a backup.
@@ -92,6 +111,11 @@ func (m *Controller) removeBackup(ctx context.Context, volume swarm.VolumeID, id
 		return fmt.Errorf("in use; wait for the backup to finish, or run `gitswarm volume backup %s --cancel`", volume.Shown())
 	case inUse(view, backup):
 		return errors.New("in use; wait for the restore or drill to finish")
+	}
+	if backup.Offsite.Target != "" {
+		if err := m.deleteOffsite(ctx, backup); err != nil {
+			return err
+		}
 	}
 	if !m.deleteFile(ctx, view, backup) {
 		return fmt.Errorf("node %s is unreachable; try again later, or remove the node", hostname(view, backup.Node))

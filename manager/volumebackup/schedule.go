@@ -37,6 +37,7 @@ func (t *term) reconcile(ctx context.Context) error {
 		})
 	}
 	t.postponed = postponed
+	t.reconcileOffsite(ctx)
 	t.background(ctx, "old restores", func(ctx context.Context) error { return t.pruneRestores(ctx, view, t.Store.Now()) })
 	return errors.Join(errs...)
 }
@@ -51,11 +52,10 @@ type postponement struct {
 // recorded as failed. While it is postponed, beginIfDue returns the state of the wait.
 func (t *term) beginIfDue(ctx context.Context, s target, volumeOf map[swarm.ServiceID]swarm.VolumeID) (*postponement, error) {
 	view, now := t.Store.View(), t.Store.Now() // a fresh view: stacks that share a volume take turns
-	all := view.BackupsOf(s.volume)
-	if _, running := Running(all); running || s.policy.Schedule == "" || isRestoring(view, s.volume) {
+	if _, running := Running(view.BackupsOf(s.volume)); running || s.policy.Schedule == "" || isRestoring(view, s.volume) {
 		return nil, nil
 	}
-	backups := excludeOtherServices(all, s.service, volumeOf)
+	backups := ownBackups(view, s, volumeOf)
 	record, _ := view.Stack(s.service.Stack())
 	plan := schedule{s.policy, cron.NextBehind(t.Store.Behind())}
 	wait, waiting := t.postponed[s.service]

@@ -3,6 +3,7 @@ package volumebackup
 import (
 	"context"
 	"io"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -17,5 +18,20 @@ func readable(view *store.View, backup swarm.Backup) bool {
 // readBackup writes the contents of a backup, wherever it is stored. On error, the output may be
 // incomplete or corrupt.
 func (m *Controller) readBackup(ctx context.Context, backup swarm.Backup, to io.Writer) error {
-	return m.Nodes.ReadBackup(ctx, backup, to)
+	if !backup.Offsite.Stored() {
+		return m.Nodes.ReadBackup(ctx, backup, to)
+	}
+	if nodeReady(m.Store.View(), backup.Node) {
+		read := &countingWriter{to: to}
+		if err := m.Nodes.ReadBackup(ctx, backup, read); err == nil || read.bytes > 0 {
+			return err
+		}
+	}
+	return m.readOffsite(ctx, backup, to)
+}
+
+// ownBackups returns the backups that a target's schedule and retention policy apply to.
+func ownBackups(view *store.View, s target, volumeOf map[swarm.ServiceID]swarm.VolumeID) []swarm.Backup {
+	backups := excludeOtherServices(view.BackupsOf(s.volume), s.service, volumeOf)
+	return slices.DeleteFunc(backups, func(b swarm.Backup) bool { return isForeign(view, b) })
 }

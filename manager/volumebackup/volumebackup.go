@@ -120,6 +120,7 @@ func (m *Controller) Lead(ctx context.Context, contents Contents, users Users) e
 	if err := t.failInterrupted(ctx); err != nil {
 		return err
 	}
+	t.reconcileOffsite(ctx)
 	due, restore := time.NewTicker(scheduleInterval), time.NewTicker(restorePollInterval)
 	defer due.Stop()
 	defer restore.Stop()

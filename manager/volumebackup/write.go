@@ -28,7 +28,7 @@ type spaceMeter interface {
 // write takes a backup and stores it. It fills in the record's location, size and digests.
 func (t *term) write(ctx context.Context, backup *swarm.Backup, s target, task swarm.TaskID) error {
 	if backup.Files {
-		return t.writeToCluster(ctx, backup, nil)
+		return t.writeFrom(ctx, backup, nil, s.policy)
 	}
 	if task == "" {
 		id, err := t.startIdleTask(ctx, backup.Service)
@@ -43,13 +43,33 @@ func (t *term) write(ctx context.Context, backup *swarm.Backup, s target, task s
 		task, backup.From = id, started.Node
 	}
 	dump := &swarm.ExecRequest{Task: task, Args: s.policy.Command, Env: dbdump.Env(s.policy.Type, s.spec.Task), Whole: true}
+	return t.writeFrom(ctx, backup, dump, s.policy)
+}
+
+// writeFrom stores a backup on its target. Without a target, or during an outage, it stores the
+// backup on a node. The dump is nil for a file backup.
+func (t *term) writeFrom(ctx context.Context, backup *swarm.Backup, dump *swarm.ExecRequest, policy swarm.BackupPolicy) error {
+	if backup.Offsite.Target == "" {
+		return t.writeToCluster(ctx, backup, dump)
+	}
+	err := t.checkOffsite(ctx, *backup, policy)
+	if err == nil && backup.Files {
+		err = t.awaitStopped(ctx, *backup)
+	}
+	if err == nil {
+		err = t.writeOffsite(ctx, backup, dump, policy)
+	}
+	if !errors.Is(err, errTargetUnavailable) || ctx.Err() != nil {
+		return err
+	}
+	backup.Offsite.Problem = err.Error()
 	return t.writeToCluster(ctx, backup, dump)
 }
 
 var errNoStorage = errors.New("no node is available to store the backup; see `gitswarm node ls`")
 
 // writeToCluster stores a backup on a node. If the node fails to store it, the backup is taken
-// again for the next best node. The dump is nil for a file backup.
+// again for the next best node.
 func (t *term) writeToCluster(ctx context.Context, backup *swarm.Backup, dump *swarm.ExecRequest) error {
 	view := t.Store.View()
 	nodes := t.storageNodes(ctx, view, backup.From, expectedSize(view.BackupsOf(backup.Volume)))
