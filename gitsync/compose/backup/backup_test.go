@@ -34,6 +34,13 @@ func TestParsesBackupPolicy(t *testing.T) {
 				Schedule: "15 3 * * *", TimeZone: "Europe/Berlin", KeepFor: 30 * 24 * time.Hour}},
 		{map[string]any{"schedule": "@daily"}, swarm.BackupPolicy{Volume: "data", Schedule: "@daily", Keep: 7}},
 		{map[string]any{"command": "dump", "keep": 3, "volume": "data"}, swarm.BackupPolicy{Volume: "data", Command: []string{"dump"}, Keep: 3}},
+		{map[string]any{"type": "valkey", "time_zone": "UTC", "timeout": "2h", "target": "s3", "verify": "weekly"},
+			swarm.BackupPolicy{Volume: "data", Type: swarm.Redis, Schedule: "@daily", TimeZone: "UTC", Keep: 7, Timeout: 2 * time.Hour, Target: "s3",
+				Verify: swarm.DrillPolicy{Every: 7 * 24 * time.Hour}}},
+		{map[string]any{"type": "postgres", "schedule": "@hourly", "verify": map[string]any{"every": "12h", "query": "SELECT 1"}},
+			swarm.BackupPolicy{Volume: "data", Type: swarm.Postgres, Schedule: "@hourly", Keep: 7, Verify: swarm.DrillPolicy{Every: 12 * time.Hour, Query: "SELECT 1"}}},
+		{map[string]any{"incremental": true, "keep": map[string]any{"daily": 7, "monthly": "6"}},
+			swarm.BackupPolicy{Volume: "data", Incremental: true, Keep: 1, Periods: swarm.KeepPeriods{Daily: 7, Monthly: 6}}},
 	} {
 		if got, problems := read(tt.keys, data); !reflect.DeepEqual(*got, tt.want) || len(problems) > 0 {
 			t.Errorf("%v: got %+v, problems %q", tt.keys, *got, problems)
@@ -56,6 +63,19 @@ func TestRejectsInvalidBackupPolicy(t *testing.T) {
 		`keep "0"`:                       {map[string]any{"command": "x", "keep": 0}, []swarm.Mount{data}},
 		"command is not run by a shell":  {map[string]any{"command": "dump | gzip"}, []swarm.Mount{data}},
 		"command must be a string":       {map[string]any{"command": map[string]any{}}, []swarm.Mount{data}},
+
+		"type unknown database type":     {map[string]any{"type": "oracle"}, []swarm.Mount{data}},
+		"command conflicts with type":    {map[string]any{"type": "mysql", "command": "x"}, []swarm.Mount{data}},
+		`timeout "30" is not a duration`: {map[string]any{"timeout": 30}, []swarm.Mount{data}},
+		"keep retains no backups":        {map[string]any{"keep": map[string]any{"daily": 0}}, []swarm.Mount{data}},
+		`keep.weekly "-1"`:               {map[string]any{"keep": map[string]any{"weekly": -1}}, []swarm.Mount{data}},
+		"target must be the name":        {map[string]any{"target": "s3://bucket"}, []swarm.Mount{data}},
+		"incremental applies only":       {map[string]any{"type": "redis", "incremental": true}, []swarm.Mount{data}},
+		"incremental requires a backup":  {map[string]any{"target": "none", "incremental": true}, []swarm.Mount{data}},
+		`verify "often"`:                 {map[string]any{"verify": "often"}, []swarm.Mount{data}},
+		"verify requires restore:":       {map[string]any{"command": "x", "verify": "daily"}, []swarm.Mount{data}},
+		"verify.query requires type:":    {map[string]any{"verify": map[string]any{"query": "x"}}, []swarm.Mount{data}},
+		"verify.query conflicts with":    {map[string]any{"type": "redis", "verify": map[string]any{"query": "x", "command": "y"}}, []swarm.Mount{data}},
 	} {
 		if _, problems := read(tt.keys, tt.mounts...); !slices.ContainsFunc(problems, func(s string) bool { return strings.HasPrefix(s, want) || strings.Contains(s, want) }) {
 			t.Errorf("%v: got %q, want a message containing %q", tt.keys, problems, want)

@@ -55,8 +55,10 @@ func (r parser) maxDataLoss(interval time.Duration) time.Duration {
 		return 0
 	}
 	loss := failover.duration("max_data_loss", time.Second)
-	if loss != 0 && loss <= interval {
-		failover.refuse("max_data_loss", "%s is not longer than the standby interval of %s, so the copy would often be too old to use; raise it, or lower the interval", loss, interval)
+	// The service can write until its lease ends, which is after the last sync.
+	if limit := interval + swarm.LeaseDuration; loss != 0 && loss <= limit {
+		failover.refuse("max_data_loss", "%s would often prevent a failover, which can lose the standby interval plus the %s that it takes to stop the service; use more than %s, or lower the interval",
+			loss, swarm.LeaseDuration, limit)
 	}
 	return loss
 }
