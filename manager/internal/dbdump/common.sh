@@ -16,7 +16,7 @@ program() {
 	for name; do
 		command -v "$name" && return
 	done
-	fail "$1 is not installed in the container; use the official image, or set command: and restore: instead of type:"
+	fail "$name is not installed in the container; use the official image, or set command: and restore: instead of type:"
 }
 
 # setting NAME...: prints the first variable that is set, directly or through NAME_FILE.

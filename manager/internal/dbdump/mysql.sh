@@ -2,7 +2,7 @@
 # MySQL and MariaDB. Only MySQL runs the SQL in /*!8xxxx */, and only MariaDB that in /*M! */.
 
 connect() {
-	client=$(program mariadb mysql) || exit
+	client=$(program "$0" mariadb mysql) || exit
 	app_user=$(setting MARIADB_USER MYSQL_USER) && app_password=$(setting MARIADB_PASSWORD MYSQL_PASSWORD) &&
 		root_host=$(setting MARIADB_ROOT_HOST MYSQL_ROOT_HOST) && MYSQL_PWD=$(setting MARIADB_ROOT_PASSWORD MYSQL_ROOT_PASSWORD) || exit
 	user=root
@@ -68,18 +68,28 @@ dump_accounts() {
 		ORDER BY /*!80000 (User, Host) NOT IN (SELECT default_role_user, default_role_host FROM mysql.default_roles), */ User"
 }
 
+dump_grants() {
+	generate "SELECT CONCAT('SHOW GRANTS FOR ', /*M! IF(User = 'PUBLIC', User, */ $account /*M! ) */, ';') $(accounts)"
+}
+
 dump() {
 	connect
-	dumper=$(program mariadb-dump mysqldump) && names=$(sql -e "SELECT schema_name $databases") || exit
+	dumper=mariadb-dump
+	[ "${client##*/}" = mariadb ] || dumper=mysqldump
+	names=$(sql -e "SELECT schema_name $databases") || exit
 	printf '%s\n' '-- gitswarm mysql dump' 'SET NAMES utf8mb4;'
-	[ "$user" != root ] || dump_accounts || exit
+	if [ "$user" = root ]; then
+		dump_accounts && grants=$(dump_grants) || exit
+		# A view is checked with the privileges of its definer, but a grant on a table needs the table.
+		printf '%s\n' "$grants" | sed '/`\.`/d' || exit
+	fi
 	if [ -n "$names" ]; then
 		set -- --single-transaction --routines --events --hex-blob --no-tablespaces
 		case $("$dumper" --version) in *MariaDB*) ;; *) set -- "$@" --set-gtid-purged=OFF ;; esac
 		# shellcheck disable=SC2086 # one name per line
 		(set -f && IFS=$newline && run "$dumper" "$@" --databases -- $names) || exit
 	fi
-	[ "$user" != root ] || generate "SELECT CONCAT('SHOW GRANTS FOR ', /*M! IF(User = 'PUBLIC', User, */ $account /*M! ) */, ';') $(accounts)" || exit
+	[ "$user" != root ] || printf '%s\n' "$grants" | sed -n '/`\.`/p' || exit
 	printf '%s\n' "SELECT '$end_of_dump';"
 }
 
@@ -87,6 +97,8 @@ restore() {
 	expect_header '-- gitswarm mysql dump'
 	connect
 	clear_server || exit
+	# These last until the restart. --hex-blob doubles the size of a row.
+	[ "$user" != root ] || sql -e 'SET GLOBAL max_allowed_packet = 1073741824, GLOBAL log_bin_trust_function_creators = 1' || exit
 	output=$(pipe unlogged_dump load) || exit
 	expect_end "$output"
 	[ "$user" != root ] || [ -z "$app_password" ] || keep_password
@@ -97,11 +109,10 @@ clear_server() {
 	generate "SELECT CONCAT('SET foreign_key_checks = 0; DROP DATABASE \`', REPLACE(schema_name, '\`', '\`\`'), '\`;') $databases" || return
 	[ "$user" = root ] || return 0
 	generate "SELECT CONCAT(/*M! IF(is_role = 'Y', 'DROP ROLE ', */ 'DROP USER ' /*M! ) */, $account, ';')
-		$(accounts) AND User NOT IN ('PUBLIC', $(literal "$app_user"))" &&
-		sql -e 'SET GLOBAL max_allowed_packet = 1073741824' # until the restart; --hex-blob doubles the size of a row
+		$(accounts) AND User NOT IN ('PUBLIC', $(literal "$app_user"))"
 }
 
-# The binary log would double the disk usage, and makes the server refuse some stored functions.
+# The binary log would double the disk usage.
 unlogged_dump() {
 	[ "$user" != root ] || echo 'SET sql_log_bin = 0;'
 	cat

@@ -2,7 +2,7 @@
 # Redis and Valkey.
 
 connect() {
-	client=$(program redis-cli valkey-cli) || exit
+	client=$(program valkey-cli redis-cli) || exit
 	eval "password=${GITSWARM_REDIS_PASSWORD-} config=${GITSWARM_REDIS_CONFIG-}"
 	[ -n "$password" ] || password=$(configured_password "$config")
 	[ -n "$password" ] || password=$(setting REDISCLI_AUTH REDIS_PASSWORD VALKEY_PASSWORD) || exit
@@ -77,7 +77,7 @@ dump() {
 
 restore() {
 	connect
-	checker=$(program redis-check-rdb valkey-check-rdb) && dir=$(config_get dir) && rdb=$(config_get dbfilename) &&
+	checker=$(program valkey-check-rdb redis-check-rdb) && dir=$(config_get dir) && rdb=$(config_get dbfilename) &&
 		append_only=$(config_get appendonly) && cd "$dir" || exit
 	cat >gitswarm-restore.rdb && trim_marker gitswarm-restore.rdb || exit
 	"$checker" gitswarm-restore.rdb >/dev/null 2>&1 || fail "the dump is truncated or corrupt, or a newer server wrote it; restore another backup"
