@@ -248,6 +248,9 @@ func (w *worker) endpointConfig() (network.Endpoint, bool) {
 // has those that it had; while nothing is known of its service, nobody may. The
 // caller holds mu.
 func (w *worker) callersIn(services []swarm.AssignedService) swarm.Callers {
+	if w.spec != nil && w.spec.ForRestore() {
+		return swarm.Callers{Limited: true, Unpublished: true}
+	}
 	if at, found := findService(services, w.task.Service); found {
 		w.callers = &services[at].Callers
 	}

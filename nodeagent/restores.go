@@ -8,12 +8,14 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// volumeSwapper is a Runtime that can set a volume's contents aside during a restore and put them
-// back.
+// volumeSwapper is a Runtime that can replace a volume's contents during a restore. All of its
+// methods are idempotent.
 type volumeSwapper interface {
-	SetAside(ctx context.Context, id swarm.VolumeID, name string) error // idempotent
-	PutBack(ctx context.Context, id swarm.VolumeID, name string) error  // idempotent
-	ForgetAside(id swarm.VolumeID, name string) error                   // idempotent
+	SetAside(ctx context.Context, id swarm.VolumeID, name string) error
+	PutBack(ctx context.Context, id swarm.VolumeID, name string) error
+	ForgetAside(id swarm.VolumeID, name string) error
+	SwitchToStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error
+	DiscardStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error
 }
 
 var _ volumeSwapper = (*runtime.Runtime)(nil)
@@ -26,6 +28,10 @@ func (a *Agent) swapVolume(ctx context.Context, request swarm.BackupRequest) err
 	}
 	defer a.scanVolumes()
 	switch request.Task {
+	case swarm.SwitchToStaged:
+		return volumes.SwitchToStaged(ctx, request.Volume, request.ID, request.Stamp)
+	case swarm.DiscardStaged:
+		return volumes.DiscardStaged(ctx, request.Volume, request.ID, request.Stamp)
 	case swarm.SetAside:
 		return volumes.SetAside(ctx, request.Volume, request.ID)
 	case swarm.PutBack:

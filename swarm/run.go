@@ -28,14 +28,16 @@ type Once struct {
 	Command    []string          `cbor:"3,keyasint,omitempty"` // nil inherits the service's command
 	Env        map[string]string `cbor:"4,keyasint,omitempty"` // merged over the service's environment
 
-	Restore *RestoreMounts `cbor:"5,keyasint,omitempty"` // set if the task belongs to a restore; it then accepts no connections
+	Restore *RestoreTask `cbor:"5,keyasint,omitempty"` // set if the task belongs to a restore; it then accepts no connections
 }
 
-// RestoreMounts describes the storage of a restore's task. The task can write only to the staged
-// copy. Its writes to any other volume or directory of the node go to a scratch layer.
-type RestoreMounts struct {
+// RestoreTask holds the settings of a restore's task. The task can write only to the staged copy.
+// Its writes to any other volume or directory of the node go to a scratch layer.
+type RestoreTask struct {
 	// Shadowed maps the targets of anonymous volumes to the named volumes that they stand in for.
 	Shadowed map[string]VolumeID `cbor:"1,keyasint,omitempty"`
+	// Checked is set if the task keeps the service's health check and hooks.
+	Checked bool `cbor:"2,keyasint,omitempty"`
 }
 
 // ForRestore reports whether the spec is that of a restore's task.
@@ -52,7 +54,7 @@ func (t TaskSpec) OfRun() TaskSpec {
 	if t.Once == nil {
 		return t
 	}
-	if !t.ForRestore() || t.Waits() {
+	if !t.ForRestore() || !t.Once.Restore.Checked {
 		t.Health, t.PostStart, t.PreStop = nil, nil, nil
 	}
 	if t.Once.Entrypoint != nil {

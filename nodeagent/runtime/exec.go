@@ -53,13 +53,16 @@ func (r *Runtime) Exec(ctx context.Context, request swarm.ExecRequest, stream Ex
 
 	sender := &frameSender{stream: stream, broken: cancel}
 	code, err := r.run(ctx, p, dialog{
-		stdin: request.Stdin, whole: request.Whole,
+		stdin: request.Stdin, whole: request.Whole, readsAll: request.ReadsAll,
 		stdout: &frameWriter{sender, func(b []byte) swarm.ExecFrame { return swarm.ExecFrame{Stdout: b} }},
 		stderr: &frameWriter{sender, func(b []byte) swarm.ExecFrame { return swarm.ExecFrame{Stderr: b} }},
 		hear:   func(c *command, stdin io.WriteCloser) { hear(stream, c, stdin) },
 	})
 	if failed, ok := errors.AsType[*shim.Refusal](err); ok && failed.Code > 0 {
 		code, err = failed.Code, sender.send(swarm.ExecFrame{Stderr: failed.Text(p.what)})
+	}
+	if errors.Is(err, errUnreadInput) {
+		return err
 	}
 	if err != nil {
 		return fmt.Errorf(errtext.Exec+"%s: %w", request.Task, err)
@@ -127,6 +130,10 @@ func (w *frameWriter) Write(b []byte) (int, error) {
 // wrote, the last 4 KiB of it. A probe that is not done timeout after it began
 // is killed (ErrProbeTimeout).
 func (r *Runtime) Probe(ctx context.Context, id swarm.TaskID, argv []string, timeout time.Duration) (exit int, output []byte, err error) {
+	return r.probeAcrossPauses(func() (int, []byte, error) { return r.probe(ctx, id, argv, timeout) })
+}
+
+func (r *Runtime) probe(ctx context.Context, id swarm.TaskID, argv []string, timeout time.Duration) (exit int, output []byte, err error) {
 	p, err := r.process(r.namespaced(ctx), swarm.ExecRequest{Task: id, Args: argv})
 	if err != nil {
 		return 0, nil, err
@@ -247,12 +254,13 @@ func (r *Runtime) become(ctx context.Context, l *life, name string, p *specs.Pro
 
 // dialog is what a command's caller has to do with it.
 type dialog struct {
-	timeout time.Duration                          // from when the command runs; 0: none
-	whole   bool                                   // its output is awaited to the end
-	stdin   bool                                   // it reads what hear writes
-	stdout  io.Writer                              // and of a terminal all
-	stderr  io.Writer                              // nil: stdout
-	hear    func(c *command, stdin io.WriteCloser) // optional; it runs beside the command and is not waited for
+	timeout  time.Duration                          // from when the command runs; 0: none
+	whole    bool                                   // its output is awaited to the end
+	stdin    bool                                   // it reads what hear writes
+	readsAll bool                                   // with stdin: it fails if it exits with 0 before the end of its input
+	stdout   io.Writer                              // and of a terminal all
+	stderr   io.Writer                              // nil: stdout
+	hear     func(c *command, stdin io.WriteCloser) // optional; it runs beside the command and is not waited for
 }
 
 // run runs a command to its end.
@@ -263,7 +271,9 @@ func (r *Runtime) run(ctx context.Context, p *execution, d dialog) (code int, er
 		return 0, environmentError("start command: %w", err)
 	}
 	defer files.close()
+	release := r.deferPauses(p.life.container.ID())
 	c, err := r.startCommand(p, files)
+	release()
 	if refusal, ok := errors.AsType[*shim.Refusal](err); ok && refusal.Code > 0 {
 		refusal.Reason = cmp.Or(p.diagnose(), refusal.Reason)
 	}
@@ -297,6 +307,9 @@ func (r *Runtime) run(ctx context.Context, p *execution, d dialog) (code int, er
 	}
 	if d.whole && ctx.Err() != nil {
 		return 0, context.Cause(ctx)
+	}
+	if code == 0 && files.unread != nil {
+		return 0, files.checkDrained(ctx)
 	}
 	return code, nil
 }

@@ -120,6 +120,9 @@ func (v *volumeStore) rollbackMounts(ctx context.Context, b *blueprint) ([]swarm
 	}
 	var mounts []swarm.Mount
 	for _, path := range paths {
+		if strings.HasPrefix(path, root+"/.") { // the staged copy of a restore
+			continue
+		}
 		origins, err := readOrigins(filepath.Join(filepath.Dir(path), dataDir))
 		if err != nil {
 			return nil, environmentError("%w", err)

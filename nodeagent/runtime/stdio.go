@@ -1,8 +1,11 @@
 package runtime
 
 import (
+	"context"
+	"errors"
 	"io"
 	"os"
+	"slices"
 	"sync"
 )
 
@@ -11,6 +14,7 @@ import (
 type stdio struct {
 	theirs                [3]*os.File
 	stdin, stdout, stderr *os.File
+	unread                *os.File // with dialog.readsAll: theirs[0], which stays open to show what the command left in the pipe
 }
 
 // openStdio makes what a command reads and writes. With a terminal that is the
@@ -25,6 +29,9 @@ func openStdio(d dialog, tty bool) (s *stdio, err error) {
 	if d.stdin && !tty {
 		if s.theirs[0], s.stdin, err = os.Pipe(); err != nil {
 			return nil, err
+		}
+		if d.readsAll {
+			s.unread = s.theirs[0]
 		}
 	}
 	if s.stderr, s.theirs[2], err = os.Pipe(); err != nil || tty {
@@ -41,15 +48,34 @@ func openStdio(d dialog, tty bool) (s *stdio, err error) {
 // handOver closes the command's own ends, which it has now.
 func (s *stdio) handOver() {
 	for _, f := range s.theirs {
-		f.Close() // which may be nil
+		if f != s.unread {
+			f.Close() // which may be nil
+		}
 	}
 }
 
 func (s *stdio) close() {
 	s.handOver()
-	for _, f := range []*os.File{s.stdin, s.stdout, s.stderr} {
+	for _, f := range []*os.File{s.stdin, s.stdout, s.stderr, s.unread} {
 		f.Close()
 	}
+}
+
+var errUnreadInput = errors.New("the command exited with 0 without reading all of its standard input")
+
+// maxPadding is how many trailing zero bytes a command may leave unread. Some implementations of
+// tar stop at the end-of-archive marker, before the padding of the last record.
+const maxPadding = 10 << 10
+
+// checkDrained returns errUnreadInput if a command that has exited left input in the pipe, or if
+// more input arrives. Writing alone proves nothing, because a small input fits in the pipe's buffer.
+func (s *stdio) checkDrained(ctx context.Context) error {
+	defer context.AfterFunc(ctx, func() { s.stdin.Close() })()
+	rest, err := io.ReadAll(io.LimitReader(s.unread, maxPadding+1))
+	if len(rest) > maxPadding || slices.ContainsFunc(rest, func(b byte) bool { return b != 0 }) {
+		return errUnreadInput
+	}
+	return errors.Join(err, context.Cause(ctx))
 }
 
 // copy copies what the command writes; read is closed when that was all.

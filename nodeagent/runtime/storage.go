@@ -61,6 +61,9 @@ func (r *Runtime) prepareMounts(ctx context.Context, b *blueprint, im *image) ([
 		if err != nil {
 			return nil, err
 		}
+		if b.Spec.ForRestore() {
+			m, source = r.protectFromRestore(b, m, source, i)
+		}
 		if m.Subpath != "" {
 			if source, err = r.pinSubpath(b, source, m.Subpath, i); err != nil {
 				return nil, err

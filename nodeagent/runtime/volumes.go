@@ -214,7 +214,7 @@ func (v *volumeStore) volumeFor(ctx context.Context, b *blueprint, im *image, m 
 			return path, err // whoever mounts it says what is missing
 		}
 	}
-	if m.Source != "" && !m.ReadOnly && (m.Subpath == "" || m.MakeSubpath) {
+	if m.Source != "" && !m.ReadOnly && !b.Spec.ForRestore() && (m.Subpath == "" || m.MakeSubpath) {
 		if err := v.planInherit(ctx, b, m.Target, at); err != nil {
 			return "", environmentError("find existing data of %s at %s: %w", b.Service, m.Target, err)
 		}

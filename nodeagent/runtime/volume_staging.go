@@ -1,0 +1,161 @@
+package runtime
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// The staged copy of a restore is a volume under an ID of its own, swarm.Restore.StagedVolume.
+
+// switchPaths are the absolute paths of the directories that take part in a switch.
+type switchPaths struct{ volume, staged, aside string }
+
+// SwitchToStaged makes the staged copy of a restore the volume, and sets the volume's previous
+// contents aside under the restore's ID. Neither may be mounted by a live container. It is
+// idempotent.
+//
+// If a stamp is given, the copy gets it first, and the two directories are exchanged atomically.
+// The stamp then tells which of them is the volume, whenever the node crashes. Without a stamp, the
+// cluster does not use this node's directory until the switch is complete.
+func (v *volumeStore) SwitchToStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error {
+	return v.modifyStaged(ctx, id, restore, func(p switchPaths) error {
+		if err := v.checkUnused(ctx, id); err != nil {
+			return err
+		}
+		if v.hasStamp(id, stamp) {
+			return renameIfExists(p.staged, p.aside)
+		}
+		if !pathExists(filepath.Join(p.staged, dataDir)) {
+			if stamp.UID == "" && pathExists(p.volume) {
+				return nil // already done
+			}
+			return errors.New("the restored copy is missing from the node's disk")
+		}
+		if err := sealStaged(p.staged, id, stamp); err != nil {
+			return err
+		}
+		if err := ctx.Err(); err != nil { // the caller gave up, and may have released the volume
+			return err
+		}
+		return p.exchange(stamp.UID != "")
+	})
+}
+
+// exchange moves the staged copy to the volume's path, and the volume aside.
+func (p switchPaths) exchange(atomic bool) error {
+	if err := errors.Join(os.MkdirAll(filepath.Dir(p.aside), 0o700), os.MkdirAll(filepath.Dir(p.volume), 0o711)); err != nil {
+		return err
+	}
+	if atomic {
+		switch err := unix.Renameat2(unix.AT_FDCWD, p.staged, unix.AT_FDCWD, p.volume, unix.RENAME_EXCHANGE); {
+		case err == nil:
+			return os.Rename(p.staged, p.aside)
+		case !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EINVAL): // EINVAL: not supported by the file system
+			return &os.LinkError{Op: "exchange", Old: p.staged, New: p.volume, Err: err}
+		}
+	}
+	if err := renameIfExists(p.volume, p.aside); err != nil {
+		return err
+	}
+	return os.Rename(p.staged, p.volume)
+}
+
+// DiscardStaged deletes the staged copy of a restore. The stamp is the one for SwitchToStaged. If
+// a switch was interrupted, DiscardStaged keeps the volume's previous contents.
+func (v *volumeStore) DiscardStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error {
+	return v.modifyStaged(ctx, id, restore, func(p switchPaths) error {
+		if v.hasStamp(id, stamp) {
+			return renameIfExists(p.staged, p.aside)
+		}
+		if pathExists(p.staged) && !pathExists(p.volume) {
+			if err := renameIfExists(p.aside, p.volume); err != nil {
+				return err
+			}
+		}
+		return os.RemoveAll(p.staged)
+	})
+}
+
+// modifyStaged runs a function on the directories of a restore and syncs the result to disk. It
+// fails if a live container mounts the staged copy.
+func (v *volumeStore) modifyStaged(ctx context.Context, id swarm.VolumeID, restore string, modify func(switchPaths) error) error {
+	volume, aside, err := asidePaths(id, restore)
+	if err != nil {
+		return err
+	}
+	staged, root := swarm.Restore{Volume: id, ID: restore}.StagedVolume(), filepath.Join(v.config.Dir, "volumes")
+	p := switchPaths{volume: filepath.Join(root, volume), staged: filepath.Join(root, string(staged)), aside: filepath.Join(root, aside)}
+	defer v.lockVolume(p.staged)()
+	if err = v.checkUnused(ctx, staged); err == nil {
+		err = modify(p)
+	}
+	for _, dir := range []string{filepath.Dir(p.volume), filepath.Dir(p.staged), filepath.Dir(p.aside), root} {
+		if err == nil && pathExists(dir) {
+			err = syncDir(dir)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("restore %s of volume %s: %w", restore, id.Shown(), err)
+	}
+	return nil
+}
+
+// hasStamp reports whether the volume's directory has the given stamp, which must not be zero.
+func (v *volumeStore) hasStamp(id swarm.VolumeID, stamp swarm.VolumeStamp) bool {
+	found, err := v.readVolume(id)
+	return err == nil && stamp.UID != "" && found.UID == stamp.UID && found.Generation == stamp.Generation && found.Since.Equal(stamp.Since)
+}
+
+// sealStaged replaces the metadata that came with a file backup, and flushes the copy to disk.
+func sealStaged(dir string, id swarm.VolumeID, stamp swarm.VolumeStamp) error {
+	if err := dropForeignOrigins(filepath.Join(dir, dataDir), id); err != nil {
+		return err
+	}
+	content, err := json.Marshal(newDiskStamp(stamp))
+	if err != nil {
+		return err
+	}
+	if err := atomicfile.WriteFile(filepath.Join(dir, stampFile), content); err != nil {
+		return err
+	}
+	file, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return os.NewSyscallError("syncfs", unix.Syncfs(int(file.Fd())))
+}
+
+// dropForeignOrigins removes the origins that a backup of another stack's volume brings along.
+// Otherwise that stack would mount this volume after a rollback; see rollbackMounts.
+func dropForeignOrigins(volume string, id swarm.VolumeID) error {
+	origins, err := readOrigins(volume)
+	if external := id.Shown() != string(id); err != nil || len(origins) == 0 || external {
+		return err
+	}
+	maps.DeleteFunc(origins, func(_ string, from origin) bool { return from.Service.Stack() != swarm.ServiceID(id).Stack() })
+	return writeOrigins(volume, origins)
+}
+
+func pathExists(path string) bool {
+	_, err := os.Lstat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+func renameIfExists(from, to string) error {
+	if !pathExists(from) {
+		return nil
+	}
+	return os.Rename(from, to)
+}
