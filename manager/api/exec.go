@@ -144,7 +144,10 @@ func (s *Server) execTask(ctx context.Context, target string) (swarm.TaskID, err
 		return "", err
 	}
 	if len(tasks) != 1 || string(tasks[0].ID) != target {
-		tasks, _ = swarm.SplitRuns(tasks)
+		replicas, runs := swarm.SplitRuns(tasks)
+		if tasks = replicas; status.RunningTask(replicas) == nil {
+			tasks = restoreTasks(runs, shot.Restores)
+		}
 	}
 	if services := runningServices(tasks); len(services) > 1 {
 		return "", Invalid(target+" has multiple services: "+strings.Join(services, ", "), "choose one: gitswarm exec "+target+"/"+services[0]+" -- COMMAND")
@@ -154,6 +157,15 @@ func (s *Server) execTask(ctx context.Context, target string) (swarm.TaskID, err
 		return "", Conflict(fmt.Sprintf("%s has no running task", target), "run `gitswarm ps --all "+target+"` to see why")
 	}
 	return best.ID, nil
+}
+
+// restoreTasks returns the runs that stand in for their service while its volume is restored.
+func restoreTasks(runs []swarm.Task, restores []swarm.Restore) []swarm.Task {
+	return slices.DeleteFunc(runs, func(task swarm.Task) bool {
+		return !slices.ContainsFunc(restores, func(r swarm.Restore) bool {
+			return r.Key() == task.Run.Restore && !r.Staging.Drill && r.Phase < swarm.RestoreSwitching
+		})
+	})
 }
 
 // runningServices lists the services whose tasks run, sorted.

@@ -2,8 +2,11 @@ package api
 
 import (
 	"context"
+	"io"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -11,42 +14,133 @@ import (
 // Restore describes the restore of a volume from a backup.
 type Restore = status.Restore
 
+// RestorePlan describes what a restore would do.
+type RestorePlan struct {
+	Volume string      `json:"volume"`
+	Backup Backup      `json:"backup"`
+	Node   string      `json:"node" doc:"hostname of the node that the volume would be restored to"`
+	Newer  []NewerCopy `json:"newer" doc:"copies of the backup's volume that have more recent data"`
+	Note   string      `json:"note,omitempty" doc:"why the newest backup was not selected"`
+}
+
+// NewerCopy is a copy of a volume that has more recent data than a backup.
+type NewerCopy struct {
+	Kind      string     `json:"kind" enum:"volume,backup,standby,moved,unrecorded"`
+	Node      string     `json:"node,omitempty" doc:"hostname; unset for a backup that is only stored off-site"`
+	Backup    string     `json:"backup,omitempty" doc:"backup ID"`
+	Taken     *time.Time `json:"taken,omitempty" doc:"time of its data; unset for the kinds volume and unrecorded"`
+	Reachable bool       `json:"reachable"`
+}
+
+// restorer is a Backups that supports staged restores and downloads.
+type restorer interface {
+	PlanRestore(ctx context.Context, request control.RestoreRequest) (control.RestorePlan, error)
+	BeginRestore(ctx context.Context, request control.RestoreRequest, by string) (swarm.Restore, error)
+	CancelRestore(ctx context.Context, volume swarm.VolumeID, by string) error
+	OpenBackup(ctx context.Context, volume swarm.VolumeID, id string) (swarm.Backup, io.ReadCloser, error)
+}
+
 type volumeRestoreBody struct {
 	Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
 	Backup string `json:"backup,omitempty" maxLength:"64" doc:"backup ID; defaults to the latest successful backup"`
 	Node   string `json:"node,omitempty" maxLength:"255" doc:"node ID or hostname; defaults to the volume's current node"`
+
+	From         string `json:"from,omitempty" maxLength:"512" doc:"STACK/VOLUME whose backup is restored; defaults to volume"`
+	SkipVerify   bool   `json:"skip_verify,omitempty" doc:"switch to the restored data without starting the service on it first"`
+	AllowPreview bool   `json:"allow_preview,omitempty" doc:"allow restoring another volume's backup into a preview"`
 }
 
 func (s *Server) restoreRoutes(to router) {
 	add(to, reading("list-volume-restores", "/v1/volumes/restores", "List volume restores from the last 24 hours, oldest first"), s.listRestores)
 	add(to, acting("restore-volume", "/v1/volumes/restores", "Restore a volume from a backup"), s.restoreVolume)
+	add(to, acting("plan-volume-restore", "/v1/volumes/restores/plan", "Show which backup a restore would use, and any newer copies"), s.planRestore)
+	add(to, acting("cancel-volume-restore", "/v1/volumes/restores/cancel", "Cancel the restore of a volume"), s.cancelRestore)
+	s.backupDownloadRoute(to)
 }
 
 func (s *Server) listRestores(ctx context.Context, _ *none) (*body[[]Restore], error) {
 	snap, restores := s.snapshot(ctx), []Restore{}
 	if s.Backups != nil {
 		for _, restore := range s.Backups.Restores() {
-			restores = append(restores, status.RestoreOf(snap.Snapshot, restore))
+			if !restore.Staging.Drill {
+				restores = append(restores, status.RestoreOf(snap.Snapshot, restore))
+			}
 		}
 	}
 	return answer(restores)
 }
 
+func (s *Server) restoreRequest(in volumeRestoreBody) (control.RestoreRequest, error) {
+	request := control.RestoreRequest{
+		Volume: swarm.NewExternalVolumeID(in.Volume), Backup: in.Backup, SkipVerify: in.SkipVerify, AllowPreview: in.AllowPreview,
+	}
+	if in.From != "" {
+		request.From = swarm.NewExternalVolumeID(in.From)
+	}
+	if in.Node == "" {
+		return request, nil
+	}
+	node, err := s.node(in.Node)
+	request.Node = node.ID
+	return request, err
+}
+
 func (s *Server) restoreVolume(ctx context.Context, in *struct{ Body volumeRestoreBody }) (*body[Restore], error) {
-	if s.Backups == nil {
-		return nil, errNoBackups
+	request, err := s.restoreRequest(in.Body)
+	if err != nil {
+		return nil, err
 	}
-	var node swarm.NodeID
-	if in.Body.Node != "" {
-		found, err := s.node(in.Body.Node)
-		if err != nil {
-			return nil, err
-		}
-		node = found.ID
+	var restore swarm.Restore
+	switch backups, ok := s.Backups.(restorer); {
+	case ok:
+		restore, err = backups.BeginRestore(ctx, request, access.By(ctx))
+	case s.Backups != nil && request.From == "":
+		restore, err = s.Backups.Restore(ctx, request.Volume, request.Backup, request.Node, access.By(ctx))
+	default:
+		err = errNoBackups
 	}
-	restore, err := s.Backups.Restore(ctx, swarm.NewExternalVolumeID(in.Body.Volume), in.Body.Backup, node, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}
 	return answer(status.RestoreOf(s.snapshot(ctx).Snapshot, restore))
+}
+
+func (s *Server) planRestore(ctx context.Context, in *struct{ Body volumeRestoreBody }) (*body[RestorePlan], error) {
+	backups, ok := s.Backups.(restorer)
+	if !ok {
+		return nil, errNoBackups
+	}
+	request, err := s.restoreRequest(in.Body)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := backups.PlanRestore(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	snap := s.snapshot(ctx).Snapshot
+	restore := status.RestoreOf(snap, plan.Restore)
+	view := RestorePlan{Volume: restore.Volume, Backup: status.BackupOf(snap, plan.Backup), Node: restore.Node, Newer: []NewerCopy{}}
+	if request.Backup == "" {
+		view.Note = restore.Note
+	}
+	for _, c := range plan.Newer {
+		newer := NewerCopy{Kind: string(c.Kind), Node: snap.Hostname(c.Node), Backup: c.Backup, Reachable: c.Reachable}
+		if !c.Taken.IsZero() {
+			newer.Taken = &c.Taken
+		}
+		view.Newer = append(view.Newer, newer)
+	}
+	return answer(view)
+}
+
+func (s *Server) cancelRestore(ctx context.Context, in *struct{ Body volumeBackupBody }) (*body[Done], error) {
+	backups, ok := s.Backups.(restorer)
+	if !ok {
+		return nil, errNoBackups
+	}
+	if err := backups.CancelRestore(ctx, swarm.NewExternalVolumeID(in.Body.Volume), access.By(ctx)); err != nil {
+		return nil, err
+	}
+	return answer(Done{Text: "canceled the restore of volume " + in.Body.Volume})
 }

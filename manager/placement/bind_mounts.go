@@ -28,7 +28,7 @@ func preferBindMountNode(w *scheduler.Wanted, tasks []swarm.Task, service swarm.
 // run.
 func bindMountNode(tasks []swarm.Task, service swarm.ServiceID) swarm.NodeID {
 	replicas, runs := swarm.SplitRuns(tasks)
-	same := func(t *swarm.Task) bool { return t.Service == service }
+	same := func(t *swarm.Task) bool { return t.Service == service && !t.ForRestore() }
 	return cmp.Or(lastRunNode(replicas, same), lastRunNode(runs, same))
 }
 

@@ -13,7 +13,7 @@ import (
 // AssignRun assigns a node and addresses to a cron or one-off task. The task is placed where its
 // service's volumes and bind mounts are. Any missing networks and volumes are added to the store
 // command. A manual run reserves no memory or CPU, so opening a database shell does not need
-// capacity for a second database.
+// capacity for a second database. The task of a restore must have its node already.
 func (p *Placer) AssignRun(view *store.View, stackView reconciler.View, service swarm.Service, task *swarm.Task, decide *store.Decide) error {
 	stacks := stacksOf(stackView)
 	_ = p.allocateNetworks(view, stackView.Record.Name, stacks, decide) // a failure surfaces in the address allocation below
@@ -25,17 +25,12 @@ func (p *Placer) AssignRun(view *store.View, stackView reconciler.View, service 
 		Task: task.ID, Service: task.Service, Reservations: needs, Platforms: service.Image.Platforms,
 		Constraints: append(slices.Clone(service.Constraints), excludeOlderNodes(view)...),
 	}
-	for _, id := range MountedVolumes(task.Service.Stack(), service) {
-		kept, dropped := VolumesNamed(view, id)
-		wanted.Dropped = append(wanted.Dropped, dropped...)
-		if !pinToData(&wanted, stackView, service, id, kept, slices.Concat(kept, dropped)) {
-			wanted.NewVolumes = append(wanted.NewVolumes, id)
-		}
+	if task.ForRestore() {
+		wanted.Node = task.Node
+	} else {
+		withRunData(&wanted, view, stackView, service)
 	}
-	withVolumeGroup(&wanted, view, stackView, service)
-	if service.WritesFolders() {
-		wanted.Home = bindMountNode(view.Tasks(task.Service.Stack()), task.Service)
-	}
+	blockInRehearsal(&wanted, view, service, *task)
 	placement := p.occupancy.place([]scheduler.Wanted{wanted}, nil)[0]
 	if placement.Node == "" {
 		return errors.New(placement.Why)
@@ -53,8 +48,25 @@ func (p *Placer) AssignRun(view *store.View, stackView reconciler.View, service 
 		return err
 	}
 	task.Addresses = addresses
-	decide.Volumes = append(decide.Volumes, newVolumes(view, service, *task)...)
+	if !task.ForRestore() {
+		decide.Volumes = append(decide.Volumes, newVolumes(view, service, *task)...)
+	}
 	return nil
+}
+
+// withRunData makes a run go where the volumes and bind mounts of its service are.
+func withRunData(wanted *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service) {
+	for _, id := range MountedVolumes(wanted.Service.Stack(), service) {
+		kept, dropped := VolumesNamed(view, id)
+		wanted.Dropped = append(wanted.Dropped, dropped...)
+		if !pinToData(wanted, stackView, service, id, kept, slices.Concat(kept, dropped)) {
+			wanted.NewVolumes = append(wanted.NewVolumes, id)
+		}
+	}
+	withVolumeGroup(wanted, view, stackView, service)
+	if service.WritesFolders() {
+		wanted.Home = bindMountNode(view.Tasks(wanted.Service.Stack()), wanted.Service)
+	}
 }
 
 // excludeOlderNodes returns placement constraints that exclude nodes whose builds do not support

@@ -17,6 +17,9 @@ const (
 	retryInterval    = 30 * time.Second // after a run could not be placed on a node
 )
 
+// ByBackup is the Run.By of the one-off task in which a cron job's volume is dumped.
+const ByBackup = "volume backup"
+
 // Start is a scheduled run that is due. The caller tries to place it on a node and then calls Began
 // or Waits.
 type Start struct {
@@ -88,6 +91,8 @@ func (s *step) schedule(service swarm.Service) {
 			start.toStop = s.stopReplaced(unreachable)
 		}
 		s.starts = append(s.starts, start)
+	case slices.ContainsFunc(active, func(t swarm.Task) bool { return t.Run.By == ByBackup }):
+		Start{Service: service.Name, due: due}.Waits(&s.decision, "its volume is being backed up", s.now)
 	case overlap == swarm.OverlapReplace:
 		s.decision.Desire = append(s.decision.Desire, s.stopReplaced(active)...)
 	default:
@@ -126,7 +131,7 @@ func (s *step) next(schedule swarm.Schedule, after time.Time) swarm.Due {
 func (s *step) running(service string) (reachable, unreachable []swarm.Task) {
 	for _, task := range s.Tasks {
 		switch {
-		case task.Service.Name() != service || !task.Status.State.Live() || s.Gone[task.Node]:
+		case task.Service.Name() != service || task.ForRestore() || !task.Status.State.Live() || s.Gone[task.Node]:
 		case s.Down[task.Node]:
 			unreachable = append(unreachable, task)
 		default:

@@ -29,6 +29,14 @@ func (ch *change) putRestore(next swarm.Restore) error {
 			return fmt.Errorf("put restore %s of volume %s: the volume is moving to another node: %w", next.ID, next.Volume, ErrStale)
 		}
 	}
+	if next.Staged() {
+		if !exists && !next.Staging.Drill {
+			if err := ch.beginStaged(next); err != nil {
+				return err
+			}
+		}
+		return ch.putStaged(old, next)
+	}
 	next.Since = ch.now
 	put(ch.txn, tableRestores, next)
 	switch next.Phase {
@@ -61,7 +69,13 @@ func (ch *change) putRestore(next swarm.Restore) error {
 
 // restoring reports whether a restore of the volume is in progress.
 func (ch *change) restoring(volume swarm.VolumeID) bool {
-	return slices.ContainsFunc(list[swarm.Restore](ch.txn, tableRestores, byIDPrefix, backupKey(volume, "")), func(r swarm.Restore) bool { return !r.Phase.Ended() })
+	return len(ch.restoresInProgress(volume)) > 0
+}
+
+// restoresInProgress returns the unfinished restores of a volume, without drills.
+func (ch *change) restoresInProgress(volume swarm.VolumeID) []swarm.Restore {
+	all := list[swarm.Restore](ch.txn, tableRestores, byIDPrefix, backupKey(volume, ""))
+	return slices.DeleteFunc(all, func(r swarm.Restore) bool { return r.Phase.Ended() || r.Staging.Drill })
 }
 
 // setHeld locks or unlocks a volume. Tasks cannot use a volume while it is locked (held).
@@ -86,22 +100,23 @@ func (ch *change) relocate(id swarm.VolumeID, from, to swarm.NodeID) {
 		ch.marks.node(from)
 	}
 	if to != "" {
-		operatorCreated := func(v swarm.KeptVolume) bool { return v.Asked }
-		copies := list[swarm.KeptVolume](ch.txn, tableVolumes, byIDPrefix, volumeKey(id, ""))
-		put(ch.txn, tableVolumes, swarm.KeptVolume{ID: id, Node: to, Created: ch.now, Asked: slices.ContainsFunc(copies, operatorCreated)})
+		put(ch.txn, tableVolumes, swarm.KeptVolume{ID: id, Node: to, Created: ch.now, Asked: ch.operatorCreated(id)})
 		ch.marks.node(to)
 	}
 }
 
 func (ch *change) restoreEvent(r swarm.Restore) {
-	text := ""
+	text, backup := "", r.Backup
+	if r.Staging.Source != "" {
+		backup += " of " + r.Staging.Source.Shown()
+	}
 	switch r.Phase {
-	case swarm.RestoreStopping:
-		text = "started restoring from backup " + r.Backup + ch.byWhom()
+	case swarm.RestoreStopping, swarm.RestorePreparing:
+		text = "started restoring from backup " + backup + ch.byWhom()
 	case swarm.RestoreDone:
-		text = "was restored from backup " + r.Backup
+		text = "was restored from backup " + backup
 	case swarm.RestoreFailed:
-		text = "was not restored from backup " + r.Backup + ": " + r.Problem
+		text = "was not restored from backup " + backup + ": " + r.Problem
 	default:
 		return
 	}

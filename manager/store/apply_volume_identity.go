@@ -63,7 +63,7 @@ func (ch *change) observeVolumes(node swarm.Node) {
 // an updated stamp and fault.
 func (ch *change) reconcileWithReport(v swarm.KeptVolume) swarm.KeptVolume {
 	report := ch.reportOf(v.Node)
-	if report == nil || !v.Dropped.IsZero() || ch.restoring(v.ID) {
+	if report == nil || !v.Dropped.IsZero() || ch.replacing(v.ID) {
 		return v
 	}
 	disk, exists := report.Find(v.ID)

@@ -5,168 +5,218 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// startTimeout is how long a service may take to become healthy on an empty volume.
-const startTimeout = 15 * time.Minute
+const (
+	// restoreTimeout limits a restore up to its switch, so that a hung command ends eventually.
+	restoreTimeout = 24 * time.Hour
+	// startTimeout is how long a service may take to become healthy during a restore.
+	startTimeout = 15 * time.Minute
+)
 
-// isRestoring reports whether a restore of volume is in progress.
-func isRestoring(view *store.View, volume swarm.VolumeID) bool {
-	return slices.ContainsFunc(view.Restores(), func(r swarm.Restore) bool { return r.Volume == volume && !r.Phase.Ended() && !r.Staging.Drill })
+var errRestoreTimeout = fmt.Errorf("timed out after %s", restoreTimeout)
+
+// restoreWorkers tracks the restores that this leader is working on. All maps are keyed by
+// swarm.Restore.Key.
+type restoreWorkers struct {
+	cancels sync.Map // context.CancelFunc of each restore that this leader is staging
+	cleaned sync.Map // failed restores whose staged copy is known to be deleted
+	filling sync.Map // in-place restores whose copy or command this leader started
 }
 
-// Restores returns all restores, sorted by volume and then oldest first.
+// inProgress returns the unfinished restores of a volume, or else its unfinished drills.
+func inProgress(view *store.View, volume swarm.VolumeID, drills bool) []swarm.Restore {
+	return slices.DeleteFunc(view.Restores(), func(r swarm.Restore) bool {
+		return r.Volume != volume || r.Phase.Ended() || r.Staging.Drill != drills
+	})
+}
+
+// isRestoring reports whether a restore of volume is in progress. Drills do not count.
+func isRestoring(view *store.View, volume swarm.VolumeID) bool {
+	return len(inProgress(view, volume, false)) > 0
+}
+
+// isDrilling reports whether a restore drill of volume is in progress.
+func isDrilling(view *store.View, volume swarm.VolumeID) bool {
+	return len(inProgress(view, volume, true)) > 0
+}
+
+// Restores returns all restores and drills, sorted by volume and then oldest first.
 func (m *Controller) Restores() []swarm.Restore { return m.Store.View().Restores() }
 
-// Restore starts restoring a volume. If no backup ID is given, it uses the default backup, which is
-// normally the newest successful one. If no target node is given, the volume stays on its node. If
-// that node is lost, the volume may be placed on any node.
-func (m *Controller) Restore(ctx context.Context, volume swarm.VolumeID, backup string, to swarm.NodeID, by string) (restore swarm.Restore, err error) {
-	err = m.runOnLeader(ctx, func(ctx context.Context, t *term) (err error) {
-		restore, err = t.beginRestore(ctx, volume, backup, to, by)
+// Restore is BeginRestore without options.
+func (m *Controller) Restore(ctx context.Context, volume swarm.VolumeID, backup string, to swarm.NodeID, by string) (swarm.Restore, error) {
+	return m.BeginRestore(ctx, control.RestoreRequest{Volume: volume, Backup: backup, Node: to}, by)
+}
+
+// PlanRestore returns what BeginRestore would do, and changes nothing.
+func (m *Controller) PlanRestore(ctx context.Context, request control.RestoreRequest) (control.RestorePlan, error) {
+	plans := make(chan control.RestorePlan, 1)
+	err := m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
+		view := t.Store.View()
+		job, err := t.planRestore(ctx, view, request)
+		if err == nil {
+			plans <- control.RestorePlan{Restore: job.Restore, Backup: job.backup, Newer: newerCopies(view, job.backup)}
+		}
 		return err
 	})
 	if err != nil {
-		return swarm.Restore{}, fmt.Errorf("restore volume %s: %w", volume.Shown(), err)
+		return control.RestorePlan{}, fmt.Errorf("restore volume %s: %w", request.Volume.Shown(), err)
 	}
-	return restore, nil
+	return <-plans, nil
 }
 
-func (t *term) beginRestore(ctx context.Context, volume swarm.VolumeID, backup string, to swarm.NodeID, by string) (swarm.Restore, error) {
-	view, now := t.Store.View(), t.Store.Now()
-	s, err := t.target(ctx, view, volume)
-	if err != nil {
-		return swarm.Restore{}, err
-	}
-	if !s.mounted {
-		return swarm.Restore{}, fmt.Errorf("service %s does not use a node-local volume, so the current data cannot be set aside; restore the backup manually with a command in the service", s.service)
-	}
-	from, err := selectBackup(view, volume, backup)
-	if err != nil {
-		return swarm.Restore{}, err
-	}
-	if len(s.policy.Restore) == 0 && !from.Files {
-		return swarm.Restore{}, fmt.Errorf("service %s has no restore command; add restore: next to command: in its x-gitswarm.backup, with a command that reads the backup from standard input", s.service)
-	}
-	if err := checkIdle(view, volume); err != nil {
-		return swarm.Restore{}, err
-	}
-	next := swarm.Restore{
-		Volume: volume, ID: nextFreeID(view, volume, now), Backup: from.ID, Service: s.service, To: to, By: by, Phase: swarm.RestoreStarting,
-	}
-	lost, err := placeRestore(view, &next, from)
-	if err != nil {
-		return swarm.Restore{}, err
-	}
-	if t.Store.Speaks(swarm.VolumeIdentityLevel) {
-		stampRestore(&next, from, recordsOf(view, volume))
-	}
-	for i := range lost {
-		lost[i].Aside = true // keep the data in case the node returns and the restore fails
-	}
-	if err := t.checkNoJobs(view, volume, next.Node); err != nil {
-		return swarm.Restore{}, err
-	}
-	if len(lost) > 0 {
-		if _, err := t.propose(ctx, store.Command{By: by, DropVolumes: lost}); err != nil {
-			return swarm.Restore{}, err
+// BeginRestore starts restoring a volume and returns the record of the restore.
+func (m *Controller) BeginRestore(ctx context.Context, request control.RestoreRequest, by string) (swarm.Restore, error) {
+	begun := make(chan swarm.Restore, 1)
+	err := m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
+		job, err := t.planRestore(ctx, t.Store.View(), request)
+		if err != nil {
+			return err
 		}
+		job.By = by
+		begun <- job.Restore
+		return t.launch(ctx, job)
+	})
+	if err != nil {
+		return swarm.Restore{}, fmt.Errorf("restore volume %s: %w", request.Volume.Shown(), err)
 	}
-	return next, t.putRestore(ctx, next)
+	return <-begun, nil
 }
 
-// checkIdle returns an error if volume is being backed up or restored.
-func checkIdle(view *store.View, volume swarm.VolumeID) error {
-	for _, r := range view.Restores() {
-		if r.Volume == volume && r.Phase == swarm.RestoreReturning && !nodeReady(view, r.Node) {
-			return fmt.Errorf("node %[1]s is unreachable and holds the volume's data from before a failed restore; start the node, or run `gitswarm node rm %[1]s` if it is permanently lost", hostname(view, r.Node))
-		}
+// beginDrill starts restoring a backup into a scratch copy. The result is passed to recordDrill.
+func (t *term) beginDrill(ctx context.Context, s target, backup swarm.Backup, by string) (swarm.Restore, error) {
+	job, err := t.planDrill(ctx, t.Store.View(), s, backup)
+	if err != nil {
+		return swarm.Restore{}, err
 	}
-	if _, backingUp := Running(view.BackupsOf(volume)); backingUp || isRestoring(view, volume) {
-		return errors.New("a backup or restore of the volume is in progress; see `gitswarm events`")
+	job.By = by
+	return job.Restore, t.launch(ctx, job)
+}
+
+// launch records a new restore or drill, and stages it in the background.
+func (t *term) launch(ctx context.Context, job restoreJob) error {
+	if err := t.putRestore(ctx, job.Restore); err != nil {
+		return err
+	}
+	staging, cancel := context.WithCancel(ctx)
+	t.restores.cancels.Store(job.Key(), cancel)
+	t.background(ctx, "restore "+job.Key(), func(ctx context.Context) error {
+		defer t.restores.cancels.Delete(job.Key())
+		defer cancel()
+		if cause := t.stage(staging, &job); cause != nil && staging.Err() == nil {
+			t.retryUntilRecorded(ctx, job.Volume, func() error { return t.failRestore(ctx, job.Restore, "", cause) })
+		}
+		return t.conclude(ctx, job.Restore)
+	})
+	return nil
+}
+
+// CancelRestore cancels the restore of a volume. The volume keeps its data.
+func (m *Controller) CancelRestore(ctx context.Context, volume swarm.VolumeID, by string) error {
+	err := m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
+		running, cause := inProgress(t.Store.View(), volume, false), errors.New("canceled by "+cmp.Or(by, "an operator"))
+		switch {
+		case len(running) == 0:
+			return errors.New("no restore is in progress; see `gitswarm events`")
+		case running[0].Phase == swarm.RestoreReturning:
+			return nil
+		case !running[0].Staged():
+			return errors.New("an older build started the restore; wait for it to finish")
+		}
+		err := t.failRestore(ctx, running[0], swarm.RestoreCanceled, cause)
+		if errors.Is(err, store.ErrStale) {
+			return errors.New("the switch to the restored data has already begun; see `gitswarm status`")
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("cancel the restore of volume %s: %w", volume.Shown(), err)
 	}
 	return nil
 }
 
-// placeRestore decides where a restore takes place. It sets the first phase, the target node, and
-// the node that keeps the volume's current data as a fallback. It returns the volume's records on
-// unreachable nodes, which the caller must drop.
-func placeRestore(view *store.View, next *swarm.Restore, from swarm.Backup) (lost []swarm.KeptVolume, err error) {
-	kept, former := placement.VolumesNamed(view, next.Volume)
-	switch {
-	case len(kept) > 1:
-		return nil, fmt.Errorf("%d nodes have a volume with that name; scale its service to one replica first", len(kept))
-	case len(kept) == 1 && kept[0].Moving():
-		return nil, errors.New("the volume is being moved to another node; run `gitswarm volume ls` to see the progress")
-	case len(kept) == 0 && hasLiveTask(view, next.Service):
-		return nil, fmt.Errorf("service %s is running, but no node has a volume with that name; see `gitswarm volume ls`", next.Service)
-	case len(kept) == 1 && nodeReady(view, kept[0].Node):
-		if node, _ := view.Node(kept[0].Node); node.Description.Level < level {
-			return nil, fmt.Errorf("node %s runs an older build that does not support restores; run `gitswarm upgrade`", hostname(view, node.ID))
-		}
-		next.Phase, next.Node = swarm.RestoreStopping, kept[0].Node
-		next.To = cmp.Or(next.To, next.Node)
-	case from.Files:
-		lost, next.Phase, next.To = kept, swarm.RestoreCopying, cmp.Or(next.To, from.Node)
-	default:
-		lost = kept
+// failRestore gives up a staged restore, which releases the volume, and stops the work on it.
+func (t *term) failRestore(ctx context.Context, r swarm.Restore, kind swarm.RestoreFailure, cause error) error {
+	r.Phase, r.Problem, r.Staging.Failure = swarm.RestoreReturning, cause.Error(), kind
+	if err := t.putRestore(ctx, r); err != nil {
+		return err
 	}
-	if next.To != "" && slices.ContainsFunc(former, func(v swarm.KeptVolume) bool { return v.Node == next.To }) {
-		return nil, fmt.Errorf("node %s still has an old copy of the volume; to delete it, run `gitswarm volume rm %s --node %[1]s`", hostname(view, next.To), next.Volume.Shown())
+	if cancel, ok := t.restores.cancels.Load(r.Key()); ok {
+		cancel.(context.CancelFunc)()
 	}
-	return lost, nil
+	return nil
 }
 
-// hasLiveTask reports whether service has a live task on a ready node.
-func hasLiveTask(view *store.View, service swarm.ServiceID) bool {
-	return slices.ContainsFunc(view.Tasks(service.Stack()), func(t swarm.Task) bool {
-		return t.Service == service && t.Status.State.Live() && nodeReady(view, t.Node)
-	})
-}
-
-// removalPending reports whether the volume's original node has yet to delete its dropped copy.
-func removalPending(view *store.View, r swarm.Restore) bool {
-	return slices.ContainsFunc(view.DroppedVolumes(), func(v swarm.KeptVolume) bool { return v.ID == r.Volume && v.Node == r.Node })
-}
-
-// hostname returns a node's host name, or its ID if that is unknown.
-func hostname(view *store.View, id swarm.NodeID) string {
-	node, _ := view.Node(id)
-	return cmp.Or(node.Description.Hostname, string(id))
-}
-
-func nodeReady(view *store.View, id swarm.NodeID) bool {
-	node, known := view.Node(id)
-	return known && node.State == swarm.NodeReady
-}
-
-var errNoBackup = errors.New("no readable backup found; see `gitswarm volume backups`")
-
-// selectBackup returns the backup with the given ID, or the default backup if id is empty.
-func selectBackup(view *store.View, volume swarm.VolumeID, id string) (swarm.Backup, error) {
-	if id == "" {
-		return defaultBackup(view.BackupsOf(volume), recordsOf(view, volume), func(b swarm.Backup) bool { return nodeReady(view, b.Node) }, view.Now())
-	}
-	for _, b := range slices.Backward(view.BackupsOf(volume)) {
-		switch {
-		case b.ID != id:
+// advanceRestores fails the restores that cannot succeed anymore, and continues all others.
+func (t *term) advanceRestores(ctx context.Context) error {
+	view := t.Store.View()
+	var errs []error
+	for _, r := range view.Restores() {
+		if t.settled(view, r) {
 			continue
-		case !b.Good():
-			return b, fmt.Errorf("backup %s is incomplete", id)
-		case !nodeReady(view, b.Node):
-			return b, fmt.Errorf("backup %s is on node %s, which is unreachable", id, b.Node)
 		}
-		return b, nil
+		if kind, cause := t.obstacle(view, r); cause != nil {
+			if err := t.failRestore(ctx, r, kind, cause); !errors.Is(err, store.ErrStale) {
+				errs = append(errs, err)
+			}
+		}
+		t.background(ctx, "restore "+r.Key(), func(ctx context.Context) error { return t.conclude(ctx, r) })
 	}
-	return swarm.Backup{}, errNoBackup
+	return errors.Join(errs...)
+}
+
+// settled reports whether there is nothing to do for a restore now.
+func (t *term) settled(view *store.View, r swarm.Restore) bool {
+	if !r.Phase.Ended() {
+		return false
+	}
+	_, known := view.Node(r.To)
+	return !t.leftStagedCopy(r) || known && !nodeReady(view, r.To)
+}
+
+// leftStagedCopy reports whether a finished restore or drill may still have a staged copy.
+func (t *term) leftStagedCopy(r swarm.Restore) bool {
+	_, cleaned := t.restores.cleaned.Load(r.Key())
+	return r.Staging.Drill || r.Staged() && r.Phase == swarm.RestoreFailed && !cleaned
+}
+
+// obstacle returns why a staged restore must be given up, or nil.
+func (t *term) obstacle(view *store.View, r swarm.Restore) (swarm.RestoreFailure, error) {
+	_, staging := t.restores.cancels.Load(r.Key())
+	_, nodeKnown := view.Node(r.To)
+	stack, stackKnown := view.Stack(r.Service.Stack())
+	switch switching := r.Phase == swarm.RestoreSwitching; {
+	case !r.Staged() || r.Phase > swarm.RestoreSwitching:
+	case switching && r.To == r.Node && nodeKnown: // only the node knows whether it has switched
+	case !nodeReady(view, r.To):
+		return swarm.RestoreInterrupted, fmt.Errorf("node %s became unreachable", hostname(view, r.To))
+	case switching:
+	case !staging:
+		return swarm.RestoreInterrupted, errors.New("interrupted by a leader change")
+	case !stackKnown || stack.Removing:
+		return swarm.RestoreCanceled, fmt.Errorf("stack %s was removed or renamed", r.Service.Stack())
+	case r.Staging.Drill && isRestoring(view, r.Volume):
+		return swarm.RestoreCanceled, errors.New("canceled by a restore of the volume")
+	}
+	return "", nil
+}
+
+// reload returns the current record of a restore, or the zero value.
+func reload(view *store.View, ref swarm.Restore) swarm.Restore {
+	for _, r := range view.Restores() {
+		if r.Key() == ref.Key() {
+			return r
+		}
+	}
+	return swarm.Restore{}
 }
 
 func (m *Controller) putRestore(ctx context.Context, next swarm.Restore) error {
@@ -176,124 +226,32 @@ func (m *Controller) putRestore(ctx context.Context, next swarm.Restore) error {
 	return nil
 }
 
-// advanceRestores runs one step of every unfinished restore.
-func (t *term) advanceRestores(ctx context.Context) error {
-	view := t.Store.View()
-	var errs []error
+// pruneRestores deletes finished restores once they are older than swarm.SetAsideFor. It also
+// deletes the previous volume data that they kept.
+func (t *term) pruneRestores(ctx context.Context, view *store.View, now time.Time) error {
 	for _, r := range view.Restores() {
-		if !r.Phase.Ended() {
-			errs = append(errs, t.step(ctx, view, r))
+		if !r.Phase.Ended() || now.Sub(r.Since) < swarm.SetAsideFor || t.leftStagedCopy(r) {
+			continue
+		}
+		node := r.Node
+		if r.Staged() {
+			node = r.To // any other node deletes its copy by itself
+		}
+		if node != "" && !t.deleteOnNode(ctx, view, node, swarm.BackupRequest{Volume: r.Volume, ID: r.ID, Task: swarm.ForgetAside}) {
+			continue
+		}
+		if _, err := t.propose(ctx, store.Command{DropRestore: &r}); err != nil {
+			return fmt.Errorf("delete restore %s of volume %s: %w", r.ID, r.Volume, err)
 		}
 	}
-	return errors.Join(errs...)
+	return nil
 }
-
-// step performs the work of a restore's current phase.
-func (t *term) step(ctx context.Context, view *store.View, r swarm.Restore) error {
-	switch r.Phase {
-	case swarm.RestoreStopping:
-		if !nodeReady(view, r.Node) {
-			return t.abort(ctx, r, fmt.Errorf("node %s is unreachable", hostname(view, r.Node)))
-		}
-		if free, err := t.stopUsers(ctx, view, r.Volume, r.Node, restoreStopReason); !free || err != nil {
-			return err
-		}
-		if err := t.Nodes.ServeBackup(ctx, r.Node, swarm.BackupRequest{Volume: r.Volume, ID: r.ID, Task: swarm.SetAside}); err != nil {
-			return t.abort(ctx, r, err) // the node may have set the data aside despite the error
-		}
-		if from, err := selectBackup(view, r.Volume, r.Backup); err != nil {
-			return t.abort(ctx, r, err)
-		} else if from.Files {
-			return t.setPhase(ctx, r, swarm.RestoreCopying, nil)
-		}
-		return t.setPhase(ctx, r, swarm.RestoreStarting, nil)
-
-	case swarm.RestoreCopying:
-		if !t.filling[restoreKey(r)] {
-			t.filling[restoreKey(r)] = true
-			t.running.Go(func() { t.finishRestore(ctx, r, swarm.RestoreStarting, t.copyFiles(ctx, r)) })
-		}
-		return nil
-
-	case swarm.RestoreStarting:
-		now := t.Store.Now()
-		task, healthy := healthyTask(view, r.Service, now)
-		if !healthy && now.Sub(r.Since) > startTimeout {
-			return t.abort(ctx, r, fmt.Errorf("service %s did not become healthy within %s", r.Service, startTimeout))
-		}
-		if !healthy {
-			return nil
-		}
-		if from, err := selectBackup(view, r.Volume, r.Backup); err != nil {
-			return t.abort(ctx, r, err)
-		} else if from.Files {
-			return t.setPhase(ctx, r, swarm.RestoreDone, nil)
-		}
-		if err := t.setPhase(ctx, r, swarm.RestoreFilling, nil); err != nil {
-			return err
-		}
-		r.Phase, t.filling[restoreKey(r)] = swarm.RestoreFilling, true
-		t.running.Go(func() { t.finishRestore(ctx, r, swarm.RestoreDone, t.runRestoreCommand(ctx, r, task)) })
-		return nil
-
-	case swarm.RestoreFilling:
-		if t.filling[restoreKey(r)] {
-			return nil
-		}
-		return t.abort(ctx, r, errors.New("interrupted by a leader change; run the restore again"))
-
-	case swarm.RestoreReturning:
-		return t.rollBack(ctx, view, r)
-	}
-	panic(fmt.Sprintf("volumebackup: a restore in phase %d has no next step", r.Phase))
-}
-
-// rollBack ends a failed restore by putting the volume's previous data back, unless the node that
-// holds it has left the cluster.
-func (t *term) rollBack(ctx context.Context, view *store.View, r swarm.Restore) error {
-	if _, known := view.Node(r.Node); !known {
-		cause := fmt.Errorf("%s; node %s, which held the volume's previous data, has left the cluster", r.Problem, r.Node)
-		r.Node = ""
-		return t.setPhase(ctx, r, swarm.RestoreFailed, cause)
-	}
-	if r.To == r.Node || nodeReady(view, r.To) { // otherwise the copy on the unreachable target is never used again
-		if free, err := t.stopUsers(ctx, view, r.Volume, r.To, restoreStopReason); !free || err != nil {
-			return err
-		}
-	}
-	if !nodeReady(view, r.Node) || removalPending(view, r) {
-		return nil // wait for the node, which holds the previous data
-	}
-	if err := t.Nodes.ServeBackup(ctx, r.Node, swarm.BackupRequest{Volume: r.Volume, ID: r.ID, Task: swarm.PutBack}); err != nil {
-		return err
-	}
-	return t.setPhase(ctx, r, swarm.RestoreFailed, fmt.Errorf("%s; the volume's previous data was put back", r.Problem))
-}
-
-// setPhase records the next phase of a restore.
-func (m *Controller) setPhase(ctx context.Context, r swarm.Restore, phase swarm.RestorePhase, cause error) error {
-	r.Phase = phase
-	if cause != nil {
-		r.Problem = cause.Error()
-	}
-	return m.putRestore(ctx, r)
-}
-
-// abort fails a restore, starting a rollback if the volume's previous data still exists.
-func (m *Controller) abort(ctx context.Context, r swarm.Restore, cause error) error {
-	if r.Node == "" {
-		return m.setPhase(ctx, r, swarm.RestoreFailed, fmt.Errorf("%w; the volume's original node was lost, so it keeps the partially restored data", cause))
-	}
-	return m.setPhase(ctx, r, swarm.RestoreReturning, cause)
-}
-
-func restoreKey(r swarm.Restore) string { return string(r.Volume) + " " + r.ID }
 
 const restoreStopReason = "volume is being restored"
 
 // stopUsers drains the tasks that mount volume on node, and reports whether none are left.
 func (t *term) stopUsers(ctx context.Context, view *store.View, volume swarm.VolumeID, node swarm.NodeID, reason string) (free bool, err error) {
-	users := t.users(view, node, []swarm.VolumeID{volume})
+	users := slices.DeleteFunc(t.users(view, node, []swarm.VolumeID{volume}), swarm.Task.ForRestore)
 	decisions := make(map[swarm.StackName]*swarm.Decision)
 	for _, task := range users {
 		name := task.Service.Stack()
@@ -314,81 +272,25 @@ func (t *term) stopUsers(ctx context.Context, view *store.View, volume swarm.Vol
 	return len(users) == 0, errors.Join(errs...)
 }
 
-// finishRestore records the phase that follows a long-running step, or aborts the restore if the
-// step failed.
-func (t *term) finishRestore(ctx context.Context, r swarm.Restore, next swarm.RestorePhase, cause error) {
-	t.retryUntilRecorded(ctx, r.Volume, func() error {
-		if cause != nil {
-			return t.abort(ctx, r, cause)
-		}
-		return t.setPhase(ctx, r, next, nil)
-	})
-}
-
-// runRestoreCommand pipes the backup to the service's restore command.
-func (t *term) runRestoreCommand(ctx context.Context, r swarm.Restore, task swarm.Task) error {
-	s, err := t.target(ctx, t.Store.View(), r.Volume)
-	if err != nil {
-		return err
-	}
-	return t.streamBackup(ctx, r, func(ctx context.Context, _ swarm.Backup, input io.ReadCloser) error {
-		return t.Nodes.Command(ctx, swarm.ExecRequest{Task: task.ID, Args: s.policy.Restore}, input, io.Discard)
-	})
-}
-
-// copyFiles creates the volume from a file backup.
-func (t *term) copyFiles(ctx context.Context, r swarm.Restore) error {
-	return t.streamBackup(ctx, r, func(ctx context.Context, backup swarm.Backup, input io.ReadCloser) error {
-		return t.Nodes.UnpackVolume(ctx, r.To, r.Volume, input, backup.Tree)
-	})
-}
-
-// streamBackup calls use with a reader for the restore's backup.
-func (t *term) streamBackup(ctx context.Context, r swarm.Restore, use func(context.Context, swarm.Backup, io.ReadCloser) error) error {
-	backup, err := selectBackup(t.Store.View(), r.Volume, r.Backup)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeoutCause(ctx, backupTimeout, fmt.Errorf("timed out after %s", backupTimeout))
-	defer cancel()
-	input, content := io.Pipe()
-	defer input.Close()
-	go func() { content.CloseWithError(t.Nodes.ReadBackup(ctx, backup, content)) }() // exits when input is closed
-	return use(ctx, backup, input)
-}
-
-// pruneRestores deletes finished restores once they are older than swarm.SetAsideFor. It also
-// deletes the previous volume data that they kept.
-func (t *term) pruneRestores(ctx context.Context, view *store.View, now time.Time) error {
-	for _, r := range view.Restores() {
-		if !r.Phase.Ended() || now.Sub(r.Since) < swarm.SetAsideFor {
-			continue
-		}
-		if r.Node != "" && !t.deleteOnNode(ctx, view, r.Node, swarm.BackupRequest{Volume: r.Volume, ID: r.ID, Task: swarm.ForgetAside}) {
-			continue
-		}
-		if _, err := t.propose(ctx, store.Command{DropRestore: &r}); err != nil {
-			return fmt.Errorf("delete restore %s of volume %s: %w", r.ID, r.Volume, err)
-		}
-	}
-	return nil
-}
-
 // checkNoJobs returns an error if a job or one-off command has the volume mounted. Such tasks are
 // never stopped and may run indefinitely. Services would stay down for as long as the operation
 // waited for them.
 func (t *term) checkNoJobs(view *store.View, volume swarm.VolumeID, node swarm.NodeID) error {
 	for _, task := range t.users(view, node, []swarm.VolumeID{volume}) {
-		if task.Job && task.Excused == "" && task.Desired <= swarm.DesiredRun {
+		if task.Job && !task.ForRestore() && task.Excused == "" && task.Desired <= swarm.DesiredRun {
 			return fmt.Errorf("job %s has the volume mounted; wait for it to finish or stop it, then try again", task.ID)
 		}
 	}
 	return nil
 }
 
-// restoreWorkers tracks the restores that this leader is working on.
-type restoreWorkers struct {
-	cancels sync.Map // context.CancelCauseFunc of each restore that has not reached its switch, by Key
-	cleaned sync.Map // keys of the failed restores whose staged copy is known to be deleted
-	filling sync.Map // keys of the in-place restores whose copy or command this leader started
+// hostname returns a node's host name, or its ID if that is unknown.
+func hostname(view *store.View, id swarm.NodeID) string {
+	node, _ := view.Node(id)
+	return cmp.Or(node.Description.Hostname, string(id))
+}
+
+func nodeReady(view *store.View, id swarm.NodeID) bool {
+	node, known := view.Node(id)
+	return known && node.State == swarm.NodeReady
 }

@@ -2,84 +2,179 @@ package volume
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"net/http"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/api"
 )
 
+// restoreRequest omits the options that are not set, because an older daemon would reject them.
+type restoreRequest struct {
+	Volume       string `json:"volume"`
+	Backup       string `json:"backup,omitempty"`
+	Node         string `json:"node,omitempty"`
+	From         string `json:"from,omitempty"`
+	SkipVerify   bool   `json:"skip_verify,omitempty"`
+	AllowPreview bool   `json:"allow_preview,omitempty"`
+}
+
 func restoreCommand(a *cli.App) *cobra.Command {
-	var backup, node string
+	var request restoreRequest
+	var dryRun, cancel bool
 	cmd := &cobra.Command{
 		Use: "restore STACK/VOLUME", Short: "Restore a volume from a backup", Args: cobra.ExactArgs(1),
-		Long: "Restore a volume from a backup, by default the latest successful one. gitswarm stops the services that\n" +
-			"use the volume and restarts them with the files from the backup. If the backup is a dump, the services\n" +
-			"start with an empty volume instead, and the `restore:` command of x-gitswarm.backup loads the data into\n" +
-			"it.\n\n" +
-			"If the restore fails, gitswarm puts the volume's previous contents back. If it succeeds, the node keeps\n" +
-			"the previous contents for one day. If the node that held the volume is lost, the service starts on\n" +
-			"another node. The restore continues even if you interrupt the command.\n\n" +
+		Long: "Restore a volume from a backup, by default the latest successful one. The command first shows which\n" +
+			"backup it takes, and whether a newer copy of the data exists.\n\n" +
+			"gitswarm stops the services that use the volume, restores the backup into a separate copy, and checks\n" +
+			"that the service starts on that copy. Clients cannot reach the service meanwhile. Only then does the\n" +
+			"copy replace the volume, and the node keeps the previous contents for one day. If the restore fails or\n" +
+			"is canceled, the volume is unchanged. If the volume's node is lost, the service moves to another node.\n" +
+			"The restore continues even if you interrupt the command.\n\n" +
 			"If a service started again with an empty volume, for example after `gitswarm volume release`, the newest\n" +
 			"backups do not contain the earlier data. For one day, the command therefore selects the latest backup of\n" +
 			"the earlier data by default. To restore a newer backup, select it with --backup. After that day, if there\n" +
 			"are backups from both before and after, you must choose one with --backup.",
-		Example: "  gitswarm volume restore shop/data\n  gitswarm volume restore shop/data --backup 20261221-031500 --node w2",
+		Example: "  gitswarm volume restore shop/data --dry-run\n  gitswarm volume restore shop/data\n" +
+			"  gitswarm volume restore shop/data --backup 20261221-031500 --node w2\n  gitswarm volume restore staging/data --from shop/data",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
+			if request.Volume = args[0]; cancel {
+				return cli.PostAndShow(a, cmd, "/v1/volumes/restores/cancel", map[string]string{"volume": args[0]})
 			}
-			request := map[string]string{"volume": args[0], "backup": backup, "node": node}
-			var restore api.Restore
-			if err := client.Post(cmd.Context(), "/v1/volumes/restores", request, &restore); err != nil {
-				return err
-			}
-			if restore.Note != "" && backup == "" {
-				fmt.Fprintf(a.Stderr, "restoring backup %s: %s\n", restore.Backup, restore.Note)
-			}
-			if restore, err = awaitRestore(cmd.Context(), a, client, restore); err != nil {
-				return err
-			}
-			if restore.Phase == "failed" {
-				return fmt.Errorf("restore volume %s: %s", restore.Volume, restore.Problem)
-			}
-			return a.Show(restore, func(bool) {
-				fmt.Fprintf(a.Stdout, "volume %s restored from backup %s\n", restore.Volume, restore.Backup)
-			})
+			return runRestore(cmd.Context(), a, request, dryRun)
 		},
 	}
-	cmd.Flags().StringVar(&backup, "backup", "", "ID of the backup to restore (default: the latest successful backup)")
-	cmd.Flags().StringVar(&node, "node", "", "node to restore the volume on (default: its current node)")
+	flags := cmd.Flags()
+	flags.StringVar(&request.Backup, "backup", "", "ID of the backup to restore (default: the latest successful backup)")
+	flags.StringVar(&request.Node, "node", "", "node to restore the volume on (default: its current node)")
+	flags.StringVar(&request.From, "from", "", "restore a backup of another `STACK/VOLUME`")
+	flags.BoolVar(&request.SkipVerify, "skip-verify", false, "switch to the restored data without starting the service on it first")
+	flags.BoolVar(&request.AllowPreview, "allow-preview", false, "with --from: allow restoring into a pull request preview")
+	flags.BoolVar(&dryRun, "dry-run", false, "only show which backup would be restored, and any newer copies")
+	flags.BoolVar(&cancel, "cancel", false, "cancel the restore that is in progress")
+	cmd.MarkFlagsMutuallyExclusive("cancel", "dry-run")
 	return a.ListFlags(cmd)
 }
 
-// awaitRestore polls until restore has finished and returns its final state. It prints each phase
-// change to stderr.
+func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun bool) error {
+	client, err := a.Client()
+	if err != nil {
+		return err
+	}
+	var plan api.RestorePlan
+	err = client.Post(ctx, "/v1/volumes/restores/plan", request, &plan)
+	switch failure, _ := errors.AsType[*api.Failure](err); {
+	case failure != nil && failure.Status == http.StatusNotFound && !dryRun: // an older daemon; any other cause recurs below
+	case err != nil:
+		return err
+	case dryRun:
+		return a.Show(plan, func(bool) { showRestorePlan(a.Stdout, "would restore", plan, time.Now()) })
+	default:
+		showRestorePlan(a.Stderr, "restoring", plan, time.Now())
+		request.Backup = plan.Backup.ID
+	}
+
+	var restore api.Restore
+	if err := client.Post(ctx, "/v1/volumes/restores", request, &restore); err != nil {
+		return err
+	}
+	if restore, err = awaitRestore(ctx, a, client, restore); err != nil {
+		return err
+	}
+	if restore.Phase == "failed" {
+		return fmt.Errorf("restore volume %s: %s", restore.Volume, restore.Problem)
+	}
+	if restore.Warning != "" {
+		fmt.Fprintln(a.Stderr, "warning:", restore.Warning)
+	}
+	return a.Show(restore, func(bool) {
+		fmt.Fprintf(a.Stdout, "volume %s restored from backup %s\n", restore.Volume, restore.Backup)
+	})
+}
+
+func showRestorePlan(w io.Writer, verb string, plan api.RestorePlan, now time.Time) {
+	backup, name := plan.Backup, plan.Backup.ID
+	if backup.Volume != plan.Volume {
+		name += " of " + backup.Volume
+	}
+	fmt.Fprintf(w, "%s %s on %s from backup %s, taken %s (%s, on %s)\n",
+		verb, plan.Volume, plan.Node, name, cli.Ago(now, backup.Began), bytesize.Text(backup.Size), cli.OrDash(backup.Where))
+	if plan.Note != "" {
+		fmt.Fprintln(w, plan.Note)
+	}
+	if backup.Drill != nil && backup.Drill.Problem != "" {
+		fmt.Fprintln(w, "warning: the backup failed its restore drill:", backup.Drill.Problem)
+	}
+	for _, newer := range plan.Newer {
+		fmt.Fprintln(w, "newer:", describeNewerCopy(newer, plan, now))
+	}
+	if len(plan.Newer) == 0 {
+		fmt.Fprintln(w, "no newer copy exists")
+	}
+}
+
+// describeNewerCopy says where a copy is, and how to use it instead of the backup.
+func describeNewerCopy(c api.NewerCopy, plan api.RestorePlan, now time.Time) string {
+	source, age, where := plan.Backup.Volume, "", " on "+c.Node
+	if c.Taken != nil {
+		age = cli.Ago(now, *c.Taken)
+	}
+	if c.Node == "" {
+		where = " off-site"
+	}
+	var what, advice string
+	switch c.Kind {
+	case "volume":
+		what, advice = "the current data of "+source+where, "the restore sets it aside for a day"
+	case "backup":
+		what, advice = fmt.Sprintf("backup %s from %s%s", c.Backup, age, where), "to restore it, pass --backup "+c.Backup
+	case "standby":
+		what, advice = "the standby copy from "+age+where, "to use it, run `gitswarm volume failover "+source+"`"
+	case "moved":
+		what, advice = "the copy that a move left "+age+where, "to use it, run `gitswarm volume adopt "+source+" --node "+c.Node+"`"
+	default:
+		what, advice = "a copy of unknown age"+where, "to use it, run `gitswarm volume adopt "+source+" --node "+c.Node+"`"
+	}
+	switch {
+	case !c.Reachable && c.Kind == "volume" && source == plan.Volume:
+		return what + ", which is unreachable; if the node returns after the restore, it sets that data aside for a day"
+	case !c.Reachable:
+		return what + ", which is unreachable"
+	case source != plan.Volume && c.Kind != "backup":
+		return what
+	}
+	return what + "; " + advice
+}
+
+// restoreOutage is how long awaitRestore tolerates errors. A restore outlasts a leader change.
+const restoreOutage = time.Minute
+
+// awaitRestore polls until restore has finished and returns its final state. It prints each step to
+// stderr.
 func awaitRestore(ctx context.Context, a *cli.App, client *cli.Client, restore api.Restore) (api.Restore, error) {
-	lastPhase := ""
-	for restore.Phase != "done" && restore.Phase != "failed" {
-		if restore.Phase != lastPhase {
-			lastPhase = restore.Phase
-			fmt.Fprintln(a.Stderr, map[string]string{
-				"stopping": "stopping the services that use the volume", "copying": "copying files from backup " + restore.Backup, "starting": "starting the service",
-				"filling": "populating the volume from backup " + restore.Backup, "returning": "restore failed; reverting to the previous contents",
-			}[lastPhase])
+	for shown, seen := "", time.Now(); restore.Phase != "done" && restore.Phase != "failed"; {
+		if step := cli.Pick(restore.Step != "", restore.Step, restore.Phase); step != shown {
+			shown = step
+			fmt.Fprintln(a.Stderr, step)
 		}
 		if err := sleep.For(ctx, 500*time.Millisecond); err != nil {
 			return restore, err
 		}
-		restores := []api.Restore{}
-		if err := client.Get(ctx, "/v1/volumes/restores", nil, &restores); err != nil {
-			return restore, err
-		}
-		for _, current := range restores {
-			if current.Volume == restore.Volume && current.ID == restore.ID {
-				restore = current
-			}
+		var restores []api.Restore
+		err := client.Get(ctx, "/v1/volumes/restores", nil, &restores)
+		switch at := slices.IndexFunc(restores, func(r api.Restore) bool { return r.Volume == restore.Volume && r.ID == restore.ID }); {
+		case at >= 0:
+			restore, seen = restores[at], time.Now()
+		case time.Since(seen) > restoreOutage:
+			return restore, errors.Join(fmt.Errorf("the result of restoring volume %s is unknown; see `gitswarm events`", restore.Volume), err)
 		}
 	}
 	return restore, nil

@@ -1,6 +1,7 @@
 package volumebackup
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 	"time"
@@ -9,12 +10,14 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
+// restore records the first phase of an in-place restore, as an older build would have.
 func (c *cluster) restore(backup string, to swarm.NodeID) swarm.Restore {
 	c.Helper()
-	r, err := c.Restore(c.Context(), "shop/data", backup, to, "ana")
-	if err != nil {
-		c.Fatal(err)
+	r := swarm.Restore{
+		Volume: "shop/data", ID: swarm.NewBackupID(c.Store.Now()), Backup: cmp.Or(backup, c.lastBackup().ID), Service: "shop/db", Node: "n1", To: cmp.Or(to, "n1"),
+		Phase: swarm.RestoreStopping,
 	}
+	c.do(store.Command{PutRestore: &r})
 	return r
 }
 
@@ -40,16 +43,12 @@ func (c *cluster) wantPhase(phase swarm.RestorePhase, problem string) {
 	}
 }
 
-func TestDumpIsRestoredIntoEmptyVolume(t *testing.T) {
+func TestInPlaceRestoreOfDumpIsFinished(t *testing.T) {
 	inCluster(t, dumps(), func(c *cluster) {
 		c.reportVolume(swarm.VolumeStamp{UID: "current", Generation: 4})
 		c.seed("1", func(b *swarm.Backup) { b.Stamp = swarm.VolumeStamp{UID: "earlier", Generation: 1} })
 		c.seed("2")
 		r := c.restore("1", "")
-		c.want("restore", r, swarm.Restore{
-			Volume: "shop/data", ID: "20000101-000000", Backup: "1", Service: "shop/db", Node: "n1", To: "n1", By: "ana", Phase: swarm.RestoreStopping,
-			Before: swarm.VolumeStamp{UID: "current", Generation: 4}, After: swarm.VolumeStamp{UID: "earlier", Generation: 4, Replaces: "current"},
-		})
 		c.advance(5 * time.Second)
 		c.wantPhase(swarm.RestoreStopping, "")
 		c.want("draining tasks", c.draining(), "t1@n1: volume is being restored")
@@ -76,7 +75,7 @@ func TestDumpIsRestoredIntoEmptyVolume(t *testing.T) {
 	})
 }
 
-func TestFileBackupIsRestoredBeforeServiceStarts(t *testing.T) {
+func TestInPlaceRestoreOfFilesIsFinished(t *testing.T) {
 	for _, to := range []swarm.NodeID{"n1", "n2"} {
 		t.Run(string(to), func(t *testing.T) {
 			inCluster(t, archives(), func(c *cluster) {
@@ -84,8 +83,7 @@ func TestFileBackupIsRestoredBeforeServiceStarts(t *testing.T) {
 				c.seed("2", asArchive)
 				c.seed("3", asArchive, func(b *swarm.Backup) { b.Problem = "disk full" })
 				release := c.block("unpack")
-				r := c.restore("", to)
-				c.want("length of the new UID", len(r.After.UID), 16)
+				r := c.restore("2", to)
 				c.stopTasks()
 				c.advance(5 * time.Second)
 				c.wantPhase(swarm.RestoreCopying, "")
@@ -103,7 +101,7 @@ func TestFileBackupIsRestoredBeforeServiceStarts(t *testing.T) {
 	}
 }
 
-func TestFailedRestorePutsPreviousDataBack(t *testing.T) {
+func TestFailedInPlaceRestorePutsPreviousDataBack(t *testing.T) {
 	failing := func(op string) func(*cluster) {
 		return func(c *cluster) { c.fail(op, errInjected); c.restartService("n1") }
 	}
@@ -136,6 +134,7 @@ func TestFailedRestorePutsPreviousDataBack(t *testing.T) {
 			c.wantPhase(swarm.RestoreReturning, "n1 is unreachable")
 			c.setNode("n1", swarm.NodeReady)
 		}, "n1 is unreachable"},
+		"node does not confirm": {false, func(c *cluster) { c.fail("set aside", errInjected) }, "injected"},
 		"service does not start": {false, func(c *cluster) {
 			c.stopTasks()
 			c.advance(time.Second)
@@ -230,116 +229,6 @@ func TestRestoreCommandStartsOnlyAfterItsPhaseIsRecorded(t *testing.T) {
 	})
 }
 
-func TestVolumeOfLostNodeIsRestoredElsewhere(t *testing.T) {
-	for name, tt := range map[string]struct {
-		files   bool
-		fail    string
-		to      swarm.NodeID
-		phase   swarm.RestorePhase
-		problem string
-	}{
-		"dump":          {false, "", "", swarm.RestoreDone, ""},
-		"files":         {true, "", "n2", swarm.RestoreDone, ""},
-		"command fails": {false, "load", "", swarm.RestoreFailed, "original node was lost"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inCluster(t, dumps(), func(c *cluster) {
-				c.seed("1", func(b *swarm.Backup) { b.Files = tt.files })
-				c.seed("2", func(b *swarm.Backup) { b.Node = "n1" })
-				c.setNode("n1", swarm.NodeDown)
-				c.fail(tt.fail, errInjected)
-				c.want("target", c.restore("", "").To, tt.to)
-				c.want("lost copy is set aside", c.record("n1").Aside, true)
-				c.restartService("n2")
-				c.wantPhase(tt.phase, tt.problem)
-				c.want("volume", c.get("n2"), "backup 1")
-				c.skip(swarm.SetAsideFor)
-				c.want("restores", len(c.Restores()), 0)
-			})
-		})
-	}
-}
-
-func TestReleasedVolumeCanBeRestored(t *testing.T) {
-	inCluster(t, dumps(), func(c *cluster) {
-		c.seed("1")
-		c.do(store.Command{DropVolumes: []swarm.KeptVolume{{ID: "shop/data", Node: "n1"}}})
-		c.setNode("n1", swarm.NodeDown) // its task no longer counts as running
-		c.startTask("n2", func(t *swarm.Task) { t.Service = "shop/web" })
-		c.startTask("n2", func(t *swarm.Task) { t.Status.State = swarm.TaskFailed })
-		_, err := c.Restore(c.Context(), "shop/data", "", "n1", "ana")
-		c.wantError(err, "still has an old copy")
-		c.restore("", "n2")
-		c.restartService("n2")
-		c.wantPhase(swarm.RestoreDone, "")
-	})
-}
-
-func TestRestoreRequestIsRejectedWithoutSideEffects(t *testing.T) {
-	for name, tt := range map[string]struct {
-		backup  string
-		prepare func(*cluster)
-		want    string
-	}{
-		"unknown backup":         {"9", func(*cluster) {}, "no readable backup"},
-		"failed backup":          {"2", func(c *cluster) { c.seed("2", func(b *swarm.Backup) { b.Problem = "disk full" }) }, "incomplete"},
-		"backup's node is down":  {"1", func(c *cluster) { c.setNode("n2", swarm.NodeDown) }, "unreachable"},
-		"no backup is readable":  {"", func(c *cluster) { c.setNode("n2", swarm.NodeDown) }, "no readable backup"},
-		"no policy":              {"", func(c *cluster) { c.deploy("shop", swarm.BackupPolicy{Volume: "other"}) }, "no backup is configured"},
-		"no restore command":     {"", func(c *cluster) { c.deploy("shop", archives()) }, "no restore command"},
-		"backup is running":      {"1", func(c *cluster) { c.block("dump"); c.backUp() }, "in progress"},
-		"log rejects the record": {"", func(c *cluster) { c.fail("put restore", errInjected) }, "injected"},
-		"lost copy cannot be dropped": {"", func(c *cluster) {
-			c.setNode("n1", swarm.NodeDown)
-			c.fail("drop volumes", errInjected)
-		}, "injected"},
-		"node runs an older build": {"", func(c *cluster) {
-			c.do(store.Command{PutNode: &swarm.Node{ID: "n1", Description: swarm.NodeDescription{Level: level - 1}}})
-		}, "older build"},
-		"two nodes have the volume": {"", func(c *cluster) {
-			record, _ := c.Store.View().Stack("shop")
-			c.do(store.Command{Decide: &store.Decide{
-				Decision: swarm.Decision{Stack: "shop", Version: record.Version}, Volumes: []swarm.KeptVolume{{ID: "shop/data", Node: "n2"}},
-			}})
-		}, "2 nodes have a volume"},
-		"volume is moving": {"", func(c *cluster) {
-			c.do(store.Command{MoveVolumes: &store.MoveVolumes{
-				Node: "n1", Volumes: []swarm.VolumeID{"shop/data"}, Move: swarm.VolumeMove{To: "n2", Began: c.Store.Now()},
-			}})
-		}, "being moved"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inCluster(t, dumps(), func(c *cluster) {
-				c.seed("1")
-				tt.prepare(c)
-				before := c.record("n1")
-				_, err := c.Restore(c.Context(), "shop/data", tt.backup, "", "ana")
-				c.wantError(err, tt.want)
-				c.want("restores", len(c.Restores()), 0)
-				c.want("volume record", c.record("n1"), before)
-			})
-		})
-	}
-}
-
-func TestRestoreBlocksOnlyItsOwnVolume(t *testing.T) {
-	inCluster(t, dumps(), func(c *cluster) {
-		c.seed("1")
-		id := swarm.NewBackupID(c.Store.Now())
-		c.do(store.Command{PutRestore: &swarm.Restore{Volume: "blog/data", ID: id, Node: "n3", Phase: swarm.RestoreReturning}})
-		c.want("ID", c.restore("", "").ID, id)
-		_, err := c.Restore(c.Context(), "shop/data", "", "", "ben")
-		c.wantError(err, "a backup or restore of the volume is in progress")
-
-		c.do(store.Command{PutRestore: &swarm.Restore{Volume: "shop/data", ID: id, Node: "n1", To: "n1", Phase: swarm.RestoreReturning}})
-		_, err = c.Restore(c.Context(), "shop/data", "", "", "ben")
-		c.wantError(err, "a backup or restore of the volume is in progress")
-
-		c.do(store.Command{PutRestore: &swarm.Restore{Volume: "shop/data", ID: id, Node: "n1", To: "n1", Phase: swarm.RestoreFailed}})
-		c.want("ID of a restore in the same second", c.restore("", "").ID, "20000101-000001")
-	})
-}
-
 func TestSetAsideDataIsDeletedOneDayAfterRestoreEnds(t *testing.T) {
 	inCluster(t, dumps(), func(c *cluster) {
 		c.seed("1")
@@ -364,5 +253,23 @@ func TestSetAsideDataIsDeletedOneDayAfterRestoreEnds(t *testing.T) {
 		c.want("restores", len(c.Restores()), 0)
 		c.want("set-aside data", c.get(aside), "")
 		c.want("volume", c.get("n1"), "backup 1")
+	})
+}
+
+func TestRollbackDoesNotWaitForRemovedNode(t *testing.T) {
+	inCluster(t, dumps(), func(c *cluster) {
+		c.seed("1")
+		c.fail("load", errInjected)
+		c.restore("", "n2")
+		c.restartService("n2")
+		c.setNode("n1", swarm.NodeDown)
+		c.stopTasks()
+		c.advance(3 * time.Second)
+		c.wantPhase(swarm.RestoreReturning, "injected")
+		c.wantError(checkIdle(c.Store.View(), "shop/data"), "gitswarm node rm n1")
+		c.do(store.Command{RemoveNode: new(swarm.NodeID("n1"))})
+		c.advance(time.Second)
+		c.wantPhase(swarm.RestoreFailed, "has left the cluster")
+		c.want("held", c.record("n2").Held, false)
 	})
 }

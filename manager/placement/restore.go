@@ -1,0 +1,56 @@
+package placement
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/manager/scheduler"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/reconciler"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// PlaceRestore returns the node for a restore: one on which the services that use the volume can
+// run afterwards. If r.To is set, it only checks that node. A drill prefers r.Node, but can run on
+// any node that suits the service.
+func (p *Placer) PlaceRestore(view *store.View, stackView reconciler.View, service swarm.Service, r swarm.Restore) (swarm.NodeID, error) {
+	wanted := scheduler.Wanted{Service: r.Service, Node: r.To, Platforms: service.Image.Platforms, Constraints: slices.Clone(service.Constraints)}
+	for _, node := range view.Nodes() {
+		if node.Description.Level < swarm.RecoveryLevel {
+			wanted.Constraints = append(wanted.Constraints, "node.id!="+string(node.ID))
+		}
+	}
+	if r.Staging.Drill {
+		wanted.Home = r.Node
+	} else {
+		if r.To == "" || r.To != r.Node { // on its own node, the service has its resources already
+			wanted.Reservations, wanted.HostPorts = service.Reservations, service.Task.HostPorts
+		}
+		withRestoredVolume(&wanted, view, stackView, service, r.Volume)
+	}
+	placement := p.occupancy.place([]scheduler.Wanted{wanted}, nil)[0]
+	if placement.Node == "" {
+		return "", errors.New(placement.Why)
+	}
+	return placement.Node, nil
+}
+
+// withRestoredVolume adds what the services that share the volume need of its node: their
+// constraints, and those of their other volumes that are not lost.
+func withRestoredVolume(w *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service, volume swarm.VolumeID) {
+	current, former := VolumesNamed(view, volume)
+	w.Dropped = slices.DeleteFunc(former, func(v swarm.KeptVolume) bool {
+		return v.Dropped.IsZero() && len(current) > 0 // the switch sets aside a copy that a move left
+	})
+	for _, member := range linkedServices(stackView, service, shareVolume) {
+		w.Constraints = append(w.Constraints, member.Constraints...)
+		for _, id := range MountedVolumes(stackView.Record.Name, *member) {
+			kept, _ := VolumesNamed(view, id)
+			for _, v := range kept {
+				if id != volume && nodeIn(stackView.Nodes, v.Node).State == swarm.NodeReady {
+					w.Volumes = append(w.Volumes, swarm.KeptVolume{ID: id, Node: v.Node})
+				}
+			}
+		}
+	}
+}

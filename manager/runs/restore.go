@@ -1,0 +1,63 @@
+package runs
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// databaseStopGrace is the least time that a database gets to save a dump that it has just loaded.
+const databaseStopGrace = 2 * time.Minute
+
+// RestoreSpec returns the spec for a task that runs service on the staged copy of a restore. Unlike
+// other runs, it keeps the health check and the hooks. An idle task does not start the service's
+// program, and only hosts commands. service.Backup must be set.
+func RestoreSpec(id swarm.TaskID, service swarm.Service, r swarm.Restore, idle bool) swarm.TaskSpec {
+	// A built-in restore command waits for the server itself. The health check might not pass
+	// before the data is loaded.
+	builtIn := r.Phase == swarm.RestoreLoading && service.Backup.Type != ""
+	task := &swarm.RestoreTask{Checked: !idle && !builtIn, Shadowed: make(map[string]swarm.VolumeID)}
+	spec := Spec(service, swarm.Once{Waits: idle, Restore: task}, "", "")
+	spec.Health, spec.PostStart, spec.PreStop = service.Task.Health, service.Task.PostStart, service.Task.PreStop
+	spec.StopSignal, spec.StopGrace = service.Stopping.Of(service.Task)
+	if builtIn {
+		spec.StopGrace = max(spec.StopGrace, databaseStopGrace)
+	}
+	spec.HostNet, spec.NetworkOf, spec.Leased = false, "", false // clients could reach it in either network
+	spec.ExtraHosts = slices.Concat(ownNames(service, r.Service.Stack()), spec.ExtraHosts)
+	if r.Staging.Drill { // it runs next to the real service, and must not compete with it
+		spec.Networks, spec.Devices, spec.GPUs, spec.HostPID, spec.HostIPC, spec.OOMScoreAdj = nil, nil, swarm.GPUs{}, false, false, 1000
+	}
+	if hostname := cmp.Or(spec.Hostname, id.Hostname()); len(spec.Networks) == 0 && !strings.Contains(hostname, "{{") {
+		spec.ExtraHosts = append(spec.ExtraHosts, swarm.Host{Name: hostname, Address: "127.0.0.1"})
+	}
+
+	spec.Mounts = slices.Clone(spec.Mounts)
+	for i, mount := range spec.Mounts {
+		switch id := swarm.NewVolumeID(r.Service.Stack(), mount.Source); {
+		case mount.Kind != swarm.MountVolume || mount.Source == "":
+		case id == r.Volume:
+			spec.Mounts[i].Source = string(r.StagedVolume())
+		default:
+			spec.Mounts[i].Source, task.Shadowed[mount.Target] = "", id
+		}
+	}
+	return spec.OfRun()
+}
+
+// ownNames maps the names of a service to the loopback address. A command that connects to the
+// service by name then reaches the restore's task, and never a replica.
+func ownNames(service swarm.Service, stack swarm.StackName) []swarm.Host {
+	names := slices.Concat([]string{service.Name, "tasks." + service.Name, swarm.SlotName(service.Name, 1)}, service.Names)
+	for _, network := range service.Task.Networks {
+		names = append(names, network.Aliases...)
+	}
+	var hosts []swarm.Host
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		hosts = append(hosts, swarm.Host{Name: name, Address: "127.0.0.1"}, swarm.Host{Name: name + "." + string(stack), Address: "127.0.0.1"})
+	}
+	return hosts
+}

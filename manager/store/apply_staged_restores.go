@@ -1,0 +1,130 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A staged restore changes the records of its volume at three points: it holds them, and then
+// either switches them to the restored copy or releases them unchanged. A drill never changes them.
+
+// beginStaged checks that a new restore still applies to the volume's records. A volume without a
+// record gets one, so that its service cannot start empty during the restore or after a failure.
+func (ch *change) beginStaged(r swarm.Restore) error {
+	current := ch.currentCopies(r.Volume)
+	_, taken := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(r.Volume, r.Node))
+	switch {
+	case slices.ContainsFunc(current, func(v swarm.KeptVolume) bool { return v.Node == r.Node }):
+	case len(current) > 0 || taken:
+		return fmt.Errorf("put restore %s of volume %s: the volume has changed nodes: %w", r.ID, r.Volume, ErrStale)
+	default:
+		ch.writeVolume(swarm.KeptVolume{ID: r.Volume, Node: r.Node, Created: ch.now, Asked: ch.operatorCreated(r.Volume), Held: true, Stamp: r.After})
+	}
+	return nil
+}
+
+// putStaged records a new phase of a staged restore or a drill.
+func (ch *change) putStaged(old, next swarm.Restore) error {
+	if next.Phase == swarm.RestoreReturning && !ch.canUndo(old, next) {
+		return fmt.Errorf("put restore %s of volume %s: the switch to the restored data has begun: %w", next.ID, next.Volume, ErrStale)
+	}
+	if next.Phase == swarm.RestoreSwitching {
+		if next.Problem, next.Staging.Failure = ch.switchBlocker(next); next.Problem != "" {
+			next.Phase = swarm.RestoreReturning
+		}
+	}
+	next.Since = ch.now
+	put(ch.txn, tableRestores, next)
+	ch.marks.stack(next.Service.Stack())
+	if next.Staging.Drill {
+		return nil
+	}
+	switch next.Phase {
+	case swarm.RestoreHolding:
+		ch.holdCopies(next.Volume, true)
+	case swarm.RestoreResuming:
+		ch.switchToStaged(next)
+	case swarm.RestoreReturning:
+		ch.holdCopies(next.Volume, false)
+	}
+	ch.restoreEvent(next)
+	return nil
+}
+
+// canUndo reports whether a restore in the old phase may still fail.
+func (ch *change) canUndo(old, next swarm.Restore) bool {
+	if old.Phase == swarm.RestoreSwitching && next.Staging.Failure == swarm.RestoreCanceled {
+		return !ch.nodeReady(old.To)
+	}
+	return old.Phase <= swarm.RestoreSwitching
+}
+
+// switchBlocker returns why the volume must not be switched to the staged copy, or "".
+func (ch *change) switchBlocker(r swarm.Restore) (string, swarm.RestoreFailure) {
+	if v, _ := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(r.Volume, r.Node)); !v.Held || !v.Current() {
+		return "the volume was released or replaced during the restore", ""
+	}
+	for _, v := range ch.copiesOf(r.Volume) {
+		disk, exists := ch.reportOf(v.Node).Find(v.ID)
+		switch {
+		case v.Node == r.To && !v.Dropped.IsZero():
+			return "the node is deleting an old copy of the volume; run the restore again", ""
+		case r.Staging.OnlyIfLost && v.Current() && ch.nodeReady(v.Node) && exists && v.Assigned().Check(disk, exists) == "":
+			return "the volume's node is back with its data, which stays in use", swarm.RestoreNotNeeded
+		}
+	}
+	return "", ""
+}
+
+// holdCopies locks or unlocks every current copy of a volume.
+func (ch *change) holdCopies(id swarm.VolumeID, held bool) {
+	archiving := func(b swarm.Backup) bool { return b.Files && b.Ended.IsZero() } // such a backup releases the volume itself
+	if !held && slices.ContainsFunc(list[swarm.Backup](ch.txn, tableBackups, byIDPrefix, backupKey(id, "")), archiving) {
+		return
+	}
+	for _, v := range ch.currentCopies(id) {
+		v.Held = held
+		ch.writeVolume(ch.reconcileWithReport(v))
+	}
+}
+
+// switchToStaged makes the restored copy the volume. Other nodes set their copies aside.
+func (ch *change) switchToStaged(r swarm.Restore) {
+	restored := swarm.KeptVolume{
+		ID: r.Volume, Node: r.To, Created: ch.now, Asked: ch.operatorCreated(r.Volume), Stamp: r.After, StampState: swarm.StampPending,
+	}
+	for _, v := range ch.currentCopies(r.Volume) {
+		_, known := get[swarm.Node](ch.txn, tableNodes, string(v.Node))
+		switch {
+		case v.Node == r.To:
+			restored.Created, restored.Standby.Node = v.Created, v.Standby.Node // the standby has the old data until its next sync
+		case known:
+			v.Held, v.Dropped, v.Aside, v.Fault = false, ch.now, true, ""
+			ch.writeVolume(v)
+		default:
+			remove(ch.txn, tableVolumes, v)
+		}
+	}
+	ch.writeVolume(ch.reconcileWithReport(restored))
+}
+
+// replacing reports whether a restore may be changing the volume's files, so that the reports of
+// nodes cannot be compared with its records.
+func (ch *change) replacing(id swarm.VolumeID) bool {
+	return slices.ContainsFunc(ch.restoresInProgress(id), func(r swarm.Restore) bool { return !r.Staged() || r.Phase <= swarm.RestoreSwitching })
+}
+
+func (ch *change) currentCopies(id swarm.VolumeID) []swarm.KeptVolume {
+	return slices.DeleteFunc(ch.copiesOf(id), func(v swarm.KeptVolume) bool { return !v.Current() })
+}
+
+func (ch *change) operatorCreated(id swarm.VolumeID) bool {
+	return slices.ContainsFunc(ch.copiesOf(id), func(v swarm.KeptVolume) bool { return v.Asked })
+}
+
+func (ch *change) nodeReady(id swarm.NodeID) bool {
+	node, _ := get[swarm.Node](ch.txn, tableNodes, string(id))
+	return node.State == swarm.NodeReady
+}

@@ -1,0 +1,286 @@
+package volumebackup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
+	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// ErrNoNode means that no node can run a service with its restored volume.
+var ErrNoNode = errors.New("no node can run the service")
+
+// restoreJob is a restore together with everything that is needed to stage it. It exists only on
+// the leader that began the restore.
+type restoreJob struct {
+	swarm.Restore
+	backup  swarm.Backup
+	service swarm.Service // its Backup has the commands for this backup
+	exits   bool          // the service is a job, so its program must not run
+}
+
+// planRestore checks a request and decides what to restore where.
+func (t *term) planRestore(ctx context.Context, view *store.View, request control.RestoreRequest) (job restoreJob, err error) {
+	volume, source := request.Volume, cmp.Or(request.From, request.Volume)
+	if err := checkIdle(view, volume); err != nil {
+		return job, err
+	}
+	backup, err := selectBackup(view, source, request.Backup)
+	if err != nil {
+		return job, err
+	}
+	s, err := t.restoreTarget(ctx, view, volume, backup)
+	if err != nil {
+		return job, err
+	}
+	if record, _ := view.Stack(s.service.Stack()); record.Preview != nil && source != volume && !request.AllowPreview {
+		return job, fmt.Errorf("stack %s is a preview, so the code of a pull request could read the data of %s; to restore it anyway, pass --allow-preview", record.Name, source.Shown())
+	}
+	if job, err = t.newJob(ctx, view, s, backup); err != nil {
+		return job, err
+	}
+	job.Staging.SkipVerify, job.Staging.OnlyIfLost = request.SkipVerify, request.OnlyIfLost
+	if source != volume {
+		job.Staging.Source = source
+	}
+	if job.Node, err = t.currentNode(view, job.Restore); err != nil {
+		return job, err
+	}
+	if job.To = request.Node; job.To == "" && nodeReady(view, job.Node) {
+		job.To = job.Node
+	}
+	if err := t.place(ctx, view, &job); err != nil {
+		return job, err
+	}
+	job.Node = cmp.Or(job.Node, job.To)
+	stampStaged(view, &job.Restore, backup)
+	return job, nil
+}
+
+// planDrill decides where to run a drill of a backup.
+func (t *term) planDrill(ctx context.Context, view *store.View, s target, backup swarm.Backup) (restoreJob, error) {
+	if isRestoring(view, s.volume) || isDrilling(view, s.volume) {
+		return restoreJob{}, errors.New("a restore or restore drill of the volume is in progress; see `gitswarm status`")
+	}
+	job, err := t.newJob(ctx, view, s, backup)
+	if err != nil {
+		return job, err
+	}
+	job.Staging.Drill = true
+	if kept, _ := placement.VolumesNamed(view, s.volume); len(kept) > 0 {
+		job.Node = kept[0].Node
+	}
+	return job, t.place(ctx, view, &job)
+}
+
+// newJob returns a restore of backup into the volume of s that has no node yet.
+func (t *term) newJob(ctx context.Context, view *store.View, s target, backup swarm.Backup) (job restoreJob, err error) {
+	if _, can := t.Runs.(restoreTasks); !can || !t.Store.Speaks(swarm.RecoveryLevel) {
+		return job, errors.New("some managers run an older build; run `gitswarm upgrade`, or `gitswarm node rm` for managers that no longer exist")
+	}
+	if !s.mounted {
+		return job, fmt.Errorf("service %s does not use a node-local volume, so there is no place for a second copy; get the backup with `gitswarm volume backups download %s` and restore it manually", s.service, backup.Volume.Shown())
+	}
+	policy, err := policyFor(s, backup)
+	if err != nil {
+		return job, err
+	}
+	record, _ := view.Stack(s.service.Stack())
+	stack, err := t.contents(ctx, status.Target(record).Content)
+	if err != nil {
+		return job, err
+	}
+	now := t.Store.Now()
+	job = restoreJob{backup: backup, service: s.spec, exits: s.spec.Mode.Job() || s.spec.Schedule.Line != "" || stack.Awaits(s.spec.Name)}
+	job.service.Backup = &policy
+	job.Restore = swarm.Restore{
+		Volume: s.volume, ID: nextFreeID(view, s.volume, now), Backup: backup.ID, Service: s.service,
+		Phase: swarm.RestorePreparing, Since: now, Staging: swarm.Staging{Began: now},
+	}
+	return job, nil
+}
+
+// policyFor returns the policy of s with the restore command that suits the backup. The policy may
+// have changed since the backup was made.
+func policyFor(s target, backup swarm.Backup) (swarm.BackupPolicy, error) {
+	policy := s.policy
+	switch {
+	case backup.Files:
+	case backup.Type != "":
+		policy.Type, policy.Restore = backup.Type, dbdump.Resolve(swarm.BackupPolicy{Type: backup.Type}).Restore
+	case policy.Type != "":
+		return policy, fmt.Errorf("backup %s was made by a custom command, which type: %s cannot restore; put command: and restore: back in x-gitswarm.backup of %s", backup.ID, policy.Type, s.service)
+	case len(policy.Restore) == 0:
+		return policy, fmt.Errorf("service %s has no restore command; add restore: next to command: in its x-gitswarm.backup, with a command that reads the backup from standard input", s.service)
+	}
+	return policy, nil
+}
+
+// restoreTarget returns the service that restores a volume. If no service backs the volume up, as
+// in a staging stack, it is one that mounts the volume, with the policy that made the backup.
+func (t *term) restoreTarget(ctx context.Context, view *store.View, volume swarm.VolumeID, backup swarm.Backup) (target, error) {
+	s, unconfigured := t.target(ctx, view, volume)
+	if unconfigured == nil {
+		return s, nil
+	}
+	name := swarm.ServiceID(volume).Stack()
+	users, err := t.mountingServices(ctx, view, name, volume)
+	at := slices.IndexFunc(users, func(s swarm.Service) bool { return len(users) == 1 || s.Name == backup.Service.Name() })
+	switch {
+	case err != nil:
+		return s, err
+	case len(users) == 0 && volume.Shown() == string(volume):
+		return s, fmt.Errorf("no service of stack %s mounts the volume; see `gitswarm volume ls`", name)
+	case at < 0:
+		return s, unconfigured
+	}
+	source, _ := t.target(ctx, view, backup.Volume) // only a custom dump needs a policy, which policyFor checks
+	source.policy.Verify = swarm.DrillPolicy{}
+	return target{volume: volume, service: swarm.NewServiceID(name, users[at].Name), policy: source.policy, mounted: true, spec: users[at]}, nil
+}
+
+// mountingServices returns the services of a stack that mount a volume.
+func (t *term) mountingServices(ctx context.Context, view *store.View, name swarm.StackName, volume swarm.VolumeID) ([]swarm.Service, error) {
+	record, found := view.Stack(name)
+	if !found || record.Removing {
+		return nil, nil
+	}
+	stack, err := t.contents(ctx, status.Target(record).Content)
+	if stack == nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(stack.Services), func(s swarm.Service) bool {
+		return !slices.Contains(placement.MountedVolumes(name, s), volume)
+	}), nil
+}
+
+// checkIdle returns an error if volume is being restored.
+func checkIdle(view *store.View, volume swarm.VolumeID) error {
+	running := inProgress(view, volume, false)
+	if len(running) == 0 {
+		return nil
+	}
+	if r := running[0]; !r.Staged() && r.Phase == swarm.RestoreReturning && !nodeReady(view, r.Node) {
+		return fmt.Errorf("node %[1]s is unreachable and holds the volume's data from before a failed restore; start the node, or run `gitswarm node rm %[1]s` if it is permanently lost", hostname(view, r.Node))
+	}
+	return fmt.Errorf("a restore of the volume is in progress; wait for it, or run `gitswarm volume restore %s --cancel`", volume.Shown())
+}
+
+// currentNode returns the node that has the volume, even if it is lost, or "" if the volume has no
+// record.
+func (t *term) currentNode(view *store.View, r swarm.Restore) (swarm.NodeID, error) {
+	kept, _ := placement.VolumesNamed(view, r.Volume)
+	reachable := slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return nodeReady(view, v.Node) })
+	running := func(task swarm.Task) bool {
+		return task.Service == r.Service && !task.ForRestore() && task.Status.State.Live() && nodeReady(view, task.Node)
+	}
+	switch {
+	case len(kept) == 0 && slices.ContainsFunc(view.Tasks(r.Service.Stack()), running):
+		return "", fmt.Errorf("service %s is running, but no node has a volume with that name; see `gitswarm volume ls`", r.Service)
+	case len(kept) == 0:
+		return "", nil
+	case len(kept) > 1 && reachable:
+		return "", fmt.Errorf("%d nodes have a volume with that name; scale its service to one replica first", len(kept))
+	case slices.ContainsFunc(kept, swarm.KeptVolume.Moving):
+		return "", errors.New("the volume is being moved to another node; run `gitswarm volume ls` to see the progress")
+	case reachable:
+		return kept[0].Node, t.checkNoJobs(view, r.Volume, kept[0].Node)
+	}
+	return kept[0].Node, nil
+}
+
+// place sets the node of a job, or checks the one that it has.
+func (t *term) place(ctx context.Context, view *store.View, job *restoreJob) (err error) {
+	if node, _ := view.Node(job.To); job.To != "" && node.Description.Level < swarm.RecoveryLevel {
+		return fmt.Errorf("node %s runs an older build; run `gitswarm upgrade`", hostname(view, job.To))
+	}
+	if job.To, err = t.tasks().PlaceRestore(ctx, job.Restore, job.service); err != nil {
+		return fmt.Errorf("%w %s: %w", ErrNoNode, job.Service, err)
+	}
+	return nil
+}
+
+// stampStaged sets the stamp that the volume gets at the switch. Its generation is higher than that
+// of any copy that a node may have. Data from another volume does not bring its identity along.
+func stampStaged(view *store.View, r *swarm.Restore, backup swarm.Backup) {
+	records := recordsOf(view, r.Volume)
+	if r.Staging.Source != "" {
+		backup = swarm.Backup{Stamp: recordOn(view, r.Volume, r.Node).Stamp}
+	}
+	stampRestore(r, backup, records)
+	r.After.Created = cmp.Or(r.After.Created, recordOn(view, r.Volume, r.Node).Created, r.Staging.Began)
+	for _, node := range view.Nodes() {
+		disk, _ := node.Description.Volumes.Find(r.Volume)
+		r.After.Generation = max(r.After.Generation, disk.Stamp.Generation)
+	}
+	for _, earlier := range view.Restores() {
+		if earlier.Volume == r.Volume && earlier.Staging.Failure != "" { // it may have been given up during its switch
+			r.After.Generation = max(r.After.Generation, earlier.After.Generation)
+		}
+	}
+	r.After = r.After.Next(r.Staging.Began)
+}
+
+var errNoBackup = errors.New("no readable backup found; see `gitswarm volume backups`")
+
+// selectBackup returns the backup with the given ID, or the default backup if id is empty.
+func selectBackup(view *store.View, volume swarm.VolumeID, id string) (swarm.Backup, error) {
+	backups := view.BackupsOf(volume)
+	if id == "" {
+		return defaultBackup(backups, recordsOf(view, volume), func(b swarm.Backup) bool { return readable(view, b) }, view.Now())
+	}
+	at := slices.IndexFunc(backups, func(b swarm.Backup) bool { return b.ID == id })
+	switch {
+	case at < 0:
+		return swarm.Backup{}, errNoBackup
+	case !backups[at].Good():
+		return swarm.Backup{}, fmt.Errorf("backup %s is incomplete", id)
+	case readable(view, backups[at]):
+		return backups[at], nil
+	case backups[at].Node == "":
+		return swarm.Backup{}, fmt.Errorf("backup %s is on backup target %s, which was removed", id, backups[at].Offsite.Target)
+	}
+	return swarm.Backup{}, fmt.Errorf("backup %s is on node %s, which is unreachable", id, hostname(view, backups[at].Node))
+}
+
+// newerCopies returns the copies of a backup's volume that have more recent data. Of the backups,
+// it returns only the newest that is readable and the newest that is not.
+func newerCopies(view *store.View, backup swarm.Backup) (found []control.NewerCopy) {
+	add := func(c control.NewerCopy) {
+		if c.Taken.IsZero() || c.Taken.After(backup.Began) {
+			c.Reachable = c.Reachable || nodeReady(view, c.Node)
+			found = append(found, c)
+		}
+	}
+	records := recordsOf(view, backup.Volume)
+	for _, v := range records {
+		if v.Current() && v.Fault == "" {
+			add(control.NewerCopy{Kind: control.CopyVolume, Node: v.Node})
+		}
+		if v.Current() && v.Standby.Usable() {
+			add(control.NewerCopy{Kind: control.CopyStandby, Node: v.Standby.Node, Taken: v.Standby.Taken})
+		}
+		if v.Moved() && v.Dropped.IsZero() {
+			add(control.NewerCopy{Kind: control.CopyMoved, Node: v.Node, Taken: v.Move.Ended})
+		}
+	}
+	for _, v := range swarm.UnrecordedCopies(backup.Volume, view.Nodes(), records) {
+		add(control.NewerCopy{Kind: control.CopyUnrecorded, Node: v.Node})
+	}
+	listed := make(map[bool]bool)
+	for _, b := range slices.Backward(view.BackupsOf(backup.Volume)) {
+		if reachable := readable(view, b); b.Good() && !listed[reachable] {
+			listed[reachable] = true
+			add(control.NewerCopy{Kind: control.CopyBackup, Node: b.Node, Backup: b.ID, Taken: b.Began, Reachable: reachable})
+		}
+	}
+	return found
+}

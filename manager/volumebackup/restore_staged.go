@@ -1,0 +1,268 @@
+package volumebackup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
+	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// This file fills and verifies the staged copy of a restore or drill. None of it touches the
+// volume's data, and a new leader does not resume it. See restore_switch.go for what follows.
+
+const (
+	verifyTime    = 5 * time.Second // how long the service must stay healthy on the restored data
+	verifyTimeout = time.Hour       // for the verify command
+
+	spacePollInterval = 2 * time.Second
+	minFreeSpace      = 64 << 20 // bytes that a staged copy leaves for the node's other volumes
+)
+
+// stage runs the phases before the switch. If it returns nil, the record has moved past them.
+func (t *term) stage(ctx context.Context, job *restoreJob) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, restoreTimeout, errRestoreTimeout)
+	defer cancel()
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	free, err := t.checkSpace(ctx, job)
+	if err != nil {
+		return err
+	}
+	t.running.Go(func() { stop(t.watchSpace(ctx, job.To, job.StagedVolume(), min(minFreeSpace, free/10))) })
+
+	drill := job.Staging.Drill
+	for _, step := range []struct {
+		phase  swarm.RestorePhase
+		needed bool
+		run    func(context.Context, *restoreJob) error
+	}{
+		{swarm.RestorePreparing, true, t.prepare},
+		{swarm.RestoreHolding, !drill, t.stopVolume},
+		{swarm.RestoreLoading, !job.backup.Files, t.load},
+		{swarm.RestoreVerifying, !job.Staging.SkipVerify, t.verify},
+	} {
+		if !step.needed {
+			continue
+		}
+		if err = t.enter(ctx, job, step.phase); err == nil {
+			err = step.run(ctx, job)
+		}
+		if err != nil {
+			return cmp.Or(context.Cause(ctx), err)
+		}
+	}
+	if drill {
+		return t.enter(ctx, job, swarm.RestoreResuming)
+	}
+	return t.enter(ctx, job, swarm.RestoreSwitching)
+}
+
+// enter records the next phase of a job.
+func (t *term) enter(ctx context.Context, job *restoreJob, phase swarm.RestorePhase) error {
+	if job.Phase == phase {
+		return nil
+	}
+	job.Phase = phase
+	return t.putRestore(ctx, job.Restore)
+}
+
+// volumeMeter is a Nodes that can measure disk usage.
+type volumeMeter interface {
+	MeasureVolume(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID) (size, free int64, err error)
+}
+
+// checkSpace returns the free space on the job's node, or an error if the staged copy is unlikely
+// to fit. Archives are compressed and dumps have no indexes, so the volume's current size is the
+// better estimate, unless it is out of proportion to the backup.
+func (t *term) checkSpace(ctx context.Context, job *restoreJob) (int64, error) {
+	meter, ok := t.Nodes.(volumeMeter)
+	if !ok {
+		return 0, nil
+	}
+	size, free, err := meter.MeasureVolume(ctx, job.To, job.Volume)
+	if need := max(job.backup.Size, min(size, 3*job.backup.Size)); err == nil && free < need+need/20 {
+		err = fmt.Errorf("node %s has %s free, but the restored copy needs about %s; free some space, or choose another node with --node",
+			hostname(t.Store.View(), job.To), bytesize.Text(free), bytesize.Text(need+need/20))
+	}
+	return free, err
+}
+
+// watchSpace returns an error once a node has less than the given number of bytes free, and nil
+// when ctx is done.
+func (t *term) watchSpace(ctx context.Context, node swarm.NodeID, staged swarm.VolumeID, least int64) error {
+	meter, ok := t.Nodes.(volumeMeter)
+	for sleep.For(ctx, spacePollInterval) == nil {
+		if !ok {
+			continue
+		}
+		// Measuring a volume that does not exist avoids a walk over the files.
+		if _, free, err := meter.MeasureVolume(ctx, node, staged+"-none"); err == nil && free < least {
+			return fmt.Errorf("node %s ran out of space for the restored copy; free some space, or choose another node with --node", hostname(t.Store.View(), node))
+		}
+	}
+	return nil
+}
+
+// prepare does everything that can fail while the service still runs.
+func (t *term) prepare(ctx context.Context, job *restoreJob) error {
+	if err := t.tasks().PullImage(ctx, job.To, job.service); err != nil {
+		return fmt.Errorf("pull the image of %s: %w", job.Service, err)
+	}
+	var err error
+	switch view := t.Store.View(); {
+	case job.backup.Files:
+		err = t.unpackBackup(ctx, job.backup, job.To, job.StagedVolume())
+	case !job.Staging.Drill && nodeReady(view, job.Node): // otherwise no service is stopped, and reading it once is enough
+		err = t.readBackup(ctx, job.backup, io.Discard)
+	}
+	if err != nil {
+		return fmt.Errorf("read backup %s: %w", job.Backup, err)
+	}
+	if job.Staging.Drill {
+		return nil
+	}
+	return t.awaitIdle(ctx, job.Volume, job.Node)
+}
+
+// awaitIdle cancels a running backup of the volume, and waits for it and for any job that has
+// started meanwhile.
+func (t *term) awaitIdle(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID) error {
+	return retryFor(ctx, stopTimeout, func() error {
+		if backup, running := t.cancelBackup(volume, "by a restore"); running {
+			return fmt.Errorf("backup %s did not stop", backup.ID)
+		}
+		if view := t.Store.View(); nodeReady(view, node) {
+			return t.checkNoJobs(view, volume, node)
+		}
+		return nil
+	})
+}
+
+// stopVolume stops the tasks that use the volume on reachable nodes.
+func (t *term) stopVolume(ctx context.Context, job *restoreJob) error {
+	return retryFor(ctx, stopTimeout, func() error { return t.stopAllUsers(ctx, job.Volume) })
+}
+
+// stopAllUsers asks the tasks that use a volume to stop. It returns nil once none is left on a
+// reachable node.
+func (t *term) stopAllUsers(ctx context.Context, volume swarm.VolumeID) error {
+	view := t.Store.View()
+	kept, _ := placement.VolumesNamed(view, volume)
+	for _, v := range kept {
+		if !nodeReady(view, v.Node) {
+			continue
+		}
+		if free, err := t.stopUsers(ctx, view, volume, v.Node, restoreStopReason); !free || err != nil {
+			return cmp.Or(err, fmt.Errorf("the tasks that use the volume on %s did not stop", hostname(view, v.Node)))
+		}
+	}
+	return nil
+}
+
+// unpackBackup atomically creates a volume on a node from a file backup.
+func (t *term) unpackBackup(ctx context.Context, backup swarm.Backup, node swarm.NodeID, into swarm.VolumeID) error {
+	if backup.Offsite.Snapshot != "" {
+		return t.restoreSnapshot(ctx, backup, node, into)
+	}
+	return t.pipeBackup(ctx, backup, func(input io.ReadCloser) error { return t.Nodes.UnpackVolume(ctx, node, into, input, backup.Tree) })
+}
+
+// load starts the service on the empty staged copy and pipes the dump to its restore command.
+func (t *term) load(ctx context.Context, job *restoreJob) error {
+	policy, settle := job.service.Backup, minHealthyTime
+	if policy.Type != "" || job.exits {
+		settle = 0
+	}
+	task, err := t.startTask(ctx, job, settle)
+	if err != nil {
+		return fmt.Errorf("the service did not start on an empty volume: %w", err)
+	}
+	request := swarm.ExecRequest{Task: task, Args: policy.Restore, Env: dbdump.Env(policy.Type, job.service.Task), ReadsAll: true}
+	if err := t.pipeBackup(ctx, job.backup, func(input io.ReadCloser) error { return t.Nodes.Command(ctx, request, input, io.Discard) }); err != nil {
+		return fmt.Errorf("the restore command failed: %w", err)
+	}
+	ended, err := t.stopTask(ctx, task)
+	if killed := ended.Exit != nil && *ended.Exit == exitKilled; err == nil && killed && policy.Type != "" && !job.exits {
+		return fmt.Errorf("the server was killed before it had saved the restored data; raise stop_grace_period of %s", job.Service)
+	}
+	return err
+}
+
+// pipeBackup calls use with a reader for a backup. It succeeds only if all of the backup was read
+// and found intact.
+func (t *term) pipeBackup(ctx context.Context, backup swarm.Backup, use func(io.ReadCloser) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	input, content := io.Pipe()
+	var reading errgroup.Group
+	reading.Go(func() error {
+		err := t.readBackup(ctx, backup, content)
+		content.CloseWithError(err)
+		return err
+	})
+	err := use(input)
+	input.Close()
+	if err != nil {
+		cancel()
+	}
+	return cmp.Or(err, reading.Wait())
+}
+
+// verify starts the service on the staged copy, as it will start after the switch, and runs the
+// verify command in it. Some servers read their files only when they start.
+func (t *term) verify(ctx context.Context, job *restoreJob) error {
+	policy, settle := job.service.Backup, verifyTime
+	if job.exits {
+		if settle = 0; len(policy.Verify.Command) == 0 {
+			return nil
+		}
+	}
+	task, err := t.startTask(ctx, job, settle)
+	if errors.Is(err, errCompleted) && job.service.Restart.Condition != swarm.RestartAny && job.service.Task.Health == nil && len(policy.Verify.Command) == 0 {
+		return nil // the service is allowed to finish
+	}
+	if err != nil {
+		return fmt.Errorf("the service did not start on the restored data: %w", err)
+	}
+	if len(policy.Verify.Command) > 0 {
+		limited, cancel := context.WithTimeout(ctx, verifyTimeout)
+		defer cancel()
+		var output lastLine
+		request := swarm.ExecRequest{Task: task, Args: policy.Verify.Command, Env: dbdump.Env(policy.Type, job.service.Task)}
+		err := t.Nodes.Command(limited, request, nil, &output)
+		if job.Staging.Output = output.String(); err != nil {
+			return fmt.Errorf("the verify command failed: %w", cmp.Or(limited.Err(), err))
+		}
+	}
+	_, err = t.stopTask(ctx, task)
+	return err
+}
+
+// lastLine is an io.Writer that keeps the end of what is written to it.
+type lastLine struct{ tail []byte }
+
+// Write implements io.Writer.
+func (l *lastLine) Write(p []byte) (int, error) {
+	const maxLength = 200
+	l.tail = append(l.tail, p...)
+	l.tail = slices.Delete(l.tail, 0, max(0, len(l.tail)-maxLength))
+	return len(p), nil
+}
+
+// String returns the last line that is not empty.
+func (l *lastLine) String() string {
+	text := strings.TrimSpace(strings.ToValidUTF8(string(l.tail), ""))
+	return strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:])
+}

@@ -1,0 +1,128 @@
+package volumebackup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	taskPollInterval = 200 * time.Millisecond
+	exitKilled       = 128 + 9 // exit code after SIGKILL
+)
+
+// restoreTasks is a Runs that can run a service on the staged copy of a restore.
+type restoreTasks interface {
+	// PlaceRestore returns a node for the restore, or checks r.To if that is set.
+	PlaceRestore(ctx context.Context, r swarm.Restore, service swarm.Service) (swarm.NodeID, error)
+	PullImage(ctx context.Context, node swarm.NodeID, service swarm.Service) error
+	// StartRestoreTask creates a task on r.To. An idle task does not run the service's program.
+	StartRestoreTask(ctx context.Context, r swarm.Restore, service swarm.Service, idle bool) (swarm.TaskID, error)
+}
+
+// tasks may be called once newJob has succeeded.
+func (t *term) tasks() restoreTasks { return t.Runs.(restoreTasks) }
+
+// finalError is an error that retryFor does not retry.
+type finalError struct{ error }
+
+// retryFor calls try until it returns nil or a finalError. After the timeout, it returns the last
+// error.
+func retryFor(ctx context.Context, timeout time.Duration, try func() error) error {
+	for began := time.Now(); ; {
+		err := try()
+		if final, ok := errors.AsType[finalError](err); ok {
+			return final.error
+		}
+		if err == nil || time.Since(began) > timeout {
+			return err
+		}
+		if sleep.For(ctx, taskPollInterval) != nil {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+var errCompleted = errors.New("exited with 0")
+
+// startTask starts a task on the staged copy, and waits until it has been healthy for the given
+// time.
+func (t *term) startTask(ctx context.Context, job *restoreJob, settle time.Duration) (swarm.TaskID, error) {
+	id, err := t.tasks().StartRestoreTask(ctx, job.Restore, job.service, job.exits)
+	if err != nil {
+		return "", err
+	}
+	var healthy time.Time
+	return id, retryFor(ctx, max(startTimeout, job.service.Deadline), func() error {
+		task, found := t.Store.View().Task(id)
+		switch state := task.Status.State; {
+		case !found || !state.Live():
+			return finalError{exitError(id, task.Status)}
+		case state == swarm.TaskHealthy:
+			if healthy = cmp.Or(healthy, time.Now()); time.Since(healthy) >= settle {
+				return nil
+			}
+		}
+		return fmt.Errorf("it did not become healthy in time; see `gitswarm logs %s`", id)
+	})
+}
+
+// exitError describes the unexpected end of a task.
+func exitError(id swarm.TaskID, status swarm.TaskStatus) error {
+	cause := errors.New(cmp.Or(status.Summary(), "it was stopped"))
+	if status.State == swarm.TaskComplete {
+		cause = errCompleted
+	}
+	return fmt.Errorf("%w; see `gitswarm logs %s`", cause, id)
+}
+
+// stopTask stops a task gracefully and returns its last status. It fails if the task has crashed.
+func (t *term) stopTask(ctx context.Context, id swarm.TaskID) (status swarm.TaskStatus, err error) {
+	task, found := t.Store.View().Task(id)
+	if !found || !task.Status.State.Live() && task.Status.State != swarm.TaskComplete {
+		return status, fmt.Errorf("the service stopped unexpectedly: %w", exitError(id, task.Status))
+	}
+	err = retryFor(ctx, stopTimeout, func() error {
+		task, _ := t.Store.View().Task(id)
+		if status = task.Status; !status.State.Live() {
+			return nil
+		}
+		return cmp.Or(t.desire(ctx, []swarm.Task{task}, swarm.DesiredStop), fmt.Errorf("task %s did not stop", id))
+	})
+	return status, err
+}
+
+// tasksOf returns the tasks of a restore.
+func tasksOf(view *store.View, r swarm.Restore) []swarm.Task {
+	return slices.DeleteFunc(slices.Clone(view.TasksOn(r.To)), func(task swarm.Task) bool { return !task.ForRestore() || task.Run.Restore != r.Key() })
+}
+
+// desire raises the desired state of tasks.
+func (t *term) desire(ctx context.Context, tasks []swarm.Task, desired swarm.Desired) error {
+	for _, task := range tasks {
+		if task.Desired >= desired {
+			continue
+		}
+		if err := t.decide(ctx, task.Service.Stack(), []swarm.Desire{{Task: task.ID, Desired: desired}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// decide proposes changes to the tasks of a stack.
+func (t *term) decide(ctx context.Context, stack swarm.StackName, desires []swarm.Desire) error {
+	record, found := t.Store.View().Stack(stack)
+	if !found || len(desires) == 0 {
+		return nil
+	}
+	_, err := t.propose(ctx, store.Command{Decide: &store.Decide{Decision: swarm.Decision{Stack: stack, Version: record.Version, Desire: desires}}})
+	return err
+}
