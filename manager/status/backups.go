@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -80,6 +81,8 @@ func (s Snapshot) backupNote(b swarm.Backup) string {
 	switch {
 	case !b.Good():
 		return ""
+	case onlyLocal && b.Node == "":
+		return cmp.Or(b.Offsite.Problem, "it has no copy left")
 	case onlyLocal && s.NodeState(b.Node) == swarm.NodeDown:
 		return "its node is down"
 	case onlyLocal && !s.there(b.Node):

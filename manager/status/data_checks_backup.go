@@ -14,6 +14,9 @@ const (
 	minBackupGrace = time.Minute
 	maxBackupGrace = time.Hour
 
+	// A backup hangs if it takes this long and three times as long as the previous one.
+	slowBackup = 15 * time.Minute
+
 	maxDrillGrace = 24 * time.Hour
 	uploadGrace   = 6 * time.Hour // for an upload that neither completes nor fails
 
@@ -81,11 +84,19 @@ func (p *protected) checkLastBackup(of series) DataCheck {
 // checkSchedule fails if a scheduled backup has not completed in time. It needs no record of an
 // attempt, so it also detects backups that never start.
 func (p *protected) checkSchedule(of series) DataCheck {
+	good, exists := newestWhere(of.backups, func(b swarm.Backup) bool { return b.Good() && !p.imported(b) })
+	running, isRunning := newestWhere(of.backups, func(b swarm.Backup) bool { return b.Ended.IsZero() })
+	stuck := DataCheck{
+		Event: swarm.NewsBackupOverdue, Command: "gitswarm volume backup " + p.id.Shown() + " --cancel",
+		Text: fmt.Sprintf("backup is overdue: %s has been running for %s (%s)", running.ID, p.age(running.Began), p.describeNewest(of.backups)),
+	}
+	if isRunning && exists && p.Now.Sub(running.Began) > max(slowBackup, 3*good.Ended.Sub(good.Began)) {
+		return stuck
+	}
 	neverRan := p.stack.Healthy.Content == "" || p.volume.ID == "" && !of.policy.Dumps()
 	if of.policy.Schedule == "" || p.NextRun == nil || neverRan {
 		return DataCheck{Event: swarm.NewsHealthy, Silent: true}
 	}
-	good, exists := newestWhere(of.backups, swarm.Backup.Good)
 	if exists && !p.overdue(of, good.Began, good.Ended.Sub(good.Began), false) {
 		return passed
 	}
@@ -96,16 +107,18 @@ func (p *protected) checkSchedule(of series) DataCheck {
 	if !p.overdue(of, since, 0, !exists && of.policy.Dumps()) { // the first dump is due at once
 		return DataCheck{}
 	}
-
-	c := DataCheck{
+	if isRunning && p.Now.Sub(running.Began) > minBackupGrace/2 {
+		return stuck
+	}
+	return DataCheck{
 		Event: swarm.NewsBackupOverdue, Command: "gitswarm volume backup " + p.id.Shown(),
 		Text: fmt.Sprintf("backup is overdue (schedule %q; %s)", of.policy.Schedule, p.describeNewest(of.backups)),
 	}
-	if running, ok := newestWhere(of.backups, func(b swarm.Backup) bool { return b.Ended.IsZero() }); ok {
-		c.Text += fmt.Sprintf(": backup %s has been running for %s", running.ID, p.age(running.Began))
-		c.Command = "gitswarm volume backups " + p.id.Shown()
-	}
-	return c
+}
+
+// imported reports whether a backup was made by another cluster, whose target this one only reads.
+func (s Snapshot) imported(b swarm.Backup) bool {
+	return b.Node == "" && slices.ContainsFunc(s.BackupTargets, func(t swarm.BackupTarget) bool { return t.ReadOnly && t.Name == b.Offsite.Target })
 }
 
 // overdue reports whether the first backup that was scheduled after from should have completed. The
@@ -136,7 +149,7 @@ func (p *protected) checkUpload(of series) DataCheck {
 	}
 	last, ok := newestWhere(of.backups, func(b swarm.Backup) bool {
 		c := b.Offsite
-		return b.Good() && c.Target != "" && (c.Stored() || c.Problem != "" || p.Now.Sub(b.Ended) > uploadGrace)
+		return b.Good() && c.Target != "" && !p.imported(b) && (c.Stored() || c.Problem != "" || p.Now.Sub(b.Ended) > uploadGrace)
 	})
 	switch {
 	case of.policy.Target == swarm.NoBackupTarget || ok && !p.hasTarget(last.Offsite.Target):
@@ -170,6 +183,8 @@ func (p *protected) checkLocation(of series) DataCheck {
 		return DataCheck{}
 	case b.Offsite.Stored():
 		return passed
+	case b.Node == "":
+		c.Text = fmt.Sprintf("the last backup is missing from target %s (%s)", b.Offsite.Target, p.describeNewest(of.backups))
 	case !p.there(b.Node):
 		c.Text = fmt.Sprintf("the last backup is only on %s (%s)", p.describeLost(b.Node), p.describeNewest(of.backups))
 		c.NotBefore = p.node(b.Node).Since.Add(relocationGrace)

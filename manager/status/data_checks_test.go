@@ -90,12 +90,18 @@ func TestDataChecks(t *testing.T) {
 		events  string // of the failing checks
 		text    string // part of the status page's problems
 	}{
-		"fresh backup":            {func(e *estate) { e.backup(9 * h) }, "", ""},
-		"never attempted":         {func(*estate) {}, "backup-overdue", "there is no usable backup"},
-		"missed":                  {func(e *estate) { e.backup(33 * h) }, "backup-overdue", "the newest backup is 33h old"},
-		"within the grace period": {func(e *estate) { e.backup(33 * h); e.Now = noon.Add(-8*h - time.Minute) }, "", ""},
-		"hung":                    {func(e *estate) { e.backup(33 * h); e.backup(9 * h).Ended = time.Time{} }, "backup-overdue", "has been running for 9h"},
-		"manual only":             {func(e *estate) { e.db().Backup.Schedule = "" }, "", ""},
+		"fresh backup":                {func(e *estate) { e.backup(9 * h) }, "", ""},
+		"never attempted":             {func(*estate) {}, "backup-overdue", "there is no usable backup"},
+		"missed":                      {func(e *estate) { e.backup(33 * h) }, "backup-overdue", "the newest backup is 33h old"},
+		"within the grace period":     {func(e *estate) { e.backup(33 * h); e.Now = noon.Add(-8*h - time.Minute) }, "", ""},
+		"hung":                        {func(e *estate) { e.backup(33 * h); e.backup(9 * h).Ended = time.Time{} }, "backup-overdue", "has been running for 9h"},
+		"hung before the next is due": {func(e *estate) { e.backup(9 * h); e.backup(h / 2).Ended = time.Time{} }, "backup-overdue", "running for 30m"},
+		"only another cluster's": {func(e *estate) {
+			e.BackupTargets = []swarm.BackupTarget{{Name: "s3", ReadOnly: true}}
+			b := e.backup(h)
+			b.Node, b.Offsite = "", swarm.OffsiteCopy{Target: "s3", Uploaded: noon}
+		}, "backup-overdue", "overdue"},
+		"manual only": {func(e *estate) { e.db().Backup.Schedule = "" }, "", ""},
 		"policy just added": {func(e *estate) {
 			policy := e.db().Backup
 			e.db().Backup = nil

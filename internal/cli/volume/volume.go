@@ -25,15 +25,12 @@ func Command(a *cli.App) *cobra.Command {
 		inspectCommand(a),
 		actionCommand(a, "rm", "remove", "Delete an unused volume and its data",
 			"Delete a volume that no Compose file refers to, including its data. With --node, you can also delete the\n"+
-				"copy that a move left on that node.\n\n"+
+				"copy that a move left on that node, a standby copy, or files that are listed as not in use.\n\n"+
 				"If you do not delete them yourself, gitswarm deletes a copy left by a move after one day, and the\n"+
 				"volumes of a removed stack after 7 days."),
-		actionCommand(a, "release", "release", "Let a service fail over to another node without its volume's data",
-			"A replica can run only on the node that holds its volume. If that node is lost, release the volume to\n"+
-				"let the replica start on another node with an EMPTY volume. The original node keeps the old data for one\n"+
-				"day, under /var/lib/gitswarm/volumes/.aside.\n\n"+
-				"If the volume was moved to the lost node and the copy from before the move still exists, the replica\n"+
-				"starts with that copy instead."),
+		releaseCommand(a),
+		failoverCommand(a),
+		syncCommand(a),
 		adoptCommand(a),
 		pruneCommand(a),
 		moveCommand(a),
