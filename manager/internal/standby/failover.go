@@ -41,17 +41,13 @@ func (c *Controller) Plan(ctx context.Context, g Group) (plan Plan, err error) {
 	if plan.Taken, err = c.verifyCopies(ctx, g); err != nil {
 		return plan, err
 	}
-	users := c.Users(view, g.Node, g.IDs())
-	if !isLost(view, g.Node) && len(users) > 0 {
-		return plan, fmt.Errorf("%s is still running on %s; scale its service to 0 first", users[0].ID, hostname(view, g.Node))
-	}
 	for _, v := range g.Volumes {
 		if v.StandbyOutdated() {
 			plan.Risks = append(plan.Risks, "the copy was taken before volume "+v.ID.Shown()+" was restored or replaced, so it has the earlier data")
 		}
 	}
-	for _, task := range users {
-		if !c.isFenced(ctx, task, g) {
+	for _, task := range c.Users(view, g.Node, g.IDs()) {
+		if isLost(view, g.Node) && !c.isFenced(ctx, task, g) {
 			plan.Risks = append(plan.Risks, fmt.Sprintf("%s/%s holds no lease, so it may still be running on %s and accepting writes",
 				task.Service.Stack(), swarm.SlotName(task.Service.Name(), task.Slot), hostname(view, g.Node)))
 		}
@@ -196,9 +192,26 @@ func (c *Controller) tryFailOver(ctx context.Context, g Group, m *memory) error 
 		})
 	}
 	if users := c.Users(view, g.Node, g.IDs()); len(users) > 0 { // none can start while the failover is in progress
-		return fmt.Errorf("%s is still running on %s", users[0].ID, hostname(view, g.Node))
+		return errors.Join(fmt.Errorf("%s is still running on %s", users[0].ID, hostname(view, g.Node)), c.stop(ctx, view, users))
 	}
 	return c.promote(ctx, g, m, c.Store.Now(), 0)
+}
+
+const stopReason = "volume failed over"
+
+// stop stops the tasks that use a faulty volume on a node that is up.
+func (c *Controller) stop(ctx context.Context, view *store.View, tasks []swarm.Task) error {
+	for _, task := range tasks {
+		if task.Desired >= swarm.DesiredStop {
+			continue
+		}
+		record, _ := view.Stack(task.Service.Stack())
+		decision := swarm.Decision{Stack: record.Name, Version: record.Version, Desire: []swarm.Desire{{Task: task.ID, Desired: swarm.DesiredStop, Excused: stopReason}}}
+		if _, err := c.Store.Propose(ctx, store.Command{Decide: &store.Decide{Decision: decision}}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkFailover returns an error if the failover in progress cannot complete now.
@@ -252,10 +265,10 @@ func (c *Controller) promote(ctx context.Context, g Group, m *memory, lastWrite 
 
 	complete := store.CompleteFailover{Loss: loss}
 	for _, task := range users {
-		complete.Desire = append(complete.Desire, swarm.Desire{Task: task.ID, Desired: swarm.DesiredStop, Excused: "volume failed over"})
+		complete.Desire = append(complete.Desire, swarm.Desire{Task: task.ID, Desired: swarm.DesiredStop, Excused: stopReason})
 	}
 	for _, service := range g.Services {
-		complete.Desire = append(complete.Desire, revive.Desires(view.Tasks(service.Stack), service.ID(), "volume failed over")...)
+		complete.Desire = append(complete.Desire, revive.Desires(view.Tasks(service.Stack), service.ID(), stopReason)...)
 	}
 	_, err = c.Store.Propose(ctx, store.Command{Term: term, UpdateStandby: &store.UpdateStandby{Node: g.Node, Volumes: g.IDs(), Complete: &complete}})
 	return err

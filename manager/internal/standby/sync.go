@@ -59,12 +59,18 @@ func (s *groupState) syncDue(view *store.View, g Group) time.Time {
 	case taken.IsZero() || g.faulty() || g.any(swarm.KeptVolume.StandbyOutdated) || standby.Policy != g.Policy || standby.Waiting != "":
 		return s.ended.Add(retryDelay)
 	}
-	slack := interval / 10
-	due := later(taken.Add(interval-slack-s.took*3/2), s.ended.Add(slack))
-	if node, _ := view.Node(standby.Node); !placement.TakesTasks(node) || standby.Problem != "" {
+	due := s.nextRoutineSync(taken, interval)
+	if node, _ := view.Node(standby.Node); !placement.TakesTasks(node) || standby.Problem != "" { // look for a better node
 		return earlier(due, s.ended.Add(maxRetryDelay))
 	}
 	return due
+}
+
+// nextRoutineSync leaves time for a sync that is slower than the last one. If syncs take longer than
+// the interval, there is still a break between them.
+func (s *groupState) nextRoutineSync(taken time.Time, interval time.Duration) time.Time {
+	slack := interval / 10
+	return later(taken.Add(interval-slack-s.took*3/2), s.ended.Add(slack))
 }
 
 // failureOf returns the kind of a sync's failure, or "".

@@ -1,0 +1,236 @@
+package manager
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/leases"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func TestAutomaticFailoverStartsServiceFromStandbyAndSetsOldDataAside(t *testing.T) {
+	s, d := siteWithDisks(t, automaticPolicy)
+	d.write("n1", "synced")
+	s.syncNow("n1")
+	d.write("n1", "synced, and more")
+	d.locked(func() {
+		if !d.pulled["w2"] || len(d.lastSync.Volumes) != 2 {
+			t.Errorf("pulled on %v, synced %v; want the image on w2, and both volumes in one sync", d.pulled, d.lastSync.Volumes)
+		}
+	})
+	before := s.standbyOn("w2")
+
+	d.setState("n1", swarm.NodeDown)
+	d.servesFrom("w2", "synced")
+	after := s.standbyOn("w3")
+	if !after.Stamp.Supersedes(before.Stamp) || after.Failover.From != "n1" || after.Failover.By != "" || after.Failover.Loss <= 0 {
+		t.Errorf("volume = %+v, want the next generation after an automatic failover from n1", after)
+	}
+
+	d.setState("n1", swarm.NodeReady)
+	d.await("n1 has set its data aside", func() bool { return d.aside[onNode{"n1", "shop/store"}] == "synced, and more" })
+	s.untilEvent("it is deleted after")
+	s.untilVolume("the expiry is visible", func(v swarm.KeptVolume) bool { return !v.Failover.SetAside.IsZero() })
+	d.servesFrom("w2", "synced")
+}
+
+func TestFailoverWaitsIfItWouldLoseTooMuch(t *testing.T) {
+	s, d := siteWithDisks(t, automaticPolicy)
+	d.locked(func() { d.leaseAge = 3 * time.Hour })
+	d.setState("n1", swarm.NodeDown)
+	s.waitsToFailOver("max_data_loss is 2h")
+
+	plan := s.failOver("n1", control.FailoverOptions{DryRun: true})
+	if plan.Switchover || len(plan.Warnings) > 0 || !strings.Contains(plan.Text, "LOST") {
+		t.Errorf("plan = %+v, want a stated loss and no warnings", plan)
+	}
+	_, err := s.manager.FailOverVolume(t.Context(), "shop/store", "n1", control.FailoverOptions{Lossless: true}, "ana")
+	s.refuses(err, "writes would be lost")
+	s.waitsToFailOver("max_data_loss")
+
+	s.failOver("n1", control.FailoverOptions{})
+	d.servesFrom("w2", "")
+}
+
+func TestWriterWithoutLeasePreventsAutomaticFailover(t *testing.T) {
+	s, d := siteWithDisks(t, automaticPolicy)
+	s.push(map[string]string{"blog/compose.yaml": web("1", "    volumes: ['theirs:/data']\nvolumes: {theirs: {external: true, name: shop/store}}\n")})
+	s.healthy("blog")
+	d.setState("n1", swarm.NodeDown)
+	s.waitsToFailOver("blog/web.1 holds no lease")
+	if plan := s.failOver("n1", control.FailoverOptions{}); len(plan.Warnings) != 1 || !strings.Contains(plan.Warnings[0], "may still be running") {
+		t.Errorf("warnings = %q, want one about the old container", plan.Warnings)
+	}
+	d.servesFrom("w2", "")
+	s.until("the other stack follows", func(v *store.View) bool { return replicas(v, "blog")["w2"] == 1 && total(replicas(v, "blog")) == 1 })
+}
+
+func TestFailoverResumesAfterLeaderChange(t *testing.T) {
+	for _, step := range []string{"fenced", "promoted"} {
+		t.Run(step, func(t *testing.T) {
+			s, d := siteWithDisks(t, manualPolicy)
+			d.write("n1", "rows")
+			s.syncNow("n1")
+			reached := d.pauseAt(step)
+			d.setState("n1", swarm.NodeDown)
+			s.failOver("n1", control.FailoverOptions{})
+			reached()
+			s.lead()
+			d.servesFrom("w2", "rows")
+		})
+	}
+}
+
+func TestFailoverIsAbandonedWhenNodeReturns(t *testing.T) {
+	for step, result := range map[string]error{"fenced": leases.ErrNodeBack, "promoted": nil} {
+		t.Run(step, func(t *testing.T) {
+			s, d := siteWithDisks(t, automaticPolicy)
+			d.write("n1", "newest")
+			reached := d.pauseAt(step)
+			d.setState("n1", swarm.NodeDown)
+			resume := reached()
+			d.setState("n1", swarm.NodeReady)
+			resume <- result
+			s.untilEvent("did not fail over to w2: one is back")
+			d.servesFrom("n1", "newest")
+			d.await("w2 has a fresh copy and no stray files", func() bool {
+				_, stray := d.volumes[onNode{"w2", "shop/store"}]
+				return !stray && d.copies[onNode{"w2", "shop/store"}].data == "newest"
+			})
+		})
+	}
+}
+
+func TestFailoverStartsServiceThatGaveUp(t *testing.T) {
+	for _, state := range []swarm.NodeState{swarm.NodeDown, swarm.NodeReady} {
+		t.Run(string(state), func(t *testing.T) {
+			s, d := siteWithDisks(t, manualPolicy)
+			failed := store.TaskReport{Task: s.config.Store.View().Tasks("shop")[0].ID, Status: swarm.TaskStatus{State: swarm.TaskFailed, Cause: swarm.CauseContent}}
+			s.propose(store.Command{ReportStatus: &store.ReportStatus{Tasks: []store.TaskReport{failed}}})
+			d.setState("n1", state)
+			s.failOver("n1", control.FailoverOptions{})
+			d.servesFrom("w2", "")
+		})
+	}
+}
+
+func TestSwitchoverAndBackLosesNothing(t *testing.T) {
+	s, d := siteWithDisks(t, manualPolicy)
+	d.setState("w3", swarm.NodeDown)
+	d.write("n1", "not synced yet")
+	if plan := s.failOver("n1", control.FailoverOptions{Lossless: true}); !plan.Switchover {
+		t.Errorf("plan = %+v, want a switchover", plan)
+	}
+	d.servesFrom("w2", "not synced yet")
+	s.standbyOn("n1")
+	d.write("w2", "written on w2")
+	s.failOver("w2", control.FailoverOptions{Lossless: true})
+	d.servesFrom("n1", "written on w2")
+}
+
+func TestFaultyVolumeIsNotSyncedButCanFailOver(t *testing.T) {
+	s, d := siteWithDisks(t, automaticPolicy)
+	d.write("n1", "rows")
+	s.syncNow("n1")
+	d.locked(func() { d.volumes[onNode{"n1", "shop/store"}] = fakeFiles{} })
+	s.untilVolume("the fault is the copy's problem", func(v swarm.KeptVolume) bool { return strings.Contains(v.Standby.Problem, "left as it is") })
+	_, err := s.manager.SyncVolume(t.Context(), "shop/store", "")
+	s.refuses(err, "was replaced by other files")
+	_, err = s.manager.RemoveCopy(t.Context(), "shop/store", "w2", "ana")
+	s.refuses(err, "may be needed")
+
+	s.failOver("n1", control.FailoverOptions{})
+	d.servesFrom("w2", "rows")
+}
+
+func TestReleasedVolumeDoesNotOverwriteItsCopy(t *testing.T) {
+	s, d := siteWithDisks(t, manualPolicy)
+	d.write("n1", "rows")
+	s.syncNow("n1")
+	d.setState("n1", swarm.NodeDown)
+	for _, id := range []swarm.VolumeID{"shop/store", "shop/log"} {
+		must(t, s.manager.ReleaseVolume(t.Context(), id, "n1", "ana"))
+	}
+	d.await("the copy is set aside", func() bool { return d.aside[onNode{"w2", "shop/store"}] == "rows" })
+	s.untilEvent("volume shop/store has an old standby copy on w2")
+}
+
+func TestOutdatedCopyIsUsedOnlyWithAWarning(t *testing.T) {
+	s, d := siteWithDisks(t, automaticPolicy)
+	reached := d.pauseAt(string(swarm.SyncConsistent))
+	s.propose(store.Command{AdoptVolume: &store.AdoptVolume{Volume: "shop/store", Node: "n1"}})
+	reached()
+	d.setState("n1", swarm.NodeDown)
+	s.waitsToFailOver("restored or replaced")
+	if plan := s.failOver("n1", control.FailoverOptions{DryRun: true}); len(plan.Warnings) != 1 {
+		t.Errorf("warnings = %q, want one about the outdated copy", plan.Warnings)
+	}
+}
+
+func TestDrainedStandbyNodeKeepsItsCopyUntilAnotherIsComplete(t *testing.T) {
+	s, d := siteWithDisks(t, "standby: {interval: 2s}")
+	seeding := make(chan struct{})
+	d.locked(func() {
+		d.hook = func(ctx context.Context, _ string) error {
+			if slices.ContainsFunc(s.config.Store.View().VolumesOf("shop"), func(v swarm.KeptVolume) bool { return v.Standby.Next == "w3" }) {
+				select {
+				case <-seeding:
+				case <-ctx.Done():
+				}
+			}
+			return ctx.Err()
+		}
+	})
+	must(t, s.manager.SetAvailability(t.Context(), "w2", swarm.NodeDrained, "ana"))
+	v := s.untilVolume("w3 receives a copy", func(v swarm.KeptVolume) bool { return v.Standby.Next == "w3" })
+	if !v.Standby.Usable() || v.Standby.Node != "w2" {
+		t.Errorf("standby = %+v, want the copy on w2 usable meanwhile", v.Standby)
+	}
+	close(seeding)
+	s.standbyOn("w3")
+	d.await("only w3 has copies", func() bool { _, old := d.copies[onNode{"w2", "shop/store"}]; return !old && len(d.copies) == 2 })
+}
+
+func TestStandbyNodeMustBeAbleToRunTheService(t *testing.T) {
+	s, d := siteWithDisks(t, "")
+	_, err := s.manager.SyncVolume(t.Context(), "shop/store", "")
+	s.refuses(err, "standby policy")
+	d.locked(func() {
+		s.set("w2", "ana", func(n *swarm.Node) { n.Labels = map[string]string{"disk": "slow"} })
+	})
+	constrained := strings.NewReplacer("POLICY", manualPolicy, "deploy: {", "deploy: {placement: {constraints: [node.labels.disk!=slow]}, ")
+	s.push(map[string]string{"shop/compose.yaml": constrained.Replace(standbyStack)})
+	s.synced()
+	s.standbyOn("w3")
+}
+
+func TestCopiesGoWithThePolicy(t *testing.T) {
+	s, d := siteWithDisks(t, manualPolicy)
+	before := s.standbyOn("w2")
+	what, err := s.manager.RemoveCopy(t.Context(), "shop/store", "w2", "ana")
+	if must(t, err); what != "the standby copy" {
+		t.Errorf("RemoveCopy = %q, want the standby copy", what)
+	}
+	s.untilVolume("a new copy is made", func(v swarm.KeptVolume) bool { return v.Standby.Taken.After(before.Standby.Taken) })
+
+	s.pushPolicy("")
+	d.await("the copies are deleted", func() bool { return len(d.copies)+len(d.aside) == 0 })
+	s.untilVolume("the record is clean", func(v swarm.KeptVolume) bool { return v.Standby == swarm.StandbyCopy{} })
+}
+
+func TestStrayFilesCanBeRemoved(t *testing.T) {
+	s, d := siteWithDisks(t, "")
+	d.locked(func() { d.volumes[onNode{"w3", "shop/store"}] = fakeFiles{} })
+	s.until("w3 reports the files", func(*store.View) bool {
+		what, err := s.manager.RemoveCopy(t.Context(), "shop/store", "w3", "ana")
+		must(t, err)
+		return what != ""
+	})
+	d.await("only n1 has volumes", func() bool { return len(d.volumes) == 2 })
+	s.waitForReplicaOn("n1")
+}
