@@ -71,6 +71,10 @@ func operator(by string) string { return cmp.Or(by, "an operator") }
 // Backup writes the cluster, encrypted with a key, to to, and returns how many blobs are
 // missing in it.
 func (m *Manager) Backup(ctx context.Context, to io.Writer, key string) (missing int, err error) {
+	return m.writeBackup(ctx, to, key, m.now())
+}
+
+func (m *Manager) writeBackup(ctx context.Context, to io.Writer, key string, now time.Time) (missing int, err error) {
 	parsed, err := backup.ParseKey(key)
 	if err != nil {
 		return 0, err
@@ -85,6 +89,6 @@ func (m *Manager) Backup(ctx context.Context, to io.Writer, key string) (missing
 			live, _ := m.liveBlobs(ctx, m.store.View()) // a revision that can't be read is missing
 			return slices.Sorted(maps.Keys(live)), ctx.Err()
 		},
-	}, m.now())
+	}, now)
 	return len(summary.Missing), err
 }

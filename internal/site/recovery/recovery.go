@@ -1,0 +1,260 @@
+// Package recovery decides what happens to each volume after a whole cluster was restored from a
+// backup target. It is pure: package site supplies the state and starts the restores.
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	maxRunning  = 4 // concurrent restores; a new site often has a single node at first
+	maxFailures = 3 // of a volume's restores, before it is left to an operator
+	retryDelay  = 10 * time.Second
+	// refusalGrace is how long a restore may be refused before that is reported as a failure. An
+	// operation that was running when the state was backed up has to be aborted first.
+	refusalGrace = 30 * time.Second
+)
+
+// State is the progress of one volume.
+type State string
+
+// The states of a volume.
+const (
+	Pending   State = "pending" // its restore starts shortly
+	Restoring State = "restoring"
+	Restored  State = "restored"
+	Resolved  State = "resolved" // without a restore: its node returned, or an operator decided
+	Waiting   State = "waiting"  // for a node, a commit or an operator
+	Failed    State = "failed"
+)
+
+// Progress is the state of a recovery.
+type Progress struct {
+	Target    string       `json:"target"`
+	Began     time.Time    `json:"began"`
+	State     time.Time    `json:"state" doc:"when the restored state was backed up"`
+	Rehearsal bool         `json:"rehearsal,omitempty"`
+	Settled   bool         `json:"settled" doc:"nothing more happens without a new node, a commit or an operator"`
+	Listing   bool         `json:"listing,omitempty" doc:"newer backups are still being imported"`
+	Problems  []string     `json:"problems,omitempty" doc:"why the backups on a target cannot be listed"`
+	Warnings  []string     `json:"warnings,omitempty"`
+	Volumes   []LostVolume `json:"volumes"`
+	Unplaced  []Unplaced   `json:"unplaced,omitempty"`
+	LostNodes []string     `json:"lostNodes,omitempty" doc:"IDs of the nodes that have not reconnected"`
+}
+
+// LostVolume is the progress of one lost volume.
+type LostVolume struct {
+	Volume string    `json:"volume"`
+	State  State     `json:"state" enum:"pending,restoring,restored,resolved,waiting,failed"`
+	Backup string    `json:"backup,omitempty"`
+	Taken  time.Time `json:"taken,omitzero" doc:"when the backup began"`
+	Detail string    `json:"detail,omitempty"`
+	Remedy string    `json:"remedy,omitempty"`
+}
+
+// Unplaced is a service whose placement constraints no available node meets.
+type Unplaced struct {
+	Service     string   `json:"service"`
+	Constraints []string `json:"constraints"`
+}
+
+// Facts is what the cluster knows about one lost volume.
+type Facts struct {
+	ID       swarm.VolumeID
+	Records  []swarm.KeptVolume // the current ones
+	Backups  []swarm.Backup     // oldest first
+	Restores []swarm.Restore    // oldest first
+	Mounted  bool               // by a service
+	PerNode  bool               // by a global service
+	Refusal  Refusal
+	Done     bool // it has left StateBackup.Recovering
+}
+
+// Refusal is the reason why a restore did not start. The zero value means that none was refused.
+type Refusal struct {
+	Since  time.Time
+	Text   string
+	NoNode bool
+}
+
+// Input is the state of the cluster.
+type Input struct {
+	Now      time.Time
+	Recovery swarm.SiteRecovery
+	Nodes    []swarm.Node
+	Volumes  []Facts
+}
+
+// Plan is the next step of a recovery.
+type Plan struct {
+	Volumes  []LostVolume
+	Start    []swarm.Backup   // backups that can be restored now
+	Capacity int              // how many of those restores may start
+	Lost     []swarm.VolumeID // the new value of StateBackup.Recovering
+}
+
+// Decide returns the state of each volume and the restores to start.
+func Decide(in Input) Plan {
+	var plan Plan
+	running := 0
+	for _, v := range in.Volumes {
+		progress, start := in.decide(v)
+		progress.Volume = v.ID.Shown()
+		plan.Volumes = append(plan.Volumes, progress)
+		if progress.State == Restoring {
+			running++
+		}
+		if progress.State != Restored && progress.State != Resolved {
+			plan.Lost = append(plan.Lost, v.ID)
+		}
+		if start.ID != "" {
+			plan.Start = append(plan.Start, start)
+		}
+	}
+	plan.Capacity = max(maxRunning-running, 0)
+	return plan
+}
+
+func (in Input) decide(v Facts) (progress LostVolume, start swarm.Backup) {
+	attempts := slices.DeleteFunc(slices.Clone(v.Restores), func(r swarm.Restore) bool {
+		return r.Staging.Drill || r.Staging.Began.Before(in.Recovery.Began)
+	})
+	var last swarm.Restore
+	if len(attempts) > 0 {
+		last = attempts[len(attempts)-1]
+	}
+	switch {
+	case last.ID != "" && !last.Phase.Ended():
+		return v.using(last.Backup, LostVolume{State: Restoring, Detail: last.Phase.Describe()}), start
+	case last.Phase == swarm.RestoreDone:
+		return v.using(last.Backup, LostVolume{State: Restored, Detail: last.Staging.Warning}), start
+	case v.Done || len(v.Records) == 0:
+		return LostVolume{State: Resolved, Detail: "no longer needs a restore"}, start
+	}
+	if at := slices.IndexFunc(v.Records, in.intact); at >= 0 {
+		return LostVolume{State: Resolved, Detail: "its data is on " + in.hostname(v.Records[at].Node)}, start
+	}
+	backup := in.newestBackup(v)
+	if v.PerNode && backup.ID == "" && len(in.Recovery.Unlisted) == 0 {
+		return LostVolume{State: Resolved, Detail: "a global service creates it on each node, and it has no off-site backup"}, start
+	}
+	if waiting, waits := in.obstacle(v, backup); waits {
+		return waiting, start
+	}
+	progress, due := in.attempt(v, attempts)
+	if due {
+		start = backup
+	}
+	return v.using(backup.ID, progress), start
+}
+
+// obstacle reports whether a volume cannot or must not be restored automatically.
+func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
+	name, standby := v.ID.Shown(), v.Records[0].Standby
+	unlisted := slices.IndexFunc(v.Backups, func(b swarm.Backup) bool { return slices.Contains(in.Recovery.Unlisted, b.Offsite.Target) })
+	switch {
+	case standby.Usable() && in.ready(standby.Node):
+		// The copy has kept syncing since the state was backed up, so its recorded age says nothing.
+		return LostVolume{
+			State: Waiting, Detail: in.hostname(standby.Node) + " has a standby copy, which may be newer than any backup",
+			Remedy: "gitswarm volume failover " + name,
+		}, true
+	case unlisted >= 0:
+		return LostVolume{
+			State: Waiting, Detail: "target " + v.Backups[unlisted].Offsite.Target + " may have a newer backup and has not been listed yet",
+			Remedy: "to use the newest known backup: gitswarm volume restore " + name,
+		}, true
+	case backup.ID == "":
+		return LostVolume{
+			State: Waiting, Detail: "it has no off-site backup",
+			Remedy: "start " + in.hostname(v.Records[0].Node) + ", or start with an EMPTY volume: gitswarm volume release " + name,
+		}, true
+	case !v.Mounted:
+		return v.using(backup.ID, LostVolume{
+			State: Waiting, Detail: "no deployed service mounts it", Remedy: "it is restored when its stack arrives from git",
+		}), true
+	}
+	return LostVolume{}, false
+}
+
+// attempt reports whether to start a restore now, given the attempts that have failed. It never
+// falls back to an older backup: an outage of the target would silently cost more data.
+func (in Input) attempt(v Facts, failed []swarm.Restore) (progress LostVolume, due bool) {
+	again := "gitswarm volume restore " + v.ID.Shown() + " (for an older backup, see gitswarm volume backups)"
+	var last swarm.Restore
+	failures := 0
+	for _, last = range failed {
+		if last.Staging.Failure == "" {
+			failures++
+		}
+	}
+	switch {
+	case last.Staging.Failure == swarm.RestoreCanceled:
+		return LostVolume{State: Failed, Detail: "its restore was canceled", Remedy: again}, false
+	case failures >= maxFailures:
+		return LostVolume{State: Failed, Detail: last.Problem, Remedy: again}, false
+	case in.Now.Before(in.Recovery.After):
+		return LostVolume{State: Pending, Detail: "waiting for its node to reconnect"}, false
+	case failures > 0 && in.Now.Sub(last.Since) < retryDelay:
+		return LostVolume{State: Pending, Detail: fmt.Sprintf("attempt %d of %d failed: %s", failures, maxFailures, last.Problem)}, false
+	case v.Refusal.NoNode && slices.ContainsFunc(in.Nodes, func(n swarm.Node) bool { return n.State == swarm.NodeReady }):
+		return LostVolume{State: Waiting, Detail: v.Refusal.Text, Remedy: "it is restored as soon as a suitable node joins: gitswarm token worker"}, true
+	case v.Refusal.Text != "" && in.Now.Sub(v.Refusal.Since) > refusalGrace:
+		return LostVolume{State: Failed, Detail: v.Refusal.Text, Remedy: again}, true
+	}
+	return LostVolume{State: Pending, Detail: v.Refusal.Text}, true
+}
+
+// newestBackup returns the newest backup that can be read, or the zero value.
+func (in Input) newestBackup(v Facts) swarm.Backup {
+	for _, b := range slices.Backward(v.Backups) {
+		if b.Good() && (b.Offsite.Stored() || in.ready(b.Node)) {
+			return b
+		}
+	}
+	return swarm.Backup{}
+}
+
+func (v Facts) using(backup string, progress LostVolume) LostVolume {
+	progress.Backup = backup
+	if at := slices.IndexFunc(v.Backups, func(b swarm.Backup) bool { return b.ID == backup }); at >= 0 {
+		progress.Taken = v.Backups[at].Began
+	}
+	return progress
+}
+
+// intact reports whether a volume's node is connected and has reported no fault.
+func (in Input) intact(record swarm.KeptVolume) bool {
+	node := in.node(record.Node)
+	return node.State == swarm.NodeReady && !node.AwaitsVolumeReport() && record.Fault == ""
+}
+
+func (in Input) node(id swarm.NodeID) swarm.Node {
+	if at := slices.IndexFunc(in.Nodes, func(n swarm.Node) bool { return n.ID == id }); at >= 0 {
+		return in.Nodes[at]
+	}
+	return swarm.Node{}
+}
+
+func (in Input) ready(id swarm.NodeID) bool { return in.node(id).State == swarm.NodeReady }
+
+func (in Input) hostname(id swarm.NodeID) string {
+	return cmp.Or(in.node(id).Description.Hostname, string(id))
+}
+
+// LacksNode reports whether a service has placement constraints that no ready node meets.
+func LacksNode(service swarm.Service, nodes []swarm.Node) bool {
+	meets := func(node swarm.Node) bool {
+		return node.State == swarm.NodeReady && !slices.ContainsFunc(service.Constraints, func(text string) bool {
+			constraint, err := swarm.ParseConstraint(text)
+			return err != nil || !constraint.Holds(node)
+		})
+	}
+	return len(service.Constraints) > 0 && !slices.ContainsFunc(nodes, meets)
+}

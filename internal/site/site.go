@@ -1,0 +1,172 @@
+// Package site backs up a cluster's own state to its backup targets, and brings the cluster back
+// from a target after all of its nodes are lost. It neither makes nor loads volume backups: it asks
+// package volumebackup for the restores.
+//
+// See DESIGN.md for the design rationale.
+package site
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/offsite"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const pollInterval = time.Second
+
+// NoNodeError marks a restore that cannot start until a suitable node joins.
+type NoNodeError struct{ Err error }
+
+// Error implements error.
+func (e NoNodeError) Error() string { return e.Err.Error() }
+
+func lacksNode(err error) bool {
+	_, ok := errors.AsType[NoNodeError](err)
+	return ok
+}
+
+// Config holds the dependencies of a Controller. All are required.
+type Config struct {
+	Store *store.Store
+	Log   *slog.Logger
+
+	// Open returns a client for a target that the cluster may write to.
+	Open func(ctx context.Context, target string) (*offsite.Target, error)
+	// Import records the volume backups on a target that the cluster does not know. The warning
+	// says which ones it had to skip.
+	Import func(ctx context.Context, target string) (warning string, err error)
+	// Export writes the cluster's state in the format of package backup, and returns the number of
+	// blobs that no manager has.
+	Export func(ctx context.Context, to io.Writer, key string, now time.Time) (missing int, err error)
+	// Services returns the services of a stack's current revision.
+	Services func(context.Context, swarm.StackRecord) ([]swarm.Service, error)
+	// Restore starts restoring a lost volume. That restore must fail if the volume's own data
+	// becomes available first.
+	Restore func(context.Context, swarm.Backup) error
+}
+
+// Controller backs up the cluster's state and completes a site recovery.
+type Controller struct {
+	Config
+
+	term     atomic.Pointer[term] // nil unless this manager leads
+	recordMu sync.Mutex           // held across the read-modify-write of a swarm.StateBackup
+}
+
+// New returns a Controller. It does nothing until Lead is called.
+func New(config Config) *Controller { return &Controller{Config: config} }
+
+// term holds a Controller's state for one leadership term.
+type term struct {
+	*Controller
+	running sync.WaitGroup
+
+	digest   swarm.Digest // of the state; see digestOf
+	digested time.Time
+
+	mu       sync.Mutex
+	busy     map[string]bool            // targets with a running upload or import
+	refusals map[swarm.VolumeID]failure // of restores that did not start
+	imports  map[string]failure         // by target
+	warnings []string                   // from imports
+}
+
+// failure is an error that has recurred since some time.
+type failure struct {
+	err         error
+	since, last time.Time
+}
+
+// note records the result of an attempt in a map of failures.
+func note[K comparable](failures map[K]failure, key K, err error, now time.Time) {
+	if err == nil {
+		delete(failures, key)
+		return
+	}
+	f, recurring := failures[key]
+	if !recurring || lacksNode(f.err) != lacksNode(err) {
+		f.since = now
+	}
+	f.err, f.last = err, now
+	failures[key] = f
+}
+
+// Lead runs until ctx is done. The next leader continues from the records in the store.
+func (c *Controller) Lead(ctx context.Context) error {
+	t := &term{Controller: c, busy: map[string]bool{}, refusals: map[swarm.VolumeID]failure{}, imports: map[string]failure{}}
+	c.term.Store(t)
+	defer c.term.Store(nil)
+	defer t.running.Wait()
+	tick := time.NewTicker(pollInterval)
+	defer tick.Stop()
+	for {
+		if view := c.Store.View(); len(view.BackupTargets()) > 0 && c.Store.Speaks(swarm.RecoveryLevel) {
+			if err := t.advanceRecovery(ctx); err != nil && ctx.Err() == nil {
+				c.Log.Warn("failed to continue the site recovery; retrying", "err", err)
+			}
+			t.startDueBackups(ctx)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+	}
+}
+
+// lock reserves a target for one operation. It returns false if another one is running.
+func (t *term) lock(target string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	busy := t.busy[target]
+	t.busy[target] = true
+	return !busy
+}
+
+func (t *term) unlock(target string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.busy, target)
+}
+
+// start runs an operation on a target in the background, unless the target is busy. A target that
+// hangs therefore never delays another one.
+func (t *term) start(target string, operation func()) {
+	if t.lock(target) {
+		t.running.Go(func() {
+			defer t.unlock(target)
+			operation()
+		})
+	}
+}
+
+// recordOf returns the record of a target, which is empty before the first backup.
+func recordOf(view *store.View, target string) swarm.StateBackup {
+	for _, record := range view.StateBackups() {
+		if record.Target == target {
+			return record
+		}
+	}
+	return swarm.StateBackup{Target: target}
+}
+
+// update changes the record of a target. The change must not modify the record's slices in place.
+func (c *Controller) update(ctx context.Context, target string, change func(*swarm.StateBackup)) error {
+	c.recordMu.Lock()
+	defer c.recordMu.Unlock()
+	old := recordOf(c.Store.View(), target)
+	next := old
+	if change(&next); reflect.DeepEqual(old, next) {
+		return nil
+	}
+	_, err := c.Store.Propose(ctx, store.Command{PutStateBackup: &next})
+	return err
+}

@@ -1,0 +1,241 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/site/recovery"
+	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	importRetryDelay = 5 * time.Second
+	importGrace      = 30 * time.Second // after which a failing import is reported instead of awaited
+)
+
+// ErrNoRecovery means that there is no recovery to report on.
+var ErrNoRecovery = errors.New("this cluster was not restored from a backup target")
+
+// recoveryOf returns the record of the target that the cluster was restored from.
+func recoveryOf(view *store.View) (swarm.StateBackup, bool) {
+	for _, record := range view.StateBackups() {
+		if !record.Recovery.Began.IsZero() {
+			return record, true
+		}
+	}
+	return swarm.StateBackup{}, false
+}
+
+// advanceRecovery imports newer backups and starts the restores that are due.
+func (t *term) advanceRecovery(ctx context.Context) error {
+	view := t.Store.View()
+	record, _ := recoveryOf(view)
+	if len(record.Recovering)+len(record.Recovery.Unlisted) == 0 {
+		return nil
+	}
+	t.startImports(ctx, view, record)
+	plan, err := t.plan(ctx, view, record)
+	if err != nil {
+		return err
+	}
+	for _, backup := range plan.Start {
+		if plan.Capacity == 0 {
+			break
+		}
+		err := t.Restore(ctx, backup)
+		if err == nil {
+			plan.Capacity--
+		}
+		t.mu.Lock()
+		note(t.refusals, backup.Volume, err, t.Store.Now())
+		t.mu.Unlock()
+	}
+	return t.update(ctx, record.Target, func(current *swarm.StateBackup) { // an import may have added volumes
+		current.Recovering = slices.DeleteFunc(slices.Clone(current.Recovering), func(id swarm.VolumeID) bool {
+			return slices.Contains(record.Recovering, id) && !slices.Contains(plan.Lost, id)
+		})
+	})
+}
+
+func (t *term) startImports(ctx context.Context, view *store.View, record swarm.StateBackup) {
+	interrupted := func(b swarm.Backup) bool { return b.Ended.IsZero() && b.Began.Before(record.Recovery.Began) }
+	if slices.ContainsFunc(view.Backups(), interrupted) {
+		return // the import replaces their records once they are marked as failed
+	}
+	for _, name := range record.Recovery.Unlisted {
+		t.mu.Lock()
+		last := t.imports[name].last
+		t.mu.Unlock()
+		if t.Store.Now().Sub(last) < importRetryDelay {
+			continue
+		}
+		t.start(name, func() {
+			err := t.importBackups(ctx, record, name)
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			note(t.imports, name, err, t.Store.Now())
+		})
+	}
+}
+
+// importBackups records a target's newer backups, and the volumes that only they know of.
+func (t *term) importBackups(ctx context.Context, record swarm.StateBackup, target string) error {
+	if _, exists := t.Store.View().BackupTarget(target); exists {
+		warning, err := t.Import(ctx, target)
+		if err != nil {
+			return err
+		}
+		if warning != "" {
+			t.mu.Lock()
+			t.warnings = append(t.warnings, warning)
+			t.mu.Unlock()
+		}
+	}
+	var added []swarm.VolumeID
+	for _, b := range slices.Backward(t.Store.View().Backups()) {
+		newer := b.Began.After(record.Recovery.State) && b.Began.Before(record.Recovery.Began)
+		if !newer || !b.Offsite.Stored() || slices.Contains(record.Recovery.Volumes, b.Volume) || slices.Contains(added, b.Volume) {
+			continue
+		}
+		if lost, err := t.recordVolume(ctx, b); err != nil {
+			return err
+		} else if lost {
+			added = append(added, b.Volume)
+		}
+	}
+	return t.update(ctx, record.Target, func(current *swarm.StateBackup) {
+		r := &current.Recovery
+		current.Recovering, r.Volumes = union(current.Recovering, added), union(r.Volumes, added)
+		r.Unlisted = slices.DeleteFunc(slices.Clone(r.Unlisted), func(name string) bool { return name == target })
+	})
+}
+
+// recordVolume records a volume that was created after the state was backed up, on the node where
+// it was lost. That keeps its service from starting empty when the stack arrives from git. It
+// reports whether the volume is lost, which it is not if a surviving node has it.
+func (t *term) recordVolume(ctx context.Context, b swarm.Backup) (lost bool, err error) {
+	view := t.Store.View()
+	kept, dropped := placement.VolumesNamed(view, b.Volume)
+	if len(kept) > 0 { // recorded by an import that was interrupted, or in use
+		node, _ := view.Node(kept[0].Node)
+		return kept[0].Node == b.From && node.State != swarm.NodeReady, nil
+	}
+	if len(dropped) > 0 || len(swarm.UnrecordedCopies(b.Volume, view.Nodes(), nil)) > 0 || b.From == "" {
+		return false, nil
+	}
+	volume := swarm.KeptVolume{ID: b.Volume, Node: b.From, Created: b.Stamp.Created, Stamp: b.Stamp, Asked: b.Volume.Shown() != string(b.Volume)}
+	if _, err := t.Store.Propose(ctx, store.Command{By: By, PutVolume: &volume}); err != nil {
+		return false, fmt.Errorf("record volume %s: %w", b.Volume.Shown(), err)
+	}
+	return true, nil
+}
+
+// By is the author of a recovery's changes in the event log.
+const By = "the site recovery"
+
+func union(a, b []swarm.VolumeID) []swarm.VolumeID {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
+
+// plan gathers the facts about each lost volume and decides.
+func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBackup) (recovery.Plan, error) {
+	mounted, perNode := make(map[swarm.VolumeID]bool), make(map[swarm.VolumeID]bool)
+	err := t.eachService(ctx, view, func(stack swarm.StackName, service swarm.Service) {
+		for _, id := range placement.MountedVolumes(stack, service) {
+			mounted[id], perNode[id] = true, perNode[id] || service.Mode.PerNode()
+		}
+	})
+	if err != nil {
+		return recovery.Plan{}, err
+	}
+	restores := make(map[swarm.VolumeID][]swarm.Restore)
+	for _, r := range view.Restores() {
+		restores[r.Volume] = append(restores[r.Volume], r)
+	}
+	in := recovery.Input{Now: t.Store.Now(), Recovery: record.Recovery, Nodes: view.Nodes()}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, id := range record.Recovery.Volumes {
+		facts := recovery.Facts{
+			ID: id, Backups: view.BackupsOf(id), Restores: restores[id], Mounted: mounted[id], PerNode: perNode[id],
+			Done: !slices.Contains(record.Recovering, id),
+		}
+		facts.Records, _ = placement.VolumesNamed(view, id)
+		if f, refused := t.refusals[id]; refused {
+			facts.Refusal = recovery.Refusal{Since: f.since, Text: f.err.Error(), NoNode: lacksNode(f.err)}
+		}
+		in.Volumes = append(in.Volumes, facts)
+	}
+	return recovery.Decide(in), nil
+}
+
+// eachService visits the services of all stacks except previews. A stack whose content is missing
+// from the backup is skipped: the next commit brings it back.
+func (t *term) eachService(ctx context.Context, view *store.View, visit func(swarm.StackName, swarm.Service)) error {
+	for stack := range view.EachStack() {
+		if stack.Preview != nil {
+			continue
+		}
+		services, _ := t.Services(ctx, *stack)
+		for _, service := range services {
+			visit(stack.Name, service)
+		}
+	}
+	return ctx.Err()
+}
+
+// Progress reports how far the recovery is. It returns ErrNoRecovery if there was none.
+func (c *Controller) Progress(ctx context.Context) (recovery.Progress, error) {
+	t, err := c.awaitTerm(ctx)
+	if err != nil {
+		return recovery.Progress{}, err
+	}
+	view := c.Store.View()
+	record, found := recoveryOf(view)
+	if !found {
+		return recovery.Progress{}, ErrNoRecovery
+	}
+	plan, err := t.plan(ctx, view, record)
+	if err != nil {
+		return recovery.Progress{}, err
+	}
+	cluster, _ := view.Cluster()
+	p := recovery.Progress{
+		Target: record.Target, Began: record.Recovery.Began, State: record.Recovery.State, Rehearsal: cluster.Rehearsal,
+		Volumes: append([]recovery.LostVolume{}, plan.Volumes...),
+	}
+	t.reportImports(&p, record.Recovery.Unlisted)
+	p.Settled = !p.Listing && !slices.ContainsFunc(p.Volumes, func(v recovery.LostVolume) bool {
+		return v.State == recovery.Pending || v.State == recovery.Restoring
+	})
+	nodes := view.Nodes()
+	for _, node := range nodes {
+		if node.AwaitsVolumeReport() {
+			p.LostNodes = append(p.LostNodes, string(node.ID))
+		}
+	}
+	err = t.eachService(ctx, view, func(stack swarm.StackName, service swarm.Service) {
+		if recovery.LacksNode(service, nodes) {
+			p.Unplaced = append(p.Unplaced, recovery.Unplaced{Service: string(swarm.NewServiceID(stack, service.Name)), Constraints: service.Constraints})
+		}
+	})
+	return p, err
+}
+
+func (t *term) reportImports(p *recovery.Progress, unlisted []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p.Warnings = slices.Clone(t.warnings)
+	for _, name := range unlisted {
+		if f, failed := t.imports[name]; failed && t.Store.Now().Sub(f.since) > importGrace {
+			p.Problems = append(p.Problems, fmt.Sprintf("cannot list the backups on target %s: %v", name, f.err))
+		} else {
+			p.Listing = true
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/gitswarm/gitswarm/internal/site"
+	"github.com/gitswarm/gitswarm/internal/site/recovery"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/internal/backuptarget"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/volumebackup"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// siteControl serves the API for state backups and site recovery.
+type siteControl struct{ site *site.Controller }
+
+func (m *Manager) newSiteControl() siteControl {
+	targets := backuptarget.Targets{Store: m.store, Blobs: m.blobs}
+	return siteControl{site.New(site.Config{
+		Store: m.store, Log: m.log, Open: targets.OpenForWriting,
+		Export: m.writeBackup, Services: m.currentServices, Restore: m.restoreLostVolume,
+		Import: func(ctx context.Context, target string) (warning string, err error) {
+			if _, err = targets.Import(ctx, target); errors.Is(err, backuptarget.ErrUnreadable) {
+				return err.Error(), nil
+			}
+			return "", err
+		},
+	})}
+}
+
+// restoreLostVolume starts a restore for a site recovery. The service is not started on a file
+// backup for verification: there is no data to protect, the files are checked against their digest,
+// and its health check may need other services that are not back yet.
+func (m *Manager) restoreLostVolume(ctx context.Context, backup swarm.Backup) error {
+	restores, ok := m.config.Backups.(*volumebackup.Controller)
+	if !ok {
+		return errors.New("this manager does not restore volumes")
+	}
+	request := control.RestoreRequest{Volume: backup.Volume, Backup: backup.ID, OnlyIfLost: true, SkipVerify: backup.Files}
+	_, err := restores.BeginRestore(ctx, request, site.By)
+	if errors.Is(err, volumebackup.ErrNoNode) {
+		return site.NoNodeError{Err: err}
+	}
+	return err
+}
+
+// BackUpState backs up the cluster's state to a backup target, or to every writable one if name is
+// empty. It returns the records of the targets for which that succeeded.
+func (c siteControl) BackUpState(ctx context.Context, name string) ([]swarm.StateBackup, error) {
+	var records []swarm.StateBackup
+	var errs []error
+	for _, target := range c.site.Store.View().BackupTargets() {
+		if target.Name != name && (name != "" || target.ReadOnly) {
+			continue
+		}
+		if record, err := c.site.BackUp(ctx, target.Name); err != nil {
+			errs = append(errs, err)
+		} else {
+			records = append(records, record)
+		}
+	}
+	switch {
+	case len(records)+len(errs) > 0:
+		return records, errors.Join(errs...)
+	case name != "":
+		return nil, failure.NotFound(fmt.Sprintf("backup target %q not found", name), "gitswarm backup-target ls")
+	}
+	return nil, failure.Conflict("the cluster has no writable backup target", "add one with gitswarm backup-target add")
+}
+
+// Recovery reports the progress of the restore of this cluster from a backup target.
+func (c siteControl) Recovery(ctx context.Context) (recovery.Progress, error) {
+	progress, err := c.site.Progress(ctx)
+	if errors.Is(err, site.ErrNoRecovery) {
+		err = failure.NotFound(err.Error(), "for restores of single volumes, run gitswarm status")
+	}
+	return progress, err
+}
