@@ -6,11 +6,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/offsite"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/internal/site"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/backup"
 	"github.com/gitswarm/gitswarm/manager/restore"
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/nodeagent/runtime"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // forceNew makes this manager the only one of its cluster. The others' loss
@@ -66,12 +70,80 @@ func (d *daemon) quorumLost(ctx context.Context) error {
 
 // Restore begins a cluster again from a backup.
 func (d *daemon) Restore(ctx context.Context, r api.Restoring, _ string) (api.Begun, error) {
+	return d.restoreWith(ctx, r.Addresses, func(to restore.Place) (restore.Restored, error) {
+		key, err := backup.ParseKey(r.Key)
+		if err != nil {
+			return restore.Restored{}, err
+		}
+		return restore.Backup(ctx, r.Backup, key, to)
+	})
+}
+
+// RestoreSite restores a cluster from a backup target. Its leader then restores the volumes.
+func (d *daemon) RestoreSite(ctx context.Context, r api.SiteRestoring) (api.SiteRestored, error) {
+	target, err := openBucket(r.Source)
+	if err != nil {
+		return api.SiteRestored{}, err
+	}
+	defer target.Close()
+	var result site.Result
+	begun, err := d.restoreWith(ctx, r.Addresses, func(to restore.Place) (_ restore.Restored, err error) {
+		if err := runtime.Check(ctx, d.config.containers()); err != nil {
+			return restore.Restored{}, err
+		}
+		result, err = site.Restore(ctx, site.Request{Target: target, Place: to, State: r.State, Rehearsal: r.Rehearsal, WaitForNodes: r.WaitForNodes})
+		return result.Restored, err
+	})
+	if err != nil {
+		return api.SiteRestored{}, err
+	}
+	return api.SiteRestored{
+		Beginner: api.Beginner{Cluster: begun.Cluster, Node: string(begun.Node), Address: begun.Address},
+		State:    bucketState(result.From), Notes: result.Notes, Autolock: result.State.UnlockKey != nil, MissingBlobs: len(result.Missing),
+	}, nil
+}
+
+// BucketStates lists the state backups on a backup target, newest first.
+func (d *daemon) BucketStates(ctx context.Context, source api.BucketSource) ([]api.BucketState, error) {
+	target, err := openBucket(source)
+	if err != nil {
+		return nil, err
+	}
+	defer target.Close()
+	states, err := site.List(ctx, target)
+	all := []api.BucketState{}
+	for _, state := range states {
+		all = append(all, bucketState(state))
+	}
+	return all, err
+}
+
+func bucketState(s site.State) api.BucketState {
+	return api.BucketState{ID: s.ID(), Taken: s.Taken, Cluster: s.Cluster, Size: s.Size}
+}
+
+func openBucket(source api.BucketSource) (*offsite.Target, error) {
+	bucket, err := offsite.ParseURL(source.URL)
+	if err != nil {
+		return nil, err
+	}
+	bucket.Endpoint, bucket.Region = source.Endpoint, source.Region
+	if source.CA != "" {
+		bucket.Authority = []byte(source.CA)
+	}
+	return offsite.Open(offsite.Config{
+		Access: swarm.BucketAccess{Bucket: bucket, AccessKey: source.AccessKey, SecretKey: source.SecretKey}, Identity: source.Key,
+	})
+}
+
+// restoreWith makes this node the only manager of the cluster that write puts on its disk.
+func (d *daemon) restoreWith(ctx context.Context, at api.Addresses, write func(restore.Place) (restore.Restored, error)) (api.Begun, error) {
 	d.turn.Lock()
 	defer d.turn.Unlock()
 	if err := d.requireNoCluster(); err != nil {
 		return api.Begun{}, err
 	}
-	now, err := d.restore(ctx, r)
+	now, err := d.restore(at, write)
 	if err != nil {
 		return api.Begun{}, fmt.Errorf("restore cluster: %w", err)
 	}
@@ -79,12 +151,8 @@ func (d *daemon) Restore(ctx context.Context, r api.Restoring, _ string) (api.Be
 	return d.begun(ctx, false)
 }
 
-func (d *daemon) restore(ctx context.Context, r api.Restoring) (membership, error) {
-	key, err := backup.ParseKey(r.Key)
-	if err != nil {
-		return membership{}, err
-	}
-	place, err := d.placed(r.Addresses, "")
+func (d *daemon) restore(at api.Addresses, write func(restore.Place) (restore.Restored, error)) (membership, error) {
+	place, err := d.placed(at, "")
 	if err != nil {
 		return membership{}, err
 	}
@@ -92,7 +160,7 @@ func (d *daemon) restore(ctx context.Context, r api.Restoring) (membership, erro
 	if err != nil {
 		return membership{}, err
 	}
-	restored, err := restore.Backup(ctx, r.Backup, key, restore.Place{Dir: d.config.DataDir, Node: node, Address: place.Advertise, Now: time.Now()})
+	restored, err := write(restore.Place{Dir: d.config.DataDir, Node: node, Address: place.Advertise, Now: time.Now()})
 	if err != nil {
 		return membership{}, err
 	}

@@ -112,6 +112,7 @@ func (s *Server) machineRoutes(to router) {
 	add(to, acting("leave", "/v1/machine/leave", "Leave the cluster"), s.leave)
 	add(to, acting("unlock", "/v1/machine/unlock", "Unlock a locked manager"), s.unlock)
 	s.restoreRoute(to)
+	s.siteRoutes(to)
 }
 
 func (s *Server) machine(context.Context, *none) (*body[Place], error) {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -37,6 +38,7 @@ func readBackupKey(a *cli.App, file string, twice bool) (string, error) {
 			}
 		}
 	}
+	key = withoutComments(key)
 	switch {
 	case err != nil:
 		return "", err
@@ -46,17 +48,46 @@ func readBackupKey(a *cli.App, file string, twice bool) (string, error) {
 	return key, nil
 }
 
+// withoutComments returns the secret key in an age key file, and any other text unchanged. A state
+// backup on a backup target has that line as its passphrase.
+func withoutComments(text string) string {
+	var lines []string
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			lines = append(lines, line)
+		}
+	}
+	if len(lines) == 1 && strings.HasPrefix(lines[0], "AGE-SECRET-KEY-1") {
+		return lines[0]
+	}
+	return text
+}
+
 func backupCommand(a *cli.App) *cobra.Command {
-	var keyFile string
+	var keyFile, target string
+	var offsite bool
 	cmd := &cobra.Command{
-		Use: "backup FILE", Short: "Back up the cluster state to an encrypted file", Args: cobra.ExactArgs(1),
+		Use: "backup FILE", Short: "Back up the cluster state to an encrypted file or a backup target",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if offsite = offsite || target != ""; offsite && (len(args) > 0 || keyFile != "") {
+				return errors.New("a backup to a target takes neither FILE nor --key-file: it uses the target's key")
+			} else if offsite {
+				return nil
+			}
+			return cobra.ExactArgs(1)(cmd, args)
+		},
 		Long: "Back up the cluster state to an encrypted file, for disaster recovery. The backup contains stacks,\n" +
 			"settings, secrets and the certificate authority (CA). It does not contain the data in volumes, so back\n" +
 			"those up separately with `gitswarm volume backup`.\n\n" +
 			"The command reads the encryption key from --key-file, standard input or a prompt. Anyone who has both\n" +
-			"the file and the key can control the cluster, so store them separately.",
+			"the file and the key can control the cluster, so store them separately.\n\n" +
+			"A cluster with a backup target backs up its state there automatically. With --offsite instead of FILE,\n" +
+			"the command makes such a backup now.",
 		Example: "  gitswarm backup cluster.gsb --key-file key\n  gitswarm restore cluster.gsb --key-file key     # on a new host",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if offsite {
+				return cli.PostAndShow(a, cmd, "/v1/cluster/state-backups", map[string]string{"target": target})
+			}
 			client, err := a.Client()
 			if err != nil {
 				return err
@@ -87,6 +118,8 @@ func backupCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&keyFile, "key-file", "", "file containing the encryption key (default: standard input or a prompt)")
+	cmd.Flags().BoolVar(&offsite, "offsite", false, "back up to every writable backup target instead of a file")
+	cmd.Flags().StringVar(&target, "target", "", "back up to this backup target only; implies --offsite")
 	return cmd
 }
 
@@ -111,52 +144,63 @@ func writeWhole(name string, content io.Reader) (size int64, err error) {
 }
 
 func restoreCommand(a *cli.App) *cobra.Command {
-	var keyFile string
-	var flags reachFlags
+	var flags restoreFlags
 	cmd := &cobra.Command{
-		Use: "restore FILE", Short: "Restore a cluster from a backup on a new host", Args: cobra.ExactArgs(1),
+		Use: "restore FILE|s3://BUCKET/PREFIX", Short: "Restore a cluster from a backup on a new host", Args: flags.check,
 		Long: "Restore a cluster from a backup, for disaster recovery. Run this command on a host that is not in a\n" +
 			"cluster. The host becomes the only manager, and the other nodes in the backup are listed as down.\n\n" +
-			"After the restore, nodes that still have their data reconnect automatically. You must join any other\n" +
-			"node to the cluster again.",
+			"A file contains the cluster state only. After the restore, nodes that still have their data reconnect\n" +
+			"automatically. You must join any other node to the cluster again.\n\n" +
+			"From a backup target, the command restores the newest intact state and then every volume that has a\n" +
+			"backup there. The cluster continues if you interrupt the command; --follow shows the progress again.\n" +
+			"The exit code is 1 if a restore failed, and 6 if volumes or services still wait for a node or for you.",
 		Example: "  gitswarm restore cluster.gsb --key-file key --advertise 10.0.0.1",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			file, err := os.Open(args[0])
-			if err != nil {
-				return fmt.Errorf("read backup: %w", err)
+			switch {
+			case flags.follow:
+				return followRecovery(cmd.Context(), a, siteReport{})
+			case isBucket(args[0]):
+				return restoreSite(cmd.Context(), a, args[0], &flags)
 			}
-			defer file.Close()
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
-			key, err := readBackupKey(a, keyFile, false)
-			if err != nil {
-				return err
-			}
-			query := url.Values{}
-			for name, value := range map[string]string{"advertise": flags.advertise, "listen": flags.listen, "dataPath": flags.dataPath} {
-				if value != "" {
-					query.Set(name, value)
-				}
-			}
-			answer, err := client.Send(cmd.Context(), http.MethodPost, "/v1/machine/restore", query, file,
-				http.Header{"Content-Type": {"application/octet-stream"}, "Gitswarm-Key": {key}})
-			if err != nil {
-				return err
-			}
-			defer answer.Body.Close()
-			var begun api.Beginner
-			if err := json.NewDecoder(io.LimitReader(answer.Body, cli.MaxAnswer)).Decode(&begun); err != nil {
-				return fmt.Errorf("read daemon response: %w", err)
-			}
-			return a.Show(begun, func(bool) {
-				fmt.Fprintf(a.Stdout, "cluster %s restored; this node, %s at %s, is the only manager\n", begun.Cluster, begun.Node, cli.OrDash(begun.Address))
-				fmt.Fprintln(a.Stdout, "→ check the nodes with `gitswarm node ls`, then add two more managers with `gitswarm token manager`")
-			})
+			return restoreFile(cmd.Context(), a, args[0], &flags)
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().StringVar(&keyFile, "key-file", "", "file containing the encryption key (default: standard input or a prompt)")
 	return a.ListFlags(cmd)
+}
+
+func restoreFile(ctx context.Context, a *cli.App, name string, flags *restoreFlags) error {
+	file, err := os.Open(name)
+	if err != nil {
+		return fmt.Errorf("read backup: %w", err)
+	}
+	defer file.Close()
+	client, err := a.Client()
+	if err != nil {
+		return err
+	}
+	key, err := readBackupKey(a, flags.keyFile, false)
+	if err != nil {
+		return err
+	}
+	query := url.Values{}
+	for name, value := range map[string]string{"advertise": flags.advertise, "listen": flags.listen, "dataPath": flags.dataPath} {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	answer, err := client.Send(ctx, http.MethodPost, "/v1/machine/restore", query, file,
+		http.Header{"Content-Type": {"application/octet-stream"}, "Gitswarm-Key": {key}})
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	var begun api.Beginner
+	if err := json.NewDecoder(io.LimitReader(answer.Body, cli.MaxAnswer)).Decode(&begun); err != nil {
+		return fmt.Errorf("read daemon response: %w", err)
+	}
+	return a.Show(begun, func(bool) {
+		fmt.Fprintf(a.Stdout, "cluster %s restored; this node, %s at %s, is the only manager\n", begun.Cluster, begun.Node, cli.OrDash(begun.Address))
+		fmt.Fprintln(a.Stdout, "→ check the nodes with `gitswarm node ls`, then add two more managers with `gitswarm token manager`")
+	})
 }

@@ -1,0 +1,233 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/backuptarget"
+	"github.com/gitswarm/gitswarm/internal/site/recovery"
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/api"
+)
+
+const (
+	recoveryPollInterval = 500 * time.Millisecond
+	restartTimeout       = 2 * time.Minute // for a daemon that restarts during a recovery
+	settleTime           = 3 * time.Second // for the leader to notice that an obstacle is gone, such as a missing node
+)
+
+type restoreFlags struct {
+	reachFlags
+	bucket                  backuptarget.BucketFlags
+	keyFile, state          string
+	rehearsal, list, follow bool
+	waitForNodes            time.Duration
+}
+
+func (f *restoreFlags) add(cmd *cobra.Command) {
+	f.reachFlags.add(cmd)
+	f.bucket.Register(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&f.keyFile, "key-file", "", "file containing the encryption key (default: standard input or a prompt)")
+	flags.StringVar(&f.state, "state", "", "ID of the state backup in the bucket (default: the newest intact one)")
+	flags.BoolVar(&f.list, "list", false, "list the state backups in the bucket and restore nothing")
+	flags.BoolVar(&f.rehearsal, "rehearsal", false, "make an isolated trial copy that never writes to the bucket; the original cluster may keep running")
+	flags.DurationVar(&f.waitForNodes, "wait-for-nodes", 10*time.Second, "time for surviving nodes to reconnect before their volumes are restored from the bucket")
+	flags.BoolVar(&f.follow, "follow", false, "show the progress of a restore from a bucket that was started earlier")
+}
+
+func isBucket(argument string) bool { return strings.HasPrefix(argument, "s3://") }
+
+// check validates the arguments. Ignoring --rehearsal for a file would start a second production
+// cluster.
+func (f *restoreFlags) check(cmd *cobra.Command, args []string) error {
+	if f.follow {
+		return cobra.ExactArgs(0)(cmd, args)
+	}
+	if err := cobra.ExactArgs(1)(cmd, args); err != nil || isBucket(args[0]) {
+		return err
+	}
+	for _, name := range []string{"rehearsal", "state", "list", "wait-for-nodes", "endpoint", "region", "ca-file", "credentials-file"} {
+		if cmd.Flags().Changed(name) {
+			return fmt.Errorf("--%s applies only to a restore from s3://BUCKET/PREFIX", name)
+		}
+	}
+	return nil
+}
+
+// siteReport is the output of a site restore.
+type siteReport struct {
+	*api.SiteRestored
+	Recovery recovery.Progress `json:"recovery"`
+}
+
+func restoreSite(ctx context.Context, a *cli.App, location string, flags *restoreFlags) error {
+	access, err := flags.bucket.Access(a)
+	if err != nil {
+		return err
+	}
+	source := api.BucketSource{
+		URL: location, Endpoint: access.Bucket.Endpoint, Region: access.Bucket.Region, CA: string(access.Bucket.Authority),
+		AccessKey: access.AccessKey, SecretKey: access.SecretKey,
+	}
+	if source.Key, err = readBackupKey(a, flags.keyFile, false); err != nil {
+		return err
+	}
+	client, err := a.Client()
+	if err != nil {
+		return err
+	}
+	client.AwaitStart(ctx)
+	if flags.list {
+		return listStates(ctx, a, source)
+	}
+	request := api.SiteRestoreRequest{Reach: flags.reach(), Source: source, State: flags.state, Rehearsal: flags.rehearsal, WaitForNodes: flags.waitForNodes.String()}
+	var restored api.SiteRestored
+	if err := client.Post(ctx, "/v1/machine/restore-site", request, &restored); err != nil {
+		return err
+	}
+	out := noticesTo(a)
+	for _, note := range restored.Notes {
+		fmt.Fprintln(out, a.Paint.Yellow("warning:"), note)
+	}
+	if restored.MissingBlobs > 0 {
+		fmt.Fprintln(out, a.Paint.Yellow("warning:"), "the state backup lacks", cli.Plural(restored.MissingBlobs, "blob")+"; the next commit brings back the affected stacks")
+	}
+	fmt.Fprintf(out, "cluster %s restored from state backup %s, taken %s\n", restored.Cluster, restored.State.ID, cli.Ago(time.Now(), restored.State.Taken))
+	fmt.Fprintf(out, "this node, %s at %s, is the only manager\n", restored.Node, cli.OrDash(restored.Address))
+	return followRecovery(ctx, a, siteReport{SiteRestored: &restored})
+}
+
+func listStates(ctx context.Context, a *cli.App, source api.BucketSource) error {
+	var states []api.BucketState
+	if err := a.Post(ctx, "/v1/machine/bucket-states", source, &states); err != nil {
+		return err
+	}
+	return a.Show(states, func(bool) {
+		table := a.Table("STATE", "TAKEN", "CLUSTER", "SIZE")
+		for _, state := range states {
+			table.Add(state.ID, cli.Ago(time.Now(), state.Taken), state.Cluster, bytesize.Text(state.Size))
+		}
+		table.Write(a.Stdout)
+	})
+}
+
+// followRecovery prints each change of a recovery until it settles, and then what is left to do.
+func followRecovery(ctx context.Context, a *cli.App, report siteReport) error {
+	client, err := a.Client()
+	if err != nil {
+		return err
+	}
+	shown := make(map[string]recovery.LostVolume)
+	answered, busy := time.Now(), time.Now()
+	for {
+		var progress recovery.Progress
+		switch err := client.Get(ctx, "/v1/cluster/recovery", nil, &progress); {
+		case err == nil:
+			answered = time.Now()
+			writeChanges(noticesTo(a), progress, shown)
+		case !isRestarting(err) || time.Since(answered) > restartTimeout:
+			return fmt.Errorf("follow the recovery: %w", err)
+		}
+		if !progress.Settled {
+			busy = time.Now()
+		} else if outcomeOf(progress) == nil || time.Since(busy) > settleTime {
+			report.Recovery = progress
+			if err := a.Show(report, func(bool) { report.write(a) }); err != nil {
+				return err
+			}
+			return outcomeOf(progress)
+		}
+		if err := sleep.For(ctx, recoveryPollInterval); err != nil {
+			fmt.Fprintln(a.Stderr, "the recovery continues; to follow it again, run `gitswarm restore --follow`")
+			return err
+		}
+	}
+}
+
+// isRestarting reports whether an error can be due to a daemon restart or a leader election.
+func isRestarting(err error) bool {
+	failed, answered := errors.AsType[*api.Failure](err)
+	return !answered || failed.Status == http.StatusServiceUnavailable || failed.Code == api.CodeJoining
+}
+
+// writeChanges prints the volumes whose progress has changed. Those that need attention are left
+// for the summary.
+func writeChanges(w io.Writer, progress recovery.Progress, shown map[string]recovery.LostVolume) {
+	for _, v := range progress.Volumes {
+		if old := shown[v.Volume]; old.State == v.State && old.Detail == v.Detail {
+			continue
+		}
+		shown[v.Volume] = v
+		switch v.State {
+		case recovery.Restored:
+			fmt.Fprintf(w, "%s: restored from backup %s, taken %s\n", v.Volume, v.Backup, cli.Ago(time.Now(), v.Taken))
+			fallthrough
+		case recovery.Pending, recovery.Restoring, recovery.Resolved:
+			if v.Detail != "" {
+				fmt.Fprintf(w, "%s: %s\n", v.Volume, v.Detail)
+			}
+		}
+	}
+}
+
+// write prints the result of a settled recovery and the next steps.
+func (r siteReport) write(a *cli.App) {
+	w, p, restored := a.Stdout, r.Recovery, 0
+	for _, warning := range p.Warnings {
+		fmt.Fprintln(w, a.Paint.Yellow("warning:"), warning)
+	}
+	for _, problem := range p.Problems {
+		fmt.Fprintln(w, a.Paint.Problem("FAIL"), problem)
+	}
+	for _, v := range p.Volumes {
+		switch v.State {
+		case recovery.Restored:
+			restored++
+		case recovery.Failed, recovery.Waiting:
+			kind := cli.Pick(v.State == recovery.Failed, "FAIL", "WAIT")
+			fmt.Fprintf(w, "%s volume %s is not restored: %s\n  → %s\n", a.Paint.Problem(kind), v.Volume, v.Detail, v.Remedy)
+		}
+	}
+	for _, u := range p.Unplaced {
+		fmt.Fprintf(w, "%s service %s needs a node with %s\n  → join or label one: gitswarm token worker, gitswarm node label\n",
+			a.Paint.Problem("WAIT"), u.Service, strings.Join(u.Constraints, " and "))
+	}
+	fmt.Fprintf(w, "%d of %s restored\n", restored, cli.Plural(len(p.Volumes), "volume"))
+	fmt.Fprintln(w, "→ check the services: gitswarm status")
+	if r.SiteRestored != nil && r.Autolock {
+		fmt.Fprintln(w, "→ autolock is on; store the key that the next restart needs: gitswarm unlock-key")
+	}
+	if p.Rehearsal {
+		fmt.Fprintln(w, "→ this is a rehearsal; to delete it: gitswarm leave --force")
+		return
+	}
+	fmt.Fprintln(w, "→ point your DNS records to this node, and add two more managers: gitswarm token manager")
+	if len(p.LostNodes) > 0 {
+		fmt.Fprintln(w, "→ if the old nodes are permanently lost, remove them, or new volumes will wait for them: gitswarm node rm --force", strings.Join(p.LostNodes, " "))
+	}
+}
+
+// outcomeOf returns the exit status for a settled recovery.
+func outcomeOf(p recovery.Progress) error {
+	has := func(state recovery.State) bool {
+		return slices.ContainsFunc(p.Volumes, func(v recovery.LostVolume) bool { return v.State == state })
+	}
+	switch {
+	case has(recovery.Failed) || len(p.Problems) > 0:
+		return &cli.ExitError{Code: api.CodeError, Err: errors.New("the cluster was restored, but some of its volumes were not")}
+	case has(recovery.Waiting) || len(p.Unplaced) > 0:
+		return &cli.ExitError{Code: api.CodeHeld}
+	}
+	return nil
+}

@@ -1,0 +1,143 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/internal/site/recovery"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// BucketSource is a backup target to restore from, with its secrets.
+type BucketSource struct {
+	URL       string `json:"url" minLength:"1" maxLength:"1024" doc:"s3://BUCKET/PREFIX"`
+	Endpoint  string `json:"endpoint,omitempty" maxLength:"1024" doc:"defaults to Amazon S3"`
+	Region    string `json:"region,omitempty" maxLength:"64"`
+	CA        string `json:"ca,omitempty" maxLength:"524288" doc:"additional trusted roots, in PEM"`
+	AccessKey string `json:"accessKey" minLength:"1" maxLength:"4096"`
+	SecretKey string `json:"secretKey" minLength:"1" maxLength:"4096"`
+	Key       string `json:"key" minLength:"1" maxLength:"4096" doc:"the target's backup key"`
+}
+
+// BucketState is a backup of a cluster's state on a backup target.
+type BucketState struct {
+	ID      string    `json:"id"`
+	Taken   time.Time `json:"taken"`
+	Cluster string    `json:"cluster"`
+	Size    int64     `json:"size"`
+}
+
+// SiteRestoreRequest asks this host to restore a cluster from a backup target.
+type SiteRestoreRequest struct {
+	Reach
+	Source       BucketSource `json:"source"`
+	State        string       `json:"state,omitempty" maxLength:"64" doc:"ID of a state backup; defaults to the newest intact one"`
+	Rehearsal    bool         `json:"rehearsal,omitempty" doc:"make an isolated trial copy with read-only backup targets"`
+	WaitForNodes string       `json:"waitForNodes,omitempty" maxLength:"32" doc:"time for surviving nodes to reconnect before volumes are restored, such as 10s"`
+}
+
+// SiteRestoring is a validated SiteRestoreRequest.
+type SiteRestoring struct {
+	Addresses
+	Source       BucketSource
+	State        string
+	Rehearsal    bool
+	WaitForNodes time.Duration
+}
+
+// SiteRestored describes a cluster whose state was restored from a backup target.
+type SiteRestored struct {
+	Beginner
+	State        BucketState `json:"state"`
+	Notes        []string    `json:"notes,omitempty" doc:"such as newer backups that were skipped"`
+	Autolock     bool        `json:"autolock,omitempty"`
+	MissingBlobs int         `json:"missingBlobs,omitempty" doc:"number of blobs that the backup lacks"`
+}
+
+// siteMachine is a Machine that can restore a cluster from a backup target.
+type siteMachine interface {
+	RestoreSite(context.Context, SiteRestoring) (SiteRestored, error)
+	BucketStates(context.Context, BucketSource) ([]BucketState, error)
+}
+
+// siteUpkeep is an Upkeep that backs up the state to backup targets.
+type siteUpkeep interface {
+	BackUpState(ctx context.Context, target string) ([]swarm.StateBackup, error)
+	Recovery(context.Context) (recovery.Progress, error)
+}
+
+type stateBackupBody struct {
+	Target string `json:"target,omitempty" maxLength:"255" doc:"defaults to all writable targets"`
+}
+
+var errNoSite = Conflict("this daemon does not support backup targets", "run `gitswarm upgrade`")
+
+func (s *Server) siteRoutes(to router) {
+	add(to, acting("restore-from-bucket", "/v1/machine/restore-site", "Restore a cluster and its volumes from a backup target"), s.restoreSite)
+	add(to, acting("list-bucket-states", "/v1/machine/bucket-states", "List the state backups on a backup target, newest first"), s.listBucketStates)
+	add(to, acting("back-up-state", "/v1/cluster/state-backups", "Back up the cluster's state to backup targets"), s.backUpState)
+	add(to, reading("get-recovery", "/v1/cluster/recovery", "Get the progress of a restore from a backup target"), s.getRecovery)
+}
+
+func (s *Server) restoreSite(ctx context.Context, in *struct{ Body SiteRestoreRequest }) (*body[SiteRestored], error) {
+	machine, ok := s.Machine.(siteMachine)
+	if !ok {
+		return nil, errNoSite
+	}
+	r := SiteRestoring{Addresses: in.Body.addresses(), Source: in.Body.Source, State: in.Body.State, Rehearsal: in.Body.Rehearsal}
+	if text := in.Body.WaitForNodes; text != "" {
+		var err error
+		if r.WaitForNodes, err = time.ParseDuration(text); err != nil || r.WaitForNodes < 0 {
+			return nil, Fail(http.StatusBadRequest, fmt.Sprintf("invalid time to wait for nodes: %q", text), "use a duration such as 2m")
+		}
+	}
+	restored, err := machine.RestoreSite(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return answer(restored)
+}
+
+func (s *Server) listBucketStates(ctx context.Context, in *struct{ Body BucketSource }) (*body[[]BucketState], error) {
+	machine, ok := s.Machine.(siteMachine)
+	if !ok {
+		return nil, errNoSite
+	}
+	states, err := machine.BucketStates(ctx, in.Body)
+	if err != nil {
+		return nil, err
+	}
+	return answer(states)
+}
+
+func (s *Server) backUpState(ctx context.Context, in *struct{ Body stateBackupBody }) (*body[Done], error) {
+	upkeep, ok := s.Upkeep.(siteUpkeep)
+	if !ok {
+		return nil, errNoSite
+	}
+	records, err := upkeep.BackUpState(ctx, in.Body.Target)
+	if err != nil {
+		return nil, err
+	}
+	var lines []string
+	for _, r := range records {
+		lines = append(lines, fmt.Sprintf("backed up the cluster's state to %s: %s (%s)", r.Target, r.Object, bytesize.Text(r.Size)))
+	}
+	return answer(Done{Text: strings.Join(lines, "\n")})
+}
+
+func (s *Server) getRecovery(ctx context.Context, _ *none) (*body[recovery.Progress], error) {
+	upkeep, ok := s.Upkeep.(siteUpkeep)
+	if !ok {
+		return nil, errNoSite
+	}
+	progress, err := upkeep.Recovery(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return answer(progress)
+}
