@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 func config(t *testing.T) Config {
 	t.Helper()
 	if _, err := exec.LookPath("weed"); err != nil || testing.Short() {
-		t.Skip("needs SeaweedFS; run scripts/setup")
+		t.Skip("needs SeaweedFS; run `make setup-data`")
 	}
 	t.Parallel()
 	startServer.Do(func() {

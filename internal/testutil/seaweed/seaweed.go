@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"testing"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -53,8 +54,24 @@ type Server struct {
 
 	dir    string
 	args   []string
+	ports  []string
 	cmd    *exec.Cmd
 	exited chan struct{}
+}
+
+// StartForTest starts a server that stops when the test ends. It skips the test in short mode, or
+// if SeaweedFS is not installed.
+func StartForTest(t testing.TB) *Server {
+	t.Helper()
+	if _, err := exec.LookPath("weed"); err != nil || testing.Short() {
+		t.Skip("needs SeaweedFS; run `make setup-data`")
+	}
+	s, err := Start(t.Context(), Config{Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Stop)
+	return s
 }
 
 // Start starts a server and waits until Bucket accepts objects. The caller must call Stop.
@@ -69,9 +86,9 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 		return nil, err
 	}
 	address := net.JoinHostPort(ip, ports[0])
-	s := &Server{Endpoint: "http://" + address, dir: config.Dir}
+	s := &Server{Endpoint: "http://" + address, dir: config.Dir, ports: ports}
 	s.args = append(append(s.args, config.Prefix...), "weed", "-logtostderr", "server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1",
-		"-master.telemetry=false", "-master.raftHashicorp", "-master.electionTimeout=500ms", "-master.volumeSizeLimitMB=1024",
+		"-master.telemetry=false", "-master.peers=none", "-master.volumeSizeLimitMB=1024",
 		"-volume.max=200", "-volume.minFreeSpace=100MiB", "-filer.localSocket=filer.sock",
 		"-s3", "-s3.ip.bind="+ip, "-s3.config=identities.json", "-s3.port.iceberg=0", "-s3.localSocket=s3.sock")
 	for i, flag := range []string{"s3.port", "s3.port.grpc", "master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port", "filer.port.grpc"} {
@@ -104,6 +121,10 @@ func (s *Server) Restart(ctx context.Context) error {
 		return err
 	}
 	defer log.Close()
+	// A master that finds its Raft state waits 15 seconds for an election. The volumes suffice.
+	if err := os.RemoveAll(filepath.Join(s.dir, "m"+s.ports[2])); err != nil {
+		return err
+	}
 	cmd, exited := exec.Command(s.args[0], s.args[1:]...), make(chan struct{})
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + s.dir, "WEED_MASTER_VOLUME_GROWTH_COPY_1=1"}
@@ -148,6 +169,11 @@ func (s *Server) awaitReady(ctx context.Context) error {
 func (s *Server) Stop() {
 	_ = s.cmd.Process.Kill()
 	<-s.exited
+	for _, port := range s.ports { // SeaweedFS has no option for the location of these sockets
+		for _, server := range []string{"master", "volume", "filer", "s3"} {
+			_ = os.Remove("/tmp/seaweedfs-" + server + "-grpc-" + port + ".sock")
+		}
+	}
 }
 
 // Pause suspends the server, so that requests hang, and returns a function that resumes it.
