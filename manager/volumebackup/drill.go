@@ -1,0 +1,131 @@
+package volumebackup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A restore drill is a staged restore whose copy is deleted instead of replacing the volume. This
+// file decides when drills run. Only one runs in the cluster at a time, because each needs as much
+// memory and disk space as the service that it copies.
+
+// failedDrillDelay is how long after a failed drill a newer backup is tested, regardless of the
+// drill interval.
+const failedDrillDelay = time.Hour
+
+// Verify starts a restore drill of a backup, by default the newest one that can be read.
+func (m *Controller) Verify(ctx context.Context, volume swarm.VolumeID, backup, by string) (drill swarm.Restore, err error) {
+	err = m.runOnLeader(ctx, func(ctx context.Context, t *term) (err error) {
+		drill, err = t.beginRequestedDrill(ctx, volume, backup, by)
+		return err
+	})
+	if err != nil {
+		return swarm.Restore{}, fmt.Errorf("verify a backup of volume %s: %w", volume.Shown(), err)
+	}
+	return drill, nil
+}
+
+func (t *term) beginRequestedDrill(ctx context.Context, volume swarm.VolumeID, id, by string) (swarm.Restore, error) {
+	if !t.Store.Speaks(swarm.RecoveryLevel) {
+		return swarm.Restore{}, errors.New("a manager runs an older build that does not support restore drills; run `gitswarm upgrade`")
+	}
+	view := t.Store.View()
+	s, err := t.target(ctx, view, volume)
+	if err != nil {
+		return swarm.Restore{}, err
+	}
+	backups := readableBackups(view, volume)
+	if id != "" {
+		backups = slices.DeleteFunc(backups, func(b swarm.Backup) bool { return b.ID != id })
+	}
+	switch {
+	case len(backups) == 0 && id != "":
+		return swarm.Restore{}, fmt.Errorf("backup %s does not exist, is incomplete, or is on a node that is down; see `gitswarm volume backups %s`", id, volume.Shown())
+	case len(backups) == 0:
+		return swarm.Restore{}, fmt.Errorf("it has no complete backup that can be read; run `gitswarm volume backup %s`", volume.Shown())
+	}
+	backup := backups[len(backups)-1]
+	if running, ok := runningDrill(view); ok {
+		if running.Volume == volume && running.Backup == backup.ID {
+			return running, nil
+		}
+		return swarm.Restore{}, fmt.Errorf("a drill of volume %s is in progress, and only one runs at a time; try again when `gitswarm events` shows its result", running.Volume.Shown())
+	}
+	return t.beginDrill(ctx, s, backup, by)
+}
+
+// reconcileDrills starts the scheduled drill that has been due longest.
+func (t *term) reconcileDrills(ctx context.Context, targets []target) error {
+	view, now := t.Store.View(), t.Store.Now()
+	busy := slices.ContainsFunc(view.Restores(), func(r swarm.Restore) bool { return r.Phase < swarm.RestoreDone })
+	if busy || !t.Store.Speaks(swarm.RecoveryLevel) {
+		return nil // a drill must not slow down a real restore either
+	}
+	var next target
+	var backup swarm.Backup
+	earliest := now
+	for _, s := range targets {
+		if s.policy.Verify.Every == 0 || now.Sub(t.drills[s.volume]).Abs() < min(retryDelay, s.policy.Verify.Every) {
+			continue
+		}
+		backups := readableBackups(view, s.volume)
+		if len(backups) == 0 {
+			continue
+		}
+		newest := backups[len(backups)-1]
+		if due := drillDue(s.policy.Verify.Every, view.BackupsOf(s.volume), newest, now); due.Before(earliest) {
+			next, backup, earliest = s, newest, due
+		}
+	}
+	if next.volume == "" {
+		return nil
+	}
+	if t.drills == nil {
+		t.drills = make(map[swarm.VolumeID]time.Time)
+	}
+	t.drills[next.volume] = now // delays the retry of a drill that cannot start or ends without a result
+	if _, err := t.beginDrill(ctx, next, backup, ""); err != nil {
+		return fmt.Errorf("start restore drill of volume %s: %w", next.volume.Shown(), err)
+	}
+	return nil
+}
+
+// drillDue returns when the newest of a volume's backups is to be tested. The first drill is due at
+// once, so that a backup that cannot be restored shows up during deployment.
+func drillDue(every time.Duration, backups []swarm.Backup, newest swarm.Backup, now time.Time) time.Time {
+	var last swarm.Backup
+	for _, b := range backups {
+		if b.Drill.Began.After(last.Drill.Began) && !b.Drill.Began.After(now) { // the clock may have been set back
+			last = b
+		}
+	}
+	switch {
+	case last.ID == "":
+		return time.Time{}
+	case last.Drill.Failed() && newest.ID != last.ID:
+		return last.Drill.Began.Add(min(every, failedDrillDelay))
+	}
+	return last.Drill.Began.Add(every)
+}
+
+// runningDrill returns the drill in progress, if any. One that only has to delete its copy does not
+// count, because its node may be down for a long time.
+func runningDrill(view *store.View) (swarm.Restore, bool) {
+	for _, r := range view.Restores() {
+		if r.Staging.Drill && r.Phase < swarm.RestoreDone {
+			return r, true
+		}
+	}
+	return swarm.Restore{}, false
+}
+
+// readableBackups returns the complete backups of a volume that can be read now, oldest first.
+func readableBackups(view *store.View, volume swarm.VolumeID) []swarm.Backup {
+	return slices.DeleteFunc(view.BackupsOf(volume), func(b swarm.Backup) bool { return !b.Good() || !readable(view, b) })
+}
