@@ -31,12 +31,11 @@ func inUse(view *store.View, b swarm.Backup) bool {
 // irreplaceable reports whether an expired backup is needed because of the state of the newer ones:
 // they are all on lost nodes, or would all be lost together with the volume.
 func irreplaceable(view *store.View, b swarm.Backup) bool {
-	if !b.Good() || b.Drill.Failed() {
+	if !b.Good() || b.Drill.Failed() || lostWithNode(view, b) {
 		return false
 	}
-	_, onNode := view.Node(b.Node)
 	records := recordsOf(view, b.Volume)
-	return (onNode || b.Offsite.Stored()) && !slices.ContainsFunc(view.BackupsOf(b.Volume), func(newer swarm.Backup) bool {
+	return !slices.ContainsFunc(view.BackupsOf(b.Volume), func(newer swarm.Backup) bool {
 		sameData := newer.Identity(records).Created.Equal(b.Identity(records).Created)
 		asSafe := besideVolume(view, b) || !besideVolume(view, newer)
 		return newer.ID > b.ID && sameData && readable(view, newer) && !newer.Drill.Failed() && asSafe

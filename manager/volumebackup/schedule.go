@@ -62,7 +62,8 @@ func (t *term) beginIfDue(ctx context.Context, s target, volumeOf map[swarm.Serv
 	if !waiting {
 		wait = postponement{began: now, deployed: record.Rollout.Began}
 	}
-	if due := plan.due(backups, wait.deployed, now); due.IsZero() || due.After(now) {
+	replace := s.policy.Dumps() && len(backups) > 0 && lostWithNode(view, backups[len(backups)-1])
+	if due := plan.due(backups, wait.deployed, now); !replace && (due.IsZero() || due.After(now)) {
 		return nil, nil
 	}
 

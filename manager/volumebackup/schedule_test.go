@@ -195,3 +195,11 @@ func TestBackupFromTheFutureDoesNotSilenceSchedule(t *testing.T) {
 		c.wantBackups("20010101-000001")
 	})
 }
+
+func TestDumpOnRemovedNodeIsTakenAgain(t *testing.T) {
+	inCluster(t, withSchedule(dumps(), "@yearly", 1), func(c *cluster) {
+		c.seed("1", func(b *swarm.Backup) { b.Node = "removed" })
+		c.advance(3 * scheduleInterval)
+		c.wantBackups("20000101-000010")
+	})
+}

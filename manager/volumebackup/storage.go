@@ -35,3 +35,9 @@ func ownBackups(view *store.View, s target, volumeOf map[swarm.ServiceID]swarm.V
 	backups := excludeOtherServices(view.BackupsOf(s.volume), s.service, volumeOf)
 	return slices.DeleteFunc(backups, func(b swarm.Backup) bool { return isForeign(view, b) })
 }
+
+// lostWithNode reports whether a backup's only copy was on a node that has left the cluster.
+func lostWithNode(view *store.View, backup swarm.Backup) bool {
+	_, known := view.Node(backup.Node)
+	return backup.Good() && !known && !backup.Offsite.Stored()
+}
