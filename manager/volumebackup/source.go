@@ -12,6 +12,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/runs"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -123,7 +124,7 @@ func (t *term) startIdleTask(ctx context.Context, service swarm.ServiceID) (swar
 	if t.Runs == nil {
 		return "", errors.New("this manager cannot start one-off tasks")
 	}
-	return t.Runs.StartRun(ctx, control.RunOrder{Service: service, Once: swarm.Once{Waits: true}, Attached: true}, "volume backup")
+	return t.Runs.StartRun(ctx, control.RunOrder{Service: service, Once: swarm.Once{Waits: true}, Attached: true}, runs.ByBackup)
 }
 
 var errEmptyBackup = errors.New("the backup command produced no output; it must write the backup to standard output")

@@ -99,7 +99,6 @@ type term struct {
 	contents Contents
 	users    Users
 	running  sync.WaitGroup
-	filling  map[string]bool // restores whose copy or command this leader started, by restoreKey
 
 	restores restoreWorkers
 
@@ -113,9 +112,9 @@ type term struct {
 }
 
 // Lead runs scheduled and requested backups and restores until ctx is done. The next leader retries
-// an interrupted backup, and rolls back a restore whose command was interrupted.
+// an interrupted backup, and resumes or fails an interrupted restore.
 func (m *Controller) Lead(ctx context.Context, contents Contents, users Users) error {
-	t := &term{Controller: m, contents: contents, users: users, filling: make(map[string]bool)}
+	t := &term{Controller: m, contents: contents, users: users}
 	defer t.running.Wait()
 	if err := t.failInterrupted(ctx); err != nil {
 		return err

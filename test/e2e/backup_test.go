@@ -98,7 +98,7 @@ func TestLiveDatabaseBackupRestoresOnAnotherNode(t *testing.T) {
 			must(t, os.WriteFile(file, []byte("SELECT 1;"), 0o600))
 		}
 	}
-	expect(t, "restore from a corrupt file", c.on(c.leader(), 1, "volume", "restore", "ledger/data"), "is corrupt", "previous data was put back")
+	expect(t, "restore from a corrupt file", c.on(c.leader(), 1, "volume", "restore", "ledger/data"), "is corrupt")
 	c.until("the database has its previous data", func() bool {
 		output, exit := c.leader().Run(t.Context(), "exec", "ledger/db", "--", "psql", "-qAt", "-U", "books", "-c", "SELECT count(*) FROM entry WHERE id = -1")
 		return exit == 0 && strings.TrimSpace(output) == "1"

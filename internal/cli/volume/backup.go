@@ -42,7 +42,7 @@ func backupsCommand(a *cli.App) *cobra.Command {
 			return cli.PostAndShow(a, cmd, "/v1/volumes/backups/remove", map[string]string{"volume": args[0], "backup": args[1]})
 		},
 	}))
-	cmd.AddCommand(verifyCommand(a))
+	cmd.AddCommand(downloadCommand(a), verifyCommand(a))
 	return cmd
 }
 
