@@ -53,6 +53,10 @@ demo-network: setup ## service discovery and the routing mesh on five nodes, one
 demo-https: setup ## HTTPS on five nodes under load, through a crash, a partition, a rollout and an upgrade (needs root; under 3 minutes)
 	@go run ./test/demo/https
 
+.PHONY: demo-recovery
+demo-recovery: setup-data ## fail over PostgreSQL under writes, then restore the whole cluster from an S3 bucket (needs root; under 3 minutes)
+	@go run ./test/demo/recovery
+
 .PHONY: demo-preview
 demo-preview: setup ## pull request previews with a real Gitea and CI runner (needs root; under 2 minutes; SCREENSHOTS=docs/images updates the screenshots)
 	@scripts/setup --docker
@@ -81,6 +85,8 @@ SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/c
 	./manager/store ./nodeagent ./nodeagent/archive ./nodeagent/network/... ./nodeagent/router ./nodeagent/runtime/... ./test/...
 # One test for each core promise: rollback, zero downtime, failover, HTTPS, volumes and secrets.
 CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|TasksOfADeadWorker|FirstRouteServesHTTPS|VolumesKeepTheirData|SecretReachesOnly
+# The end-to-end tests behind the build tag data.
+DATA_E2E = $(shell grep -l '^//go:build data' test/e2e/*.go | xargs -r grep -ho '^func Test[A-Za-z0-9]*' | cut -c6- | paste -sd'|')
 # The packages in which goroutines share the most state.
 CONCURRENT := ./internal/supervisor ./internal/wire ./manager/dispatcher ./manager/store ./manager/volumebackup ./nodeagent ./nodeagent/router
 TAGS := browser,data,docker,packages,upgrades,vm
@@ -146,6 +152,7 @@ test-data: setup-data ## dumps and restores of five real database servers, and t
 	@scripts/setup --databases
 	@scripts/databases
 	@$(TEST) -timeout 30m -tags data ./manager/internal/dbdump
+	@$(TEST) -timeout 30m -tags data ./test/e2e -run '$(DATA_E2E)'
 
 .PHONY: test-import
 test-import: setup ## migrate a Compose project and ten Docker Swarm stacks with their data, under load (needs root; installs docker.io; about 5 minutes)

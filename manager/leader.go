@@ -24,15 +24,16 @@ import (
 type leader struct {
 	*clusterState
 	watches *sources.Watches
-	commits *accepter // the first half of the route
-	stacks  *advancer // the second half
+	site    controller // backs up the state, and recovers a lost site
+	commits *accepter  // the first half of the route
+	stacks  *advancer  // the second half
 }
 
 // lead carries every commit and every status along the route, until ctx ends
 // or leadership is lost.
 func (m *Manager) lead(ctx context.Context) error {
 	l := &leader{
-		clusterState: m.clusterState, watches: m.watches,
+		clusterState: m.clusterState, watches: m.watches, site: m.site.Lead,
 		commits: newAccepter(m.renderer, m.watches), stacks: newAdvancer(m.clusterState),
 	}
 	return l.lead(ctx)
@@ -69,6 +70,7 @@ func (l *leader) controllers() []controller {
 		l.stacks.follow,  // calls advance
 		l.moveVolumes,
 		l.keepStandbyCopies,
+		l.site,
 		l.followRuns,
 		l.cleanUpHourly,
 		l.voters().Lead,

@@ -102,6 +102,7 @@ type Manager struct {
 	*shared
 	*nodes
 	*repositories
+	siteControl
 	watches *sources.Watches
 
 	upgrading chan struct{} // of capacity 1: whoever upgrades nodes holds it
@@ -129,11 +130,13 @@ func New(config Config) (*Manager, error) {
 		watched.Announced = config.Reviews.Announce
 	}
 	repositories, watches := sources.New(watched)
-	return &Manager{
+	m := &Manager{
 		renderer: &renderer{clusterState: state, rules: rules, loader: compose.Loader{Limits: config.Limits}},
 		shared:   cluster.New(config.Store), nodes: members.NewNodes(config.Store),
 		repositories: repositories, watches: watches, upgrading: make(chan struct{}, 1),
-	}, nil
+	}
+	m.siteControl = m.newSiteControl()
+	return m, nil
 }
 
 // Run leads whenever this manager is the leader, until ctx ends.
