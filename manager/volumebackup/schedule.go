@@ -39,7 +39,7 @@ func (t *term) reconcile(ctx context.Context) error {
 	t.postponed = postponed
 	t.reconcileOffsite(ctx)
 	t.background(ctx, "old restores", func(ctx context.Context) error { return t.pruneRestores(ctx, view, t.Store.Now()) })
-	return errors.Join(errs...)
+	return errors.Join(append(errs, t.reconcileDrills(ctx, targets))...)
 }
 
 // postponement is the state of a scheduled backup that is due but cannot start.
