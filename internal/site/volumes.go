@@ -165,7 +165,7 @@ func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBac
 			ID: id, Backups: view.BackupsOf(id), Restores: restores[id], Mounted: mounted[id], PerNode: perNode[id],
 			Done: !slices.Contains(record.Recovering, id),
 		}
-		facts.Records, _ = placement.VolumesNamed(view, id)
+		facts.Records, facts.Former = placement.VolumesNamed(view, id)
 		if f, refused := t.refusals[id]; refused {
 			facts.Refusal = recovery.Refusal{Since: f.since, Text: f.err.Error(), NoNode: lacksNode(f.err)}
 		}

@@ -68,6 +68,7 @@ type Unplaced struct {
 type Facts struct {
 	ID       swarm.VolumeID
 	Records  []swarm.KeptVolume // the current ones
+	Former   []swarm.KeptVolume // the released ones, and those left by a move
 	Backups  []swarm.Backup     // oldest first
 	Restores []swarm.Restore    // oldest first
 	Mounted  bool               // by a service
@@ -158,7 +159,15 @@ func (in Input) decide(v Facts) (progress LostVolume, start swarm.Backup) {
 func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 	name, standby := v.ID.Shown(), v.Records[0].Standby
 	unlisted := slices.IndexFunc(v.Backups, func(b swarm.Backup) bool { return slices.Contains(in.Recovery.Unlisted, b.Offsite.Target) })
+	copies := slices.DeleteFunc(swarm.UnrecordedCopies(v.ID, in.Nodes, slices.Concat(v.Records, v.Former)), func(c swarm.KeptVolume) bool {
+		return !in.ready(c.Node)
+	})
 	switch {
+	case len(copies) > 0: // a host that has kept its disk but has a new node ID
+		return LostVolume{
+			State: Waiting, Detail: in.hostname(copies[0].Node) + " has its files, which may be newer than any backup",
+			Remedy: fmt.Sprintf("gitswarm volume adopt %s --node %s", name, copies[0].Node),
+		}, true
 	case standby.Usable() && in.ready(standby.Node):
 		// The copy has kept syncing since the state was backed up, so its recorded age says nothing.
 		return LostVolume{

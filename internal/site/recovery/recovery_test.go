@@ -56,6 +56,9 @@ func TestDecide(t *testing.T) {
 		{"a surviving standby copy is not overruled", func(in *Input, v *Facts) {
 			in.Nodes[2].State, v.Records[0].Standby = swarm.NodeReady, swarm.StandbyCopy{Node: "other", Taken: began.Add(-2 * time.Hour)}
 		}, Waiting, "", "volume failover shop/data"},
+		{"files on a reinstalled host are not overruled", func(in *Input, _ *Facts) {
+			in.Nodes[0].Description.Volumes = &swarm.VolumeReport{Copies: []swarm.VolumeCopy{{ID: "shop/data", Stamp: swarm.VolumeStamp{UID: "u"}}}}
+		}, Waiting, "", "volume adopt shop/data --node new"},
 		{"a target is listed first", func(in *Input, _ *Facts) { in.Recovery.Unlisted = []string{"s3"} }, Waiting, "", "volume restore"},
 		{"an unrelated target delays nothing", func(in *Input, _ *Facts) { in.Recovery.Unlisted = []string{"nas"} }, Pending, "2", ""},
 		{"a volume without a backup waits", func(_ *Input, v *Facts) { v.Backups = v.Backups[2:] }, Waiting, "", "volume release shop/data"},
