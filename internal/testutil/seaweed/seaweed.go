@@ -121,10 +121,6 @@ func (s *Server) Restart(ctx context.Context) error {
 		return err
 	}
 	defer log.Close()
-	// A master that finds its Raft state waits 15 seconds for an election. The volumes suffice.
-	if err := os.RemoveAll(filepath.Join(s.dir, "m"+s.ports[2])); err != nil {
-		return err
-	}
 	cmd, exited := exec.Command(s.args[0], s.args[1:]...), make(chan struct{})
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + s.dir, "WEED_MASTER_VOLUME_GROWTH_COPY_1=1"}
@@ -151,6 +147,9 @@ func (s *Server) awaitReady(ctx context.Context) error {
 	for {
 		_ = s.Client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{}) // it exists after a restart
 		err := s.Put(ctx, Bucket, "ready", strings.Repeat("x", 4096))
+		if err == nil { // SeaweedFS 4.18 delays every write but the first until it has run for 15 seconds
+			err = s.Put(ctx, Bucket, "ready", "x")
+		}
 		if err == nil {
 			return s.Remove(ctx, Bucket, "ready")
 		}
@@ -234,4 +233,10 @@ func (s *Server) Put(ctx context.Context, bucket, key, content string) error {
 // Remove deletes an object.
 func (s *Server) Remove(ctx context.Context, bucket, key string) error {
 	return s.Client.RemoveObject(ctx, bucket, key, minio.RemoveObjectOptions{})
+}
+
+// BeginUpload starts a multipart upload and abandons it.
+func (s *Server) BeginUpload(ctx context.Context, bucket, key string) error {
+	_, err := s.Client.NewMultipartUpload(ctx, bucket, key, minio.PutObjectOptions{})
+	return err
 }

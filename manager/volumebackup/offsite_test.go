@@ -1,0 +1,280 @@
+package volumebackup
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/offsite"
+	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
+	"github.com/gitswarm/gitswarm/manager/blobs"
+	"github.com/gitswarm/gitswarm/manager/internal/backuptarget"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// uploader stands in for the agents. Every backup contains its own ID.
+type uploader struct{ Nodes }
+
+func (uploader) Offsite(ctx context.Context, _ swarm.NodeID, r swarm.OffsiteRequest, _ io.Writer) (swarm.OffsiteResponse, error) {
+	client, err := offsite.Open(offsite.Config{Access: r.Access, Recipient: r.Recipient})
+	if err != nil || r.Task == swarm.CheckTarget {
+		return swarm.OffsiteResponse{}, err
+	}
+	defer client.Close()
+	stored, err := client.Put(ctx, offsite.DataKey(r.Backup), offsite.PutOptions{Compress: true}, func(to io.Writer) error {
+		_, err := io.WriteString(to, r.Backup.ID)
+		return err
+	})
+	return swarm.OffsiteResponse{Size: 1, Stored: stored, Digest: swarm.Digest(fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(r.Backup.ID))))}, err
+}
+
+// bucketCluster is a leader with a real store and a real S3 server, in real time. Tests call the
+// steps of the term themselves.
+type bucketCluster struct {
+	*testing.T
+	*term
+	s3  *seaweed.Server
+	url string
+	key string
+}
+
+func newBucketCluster(t *testing.T, s3 *seaweed.Server, url string) *bucketCluster {
+	c := &bucketCluster{T: t, s3: s3, url: url}
+	keyring, err := seal.Create(filepath.Join(t.TempDir(), "keys"))
+	c.must(err)
+	state, err := store.Open(store.Config{Dir: t.TempDir(), Node: "m", Keyring: keyring})
+	c.must(err)
+	t.Cleanup(func() { state.Close() })
+	content, err := blobs.Open(t.TempDir(), keyring)
+	c.must(err)
+	t.Cleanup(func() { content.Close() })
+	c.term = &term{Controller: New(Config{Store: state, Nodes: uploader{}, Blobs: content, Log: slog.New(slog.DiscardHandler)})}
+	c.do(store.Command{PutCluster: &swarm.Cluster{ID: rand.Text()}})
+	c.do(store.Command{PutNode: &swarm.Node{ID: "n1", State: swarm.NodeReady, Description: swarm.NodeDescription{Level: swarm.Level}}})
+	return c
+}
+
+func (c *bucketCluster) must(err error) {
+	c.Helper()
+	if err != nil {
+		c.Fatal(err)
+	}
+}
+
+func (c *bucketCluster) wantError(err error, text string) {
+	c.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		c.Errorf("got error %v, want one that contains %q", err, text)
+	}
+}
+
+func (c *bucketCluster) do(command store.Command) {
+	c.Helper()
+	_, err := c.Store.Propose(c.Context(), command)
+	c.must(err)
+}
+
+// add adds the target "s3", and remembers a generated key.
+func (c *bucketCluster) add(change control.BackupTargetChange) error {
+	change.Name, change.URL, change.Endpoint, change.AccessKey, change.SecretKey = "s3", c.url, &c.s3.Endpoint, seaweed.AccessKey, seaweed.SecretKey
+	result, err := c.BackupTargets().Set(c.Context(), change, "ana")
+	c.key = result.GeneratedKey
+	return err
+}
+
+// upload writes a backup to the target without recording it.
+func (c *bucketCluster) upload(id string) swarm.Backup {
+	c.Helper()
+	backup := swarm.Backup{Volume: "shop/data", ID: id, Service: "shop/db", From: "n1", Began: c.Store.Now(), Offsite: swarm.OffsiteCopy{Target: "s3"}}
+	c.must(c.checkOffsite(c.Context(), backup, dumps()))
+	c.must(c.writeOffsite(c.Context(), &backup, &swarm.ExecRequest{}, dumps()))
+	backup.Ended = c.Store.Now()
+	return backup
+}
+
+func (c *bucketCluster) backUp(id string) swarm.Backup {
+	c.Helper()
+	backup := c.upload(id)
+	c.do(store.Command{PutBackup: &backup})
+	return backup
+}
+
+// wantReadable imports the catalog and checks which backups can be read from the target.
+func (c *bucketCluster) wantReadable(want string) {
+	c.Helper()
+	if _, err := c.backupTargets().Import(c.Context(), "s3"); !errors.Is(err, backuptarget.ErrUnreadable) {
+		c.must(err)
+	}
+	var got strings.Builder
+	for _, backup := range c.Backups() {
+		if backup.Good() && backup.Offsite.Stored() {
+			c.must(c.readOffsite(c.Context(), backup, &got))
+		}
+	}
+	if got.String() != want {
+		c.Errorf("readable backups: %q, want %q", got.String(), want)
+	}
+}
+
+func TestBackupTargets(t *testing.T) {
+	t.Parallel()
+	s3 := seaweed.StartForTest(t)
+	if err := s3.CreateLockedBucket(t.Context(), "locked"); err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		name, url string
+		run       func(*bucketCluster)
+	}{
+		{"the catalog follows the bucket", "s3://backups/catalog", testCatalog},
+		{"a second cluster may read but not delete", "s3://backups/shared", testSecondCluster},
+		{"a locked backup stays restorable", "s3://locked", testObjectLock},
+		{"backups from an outage are uploaded", "s3://backups/outage", testLateUpload},
+		{"policies select their target", "s3://backups/policies", testTargetSelection},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := newBucketCluster(t, s3, test.url)
+			c.must(c.add(control.BackupTargetChange{}))
+			test.run(c)
+		})
+	}
+}
+
+func testCatalog(c *bucketCluster) {
+	const dir = "catalog/volumes/shop/data/"
+	ctx := c.Context()
+	c.backUp("a")
+	c.upload("b") // the record was lost with the cluster
+	interrupted := c.upload("c")
+	interrupted.Problem, interrupted.Offsite = "interrupted", swarm.OffsiteCopy{Target: "s3"}
+	c.do(store.Command{PutBackup: &interrupted})
+	c.upload("d")
+	c.must(c.s3.Remove(ctx, seaweed.Bucket, dir+"d.json.age"))
+	c.must(c.s3.Put(ctx, seaweed.Bucket, dir+"0.json.age", "corrupt"))
+	c.wantReadable("abc")
+
+	object, err := c.s3.Get(ctx, seaweed.Bucket, dir+"a.dump.zst.age")
+	c.must(err)
+	c.must(c.s3.Remove(ctx, seaweed.Bucket, dir+"a.dump.zst.age"))
+	c.wantReadable("bc")
+	c.must(c.s3.Put(ctx, seaweed.Bucket, dir+"a.dump.zst.age", string(object)))
+	c.wantReadable("abc")
+
+	c.must(c.s3.Put(ctx, seaweed.Bucket, dir+"b.dump.zst.age", string(object)))
+	swapped := c.Backups()[1]
+	c.wantError(c.readOffsite(ctx, swapped, io.Discard), "is corrupt")
+	c.must(c.deleteOffsite(ctx, swapped))
+	c.do(store.Command{DropBackup: &swapped})
+	c.wantReadable("ac")
+	if keys, err := c.s3.Keys(ctx, seaweed.Bucket, dir+"b"); err != nil || len(keys) > 0 {
+		c.Errorf("a deleted backup left %v (error %v)", keys, err)
+	}
+}
+
+func testSecondCluster(c *bucketCluster) {
+	ctx, first := c.Context(), c.backUp("a")
+	other := newBucketCluster(c.T, c.s3, c.url)
+	other.wantError(other.add(control.BackupTargetChange{}), "different key")
+	other.wantError(other.add(control.BackupTargetChange{Key: c.key}), "another cluster")
+	other.must(other.add(control.BackupTargetChange{Key: c.key, ReadOnly: new(true)}))
+	other.wantReadable("a")
+	other.wantError(other.deleteOffsite(ctx, other.Backups()[0]), "read-only")
+
+	second := c.backUp("b")
+	c.must(c.deleteOffsite(ctx, first))
+	other.wantReadable("b")
+	if backups := other.Backups(); len(backups) != 1 || !isForeign(other.Store.View(), backups[0]) {
+		c.Errorf("the second cluster has the records %+v", backups)
+	}
+
+	_, err := other.BackupTargets().Set(ctx, control.BackupTargetChange{Name: "s3", ReadOnly: new(false), TakeOver: true}, "ana")
+	c.must(err)
+	c.wantError(c.deleteOffsite(ctx, second), "another cluster")
+	if err := c.checkOffsite(ctx, second, dumps()); !errors.Is(err, errTargetUnavailable) {
+		c.Errorf("a backup after the takeover: %v, want it to be stored on a node", err)
+	}
+	other.backUp("c")
+	other.wantReadable("bc")
+}
+
+func testObjectLock(c *bucketCluster) {
+	c.wantError(c.deleteOffsite(c.Context(), c.backUp("a")), "object lock")
+	if until := c.Backups()[0].Offsite.Locked; time.Until(until) < 23*time.Hour {
+		c.Errorf("the recorded lock ends at %s", until)
+	}
+	c.wantReadable("a")
+}
+
+func testLateUpload(c *bucketCluster) {
+	ctx, now := c.Context(), c.Store.Now()
+	c.do(store.Command{PutBackup: &swarm.Backup{Volume: "shop/data", ID: "a", Node: "n1", Began: now, Ended: now, Offsite: swarm.OffsiteCopy{Target: "s3", Problem: "refused"}}})
+	c.do(store.Command{PutBackup: &swarm.Backup{Volume: "shop/data", ID: "running", Began: now, Offsite: swarm.OffsiteCopy{Target: "s3"}}})
+	for _, id := range []string{"running", "killed"} {
+		c.must(c.s3.BeginUpload(ctx, seaweed.Bucket, "outage/volumes/shop/data/"+id+".dump.zst.age"))
+	}
+	c.must(c.uploadPending(ctx, "s3"))
+	if backup := c.Backups()[0]; !backup.Offsite.Stored() || backup.Offsite.Problem != "" || backup.Node != "n1" {
+		c.Errorf("after the upload: %+v", backup)
+	}
+	c.wantReadable("a")
+
+	c.must(c.cleanUpTarget(ctx, "s3"))
+	if page, err := c.s3.Client.ListMultipartUploads(ctx, seaweed.Bucket, "outage/", "", "", "", 10); err != nil || len(page.Uploads) != 1 || !strings.Contains(page.Uploads[0].Key, "running") {
+		c.Errorf("unfinished uploads: %+v (error %v)", page.Uploads, err)
+	}
+	c.wantError(c.BackupTargets().Remove(ctx, "s3", true, "ana"), "is being backed up")
+}
+
+func testTargetSelection(c *bucketCluster) {
+	c.do(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{Name: "shop-pr-1", Head: swarm.Rendered{Content: "x"}, Preview: &swarm.Preview{}}}}})
+	for _, test := range []struct {
+		service     swarm.ServiceID
+		named, want string
+	}{{"shop/db", "", "s3"}, {"shop/db", "none", ""}, {"shop/db", "typo", "typo"}, {"shop-pr-1/db", "", ""}, {"shop-pr-1/db", "s3", ""}} {
+		if got := offsiteTarget(c.Store.View(), test.service, swarm.BackupPolicy{Target: test.named}); got != test.want {
+			c.Errorf("%s with target %q uses %q, want %q", test.service, test.named, got, test.want)
+		}
+	}
+	err := c.checkOffsite(c.Context(), swarm.Backup{Offsite: swarm.OffsiteCopy{Target: "typo"}}, dumps())
+	if c.wantError(err, "backup-target add typo"); errors.Is(err, errTargetUnavailable) {
+		c.Error("an unknown target is treated as an outage")
+	}
+
+	c.backUp("a")
+	c.wantError(c.BackupTargets().Remove(c.Context(), "s3", false, "ana"), "backup-target key s3")
+	c.must(c.BackupTargets().Remove(c.Context(), "s3", true, "ana"))
+	if backups := c.Backups(); len(backups) > 0 {
+		c.Errorf("records of a removed target remain: %+v", backups)
+	}
+}
+
+func TestPruningYieldsToBackupsAndIsRepeated(t *testing.T) {
+	var state offsiteState
+	id := repositoryID{"s3", "shop/data"}
+	state.update(id, func(r *repositoryState) { r.garbage = true })
+	var release func()
+	err := state.exclusively(t.Context(), id, func(ctx context.Context) error {
+		release = state.use(id)
+		return ctx.Err()
+	})
+	if err == nil || len(state.prunable()) != 0 {
+		t.Fatalf("during a backup: prune = %v, prunable = %v", err, state.prunable())
+	}
+	if release(); len(state.prunable()) != 1 {
+		t.Fatal("the interrupted prune is not repeated")
+	}
+	if err := state.exclusively(t.Context(), id, func(context.Context) error { return nil }); err != nil || len(state.prunable()) != 0 {
+		t.Errorf("afterwards: prune = %v, prunable = %v", err, state.prunable())
+	}
+}
