@@ -133,10 +133,11 @@ func (p *pair) crashAfterCommit() (cleanup func()) {
 	return func() { crash(); watcher.Wait() }
 }
 
-// interrupt arranges a fault for the next sync.
-func (p *pair) interrupt(r *rand.Rand) (cleanup func()) {
+// interrupt may arrange a fault for the next sync.
+func (p *pair) interrupt(r *rand.Rand) (mayFail bool, cleanup func()) {
 	from, to, stop := p.from.disk, p.to.disk, func() {}
-	switch calls := r.IntN(4); r.IntN(8) {
+	fault := r.IntN(9)
+	switch calls := r.IntN(4); fault {
 	case 0:
 		p.wrap = func(conn net.Conn) io.ReadWriteCloser { return &cutConn{conn, 1 + r.IntN(1<<r.IntN(16))} }
 	case 1:
@@ -148,12 +149,12 @@ func (p *pair) interrupt(r *rand.Rand) (cleanup func()) {
 		}
 	case 2:
 		p.to.disk.space = freeSpace(0)
-	case 3:
-		must(p.t, os.RemoveAll(filepath.Join(p.from.dir, indexesDir)))
-	case 4, 5:
+	case 3, 4:
 		stop = p.crashAfterCommit()
+	case 5:
+		must(p.t, os.RemoveAll(filepath.Join(p.from.dir, indexesDir)))
 	}
-	return func() {
+	return fault < 5, func() {
 		stop()
 		p.from.disk, p.to.disk, p.wrap, p.receiving = from, to, nil, nil
 	}
@@ -204,10 +205,13 @@ func (p *pair) playRound(r *rand.Rand, states map[time.Time]string) time.Time {
 	flush := p.from.disk.flush
 	p.from.disk.flush = func(*os.File) error { change(8); return nil } // between a live scan and reading
 
-	cleanup := p.interrupt(r)
-	result, err, _ := p.trySync(mode)
+	mayFail, cleanup := p.interrupt(r)
+	result, err, receiveErr := p.trySync(mode)
 	cleanup()
 	p.from.disk.flush = flush
+	if err != nil && !mayFail {
+		p.t.Fatalf("send: %v\nreceive: %v", err, receiveErr)
+	}
 	if err != nil {
 		p.from.restart(p.t)
 		p.to.restart(p.t)
