@@ -1,8 +1,11 @@
 package lab
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 )
@@ -15,6 +18,24 @@ const diskSize = 4 << 30
 func (h *Host) MountDisk() error {
 	h.close() // a running host does not see new mounts
 	if err := unix.Mount("tmpfs", h.data(), "tmpfs", 0, fmt.Sprintf("size=%d,mode=711", diskSize)); err != nil {
+		return fmt.Errorf("mount the disk of %s: %w", h.Name, err)
+	}
+	return h.Boot()
+}
+
+// MountImage is like MountDisk, but creates a file system of the given type and size on a loop
+// device. The device is released when the lab unmounts it.
+func (h *Host) MountImage(ctx context.Context, fileSystem string, size int64) error {
+	h.close()
+	image := filepath.Join(h.Dir, "disk.img")
+	err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, size))
+	if err == nil {
+		err = runIn(ctx, h.Dir, "mkfs."+fileSystem, "-q", image)
+	}
+	if err == nil {
+		err = runIn(ctx, h.Dir, "mount", "--no-mtab", "-o", "loop", image, h.data())
+	}
+	if err != nil {
 		return fmt.Errorf("mount the disk of %s: %w", h.Name, err)
 	}
 	return h.Boot()
@@ -53,7 +74,7 @@ func (h *Host) resizeDisk(size int64) error {
 	return unix.Mount("", h.data(), "", unix.MS_REMOUNT, fmt.Sprintf("size=%d", size))
 }
 
-// unmountDisk undoes MountDisk. It does nothing if dataDir is not a mount point.
+// unmountDisk undoes MountDisk or MountImage. It does nothing if dataDir is not a mount point.
 func unmountDisk(dataDir string) error {
 	if err := unix.Unmount(dataDir, unix.MNT_DETACH); err != nil && !errors.Is(err, unix.EINVAL) {
 		return fmt.Errorf("unmount %s: %w", dataDir, err)
