@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 	"time"
 
@@ -64,7 +65,7 @@ func awaitDrill(ctx context.Context, client *cli.Client, drill api.Restore) (api
 			return drill, err
 		}
 		var restores []api.Restore
-		if err := client.Get(ctx, "/v1/volumes/restores", nil, &restores); err != nil {
+		if err := client.Get(ctx, "/v1/volumes/restores", url.Values{"drills": {"true"}}, &restores); err != nil {
 			return drill, fmt.Errorf("wait for the drill, whose result will appear in `gitswarm volume backups %s`: %w", drill.Volume, err)
 		}
 		at := slices.IndexFunc(restores, func(r api.Restore) bool { return r.Volume == drill.Volume && r.ID == drill.ID })
@@ -93,5 +94,5 @@ func drillResult(ctx context.Context, client *cli.Client, drill api.Restore) (ap
 		}
 		return backup, nil
 	}
-	return api.Backup{}, fmt.Errorf("the drill of backup %s ended without a result: %s; run the command again", drill.Backup, cmp.Or(drill.Problem, "it was interrupted"))
+	return api.Backup{}, fmt.Errorf("the drill of backup %s ended without a result: %s", drill.Backup, cmp.Or(drill.Problem, "see `gitswarm events` for the reason"))
 }
