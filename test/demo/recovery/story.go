@@ -1,0 +1,347 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	mathrand "math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/narrator"
+	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
+)
+
+const (
+	domain          = "guests.example.org"
+	location        = "s3://" + seaweed.Bucket + "/production"
+	standbyInterval = 5 * time.Second
+	maxOutage       = 30 * time.Second
+	patience        = 3 * time.Minute // for steps that have no bound of their own
+)
+
+const composeFile = `services:
+  web:
+    image: %[1]s/guestbook:debian
+    environment: {PASSWORD_FILE: /run/secrets/password, SCHEMA: "1", REDIS_HOST: 127.0.0.1}
+    secrets: [password]
+    depends_on: {migrate: {condition: service_completed_successfully}}
+    healthcheck: {test: [CMD, busybox, wget, -qO-, "http://127.0.0.1:8000/ready"], interval: 5s, start_period: 5m, start_interval: 500ms}
+    deploy: {replicas: 2, update_config: {monitor: 0s}}
+    x-gitswarm: {http: {host: %[2]s, port: 8000}}
+  migrate:
+    image: %[1]s/guestbook:debian
+    command: migrate
+    environment: {PASSWORD_FILE: /run/secrets/password, SCHEMA: "1"}
+    secrets: [password]
+    depends_on: {db: {condition: service_healthy}}
+    deploy: {mode: replicated-job}
+  db:
+    image: %[1]s/postgres:debian
+    environment: {POSTGRES_USER: guests, POSTGRES_PASSWORD_FILE: /run/secrets/password}
+    secrets: [password]
+    volumes: ["data:/var/lib/postgresql/data"]
+    healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1, -U, guests], interval: 5s, start_period: 1m, start_interval: 300ms}
+    deploy: {update_config: {monitor: 0s}}
+    x-gitswarm:
+      backup: {type: postgres}
+      standby: {interval: %[3]s}
+      failover: {max_data_loss: 1m}
+volumes:
+  data:
+secrets:
+  password: {external: true, name: db_password}
+`
+
+type story struct {
+	*narrator.Stage
+	site     []*lab.Host // the original nodes that are still running
+	dir      string      // holds what survives the site: the bucket, its credentials and the key
+	endpoint string
+	password string
+
+	visitor     visitor
+	certificate []byte // served by the original cluster
+	load        *load
+	lost        []row // in the failover
+}
+
+func (s *story) run(ctx context.Context) (err error) {
+	if s.dir, err = os.MkdirTemp("", "gitswarm-offsite-"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(s.dir)) }()
+	s.Say("starting SeaweedFS, and pushing PostgreSQL and a guestbook application (the first time takes minutes)")
+	server, err := seaweed.Start(ctx, seaweed.Config{Dir: s.dir})
+	if err != nil {
+		return err
+	}
+	defer server.Stop()
+	address, stop, err := s.Cluster.Forward(strings.TrimPrefix(server.Endpoint, "http://"))
+	if err != nil {
+		return err
+	}
+	defer stop()
+	s.endpoint = "http://" + address
+	err = errors.Join(
+		os.WriteFile(s.file("credentials"), []byte(strings.Join(server.Env(), "\n")+"\n"), 0o600),
+		s.Cluster.PushSoftware(ctx, "postgres", "guestbook"),
+	)
+	if err != nil {
+		return err
+	}
+	for _, step := range []func(context.Context) error{s.formCluster, s.deploy, s.connect} {
+		if err := step(ctx); err != nil {
+			return s.explain(ctx, err)
+		}
+	}
+	s.load = startLoad(ctx, s.visitor, slices.Clone(s.site))
+	defer s.load.stop()
+	for _, act := range []func(context.Context) error{s.loseNode, s.loseSite} {
+		if err := act(ctx); err != nil {
+			return s.explain(ctx, err)
+		}
+	}
+	return nil
+}
+
+func (s *story) file(name string) string { return filepath.Join(s.dir, name) }
+
+// explain adds the cluster's status and recent events to an error.
+func (s *story) explain(ctx context.Context, err error) error {
+	status, _ := s.site[0].Run(ctx, "status")
+	events, _ := s.site[0].Run(ctx, "events")
+	return fmt.Errorf("%w\n%s\n%s\ndaemon log:\n%s", err, status, events, s.site[0].Log(4000))
+}
+
+func (s *story) formCluster(ctx context.Context) error {
+	s.Say("act 1: three managers, a backup target, and a guestbook with PostgreSQL")
+	s.site = slices.Clone(s.Cluster.Hosts[:narrator.Managers])
+	first, quiet := s.site[0], lab.Typed(ctx)
+	if _, err := quiet(first, "init", "--advertise", first.Address); err != nil {
+		return err
+	}
+	for _, h := range s.site[1:] {
+		if err := h.Join("manager", first, quiet); err != nil {
+			return err
+		}
+	}
+	if _, err := s.Typed(ctx)(first, "backup-target", "add", "offsite", location, "--endpoint", s.endpoint, "--credentials-file", s.file("credentials")); err != nil {
+		return err
+	}
+	key, err := quiet(first, "backup-target", "key", "offsite")
+	if err != nil {
+		return err
+	}
+	s.password = rand.Text()
+	if text, exit := first.RunWith(ctx, strings.NewReader(s.password), "secret", "set", "db_password"); exit != 0 {
+		return errors.New(text)
+	}
+	return os.WriteFile(s.file("key"), []byte(key), 0o600)
+}
+
+func (s *story) deploy(ctx context.Context) error {
+	if err := s.Repo.Write(map[string]string{"guests/compose.yaml": fmt.Sprintf(composeFile, s.Cluster.Registry, domain, standbyInterval)}); err != nil {
+		return err
+	}
+	commit, err := s.Repo.Push("guests: add the stack")
+	if err != nil {
+		return err
+	}
+	if _, err := lab.Typed(ctx)(s.site[0], "source", "add", "--repo", s.URL, "--branch", "main", "--yes"); err != nil {
+		return err
+	}
+	_, err = s.Typed(ctx)(s.site[0], "status", "--wait", "--revision", commit, "--timeout", patience.String())
+	return err
+}
+
+// connect sets up a client that trusts only this cluster's certificates.
+func (s *story) connect(ctx context.Context) error {
+	roots := x509.NewCertPool()
+	s.visitor = visitor{cluster: s.Cluster, tls: &tls.Config{RootCAs: roots}}
+	err := lab.Poll(ctx, patience, "the cluster has a root certificate", func() bool {
+		root, _ := s.site[0].Run(ctx, "cert", "root")
+		return roots.AppendCertsFromPEM([]byte(root))
+	})
+	if err == nil {
+		s.certificate, err = s.awaitWrite(ctx, "first")
+	}
+	return err
+}
+
+// awaitWrite waits until the application accepts a write, and returns the served certificate.
+func (s *story) awaitWrite(ctx context.Context, name string) (certificate []byte, err error) {
+	timeout := lab.Poll(ctx, patience, "the application accepts a write", func() bool {
+		certificate, err = s.visitor.write(ctx, s.site[0], name)
+		return err == nil
+	})
+	return certificate, errors.Join(timeout, err)
+}
+
+// loseNode cuts the power of the database's node, at an arbitrary point between two syncs.
+func (s *story) loseNode(ctx context.Context) error {
+	s.Say("act 2: a client writes rows over HTTPS, and the database's node loses power")
+	victim, err := s.awaitStandby(ctx)
+	if err != nil {
+		return err
+	}
+	if err := sleep.For(ctx, standbyInterval+mathrand.N(standbyInterval)); err != nil {
+		return err
+	}
+	killed := time.Now()
+	if err := victim.Crash(); err != nil {
+		return err
+	}
+	dead := time.Now()
+	s.site = slices.DeleteFunc(s.site, func(h *lab.Host) bool { return h == victim })
+	s.Mark("%s lost power after %d acknowledged rows", victim.Name, len(s.load.acknowledged()))
+	if err := lab.Poll(ctx, patience, "writes succeed again", func() bool { return len(s.load.sentAfter(dead)) >= 20 }); err != nil {
+		return err
+	}
+	outage := s.load.sentAfter(dead)[0].acknowledged.Sub(killed)
+	lost, err := s.missing(ctx, s.load.acknowledged())
+	if err != nil {
+		return err
+	}
+	s.lost = lost
+	var loss time.Duration
+	if len(lost) > 0 {
+		loss = killed.Sub(lost[0].acknowledged)
+	}
+	s.Mark("the client was served again after %.1f s (limit: %s)", outage.Seconds(), maxOutage)
+	s.Mark("%d acknowledged rows were lost, from the last %.1f s (limit: the standby interval, %s)", len(lost), loss.Seconds(), standbyInterval)
+	switch {
+	case outage > maxOutage || loss > standbyInterval:
+		return errors.New("the failover exceeded a limit")
+	case len(lost) > 0 && lost[len(lost)-1].sent.After(dead):
+		return errors.New("a row that was written after the failover is missing")
+	}
+	return nil
+}
+
+// awaitStandby waits until the database has a standby copy, and returns the database's host.
+func (s *story) awaitStandby(ctx context.Context) (host *lab.Host, err error) {
+	err = lab.Poll(ctx, patience, "the database has a standby copy", func() bool {
+		text, _ := s.site[0].Run(ctx, "volume", "ls", "-o", "json")
+		var volumes []struct {
+			Hostname string
+			Standby  struct{ Taken time.Time }
+		}
+		if json.Unmarshal([]byte(text), &volumes) != nil || len(volumes) != 1 || volumes[0].Standby.Taken.IsZero() {
+			return false
+		}
+		at := slices.IndexFunc(s.site, func(h *lab.Host) bool { return h.Name == volumes[0].Hostname })
+		if at >= 0 {
+			host = s.site[at]
+		}
+		return at >= 0
+	})
+	if err == nil {
+		_, err = s.Typed(ctx)(s.site[0], "volume", "ls")
+	}
+	return host, err
+}
+
+// missing returns the rows that are not in the database.
+func (s *story) missing(ctx context.Context, rows []row) ([]row, error) {
+	text, err := lab.Typed(ctx)(s.site[0], "exec", "guests/db", "--", "psql", "-qAt", "-U", "guests", "-c", "SELECT name FROM guests")
+	present := strings.Fields(text)
+	return slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return slices.Contains(present, r.name) }), err
+}
+
+// loseSite destroys all nodes after a backup, and restores the cluster on an empty host.
+func (s *story) loseSite(ctx context.Context) error {
+	s.Say("act 3: after the next backup, all nodes are destroyed and the git server is down")
+	expected, err := s.backUp(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.awaitStateBackup(ctx); err != nil {
+		return err
+	}
+	for _, h := range s.Cluster.Hosts[:narrator.Managers] {
+		if !h.Booted() { // Wipe needs power
+			err = errors.Join(err, h.Boot())
+		}
+		err = errors.Join(err, h.Wipe())
+	}
+	s.load.stop()
+	if _, blockErr := s.Cluster.BlockGit(true); err != nil || blockErr != nil {
+		return errors.Join(err, blockErr)
+	}
+	s.Mark("n1, n2 and n3 are gone with their disks; only the bucket and its key are left")
+
+	s.site = s.Cluster.Hosts[narrator.Machines-1:]
+	began := time.Now()
+	if _, err := s.Typed(ctx)(s.site[0], "restore", location, "--endpoint", s.endpoint, "--credentials-file", s.file("credentials"), "--key-file", s.file("key")); err != nil {
+		return err
+	}
+	certificate, err := s.awaitWrite(ctx, "last")
+	if err != nil {
+		return err
+	}
+	s.Mark("%s serves the application %.1f s after the command began", s.site[0].Name, time.Since(began).Seconds())
+	return s.checkRestored(ctx, expected, certificate)
+}
+
+// backUp backs up the database under load, and returns the rows that the backup must contain.
+func (s *story) backUp(ctx context.Context) ([]row, error) {
+	var written []row
+	var text string
+	err := lab.Poll(ctx, patience, "the database is backed up", func() bool {
+		var exit int
+		written = s.load.acknowledged()
+		text, exit = s.site[0].Run(ctx, "volume", "backup", "guests/data")
+		return exit == 0
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s", err, text)
+	}
+	s.Say("%s$ gitswarm volume backup guests/data", s.site[0].Name)
+	s.Say("  %s", strings.TrimSpace(text))
+	return slices.DeleteFunc(written, func(r row) bool { return slices.Contains(s.lost, r) }), nil
+}
+
+// awaitStateBackup waits for an automatic backup of the cluster's state that has the deployed stack.
+func (s *story) awaitStateBackup(ctx context.Context) error {
+	deployed := s.load.acknowledged()[0].sent
+	err := lab.Poll(ctx, patience, "the cluster's state is backed up", func() bool {
+		text, _ := s.site[0].Run(ctx, "backup-target", "ls", "-o", "json")
+		var targets []struct{ StateBackup time.Time }
+		return json.Unmarshal([]byte(text), &targets) == nil && len(targets) == 1 && targets[0].StateBackup.After(deployed)
+	})
+	if err == nil {
+		_, err = s.Typed(ctx)(s.site[0], "backup-target", "ls")
+	}
+	return err
+}
+
+func (s *story) checkRestored(ctx context.Context, expected []row, certificate []byte) error {
+	lost, err := s.missing(ctx, expected)
+	if err != nil {
+		return err
+	}
+	password, err := lab.Typed(ctx)(s.site[0], "exec", "guests/db", "--", "cat", "/run/secrets/password")
+	switch {
+	case err != nil:
+		return err
+	case len(lost) > 0 || len(expected) == 0:
+		return fmt.Errorf("%d of the %d rows from before the backup are missing", len(lost), len(expected))
+	case password != s.password:
+		return errors.New("the secret has changed")
+	case !bytes.Equal(certificate, s.certificate):
+		return errors.New("a different certificate is served")
+	}
+	s.Mark("all %d rows from before the backup are there, with the same secret and the same certificate", len(expected))
+	return nil
+}
