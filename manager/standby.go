@@ -99,7 +99,7 @@ func (m *Manager) FailOverVolume(ctx context.Context, id swarm.VolumeID, node sw
 
 func (m *Manager) failOver(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, options control.FailoverOptions, by string) (none control.FailoverPlan, err error) {
 	controller, volume, err := m.standbyOf(id, node)
-	if err != nil {
+	if err != nil && !errors.Is(err, errFailingOver) { // the request joins a failover in progress
 		return none, err
 	}
 	group, err := controller.GroupOf(ctx, volume)
@@ -119,7 +119,7 @@ func (m *Manager) failOver(ctx context.Context, id swarm.VolumeID, node swarm.No
 		_, _, err = m.checkMove(ctx, view, volume, plan.To)
 	case plan.Switchover:
 		_, err = m.beginMove(ctx, id, volume.Node, plan.To, by)
-	case !options.DryRun:
+	case !options.DryRun && !volume.FailingOver():
 		err = controller.Begin(ctx, group, plan, operator(by))
 	}
 	return m.describeFailover(view, group, plan), err

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -93,6 +94,8 @@ func (m *Manager) RemoveVolume(ctx context.Context, id swarm.VolumeID, node swar
 	return m.dropVolume(ctx, volume, store.Command{By: by, DropVolumes: []swarm.KeptVolume{volume}})
 }
 
+var errFailingOver = errors.New("the volume is failing over")
+
 // volumeOn finds a volume; the node may be left out where only one has it.
 func volumeOn(view *store.View, id swarm.VolumeID, node swarm.NodeID) (swarm.KeptVolume, error) {
 	var found []swarm.KeptVolume
@@ -112,7 +115,7 @@ func volumeOn(view *store.View, id swarm.VolumeID, node swarm.NodeID) (swarm.Kep
 			return found[0], fmt.Errorf("the volume is moving to node %s; to cancel, run `gitswarm volume move %s --cancel`", hostname(view, found[0].Move.To), id.Shown())
 		}
 		if found[0].FailingOver() {
-			return found[0], fmt.Errorf("the volume is failing over to node %s; `gitswarm volume ls` shows when that has finished", hostname(view, found[0].Standby.Node))
+			return found[0], fmt.Errorf("%w to node %s; `gitswarm volume ls` shows when that has finished", errFailingOver, hostname(view, found[0].Standby.Node))
 		}
 		return found[0], nil
 	}

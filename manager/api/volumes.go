@@ -116,10 +116,14 @@ func (s *Server) stopMove(ctx context.Context, in *struct{ Body volumeBody }) (*
 	if !ok {
 		return nil, errCannotMove
 	}
-	if err := volumes.StopMove(ctx, swarm.NewExternalVolumeID(in.Body.Volume), access.By(ctx)); err != nil {
+	id, services := swarm.NewExternalVolumeID(in.Body.Volume), "are restarting"
+	if slices.ContainsFunc(s.View().Volumes(), func(v swarm.KeptVolume) bool { return v.ID == id && v.Precopying() }) {
+		services = "keep running"
+	}
+	if err := volumes.StopMove(ctx, id, access.By(ctx)); err != nil {
 		return nil, err
 	}
-	return answer(Done{Text: fmt.Sprintf("canceled the move of volume %s; it stays on its node with its services", in.Body.Volume)})
+	return answer(Done{Text: fmt.Sprintf("canceled the move of volume %s; it stays on its node and its services %s", in.Body.Volume, services)})
 }
 
 func (s *Server) listVolumes(ctx context.Context, _ *none) (*body[[]Volume], error) {

@@ -43,7 +43,7 @@ func (ch *change) beginFailover(volumes []swarm.KeptVolume, to swarm.NodeID) err
 	for _, v := range volumes {
 		v.Standby.Promotion, v.Standby.Waiting = swarm.Promotion{Began: ch.now, By: ch.by}, ""
 		ch.writeVolume(v)
-		ch.setFormerAside(v.ID, to)
+		ch.dropFormer(v.ID, to, false)
 		ch.volumeEvent(v.ID, v.Node, "started failing over to "+ch.hostname(to)+ch.byWhom())
 	}
 	return nil

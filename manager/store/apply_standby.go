@@ -73,7 +73,7 @@ func (ch *change) putStandby(v swarm.KeptVolume, next swarm.StandbyCopy) {
 
 	if next.Usable() && (!old.Usable() || old.Node != next.Node) {
 		ch.volumeEvent(v.ID, next.Node, "has a standby copy on "+ch.hostname(next.Node))
-		ch.setFormerAside(v.ID, next.Node)
+		ch.dropFormer(v.ID, next.Node, true)
 	}
 	if old.Usable() && next.Node == "" {
 		ch.volumeEvent(v.ID, old.Node, "no longer has a standby copy on "+ch.hostname(old.Node)+ch.byWhom())
@@ -86,14 +86,15 @@ func (ch *change) putStandby(v swarm.KeptVolume, next swarm.StandbyCopy) {
 	}
 }
 
-// setFormerAside gives up the copy that an earlier move left on a node, because newer data arrives
-// there. A node has only one record for each volume.
-func (ch *change) setFormerAside(id swarm.VolumeID, node swarm.NodeID) {
+// dropFormer gives up the copy that an earlier move left on a node, because newer data arrives there
+// and a node has only one record for each volume. The files are set aside, unless the newer data is
+// complete and known to descend from them.
+func (ch *change) dropFormer(id swarm.VolumeID, node swarm.NodeID, complete bool) {
 	former, ok := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(id, node))
 	if !ok || !former.Moved() || !former.Dropped.IsZero() {
 		return
 	}
-	former.Dropped, former.Aside = ch.now, true
+	former.Dropped, former.Aside = ch.now, !complete || !former.Move.Synced
 	ch.writeVolume(former)
 	ch.redirectFormer(id, node, former.Move.To)
 }

@@ -64,7 +64,7 @@ func (ch *change) moveVolumes(m MoveVolumes) error {
 		put(ch.txn, tableVolumes, v)
 		if move.Synced && (began || precopying != v.Precopying() || !move.Ended.IsZero()) {
 			ch.markUsers(v)
-			ch.setFormerAside(v.ID, move.To)
+			ch.dropFormer(v.ID, move.To, false)
 		}
 		if began || !move.Ended.IsZero() { // intermediate progress does not affect tasks
 			ch.marks.stack(swarm.ServiceID(v.ID).Stack())

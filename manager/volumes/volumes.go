@@ -249,7 +249,7 @@ func (m *Mover) finish(ctx context.Context, move Move, cause error) {
 	}
 	for ctx.Err() == nil { // if ctx is done, the move was canceled or the next leader restarts it
 		err := m.end(ctx, move, problem)
-		if err == nil || errors.Is(err, store.ErrStale) || errors.Is(err, store.ErrNotLeader) {
+		if err == nil || ctx.Err() != nil || errors.Is(err, store.ErrStale) || errors.Is(err, store.ErrNotLeader) {
 			return
 		}
 		m.Log.Error("failed to record end of volume move; retrying", "volume", move.Volumes[0], "err", err)

@@ -59,7 +59,7 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm cluster set --autolock=true", after: []string{"gitswarm cluster set --autolock=false"}},
 
 	{prefix: "gitswarm node rm", before: append(joinSpare, "spare$ gitswarm leave"), overrides: removedNode, after: removeSpare},
-	{prefix: "gitswarm node drain", after: []string{"gitswarm node activate w1 w2"}},
+	{prefix: "gitswarm node drain", after: []string{"gitswarm node activate w1 w2", "while gitswarm volume ls | grep -q 'moving to'; do sleep 0.1; done"}},
 	{prefix: "gitswarm node pause", after: []string{"gitswarm node activate w2"}},
 	{prefix: "gitswarm node promote", after: []string{"gitswarm node demote w2 w3"}},
 	{prefix: "gitswarm node demote", before: []string{"gitswarm node promote w2 w3"}, after: []string{"gitswarm node demote w2 w3"}},
@@ -156,6 +156,8 @@ var skippedCommands = []struct {
 	{prefix: "docker ", reason: "Docker command"},
 	{prefix: "git verify-commit", reason: "Git command, mentioned without arguments"},
 	{prefix: "git tag -s", reason: "Git command, mentioned without arguments"},
+	{prefix: "gitswarm volume failover", reason: "needs a standby copy; covered by standby_test.go"},
+	{prefix: "gitswarm volume sync", reason: "needs a standby copy; covered by standby_test.go"},
 	{prefix: "gitswarm volume adopt", reason: "needs a volume that was lost; covered by volume_identity_test.go"},
 	{prefix: "gitswarm router", reason: "started by the daemon"},
 	{prefix: "gitswarm proxy", reason: "started by the daemon"},

@@ -58,18 +58,18 @@ func (a *application) interruptMove(from, to *lab.Host) {
 		output, exit := from.Run(a.t.Context(), "volume", "move", "guestbook/data", to.Name)
 		ended <- result{output, exit}
 	}()
-	incoming := volumePath(to, ".incoming/*/volume/_data/ballast")
-	a.until("the transfer has started", func() bool { return globExists(incoming) })
+	partial := volumePath(to, ".standby/guestbook%2Fdata")
+	a.until("the transfer has started", func() bool { return globExists(partial) })
 	to.Kill()
 	end := <-ended
 	if end.exit != 1 {
 		a.t.Errorf("interrupted move exited with %d, want 1", end.exit)
 	}
-	expect(a.t, "output of the interrupted move", end.output, "was not moved; its services are restarting on "+from.Name)
+	expect(a.t, "output of the interrupted move", end.output, "was not moved", " on "+from.Name)
 
 	must(a.t, to.StartDaemon(a.t.Context()))
 	a.until("the partial copy is removed", func() bool {
-		return !globExists(volumePath(to, ".incoming/*")) && !globExists(volumePath(to, "guestbook/data"))
+		return !globExists(partial) && !globExists(volumePath(to, "guestbook/data"))
 	})
 }
 

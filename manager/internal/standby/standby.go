@@ -7,8 +7,8 @@ package standby
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -293,14 +293,14 @@ func (s *groupState) due(view *store.View, g Group) time.Time {
 
 func (c *Controller) start(ctx context.Context, g Group, state *groupState) {
 	jobCtx, cancel := context.WithCancel(ctx)
-	action, waiters, began := state.action, slices.Clone(state.waiters), c.Store.Now()
+	action, waiters, logged, began := state.action, state.waiters, fmt.Sprint(state.err), c.Store.Now()
 	state.cancel, state.waiters = cancel, nil
 	c.jobs.Go(func() {
 		defer cancel()
 		err := c.run(jobCtx, action, g, &state.memory)
 		if err != nil && jobCtx.Err() != nil {
 			err = errNotNow
-		} else if err != nil && !errors.Is(err, store.ErrStale) && !errors.Is(err, store.ErrNotLeader) {
+		} else if err != nil && err.Error() != logged && !errors.Is(err, store.ErrStale) && !errors.Is(err, store.ErrNotLeader) {
 			c.Log.Warn("standby operation failed; retrying", "volume", g.Volumes[0].ID, "err", err)
 		}
 		for _, waiter := range waiters {

@@ -1,0 +1,95 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+)
+
+// TestServiceSurvivesDrainAndLossOfItsNode drains the node of a volume, and then cuts the new node off
+// while the service runs there. Finally, it switches back to that node.
+func TestServiceSurvivesDrainAndLossOfItsNode(t *testing.T) {
+	c := newSoftwareCluster(t)
+	const file = `services:
+  db:
+    image: %s/app:v1
+    restart: "no"
+    volumes: ["data:/data"]
+    deploy: {update_config: {monitor: 0s}}
+    x-gitswarm: {standby: {interval: 1h}, failover: {max_data_loss: 2h}}
+volumes: {data: {}}
+`
+	must(t, c.repo.Write(map[string]string{"shop/compose.yaml": fmt.Sprintf(file, c.Registry)}))
+	commit, err := c.repo.Push("shop: begin")
+	must(t, err)
+	c.on(c.leader(), 0, "status", "shop", "--wait", "--revision", commit, "--timeout", "4m")
+	write := func(text string) { c.on(c.leader(), 0, "exec", "shop/db", "--", "/app", "write", "/data/note", text) }
+	serves := func(via *lab.Host, want string) {
+		c.until("the service reads "+want, func() bool {
+			output, exit := via.Run(t.Context(), "exec", "shop/db", "--", "/app", "cat", "/data/note")
+			return exit == 0 && strings.TrimSpace(output) == want
+		})
+	}
+	sync := func() {
+		c.until("a sync succeeds", func() bool {
+			_, exit := c.leader().Run(t.Context(), "volume", "sync", "shop/data")
+			return exit == 0
+		})
+	}
+
+	sync()
+	write("before the drain")
+	first := c.hostOfOnlyTask()
+	expect(t, "drain", c.on(first, 0, "node", "drain", first.Name, "--wait"), "moving shop/data to")
+	serves(first, "before the drain")
+	c.on(first, 0, "node", "activate", first.Name)
+
+	write("synced")
+	sync()
+	write("never synced")
+	lost := c.hostOfOnlyTask()
+	must(t, lost.Cut())
+	survivor := c.others(lost)[0]
+	c.until("another node runs the service", func() bool { return len(running(t, c.others(lost)...)) > 0 })
+	if old := running(t, lost); len(old) > 0 {
+		t.Errorf("%v still runs on the node that is cut off", old)
+	}
+	serves(survivor, "synced")
+
+	must(t, lost.Heal())
+	c.until("the old data is listed", func() bool {
+		output, _ := survivor.Run(t.Context(), "volume", "ls")
+		return strings.Contains(output, lost.Name+" keeps the data from before the failover")
+	})
+	notes, err := filepath.Glob(volumePath(lost, ".aside/shop/data/*/_data/note"))
+	if err != nil || len(notes) == 0 {
+		t.Fatalf("the old node set nothing aside: %v", err)
+	}
+	kept, err := os.ReadFile(notes[len(notes)-1])
+	must(t, err)
+	expect(t, "the data that was set aside", string(kept), "never synced")
+	serves(survivor, "synced")
+
+	sync()
+	write("after the last sync")
+	expect(t, "switchover", c.on(survivor, 0, "volume", "failover", "shop/data"), "no data is lost", "volume shop/data is on "+lost.Name)
+	serves(survivor, "after the last sync")
+}
+
+// hostOfOnlyTask returns the host of the cluster's only container.
+func (c *cluster) hostOfOnlyTask() (found *lab.Host) {
+	c.t.Helper()
+	c.until("one container runs", func() bool {
+		for _, h := range c.Hosts {
+			if len(running(c.t, h)) > 0 {
+				found = h
+			}
+		}
+		return len(running(c.t, c.Hosts...)) == 1
+	})
+	return found
+}
