@@ -23,11 +23,17 @@ type drainMove struct {
 }
 
 // PlanDrainMoves describes the moves that a drain of a node would start. It also returns the stops,
-// from MustStop, that these moves would not avoid.
-func (m *Manager) PlanDrainMoves(ctx context.Context, node swarm.NodeID, stops []string) (moves, remaining []string) {
+// from MustStop, that these moves would not avoid. The nodes in avoid are no destinations.
+func (m *Manager) PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid []swarm.NodeID, stops []string) (moves, remaining []string) {
 	view := m.store.View()
 	remaining = slices.Clone(stops)
-	for _, move := range m.planDrain(ctx, view, node, func(drainMove) error { return nil }) {
+	accept := func(move drainMove) error {
+		if slices.Contains(avoid, move.to) {
+			return errors.New("the node is drained too")
+		}
+		return nil
+	}
+	for _, move := range m.planDrain(ctx, view, node, accept) {
 		if move.err != nil {
 			continue
 		}

@@ -80,7 +80,7 @@ func TestMoveKeepsStandbyCopyOnThirdNode(t *testing.T) {
 
 func TestDrainKeepsServiceRunningWhileItsVolumesAreCopied(t *testing.T) {
 	s, d := siteWithDisks(t, manualPolicy)
-	moves, stops := s.manager.PlanDrainMoves(t.Context(), "n1", s.manager.MustStop(t.Context(), "n1"))
+	moves, stops := s.manager.PlanDrainMoves(t.Context(), "n1", nil, s.manager.MustStop(t.Context(), "n1"))
 	if !slices.Equal(moves, []string{"shop/log and shop/store to w2"}) || len(stops) > 0 {
 		t.Errorf("moves = %q, stops = %q; want one move to the standby node", moves, stops)
 	}

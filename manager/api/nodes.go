@@ -54,8 +54,9 @@ func (s *Server) listNodes(ctx context.Context, _ *none) (*body[[]Node], error) 
 }
 
 func (s *Server) getNode(ctx context.Context, in *struct {
-	Node        string `path:"node" maxLength:"255" doc:"node ID, ID prefix or hostname"`
-	KeepVolumes bool   `query:"keepVolumes" doc:"describe a drain that moves no volumes"`
+	Node        string   `path:"node" maxLength:"255" doc:"node ID, ID prefix or hostname"`
+	KeepVolumes bool     `query:"keepVolumes" doc:"describe a drain that moves no volumes"`
+	With        []string `query:"with" maxItems:"1000" doc:"describe a drain of these nodes too, which therefore take no volumes"`
 }) (*body[Node], error) {
 	named, err := s.node(in.Node)
 	if err != nil {
@@ -72,12 +73,22 @@ func (s *Server) getNode(ctx context.Context, in *struct {
 				node.LeftBehind = drains.LeftBehind(ctx, named.ID, node.MustStop)
 			}
 			if mover, can := s.Nodes.(drainMover); can && !in.KeepVolumes {
-				node.Moves, node.MustStop = mover.PlanDrainMoves(ctx, named.ID, node.MustStop)
+				node.Moves, node.MustStop = mover.PlanDrainMoves(ctx, named.ID, s.nodeIDs(in.With), node.MustStop)
 			}
 			return answer(node)
 		}
 	}
 	return nil, noNode(in.Node)
+}
+
+// nodeIDs returns the IDs of those of the named nodes that exist.
+func (s *Server) nodeIDs(names []string) (ids []swarm.NodeID) {
+	for _, name := range names {
+		if node, err := s.node(name); err == nil {
+			ids = append(ids, node.ID)
+		}
+	}
+	return ids
 }
 
 // drainPlanner says what a drain would end.
@@ -88,7 +99,7 @@ type drainPlanner interface {
 
 // drainMover moves the volumes of a node that is drained.
 type drainMover interface {
-	PlanDrainMoves(ctx context.Context, node swarm.NodeID, stops []string) (moves, remaining []string)
+	PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid []swarm.NodeID, stops []string) (moves, remaining []string)
 	MoveVolumesOff(ctx context.Context, node swarm.NodeID, by string) (lines []string)
 	CancelDrainMoves(ctx context.Context, node swarm.NodeID, by string) error
 }

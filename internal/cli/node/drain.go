@@ -36,11 +36,14 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 		Example: "  gitswarm node drain w2 --wait && ssh w2 reboot\n  gitswarm node activate w2",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body, query := map[string]any{"availability": swarm.NodeDrained}, url.Values{}
+			if len(args) > 1 {
+				query.Set("with", strings.Join(args, ","))
+			}
 			if keepVolumes {
 				body["keepVolumes"], query["keepVolumes"] = true, []string{"true"}
 			}
 			nodes, err := confirmDrain(cmd.Context(), a, args, query, yes)
-			if err == nil && len(nodes) == len(args) {
+			if err == nil && !keepVolumes && len(nodes) == len(args) {
 				err = pauseTogether(cmd.Context(), a, nodes)
 			}
 			if err == nil {
@@ -61,7 +64,7 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 
 // pauseTogether pauses nodes that are drained together, so that no volume moves from one to another.
 func pauseTogether(ctx context.Context, a *cli.App, nodes []api.Node) error {
-	if len(nodes) < 2 || !slices.ContainsFunc(nodes, func(n api.Node) bool { return len(n.Moves) > 0 }) {
+	if len(nodes) < 2 || !slices.ContainsFunc(nodes, func(n api.Node) bool { return len(n.Moves)+len(n.MustStop) > 0 }) {
 		return nil
 	}
 	for _, node := range nodes {

@@ -23,6 +23,7 @@ const (
 
 // noteFailure counts a failed sync against its destination, unless the source is to blame.
 func (m *memory) noteFailure(to swarm.NodeID, err error) {
+	m.streak++
 	switch failed, classified := errors.AsType[*swarm.SyncError](err); {
 	case errors.Is(err, context.Canceled):
 	case classified && failed.Failure == swarm.SyncNoSpace && failed.Node == to:

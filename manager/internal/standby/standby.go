@@ -109,6 +109,7 @@ type groupState struct {
 // memory is carried from one job of a group to the next.
 type memory struct {
 	failed     map[swarm.NodeID]int // consecutive failed syncs to each node
+	streak     int                  // consecutive failed syncs to any node
 	refused    refusal              // the last automatic failover that would have lost too much
 	unanswered int                  // consecutive attempts to plan a failover that failed for a passing reason
 }
@@ -256,7 +257,7 @@ func isChanging(view *store.View, g Group) bool {
 	if restore, found := g.restoring(view); found && restore.Phase != swarm.RestorePreparing {
 		return true
 	}
-	return !g.faulty() && g.any(func(v swarm.KeptVolume) bool { return v.Stamp.UID == "" || v.StampState != swarm.StampWritten })
+	return !g.faulty() && g.any(func(v swarm.KeptVolume) bool { return v.Stamp.UID == "" || v.StampState == swarm.StampNew })
 }
 
 // change cancels the running job if the group needs something else now.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/backoff"
+	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -18,9 +19,25 @@ const maxSeeding = 4
 
 var errNotNow = errors.New("the volume is being moved, restored or failed over, or its node is not ready; see `gitswarm volume ls`")
 
+// settleTimeout is how long SyncNow waits for a volume that cannot be synced yet, such as a new one.
+const settleTimeout = 10 * time.Second
+
 // SyncNow syncs a volume's group and waits for the result. The copy then has every write from before
 // the call.
 func (c *Controller) SyncNow(ctx context.Context, volume swarm.KeptVolume) error {
+	for deadline := time.Now().Add(settleTimeout); ; {
+		err := c.requestSync(ctx, volume)
+		if err == nil {
+			return nil
+		}
+		view := c.Store.View()
+		if !errors.Is(err, errNotNow) || isLost(view, volume.Node) || time.Now().After(deadline) || sleep.For(ctx, failoverRetry) != nil {
+			return errors.New(describe(view, err))
+		}
+	}
+}
+
+func (c *Controller) requestSync(ctx context.Context, volume swarm.KeptVolume) error {
 	result := make(chan error, 1)
 	err := c.inLoop(ctx, func() {
 		g := c.index.mounts.groupOf(c.Store.View(), volume)
@@ -36,10 +53,7 @@ func (c *Controller) SyncNow(ctx context.Context, volume swarm.KeptVolume) error
 	}
 	select {
 	case err := <-result:
-		if err != nil {
-			return errors.New(describe(c.Store.View(), err))
-		}
-		return nil
+		return err
 	case <-c.stopped:
 		return errStopped
 	case <-ctx.Done():
@@ -104,9 +118,13 @@ func (c *Controller) sync(ctx context.Context, g Group, m *memory) error {
 	result, err := c.transfer(ctx, g, to)
 	if err != nil {
 		m.noteFailure(to, err)
+		if kind := failureOf(err); m.streak == 1 && kind != swarm.SyncNoSpace && kind != swarm.SyncPauseTooLong {
+			return err // a restart of either node fails one sync, and the retry follows at once
+		}
 		return c.recordFailure(ctx, g, began, err)
 	}
 	delete(m.failed, to)
+	m.streak = 0
 	if err := c.images.result(ctx, to, g.Services); err != nil && warning == "" {
 		warning = fmt.Sprintf("a failover to %s would depend on the registry: %s", hostname(c.Store.View(), to), describe(c.Store.View(), err))
 	}
