@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/gitswarm/gitswarm/internal/site"
+	sitebackup "github.com/gitswarm/gitswarm/internal/site"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/internal/backuptarget"
@@ -15,11 +15,11 @@ import (
 )
 
 // siteControl serves the API for state backups and site recovery.
-type siteControl struct{ site *site.Controller }
+type siteControl struct{ site *sitebackup.Controller }
 
 func (m *Manager) newSiteControl() siteControl {
 	targets := backuptarget.Targets{Store: m.store, Blobs: m.blobs}
-	return siteControl{site.New(site.Config{
+	return siteControl{sitebackup.New(sitebackup.Config{
 		Store: m.store, Log: m.log, Open: targets.OpenForWriting,
 		Export: m.writeBackup, Services: m.currentServices, Restore: m.restoreLostVolume,
 		Import: func(ctx context.Context, target string) (warning string, err error) {
@@ -40,9 +40,9 @@ func (m *Manager) restoreLostVolume(ctx context.Context, backup swarm.Backup) er
 		return errors.New("this manager does not restore volumes")
 	}
 	request := control.RestoreRequest{Volume: backup.Volume, Backup: backup.ID, OnlyIfLost: true, SkipVerify: backup.Files}
-	_, err := restores.BeginRestore(ctx, request, site.By)
+	_, err := restores.BeginRestore(ctx, request, sitebackup.By)
 	if errors.Is(err, volumebackup.ErrNoNode) {
-		return site.NoNodeError{Err: err}
+		return sitebackup.NoNodeError{Err: err}
 	}
 	return err
 }
@@ -74,7 +74,7 @@ func (c siteControl) BackUpState(ctx context.Context, name string) ([]swarm.Stat
 // Recovery reports the progress of the restore of this cluster from a backup target.
 func (c siteControl) Recovery(ctx context.Context) (recovery.Progress, error) {
 	progress, err := c.site.Progress(ctx)
-	if errors.Is(err, site.ErrNoRecovery) {
+	if errors.Is(err, sitebackup.ErrNoRecovery) {
 		err = failure.NotFound(err.Error(), "for restores of single volumes, run gitswarm status")
 	}
 	return progress, err
