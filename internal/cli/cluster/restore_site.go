@@ -158,7 +158,7 @@ func followRecovery(ctx context.Context, a *cli.App, report siteReport) error {
 // isRestarting reports whether an error can be due to a daemon restart or a leader election.
 func isRestarting(err error) bool {
 	failed, answered := errors.AsType[*api.Failure](err)
-	return !answered || failed.Status == http.StatusServiceUnavailable || failed.Code == api.CodeJoining
+	return !answered || failed.Status == http.StatusServiceUnavailable || failed.Code == api.CodeJoining || failed.Code == api.CodeLocked
 }
 
 // writeChanges prints the volumes whose progress has changed. Those that need attention are left
