@@ -42,7 +42,7 @@ type SyncResult struct {
 	Size     int64         `cbor:"2,keyasint,omitempty"` // of the volumes, in bytes on disk
 	Sent     int64         `cbor:"3,keyasint,omitempty"` // bytes sent over the network, in both directions
 	Pause    time.Duration `cbor:"4,keyasint,omitempty"` // how long containers were frozen
-	Snapshot bool          `cbor:"5,keyasint,omitempty"` // the file system supports reflinks
+	Snapshot bool          `cbor:"5,keyasint,omitempty"` // the changes were captured with reflinks
 	Relayed  bool          `cbor:"6,keyasint,omitempty"` // the nodes could not connect to each other, so the data went through the managers
 }
 

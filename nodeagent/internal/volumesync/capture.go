@@ -11,9 +11,13 @@ import (
 	"path/filepath"
 )
 
-// maxClones is the number of changed files up to which a snapshot is taken without catching up
-// first.
-const maxClones = 200
+// Cloning takes time for each extent, and writing to a file while it has a clone splits its extents.
+// So a busy database eventually becomes quicker to read from the page cache than to clone.
+const (
+	maxClones      = 1000
+	bytesPerExtent = 80 << 10 // can be read and hashed in the time it takes to clone one extent
+	freeExtents    = 2000     // take so little time that they are always cloned
+)
 
 var errCannotClone = errors.New("cannot clone file")
 
@@ -36,7 +40,7 @@ func (s *sender) sendFrozen(ctx context.Context) error {
 		return err
 	}
 	if s.result.Snapshot {
-		return withLowPriority(func() error { return s.pass(ctx, &s.peer.out, true, s.openClone) })
+		return withLowPriority(func() error { return s.pass(ctx, &s.peer.out, background, s.openClone) })
 	}
 	if _, err := spool.Seek(0, io.SeekStart); err != nil {
 		return err
@@ -59,7 +63,7 @@ func (s *sender) capture(ctx context.Context, spool *os.File) error {
 		s.result.Snapshot = false // for example, a disk is mounted inside the volume
 	}
 	out := bufio.NewWriterSize(spool, maxWriteSize)
-	if err := s.pass(ctx, &recordWriter{Writer: out}, false, (*sourceVolume).openUnchanged); err != nil {
+	if err := s.pass(ctx, &recordWriter{Writer: out}, urgent, (*sourceVolume).openUnchanged); err != nil {
 		return err
 	}
 	return out.Flush()
@@ -81,10 +85,21 @@ func (s *sender) visitChanged(ctx context.Context, visit func(*sourceVolume, *en
 	return nil
 }
 
-func (s *sender) fewChanged(ctx context.Context) bool {
-	changed := 0
-	err := s.visitChanged(ctx, func(*sourceVolume, *entry) error { changed++; return nil })
-	return err == nil && changed <= maxClones // the next pass reports an error
+// cloningIsCheap reports whether the changed files take less time to clone than to read.
+func (s *sender) cloningIsCheap(ctx context.Context) bool {
+	var files, extents, bytes int64
+	err := s.visitChanged(ctx, func(v *sourceVolume, e *entry) error {
+		if files++; files > maxClones {
+			return errCannotClone
+		}
+		file, _, err := v.open(e)
+		if file != nil {
+			extents, bytes = extents+s.store.disk.extents(file), bytes+e.onDisk
+			file.Close()
+		}
+		return err
+	})
+	return err == nil && extents <= max(freeExtents, bytes/bytesPerExtent) // the next pass reports an error
 }
 
 func (s *sender) clonePath(e *entry) string {

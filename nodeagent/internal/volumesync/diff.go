@@ -9,6 +9,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -29,14 +32,25 @@ type differ struct {
 	// flushed is set if open returns only files whose pages were written back after the scan. Until
 	// then, a write through a memory mapping does not change ctime.
 	flushed bool
+	helpers int // additional goroutines that read a large file
 
 	entries *listWriter
 	hashes  *bufio.Writer
 	old     hashCursor
 	dirs    []openDir // ancestors of the current name
-	buf     []byte
-	records []byte
+	chunks  []chunk   // buffers
 	live    int64
+}
+
+// chunksPerHelper makes a batch large enough to be worth waking the helpers for.
+const chunksPerHelper = 7
+
+// A chunk is a range of consecutive blocks, and their hash records.
+type chunk struct {
+	offset  int64
+	data    []byte
+	records []byte
+	err     error
 }
 
 // An openDir is a directory whose contents are being visited.
@@ -52,7 +66,7 @@ func (d *differ) run(scanned *list) (err error) {
 	}
 	d.hashes = bufio.NewWriterSize(d.index.hashes, bufferSize)
 	d.old.from = bufio.NewReaderSize(nil, bufferSize)
-	d.buf = make([]byte, maxWriteSize)
+	d.chunks = make([]chunk, 1+d.helpers*chunksPerHelper)
 	if err = compare(d.ctx, d.index.entries, scanned, d.visit); err == nil {
 		err = cmp.Or(d.leaveDirs(""), d.hashes.Flush(), d.old.err)
 	}
@@ -178,49 +192,75 @@ func (d *differ) diffData(file *os.File, size int64) error {
 		at = begin &^ (blockSize - 1)
 		end = min((max(end, begin+1)+blockSize-1)&^(blockSize-1), size)
 		for at < end {
-			chunk := d.buf[:min(end-at, maxWriteSize)]
-			n, err := file.ReadAt(chunk, at)
-			if err != nil && !errors.Is(err, io.EOF) {
-				return err
+			batch := d.chunks[:0]
+			for ; at < end && len(batch) < cap(batch); at += maxWriteSize {
+				batch = batch[:len(batch)+1]
+				batch[len(batch)-1].reset(at, int(min(end-at, maxWriteSize)))
 			}
-			clear(chunk[n:]) // the file was truncated after the scan
-			if err := d.diffChunk(at, chunk); err != nil {
-				return err
+			at = min(at, end)
+			d.readChunks(file, batch)
+			for i := range batch {
+				if err := d.diffChunk(&batch[i]); err != nil {
+					return err
+				}
 			}
-			at += int64(len(chunk))
 		}
 	}
 	return nil
 }
 
-// diffChunk records the hashes of consecutive blocks and sends the blocks that have changed.
-func (d *differ) diffChunk(offset int64, chunk []byte) error {
-	if d.ctx.Err() != nil {
-		return context.Cause(d.ctx)
+func (c *chunk) reset(offset int64, size int) {
+	c.offset, c.data, c.records = offset, slices.Grow(c.data[:0], size)[:size], c.records[:0]
+}
+
+func (d *differ) readChunks(file *os.File, batch []chunk) {
+	var taken atomic.Int64
+	work := func() {
+		for i := taken.Add(1); i <= int64(len(batch)); i = taken.Add(1) {
+			batch[i-1].read(file, d.index)
+		}
 	}
-	if err := d.punchBefore(offset); err != nil {
+	var helpers sync.WaitGroup
+	for range min(d.helpers, len(batch)-1) {
+		helpers.Go(work)
+	}
+	work()
+	helpers.Wait()
+}
+
+func (c *chunk) read(file *os.File, x *index) {
+	var n int
+	if n, c.err = file.ReadAt(c.data, c.offset); errors.Is(c.err, io.EOF) { // it was truncated after the scan
+		clear(c.data[n:])
+		c.err = nil
+	}
+	for at := 0; at < len(c.data); at += blockSize {
+		c.records = x.appendHash(c.records, c.offset+int64(at), c.data[at:min(at+blockSize, len(c.data))])
+	}
+}
+
+// diffChunk stores the hashes of a chunk and sends the blocks that have changed.
+func (d *differ) diffChunk(c *chunk) error {
+	if err := cmp.Or(context.Cause(d.ctx), c.err, d.punchBefore(c.offset)); err != nil {
 		return err
 	}
-	d.records = d.records[:0]
 	unsent := 0 // start of the current run of changed blocks
-	for at := 0; at < len(chunk); at += blockSize {
-		end := min(at+blockSize, len(chunk))
-		d.records = d.index.appendHash(d.records, offset+int64(at), chunk[at:end])
-		if d.old.offset != offset+int64(at) {
+	for at := 0; at < len(c.data); at += blockSize {
+		if d.old.offset != c.offset+int64(at) {
 			continue
 		}
-		if bytes.HasSuffix(d.records, d.old.record[:]) {
-			if err := d.emitData(offset+int64(unsent), chunk[unsent:at]); err != nil {
+		if bytes.HasPrefix(c.records[at/blockSize*hashRecordSize:], d.old.record[:]) {
+			if err := d.emitData(c.offset+int64(unsent), c.data[unsent:at]); err != nil {
 				return err
 			}
-			unsent = end
+			unsent = min(at+blockSize, len(c.data))
 		}
 		d.old.next()
 	}
-	d.index.size += int64(len(d.records))
-	d.done(int64(len(chunk)))
-	_, err := d.hashes.Write(d.records)
-	return cmp.Or(err, d.emitData(offset+int64(unsent), chunk[unsent:]), d.space.spend(len(chunk)))
+	d.index.size += int64(len(c.records))
+	d.done(int64(len(c.data)))
+	_, err := d.hashes.Write(c.records)
+	return cmp.Or(err, d.emitData(c.offset+int64(unsent), c.data[unsent:]), d.space.spend(len(c.data)))
 }
 
 func (d *differ) emitData(offset int64, data []byte) error {

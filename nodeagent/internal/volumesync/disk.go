@@ -3,10 +3,12 @@ package volumesync
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"runtime"
 	"strconv"
 	"strings"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -15,9 +17,10 @@ import (
 
 // disk holds the operations that tests replace to simulate crashes and full disks.
 type disk struct {
-	flush func(onFileSystem *os.File) error
-	space func(dir string) (free, total int64, err error)
-	clone func(to, from *os.File) error
+	flush   func(onFileSystem *os.File) error
+	space   func(dir string) (free, total int64, err error)
+	clone   func(to, from *os.File) error
+	extents func(*os.File) int64
 }
 
 var realDisk = disk{
@@ -27,7 +30,19 @@ var realDisk = disk{
 		err = os.NewSyscallError("statfs", unix.Statfs(dir, &fs))
 		return int64(fs.Bavail) * int64(fs.Bsize), int64(fs.Blocks) * int64(fs.Bsize), err
 	},
-	clone: func(to, from *os.File) error { return unix.IoctlFileClone(int(to.Fd()), int(from.Fd())) },
+	clone:   func(to, from *os.File) error { return unix.IoctlFileClone(int(to.Fd()), int(from.Fd())) },
+	extents: countExtents,
+}
+
+// countExtents returns the number of extents in a file, or 0 if the file system does not tell.
+func countExtents(file *os.File) int64 {
+	const ioctlFiemap = 0xc020660b // FS_IOC_FIEMAP
+	request := struct {            // struct fiemap, without room for extents
+		start, length                uint64
+		flags, mapped, room, padding uint32
+	}{length: math.MaxInt64}
+	_, _, _ = unix.Syscall(unix.SYS_IOCTL, file.Fd(), ioctlFiemap, uintptr(unsafe.Pointer(&request)))
+	return int64(request.mapped)
 }
 
 // flush writes everything on the Store's file system to disk.

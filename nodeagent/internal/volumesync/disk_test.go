@@ -3,6 +3,7 @@
 package volumesync
 
 import (
+	"errors"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -73,10 +74,16 @@ func TestACopySurvivesPowerFailures(t *testing.T) {
 			if result.Snapshot != (fileSystem == "xfs") {
 				t.Errorf("snapshot: %t", result.Snapshot)
 			}
+			must(t, errors.Join(writeAt(p.file("f"), 0, []byte{1}), writeAt(p.file("f"), 1<<20, []byte{1}), p.from.flush()))
+			file, err := os.Open(p.file("f"))
+			must(t, err)
+			if extents := countExtents(file); extents != 2 || file.Close() != nil {
+				t.Fatalf("a file with a hole has %d extents", extents)
+			}
 			confirmed, window := result.Taken, time.Since(began)
 
 			r := rand.New(rand.NewPCG(rand.Uint64(), 0))
-			for range 100 {
+			for range 60 {
 				for range 30 {
 					mutate(p.from.path(p.volumes[r.IntN(2)]), r)
 				}

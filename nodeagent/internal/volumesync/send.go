@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -15,8 +16,10 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// maxLivePasses limits the passes that try to catch up before containers are frozen.
-const maxLivePasses = 3
+const (
+	maxLivePasses = 3 // that try to catch up before containers are frozen
+	maxReaders    = 8 // goroutines that read a file while a service is waiting
+)
 
 // Source is the sending side of a sync. All fields are required.
 type Source struct {
@@ -190,7 +193,6 @@ func (s *sender) run(ctx context.Context) error {
 	case s.Mode != swarm.SyncLive && s.Mode != swarm.SyncConsistent:
 		return fmt.Errorf("unknown sync mode %q: run `gitswarm upgrade`", s.Mode)
 	}
-	s.result.Snapshot = s.canClone()
 	if err := s.catchUp(ctx); err != nil {
 		return err
 	}
@@ -207,7 +209,7 @@ func (s *sender) sendFinal(ctx context.Context) error {
 		err = s.scan(ctx)
 	}
 	if err == nil {
-		err = s.pass(ctx, &s.peer.out, false, (*sourceVolume).openUnchanged)
+		err = s.pass(ctx, &s.peer.out, urgent, (*sourceVolume).openUnchanged)
 	}
 	if err == nil {
 		err = s.Unused(ctx)
@@ -218,19 +220,23 @@ func (s *sender) sendFinal(ctx context.Context) error {
 	return err
 }
 
-// catchUp copies while the containers run, until little is left to do during the pause.
+// catchUp copies while the containers run, until little is left to do during the pause. It sets
+// Snapshot in the result if that is the quickest way to capture the rest.
 func (s *sender) catchUp(ctx context.Context) error {
-	for range maxLivePasses {
+	reflinks := s.canClone()
+	for pass, caughtUp := 1, false; reflinks || !caughtUp; pass++ {
 		began := time.Now()
 		if err := s.scan(ctx); err != nil {
 			return err
 		}
-		if s.result.Snapshot && s.usable && s.fewChanged(ctx) {
-			return nil
+		// A first copy takes long, and a snapshot would use space all that time.
+		if s.result.Snapshot = reflinks && (s.usable || pass > 1) && s.cloningIsCheap(ctx); s.result.Snapshot || caughtUp {
+			break
 		}
-		if err := s.sendLive(ctx); err != nil || time.Since(began) < cmp.Or(s.MaxPause, swarm.DefaultMaxPause)/4 {
+		if err := s.sendLive(ctx); err != nil {
 			return err
 		}
+		caughtUp = pass == maxLivePasses || time.Since(began) < cmp.Or(s.MaxPause, swarm.DefaultMaxPause)/4
 	}
 	return nil
 }
@@ -240,7 +246,7 @@ func (s *sender) catchUp(ctx context.Context) error {
 func (s *sender) sendLive(ctx context.Context) error {
 	flushed := make(map[uint64]bool) // by device
 	err := withLowPriority(func() error {
-		return s.pass(ctx, &s.peer.out, true, func(v *sourceVolume, e *entry) (*os.File, error) {
+		return s.pass(ctx, &s.peer.out, background, func(v *sourceVolume, e *entry) (*os.File, error) {
 			file, device, err := v.open(e)
 			if file != nil && !flushed[device] {
 				flushed[device] = true
@@ -269,8 +275,16 @@ func (s *sender) scan(ctx context.Context) (err error) {
 	return nil
 }
 
-// pass writes the changes that the last scan found. See differ for open and flushed.
-func (s *sender) pass(ctx context.Context, to *recordWriter, flushed bool, open func(*sourceVolume, *entry) (*os.File, error)) error {
+// passKind says whether a service is waiting for a pass.
+type passKind bool
+
+const (
+	urgent     passKind = true  // uses several CPUs, and reads files without flushing them
+	background passKind = false // must be given flushed files; see differ
+)
+
+// pass writes the changes that the last scan found.
+func (s *sender) pass(ctx context.Context, to *recordWriter, kind passKind, open func(*sourceVolume, *entry) (*os.File, error)) error {
 	done := int64(0)
 	progress := func(bytes int64) {
 		done += bytes
@@ -282,7 +296,10 @@ func (s *sender) pass(ctx context.Context, to *recordWriter, flushed bool, open 
 		}
 		d := differ{
 			ctx: ctx, index: v.index, ops: to, space: &s.space, done: progress,
-			flushed: flushed, open: func(e *entry) (*os.File, error) { return open(v, e) },
+			flushed: kind == background, open: func(e *entry) (*os.File, error) { return open(v, e) },
+		}
+		if kind == urgent {
+			d.helpers = min(runtime.GOMAXPROCS(0), maxReaders) - 1
 		}
 		if err := d.run(v.scanned); err != nil {
 			return fmt.Errorf("volume %s: %w", v.id.Shown(), err)

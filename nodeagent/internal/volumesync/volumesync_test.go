@@ -236,6 +236,18 @@ func TestASnapshotFallsBackIfAFileCannotBeCloned(t *testing.T) {
 	}
 }
 
+func TestAFragmentedFileIsReadInsteadOfCloned(t *testing.T) {
+	p := setup(t)
+	p.from.disk.clone = copyAsClone
+	p.from.disk.extents = func(*os.File) int64 { return freeExtents + 1 }
+	p.sync(swarm.SyncConsistent)
+	must(t, writeAt(p.file("f"), 0, noise(0, 9*maxWriteSize+1)))
+	p.beforePause = func() { must(t, writeAt(p.file("f"), blockSize, noise(1, 9*maxWriteSize))) }
+	if p.sync(swarm.SyncConsistent).Snapshot {
+		t.Error("a snapshot was taken")
+	}
+}
+
 func TestAFullDiskKeepsTheCopyAndLeavesNothingBehind(t *testing.T) {
 	for _, side := range []string{"source", "destination"} {
 		t.Run(side, func(t *testing.T) {
