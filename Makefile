@@ -15,6 +15,8 @@ PEER_ROUNDS ?= 3
 NETWORK_ROUNDS ?= 15
 ROUTER_ROUNDS ?= 9
 CROWD ?= 5000
+DATA_MB ?= 1024
+DATA_ROUNDS ?= 3
 SEEDS ?= 10000
 # The releases that make test-upgrade starts from.
 RELEASES ?= a90fb87 b703e10
@@ -151,7 +153,7 @@ test-shares: setup ## NFS and SMB volumes against real servers, in a kernel that
 test-data: setup-data ## dumps and restores of five real database servers, and the slow backup tests (needs root)
 	@scripts/setup --databases
 	@scripts/databases
-	@$(TEST) -timeout 30m -tags data ./manager/internal/dbdump
+	@$(TEST) -timeout 30m -tags data -p 1 ./manager/internal/dbdump ./nodeagent/internal/volumesync ./test/bench/data
 	@$(TEST) -timeout 30m -tags data ./test/e2e -run '$(DATA_E2E)'
 
 .PHONY: test-import
@@ -248,6 +250,10 @@ bin/peers/traefik: test/bench/router/traefik/go.mod
 
 bin/peers/caddy: test/bench/router/caddy/go.mod
 	go -C $(<D) build -o $(CURDIR)/$@ github.com/caddyserver/caddy/v2/cmd/caddy
+
+.PHONY: bench-data
+bench-data: setup-data ## backups paired with tar, zstd and age, standby syncs paired with rsync, pauses and moves (needs root and 40 GB of disk; DATA_MB=1024)
+	go run ./test/bench/data -size $(DATA_MB) -rounds $(DATA_ROUNDS) $(if $(ONLY),-only $(ONLY))
 
 .PHONY: bench-crowd
 bench-crowd: setup ## three managers with CROWD simulated agents (default 5000), and one change among 100 and 10,000 services (needs root)
