@@ -259,3 +259,29 @@ func TestDumpRestoresOnNewerMajorVersion(t *testing.T) {
 		})
 	}
 }
+
+// The writer inserts each number into two collections. Without the oplog, they would be dumped at
+// different times.
+func TestMongoDBReplicaSetDumpIsConsistentUnderWrites(t *testing.T) {
+	t.Parallel()
+	s := servers["mongodb replica set"]
+	source, _ := seeded(t, s)
+	const write = `for (var i = 0; !db.stop.findOne(); i++) {
+		db.first.insertOne({_id: i, padding: 'x'.repeat(1000)}); db.getSiblingDB('second').last.insertOne({_id: i});
+	}`
+	written := make(chan error, 1)
+	go func() {
+		_, err := source.exec([]byte(write), "sh", "-ec", s.client)
+		written <- err
+	}()
+	source.client("while (db.first.countDocuments({}) < 500) sleep(100)")
+	dump, err := source.dump()
+	must(t, err)
+	source.client("db.stop.insertOne({})")
+	must(t, <-written)
+
+	target := newContainer(t, s, newPassword)
+	must(t, target.restore(dump))
+	_, err = target.query(`[0, 1].includes(db.first.countDocuments({}) - db.getSiblingDB('second').last.countDocuments({})) && db.first.countDocuments({})`)
+	must(t, err)
+}
