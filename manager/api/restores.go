@@ -58,11 +58,13 @@ func (s *Server) restoreRoutes(to router) {
 	s.backupDownloadRoute(to)
 }
 
-func (s *Server) listRestores(ctx context.Context, _ *none) (*body[[]Restore], error) {
+func (s *Server) listRestores(ctx context.Context, in *struct {
+	Drills bool `query:"drills" doc:"list the restore drills in progress instead"`
+}) (*body[[]Restore], error) {
 	snap, restores := s.snapshot(ctx), []Restore{}
 	if s.Backups != nil {
 		for _, restore := range s.Backups.Restores() {
-			if !restore.Staging.Drill {
+			if restore.Staging.Drill == in.Drills {
 				restores = append(restores, status.RestoreOf(snap.Snapshot, restore))
 			}
 		}

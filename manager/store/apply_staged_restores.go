@@ -39,6 +39,10 @@ func (ch *change) putStaged(old, next swarm.Restore) error {
 	put(ch.txn, tableRestores, next)
 	ch.marks.stack(next.Service.Stack())
 	if next.Staging.Drill {
+		if next.Phase == swarm.RestoreReturning && next.Staging.Failure != "" { // nothing else records this outcome
+			text := fmt.Sprintf("the restore drill of volume %s ended without a result: %s", next.Volume.Shown(), next.Problem)
+			ch.event(swarm.Event{Kind: "backup", Stack: next.Service.Stack(), Node: next.To, Text: text})
+		}
 		return nil
 	}
 	switch next.Phase {
@@ -48,6 +52,11 @@ func (ch *change) putStaged(old, next swarm.Restore) error {
 		ch.switchToStaged(next)
 	case swarm.RestoreReturning:
 		ch.holdCopies(next.Volume, false)
+	case swarm.RestoreFailed: // reports of newer copies were ignored during the restore
+		for _, node := range list[swarm.Node](ch.txn, tableNodes, byID) {
+			disk, _ := ch.reportOf(node.ID).Find(next.Volume)
+			ch.followNewerCopy(node, disk)
+		}
 	}
 	ch.restoreEvent(next)
 	return nil
@@ -66,16 +75,24 @@ func (ch *change) switchBlocker(r swarm.Restore) (string, swarm.RestoreFailure) 
 	if v, _ := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(r.Volume, r.Node)); !v.Held || !v.Current() {
 		return "the volume was released or replaced during the restore", ""
 	}
-	for _, v := range ch.copiesOf(r.Volume) {
-		disk, exists := ch.reportOf(v.Node).Find(v.ID)
-		switch {
-		case v.Node == r.To && !v.Dropped.IsZero():
-			return "the node is deleting an old copy of the volume; run the restore again", ""
-		case r.Staging.OnlyIfLost && v.Current() && ch.nodeReady(v.Node) && exists && v.Assigned().Check(disk, exists) == "":
-			return "the volume's node is back with its data, which stays in use", swarm.RestoreNotNeeded
-		}
+	if v, _ := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(r.Volume, r.To)); !v.Dropped.IsZero() {
+		return "the node is deleting an old copy of the volume; run the restore again", ""
+	}
+	if r.Staging.OnlyIfLost && ch.dataAvailable(r.Volume) {
+		return "a node is back with the volume's data, which stays in use", swarm.RestoreNotNeeded
 	}
 	return "", ""
+}
+
+// dataAvailable reports whether a reachable node has the volume's recorded data, or newer data.
+func (ch *change) dataAvailable(id swarm.VolumeID) bool {
+	current := ch.currentCopies(id)
+	return slices.ContainsFunc(list[swarm.Node](ch.txn, tableNodes, byID), func(node swarm.Node) bool {
+		disk, exists := ch.reportOf(node.ID).Find(id)
+		return node.State == swarm.NodeReady && exists && disk.MovedTo == "" && slices.ContainsFunc(current, func(v swarm.KeptVolume) bool {
+			return v.Node == node.ID && v.Assigned().Check(disk, exists) == "" || disk.Stamp.Supersedes(v.Stamp)
+		})
+	})
 }
 
 // holdCopies locks or unlocks every current copy of a volume.

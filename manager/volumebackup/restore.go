@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -112,11 +114,26 @@ func (t *term) launch(ctx context.Context, job restoreJob) error {
 		defer t.restores.cancels.Delete(job.Key())
 		defer cancel()
 		if cause := t.stage(staging, &job); cause != nil && staging.Err() == nil {
-			t.retryUntilRecorded(ctx, job.Volume, func() error { return t.failRestore(ctx, job.Restore, "", cause) })
+			t.retryUntilRecorded(ctx, job.Volume, func() error { return t.failRestore(ctx, job.Restore, t.failureKind(job, cause), cause) })
 		}
 		return t.conclude(ctx, job.Restore)
 	})
 	return nil
+}
+
+// environmentError is a failure that says nothing about the backup, such as a full disk.
+type environmentError struct{ error }
+
+// failureKind keeps a drill from blaming the backup for a problem of a node or a backup target.
+func (t *term) failureKind(job restoreJob, cause error) swarm.RestoreFailure {
+	_, environment := errors.AsType[environmentError](cause)
+	_, network := errors.AsType[net.Error](cause)
+	timedOut := errors.Is(cause, context.DeadlineExceeded) // a net.Error too
+	view := t.Store.View()
+	if job.Staging.Drill && (environment || network && !timedOut || !readable(view, job.backup) || !nodeReady(view, job.To)) {
+		return swarm.RestoreInterrupted
+	}
+	return ""
 }
 
 // CancelRestore cancels the restore of a volume. The volume keeps its data.
@@ -145,7 +162,15 @@ func (m *Controller) CancelRestore(ctx context.Context, volume swarm.VolumeID, b
 
 // failRestore gives up a staged restore, which releases the volume, and stops the work on it.
 func (t *term) failRestore(ctx context.Context, r swarm.Restore, kind swarm.RestoreFailure, cause error) error {
+	if r.Phase == swarm.RestoreSwitching && r.To == r.Node {
+		cause = fmt.Errorf("%w; node %s has either the previous or the restored data", cause, hostname(t.Store.View(), r.To))
+	} else if !r.Staging.Drill {
+		cause = fmt.Errorf("%w; the volume is unchanged", cause)
+	}
 	r.Phase, r.Problem, r.Staging.Failure = swarm.RestoreReturning, cause.Error(), kind
+	for _, node := range t.Store.View().Nodes() { // the errors of agents name them by ID
+		r.Problem = strings.ReplaceAll(r.Problem, fmt.Sprintf("node %q", node.ID), "node "+cmp.Or(node.Description.Hostname, string(node.ID)))
+	}
 	if err := t.putRestore(ctx, r); err != nil {
 		return err
 	}

@@ -28,6 +28,7 @@ const (
 
 	spacePollInterval = 2 * time.Second
 	minFreeSpace      = 64 << 20 // bytes that a staged copy leaves for the node's other volumes
+	spaceAdvice       = "free some space, or restore on another node"
 )
 
 // stage runs the phases before the switch. If it returns nil, the record has moved past them.
@@ -38,7 +39,7 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 	defer stop(nil)
 	free, err := t.checkSpace(ctx, job)
 	if err != nil {
-		return err
+		return environmentError{err}
 	}
 	t.running.Go(func() { stop(t.watchSpace(ctx, job.To, job.StagedVolume(), min(minFreeSpace, free/10))) })
 
@@ -56,10 +57,10 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 		if !step.needed {
 			continue
 		}
-		if err = t.enter(ctx, job, step.phase); err == nil {
-			err = step.run(ctx, job)
+		if err := t.enter(ctx, job, step.phase); err != nil {
+			return err
 		}
-		if err != nil {
+		if err := step.run(ctx, job); err != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
 	}
@@ -75,7 +76,10 @@ func (t *term) enter(ctx context.Context, job *restoreJob, phase swarm.RestorePh
 		return nil
 	}
 	job.Phase = phase
-	return t.putRestore(ctx, job.Restore)
+	if err := t.putRestore(ctx, job.Restore); err != nil {
+		return environmentError{err}
+	}
+	return nil
 }
 
 // volumeMeter is a Nodes that can measure disk usage.
@@ -93,8 +97,8 @@ func (t *term) checkSpace(ctx context.Context, job *restoreJob) (int64, error) {
 	}
 	size, free, err := meter.MeasureVolume(ctx, job.To, job.Volume)
 	if need := max(job.backup.Size, min(size, 3*job.backup.Size)); err == nil && free < need+need/20 {
-		err = fmt.Errorf("node %s has %s free, but the restored copy needs about %s; free some space, or choose another node with --node",
-			hostname(t.Store.View(), job.To), bytesize.Text(free), bytesize.Text(need+need/20))
+		err = fmt.Errorf("node %s has %s free, but the restored copy needs about %s; %s",
+			hostname(t.Store.View(), job.To), bytesize.Text(free), bytesize.Text(need+need/20), spaceAdvice)
 	}
 	return free, err
 }
@@ -109,7 +113,7 @@ func (t *term) watchSpace(ctx context.Context, node swarm.NodeID, staged swarm.V
 		}
 		// Measuring a volume that does not exist avoids a walk over the files.
 		if _, free, err := meter.MeasureVolume(ctx, node, staged+"-none"); err == nil && free < least {
-			return fmt.Errorf("node %s ran out of space for the restored copy; free some space, or choose another node with --node", hostname(t.Store.View(), node))
+			return environmentError{fmt.Errorf("node %s ran out of space for the restored copy; %s", hostname(t.Store.View(), node), spaceAdvice)}
 		}
 	}
 	return nil
@@ -118,7 +122,7 @@ func (t *term) watchSpace(ctx context.Context, node swarm.NodeID, staged swarm.V
 // prepare does everything that can fail while the service still runs.
 func (t *term) prepare(ctx context.Context, job *restoreJob) error {
 	if err := t.tasks().PullImage(ctx, job.To, job.service); err != nil {
-		return fmt.Errorf("pull the image of %s: %w", job.Service, err)
+		return environmentError{fmt.Errorf("pull the image of %s: %w", job.Service, err)}
 	}
 	var err error
 	switch view := t.Store.View(); {

@@ -371,7 +371,7 @@ func TestRestoreOnlyIfLostYieldsToReturningNode(t *testing.T) {
 		c.setNode("n1", swarm.NodeReady)
 		c.reportVolume(liveStamp)
 		c.advance(time.Minute)
-		c.wantUnchanged("back with its data")
+		c.wantUnchanged("back with the volume's data")
 		c.want("staged copy on n2", c.get(stagedKey("n2")), "")
 	})
 }
@@ -386,16 +386,21 @@ func TestRestoreFromAnotherVolumeKeepsIdentity(t *testing.T) {
 	})
 }
 
+// drill runs a drill of the newest backup to its end.
+func (c restorable) drill() {
+	c.want("error", c.runOnLeader(c.Context(), func(ctx context.Context, t *term) error {
+		s, _ := t.target(ctx, t.Store.View(), "shop/data")
+		_, err := t.beginDrill(ctx, s, c.lastBackup(), "")
+		return err
+	}), nil)
+	c.advance(time.Minute)
+}
+
 func TestDrillLeavesServiceAlone(t *testing.T) {
 	for fault, problem := range map[string]string{"": "", "query": "the verify command failed: injected failure"} {
 		inRestorable(t, verified(dumps()), func(c restorable) {
 			c.fail(fault, errInjected)
-			c.want("error", c.runOnLeader(c.Context(), func(ctx context.Context, t *term) error {
-				s, _ := t.target(ctx, t.Store.View(), "shop/data")
-				_, err := t.beginDrill(ctx, s, c.lastBackup(), "")
-				return err
-			}), nil)
-			c.advance(time.Minute)
+			c.drill()
 			drill := c.lastBackup().Drill
 			c.want("problem", drill.Problem, problem)
 			c.want("output", drill.Output, "backup 1")
@@ -405,6 +410,15 @@ func TestDrillLeavesServiceAlone(t *testing.T) {
 			c.want("records", len(c.Restores()), 0)
 		})
 	}
+}
+
+func TestDrillDoesNotBlameBackupForItsNode(t *testing.T) {
+	inRestorable(t, dumps(), func(c restorable) {
+		c.fail("pull", errInjected)
+		c.drill()
+		c.want("result", c.lastBackup().Drill, swarm.Drill{})
+		c.want("records", len(c.Restores()), 0)
+	})
 }
 
 func TestPlanListsNewerCopies(t *testing.T) {

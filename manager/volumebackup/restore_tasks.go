@@ -57,7 +57,7 @@ var errCompleted = errors.New("exited with 0")
 func (t *term) startTask(ctx context.Context, job *restoreJob, settle time.Duration) (swarm.TaskID, error) {
 	id, err := t.tasks().StartRestoreTask(ctx, job.Restore, job.service, job.exits)
 	if err != nil {
-		return "", err
+		return "", environmentError{err}
 	}
 	var healthy time.Time
 	return id, retryFor(ctx, max(startTimeout, job.service.Deadline), func() error {
@@ -79,6 +79,8 @@ func exitError(id swarm.TaskID, status swarm.TaskStatus) error {
 	cause := errors.New(cmp.Or(status.Summary(), "it was stopped"))
 	if status.State == swarm.TaskComplete {
 		cause = errCompleted
+	} else if status.Cause == swarm.CauseEnvironment {
+		cause = environmentError{cause}
 	}
 	return fmt.Errorf("%w; see `gitswarm logs %s`", cause, id)
 }
