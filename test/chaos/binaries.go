@@ -26,6 +26,7 @@ func (s *suite) stageBinaries(ctx context.Context) error {
 		return strings.Contains(string(help), "gitswarm "+strings.Join(command, " "))
 	}
 	s.routes, s.backups = supports("route", "ls"), supports("volume", "backup")
+	s.failover = supports("volume", "failover") && supports("backup-target", "add")
 	return errors.Join(copyBuild(first, s.staged(), ""), copyBuild(s.lab.Bin, filepath.Join(s.staged(), "next"), trailer))
 }
 

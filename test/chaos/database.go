@@ -43,9 +43,9 @@ func missingRows(acknowledged, stored []int) (missing []int) {
 	return missing
 }
 
-// connect opens a connection through a node's published port.
-func (r *run) connect(ctx context.Context, n *node) (*pgconn.PgConn, error) {
-	config, err := pgconn.ParseConfig("postgres://chaos:chaos@" + net.JoinHostPort(n.Address, databasePort) + "/chaos?sslmode=disable")
+// connect opens a connection through a node's published port. The user may include a password.
+func (r *run) connect(ctx context.Context, n *node, user, database string) (*pgconn.PgConn, error) {
+	config, err := pgconn.ParseConfig("postgres://" + user + "@" + net.JoinHostPort(n.Address, databasePort) + "/" + database + "?sslmode=disable")
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (r *run) writeBatch(ctx context.Context, n *node) error {
 	defer l.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, batchTimeout)
 	defer cancel()
-	conn, err := r.connect(ctx, n)
+	conn, err := r.connect(ctx, n, "chaos:chaos", "chaos")
 	if err != nil {
 		return err
 	}

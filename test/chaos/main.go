@@ -14,22 +14,35 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 )
 
 const maxNodes = 9
 
+// The scenarios.
+const (
+	clusterScenario = "cluster"
+	dataScenario    = "data"
+)
+
 type options struct {
 	seed, seeds uint64
-	nodes       []int
+	nodes       []int  // empty means each scenario's default
+	scenario    string // empty means both
+	jobs        int
 	binary      string // empty means a build of this module
 	upgradeFrom string
 	duration    time.Duration
@@ -37,13 +50,16 @@ type options struct {
 	without     []kind
 	logs        string
 	verbose     bool
+
+	sabotage func(context.Context, *dataRun) // set by tests to show that the checks can fail
 }
 
 // A suite holds what the runs of all seeds share.
 type suite struct {
 	options
-	lab             *lab.Lab
-	routes, backups bool // whether the initial binary supports these features
+	lab                       *lab.Lab
+	s3                        *seaweed.Server
+	routes, backups, failover bool // whether the initial binary supports these features
 }
 
 func main() {
@@ -60,12 +76,14 @@ func main() {
 }
 
 func parseOptions(args []string, usage io.Writer) (options, error) {
-	o := options{nodes: []int{1, 5}, duration: 30 * time.Second, recovery: time.Minute}
+	o := options{duration: 30 * time.Second, recovery: time.Minute}
 	flags := flag.NewFlagSet("chaos", flag.ContinueOnError)
 	flags.SetOutput(usage)
 	flags.Uint64Var(&o.seed, "seed", rand.Uint64N(1e6), "first seed (random unless set)")
 	flags.Uint64Var(&o.seeds, "seeds", 1, "number of consecutive seeds")
-	flags.Func("nodes", "cluster `sizes` that each seed runs on (default 1,5)", func(list string) error {
+	flags.IntVar(&o.jobs, "jobs", 1, "number of runs at a time")
+	flags.StringVar(&o.scenario, "scenario", "", "cluster or data (default both)")
+	flags.Func("nodes", "cluster `sizes` that each seed runs on (default 1,5 for cluster; 3 or 4 for data)", func(list string) error {
 		o.nodes = nil
 		for text := range strings.SplitSeq(list, ",") {
 			n, err := strconv.Atoi(text)
@@ -82,7 +100,7 @@ func parseOptions(args []string, usage io.Writer) (options, error) {
 	flags.Func("recovery", "`time` allowed for the cluster to recover (default 1m)", durationFlag(&o.recovery))
 	flags.Func("without", "comma-separated `kinds` of operations and faults to skip", func(list string) error {
 		for name := range strings.SplitSeq(list, ",") {
-			if all := slices.Concat(operations, faults); !slices.Contains(all, kind(name)) {
+			if all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(operations, faults, dataOperations, dataFaults, nodeLosses)))); !slices.Contains(all, kind(name)) {
 				return fmt.Errorf("kinds must be among %v", all)
 			}
 			o.without = append(o.without, kind(name))
@@ -91,11 +109,23 @@ func parseOptions(args []string, usage io.Writer) (options, error) {
 	})
 	flags.StringVar(&o.logs, "logs", os.TempDir(), "`directory` for the logs of failed runs")
 	flags.BoolVar(&o.verbose, "v", false, "print the timeline as it happens")
-	err := flags.Parse(args)
-	if err == nil && flags.NArg() > 0 {
-		err = fmt.Errorf("unexpected argument %q", flags.Arg(0))
-		fmt.Fprintln(usage, err)
+	if err := flags.Parse(args); err != nil {
+		return o, err
 	}
+	var err error
+	switch {
+	case flags.NArg() > 0:
+		err = fmt.Errorf("unexpected argument %q", flags.Arg(0))
+	case o.jobs < 1:
+		err = errors.New("-jobs must be at least 1")
+	case !slices.Contains([]string{"", clusterScenario, dataScenario}, o.scenario):
+		err = errors.New("-scenario must be cluster or data")
+	case o.scenario == dataScenario && len(o.nodes) > 0 && slices.Min(o.nodes) < maxManagers:
+		err = fmt.Errorf("the data scenario needs at least %d nodes", maxManagers)
+	default:
+		return o, nil
+	}
+	fmt.Fprintln(usage, err)
 	return o, err
 }
 
@@ -117,7 +147,7 @@ func durationFlag(target *time.Duration) func(string) error {
 	}
 }
 
-// runSeeds runs each seed on each cluster size and returns an error if any run fails. When the
+// runSeeds runs each seed of each scenario and returns an error if any run fails. When the
 // context is canceled, the process cleans up and exits.
 func runSeeds(interrupted context.Context, o options, out io.Writer) (err error) {
 	ctx := context.WithoutCancel(interrupted)
@@ -131,46 +161,124 @@ func runSeeds(interrupted context.Context, o options, out io.Writer) (err error)
 		return fmt.Errorf("copy the binaries: %w", err)
 	}
 
-	var failed []string
-	for i := range o.seeds {
-		for _, nodes := range o.nodes {
-			if !s.report(ctx, o.seed+i, nodes, out) {
-				failed = append(failed, fmt.Sprintf("SEED=%d NODES=%d", o.seed+i, nodes))
+	plan := s.plan()
+	if len(plan) == 0 {
+		return errors.New("the data scenario needs a build with standby copies and backup targets, and does not support -upgrade-from")
+	}
+	if slices.ContainsFunc(plan, func(j job) bool { return j.scenario == dataScenario }) {
+		if _, err := exec.LookPath(amcheckProgram()); err != nil {
+			return fmt.Errorf("the data scenario needs Debian's postgresql package: %w", err)
+		}
+		dir := filepath.Join(s.lab.Dir, "s3")
+		if err := os.Mkdir(dir, 0o700); err != nil {
+			return err
+		}
+		if s.s3, err = seaweed.Start(ctx, seaweed.Config{Dir: dir}); err != nil {
+			return err
+		}
+		defer s.s3.Stop()
+	}
+	return s.runJobs(ctx, plan, out)
+}
+
+// A job is one run of a scenario.
+type job struct {
+	scenario string
+	seed     uint64
+	nodes    int
+}
+
+func (s *suite) plan() (plan []job) {
+	sizes := func(defaults ...int) []int {
+		if len(s.nodes) > 0 {
+			return s.nodes
+		}
+		return defaults
+	}
+	for seed := s.seed; seed < s.seed+s.seeds; seed++ {
+		for _, nodes := range sizes(1, 5) {
+			if s.scenario != dataScenario {
+				plan = append(plan, job{clusterScenario, seed, nodes})
+			}
+		}
+		for _, nodes := range sizes(maxManagers + int(seed%4/3)) { // every fourth has a worker
+			if s.scenario != clusterScenario && nodes >= maxManagers && s.failover && s.upgradeFrom == "" {
+				plan = append(plan, job{dataScenario, seed, nodes})
 			}
 		}
 	}
+	return plan
+}
+
+// startInterval keeps concurrent runs from pulling their images at the same time.
+const startInterval = 8 * time.Second
+
+// runJobs runs up to s.jobs jobs at a time, and prints their results and totals.
+func (s *suite) runJobs(ctx context.Context, plan []job, out io.Writer) error {
+	var (
+		running errgroup.Group
+		mu      sync.Mutex
+		failed  []string
+		total   = tally{}
+	)
+	running.SetLimit(s.jobs)
+	for i, j := range plan {
+		if i > 0 && s.jobs > 1 {
+			time.Sleep(startInterval)
+		}
+		running.Go(func() error {
+			result, report := s.runJob(ctx, j, out)
+			mu.Lock()
+			defer mu.Unlock()
+			fmt.Fprint(out, report)
+			for name, n := range result.counts {
+				total[name] += n
+			}
+			if len(result.failures()) > 0 {
+				failed = append(failed, fmt.Sprintf("SCENARIO=%s SEED=%d NODES=%d", j.scenario, j.seed, j.nodes))
+			}
+			return nil
+		})
+	}
+	_ = running.Wait() // no job returns an error
+	if len(total) > 0 {
+		fmt.Fprintln(out, "total:", total)
+	}
 	if len(failed) > 0 {
-		return fmt.Errorf("%d of %d runs failed: %s", len(failed), int(o.seeds)*len(o.nodes), strings.Join(failed, ", "))
+		return fmt.Errorf("%d of %d runs failed: %s", len(failed), len(plan), strings.Join(failed, ", "))
 	}
 	return nil
 }
 
-// report runs a seed, prints the result and reports whether the run passed.
-func (s *suite) report(ctx context.Context, seed uint64, nodes int, out io.Writer) bool {
-	live := io.Discard
+// runJob runs a job and returns its timeline and the text that reports its result.
+func (s *suite) runJob(ctx context.Context, j job, out io.Writer) (*timeline, string) {
+	live, runSeed := io.Discard, s.runSeed
 	if s.verbose {
 		live = out
 	}
+	if j.scenario == dataScenario {
+		runSeed = s.runDataSeed
+	}
 	began := time.Now()
-	result, logs := s.runSeed(ctx, seed, nodes, live)
-	name := fmt.Sprintf("seed %d, nodes %d (%s)", seed, nodes, time.Since(began).Round(time.Second))
+	result, logs := runSeed(ctx, j.seed, j.nodes, live)
+	name := fmt.Sprintf("%s seed %d, nodes %d (%s)", j.scenario, j.seed, j.nodes, time.Since(began).Round(time.Second))
 	if len(result.failures()) == 0 {
-		fmt.Fprintln(out, "ok  ", name)
-		return true
+		return result, strings.TrimSpace(fmt.Sprintf("ok   %s %s", name, result.counts)) + "\n"
 	}
+	var report strings.Builder
 	if !s.verbose {
-		fmt.Fprint(out, result)
+		fmt.Fprint(&report, result)
 	}
-	fmt.Fprintln(out, "FAIL", name)
+	fmt.Fprintln(&report, "FAIL", name)
 	for _, v := range result.failures() {
-		fmt.Fprintf(out, "     %s: %s\n", v.check, v.text)
+		fmt.Fprintf(&report, "     %s: %s\n", v.check, v.text)
 	}
-	fmt.Fprintf(out, "     logs: %s\n     repeat: %s\n", logs, s.repeatCommand(seed, nodes))
-	return false
+	fmt.Fprintf(&report, "     logs: %s\n     repeat: %s\n", logs, s.repeatCommand(j))
+	return result, report.String()
 }
 
-func (o options) repeatCommand(seed uint64, nodes int) string {
-	line := fmt.Sprintf("go run ./test/chaos -v -seed %d -nodes %d -duration %s -recovery %s", seed, nodes, o.duration, o.recovery)
+func (o options) repeatCommand(j job) string {
+	line := fmt.Sprintf("go run ./test/chaos -v -scenario %s -seed %d -nodes %d -duration %s -recovery %s", j.scenario, j.seed, j.nodes, o.duration, o.recovery)
 	if o.binary != "" {
 		line += " -binary " + o.binary
 	}

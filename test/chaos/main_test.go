@@ -34,18 +34,18 @@ func TestOneNodeSurvivesASeed(t *testing.T) {
 }
 
 func TestRepeatCommandRoundTrips(t *testing.T) {
-	want, err := parseOptions(strings.Fields("-v -seed 9 -nodes 3 -duration 5s -binary main.go -upgrade-from run.go -without kill,scale"), t.Output())
+	want, err := parseOptions(strings.Fields("-v -scenario data -seed 9 -nodes 3 -duration 5s -binary main.go -upgrade-from run.go -without kill,scale"), t.Output())
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := parseOptions(strings.Fields(want.repeatCommand(9, 3))[3:], t.Output())
+	got, err := parseOptions(strings.Fields(want.repeatCommand(job{dataScenario, 9, 3}))[3:], t.Output())
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v (%v), want %+v", got, err, want)
 	}
 }
 
 func TestInvalidOptionsAreRejected(t *testing.T) {
-	for _, args := range []string{"-nodes 0", "-nodes 1,", "-nodes 100", "-duration 0s", "-binary absent", "-without typo", "7"} {
+	for _, args := range []string{"-nodes 0", "-nodes 1,", "-nodes 100", "-duration 0s", "-binary absent", "-without typo", "-jobs 0", "-scenario typo", "-scenario data -nodes 2", "7"} {
 		if _, err := parseOptions(strings.Fields(args), io.Discard); err == nil {
 			t.Errorf("%s was accepted", args)
 		}

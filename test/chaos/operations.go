@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -139,16 +137,8 @@ func (r *run) restoresEnded(ctx context.Context) bool {
 	if sleep.For(ctx, time.Second) != nil || !r.manager().status(ctx).current() {
 		return false
 	}
-	socket := r.target(ctx, event{role: leaderNode}).Socket()
-	client := &http.Client{Timeout: queryTimeout, Transport: &http.Transport{
-		DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", socket)
-		},
-	}}
 	type restore struct{ Phase string }
 	var restores []restore
-	body, err := lab.Get(ctx, client, "http://gitswarm/v1/volumes/restores")
-	return err == nil && json.Unmarshal([]byte(body), &restores) == nil &&
+	return r.target(ctx, event{role: leaderNode}).get(ctx, "/v1/volumes/restores", &restores) == nil &&
 		!slices.ContainsFunc(restores, func(r restore) bool { return r.Phase != "done" && r.Phase != "failed" })
 }

@@ -140,7 +140,7 @@ func (r *run) probePath(ctx context.Context, n *node, p path) (versions map[stri
 	if p.stack == databaseStack {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
-		conn, err := r.connect(ctx, n)
+		conn, err := r.connect(ctx, n, "chaos:chaos", "chaos")
 		if err != nil {
 			return nil, err
 		}

@@ -41,15 +41,23 @@ type run struct {
 func (s *suite) runSeed(ctx context.Context, seed uint64, nodes int, live io.Writer) (result *timeline, logs string) {
 	events := newSchedule(seed, nodes, s.duration, s.upgradeFrom != "").without(s.without)
 	r := &run{timeline: newTimeline(live), recovery: s.recovery}
+	return r.execute(ctx, s, seed, nodes, func() error {
+		err := r.setUp(ctx, s, events.main)
+		if err == nil {
+			r.play(ctx, events)
+		}
+		return err
+	})
+}
 
+// execute runs a scenario on new hosts, saves the logs if it fails, and removes the hosts.
+func (r *run) execute(ctx context.Context, s *suite, seed uint64, nodes int, scenario func() error) (result *timeline, logs string) {
 	var err error
 	if r.cluster, err = s.lab.NewCluster(nodes); err != nil {
 		r.failf(checkHarness, "%v", err)
 		return r.timeline, ""
 	}
-	if err = r.setUp(ctx, s, events.main); err == nil {
-		r.play(ctx, events)
-	}
+	err = scenario()
 	r.checkPanics()
 	if err != nil || len(r.failures()) > 0 {
 		var saveErr error
@@ -67,6 +75,23 @@ func (r *run) setUp(ctx context.Context, s *suite, events []event) error {
 	if err := r.pushImages(ctx, events); err != nil {
 		return err
 	}
+	if err := r.formCluster(ctx, s); err != nil {
+		return err
+	}
+	repo, url, err := r.cluster.NewRepo("stacks")
+	if err != nil {
+		return err
+	}
+	r.repo = &repository{Repo: repo, release: release{Registry: r.cluster.Registry, Routes: s.routes, Backups: s.backups, Web: 1}}
+	if _, err := r.repo.push(func(*release) {}); err != nil {
+		return err
+	}
+	_, err = lab.Typed(ctx)(r.nodes[0].Host, "source", "add", "--repo", url, "--branch", "main", "--poll", "2s", "--yes")
+	return err
+}
+
+// formCluster starts the daemons and waits until they are one cluster.
+func (r *run) formCluster(ctx context.Context, s *suite) error {
 	r.cluster.Bin = lab.OwnBinary
 	for _, h := range r.cluster.Hosts {
 		if err := errors.Join(h.MountDisk(), s.installBinaries(h)); err != nil {
@@ -78,28 +103,13 @@ func (r *run) setUp(ctx context.Context, s *suite, events []event) error {
 		}
 		r.nodes = append(r.nodes, &node{Host: h, device: device})
 	}
-	gitswarm := lab.Typed(ctx)
-	if err := r.cluster.Form(maxManagers, gitswarm); err != nil {
+	if err := r.cluster.Form(maxManagers, lab.Typed(ctx)); err != nil {
 		return err
 	}
-	err := lab.Poll(ctx, time.Minute, "all nodes are ready", func() bool {
+	return lab.Poll(ctx, time.Minute, "all nodes are ready", func() bool {
 		p := r.nodes[0].status(ctx)
 		return p.current() && p.Nodes.Well == len(r.nodes) && len(p.Problems) == 0
 	})
-	if err != nil {
-		return err
-	}
-
-	repo, url, err := r.cluster.NewRepo("stacks")
-	if err != nil {
-		return err
-	}
-	r.repo = &repository{Repo: repo, release: release{Registry: r.cluster.Registry, Routes: s.routes, Backups: s.backups, Web: 1}}
-	if _, err := r.repo.push(func(*release) {}); err != nil {
-		return err
-	}
-	_, err = gitswarm(r.nodes[0].Host, "source", "add", "--repo", url, "--branch", "main", "--poll", "2s", "--yes")
-	return err
 }
 
 // pushImages pushes PostgreSQL, and an image of web for each release.
@@ -134,7 +144,7 @@ func (r *run) play(ctx context.Context, events schedule) {
 
 	for _, phase := range [][]event{events.deployment, events.main} {
 		if len(r.failures()) == 0 {
-			r.runEvents(ctx, phase)
+			r.runEvents(ctx, phase, r.do)
 			r.checkRecovery(ctx)
 		}
 	}
@@ -143,17 +153,20 @@ func (r *run) play(ctx context.Context, events schedule) {
 	r.logf("%d rows were acknowledged", len(r.ledger.acknowledged))
 }
 
+func (r *run) do(ctx context.Context, e event) error {
+	if slices.Contains(operations, e.kind) {
+		return r.operate(ctx, e)
+	}
+	return r.inject(ctx, e)
+}
+
 // runEvents starts each event at its time, and returns when all have ended.
-func (r *run) runEvents(ctx context.Context, events []event) {
+func (r *run) runEvents(ctx context.Context, events []event, do func(context.Context, event) error) {
 	var scheduled sync.WaitGroup
 	start := time.Now()
 	for _, e := range events {
 		if sleep.For(ctx, time.Until(start.Add(e.at))) != nil {
 			break
-		}
-		do := r.inject
-		if slices.Contains(operations, e.kind) {
-			do = r.operate
 		}
 		scheduled.Go(func() {
 			if err := do(ctx, e); err != nil {
@@ -198,6 +211,7 @@ func (r *run) saveLogs(ctx context.Context, parent string, seed uint64) (dir str
 	if len(r.nodes) > 0 {
 		files["events.txt"], _ = r.manager().Run(ctx, "events")
 		files["volumes.txt"], _ = r.manager().Run(ctx, "volume", "ls")
+		files["backups.txt"], _ = r.manager().Run(ctx, "volume", "backups")
 		files["database.log"], _ = r.manager().Run(ctx, "logs", databaseStack+"/db")
 		for _, stack := range []string{webStack, databaseStack} {
 			files[stack+"-tasks.txt"], _ = r.manager().Run(ctx, "ps", "--all", stack)

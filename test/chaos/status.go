@@ -4,10 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 )
 
 const queryTimeout = 3 * time.Second
@@ -23,7 +27,16 @@ type statusPage struct {
 	Leaderless *struct{ Text, Remedy string }
 }
 
-type stackStatus struct{ Name, Runtime, Sync string }
+type stackStatus struct {
+	Name, Runtime, Sync string
+	Working             struct{ Well, Of int }
+}
+
+// serves reports whether all services of a stack are healthy. The stack itself stays degraded after
+// a failed restore.
+func (s stackStatus) serves() bool {
+	return s.Runtime == "healthy" || s.Runtime == "degraded" && s.Working.Of > 0 && s.Working.Well == s.Working.Of
+}
 
 type problem struct{ Kind, Subject, Text, Command string }
 
@@ -34,6 +47,21 @@ func (n *node) query(ctx context.Context, result any, args ...string) bool {
 	defer cancel()
 	output, _ := n.Run(ctx, append(args, "-o", "json")...)
 	return json.NewDecoder(strings.NewReader(output)).Decode(result) == nil
+}
+
+// get reads from the API on the node's socket, which is much cheaper than running a command.
+func (n *node) get(ctx context.Context, path string, result any) error {
+	client := &http.Client{Timeout: queryTimeout, Transport: &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", n.Socket())
+		},
+	}}
+	body, err := lab.Get(ctx, client, "http://gitswarm"+path)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal([]byte(body), result)
 }
 
 // status returns the status as seen by n, or nil if n does not respond.
@@ -48,6 +76,8 @@ func (n *node) status(ctx context.Context) *statusPage {
 // current reports whether p comes from a manager that has a leader.
 func (p *statusPage) current() bool { return p != nil && p.Leaderless == nil && p.Machine == nil }
 
+func (p *statusPage) allNodesReady() bool { return p.current() && p.Nodes.Well == p.Nodes.Of }
+
 func (p *statusPage) stack(name string) stackStatus {
 	for _, s := range p.Stacks {
 		if s.Name == name {
@@ -57,9 +87,9 @@ func (p *statusPage) stack(name string) stackStatus {
 	return stackStatus{}
 }
 
-// deploymentProblems are the problem kinds that concern git or a release. They do not indicate that
+// deploymentProblems are the problem kinds that concern git, a release or a backup. They do not indicate that
 // a running service is unreachable.
-var deploymentProblems = []string{"GIT", "FAIL", "ASK", "WAIT", "HOLD", "ROLL"}
+var deploymentProblems = []string{"GIT", "FAIL", "WARN", "ASK", "WAIT", "HOLD", "ROLL"}
 
 var nodeName = regexp.MustCompile(`\bn[0-9]+\b`)
 
@@ -94,7 +124,7 @@ func (p *statusPage) unsettled(nodes int, commit string) (reasons []string) {
 		reasons = append(reasons, fmt.Sprintf("commit %.7s was not fetched", commit))
 	}
 	for _, name := range []string{webStack, databaseStack} {
-		if s := p.stack(name); s.Runtime != "healthy" || s.Sync != "synced" && s.Sync != "rolled-back" {
+		if s := p.stack(name); !s.serves() || s.Sync != "synced" && s.Sync != "rolled-back" {
 			reasons = append(reasons, fmt.Sprintf("%s is %s and %s", name, s.Runtime, s.Sync))
 		}
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -13,13 +14,16 @@ import (
 type check string
 
 const (
-	checkRows     check = "lost-rows"
-	checkWriters  check = "two-writers"
-	checkStatus   check = "healthy-but-not-serving"
-	checkRecovery check = "no-recovery"
-	checkUpgrade  check = "upgrade-fails"
-	checkPanic    check = "daemon-panic"
-	checkHarness  check = "test-error" // a failure of the test harness, not of the cluster
+	checkRows       check = "lost-rows"
+	checkWriters    check = "two-writers"
+	checkSplitBrain check = "split-brain"
+	checkCorrupt    check = "corrupt-copy"
+	checkBackups    check = "last-backup-deleted"
+	checkStatus     check = "healthy-but-not-serving"
+	checkRecovery   check = "no-recovery"
+	checkUpgrade    check = "upgrade-fails"
+	checkPanic      check = "daemon-panic"
+	checkHarness    check = "test-error" // a failure of the test harness, not of the cluster
 )
 
 // A violation is the first failure of a check.
@@ -27,6 +31,20 @@ type violation struct {
 	check check
 	text  string
 }
+
+// A tally counts what happened in runs, so that a run in which nothing happened is recognized.
+type tally map[string]int
+
+func (t tally) String() string {
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(t)) {
+		parts = append(parts, fmt.Sprintf("%s: %d", name, t[name]))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// clock is the format of times in the timeline.
+const clock = "15:04:05.000"
 
 // A timeline records what happened in a run. It is safe for concurrent use.
 type timeline struct {
@@ -37,10 +55,11 @@ type timeline struct {
 	lines      []string
 	states     map[string]string
 	violations []violation
+	counts     tally
 }
 
 func newTimeline(live io.Writer) *timeline {
-	return &timeline{live: live, start: time.Now(), states: map[string]string{}}
+	return &timeline{live: live, start: time.Now(), states: map[string]string{}, counts: tally{}}
 }
 
 // logf adds a line with the UTC time, as in the daemons' logs, and the seconds since the start.
@@ -53,7 +72,7 @@ func (t *timeline) logf(format string, args ...any) {
 func (t *timeline) add(text string) {
 	now := time.Now()
 	text = strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n"+strings.Repeat(" ", 22))
-	line := fmt.Sprintf("%s %6.1fs  %s\n", now.UTC().Format("15:04:05.000"), now.Sub(t.start).Seconds(), text)
+	line := fmt.Sprintf("%s %6.1fs  %s\n", now.UTC().Format(clock), now.Sub(t.start).Seconds(), text)
 	t.lines = append(t.lines, line)
 	fmt.Fprint(t.live, line)
 }
@@ -77,6 +96,12 @@ func (t *timeline) failf(c check, format string, args ...any) {
 		t.violations = append(t.violations, v)
 		t.add(fmt.Sprintf("VIOLATION %s: %s", v.check, v.text))
 	}
+}
+
+func (t *timeline) count(name string, n int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.counts[name] += n
 }
 
 func (t *timeline) failures() []violation {

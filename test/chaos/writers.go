@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
@@ -38,29 +39,50 @@ func (r *run) watchWriters(ctx context.Context) {
 // twoWriters returns the pairs of containers that run at the same time and have the same
 // directory mounted read-write at dataDir.
 func twoWriters(proc string) (pairs [][2]writer) {
-	processes, _ := filepath.Glob(filepath.Join(proc, "[0-9]*")) // the pattern is valid
-	seen := map[string]bool{}
-	var writers []writer
-	for _, process := range processes {
-		namespace := mountNamespace(process)
-		if namespace == "" || seen[namespace] {
-			continue
-		}
-		seen[namespace] = true
-		w, ok := writerOf(process, namespace)
-		if !ok {
-			continue
-		}
-		for _, other := range writers {
+	writers := findWriters(proc)
+	for i, w := range writers {
+		for _, other := range writers[:i] {
 			// The scan is not atomic, so check that the other container has not exited in the
 			// meantime.
 			if other.device == w.device && other.directory == w.directory && mountNamespace(other.process) == other.namespace {
 				pairs = append(pairs, [2]writer{other, w})
 			}
 		}
-		writers = append(writers, w)
 	}
 	return pairs
+}
+
+// findWriters returns the containers that have any directory mounted read-write at dataDir.
+func findWriters(proc string) (writers []writer) {
+	processes, _ := filepath.Glob(filepath.Join(proc, "[0-9]*")) // the pattern is valid
+	seen := map[string]bool{}
+	for _, process := range processes {
+		namespace := mountNamespace(process)
+		if namespace == "" || seen[namespace] {
+			continue
+		}
+		seen[namespace] = true
+		if w, ok := writerOf(process, namespace); ok {
+			writers = append(writers, w)
+		}
+	}
+	return writers
+}
+
+var lastScan struct {
+	sync.Mutex
+	at      time.Time
+	writers []writer
+}
+
+// sharedWriters is findWriters for /proc. Concurrent runs share one scan per interval.
+func sharedWriters() []writer {
+	lastScan.Lock()
+	defer lastScan.Unlock()
+	if time.Since(lastScan.at) > writerScanInterval {
+		lastScan.writers, lastScan.at = findWriters("/proc"), time.Now()
+	}
+	return lastScan.writers
 }
 
 // mountNamespace returns the mount namespace of a process, or "" if it has exited.

@@ -34,16 +34,17 @@ func (c *Cluster) Partition(left, right []*Host) (heal func() error, err error) 
 // BlockRegistry makes the registry unreachable. Connections are reset if reset is true, and time
 // out otherwise.
 func (c *Cluster) BlockRegistry(reset bool) (heal func() error, err error) {
-	return c.blockPort(registryPort, reset)
+	return c.BlockPort(registryPort, reset)
 }
 
 // BlockGit is like BlockRegistry for the git server. Pushes still work, because they do not use the
 // network.
 func (c *Cluster) BlockGit(reset bool) (heal func() error, err error) {
-	return c.blockPort(gitPort, reset)
+	return c.BlockPort(gitPort, reset)
 }
 
-func (c *Cluster) blockPort(port string, reset bool) (heal func() error, err error) {
+// BlockPort is like BlockRegistry for any TCP port of the address Outside.
+func (c *Cluster) BlockPort(port string, reset bool) (heal func() error, err error) {
 	verdict := "drop"
 	if reset {
 		verdict = "reject with tcp reset"

@@ -1,0 +1,224 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+)
+
+// A volumeView is what a manager reports about the database's volume.
+type volumeView struct {
+	Hostname string
+	Dropped  *time.Time
+	Unused   bool
+	Standby  struct {
+		Hostname, Problem, Waiting string
+		Taken                      time.Time
+		Usable, FailingOver        bool
+	}
+	Failover struct {
+		At          time.Time
+		LossSeconds float64
+		By          string
+	}
+	Move       *struct{ Ended *time.Time }
+	Unrecorded bool
+
+	at       time.Time
+	status   statusPage
+	backups  []backupRecord
+	restores []restoreRecord
+}
+
+type backupRecord struct {
+	ID, Problem, Digest string
+	Began, Ended        time.Time
+	Offsite             struct{ Uploaded time.Time }
+}
+
+func (b backupRecord) good() bool     { return !b.Ended.IsZero() && b.Problem == "" }
+func (b backupRecord) uploaded() bool { return !b.Offsite.Uploaded.IsZero() }
+
+type restoreRecord struct {
+	ID, Backup, Phase string
+	Since             time.Time
+	Drill             bool
+}
+
+func (v *volumeView) busy() bool {
+	restoring := slices.ContainsFunc(v.restores, func(r restoreRecord) bool { return !r.Drill && r.Phase != "done" && r.Phase != "failed" })
+	return restoring || v.Standby.FailingOver || v.Move != nil && v.Move.Ended == nil
+}
+
+func (v *volumeView) nodeDown(name string) bool {
+	return slices.ContainsFunc(v.status.Problems, func(p problem) bool {
+		return p.Kind == "NODE" && p.Subject == name && strings.HasPrefix(p.Text, "down")
+	})
+}
+
+// watchClaims polls a manager and records what it says about the volume's copies.
+func (d *dataRun) watchClaims(ctx context.Context) {
+	for sleep.For(ctx, 2*pollInterval) == nil {
+		n := d.manager()
+		view, err := readVolume(ctx, n)
+		if err != nil {
+			d.skipManager(n)
+			continue
+		}
+		d.view.Store(view)
+		d.claims.add(view)
+		d.state("status", view.status.summary(), view.status.details())
+		d.state("volume", fmt.Sprintf("on %s, standby on %s", view.Hostname, view.Standby.Hostname), "")
+	}
+}
+
+func readVolume(ctx context.Context, n *node) (*volumeView, error) {
+	at := time.Now()
+	var page statusPage
+	if err := n.get(ctx, "/v1/status", &page); err != nil || !page.current() {
+		return nil, errors.Join(err, errors.New("no leader"))
+	}
+	var views []volumeView
+	if err := n.get(ctx, "/v1/volumes", &views); err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(views, func(v volumeView) bool { return v.Dropped == nil && !v.Unused && !v.Unrecorded })
+	if i < 0 {
+		return nil, errors.New("no volume")
+	}
+	view := &views[i]
+	view.at, view.status = at, page
+	return view, errors.Join(n.get(ctx, "/v1/volumes/backups", &view.backups), n.get(ctx, "/v1/volumes/restores", &view.restores))
+}
+
+// claims collects the cluster's statements about its copies. Its records are overwritten or deleted
+// over time.
+type claims struct {
+	mu        sync.Mutex
+	synced    []time.Time              // each time up to which a standby copy had all writes
+	failovers map[int64]loss           // by time
+	backups   map[string]backupRecord  // successful ones, by ID
+	restores  map[string]restoreRecord // successful ones, by ID
+}
+
+func (c *claims) add(v *volumeView) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.backups == nil {
+		c.failovers, c.backups, c.restores = map[int64]loss{}, map[string]backupRecord{}, map[string]restoreRecord{}
+	}
+	if !slices.ContainsFunc(c.synced, v.Standby.Taken.Equal) {
+		c.synced = append(c.synced, v.Standby.Taken)
+	}
+	if f := v.Failover; !f.At.IsZero() {
+		l := loss{kind: "manual failovers", until: f.At, span: time.Duration(f.LossSeconds * float64(time.Second))}
+		if f.By == "" {
+			l.kind, l.span = "automatic failovers", min(l.span, maxDataLoss)
+		}
+		c.failovers[f.At.UnixNano()] = l
+	}
+	for _, b := range v.backups {
+		if b.good() && !c.backups[b.ID].uploaded() {
+			c.backups[b.ID] = b
+		}
+	}
+	for _, r := range v.restores {
+		if r.Phase == "done" && !r.Drill {
+			c.restores[r.ID] = r
+		}
+	}
+}
+
+func (c *claims) goodBackups() []backupRecord {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.SortedFunc(maps.Values(c.backups), func(a, b backupRecord) int { return a.Began.Compare(b.Began) })
+}
+
+// A loss is the cluster's statement of which writes a failover or restore may have lost: those
+// between from and until, which together cover no more than span.
+type loss struct {
+	kind        string
+	from, until time.Time
+	span        time.Duration
+}
+
+func (l loss) covers(t transfer) bool { return !t.acked.Before(l.from) && !t.sent.After(l.until) }
+
+// losses returns the losses that the cluster has stated, restores first.
+func (c *claims) losses() (all []loss) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range c.restores {
+		from := c.backups[r.Backup].Began
+		if from.IsZero() { // it was deleted before a poll saw it; its ID is its start, to the second
+			from, _ = time.Parse("20060102-150405", r.Backup)
+		}
+		all = append(all, loss{"restores", from, r.Since, r.Since.Sub(from)})
+	}
+	for _, at := range slices.Sorted(maps.Keys(c.failovers)) {
+		l := c.failovers[at]
+		for _, taken := range c.synced {
+			if taken.After(l.from) && taken.Before(l.until) {
+				l.from = taken
+			}
+		}
+		all = append(all, l)
+	}
+	return all
+}
+
+// content is the set of transfers in a database or a backup.
+type content struct {
+	name string
+	upTo time.Time // it must have every transfer that was acknowledged earlier, except for stated losses
+	ids  map[int]bool
+}
+
+// judgeLoss returns the acknowledged transfers that a database or backup lacks, and an error if the
+// stated losses do not account for them.
+func judgeLoss(transfers []transfer, seen content, losses []loss) (missing []transfer, err error) {
+	first := map[int]time.Time{} // by loss: the earliest acknowledgement that it accounts for
+	for _, t := range transfers {
+		if seen.ids[t.id] || !t.acked.Before(seen.upTo) {
+			continue
+		}
+		missing = append(missing, t)
+		i := slices.IndexFunc(losses, func(l loss) bool { return l.covers(t) })
+		if i < 0 {
+			return missing, fmt.Errorf("transfer %d, acknowledged at %s, is missing, and no failover or restore accounts for it", t.id, t.acked.UTC().Format(clock))
+		}
+		if first[i].IsZero() {
+			first[i] = t.acked
+		}
+		if span := t.sent.Sub(first[i]); span > losses[i].span {
+			return missing, fmt.Errorf("the failover at %s lost at least %s of writes, but the stated bound is %s", losses[i].until.UTC().Format(clock), span, losses[i].span)
+		}
+	}
+	return missing, nil
+}
+
+// overlappingWriters describes a transfer that a database server accepted although a later server
+// had already acknowledged one, or returns "". The transfers are in the order of acknowledgement.
+func overlappingWriters(transfers []transfer) string {
+	var firsts []transfer // of each server that was the newest so far
+	for _, t := range transfers {
+		for _, first := range firsts {
+			if first.instance.After(t.instance) && t.sent.After(first.acked) {
+				return fmt.Sprintf("the database that started at %s accepted a write through %s at %s, after its successor had done so through %s at %s",
+					t.instance.UTC().Format(clock), t.via, t.sent.UTC().Format(clock), first.via, first.acked.UTC().Format(clock))
+			}
+		}
+		if len(firsts) == 0 || t.instance.After(firsts[len(firsts)-1].instance) {
+			firsts = append(firsts, t)
+		}
+	}
+	return ""
+}
