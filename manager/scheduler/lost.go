@@ -7,7 +7,7 @@ import (
 )
 
 // lost explains that one of the task's volumes exists only on nodes that are down, removed or
-// drained, and what to do about it. Otherwise it returns "".
+// drained. Otherwise it returns "". Package status lists the ways to recover a lost volume.
 func (s *search) lost() string {
 	for _, volume := range s.wanted.Volumes {
 		node, reached := "", false
@@ -26,7 +26,7 @@ func (s *search) lost() string {
 			}
 		}
 		if !reached {
-			return "volume " + string(volume.ID) + " is on " + node + ". `gitswarm status` lists the options"
+			return "volume " + string(volume.ID) + " is on " + node
 		}
 	}
 	return s.drained()

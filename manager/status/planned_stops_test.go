@@ -1,6 +1,7 @@
 package status
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -46,6 +47,9 @@ func TestPlannedStopIsNoOutageUnlessTheServiceStaysAway(t *testing.T) {
 		stopped := &tasks[0]
 		stopped.Excused, stopped.Desired, stopped.DesiredAt, stopped.Status.State = "volume is being backed up", swarm.DesiredStop, noon.Add(-5*time.Minute), swarm.TaskStopped
 		tt.arrange(e, stopped, &tasks[1])
+		if planned := slices.ContainsFunc(New(e.Snapshot).Problems, func(p Problem) bool { return p.Kind == "WAIT" }); planned == tt.outage {
+			t.Errorf("%s: status calls the stop planned: %t", name, planned)
+		}
 		news := e.NewsOf(e.Stacks[0], noon.Add(-time.Minute))
 		if outage := news.Runtime != ""; outage != tt.outage || !outage && news.AskAt.IsZero() {
 			t.Errorf("%s: got %+v, want outage = %t", name, news, tt.outage)

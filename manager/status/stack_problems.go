@@ -32,7 +32,12 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 	settled := stack.Sync != Rolling && stack.Sync != Failed && stack.Sync != Paused
 	first := slices.IndexFunc(stack.Services, lacksReplicas)
 	if settled && (stack.Runtime == RuntimeDown || stack.Runtime == RuntimeDegraded) && first >= 0 {
-		found = append(found, Problem{Kind: "DOWN", Subject: stack.Name, Text: downText(stack), Command: s.downCommand(stack.Services[first])})
+		problem := Problem{Kind: "DOWN", Subject: stack.Name, Text: downText(stack), Command: s.downCommand(stack.Services[first])}
+		if s.onlyPlannedStops(r, stack) {
+			problem.Kind, problem.Command = "WAIT", "gitswarm volume ls"
+			problem.Text = "a service was stopped to back up, restore or move its volume, and starts again by itself"
+		}
+		found = append(found, problem)
 	}
 	if stack.Runtime == RuntimeHealthy && arrived(r) {
 		found = append(found, behindProblems(stack)...)

@@ -29,8 +29,9 @@ type Volume struct {
 	Fault      string `json:"fault,omitempty" enum:"missing,replaced,stale" doc:"why the files on its node are not used"`
 	Unrecorded bool   `json:"unrecorded,omitempty" doc:"its node has these files, but the cluster has no record of them"`
 
-	Standby  *StandbyCopy `json:"standby,omitempty" doc:"its standby copy on another node"`
-	Failover *Failover    `json:"failover,omitempty" doc:"most recent failover to a standby copy"`
+	Standby    *StandbyCopy `json:"standby,omitempty" doc:"its standby copy on another node"`
+	Failover   *Failover    `json:"failover,omitempty" doc:"most recent failover to a standby copy"`
+	FailedOver bool         `json:"failedOver,omitempty" doc:"a failover replaced this copy; its node sets it aside when it returns"`
 
 	Protection *Protection `json:"protection,omitempty" doc:"present if the volume has backups, a standby copy or a restore"`
 }
@@ -99,6 +100,9 @@ func (s Snapshot) VolumeOf(volume swarm.KeptVolume) Volume {
 			To: string(move.To), Hostname: s.Hostname(move.To), Began: move.Began, Size: move.Size, Copied: move.Copied, Checked: move.Checked,
 			Ended: optionalTime(move.Ended), Problem: move.Problem, Precopy: volume.Precopying(),
 		}
+	}
+	if !volume.Dropped.IsZero() {
+		view.Pins, view.FailedOver = nil, !volume.Standby.Promotion.Began.IsZero()
 	}
 	if volume.Current() {
 		view.Standby, view.Failover = s.standbyOf(volume), s.failoverOf(volume.Failover)

@@ -126,6 +126,8 @@ func statusNote(volume api.Volume, now time.Time) string {
 		return swarm.VolumeFault(volume.Fault).Describe() + "; see gitswarm status"
 	case volume.Unrecorded:
 		return "found on the node, not in use"
+	case volume.FailedOver:
+		return "replaced by a failover; set aside when its node returns"
 	case volume.Dropped != nil:
 		return "abandoned " + cli.Ago(now, *volume.Dropped) + ", pending removal"
 	case moving(volume):
