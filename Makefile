@@ -155,6 +155,7 @@ test-data: setup-data ## dumps and restores of five real database servers, and t
 	@scripts/databases
 	@$(TEST) -timeout 30m -tags data -p 1 ./manager/internal/dbdump ./nodeagent/internal/volumesync ./test/bench/data
 	@$(TEST) -timeout 30m -tags data ./test/e2e -run '$(DATA_E2E)'
+	@$(TEST) -timeout 30m -tags data ./test/chaos -run Sabotage
 
 .PHONY: test-import
 test-import: setup ## migrate a Compose project and ten Docker Swarm stacks with their data, under load (needs root; installs docker.io; about 5 minutes)
@@ -201,9 +202,11 @@ soak: setup ## long loops of everything that can fail by chance (needs root; und
 
 .PHONY: chaos
 chaos: SEEDS = 1
-chaos: setup-data ## real clusters under random operations and faults (needs root; 1 to 2 minutes per run; SEED, SEEDS, NODES, DURATION, BINARY, UPGRADE_FROM)
+chaos: setup-data ## real clusters under random operations and faults (needs root; 1 to 2 minutes per run; SEED, SEEDS, NODES, DURATION, BINARY, UPGRADE_FROM, SCENARIO, JOBS)
+	@$(if $(filter data,$(SCENARIO)),scripts/setup --databases,:)
 	go run ./test/chaos -seeds $(SEEDS) $(if $(SEED),-seed $(SEED)) $(if $(NODES),-nodes $(NODES)) $(if $(DURATION),-duration $(DURATION)) \
-		$(if $(BINARY),-binary '$(BINARY)') $(if $(UPGRADE_FROM),-upgrade-from '$(UPGRADE_FROM)')
+		$(if $(BINARY),-binary '$(BINARY)') $(if $(UPGRADE_FROM),-upgrade-from '$(UPGRADE_FROM)') \
+		$(if $(SCENARIO),-scenario $(SCENARIO)) $(if $(JOBS),-jobs $(JOBS))
 
 .PHONY: simulate
 simulate: ## simulate SEEDS clusters with faults in virtual time (default 10000)
