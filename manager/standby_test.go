@@ -144,8 +144,27 @@ func TestFaultyVolumeIsNotSyncedButCanFailOver(t *testing.T) {
 	_, err = s.manager.RemoveCopy(t.Context(), "shop/store", "w2", "ana")
 	s.refuses(err, "may be needed")
 
-	s.failOver("n1", control.FailoverOptions{})
+	if plan := s.failOver("n1", control.FailoverOptions{}); len(plan.Warnings) > 0 {
+		t.Errorf("warnings = %q, want none", plan.Warnings)
+	}
 	d.servesFrom("w2", "rows")
+}
+
+func TestFailoverFromRemovedNodeWarnsAndStatesTheLoss(t *testing.T) {
+	s, d := siteWithDisks(t, manualPolicy)
+	s.move("n1", "w3")
+	d.servesFrom("w3", "")
+	d.locked(func() {
+		d.leaseAge = -time.Hour // the node was never granted a lease
+		s.propose(store.Command{RemoveNode: new(swarm.NodeID("w3"))})
+	})
+	if plan := s.failOver("w3", control.FailoverOptions{}); len(plan.Warnings) != 1 {
+		t.Errorf("warnings = %q, want one about the old container", plan.Warnings)
+	}
+	d.servesFrom("w2", "")
+	if v := s.untilVolume("it is on w2", func(v swarm.KeptVolume) bool { return v.Node == "w2" }); v.Failover.Loss <= 0 {
+		t.Errorf("loss = %s, want the time since the last sync", v.Failover.Loss)
+	}
 }
 
 func TestReleasedVolumeDoesNotOverwriteItsCopy(t *testing.T) {

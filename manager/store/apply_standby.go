@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -73,6 +74,8 @@ func (ch *change) putStandby(v swarm.KeptVolume, next swarm.StandbyCopy) {
 
 	if next.Usable() && (!old.Usable() || old.Node != next.Node) {
 		ch.volumeEvent(v.ID, next.Node, "has a standby copy on "+ch.hostname(next.Node))
+	}
+	if next.Usable() {
 		ch.dropFormer(v.ID, next.Node, true)
 	}
 	if old.Usable() && next.Node == "" {
@@ -92,6 +95,9 @@ func (ch *change) putStandby(v swarm.KeptVolume, next swarm.StandbyCopy) {
 func (ch *change) dropFormer(id swarm.VolumeID, node swarm.NodeID, complete bool) {
 	former, ok := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(id, node))
 	if !ok || !former.Moved() || !former.Dropped.IsZero() {
+		return
+	}
+	if complete && ch.now.Sub(former.Move.Ended) < time.Minute { // a client that follows the move reads its result here
 		return
 	}
 	former.Dropped, former.Aside = ch.now, !complete || !former.Move.Synced

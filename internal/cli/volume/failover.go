@@ -82,7 +82,7 @@ func failOver(ctx context.Context, a *cli.App, request failoverRequest, yes bool
 	if plan.Switchover {
 		return followMove(ctx, a, client, plan.Volumes[0], timeout)
 	}
-	fmt.Fprintln(a.Stderr, "waiting until the old node's lease has expired")
+	fmt.Fprintln(a.Stderr, "failing over; this waits for any lease of the old node to expire")
 	volume, err := awaitFailover(ctx, a, plan)
 	if err != nil {
 		return err

@@ -46,11 +46,9 @@ func (c *Controller) Plan(ctx context.Context, g Group) (plan Plan, err error) {
 			plan.Risks = append(plan.Risks, "the copy was taken before volume "+v.ID.Shown()+" was restored or replaced, so it has the earlier data")
 		}
 	}
-	for _, task := range c.Users(view, g.Node, g.IDs()) {
-		if isLost(view, g.Node) && !c.isFenced(ctx, task, g) {
-			plan.Risks = append(plan.Risks, fmt.Sprintf("%s/%s holds no lease, so it may still be running on %s and accepting writes",
-				task.Service.Stack(), swarm.SlotName(task.Service.Name(), task.Slot), hostname(view, g.Node)))
-		}
+	for _, task := range c.unfenced(ctx, view, g) {
+		plan.Risks = append(plan.Risks, fmt.Sprintf("%s/%s holds no lease, so it may still be running on %s and accepting writes",
+			task.Service.Stack(), swarm.SlotName(task.Service.Name(), task.Slot), hostname(view, g.Node)))
 	}
 	node, _ := view.Node(plan.To)
 	reason, err := c.unsuitable(ctx, view, g, node)
@@ -82,14 +80,22 @@ func checkCopy(view *store.View, g Group) error {
 	return nil
 }
 
-// isFenced reports whether a task has certainly stopped writing to the group once its node's lease
-// has expired.
-func (c *Controller) isFenced(ctx context.Context, task swarm.Task, g Group) bool {
-	spec, err := c.Spec(ctx, task)
-	writes := func(m swarm.Mount) bool {
-		return m.Kind == swarm.MountVolume && !m.ReadOnly && slices.Contains(g.IDs(), swarm.NewVolumeID(task.Service.Stack(), m.Source))
+// unfenced returns the tasks on a lost node that may write to the group even after the node's lease
+// has expired. A removed node that is cut off still runs the tasks that were recorded as lost.
+func (c *Controller) unfenced(ctx context.Context, view *store.View, g Group) []swarm.Task {
+	if !isLost(view, g.Node) {
+		return nil
 	}
-	return err == nil && (spec.Leased || !slices.ContainsFunc(spec.Mounts, writes))
+	return slices.DeleteFunc(view.TasksOn(g.Node), func(task swarm.Task) bool {
+		if !task.Status.State.Live() && task.Status.State != swarm.TaskLost || task.ForRestore() {
+			return true
+		}
+		spec, err := c.Spec(ctx, task)
+		writes := func(m swarm.Mount) bool {
+			return m.Kind == swarm.MountVolume && !m.ReadOnly && slices.Contains(g.IDs(), swarm.NewVolumeID(task.Service.Stack(), m.Source))
+		}
+		return err == nil && (spec.Leased || !slices.ContainsFunc(spec.Mounts, writes))
+	})
 }
 
 // Begin starts a failover of a group whose own data is unavailable. The argument by names the user,
@@ -247,13 +253,14 @@ func (c *Controller) promote(ctx context.Context, g Group, m *memory, lastWrite 
 	if err != nil {
 		return err
 	}
-	users, automatic := c.Users(view, g.Node, g.IDs()), standby.Promotion.By == ""
-	if slices.ContainsFunc(users, func(task swarm.Task) bool { return !c.isFenced(ctx, task, g) }) {
-		if lastWrite = c.Store.Now(); automatic {
-			return finalError{errors.New("a task that writes to the volume holds no lease")}
-		}
+	unfenced, automatic := len(c.unfenced(ctx, view, g)) > 0, standby.Promotion.By == ""
+	if unfenced && automatic {
+		return finalError{errors.New("a task that writes to the volume holds no lease")}
 	}
-	node, _ := view.Node(g.Node)
+	node, known := view.Node(g.Node)
+	if unfenced || !known && g.Policy.MaxDataLoss == 0 { // nothing says when the writes ended
+		lastWrite = c.Store.Now()
+	}
 	loss := max(later(lastWrite, node.Since).Sub(taken), 0)
 	if automatic && loss > g.Policy.MaxDataLoss {
 		m.refused = refusalFor(view, g)
@@ -264,7 +271,7 @@ func (c *Controller) promote(ctx context.Context, g Group, m *memory, lastWrite 
 	}
 
 	complete := store.CompleteFailover{Loss: loss}
-	for _, task := range users {
+	for _, task := range c.Users(view, g.Node, g.IDs()) {
 		complete.Desire = append(complete.Desire, swarm.Desire{Task: task.ID, Desired: swarm.DesiredStop, Excused: stopReason})
 	}
 	for _, service := range g.Services {
