@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -158,7 +159,7 @@ func (m *Controller) ended(backup swarm.Backup, cause error) swarm.Backup {
 	if cause == nil {
 		return backup
 	}
-	backup.Problem = cause.Error()
+	backup.Problem = status.HostNames(m.Store.View().Nodes()).Replace(cause.Error())
 	if failure, ok := errors.AsType[backupError](cause); ok && m.Store.Speaks(swarm.RecoveryLevel) {
 		backup.Failure = failure.kind
 	}

@@ -18,7 +18,6 @@ func (t *term) reconcile(ctx context.Context) error {
 		return nil // a manager on an older build could not decode the log entries
 	}
 	view := t.Store.View()
-	t.cancelStranded(view)
 	targets, err := t.targets(ctx, view)
 	errs := []error{err}
 	volumeOf := make(map[swarm.ServiceID]swarm.VolumeID, len(targets))

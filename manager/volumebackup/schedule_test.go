@@ -130,7 +130,7 @@ func TestHungDumpEnds(t *testing.T) {
 		problem string
 	}{
 		"timeout":   {func(c *cluster) { c.advance(time.Minute) }, swarm.BackupTimedOut, "timed out after 1m"},
-		"lost node": {func(c *cluster) { c.setNode("n2", swarm.NodeDown); c.advance(scheduleInterval) }, "", "n2 went down"},
+		"lost node": {func(c *cluster) { c.setNode("n2", swarm.NodeDown); c.advance(restorePollInterval) }, "", "n2 went down"},
 		"cancel": {func(c *cluster) {
 			_, err := c.CancelBackup(c.Context(), "shop/data", "ben")
 			c.want("error", err, nil)

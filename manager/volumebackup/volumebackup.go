@@ -131,6 +131,7 @@ func (m *Controller) Lead(ctx context.Context, contents Contents, users Users) e
 		case req := <-m.requests:
 			req.result <- req.begin(ctx, t)
 		case <-restore.C:
+			t.cancelStranded(t.Store.View())
 			err = t.advanceRestores(ctx)
 		case <-due.C:
 			err = t.reconcile(ctx)
