@@ -130,7 +130,7 @@ func classifySyncError(err error, sync swarm.VolumeSync) *swarm.SyncError {
 	case errors.Is(err, runtime.ErrPauseTooLong):
 		failure.Failure = swarm.SyncPauseTooLong
 		failure.Message = fmt.Sprintf("capturing the changes needs a pause of more than %s: raise max_pause, "+
-			"or keep volumes on a file system with reflinks (XFS, Btrfs)", cmp.Or(sync.MaxPause, swarm.DefaultMaxPause))
+			"or use a file system with reflinks (XFS, Btrfs) if the changed files are large", cmp.Or(sync.MaxPause, swarm.DefaultMaxPause))
 	}
 	return failure
 }

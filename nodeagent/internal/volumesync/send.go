@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -193,13 +194,39 @@ func (s *sender) run(ctx context.Context) error {
 	case s.Mode != swarm.SyncLive && s.Mode != swarm.SyncConsistent:
 		return fmt.Errorf("unknown sync mode %q: run `gitswarm upgrade`", s.Mode)
 	}
-	if err := s.catchUp(ctx); err != nil {
+	return s.sendConsistent(ctx)
+}
+
+func (s *sender) sendConsistent(ctx context.Context) error {
+	began := s.Now()
+	err := s.scan(ctx)
+	if err != nil {
 		return err
 	}
-	if err := s.sendFrozen(ctx); err != nil {
+	if s.idle(ctx) {
+		s.result.Taken = began
+		err = s.pass(ctx, &s.peer.out, background, (*sourceVolume).openUnchanged) // it opens nothing
+	} else if err = s.catchUp(ctx); err == nil {
+		err = s.sendFrozen(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	return s.commit()
+}
+
+// idle reports whether the last scan found every file and directory untouched since it was copied.
+// The copies then show the volumes as they were when the scan began, without a pause.
+func (s *sender) idle(ctx context.Context) bool {
+	changed := errors.New("changed")
+	return !slices.ContainsFunc(s.volumes, func(v *sourceVolume) bool {
+		return compare(ctx, v.index.entries, v.scanned, func(m match) error {
+			if m.now == nil || m.old == nil || m.now.id != m.old.id || m.aliasOf == "" && !m.now.unchangedSince(m.old) {
+				return changed
+			}
+			return nil
+		}) != nil
+	})
 }
 
 func (s *sender) sendFinal(ctx context.Context) error {
@@ -220,14 +247,16 @@ func (s *sender) sendFinal(ctx context.Context) error {
 	return err
 }
 
-// catchUp copies while the containers run, until little is left to do during the pause. It sets
-// Snapshot in the result if that is the quickest way to capture the rest.
+// catchUp copies while the containers run, starting from the last scan, until little is left to do
+// during the pause. It sets Snapshot in the result if that is the quickest way to capture the rest.
 func (s *sender) catchUp(ctx context.Context) error {
 	reflinks := s.canClone()
 	for pass, caughtUp := 1, false; reflinks || !caughtUp; pass++ {
 		began := time.Now()
-		if err := s.scan(ctx); err != nil {
-			return err
+		if pass > 1 {
+			if err := s.scan(ctx); err != nil {
+				return err
+			}
 		}
 		// A first copy takes long, and a snapshot would use space all that time.
 		if s.result.Snapshot = reflinks && (s.usable || pass > 1) && s.cloningIsCheap(ctx); s.result.Snapshot || caughtUp {

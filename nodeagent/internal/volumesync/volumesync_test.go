@@ -61,14 +61,35 @@ func TestOnlyChangesAreSent(t *testing.T) {
 	}
 }
 
-func TestTheFinalPassDoesNotReadUnchangedFiles(t *testing.T) {
-	p := setup(t)
+func skipInMemory(t *testing.T, p *pair) {
 	root, err := os.Open(p.from.root)
 	must(t, err)
 	defer root.Close()
 	if !tracksMappedWrites(root) {
 		t.Skip("the temporary directory is in memory")
 	}
+}
+
+func TestAnIdleServiceIsNotPaused(t *testing.T) {
+	p := setup(t)
+	skipInMemory(t, p)
+	must(t, errors.Join(writeAt(p.file("f"), 0, []byte("1")), os.Link(p.file("f"), p.file("g"))))
+	settle()
+	first := p.sync(swarm.SyncConsistent)
+	pauses := 0
+	p.inPause = func() { pauses++ }
+	if second := p.sync(swarm.SyncConsistent); pauses != 0 || !second.Taken.After(first.Taken) {
+		t.Errorf("%d pauses; the copy is from %v, and was from %v", pauses, second.Taken, first.Taken)
+	}
+	must(t, writeAt(p.file("g"), 0, []byte("2")))
+	if p.sync(swarm.SyncConsistent); pauses != 1 {
+		t.Errorf("%d pauses after a write", pauses)
+	}
+}
+
+func TestTheFinalPassDoesNotReadUnchangedFiles(t *testing.T) {
+	p := setup(t)
+	skipInMemory(t, p)
 	must(t, writeAt(p.file("old"), 0, noise(0, 1<<20)))
 	settle()
 	p.sync(swarm.SyncLive)
@@ -338,6 +359,7 @@ func TestTheCopyOfAReplacedVolumeIsRetained(t *testing.T) {
 func TestPromotionCancelsASyncThatHangs(t *testing.T) {
 	p := setup(t)
 	p.sync(swarm.SyncConsistent)
+	must(t, writeAt(p.file("f"), 0, nil))
 	p.inPause = func() {
 		_, err := p.to.Promote(context.Background(), p.volumes, time.Time{})
 		must(t, err)
