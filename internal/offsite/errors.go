@@ -3,6 +3,7 @@ package offsite
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io/fs"
 	"net/http"
@@ -38,6 +39,9 @@ func (e *StorageError) Error() string {
 	cause := e.Err
 	if request, ok := errors.AsType[*url.Error](cause); ok {
 		cause = request.Err // Op already names the object
+	}
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](cause); ok {
+		return e.Op + ": the server's certificate is signed by an unknown authority; pass its CA with --ca-file"
 	}
 	if code := errorCode(cause); hints[code] != "" {
 		return e.Op + ": " + code + "; " + hints[code]

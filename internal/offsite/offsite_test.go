@@ -134,8 +134,8 @@ func TestObjectsOfAnySizeAreReadBack(t *testing.T) {
 
 func TestAFailedSourceLeavesNoObjectAndNoParts(t *testing.T) {
 	target, failure := open(t, config(t)), errors.New("pg_dump exited with 1")
-	for _, size := range []int{100, minPartSize + 1<<20} {
-		_, err := target.Put(t.Context(), "dump", PutOptions{Compress: true}, func(to io.Writer) error {
+	for i, size := range []int{100, 100, minPartSize + 1<<20, minPartSize + 1<<20} {
+		_, err := target.Put(t.Context(), "dump", PutOptions{Compress: i%2 == 0}, func(to io.Writer) error {
 			return errors.Join(writing(noise(size))(to), failure)
 		})
 		if !errors.Is(err, failure) || IsStorageError(err) {

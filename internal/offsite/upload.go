@@ -1,7 +1,9 @@
 package offsite
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
@@ -63,12 +65,31 @@ func (t *Target) encode(to io.Writer, options PutOptions, write func(io.Writer) 
 	if options.Compress {
 		err = writeCompressed(encrypted, write)
 	} else {
-		err = write(encrypted)
+		err = writeConcurrently(encrypted, write)
 	}
 	if err != nil {
 		return err
 	}
 	return encrypted.Close()
+}
+
+// writeConcurrently lets the producer fill the next buffer while the previous one is encrypted.
+func writeConcurrently(to io.Writer, write func(io.Writer) error) error {
+	const size = 256 << 10
+	r, w := io.Pipe()
+	copied := make(chan error, 1)
+	go func() {
+		_, err := io.CopyBuffer(struct{ io.Writer }{to}, r, make([]byte, size))
+		r.CloseWithError(err)
+		copied <- err
+	}()
+	buffered := bufio.NewWriterSize(w, size)
+	err := write(buffered)
+	if err == nil {
+		err = buffered.Flush()
+	}
+	w.CloseWithError(err)
+	return cmp.Or(err, <-copied)
 }
 
 func writeCompressed(to io.Writer, write func(io.Writer) error) error {

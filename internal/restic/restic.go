@@ -4,6 +4,7 @@ package restic
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -180,7 +181,7 @@ func (r Repository) run(ctx context.Context, dir string, stdout io.Writer, args 
 	case exit.ExitCode() == exitIncomplete:
 		return fmt.Errorf("restic could not read some files: %s", stderr.summary())
 	}
-	return fmt.Errorf("restic %s: %w: %s", args[0], err, stderr.summary())
+	return fmt.Errorf("restic %s: %w: %s", args[0], err, cmp.Or(stderr.summary(), "no error output"))
 }
 
 // environment returns restic's environment. Apart from proxy and CA settings, nothing is inherited,
