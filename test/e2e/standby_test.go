@@ -11,7 +11,7 @@ import (
 )
 
 // TestServiceSurvivesDrainAndLossOfItsNode drains the node of a volume, and then cuts the new node off
-// while the service runs there. Finally, it switches back to that node.
+// while the service runs there. Finally, it switches over to the new standby copy.
 func TestServiceSurvivesDrainAndLossOfItsNode(t *testing.T) {
 	c := newSoftwareCluster(t)
 	const file = `services:
@@ -76,7 +76,7 @@ volumes: {data: {}}
 
 	sync()
 	write("after the last sync")
-	expect(t, "switchover", c.on(survivor, 0, "volume", "failover", "shop/data"), "no data is lost", "volume shop/data is on "+lost.Name)
+	expect(t, "switchover", c.on(survivor, 0, "volume", "failover", "shop/data"), "no data is lost", "keeps the old copy")
 	serves(survivor, "after the last sync")
 }
 
