@@ -129,8 +129,8 @@ func classifySyncError(err error, sync swarm.VolumeSync) *swarm.SyncError {
 		failure.Failure = swarm.SyncDisconnected
 	case errors.Is(err, runtime.ErrPauseTooLong):
 		failure.Failure = swarm.SyncPauseTooLong
-		failure.Message = fmt.Sprintf("capturing the changes needs a pause of more than %s: raise max_pause, "+
-			"or use a file system with reflinks (XFS, Btrfs) if the changed files are large", cmp.Or(sync.MaxPause, swarm.DefaultMaxPause))
+		failure.Message = fmt.Sprintf("capturing the changes needs a pause of more than %s: raise standby.max_pause",
+			cmp.Or(sync.MaxPause, swarm.DefaultMaxPause))
 	}
 	return failure
 }
