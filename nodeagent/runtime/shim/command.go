@@ -26,6 +26,8 @@ const (
 	programFile  = 3
 	controlFile  = 4
 	CommandFiles = 2 // how many there are
+
+	inputFile = 5 // one more, with Command.DirectInput
 )
 
 // commandName is the argument by which the binary is the parent of a command.
@@ -57,13 +59,24 @@ type Command struct {
 	Rows, Cols uint16 // of the terminal
 
 	OOMScoreAdj int // the container's; the OCI runtime leaves a command the daemon's
+
+	// DirectInput makes inputFile the command's stdin, without a TTY. runc copies the usual stdin
+	// through a pipe of its own, so that input which nobody read would seem to be consumed.
+	DirectInput bool
 }
+
+// directInput takes the place of the TTY flag, so that other builds can still read the command.
+const directInput = "direct"
 
 // Write writes the command for the parent to read.
 func (c Command) Write(w io.Writer) error {
 	var text bytes.Buffer
 	_ = binary.Write(&text, binary.BigEndian, []uint16{c.Rows, c.Cols}) // never fails
-	for _, arg := range append([]string{strconv.FormatBool(c.TTY), strconv.FormatBool(c.Joined), strconv.Itoa(c.OOMScoreAdj)}, c.Args...) {
+	input := strconv.FormatBool(c.TTY)
+	if c.DirectInput {
+		input = directInput
+	}
+	for _, arg := range append([]string{input, strconv.FormatBool(c.Joined), strconv.Itoa(c.OOMScoreAdj)}, c.Args...) {
 		text.WriteString(arg)
 		text.WriteByte(0)
 	}
@@ -87,6 +100,7 @@ func readCommand(r io.Reader) (c Command, err error) {
 	}
 	c.Rows, c.Cols = binary.BigEndian.Uint16(text), binary.BigEndian.Uint16(text[2:])
 	c.TTY, c.Joined = string(words[0]) == "true", string(words[1]) == "true"
+	c.DirectInput = string(words[0]) == directInput
 	if c.OOMScoreAdj, err = strconv.Atoi(string(words[2])); err != nil {
 		return c, err
 	}
@@ -165,6 +179,10 @@ func attend(child int, control io.Writer, signals, ended <-chan os.Signal, hungU
 func (c Command) start() (pid int, err error) {
 	attr := &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL} // where somebody kills this process
 	files, rights := [3]uintptr{0, 1, 2}, []byte(nil)
+	if c.DirectInput {
+		unix.CloseOnExec(inputFile)
+		files[0] = inputFile
+	}
 	if c.Joined {
 		files[2] = 1
 	}
@@ -182,6 +200,9 @@ func (c Command) start() (pid int, err error) {
 		return 0, err
 	}
 	letGo()
+	if c.DirectInput {
+		unix.Close(inputFile)
+	}
 	// If this fails the daemon has gone. The command runs all the same, and is ended
 	// as one whose daemon goes later: not left to the container's first process.
 	_ = unix.Sendmsg(controlFile, []byte{Started}, rights, nil, 0)
