@@ -54,10 +54,15 @@ func (r *Runtime) startCommand(p *execution, files *stdio) (*command, error) {
 	}
 	defer description.Close()
 
-	runner := exec.Command(r.runnerOf(p.life), "--root", r.runcRoot(), "exec", "--preserve-fds", strconv.Itoa(shim.CommandFiles),
-		"--process", "/proc/self/fd/"+strconv.Itoa(3+shim.CommandFiles), p.life.container.ID())
+	inherited := []*os.File{r.program, theirs} // see shim.CommandFiles
+	if p.what.DirectInput = files.unread != nil; p.what.DirectInput {
+		_ = files.unread.Chown(int(p.spec.User.UID), -1) // only a command that opens /dev/stdin depends on it
+		inherited = append(inherited, files.unread)
+	}
+	runner := exec.Command(r.runnerOf(p.life), "--root", r.runcRoot(), "exec", "--preserve-fds", strconv.Itoa(len(inherited)),
+		"--process", "/proc/self/fd/"+strconv.Itoa(3+len(inherited)), p.life.container.ID())
 	runner.Env = []string{"PATH=" + os.Getenv("PATH")}
-	runner.ExtraFiles = []*os.File{r.program, theirs, description}
+	runner.ExtraFiles = append(inherited, description)
 	if files.theirs[0] != nil {
 		runner.Stdin = files.theirs[0]
 	}

@@ -14,7 +14,7 @@ import (
 type stdio struct {
 	theirs                [3]*os.File
 	stdin, stdout, stderr *os.File
-	unread                *os.File // with dialog.readsAll: theirs[0], which stays open to show what the command left in the pipe
+	unread                *os.File // with dialog.readsAll: the command's stdin, which stays open here to show what it left in the pipe
 }
 
 // openStdio makes what a command reads and writes. With a terminal that is the
@@ -31,7 +31,7 @@ func openStdio(d dialog, tty bool) (s *stdio, err error) {
 			return nil, err
 		}
 		if d.readsAll {
-			s.unread = s.theirs[0]
+			s.unread, s.theirs[0] = s.theirs[0], nil
 		}
 	}
 	if s.stderr, s.theirs[2], err = os.Pipe(); err != nil || tty {
@@ -48,9 +48,7 @@ func openStdio(d dialog, tty bool) (s *stdio, err error) {
 // handOver closes the command's own ends, which it has now.
 func (s *stdio) handOver() {
 	for _, f := range s.theirs {
-		if f != s.unread {
-			f.Close() // which may be nil
-		}
+		f.Close() // which may be nil
 	}
 }
 
