@@ -255,7 +255,8 @@ func selectBackup(view *store.View, volume swarm.VolumeID, id string) (swarm.Bac
 // it returns only the newest that is readable and the newest that is not.
 func newerCopies(view *store.View, backup swarm.Backup) (found []control.NewerCopy) {
 	add := func(c control.NewerCopy) {
-		if c.Taken.IsZero() || c.Taken.After(backup.Began) {
+		_, member := view.Node(c.Node)
+		if (member || c.Reachable) && (c.Taken.IsZero() || c.Taken.After(backup.Began)) {
 			c.Reachable = c.Reachable || nodeReady(view, c.Node)
 			found = append(found, c)
 		}

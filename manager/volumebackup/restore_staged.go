@@ -96,7 +96,10 @@ func (t *term) checkSpace(ctx context.Context, job *restoreJob) (int64, error) {
 		return 0, nil
 	}
 	size, free, err := meter.MeasureVolume(ctx, job.To, job.Volume)
-	if need := max(job.backup.Size, min(size, 3*job.backup.Size)); err == nil && free < need+need/20 {
+	if err != nil {
+		return 0, fmt.Errorf("%w; if the node is lost, try again once `gitswarm node ls` shows it as down", err)
+	}
+	if need := max(job.backup.Size, min(size, 3*job.backup.Size)); free < need+need/20 {
 		err = fmt.Errorf("node %s has %s free, but the restored copy needs about %s; %s",
 			hostname(t.Store.View(), job.To), bytesize.Text(free), bytesize.Text(need+need/20), spaceAdvice)
 	}

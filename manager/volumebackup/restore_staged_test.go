@@ -386,6 +386,19 @@ func TestRestoreFromAnotherVolumeKeepsIdentity(t *testing.T) {
 	})
 }
 
+func TestRestoreIntoPreviewMustBeAllowed(t *testing.T) {
+	inRestorable(t, dumps(), func(c restorable) {
+		revision := c.deploy("blog", dumps())
+		c.do(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{Name: "shop-pr-1", Head: revision, Preview: &swarm.Preview{}}}}})
+		request := control.RestoreRequest{Volume: "shop-pr-1/data", From: "shop/data"}
+		_, err := c.PlanRestore(c.Context(), request)
+		c.wantError(err, "--allow-preview")
+		request.AllowPreview = true
+		_, err = c.PlanRestore(c.Context(), request)
+		c.want("error", err, nil)
+	})
+}
+
 // drill runs a drill of the newest backup to its end.
 func (c restorable) drill() {
 	c.want("error", c.runOnLeader(c.Context(), func(ctx context.Context, t *term) error {
