@@ -328,3 +328,13 @@ func TestInvalidLocationsAreRefusedWithoutEchoingSecrets(t *testing.T) {
 		t.Errorf("round trip gives %s", got)
 	}
 }
+
+// Existing repositories could not be opened if the derivation changed.
+func TestRepositoryPasswordsAreStable(t *testing.T) {
+	const keyFile = "# for this test only\r\nAGE-SECRET-KEY-1CL0NZ6YYMA9KJQWSQ4674LJMSPP5AKG9W6J2PUNCW96C77U9FTUQGH2GYZ\r\n"
+	access := swarm.BucketAccess{Bucket: swarm.Bucket{Endpoint: "http://127.0.0.1:1"}, AccessKey: "a", SecretKey: "s"}
+	got := must(open(t, Config{Access: access, Identity: keyFile}).RepositoryPassword("shop/data"))
+	if want := "f28c6184faca96ed28a19bc91e34bb24f2f6245517ea10d65b75dacd4edc8327"; got != want {
+		t.Errorf("password = %s, want %s", got, want)
+	}
+}

@@ -41,7 +41,11 @@ services:
     <<: *files
     volumes: ["uploads:/files"]
     x-gitswarm: {backup: {incremental: true}}
-volumes: {data: {}, notes: {}, uploads: {}}
+  broken:
+    <<: *files
+    volumes: ["broken:/files"]
+    x-gitswarm: {backup: {command: [sh, -c, "head -c 10M /dev/urandom; echo lost connection >&2; exit 4"], restore: [cat]}}
+volumes: {broken: {}, data: {}, notes: {}, uploads: {}}
 `
 
 // offsiteWorld is a daemon with a backup target on a real S3 server.
@@ -81,6 +85,10 @@ func TestOffsiteBackupsRestoreWithAndWithoutGitswarm(t *testing.T) {
 	w.backUp("shop/uploads")
 	w.backUp("shop/notes")
 	w.checkManual()
+	expect(t, "a dump that fails half way", w.run(1, "volume", "backup", "shop/broken"), "exited with 4: lost connection")
+	if keys, err := w.s3.Keys(t.Context(), seaweed.Bucket, "production/volumes/shop/broken/"); err != nil || len(keys) > 0 {
+		t.Errorf("the failed dump left %v (error %v)", keys, err)
+	}
 
 	w.s3.Stop()
 	w.in("notes", "echo outage >/files/text")
