@@ -106,3 +106,14 @@ func TestDrainStopsServiceWhoseMoveFails(t *testing.T) {
 	must(t, s.manager.SetAvailability(t.Context(), "n1", swarm.NodeActive, "ana"))
 	s.waitForReplicaOn("n1")
 }
+
+func TestNewLeaderRetriesMoveWhileNodesReconnect(t *testing.T) {
+	s, d := siteWithDisks(t, "")
+	live := d.pauseAt(string(swarm.SyncLive))
+	s.move("n1", "w2")
+	live()
+	live = d.pauseAt(string(swarm.SyncLive))
+	s.lead()
+	live() <- errors.New("node w2 is not connected")
+	d.servesFrom("w2", "")
+}

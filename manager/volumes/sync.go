@@ -17,6 +17,8 @@ const (
 	maxPasses    = 6
 	shortPass    = time.Second // a pass this fast leaves little for the next one
 	smallPass    = 8 << 20     // bytes; likewise
+
+	reconnectTimeout = 10 * time.Second // for nodes to find a manager after a leader change
 )
 
 // Syncer is implemented by Agents that can carry out moves with VolumeMove.Synced set.
@@ -26,31 +28,53 @@ type Syncer interface {
 	PromoteStandby(ctx context.Context, node swarm.NodeID, volumes []swarm.VolumeID, notBefore time.Time) ([]swarm.StandbyInfo, error)
 }
 
+// resume calls a function that can be repeated. For a move that an earlier leader began, it retries
+// while the nodes may still be looking for this one.
+func (m *Mover) resume(ctx context.Context, move Move, try func() error) error {
+	for {
+		err := try()
+		if err == nil || move.Began.After(m.started) || m.Store.Now().Sub(m.started) > reconnectTimeout || sleep.For(ctx, retryDelay) != nil {
+			return err
+		}
+	}
+}
+
 // precopy copies most of the data while the services run, and then records that they must stop.
 func (m *Mover) precopy(ctx context.Context, move Move) {
 	tracker := &progressTracker{mover: m, move: move}
-	err := m.Prepare(ctx, move)
-	for err == nil {
-		if err = m.converge(ctx, move, tracker); err != nil {
-			break
-		}
-		if isBusy(m.Store.View(), move, m.Users) {
-			for err == nil && isBusy(m.Store.View(), move, m.Users) {
-				err = sleep.For(ctx, retryDelay)
-			}
-			continue // the wait may have been long
-		}
-		if err = m.Prepare(ctx, move); err != nil { // the stack may have changed
-			break
+	for {
+		err := m.resume(ctx, move, func() error { return m.catchUp(ctx, move, tracker) })
+		if err != nil {
+			m.finish(ctx, tracker.snapshot(), err)
+			return
 		}
 		stopping := tracker.snapshot()
 		stopping.Precopy = false
-		if m.propose(ctx, stopping) == nil {
+		if m.propose(ctx, stopping) == nil || sleep.For(ctx, retryDelay) != nil {
 			return
 		}
-		err = sleep.For(ctx, retryDelay)
 	}
-	m.finish(ctx, tracker.snapshot(), err)
+}
+
+// catchUp returns nil when the services can stop: little is left to copy, nothing else uses the
+// volumes, and the destination is ready.
+func (m *Mover) catchUp(ctx context.Context, move Move, tracker *progressTracker) error {
+	if err := m.Prepare(ctx, move); err != nil {
+		return err
+	}
+	for {
+		if err := m.converge(ctx, move, tracker); err != nil {
+			return err
+		}
+		if !isBusy(m.Store.View(), move, m.Users) {
+			return m.Prepare(ctx, move) // the stack may have changed
+		}
+		for isBusy(m.Store.View(), move, m.Users) {
+			if err := sleep.For(ctx, retryDelay); err != nil {
+				return err
+			}
+		}
+	}
 }
 
 // converge repeats a live sync until another pass would not shorten the final one.
@@ -102,20 +126,10 @@ func isBusy(view *store.View, move Move, users func(*store.View, swarm.NodeID, [
 // cutOver sends the remaining changes of volumes that are no longer in use, and makes the copies the
 // destination's volumes.
 func (m *Mover) cutOver(ctx context.Context, move Move) {
-	syncer := m.Agents.(Syncer)
-	taken, err := finalCopy(ctx, syncer, move)
-	if err == nil && taken.IsZero() {
-		var result swarm.SyncResult
-		tracker := &progressTracker{mover: m, move: move, reportedAt: time.Now()}
-		result, err = m.sync(ctx, move, swarm.SyncFinal, func(p swarm.SyncProgress) { tracker.progress(ctx, true, min(p.Done, move.Size)) })
-		taken = result.Taken
-	}
+	err := m.resume(ctx, move, func() error { return m.transferRest(ctx, move) })
 	if isSourceFull(err, move) {
 		m.copy(ctx, move)
 		return
-	}
-	if err == nil {
-		_, err = syncer.PromoteStandby(ctx, move.To, move.Volumes, taken)
 	}
 	if err == nil {
 		move.Copied, move.Checked = move.Size, move.Size
@@ -124,13 +138,25 @@ func (m *Mover) cutOver(ctx context.Context, move Move) {
 	m.finish(ctx, move, err)
 }
 
+func (m *Mover) transferRest(ctx context.Context, move Move) error {
+	syncer := m.Agents.(Syncer)
+	taken, err := finalCopy(ctx, syncer, move)
+	if err == nil && taken.IsZero() {
+		var result swarm.SyncResult
+		tracker := &progressTracker{mover: m, move: move, reportedAt: time.Now()}
+		result, err = m.sync(ctx, move, swarm.SyncFinal, func(p swarm.SyncProgress) { tracker.progress(ctx, true, min(p.Done, move.Size)) })
+		taken = result.Taken
+	}
+	if err == nil {
+		_, err = syncer.PromoteStandby(ctx, move.To, move.Volumes, taken)
+	}
+	return err
+}
+
 // finalCopy returns when an earlier leader took the final copy for this move, or zero if none did.
 // Nothing can have written to the volumes since, so the move completes even if its source is lost.
 func finalCopy(ctx context.Context, syncer Syncer, move Move) (taken time.Time, err error) {
 	copies, err := syncer.InspectStandby(ctx, move.To, move.Volumes)
-	for deadline := time.Now().Add(reconnectTimeout); err != nil && time.Now().Before(deadline) && sleep.For(ctx, retryDelay) == nil; {
-		copies, err = syncer.InspectStandby(ctx, move.To, move.Volumes)
-	}
 	if err != nil {
 		return taken, fmt.Errorf("inspect the copy: %w", err)
 	}
@@ -140,6 +166,3 @@ func finalCopy(ctx context.Context, syncer Syncer, move Move) (taken time.Time, 
 	}
 	return slices.MinFunc(copies, func(a, b swarm.StandbyInfo) int { return a.Taken.Compare(b.Taken) }).Taken, nil
 }
-
-// reconnectTimeout is how long a node may take to find a manager after a leader change.
-const reconnectTimeout = 10 * time.Second

@@ -51,6 +51,7 @@ type Mover struct {
 	Config
 	copies    map[string]context.CancelFunc // keyed by Move.stage
 	precopies chan struct{}                 // semaphore
+	started   time.Time                     // of the term, by the cluster's clock
 	done      sync.WaitGroup
 }
 
@@ -62,7 +63,7 @@ func New(config Config) *Mover {
 	if config.Arriving == nil {
 		config.Arriving = func(context.Context, Move) {}
 	}
-	return &Mover{Config: config, copies: make(map[string]context.CancelFunc), precopies: make(chan struct{}, maxPrecopies)}
+	return &Mover{Config: config, copies: make(map[string]context.CancelFunc), precopies: make(chan struct{}, maxPrecopies), started: config.Store.Now()}
 }
 
 // Move is a group of volumes that move together from one node to another.

@@ -156,6 +156,7 @@ var skippedCommands = []struct {
 	{prefix: "docker ", reason: "Docker command"},
 	{prefix: "git verify-commit", reason: "Git command, mentioned without arguments"},
 	{prefix: "git tag -s", reason: "Git command, mentioned without arguments"},
+	{prefix: "gitswarm backup-target ", reason: "needs an S3 server; covered by make test-data"},
 	{prefix: "gitswarm volume failover", reason: "needs a standby copy; covered by standby_test.go"},
 	{prefix: "gitswarm volume sync", reason: "needs a standby copy; covered by standby_test.go"},
 	{prefix: "gitswarm volume adopt", reason: "needs a volume that was lost; covered by volume_identity_test.go"},
