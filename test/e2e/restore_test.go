@@ -57,7 +57,7 @@ func TestRestoreIsInvisibleUntilItIsVerified(t *testing.T) {
 		restored <- output
 	}()
 	c.until("the restore command runs", succeeds("exec", "store/db", "--", "test", "-e", "/tmp/waiting"))
-	address := strings.Fields(shell("hostname -i"))[0]
+	address := shell("while read ip name; do own=$ip; done </etc/hosts; echo $own") // the last line is the task's own
 	if succeeds("exec", "store/app", "--", "pg_isready", "-t", "2", "-h", address)() {
 		t.Errorf("a client reached the restore's task at %s", address)
 	}
