@@ -65,7 +65,7 @@ func (p *Placer) placeTasks(view *store.View, stackView reconciler.View, decide 
 				Task: placed.ID, Desired: placed.Desired, Node: placed.Node, Addresses: placed.Addresses, Message: placed.Status.Message, Claims: placed.Claims,
 			})
 		}
-		if placed.Node != "" {
+		if placed.Node != "" && placement.Node != "" { // a global service's task has a node even if it is rejected
 			decide.Volumes = append(decide.Volumes, volumesOf(view, stackView, placed)...)
 		}
 	}

@@ -27,13 +27,15 @@ type site struct {
 func TestSiteIsRestoredFromTheBucket(t *testing.T) {
 	s := newSite(t)
 	const withBackup, withoutBackup = "x-gitswarm: {backup: {}}", ""
-	s.deployStack("plain", "node.role == manager", withBackup)
-	s.deployStack("pinned", "node.labels.disk == ssd", withBackup)
-	s.deployStack("cache", "node.role == manager", withoutBackup)
-	s.deployStack("survivor", "node.hostname == "+s.worker.Name, withBackup)
+	const onManager = "placement: {constraints: [node.role == manager]}"
+	s.deployStack("global", "mode: global, "+onManager, withBackup)
+	s.deployStack("plain", onManager, withBackup)
+	s.deployStack("pinned", "placement: {constraints: [node.labels.disk == ssd]}", withBackup)
+	s.deployStack("cache", onManager, withoutBackup)
+	s.deployStack("survivor", "placement: {constraints: [node.hostname == "+s.worker.Name+"]}", withBackup)
 	state := s.backUpState()
-	s.deployStack("late", "node.role == manager", withBackup) // known only to the bucket's catalog and to git
-	for _, stack := range []string{"plain", "pinned", "survivor", "late"} {
+	s.deployStack("late", onManager, withBackup) // known only to the bucket's catalog and to git
+	for _, stack := range []string{"global", "plain", "pinned", "survivor", "late"} {
 		s.write(stack, "backed up")
 		s.until(stack+" is backed up", func() bool {
 			_, exit := s.old.Run(t.Context(), "volume", "backup", stack+"/data")
@@ -56,6 +58,7 @@ func TestSiteIsRestoredFromTheBucket(t *testing.T) {
 	expect(t, "the recovery", output, "plain/data: restored from backup", "gitswarm volume release cache/data",
 		"service pinned/app needs a node with node.labels.disk", "volume late/data is not restored", "volume survivor/data is not restored")
 	s.expectNote(s.fresh, "plain", "backed up")
+	s.expectNote(s.fresh, "global", "backed up")
 	for _, stack := range []string{"pinned", "cache"} {
 		if _, exit := s.fresh.Run(t.Context(), "exec", stack+"/app", "--", "true"); exit == 0 {
 			t.Errorf("%s started without its data", stack)
@@ -71,7 +74,7 @@ func TestSiteIsRestoredFromTheBucket(t *testing.T) {
 	must(t, s.spare.Join("worker", s.fresh, lab.Typed(t.Context())))
 	s.on(s.fresh, 0, "node", "label", s.spare.Name, "disk=ssd")
 	s.on(s.fresh, 0, "volume", "release", "cache/data")
-	expect(t, "the finished recovery", s.on(s.fresh, 0, "restore", "--follow"), "3 of 5 volumes restored")
+	expect(t, "the finished recovery", s.on(s.fresh, 0, "restore", "--follow"), "4 of 6 volumes restored")
 	s.expectNote(s.fresh, "pinned", "backed up")
 	s.restoreAsFile(s.backUpStateOn(s.fresh))
 }
@@ -133,7 +136,7 @@ func (s *site) boot(h *lab.Host) {
 	must(s.t, h.StartDaemon(s.t.Context()))
 }
 
-func (s *site) deployStack(stack, constraint, extension string) {
+func (s *site) deployStack(stack, deploy, extension string) {
 	s.t.Helper()
 	must(s.t, s.repo.Write(map[string]string{stack + "/compose.yaml": fmt.Sprintf(`services:
   app:
@@ -141,10 +144,10 @@ func (s *site) deployStack(stack, constraint, extension string) {
     entrypoint: [sleep, 1d]
     init: true
     volumes: ["data:/data"]
-    deploy: {update_config: {monitor: 0s}, placement: {constraints: [%q]}}
+    deploy: {update_config: {monitor: 0s}, %s}
     %s
 volumes: {data: }
-`, s.Registry, constraint, extension)}))
+`, s.Registry, deploy, extension)}))
 	commit, err := s.repo.Push(stack)
 	must(s.t, err)
 	s.on(s.old, 0, "status", "--wait", "--revision", commit, "--timeout", "4m")

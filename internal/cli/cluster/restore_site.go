@@ -165,7 +165,7 @@ func isRestarting(err error) bool {
 // for the summary.
 func writeChanges(w io.Writer, progress recovery.Progress, shown map[string]recovery.LostVolume) {
 	for _, v := range progress.Volumes {
-		if old := shown[v.Volume]; old.State == v.State && old.Detail == v.Detail {
+		if old := shown[v.Volume]; old.State == v.State && (old.Detail == v.Detail || v.State == recovery.Resolved) {
 			continue
 		}
 		shown[v.Volume] = v

@@ -135,6 +135,8 @@ func (in Input) decide(v Facts) (progress LostVolume, start swarm.Backup) {
 		return v.using(last.Backup, LostVolume{State: Restoring, Detail: last.Phase.Describe()}), start
 	case last.Phase == swarm.RestoreDone:
 		return v.using(last.Backup, LostVolume{State: Restored, Detail: last.Staging.Warning}), start
+	case v.PerNode && in.newestBackup(v).ID == "" && len(in.Recovery.Unlisted) == 0:
+		return LostVolume{State: Resolved, Detail: "starts empty on each new node: its service is global, and it has no off-site backup"}, start
 	case v.Done || len(v.Records) == 0:
 		return LostVolume{State: Resolved, Detail: "no longer needs a restore"}, start
 	}
@@ -142,9 +144,6 @@ func (in Input) decide(v Facts) (progress LostVolume, start swarm.Backup) {
 		return LostVolume{State: Resolved, Detail: "its data is on " + in.hostname(v.Records[at].Node)}, start
 	}
 	backup := in.newestBackup(v)
-	if v.PerNode && backup.ID == "" && len(in.Recovery.Unlisted) == 0 {
-		return LostVolume{State: Resolved, Detail: "a global service creates it on each node, and it has no off-site backup"}, start
-	}
 	if waiting, waits := in.obstacle(v, backup); waits {
 		return waiting, start
 	}
