@@ -162,15 +162,21 @@ func (d *dataRun) openAccounts(ctx context.Context) error {
 }
 
 // transferThrough keeps a connection open through a node's published port, and makes transfers
-// until ctx is done. It stays with its server for as long as that responds, even if the cluster has
-// given up on the server's node.
+// until ctx is done. When the volume leaves a node, that node's client stays with its server for as
+// long as it responds. The others reconnect, so two servers would both get writes.
 func (d *dataRun) transferThrough(ctx context.Context, n *node, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var conn *pgconn.PgConn
+	var holder *node // of the volume, when conn was opened
 	for sleep.For(ctx, transferInterval) == nil {
 		attempt, cancel := context.WithTimeout(ctx, batchTimeout)
 		var err error
+		if conn != nil && holder != n && holder != d.databaseNode() {
+			conn.Close(attempt)
+			conn = nil
+		}
 		if conn == nil {
+			holder = d.databaseNode()
 			conn, err = d.dial(attempt, n)
 		}
 		if err == nil {

@@ -70,8 +70,8 @@ func (d *dataRun) replaceIfSafe(ctx context.Context, verb string) {
 
 // databaseNode returns the node that holds the volume according to the managers.
 func (d *dataRun) databaseNode() *node {
-	hostname := d.view.Load().Hostname
-	return d.nodes[max(slices.IndexFunc(d.nodes, func(n *node) bool { return n.Name == hostname }), 0)]
+	view := d.view.Load()
+	return d.nodes[max(slices.IndexFunc(d.nodes, func(n *node) bool { return view != nil && n.Name == view.Hostname }), 0)]
 }
 
 // loseNode takes the database's node away until the database runs on another one, or for the
@@ -98,6 +98,9 @@ func (d *dataRun) loseNode(ctx context.Context, e event) error {
 		if !moved && time.Since(lastCommand) > retryInterval && d.intervene(ctx, e, n, deadline) {
 			lastCommand = time.Now()
 		}
+	}
+	if e.duration == maxLoss && d.databaseNode() == n { // other faults can take the quorum or the standby copy
+		d.count("long node losses without failover or restore", 1)
 	}
 	d.logf("end of %s of %s", e.kind, n.Name)
 	return end()

@@ -138,6 +138,8 @@ func (d *dataRun) play(ctx context.Context, sabotage func(context.Context, *data
 	for _, watch := range []func(context.Context){d.watchClaims, d.watchInstances, d.watchCopies, d.watchAllWriters} {
 		background.Go(func() { watch(ctx) })
 	}
+	// The clients need to know where the volume is. If no manager says, settle reports it.
+	_ = lab.Poll(ctx, d.recovery, "a manager reports the volume", func() bool { return d.view.Load() != nil })
 	for i, n := range d.nodes {
 		background.Go(func() { d.supervise(ctx, n) })
 		background.Go(func() { d.transferThrough(ctx, n, uint64(i)) })

@@ -9,6 +9,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,7 +43,7 @@ func TestDataChecksDetectSabotage(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			o.without = append(append(append(o.without, dataOperations...), dataFaults...), nodeLosses...)
+			o.without = slices.Concat(dataOperations, dataFaults, nodeLosses)
 			o.sabotage = func(ctx context.Context, d *dataRun) {
 				if err := test.sabotage(ctx, d); err != nil {
 					t.Errorf("sabotage: %v", err)
