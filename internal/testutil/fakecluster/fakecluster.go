@@ -48,6 +48,7 @@ type state struct {
 	tokens []swarm.UserToken
 
 	endpoints []swarm.Endpoint
+	volumes   []swarm.KeptVolume
 }
 
 // New returns a cluster with the given number of nodes and no stacks.
@@ -171,7 +172,7 @@ func (v view) Tasks(name swarm.StackName) []swarm.Task { return v.tasks[name] }
 func (v view) Nodes() []swarm.Node                     { return v.nodes }
 func (v view) Endpoints() []swarm.Endpoint             { return v.endpoints }
 func (v view) Networks() []swarm.AllocatedNetwork      { return nil }
-func (v view) Volumes() []swarm.KeptVolume             { return nil }
+func (v view) Volumes() []swarm.KeptVolume             { return v.volumes }
 func (v view) Grants() []swarm.Grant                   { return nil }
 func (v view) Cluster() (c swarm.Cluster, ok bool) {
 	return swarm.Cluster{ID: "c1", SecretName: []byte("key of all managers"), Settings: swarm.ClusterSettings{Login: v.login}}, true
