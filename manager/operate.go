@@ -245,6 +245,8 @@ func (m *Manager) Scale(ctx context.Context, name swarm.StackName, replicas map[
 			return fmt.Errorf("scale %s/%s: its mode is %s; only replicated services can be scaled", name, service, found.Mode)
 		case n > 1 && slices.ContainsFunc(found.Task.Networks, func(a swarm.Attachment) bool { return a.Address != "" }):
 			return fmt.Errorf("scale %s/%s: its Compose file sets ipv4_address, which allows only one replica; remove that first", name, service)
+		case n > 1 && found.Standby != nil:
+			return fmt.Errorf("scale %s/%s: its Compose file sets x-gitswarm.standby, which allows only one replica; remove that first", name, service)
 		case n < 0 || n > maxReplicas:
 			return fmt.Errorf("scale %s/%s: invalid replica count %d: must be between 0 and %d", name, service, n, maxReplicas)
 		}

@@ -253,3 +253,8 @@ func TestStrayFilesCanBeRemoved(t *testing.T) {
 	d.await("only n1 has volumes", func() bool { return len(d.volumes) == 2 })
 	s.waitForReplicaOn("n1")
 }
+
+func TestServiceWithAStandbyCannotBeScaledUp(t *testing.T) {
+	s, _ := siteWithDisks(t, manualPolicy)
+	s.refuses(s.manager.Scale(t.Context(), "shop", map[string]int{"db": 2}, "ana"), "allows only one replica")
+}

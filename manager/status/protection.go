@@ -92,15 +92,33 @@ func namedVolumes(stack swarm.StackName, service swarm.Service, writable bool) (
 	return ids
 }
 
-// currentVolume returns the live record of a volume. If several nodes have one, it prefers a node
-// that is not down.
+// currentVolume returns the live record of a volume. If several nodes have one, that is the oldest,
+// which belongs to the first replica. The volumes of a global service are equals, so for those it
+// prefers a node that is not down.
 func (s Snapshot) currentVolume(id swarm.VolumeID) (current swarm.KeptVolume) {
 	for i := range s.Volumes {
-		if v := &s.Volumes[i]; v.ID == id && v.Current() && !s.there(current.Node) {
+		switch v := &s.Volumes[i]; {
+		case v.ID != id || !v.Current():
+		case current.ID == "":
+			current = *v
+		case s.isPerNode(id):
+			if !s.there(current.Node) {
+				current = *v
+			}
+		case v.Created.Before(current.Created):
 			current = *v
 		}
 	}
 	return current
+}
+
+// isPerNode reports whether a global service of the volume's stack mounts it.
+func (s Snapshot) isPerNode(id swarm.VolumeID) bool {
+	r, _ := s.Record(swarm.ServiceID(id).Stack())
+	content, _ := s.ContentOf(Target(r))
+	return content != nil && slices.ContainsFunc(content.Services, func(service swarm.Service) bool {
+		return service.Mode.PerNode() && slices.Contains(namedVolumes(r.Name, service, false), id)
+	})
 }
 
 // backupsOf returns the backups of a volume, oldest first.

@@ -188,7 +188,8 @@ func (t *term) currentNode(view *store.View, r swarm.Restore) (swarm.NodeID, err
 	case len(kept) == 0:
 		return "", nil
 	case len(kept) > 1 && reachable:
-		return "", fmt.Errorf("%d nodes have a volume with that name; scale its service to one replica first", len(kept))
+		return "", fmt.Errorf("%d nodes have a volume with that name; scale its service to one replica, then delete each volume "+
+			"that `gitswarm volume ls` shows without replicas: gitswarm volume rm %s --node NODE", len(kept), r.Volume.Shown())
 	case slices.ContainsFunc(kept, swarm.KeptVolume.Moving):
 		return "", errors.New("the volume is being moved to another node; run `gitswarm volume ls` to see the progress")
 	case reachable:
