@@ -76,7 +76,13 @@ func (c *offsiteCall) resticTask(ctx context.Context) error {
 	}
 	switch c.request.Task {
 	case swarm.CheckTarget:
-		return c.prepareRepository(ctx, repository)
+		if err := c.prepareRepository(ctx, repository); err != nil {
+			return err
+		}
+		if err := repository.RepairIndex(ctx); !errors.Is(err, restic.ErrLocked) { // a backup needs no exclusive lock
+			return err
+		}
+		return nil
 	case swarm.CreateSnapshot:
 		dir, err := volumes.UnusedVolumeDir(ctx, backup.Volume)
 		if err != nil {

@@ -78,6 +78,12 @@ func (r Repository) Init(ctx context.Context) error { return r.run(ctx, "", nil,
 // Unlock removes the locks of processes that have died.
 func (r Repository) Unlock(ctx context.Context) error { return r.run(ctx, "", nil, "unlock") }
 
+// RepairIndex removes lost pack files from the index. restic otherwise takes their contents for
+// stored, and every later snapshot would be incomplete too.
+func (r Repository) RepairIndex(ctx context.Context) error {
+	return r.run(ctx, "", nil, "repair", "index", "--quiet")
+}
+
 // Summary describes a new snapshot.
 type Summary struct {
 	Snapshot string `json:"snapshot_id"`

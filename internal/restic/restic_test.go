@@ -72,6 +72,16 @@ func TestSnapshotsAreIncrementalAndRestoreEverything(t *testing.T) {
 		t.Error("a pruned snapshot was restored")
 	}
 
+	// A snapshot that is taken after the bucket lost data must be complete.
+	packs, err := s3.Keys(ctx, seaweed.Bucket, "repo/data/")
+	check(t, err)
+	for _, pack := range packs {
+		check(t, s3.Remove(ctx, seaweed.Bucket, pack))
+	}
+	check(t, r.RepairIndex(ctx))
+	second, err = r.Backup(ctx, dir, "3")
+	check(t, err)
+
 	r.Access.AccessKey, r.Dir = seaweed.ReaderAccessKey, t.TempDir()
 	restored, err := r.Restore(ctx, second.Snapshot, t.TempDir())
 	check(t, err)
