@@ -13,9 +13,10 @@ type StandbyPolicy struct {
 // StandbyCopy is the state of a volume's copy on another node.
 type StandbyCopy struct {
 	Node      NodeID        `cbor:"1,keyasint,omitempty"`
-	Taken     time.Time     `cbor:"2,keyasint,omitzero"`  // the copy has every write up to this time; zero until the first sync completes
-	Sent      int64         `cbor:"3,keyasint,omitempty"` // bytes sent by the last successful sync
-	Pause     time.Duration `cbor:"4,keyasint,omitempty"` // how long that sync froze the service
+	Taken     time.Time     `cbor:"2,keyasint,omitzero"`   // the copy has every write up to this time; zero until the first sync completes
+	Sent      int64         `cbor:"3,keyasint,omitempty"`  // bytes sent by the last successful sync
+	Pause     time.Duration `cbor:"4,keyasint,omitempty"`  // how long that sync froze the service
+	Relayed   bool          `cbor:"12,keyasint,omitempty"` // that sync went through the managers
 	Attempted time.Time     `cbor:"5,keyasint,omitzero"`
 	Problem   string        `cbor:"6,keyasint,omitempty"` // why the last sync failed; empty on success
 
@@ -50,6 +51,7 @@ func (c StandbyCopy) Usable() bool { return c.Node != "" && !c.Taken.IsZero() }
 // Failover records that a volume was last started from its standby copy.
 type Failover struct {
 	From NodeID        `cbor:"1,keyasint,omitempty"`
+	To   NodeID        `cbor:"6,keyasint,omitempty"`
 	At   time.Time     `cbor:"2,keyasint,omitzero"`
 	Loss time.Duration `cbor:"3,keyasint,omitempty"` // upper bound for the period whose writes were lost
 	By   string        `cbor:"4,keyasint,omitempty"` // user who requested it; empty if it was automatic

@@ -43,6 +43,9 @@ func (s *Server) syncVolume(ctx context.Context, in *struct{ Body volumeBody }) 
 	}
 	text := fmt.Sprintf("synced volume %s to %s: sent %s, paused for %s",
 		volume.ID.Shown(), s.hostname(standby.Node), bytesize.Text(standby.Sent), standby.Pause.Round(time.Millisecond))
+	if standby.Relayed {
+		text += "\nthe data went through the managers, because neither node can reach the other on port 23772/tcp"
+	}
 	if standby.Problem != "" {
 		text += "\nwarning: " + standby.Problem
 	}

@@ -66,7 +66,7 @@ func (p *protected) checkFailover() DataCheck {
 	return DataCheck{
 		Event: swarm.NewsFailover, Instance: f.At.UTC().Format(time.RFC3339), Command: "gitswarm volume inspect " + p.id.Shown(),
 		Text: fmt.Sprintf("failed over from %s to %s %s ago %s; up to %s of writes were lost",
-			p.Hostname(f.From), p.Hostname(p.volume.Node), p.age(f.At), how, atMost(f.Loss)),
+			p.Hostname(f.From), p.Hostname(f.To), p.age(f.At), how, atMost(f.Loss)),
 	}
 }
 

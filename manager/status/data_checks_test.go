@@ -172,7 +172,7 @@ func TestDataChecks(t *testing.T) {
 		"failed over": {func(e *estate) {
 			e.backup(h)
 			e.standby(0)
-			e.Volumes[0].Failover = swarm.Failover{From: "w2", At: noon.Add(-h), Loss: 44100 * time.Millisecond}
+			e.Volumes[0].Failover = swarm.Failover{From: "w2", To: "w1", At: noon.Add(-h), Loss: 44100 * time.Millisecond}
 		}, "failover", "up to 45s of writes were lost"},
 		"state backup failed":                     {func(e *estate) { e.backup(h); e.target(); e.StateBackups[0].Problem = "denied" }, "backup-failed", "the backup to s3 failed"},
 		"state backup missing":                    {func(e *estate) { e.backup(h); e.target(); e.StateBackups = nil }, "backup-overdue", "there is none yet"},
@@ -246,5 +246,22 @@ func TestProtectionWarnings(t *testing.T) {
 	}
 	if got := e.ProtectionWarnings(stack); len(got) != 0 {
 		t.Errorf("got %v, want no warnings", got)
+	}
+}
+
+func TestVolumeOfARemovedReplicaIsNotTakenForTheData(t *testing.T) {
+	e := newEstate()
+	e.backup(time.Hour)
+	e.Volumes = slices.Insert(e.Volumes, 0, swarm.KeptVolume{ID: "shop/data", Node: "w2", Created: noon.Add(-time.Hour)})
+	if problems := e.ProtectionOf(e.Stacks[0])[0].Problems; len(problems) > 0 {
+		t.Errorf("problems = %v, although the backup is on another node than the data", problems)
+	}
+	e.Nodes[0].State = swarm.NodeDown
+	if lost := e.lostVolumeProblems(); len(lost) != 1 || lost[0].Advice == nil {
+		t.Errorf("problems after the loss of w1 = %+v, want one with advice", lost)
+	}
+	e.db().Mode = swarm.Global
+	if lost := e.lostVolumeProblems(); len(lost) > 0 {
+		t.Errorf("problems of a global service = %+v, want none", lost)
 	}
 }

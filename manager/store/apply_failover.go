@@ -71,7 +71,7 @@ func (ch *change) completeFailover(volumes []swarm.KeptVolume, c CompleteFailove
 		next := swarm.KeptVolume{
 			ID: old.ID, Node: to, Created: old.Created, Orphan: old.Orphan, Asked: old.Asked,
 			Standby:  swarm.StandbyCopy{Policy: old.Standby.Policy},
-			Failover: swarm.Failover{From: old.Node, At: ch.now, Loss: c.Loss, By: old.Standby.Promotion.By},
+			Failover: swarm.Failover{From: old.Node, To: to, At: ch.now, Loss: c.Loss, By: old.Standby.Promotion.By},
 		}
 		ch.nextGeneration(&next, promotedStamp(old))
 		ch.writeVolume(next)

@@ -130,7 +130,8 @@ func (c *Controller) sync(ctx context.Context, g Group, m *memory) error {
 	}
 	return c.record(ctx, g, func(v swarm.KeptVolume, s *swarm.StandbyCopy) {
 		*s = swarm.StandbyCopy{
-			Node: to, Taken: result.Taken, Sent: result.Sent, Pause: result.Pause, Attempted: began, Problem: warning, Stamp: v.Stamp, Policy: g.Policy,
+			Node: to, Taken: result.Taken, Sent: result.Sent, Pause: result.Pause, Relayed: result.Relayed,
+			Attempted: began, Problem: warning, Stamp: v.Stamp, Policy: g.Policy,
 		}
 	})
 }
