@@ -67,6 +67,17 @@ option() {
 	printf '%s\n' "$args" | sed -n -e "/^$1\$/{n;p;}" -e "s/^$1=//p" | tail -n 1
 }
 
+# expect_volume DIRECTORY: fails if the server's data is in the container's own file system, where a
+# restore would succeed and then be discarded.
+expect_volume() {
+	[ -n "$1" ] || exit
+	resolved=$(cd "$1" 2>/dev/null && pwd -P) || resolved=$1
+	while read -r _ _ _ _ mount _; do
+		case $resolved/ in "$(printf %b "$mount")"/*) return ;; esac
+	done </proc/self/mountinfo
+	fail "the server stores its data in $1, which is not on a volume; mount the volume there and restore again"
+}
+
 # expect_header TEXT: consumes the dump's first line, and leaves what follows TEXT in header.
 expect_header() {
 	IFS= read -r header

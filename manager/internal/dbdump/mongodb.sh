@@ -54,6 +54,7 @@ restore() {
 	expect_header 'gitswarm mongodb dump '
 	export GITSWARM_MEMBER="${header:-}"
 	connect
+	expect_volume "$(js 'print((run("admin", {getCmdLineOpts: 1}).parsed.storage || {}).dbPath || "/data/db")')"
 	become_primary
 	clear_server >/dev/null || exit
 	# Without --drop, an existing user is left as it is, so the password in the Compose file stays valid.

@@ -96,6 +96,7 @@ dump() {
 restore() {
 	expect_header '-- gitswarm mysql dump'
 	connect
+	expect_volume "$(sql -e 'SELECT @@datadir')"
 	clear_server || exit
 	# These last until the restart. --hex-blob doubles the size of a row.
 	[ "$user" != root ] || sql -e 'SET GLOBAL max_allowed_packet = 1073741824, GLOBAL log_bin_trust_function_creators = 1' || exit

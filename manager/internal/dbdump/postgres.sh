@@ -33,7 +33,8 @@ dump() {
 	printf '%s\n' "\\echo '$end_of_dump'"
 }
 
-dump_cluster() { pg_dumpall --no-password --clean --if-exists; }
+# A tablespace's directory does not exist in the empty copy that a restore starts from.
+dump_cluster() { pg_dumpall --no-password --clean --if-exists --no-tablespaces; }
 
 # pg_dumpall drops and creates every role, which fails for the role that runs the restore. Roles
 # precede the databases, so the bulk of the dump is copied without being parsed.
@@ -53,6 +54,9 @@ make_roles_portable() {
 restore() {
 	expect_header '-- gitswarm postgres dump'
 	connect
+	# The dump applies a database's settings before it creates the tables. Notices would hide an error.
+	export PGOPTIONS="${PGOPTIONS-} -c default_transaction_read_only=off -c client_min_messages=error"
+	expect_volume "$(sql -c 'SHOW data_directory')"
 	superuser=$(sql -c 'SELECT quote_ident(current_user)') || exit
 	clear_cluster || exit
 	output=$(pipe keep_password load) || exit
@@ -62,7 +66,6 @@ restore() {
 # clear_cluster removes what the entrypoint created. The dump recreates postgres and template1.
 clear_cluster() {
 	sql --output /dev/null <<'SQL'
-SET client_min_messages = error;
 SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname IS NOT NULL AND pid <> pg_backend_pid();
 SELECT format('ALTER DATABASE %I IS_TEMPLATE false', datname), format('DROP DATABASE %I', datname)
 	FROM pg_database WHERE datname NOT IN ('postgres', 'template0', 'template1') \gexec

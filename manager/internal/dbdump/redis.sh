@@ -79,6 +79,7 @@ restore() {
 	connect
 	checker=$(program valkey-check-rdb redis-check-rdb) && dir=$(config_get dir) && rdb=$(config_get dbfilename) &&
 		append_only=$(config_get appendonly) && cd "$dir" || exit
+	expect_volume "$dir"
 	cat >gitswarm-restore.rdb && trim_marker gitswarm-restore.rdb || exit
 	"$checker" gitswarm-restore.rdb >/dev/null 2>&1 || fail "the dump is truncated or corrupt, or a newer server wrote it; restore another backup"
 	[ "$(id -u)" != 0 ] || chown "$(stat -c %u:%g "/proc/$pid")" gitswarm-restore.rdb || exit

@@ -230,6 +230,30 @@ func TestPostgresDumpFailsIfOneDatabaseFails(t *testing.T) {
 	}
 }
 
+func TestPostgresRestoresReadOnlyDatabasesAndTablespaces(t *testing.T) {
+	t.Parallel()
+	s := servers["postgres"]
+	source, _ := seeded(t, s)
+	source.client(`SET allow_in_place_tablespaces = on; CREATE TABLESPACE fast LOCATION ''; ALTER TABLE item SET TABLESPACE fast;
+		SELECT format('ALTER DATABASE %I SET default_transaction_read_only = on', current_database()) \gexec`)
+	dump, err := source.dump()
+	must(t, err)
+	target := newContainer(t, s, newPassword)
+	must(t, target.restore(dump))
+	const state = "SELECT count(*) FROM item; SHOW default_transaction_read_only"
+	if got, want := target.client(state), source.client(state); got != want {
+		t.Errorf("restored server has\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestRestoreFailsIfTheDataIsNotOnAVolume(t *testing.T) {
+	t.Parallel()
+	c, dump := seeded(t, redis("", false, "redis-server", "--port", "6400", "--dir", "/var/lib", "--save", ""))
+	if err := c.restore(dump); err == nil || !strings.Contains(err.Error(), "/var/lib, which is not on a volume") {
+		t.Errorf("restore = %v, want it refused", err)
+	}
+}
+
 func TestPostgresDumpRestoresWithOnlyPsql(t *testing.T) {
 	t.Parallel()
 	s := postgres("postgres", false)
