@@ -38,6 +38,8 @@ const (
 // than 30 minutes ago on another host.
 var ErrLocked = errors.New("the restic repository is locked")
 
+var errIncomplete = errors.New("restic could not read some files")
+
 // host is recorded in every snapshot, so that restic finds the previous one after a volume has
 // moved to another node.
 const host = "gitswarm"
@@ -96,8 +98,13 @@ type Summary struct {
 func (r Repository) Backup(ctx context.Context, dir, id string) (Summary, error) {
 	// The directory is saved as an entry of its parent, which preserves its own owner and mode.
 	var output bytes.Buffer
-	err := r.run(ctx, filepath.Dir(dir), &output, "backup", "--json", "--quiet", "--no-scan", "--retry-lock=20s",
-		"--host="+host, "--group-by=host", "--tag="+tagPrefix+id, "--", filepath.Base(dir))
+	args := []string{"backup", "--json", "--quiet", "--no-scan", "--retry-lock=20s",
+		"--host=" + host, "--group-by=host", "--tag=" + tagPrefix + id, "--", filepath.Base(dir)}
+	err := r.run(ctx, filepath.Dir(dir), &output, args...)
+	if errors.Is(err, errIncomplete) { // also reported once when lost data of the previous snapshot was stored again
+		output.Reset()
+		err = r.run(ctx, filepath.Dir(dir), &output, args...)
+	}
 	if err != nil {
 		return Summary{}, err
 	}
@@ -185,7 +192,7 @@ func (r Repository) run(ctx context.Context, dir string, stdout io.Writer, args 
 	case exit.ExitCode() == exitLocked:
 		return ErrLocked
 	case exit.ExitCode() == exitIncomplete:
-		return fmt.Errorf("restic could not read some files: %s", stderr.summary())
+		return fmt.Errorf("%w: %s", errIncomplete, stderr.summary())
 	}
 	return fmt.Errorf("restic %s: %w: %s", args[0], err, cmp.Or(stderr.summary(), "no error output"))
 }
