@@ -69,7 +69,7 @@ func (s *streams) SyncVolumes(ctx context.Context, sync swarm.VolumeSync, progre
 		err = context.Cause(ctx)
 	}
 	cancel(nil)
-	<-srcDone // progress is not called after the return
+	_ = <-srcDone // progress is not called after the return
 	return result, err
 }
 

@@ -69,7 +69,7 @@ func extentsOf(holes []hole, size int64) []extent {
 func (p *packer) addSparse(in *progressReader, header *tar.Header, holes []hole) error {
 	p.sum.add(header)
 	extents, blocks := extentsOf(holes, header.Size), &blockHasher{hash: p.sum.hash}
-	var content io.Writer = io.Discard
+	content := io.Discard
 	var err error
 	switch {
 	case p.to == nil:

@@ -28,7 +28,7 @@ var realDisk = disk{
 	space: func(dir string) (free, total int64, err error) {
 		var fs unix.Statfs_t
 		err = os.NewSyscallError("statfs", unix.Statfs(dir, &fs))
-		return int64(fs.Bavail) * int64(fs.Bsize), int64(fs.Blocks) * int64(fs.Bsize), err
+		return int64(fs.Bavail) * fs.Bsize, int64(fs.Blocks) * fs.Bsize, err
 	},
 	clone:   func(to, from *os.File) error { return unix.IoctlFileClone(int(to.Fd()), int(from.Fd())) },
 	extents: countExtents,

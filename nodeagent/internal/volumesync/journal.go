@@ -149,7 +149,7 @@ func (a *applier) run(treeDir string) (err error) {
 	}
 	defer a.tree.root.Close()
 	defer a.tree.forget()
-	defer a.closeFile()
+	defer a.closeFile() //nolint:errcheck // only after another error
 	if err := a.holdMovedFiles(); err != nil {
 		return err
 	}

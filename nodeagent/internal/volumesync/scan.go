@@ -119,7 +119,7 @@ func (s *scanner) stat(parent *os.File, name, path string) (*entry, error) {
 	case unix.S_IFREG:
 		e.size, e.onDisk = stat.Size, stat.Blocks*512
 	case unix.S_IFCHR, unix.S_IFBLK:
-		e.device = uint64(stat.Rdev)
+		e.device = stat.Rdev
 	case unix.S_IFLNK:
 		var err error
 		if e.target, err = os.Readlink(procPath(parent, name)); errors.Is(err, unix.EINVAL) {
@@ -135,7 +135,7 @@ func (s *scanner) stat(parent *os.File, name, path string) (*entry, error) {
 func identify(stat *unix.Stat_t, e *entry, foreign bool) fileID {
 	var buf [32]byte
 	fixed := buf[:0]
-	for _, n := range []uint64{uint64(stat.Dev), uint64(stat.Mode & unix.S_IFMT), e.device} {
+	for _, n := range []uint64{stat.Dev, uint64(stat.Mode & unix.S_IFMT), e.device} {
 		fixed = binary.LittleEndian.AppendUint64(fixed, n)
 	}
 	hash := fnv.New64a()

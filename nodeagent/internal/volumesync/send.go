@@ -348,7 +348,7 @@ func (v *sourceVolume) open(e *entry) (*os.File, uint64, error) {
 	case identify(stat, e, false) != e.id:
 		return nil, 0, file.Close()
 	}
-	return file, uint64(stat.Dev), nil
+	return file, stat.Dev, nil
 }
 
 // openUnchanged opens a scanned file in a volume that is supposed to have no writers.
