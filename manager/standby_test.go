@@ -258,3 +258,26 @@ func TestServiceWithAStandbyCannotBeScaledUp(t *testing.T) {
 	s, _ := siteWithDisks(t, manualPolicy)
 	s.refuses(s.manager.Scale(t.Context(), "shop", map[string]int{"db": 2}, "ana"), "allows only one replica")
 }
+
+func TestVolumeOfARemovedReplicaCanBeRemoved(t *testing.T) {
+	s, _ := siteWithDisks(t, "")
+	must(t, s.manager.Scale(t.Context(), "shop", map[string]int{"db": 2}, "ana"))
+	var second swarm.NodeID
+	s.until("a second node has the volume", func(v *store.View) bool {
+		for _, volume := range v.VolumesOf("shop") {
+			if volume.Node != "n1" {
+				second = volume.Node
+			}
+		}
+		return second != ""
+	})
+	if s.manager.RemoveVolume(t.Context(), "shop/store", second, "ana") == nil {
+		t.Fatal("the volume of a replica was removed")
+	}
+	must(t, s.manager.Scale(t.Context(), "shop", map[string]int{"db": 0}, "ana"))
+	s.until("no task is left", func(v *store.View) bool {
+		return !slices.ContainsFunc(v.Tasks("shop"), func(task swarm.Task) bool { return task.Status.State.Live() })
+	})
+	s.refuses(s.manager.RemoveVolume(t.Context(), "shop/store", "n1", "ana"), "references it")
+	must(t, s.manager.RemoveVolume(t.Context(), "shop/store", second, "ana"))
+}

@@ -88,10 +88,24 @@ func (m *Manager) RemoveVolume(ctx context.Context, id swarm.VolumeID, node swar
 	} else {
 		err = m.unnamed(ctx, view, id)
 	}
+	if err != nil && node != "" && m.leftByScaleDown(view, volume) {
+		err, volume.Aside = nil, true
+	}
 	if err != nil && !volume.Moved() {
 		return fmt.Errorf("remove volume %s: %w", id.Shown(), err)
 	}
 	return m.dropVolume(ctx, volume, store.Command{By: by, DropVolumes: []swarm.KeptVolume{volume}})
+}
+
+// leftByScaleDown reports whether a volume belongs to a replica that no longer exists. The oldest
+// volume of a name never does, because the first replica returns to it.
+func (s *clusterState) leftByScaleDown(view *store.View, volume swarm.KeptVolume) bool {
+	kept, _ := placement.VolumesNamed(view, volume.ID)
+	older := func(v swarm.KeptVolume) bool { return v.Created.Before(volume.Created) }
+	wants := func(task swarm.Task) bool {
+		return task.Run == nil && task.Desired <= swarm.DesiredRun && slices.Contains(s.mountedBy(view, task), volume.ID)
+	}
+	return volume.Current() && slices.ContainsFunc(kept, older) && !slices.ContainsFunc(view.TasksOn(volume.Node), wants)
 }
 
 var errFailingOver = errors.New("the volume is failing over")
