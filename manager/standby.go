@@ -109,6 +109,8 @@ func (m *Manager) failOver(ctx context.Context, id swarm.VolumeID, node swarm.No
 	view := m.store.View()
 	plan, err := controller.Plan(ctx, group)
 	switch {
+	case err != nil && plan.Switchover && checkIdle(view, volume) != nil:
+		return none, err
 	case err != nil && plan.Switchover:
 		return none, fmt.Errorf("%w; to move it to a node of your choice, run `gitswarm volume move %s NODE`", err, id.Shown())
 	case err != nil:

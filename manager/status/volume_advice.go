@@ -118,6 +118,9 @@ func (s Snapshot) releaseOption(v swarm.KeptVolume) Option {
 	text := "As a last resort, start with an EMPTY volume"
 	if old, ok := v.Former(s.Volumes); ok {
 		text = fmt.Sprintf("Go back to the copy that a move left on %s, which is %s old", s.Hostname(old.Node), s.age(old.Move.Began))
+		if !s.there(old.Node) {
+			text += ", once that node is back"
+		}
 	}
 	return Option{"release", text, "gitswarm volume release " + v.ID.Shown()}
 }

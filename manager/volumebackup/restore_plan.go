@@ -87,7 +87,7 @@ func (t *term) newJob(ctx context.Context, view *store.View, s target, backup sw
 		return job, errors.New("some managers run an older build; run `gitswarm upgrade`, or `gitswarm node rm` for managers that no longer exist")
 	}
 	if !s.mounted {
-		return job, fmt.Errorf("service %s does not use a node-local volume, so there is no place for a second copy; get the backup with `gitswarm volume backups download %s` and restore it manually", s.service, backup.Volume.Shown())
+		return job, fmt.Errorf("service %s does not use a node-local volume, so there is no place for a second copy; get the backup with `gitswarm volume backups download %s -o FILE` and restore it manually", s.service, backup.Volume.Shown())
 	}
 	policy, err := policyFor(s, backup)
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 func downloadCommand(a *cli.App) *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
-		Use: "download STACK/VOLUME [BACKUP]", Short: "Download a volume backup", Args: cobra.RangeArgs(1, 2),
+		Use: "download STACK/VOLUME [BACKUP] -o FILE", Short: "Download a volume backup", Args: cobra.RangeArgs(1, 2),
 		Long: "Download a volume backup, by default the latest successful one. The result is the output of the dump\n" +
 			"command, or a zstd-compressed tar archive with the volume's files in the directory _data. It is not\n" +
 			"encrypted. The command fails if the backup is corrupt, and then creates no file.",

@@ -138,6 +138,9 @@ func describeNewerCopy(c api.NewerCopy, plan api.RestorePlan, now time.Time) str
 		what, advice = fmt.Sprintf("backup %s from %s%s", c.Backup, age, where), "to restore it, pass --backup "+c.Backup
 	case "standby":
 		what, advice = "the standby copy from "+age+where, "to use it, run `gitswarm volume failover "+source+"`"
+		if slices.ContainsFunc(plan.Newer, func(c api.NewerCopy) bool { return c.Kind == "volume" && c.Reachable }) {
+			advice = "the next sync replaces it with the restored data"
+		}
 	case "moved":
 		what, advice = "the copy that a move left "+age+where, "to use it, run `gitswarm volume adopt "+source+" --node "+c.Node+"`"
 	default:

@@ -22,7 +22,7 @@ const drillCleanupWait = time.Minute
 func verifyCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "verify STACK/VOLUME [BACKUP]", Short: "Test a backup with a restore drill", Args: cobra.RangeArgs(1, 2),
-		Long: "Test a backup, by default the latest successful one, with a restore drill. gitswarm restores the backup\n" +
+		Long: "Test a backup, by default the latest successful one, with a restore drill. It restores the backup\n" +
 			"into a scratch copy, starts the service on it without network access, and runs the health check and the\n" +
 			"query or command of `verify:`. It then records the result and deletes the copy.\n\n" +
 			"The service and its volume are not touched. The drill continues even if you interrupt the command.",

@@ -181,7 +181,7 @@ func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 	case backup.ID == "":
 		return LostVolume{
 			State: Waiting, Detail: "it has no off-site backup",
-			Remedy: "start " + in.hostname(v.Records[0].Node) + ", or start with an EMPTY volume: gitswarm volume release " + name,
+			Remedy: "start " + in.hostname(v.Records[0].Node) + ", or give its data up, usually for an EMPTY volume: gitswarm volume release " + name,
 		}, true
 	case !v.Mounted:
 		return v.using(backup.ID, LostVolume{

@@ -140,7 +140,7 @@ func (t Targets) verify(ctx context.Context, client *offsite.Target, target swar
 	unclaimed := errors.Is(err, fs.ErrNotExist)
 	switch {
 	case unclaimed && target.ReadOnly:
-		return 0, fmt.Errorf("%s holds no gitswarm backups", offsite.URL(target.Location))
+		return 0, fmt.Errorf("%s holds no backups of a cluster", offsite.URL(target.Location))
 	case err != nil && !unclaimed, target.ReadOnly:
 		return 0, err
 	case !unclaimed && marker.Cluster != t.Store.View().ClusterID() && !takeOver:
