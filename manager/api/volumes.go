@@ -180,7 +180,7 @@ func (s *Server) releaseVolume(ctx context.Context, in *struct{ Body volumeBody 
 	}
 	if hasOldCopy {
 		return answer(Done{Text: fmt.Sprintf("volume %s reverted to its old copy on %s, from %s ago when it moved to %s; release it again to start with an empty volume",
-			volume.ID.Shown(), s.hostname(old.Node), Ago(view.Now().Sub(old.Move.Began)), s.hostname(volume.Node))})
+			volume.ID.Shown(), s.hostname(old.Node), Ago(view.Now().Sub(old.Move.Ended)), s.hostname(volume.Node))})
 	}
 	text := fmt.Sprintf("released volume %s: its replicas may start on another node with an EMPTY volume", volume.ID.Shown())
 	if s.isMember(volume.Node) {

@@ -203,7 +203,7 @@ func (s *streams) Command(ctx context.Context, request swarm.ExecRequest, input 
 		if *frame.Exit == 0 {
 			return nil
 		}
-		return fmt.Errorf("%s exited with %d: %s", request.Args[0], *frame.Exit, summarizeStderr(stderr))
+		return exitError(request.Args[0], *frame.Exit, stderr)
 	}
 }
 
@@ -228,8 +228,12 @@ func copyStdin(process *Exec, input io.Reader, inputErr chan<- error) {
 	}
 }
 
-// summarizeStderr collapses a command's stderr into one line.
-func summarizeStderr(stderr []byte) string {
+// exitError describes a command's non-zero exit, with its stderr collapsed into one line.
+func exitError(program string, code int, stderr []byte) error {
+	const killed = 128 + 9
 	text := strings.Join(strings.Fields(strings.ToValidUTF8(string(stderr), "")), " ")
-	return cmp.Or(text, "no error output")
+	if text == "" && code == killed {
+		text = "it was killed, because its container was stopped or ran out of memory"
+	}
+	return fmt.Errorf("%s exited with %d: %s", program, code, cmp.Or(text, "no error output"))
 }

@@ -137,6 +137,8 @@ func (a *attached) recv() (*wire.UpFrame, error) {
 	switch {
 	case errors.Is(err, io.EOF):
 		return nil, io.EOF
+	case wire.Lost(err):
+		return nil, fmt.Errorf("node %q: %w", a.node, connectionLost{err})
 	case err != nil:
 		return nil, fmt.Errorf("node %q: %w", a.node, err)
 	case m.Error != "":
@@ -144,3 +146,9 @@ func (a *attached) recv() (*wire.UpFrame, error) {
 	}
 	return m, nil
 }
+
+// connectionLost replaces gRPC's text for a broken stream.
+type connectionLost struct{ cause error }
+
+func (e connectionLost) Error() string { return "the connection was lost" }
+func (e connectionLost) Unwrap() error { return e.cause }

@@ -101,13 +101,17 @@ func (s Snapshot) backupNote(b swarm.Backup) string {
 
 // usable reports whether a backup can be read now and is not known to be damaged.
 func (s Snapshot) usable(b swarm.Backup) bool {
-	return b.Good() && !b.Drill.Failed() && (b.Offsite.Stored() || s.there(b.Node))
+	return s.readable(b) && !b.Drill.Failed()
+}
+
+func (s Snapshot) readable(b swarm.Backup) bool {
+	return b.Good() && (b.Offsite.Stored() || s.there(b.Node))
 }
 
 // besideVolume reports whether a backup's only copy would be lost together with its volume.
 func (s Snapshot) besideVolume(b swarm.Backup) bool {
 	return !b.Offsite.Stored() && slices.ContainsFunc(s.Volumes, func(v swarm.KeptVolume) bool {
-		return v.ID == b.Volume && v.Current() && v.Node == b.Node
+		return v.ID == b.Volume && v.Current() && v.Node == b.Node && (v.Node == b.From || v.Node == s.currentVolume(v.ID).Node)
 	})
 }
 

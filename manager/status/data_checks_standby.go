@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -41,6 +42,11 @@ func (p *protected) checkStandby() DataCheck {
 	switch {
 	case !p.there(standby.Node):
 		c.Text, c.Command = "the standby copy is on "+p.describeLost(standby.Node), "gitswarm node ls"
+	case v.Moving() && age > policy.Interval+standbyGrace:
+		c.Text, c.Command = c.Text+"; syncs wait for the move to "+p.Hostname(v.Move.To), "gitswarm volume ls"
+		if slices.ContainsFunc(p.backups, func(b swarm.Backup) bool { return b.Ended.IsZero() }) {
+			c.Text, c.Command = c.Text+", which waits for a running backup", "gitswarm volume backup "+p.id.Shown()+" --cancel"
+		}
 	case policy.MaxDataLoss > 0 && age > max(policy.MaxDataLoss, policy.Interval+standbyGrace):
 		c.Text, c.NotBefore = c.Text+", too old for automatic failover", time.Time{}
 	case standby.Problem != "":

@@ -169,6 +169,12 @@ func TestDataChecks(t *testing.T) {
 		"standby sync hangs":  {func(e *estate) { e.backup(h); e.standby(9 * time.Minute) }, "standby-stale", "on w3 is 9m old"},
 		"standby sync failed": {func(e *estate) { e.backup(h); e.standby(time.Minute).Problem = "disk full" }, "standby-stale", "disk full"},
 		"standby node down":   {func(e *estate) { e.backup(h); e.standby(time.Minute); e.down(3) }, "standby-stale", "w3, which is down"},
+		"move waits for a dump": {func(e *estate) {
+			e.backup(h)
+			e.backup(10 * time.Minute).Ended = time.Time{}
+			e.standby(5 * time.Minute)
+			e.Volumes[0].Move = &swarm.VolumeMove{To: "w3", Synced: true, Precopy: true}
+		}, "standby-stale", "which waits for a running backup"},
 		"failed over": {func(e *estate) {
 			e.backup(h)
 			e.standby(0)
@@ -263,5 +269,13 @@ func TestVolumeOfARemovedReplicaIsNotTakenForTheData(t *testing.T) {
 	e.db().Mode = swarm.Global
 	if lost := e.lostVolumeProblems(); len(lost) > 0 {
 		t.Errorf("problems of a global service = %+v, want none", lost)
+	}
+}
+
+func TestBackupThatFailedItsDrillIsOfferedBeforeAnEmptyVolume(t *testing.T) {
+	e := newEstate()
+	e.backup(time.Hour).Drill.Problem = "the query returned 0"
+	if option := e.restoreOption("shop/data"); !strings.HasSuffix(option.Command, "--backup "+e.Backups[0].ID) {
+		t.Errorf("option = %+v, want a restore of that backup", option)
 	}
 }

@@ -97,6 +97,10 @@ func (s Snapshot) restoreOption(id swarm.VolumeID) Option {
 	backups := s.backupsOf(id)
 	b, ok := newestWhere(backups, s.usable)
 	if !ok {
+		if b, ok := newestWhere(backups, s.readable); ok { // a failed restore changes nothing
+			text := fmt.Sprintf("Try the backup on %s, which is %s old but failed its restore drill", s.backupLocation(b), s.age(b.Began))
+			return Option{"restore", text, "gitswarm volume restore " + id.Shown() + " --backup " + b.ID}
+		}
 		text := "A restore is not possible: there is no backup"
 		if b, ok := newestWhere(backups, swarm.Backup.Good); ok {
 			text = fmt.Sprintf("A restore is not possible: backup %s is not usable (%s)", b.ID, s.backupNote(b))
@@ -117,7 +121,7 @@ func (s Snapshot) restoreOption(id swarm.VolumeID) Option {
 func (s Snapshot) releaseOption(v swarm.KeptVolume) Option {
 	text := "As a last resort, start with an EMPTY volume"
 	if old, ok := v.Former(s.Volumes); ok {
-		text = fmt.Sprintf("Go back to the copy that a move left on %s, which is %s old", s.Hostname(old.Node), s.age(old.Move.Began))
+		text = fmt.Sprintf("Go back to the copy that a move left on %s, which is %s old", s.Hostname(old.Node), s.age(old.Move.Ended))
 		if !s.there(old.Node) {
 			text += ", once that node is back"
 		}

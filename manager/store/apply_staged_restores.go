@@ -116,7 +116,7 @@ func (ch *change) switchToStaged(r swarm.Restore) {
 		_, known := get[swarm.Node](ch.txn, tableNodes, string(v.Node))
 		switch {
 		case v.Node == r.To:
-			restored.Created, restored.Standby.Node = v.Created, v.Standby.Node // the standby has the old data until its next sync
+			restored.Created, restored.Standby = v.Created, v.Standby // the standby has the old data until its next sync
 		case known:
 			v.Held, v.Dropped, v.Aside, v.Fault = false, ch.now, true, ""
 			ch.writeVolume(v)

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -109,6 +110,8 @@ func (t *term) launch(ctx context.Context, job restoreJob) error {
 		return err
 	}
 	staging, cancel := context.WithCancel(ctx)
+	node, _ := t.Store.View().Node(job.To)
+	job.boot = node.Description.Instance
 	t.restores.cancels.Store(job.Key(), cancel)
 	t.background(ctx, "restore "+job.Key(), func(ctx context.Context) error {
 		defer t.restores.cancels.Delete(job.Key())
@@ -130,7 +133,9 @@ func (t *term) failureKind(job restoreJob, cause error) swarm.RestoreFailure {
 	_, network := errors.AsType[net.Error](cause)
 	timedOut := errors.Is(cause, context.DeadlineExceeded) // a net.Error too
 	view := t.Store.View()
-	if job.Staging.Drill && (environment || network && !timedOut || !readable(view, job.backup) || !nodeReady(view, job.To)) {
+	node, _ := view.Node(job.To)
+	nodeFailed := node.State != swarm.NodeReady || node.Description.Instance != job.boot
+	if job.Staging.Drill && (environment || (network || wire.Lost(cause)) && !timedOut || !readable(view, job.backup) || nodeFailed) {
 		return swarm.RestoreInterrupted
 	}
 	return ""

@@ -25,6 +25,7 @@ type restoreJob struct {
 	backup  swarm.Backup
 	service swarm.Service // its Backup has the commands for this backup
 	exits   bool          // the service is a job, so its program must not run
+	boot    string        // swarm.NodeDescription.Instance of its node at the start
 }
 
 // planRestore checks a request and decides what to restore where.

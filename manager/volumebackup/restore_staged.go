@@ -28,7 +28,7 @@ const (
 
 	spacePollInterval = 2 * time.Second
 	minFreeSpace      = 64 << 20 // bytes that a staged copy leaves for the node's other volumes
-	spaceAdvice       = "free some space, or restore on another node"
+	spaceAdvice       = "free some space there; a restore can also use another node, with --node"
 )
 
 // stage runs the phases before the switch. If it returns nil, the record has moved past them.

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -426,12 +427,14 @@ func TestDrillLeavesServiceAlone(t *testing.T) {
 }
 
 func TestDrillDoesNotBlameBackupForItsNode(t *testing.T) {
-	inRestorable(t, dumps(), func(c restorable) {
-		c.fail("pull", errInjected)
-		c.drill()
-		c.want("result", c.lastBackup().Drill, swarm.Drill{})
-		c.want("records", len(c.Restores()), 0)
-	})
+	for step, err := range map[string]error{"pull": errInjected, "load": wire.ErrSessionOver} {
+		inRestorable(t, dumps(), func(c restorable) {
+			c.fail(step, err)
+			c.drill()
+			c.want("result after a failed "+step, c.lastBackup().Drill, swarm.Drill{})
+			c.want("records", len(c.Restores()), 0)
+		})
+	}
 }
 
 func TestPlanListsNewerCopies(t *testing.T) {
