@@ -11,6 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/site"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/backup"
+	"github.com/gitswarm/gitswarm/manager/cluster"
 	"github.com/gitswarm/gitswarm/manager/restore"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
@@ -91,7 +92,9 @@ func (d *daemon) RestoreSite(ctx context.Context, r api.SiteRestoring) (api.Site
 		if err := runtime.Check(ctx, d.config.containers()); err != nil {
 			return restore.Restored{}, err
 		}
-		result, err = site.Restore(ctx, site.Request{Target: target, Place: to, State: r.State, Rehearsal: r.Rehearsal, WaitForNodes: r.WaitForNodes})
+		result, err = site.Restore(ctx, site.Request{
+			Target: target, Place: to, State: r.State, Rehearsal: r.Rehearsal, WaitForNodes: r.WaitForNodes, Bootstrap: cluster.Bootstrap,
+		})
 		return result.Restored, err
 	})
 	if err != nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/gitswarm/gitswarm/manager/backup"
 	"github.com/gitswarm/gitswarm/manager/blobs"
 	"github.com/gitswarm/gitswarm/manager/certificates"
-	"github.com/gitswarm/gitswarm/manager/cluster"
 	"github.com/gitswarm/gitswarm/manager/restore"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -34,6 +33,9 @@ type Request struct {
 	State        string          // ID of the backup; empty selects the newest intact one
 	Rehearsal    bool
 	WaitForNodes time.Duration // before the first volume is restored
+
+	// Bootstrap creates the record of a new cluster. It is required for a rehearsal.
+	Bootstrap func(id string, settings swarm.ClusterSettings, secretName []byte, now time.Time) (swarm.Cluster, error)
 }
 
 // Result describes a restored state.
@@ -147,7 +149,7 @@ func (r Request) restore(ctx context.Context, state State, key backup.Key) (rest
 // plan returns the changes that make a state the start of a recovery.
 func (r Request) plan(ctx context.Context, header backup.Header, view *store.View, content *blobs.Blobs) (site store.Site, err error) {
 	if r.Rehearsal {
-		site.Rehearsal, err = rehearsalOf(view, r.Place.Now)
+		site.Rehearsal, err = r.rehearsalOf(view, r.Place.Now)
 	} else {
 		err = checkManagersLost(ctx, view)
 	}
@@ -224,11 +226,11 @@ func lostVolumes(view *store.View) (ids []swarm.VolumeID) {
 
 // rehearsalOf returns the record of a trial copy of a cluster. With its own ID, CA and join tokens,
 // the copy can neither admit the original's nodes nor claim its backup targets.
-func rehearsalOf(view *store.View, now time.Time) (*swarm.Cluster, error) {
+func (r Request) rehearsalOf(view *store.View, now time.Time) (*swarm.Cluster, error) {
 	original, _ := view.Cluster()
 	settings := original.Settings
 	settings.Certificates.Directory = certificates.Off
-	trial, err := cluster.Bootstrap("", settings, original.SecretName, now)
+	trial, err := r.Bootstrap("", settings, original.SecretName, now)
 	trial.UnlockKey, trial.Version, trial.KeyEdition, trial.Rehearsal = original.UnlockKey, original.Version, original.KeyEdition, true
 	return &trial, err
 }

@@ -175,7 +175,7 @@ func testFallback(t *testing.T, server *seaweed.Server) {
 func testRehearsal(t *testing.T, server *seaweed.Server) {
 	m := newManager(t, server.Access("rehearsal"))
 	m.save(t)
-	_, restored, err := restoreFrom(t, m.config, Request{Rehearsal: true})
+	_, restored, err := restoreFrom(t, m.config, Request{Rehearsal: true, Bootstrap: cluster.Bootstrap})
 	must(t, err)
 	view := restored.Store.View()
 	original, _ := m.Store.View().Cluster()
