@@ -87,8 +87,6 @@ SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/c
 	./manager/store ./nodeagent ./nodeagent/archive ./nodeagent/network/... ./nodeagent/router ./nodeagent/runtime/... ./test/...
 # One test for each core promise: rollback, zero downtime, failover, HTTPS, volumes and secrets.
 CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|TasksOfADeadWorker|FirstRouteServesHTTPS|VolumesKeepTheirData|SecretReachesOnly
-# The end-to-end tests behind the build tag data.
-DATA_E2E = $(shell grep -l '^//go:build data' test/e2e/*.go | xargs -r grep -ho '^func Test[A-Za-z0-9]*' | cut -c6- | paste -sd'|')
 # The packages in which goroutines share the most state.
 CONCURRENT := ./internal/supervisor ./internal/wire ./manager/dispatcher ./manager/store ./manager/volumebackup ./nodeagent ./nodeagent/router
 TAGS := browser,data,docker,packages,upgrades,vm
@@ -154,8 +152,8 @@ test-data: setup-data ## dumps and restores of five real database servers, and t
 	@scripts/setup --databases
 	@scripts/databases
 	@$(TEST) -timeout 30m -tags data -p 1 ./manager/internal/dbdump ./nodeagent/internal/volumesync ./test/bench/data
-	@$(TEST) -timeout 30m -tags data ./test/e2e -run '$(DATA_E2E)'
-	@$(TEST) -timeout 30m -tags data ./test/chaos -run Sabotage
+	@$(TEST) -timeout 30m -tags data ./test/e2e -run 'DrillJudges|OffsiteBackupsRestore|SiteIsRestored'
+	@$(TEST) -timeout 30m -tags data ./test/chaos -run 'Sabotage'
 
 .PHONY: test-import
 test-import: setup ## migrate a Compose project and ten Docker Swarm stacks with their data, under load (needs root; installs docker.io; about 5 minutes)
