@@ -14,7 +14,7 @@ import (
 
 const (
 	dumpPollInterval = 200 * time.Millisecond
-	requestPatience  = time.Minute // how long a requested backup waits for a service that is starting
+	maxRequestWait   = time.Minute // how long a requested backup waits for a service that is starting
 )
 
 // Begin starts a backup of a volume, or joins one that another caller started. The backup contains
@@ -24,7 +24,7 @@ const (
 func (m *Controller) Begin(ctx context.Context, volume swarm.VolumeID, by string) (backup swarm.Backup, err error) {
 	err = m.awaitDump(ctx, volume)
 	for began := time.Now(); err == nil; err = sleep.For(ctx, time.Second) {
-		canWait := time.Since(began) < requestPatience
+		canWait := time.Since(began) < maxRequestWait
 		err = m.runOnLeader(ctx, func(ctx context.Context, t *term) (err error) {
 			backup, err = t.beginRequested(ctx, volume, by, canWait)
 			return err

@@ -74,8 +74,8 @@ func (s schedule) missed(backups []swarm.Backup, since, now time.Time) bool {
 	return !s.next(since).After(now)
 }
 
-// patience returns how long a due backup waits for a rollout, a job or a restart to finish.
-func (s schedule) patience(now time.Time) time.Duration {
+// maxWait returns how long a due backup waits for a rollout, a job or a restart to finish.
+func (s schedule) maxWait(now time.Time) time.Duration {
 	next := s.next(now)
 	return min(maxPostponement, s.next(next).Sub(next)/2)
 }

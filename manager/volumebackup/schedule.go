@@ -66,7 +66,7 @@ func (t *term) beginIfDue(ctx context.Context, s target, volumeOf map[swarm.Serv
 		return nil, nil
 	}
 
-	canWait := now.Sub(wait.began) < plan.patience(now)
+	canWait := now.Sub(wait.began) < plan.maxWait(now)
 	from, blocked := t.findSource(view, s, now, canWait)
 	if blocked == nil && placement.IsRolling(record) && (canWait || !s.policy.Dumps()) {
 		blocked = fmt.Errorf("a file backup stops the service, and a rollout of stack %[1]s is in progress; see `gitswarm status %[1]s`", record.Name)

@@ -98,7 +98,7 @@ func (s *site) backUp(ctx context.Context) (time.Duration, error) {
 	if backup.Offsite.Uploaded.IsZero() {
 		return 0, errors.New("the backup was not uploaded")
 	}
-	_, err := s.run(ctx, "status", "--wait", "--timeout", patience.String())
+	_, err := s.run(ctx, "status", "--wait", "--timeout", stepTimeout.String())
 	return backup.Ended.Sub(backup.Began), err
 }
 

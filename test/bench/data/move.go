@@ -62,7 +62,7 @@ func (b *bench) moves(ctx context.Context, s *site) error {
 // longestGap waits until the service writes on a host, and returns its longest silence since a time.
 func longestGap(ctx context.Context, h *lab.Host, since time.Time) (longest time.Duration, err error) {
 	now := time.Now()
-	err = lab.Poll(ctx, patience, "the service writes again", func() bool {
+	err = lab.Poll(ctx, stepTimeout, "the service writes again", func() bool {
 		text, _ := os.ReadFile(filepath.Join(dataDir(h), "times")) // read again
 		last := since
 		for line := range strings.FieldsSeq(string(text)) {
@@ -80,7 +80,7 @@ func (s *site) removeOldCopy(ctx context.Context) error {
 	if _, err := s.run(ctx, "volume", "rm", volume, "--node", s.from.Name); err != nil {
 		return err
 	}
-	return lab.Poll(ctx, patience, "the old copy is gone", func() bool {
+	return lab.Poll(ctx, stepTimeout, "the old copy is gone", func() bool {
 		_, err := s.record(ctx)
 		return err == nil
 	})

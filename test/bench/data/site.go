@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	volume   = "bench/data"
-	service  = "bench/main"
-	patience = 5 * time.Minute
+	volume      = "bench/data"
+	service     = "bench/main"
+	stepTimeout = 5 * time.Minute
 )
 
 const composeFile = `services:
@@ -93,7 +93,7 @@ func (s *site) deploy(ctx context.Context, keys, extension string) error {
 		_, err = s.run(ctx, "source", "add", "--repo", url, "--branch", "main", "--yes")
 	}
 	if err == nil {
-		_, err = s.run(ctx, "status", "--wait", "--revision", commit, "--timeout", patience.String())
+		_, err = s.run(ctx, "status", "--wait", "--revision", commit, "--timeout", stepTimeout.String())
 	}
 	if err != nil {
 		return err
@@ -143,7 +143,7 @@ func standbyDir(h *lab.Host) string {
 }
 
 func (s *site) awaitDown(ctx context.Context, h *lab.Host) error {
-	return lab.Poll(ctx, patience, h.Name+" is down", func() bool {
+	return lab.Poll(ctx, stepTimeout, h.Name+" is down", func() bool {
 		nodes, _ := s.manager.Nodes(ctx) // asked again
 		return nodes[h.Name].State == "down"
 	})

@@ -80,7 +80,7 @@ func (s *site) startRsync(ctx context.Context) (_ *syncer, stop func(), err erro
 		_, err := s.from.Exec(ctx, "rsync", "--archive", "--inplace", "--delete", "--modify-window=-1", dataDir(s.from)+"/", s.to.Address+"::copy")
 		return err
 	}}
-	if lab.Poll(ctx, patience, "rsync has made a copy", func() bool { err = rsync.sync(ctx); return err == nil }) != nil {
+	if lab.Poll(ctx, stepTimeout, "rsync has made a copy", func() bool { err = rsync.sync(ctx); return err == nil }) != nil {
 		daemon.Kill()
 		return nil, nil, err
 	}

@@ -27,7 +27,7 @@ const (
 	location        = "s3://" + seaweed.Bucket + "/production"
 	standbyInterval = 5 * time.Second
 	maxOutage       = 30 * time.Second
-	patience        = 3 * time.Minute // for steps that have no bound of their own
+	stepTimeout     = 3 * time.Minute // for steps that have no bound of their own
 )
 
 const composeFile = `services:
@@ -161,7 +161,7 @@ func (s *story) deploy(ctx context.Context) error {
 	if _, err := lab.Typed(ctx)(s.site[0], "source", "add", "--repo", s.URL, "--branch", "main", "--yes"); err != nil {
 		return err
 	}
-	_, err = s.Typed(ctx)(s.site[0], "status", "--wait", "--revision", commit, "--timeout", patience.String())
+	_, err = s.Typed(ctx)(s.site[0], "status", "--wait", "--revision", commit, "--timeout", stepTimeout.String())
 	return err
 }
 
@@ -169,7 +169,7 @@ func (s *story) deploy(ctx context.Context) error {
 func (s *story) connect(ctx context.Context) error {
 	roots := x509.NewCertPool()
 	s.visitor = visitor{cluster: s.Cluster, tls: &tls.Config{RootCAs: roots}}
-	err := lab.Poll(ctx, patience, "the cluster has a root certificate", func() bool {
+	err := lab.Poll(ctx, stepTimeout, "the cluster has a root certificate", func() bool {
 		root, _ := s.site[0].Run(ctx, "cert", "root")
 		return roots.AppendCertsFromPEM([]byte(root))
 	})
@@ -181,7 +181,7 @@ func (s *story) connect(ctx context.Context) error {
 
 // awaitWrite waits until the application accepts a write, and returns the served certificate.
 func (s *story) awaitWrite(ctx context.Context, name string) (certificate []byte, err error) {
-	timeout := lab.Poll(ctx, patience, "the application accepts a write", func() bool {
+	timeout := lab.Poll(ctx, stepTimeout, "the application accepts a write", func() bool {
 		certificate, err = s.visitor.write(ctx, s.site[0], name)
 		return err == nil
 	})
@@ -205,7 +205,7 @@ func (s *story) loseNode(ctx context.Context) error {
 	dead := time.Now()
 	s.site = slices.DeleteFunc(s.site, func(h *lab.Host) bool { return h == victim })
 	s.Mark("%s lost power after %d acknowledged rows", victim.Name, len(s.load.acknowledged()))
-	if err := lab.Poll(ctx, patience, "writes succeed again", func() bool { return len(s.load.sentAfter(dead)) >= 20 }); err != nil {
+	if err := lab.Poll(ctx, stepTimeout, "writes succeed again", func() bool { return len(s.load.sentAfter(dead)) >= 20 }); err != nil {
 		return err
 	}
 	outage := s.load.sentAfter(dead)[0].acknowledged.Sub(killed)
@@ -231,7 +231,7 @@ func (s *story) loseNode(ctx context.Context) error {
 
 // awaitStandby waits until the database has a standby copy, and returns the database's host.
 func (s *story) awaitStandby(ctx context.Context) (host *lab.Host, err error) {
-	err = lab.Poll(ctx, patience, "the database has a standby copy", func() bool {
+	err = lab.Poll(ctx, stepTimeout, "the database has a standby copy", func() bool {
 		text, _ := s.site[0].Run(ctx, "volume", "ls", "-o", "json")
 		var volumes []struct {
 			Hostname string
@@ -298,7 +298,7 @@ func (s *story) loseSite(ctx context.Context) error {
 func (s *story) backUp(ctx context.Context) ([]row, error) {
 	var written []row
 	var text string
-	err := lab.Poll(ctx, patience, "the database is backed up", func() bool {
+	err := lab.Poll(ctx, stepTimeout, "the database is backed up", func() bool {
 		var exit int
 		written = s.load.acknowledged()
 		text, exit = s.site[0].Run(ctx, "volume", "backup", "guests/data")
@@ -315,7 +315,7 @@ func (s *story) backUp(ctx context.Context) ([]row, error) {
 // awaitStateBackup waits for an automatic backup of the cluster's state that has the deployed stack.
 func (s *story) awaitStateBackup(ctx context.Context) error {
 	deployed := s.load.acknowledged()[0].sent
-	err := lab.Poll(ctx, patience, "the cluster's state is backed up", func() bool {
+	err := lab.Poll(ctx, stepTimeout, "the cluster's state is backed up", func() bool {
 		text, _ := s.site[0].Run(ctx, "backup-target", "ls", "-o", "json")
 		var targets []struct{ StateBackup time.Time }
 		return json.Unmarshal([]byte(text), &targets) == nil && len(targets) == 1 && targets[0].StateBackup.After(deployed)
