@@ -209,8 +209,7 @@ func checkIdle(view *store.View, volume swarm.KeptVolume) error {
 	if volume.Fault != "" {
 		return fmt.Errorf("volume %s on %s %s; run `gitswarm status` to see how to repair it", volume.ID.Shown(), hostname(view, volume.Node), volume.Fault.Describe())
 	}
-	restoring := func(r swarm.Restore) bool { return r.Volume == volume.ID && !r.Phase.Ended() && !r.Staging.Drill }
-	if volume.Held || slices.ContainsFunc(view.Restores(), restoring) {
+	if volume.Held || isRestoring(view, volume.ID) {
 		return fmt.Errorf("volume %s is being backed up or restored; `gitswarm events` shows when that has finished", volume.ID.Shown())
 	}
 	return nil

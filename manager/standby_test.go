@@ -281,3 +281,14 @@ func TestVolumeOfARemovedReplicaCanBeRemoved(t *testing.T) {
 	s.refuses(s.manager.RemoveVolume(t.Context(), "shop/store", "n1", "ana"), "references it")
 	must(t, s.manager.RemoveVolume(t.Context(), "shop/store", second, "ana"))
 }
+
+func TestVolumeCannotBeReleasedDuringItsRestore(t *testing.T) {
+	s, d := siteWithDisks(t, "")
+	d.setState("n1", swarm.NodeDown)
+	restore := swarm.Restore{
+		Volume: "shop/store", ID: "1", Service: "shop/db", Node: "n1", To: "w2", Phase: swarm.RestorePreparing, Staging: swarm.Staging{Began: time.Now()},
+	}
+	_, err := s.config.Store.Propose(t.Context(), store.Command{PutRestore: &restore})
+	must(t, err)
+	s.refuses(s.manager.ReleaseVolume(t.Context(), "shop/store", "n1", "ana"), "--cancel")
+}

@@ -25,6 +25,9 @@ func (m *Manager) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node swa
 	if user := m.userOf(view, volume); user != "" && !isLost(view, volume.Node) {
 		return fmt.Errorf("release volume %s: in use by %s on node %s; scale the service down first, or keep the data with `gitswarm volume move %[1]s NODE`", id.Shown(), user, hostname(view, volume.Node))
 	}
+	if isRestoring(view, id) {
+		return fmt.Errorf("release volume %s: it is being restored; to cancel that, run `gitswarm volume restore %[1]s --cancel`", id.Shown())
+	}
 	old, left := volume.Former(view.Volumes())
 	volume.Aside = true
 	if !left {
@@ -32,6 +35,11 @@ func (m *Manager) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node swa
 	}
 	move := swarm.VolumeMove{Began: old.Move.Began, Problem: "released on that node by " + operator(by) + ", so the old copy on this node is in use again"}
 	return m.dropVolume(ctx, volume, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: old.Node, Volumes: []swarm.VolumeID{id}, Move: move, Return: true}})
+}
+
+// isRestoring reports whether a restore of the volume is in progress. Drills do not count.
+func isRestoring(view *store.View, id swarm.VolumeID) bool {
+	return slices.ContainsFunc(view.Restores(), func(r swarm.Restore) bool { return r.Volume == id && !r.Phase.Ended() && !r.Staging.Drill })
 }
 
 // dropVolume gives a volume up by a command. One on a node that has left the cluster is
