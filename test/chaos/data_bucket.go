@@ -59,16 +59,22 @@ func (b *bucket) backups(ctx context.Context) (map[string]string, error) {
 	return byID, err
 }
 
-// decode decrypts and decompresses an object.
-func (b *bucket) decode(object []byte) ([]byte, error) {
-	compressed, err := age.Decrypt(bytes.NewReader(object), b.key...)
+// decode checks that an object can be decrypted and decompressed. It returns the backup as a node
+// stores it: a plain dump, or a compressed archive.
+func (b *bucket) decode(object []byte, archive bool) ([]byte, error) {
+	decrypted, err := age.Decrypt(bytes.NewReader(object), b.key...)
 	if err != nil {
 		return nil, err
 	}
-	plain, err := zstd.NewReader(compressed, zstd.WithDecoderConcurrency(1))
+	var compressed bytes.Buffer
+	plain, err := zstd.NewReader(io.TeeReader(decrypted, &compressed), zstd.WithDecoderConcurrency(1))
 	if err != nil {
 		return nil, err
 	}
 	defer plain.Close()
-	return io.ReadAll(plain)
+	data, err := io.ReadAll(plain)
+	if archive {
+		data = compressed.Bytes()
+	}
+	return data, err
 }

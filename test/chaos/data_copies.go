@@ -90,7 +90,7 @@ func (d *dataRun) verifyObject(ctx context.Context, key string, b backupRecord) 
 		return false
 	}
 	name := "backup " + b.ID + " in the bucket"
-	if data, err := d.bucket.decode(object); err != nil {
+	if data, err := d.bucket.decode(object, d.Files); err != nil {
 		d.failf(checkCorrupt, "%s: %v", name, err)
 	} else {
 		d.verifyBackup(name, b, data)
