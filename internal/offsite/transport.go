@@ -31,6 +31,10 @@ func newTransport(authority []byte, stall time.Duration) (*http.Transport, error
 			if err != nil {
 				return nil, err
 			}
+			// Otherwise the kernel keeps sending an abandoned upload, which could overwrite its retry.
+			if tcp, ok := conn.(*net.TCPConn); ok {
+				_ = tcp.SetLinger(0) // fails only if the connection is closed
+			}
 			return stallConn{conn, stall}, nil
 		},
 		TLSClientConfig:     config,
