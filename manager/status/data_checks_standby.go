@@ -50,7 +50,7 @@ func (p *protected) checkStandby() DataCheck {
 	case policy.MaxDataLoss > 0 && age > max(policy.MaxDataLoss, policy.Interval+standbyGrace):
 		c.Text, c.NotBefore = c.Text+", too old for automatic failover", time.Time{}
 	case standby.Problem != "":
-		c.Text += " and its last sync failed"
+		c.Text += ", and its last sync reported a problem"
 	case age > 3*policy.Interval+2*standbyGrace:
 		c.Text += fmt.Sprintf(", although its interval is %s", Ago(policy.Interval))
 	default:
