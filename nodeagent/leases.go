@@ -19,6 +19,7 @@ const (
 	leaseRenewInterval = 2 * time.Second
 	leaseRetryInterval = 250 * time.Millisecond
 	leaseTimeout       = swarm.LeaseDuration / 3 // for one request
+	leaseKillTime      = time.Second             // the container must have been killed by the time that the lease ends
 )
 
 // leaseEnforcer is a Runtime that kills a leased container when its lease expires.
@@ -71,7 +72,7 @@ func (a *Agent) renewLeases(ctx context.Context, enforcer leaseEnforcer) (needed
 	defer cancel()
 	return true, a.link.use(ctx, func(client *wire.Client, session string) error {
 		request.Session = session
-		expiry := enforcer.LeaseClock() + swarm.LeaseDuration // counted from before the leader hears the request
+		expiry := enforcer.LeaseClock() + swarm.LeaseDuration - leaseKillTime // counted from before the leader gets the request
 		response, err := client.RenewLeases(ctx, request)
 		for _, id := range response.Granted {
 			if w := workers[id]; w != nil {
