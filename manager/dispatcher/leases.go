@@ -21,6 +21,7 @@ var errNoLeases = errors.New("this manager cannot grant leases")
 type leaseLog interface {
 	leases.Log
 	LeaderTerm() uint64
+	Now() time.Time
 }
 
 // leasePeers are Peers that forward lease requests.
@@ -70,7 +71,8 @@ func (d *Dispatcher) GrantLeases(ctx context.Context, request wire.LeaseRequest)
 	return response, nil
 }
 
-// mayWrite reports whether every volume that a task writes to is the live one.
+// mayWrite reports whether every volume that a task writes to is the live one, and its writer on
+// another node has stopped.
 func (d *Dispatcher) mayWrite(ctx context.Context, view *store.View, task swarm.Task) bool {
 	if task.Run != nil && task.Run.Restore != "" {
 		return true // it writes to a staged copy
@@ -79,7 +81,13 @@ func (d *Dispatcher) mayWrite(ctx context.Context, view *store.View, task swarm.
 	for _, name := range names {
 		id := swarm.NewVolumeID(task.Service.Stack(), name)
 		live := func(v swarm.KeptVolume) bool { return v.ID == id && v.Node == task.Node && v.Current() }
-		if !slices.ContainsFunc(view.VolumesOf(swarm.ServiceID(id).Stack()), live) {
+		// A restore or a release replaces the volume of a lost node at once; only a failover has
+		// waited for the lease. The record of a dropped volume stays until its node has given it up.
+		stillWritten := func(v swarm.KeptVolume) bool {
+			unfenced := v.ID == id && v.Node != task.Node && !v.Dropped.IsZero() && !v.Moved() && v.Standby.Promotion.Began.IsZero()
+			return unfenced && d.leases.MayHold(v.Node, d.config.Store.(leaseLog).Now().Sub(v.Dropped))
+		}
+		if all := view.VolumesOf(swarm.ServiceID(id).Stack()); !slices.ContainsFunc(all, live) || slices.ContainsFunc(all, stillWritten) {
 			return false
 		}
 	}

@@ -40,6 +40,24 @@ func TestLeaseIsGrantedThroughAFollowerWhileTheVolumeIsOnTheNode(t *testing.T) {
 	if got := granted(); len(got) > 0 {
 		t.Errorf("granted %v after the volume left the node, want none", got)
 	}
+
+	// A restore has put the volume on w2, while w1 may still be writing.
+	leader.decide(store.Decide{Volumes: []swarm.KeptVolume{{ID: volume.ID, Node: "w2"}}})
+	grantedElsewhere := func() bool {
+		t.Helper()
+		response, err := leader.dispatcher.GrantLeases(t.Context(), wire.LeaseRequest{Node: "w2", Tasks: []swarm.TaskID{elsewhere.ID}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return len(response.Granted) > 0
+	}
+	if grantedElsewhere() {
+		t.Error("w2 got a lease before that of w1 had expired")
+	}
+	leader.propose(store.Command{DropVolumes: leader.store.View().DroppedVolumes()})
+	if !grantedElsewhere() {
+		t.Error("w2 got no lease after w1 had given up the volume")
+	}
 }
 
 func TestLeaderWithoutAQuorumGrantsNoLease(t *testing.T) {

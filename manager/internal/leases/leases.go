@@ -18,7 +18,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// margin covers different clock rates, and the time that a node takes to kill a container.
+// margin covers different clock rates, and a node that is slow to kill a container.
 const margin = 2 * time.Second
 
 var (
@@ -93,8 +93,24 @@ func (t *Table) Grant(ctx context.Context, node swarm.NodeID) error {
 	if fenced {
 		return ErrFenced
 	}
-	_, err := t.Log.ConfirmTerm(ctx)
+	term, err := t.Log.ConfirmTerm(ctx)
+	t.Observe(term)
 	return err
+}
+
+// MayHold reports whether a node can still hold a lease that was granted at least age ago.
+func (t *Table) MayHold(node swarm.NodeID, age time.Duration) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return age < swarm.LeaseDuration+margin && time.Since(t.expiry(t.holderOf(node))) < margin
+}
+
+// expiry returns when the last lease of a node ends. The caller must hold t.mu.
+func (t *Table) expiry(h *holder) time.Time {
+	if h.granted.After(t.since) {
+		return h.granted.Add(swarm.LeaseDuration)
+	}
+	return t.since.Add(swarm.LeaseDuration)
 }
 
 // Fence waits until every lease of a node has expired, and then calls commit while the node cannot
@@ -128,10 +144,7 @@ func (t *Table) awaitExpiry(ctx context.Context, node swarm.NodeID) (expiry time
 	t.mu.Lock()
 	h := t.holderOf(node)
 	h.waiting[&abort] = true
-	expiry = t.since.Add(swarm.LeaseDuration)
-	if h.granted.After(t.since) {
-		expiry = h.granted.Add(swarm.LeaseDuration)
-	}
+	expiry = t.expiry(h)
 	t.mu.Unlock()
 
 	_ = sleep.For(ctx, time.Until(expiry)+margin) // ctx is checked under the lock

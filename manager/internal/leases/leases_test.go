@@ -103,3 +103,18 @@ func TestNoLeaseIsGrantedUntilTheOutcomeOfACommitIsKnown(t *testing.T) {
 		}
 	})
 }
+
+func TestNodeMayHoldALeaseUntilItsLastGrantExpires(t *testing.T) {
+	leadFor(t, time.Hour, func(t *testing.T, table *Table, _ *fakeLog) {
+		if err := table.Grant(t.Context(), "w1"); err != nil {
+			t.Fatal(err)
+		}
+		if !table.MayHold("w1", 0) || table.MayHold("w2", 0) || table.MayHold("w1", time.Minute) {
+			t.Error("only a recent lease of w1 can be valid")
+		}
+		time.Sleep(swarm.LeaseDuration + margin)
+		if table.MayHold("w1", 0) {
+			t.Error("the lease of w1 is still taken for valid")
+		}
+	})
+}
