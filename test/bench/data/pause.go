@@ -17,7 +17,7 @@ const (
 )
 
 const postgresKeys = `image: %s/postgres:debian
-    environment: {POSTGRES_PASSWORD: bench, PGUSER: postgres}
+    environment: {POSTGRES_PASSWORD: bench, PGUSER: postgres, PGOPTIONS: -cjit=off}
     healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1], interval: 2s, start_period: 5m, start_interval: 300ms}`
 
 // checkDatabase prints "t" if the database is intact and has whole transactions of pgbench.
