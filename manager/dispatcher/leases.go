@@ -80,18 +80,23 @@ func (d *Dispatcher) mayWrite(ctx context.Context, view *store.View, task swarm.
 	names := d.read(ctx, task.Spec).written
 	for _, name := range names {
 		id := swarm.NewVolumeID(task.Service.Stack(), name)
-		live := func(v swarm.KeptVolume) bool { return v.ID == id && v.Node == task.Node && v.Current() }
-		// A restore or a release replaces the volume of a lost node at once; only a failover has
-		// waited for the lease. The record of a dropped volume stays until its node has given it up.
-		stillWritten := func(v swarm.KeptVolume) bool {
-			unfenced := v.ID == id && v.Node != task.Node && !v.Dropped.IsZero() && !v.Moved() && v.Standby.Promotion.Began.IsZero()
-			return unfenced && d.leases.MayHold(v.Node, d.config.Store.(leaseLog).Now().Sub(v.Dropped))
-		}
-		if all := view.VolumesOf(swarm.ServiceID(id).Stack()); !slices.ContainsFunc(all, live) || slices.ContainsFunc(all, stillWritten) {
+		records := slices.DeleteFunc(view.VolumesOf(swarm.ServiceID(id).Stack()), func(v swarm.KeptVolume) bool { return v.ID != id })
+		live := slices.IndexFunc(records, func(v swarm.KeptVolume) bool { return v.Node == task.Node && v.Current() })
+		if live < 0 || slices.ContainsFunc(records, func(old swarm.KeptVolume) bool { return d.mayBeWritten(old, records[live]) }) {
 			return false
 		}
 	}
 	return len(names) > 0 // none if the spec cannot be read
+}
+
+// mayBeWritten reports whether a volume that live has replaced can still have a leased writer. A
+// restore or a release replaces the volume of a lost node at once; only a failover has waited for
+// the lease. The record of a dropped volume stays until its node has given it up.
+func (d *Dispatcher) mayBeWritten(old, live swarm.KeptVolume) bool {
+	if old.Dropped.IsZero() || old.Moved() || old.Dropped.Equal(live.Failover.At) {
+		return false
+	}
+	return d.leases.MayHold(old.Node, d.config.Store.(leaseLog).Now().Sub(old.Dropped))
 }
 
 // Fence waits until no container with swarm.TaskSpec.Leased can be running on a node, and then calls
