@@ -69,7 +69,7 @@ func (s *streams) SyncVolumes(ctx context.Context, sync swarm.VolumeSync, progre
 		err = context.Cause(ctx)
 	}
 	cancel(nil)
-	_ = <-srcDone // progress is not called after the return
+	<-srcDone //nolint:errcheck // only waits, so that progress is not called after the return
 	return result, err
 }
 
