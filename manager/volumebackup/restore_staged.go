@@ -41,7 +41,8 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 	if err != nil {
 		return environmentError{err}
 	}
-	t.running.Go(func() { stop(t.watchSpace(ctx, job.To, job.StagedVolume(), min(minFreeSpace, free/10))) })
+	node, staged := job.To, job.StagedVolume() // read here, because the steps modify job
+	t.running.Go(func() { stop(t.watchSpace(ctx, node, staged, min(minFreeSpace, free/10))) })
 
 	drill := job.Staging.Drill
 	for _, step := range []struct {
