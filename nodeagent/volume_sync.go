@@ -188,6 +188,10 @@ func (a *Agent) syncSource(sync swarm.VolumeSync) volumesync.Source {
 func (a *Agent) sourceStamps(volumes []swarm.VolumeID) (stamps []swarm.VolumeStamp, err error) {
 	for _, id := range volumes {
 		want, disk, exists, err := a.inspectVolume(id)
+		if volumes, ok := a.config.Runtime.(stamper); ok && want.ID == "" {
+			// No stamp is assigned during a file backup. A copy without one could not be promoted.
+			disk, exists, err = volumes.StampVolume(swarm.AssignedVolume{ID: id}) // only reads
+		}
 		if err != nil && !exists { // a full disk prevents stamping, but the data is correct
 			return nil, err
 		}

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
@@ -34,14 +36,14 @@ volumes: {data: {}}
 			return exit == 0 && strings.TrimSpace(output) == want
 		})
 	}
-	sync := func() {
+	syncNow := func() {
 		c.until("a sync succeeds", func() bool {
 			_, exit := c.leader().Run(t.Context(), "volume", "sync", "shop/data")
 			return exit == 0
 		})
 	}
 
-	sync()
+	syncNow()
 	write("before the drain")
 	first := c.hostOfOnlyTask()
 	expect(t, "drain", c.on(first, 0, "node", "drain", first.Name, "--wait"), "moving shop/data to")
@@ -49,7 +51,7 @@ volumes: {data: {}}
 	c.on(first, 0, "node", "activate", first.Name)
 
 	write("synced")
-	sync()
+	syncNow()
 	write("never synced")
 	lost := c.hostOfOnlyTask()
 	must(t, lost.Cut())
@@ -74,10 +76,54 @@ volumes: {data: {}}
 	expect(t, "the data that was set aside", string(kept), "never synced")
 	serves(survivor, "synced")
 
-	sync()
+	syncNow()
 	write("after the last sync")
 	expect(t, "switchover", c.on(survivor, 0, "volume", "failover", "shop/data"), "no data is lost", "keeps the old copy")
 	serves(survivor, "after the last sync")
+}
+
+// TestNodeLostDuringAFileBackupFailsOver syncs while a backup has locked the volume. The backup waits
+// for the container, which ignores SIGTERM.
+func TestNodeLostDuringAFileBackupFailsOver(t *testing.T) {
+	c := newSoftwareCluster(t)
+	must(t, c.PushSoftware(t.Context(), "postgres"))
+	const file = `services:
+  db:
+    image: %s/postgres:debian
+    entrypoint: [sleep, infinity]
+    stop_grace_period: 5m
+    volumes: ["data:/data"]
+    deploy: {update_config: {monitor: 0s}}
+    x-gitswarm: {standby: {interval: 1h}, backup: {keep: 1}}
+volumes: {data: {}}
+`
+	must(t, c.repo.Write(map[string]string{"shop/compose.yaml": fmt.Sprintf(file, c.Registry)}))
+	commit, err := c.repo.Push("shop: begin")
+	must(t, err)
+	c.on(c.leader(), 0, "status", "shop", "--wait", "--revision", commit, "--timeout", "4m")
+	lost := c.Hosts[slices.IndexFunc(c.Hosts, func(h *lab.Host) bool { return globExists(volumePath(h, "shop/data")) })]
+	survivor := c.others(lost)[0]
+	c.on(survivor, 0, "volume", "sync", "shop/data")
+
+	var backup sync.WaitGroup
+	t.Cleanup(backup.Wait)
+	backup.Go(func() { survivor.Run(t.Context(), "volume", "backup", "shop/data") })
+	c.until("the backup stops the service", func() bool {
+		return strings.Contains(c.on(survivor, 0, "ps", "shop/db"), "backed up")
+	})
+	must(t, os.WriteFile(volumePath(lost, "shop/data/_data/note"), []byte("during the backup"), 0o600))
+	c.on(survivor, 0, "volume", "sync", "shop/data")
+
+	must(t, lost.Crash())
+	c.until("the node is down", func() bool {
+		output, _ := survivor.Run(t.Context(), "volume", "failover", "shop/data", "--dry-run")
+		return strings.Contains(output, "LOST") || strings.Contains(output, "no longer has")
+	})
+	c.on(survivor, 0, "volume", "failover", "shop/data", "--yes")
+	c.until("the service reads the last write", func() bool {
+		output, _ := survivor.Run(t.Context(), "exec", "shop/db", "--", "cat", "/data/note")
+		return output == "during the backup"
+	})
 }
 
 // hostOfOnlyTask returns the host of the cluster's only container.
