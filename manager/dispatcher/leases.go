@@ -77,6 +77,9 @@ func (d *Dispatcher) mayWrite(ctx context.Context, view *store.View, task swarm.
 	if task.Run != nil && task.Run.Restore != "" {
 		return true // it writes to a staged copy
 	}
+	if !task.Status.State.Running() && d.removedNodeMayWrite(view) {
+		return false
+	}
 	names := d.read(ctx, task.Spec).written
 	for _, name := range names {
 		id := swarm.NewVolumeID(task.Service.Stack(), name)
@@ -97,6 +100,17 @@ func (d *Dispatcher) mayBeWritten(old, live swarm.KeptVolume) bool {
 		return false
 	}
 	return d.leases.MayHold(old.Node, d.config.Store.(leaseLog).Now().Sub(old.Dropped))
+}
+
+// removedNodeMayWrite reports whether a removed node can still hold a lease. Its records are deleted
+// with it, so it counts as a possible writer of every volume.
+func (d *Dispatcher) removedNodeMayWrite(view *store.View) bool {
+	for node, removed := range view.RemovedNodes() {
+		if d.leases.MayHold(node, d.config.Store.(leaseLog).Now().Sub(removed)) {
+			return true
+		}
+	}
+	return false
 }
 
 // Fence waits until no container with swarm.TaskSpec.Leased can be running on a node, and then calls

@@ -60,6 +60,34 @@ func TestLeaseIsGrantedThroughAFollowerWhileTheVolumeIsOnTheNode(t *testing.T) {
 	}
 }
 
+func TestNewWriterWaitsForTheLeaseOfARemovedNode(t *testing.T) {
+	c := newTrio(t)
+	leader := c.leader()
+	within(t, "the leader accepts an agent", func() bool {
+		_, err := leader.tryJoin("w1", wire.Held{})
+		return err == nil
+	})
+	leader.spec = leader.put(swarm.TaskSpec{Leased: true, Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: "data"}}})
+	task := leader.task("shop/web.1.b", "w2")
+	leader.decide(store.Decide{Decision: swarm.Decision{Create: []swarm.Task{task}}, Volumes: []swarm.KeptVolume{{ID: "shop/data", Node: "w2"}}})
+	granted := func(node swarm.NodeID) bool {
+		t.Helper()
+		response, err := leader.dispatcher.GrantLeases(t.Context(), wire.LeaseRequest{Node: node, Tasks: []swarm.TaskID{task.ID}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return len(response.Granted) > 0
+	}
+	granted("w1")
+	if !granted("w2") {
+		t.Fatal("w2 got no lease")
+	}
+	leader.propose(store.Command{RemoveNode: new(swarm.NodeID("w1"))})
+	if granted("w2") {
+		t.Error("a task could start before the lease of a removed node had expired")
+	}
+}
+
 func TestLeaderWithoutAQuorumGrantsNoLease(t *testing.T) {
 	c := newTrio(t)
 	old := c.leader()

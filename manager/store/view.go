@@ -57,6 +57,15 @@ func (v *View) Removed(id swarm.NodeID) bool {
 	return was
 }
 
+// RemovedNodes returns the time at which each node that Removed reports was removed.
+func (v *View) RemovedNodes() map[swarm.NodeID]time.Time {
+	times := make(map[swarm.NodeID]time.Time)
+	for _, r := range list[removed](v.txn, tableRemoved, byID) {
+		times[r.Node] = r.At
+	}
+	return times
+}
+
 // Source returns the source of that id.
 func (v *View) Source(id swarm.SourceID) (swarm.Source, bool) {
 	return get[swarm.Source](v.txn, tableSources, string(id))
