@@ -43,13 +43,13 @@ func (ch *change) moveVolumes(m MoveVolumes) error {
 		v, exists := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(id, m.Node))
 		begins := !v.Moving() && m.Move.Ended.IsZero() && (v.Move == nil || v.Move.Began.Before(m.Move.Began))
 		if !exists || !v.Dropped.IsZero() || v.Moved() || !begins && (!v.Moving() || !v.Move.Began.Equal(m.Move.Began)) {
-			return fmt.Errorf("move volume %s: this move is not in progress: %w", id, ErrStale)
+			return fmt.Errorf("this move of %s is not in progress: %w", id, ErrStale)
 		}
 		if reason := ch.moveBlocker(v, m.Move); begins && reason != "" {
-			return fmt.Errorf("move volume %s: %s: %w", id, reason, ErrStale)
+			return fmt.Errorf("%s cannot move now: %s: %w", id, reason, ErrStale)
 		}
 		if v.Held && v.Precopying() && !m.Move.Precopy && m.Move.Ended.IsZero() {
-			return fmt.Errorf("move volume %s: it is being backed up: %w", id, ErrStale)
+			return fmt.Errorf("%s is being backed up: %w", id, ErrStale)
 		}
 		volumes = append(volumes, v)
 	}
