@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,6 +56,21 @@ type restoreRecord struct {
 func (v *volumeView) busy() bool {
 	restoring := slices.ContainsFunc(v.restores, func(r restoreRecord) bool { return !r.Drill && r.Phase != "done" && r.Phase != "failed" })
 	return restoring || v.Standby.FailingOver || v.Move != nil && v.Move.Ended == nil
+}
+
+// obstacle says why the volume has not left a lost node.
+func (v *volumeView) obstacle(lost string) string {
+	switch {
+	case time.Since(v.at) > retryInterval:
+		return "no quorum"
+	case !v.nodeDown(lost):
+		return "the node is not reported as down"
+	case v.busy():
+		return "still in progress"
+	case !v.Standby.Usable:
+		return "no standby copy"
+	}
+	return cmp.Or(v.Standby.Waiting, "no reason given")
 }
 
 func (v *volumeView) nodeDown(name string) bool {

@@ -100,7 +100,7 @@ func (d *dataRun) loseNode(ctx context.Context, e event) error {
 		}
 	}
 	if e.duration == maxLoss && d.databaseNode() == n { // other faults can take the quorum or the standby copy
-		d.count("long node losses without failover or restore", 1)
+		d.count("long node losses without failover or restore ("+d.view.Load().obstacle(n.Name)+")", 1)
 	}
 	d.logf("end of %s of %s", e.kind, n.Name)
 	return end()
