@@ -263,6 +263,8 @@ func TestAFragmentedFileIsReadInsteadOfCloned(t *testing.T) {
 	p.from.disk.extents = func(*os.File) int64 { return freeExtents + 1 }
 	p.sync(swarm.SyncConsistent)
 	must(t, writeAt(p.file("f"), 0, noise(0, 9*maxWriteSize+1)))
+	// The file changes during each live pass. If it were quiet, there would be nothing to clone.
+	p.from.disk.flush = func(*os.File) error { return writeAt(p.file("f"), 0, []byte("busy")) }
 	p.beforePause = func() { must(t, writeAt(p.file("f"), blockSize, noise(1, 9*maxWriteSize))) }
 	if p.sync(swarm.SyncConsistent).Snapshot {
 		t.Error("a snapshot was taken")
