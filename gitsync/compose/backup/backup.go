@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/cron"
+	"github.com/gitswarm/gitswarm/internal/duration"
 	"github.com/gitswarm/gitswarm/internal/shellwords"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -78,6 +79,8 @@ func (r parser) offsite(policy *swarm.BackupPolicy) {
 	if strings.ContainsAny(policy.Target, ":/@ \t\n") {
 		// The value is not repeated, because a URL may contain credentials.
 		r.refuse("target", "must be the name of one of the cluster's backup targets, or none; the bucket is configured in the cluster, not in the stack")
+	} else if _, ok := r.keys["target"].(bool); ok {
+		r.refuse("target", "must be the name of a backup target; use none to keep the backups on nodes, or omit it to use the default target")
 	}
 	switch text := r.text("incremental"); strings.ToLower(text) {
 	case "", "false":
@@ -151,18 +154,31 @@ func (r parser) mapping(key string) (parser, bool) {
 	}}, ok
 }
 
+// enabled reports whether a key is set and not false. An override file can turn a feature off that way.
+func (r parser) enabled(key string) bool {
+	return r.keys[key] != nil && !strings.EqualFold(fmt.Sprint(r.keys[key]), "false")
+}
+
 // duration returns the value of a duration key, or 0 if it is not set or invalid.
 func (r parser) duration(key string, minimum time.Duration) time.Duration {
 	text := r.text(key)
 	if text == "" {
 		return 0
 	}
-	value, err := time.ParseDuration(text)
+	value, err := parseDuration(text)
 	if err != nil || value < minimum {
 		r.refuse(key, "%q is not a duration of at least %s; use a value such as 30s, 5m or 2h", text, minimum)
 		return 0
 	}
 	return value
+}
+
+// parseDuration accepts days, as keep does, and also less than a second.
+func parseDuration(text string) (time.Duration, error) {
+	if strings.HasSuffix(text, "d") {
+		return duration.Parse(text)
+	}
+	return time.ParseDuration(text)
 }
 
 // text returns the value of a scalar key.

@@ -39,6 +39,9 @@ func TestParsesBackupPolicy(t *testing.T) {
 				Verify: swarm.DrillPolicy{Every: 7 * 24 * time.Hour}}},
 		{map[string]any{"type": "postgres", "schedule": "@hourly", "verify": map[string]any{"every": "12h", "query": "SELECT 1"}},
 			swarm.BackupPolicy{Volume: "data", Type: swarm.Postgres, Schedule: "@hourly", Keep: 7, Verify: swarm.DrillPolicy{Every: 12 * time.Hour, Query: "SELECT 1"}}},
+		{map[string]any{"timeout": "1d", "verify": "14d"},
+			swarm.BackupPolicy{Volume: "data", Keep: 7, Timeout: 24 * time.Hour, Verify: swarm.DrillPolicy{Every: 14 * 24 * time.Hour}}},
+		{map[string]any{"command": "dump", "verify": false}, swarm.BackupPolicy{Volume: "data", Command: []string{"dump"}, Keep: 7}},
 		{map[string]any{"incremental": true, "keep": map[string]any{"daily": 7, "monthly": "6"}},
 			swarm.BackupPolicy{Volume: "data", Incremental: true, Keep: 1, Periods: swarm.KeepPeriods{Daily: 7, Monthly: 6}}},
 	} {
@@ -70,6 +73,7 @@ func TestRejectsInvalidBackupPolicy(t *testing.T) {
 		"keep retains no backups":        {map[string]any{"keep": map[string]any{"daily": 0}}, []swarm.Mount{data}},
 		`keep.weekly "-1"`:               {map[string]any{"keep": map[string]any{"weekly": -1}}, []swarm.Mount{data}},
 		"target must be the name":        {map[string]any{"target": "s3://bucket"}, []swarm.Mount{data}},
+		"use none to keep":               {map[string]any{"target": false}, []swarm.Mount{data}},
 		"incremental applies only":       {map[string]any{"type": "redis", "incremental": true}, []swarm.Mount{data}},
 		"incremental requires a backup":  {map[string]any{"target": "none", "incremental": true}, []swarm.Mount{data}},
 		`verify "often"`:                 {map[string]any{"verify": "often"}, []swarm.Mount{data}},
@@ -79,6 +83,17 @@ func TestRejectsInvalidBackupPolicy(t *testing.T) {
 	} {
 		if _, problems := read(tt.keys, tt.mounts...); !slices.ContainsFunc(problems, func(s string) bool { return strings.HasPrefix(s, want) || strings.Contains(s, want) }) {
 			t.Errorf("%v: got %q, want a message containing %q", tt.keys, problems, want)
+		}
+	}
+}
+
+func TestFailoverCanBeTurnedOff(t *testing.T) {
+	for _, standby := range []bool{false, true} {
+		policy := backup.ReadStandby(map[string]any{"standby": standby, "failover": false}, func(key, format string, _ ...any) {
+			t.Errorf("%s: %s", key, format)
+		})
+		if (policy != nil) != standby || standby && policy.MaxDataLoss != 0 {
+			t.Errorf("standby %v: got %+v", standby, policy)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func ReadStandby(keys map[string]any, refuse func(key, format string, args ...an
 		switch strings.ToLower(r.text("standby")) {
 		case "true":
 		case "", "false":
-			if keys["failover"] != nil {
+			if r.enabled("failover") {
 				refuse("failover", "requires a standby copy to start the service from; add standby: {interval: 1m}")
 			}
 			return nil
@@ -46,7 +46,7 @@ func ReadStandby(keys map[string]any, refuse func(key, format string, args ...an
 
 // maxDataLoss parses the failover key. It returns 0 if the key is not set.
 func (r parser) maxDataLoss(interval time.Duration) time.Duration {
-	if r.keys["failover"] == nil {
+	if !r.enabled("failover") {
 		return 0
 	}
 	failover, _ := r.mapping("failover")

@@ -10,7 +10,7 @@ const day = 24 * time.Hour
 
 // verify parses the verify key, which is an interval or a mapping.
 func (r parser) verify(policy *swarm.BackupPolicy) swarm.DrillPolicy {
-	if r.keys["verify"] == nil {
+	if !r.enabled("verify") {
 		return swarm.DrillPolicy{}
 	}
 	if policy.Type == "" && len(policy.Command) > 0 && len(policy.Restore) == 0 {
@@ -40,7 +40,7 @@ func (r parser) drillInterval(key string) time.Duration {
 	case "monthly":
 		return 30 * day
 	}
-	every, err := time.ParseDuration(text)
+	every, err := parseDuration(text)
 	if err != nil || every < time.Minute {
 		r.refuse(key, "%q is not a valid interval; use daily, weekly, monthly, or a duration of at least 1m", text)
 	}
