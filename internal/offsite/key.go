@@ -30,7 +30,7 @@ func parseIdentity(text string) (*age.X25519Identity, error) {
 			return identity, nil
 		}
 	}
-	return nil, errors.New("invalid backup key: expected exactly one line that starts with AGE-SECRET-KEY-1")
+	return nil, errors.New("invalid backup key: expected exactly one line that starts with AGE-SECRET-KEY-1 and has a valid checksum; check the key for typing errors")
 }
 
 // Identity returns the age secret key, or "" if the target was opened without it.

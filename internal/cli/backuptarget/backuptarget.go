@@ -86,8 +86,10 @@ func addCommand(a *cli.App) *cobra.Command {
 			if request.Key, err = cli.ReadSmallFile(keyFile); err != nil {
 				return err
 			}
-			if keyFile != "" && request.Key == "" {
-				return fmt.Errorf("the key file %s is empty", keyFile)
+			if keyFile != "" {
+				if request.Key, err = FindKey(keyFile, request.Key); err != nil {
+					return err
+				}
 			}
 			if request.AccessKey, request.SecretKey, err = flags.credentials(a); err != nil {
 				return err

@@ -1,14 +1,15 @@
 package backuptarget
 
 import (
-	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -47,11 +48,7 @@ const (
 func (f *BucketFlags) credentials(a *cli.App) (accessKey, secretKey string, err error) {
 	lookup := os.Getenv
 	if f.credentialsFile != "" || os.Getenv(accessKeyVariable) == "" {
-		text, err := f.readCredentials(a)
-		if err != nil {
-			return "", "", err
-		}
-		values, err := parseCredentials(text)
+		values, err := f.readCredentials(a)
 		if err != nil {
 			return "", "", err
 		}
@@ -67,14 +64,34 @@ func (f *BucketFlags) credentials(a *cli.App) (accessKey, secretKey string, err 
 	return accessKey, secretKey, err
 }
 
-func (f *BucketFlags) readCredentials(a *cli.App) (string, error) {
-	if f.credentialsFile != "" && f.credentialsFile != "-" {
-		return cli.ReadSmallFile(f.credentialsFile)
+func (f *BucketFlags) readCredentials(a *cli.App) (map[string]string, error) {
+	name := f.credentialsFile
+	var text string
+	var err error
+	if name == "" || name == "-" {
+		name = "standard input"
+		text, err = readStdin(a)
+	} else {
+		text, err = cli.ReadSmallFile(name)
 	}
+	if err != nil {
+		return nil, err
+	}
+	return parseCredentials(name, text)
+}
+
+// readStdin returns the text of a credentials file from standard input. On a terminal, it prompts.
+func readStdin(a *cli.App) (string, error) {
 	terminal, ok := a.Stdin.(*os.File)
 	if !ok || !cli.IsTerminal(terminal) {
 		data, err := cli.ReadSecret(a, "the S3 credentials")
-		return string(data), err
+		if err != nil {
+			return "", err
+		}
+		if data, err = textfile.Decode(data); err != nil {
+			return "", fmt.Errorf("read the S3 credentials from standard input: %w", err)
+		}
+		return string(data), nil
 	}
 	accessKey, err := a.PromptHidden(terminal, "access key ID")
 	if err != nil {
@@ -86,15 +103,23 @@ func (f *BucketFlags) readCredentials(a *cli.App) (string, error) {
 
 // parseCredentials parses an environment file, or an AWS credentials file with one profile. It
 // returns the values by upper-case name.
-func parseCredentials(text string) (map[string]string, error) {
+func parseCredentials(file, text string) (map[string]string, error) {
 	values := make(map[string]string)
-	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+	for i, line := range strings.Split(text, "\n") {
 		name, value, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "export "), "=")
 		name = strings.ToUpper(strings.TrimSpace(name))
 		if name == accessKeyVariable && values[name] != "" {
-			return nil, errors.New("the credentials file has several access keys; pass a file with only the one to use")
+			return nil, fmt.Errorf("%s:%d: the file has several access keys; keep only the one to use", file, i+1)
 		}
-		values[name] = strings.Trim(strings.TrimSpace(value), `"'`)
+		values[name] = strings.Trim(trailingComment.ReplaceAllString(strings.TrimSpace(value), "$1"), `"'`)
+	}
+	for _, name := range []string{accessKeyVariable, secretKeyVariable} {
+		if values[name] == "" {
+			return nil, fmt.Errorf("no S3 credentials: %s does not set %s; pass --credentials-file with the lines %s=… and %s=…", file, name, accessKeyVariable, secretKeyVariable)
+		}
 	}
 	return values, nil
 }
+
+// trailingComment matches a quoted value or a word that is followed by a comment.
+var trailingComment = regexp.MustCompile(`^("[^"]*"|'[^']*'|[^"'\s]\S*)\s+[#;].*`)

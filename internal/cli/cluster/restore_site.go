@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,7 +81,7 @@ func restoreSite(ctx context.Context, a *cli.App, location string, flags *restor
 		URL: location, Endpoint: access.Bucket.Endpoint, Region: access.Bucket.Region, CA: string(access.Bucket.Authority),
 		AccessKey: access.AccessKey, SecretKey: access.SecretKey,
 	}
-	if source.Key, err = readBackupKey(a, flags.keyFile, false); err != nil {
+	if source.Key, err = readTargetKey(a, flags.keyFile); err != nil {
 		return err
 	}
 	client, err := a.Client()
@@ -106,6 +107,18 @@ func restoreSite(ctx context.Context, a *cli.App, location string, flags *restor
 	fmt.Fprintf(out, "cluster %s restored from state backup %s, taken %s\n", restored.Cluster, restored.State.ID, cli.Ago(time.Now(), restored.State.Taken))
 	fmt.Fprintf(out, "this node, %s at %s, is the only manager\n", restored.Node, cli.OrDash(restored.Address))
 	return followRecovery(ctx, a, siteReport{SiteRestored: &restored})
+}
+
+// readTargetKey reads a backup target's key from a file, standard input or a prompt.
+func readTargetKey(a *cli.App, file string) (string, error) {
+	text, err := cli.ReadSmallFile(file)
+	if file == "" {
+		text, err = readKey(a, "backup key")
+	}
+	if err != nil {
+		return "", err
+	}
+	return backuptarget.FindKey(cmp.Or(file, "standard input"), text)
 }
 
 func listStates(ctx context.Context, a *cli.App, source api.BucketSource) error {
