@@ -26,3 +26,9 @@ func TestPlanDescribesBackupAndStandbyChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanNamesTheKeyThatLeasesATask(t *testing.T) {
+	if got := fields(swarm.TaskSpec{}, swarm.TaskSpec{Leased: true}); got != "x-gitswarm.failover" {
+		t.Errorf("got %q", got)
+	}
+}

@@ -65,6 +65,7 @@ var composeKeys = map[string]string{
 
 	"KnownAs": "name",
 	"Strict":  "x-gitswarm.isolation",
+	"Leased":  "x-gitswarm.failover",
 }
 
 // fields lists the fields that differ between a and b in declaration order, for example
