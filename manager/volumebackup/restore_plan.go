@@ -115,6 +115,8 @@ func policyFor(s target, backup swarm.Backup) (swarm.BackupPolicy, error) {
 	policy := s.policy
 	switch {
 	case backup.Files:
+	case backup.Volume != s.volume && !loads(policy.Type, backup.Type):
+		return policy, fmt.Errorf("backup %s of %s is a %s dump, which the %s database of %s cannot load; check --from", backup.ID, backup.Volume.Shown(), backup.Type, policy.Type, s.service)
 	case backup.Type != "":
 		policy.Type, policy.Restore = backup.Type, dbdump.Resolve(swarm.BackupPolicy{Type: backup.Type}).Restore
 	case policy.Type != "":
@@ -123,6 +125,12 @@ func policyFor(s target, backup swarm.Backup) (swarm.BackupPolicy, error) {
 		return policy, fmt.Errorf("service %s has no restore command; add restore: next to command: in its x-gitswarm.backup, with a command that reads the backup from standard input", s.service)
 	}
 	return policy, nil
+}
+
+// loads reports whether a database may be able to load a dump. An empty type is unknown.
+func loads(database, dump swarm.DatabaseType) bool {
+	mysql := func(t swarm.DatabaseType) bool { return t == swarm.MySQL || t == swarm.MariaDB }
+	return database == "" || dump == "" || database == dump || mysql(database) && mysql(dump)
 }
 
 // restoreTarget returns the service that restores a volume. If no service backs the volume up, as

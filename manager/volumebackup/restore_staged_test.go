@@ -387,6 +387,15 @@ func TestRestoreFromAnotherVolumeKeepsIdentity(t *testing.T) {
 	})
 }
 
+func TestDumpOfAnotherKindOfDatabaseIsRefusedBeforeTheServiceStops(t *testing.T) {
+	s := target{volume: "shop/data", policy: swarm.BackupPolicy{Type: swarm.MariaDB}}
+	for kind, refused := range map[swarm.DatabaseType]bool{swarm.Postgres: true, swarm.MySQL: false, swarm.MariaDB: false} {
+		if _, err := policyFor(s, swarm.Backup{Volume: "blog/data", Type: kind}); (err != nil) != refused {
+			t.Errorf("%s dump: got %v", kind, err)
+		}
+	}
+}
+
 func TestRestoreIntoPreviewMustBeAllowed(t *testing.T) {
 	inRestorable(t, dumps(), func(c restorable) {
 		revision := c.deploy("blog", dumps())

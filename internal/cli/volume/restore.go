@@ -119,6 +119,9 @@ func showRestorePlan(w io.Writer, verb string, plan api.RestorePlan, now time.Ti
 	if len(plan.Newer) == 0 {
 		fmt.Fprintln(w, "no newer copy exists")
 	}
+	if backup.Volume != plan.Volume { // the lines above are about the source
+		fmt.Fprintf(w, "the restore replaces any current data of %s, and sets it aside for a day\n", plan.Volume)
+	}
 }
 
 // describeNewerCopy says where a copy is, and how to use it instead of the backup.
