@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/gitswarm/gitswarm/internal/offsite"
 	"github.com/gitswarm/gitswarm/internal/restic"
@@ -97,6 +98,7 @@ var errEmptyDump = errors.New("the backup command produced no output")
 func (c *offsiteCall) dump(ctx context.Context, to io.Writer) error {
 	sum := sha256.New()
 	stream := &dumpStream{up: c.up, stdout: io.MultiWriter(sum, to)}
+	defer stream.close()
 	switch err := c.agent.config.Runtime.Exec(ctx, *c.request.Exec, stream); {
 	case err != nil:
 		return err
@@ -112,13 +114,27 @@ func (c *offsiteCall) dump(ctx context.Context, to io.Writer) error {
 // dumpStream is the ExecStream of a backup command. Its error output and exit code go to the
 // manager, which explains failures.
 type dumpStream struct {
+	mu        sync.Mutex // held while sending
 	up        wire.Attached
-	stdout    io.Writer
+	stdout    io.Writer // nil after close
 	succeeded bool
+}
+
+// close waits for a running Send and rejects later ones. A canceled Exec returns while it still
+// copies output, and the caller then resets the compressor behind stdout.
+func (d *dumpStream) close() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.stdout = nil
 }
 
 // Send implements runtime.ExecStream.
 func (d *dumpStream) Send(frame swarm.ExecFrame) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.stdout == nil {
+		return io.ErrClosedPipe
+	}
 	if _, err := d.stdout.Write(frame.Stdout); err != nil || len(frame.Stderr) == 0 && frame.Exit == nil {
 		return err
 	}
