@@ -65,9 +65,11 @@ func (s Snapshot) stoppedOnPurpose(r swarm.StackRecord, service swarm.Service) b
 			}
 			stopped = line[len(line)-2]
 		}
-		waiting := locked && s.Now.Sub(stopped.DesiredAt) < limit
+		waiting := locked && s.there(stopped.Node) && s.Now.Sub(stopped.DesiredAt) < limit
 		starting := next.Excused == "" && s.there(next.Node) && s.Now.Sub(next.Status.Since) < cmp.Or(service.Deadline, defaultDeadline)
-		if stopped.Excused == "" || !s.there(stopped.Node) || !waiting && !starting {
+		// A task that had ended was not lost with its node: a drained node is often shut down next.
+		lost := stopped.Status.State == swarm.TaskLost || stopped.Status.State.Live() && !s.there(stopped.Node)
+		if stopped.Excused == "" || lost || !waiting && !starting {
 			return false
 		}
 		planned = true

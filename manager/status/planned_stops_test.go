@@ -23,6 +23,16 @@ func TestPlannedStopIsNoOutageUnlessTheServiceStaysAway(t *testing.T) {
 		"being backed up": {func(e *estate, _, _ *swarm.Task) { e.Volumes[0].Held = true }, false},
 		"being moved":     {func(e *estate, _, _ *swarm.Task) { e.Volumes[0].Move = &swarm.VolumeMove{To: "w2"} }, false},
 		"starting again":  {func(_ *estate, _, next *swarm.Task) { place(next, swarm.TaskStarting, time.Minute) }, false},
+		"starting while the drained node shuts down": {func(e *estate, stopped, next *swarm.Task) {
+			place(next, swarm.TaskStarting, time.Minute)
+			stopped.Node = "w2"
+			e.down(2)
+		}, false},
+		"starting after its node was lost": {func(e *estate, stopped, next *swarm.Task) {
+			place(next, swarm.TaskStarting, time.Minute)
+			stopped.Node, stopped.Status.State = "w2", swarm.TaskHealthy
+			e.down(2)
+		}, true},
 		"a dependent fails too": {func(e *estate, _, _ *swarm.Task) {
 			e.Volumes[0].Held = true
 			addWeb(e, swarm.Dependency{Service: "db"})
