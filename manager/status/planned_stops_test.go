@@ -66,3 +66,13 @@ func TestPlannedStopIsNoOutageUnlessTheServiceStaysAway(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedMoveSaysWhetherItStoppedTheServices(t *testing.T) {
+	e := newEstate()
+	for _, precopy := range []bool{true, false} {
+		e.Volumes[0].Move = &swarm.VolumeMove{To: "w2", Ended: noon, Problem: "disk full", Synced: true, Precopy: precopy}
+		if got := e.VolumeOf(e.Volumes[0]).Move.Precopy; got != precopy {
+			t.Errorf("precopy = %t, want %t", got, precopy)
+		}
+	}
+}

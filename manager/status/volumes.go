@@ -98,7 +98,7 @@ func (s Snapshot) VolumeOf(volume swarm.KeptVolume) Volume {
 	if move := volume.Move; move != nil {
 		view.Move = &VolumeMove{
 			To: string(move.To), Hostname: s.Hostname(move.To), Began: move.Began, Size: move.Size, Copied: move.Copied, Checked: move.Checked,
-			Ended: optionalTime(move.Ended), Problem: move.Problem, Precopy: volume.Precopying(),
+			Ended: optionalTime(move.Ended), Problem: move.Problem, Precopy: move.Precopy,
 		}
 	}
 	if !volume.Dropped.IsZero() {
