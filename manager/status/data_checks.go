@@ -147,8 +147,13 @@ func (p *protected) checkRestore() DataCheck {
 			Text: fmt.Sprintf("the restore of backup %s failed %s ago", r.Backup, p.age(r.Since)),
 		}
 	}
-	return DataCheck{
+	c := DataCheck{
 		Event: swarm.NewsRestoring, Instance: r.ID, Command: "gitswarm volume inspect " + p.id.Shown(),
 		Text: fmt.Sprintf("being restored from backup %s, for %s so far: %s", r.Backup, p.age(cmp.Or(r.Staging.Began, r.Since)), r.Phase.Describe()),
 	}
+	if r.Phase == swarm.RestoreSwitching && !p.there(r.To) { // this phase waits for its node without a limit
+		c.Cause = "waiting for " + p.describeLost(r.To) + "; to fail over or to restore on another node, cancel the restore"
+		c.Command = "gitswarm volume restore " + p.id.Shown() + " --cancel"
+	}
+	return c
 }

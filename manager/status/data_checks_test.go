@@ -175,6 +175,11 @@ func TestDataChecks(t *testing.T) {
 			e.standby(5 * time.Minute)
 			e.Volumes[0].Move = &swarm.VolumeMove{To: "w3", Synced: true, Precopy: true}
 		}, "standby-stale", "which waits for a running backup"},
+		"node lost during the switch of a restore": {func(e *estate) {
+			e.backup(h)
+			e.restore(swarm.RestoreSwitching, 0).To = "w1"
+			e.down(1)
+		}, "restoring", "waiting for w1, which is down; to fail over or to restore on another node, cancel the restore"},
 		"failed over": {func(e *estate) {
 			e.backup(h)
 			e.standby(0)
