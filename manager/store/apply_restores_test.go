@@ -81,3 +81,19 @@ func TestRestoreKeepsVolumeOperatorCreated(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyLeftByAMoveFollowsARestoreToAnotherNode(t *testing.T) {
+	l := withShop(t)
+	cmd := l.decide(swarm.Decision{})
+	cmd.Decide.Volumes = []swarm.KeptVolume{
+		{ID: "shop/data", Node: "n1", Move: &swarm.VolumeMove{To: "n2", Ended: l.view().Now()}}, {ID: "shop/data", Node: "n2"},
+	}
+	l.do(cmd)
+	restore := swarm.Restore{Volume: "shop/data", ID: "20261221-120000", Node: "n2", To: "n3", Staging: swarm.Staging{Began: l.view().Now()}}
+	for _, restore.Phase = range []swarm.RestorePhase{swarm.RestorePreparing, swarm.RestoreHolding, swarm.RestoreSwitching, swarm.RestoreResuming} {
+		l.do(Command{PutRestore: &restore})
+	}
+	if old := l.view().VolumesOf("shop")[0]; !old.Moved() || old.Move.To != "n3" {
+		t.Errorf("the old copy has move %+v, so it never expires; want it to lead to n3", old.Move)
+	}
+}

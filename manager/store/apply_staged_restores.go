@@ -115,6 +115,7 @@ func (ch *change) switchToStaged(r swarm.Restore) {
 	for _, v := range ch.currentCopies(r.Volume) {
 		_, known := get[swarm.Node](ch.txn, tableNodes, string(v.Node))
 		v.Standby.Promotion = swarm.Promotion{} // the restore has overtaken any failover
+		ch.redirectFormer(v.ID, v.Node, r.To)
 		switch {
 		case v.Node == r.To:
 			restored.Created, restored.Standby = v.Created, v.Standby // the standby has the old data until its next sync
