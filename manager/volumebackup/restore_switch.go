@@ -138,6 +138,8 @@ func (t *term) awaitService(ctx context.Context, r swarm.Restore, timeout time.D
 			return nil
 		case !state.Live() && task.Excused == "" && task.Status.Since.After(r.Since):
 			return finalError{exitError(task.ID, task.Status)}
+		case r.Phase == swarm.RestoreReturning && !nodeReady(view, r.Node): // a failover waits for the end of the restore
+			return finalError{errNodeDown}
 		case state.Live() && nodeReady(view, task.Node):
 			progress = time.Now()
 		}
