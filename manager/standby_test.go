@@ -292,3 +292,29 @@ func TestVolumeCannotBeReleasedDuringItsRestore(t *testing.T) {
 	must(t, err)
 	s.refuses(s.manager.ReleaseVolume(t.Context(), "shop/store", "n1", "ana"), "--cancel")
 }
+
+func TestRestoreKeepsLostVolumesOfAServiceTogether(t *testing.T) {
+	s, d := siteWithDisks(t, manualPolicy)
+	must(t, s.manager.SetAvailability(t.Context(), "w2", swarm.NodePaused, "ana"))
+	s.syncNow("n1")
+	s.standbyOn("w3")
+	must(t, s.manager.SetAvailability(t.Context(), "w2", swarm.NodeActive, "ana"))
+	d.setState("n1", swarm.NodeDown)
+	record, _ := s.config.Store.View().Stack("shop")
+	stack, err := s.manager.content(t.Context(), record.Healthy.Content)
+	must(t, err)
+	restore := swarm.Restore{
+		Volume: "shop/store", ID: "1", Service: "shop/db", Node: "n1", Phase: swarm.RestorePreparing, Staging: swarm.Staging{Began: time.Now()},
+	}
+	if node, err := s.manager.PlaceRestore(t.Context(), restore, stack.Services[0]); node != "w3" {
+		t.Errorf("restore goes to %q (%v), want w3, which has the standby copy of the other volume", node, err)
+	}
+
+	other := restore
+	other.Volume, other.To = "shop/log", "w2"
+	_, err = s.config.Store.Propose(t.Context(), store.Command{PutRestore: &other})
+	must(t, err)
+	if node, err := s.manager.PlaceRestore(t.Context(), restore, stack.Services[0]); node != "w2" {
+		t.Errorf("restore goes to %q (%v), want w2, where the other volume is being restored", node, err)
+	}
+}

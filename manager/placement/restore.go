@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -36,7 +37,8 @@ func (p *Placer) PlaceRestore(view *store.View, stackView reconciler.View, servi
 }
 
 // withRestoredVolume adds what the services that share the volume need of its node: their
-// constraints, and those of their other volumes that are not lost.
+// constraints, and the nodes on which their other volumes are or are being restored. If those are
+// lost, it prefers their standby node, so that they can still fail over.
 func withRestoredVolume(w *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service, volume swarm.VolumeID) {
 	current, former := VolumesNamed(view, volume)
 	w.Dropped = slices.DeleteFunc(former, func(v swarm.KeptVolume) bool {
@@ -47,10 +49,24 @@ func withRestoredVolume(w *scheduler.Wanted, view *store.View, stackView reconci
 		for _, id := range MountedVolumes(stackView.Record.Name, *member) {
 			kept, _ := VolumesNamed(view, id)
 			for _, v := range kept {
-				if id != volume && nodeIn(stackView.Nodes, v.Node).State == swarm.NodeReady {
-					w.Volumes = append(w.Volumes, swarm.KeptVolume{ID: id, Node: v.Node})
+				switch node := cmp.Or(restoringOn(view, id), v.Node); {
+				case id == volume:
+				case nodeIn(stackView.Nodes, node).State == swarm.NodeReady:
+					w.Volumes = append(w.Volumes, swarm.KeptVolume{ID: id, Node: node})
+				case v.Standby.Usable() && w.Node == "":
+					w.Home = v.Standby.Node
 				}
 			}
 		}
 	}
+}
+
+// restoringOn returns the node to which a restore in progress takes a volume, or "".
+func restoringOn(view *store.View, id swarm.VolumeID) swarm.NodeID {
+	for _, r := range view.Restores() {
+		if r.Volume == id && !r.Staging.Drill && r.Phase <= swarm.RestoreSwitching {
+			return r.To
+		}
+	}
+	return ""
 }
