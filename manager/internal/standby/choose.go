@@ -157,7 +157,7 @@ func (c *Controller) unsuitable(ctx context.Context, view *store.View, g Group, 
 	}
 	reason, err := c.Unsuited(ctx, view, g, node.ID)
 	if reason != "" {
-		reason = hostname(view, node.ID) + " cannot run " + reason
+		reason = hostname(view, node.ID) + " cannot run " + status.HostNames(view.Nodes()).Replace(reason)
 	}
 	return reason, err
 }
