@@ -318,3 +318,19 @@ func TestRestoreKeepsLostVolumesOfAServiceTogether(t *testing.T) {
 		t.Errorf("restore goes to %q (%v), want w2, where the other volume is being restored", node, err)
 	}
 }
+
+func TestRestoreOfAFaultyVolumeSetsItsStandbyCopyAside(t *testing.T) {
+	s, d := siteWithDisks(t, manualPolicy)
+	d.write("n1", "newer than the backup")
+	s.syncNow("n1")
+	d.locked(func() { d.volumes[onNode{"n1", "shop/store"}] = fakeFiles{} })
+	faulty := s.untilVolume("the fault is known", func(v swarm.KeptVolume) bool { return v.Fault != "" })
+	restore := swarm.Restore{
+		Volume: "shop/store", ID: "1", Service: "shop/db", Node: "n1", To: "n1", After: faulty.Stamp.Next(time.Now()), Staging: swarm.Staging{Began: time.Now()},
+	}
+	for _, restore.Phase = range []swarm.RestorePhase{swarm.RestoreHolding, swarm.RestoreSwitching, swarm.RestoreResuming, swarm.RestoreDone} {
+		s.propose(store.Command{PutRestore: new(restore)})
+	}
+	d.await("the copy is set aside", func() bool { return d.aside[onNode{"w2", "shop/store"}] == "newer than the backup" })
+	s.standbyOn("w2")
+}

@@ -119,6 +119,9 @@ func (ch *change) switchToStaged(r swarm.Restore) {
 		switch {
 		case v.Node == r.To:
 			restored.Created, restored.Standby = v.Created, v.Standby // the standby has the old data until its next sync
+			if v.Fault != "" {                                        // that data exists nowhere else, so the copy must be set aside, not updated
+				restored.Standby = swarm.StandbyCopy{Policy: v.Standby.Policy}
+			}
 		case known:
 			v.Held, v.Dropped, v.Aside, v.Fault = false, ch.now, true, ""
 			ch.writeVolume(v)

@@ -198,7 +198,8 @@ func (c *Controller) prepare(ctx context.Context, g Group, to swarm.NodeID) (com
 // user chose in its place. Otherwise the volume was released or replaced, and the copy may be the
 // only one of its data.
 func isCopyOf(found swarm.StandbyInfo, node swarm.NodeID, v swarm.KeptVolume) bool {
-	return found.Stamp.UID == v.Stamp.UID && (found.From == v.Node || v.Standby.Node == node && v.Standby.Usable())
+	current := found.From == v.Node && found.Stamp.Generation >= v.Stamp.Generation
+	return found.Stamp.UID == v.Stamp.UID && (current || v.Standby.Node == node && v.Standby.Usable())
 }
 
 // discardPromoted sets aside the files that an abandoned failover left in place of a copy.
