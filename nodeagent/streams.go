@@ -91,6 +91,11 @@ func (a *Agent) fill(ctx context.Context, up wire.Attached, open wire.Open, hear
 	case open.Backup != nil:
 		return a.serveBackup(ctx, up, *open.Backup, heard)
 	case open.Offsite != nil:
+		if task := open.Offsite.Task; task == swarm.UploadFiles || task == swarm.CreateSnapshot {
+			if err := a.checkVolume(open.Offsite.Backup.Volume); err != nil {
+				return err
+			}
+		}
 		return a.serveOffsite(ctx, up, *open.Offsite)
 	case open.Volume != nil:
 		return a.serveVolume(ctx, up, *open.Volume, heard)

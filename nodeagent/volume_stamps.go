@@ -118,18 +118,24 @@ func (a *Agent) checkVolumes(service swarm.ServiceID, mounts []swarm.Mount) erro
 		if mount.Kind != swarm.MountVolume || mount.Source == "" {
 			continue
 		}
-		want, disk, exists, err := a.inspectVolume(swarm.NewVolumeID(service.Stack(), mount.Source))
-		fault := want.Check(disk, exists)
-		if fault == "" && (err == nil || exists) { // a full disk prevents stamping, but the data is correct
-			continue
-		}
-		if err != nil {
+		if err := a.checkVolume(swarm.NewVolumeID(service.Stack(), mount.Source)); err != nil {
 			return err
 		}
-		poke(a.stamps.changed)
-		return fmt.Errorf("volume %s %s", want.ID.Shown(), fault.Describe())
 	}
 	return nil
+}
+
+func (a *Agent) checkVolume(id swarm.VolumeID) error {
+	want, disk, exists, err := a.inspectVolume(id)
+	fault := want.Check(disk, exists)
+	if fault == "" && (err == nil || exists) { // a full disk prevents stamping, but the data is correct
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	poke(a.stamps.changed)
+	return fmt.Errorf("volume %s %s", id.Shown(), fault.Describe())
 }
 
 // holdsNewerData reports whether a volume that is marked for removal may hold newer data than the

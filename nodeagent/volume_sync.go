@@ -189,8 +189,11 @@ func (a *Agent) sourceStamps(volumes []swarm.VolumeID) (stamps []swarm.VolumeSta
 	for _, id := range volumes {
 		want, disk, exists, err := a.inspectVolume(id)
 		if volumes, ok := a.config.Runtime.(stamper); ok && want.ID == "" {
-			// No stamp is assigned during a file backup. A copy without one could not be promoted.
+			// A new stamp is not assigned during a file backup. A copy without one could not be promoted.
 			disk, exists, err = volumes.StampVolume(swarm.AssignedVolume{ID: id}) // only reads
+			if err == nil && disk.Stamp.UID == "" {
+				return nil, fmt.Errorf("volume %s has no identity yet", id.Shown())
+			}
 		}
 		if err != nil && !exists { // a full disk prevents stamping, but the data is correct
 			return nil, err

@@ -51,6 +51,9 @@ func (a *Agent) serveVolume(ctx context.Context, up wire.Attached, request swarm
 		return receiveVolume(ctx, volumes, request.Volume, send, frames)
 	}
 
+	if err := a.checkVolume(request.Volume); err != nil { // other files must not pass for a backup
+		return err
+	}
 	out := &frameWriter{send: send}
 	buffered := bufio.NewWriterSize(out, wire.ChunkSize)
 	digest, err := volumes.PackVolume(ctx, request.Volume, buffered, func(read int64) { out.done += read })

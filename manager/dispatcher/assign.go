@@ -300,7 +300,10 @@ type volumesToRemove struct {
 
 func volumesToRemoveOn(view cluster, node swarm.NodeID) (volumes volumesToRemove) {
 	for _, volume := range view.VolumesOn(node) {
-		if !volume.Held && (!volume.Moving() || volume.Move.Synced) { // writing a stamp would change files that are being copied
+		// Writing a stamp would change files that are being copied. The node needs one that is written
+		// already, to keep other files out of backups and standby copies.
+		written := volume.Stamp.UID != "" && volume.StampState == swarm.StampWritten
+		if (!volume.Held || written) && (!volume.Moving() || volume.Move.Synced) {
 			volumes.stamps = append(volumes.stamps, volume.Assigned())
 		}
 		if volume.Dropped.IsZero() {

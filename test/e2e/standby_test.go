@@ -113,6 +113,8 @@ volumes: {data: {}}
 	})
 	must(t, os.WriteFile(volumePath(lost, "shop/data/_data/note"), []byte("during the backup"), 0o600))
 	c.on(survivor, 0, "volume", "sync", "shop/data")
+	must(t, os.Remove(volumePath(lost, "shop/data/identity.json")))
+	expect(t, "sync of other files", c.on(survivor, 1, "volume", "sync", "shop/data"), "was replaced by other files")
 
 	must(t, lost.Crash())
 	c.until("the node is down", func() bool {
