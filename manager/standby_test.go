@@ -334,3 +334,18 @@ func TestRestoreOfAFaultyVolumeSetsItsStandbyCopyAside(t *testing.T) {
 	d.await("the copy is set aside", func() bool { return d.aside[onNode{"w2", "shop/store"}] == "newer than the backup" })
 	s.standbyOn("w2")
 }
+
+func TestAdoptingOutdatedFilesSetsTheStandbyCopyAside(t *testing.T) {
+	s, d := siteWithDisks(t, manualPolicy)
+	d.write("n1", "newer than the adopted files")
+	s.syncNow("n1")
+	d.locked(func() {
+		files := d.volumes[onNode{"n1", "shop/store"}]
+		files.data, files.Stamp.Generation = "outdated", files.Stamp.Generation-1
+		d.volumes[onNode{"n1", "shop/store"}] = files
+	})
+	s.untilVolume("the fault is known", func(v swarm.KeptVolume) bool { return v.Fault == swarm.VolumeStale })
+	s.propose(store.Command{AdoptVolume: &store.AdoptVolume{Volume: "shop/store", Node: "n1"}})
+	d.await("the copy is set aside", func() bool { return d.aside[onNode{"w2", "shop/store"}] == "newer than the adopted files" })
+	s.standbyOn("w2")
+}

@@ -161,6 +161,9 @@ func (ch *change) adoptVolume(adopt AdoptVolume) error {
 			return err
 		}
 	}
+	if v.Fault != "" { // the standby copy may be the only one of the lost data, so it must be set aside, not updated
+		v.Standby = swarm.StandbyCopy{Policy: v.Standby.Policy}
+	}
 	v.Move = nil
 	ch.nextGeneration(&v, stamp)
 	ch.writeVolume(v)
