@@ -94,7 +94,8 @@ func (s *sender) cloningIsCheap(ctx context.Context) bool {
 		}
 		file, _, err := v.open(e)
 		if file != nil {
-			extents, bytes = extents+s.store.disk.extents(file), bytes+e.onDisk
+			// XFS reserves space for copy-on-write, which counts as allocated but is never read.
+			extents, bytes = extents+s.store.disk.extents(file), bytes+min(e.size, e.onDisk)
 			file.Close()
 		}
 		return err

@@ -263,6 +263,10 @@ func TestAFragmentedFileIsReadInsteadOfCloned(t *testing.T) {
 	p.from.disk.extents = func(*os.File) int64 { return freeExtents + 1 }
 	p.sync(swarm.SyncConsistent)
 	must(t, writeAt(p.file("f"), 0, noise(0, 9*maxWriteSize+1)))
+	// Reserved space does not make a file slower to read.
+	file, err := os.OpenFile(p.file("f"), os.O_WRONLY, 0)
+	must(t, err)
+	must(t, errors.Join(unix.Fallocate(int(file.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, (freeExtents+2)*bytesPerExtent), file.Close()))
 	// The file changes during each live pass. If it were quiet, there would be nothing to clone.
 	p.from.disk.flush = func(*os.File) error { return writeAt(p.file("f"), 0, []byte("busy")) }
 	p.beforePause = func() { must(t, writeAt(p.file("f"), blockSize, noise(1, 9*maxWriteSize))) }
