@@ -126,7 +126,9 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm volume move", before: []string{"put w1 w2"}},
 	{prefix: "gitswarm volume move shop/db-data --cancel", before: []string{"put w1 w2", "gitswarm exec shop/db -- dd if=/dev/zero of=/data/much bs=1M count=300", "(gitswarm volume move shop/data w2 > moving 2>&1 &) && until grep -q 'moving to' moving; do sleep 0.01; done"}, after: []string{"gitswarm status shop --wait && gitswarm exec shop/db -- rm /data/much"}},
 	{prefix: "gitswarm volume backups rm", before: []string{"gitswarm volume backup shop/data", "gitswarm volume backups shop/data"}},
-	{prefix: "gitswarm volume backup ", overrides: map[string]string{"gitswarm": "soon gitswarm"}}, // the service must have been healthy for a while
+	{prefix: "gitswarm volume backups verify", before: []string{"soon gitswarm volume backup shop/data", "gitswarm volume backups shop/data"}},
+	{prefix: "gitswarm volume backups download blog/uploads", before: []string{"gitswarm volume backups shop/data"}, overrides: map[string]string{"blog/uploads": "shop/data", "tar --zstd -t": "wc -c"}}, // a dump
+	{prefix: "gitswarm volume backup ", overrides: map[string]string{"gitswarm": "soon gitswarm"}},                                                                                                        // the service must have been healthy for a while
 	{prefix: "gitswarm volume restore", before: []string{"gitswarm volume backups shop/data"}},
 }
 
@@ -157,6 +159,11 @@ var skippedCommands = []struct {
 	{prefix: "git verify-commit", reason: "Git command, mentioned without arguments"},
 	{prefix: "git tag -s", reason: "Git command, mentioned without arguments"},
 	{prefix: "gitswarm backup-target ", reason: "needs an S3 server; covered by make test-data"},
+	{prefix: "gitswarm backup --offsite", reason: "needs an S3 server; covered by make test-data"},
+	{prefix: "gitswarm restore --follow", reason: "needs a site recovery in progress"},
+	{prefix: "gitswarm volume backup --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
+	{prefix: "gitswarm volume backup shop/data --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
+	{prefix: "gitswarm volume restore staging/", reason: "needs a second stack with the same service"},
 	{prefix: "gitswarm volume failover", reason: "needs a standby copy; covered by standby_test.go"},
 	{prefix: "gitswarm volume sync", reason: "needs a standby copy; covered by standby_test.go"},
 	{prefix: "gitswarm volume adopt", reason: "needs a volume that was lost; covered by volume_identity_test.go"},
