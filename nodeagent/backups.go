@@ -3,6 +3,7 @@ package nodeagent
 import (
 	"bufio"
 	"context"
+	"io"
 
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent/backups"
@@ -17,7 +18,11 @@ func (a *Agent) serveBackup(ctx context.Context, up wire.Attached, request swarm
 	var err error
 	switch request.Task {
 	case swarm.ReadBackup:
-		return readBackup(files, request, send)
+		return sendContent(send, func(to io.Writer) (swarm.Digest, error) { return files.Read(request.Volume, request.ID, to) })
+	case swarm.ReadManifests:
+		return sendContent(send, files.ReadManifests)
+	case swarm.StoreManifest:
+		err = files.WriteManifest(request.Volume, request.ID, request.Manifest)
 	case swarm.KeepBackup:
 		from := &frameReader{frames: frames}
 		size, err := files.Write(request.Volume, request.ID, from, func() swarm.Digest { return from.digest })
@@ -42,9 +47,10 @@ func (a *Agent) serveBackup(ctx context.Context, up wire.Attached, request swarm
 	return send(swarm.VolumeFrame{})
 }
 
-func readBackup(files backups.Files, request swarm.BackupRequest, send func(swarm.VolumeFrame) error) error {
+// sendContent sends what read writes, followed by the digest that it returns.
+func sendContent(send func(swarm.VolumeFrame) error, read func(io.Writer) (swarm.Digest, error)) error {
 	buffered := bufio.NewWriterSize(&frameWriter{send: send}, wire.ChunkSize)
-	digest, err := files.Read(request.Volume, request.ID, buffered)
+	digest, err := read(buffered)
 	if err == nil {
 		err = buffered.Flush()
 	}

@@ -101,7 +101,9 @@ const (
 	PutBack      BackupTask = "put back"  // replace the volume's contents with those set aside
 	ForgetAside  BackupTask = "forget"    // delete the contents that were set aside
 
-	MeasureBackups BackupTask = "measure" // report the bytes that backups may still use, as VolumeFrame.Free
+	MeasureBackups BackupTask = "measure"        // report the bytes that backups may still use, as VolumeFrame.Free
+	StoreManifest  BackupTask = "store manifest" // store BackupRequest.Manifest with a backup file
+	ReadManifests  BackupTask = "read manifests" // stream the manifests of all backup files, one per line
 )
 
 // BackupRequest is a request to a node to operate on a backup file or perform a step of a restore.
@@ -110,5 +112,6 @@ type BackupRequest struct {
 	ID     string     `cbor:"2,keyasint,omitempty"` // ID of the backup or the restore
 	Task   BackupTask `cbor:"3,keyasint,omitempty"`
 
-	Stamp VolumeStamp `cbor:"20,keyasint,omitzero"` // with SwitchToStaged: the new stamp of the volume
+	Stamp    VolumeStamp `cbor:"20,keyasint,omitzero"`  // with SwitchToStaged: the new stamp of the volume
+	Manifest []byte      `cbor:"21,keyasint,omitempty"` // with StoreManifest: one line that only managers interpret
 }

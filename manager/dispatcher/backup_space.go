@@ -3,10 +3,17 @@ package dispatcher
 import (
 	"context"
 	"fmt"
+	"io"
 
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/swarm"
 )
+
+// BackupManifests writes the manifests of the backups that a node stores, one per line.
+func (s *streams) BackupManifests(ctx context.Context, node swarm.NodeID, to io.Writer) error {
+	_, err := s.download(ctx, node, wire.Open{Backup: &swarm.BackupRequest{Task: swarm.ReadManifests}}, to)
+	return err
+}
 
 // BackupSpace returns how many bytes of backups a node can still store.
 func (s *streams) BackupSpace(ctx context.Context, node swarm.NodeID) (int64, error) {

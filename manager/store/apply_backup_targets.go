@@ -63,15 +63,19 @@ func (ch *change) forgetOffsiteCopies(target string) {
 	}
 }
 
-// ImportBackups records backups that were found on a target. It replaces the record of a failed
-// backup with the same ID, but not that of a running or successful one.
+// ImportBackups records backups that were found on a target or on a node. It replaces the record of
+// a failed backup with the same ID, but not that of a running or successful one.
 type ImportBackups struct {
 	Target  string         `cbor:"1,keyasint,omitempty"`
 	Backups []swarm.Backup `cbor:"2,keyasint,omitempty"`
+	Node    swarm.NodeID   `cbor:"3,keyasint,omitempty"` // instead of Target
 }
 
 func (ch *change) importBackups(found ImportBackups) error {
-	if _, ok := get[swarm.BackupTarget](ch.txn, tableBackupTargets, found.Target); !ok {
+	source := "target " + found.Target
+	if found.Node != "" {
+		source = "node " + string(found.Node)
+	} else if _, ok := get[swarm.BackupTarget](ch.txn, tableBackupTargets, found.Target); !ok {
 		return fmt.Errorf("import backups from target %q: %w", found.Target, ErrNotFound)
 	}
 	imported := 0
@@ -85,7 +89,7 @@ func (ch *change) importBackups(found ImportBackups) error {
 		imported++
 	}
 	if imported > 0 {
-		ch.event(swarm.Event{Kind: "backup", Text: fmt.Sprintf("backups imported from target %s: %d", found.Target, imported)})
+		ch.event(swarm.Event{Kind: "backup", Node: found.Node, Text: fmt.Sprintf("backups imported from %s: %d", source, imported)})
 	}
 	return nil
 }

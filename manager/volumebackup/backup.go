@@ -169,6 +169,7 @@ func (m *Controller) ended(backup swarm.Backup, cause error) swarm.Backup {
 // finish records the result of a backup, unless this manager has lost leadership.
 func (t *term) finish(ctx context.Context, backup swarm.Backup, cause error) {
 	backup = t.ended(backup, cause)
+	t.storeManifest(ctx, backup)
 	t.retryUntilRecorded(ctx, backup.Volume, func() error { return t.put(ctx, backup) })
 }
 

@@ -59,6 +59,7 @@ func (t *term) moveBackup(ctx context.Context, view *store.View, b swarm.Backup)
 	if err != nil {
 		return err
 	}
+	t.storeManifest(ctx, moved)
 	_, err = t.propose(ctx, store.Command{AmendBackup: &store.AmendBackup{Volume: b.Volume, ID: b.ID, Node: &moved.Node}})
 	switch { // after any other error, the record may name either node, so both files stay
 	case err == nil:

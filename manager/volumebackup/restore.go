@@ -61,6 +61,7 @@ func (m *Controller) Restore(ctx context.Context, volume swarm.VolumeID, backup 
 
 // PlanRestore returns what BeginRestore would do, and changes nothing.
 func (m *Controller) PlanRestore(ctx context.Context, request control.RestoreRequest) (control.RestorePlan, error) {
+	m.awaitImports(ctx)
 	plans := make(chan control.RestorePlan, 1)
 	err := m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
 		view := t.Store.View()
@@ -78,6 +79,7 @@ func (m *Controller) PlanRestore(ctx context.Context, request control.RestoreReq
 
 // BeginRestore starts restoring a volume and returns the record of the restore.
 func (m *Controller) BeginRestore(ctx context.Context, request control.RestoreRequest, by string) (swarm.Restore, error) {
+	m.awaitImports(ctx)
 	begun := make(chan swarm.Restore, 1)
 	err := m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
 		job, err := t.planRestore(ctx, t.Store.View(), request)

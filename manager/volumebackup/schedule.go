@@ -36,6 +36,9 @@ func (t *term) reconcile(ctx context.Context) error {
 		})
 	}
 	t.postponed = postponed
+	if len(targets) > 0 {
+		t.startImports(ctx)
+	}
 	t.reconcileOffsite(ctx)
 	t.background(ctx, "old restores", func(ctx context.Context) error { return t.pruneRestores(ctx, view, t.Store.Now()) })
 	return errors.Join(append(errs, t.reconcileDrills(ctx, targets))...)

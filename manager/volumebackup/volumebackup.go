@@ -80,6 +80,7 @@ type Controller struct {
 	requests chan leaderRequest
 	propose  func(context.Context, store.Command) (uint64, error) // Store.Propose; replaced in tests
 	offsite  offsiteState
+	imported sync.Map // swarm.NodeID of each node whose backups have been imported
 }
 
 // leaderRequest is an operation to run on the Lead goroutine.

@@ -99,9 +99,16 @@ func (f Files) Read(volume swarm.VolumeID, id string, to io.Writer) (swarm.Diges
 	return digestOf(sum), nil
 }
 
-// Remove deletes a backup and any partial file from an interrupted write. It returns nil if the
-// backup does not exist.
+// Remove deletes a backup, its manifest and any partial file from an interrupted write. It returns
+// nil if the backup does not exist.
 func (f Files) Remove(volume swarm.VolumeID, id string) error {
+	if err := f.remove(volume, id); err != nil {
+		return err
+	}
+	return f.manifests().remove(volume, id)
+}
+
+func (f Files) remove(volume swarm.VolumeID, id string) error {
 	name, err := name(volume, id)
 	if err != nil {
 		return err

@@ -68,7 +68,15 @@ func (c *cluster) form() (err error) {
 }
 
 // start starts the daemons of new hosts, and makes them the cluster.
-func (c *cluster) start() (err error) {
+func (c *cluster) start() error {
+	if err := c.startWith(managers); err != nil {
+		return err
+	}
+	return c.settle()
+}
+
+// startWith forms a cluster with the given number of managers, and adds the repository as a source.
+func (c *cluster) startWith(managers int) (err error) {
 	for tag, env := range map[string][]string{"v1": nil, "v2": nil} {
 		if err := c.PushApp(tag, env...); err != nil {
 			return err
@@ -90,10 +98,8 @@ func (c *cluster) start() (err error) {
 	if err := c.Form(managers, run); err != nil {
 		return err
 	}
-	if _, err := run(c.Hosts[0], "source", "add", "--repo", url, "--branch", "main", "--yes"); err != nil {
-		return err
-	}
-	return c.settle()
+	_, err = run(c.Hosts[0], "source", "add", "--repo", url, "--branch", "main", "--yes")
+	return err
 }
 
 // settle turns on what is off, connects what is cut off, and waits until every
