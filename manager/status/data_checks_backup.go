@@ -199,7 +199,7 @@ func (p *protected) checkLocation(of series) DataCheck {
 		return DataCheck{Event: swarm.NewsHealthy, Silent: true}
 	default:
 		c.Text = "the newest backup is only on " + node + ", the volume's own node, and would be lost with it"
-		c.NotBefore = latest(b.Ended, p.volume.Created).Add(relocationGrace)
+		c.NotBefore = latest(b.Ended, latest(p.volume.Created, p.volume.Stamp.Since)).Add(relocationGrace)
 		if !slices.ContainsFunc(p.Nodes, func(n swarm.Node) bool { return n.ID != b.Node && n.State == swarm.NodeReady }) {
 			c.Command = addTarget
 		}

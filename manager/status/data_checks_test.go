@@ -284,3 +284,18 @@ func TestBackupThatFailedItsDrillIsOfferedBeforeAnEmptyVolume(t *testing.T) {
 		t.Errorf("option = %+v, want a restore of that backup", option)
 	}
 }
+
+func TestMoveToNodeOfBackupLeavesTimeToRelocateIt(t *testing.T) {
+	e := newEstate()
+	e.backup(9 * time.Hour)
+	e.Volumes[0].Node, e.Volumes[0].Stamp.Since = "w2", noon
+	var due time.Time
+	for _, c := range e.DataChecks() {
+		if c.Event == swarm.NewsBackupAtRisk {
+			due = c.NotBefore
+		}
+	}
+	if want := noon.Add(relocationGrace); !due.Equal(want) {
+		t.Errorf("the alert is due at %s, want %s", due, want)
+	}
+}
