@@ -42,7 +42,12 @@ func (s Snapshot) lostVolumeProblems() []Problem {
 		if name := s.Hostname(v.Node); s.node(v.Node).ID != "" {
 			wait = []Option{{"wait", "Wait for " + name + " if it can come back: no data is lost", "gitswarm node inspect " + name}}
 		}
-		problem.Advice = &Advice{slices.Concat(wait, s.copyOptions(v), []Option{s.releaseOption(v)})}
+		options := slices.Concat(wait, s.copyOptions(v), []Option{s.releaseOption(v)})
+		backup, restorable := newestWhere(s.backupsOf(v.ID), s.usable)
+		if old, ok := v.Former(s.Volumes); ok && restorable && s.there(old.Node) && old.Move.Ended.After(backup.Began) {
+			slices.Reverse(options[len(options)-2:]) // going back loses less than the restore
+		}
+		problem.Advice = &Advice{options}
 		found = append(found, problem)
 	}
 	return found
@@ -92,7 +97,7 @@ func (s Snapshot) failoverOption(v swarm.KeptVolume) Option {
 	return Option{"failover", text, "gitswarm volume failover " + v.ID.Shown()}
 }
 
-// restoreOption names the backup that `volume restore` takes by default.
+// restoreOption offers the newest usable backup.
 func (s Snapshot) restoreOption(id swarm.VolumeID) Option {
 	backups := s.backupsOf(id)
 	b, ok := newestWhere(backups, s.usable)
@@ -108,7 +113,9 @@ func (s Snapshot) restoreOption(id swarm.VolumeID) Option {
 		return Option{Kind: "restore", Text: text}
 	}
 	command := "gitswarm volume restore " + id.Shown()
-	if s.hasBackupBeforeReset(b) { // the command would prefer the earlier data, or ask
+	// By default, the command takes a newer backup that failed its drill, and prefers the data from
+	// before the volume started empty.
+	if newest, _ := newestWhere(backups, s.readable); newest.ID != b.ID || s.hasBackupBeforeReset(b) {
 		command += " --backup " + b.ID
 	}
 	text := fmt.Sprintf("Restore the backup on %s, which is %s old", s.backupLocation(b), s.age(b.Began))

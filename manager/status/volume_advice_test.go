@@ -59,3 +59,40 @@ func TestRemovalWarningsNameTheDataOnTheNode(t *testing.T) {
 		t.Errorf("got %q for a node whose backups are also off-site", got)
 	}
 }
+
+func TestRestoreAdviceSkipsBackupThatFailedItsDrill(t *testing.T) {
+	e := newEstate()
+	want := "gitswarm volume restore shop/data --backup " + e.backup(9*time.Hour).ID
+	e.backup(time.Hour).Drill = swarm.Drill{Ended: noon, Problem: "corrupt"}
+	if got := e.restoreOption("shop/data"); got.Command != want {
+		t.Errorf("got %+v, want the command %q", got, want)
+	}
+}
+
+func TestAdviceForOutdatedCopyNamesDownNodeWithNewerData(t *testing.T) {
+	e := newEstate()
+	e.Volumes[0].Fault = swarm.VolumeStale
+	e.Nodes[0].Description.Volumes = &swarm.VolumeReport{Copies: []swarm.VolumeCopy{{ID: "shop/data", MovedTo: "w2"}}}
+	e.down(2)
+	if got := e.volumeProblems()[0]; !strings.Contains(got.Text, "Start w2, which has the newer data") {
+		t.Errorf("got %q, want the advice to start w2", got.Text)
+	}
+	e.standby(time.Minute)
+	got := e.volumeProblems()[0].Advice
+	if got == nil || !strings.HasPrefix(got.Options[0].Text, "Start w2") || got.Options[1].Kind != "failover" {
+		t.Errorf("got %+v, want the advice to start w2, and then to fail over", got)
+	}
+}
+
+func TestCopyLeftByMoveIsOfferedBeforeOlderBackup(t *testing.T) {
+	for age, want := range map[time.Duration]string{9 * time.Hour: "release", time.Minute: "restore"} {
+		e := newEstate()
+		e.backup(age)
+		move := &swarm.VolumeMove{To: "w1", Ended: noon.Add(-time.Hour)}
+		e.Volumes = append(e.Volumes, swarm.KeptVolume{ID: "shop/data", Node: "w3", Move: move})
+		e.down(1)
+		if got := e.lostVolumeProblems()[0].Advice.Options; len(got) != 3 || got[1].Kind != want {
+			t.Errorf("backup is %s old: got %+v, want %s after waiting", age, got, want)
+		}
+	}
+}

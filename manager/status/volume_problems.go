@@ -34,24 +34,28 @@ func (s Snapshot) volumeRemedy(volume swarm.KeptVolume) (text, command string, a
 	if exists {
 		lastResort = fmt.Sprintf("run `gitswarm volume adopt %s --node %s` to use these files as they are", name, s.Hostname(volume.Node))
 	}
-	if disk.MovedTo != "" && s.there(disk.MovedTo) && s.NodeState(disk.MovedTo) != swarm.NodeReady {
-		newer := s.Hostname(disk.MovedTo)
-		return fmt.Sprintf("Start %s, which has the newer data. If it is permanently lost, %s", newer, lastResort), "gitswarm node inspect " + newer, nil
+	last := s.releaseOption(volume)
+	if exists {
+		last = Option{"adopt", "As a last resort, use these files as they are", fmt.Sprintf("gitswarm volume adopt %s --node %s", name, s.Hostname(volume.Node))}
+	}
+	copies := s.copyOptions(volume)
+	possible := slices.IndexFunc(copies, func(o Option) bool { return o.Command != "" })
+	if to := s.node(disk.MovedTo); to.ID != "" && to.State != swarm.NodeReady {
+		newer := s.Hostname(to.ID)
+		wait := Option{"wait", "Start " + newer + ", which has the newer data", "gitswarm node inspect " + newer}
+		if possible < 0 {
+			return wait.Text + ". If it is permanently lost, " + lastResort, wait.Command, nil
+		}
+		return "The volume was moved to " + newer, wait.Command, &Advice{slices.Concat([]Option{wait}, copies, []Option{last})}
 	}
 	if others := swarm.UnrecordedCopies(volume.ID, s.Nodes, s.Volumes); len(others) > 0 {
 		other := s.Hostname(others[0].Node)
 		return fmt.Sprintf("Node %s has a volume with that name. To use it, run `gitswarm volume adopt %s --node %[1]s`", other, name), "gitswarm volume ls", nil
 	}
-	copies := s.copyOptions(volume)
-	possible := slices.IndexFunc(copies, func(o Option) bool { return o.Command != "" })
 	if possible < 0 {
 		return "Put its directory back (is a disk not mounted?). There is no usable backup; as a last resort, " + lastResort, "gitswarm volume inspect " + name, nil
 	}
 	wait := Option{Kind: "wait", Text: "Put its directory back (is a disk not mounted?): no data is lost"}
-	last := s.releaseOption(volume)
-	if exists {
-		last = Option{"adopt", "As a last resort, use these files as they are", fmt.Sprintf("gitswarm volume adopt %s --node %s", name, s.Hostname(volume.Node))}
-	}
 	text = "Put its directory back or restore a backup"
 	if copies[possible].Kind == "failover" {
 		text = "Put its directory back or fail over"
