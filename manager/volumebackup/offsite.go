@@ -238,6 +238,11 @@ func (m *Controller) deleteOffsite(ctx context.Context, backup swarm.Backup) err
 	if !ok || target.ReadOnly && !backup.Offsite.Stored() {
 		return nil
 	}
+	// A missing backup expires regardless of the policy, but its objects may be back by now. They
+	// are left for the catalog to import again.
+	if backup.Good() && backup.Node == "" && backup.Offsite.Object != "" && !backup.Offsite.Stored() {
+		return nil
+	}
 	err := m.deleteObjects(ctx, backup)
 	if locked, ok := errors.AsType[*offsite.LockedError](err); ok && !locked.Until.Equal(backup.Offsite.Locked) {
 		backup.Offsite.Locked = locked.Until

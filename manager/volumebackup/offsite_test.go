@@ -138,6 +138,7 @@ func TestBackupTargets(t *testing.T) {
 		run       func(*bucketCluster)
 	}{
 		{"the catalog follows the bucket", "s3://backups/catalog", testCatalog},
+		{"retention spares a backup that was missing for a while", "s3://backups/missing", testMissingBackupReturns},
 		{"a second cluster may read but not delete", "s3://backups/shared", testSecondCluster},
 		{"a locked backup stays restorable", "s3://locked", testObjectLock},
 		{"backups from an outage are uploaded", "s3://backups/outage", testLateUpload},
@@ -180,6 +181,18 @@ func testCatalog(c *bucketCluster) {
 	if keys, err := c.s3.Keys(ctx, seaweed.Bucket, dir+"b"); err != nil || len(keys) > 0 {
 		c.Errorf("a deleted backup left %v (error %v)", keys, err)
 	}
+}
+
+func testMissingBackupReturns(c *bucketCluster) {
+	ctx, key := c.Context(), "missing/"+offsite.DataKey(c.backUp("a"))
+	c.backUp("b")
+	object, err := c.s3.Get(ctx, seaweed.Bucket, key)
+	c.must(err)
+	c.must(c.s3.Remove(ctx, seaweed.Bucket, key))
+	c.wantReadable("b")
+	c.must(c.s3.Put(ctx, seaweed.Bucket, key, string(object)))
+	c.must(c.applyRetention(ctx, target{volume: "shop/data", policy: swarm.BackupPolicy{Keep: 7}}, nil))
+	c.wantReadable("ab")
 }
 
 func testSecondCluster(c *bucketCluster) {
