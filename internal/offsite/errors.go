@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -72,7 +73,8 @@ func isTransient(err error) bool {
 	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		return response.StatusCode >= 500 && response.StatusCode != http.StatusNotImplemented ||
 			response.StatusCode == http.StatusTooManyRequests || response.StatusCode == http.StatusRequestTimeout ||
-			response.Code == "RequestTimeout" || response.Code == "BadDigest" || response.Code == "InternalError"
+			response.StatusCode == http.StatusOK || // CompleteMultipartUpload sends its status before it knows the result
+			slices.Contains([]string{"RequestTimeout", "BadDigest", "IncompleteBody", "InternalError"}, response.Code)
 	}
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	return !untrusted && !errors.Is(err, http.ErrSchemeMismatch)

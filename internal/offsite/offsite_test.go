@@ -200,6 +200,27 @@ func TestTransfersSurviveErrorsAndBrokenConnections(t *testing.T) {
 	}
 }
 
+func TestUploadsRetryTransientErrorsWithoutAServerErrorStatus(t *testing.T) {
+	c := config(t)
+	var puts, completes atomic.Int32
+	failures := []string{"<Error><Code>SlowDown</Code></Error>", "<Error><Code>ServiceUnavailable</Code></Error>", " "}
+	intercept(t, &c, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		switch {
+		case r.Method == http.MethodPut && puts.Add(1) == 1:
+			_, _ = io.Copy(io.Discard, r.Body)
+			http.Error(w, "<Error><Code>IncompleteBody</Code></Error>", http.StatusBadRequest)
+		case r.Method == http.MethodPost && r.URL.Query().Has("uploadId") && int(completes.Add(1)) <= len(failures):
+			_, _ = io.WriteString(w, failures[completes.Load()-1])
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
+	target := open(t, c)
+	_, err := target.Put(t.Context(), "object", PutOptions{}, writing(noise(minPartSize)))
+	check(t, err)
+	check(t, target.Get(t.Context(), "object", GetOptions{}, io.Discard))
+}
+
 func TestAStalledServerFailsTheUploadAndItsSource(t *testing.T) {
 	c := config(t)
 	c.Timeout = time.Second
