@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"context"
+	"encoding/hex"
 	"errors"
 	"os"
 	"os/exec"
@@ -70,6 +71,21 @@ func TestRoundTripPreservesSum(t *testing.T) {
 	must(t, err)
 	if copied != sum || sum.Bytes < 64<<20 {
 		t.Errorf("sum of the copy = %+v, want %+v", copied, sum)
+	}
+}
+
+func TestUnpackedFilesDoNotInheritTheHostsACL(t *testing.T) {
+	// u::rwx,u:1000:rwx,g::---,m::rwx,o::--- in the format of linux/posix_acl_xattr.h
+	acl, err := hex.DecodeString("02000000" + "01000700ffffffff" + "02000700e8030000" + "04000000ffffffff" + "10000700ffffffff" + "20000000ffffffff")
+	must(t, err)
+	parent := t.TempDir()
+	if err := unix.Setxattr(parent, "system.posix_acl_default", acl, 0); err != nil {
+		t.Skipf("needs POSIX ACLs: %v", err)
+	}
+	stream, sum := packed(t, sampleVolume(t))
+	must(t, archive.Unpack(t.Context(), bytes.NewReader(stream), parent+"/copy"))
+	if copied, err := archive.SumOf(t.Context(), parent+"/copy", nil); err != nil || copied != sum {
+		t.Errorf("sum of the copy = %+v (error %v), want %+v", copied, err, sum)
 	}
 }
 

@@ -30,6 +30,10 @@ func Unpack(ctx context.Context, from io.Reader, dir string) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
+	// A default ACL on the parent would otherwise be inherited by every entry.
+	if err := tree.Path(dir).PruneXattrs(nil); err != nil {
+		return fmt.Errorf("unpack into %s: %w", dir, err)
+	}
 	root, err := os.Open(dir)
 	if err != nil {
 		return err
