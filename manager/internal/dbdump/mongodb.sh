@@ -58,7 +58,7 @@ restore() {
 	become_primary
 	clear_server >/dev/null || exit
 	# Without --drop, an existing user is left as it is, so the password in the Compose file stays valid.
-	{ log=$(tool mongorestore --stopOnError ${header:+--oplogReplay} 2>&1) && cat >/dev/null; } ||
+	{ log=$(tool mongorestore --stopOnError --bypassDocumentValidation ${header:+--oplogReplay} 2>&1) && cat >/dev/null; } ||
 		fail "$(printf '%s\n' "$log" | sed '/document(s) restored successfully/d' | tail -n 1)"
 }
 
