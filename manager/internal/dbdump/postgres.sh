@@ -6,6 +6,7 @@ connect() {
 	# The container's variables may name another server, such as the production database.
 	unset PGHOST PGHOSTADDR PGSERVICE
 	export PGUSER="${PGUSER:-postgres}" PGPASSWORD="$password" PGDATABASE=postgres
+	export PGOPTIONS="${PGOPTIONS-} -c role=none" # a database's default role would replace the superuser
 	await ready
 }
 
@@ -28,6 +29,9 @@ sql() { psql --no-psqlrc --no-password --quiet --no-align --tuples-only --set ON
 dump() {
 	connect
 	superuser=$(sql -c 'SELECT quote_ident(rolname) FROM pg_roles WHERE oid = 10') || exit
+	# pg_dumpall skips these without a warning.
+	closed=$(sql -c 'SELECT quote_ident(datname) FROM pg_database WHERE NOT datallowconn AND NOT datistemplate LIMIT 1') || exit
+	[ -z "$closed" ] || fail "database $closed refuses connections, so it cannot be dumped; drop it, or run ALTER DATABASE $closed ALLOW_CONNECTIONS true"
 	printf '%s\n' '-- gitswarm postgres dump' '\connect postgres'
 	pipe dump_cluster make_roles_portable || exit
 	printf '%s\n' "\\echo '$end_of_dump'"
