@@ -35,7 +35,10 @@ run() {
 		--default-character-set=utf8mb4 --max-allowed-packet=1G "$@"
 }
 
-sql() { run "$client" --batch --raw --skip-column-names "$@"; }
+batch() { run "$client" --batch --raw --skip-column-names "$@"; }
+
+# The server's SQL mode would change how names and strings are quoted.
+sql() { batch --init-command="SET sql_mode = '' /*!80000 , max_execution_time = 0 */ /*M! , max_statement_time = 0 */" "$@"; }
 
 # literal TEXT: prints an SQL expression for the text that needs no escaping.
 literal() { printf "CONVERT(X'%s' USING utf8mb4)" "$(printf %s "$1" | od -An -v -tx1 | tr -d ' \n')"; }
@@ -44,10 +47,11 @@ databases="FROM information_schema.schemata WHERE schema_name NOT IN ('mysql', '
 	AND schema_name NOT LIKE '#mysql50#%'"
 account="CONCAT(QUOTE(User), /*M! IF(is_role = 'Y', '', */ CONCAT('@', QUOTE(Host)) /*M! ) */)"
 
-# accounts prints the SQL that selects all accounts except those of the server and the entrypoint.
+# accounts [TABLE]: prints the SQL that selects all accounts except those of the server and the entrypoint.
 # The password of healthcheck is also stored in the data directory, so an old one would not work.
 accounts() {
-	printf '%s' "FROM mysql.user u WHERE User NOT IN ('mysql.sys', 'mysql.session', 'mysql.infoschema', 'mariadb.sys')
+	printf '%s' "FROM mysql.user u ${1:+JOIN mysql.$1 p USING (User, Host)}
+		WHERE User NOT IN ('mysql.sys', 'mysql.session', 'mysql.infoschema', 'mariadb.sys')
 		AND NOT (User = 'root' AND Host IN ('localhost', $(literal "${root_host:-%}")))
 		/*M! AND NOT (User IN ('healthcheck', 'mysql') AND Host IN ('localhost', '127.0.0.1', '::1')) */"
 }
@@ -68,8 +72,48 @@ dump_accounts() {
 		ORDER BY /*!80000 (User, Host) NOT IN (SELECT default_role_user, default_role_host FROM mysql.default_roles), */ User"
 }
 
-dump_grants() {
-	generate "SELECT CONCAT('SHOW GRANTS FOR ', /*M! IF(User = 'PUBLIC', User, */ $account /*M! ) */, ';') $(accounts)"
+grantee="/*M! IF(User = 'PUBLIC', User, */ $account /*M! ) */"
+
+# identifier COLUMN: prints an SQL expression that quotes the name in the column.
+identifier() { printf '%s' "CONCAT('\`', REPLACE($1, '\`', '\`\`'), '\`')"; }
+
+on_table="' ON ', $(identifier Db), '.', $(identifier Table_name)"
+
+dump_grants() { generate "SELECT CONCAT('SHOW GRANTS FOR ', $grantee, ';') $(accounts)"; }
+
+# A grant outlives its table. A grant on a missing table is accepted only if it includes CREATE.
+dump_table_grants() {
+	sql -e "SELECT CONCAT('GRANT CREATE,', REPLACE(REPLACE(Table_priv, 'Grant', 'Grant option'), 'versioning rows', 'history'),
+			$on_table, ' TO ', $grantee, ';',
+			IF(FIND_IN_SET('Create', Table_priv), '', CONCAT(' REVOKE CREATE', $on_table, ' FROM ', $grantee, ';')))
+		$(accounts tables_priv) AND Table_priv <> ''"
+}
+
+# A grant also outlives its column, and then cannot be restored.
+dump_column_grants() {
+	column="' (', $(identifier Column_name), ')'"
+	sql -e "SELECT CONCAT('GRANT ', REPLACE(Column_priv, ',', CONCAT($column, ',')), $column, $on_table, ' TO ', $grantee, ';')
+		$(accounts columns_priv) AND Column_priv <> '' AND (HEX(Db), HEX(Table_name), HEX(LOWER(Column_name))) IN
+			(SELECT HEX(table_schema), HEX(table_name), HEX(LOWER(column_name)) FROM information_schema.columns)"
+}
+
+supports() { "$dumper" --help | grep -q -e "$1"; }
+
+# --dump-history fails if any table is versioned by transaction ID instead of time.
+has_history() {
+	versioned=$(sql -e "SELECT EXISTS (SELECT 1 FROM information_schema.tables WHERE table_type = 'SYSTEM VERSIONED') AND NOT EXISTS
+		(SELECT 1 FROM information_schema.columns WHERE generation_expression = 'ROW START' AND data_type = 'bigint')
+		AND @@secure_timestamp = 'NO'") || exit
+	[ "$versioned" = 1 ]
+}
+
+# A row is current if it ends at the largest timestamp, which MariaDB 11.5 raised. A server with
+# another range would take every row for deleted, so this prints a statement that fails there.
+require_timestamp_range() {
+	probe='ISNULL(FROM_UNIXTIME(4000000000))'
+	range=$(sql -e "SELECT $probe") && version=$(sql -e "SELECT SUBSTRING_INDEX(VERSION(), '.', 2)") || return
+	message="this server cannot load the system-versioned tables; restore with MariaDB $version, then upgrade"
+	printf '%s\n' "EXECUTE IMMEDIATE IF($probe = $range, 'DO 1', 'SIGNAL SQLSTATE ''45000'' SET MESSAGE_TEXT = ''$message''');"
 }
 
 dump() {
@@ -80,16 +124,24 @@ dump() {
 	printf '%s\n' '-- gitswarm mysql dump' 'SET NAMES utf8mb4;'
 	if [ "$user" = root ]; then
 		dump_accounts && grants=$(dump_grants) || exit
-		# A view is checked with the privileges of its definer, but a grant on a table needs the table.
-		printf '%s\n' "$grants" | sed '/`\.`/d' || exit
+		# A view is checked with the privileges of its definer, so grants come first if they can.
+		printf '%s\n' "$grants" | sed '/`\.`/d' && dump_table_grants || exit
 	fi
 	if [ -n "$names" ]; then
 		set -- --single-transaction --routines --events --hex-blob --no-tablespaces
 		case $("$dumper" --version) in *MariaDB*) ;; *) set -- "$@" --set-gtid-purged=OFF ;; esac
+		case $(sql -e 'SELECT 1 FROM information_schema.events' 2>&1) in *'ERROR 1577'*) set -- "$@" --skip-events ;; esac # scheduler disabled
+		! supports --init-command || set -- "$@" --init-command='/*!80000 SET max_execution_time = 0 */'
+		if supports --dump-history && has_history; then
+			set -- "$@" --dump-history
+			require_timestamp_range || exit
+		fi
 		# shellcheck disable=SC2086 # one name per line
 		(set -f && IFS=$newline && run "$dumper" "$@" --databases -- $names) || exit
 	fi
-	[ "$user" != root ] || printf '%s\n' "$grants" | sed -n '/`\.`/p' || exit
+	if [ "$user" = root ]; then
+		printf '%s\n' "$grants" | sed -n '/ ON [A-Z][A-Z ]* `.*`\.`/p' && dump_column_grants || exit # ON FUNCTION etc.
+	fi
 	printf '%s\n' "SELECT '$end_of_dump';"
 }
 
@@ -98,11 +150,17 @@ restore() {
 	connect
 	expect_volume "$(sql -e 'SELECT @@datadir')"
 	clear_server || exit
-	# These last until the restart. --hex-blob doubles the size of a row.
-	[ "$user" != root ] || sql -e 'SET GLOBAL max_allowed_packet = 1073741824, GLOBAL log_bin_trust_function_creators = 1' || exit
+	[ "$user" != root ] || configure_server || exit
 	output=$(pipe unlogged_dump load) || exit
 	expect_end "$output"
 	[ "$user" != root ] || [ -z "$app_password" ] || keep_password
+}
+
+# These settings last until the restart. --hex-blob doubles the size of a row, strict mode rejects
+# wide tables that already exist, and events would run on partly restored data.
+configure_server() {
+	sql -e 'SET GLOBAL max_allowed_packet = 1073741824, GLOBAL log_bin_trust_function_creators = 1, GLOBAL innodb_strict_mode = OFF' &&
+		generate "SELECT 'SET GLOBAL event_scheduler = OFF;' FROM DUAL WHERE @@event_scheduler = 'ON'"
 }
 
 # clear_server removes what the entrypoint created, except for the account in MYSQL_USER.
@@ -131,12 +189,12 @@ keep_password() {
 SELECT CONCAT('ALTER USER ', $account, ' IDENTIFIED BY ', QUOTE($(literal "$app_password")), ';') FROM mysql.user WHERE User = $(literal "$app_user")
 SQL
 	) || return
-	printf '%s\n' "SET sql_mode = ''; $statements" | load
+	printf '%s\n' "$statements" | load
 }
 
 query() {
 	connect
 	database=$(setting MARIADB_DATABASE MYSQL_DATABASE) || exit
-	output=$(sql ${database:+"--database=$database"} -e "$1") || exit
+	output=$(batch ${database:+"--database=$database"} -e "$1") || exit
 	judge "$output"
 }
