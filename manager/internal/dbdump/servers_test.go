@@ -52,7 +52,7 @@ func postgres(programs string, alpine bool) server {
 			CREATE TABLE big AS SELECT md5(n::text) FROM generate_series(1, 20000) n; SELECT lo_from_bytea(4711, 'blob');`,
 		state: `SELECT * FROM item; SELECT last_value FROM item_id_seq;
 			SELECT rolname, rolcanlogin FROM pg_roles ORDER BY 1; SELECT datname, datdba::regrole FROM pg_database ORDER BY 1;
-			SELECT setconfig FROM pg_db_role_setting;
+			SELECT setconfig FROM pg_db_role_setting ORDER BY 1;
 			\connect "second one"
 			SELECT count(*), max(md5), lo_get(4711) FROM big;
 			\connect "dbname=shop user='Ann\'s' password=hers host=127.0.0.1 port=5544"
@@ -68,7 +68,7 @@ func mysql(kind swarm.DatabaseType, programs, daemon string, options ...string) 
 		command: append([]string{daemon, "--user=root", "--datadir=/mnt/data", "--socket=/run/db/socket", "--port=3399", "--loose-mysqlx=OFF",
 			"--log-bin=log", "--server-id=1", "--performance-schema=OFF"}, options...),
 		env: []string{"MYSQL_ROOT_PASSWORD_FILE=/mnt/password", "MYSQL_USER=app", "MYSQL_PASSWORD_FILE=/mnt/password", "MYSQL_DATABASE=shop",
-			"MYSQL_HOST=127.0.0.9"},
+			"MYSQL_HOST=127.0.0.9", "TMPDIR=/run/db"}, // a starting server deletes the temporary tables in TMPDIR
 		client: `sql() { mysql -N --default-character-set=utf8mb4 --protocol=socket -h localhost -S /run/db/socket "$@"; }
 			export MYSQL_PWD="$PASSWORD"
 			sql -u root shop

@@ -1,0 +1,135 @@
+//go:build data
+
+package dbdump_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A server accepts all of these states, but the default options of its tools lose or reject them.
+func TestRestoreReproducesUnusualStates(t *testing.T) {
+	for name, test := range map[string]struct {
+		servers     string // separated by commas
+		seed, state string
+	}{
+		"row history": {
+			servers: "mariadb,mariadb random root",
+			seed: `CREATE TABLE price (n int, twice int AS (2 * n), hidden int INVISIBLE DEFAULT 1) WITH SYSTEM VERSIONING;
+				CREATE TABLE named (n int PRIMARY KEY, s timestamp(6) AS ROW START, e timestamp(6) AS ROW END, PERIOD FOR SYSTEM_TIME (s, e))
+					WITH SYSTEM VERSIONING PARTITION BY SYSTEM_TIME;
+				INSERT INTO price (n, hidden) VALUES (1, 5); UPDATE price SET n = 2; INSERT INTO named (n) VALUES (1); UPDATE named SET n = 2;`,
+			state: `SELECT *, hidden, row_start FROM price FOR SYSTEM_TIME ALL ORDER BY n; SELECT * FROM price;
+				SELECT * FROM named FOR SYSTEM_TIME ALL ORDER BY n;`,
+		},
+		"rows versioned by transaction": {
+			servers: "mariadb",
+			seed: `CREATE TABLE price (n int, s bigint unsigned AS ROW START, e bigint unsigned AS ROW END, PERIOD FOR SYSTEM_TIME (s, e))
+				WITH SYSTEM VERSIONING; INSERT INTO price (n) VALUES (1); UPDATE price SET n = 2;`,
+			state: "SELECT n FROM price;",
+		},
+		"grants on dropped objects": {
+			servers: "mariadb,mysql 9",
+			seed: `CREATE TABLE gone (n int); GRANT ALL ON gone TO app WITH GRANT OPTION; GRANT SELECT ON gone TO readers /*M! , PUBLIC */;
+				CREATE TABLE part (a int, b int); GRANT DELETE, SELECT (a, b), UPDATE (a) ON part TO "Ann's";
+				GRANT EXECUTE ON FUNCTION two TO readers; DROP TABLE gone; ALTER TABLE part DROP b;`,
+			state: `SELECT User, Host, Table_name, Table_priv FROM mysql.tables_priv ORDER BY 1, 3; SELECT User, Proc_priv FROM mysql.procs_priv;
+				SELECT User, Column_priv FROM mysql.columns_priv WHERE Column_name = 'a';`,
+		},
+		"view definer with only table grants": {
+			servers: "mariadb",
+			seed: `CREATE USER narrow; GRANT SELECT ON item TO narrow; CREATE DEFINER = narrow VIEW c AS SELECT id FROM item;
+				GRANT SELECT ON c TO narrow; CREATE DEFINER = narrow VIEW d AS SELECT id FROM c;`,
+			state: "SELECT * FROM d;",
+		},
+		"ANSI mode": {
+			servers: "mariadb,mysql 8",
+			seed:    "SET GLOBAL sql_mode = 'ANSI,NO_BACKSLASH_ESCAPES';",
+		},
+		"wide table": {
+			servers: "mariadb,mysql 9",
+			seed: `SET innodb_strict_mode = OFF; CREATE TABLE wide (a text, b text, c text, d text, e text, f text, g text, h text, i text,
+				j text, k text, l text) ROW_FORMAT = COMPACT; INSERT INTO wide (a) VALUES ('a');`,
+			state: "SELECT a FROM wide;",
+		},
+		"events do not run": {
+			servers: "mysql 9",
+			seed:    "SET GLOBAL event_scheduler = OFF; CREATE EVENT tidy ON SCHEDULE EVERY 1 SECOND DO DELETE FROM item;",
+			state:   "SELECT @@event_scheduler;",
+		},
+		"documents older than their validator": {
+			servers: "mongodb 5 auth,mongodb replica set",
+			seed: `db.runCommand({collMod: 'item', validator: {note: {$exists: true}}}); var second = db.getSiblingDB('second');
+				second.createCollection('series', {timeseries: {timeField: 't'}}); second.series.insertOne({t: new Date()});`,
+			state: "; printjson(db.getCollectionInfos({name: 'item'})[0].options)",
+		},
+		"database with a default role": {
+			servers: "postgres,postgres 18 busybox",
+			seed: "CREATE DATABASE app OWNER readers; ALTER DATABASE app SET role = readers;\n\\connect app\n" +
+				"SET ROLE NONE; CREATE TABLE private (n int);",
+		},
+	} {
+		for server := range strings.SplitSeq(test.servers, ",") {
+			t.Run(name+"/"+server, func(t *testing.T) {
+				t.Parallel()
+				s := servers[server]
+				s.seed, s.state = s.seed+test.seed, s.state+test.state
+				source, dump := seeded(t, s)
+				target := newContainer(t, s, newPassword)
+				must(t, target.restore(dump))
+				if got, want := target.client(s.state), source.client(s.state); got != want {
+					t.Errorf("restored server has\n%s\nwant\n%s", got, want)
+				}
+			})
+		}
+	}
+}
+
+func TestPostgresDumpFailsIfADatabaseRefusesConnections(t *testing.T) {
+	t.Parallel()
+	s := servers["postgres"]
+	s.seed += "CREATE DATABASE pattern IS_TEMPLATE true ALLOW_CONNECTIONS false;"
+	c, _ := seeded(t, s)
+	c.client(`ALTER DATABASE "second one" ALLOW_CONNECTIONS false`)
+	if _, err := c.dump(); err == nil || !strings.Contains(err.Error(), "second one") {
+		t.Errorf("dump = %v, want an error that names the database", err)
+	}
+}
+
+func TestMySQLIgnoresStatementTimeouts(t *testing.T) {
+	for _, name := range []string{"mariadb", "mysql 9"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := servers[name]
+			s.seed += "CREATE TABLE many AS SELECT a.id FROM information_schema.collations a, information_schema.collations b;"
+			c, _ := seeded(t, s)
+			_, err := c.query("SET GLOBAL /*!80000 max_execution_time = 1 */ /*M! max_statement_time = 3600 */; SELECT 1")
+			must(t, err)
+			dump, err := c.dump()
+			must(t, err)
+			// The restore fails if this prints a row after the end marker.
+			must(t, c.restore(append(dump, "SELECT 1 FROM DUAL WHERE /*!80000 @@max_execution_time */ /*M! @@max_statement_time */;"...)))
+		})
+	}
+}
+
+func TestMariaDBRefusesHistoryWithAnotherTimestampRange(t *testing.T) {
+	t.Parallel()
+	s := servers["mariadb"]
+	s.seed += "CREATE TABLE price (n int) WITH SYSTEM VERSIONING;"
+	c, dump := seeded(t, s)
+	other := strings.Replace(string(dump), "(4000000000)) = ", "(4000000000)) <> ", 1)
+	if err := c.restore([]byte(other)); err == nil || !strings.Contains(err.Error(), "restore with MariaDB 1") {
+		t.Errorf("restore = %v, want it refused", err)
+	}
+}
+
+func TestMariaDBRestoresWithADisabledEventScheduler(t *testing.T) {
+	t.Parallel()
+	s := mysql(swarm.MariaDB, "", "mariadbd", "--event-scheduler=DISABLED")
+	s.seed = `CREATE USER "Ann's" IDENTIFIED BY 'hers'; GRANT SELECT ON item TO "Ann's";`
+	c, dump := seeded(t, s)
+	must(t, c.restore(dump))
+}
