@@ -103,7 +103,7 @@ const (
 
 	MeasureBackups BackupTask = "measure"        // report the bytes that backups may still use, as VolumeFrame.Free
 	StoreManifest  BackupTask = "store manifest" // store BackupRequest.Manifest with a backup file
-	ReadManifests  BackupTask = "read manifests" // stream the manifests of all backup files, one per line
+	ReadManifests  BackupTask = "read manifests" // stream the names and manifests of all backup files, one per line
 )
 
 // BackupRequest is a request to a node to operate on a backup file or perform a step of a restore.

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"path"
 	"slices"
 	"sync"
 	"time"
@@ -16,12 +18,13 @@ import (
 
 const (
 	manifestTimeout = 5 * time.Second
+	importInterval  = time.Hour
 	importBatch     = 100 // backups in one log entry
 )
 
 // manifestReader is implemented by Nodes that store manifests.
 type manifestReader interface {
-	// BackupManifests writes the manifests of the backups that a node stores, one per line.
+	// BackupManifests writes the names and manifests of the backups that a node stores, one per line.
 	BackupManifests(ctx context.Context, node swarm.NodeID, to io.Writer) error
 }
 
@@ -53,26 +56,35 @@ func (m *Controller) storeManifest(ctx context.Context, backup swarm.Backup) {
 	}
 }
 
-// unimportedNodes returns the ready nodes whose backups this manager has not imported yet.
+// unimportedNodes returns the ready nodes whose backups have not been imported in this round.
 func (m *Controller) unimportedNodes() []swarm.Node {
 	return slices.DeleteFunc(m.Store.View().Nodes(), func(node swarm.Node) bool {
-		_, done := m.imported.Load(node.ID)
-		return done || !m.hasManifests(node)
+		round, _ := m.imported.Load(node.ID)
+		return round == m.importRound.Load() || !m.hasManifests(node)
 	})
 }
 
-// startImports imports the backups of new nodes in the background.
+// startImports imports the backups of new nodes in the background, and periodically those of all nodes.
 func (t *term) startImports(ctx context.Context) {
+	t.upkeep(ctx, "start import round", importInterval, func(context.Context) error { t.importRound.Add(1); return nil })
 	for _, node := range t.unimportedNodes() {
 		t.upkeep(ctx, "import backups from node "+string(node.ID), 0, func(ctx context.Context) error { return t.importFrom(ctx, node.ID) })
 	}
 }
 
-// awaitImports imports the backups of new nodes, so that a restore can choose among all backups. A
+// awaitImports imports the backups of all nodes, so that a restore chooses among those that exist. A
 // node that does not respond does not prevent the restore.
 func (m *Controller) awaitImports(ctx context.Context) {
 	ctx, stop := m.Store.WhileLeader(ctx)
 	defer stop()
+	round := m.importRound.Add(1)
+	m.importAll(ctx)
+	if m.importRound.Load() != round { // see forgetMissing
+		m.importAll(ctx)
+	}
+}
+
+func (m *Controller) importAll(ctx context.Context) {
 	var importing sync.WaitGroup
 	for _, node := range m.unimportedNodes() {
 		importing.Go(func() {
@@ -86,14 +98,17 @@ func (m *Controller) awaitImports(ctx context.Context) {
 
 // importFrom records the backups on a node that the cluster does not know about: those that are
 // newer than the state from which the cluster was restored, and those of a node that has rejoined.
+// It also forgets the backups that the node no longer has.
 func (m *Controller) importFrom(ctx context.Context, node swarm.NodeID) error {
 	view := m.Store.View() // read first, so that a backup that is deleted meanwhile is not taken for new
-	stored, err := m.readManifests(ctx, view, node)
+	round := m.importRound.Load()
+	stored, listed, err := m.readManifests(ctx, view, node)
 	if err != nil {
 		return fmt.Errorf("read backup manifests: %w", err)
 	}
 	var unknown []swarm.Backup
-	for _, backup := range stored {
+	for _, name := range slices.Sorted(maps.Keys(stored)) {
+		backup := stored[name]
 		record, err := findBackup(view, backup.Volume, backup.ID)
 		switch {
 		case err != nil || record.Problem != "": // it may have been running when the state was saved
@@ -114,15 +129,43 @@ func (m *Controller) importFrom(ctx context.Context, node swarm.NodeID) error {
 			return err
 		}
 	}
-	m.imported.Store(node, true)
+	for _, backup := range view.Backups() {
+		if backup.Node != node || !backup.Good() || stored[backupName(backup)].ID != "" {
+			continue
+		}
+		if listed[backupName(backup)] {
+			m.storeManifest(ctx, backup) // so that it is imported again after its disk was unmounted
+		} else if err := m.forgetMissing(ctx, backup); err != nil {
+			return err
+		}
+	}
+	m.imported.Store(node, round)
 	return nil
 }
 
-// readManifests returns the backups on a node that this cluster made.
-func (m *Controller) readManifests(ctx context.Context, view *store.View, node swarm.NodeID) ([]swarm.Backup, error) {
+func backupName(b swarm.Backup) string { return string(b.Volume) + "/" + b.ID }
+
+// forgetMissing drops the record of a backup whose file is not on its node. A backup that may have an
+// off-site copy keeps its record.
+func (m *Controller) forgetMissing(ctx context.Context, backup swarm.Backup) error {
+	view := m.Store.View() // the backup may have been moved or deleted since its node was asked
+	if now, _ := findBackup(view, backup.Volume, backup.ID); now.Node != backup.Node || now.Offsite.Target != "" || inUse(view, now) {
+		return nil
+	}
+	if _, err := m.propose(ctx, store.Command{DropBackup: &backup}); err != nil && !errors.Is(err, store.ErrNotFound) {
+		return err
+	}
+	m.Log.Warn("backup file is missing; removed its record", "volume", backup.Volume, "backup", backup.ID, "node", backup.Node)
+	m.importRound.Add(1) // the file may be on a node that was imported while the record existed
+	return nil
+}
+
+// readManifests returns the backups on a node that this cluster made, and the recorded backups whose
+// files it has. Both are keyed by backupName.
+func (m *Controller) readManifests(ctx context.Context, view *store.View, node swarm.NodeID) (map[string]swarm.Backup, map[string]bool, error) {
 	key, err := newManifestKey(view)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
 	defer cancel()
@@ -132,13 +175,16 @@ func (m *Controller) readManifests(ctx context.Context, view *store.View, node s
 	defer manifests.Close()
 	reading.Go(func() { output.CloseWithError(m.Nodes.(manifestReader).BackupManifests(ctx, node, output)) })
 
-	var backups []swarm.Backup
-	seen := make(map[string]bool) // a node cannot forge manifests, but it can repeat them
+	backups, listed := make(map[string]swarm.Backup), make(map[string]bool)
 	lines := bufio.NewScanner(manifests)
 	for lines.Scan() {
-		if backup, ok := key.decode(lines.Bytes()); ok && !seen[lines.Text()] {
-			seen[lines.Text()], backups = true, append(backups, backup)
+		if backup, ok := key.decode(lines.Bytes()); ok {
+			backups[backupName(backup)] = backup
+		} else if volume, id := path.Split(lines.Text()); id != "" {
+			if _, err := findBackup(view, swarm.VolumeID(path.Clean(volume)), id); err == nil { // bounds the map
+				listed[path.Join(volume, id)] = true
+			}
 		}
 	}
-	return backups, lines.Err()
+	return backups, listed, lines.Err()
 }

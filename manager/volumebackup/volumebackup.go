@@ -14,6 +14,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/internal/control"
@@ -77,10 +78,11 @@ type Users = func(view *store.View, node swarm.NodeID, volumes []swarm.VolumeID)
 type Controller struct {
 	Config
 
-	requests chan leaderRequest
-	propose  func(context.Context, store.Command) (uint64, error) // Store.Propose; replaced in tests
-	offsite  offsiteState
-	imported sync.Map // swarm.NodeID of each node whose backups have been imported
+	requests    chan leaderRequest
+	propose     func(context.Context, store.Command) (uint64, error) // Store.Propose; replaced in tests
+	offsite     offsiteState
+	importRound atomic.Int64 // incremented to have the backups of every node listed again
+	imported    sync.Map     // importRound at the start of each node's last import, by swarm.NodeID
 }
 
 // leaderRequest is an operation to run on the Lead goroutine.

@@ -33,17 +33,15 @@ func (f Files) WriteManifest(volume swarm.VolumeID, id string, manifest []byte) 
 	return nil
 }
 
-// ReadManifests writes the manifest of each backup that exists, one per line, and returns the digest
-// of the output.
+// ReadManifests writes two lines for each backup that exists: its name, STACK/VOLUME/ID, and its
+// manifest. It returns the digest of the output.
 func (f Files) ReadManifests(to io.Writer) (swarm.Digest, error) {
 	sum := sha256.New()
 	names, _ := fs.Glob(os.DirFS(f.Dir), "[^.]*/*/*") // the pattern is valid
 	for _, name := range names {
-		manifest, err := os.ReadFile(filepath.Join(f.manifests().Dir, name))
-		if err != nil { // the backup is incomplete, was just removed, or was made by an older build
-			continue
-		}
-		if _, err := fmt.Fprintf(io.MultiWriter(to, sum), "%s\n", bytes.TrimSpace(manifest)); err != nil {
+		// There is none if the backup is incomplete, was just removed, or was made by an older build.
+		manifest, _ := os.ReadFile(filepath.Join(f.manifests().Dir, name))
+		if _, err := fmt.Fprintf(io.MultiWriter(to, sum), "%s\n%s\n", name, bytes.TrimSpace(manifest)); err != nil {
 			return "", err
 		}
 	}

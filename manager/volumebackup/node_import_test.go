@@ -1,0 +1,83 @@
+package volumebackup
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/nodeagent/backups"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// manifestAgents lists backups from a real directory for each node.
+type manifestAgents struct {
+	*agents
+	dir string
+}
+
+func (a manifestAgents) files(node swarm.NodeID) backups.Files {
+	return backups.Files{Dir: filepath.Join(a.dir, string(node))}
+}
+
+func (a manifestAgents) BackupManifests(_ context.Context, node swarm.NodeID, to io.Writer) error {
+	if err := a.fault("list"); err != nil {
+		return err
+	}
+	_, err := a.files(node).ReadManifests(to)
+	return err
+}
+
+func (a manifestAgents) ServeBackup(_ context.Context, node swarm.NodeID, request swarm.BackupRequest) error {
+	return a.files(node).WriteManifest(request.Volume, request.ID, request.Manifest)
+}
+
+func TestBackupRecordsFollowFilesOnNodes(t *testing.T) {
+	inCluster(t, dumps(), func(c *cluster) {
+		c.stepDown()
+		nodes := manifestAgents{c.agents, c.TempDir()}
+		c.Nodes = nodes
+		c.do(store.Command{PutCluster: &swarm.Cluster{SecretName: []byte("secret")}})
+		c.setNode("n3", swarm.NodeReady)
+		c.seed("deleted")
+		c.seed("kept") // has no manifest, like a backup of an older build
+		dir := filepath.Join(nodes.files("n2").Dir, "shop", "data")
+		c.want("create directory", os.MkdirAll(dir, 0o700), nil)
+		c.want("create file", os.WriteFile(filepath.Join(dir, "kept"), nil, 0o600), nil)
+		move := func(from, to swarm.NodeID) {
+			c.want("move files", os.Rename(nodes.files(from).Dir, nodes.files(to).Dir), nil)
+		}
+		recorded := func() string {
+			var found []string
+			for _, b := range c.Backups() {
+				found = append(found, fileKey(b.Node, b.ID))
+			}
+			return strings.Join(found, " ")
+		}
+
+		c.fail("list", errInjected)
+		c.lead()
+		c.advance(time.Minute)
+		c.want("backups while the node does not respond", recorded(), "n2/deleted n2/kept")
+
+		c.fail("list", nil)
+		c.advance(5 * time.Minute)
+		c.want("backups after it has responded", recorded(), "n2/kept")
+
+		move("n2", "n3")
+		c.awaitImports(c.Context())
+		c.want("backups after the file has moved", recorded(), "n3/kept")
+
+		move("n3", "unmounted")
+		c.advance(time.Hour)
+		c.want("backups while the disk is unmounted", recorded(), "")
+
+		move("unmounted", "n3")
+		c.awaitImports(c.Context())
+		c.want("backups once it is mounted again", recorded(), "n3/kept")
+	})
+}
