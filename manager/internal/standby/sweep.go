@@ -102,7 +102,11 @@ func (s *sweeper) isWanted(id swarm.VolumeID) bool {
 // sweepNodes removes copies that are no longer needed, until ctx is done. What it fails to remove is
 // found again by the next full sweep.
 func (c *Controller) sweepNodes(ctx context.Context) {
-	for full := time.Now().Add(firstFullSweep); sleep.For(ctx, sweepInterval) == nil; {
+	full := time.Now().Add(firstFullSweep)
+	if wasRestored(c.Store.View()) { // a lost volume may need a copy that the records lack
+		full = time.Now()
+	}
+	for sleep.For(ctx, sweepInterval) == nil {
 		all := time.Now().After(full)
 		if all {
 			full = time.Now().Add(fullSweepInterval)
@@ -127,6 +131,9 @@ func (c *Controller) sweep(ctx context.Context, node swarm.NodeID) error {
 		switch fateOf(c.Store.View(), node, found, c.sweeper.isWanted(found.Volume)) {
 		case fateUndecided:
 			c.sweeper.markDirty(node)
+		case fateRecord:
+			c.sweeper.markDirty(node) // in case this fails
+			errs = append(errs, c.recordFound(ctx, node, found))
 		case fateRetire:
 			errs = append(errs, c.retire(ctx, node, found.Volume))
 		case fateRemove:
@@ -142,6 +149,7 @@ type fate int
 const (
 	fateKeep      fate = iota
 	fateUndecided      // keep it, and look again soon
+	fateRecord         // make it the standby copy of its volume
 	fateRetire         // set it aside: it may have data that exists nowhere else
 	fateRemove
 )
@@ -155,8 +163,11 @@ func fateOf(view *store.View, node swarm.NodeID, found swarm.StandbyInfo, wanted
 	if found.Taken.IsZero() || found.Promoted {
 		return fateRemove
 	}
-	if slices.ContainsFunc(view.Nodes(), func(n swarm.Node) bool { return n.AwaitsVolumeReport() }) {
-		return fateKeep // the records were restored from a backup
+	if _, ok := recoverableFrom(view, node, found); ok {
+		return fateRecord
+	}
+	if wasRestored(view) {
+		return fateUndecided
 	}
 	at := slices.IndexFunc(kept, func(v swarm.KeptVolume) bool { return v.Stamp.UID == found.Stamp.UID })
 	if at < 0 {
@@ -169,4 +180,32 @@ func fateOf(view *store.View, node swarm.NodeID, found swarm.StandbyInfo, wanted
 		return fateRetire
 	}
 	return fateRemove
+}
+
+// wasRestored reports whether the records come from a backup, and some node has not connected since.
+func wasRestored(view *store.View) bool {
+	return slices.ContainsFunc(view.Nodes(), func(n swarm.Node) bool { return n.AwaitsVolumeReport() })
+}
+
+// recoverableFrom returns the lost or faulty volume for which a copy on a node is newer than the
+// recorded one. Such a copy was made after the state from which the cluster was restored.
+func recoverableFrom(view *store.View, node swarm.NodeID, found swarm.StandbyInfo) (swarm.KeptVolume, bool) {
+	kept, _ := placement.VolumesNamed(view, found.Volume)
+	for _, v := range kept {
+		lost := (v.Fault != "" || isLost(view, v.Node)) && (found.From == v.Node || isLost(view, found.From))
+		newer := found.Stamp.UID == v.Stamp.UID && found.Stamp.Satisfies(v.Stamp) && found.Taken.After(v.Standby.Taken)
+		if lost && newer && v.Node != node && !v.FailingOver() {
+			return v, true
+		}
+	}
+	return swarm.KeptVolume{}, false
+}
+
+func (c *Controller) recordFound(ctx context.Context, node swarm.NodeID, found swarm.StandbyInfo) error {
+	v, ok := recoverableFrom(c.Store.View(), node, found)
+	if !ok {
+		return nil
+	}
+	standby := swarm.StandbyCopy{Node: node, Taken: found.Taken, Stamp: found.Stamp, Policy: v.Standby.Policy}
+	return c.propose(ctx, store.UpdateStandby{Node: v.Node, Volumes: []swarm.VolumeID{v.ID}, Copies: []swarm.StandbyCopy{standby}})
 }

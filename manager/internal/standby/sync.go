@@ -198,6 +198,9 @@ func (c *Controller) prepare(ctx context.Context, g Group, to swarm.NodeID) (com
 // user chose in its place. Otherwise the volume was released or replaced, and the copy may be the
 // only one of its data.
 func isCopyOf(found swarm.StandbyInfo, node swarm.NodeID, v swarm.KeptVolume) bool {
+	if found.From != v.Node && found.Stamp.Supersedes(v.Stamp) { // the volume's record is from an old cluster backup
+		return false
+	}
 	current := found.From == v.Node && found.Stamp.Generation >= v.Stamp.Generation
 	return found.Stamp.UID == v.Stamp.UID && (current || v.Standby.Node == node && v.Standby.Usable())
 }
