@@ -175,6 +175,35 @@ func TestANodeIsAskedToRenewWhenItsRoleOrTheAuthorityChanges(t *testing.T) {
 	within(t, "w2 is asked once more", func() bool { return renews(two) == 2 })
 }
 
+func TestRenewalInterruptedByARestartIsRepeatedDuringCARotation(t *testing.T) {
+	s := newSecured(t)
+	oldIssuer := identity.IssuerOf(s.cluster.Authority)
+	s.propose(store.Command{PutNode: &swarm.Node{ID: "m1", Role: swarm.RoleManager, Issuer: oldIssuer}})
+	cluster, _ := s.store.View().Cluster()
+	var err error
+	if cluster.Authority, err = identity.Rotate(cluster.Authority, "c1", time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	s.propose(store.Command{PutCluster: &cluster})
+	newIssuer := identity.IssuerOf(cluster.Authority)
+	within(t, "the dispatcher sees the rotation", func() bool {
+		s.dispatcher.mu.Lock()
+		defer s.dispatcher.mu.Unlock()
+		return s.dispatcher.settings.issuer == newIssuer
+	})
+
+	saved := &wire.Papers{Role: swarm.RoleManager, Issuer: newIssuer}
+	agent, err := s.greet(wire.Held{}, wire.Hello{Node: "m1", Keyed: true, Papers: saved})
+	if err != nil {
+		t.Fatal(err)
+	}
+	within(t, "m1 is asked to renew", func() bool {
+		agent.mu.Lock()
+		defer agent.mu.Unlock()
+		return agent.renews == 1
+	})
+}
+
 func TestABeatIsTakenFromTheManagerThatItNames(t *testing.T) {
 	s := newSecured(t)
 	beat := func(n *identity.Node, manager swarm.NodeID) error {

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -208,6 +210,7 @@ func (d *Dispatcher) addSession(s *session, hello wire.Hello) {
 	node, known := d.view.Node(s.node)
 	if known {
 		s.checkCertificate(node, d.settings.issuer)
+		s.resumeRotation(d.view, node)
 	}
 	s.routes = servesRoutes(d.view, node)
 
@@ -280,6 +283,17 @@ func (s *session) checkCertificate(node swarm.Node, issuer string) {
 	if s.certificate.Role != node.Role || issuer != "" && s.certificate.Issuer != issuer {
 		s.renew, s.renewing = true, true
 		s.notify()
+	}
+}
+
+// resumeRotation requests a renewal if a CA rotation is waiting for the node, even if the agent
+// already has a new certificate. The issuer is recorded only when the node presents the certificate
+// over TLS. A restart can interrupt a renewal before that step, and a manager's agent then
+// reconnects over a Unix socket.
+func (s *session) resumeRotation(view *store.View, node swarm.Node) {
+	cluster, _ := view.Cluster()
+	if s.certificate != nil && len(identity.Awaited(cluster.Authority, []swarm.Node{node})) > 0 {
+		s.renew, s.renewing = true, true
 	}
 }
 
