@@ -351,35 +351,41 @@ func TestAdoptingOutdatedFilesSetsTheStandbyCopyAside(t *testing.T) {
 }
 
 // siteWithUnrecordedCopy returns a site as after a cluster restore: n1 has the volumes and is down,
-// and w3 has a newer standby copy than the recorded one on w2.
-func siteWithUnrecordedCopy(t *testing.T, change func(*swarm.StandbyInfo)) (*site, *fakeDisks) {
+// and the given node has a newer standby copy than the one that is recorded for w2.
+func siteWithUnrecordedCopy(t *testing.T, node swarm.NodeID, change func(*swarm.StandbyInfo)) (*site, *fakeDisks) {
 	s, d := siteWithDisks(t, manualPolicy)
 	d.setState("n1", swarm.NodeDown)
 	awaited := swarm.NodeDescription{Level: swarm.Level, Volumes: &swarm.VolumeReport{Awaited: true}}
 	s.propose(store.Command{PutNode: &swarm.Node{ID: "lost", State: swarm.NodeDown, Description: awaited}})
+	taken := s.config.Store.Now()
 	d.locked(func() {
 		for _, id := range []swarm.VolumeID{"shop/log", "shop/store"} {
 			files := d.copies[onNode{"w2", id}]
-			files.data, files.Taken = "newer", s.config.Store.Now()
+			files.data, files.Taken = "newer", taken
 			change(&files.StandbyInfo)
-			d.copies[onNode{"w3", id}] = files
+			d.copies[onNode{node, id}] = files
 		}
 	})
 	s.lead()
-	s.until("the copies on w3 are recorded", func(view *store.View) bool {
-		return !slices.ContainsFunc(view.Volumes(), func(v swarm.KeptVolume) bool { return v.Standby.Node != "w3" })
+	s.until("the newer copies are recorded", func(view *store.View) bool {
+		return !slices.ContainsFunc(view.Volumes(), func(v swarm.KeptVolume) bool { return !v.Standby.Taken.Equal(taken) })
 	})
 	return s, d
 }
 
+func TestRestoredClusterLearnsAgeOfLostVolumesCopy(t *testing.T) {
+	s, _ := siteWithUnrecordedCopy(t, "w2", func(*swarm.StandbyInfo) {})
+	s.standbyOn("w2")
+}
+
 func TestFailoverUsesCopyThatRestoredClusterDidNotKnow(t *testing.T) {
-	s, d := siteWithUnrecordedCopy(t, func(*swarm.StandbyInfo) {})
+	s, d := siteWithUnrecordedCopy(t, "w3", func(*swarm.StandbyInfo) {})
 	s.failOver("n1", control.FailoverOptions{})
 	d.servesFrom("w3", "newer")
 }
 
 func TestSyncDoesNotOverwriteCopyOfLaterGeneration(t *testing.T) {
-	s, d := siteWithUnrecordedCopy(t, func(c *swarm.StandbyInfo) { c.From, c.Stamp = "lost", c.Stamp.Next(c.Taken) })
+	s, d := siteWithUnrecordedCopy(t, "w3", func(c *swarm.StandbyInfo) { c.From, c.Stamp = "lost", c.Stamp.Next(c.Taken) })
 	d.setState("n1", swarm.NodeReady)
 	s.syncNow("n1")
 	d.await("w3 has set the copy aside", func() bool { return d.aside[onNode{"w3", "shop/store"}] == "newer" })

@@ -156,15 +156,20 @@ const (
 
 // fateOf decides about a copy. The wanted argument says whether its volume has a standby policy.
 func fateOf(view *store.View, node swarm.NodeID, found swarm.StandbyInfo, wanted bool) fate {
+	if _, ok := recoverableFrom(view, node, found); ok {
+		return fateRecord
+	}
 	kept, _ := placement.VolumesNamed(view, found.Volume)
+	for _, v := range kept {
+		if from, _ := view.Node(v.Node); from.AwaitsVolumeReport() && !isLost(view, v.Node) {
+			return fateUndecided // the volume may turn out to be lost
+		}
+	}
 	if slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return needsCopyOn(v, node) }) {
 		return fateKeep
 	}
 	if found.Taken.IsZero() || found.Promoted {
 		return fateRemove
-	}
-	if _, ok := recoverableFrom(view, node, found); ok {
-		return fateRecord
 	}
 	if wasRestored(view) {
 		return fateUndecided
@@ -194,7 +199,7 @@ func recoverableFrom(view *store.View, node swarm.NodeID, found swarm.StandbyInf
 	for _, v := range kept {
 		lost := (v.Fault != "" || isLost(view, v.Node)) && (found.From == v.Node || isLost(view, found.From))
 		newer := found.Stamp.UID == v.Stamp.UID && found.Stamp.Satisfies(v.Stamp) && found.Taken.After(v.Standby.Taken)
-		if lost && newer && v.Node != node && !v.FailingOver() {
+		if lost && newer && v.Node != node && !found.Promoted && !v.FailingOver() && !v.Moving() {
 			return v, true
 		}
 	}
