@@ -42,7 +42,7 @@ func (s Snapshot) lostVolumeProblems() []Problem {
 		if name := s.Hostname(v.Node); s.node(v.Node).ID != "" {
 			wait = []Option{{"wait", "Wait for " + name + " if it can come back: no data is lost", "gitswarm node inspect " + name}}
 		}
-		options := slices.Concat(wait, s.copyOptions(v), []Option{s.releaseOption(v)})
+		options := slices.Concat(wait, s.adoptOptions(v), s.copyOptions(v), []Option{s.releaseOption(v)})
 		backup, restorable := newestWhere(s.backupsOf(v.ID), s.usable)
 		if old, ok := v.Former(s.Volumes); ok && restorable && s.there(old.Node) && old.Move.Ended.After(backup.Began) {
 			slices.Reverse(options[len(options)-2:]) // going back loses less than the restore
@@ -66,6 +66,20 @@ func (s Snapshot) describeLost(id swarm.NodeID) string {
 		return "a node that has left the cluster"
 	}
 	return s.Hostname(id) + ", which is down"
+}
+
+// adoptOptions offers the files of a lost volume that are on a node which has rejoined the cluster.
+func (s Snapshot) adoptOptions(v swarm.KeptVolume) (options []Option) {
+	for _, other := range swarm.UnrecordedCopies(v.ID, s.Nodes, s.Volumes) {
+		disk, _ := s.volumeReport(other.Node).Find(v.ID)
+		// Since tells apart generations that got the same number after a cluster restore.
+		if s.there(other.Node) && disk.MovedTo == "" && disk.Stamp.Satisfies(v.Stamp) && !disk.Stamp.Since.Before(v.Stamp.Since) {
+			name := s.Hostname(other.Node)
+			command := "gitswarm volume adopt " + v.ID.Shown() + " --node " + name
+			options = append(options, Option{"adopt", "Use the volume's files that were found on " + name, command})
+		}
+	}
+	return options
 }
 
 // copyOptions returns the options that recover a volume from a copy: failover, then restore.

@@ -96,3 +96,17 @@ func TestCopyLeftByMoveIsOfferedBeforeOlderBackup(t *testing.T) {
 		}
 	}
 }
+
+func TestFilesOfRejoinedNodeAreOfferedFirst(t *testing.T) {
+	for generation, want := range map[uint64]string{2: "gitswarm volume adopt shop/data --node w3", 1: "gitswarm volume restore shop/data"} {
+		e := newEstate()
+		e.backup(time.Hour)
+		e.Volumes[0].Stamp = swarm.VolumeStamp{UID: "a", Generation: 2}
+		files := swarm.VolumeCopy{ID: "shop/data", Stamp: swarm.VolumeStamp{UID: "a", Generation: generation}}
+		e.Nodes[2].Description.Volumes = &swarm.VolumeReport{Copies: []swarm.VolumeCopy{files}}
+		e.Nodes = e.Nodes[1:]
+		if got := e.lostVolumeProblems()[0].Advice.Options[0]; got.Command != want {
+			t.Errorf("generation %d: got %+v, want the command %q", generation, got, want)
+		}
+	}
+}
