@@ -154,6 +154,12 @@ func (s *Server) adoptVolume(ctx context.Context, in *struct{ Body adoptBody }) 
 		return nil, errors.New("this daemon cannot adopt volumes")
 	}
 	node, err := s.node(in.Body.Node)
+	if err != nil { // a node that has rejoined shares its hostname with its former self
+		up := slices.DeleteFunc(slices.Clone(s.View().Nodes()), func(n swarm.Node) bool { return n.State == swarm.NodeDown })
+		if rejoined, upErr := nodeNamed(up, in.Body.Node); upErr == nil {
+			node, err = rejoined, nil
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
