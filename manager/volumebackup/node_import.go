@@ -148,6 +148,9 @@ func backupName(b swarm.Backup) string { return string(b.Volume) + "/" + b.ID }
 // forgetMissing drops the record of a backup whose file is not on its node. A backup that may have an
 // off-site copy keeps its record.
 func (m *Controller) forgetMissing(ctx context.Context, backup swarm.Backup) error {
+	if backup.Stamp.UID == "" {
+		return nil // made by an older build: without a manifest, it could not be imported again
+	}
 	view := m.Store.View() // the backup may have been moved or deleted since its node was asked
 	if now, _ := findBackup(view, backup.Volume, backup.ID); now.Node != backup.Node || now.Offsite.Target != "" || inUse(view, now) {
 		return nil

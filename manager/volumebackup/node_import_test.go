@@ -43,8 +43,9 @@ func TestBackupRecordsFollowFilesOnNodes(t *testing.T) {
 		c.Nodes = nodes
 		c.do(store.Command{PutCluster: &swarm.Cluster{SecretName: []byte("secret")}})
 		c.setNode("n3", swarm.NodeReady)
-		c.seed("deleted")
-		c.seed("kept") // has no manifest, like a backup of an older build
+		stamped := func(b *swarm.Backup) { b.Stamp.UID = "uid" }
+		c.seed("deleted", stamped)
+		c.seed("kept", stamped) // its manifest could not be stored
 		dir := filepath.Join(nodes.files("n2").Dir, "shop", "data")
 		c.want("create directory", os.MkdirAll(dir, 0o700), nil)
 		c.want("create file", os.WriteFile(filepath.Join(dir, "kept"), nil, 0o600), nil)
@@ -79,5 +80,17 @@ func TestBackupRecordsFollowFilesOnNodes(t *testing.T) {
 		move("unmounted", "n3")
 		c.awaitImports(c.Context())
 		c.want("backups once it is mounted again", recorded(), "n3/kept")
+	})
+}
+
+func TestBackupOfOlderBuildKeepsItsRecordWhileItsDiskIsUnmounted(t *testing.T) {
+	inCluster(t, dumps(), func(c *cluster) {
+		c.stepDown()
+		c.Nodes = manifestAgents{c.agents, c.TempDir()}
+		c.do(store.Command{PutCluster: &swarm.Cluster{SecretName: []byte("secret")}})
+		c.seed("old")
+		c.lead()
+		c.awaitImports(c.Context())
+		c.want("number of backups", len(c.Backups()), 1)
 	})
 }
