@@ -390,3 +390,11 @@ func TestSyncDoesNotOverwriteCopyOfLaterGeneration(t *testing.T) {
 	s.syncNow("n1")
 	d.await("w3 has set the copy aside", func() bool { return d.aside[onNode{"w3", "shop/store"}] == "newer" })
 }
+
+func TestFailoverWarnsAboutWriterThatRestoredClusterDidNotKnow(t *testing.T) {
+	s, _ := siteWithUnrecordedCopy(t, "w3", func(c *swarm.StandbyInfo) { c.From, c.Stamp = "lost", c.Stamp.Next(c.Taken) })
+	warnings := s.failOver("n1", control.FailoverOptions{}).Warnings
+	if !strings.Contains(strings.Join(warnings, "\n"), "may still be running on another node") {
+		t.Errorf("warnings = %q, want one about the node that the volume moved to", warnings)
+	}
+}

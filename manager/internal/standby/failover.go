@@ -45,6 +45,10 @@ func (c *Controller) Plan(ctx context.Context, g Group) (plan Plan, err error) {
 		if v.StandbyOutdated() {
 			plan.Risks = append(plan.Risks, "the copy was taken before volume "+v.ID.Shown()+" was restored or replaced, so it has the earlier data")
 		}
+		if hasUnrecordedSuccessor(view, v) {
+			plan.Risks = append(plan.Risks, "volume "+v.ID.Shown()+" was moved or restored after the cluster backup, "+
+				"so its service may still be running on another node and accepting writes")
+		}
 	}
 	for _, task := range c.unfenced(ctx, view, g) {
 		plan.Risks = append(plan.Risks, fmt.Sprintf("%s/%s holds no lease, so it may still be running on %s and accepting writes",
@@ -57,6 +61,14 @@ func (c *Controller) Plan(ctx context.Context, g Group) (plan Plan, err error) {
 	}
 	plan.Risks = slices.Compact(plan.Risks)
 	return plan, err
+}
+
+// hasUnrecordedSuccessor reports whether the disks show a later generation of a volume than its
+// record, as they can after a cluster restore. No task record names that generation's writer.
+func hasUnrecordedSuccessor(view *store.View, v swarm.KeptVolume) bool {
+	node, _ := view.Node(v.Node)
+	disk, _ := node.Description.Volumes.Find(v.ID)
+	return v.Fault == swarm.VolumeStale && disk.MovedTo != "" || v.Standby.Stamp.Supersedes(v.Stamp)
 }
 
 // checkCopy returns an error if the group has no copy that could replace it now.
