@@ -299,3 +299,12 @@ func TestMoveToNodeOfBackupLeavesTimeToRelocateIt(t *testing.T) {
 		t.Errorf("the alert is due at %s, want %s", due, want)
 	}
 }
+
+func TestPendingApprovalIsListedBeforeDataWarnings(t *testing.T) {
+	e := newEstate()
+	e.backup(time.Hour).Node = "w1"
+	e.Stacks[0].Reread = &swarm.Reread{Plan: "p-1"}
+	if got := e.problems(make([]Stack, 1)); len(got) != 2 || got[0].Kind != "ASK" || got[1].Kind != "WARN" {
+		t.Errorf("problems = %+v, want ASK and then WARN", got)
+	}
+}

@@ -9,7 +9,7 @@ import (
 )
 
 // kindOrder is how bad the kinds of problems are, the worst first.
-var kindOrder = []string{"NODE", "GIT", "FAIL", "DENY", "DOWN", "WARN", "ASK", "WAIT", "HOLD", "ROLL"}
+var kindOrder = []string{"NODE", "GIT", "FAIL", "DENY", "DOWN", "ASK", "WARN", "WAIT", "HOLD", "ROLL"}
 
 // problems lists what a person should know first, worst first, then by subject.
 // Each line of the sum is one kind of thing: a new problem is added to one of
