@@ -28,6 +28,7 @@ mkdir /run/db /run/programs /run/busybox
 [ ! -d /etc/mysql ] || mount -t tmpfs tmpfs /etc/mysql
 mount --bind "$1" /mnt
 mount --bind "$2" /run/programs
+mount -t tmpfs tmpfs /dev/shm
 install testdata/docker-entrypoint.sh /run
 busybox --install -s /run/busybox
 ip link set lo up
@@ -35,7 +36,7 @@ shift 2
 echo ready
 exec /run/docker-entrypoint.sh "$@" >>/mnt/log 2>&1`
 
-// A container runs a server as process 1 of its own PID, mount and network namespaces. It shares
+// A container runs a server as process 1 of its own PID, IPC, mount and network namespaces. It shares
 // the machine's files, except for /run and /mnt.
 type container struct {
 	t *testing.T
@@ -105,7 +106,7 @@ func (c *container) start() {
 	}
 	c.process = exec.Command("sh", append([]string{"-c", enter, "enter", c.dir, programs}, c.args()...)...)
 	c.process.Env, c.process.Stderr = c.environment(), os.Stderr
-	c.process.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNET}
+	c.process.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNET | syscall.CLONE_NEWIPC}
 	stdout, err := c.process.StdoutPipe()
 	must(c.t, err)
 	must(c.t, c.process.Start())
