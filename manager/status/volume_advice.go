@@ -72,7 +72,7 @@ func (s Snapshot) describeLost(id swarm.NodeID) string {
 func (s Snapshot) adoptOptions(v swarm.KeptVolume) (options []Option) {
 	for _, other := range swarm.UnrecordedCopies(v.ID, s.Nodes, s.Volumes) {
 		disk, _ := s.volumeReport(other.Node).Find(v.ID)
-		// Since tells apart generations that got the same number after a cluster restore.
+		// Since distinguishes generations that got the same number after a cluster restore.
 		if s.there(other.Node) && disk.MovedTo == "" && disk.Stamp.Satisfies(v.Stamp) && !disk.Stamp.Since.Before(v.Stamp.Since) {
 			name := s.Hostname(other.Node)
 			command := "gitswarm volume adopt " + v.ID.Shown() + " --node " + name
