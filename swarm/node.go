@@ -52,7 +52,7 @@ type NodeCopy struct {
 // Level is what this build knows of the log's commands and of assignments. It grows
 // by one with each release that adds a command or a field of one of them; managers
 // tell each other by NodeDescription.Level.
-const Level = 16
+const Level = 17
 
 // NodeDescription is what a node says of itself.
 type NodeDescription struct {

@@ -5,6 +5,10 @@ import (
 	"time"
 )
 
+// IngressLevel is the first data level that supports per-route limits, custom pages, canary
+// releases, rollback on request errors and a floating IP.
+const IngressLevel = 17
+
 // Route is an HTTP ingress route. The reverse proxy on every node forwards matching requests to the
 // replicas of the route's service.
 type Route struct {
@@ -28,6 +32,13 @@ type Route struct {
 	Names  []string    `cbor:"16,keyasint,omitempty"` // certificate names in addition to the hosts in Rule, such as "*.example.org"
 	Shared bool        `cbor:"17,keyasint,omitempty"` // a grant lets this route serve other stacks' domains, although its rule names no host
 	Sealed Digest      `cbor:"18,keyasint,omitempty"` // blob that holds Steps if any of them come from an encrypted file; nodes keep it only in memory
+
+	// For these options, the zero value selects the proxy's default.
+	IdleTimeout    time.Duration `cbor:"19,keyasint,omitempty"` // how long an upload or a download may be paused
+	MinUploadRate  int64         `cbor:"20,keyasint,omitempty"` // average bytes per second, enforced after IdleTimeout
+	ConnectTimeout time.Duration `cbor:"21,keyasint,omitempty"` // time to connect to a replica
+	QueueTimeout   time.Duration `cbor:"22,keyasint,omitempty"` // how long requests wait while no replica is available
+	ServerName     string        `cbor:"23,keyasint,omitempty"` // TLS server name (SNI) for SchemeHTTPS
 
 	// GuardHost prevents the route's forward auth from connecting to processes on the node. It is
 	// false only for routes accepted before data level 15.

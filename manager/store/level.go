@@ -225,6 +225,12 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.VolumeMove]("Drain"):    swarm.RecoveryLevel,
 		fieldOf[Command]("ImportBackups"):     swarm.RecoveryLevel,
 		fieldOf[swarm.Run]("Restore"):         swarm.RecoveryLevel,
+
+		fieldOf[swarm.Route]("IdleTimeout"):    swarm.IngressLevel,
+		fieldOf[swarm.Route]("MinUploadRate"):  swarm.IngressLevel,
+		fieldOf[swarm.Route]("ConnectTimeout"): swarm.IngressLevel,
+		fieldOf[swarm.Route]("QueueTimeout"):   swarm.IngressLevel,
+		fieldOf[swarm.Route]("ServerName"):     swarm.IngressLevel,
 	}
 })
 
