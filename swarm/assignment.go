@@ -109,6 +109,8 @@ type AssignedService struct {
 	// are Backends. Internal names and VIPs lead to them; published ports and routes do not.
 	Starting []Backend `cbor:"180,keyasint,omitempty"`
 
+	Split *TrafficSplit `cbor:"170,keyasint,omitempty"` // of a service with Routes, during a rollout
+
 	TakesPorts bool `cbor:"61,keyasint,omitempty"` // see StackRecord.TakesPorts
 	GivesPorts bool `cbor:"62,keyasint,omitempty"` // see StackRecord.GivesPorts
 }

@@ -43,6 +43,8 @@ type ClusterSettings struct {
 	HTTPNodes     string `cbor:"12,keyasint,omitempty"` // label of the nodes that answer host names, "edge" or "edge=yes"; empty means all
 	Policies      string `cbor:"13,keyasint,omitempty"` // rules for the stacks of all sources, see policy/rulefile
 
+	RollbackOnErrors bool `cbor:"170,keyasint,omitempty"` // default of Service.RollbackOnErrors; set when a cluster is created
+
 	Login LoginSettings `cbor:"14,keyasint,omitzero"` // to the web page, without a token
 }
 

@@ -171,6 +171,8 @@ type Rollout struct {
 	Again    time.Time        `cbor:"17,keyasint,omitzero"`  // ended by the environment alone: tried again from here on
 
 	Restarts map[string]uint64 `cbor:"18,keyasint,omitempty"` // StackRecord.Generation when it began
+
+	Analyses []Analysis `cbor:"19,keyasint,omitempty"` // by service
 }
 
 // Ended is a rollout that is over.
@@ -182,6 +184,8 @@ type Ended struct {
 	Over     time.Time `cbor:"5,keyasint,omitzero"`
 	Why      string    `cbor:"6,keyasint,omitempty"`
 	Operator string    `cbor:"7,keyasint,omitempty"`
+
+	Analyses []Analysis `cbor:"8,keyasint,omitempty"` // by service
 }
 
 // Endpoint is where a service is reached: its virtual addresses and published

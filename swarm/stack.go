@@ -103,6 +103,9 @@ type Service struct {
 	Schedule      Schedule          `cbor:"131,keyasint,omitzero"`  // x-gitswarm.schedule
 	Routes        []Route           `cbor:"150,keyasint,omitempty"` // by name; what x-gitswarm.http and the labels say
 	Overlap       bool              `cbor:"160,keyasint,omitempty"` // x-gitswarm.overlap: two of its containers may write the same files, see OrderOf
+
+	Canary           Canary `cbor:"170,keyasint,omitzero"`  // x-gitswarm.canary
+	RollbackOnErrors *bool  `cbor:"171,keyasint,omitempty"` // x-gitswarm.rollback_on_errors; nil selects the default
 }
 
 // Callers say who may connect to a service. The zero Callers are all that share

@@ -92,8 +92,9 @@ type Open struct {
 	Upgrade *swarm.UpgradeRequest `cbor:"5,keyasint,omitempty"`
 	FarEnds bool                  `cbor:"6,keyasint,omitempty"`
 	Trace   *swarm.TraceRequest   `cbor:"7,keyasint,omitempty"`
-	Find    string                `cbor:"40,keyasint,omitempty"` // a URL: what the node does with a request for it
-	Quiet   []swarm.StackName     `cbor:"41,keyasint,omitempty"` // previews: for how long no request came for them
+	Find    string                `cbor:"40,keyasint,omitempty"`  // a URL: what the node does with a request for it
+	Quiet   []swarm.StackName     `cbor:"41,keyasint,omitempty"`  // previews: for how long no request came for them
+	Traffic bool                  `cbor:"170,keyasint,omitempty"` // request counts of the services that are being rolled out
 	Volume  *swarm.VolumeRequest  `cbor:"120,keyasint,omitempty"`
 	Pull    *swarm.PullRequest    `cbor:"121,keyasint,omitempty"`
 	Backup  *swarm.BackupRequest  `cbor:"130,keyasint,omitempty"` // its frames are those of Volume
@@ -115,6 +116,7 @@ type UpFrame struct {
 	Trace   *swarm.Trace           `cbor:"8,keyasint,omitempty"`
 	Found   *swarm.FoundRoute      `cbor:"40,keyasint,omitempty"`
 	Quiet   []time.Duration        `cbor:"41,keyasint,omitempty"` // in the order of the question
+	Traffic []swarm.TrafficReport  `cbor:"170,keyasint,omitempty"`
 	Volume  *swarm.VolumeFrame     `cbor:"120,keyasint,omitempty"`
 	Sync    *swarm.SyncFrame       `cbor:"140,keyasint,omitempty"`
 	Offsite *swarm.OffsiteResponse `cbor:"131,keyasint,omitempty"`

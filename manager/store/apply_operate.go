@@ -53,6 +53,8 @@ func (ch *change) say(record *swarm.StackRecord, o Operate) (string, error) {
 		return ch.rollback(record, *o.Rollback)
 	case o.Accept != nil:
 		return redeploy(record, *o.Accept)
+	case len(o.Promote) > 0:
+		return promote(record, o.Promote)
 	case o.Rebalance:
 		record.Rebalance = true
 		return "rebalance requested", nil
@@ -98,6 +100,20 @@ func restart(record *swarm.StackRecord, services []string) string {
 	}
 	record.Generation = next
 	return "restarted " + strings.Join(services, ", ")
+}
+
+// promote ends the canaries of the services, so that their rollout continues.
+func promote(record *swarm.StackRecord, services []string) (string, error) {
+	analyses := slices.Clone(record.Rollout.Analyses)
+	for _, service := range services {
+		at := slices.IndexFunc(analyses, func(a swarm.Analysis) bool { return a.Service == service && a.Weight > 0 })
+		if at < 0 {
+			return "", fmt.Errorf("promote %s: its canary has already ended", service)
+		}
+		analyses[at].Weight = 0
+	}
+	record.Rollout.Analyses = analyses
+	return "promoted the canary of " + strings.Join(services, ", "), nil
 }
 
 // retry forgets that content failed, and goes for the newest commit again. A

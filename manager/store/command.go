@@ -176,6 +176,8 @@ type Operate struct {
 	Accept   *swarm.Rendered `cbor:"8,keyasint,omitempty"` // `redeploy --pull`: the same commit, resolved anew
 
 	Rebalance bool `cbor:"9,keyasint,omitempty"` // move replicas to emptier nodes, once
+
+	Promote []string `cbor:"10,keyasint,omitempty"` // services whose canary ends now
 }
 
 // PutGrants replaces all grants.

@@ -205,6 +205,11 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.TaskStatus]("OOMKills"):      15,
 		fieldOf[swarm.TaskStatus]("Unready"):       15,
 
+		fieldOf[Operate]("Promote"):                        swarm.IngressLevel,
+		fieldOf[swarm.ClusterSettings]("RollbackOnErrors"): swarm.IngressLevel,
+		fieldOf[swarm.Ended]("Analyses"):                   swarm.IngressLevel,
+		fieldOf[swarm.Rollout]("Analyses"):                 swarm.IngressLevel,
+
 		fieldOf[Command]("Term"):              swarm.RecoveryLevel,
 		fieldOf[Command]("AmendBackup"):       swarm.RecoveryLevel,
 		fieldOf[Command]("PutBackupTarget"):   swarm.RecoveryLevel,
