@@ -25,7 +25,7 @@ func newCertificate(dir string) (*certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	template := x509.Certificate{SerialNumber: big.NewInt(1), DNSNames: []string{host}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour)}
+	template := x509.Certificate{SerialNumber: big.NewInt(1), DNSNames: []string{host, grpcHost}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour)}
 	chain, err1 := x509.CreateCertificate(rand.Reader, &template, &template, key.Public(), key)
 	keyDER, err2 := x509.MarshalPKCS8PrivateKey(key)
 	c := &certificate{

@@ -22,16 +22,33 @@ const (
 	large = 1 << 20
 )
 
+// protocol is what the clients speak.
+type protocol int
+
+const (
+	protocolHTTP1 protocol = iota
+	protocolHTTP2          // to the HTTP/1.1 upstream
+	protocolGRPC           // unary calls to the h2c upstream
+)
+
+const userAgent = "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"
+
 // kind describes a workload.
 type kind struct {
-	newConn bool // open a new connection for each request
-	secure  bool // use TLS
-	size    int  // response body size
+	protocol protocol
+	newConn  bool // open a new connection for each request
+	secure   bool // use TLS
+	size     int  // response body size
 }
 
 func (k kind) String() string {
 	text := "kept connections"
-	if k.newConn {
+	switch {
+	case k.protocol == protocolHTTP2:
+		text = "HTTP/2"
+	case k.protocol == protocolGRPC:
+		text = "gRPC"
+	case k.newConn:
 		text = "new connections"
 	}
 	if k.secure {
@@ -43,15 +60,19 @@ func (k kind) String() string {
 	return text + ", 1 KB"
 }
 
-func (k kind) request() []byte {
-	path, end := "small", "\r\n"
+func (k kind) path() string {
 	if k.size == large {
-		path = "large"
+		return "/large?page=2"
 	}
+	return "/small?page=2"
+}
+
+func (k kind) request() []byte {
+	end := "\r\n"
 	if k.newConn {
 		end = "Connection: close\r\n\r\n"
 	}
-	return []byte("GET /" + path + "?page=2 HTTP/1.1\r\nHost: " + host + "\r\nUser-Agent: Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0\r\n" +
+	return []byte("GET " + k.path() + " HTTP/1.1\r\nHost: " + host + "\r\nUser-Agent: " + userAgent + "\r\n" +
 		"Accept: text/html,application/xhtml+xml\r\nAccept-Language: en\r\nAccept-Encoding: gzip\r\nCookie: session=0123456789abcdef\r\n" + end)
 }
 
@@ -63,30 +84,53 @@ type sample struct {
 	utilization   float64 // fraction of its core that the proxy used
 }
 
+// loadClient generates the load of one connection.
+type loadClient interface {
+	// run sends requests and passes each latency to record. A response is followed by another
+	// request if record returns true.
+	run(record func(time.Duration) bool) error
+	close()
+}
+
+// newClients returns clients that together keep o.clients requests in flight.
+func (p *proxy) newClients(k kind, o options) (all []loadClient) {
+	if k.protocol == protocolHTTP1 {
+		for range o.clients {
+			all = append(all, &client{proxy: p, kind: k, request: k.request()})
+		}
+		return all
+	}
+	for left := o.clients; left > 0; left -= o.streams {
+		all = append(all, &http2Client{kind: k, address: p.httpsAddr, streams: min(left, o.streams)})
+	}
+	return all
+}
+
 // runLoad runs a closed-loop load test: each client sends its next request as soon as it has the
 // previous response.
-func (p *proxy) runLoad(k kind, clients int, duration time.Duration) (f sample, err error) {
+func (p *proxy) runLoad(clients []loadClient, duration time.Duration) (f sample, err error) {
 	var ready, done sync.WaitGroup
 	begin, stopped := make(chan struct{}), atomic.Bool{}
-	latencies, errs := make([][]time.Duration, clients), make([]error, clients)
-	ready.Add(clients)
-	for i := range clients {
+	latencies, errs := make([][]time.Duration, len(clients)), make([]error, len(clients))
+	ready.Add(len(clients))
+	for i, c := range clients {
 		done.Go(func() {
-			c := &client{proxy: p, kind: k, request: k.request()}
 			defer c.close()
-			for range 2 { // warm up the proxy's upstream connections
-				errs[i] = errors.Join(errs[i], c.roundTrip())
+			for n := 0; n < 2 && errs[i] == nil; n++ { // warm up the proxy's upstream connections
+				errs[i] = c.run(func(time.Duration) bool { return false })
 			}
 			ready.Done()
-			<-begin
-			for errs[i] == nil {
-				sent := time.Now()
-				errs[i] = c.roundTrip()
-				if stopped.Load() {
-					return
-				}
-				latencies[i] = append(latencies[i], time.Since(sent))
+			if errs[i] != nil {
+				return
 			}
+			<-begin
+			errs[i] = c.run(func(latency time.Duration) bool {
+				if stopped.Load() {
+					return false
+				}
+				latencies[i] = append(latencies[i], latency)
+				return true
+			})
 		})
 	}
 	ready.Wait()
@@ -154,6 +198,15 @@ func (c *client) close() {
 	if c.conn != nil {
 		_ = c.tcp.Close() // no TLS close_notify: the response is complete
 		c.conn = nil
+	}
+}
+
+func (c *client) run(record func(time.Duration) bool) error {
+	for {
+		sent := time.Now()
+		if err := c.roundTrip(); err != nil || !record(time.Since(sent)) {
+			return err
+		}
 	}
 }
 

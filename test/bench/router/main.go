@@ -4,8 +4,7 @@
 // the rest.
 //
 // The results are not checked against any threshold. The benchmark requires two cores, and traefik,
-// caddy and nginx in PATH; the subdirectories are modules that build the first two. It cleans up
-// after itself.
+// caddy and nginx in PATH. It cleans up after itself.
 package main
 
 import (
@@ -28,6 +27,7 @@ type options struct {
 	rounds   int
 	duration time.Duration
 	clients  int
+	streams  int
 	only     string
 	others   string
 }
@@ -43,8 +43,9 @@ func main() {
 	var o options
 	flag.IntVar(&o.rounds, "rounds", 9, "number of measurements per proxy")
 	flag.DurationVar(&o.duration, "turn", 500*time.Millisecond, "duration of each measurement")
-	flag.IntVar(&o.clients, "clients", 32, "number of concurrent connections")
-	flag.StringVar(&o.only, "only", "", "run only the workloads whose name contains this, such as \"new\" or \"TLS, 1 MB\"")
+	flag.IntVar(&o.clients, "clients", 32, "number of concurrent requests")
+	flag.IntVar(&o.streams, "streams", 8, "number of concurrent requests per HTTP/2 connection")
+	flag.StringVar(&o.only, "only", "", "run only the workloads whose name contains this, such as \"gRPC\" or \"TLS, 1 MB\"")
 	flag.StringVar(&o.others, "beside", "1000-routes,traefik,caddy,nginx", "comma-separated proxies to compare with")
 	flag.Parse()
 
@@ -57,6 +58,12 @@ func main() {
 }
 
 func run(ctx context.Context, o options) (err error) {
+	if min(o.rounds, o.clients, o.streams) < 1 {
+		return errors.New("-rounds, -clients and -streams must be at least 1")
+	}
+	if len(kinds(o.only)) == 0 {
+		return fmt.Errorf("no workload matches %q; the workloads are %q", o.only, kinds(""))
+	}
 	dir, err := os.MkdirTemp("", "benchrouter-")
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/stats"
@@ -27,13 +28,16 @@ func kinds(only string) (all []kind) {
 	for _, size := range []int{small, large} {
 		for _, secure := range []bool{false, true} {
 			for _, fresh := range []bool{false, true} {
-				if k := (kind{fresh, secure, size}); strings.Contains(k.String(), only) {
-					all = append(all, k)
-				}
+				all = append(all, kind{newConn: fresh, secure: secure, size: size})
 			}
 		}
 	}
-	return all
+	all = append(all,
+		kind{protocol: protocolHTTP2, secure: true, size: small},
+		kind{protocol: protocolHTTP2, secure: true, size: large},
+		kind{protocol: protocolGRPC, secure: true, size: small},
+	)
+	return slices.DeleteFunc(all, func(k kind) bool { return !strings.Contains(k.String(), only) })
 }
 
 // measure runs each workload against each proxy. Every round starts with a different proxy to
@@ -49,7 +53,8 @@ func (s *stage) measure(ctx context.Context, o options) (results, error) {
 			}
 			for i := range s.proxies {
 				at := (i + round) % len(s.proxies)
-				f, err := s.proxies[at].runLoad(k, o.clients, o.duration)
+				p := s.proxies[at]
+				f, err := p.runLoad(p.newClients(k, o), o.duration)
 				if err != nil {
 					return nil, fmt.Errorf("%s: %w", k, err)
 				}
@@ -66,7 +71,14 @@ func (s *stage) measure(ctx context.Context, o options) (results, error) {
 // report prints a row per workload and metric, with gitswarm's value followed by its ratio to each
 // of the other proxies.
 func report(out io.Writer, o options, proxies []*proxy, all results) {
-	fmt.Fprintf(out, "%d rounds of %s, %d connections, load %s at the end; medians, with 95%% confidence intervals in brackets\n\n", o.rounds, o.duration, o.clients, stats.Load())
+	for _, p := range proxies {
+		if p.version != "" {
+			fmt.Fprintln(out, p.name, p.version)
+		}
+	}
+	fmt.Fprintf(out, "%d rounds of %s, %d concurrent requests (%d per HTTP/2 connection), load %s at the end\n",
+		o.rounds, o.duration, o.clients, o.streams, stats.Load())
+	fmt.Fprint(out, "Medians, with 95% confidence intervals in brackets\n\n")
 	header, line := []string{"requests", "figure", "gitswarm"}, []string{"---", "---", "---"}
 	for _, p := range proxies[1:] {
 		header, line = append(header, "to "+p.name), append(line, "---")

@@ -1,7 +1,19 @@
 package main
 
+import (
+	"cmp"
+	"os/exec"
+	"regexp"
+)
+
 // The other proxies use their defaults, except for what a plain reverse proxy on one core needs:
 // one worker, no access log, no disk buffering, and keep-alive connections.
+
+// version returns the first version number that a command prints.
+func version(program, argument string) string {
+	output, _ := exec.Command(program, argument).CombinedOutput() // starting the program reports errors
+	return cmp.Or(regexp.MustCompile(`\d+\.\d+\.\d+`).FindString(string(output)), "(unknown version)")
+}
 
 func (s *stage) startTraefik(p *proxy) error {
 	if _, err := s.writeConfig(p, "traefik-routes.yml", traefikRoutes); err != nil {
@@ -11,6 +23,7 @@ func (s *stage) startTraefik(p *proxy) error {
 	if err != nil {
 		return err
 	}
+	p.version = version("traefik", "version")
 	return s.start(p, "traefik", "--configFile="+config)
 }
 
@@ -27,7 +40,10 @@ http:
   routers:
     plain: {entryPoints: [web], rule: "Host(` + "`{{.Host}}`" + `)", service: web}
     secure: {entryPoints: [websecure], rule: "Host(` + "`{{.Host}}`" + `)", service: web, tls: {}}
-  services: {web: {loadBalancer: {servers: [{url: "http://{{.Replica}}"}]}}}
+    grpc: {entryPoints: [websecure], rule: "Host(` + "`{{.GRPCHost}}`" + `)", service: api, tls: {}}
+  services:
+    web: {loadBalancer: {servers: [{url: "http://{{.Replica}}"}]}}
+    api: {loadBalancer: {servers: [{url: "h2c://{{.GRPCReplica}}"}]}}
 tls: {certificates: [{certFile: "{{.Chain}}", keyFile: "{{.Key}}"}]}
 `
 
@@ -36,6 +52,7 @@ func (s *stage) startCaddy(p *proxy) error {
 	if err != nil {
 		return err
 	}
+	p.version = version("caddy", "version")
 	return s.start(p, "caddy", "run", "--config", config)
 }
 
@@ -58,6 +75,11 @@ https://{{.Host}}:{{.SecurePort}} {
 	tls {{.Chain}} {{.Key}}
 	reverse_proxy {{.Replica}}
 }
+https://{{.GRPCHost}}:{{.SecurePort}} {
+	bind 127.0.0.1
+	tls {{.Chain}} {{.Key}}
+	reverse_proxy h2c://{{.GRPCReplica}}
+}
 `
 
 func (s *stage) startNginx(p *proxy) error {
@@ -65,6 +87,7 @@ func (s *stage) startNginx(p *proxy) error {
 	if err != nil {
 		return err
 	}
+	p.version = version("nginx", "-v")
 	return s.start(p, "nginx", "-p", s.dir, "-e", "stderr", "-c", config)
 }
 
@@ -87,13 +110,29 @@ http {
 		keepalive 512;
 		keepalive_requests 100000000;
 	}
+	upstream api {
+		server {{.GRPCReplica}};
+		keepalive 512;
+		keepalive_requests 100000000;
+	}
+	ssl_certificate {{.Chain}};
+	ssl_certificate_key {{.Key}};
+	ssl_protocols TLSv1.2 TLSv1.3;
+	server {
+		listen {{.Secure}} ssl http2;
+		server_name {{.GRPCHost}};
+		location / {
+			grpc_pass grpc://api;
+			grpc_set_header Host $host;
+			grpc_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
+			grpc_set_header X-Forwarded-Proto $scheme;
+			grpc_set_header X-Forwarded-Host $host;
+		}
+	}
 	server {
 		listen {{.Plain}};
-		listen {{.Secure}} ssl;
+		listen {{.Secure}} ssl http2 default_server;
 		server_name {{.Host}};
-		ssl_certificate {{.Chain}};
-		ssl_certificate_key {{.Key}};
-		ssl_protocols TLSv1.2 TLSv1.3;
 		location / {
 			proxy_pass http://web;
 			proxy_http_version 1.1;

@@ -26,6 +26,7 @@ import (
 // proxy is a running reverse proxy in front of the replica.
 type proxy struct {
 	name                string
+	version             string // empty for gitswarm
 	httpAddr, httpsAddr string
 	pid                 int
 	stop                func() error
@@ -36,17 +37,21 @@ type stage struct {
 	dir         string       // temporary directory
 	cores       unix.CPUSet  // reserved for the proxies
 	replica     *replica     // upstream of all proxies
+	grpcReplica net.Listener // their upstream for grpcHost
 	certificate *certificate // served by all proxies
 	proxies     []*proxy     // gitswarm is first
 }
 
-// host is the Host header of all requests.
-const host = "shop.example.org"
+// The host names of HTTP requests and of gRPC calls.
+const host, grpcHost = "shop.example.org", "api.example.org"
 
 // startAll starts the replica, gitswarm's router and the other named proxies.
 func (s *stage) startAll(ctx context.Context, others []string) (err error) {
 	if s.replica, err = newReplica(s.dir); err != nil {
 		return fmt.Errorf("start the replica: %w", err)
+	}
+	if s.grpcReplica, err = listenAndServe(serveGRPC); err != nil {
+		return fmt.Errorf("start the gRPC replica: %w", err)
 	}
 	if s.certificate, err = newCertificate(s.dir); err != nil {
 		return fmt.Errorf("create a certificate: %w", err)
@@ -87,6 +92,9 @@ func (s *stage) startAll(ctx context.Context, others []string) (err error) {
 func (s *stage) stopAll() (err error) {
 	for _, p := range s.proxies {
 		err = errors.Join(err, p.stop())
+	}
+	if s.grpcReplica != nil {
+		err = errors.Join(err, s.grpcReplica.Close())
 	}
 	if s.replica != nil {
 		err = errors.Join(err, s.replica.Close())
@@ -138,20 +146,7 @@ func (s *stage) startRouter(p *proxy, routes int) error {
 	if taken := c.Listen([]netip.AddrPort{plain}, []netip.AddrPort{secure}); len(taken) > 0 {
 		return fmt.Errorf("listen for %s: %v", p.name, taken)
 	}
-	t := &router.Table{
-		Settings:     &router.Settings{Access: true},
-		Targets:      []router.Target{{Service: "web", Port: 80, Replicas: map[swarm.TaskID]string{"web.1": s.replica.Addr().String()}}},
-		Certificates: []router.Certificate{{Names: []string{host}, Chain: s.certificate.chain, Key: s.certificate.key}},
-	}
-	for i := range routes {
-		name := host
-		if i > 0 {
-			name = fmt.Sprintf("host%d.example.org", i)
-		}
-		t.Routes = append(t.Routes, router.Entry{Stack: "shop", Service: "web", Route: swarm.Route{
-			Name: name, Rule: swarm.RouteRule{Match: swarm.MatchHost, Values: []string{name}}, Plain: true, TLS: true, Port: 80,
-		}})
-	}
+	t := s.routingTable(routes)
 	before := processTree(os.Getpid())
 	done := make(chan struct{})
 	p.stop = func() error { close(done); c.End(); return nil }
@@ -165,6 +160,30 @@ func (s *stage) startRouter(p *proxy, routes int) error {
 	}
 	go drainAccessLog(c, done)
 	return nil
+}
+
+// routingTable returns a table with the given number of routes, one of them for gRPC.
+func (s *stage) routingTable(routes int) *router.Table {
+	t := &router.Table{
+		Settings: &router.Settings{Access: true},
+		Targets: []router.Target{
+			{Service: "web", Port: 80, Replicas: map[swarm.TaskID]string{"web.1": s.replica.Addr().String()}},
+			{Service: "api", Port: 80, Replicas: map[swarm.TaskID]string{"api.1": s.grpcReplica.Addr().String()}},
+		},
+		Certificates: []router.Certificate{{Names: []string{host, grpcHost}, Chain: s.certificate.chain, Key: s.certificate.key}},
+	}
+	add := func(name string, service swarm.ServiceID, scheme swarm.RouteScheme) {
+		t.Routes = append(t.Routes, router.Entry{Stack: "shop", Service: service, Route: swarm.Route{
+			Name: name, Rule: swarm.RouteRule{Match: swarm.MatchHost, Values: []string{name}},
+			Plain: true, TLS: true, Port: 80, Scheme: scheme,
+		}})
+	}
+	add(host, "web", "")
+	add(grpcHost, "api", swarm.SchemeH2C)
+	for i := len(t.Routes); i < routes; i++ {
+		add(fmt.Sprintf("host%d.example.org", i), "web", "")
+	}
+	return t
 }
 
 // drainAccessLog polls the router's access log as the daemon does, and discards it.
@@ -214,6 +233,7 @@ func (s *stage) writeConfig(p *proxy, name, config string) (path string, err err
 	var text bytes.Buffer
 	if err := t.Execute(&text, map[string]any{
 		"Plain": p.httpAddr, "PlainPort": plainPort, "Secure": p.httpsAddr, "SecurePort": securePort, "Host": host, "Replica": s.replica.Addr(), "Dir": s.dir, "Chain": s.certificate.chainFile, "Key": s.certificate.keyFile,
+		"GRPCHost": grpcHost, "GRPCReplica": s.grpcReplica.Addr(),
 	}); err != nil {
 		return "", err
 	}

@@ -19,23 +19,32 @@ type replica struct {
 
 func newReplica(dir string) (*replica, error) {
 	r := &replica{file: filepath.Join(dir, "answer")}
-	if err := os.WriteFile(r.file, bytes.Repeat([]byte{'a'}, large), 0o600); err != nil {
+	if err := os.WriteFile(r.file, largeBody, 0o600); err != nil {
 		return nil, err
 	}
 	var err error
-	if r.Listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+	if r.Listener, err = listenAndServe(r.serve); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// listenAndServe serves connections to a free loopback port until the listener is closed.
+func listenAndServe(serve func(*net.TCPConn)) (net.Listener, error) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
 		return nil, err
 	}
 	go func() {
 		for {
-			c, err := r.Accept()
+			c, err := l.Accept()
 			if err != nil {
 				return
 			}
-			go r.serve(c.(*net.TCPConn))
+			go serve(c.(*net.TCPConn))
 		}
 	}()
-	return r, nil
+	return l, nil
 }
 
 func (r *replica) serve(c *net.TCPConn) {
