@@ -13,6 +13,8 @@ type FoundRoute struct {
 	To       string         `cbor:"7,keyasint,omitempty"` // redirect target; the request then reaches no replica
 	Replicas []FoundReplica `cbor:"8,keyasint,omitempty"`
 	Expires  time.Time      `cbor:"9,keyasint,omitzero"` // expiry of the certificate for the URL's host; zero if there is none
+
+	Maintenance bool `cbor:"10,keyasint,omitempty"` // the route is in maintenance mode
 }
 
 // FoundReplica is an upstream of a FoundRoute.

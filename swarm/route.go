@@ -40,6 +40,9 @@ type Route struct {
 	QueueTimeout   time.Duration `cbor:"22,keyasint,omitempty"` // how long requests wait while no replica is available
 	ServerName     string        `cbor:"23,keyasint,omitempty"` // TLS server name (SNI) for SchemeHTTPS
 
+	ErrorPage   ErrorPage   `cbor:"24,keyasint,omitzero"`
+	Maintenance Maintenance `cbor:"25,keyasint,omitzero"`
+
 	// GuardHost prevents the route's forward auth from connecting to processes on the node. It is
 	// false only for routes accepted before data level 15.
 	GuardHost bool `cbor:"200,keyasint,omitempty"`
