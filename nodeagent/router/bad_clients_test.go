@@ -245,9 +245,9 @@ func TestResponseTimeoutExcludesUpload(t *testing.T) {
 // TestSlowRequestsTimeOut checks that a client that sends its request very slowly is disconnected.
 // The request must reach a replica only if its body is too large to buffer.
 func TestSlowRequestsTimeOut(t *testing.T) {
-	h := newHarness(t, func(f *frontend) { f.headerTimeout, f.bodyTimeout = 50*time.Millisecond, 100*time.Millisecond })
+	h := newHarness(t, func(f *frontend) { f.headerTimeout = 50 * time.Millisecond })
 	var calls atomic.Int64
-	h.addRoute(host, nil, startUpstream(t, func(w http.ResponseWriter, req *http.Request) {
+	h.addRoute(host, func(r *swarm.Route) { r.IdleTimeout, r.MinUploadRate = 100*time.Millisecond, 500 }, startUpstream(t, func(w http.ResponseWriter, req *http.Request) {
 		calls.Add(1)
 		_, _ = io.Copy(io.Discard, req.Body)
 	}))

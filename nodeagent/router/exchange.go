@@ -11,8 +11,9 @@ import (
 
 // exchange holds the state of one proxied request and its response.
 type exchange struct {
-	http1.Head            // request head, without hop-by-hop headers
-	downstream downstream // required
+	http1.Head             // request head, without hop-by-hop headers
+	downstream downstream  // required
+	conn       *clientConn // connection that the request arrived on
 
 	hostName   string     // normalized host, used for matching
 	path       string     // path sent to the upstream

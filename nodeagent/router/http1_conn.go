@@ -33,8 +33,10 @@ type clientConn struct {
 	peer       string         // address as a string, without the port
 
 	in           http1.Reader
-	body         http1.Body // body of the current request
-	phase        readPhase  // part of the request being read
+	x            *exchange     // current request
+	userTimeout  time.Duration // TCP_USER_TIMEOUT of tcp; 0 means defaultIdleTimeout
+	body         http1.Body    // body of the current request
+	phase        readPhase     // part of the request being read
 	phaseStart   time.Time
 	readDeadline time.Time // read deadline currently set on tcp
 	bodyBytes    int64     // bytes of the body read so far
@@ -44,7 +46,7 @@ type clientConn struct {
 	expectContinue bool        // the client is waiting for 100 Continue
 	readAborted    atomic.Bool // the rest of the body is no longer needed
 
-	idle       atomic.Bool   // waiting for the next request
+	idle       atomic.Bool   // waiting for the next request, or for more of its body
 	closeAfter bool          // close after the current response
 	handedOff  bool          // the HTTP/2 server owns and closes the connection
 	http2Done  chan struct{} // closed when the HTTP/2 server is done; nil for HTTP/1.1
@@ -94,6 +96,7 @@ func (c *clientConn) serveRequest() bool {
 	}
 	x := exchangePool.Get().(*exchange)
 	defer x.release()
+	c.x, x.conn = x, c
 	c.phase, c.phaseStart = readingHead, time.Now()
 	err := c.in.ReadRequest(&x.Head)
 	x.downstream, x.client, x.peer, x.secure, x.serverName, x.start = c, c.address.Addr(), c.peer, c.secure, c.serverName, c.phaseStart
@@ -184,12 +187,8 @@ func (c *clientConn) setReadDeadline(deadline time.Time) {
 	_ = c.tcp.SetReadDeadline(deadline)
 }
 
-// minBodyRate is the minimum average upload rate, in bytes per second, after a grace period of
-// clientTimeout.
-const minBodyRate = 500
-
 // Read reads the remainder of a request that did not arrive in a single read. To defend against
-// slow clients (Slowloris), it enforces a deadline for the headers and a minimum rate for the body.
+// slow clients (Slowloris), it enforces a deadline for the headers and the route's limits for the body.
 func (c *clientConn) Read(p []byte) (int, error) {
 	now := time.Now()
 	if c.phase == readingHead {
@@ -204,25 +203,18 @@ func (c *clientConn) Read(p []byte) (int, error) {
 	if c.bodyBytes == 0 {
 		c.phaseStart = now
 	}
-	deadline := c.frontend.bodyDeadline(c.phaseStart, now, c.bodyBytes)
-	if c.readDeadline.After(deadline) || c.readDeadline.Before(deadline.Add(-c.frontend.bodyTimeout/60)) {
+	deadline := c.x.bodyDeadline(c.phaseStart, now, c.bodyBytes)
+	if c.readDeadline.After(deadline) || c.readDeadline.Before(deadline.Add(-c.x.idleTimeout()/60)) {
 		c.setReadDeadline(deadline)
 	}
 	if c.readAborted.Load() { // the new deadline may have overwritten the one set by abortRead
 		return 0, errClientClosed
 	}
+	c.idle.Store(true) // stalled uploads must not be able to exhaust the connection limit
 	n, err := c.conn.Read(p)
+	c.idle.Store(false)
 	c.bodyBytes += int64(n)
 	return n, err
-}
-
-// bodyDeadline returns the deadline for the next read of a request body.
-func (f *frontend) bodyDeadline(start, now time.Time, bodyBytes int64) time.Time {
-	deadline := start.Add(f.bodyTimeout + time.Duration(bodyBytes/minBodyRate)*time.Second)
-	if idleDeadline := now.Add(f.bodyTimeout); idleDeadline.Before(deadline) {
-		return idleDeadline
-	}
-	return deadline
 }
 
 // sendContinue sends 100 Continue if the client expects it and the response has not started.

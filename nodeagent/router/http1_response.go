@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -25,6 +26,10 @@ func (c *clientConn) writeResponse(x *exchange, resp *response) error {
 	c.mu.Lock()
 	c.expectContinue = false // a later 100 Continue would be read as the next response
 	c.mu.Unlock()
+	if timeout := x.idleTimeout(); timeout != cmp.Or(c.userTimeout, defaultIdleTimeout) {
+		c.userTimeout = timeout
+		setUserTimeout(c.tcp, timeout)
+	}
 	if resp.Status == 101 {
 		return c.tunnel(x, resp)
 	}

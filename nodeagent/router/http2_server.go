@@ -29,7 +29,7 @@ func (f *frontend) startHTTP2() {
 		MaxHeaderBytes:    http1.MaxHeaderBytes,
 		ErrorLog:          log.New(io.Discard, "", 0),
 		Protocols:         new(http.Protocols),
-		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: 250, SendPingTimeout: clientTimeout, PingTimeout: clientTimeout, WriteByteTimeout: clientTimeout},
+		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: 250},
 		ConnContext:       withClientConn,
 		ConnState:         trackConnState,
 	}
@@ -102,7 +102,6 @@ func trackConnState(conn net.Conn, state http.ConnState) {
 type http2Body struct {
 	io.ReadCloser
 	x               *exchange
-	frontend        *frontend
 	control         *http.ResponseController
 	start, deadline time.Time
 	bodyBytes       int64       // bytes read so far
@@ -126,8 +125,8 @@ func (u *http2Body) extendDeadline(now time.Time) {
 	if u.bodyBytes == 0 {
 		u.start = now
 	}
-	deadline := u.frontend.bodyDeadline(u.start, now, u.bodyBytes)
-	if !u.deadline.Before(deadline.Add(-u.frontend.bodyTimeout / 60)) {
+	deadline := u.x.bodyDeadline(u.start, now, u.bodyBytes)
+	if !u.deadline.Before(deadline.Add(-u.x.idleTimeout() / 60)) {
 		return
 	}
 	u.deadline = deadline
@@ -163,11 +162,12 @@ func (f *frontend) serveHTTP2(w http.ResponseWriter, req *http.Request) {
 	c := req.Context().Value(clientConnKey{}).(*clientConn)
 	x := exchangePool.Get().(*exchange)
 	defer x.release()
+	x.conn = c
 	stream := &http2Stream{w: w, req: req}
 	x.downstream, x.client, x.peer, x.secure, x.serverName, x.start = stream, c.address.Addr(), c.peer, c.secure, c.serverName, time.Now()
 	x.Method, x.Target, x.Host, x.Length = req.Method, req.RequestURI, req.Host, req.ContentLength
 	if req.Body != nil && req.Body != http.NoBody {
-		stream.body = &http2Body{ReadCloser: req.Body, x: x, frontend: f, control: http.NewResponseController(w)}
+		stream.body = &http2Body{ReadCloser: req.Body, x: x, control: http.NewResponseController(w)}
 		x.body = stream.body
 	}
 	for name, values := range req.Header {

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // TestConnectionLimitAppliesToHTTP2 checks that idle connections are evicted at the limit, so that
@@ -39,10 +41,10 @@ func TestConnectionLimitAppliesToHTTP2(t *testing.T) {
 }
 
 func TestStalledHTTP2BodyTimesOut(t *testing.T) {
-	h := newHarness(t, func(f *frontend) { f.bodyTimeout = 100 * time.Millisecond })
+	h := newHarness(t)
 	h.table.Certificates = []Certificate{selfSignedCert(t, host)}
 	var calls atomic.Int64
-	h.addRoute(host, nil, startUpstream(t, func(_ http.ResponseWriter, req *http.Request) {
+	h.addRoute(host, func(r *swarm.Route) { r.IdleTimeout = 100 * time.Millisecond }, startUpstream(t, func(_ http.ResponseWriter, req *http.Request) {
 		calls.Add(1)
 		_, _ = io.Copy(io.Discard, req.Body)
 	}))

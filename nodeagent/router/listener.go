@@ -29,7 +29,6 @@ type frontend struct {
 	clients       map[*clientConn]bool
 	maxClients    int           // limit on len(clients)
 	headerTimeout time.Duration // timeout for reading a request head
-	bodyTimeout   time.Duration // idle timeout for reading a request body
 	lastEviction  time.Time     // last run of evictIdle
 	draining      atomic.Bool   // close each connection after its next response
 	largeInUse    atomic.Int32  // number of large buffers in use
@@ -39,14 +38,13 @@ type frontend struct {
 const (
 	idleTimeout      = 75 * time.Second       // keep-alive timeout between requests
 	headerTimeout    = 10 * time.Second       // timeout for a request head or a TLS handshake
-	clientTimeout    = time.Minute            // how long a client can stall while sending or receiving a body
 	evictionInterval = 100 * time.Millisecond // minimum time between scans for idle connections
 	drainTimeout     = time.Hour              // how long a replaced process keeps serving its connections
 )
 
 func (f *frontend) init(s *Server) {
 	f.server, f.listeners, f.clients, f.maxClients = s, map[string]*net.TCPListener{}, map[*clientConn]bool{}, clientLimit()
-	f.headerTimeout, f.bodyTimeout = headerTimeout, clientTimeout
+	f.headerTimeout = headerTimeout
 	f.tls = &tls.Config{
 		MinVersion: tls.VersionTLS12,
 		NextProtos: []string{"h2", "http/1.1"},
@@ -104,7 +102,7 @@ func (f *frontend) accept(l *net.TCPListener, secure bool) {
 
 // serveConn serves c in a new goroutine, or closes it if the connection limit has been reached.
 func (f *frontend) serveConn(c *net.TCPConn, secure bool) {
-	setUserTimeout(c, clientTimeout) // not inherited: a listener opened by an earlier build uses MPTCP, which lacks the option
+	setUserTimeout(c, defaultIdleTimeout) // not inherited: a listener opened by an earlier build uses MPTCP, which lacks the option
 	client := &clientConn{frontend: f, tcp: c, conn: c, secure: secure}
 	if addr, ok := c.RemoteAddr().(*net.TCPAddr); ok {
 		client.address = netip.AddrPortFrom(addr.AddrPort().Addr().Unmap().WithZone(""), uint16(addr.Port))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/http1"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 func dialRouter(t *testing.T, address string) net.Conn {
@@ -120,9 +121,9 @@ func TestConnectionLimitUsesQuarterOfMemory(t *testing.T) {
 }
 
 func TestBodyDeadlineRequiresProgressAndMinimumRate(t *testing.T) {
-	f, start := &frontend{bodyTimeout: time.Minute}, time.Unix(0, 0)
-	for received, want := range map[int64]int64{0: 60, 10 * minBodyRate: 70, 1 << 30: 90} {
-		if got := f.bodyDeadline(start, start.Add(30*time.Second), received).Unix(); got != want {
+	x, start := &exchange{route: &route{Route: swarm.Route{IdleTimeout: time.Minute, MinUploadRate: 500}}}, time.Unix(0, 0)
+	for received, want := range map[int64]int64{0: 60, 5000: 70, 1 << 30: 90} {
+		if got := x.bodyDeadline(start, start.Add(30*time.Second), received).Unix(); got != want {
 			t.Errorf("after %d bytes in 30s: deadline at %ds, want %ds", received, got, want)
 		}
 	}

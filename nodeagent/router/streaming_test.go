@@ -390,7 +390,9 @@ func TestGRPCServerCanEndCallEarly(t *testing.T) {
 // then only receives for hours.
 func TestIdleGRPCStreamDoesNotTimeOut(t *testing.T) {
 	const timeout = 100 * time.Millisecond
-	h := newGRPCHarness(t, echoLines, func(f *frontend) { f.bodyTimeout = timeout })
+	h := newGRPCHarness(t, echoLines)
+	h.table.Routes[0].Route.IdleTimeout = timeout
+	h.apply()
 	send, _, in := h.startCall(t)
 	for _, line := range []string{"a\n", "b\n", "c\n"} {
 		_, _ = io.WriteString(send, line)

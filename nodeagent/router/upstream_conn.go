@@ -1,13 +1,13 @@
 package router
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"math"
 	"net"
 	"os"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -27,6 +27,7 @@ type upstreamConn struct {
 	written       uint64 // total bytes written
 	requestOffset uint64 // value of written when the current request started
 	readDeadline  int64  // current read deadline, in Unix nanoseconds
+	watched       bool   // closeWhenUnreachable is running
 
 	// State of the current request.
 	x            *exchange
@@ -40,8 +41,7 @@ type upstreamConn struct {
 const (
 	noDeadline = math.MaxInt64
 
-	dialTimeout         = 1500 * time.Millisecond // allows for one SYN retransmission, which takes a second
-	upstreamDeadTimeout = 5 * time.Second         // how long sent data can go unacknowledged
+	upstreamDeadTimeout = 5 * time.Second // how long sent data can go unacknowledged
 
 	// maxIdleNonReplayable is the maximum idle time of a connection that is reused for a request
 	// that is unsafe to resend, such as a POST. Some servers close idle connections after two
@@ -99,7 +99,7 @@ func (r *replica) getConn(x *exchange) (*upstreamConn, error) {
 		}
 		_ = uc.Close()
 	}
-	dialer := net.Dialer{Timeout: dialTimeout, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 2 * upstreamDeadTimeout, Interval: time.Second, Count: 5}}
+	dialer := net.Dialer{Timeout: cmp.Or(x.route.ConnectTimeout, dialTimeout), KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 2 * upstreamDeadTimeout, Interval: time.Second, Count: 5}}
 	c, err := dialer.Dial("tcp", r.address)
 	if err != nil {
 		return nil, errors.Join(errDialFailed, err)
@@ -108,17 +108,6 @@ func (r *replica) getConn(x *exchange) (*upstreamConn, error) {
 	uc.in.From = uc
 	setUserTimeout(uc.TCPConn, upstreamDeadTimeout)
 	return uc, nil
-}
-
-// setUserTimeout makes the kernel close c if the peer is stalled for the given time. A peer is
-// stalled if it does not acknowledge data or keeps its receive window closed. See TCP_USER_TIMEOUT
-// in tcp(7).
-func setUserTimeout(c syscall.Conn, timeout time.Duration) {
-	if raw, err := c.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(timeout.Milliseconds()))
-		})
-	}
 }
 
 // alive reports whether an idle connection is still open and has no unexpected data to read.
@@ -254,10 +243,19 @@ func (s *bodyUpload) finished() bool {
 	}
 }
 
+// allowSlowReader lets the replica leave data unread for the route's idle timeout.
+func (uc *upstreamConn) allowSlowReader() {
+	setUserTimeout(uc, uc.x.idleTimeout())
+	if !uc.watched {
+		uc.watched = true
+		closeWhenUnreachable(uc.TCPConn)
+	}
+}
+
 // startUpload streams the request body in a new goroutine, so that the response can be read
 // concurrently.
 func (uc *upstreamConn) startUpload() {
-	setUserTimeout(uc, clientTimeout) // a busy replica may be slow to read the body
+	uc.allowSlowReader()
 	s := &bodyUpload{done: make(chan struct{})}
 	uc.upload = s
 	go func() {
@@ -307,7 +305,7 @@ func (uc *upstreamConn) trailer() http1.Fields { return uc.body.Trailer }
 func (uc *upstreamConn) hijack() (io.ReadWriteCloser, []byte) {
 	uc.stopWatching()
 	uc.wakeAt(noDeadline)
-	setUserTimeout(uc, clientTimeout)
+	uc.allowSlowReader()
 	return uc.TCPConn, uc.in.Take(http1.MaxHeaderBytes)
 }
 

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"time"
@@ -117,21 +118,19 @@ func (x *exchange) releaseReplica() {
 	}
 }
 
-// If no replica is reachable or healthy, requests wait, because a replacement is usually starting.
-// Once the outage has lasted longer than replicaWaitTimeout, requests fail immediately.
-const (
-	replicaWaitTimeout  = 10 * time.Second
-	replicaPollInterval = 100 * time.Millisecond // delay between connection attempts
-)
+// replicaPollInterval is the delay between connection attempts while no replica is reachable.
+const replicaPollInterval = 100 * time.Millisecond
 
-// waitForReplica waits for a replica to become available and reports whether the caller should try
-// again.
+// waitForReplica waits for a replica to become available, because a replacement is usually
+// starting, and reports whether the caller should try again. Once the outage has lasted longer than
+// the route's queue timeout, requests fail immediately.
 func (x *exchange) waitForReplica() bool {
 	set := x.route.pool.current.Load()
 	if len(set.all) == 0 && set.isIdleOrStarting(time.Now()) {
 		return x.waitForStart(set)
 	}
-	delay, since := replicaWaitTimeout, set.emptySince.UnixNano()
+	timeout := cmp.Or(x.route.QueueTimeout, replicaWaitTimeout)
+	delay, since := timeout, set.emptySince.UnixNano()
 	if len(set.all) > 0 {
 		delay = replicaPollInterval
 		for _, r := range set.all {
@@ -141,7 +140,7 @@ func (x *exchange) waitForReplica() bool {
 			}
 		}
 	}
-	remaining := time.Until(time.Unix(0, since).Add(replicaWaitTimeout))
+	remaining := time.Until(time.Unix(0, since).Add(timeout))
 	return remaining > 0 && x.waitFor(set.changed, min(remaining, delay))
 }
 

@@ -41,7 +41,7 @@ func TestClientConnectionHasUserTimeout(t *testing.T) {
 	h.frontend.mu.Lock()
 	clients := slices.Collect(maps.Keys(h.clients))
 	h.frontend.mu.Unlock()
-	wantUserTimeout(t, clients[0].tcp, clientTimeout)
+	wantUserTimeout(t, clients[0].tcp, defaultIdleTimeout)
 }
 
 func TestListenersDoNotUseMPTCP(t *testing.T) {
