@@ -31,6 +31,10 @@ func (x *exchange) errorResponse(err error) *response {
 		return textResponse(statusClientClosedRequest, "")
 	case errors.Is(err, http1.ErrMalformed), errors.Is(err, http1.ErrHeaderTooLarge):
 		return textResponse(502, "The service sent an invalid HTTP/1.1 response.")
+	case errors.Is(err, errUnrequestedUpgrade):
+		return textResponse(502, "The service switched protocols, although the client did not request an upgrade.")
+	case errors.Is(err, errTLSHandshake):
+		return textResponse(502, "The TLS handshake with the service failed. Check the route's port and server_name.")
 	case errors.Is(err, errDialFailed):
 		return textResponse(502, "The service is not accepting connections.")
 	}

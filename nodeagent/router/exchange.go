@@ -29,9 +29,10 @@ type exchange struct {
 	body         io.Reader // request body; nil if there is none
 	bufferedBody []byte    // the body, if it was read before choosing a replica
 
-	rawRequest  []byte // request as sent to an HTTP/1.1 upstream: the head and bufferedBody
-	streaming   bool   // the body is streamed, not buffered
-	needNewConn bool   // a previous attempt lost its connection, so bypass the pool
+	rawRequest   []byte // request as sent to an HTTP/1.1 upstream: the head and bufferedBody
+	streaming    bool   // the body is streamed, not buffered
+	bodyConsumed bool   // part of a streamed body was sent, so the request cannot be retried
+	needNewConn  bool   // a previous attempt lost its connection, so bypass the pool
 
 	received, sent int64    // body bytes
 	status         int      // response status code

@@ -81,7 +81,7 @@ func (c *clientConn) writeFixedLength(x *exchange, resp *response, buf, out []by
 		out = buf[:0]
 	}
 	if remaining >= largeBodySize && len(out) == 0 {
-		if uc, ok := resp.source.(*upstreamConn); ok && body != nil && !c.secure && !body.HasBuffered() {
+		if uc, ok := resp.source.(*upstreamConn); ok && body != nil && !c.secure && !uc.key.tls && !body.HasBuffered() {
 			return c.splice(x, uc, remaining)
 		}
 		if large := c.frontend.getLargeBuffer(); large != nil {

@@ -18,8 +18,8 @@ import (
 func (c *clientConn) tunnel(x *exchange, resp *response) error {
 	c.closeAfter = true
 	upstream, buffered := resp.source.hijack()
-	if upstream == nil || x.Upgrade == "" {
-		return errors.New("the replica switched protocols without an upgrade request")
+	if upstream == nil {
+		return errUnrequestedUpgrade
 	}
 	h := resp.Head
 	h.Length, h.Chunked = http1.UnknownLength, false

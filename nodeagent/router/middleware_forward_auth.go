@@ -168,6 +168,7 @@ func (subrequestClient) abortRead()                           {}
 
 func (s *forwardAuth) callInternal(x *exchange, fields http1.Fields) (*http1.Head, []byte, error) {
 	sub := &exchange{Head: http1.Head{Method: http.MethodGet, Host: x.Host, Fields: fields}, downstream: subrequestClient{x.downstream}, path: s.path, route: s.internalRoute, start: time.Now()}
+	sub.conn, sub.client, sub.hostName = x.conn, x.client, x.hostName
 	defer sub.releaseReplica()
 	resp := sub.proxy()
 	if sub.replica == nil {

@@ -1,7 +1,6 @@
 package router
 
 import (
-	"cmp"
 	"errors"
 	"io"
 	"math"
@@ -18,6 +17,9 @@ import (
 // upstreamConn is an HTTP/1.1 connection to a replica. It carries one request at a time.
 type upstreamConn struct {
 	*net.TCPConn
+	stream        io.ReadWriteCloser // the upstreamConn itself, or a TLS connection on top of it
+	peeking       bool               // reads time out immediately
+	key           connKey
 	replica       *replica
 	in            http1.Reader
 	head          http1.Head // response head
@@ -43,19 +45,6 @@ const (
 
 	upstreamDeadTimeout = 5 * time.Second // how long sent data can go unacknowledged
 
-	// maxIdleNonReplayable is the maximum idle time of a connection that is reused for a request
-	// that is unsafe to resend, such as a POST. Some servers close idle connections after two
-	// seconds, and a request sent at that moment is lost.
-	maxIdleNonReplayable = time.Second
-
-	// maxIdleStreaming is the maximum idle time of a connection that is reused for a request with a
-	// streamed body. Such a request can never be retried. An idle connection may be dead without
-	// any sign, because a node that loses power does not close its connections.
-	maxIdleStreaming = 50 * time.Millisecond
-
-	// livenessCheckAfter is the idle time after which a connection is checked before reuse.
-	livenessCheckAfter = 10 * time.Millisecond
-
 	// disconnectWatchDelay is how long to wait for the upstream's response before starting to watch
 	// for a client disconnect. Watching has a cost, which most requests avoid by finishing sooner.
 	disconnectWatchDelay = time.Second
@@ -63,9 +52,9 @@ const (
 
 // Errors from a round trip. They occur before any of the final response is sent to the client.
 var (
-	errDialFailed      = errors.New("cannot connect to the replica")
-	errUpstreamTimeout = errors.New("timed out waiting for the replica")
-	errClientGone      = errors.New("client closed the connection")
+	errUpstreamTimeout    = errors.New("timed out waiting for the replica")
+	errUnrequestedUpgrade = errors.New("the replica switched protocols without an upgrade request")
+	errClientGone         = errors.New("client closed the connection")
 )
 
 // connLostError reports that the connection was lost after a request was sent and before a response
@@ -80,34 +69,33 @@ func (e *connLostError) Error() string {
 }
 func (e *connLostError) Unwrap() error { return e.cause }
 
-// getConn returns a pooled idle connection to r, or dials a new one.
-func (r *replica) getConn(x *exchange) (*upstreamConn, error) {
-	now := x.start.UnixNano()
-	oldest := now - int64(idleConnTimeout)
-	if !x.isReplayable() {
-		oldest = now - int64(maxIdleNonReplayable)
-	}
-	if x.streaming {
-		oldest = now - int64(maxIdleStreaming)
-	}
-	if x.needNewConn {
-		oldest = noDeadline
-	}
-	for uc := r.conns.get(oldest); uc != nil; uc = r.conns.get(oldest) {
-		if now-uc.lastUsed < int64(livenessCheckAfter) && !x.streaming || uc.alive() {
-			return uc, nil
-		}
-		_ = uc.Close()
-	}
-	dialer := net.Dialer{Timeout: cmp.Or(x.route.ConnectTimeout, dialTimeout), KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 2 * upstreamDeadTimeout, Interval: time.Second, Count: 5}}
-	c, err := dialer.Dial("tcp", r.address)
+// newConn opens an HTTP/1.1 connection to r.
+func (r *replica) newConn(rt *route, key connKey) (*upstreamConn, error) {
+	tcp, err := r.dial(rt)
 	if err != nil {
-		return nil, errors.Join(errDialFailed, err)
+		return nil, err
 	}
-	uc := &upstreamConn{TCPConn: c.(*net.TCPConn), replica: r, readDeadline: noDeadline}
-	uc.in.From = uc
-	setUserTimeout(uc.TCPConn, upstreamDeadTimeout)
+	uc := &upstreamConn{TCPConn: tcp, replica: r, key: key, readDeadline: noDeadline}
+	uc.stream = uc
+	if key.tls {
+		if uc.stream, err = startTLS(uc, rt, key.serverName, "http/1.1"); err != nil {
+			return nil, err
+		}
+	}
+	uc.in.From = uc.stream
 	return uc, nil
+}
+
+// hasUnreadData reports whether data that follows the response is buffered. It would be taken for
+// the response to the next request.
+func (uc *upstreamConn) hasUnreadData() bool {
+	if buffered := len(uc.in.Buffered()) > 0; buffered || !uc.key.tls {
+		return buffered
+	}
+	uc.peeking = true
+	_, err := uc.stream.Read(make([]byte, 1))
+	uc.peeking = false
+	return !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // alive reports whether an idle connection is still open and has no unexpected data to read.
@@ -133,7 +121,7 @@ func (uc *upstreamConn) roundTrip(x *exchange) error {
 		uc.wakeAt(wake) // consecutive requests share one deadline
 	}
 	uc.requestOffset = uc.written
-	if _, err := uc.Write(x.rawRequest); err != nil {
+	if _, err := uc.stream.Write(x.rawRequest); err != nil {
 		return uc.classifyError(err)
 	}
 	if x.streaming && !x.Continue {
@@ -152,6 +140,8 @@ func (uc *upstreamConn) roundTrip(x *exchange) error {
 			if x.downstream.writeInformational(&uc.head) != nil {
 				return errClientGone
 			}
+		case uc.head.Status == 101 && x.Upgrade == "":
+			return errUnrequestedUpgrade
 		default:
 			uc.awaitingHead, uc.headDeadline = false, noDeadline
 			uc.body = uc.in.ResponseBody(&uc.head, x.Method)
@@ -163,6 +153,9 @@ func (uc *upstreamConn) roundTrip(x *exchange) error {
 // Read reads from the upstream. An expired read deadline is an error only if handleReadTimeout
 // returns one.
 func (uc *upstreamConn) Read(p []byte) (int, error) {
+	if uc.peeking {
+		return 0, os.ErrDeadlineExceeded
+	}
 	for {
 		n, err := uc.TCPConn.Read(p)
 		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -257,9 +250,9 @@ func (uc *upstreamConn) allowSlowReader() {
 func (uc *upstreamConn) startUpload() {
 	uc.allowSlowReader()
 	s := &bodyUpload{done: make(chan struct{})}
-	uc.upload = s
+	uc.upload, uc.x.bodyConsumed = s, true
 	go func() {
-		s.err = uc.x.streamBody(uc)
+		s.err = uc.x.streamBody(uc.stream)
 		if s.err != nil && !errors.Is(s.err, errUpstreamWrite) {
 			defer uc.abort() // a truncated request will get no response
 		}
@@ -306,6 +299,9 @@ func (uc *upstreamConn) hijack() (io.ReadWriteCloser, []byte) {
 	uc.stopWatching()
 	uc.wakeAt(noDeadline)
 	uc.allowSlowReader()
+	if uc.key.tls {
+		return uc.stream, uc.in.Take(http1.MaxHeaderBytes)
+	}
 	return uc.TCPConn, uc.in.Take(http1.MaxHeaderBytes)
 }
 
@@ -313,10 +309,11 @@ func (uc *upstreamConn) hijack() (io.ReadWriteCloser, []byte) {
 // closes it otherwise.
 func (uc *upstreamConn) finish(delivered bool) {
 	uc.stopWatching()
-	reusable := delivered && uc.body.Done() && !uc.head.Close && !uc.head.HTTP10 && len(uc.in.Buffered()) == 0 && !uc.aborted.Load()
+	reusable := delivered && uc.body.Done() && !uc.head.Close && !uc.head.HTTP10 && !uc.aborted.Load() && uc.head.Status != 101
 	if uc.x.streaming {
 		reusable = uc.finishUpload(delivered) && reusable
 	}
+	reusable = reusable && !uc.hasUnreadData()
 	uc.x = nil
 	uc.in.Release()
 	if !reusable {

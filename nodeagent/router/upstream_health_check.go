@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -116,19 +117,35 @@ func (c *healthCheck) recordResult(r *replica, healthy bool, now time.Time) time
 	return min(max(now.Sub(since)/10, replicaPollInterval), c.Interval)
 }
 
+// probe reports whether r passes the check. An HTTPS replica may require a server name (SNI), so it
+// is probed again with the route's name if it fails without one.
 func (c *healthCheck) probe(ctx context.Context, r *replica) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	scheme := "http"
-	if r.protocol(c.route) == swarm.SchemeHTTPS {
-		scheme = "https"
+	if r.protocol(c.route) != swarm.SchemeHTTPS {
+		return c.request(ctx, r, "http", "")
 	}
+	if c.request(ctx, r, "https", c.route.ServerName) {
+		return true
+	}
+	hosts := c.route.Rule.Hosts()
+	return c.route.ServerName == "" && len(hosts) > 0 && c.request(ctx, r, "https", strings.Replace(hosts[0], "*", "www", 1))
+}
+
+// request sends one health check on a connection of its own. An empty host means r's address.
+func (c *healthCheck) request(ctx context.Context, r *replica, scheme, host string) bool {
+	h2c := r.protocol(c.route) == swarm.SchemeH2C
+	client := &http.Transport{DisableKeepAlives: true, TLSClientConfig: upstreamTLSConfig(host), TLSHandshakeTimeout: c.Timeout, Protocols: new(http.Protocols)}
+	client.Protocols.SetHTTP1(!h2c)
+	client.Protocols.SetHTTP2(!h2c)
+	client.Protocols.SetUnencryptedHTTP2(h2c)
+	defer client.CloseIdleConnections()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+r.address+c.Path, nil)
 	if err != nil {
 		return false
 	}
-	defer r.transport.closeIdleIfRemoved()
-	resp, err := r.transport.forScheme(r.protocol(c.route)).RoundTrip(req)
+	req.Host = host
+	resp, err := client.RoundTrip(req)
 	if err != nil {
 		return false
 	}

@@ -59,8 +59,11 @@ func (x *exchange) proxy() *response {
 // canRetry reports whether a request that failed with err can be retried. If the connection was
 // lost, it also forces the next attempt to open a new connection.
 func (x *exchange) canRetry(err error, attempts int) bool {
+	if errors.Is(err, errTLSHandshake) { // clients choose the server name, so this does not eject the replica
+		return true
+	}
 	var lost *connLostError
-	if x.streaming || !errors.As(err, &lost) {
+	if x.bodyConsumed || !errors.As(err, &lost) {
 		return false
 	}
 	x.needNewConn = true
@@ -78,10 +81,22 @@ func (x *exchange) isReplayable() bool {
 	return false
 }
 
+// prefersHTTP2 reports whether to send the request to r over HTTP/2, which has no protocol upgrades.
+func (x *exchange) prefersHTTP2(r *replica) bool {
+	scheme := r.protocol(x.route)
+	if scheme == swarm.SchemeHTTP || x.Upgrade != "" {
+		return false
+	}
+	return scheme == swarm.SchemeH2C || x.isGRPC() || !r.conns.noHTTP2.Load()
+}
+
 // roundTrip sends the request to r and reads the response head.
 func (x *exchange) roundTrip(r *replica) (*response, error) {
-	if r.protocol(x.route) != swarm.SchemeHTTP {
-		return r.transport.roundTrip(x, r)
+	if x.prefersHTTP2(r) {
+		if resp, err := r.transport.roundTrip(x, r); !errors.Is(err, errNoHTTP2) {
+			return resp, err
+		}
+		r.conns.noHTTP2.Store(true)
 	}
 	x.encodeRequest()
 	uc, err := r.getConn(x)

@@ -27,7 +27,7 @@ func TestUpstreamConnectionHasUserTimeout(t *testing.T) {
 	h := newHarness(t)
 	h.addRoute(host, nil, startUpstream(t, respondWith("hello")))
 	h.getAndRelease()
-	uc := h.onlyReplica().conns.get(0)
+	uc := h.onlyReplica().conns.get(connKey{}, 0)
 	defer uc.Close()
 	wantUserTimeout(t, uc, upstreamDeadTimeout)
 }
