@@ -26,6 +26,7 @@ type exchange struct {
 	start      time.Time
 
 	route        *route
+	owner        connOwner // set if the request needs a private upstream connection
 	body         io.Reader // request body; nil if there is none
 	bufferedBody []byte    // the body, if it was read before choosing a replica
 

@@ -46,6 +46,8 @@ type clientConn struct {
 	expectContinue bool        // the client is waiting for 100 Continue
 	readAborted    atomic.Bool // the rest of the body is no longer needed
 
+	authenticated atomic.Bool // a request has used connection-based authentication
+
 	idle       atomic.Bool   // waiting for the next request, or for more of its body
 	closeAfter bool          // close after the current response
 	handedOff  bool          // the HTTP/2 server owns and closes the connection

@@ -197,6 +197,7 @@ func (s *forwardAuth) callExternal(fields http1.Fields) (*http1.Head, []byte, er
 	for _, f := range fields {
 		req.Header.Add(f.Name, f.Value)
 	}
+	req.Close = hasConnectionAuth(fields)
 	resp, err := s.client.Do(req)
 	if err != nil {
 		return nil, nil, err

@@ -40,9 +40,11 @@ const (
 type connKey struct {
 	tls        bool
 	serverName string
+	owner      connOwner
 }
 
 func (x *exchange) connKey(r *replica) (key connKey) {
+	key.owner = x.owner
 	if key.tls = r.protocol(x.route) == swarm.SchemeHTTPS; key.tls {
 		key.serverName = x.upstreamServerName()
 	}
@@ -55,6 +57,7 @@ func (r *replica) getConn(x *exchange) (*upstreamConn, error) {
 	switch {
 	case x.needNewConn:
 		return r.newConn(x.route, key)
+	case key.owner.conn != nil: // a new connection would not be authenticated
 	case x.streaming:
 		maxIdle = maxIdleStreaming
 	case !x.isReplayable():

@@ -21,6 +21,7 @@ func (x *exchange) proxy() *response {
 	if err := x.prepareBody(); err != nil {
 		return x.errorResponse(err)
 	}
+	x.setConnOwner()
 	var refused []*replica
 	var lastErr error
 	for attempts := 0; attempts < maxAttempts; {
@@ -81,13 +82,14 @@ func (x *exchange) isReplayable() bool {
 	return false
 }
 
-// prefersHTTP2 reports whether to send the request to r over HTTP/2, which has no protocol upgrades.
+// prefersHTTP2 reports whether to send the request to r over HTTP/2, which supports neither
+// protocol upgrades nor connection-based authentication.
 func (x *exchange) prefersHTTP2(r *replica) bool {
 	scheme := r.protocol(x.route)
 	if scheme == swarm.SchemeHTTP || x.Upgrade != "" {
 		return false
 	}
-	return scheme == swarm.SchemeH2C || x.isGRPC() || !r.conns.noHTTP2.Load()
+	return scheme == swarm.SchemeH2C || x.isGRPC() || x.owner.conn == nil && !r.conns.noHTTP2.Load()
 }
 
 // roundTrip sends the request to r and reads the response head.
@@ -119,6 +121,9 @@ func (x *exchange) roundTrip(r *replica) (*response, error) {
 func (x *exchange) acquireReplica(refused []*replica) *replica {
 	now := time.Now().UnixNano()
 	x.route.pool.recordRequest(now)
+	if r := x.acquireAuthenticated(now, refused); r != nil {
+		return r
+	}
 	if r := x.acquireSticky(now, refused); r != nil {
 		return r
 	}
