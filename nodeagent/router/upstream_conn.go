@@ -61,7 +61,7 @@ var (
 // arrived.
 type connLostError struct {
 	cause       error
-	unprocessed bool // the replica closed the connection without reading the request
+	unprocessed bool // the replica provably did not process the request
 }
 
 func (e *connLostError) Error() string {
@@ -140,6 +140,8 @@ func (uc *upstreamConn) roundTrip(x *exchange) error {
 			if x.downstream.writeInformational(&uc.head) != nil {
 				return errClientGone
 			}
+		case uc.head.Status == 408 && uc.upload == nil && uc.requestUnacked(): // some servers announce an idle timeout this way
+			return &connLostError{cause: io.EOF, unprocessed: true}
 		case uc.head.Status == 101 && x.Upgrade == "":
 			return errUnrequestedUpgrade
 		default:
@@ -269,28 +271,21 @@ func (uc *upstreamConn) classifyError(err error) error {
 	if errors.Is(err, errClientGone) || errors.Is(err, errUpstreamTimeout) || errors.Is(err, http1.ErrMalformed) || errors.Is(err, http1.ErrHeaderTooLarge) {
 		return err
 	}
-	unread := uc.lastUsed != 0 && len(uc.x.rawRequest) <= singleReadSize && errors.Is(err, unix.ECONNRESET)
-	return &connLostError{err, unread || uc.requestUnacked()}
+	if uc.upload != nil {
+		return &connLostError{cause: err}
+	}
+	// The kernel reports EPIPE for a reset that follows a FIN.
+	closed := errors.Is(err, io.EOF) || errors.Is(err, unix.EPIPE)
+	return &connLostError{cause: err, unprocessed: uc.written == uc.requestOffset || closed && uc.requestUnacked()}
 }
 
-// singleReadSize is the largest request that every server is assumed to consume in a single read.
-// If a socket is closed with unread data, the kernel sends RST instead of FIN. For a request of at
-// most this size, a reset therefore means that the server read none of it.
-const singleReadSize = 4 << 10
-
 // requestUnacked reports whether the replica's kernel has not acknowledged any byte of the request.
-// The result is reliable because every TCP segment from the replica acknowledges all the data that
-// the replica has received.
-func (uc *upstreamConn) requestUnacked() (unacked bool) {
-	raw, err := uc.SyscallConn()
-	if err != nil {
-		return false
-	}
-	_ = raw.Control(func(fd uintptr) {
-		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-		unacked = err == nil && info.Bytes_acked <= uc.requestOffset+1 // the SYN counts as one byte
-	})
-	return unacked
+// A FIN or a data segment acknowledges everything received before it, so after one of those, this
+// proves that the replica sent it before the request arrived. After a reset or a timeout it proves
+// nothing, because an acknowledgment may have been delayed or lost.
+func (uc *upstreamConn) requestUnacked() bool {
+	info := tcpInfo(uc)
+	return info != nil && info.Bytes_acked <= uc.requestOffset+1 // the SYN counts as one byte
 }
 
 func (uc *upstreamConn) trailer() http1.Fields { return uc.body.Trailer }

@@ -23,9 +23,9 @@ const (
 	idleConnTimeout = 30 * time.Second
 
 	// maxIdleNonReplayable is the maximum idle time of a connection that is reused for a request
-	// that is unsafe to resend, such as a POST. Some servers close idle connections after two
-	// seconds, and a request sent at that moment is lost.
-	maxIdleNonReplayable = time.Second
+	// that is unsafe to resend, such as a POST. Some servers close idle connections after one
+	// second, and a request sent at that moment is lost.
+	maxIdleNonReplayable = 800 * time.Millisecond
 
 	// maxIdleStreaming is the maximum idle time of a connection that is reused for a request with a
 	// streamed body. Such a request can never be retried. An idle connection may be dead without

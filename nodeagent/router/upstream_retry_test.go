@@ -18,9 +18,9 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// TestPostSurvivesUpstreamIdleClose races requests against the upstream closing idle connections.
-// Each POST must be handled exactly once.
-func TestPostSurvivesUpstreamIdleClose(t *testing.T) {
+// TestPostRacingIdleCloseIsNotDuplicated races requests against the upstream closing idle
+// connections. A POST that arrives just before the close fails, and every other is handled once.
+func TestPostRacingIdleCloseIsNotDuplicated(t *testing.T) {
 	var handled, sent atomic.Int64
 	replica := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		handled.Add(1)
@@ -42,17 +42,18 @@ func TestPostSurvivesUpstreamIdleClose(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				if body, _ := io.ReadAll(resp.Body); string(body) != fmt.Sprint(n) {
+				if body, _ := io.ReadAll(resp.Body); string(body) == fmt.Sprint(n) {
+					sent.Add(1)
+				} else if resp.StatusCode != http.StatusBadGateway {
 					t.Errorf("got %d %q, want body %d", resp.StatusCode, body, n)
 				}
 				resp.Body.Close()
-				sent.Add(1)
 			}
 		})
 	}
 	clients.Wait()
-	if sent.Load() != handled.Load() {
-		t.Errorf("sent %d requests, upstream handled %d", sent.Load(), handled.Load())
+	if sent.Load() != handled.Load() || sent.Load() == 0 {
+		t.Errorf("%d requests succeeded, upstream handled %d", sent.Load(), handled.Load())
 	}
 }
 
