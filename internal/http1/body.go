@@ -14,6 +14,7 @@ type Body struct {
 	in         *Reader
 	remaining  int64 // bytes left in the body or in the current chunk
 	chunked    bool
+	response   bool // mistakes in the chunked encoding are tolerated
 	afterChunk bool // a chunk has been started, so a CRLF precedes the next size line
 	untilClose bool // the body ends when the connection is closed
 	err        error
@@ -34,7 +35,7 @@ func (in *Reader) ResponseBody(h *Head, method string) Body {
 	case !HasBody(h.Status, method):
 		return Body{in: in, err: io.EOF}
 	case h.Chunked:
-		return Body{in: in, chunked: true}
+		return Body{in: in, chunked: true, response: true}
 	case h.Length == UnknownLength:
 		return Body{in: in, untilClose: true}
 	}
@@ -154,18 +155,18 @@ const maxChunkLine = 256
 // returns io.EOF.
 func (b *Body) beginChunk() error {
 	if b.afterChunk {
-		if _, err := b.in.readLine(0); err != nil {
+		if _, err := b.in.readLine(0, b.response); err != nil {
 			return err
 		}
 	}
 	b.afterChunk = true
-	line, err := b.in.readLine(maxChunkLine)
+	line, err := b.in.readLine(maxChunkLine, b.response)
 	if err != nil {
 		return err
 	}
 	digits, _, _ := bytes.Cut(line, []byte{';'})
 	digits = bytes.TrimRight(digits, " \t")
-	if len(digits) == 0 || len(digits) > 15 {
+	if len(digits) == 0 || len(bytes.TrimLeft(digits, "0")) > 15 {
 		return ErrMalformed
 	}
 	for _, c := range digits {
@@ -184,7 +185,7 @@ func (b *Body) beginChunk() error {
 func (b *Body) readTrailer() error {
 	var text strings.Builder
 	for {
-		line, err := b.in.readLine(MaxHeaderBytes - text.Len())
+		line, err := b.in.readLine(MaxHeaderBytes-text.Len(), b.response)
 		if err != nil {
 			return err
 		}
@@ -195,7 +196,11 @@ func (b *Body) readTrailer() error {
 		text.WriteString("\r\n")
 	}
 	h := Head{Length: UnknownLength}
-	if err := h.parseFields(text.String()); err != nil {
+	lines := text.String()
+	if b.response && lines != "" {
+		lines, _ = repairResponseFields(lines)
+	}
+	if err := h.parseFields(lines); err != nil {
 		return err
 	}
 	h.Fields.RemoveIf(forbiddenInTrailer)

@@ -1,6 +1,6 @@
 // Package http1 parses and serializes HTTP/1.1 messages (RFC 9112). To prevent request smuggling,
 // it rejects requests that another server could parse differently, such as those with conflicting
-// lengths, bare LF line endings or invalid field names. It does not open connections or enforce
+// lengths, mixed line endings or invalid field names. It does not open connections or enforce
 // timeouts.
 package http1
 

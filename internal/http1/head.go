@@ -20,6 +20,8 @@ type Head struct {
 	Fields Fields
 	Length int64 // Content-Length, or -1 if unknown
 
+	ExplicitLength bool // requests only: the client sent Content-Length, which it may have signed even if it is 0
+
 	Chunked  bool   // Transfer-Encoding: chunked
 	HTTP10   bool   // HTTP/1.0
 	Close    bool   // the connection is closed after this message
@@ -42,7 +44,7 @@ func reject(status int, reason string) error { return &RequestError{status, reas
 // ReadRequest reads a request head into h, reusing the storage of h.Fields. If the request is
 // invalid, the error carries the status code that the caller should respond with.
 func (in *Reader) ReadRequest(h *Head) error {
-	text, err := in.readHead(strictEnd)
+	text, err := in.readHead()
 	switch {
 	case errors.Is(err, ErrHeaderTooLarge):
 		return reject(431, "request header too large")
@@ -52,7 +54,15 @@ func (in *Reader) ReadRequest(h *Head) error {
 		return err
 	}
 	*h = Head{Fields: h.Fields[:0], Length: UnknownLength}
-	line, rest, _ := strings.Cut(text, "\r\n")
+	if strings.IndexByte(text, '\r') < 0 {
+		// Scripts end every line with a bare LF (section 2.2). Closing the connection afterwards
+		// ensures that a proxy that splits lines differently cannot be desynchronized.
+		text, h.Close = strings.ReplaceAll(text, "\n", "\r\n"), true
+	}
+	if !strings.HasSuffix(text, "\r\n\r\n") {
+		return reject(400, "lines end with a mix of LF and CRLF")
+	}
+	line, rest, _ := strings.Cut(text[:len(text)-2], "\r\n")
 	if err := h.parseRequestLine(line); err != nil {
 		return err
 	}
@@ -103,7 +113,7 @@ func (h *Head) validateRequest() error {
 	if hosts > 0 {
 		h.Fields.Remove("Host")
 	}
-	if h.Length == UnknownLength && !h.Chunked {
+	if h.ExplicitLength = h.Length != UnknownLength; !h.ExplicitLength && !h.Chunked {
 		h.Length = 0
 	}
 	return nil
@@ -120,24 +130,27 @@ func ValidHost(host string) bool {
 	return true
 }
 
-// ReadResponse reads a response head into h. Bare LF line endings are accepted, which is safe because
+// ReadResponse reads a response head into h. Common mistakes are repaired, which is safe because
 // the head is serialized again before it is forwarded.
 func (in *Reader) ReadResponse(h *Head) error {
-	text, err := in.readHead(looseEnd)
+	text, err := in.readHead()
 	if err != nil {
 		return err
 	}
-	*h = Head{Fields: h.Fields[:0], Length: UnknownLength}
-	line, rest, _ := strings.Cut(text, "\n")
+	line, rest, _ := strings.Cut(strings.TrimSuffix(text[:len(text)-1], "\r"), "\n")
 	version, line, _ := strings.Cut(strings.TrimSuffix(line, "\r"), " ")
-	status, reason, _ := strings.Cut(line, " ")
-	h.HTTP10 = version == "HTTP/1.0"
-	if h.Status, err = strconv.Atoi(status); err != nil || len(status) != 3 || h.Status < 100 || !h.HTTP10 && version != "HTTP/1.1" {
-		return ErrMalformed
+	code, reason, _ := strings.Cut(strings.TrimLeft(line, " "), " ")
+	status, err := strconv.Atoi(code)
+	if err != nil || len(code) != 3 || status < 100 || !strings.HasPrefix(version, "HTTP/1.") {
+		return malformedError("status line")
 	}
-	h.Reason = reason
-	if err := h.parseFields(rest); err != nil {
-		return err
+	*h = Head{Fields: h.Fields[:0], Length: UnknownLength, Status: status, Reason: reason, HTTP10: version == "HTTP/1.0"}
+	if h.parseFields(rest) != nil {
+		rest, dropped := repairResponseFields(rest)
+		h.Fields, h.Length, h.Chunked, h.Close = h.Fields[:0], UnknownLength, false, dropped
+		if err := h.parseFields(rest); err != nil {
+			return err
+		}
 	}
 	if h.Chunked {
 		h.Length = UnknownLength // chunked overrides Content-Length (section 6.3)
@@ -158,9 +171,6 @@ func (h *Head) parseFields(text string) error {
 		}
 		if strings.IndexByte(line, '\r') >= 0 || strings.IndexByte(line, 0) >= 0 {
 			return malformedError("header line")
-		}
-		if h.unfold(line) {
-			continue
 		}
 		colon := strings.IndexByte(line, ':')
 		if colon <= 0 || !isToken(line[:colon]) || len(h.Fields) == maxFields {
@@ -183,7 +193,7 @@ func (h *Head) parseFields(text string) error {
 		}
 	}
 
-	if !HasToken(connection, "upgrade") {
+	if !HasToken(connection, "upgrade") && h.Status != 101 {
 		h.Upgrade = ""
 	}
 	if len(connection) > maxConnectionLen {
@@ -194,16 +204,6 @@ func (h *Head) parseFields(text string) error {
 	}
 	h.Close = h.Close || h.HTTP10 && !keepAlive
 	return nil
-}
-
-// unfold reports whether a line continues the previous field (obs-fold, RFC 9112, section 5.2). If
-// so, it appends the line to that field. Line folding is accepted only in responses.
-func (h *Head) unfold(line string) bool {
-	if h.Status == 0 || len(h.Fields) == 0 || line == "" || line[0] != ' ' && line[0] != '\t' {
-		return false
-	}
-	h.Fields[len(h.Fields)-1].Value += " " + trim(line)
-	return true
 }
 
 // parseFraming reports whether f is a hop-by-hop or framing header and, if so, records its value in

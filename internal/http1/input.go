@@ -104,21 +104,21 @@ var (
 	ErrMalformed      = errors.New("malformed HTTP/1.1 message")
 )
 
-// readHead returns the next message head, without the empty line that ends it. The findEnd function
-// locates that line. readHead returns io.EOF if the connection is closed before the first byte.
-func (in *Reader) readHead(findEnd func(data []byte, scanned int) (headLen, consumed int)) (string, error) {
+// readHead returns the next message head, including the empty line that ends it. It returns io.EOF
+// if the connection is closed before the first byte.
+func (in *Reader) readHead() (string, error) {
 	for scanned := 0; ; {
 		for in.w-in.r >= 2 && in.b[in.r] == '\r' && in.b[in.r+1] == '\n' {
 			in.r, scanned = in.r+2, 0 // some clients send an extra CRLF after a body (section 2.2)
 		}
 		data := in.b[in.r:in.w]
-		headLen, consumed := findEnd(data, scanned)
-		if headLen > MaxHeaderBytes || consumed == 0 && len(data) > MaxHeaderBytes {
+		n := headLength(data, scanned)
+		if n > MaxHeaderBytes+len("\r\n") || n == 0 && len(data) > MaxHeaderBytes {
 			return "", ErrHeaderTooLarge
 		}
-		if consumed > 0 {
-			in.r += consumed
-			return string(data[:headLen]), nil
+		if n > 0 {
+			in.r += n
+			return string(data[:n]), nil
 		}
 		if !validStart(data) {
 			return "", ErrMalformed
@@ -133,29 +133,20 @@ func (in *Reader) readHead(findEnd func(data []byte, scanned int) (headLen, cons
 	}
 }
 
-var emptyLine = []byte("\r\n\r\n")
-
-// strictEnd finds the end of a head with CRLF line endings. It returns two lengths: one that
-// excludes the final empty line and one that includes it. Both are 0 if the head is incomplete.
-func strictEnd(data []byte, scanned int) (headLen, consumed int) {
-	scanned = max(0, scanned-len(emptyLine)+1)
-	if i := bytes.Index(data[scanned:], emptyLine); i >= 0 {
-		return scanned + i + 2, scanned + i + len(emptyLine)
-	}
-	return 0, 0
-}
-
-// looseEnd is like strictEnd but also accepts bare LF line endings, which some servers send.
-func looseEnd(data []byte, _ int) (headLen, consumed int) {
-	for at := 0; ; {
+// headLength returns the length of data up to and including its first empty line, or 0 if there is
+// none. No empty line ends within the first scanned bytes.
+func headLength(data []byte, scanned int) int {
+	for at := max(0, scanned-2); ; {
 		i := bytes.IndexByte(data[at:], '\n')
 		if i < 0 {
-			return 0, 0
+			return 0
 		}
-		if i == 0 || i == 1 && data[at] == '\r' {
-			return at, at + i + 1
+		if at += i + 1; at < len(data) && data[at] == '\r' {
+			at++
 		}
-		at += i + 1
+		if at < len(data) && data[at] == '\n' {
+			return at + 1
+		}
 	}
 }
 
@@ -163,13 +154,13 @@ func looseEnd(data []byte, _ int) (headLen, consumed int) {
 // rejected immediately instead of timing out.
 func validStart(data []byte) bool { return len(data) == 0 || token[data[0]] || data[0] == '\r' }
 
-// readLine returns the next line without its CRLF. The slice is valid until the next read.
-func (in *Reader) readLine(limit int) ([]byte, error) {
+// readLine returns the next line without its ending. The slice is valid until the next read.
+func (in *Reader) readLine(limit int, allowLF bool) ([]byte, error) {
 	for scanned := 0; ; {
 		data := in.b[in.r:in.w]
 		if i := bytes.IndexByte(data[scanned:], '\n'); i >= 0 {
 			line, hasCR := bytes.CutSuffix(data[:scanned+i], []byte{'\r'})
-			if !hasCR || len(line) > limit {
+			if !hasCR && !allowLF || len(line) > limit {
 				return nil, ErrMalformed
 			}
 			in.r += scanned + i + 1

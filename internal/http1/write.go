@@ -15,7 +15,7 @@ func AppendRequest(b []byte, h *Head, connection string) []byte {
 		b = append(b, "Expect: 100-continue\r\n"...)
 	}
 	b = appendConnection(b, h, connection)
-	if h.Length > 0 || h.Length == 0 && expectsBody(h.Method) {
+	if h.Length > 0 || h.Length == 0 && (h.ExplicitLength || expectsBody(h.Method)) {
 		b = AppendContentLength(b, h.Length)
 	}
 	return appendFields(b, h.Fields)

@@ -29,8 +29,10 @@ func (x *exchange) errorResponse(err error) *response {
 		return textResponse(400, "The request ended before its body was complete.")
 	case errors.Is(err, errClientGone):
 		return textResponse(statusClientClosedRequest, "")
+	case err == http1.ErrMalformed: //nolint:errorlint // errors that only match it name the invalid part
+		return textResponse(502, "The service does not speak HTTP/1.1. If it expects HTTPS or gRPC, add /https or /h2c to the route's port.")
 	case errors.Is(err, http1.ErrMalformed), errors.Is(err, http1.ErrHeaderTooLarge):
-		return textResponse(502, "The service sent an invalid HTTP/1.1 response.")
+		return textResponse(502, fmt.Sprintf("The service sent an invalid HTTP/1.1 response: %v.", err))
 	case errors.Is(err, errUnrequestedUpgrade):
 		return textResponse(502, "The service switched protocols, although the client did not request an upgrade.")
 	case errors.Is(err, errTLSHandshake):

@@ -10,9 +10,9 @@ import (
 )
 
 // writeInformational forwards a 1xx response. 100 Continue is skipped because sendContinue handles
-// it.
+// it, and HTTP/1.0 clients get none (RFC 9110, section 15.2).
 func (c *clientConn) writeInformational(h *http1.Head) error {
-	if h.Status == 100 {
+	if h.Status == 100 || c.x.HTTP10 {
 		return nil
 	}
 	h.Length, h.Chunked = http1.UnknownLength, false

@@ -178,6 +178,7 @@ func (f *frontend) serveHTTP2(w http.ResponseWriter, req *http.Request) {
 			x.Fields.Add(name, value)
 		}
 	}
+	x.ExplicitLength = req.Header["Content-Length"] != nil
 	x.Trailers = http1.HasToken(req.Header.Get("Te"), "trailers")
 	var err error
 	if http1.ValidateRequest(x.Method, x.Target, x.Host) != nil { // an HTTP/1.1 upstream could parse it as two requests

@@ -102,7 +102,7 @@ func TestResponseIsFramedForTheClient(t *testing.T) {
 		{keepAlive, stream, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\nabc"},
 		{keepAlive + last, "HTTP/1.0 204 No Content\r\nContent-Length: 0\r\n\r\n", "HTTP/1.1 204 No Content\r\nConnection: keep-alive\r\n\r\nHTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n"},
 		{last, "HTTP/1.1 426 Upgrade Required\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nContent-Length: 0\r\n\r\n", "Required\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"},
-		{last, "not HTTP\r\n\r\n", "invalid HTTP/1.1 response.\n"},
+		{last, "not HTTP\r\n\r\n", "invalid HTTP/1.1 response: status line is malformed.\n"},
 	} {
 		h := newHarness(t)
 		h.addRoute(host, nil, startUpstream(t, respondRaw(tt.upstream)))
