@@ -20,6 +20,8 @@ type Assignment struct {
 	Aside        []VolumeID            `cbor:"10,keyasint,omitempty"` // of Volumes, those that the node sets aside; sorted
 
 	Stamps []AssignedVolume `cbor:"160,keyasint,omitempty"` // by id; of the node's volumes, except those that are being copied
+
+	FloatingIPs []FloatingIP `cbor:"230,keyasint,omitempty"` // at most one
 }
 
 // AssignedTask is a task as its node sees it.

@@ -22,6 +22,8 @@ type Cluster struct {
 	// Rehearsal marks a trial restore of another cluster, which may still be running. It must not
 	// act on anything that the two share.
 	Rehearsal bool `cbor:"20,keyasint,omitempty"`
+
+	FloatingIP FloatingIP `cbor:"230,keyasint,omitzero"`
 }
 
 // ClusterSettings is what `init` is told and `cluster set` changes. Zero means
@@ -46,6 +48,8 @@ type ClusterSettings struct {
 	RollbackOnErrors bool `cbor:"170,keyasint,omitempty"` // default of Service.RollbackOnErrors; set when a cluster is created
 
 	Login LoginSettings `cbor:"14,keyasint,omitzero"` // to the web page, without a token
+
+	FloatingIP FloatingIPSettings `cbor:"230,keyasint,omitzero"`
 }
 
 // LoginSettings name the OpenID provider at which people log in.

@@ -80,6 +80,8 @@ type NodeDescription struct {
 	Unserved Unserved `cbor:"150,keyasint,omitzero"`
 
 	Volumes *VolumeReport `cbor:"160,keyasint,omitempty"`
+
+	FloatingIP *FloatingIPReport `cbor:"230,keyasint,omitempty"`
 }
 
 // Unserved lists the services whose load balancers or routes on a node differ from the

@@ -18,6 +18,8 @@ type Notification struct {
 	CronJob string `cbor:"210,keyasint,omitempty"` // service in Stack, if the notification is about its cron job
 
 	Data DataSubject `cbor:"211,keyasint,omitzero"` // set if the notification is about a backup, restore or standby copy
+
+	FloatingIP string `cbor:"230,keyasint,omitempty"` // the address, if the alert is about it
 }
 
 // DataSubject identifies what a notification about data safety refers to.

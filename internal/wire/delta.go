@@ -48,6 +48,9 @@ type Changes struct {
 
 	Stamps     []swarm.AssignedVolume `cbor:"160,keyasint,omitempty"`
 	GoneStamps []swarm.VolumeID       `cbor:"161,keyasint,omitempty"`
+
+	FloatingIPs     []swarm.FloatingIP `cbor:"230,keyasint,omitempty"`
+	GoneFloatingIPs []string           `cbor:"231,keyasint,omitempty"` // addresses
 }
 
 // Empty reports whether nothing differs.
@@ -74,7 +77,7 @@ func Diff(old, new swarm.Assignment) (Changes, Hash) {
 		tasks, networks, services, volumes Hash
 		neighbors, nodes                   Hash
 		certificates, answers, balancers   Hash
-		aside, stamps                      Hash
+		aside, stamps, floating            Hash
 	)
 	c.Tasks, c.GoneTasks, tasks = diff(kindTask, old.Tasks, new.Tasks, taskID)
 	c.Networks, c.GoneNetworks, networks = diff(kindNetwork, old.Networks, new.Networks, networkID)
@@ -87,7 +90,8 @@ func Diff(old, new swarm.Assignment) (Changes, Hash) {
 	c.Balancers, c.GoneBalancers, balancers = diff(kindBalancer, old.Balancers, new.Balancers, balancerID)
 	c.Aside, c.GoneAside, aside = diff(kindAside, old.Aside, new.Aside, volumeID)
 	c.Stamps, c.GoneStamps, stamps = diff(kindStamp, old.Stamps, new.Stamps, stampID)
-	return c, tasks + networks + services + volumes + neighbors + nodes + certificates + answers + balancers + aside + stamps
+	c.FloatingIPs, c.GoneFloatingIPs, floating = diff(kindFloatingIP, old.FloatingIPs, new.FloatingIPs, floatingIPID)
+	return c, tasks + networks + services + volumes + neighbors + nodes + certificates + answers + balancers + aside + stamps + floating
 }
 
 // Everything returns the delta that replaces whatever is held.
@@ -121,6 +125,7 @@ func Apply(held Held, d Delta) (Held, error) {
 	next.Assignment.Balancers = patch(&next.Hash, kindBalancer, had.Balancers, c.Balancers, c.GoneBalancers, balancerID)
 	next.Assignment.Aside = patch(&next.Hash, kindAside, had.Aside, c.Aside, c.GoneAside, volumeID)
 	next.Assignment.Stamps = patch(&next.Hash, kindStamp, had.Stamps, c.Stamps, c.GoneStamps, stampID)
+	next.Assignment.FloatingIPs = patch(&next.Hash, kindFloatingIP, had.FloatingIPs, c.FloatingIPs, c.GoneFloatingIPs, floatingIPID)
 
 	if next.Hash != d.Hash {
 		return held, fmt.Errorf("apply delta of index %d: hash is %x, want %x: %w", d.Index, next.Hash, d.Hash, ErrMisfit)
@@ -140,6 +145,7 @@ func certificateID(c swarm.AssignedCertificate) string {
 }
 func answerID(a swarm.ChallengeAnswer) string { return a.Token }
 func balancerID(b string) string              { return b }
+func floatingIPID(f swarm.FloatingIP) string  { return f.Address }
 
 // diff walks two sorted lists side by side.
 func diff[T any, K cmp.Ordered](kind byte, old, new []T, id func(T) K) (put []T, gone []K, shift Hash) {

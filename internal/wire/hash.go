@@ -26,6 +26,7 @@ const (
 	kindBalancer
 	kindAside
 	kindStamp
+	kindFloatingIP
 )
 
 // Sum hashes a whole assignment.
@@ -34,7 +35,8 @@ func Sum(a swarm.Assignment) Hash {
 		sumOf(kindService, a.Services) + sumOf(kindVolume, a.Volumes) +
 		sumOf(kindNeighbor, a.Neighbors) + sumOf(kindNode, a.Nodes) +
 		sumOf(kindCertificate, a.Certificates) + sumOf(kindAnswer, a.Answers) +
-		sumOf(kindBalancer, a.Balancers) + sumOf(kindAside, a.Aside) + sumOf(kindStamp, a.Stamps)
+		sumOf(kindBalancer, a.Balancers) + sumOf(kindAside, a.Aside) + sumOf(kindStamp, a.Stamps) +
+		sumOf(kindFloatingIP, a.FloatingIPs)
 }
 
 func sumOf[T any](kind byte, parts []T) Hash {

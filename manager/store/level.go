@@ -210,6 +210,11 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Ended]("Analyses"):                   swarm.IngressLevel,
 		fieldOf[swarm.Rollout]("Analyses"):                 swarm.IngressLevel,
 
+		fieldOf[swarm.Cluster]("FloatingIP"):         swarm.IngressLevel,
+		fieldOf[swarm.ClusterSettings]("FloatingIP"): swarm.IngressLevel,
+		fieldOf[swarm.NodeDescription]("FloatingIP"): swarm.IngressLevel,
+		fieldOf[swarm.Notification]("FloatingIP"):    swarm.IngressLevel,
+
 		fieldOf[Command]("Term"):              swarm.RecoveryLevel,
 		fieldOf[Command]("AmendBackup"):       swarm.RecoveryLevel,
 		fieldOf[Command]("PutBackupTarget"):   swarm.RecoveryLevel,
