@@ -173,6 +173,16 @@ func (c *Client) Quiet(previews []swarm.StackName) (shortest []time.Duration, er
 	return shortest, err
 }
 
+// Traffic returns the request counts of the services that are being rolled out, from all router
+// processes.
+func (c *Client) Traffic() (reports []swarm.TrafficReport, err error) {
+	results, err := c.query(queryRequest{Traffic: true})
+	for _, r := range results {
+		reports = append(reports, r.Traffic...)
+	}
+	return reports, err
+}
+
 // Faults describes the routes and certificates in the table that cannot be used.
 func (c *Client) Faults() (problems []string, err error) {
 	results, err := c.query(queryRequest{Faults: true})

@@ -38,6 +38,7 @@ type exchange struct {
 	received, sent int64    // body bytes
 	status         int      // response status code
 	replica        *replica // replica handling the request; nil if there is none
+	sample         sample
 }
 
 // downstream is the client side of an exchange, over HTTP/1.1 or HTTP/2.

@@ -108,7 +108,8 @@ type queryRequest struct {
 	Faults bool   `cbor:"4,keyasint,omitempty"` // unusable routes and certificates
 	Find   string `cbor:"5,keyasint,omitempty"` // URL whose routing to explain
 
-	Quiet []swarm.StackName `cbor:"6,keyasint,omitempty"` // previews whose idle time to report
+	Quiet   []swarm.StackName `cbor:"6,keyasint,omitempty"` // previews whose idle time to report
+	Traffic bool              `cbor:"7,keyasint,omitempty"` // request counts of the traffic splits
 }
 
 type queryResponse struct {
@@ -120,6 +121,8 @@ type queryResponse struct {
 
 	Quiet   []time.Duration   `cbor:"7,keyasint,omitempty"`
 	Waiting []swarm.StackName `cbor:"8,keyasint,omitempty"` // set with Access: idle previews that have pending requests
+
+	Traffic []swarm.TrafficReport `cbor:"9,keyasint,omitempty"`
 }
 
 // Answer handles an encoded query from a Client and returns the encoded response.
@@ -138,6 +141,9 @@ func (s *Server) Answer(data []byte) ([]byte, error) {
 	}
 	if len(q.Quiet) > 0 {
 		r.Quiet = s.idleTimes(q.Quiet, time.Now())
+	}
+	if q.Traffic {
+		r.Traffic = s.trafficReports()
 	}
 	if q.Faults {
 		r.Faults = s.current.Load().problems()

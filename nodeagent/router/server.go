@@ -14,6 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // Server proxies requests according to a Table.
@@ -26,9 +28,10 @@ type Server struct {
 
 	allowLocalAuth bool // lets forward auth dial the node itself; for tests
 
-	mu    sync.Mutex // serializes table updates and guards the fields below
-	table *Table
-	pools map[targetKey]*pool
+	mu      sync.Mutex // serializes table updates and guards the fields below
+	table   *Table
+	pools   map[targetKey]*pool
+	traffic map[swarm.ServiceID]*trafficCounter
 }
 
 // snapshot is the immutable, compiled form of a table that request handlers read.
@@ -77,6 +80,7 @@ func (s *Server) applyTable(t *Table) {
 	}
 	s.table = t
 	s.updatePools(t, next.routes)
+	s.updateSplits(t)
 	s.current.Store(next)
 	for _, r := range removed {
 		r.health.stop()
@@ -126,6 +130,7 @@ func (s *Server) updatePools(t *Table, routes []*route) {
 	}
 	for key, p := range s.pools {
 		if !inTable[key] {
+			p.split.Store(nil)
 			p.setTasks(nil, time.Now())
 			if !used[p] {
 				delete(s.pools, key)

@@ -46,6 +46,7 @@ type Target struct {
 	Replicas map[swarm.TaskID]string `cbor:"3,keyasint,omitempty"` // "ip:port" as dialed by the router; "scheme://ip:port" overrides the route's scheme
 	Route    string                  `cbor:"4,keyasint,omitempty"` // if set, only the route with this name uses the target
 	Idling   swarm.Idling            `cbor:"5,keyasint,omitempty"`
+	Split    *swarm.TrafficSplit     `cbor:"6,keyasint,omitempty"`
 }
 
 // Certificate is a TLS certificate and the server names it is used for.

@@ -18,6 +18,7 @@ import (
 // are added and removed.
 type pool struct {
 	current  atomic.Pointer[replicaSet]
+	split    atomic.Pointer[trafficSplit] // nil outside of rollouts
 	cursor   atomic.Uint32
 	activity activity
 }
@@ -42,6 +43,7 @@ type replica struct {
 	inFlight     atomic.Int64 // number of requests in progress
 	removed      atomic.Bool  // no longer in the pool; gets no new requests
 	dialFailures atomic.Int32 // consecutive failed dials
+	refusing     atomic.Bool  // the last failed dial was refused, so it failed without delay
 	failingSince atomic.Int64 // when the current series of failures began, in Unix nanoseconds, or 0
 	ejectedUntil atomic.Int64 // other replicas are preferred until this time, in Unix nanoseconds
 
@@ -111,24 +113,28 @@ const maxCandidates = 8
 // breaks ties round-robin. It returns nil if no replica is available.
 func (p *pool) acquire(now int64, health *healthCheck, refused []*replica) *replica {
 	for {
-		r := p.pick(now, health, refused)
-		if r == nil {
-			return nil
-		}
-		r.inFlight.Add(1)
-		if !r.removed.Load() {
+		if r := p.pick(now, health, refused); r == nil || r.acquire() {
 			return r
 		}
-		r.inFlight.Add(-1)
 	}
 }
 
-func (p *pool) pick(now int64, health *healthCheck, refused []*replica) (best *replica) {
-	all := p.current.Load().all
-	offset, compared, least := int(p.cursor.Add(1)), 0, int64(0)
+// acquire increments the replica's in-flight count, unless it has been removed.
+func (r *replica) acquire() bool {
+	if r.inFlight.Add(1); r.removed.Load() {
+		r.inFlight.Add(-1)
+		return false
+	}
+	return true
+}
+
+// leastLoaded returns the available replica with the fewest requests in flight, or nil. The search
+// starts at offset.
+func leastLoaded(all []*replica, offset int, available func(*replica) bool) (best *replica) {
+	compared, least := 0, int64(0)
 	for i := range all {
 		r := all[(offset+i)%len(all)]
-		if r.ejectedUntil.Load() > now || !health.isHealthy(r) || slices.Contains(refused, r) {
+		if !available(r) {
 			continue
 		}
 		if inFlight := r.inFlight.Load(); best == nil || inFlight < least {
@@ -138,6 +144,14 @@ func (p *pool) pick(now int64, health *healthCheck, refused []*replica) (best *r
 			break
 		}
 	}
+	return best
+}
+
+func (p *pool) pick(now int64, health *healthCheck, refused []*replica) *replica {
+	all := p.current.Load().all
+	best := leastLoaded(all, int(p.cursor.Add(1)), func(r *replica) bool {
+		return r.ejectedUntil.Load() <= now && health.isHealthy(r) && !slices.Contains(refused, r)
+	})
 	if best != nil {
 		return best
 	}
@@ -153,11 +167,8 @@ func (p *pool) pick(now int64, health *healthCheck, refused []*replica) (best *r
 // that replica is unavailable.
 func (p *pool) acquireSticky(id string, now int64, health *healthCheck) *replica {
 	for _, r := range p.current.Load().all {
-		if r.stickyID == id && r.ejectedUntil.Load() <= now && health.isHealthy(r) {
-			if r.inFlight.Add(1); !r.removed.Load() {
-				return r
-			}
-			r.inFlight.Add(-1)
+		if r.stickyID == id && r.ejectedUntil.Load() <= now && health.isHealthy(r) && r.acquire() {
+			return r
 		}
 	}
 	return nil

@@ -35,6 +35,7 @@ func (x *exchange) proxy() *response {
 		}
 		r := x.replica
 		resp, err := x.roundTrip(r)
+		x.countAttempt(resp, err)
 		if err == nil {
 			r.recordSuccess()
 			x.setStickyCookie(resp)
@@ -127,7 +128,7 @@ func (x *exchange) acquireReplica(refused []*replica) *replica {
 	if r := x.acquireSticky(now, refused); r != nil {
 		return r
 	}
-	return x.route.pool.acquire(now, x.route.health, refused)
+	return x.acquireBalanced(now, refused)
 }
 
 // releaseReplica decrements the in-flight count of the exchange's replica, if any.
