@@ -139,6 +139,7 @@ func (a *Agent) serveRoutes(ctx context.Context, config network.Config) error {
 			}
 		}
 	}
+	table.Settings.Listening = a.hostPorts.get()
 	table.Settings.ClusterPorts = clusterPorts(config, a.hostPorts.get())
 	if err := a.config.Router.Serve(table); err != nil {
 		return fmt.Errorf("serve routes: %w", err)

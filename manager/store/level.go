@@ -240,6 +240,8 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Route]("MinUploadRate"):  swarm.IngressLevel,
 		fieldOf[swarm.Route]("ConnectTimeout"): swarm.IngressLevel,
 		fieldOf[swarm.Route]("QueueTimeout"):   swarm.IngressLevel,
+		fieldOf[swarm.Route]("ErrorPage"):      swarm.IngressLevel,
+		fieldOf[swarm.Route]("Maintenance"):    swarm.IngressLevel,
 		fieldOf[swarm.Route]("ServerName"):     swarm.IngressLevel,
 	}
 })

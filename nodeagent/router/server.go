@@ -41,6 +41,7 @@ type snapshot struct {
 	routes         []*route
 	trustedProxies prefixes
 	certs          *certStore
+	pages          []Page // sorted by digest
 }
 
 // NewServer returns a Server with no routes.
@@ -65,7 +66,7 @@ func (s *Server) loadTable(data []byte) error {
 }
 
 func (s *Server) applyTable(t *Table) {
-	next := &snapshot{Settings: t.Settings, trustedProxies: t.Settings.Trusted}
+	next := &snapshot{Settings: t.Settings, trustedProxies: t.Settings.Trusted, pages: t.Pages}
 	prev := s.current.Load()
 	if prev == nil {
 		prev = new(snapshot)

@@ -22,6 +22,7 @@ type Table struct {
 	Certificates []Certificate `cbor:"5,keyasint,omitempty"`
 	Gone         *Gone         `cbor:"6,keyasint,omitempty"` // deltas only
 	Settings     *Settings     `cbor:"7,keyasint,omitempty"` // nil in a delta if unchanged
+	Pages        []Page        `cbor:"20,keyasint,omitempty"`
 }
 
 // tableLevel is the version of the table format that this build supports. An older router ignores
@@ -56,21 +57,32 @@ type Certificate struct {
 	Key   []byte   `cbor:"3,keyasint,omitempty"` // PEM
 }
 
+// Page is the content of an error or maintenance page. Routes refer to it by digest.
+type Page struct {
+	Digest swarm.Digest `cbor:"1,keyasint,omitempty"`
+	HTML   []byte       `cbor:"2,keyasint,omitempty"`
+}
+
+func (p Page) key() swarm.Digest { return p.Digest }
+func byPage(a, b Page) int       { return cmp.Compare(a.Digest, b.Digest) }
+
 // Settings holds the router-wide options.
 type Settings struct {
-	Trusted    []netip.Prefix    `cbor:"1,keyasint,omitempty"` // proxies whose PROXY protocol and X-Forwarded-* headers are trusted
-	Challenges map[string]string `cbor:"2,keyasint,omitempty"` // ACME HTTP-01 key authorizations by token (RFC 8555, section 8.3)
-	Resolvers  []string          `cbor:"4,keyasint,omitempty"` // "ip:port" of the name servers used for external forward auth
-	Access     bool              `cbor:"5,keyasint,omitempty"` // enables the access log
+	Trusted    []netip.Prefix    `cbor:"1,keyasint,omitempty"`  // proxies whose PROXY protocol and X-Forwarded-* headers are trusted
+	Challenges map[string]string `cbor:"2,keyasint,omitempty"`  // ACME HTTP-01 key authorizations by token (RFC 8555, section 8.3)
+	Resolvers  []string          `cbor:"4,keyasint,omitempty"`  // "ip:port" of the name servers used for external forward auth
+	Access     bool              `cbor:"5,keyasint,omitempty"`  // enables the access log
+	Listening  []swarm.HostPort  `cbor:"20,keyasint,omitempty"` // the HTTP and HTTPS ports, for redirects
 
 	ClusterPorts []swarm.Port `cbor:"200,keyasint,omitempty"` // the router's ports and published ports; the only ports on the node that forward auth may reach
 }
 
 // Gone lists the keys that a delta removes.
 type Gone struct {
-	Routes       []routeKey  `cbor:"1,keyasint,omitempty"`
-	Targets      []targetKey `cbor:"2,keyasint,omitempty"`
-	Certificates []string    `cbor:"3,keyasint,omitempty"` // by Certificate.id
+	Routes       []routeKey     `cbor:"1,keyasint,omitempty"`
+	Targets      []targetKey    `cbor:"2,keyasint,omitempty"`
+	Certificates []string       `cbor:"3,keyasint,omitempty"` // by Certificate.id
+	Pages        []swarm.Digest `cbor:"20,keyasint,omitempty"`
 }
 
 type routeKey struct {
@@ -115,6 +127,7 @@ func (t *Table) sorted() *Table {
 	sorted.Routes = persistent.Sorted(t.Routes, byRoute)
 	sorted.Targets = persistent.Sorted(t.Targets, byTarget)
 	sorted.Certificates = persistent.Sorted(t.Certificates, byCertificate)
+	sorted.Pages = persistent.Sorted(t.Pages, byPage)
 	if sorted.Settings == nil {
 		sorted.Settings = new(Settings)
 	}
@@ -127,10 +140,11 @@ func (t *Table) diff(prev *Table) *Table {
 	delta.Routes, removed.Routes = diffList(prev.Routes, t.Routes, byRoute, Entry.key)
 	delta.Targets, removed.Targets = diffList(prev.Targets, t.Targets, byTarget, Target.key)
 	delta.Certificates, removed.Certificates = diffList(prev.Certificates, t.Certificates, byCertificate, Certificate.id)
+	delta.Pages, removed.Pages = diffList(prev.Pages, t.Pages, byPage, Page.key)
 	if !reflect.DeepEqual(prev.Settings, t.Settings) {
 		delta.Settings = t.Settings
 	}
-	if len(removed.Routes)+len(removed.Targets)+len(removed.Certificates) > 0 {
+	if len(removed.Routes)+len(removed.Targets)+len(removed.Certificates)+len(removed.Pages) > 0 {
 		delta.Gone = &removed
 	}
 	if reflect.DeepEqual(delta, Table{Level: tableLevel, Change: true}) {
@@ -172,6 +186,7 @@ func decodeTable(data []byte, prev *Table) (*Table, error) {
 	t.Routes = mergeList(prev.Routes, t.Routes, removed.Routes, byRoute, Entry.key)
 	t.Targets = mergeList(prev.Targets, t.Targets, removed.Targets, byTarget, Target.key)
 	t.Certificates = mergeList(prev.Certificates, t.Certificates, removed.Certificates, byCertificate, Certificate.id)
+	t.Pages = mergeList(prev.Pages, t.Pages, removed.Pages, byPage, Page.key)
 	t.Settings = cmp.Or(t.Settings, prev.Settings)
 	t.Change, t.Gone = false, nil
 	return t, nil
