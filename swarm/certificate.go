@@ -156,6 +156,10 @@ type CertificateSettings struct {
 	Email     string `cbor:"2,keyasint,omitempty"` // contact address of the ACME account
 	Roots     []byte `cbor:"3,keyasint,omitempty"` // PEM root certificates for connecting to the CA; empty means the system roots
 	DNS       bool   `cbor:"4,keyasint,omitempty"` // use the DNS-01 challenge instead of HTTP-01 on port 80
+
+	// External account binding (RFC 8555, section 7.3.4). Both are set or neither.
+	EABKeyID   string `cbor:"5,keyasint,omitempty"`
+	EABHMACKey string `cbor:"6,keyasint,omitempty" json:"-"` // unpadded base64url; never leaves the managers
 }
 
 // HostStatus is the user-facing status of a domain's certificate.

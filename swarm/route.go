@@ -194,6 +194,10 @@ type RedirectStep struct {
 	Pattern   string `cbor:"3,keyasint,omitempty"` // regexp for the full URL; other requests pass through
 	To        string `cbor:"4,keyasint,omitempty"` // replacement; $1 or ${1} expands to a capture group
 	Permanent bool   `cbor:"5,keyasint,omitempty"`
+
+	// Hosts is set in previews. Pattern and To apply to the URL that the request would have in
+	// production, and the result is translated back. It is a pointer to keep the step comparable.
+	Hosts *PreviewHosts `cbor:"20,keyasint,omitempty"`
 }
 
 // AuthStep requires HTTP basic authentication.
@@ -202,6 +206,10 @@ type AuthStep struct {
 	Realm  string   `cbor:"2,keyasint,omitempty"`
 	Header string   `cbor:"3,keyasint,omitempty"` // request header that passes the user name upstream
 	Remove bool     `cbor:"4,keyasint,omitempty"` // strip the credentials before proxying
+
+	// CORSHosts is set for a preview's login. The proxy answers CORS preflights, which never carry
+	// credentials, from pages on these hosts.
+	CORSHosts PreviewHosts `cbor:"20,keyasint,omitempty"`
 }
 
 // HeadersStep sets request and response headers. An empty value removes the header.

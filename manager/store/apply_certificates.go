@@ -20,6 +20,8 @@ type Issuer struct {
 
 	Spent time.Time `cbor:"6,keyasint,omitzero"` // when all past orders stop counting against the CA's rate limit
 	Wait  time.Time `cbor:"7,keyasint,omitzero"` // the CA asked for no new orders before this time
+
+	EABKeyID string `cbor:"8,keyasint,omitempty"` // external account binding with which Key is registered
 }
 
 // Certificates returns all TLS certificates for domains, sorted by ID.

@@ -199,6 +199,12 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.UserToken]("Jobs"):                JobsLevel,
 		fieldOf[swarm.UserToken]("People"):              LoginLevel,
 
+		fieldOf[Issuer]("EABKeyID"):                      swarm.IngressLevel,
+		fieldOf[swarm.CertificateSettings]("EABKeyID"):   swarm.IngressLevel,
+		fieldOf[swarm.CertificateSettings]("EABHMACKey"): swarm.IngressLevel,
+		fieldOf[swarm.AuthStep]("CORSHosts"):             swarm.IngressLevel,
+		fieldOf[swarm.RedirectStep]("Hosts"):             swarm.IngressLevel,
+
 		fieldOf[swarm.NodeDescription]("Unserved"): 15,
 		fieldOf[swarm.Route]("GuardHost"):          15,
 		fieldOf[swarm.Task]("Exclusive"):           15,
