@@ -1,7 +1,9 @@
 package router
 
 import (
+	"cmp"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/http1"
@@ -12,13 +14,14 @@ import (
 // whether the target is valid.
 func (x *exchange) normalize(trusted prefixes) bool {
 	host, path, query, ok := parseTarget(x.Target)
-	if !ok {
+	normalized, valid := normalizePath(path)
+	if !ok || !valid {
 		return false
 	}
 	if host != "" {
 		x.Host = host // RFC 9112, section 3.2.2
 	}
-	x.path, x.query, x.matchPath = path, query, decodeForMatch(path)
+	x.path, x.query, x.matchPath = path, query, decodeForMatch(normalized)
 	if isHTTPUpgrade(x.Upgrade) {
 		x.Upgrade = ""
 	}
@@ -28,7 +31,9 @@ func (x *exchange) normalize(trusted prefixes) bool {
 		scheme = "https"
 	}
 	forwardedFor, forwardedHost, port, client := x.peer, x.Host, "", x.peer
+	remove := isForwardingHeader
 	if len(trusted) > 0 && trusted.contains(x.client) {
+		remove = isReplacedHeader
 		fwd := parseForwardingHeaders(x.Fields)
 		if fwd.chain != "" {
 			x.client = fwd.clientIP(trusted, x.client)
@@ -37,7 +42,7 @@ func (x *exchange) normalize(trusted prefixes) bool {
 		if fwd.scheme != "" {
 			scheme, x.secure, x.serverName = fwd.scheme, fwd.scheme == "https", normalizeHost(x.Host)
 		}
-		if fwd.host != "" && http1.ValidHost(fwd.host) {
+		if fwd.host != "" && http1.ValidHost(strings.ReplaceAll(fwd.host, ", ", ",")) {
 			forwardedHost = fwd.host
 		}
 		port = fwd.port
@@ -46,7 +51,7 @@ func (x *exchange) normalize(trusted prefixes) bool {
 	if port == "" {
 		port = portOf(x.Host, scheme)
 	}
-	x.Fields.RemoveIf(isForwardingHeader)
+	x.Fields.RemoveIf(remove)
 	x.Fields = append(x.Fields,
 		http1.Field{Name: "X-Forwarded-For", Value: forwardedFor},
 		http1.Field{Name: "X-Forwarded-Host", Value: forwardedHost},
@@ -68,8 +73,8 @@ func isHTTPUpgrade(upgrade string) (found bool) {
 }
 
 func portOf(authority, scheme string) string {
-	if i := strings.LastIndexByte(authority, ':'); i >= 0 && strings.IndexByte(authority[i:], ']') < 0 {
-		return authority[i+1:]
+	if _, port := splitPort(authority); port != "" {
+		return port
 	}
 	if scheme == "https" {
 		return "443"
@@ -88,6 +93,16 @@ func isForwardingHeader(name string) bool {
 		return http1.EqualCGI(name, "X-Real-Ip") || http1.EqualFold(name, "Forwarded")
 	}
 	return false
+}
+
+// generatedHeaders lists the headers that normalize sets on every request.
+var generatedHeaders = []string{"X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Port", "X-Forwarded-Proto", "X-Real-Ip"}
+
+// isReplacedHeader reports whether a header is removed even if a trusted proxy sent it. That
+// includes underscore variants, which proxies pass on from clients without checking them.
+func isReplacedHeader(name string) bool {
+	return isForwardingHeader(name) && (strings.Contains(name, "_") ||
+		slices.ContainsFunc(generatedHeaders, func(generated string) bool { return http1.EqualFold(name, generated) }))
 }
 
 // forwardedInfo holds the forwarding headers sent by a trusted proxy.
@@ -109,7 +124,7 @@ func parseForwardingHeaders(fields http1.Fields) (f forwardedInfo) {
 		case http1.EqualFold(name, "X-Forwarded-For"):
 			add(&f.chain, fields[i].Value)
 		case http1.EqualFold(name, "X-Forwarded-Proto"):
-			f.scheme = strings.ToLower(fields[i].Value)
+			f.scheme = cmp.Or(f.scheme, parseScheme(fields[i].Value))
 		case http1.EqualFold(name, "X-Forwarded-Host"):
 			f.host = fields[i].Value
 		case http1.EqualFold(name, "X-Forwarded-Port"):
@@ -118,17 +133,37 @@ func parseForwardingHeaders(fields http1.Fields) (f forwardedInfo) {
 			add(&rfc7239, fields[i].Value)
 		}
 	}
-	if f.chain == "" && rfc7239 != "" {
-		f.parseRFC7239(rfc7239)
+	if rfc7239 != "" {
+		var standard forwardedInfo
+		standard.parseRFC7239(rfc7239)
+		if f.chain == "" { // otherwise the proxy uses X-Forwarded-*, and Forwarded may be the client's
+			f.chain, f.host, f.scheme = standard.chain, cmp.Or(standard.host, f.host), cmp.Or(standard.scheme, f.scheme)
+		}
+		f.scheme = cmp.Or(f.scheme, standard.scheme)
 	}
-	switch f.scheme {
-	case "https", "http":
-	case "wss", "ws": // sent by Traefik for WebSockets
-		f.scheme = strings.Replace(f.scheme, "ws", "http", 1)
-	default:
-		f.scheme = ""
+	for _, name := range otherSchemeHeaders {
+		if f.scheme == "" {
+			f.scheme = parseScheme(fields.Get(name))
+		}
 	}
 	return f
+}
+
+// otherSchemeHeaders lists the headers that some proxies send instead of X-Forwarded-Proto.
+var otherSchemeHeaders = []string{"X-Forwarded-Scheme", "X-Forwarded-Protocol", "X-Forwarded-Ssl", "X-Url-Scheme", "Front-End-Https"}
+
+// parseScheme returns "http", "https" or "" for a list of schemes. Each proxy appends to the list,
+// so the client's scheme is the first.
+func parseScheme(list string) string {
+	for item := range strings.SplitSeq(list, ",") {
+		switch strings.ToLower(strings.Trim(item, " \t\"")) {
+		case "https", "wss", "on", "ssl":
+			return "https"
+		case "http", "ws", "off":
+			return "http"
+		}
+	}
+	return ""
 }
 
 // parseRFC7239 parses a Forwarded header such as "for=192.0.2.60;proto=https, for=192.0.2.61".
@@ -145,7 +180,7 @@ func (f *forwardedInfo) parseRFC7239(list string) {
 				}
 				chain = append(chain, value)
 			case "proto":
-				f.scheme = strings.ToLower(value)
+				f.scheme = cmp.Or(f.scheme, parseScheme(value))
 			case "host":
 				f.host = value
 			}

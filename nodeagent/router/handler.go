@@ -62,17 +62,3 @@ func (s *Server) matchRoute(x *exchange) *response {
 	}
 	return nil
 }
-
-const ambiguousPathReason = "the path is ambiguous and could match different routes; use / instead of %2F, and remove anything after a semicolon"
-
-// hasAmbiguousPath reports whether the upstream could interpret the request path as belonging to a
-// different route. Such a request would bypass the other route's authentication.
-func (x *exchange) hasAmbiguousPath(routes *routeIndex) bool {
-	for _, path := range alternatePaths(x.matchPath) {
-		other := exchange{Head: x.Head, hostName: x.hostName, query: x.query, matchPath: path, client: x.client, secure: x.secure}
-		if r := routes.find(&other); r != nil && r != x.route {
-			return true
-		}
-	}
-	return false
-}

@@ -7,7 +7,7 @@ import (
 )
 
 // parseTarget splits a request target in origin form ("/a?b"), asterisk form ("*") or absolute form
-// ("http://shop.example.org/a?b"). See RFC 9112, section 3.2.
+// ("http://shop.example.org/a?b"). See RFC 9112, section 3.2. The path is returned as sent.
 func parseTarget(target string) (host, path, query string, ok bool) {
 	if !strings.HasPrefix(target, "/") && target != "*" {
 		_, rest, absolute := strings.Cut(target, "://")
@@ -25,17 +25,17 @@ func parseTarget(target string) (host, path, query string, ok bool) {
 	if i := strings.IndexByte(target, '?'); i >= 0 {
 		target, query = target[:i], target[i:]
 	}
-	path, ok = normalizePath(target)
-	return host, path, query, ok
+	return host, target, query, true
 }
 
 // normalizePath decodes unreserved characters and resolves dot segments, as upstream servers do.
-// Otherwise /public/../admin would match the route for /public but be served as /admin.
+// Otherwise /public/../admin would match the route for /public but be served as /admin. It
+// returns false if an escape is malformed.
 func normalizePath(path string) (string, bool) {
 	for i := range len(path) {
 		if path[i] == '%' || path[i] == '/' && i+1 < len(path) && (path[i+1] == '/' || path[i+1] == '.') {
 			decoded, ok := percentDecode(path, isUnreserved)
-			return removeDotSegments(decoded), ok
+			return resolveDots(mergeSlashes(decoded)), ok
 		}
 	}
 	return path, true
@@ -47,26 +47,8 @@ func decodeForMatch(path string) string {
 	if strings.IndexByte(path, '%') < 0 {
 		return path
 	}
-	decoded, _ := percentDecode(path, func(c byte) bool { return strings.IndexByte("%:/?#[]@!$&'()*+,;=", c) < 0 })
+	decoded, _ := percentDecode(path, func(c byte) bool { return !isReserved(c) })
 	return decoded
-}
-
-// alternatePaths returns the other ways in which an upstream could interpret matchPath. Most
-// servers decode %2F before routing, and some strip path parameters after a semicolon (RFC 3986,
-// section 3.3). The result is nil for almost all paths.
-func alternatePaths(matchPath string) []string {
-	if !strings.ContainsAny(matchPath, "%;\\#\x00") {
-		return nil
-	}
-	decoded, _ := percentDecode(matchPath, func(byte) bool { return true })
-	decoded = strings.ReplaceAll(decoded, `\`, "/")
-	parts := strings.Split(decoded, "/")
-	for i, part := range parts {
-		if end := strings.IndexAny(part, ";?#\x00"); end >= 0 {
-			parts[i] = part[:end]
-		}
-	}
-	return []string{removeDotSegments(decoded), removeDotSegments(strings.Join(parts, "/"))}
 }
 
 // percentDecode decodes the %XX escapes selected by shouldDecode. In the remaining escapes, it
@@ -108,35 +90,56 @@ func isUnreserved(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.IndexByte("-._~", c) >= 0
 }
 
-// removeDotSegments resolves "//", "/./" and "/../" (RFC 3986, section 5.2.4).
-func removeDotSegments(path string) string {
-	if path == "" || path[0] != '/' {
+// isReserved reports whether decoding c could change the meaning of a URL (RFC 3986, section 2.2).
+func isReserved(c byte) bool { return strings.IndexByte("%:/?#[]@!$&'()*+,;=", c) >= 0 }
+
+func mergeSlashes(path string) string {
+	for strings.Contains(path, "//") {
+		path = strings.ReplaceAll(path, "//", "/")
+	}
+	return path
+}
+
+// resolveDots resolves "/./" and "/../" (RFC 3986, section 5.2.4).
+func resolveDots(path string) string {
+	if !strings.Contains(path, "/.") || path[0] != '/' {
 		return path
 	}
 	parts := strings.Split(path[1:], "/")
 	kept, last := parts[:0], parts[len(parts)-1]
 	for _, part := range parts {
 		switch part {
-		case "", ".":
+		case ".":
 		case "..":
 			kept = kept[:max(0, len(kept)-1)]
 		default:
 			kept = append(kept, part)
 		}
 	}
-	trailingSlash := last == "" || last == "." || last == ".."
-	path = "/" + strings.Join(kept, "/")
-	if trailingSlash && len(kept) > 0 {
-		path += "/"
+	if last == "." || last == ".." {
+		kept = append(kept, "")
 	}
-	return path
+	return "/" + strings.Join(kept, "/")
+}
+
+// normalizedPath returns the normalized form of x.path, which middleware may have rewritten.
+func (x *exchange) normalizedPath() string {
+	if path, ok := normalizePath(x.path); ok {
+		return path
+	}
+	return x.path
 }
 
 // normalizeHost returns the host of authority in lower case, without the port or a trailing dot.
 func normalizeHost(authority string) string {
-	host := authority
-	if i := strings.LastIndexByte(host, ':'); i >= 0 && strings.IndexByte(host[i:], ']') < 0 {
-		host = host[:i]
-	}
+	host, _ := splitPort(authority)
 	return strings.ToLower(strings.TrimSuffix(host, "."))
+}
+
+// splitPort splits authority into its host and its port, which may be empty.
+func splitPort(authority string) (host, port string) {
+	if i := strings.LastIndexByte(authority, ':'); i >= 0 && strings.IndexByte(authority[i:], ']') < 0 {
+		return authority[:i], authority[i+1:]
+	}
+	return authority, ""
 }

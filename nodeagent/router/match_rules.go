@@ -54,12 +54,7 @@ func newRouteIndex(routes []*route) *routeIndex {
 // stacks whose routes match it most specifically, by name or by suffix. A less specific route from
 // another stack is skipped unless mayServe allows it.
 func (idx *routeIndex) find(x *exchange) *route {
-	lists := append(make([][]candidate, 0, 8), idx.anyHost, idx.hosts[x.hostName])
-	for i := 0; i < len(x.hostName) && len(idx.suffixes) > 0; i++ {
-		if x.hostName[i] == '.' {
-			lists = append(lists, idx.suffixes[x.hostName[i:]])
-		}
-	}
+	lists := idx.appendCandidates(make([][]candidate, 0, 8), x.hostName)
 	closest := 0
 	for i := len(lists) - 1; i > 0; i-- {
 		if len(lists[i]) > 0 {
@@ -83,6 +78,38 @@ func (idx *routeIndex) find(x *exchange) *route {
 		}
 		lists[first] = lists[first][1:]
 	}
+}
+
+// appendCandidates appends the routes that can match host: those for any host, those for its name,
+// and those for each of its suffixes, longest first.
+func (idx *routeIndex) appendCandidates(lists [][]candidate, host string) [][]candidate {
+	lists = append(lists, idx.anyHost, idx.hosts[host])
+	for i := 0; i < len(host) && len(idx.suffixes) > 0; i++ {
+		if host[i] == '.' {
+			lists = append(lists, idx.suffixes[host[i:]])
+		}
+	}
+	return lists
+}
+
+// dependsOnPath reports whether the path can affect which route serves a request for host.
+func (idx *routeIndex) dependsOnPath(host string) bool {
+	for _, list := range idx.appendCandidates(make([][]candidate, 0, 8), host) {
+		if slices.ContainsFunc(list, func(c candidate) bool { return usesPath(c.Rule) }) {
+			return true
+		}
+	}
+	return false
+}
+
+func usesPath(r swarm.RouteRule) bool {
+	return r.Match == swarm.MatchPath || r.Match == swarm.MatchPrefix || r.Match == swarm.MatchPathRE ||
+		slices.ContainsFunc(r.Rules, usesPath)
+}
+
+// servesHost reports whether a route names host or one of its suffixes.
+func (idx *routeIndex) servesHost(host string) bool {
+	return slices.ContainsFunc(idx.appendCandidates(nil, host)[1:], func(list []candidate) bool { return len(list) > 0 })
 }
 
 // mayServe reports whether r may serve a host even though the given routes match that host more

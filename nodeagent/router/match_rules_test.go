@@ -107,12 +107,13 @@ func TestParseTargetNormalizesPath(t *testing.T) {
 		"https://a.org:1/b/../c?d#e": {"a.org:1", "/c", "?d#e"},
 	} {
 		host, path, query, ok := parseTarget(target)
+		path, _ = normalizePath(path)
 		if got := [3]string{host, path, query}; got != want || !ok {
 			t.Errorf("parseTarget(%q) = %q, %t; want %q", target, got, ok, want)
 		}
 	}
 	for _, target := range []string{"", "a", "a.org:443", "/%", "/%4", "/%zz", "http://", "http:///a", "http://me@a.org/", "?a"} {
-		if _, _, _, ok := parseTarget(target); ok {
+		if x := (exchange{Head: http1.Head{Target: target}}); x.normalize(nil) {
 			t.Errorf("parseTarget(%q) succeeded, want failure", target)
 		}
 	}

@@ -24,7 +24,7 @@ func (requestOnly) onResponse(*exchange, *response) {}
 func (s *Server) newMiddleware(r *route, cfg swarm.RouteStep) (middleware, error) {
 	switch {
 	case cfg.Redirect != nil:
-		return newRedirect(cfg.Redirect)
+		return newRedirect(s, cfg.Redirect)
 	case cfg.Auth != nil:
 		return newBasicAuth(cfg.Auth)
 	case cfg.Headers != nil:

@@ -127,7 +127,21 @@ func (s *Server) dialResolver(ctx context.Context, network, address string) (net
 }
 
 func (s *forwardAuth) onRequest(x *exchange) *response {
-	fields := s.requestFields(x)
+	granted, denial := s.authorize(x, x.path)
+	// The auth service may have rules for paths, and may not normalize them as the upstream does.
+	if path := x.normalizedPath(); denial == nil && !http1.EqualFold(path, x.path) {
+		_, denial = s.authorize(x, path)
+	}
+	if denial == nil {
+		s.copyAuthHeaders(granted, x)
+	}
+	return denial
+}
+
+// authorize asks the auth service whether the client may request path. It returns either the
+// headers of the approval or the response for the client.
+func (s *forwardAuth) authorize(x *exchange, path string) (granted http1.Fields, denial *response) {
+	fields := s.requestFields(x, path)
 	var head *http1.Head
 	var body []byte
 	var err error
@@ -137,25 +151,25 @@ func (s *forwardAuth) onRequest(x *exchange) *response {
 		head, body, err = s.callExternal(fields)
 	}
 	if err != nil {
-		return textResponse(500, "The authentication service did not respond.")
+		return nil, textResponse(500, "The authentication service did not respond.")
 	}
 	if head.Status >= 200 && head.Status < 300 {
-		s.copyAuthHeaders(head.Fields, x)
-		return nil
+		return head.Fields, nil
 	}
 	head.Length = int64(len(body))
-	return &response{Head: head, body: bytes.NewReader(body)} // typically a login page or redirect
+	return nil, &response{Head: head, body: bytes.NewReader(body)} // typically a login page or redirect
 }
 
 // requestFields returns the headers to send to the forward auth service.
-func (s *forwardAuth) requestFields(x *exchange) (fields http1.Fields) {
+func (s *forwardAuth) requestFields(x *exchange, path string) (fields http1.Fields) {
 	for _, f := range x.Fields {
 		if len(s.Request) == 0 || isForwardingHeader(f.Name) || slices.ContainsFunc(s.Request, func(name string) bool { return http1.EqualFold(name, f.Name) }) {
 			fields = append(fields, f)
 		}
 	}
-	fields.Add("X-Forwarded-Method", x.Method)
-	fields.Add("X-Forwarded-Uri", x.path+x.query)
+	// Load balancers pass these two headers on from clients, so their values cannot be trusted.
+	fields.Set("X-Forwarded-Method", x.Method)
+	fields.Set("X-Forwarded-Uri", path+x.query)
 	return fields
 }
 

@@ -45,34 +45,91 @@ func newPathRewrite(cfg *swarm.PathStep) (middleware, error) {
 // escapePath percent-encodes path as it would appear in a request.
 func escapePath(p string) string { return (&url.URL{Path: p}).EscapedPath() }
 
+// onRequest matches against the normalized path, as rules do, but keeps the client's spelling of
+// the part of the path that remains.
 func (s pathRewrite) onRequest(x *exchange) *response {
 	for _, prefix := range s.Strip {
-		if rest, ok := strings.CutPrefix(x.path, prefix); ok {
+		if rest, ok := strings.CutPrefix(x.normalizedPath(), prefix); ok {
 			x.stripPrefix(prefix, rest)
 			break
 		}
 	}
 	for _, pattern := range s.stripPatterns {
-		if loc := pattern.FindStringIndex(x.path); loc != nil && loc[0] == 0 && loc[1] > 0 {
-			x.stripPrefix(x.path[:loc[1]], x.path[loc[1]:])
+		path := x.normalizedPath()
+		if loc := pattern.FindStringIndex(path); loc != nil && loc[0] == 0 && loc[1] > 0 {
+			x.stripPrefix(path[:loc[1]], path[loc[1]:])
 			break
 		}
 	}
-	switch {
-	case s.replacePattern != nil && s.replacePattern.MatchString(x.path):
-		x.replacePath(stripControl(s.replacePattern.ReplaceAllString(x.path, s.Replace)))
-	case s.replacePattern == nil && s.Replace != "":
+	if s.replacePattern != nil {
+		if to, ok := rewriteURL(s.replacePattern, s.Replace, x.path, x.normalizedPath()); ok {
+			x.replacePath(stripControl(to))
+		}
+	} else if s.Replace != "" {
 		x.replacePath(s.Replace)
 	}
 	if s.Add != "" {
+		if mayLeaveRoot(x.path) {
+			return textResponse(400, "Request rejected: the path leads outside the route; remove .. from it.")
+		}
 		x.path = strings.TrimSuffix(s.Add, "/") + x.path
 	}
 	return nil
 }
 
+// stripPrefix removes a prefix from the path, whose normalized form is prefix+rest.
 func (x *exchange) stripPrefix(prefix, rest string) {
+	original := "/" + strings.TrimPrefix(skipPrefix(x.path, strings.TrimSuffix(prefix, "/")), "/")
 	x.path = "/" + strings.TrimPrefix(rest, "/")
-	x.Fields.Add("X-Forwarded-Prefix", strings.TrimSuffix(prefix, "/"))
+	if equivalentURLs(original, x.path) && !mayLeaveRoot(original) { // not so if dot segments cross the prefix
+		x.path = original
+	}
+	outer := strings.TrimSuffix(x.Fields.Get("X-Forwarded-Prefix"), "/")
+	x.Fields.Set("X-Forwarded-Prefix", outer+strings.TrimSuffix(prefix, "/"))
+}
+
+// skipPrefix returns what follows a normalized prefix in path, where the prefix may be spelled with
+// more escapes and slashes.
+func skipPrefix(path, prefix string) string {
+	for i := 0; i < len(prefix) && path != ""; i++ {
+		switch {
+		case prefix[i] == '/':
+			path = strings.TrimLeft(path, "/")
+		case path[0] == '%' && prefix[i] != '%':
+			path = path[min(3, len(path)):]
+		default:
+			path = path[1:]
+		}
+	}
+	return path
+}
+
+// rewriteURL rewrites a URL or path if its normalized form matches pattern. The result keeps the
+// original spelling unless that would change where it leads.
+func rewriteURL(pattern *regexp.Regexp, replacement, original, normalized string) (to string, matched bool) {
+	if !pattern.MatchString(normalized) {
+		return "", false
+	}
+	to = pattern.ReplaceAllString(normalized, replacement)
+	if original != normalized {
+		// In a Location header, two leading slashes would introduce a host name.
+		if kept := pattern.ReplaceAllString(original, replacement); equivalentURLs(kept, to) && !strings.HasPrefix(kept, "//") {
+			return kept, true
+		}
+	}
+	return to, true
+}
+
+// equivalentURLs reports whether two URLs or paths differ only in the spelling of their paths.
+func equivalentURLs(a, b string) bool {
+	if a == b {
+		return true
+	}
+	hostA, pathA, queryA, okA := parseTarget(a)
+	hostB, pathB, queryB, okB := parseTarget(b)
+	pathA, validA := normalizePath(pathA)
+	pathB, validB := normalizePath(pathB)
+	return okA && okB && validA && validB && hostA == hostB && pathA == pathB && queryA == queryB
 }
 
 func (x *exchange) replacePath(to string) {

@@ -1,8 +1,11 @@
 package router
 
 import (
+	"cmp"
 	"net/http"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -14,10 +17,11 @@ type redirect struct {
 	requestOnly
 	swarm.RedirectStep
 	pattern *regexp.Regexp
+	server  *Server
 }
 
-func newRedirect(cfg *swarm.RedirectStep) (middleware, error) {
-	s := redirect{RedirectStep: *cfg}
+func newRedirect(server *Server, cfg *swarm.RedirectStep) (middleware, error) {
+	s := redirect{RedirectStep: *cfg, server: server}
 	if s.Pattern == "" {
 		return s, nil
 	}
@@ -27,14 +31,13 @@ func newRedirect(cfg *swarm.RedirectStep) (middleware, error) {
 }
 
 func (s redirect) onRequest(x *exchange) *response {
-	from := x.scheme() + "://" + x.Host + x.path + x.query
-	to := ""
+	var to string
 	if s.pattern == nil {
-		to = s.targetURL(x)
-	} else if s.pattern.MatchString(from) {
-		to = s.pattern.ReplaceAllString(from, s.To)
+		to = s.schemeTarget(x)
+	} else {
+		to = s.patternTarget(x)
 	}
-	if to == "" || to == from {
+	if to == "" {
 		return nil
 	}
 	status := 302
@@ -51,18 +54,71 @@ func (s redirect) onRequest(x *exchange) *response {
 	return resp
 }
 
-// targetURL returns the request URL with the configured scheme and port. Default ports are omitted.
-func (s redirect) targetURL(x *exchange) string {
-	scheme := s.Scheme
-	if scheme == "" {
-		scheme = x.scheme()
+// schemeTarget returns the request URL with the configured scheme and port, or "" if the client
+// already uses them.
+func (s redirect) schemeTarget(x *exchange) string {
+	scheme, port := cmp.Or(s.Scheme, x.scheme()), s.Port
+	if scheme == x.scheme() && (port == "" || port == portOf(x.Host, scheme) || port == x.Fields.Get("X-Forwarded-Port")) {
+		return ""
 	}
-	host := x.Host
-	if i := strings.LastIndexByte(host, ':'); i >= 0 && strings.IndexByte(host[i:], ']') < 0 && (s.Port != "" || scheme != x.scheme()) {
-		host = host[:i]
+	if port == "" && scheme == "https" {
+		port = s.server.current.Load().httpsPort(x)
 	}
-	if s.Port != "" && !(scheme == "https" && s.Port == "443" || scheme == "http" && s.Port == "80") {
-		host += ":" + s.Port
+	return scheme + "://" + withPort(x.Host, scheme, port) + x.path + x.query
+}
+
+// patternTarget returns the rewritten request URL, or "" if it does not match or does not change.
+// An HTTPS URL without a port gets the router's HTTPS port if the router serves its host.
+func (s redirect) patternTarget(x *exchange) string {
+	origin := x.scheme() + "://" + x.Host
+	from := origin + x.path + x.query
+	normalized := origin + x.normalizedPath() + x.query
+	to, _ := rewriteURL(s.pattern, s.To, from, normalized)
+	if rest, secure := strings.CutPrefix(to, "https://"); secure {
+		snap := s.server.current.Load()
+		host := rest[:strings.IndexAny(rest+"/", "/?#")]
+		if _, port := splitPort(host); port == "" && snap.index.servesHost(normalizeHost(host)) {
+			to = "https://" + withPort(host, "https", snap.httpsPort(x)) + rest[len(host):]
+		}
 	}
-	return scheme + "://" + host + x.path + x.query
+	if to == from || to == normalized {
+		return ""
+	}
+	return to
+}
+
+// httpsPort returns the port on which the client can reach the router over HTTPS, or "" for the
+// default. The router's own port applies only if the client addressed one of the router's ports;
+// otherwise NAT or a load balancer translates them.
+func (s *snapshot) httpsPort(x *exchange) string {
+	_, explicit := splitPort(x.Host)
+	if x.secure {
+		return explicit
+	}
+	if peer, _ := parseHop(x.peer); explicit == "" && s.trustedProxies.contains(peer) {
+		return ""
+	}
+	direct := false
+	var ports []string
+	for _, l := range s.Listening {
+		port := strconv.Itoa(int(l.Port.Published))
+		if l.Secure {
+			ports = append(ports, port)
+		} else if port == portOf(x.Host, "http") {
+			direct = true
+		}
+	}
+	if !direct || len(ports) == 0 || slices.Contains(ports, "443") {
+		return ""
+	}
+	return ports[0]
+}
+
+// withPort replaces the port of authority. It omits the scheme's default port.
+func withPort(authority, scheme, port string) string {
+	host, _ := splitPort(authority)
+	if port == "" || port == portOf(host, scheme) {
+		return host
+	}
+	return host + ":" + port
 }
