@@ -27,6 +27,7 @@ type clientConn struct {
 	tcp        *net.TCPConn
 	conn       net.Conn        // tcp, or a TLS connection on top of it
 	raw        syscall.RawConn // raw access to tcp
+	socket     socket          // faster reads and writes of tcp
 	secure     bool
 	serverName string         // TLS server name (SNI)
 	address    netip.AddrPort // client address, from the PROXY protocol header if there is one
@@ -70,6 +71,7 @@ func (c *clientConn) serve() {
 			logPanic(panicValue)
 		}
 	}()
+	c.socket.init(c.tcp)
 	if !c.handshake() {
 		return
 	}
@@ -168,10 +170,7 @@ func (c *clientConn) waitForRequest() bool {
 // tryRead is a syscall.RawConn callback that does one non-blocking read. If no data is available,
 // it releases the buffer and returns false to be called again.
 func (c *clientConn) tryRead(fd uintptr) (done bool) {
-	n, err := unix.Read(int(fd), c.in.FreeSpace())
-	for errors.Is(err, unix.EINTR) {
-		n, err = unix.Read(int(fd), c.in.FreeSpace())
-	}
+	n, err := socketCall(unix.SYS_RECVFROM, fd, c.in.FreeSpace(), 0)
 	if errors.Is(err, unix.EAGAIN) {
 		c.in.Release()
 		return false
@@ -179,7 +178,7 @@ func (c *clientConn) tryRead(fd uintptr) (done bool) {
 	if err == nil && n == 0 {
 		err = io.EOF
 	}
-	c.in.Commit(max(0, n))
+	c.in.Commit(n)
 	c.readErr = err
 	return true
 }

@@ -20,7 +20,7 @@ type batchConn struct {
 
 func (w *batchConn) Read(p []byte) (int, error) {
 	if len(w.buffered) == 0 {
-		return w.TCPConn.Read(p)
+		return w.client.socket.Read(p)
 	}
 	n := copy(p, w.buffered)
 	w.buffered = w.buffered[n:]
@@ -31,7 +31,7 @@ func (w *batchConn) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.batch == nil {
-		return w.TCPConn.Write(p)
+		return w.client.socket.Write(p)
 	}
 	w.batch = append(w.batch, p...)
 	return len(p), nil
@@ -48,7 +48,7 @@ func (w *batchConn) beginBatch(buf []byte) {
 func (w *batchConn) flush() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	_, err := w.TCPConn.Write(w.batch)
+	_, err := w.client.socket.Write(w.batch)
 	w.batch = nil
 	return err
 }
@@ -57,7 +57,7 @@ func (w *batchConn) flush() error {
 func (c *clientConn) write(data []byte) error {
 	tlsConn, ok := c.conn.(*tls.Conn)
 	if !ok {
-		_, err := c.tcp.Write(data)
+		_, err := c.socket.Write(data)
 		return err
 	}
 	w := tlsConn.NetConn().(*batchConn)

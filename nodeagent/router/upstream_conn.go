@@ -17,6 +17,7 @@ import (
 // upstreamConn is an HTTP/1.1 connection to a replica. It carries one request at a time.
 type upstreamConn struct {
 	*net.TCPConn
+	socket        socket
 	stream        io.ReadWriteCloser // the upstreamConn itself, or a TLS connection on top of it
 	peeking       bool               // reads time out immediately
 	key           connKey
@@ -76,6 +77,7 @@ func (r *replica) newConn(rt *route, key connKey) (*upstreamConn, error) {
 		return nil, err
 	}
 	uc := &upstreamConn{TCPConn: tcp, replica: r, key: key, readDeadline: noDeadline}
+	uc.socket.init(tcp)
 	uc.stream = uc
 	if key.tls {
 		if uc.stream, err = startTLS(uc, rt, key.serverName, "http/1.1"); err != nil {
@@ -120,8 +122,7 @@ func (uc *upstreamConn) roundTrip(x *exchange) error {
 	if wake := min(now.Add(disconnectWatchDelay).UnixNano(), uc.headDeadline); uc.readDeadline > wake || uc.readDeadline < now.Add(disconnectWatchDelay/2).UnixNano() {
 		uc.wakeAt(wake) // consecutive requests share one deadline
 	}
-	uc.requestOffset = uc.written
-	if _, err := uc.stream.Write(x.rawRequest); err != nil {
+	if err := uc.writeRequest(); err != nil {
 		return uc.classifyError(err)
 	}
 	if x.streaming && !x.Continue {
@@ -152,6 +153,18 @@ func (uc *upstreamConn) roundTrip(x *exchange) error {
 	}
 }
 
+// writeRequest writes the request head and the buffered body, if any.
+func (uc *upstreamConn) writeRequest() error {
+	uc.requestOffset = uc.written
+	if uc.key.tls || uc.x.streaming || uc.lastUsed == 0 { // on a new connection, the replica may have spoken first
+		_, err := uc.stream.Write(uc.x.rawRequest)
+		return err
+	}
+	n, err := uc.socket.writeRequest(uc.x.rawRequest)
+	uc.written += uint64(n)
+	return err
+}
+
 // Read reads from the upstream. An expired read deadline is an error only if handleReadTimeout
 // returns one.
 func (uc *upstreamConn) Read(p []byte) (int, error) {
@@ -159,7 +172,7 @@ func (uc *upstreamConn) Read(p []byte) (int, error) {
 		return 0, os.ErrDeadlineExceeded
 	}
 	for {
-		n, err := uc.TCPConn.Read(p)
+		n, err := uc.socket.Read(p)
 		if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
 			return n, err
 		}
@@ -182,7 +195,7 @@ func (uc *upstreamConn) wakeAt(deadline int64) {
 
 // Write writes to the upstream and counts the bytes written.
 func (uc *upstreamConn) Write(p []byte) (int, error) {
-	n, err := uc.TCPConn.Write(p)
+	n, err := uc.socket.Write(p)
 	uc.written += uint64(n)
 	return n, err
 }
