@@ -380,7 +380,7 @@ replace (
 	github.com/abbot/go-http-auth => ./auth
 	github.com/aws/aws-sdk-go-v2/service/ec2 => ./ec2
 	github.com/gorilla/mux => github.com/containous/mux v0.0.0-20250523120546-41b6ec3aed59
-	github.com/traefik/traefik/dynamic/ext => ../../traefik/ext
+	github.com/traefik/traefik/dynamic/ext => ../../../traefik/ext
 )
 
 exclude github.com/tencentcloud/tencentcloud-sdk-go v3.0.83+incompatible
