@@ -242,15 +242,14 @@ bench-network: setup ## overlay network and published ports, paired with direct 
 	go test -timeout 30m -run '^$$' -bench DataPlane -benchtime 1x ./nodeagent/network -rounds $(NETWORK_ROUNDS)
 
 .PHONY: bench-router
-bench-router: bin/peers/traefik bin/peers/caddy ## the reverse proxy, paired with Traefik, Caddy and nginx (needs root; the first run builds the peers; then under 5 minutes; ROUTER_ROUNDS=9)
+bench-router: ## the reverse proxy with HTTP/1.1, HTTP/2 and gRPC, paired with Traefik, Caddy and nginx (needs root; under 7 minutes; ROUTER_ROUNDS=9, ONLY=gRPC, PEERS=traefik,caddy)
 	@scripts/setup --nginx
-	PATH="$(CURDIR)/bin/peers:$$PATH" go run ./test/bench/router -rounds $(ROUTER_ROUNDS)
+	@scripts/conda-tools traefik=traefik=3.7.1 caddy=caddy=2.11.2
+	go run ./test/bench/router -rounds $(ROUTER_ROUNDS) -only '$(ONLY)' $(if $(PEERS),-beside '$(PEERS)')
 
+# scripts/traefik falls back to this without micromamba.
 bin/peers/traefik: test/bench/router/traefik/go.mod
 	go -C $(<D) build -o $(CURDIR)/$@ github.com/traefik/traefik/v3/cmd/traefik
-
-bin/peers/caddy: test/bench/router/caddy/go.mod
-	go -C $(<D) build -o $(CURDIR)/$@ github.com/caddyserver/caddy/v2/cmd/caddy
 
 .PHONY: bench-data
 bench-data: setup-data ## backups paired with tar, zstd and age, standby syncs paired with rsync, pauses and moves (needs root and 40 GB of disk; DATA_MB=1024)
