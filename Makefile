@@ -25,7 +25,7 @@ BEFORE ?= $(shell git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2>/dev/
 
 .PHONY: help
 help: ## list the targets
-	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: setup
 setup: ## install the Debian packages that the demo and the tests need
@@ -89,7 +89,7 @@ SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/c
 CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|TasksOfADeadWorker|FirstRouteServesHTTPS|VolumesKeepTheirData|SecretReachesOnly
 # The packages in which goroutines share the most state.
 CONCURRENT := ./internal/supervisor ./internal/wire ./manager/dispatcher ./manager/store ./manager/volumebackup ./nodeagent ./nodeagent/router
-TAGS := browser,data,docker,packages,upgrades,vm
+TAGS := browser,data,docker,h2spec,packages,upgrades,vm
 
 .PHONY: test-short
 test-short: ## the fast unit tests (no root; under 2 minutes)
@@ -106,7 +106,7 @@ ci: ## what .ci/run runs: make test, then all other checks that every change mus
 
 .PHONY: nightly
 nightly: setup-data ## everything that make ci leaves out (needs root; several hours)
-	@scripts/stages --keep-going race test-page test-docker test-traefik test-import test-upgrade test-packages \
+	@scripts/stages --keep-going race test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
 		test-shares test-data test-vm demo-preview chaos soak
 
 .PHONY: test-unit
@@ -164,6 +164,10 @@ test-import: setup ## migrate a Compose project and ten Docker Swarm stacks with
 .PHONY: test-traefik
 test-traefik: ## compare our routes for Traefik labels with Traefik's own (STACKS=DIR for your Compose files)
 	$(if $(STACKS),STACKS="$$(realpath '$(STACKS)')") go -C test/traefik test -count=1 -v .
+
+.PHONY: test-h2spec
+test-h2spec: ## HTTP/2 conformance of the reverse proxy, over TLS and h2c (about a minute)
+	go test -tags h2spec -count=1 -v ./nodeagent/router -run H2spec
 
 .PHONY: test-page
 test-page: ## the web UI in Chromium, with OIDC login and manager failover (needs root; about 5 minutes; SCREENSHOTS=docs/images updates the screenshots)
@@ -278,6 +282,7 @@ lint-scripts: ## run shellcheck on the shell scripts and oxlint on the web UI
 vet: ## run go vet with every build tag, which compiles every test file
 	go vet -tags $(TAGS) ./...
 	go vet -tags race ./gitsync/compose
+	go -C test/conformance vet ./...
 	go -C test/traefik vet ./...
 
 .PHONY: cross
@@ -294,6 +299,7 @@ released: ## freeze what this version offers in api/ (see RELEASING.md)
 verify: ## format, tidy and regenerate; fails if that changes anything
 	gofmt -l -w .
 	go mod tidy
+	go -C test/conformance mod tidy
 	go -C test/traefik mod tidy
 	go test -vet=off ./gitsync/compose ./gitsync/compose/routes ./manager/api ./manager/claims ./policy ./cmd/gitswarm -run TestTheManual -update
 	git diff --exit-code
