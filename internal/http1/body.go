@@ -203,14 +203,14 @@ func (b *Body) readTrailer() error {
 	if err := h.parseFields(lines); err != nil {
 		return err
 	}
-	h.Fields.RemoveIf(forbiddenInTrailer)
+	h.Fields.RemoveIf(ForbiddenInTrailer)
 	b.Trailer = h.Fields
 	return io.EOF
 }
 
-// forbiddenInTrailer reports whether a field must be sent before the body, because it affects
+// ForbiddenInTrailer reports whether a field must be sent before the body, because it affects
 // routing, authentication or the content format (RFC 9110, section 6.5.1).
-func forbiddenInTrailer(name string) bool {
+func ForbiddenInTrailer(name string) bool {
 	for _, forbidden := range []string{"Host", "Authorization", "Cookie", "Set-Cookie", "Content-Encoding", "Content-Type", "Content-Range"} {
 		if EqualFold(name, forbidden) {
 			return true
