@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/h2"
 	"github.com/gitswarm/gitswarm/internal/http1"
 )
 
@@ -35,6 +36,12 @@ func (x *exchange) errorResponse(err error) *response {
 		return textResponse(502, fmt.Sprintf("The service sent an invalid HTTP/1.1 response: %v.", err))
 	case errors.Is(err, errUnrequestedUpgrade):
 		return textResponse(502, "The service switched protocols, although the client did not request an upgrade.")
+	case errors.Is(err, h2.ErrProtocol):
+		return textResponse(502, "The service sent an invalid HTTP/2 response. If it only speaks HTTP/1.1, remove /h2c from the route's port.")
+	case errors.Is(err, h2.ErrUnprocessed):
+		return textResponse(502, "The service refused the request without processing it.")
+	case errors.As(err, new(h2.ResetError)):
+		return textResponse(502, "The service reset the HTTP/2 stream without sending a response.")
 	case errors.Is(err, errTLSHandshake):
 		return textResponse(502, "The TLS handshake with the service failed. Check the route's port and server_name.")
 	case errors.Is(err, errDialFailed):

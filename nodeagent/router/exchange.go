@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/h2"
 	"github.com/gitswarm/gitswarm/internal/http1"
 )
 
@@ -82,6 +83,10 @@ type responseSource interface {
 // mayBlock reports whether the next read of the body could block, in which case pending output must
 // be flushed first.
 func (resp *response) mayBlock() bool {
+	if stream, ok := resp.body.(*h2.Stream); ok {
+		n, complete := stream.Buffered()
+		return n == 0 && !complete
+	}
 	body, _ := resp.body.(*http1.Body)
 	return resp.source != nil && (body == nil || !body.HasBuffered())
 }
@@ -204,14 +209,10 @@ func (x *exchange) streamBody(w io.Writer) error {
 
 // trailer returns the request's trailer fields.
 func (x *exchange) trailer() http1.Fields {
-	body := x.body
-	if b, ok := body.(*maxBytesReader); ok {
-		body = b.Reader
+	if s, ok := x.downstream.(*http2Stream); ok {
+		return s.stream.Trailer()
 	}
-	if b, ok := body.(*http1.Body); ok {
-		return b.Trailer
-	}
-	return nil
+	return x.conn.body.Trailer
 }
 
 // responseDeadline returns the deadline for the response head of a request sent at now, in Unix

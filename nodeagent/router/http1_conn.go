@@ -17,11 +17,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/h2"
 	"github.com/gitswarm/gitswarm/internal/http1"
 )
 
 // clientConn is a connection from a client. It serves HTTP/1.1 itself and hands HTTP/2 off to
-// net/http.
+// http2Client.
 type clientConn struct {
 	frontend   *frontend
 	tcp        *net.TCPConn
@@ -32,6 +33,8 @@ type clientConn struct {
 	serverName string         // TLS server name (SNI)
 	address    netip.AddrPort // client address, from the PROXY protocol header if there is one
 	peer       string         // address as a string, without the port
+
+	http2 atomic.Pointer[h2.Conn] // nil for HTTP/1.1
 
 	in           http1.Reader
 	x            *exchange     // current request
@@ -49,11 +52,9 @@ type clientConn struct {
 
 	authenticated atomic.Bool // a request has used connection-based authentication
 
-	idle       atomic.Bool   // waiting for the next request, or for more of its body
-	closeAfter bool          // close after the current response
-	handedOff  bool          // the HTTP/2 server owns and closes the connection
-	http2Done  chan struct{} // closed when the HTTP/2 server is done; nil for HTTP/1.1
-	readErr    error         // error from the last tryRead
+	idle       atomic.Bool // waiting for the next request, or for more of its body
+	closeAfter bool        // close after the current response
+	readErr    error       // error from the last tryRead
 }
 
 // readPhase identifies the part of a request being read, which determines the timeout.
@@ -66,11 +67,7 @@ const (
 
 // serve handles requests until the connection is closed.
 func (c *clientConn) serve() {
-	defer func() {
-		if panicValue := recover(); panicValue != nil { // a panic affects only this connection
-			logPanic(panicValue)
-		}
-	}()
+	defer recoverAndLog()
 	c.socket.init(c.tcp)
 	if !c.handshake() {
 		return
@@ -78,15 +75,18 @@ func (c *clientConn) serve() {
 	c.in.From = c
 	for c.waitForRequest() && c.serveRequest() {
 	}
-	if !c.handedOff && (c.bodyUnread || len(c.in.Buffered()) > 0) {
+	if c.http2.Load() == nil && (c.bodyUnread || len(c.in.Buffered()) > 0) {
 		c.lingeringClose()
 	}
 	c.in.Release()
 }
 
-// logPanic writes a recovered panic and its stack trace to stderr, for the daemon to log.
-func logPanic(panicValue any) {
-	_, _ = fmt.Fprintf(os.Stderr, "panic serving request: %v\n%s", panicValue, debug.Stack())
+// recoverAndLog, when deferred, confines a panic to one connection or stream. It writes the stack
+// trace to stderr, for the daemon to log.
+func recoverAndLog() {
+	if panicValue := recover(); panicValue != nil {
+		_, _ = fmt.Fprintf(os.Stderr, "panic serving request: %v\n%s", panicValue, debug.Stack())
+	}
 }
 
 // exchangePool reuses exchanges to avoid allocating for most requests.
@@ -95,7 +95,7 @@ var exchangePool = sync.Pool{New: func() any { return new(exchange) }}
 // serveRequest handles one request and reports whether the connection can be kept alive.
 func (c *clientConn) serveRequest() bool {
 	if bytes.HasPrefix(c.in.Buffered(), []byte("PRI ")) {
-		c.handOffToHTTP2(&batchConn{TCPConn: c.tcp, client: c, buffered: bytes.Clone(c.in.Buffered())})
+		c.serveHTTP2(&batchConn{TCPConn: c.tcp, client: c, buffered: bytes.Clone(c.in.Buffered())})
 		return false
 	}
 	x := exchangePool.Get().(*exchange)

@@ -1,11 +1,9 @@
 package router
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"net"
-	"net/http"
 	"net/netip"
 	"os"
 	"sync"
@@ -19,10 +17,8 @@ import (
 
 // frontend accepts and tracks client connections.
 type frontend struct {
-	server        *Server
-	tls           *tls.Config
-	http2         *http.Server // serves the connections handed to http2Listener
-	http2Listener *handoffListener
+	server *Server
+	tls    *tls.Config
 
 	mu            sync.Mutex
 	listeners     map[string]*net.TCPListener
@@ -52,7 +48,6 @@ func (f *frontend) init(s *Server) {
 			return s.current.Load().certs.lookup(hello.ServerName), nil // nil causes an unrecognized_name alert
 		},
 	}
-	f.startHTTP2()
 }
 
 // listen starts accepting connections on the socket in file, with TLS if secure is set. It closes
@@ -138,9 +133,7 @@ func (f *frontend) removeClient(c *clientConn) {
 	f.mu.Lock()
 	delete(f.clients, c)
 	f.mu.Unlock()
-	if !c.handedOff {
-		_ = c.conn.Close()
-	}
+	_ = c.conn.Close()
 }
 
 // evictIdle finds the client with the most idle connections and closes those connections. A client
@@ -180,10 +173,11 @@ func (f *frontend) drain() {
 		_ = l.Close() // other processes keep the socket open
 		delete(f.listeners, name)
 	}
-	f.wg.Go(func() {
-		time.Sleep(headerTimeout) // pending TLS handshakes may still negotiate HTTP/2
-		_ = f.http2.Shutdown(context.Background())
-	})
+	for c := range f.clients {
+		if conn := c.http2.Load(); conn != nil {
+			conn.Shutdown()
+		}
+	}
 	time.AfterFunc(drainTimeout, f.closeAll)
 }
 
@@ -194,5 +188,4 @@ func (f *frontend) closeAll() {
 	for c := range f.clients {
 		_ = c.tcp.Close()
 	}
-	_ = f.http2.Close()
 }

@@ -45,7 +45,7 @@ func (c *clientConn) handshake() bool {
 	state := tlsConn.ConnectionState()
 	c.conn, c.serverName = tlsConn, normalizeHost(state.ServerName)
 	if state.NegotiatedProtocol == "h2" {
-		c.handOffToHTTP2(tlsConn)
+		c.serveHTTP2(tlsConn)
 		return false
 	}
 	return true

@@ -181,15 +181,6 @@ func TestConnectionIsReleasedWhenClientCloses(t *testing.T) {
 	}
 }
 
-func TestOnlyIdleHTTP2ConnectionsCanBeEvicted(t *testing.T) {
-	c := new(clientConn)
-	for _, state := range []http.ConnState{http.StateIdle, http.StateActive} {
-		if trackConnState(&batchConn{client: c}, state); c.idle.Load() != (state == http.StateIdle) {
-			t.Errorf("state %s: idle = %v", state, c.idle.Load())
-		}
-	}
-}
-
 func TestListenRejectsFileThatIsNotASocket(t *testing.T) {
 	file, err := os.Create(filepath.Join(t.TempDir(), "file"))
 	if err != nil {

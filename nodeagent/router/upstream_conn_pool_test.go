@@ -82,12 +82,9 @@ func TestConnectionsToRemovedReplicaAreClosed(t *testing.T) {
 					})
 					h.addRoute(host, func(r *swarm.Route) { r.Scheme = scheme }, upstream.address)
 					replica := h.onlyReplica() // keeps the garbage collector from closing its connections
-					if scheme != swarm.SchemeHTTP {
-						pool := replica.transport.forScheme(scheme)
-						replica.transport.mu.Lock()
-						pool.IdleConnTimeout = time.Hour
-						replica.transport.mu.Unlock()
-					}
+					replica.transport.mu.Lock()
+					replica.transport.idleTimeout = time.Hour
+					replica.transport.mu.Unlock()
 					response := make(chan string, 1)
 					go func() { response <- h.getAndRelease() }()
 					receive(t, arrived, "the request")

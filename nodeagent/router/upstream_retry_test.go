@@ -74,7 +74,7 @@ func TestPostAvoidsStaleTLSConnection(t *testing.T) {
 	for _, tt := range []struct {
 		pause time.Duration
 		want  int64
-	}{{0, 1}, {0, 1}, {maxIdleNonReplayable + maxIdleNonReplayable/2, 2}} {
+	}{{0, 2}, {0, 2}, {maxIdleNonReplayable + maxIdleNonReplayable/2, 3}} { // the first connection only offers HTTP/2
 		time.Sleep(tt.pause)
 		resp, err := h.client(false).Post("http://"+host, "text/plain", strings.NewReader("order"))
 		if err != nil {

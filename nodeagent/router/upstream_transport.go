@@ -1,277 +1,193 @@
 package router
 
 import (
-	"bytes"
-	"context"
-	"crypto/tls"
-	"errors"
-	"io"
+	"cmp"
 	"net"
-	"net/http"
-	"net/textproto"
-	"net/url"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/http1"
-	"github.com/gitswarm/gitswarm/swarm"
+	"github.com/gitswarm/gitswarm/internal/h2"
 )
 
-// transport sends requests to a replica over HTTPS or h2c (as used by gRPC). These upstreams are
-// less common than plain HTTP/1.1, so they use net/http.
+// transport is the pool of HTTP/2 connections to a replica.
 type transport struct {
-	mu       sync.Mutex
-	byScheme map[swarm.RouteScheme]*http.Transport
-	closed   bool
+	mu          sync.Mutex
+	conns       map[transportKey][]*http2Conn // oldest first, so that surplus connections become idle
+	dials       map[transportKey]*pendingDial
+	idleTimeout time.Duration // 0 means maxIdleNonReplayable, because any request can use any connection
+	closed      bool
 }
 
-func (t *transport) forScheme(scheme swarm.RouteScheme) *http.Transport {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if rt := t.byScheme[scheme]; rt != nil {
-		return rt
-	}
-	dialer := net.Dialer{Timeout: dialTimeout, KeepAlive: time.Minute}
-	rt := &http.Transport{
-		DialContext:         dialer.DialContext,
-		MaxIdleConnsPerHost: maxIdleConns, IdleConnTimeout: maxIdleNonReplayable, DisableCompression: true,
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // replicas use self-signed certificates
-		Protocols:       new(http.Protocols),
-		HTTP2:           &http.HTTP2Config{SendPingTimeout: upstreamDeadTimeout, PingTimeout: upstreamDeadTimeout},
-	}
-	if scheme == swarm.SchemeH2C {
-		rt.Protocols.SetUnencryptedHTTP2(true)
-	} else {
-		rt.Protocols.SetHTTP1(true)
-		rt.Protocols.SetHTTP2(true)
-	}
-	if t.byScheme == nil {
-		t.byScheme = map[swarm.RouteScheme]*http.Transport{}
-	}
-	t.byScheme[scheme] = rt
-	return rt
+// transportKey identifies the connections that requests can share.
+type transportKey struct {
+	secure     bool
+	serverName string
 }
 
-// close closes the idle connections. Connections that are in use are closed when their requests
-// finish.
-func (t *transport) close() {
-	t.mu.Lock()
-	t.closed = true
-	t.mu.Unlock()
-	t.closeIdleIfRemoved()
+// http2Conn is an HTTP/2 connection to a replica. TCP keepalives and TCP_USER_TIMEOUT detect a lost
+// node. HTTP/2 pings are not used, because gRPC servers close connections that send them.
+type http2Conn struct {
+	*h2.Conn
+	tcp  *net.TCPConn
+	bulk sync.Once // see allowStall
 }
 
-// closeIdleIfRemoved closes idle connections if close has been called.
-func (t *transport) closeIdleIfRemoved() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.closed {
-		for _, rt := range t.byScheme {
-			rt.CloseIdleConnections()
+// pendingDial lets concurrent requests wait for one new connection.
+type pendingDial struct {
+	done chan struct{}
+	err  error // valid once done is closed
+}
+
+// maxDialWaits is how often a request waits for another request's connection, and finds it full,
+// before it dials its own.
+const maxDialWaits = 4
+
+// open sends the request head on a pooled or new connection.
+func (t *transport) open(x *exchange, r *replica, head *h2.Head) (*http2Conn, *h2.Stream, error) {
+	var key transportKey
+	if head.Scheme == "https" {
+		key = transportKey{true, x.upstreamServerName()}
+	}
+	exclusive := x.needsExclusiveConn()
+	var own *pendingDial
+	for waits := 0; !x.needNewConn; waits++ {
+		t.mu.Lock()
+		for _, c := range t.conns[key] {
+			if stream := c.Open(head, exclusive); stream != nil {
+				t.mu.Unlock()
+				return c, stream, nil
+			}
+		}
+		other := t.dials[key]
+		if other == nil && !exclusive {
+			own = t.announceDial(key)
+		}
+		t.mu.Unlock()
+		if other == nil || exclusive || waits == maxDialWaits {
+			break
+		}
+		if <-other.done; other.err != nil {
+			return nil, nil, other.err
 		}
 	}
+	c, stream, err := t.dial(r, x.route, key, head, exclusive)
+	if own != nil {
+		own.err = err
+		go t.completeDial(key, own, c)
+	}
+	return c, stream, err
 }
 
-// transportResponse implements responseSource for a response received through net/http.
-type transportResponse struct {
-	*http.Response
-	x         *exchange
-	transport *transport
-	cancel    context.CancelCauseFunc
-	stopWatch func()
-	upload    *requestBody // nil unless the request body is streamed
+// maxSharedHeaderBytes is the largest request head that every server is assumed to accept.
+const maxSharedHeaderBytes = 4 << 10
+
+// needsExclusiveConn reports whether the request could harm others on the same connection. An
+// upload that the application does not read uses up the connection's flow control window, except in
+// gRPC servers. nginx and others close the whole connection if a header is too large.
+func (x *exchange) needsExclusiveConn() bool {
+	size := len(x.Method) + len(x.Host) + len(x.path) + len(x.query)
+	for _, f := range x.Fields {
+		size += len(f.Name) + len(f.Value)
+	}
+	return size > maxSharedHeaderBytes || x.streaming && !x.isGRPC()
 }
 
-// roundTrip sends the request to r and reads the response head.
-func (t *transport) roundTrip(x *exchange, r *replica) (*response, error) {
-	ctx, cancel := context.WithCancelCause(context.Background())
-	resp := &transportResponse{x: x, transport: t, cancel: cancel, stopWatch: x.downstream.watchDisconnect(x.streaming, func() { cancel(errClientGone) })}
-	req := x.httpRequest(r).WithContext(ctx)
-	if x.streaming {
-		resp.upload = &requestBody{x: x, closed: make(chan struct{})}
-		req.Body = resp.upload
+// announceDial requires t.mu.
+func (t *transport) announceDial(key transportKey) *pendingDial {
+	if t.dials == nil {
+		t.dials = map[transportKey]*pendingDial{}
 	}
-	if x.route.Timeout > 0 {
-		defer resp.upload.startResponseTimer(x.route.Timeout, func() { cancel(errUpstreamTimeout) })()
-	}
-	var err error
-	resp.Response, err = t.forScheme(r.protocol(x.route)).RoundTrip(req)
-	if err == nil {
-		return &response{Head: responseHead(resp.Response), body: resp.Body, source: resp}, nil
-	}
-	cause := context.Cause(ctx)
-	resp.finish(false)
-	var opErr *net.OpError
-	switch {
-	case errors.Is(cause, errClientGone), errors.Is(cause, errUpstreamTimeout):
-		return nil, cause
-	case resp.upload != nil && resp.upload.err != nil:
-		return nil, resp.upload.err
-	case errors.As(err, &opErr) && opErr.Op == "dial":
-		return nil, errors.Join(errDialFailed, err)
-	}
-	return nil, &connLostError{cause: err}
+	t.dials[key] = &pendingDial{done: make(chan struct{})}
+	return t.dials[key]
 }
 
-func (resp *transportResponse) trailer() http1.Fields { return headerToFields(resp.Trailer) }
+// completeDial releases the requests that wait for c, once the replica has said how many it accepts.
+func (t *transport) completeDial(key transportKey, d *pendingDial, c *http2Conn) {
+	if d.err == nil {
+		select {
+		case <-c.Ready():
+		case <-time.After(replicaPollInterval):
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.dials, key)
+	close(d.done)
+}
 
-func (resp *transportResponse) hijack() (io.ReadWriteCloser, []byte) {
-	resp.stopWatching()
-	conn, _ := resp.Body.(io.ReadWriteCloser)
+// dial adds a connection to the pool and sends head as its first request.
+func (t *transport) dial(r *replica, rt *route, key transportKey, head *h2.Head, exclusive bool) (*http2Conn, *h2.Stream, error) {
+	tcp, err := r.dial(rt)
+	if err != nil {
+		return nil, nil, err
+	}
+	conn, err := negotiateHTTP2(tcp, rt, key)
+	if err != nil {
+		return nil, nil, err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c := &http2Conn{Conn: h2.NewClient(conn, cmp.Or(t.idleTimeout, maxIdleNonReplayable)), tcp: tcp}
+	stream := c.Open(head, exclusive)
+	if t.closed {
+		c.Shutdown()
+	}
+	if t.conns == nil {
+		t.conns = map[transportKey][]*http2Conn{}
+	}
+	t.conns[key] = append(t.conns[key], c)
+	go func() {
+		defer conn.Close()
+		defer t.remove(key, c)
+		defer recoverAndLog()
+		c.Run()
+	}()
+	return c, stream, nil
+}
+
+// negotiateHTTP2 performs the TLS handshake, if key requires one. It closes tcp on failure.
+func negotiateHTTP2(tcp net.Conn, rt *route, key transportKey) (net.Conn, error) {
+	if !key.secure {
+		return tcp, nil
+	}
+	conn, err := startTLS(tcp, rt, key.serverName, "h2", "http/1.1")
+	if err != nil {
+		return nil, err
+	}
+	if conn.ConnectionState().NegotiatedProtocol != "h2" {
+		_ = conn.Close()
+		return nil, errNoHTTP2
+	}
 	return conn, nil
 }
 
-func (resp *transportResponse) stopWatching() {
-	resp.stopWatch()
-	resp.stopWatch = func() {}
-}
-
-func (resp *transportResponse) finish(bool) {
-	resp.stopWatching()
-	if resp.Response != nil {
-		_ = resp.Body.Close()
-	}
-	resp.cancel(nil)
-	if resp.upload != nil {
-		resp.upload.wait()
-	}
-	resp.transport.closeIdleIfRemoved()
-}
-
-// requestBody adapts a streamed request body for net/http.
-type requestBody struct {
-	x      *exchange
-	err    error         // error from reading the client
-	closed chan struct{} // closed when net/http has finished reading
-
-	mu          sync.Mutex // guards the fields below
-	reading     bool
-	closeCalled bool
-}
-
-func (b *requestBody) Read(p []byte) (int, error) {
-	b.mu.Lock()
-	closeCalled := b.closeCalled
-	b.reading = !closeCalled
-	b.mu.Unlock()
-	if closeCalled {
-		return 0, http.ErrBodyReadAfterClose
-	}
-	n, err := b.x.body.Read(p)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.x.received += int64(n)
-	b.reading = false
-	if b.closeCalled {
-		close(b.closed)
-	} else if err != nil && err != io.EOF {
-		b.err = bodyError(err)
-	}
-	return n, err
-}
-
-// Close closes the body and aborts any pending Read. A Read can be pending because an HTTP/2
-// upstream may finish its response before the client has finished sending.
-func (b *requestBody) Close() error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	switch {
-	case b.closeCalled:
-	case b.reading:
-		b.x.downstream.abortRead()
-	default:
-		close(b.closed)
-	}
-	b.closeCalled = true
-	return nil
-}
-
-// startResponseTimer starts the response timeout as soon as the request body has been sent. If the
-// timeout expires before stop is called, it calls onTimeout. The receiver may be nil.
-func (b *requestBody) startResponseTimer(timeout time.Duration, onTimeout func()) (stop func()) {
-	stopped := make(chan struct{})
-	go func() {
-		if b != nil {
-			select {
-			case <-b.closed:
-			case <-stopped:
-				return
-			}
-		}
-		select {
-		case <-time.After(timeout):
-			onTimeout()
-		case <-stopped:
-		}
-	}()
-	return func() { close(stopped) }
-}
-
-// wait blocks until net/http has stopped reading the body, aborting a pending read if necessary.
-func (b *requestBody) wait() {
-	select {
-	case <-b.closed:
-	default:
-		b.x.downstream.abortRead()
-		<-b.closed
+func (t *transport) remove(key transportKey, c *http2Conn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.conns[key] = slices.DeleteFunc(t.conns[key], func(other *http2Conn) bool { return other == c })
+	if len(t.conns[key]) == 0 {
+		delete(t.conns, key)
 	}
 }
 
-// httpRequest converts the exchange to an http.Request for r.
-func (x *exchange) httpRequest(r *replica) *http.Request {
-	scheme := "http"
-	if r.protocol(x.route) == swarm.SchemeHTTPS {
-		scheme = "https"
-	}
-	req := &http.Request{
-		Method: x.Method, Host: x.Host, Header: http.Header{}, ContentLength: x.Length,
-		URL:   &url.URL{Scheme: scheme, Host: r.address, Opaque: x.path, RawQuery: strings.TrimPrefix(x.query, "?")},
-		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
-	}
-	for _, f := range x.Fields {
-		req.Header.Add(f.Name, f.Value)
-	}
-	if x.Trailers {
-		req.Header.Set("Te", "trailers")
-	}
-	if x.Upgrade != "" {
-		req.Header.Set("Connection", "Upgrade")
-		req.Header.Set("Upgrade", x.Upgrade)
-	}
-	if req.Header["User-Agent"] == nil {
-		req.Header["User-Agent"] = nil // suppress the default User-Agent of net/http
-	}
-	if len(x.bufferedBody) > 0 {
-		req.Body = io.NopCloser(bytes.NewReader(x.bufferedBody))
-	}
-	return req
-}
-
-func responseHead(r *http.Response) *http1.Head {
-	h := &http1.Head{Status: r.StatusCode, Length: r.ContentLength, Fields: headerToFields(r.Header)}
-	_, h.Reason, _ = strings.Cut(r.Status, " ")
-	h.Upgrade = r.Header.Get("Upgrade")
-	for _, name := range []string{"Connection", "Upgrade", "Keep-Alive", "Transfer-Encoding", "Content-Length", "Trailer", "Proxy-Connection"} {
-		h.Fields.Remove(name)
-	}
-	return h
-}
-
-// headerToFields converts an http.Header, preserving the order of values that have the same name.
-func headerToFields(header http.Header) (fields http1.Fields) {
-	for name, values := range header {
-		for _, value := range values {
-			fields = append(fields, http1.Field{Name: name, Value: value})
+// close closes each connection as soon as its requests have finished.
+func (t *transport) close() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.closed = true
+	for _, conns := range t.conns {
+		for _, c := range conns {
+			c.Shutdown()
 		}
 	}
-	return fields
 }
 
-// addToHeader adds fields to header, prepending prefix to each name.
-func addToHeader(header http.Header, fields http1.Fields, prefix string) {
-	for _, f := range fields {
-		name := prefix + textproto.CanonicalMIMEHeaderKey(f.Name)
-		header[name] = append(header[name], f.Value)
-	}
+// allowStall keeps the kernel from closing the connection if a busy replica does not read a large
+// upload for a while.
+func (c *http2Conn) allowStall(timeout time.Duration) {
+	c.bulk.Do(func() {
+		setUserTimeout(c.tcp, max(timeout, defaultIdleTimeout))
+		closeWhenUnreachable(c.tcp)
+	})
 }
