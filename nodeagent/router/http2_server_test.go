@@ -1,6 +1,7 @@
 package router
 
 import (
+	"crypto/rand"
 	"io"
 	"net/http"
 	"sync/atomic"
@@ -67,4 +68,44 @@ func TestStalledHTTP2BodyTimesOut(t *testing.T) {
 			t.Errorf("%d bytes: got status %d with %d upstream requests, want 408", length, resp.StatusCode, calls.Load())
 		}
 	}
+}
+
+func TestHTTP2ConnectionWithActiveCallIsNotEvicted(t *testing.T) {
+	h := newGRPCHarness(t, echoLines)
+	send, _, in := h.startCall(t)
+	h.evictIdle()
+	_, _ = io.WriteString(send, "a\n")
+	if got, err := in.ReadString('\n'); got != "echo a\n" {
+		t.Errorf("got %q, %v; want an echo", got, err)
+	}
+}
+
+func TestDrainClosesHTTP2ConnectionAfterItsLastCall(t *testing.T) {
+	h, drained := newGRPCHarness(t, echoLines), make(chan struct{})
+	send, _, in := h.startCall(t)
+	h.frontend.drain()
+	go func() { h.frontend.wg.Wait(); close(drained) }()
+	_, _ = io.WriteString(send, "a\n")
+	send.Close()
+	if got, err := io.ReadAll(in); string(got) != "echo a\n" || err != nil {
+		t.Errorf("got %q, %v; want an echo", got, err)
+	}
+	receive(t, drained, "the connection to close")
+}
+
+func TestPausedHTTP2DownloadEndsAfterIdleTimeout(t *testing.T) {
+	h, ended := newHarness(t), make(chan struct{})
+	h.table.Certificates = []Certificate{selfSignedCert(t, host)}
+	h.addRoute(host, func(r *swarm.Route) { r.IdleTimeout = 100 * time.Millisecond }, startUpstream(t, func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.Copy(w, rand.Reader)
+		close(ended)
+	}))
+	client := h.client(true)
+	client.Timeout = 0
+	resp, err := client.Get("https://" + host)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	receive(t, ended, "the download to be aborted")
 }
