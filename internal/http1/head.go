@@ -80,13 +80,11 @@ func (h *Head) parseRequestLine(line string) error {
 	if err := ValidateRequest(method, target, ""); err != nil {
 		return err
 	}
-	switch version {
-	case "HTTP/1.1":
-	case "HTTP/1.0":
-		h.HTTP10 = true
-	default:
+	minor, ok := strings.CutPrefix(version, "HTTP/1.") // later minor versions are compatible (RFC 9110, section 2.5)
+	if !ok || len(minor) != 1 || minor < "0" || minor > "9" {
 		return reject(505, "only HTTP/1.1 and HTTP/2 are supported")
 	}
+	h.HTTP10 = minor == "0"
 	h.Method, h.Target = method, target
 	return nil
 }
@@ -140,6 +138,7 @@ func (in *Reader) ReadResponse(h *Head) error {
 	line, rest, _ := strings.Cut(strings.TrimSuffix(text[:len(text)-1], "\r"), "\n")
 	version, line, _ := strings.Cut(strings.TrimSuffix(line, "\r"), " ")
 	code, reason, _ := strings.Cut(strings.TrimLeft(line, " "), " ")
+	code, _, _ = strings.Cut(code, ".") // IIS sends substatus codes such as 403.1
 	status, err := strconv.Atoi(code)
 	if err != nil || len(code) != 3 || status < 100 || !strings.HasPrefix(version, "HTTP/1.") {
 		return malformedError("status line")
@@ -215,7 +214,7 @@ func (h *Head) parseFraming(f Field) (framing bool, err error) {
 			h.Trailers = h.Trailers || HasToken(f.Value, "trailers")
 		}
 	case len("Expect"):
-		if framing = EqualFold(f.Name, "Expect"); framing {
+		if framing = h.Status == 0 && EqualFold(f.Name, "Expect"); framing {
 			h.Continue = !h.HTTP10 && EqualFold(f.Value, "100-continue")
 		}
 	case len("Upgrade"):

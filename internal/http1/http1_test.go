@@ -83,7 +83,7 @@ func TestAmbiguousRequestsAreRejected(t *testing.T) {
 		"GET / HTTP/1.1\r\nHost: a\n\r\n":                                    400,
 		head("X: 1"):                                                         400,
 		"GET / HTTP/1.0\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n":    400,
-		"GET / HTTP/1.2\r\nHost: a\r\n\r\n":                                  505,
+		"GET / HTTP/2.1\r\nHost: a\r\n\r\n":                                  505,
 		"GET  / HTTP/1.1\r\nHost: a\r\n\r\n":                                 400,
 		"GET /\x01 HTTP/1.1\r\nHost: a\r\n\r\n":                              400,
 		"GET /a b HTTP/1.1\r\nHost: a\r\n\r\n":                               505,

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"net/http"
 	"os"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/http1"
 )
@@ -42,6 +44,9 @@ func (c *clientConn) writeResponse(x *exchange, resp *response) error {
 		h.Length = http1.UnknownLength
 	} else if resp.body == nil && h.Length < 0 && !bodyless {
 		h.Length = 0
+	}
+	if !h.Fields.Has("Date") { // RFC 9110, section 6.6.1
+		h.Fields.Add("Date", time.Now().UTC().Format(http.TimeFormat))
 	}
 	h.Upgrade = ""
 	h.Chunked = !bodyless && h.Length < 0 && !x.HTTP10
@@ -183,6 +188,7 @@ func (c *clientConn) writeUntilClose(x *exchange, resp *response, b *buffer, out
 		}
 		if err != nil {
 			_ = c.tcp.SetLinger(0) // send RST, since FIN would look like a complete body
+			defer c.tcp.Close()    // likewise for the TLS close_notify alert
 			return c.flushAndFail(out, err)
 		}
 	}

@@ -26,6 +26,7 @@ func TestSlightlyMalformedResponsesAreRepaired(t *testing.T) {
 		ok + "X : 1\r\nContent-Length : 4\r\n\r\npage and more":                      "1",
 		ok + "no colon\r\n: no name\r\nA[b]: c\r\nX: 1\r\n\r\npage":                  "1",
 		ok + "X: 1\rY: 2\x003\r\n\r\npage":                                           "1 Y: 2 3",
+		"HTTP/1.1 200.1 OK\r\n\r\npage":                                              "",
 		"HTTP/1.1  200 OK\r\n\r\npage":                                               "",
 	} {
 		forEachProtocol(t, respondRaw(upstream), nil, func(t *testing.T, _ *harness, c *http.Client, url string) {
@@ -34,7 +35,7 @@ func TestSlightlyMalformedResponsesAreRepaired(t *testing.T) {
 				t.Fatalf("%q: %v", upstream, err)
 			}
 			defer resp.Body.Close()
-			if body, err := io.ReadAll(resp.Body); err != nil || string(body) != "page" || resp.Header.Get("X") != header {
+			if body, err := io.ReadAll(resp.Body); err != nil || string(body) != "page" || resp.Header.Get("X") != header || resp.Header["Date"] == nil {
 				t.Errorf("%q: got %v %q, %v", upstream, resp.Header, body, err)
 			}
 		})

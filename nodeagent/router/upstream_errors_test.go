@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -106,7 +107,7 @@ func TestResponseIsFramedForTheClient(t *testing.T) {
 	} {
 		h := newHarness(t)
 		h.addRoute(host, nil, startUpstream(t, respondRaw(tt.upstream)))
-		if got := h.sendRaw(tt.request); !strings.HasSuffix(got, tt.want) {
+		if got := regexp.MustCompile("Date: .*\n").ReplaceAllString(h.sendRaw(tt.request), ""); !strings.HasSuffix(got, tt.want) {
 			t.Errorf("%q with response %q: got %q, want %q", tt.request, tt.upstream, got, tt.want)
 		}
 	}
