@@ -159,6 +159,10 @@ func (c *comparison) compareResponses(request *http.Request, secure bool, theirR
 		note("Traefik redirects between HTTPS ports")
 		return
 	}
+	if secure && got.Location != want.Location && strings.Replace(got.Location, ":8443", "", 1) == want.Location {
+		note("Traefik drops the HTTPS port in a redirect")
+		got.Location = want.Location
+	}
 	for _, text := range diffExchanges(got, want) {
 		note("DIFFERS: response has " + text)
 	}

@@ -53,6 +53,9 @@ func (r *replica) exchange(status int, header http.Header, secure bool) exchange
 	a := exchange{Status: status, Location: header.Get("Location")}
 	if r.last != nil {
 		a.UpstreamURI, a.RequestHeader, a.ResponseHeader = r.last.URL.RequestURI(), r.last.Header.Clone(), header.Clone()
+		if prefixes := a.RequestHeader["X-Forwarded-Prefix"]; len(prefixes) > 1 { // gitswarm joins them into one path
+			a.RequestHeader.Set("X-Forwarded-Prefix", strings.ReplaceAll(strings.Join(prefixes, ""), "//", "/"))
+		}
 	}
 	for _, name := range []string{"X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Port", "X-Forwarded-Server", "X-Real-Ip", "User-Agent", "Accept-Encoding", "Connection", "Content-Length"} {
 		a.RequestHeader.Del(name)
