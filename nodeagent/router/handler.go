@@ -9,19 +9,7 @@ import (
 // response. If it returns an error, the caller must close the client connection.
 func (s *Server) handle(x *exchange) error {
 	defer x.releaseReplica()
-	resp, depth := s.matchRoute(x), 0
-	if resp == nil {
-		for depth < len(x.route.middlewares) && resp == nil {
-			resp = x.route.middlewares[depth].onRequest(x)
-			depth++
-		}
-		if resp == nil {
-			resp, depth = x.proxy(), depth+1
-		}
-		for depth--; depth > 0; depth-- { // unwind, skipping the middleware that produced the response
-			x.route.middlewares[depth-1].onResponse(x, resp)
-		}
-	}
+	resp := s.respond(x)
 	x.status = resp.Status
 	err := errClientClosed
 	if resp.Status != statusClientClosedRequest {
@@ -30,6 +18,30 @@ func (s *Server) handle(x *exchange) error {
 	resp.finish(err == nil)
 	s.record(x)
 	return err
+}
+
+// respond returns the response to a request, after all middleware.
+func (s *Server) respond(x *exchange) *response {
+	resp, passed := s.matchRoute(x), 0
+	for resp == nil && passed < len(x.route.middlewares) {
+		if resp = x.route.middlewares[passed].onRequest(x); resp == nil {
+			passed++
+		}
+	}
+	if resp == nil && x.inMaintenance() {
+		resp = x.maintenanceResponse()
+	}
+	if resp == nil {
+		resp = x.proxy()
+	}
+	resp, custom := s.current.Load().withCustomPage(x, resp)
+	for i := passed - 1; i >= 0; i-- {
+		x.route.middlewares[i].onResponse(x, resp)
+	}
+	if custom { // overrides the route's headers, which are meant for its content
+		resp.Fields.Set("Cache-Control", "no-store")
+	}
+	return resp
 }
 
 // errClientClosed means that the client disconnected and no response is needed.

@@ -48,6 +48,7 @@ func (s *Server) explain(rawURL string) *swarm.FoundRoute {
 			}
 		}
 	}
+	found.Maintenance = x.inMaintenance()
 	if x.route.pool == nil {
 		found.Closed = "it has no target port"
 		return found

@@ -17,6 +17,8 @@ type route struct {
 	closedReason string // if set, all requests are rejected with 503
 	protocol     swarm.RouteScheme
 
+	maintenanceAllowed prefixes
+
 	pool      *pool   // nil if middleware handles every request, as in a redirect
 	authPools []*pool // pools used by forward auth middleware
 	sticky    *stickyCookie
@@ -43,6 +45,9 @@ func (s *Server) newRoute(e Entry) *route {
 			r.closedReason = err.Error()
 		}
 		r.middlewares = append(r.middlewares, mw)
+	}
+	if r.maintenanceAllowed, err = parsePrefixes(r.Maintenance.Allow); err != nil {
+		r.closedReason = err.Error()
 	}
 	if e.Route.Port != 0 {
 		key := targetKey{Service: e.Service, Port: e.Route.Port}
