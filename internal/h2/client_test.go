@@ -67,7 +67,7 @@ func TestBodyIsCompleteOnlyAfterEndOfStream(t *testing.T) {
 		inBubble(t, name, func(t *testing.T) {
 			p := rawServer(t)
 			s := p.open(false)
-			p.headers(1, false, ":status", "200")
+			p.headers(1, false, ":status", "200", "content-length", "-3") // an invalid length is ignored
 			p.data(1, 3)
 			tt.act(p)
 			p.pipe.Close()

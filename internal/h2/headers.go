@@ -94,7 +94,8 @@ func (h *Head) parseRequestFields(fields []hpack.HeaderField) bool {
 	return true
 }
 
-// parseResponse reports whether f is a usable response. Connection-specific fields are dropped.
+// parseResponse reports whether f is a usable response. It drops connection-specific fields, and an
+// invalid Content-Length, because the stream delimits the body.
 func (h *Head) parseResponse(f *http2.MetaHeadersFrame, method string) bool {
 	status, err := strconv.Atoi(f.PseudoValue("status"))
 	if err != nil || status < 100 || status > 999 || status == http.StatusSwitchingProtocols {
@@ -105,7 +106,7 @@ func (h *Head) parseResponse(f *http2.MetaHeadersFrame, method string) bool {
 	for _, field := range f.RegularFields() {
 		if field.Name == "content-length" {
 			if !h.parseLength(textproto.TrimString(field.Value)) {
-				return false
+				h.Length = http1.UnknownLength
 			}
 		} else if !isConnectionSpecific(field.Name) {
 			h.Fields.Add(canonicalName(field.Name), field.Value)
@@ -123,10 +124,12 @@ func (h *Head) parseLength(value string) bool {
 	return true
 }
 
-func parseTrailer(f *http2.MetaHeadersFrame) http1.Fields {
+// parseTrailer drops the fields of a request that belong in its header. A response keeps them,
+// because gRPC metadata can have any name.
+func parseTrailer(f *http2.MetaHeadersFrame, request bool) http1.Fields {
 	trailer := make(http1.Fields, 0, len(f.Fields))
 	for _, field := range f.Fields {
-		if !http1.IsFraming(field.Name) && !http1.ForbiddenInTrailer(field.Name) {
+		if !http1.IsFraming(field.Name) && !(request && http1.ForbiddenInTrailer(field.Name)) {
 			trailer.Add(canonicalName(field.Name), field.Value)
 		}
 	}

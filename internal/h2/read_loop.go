@@ -127,7 +127,7 @@ func (c *Conn) handleHeaders(f *http2.MetaHeadersFrame) error {
 	case !f.StreamEnded() || tooLarge(f) || len(f.PseudoFields()) > 0:
 		s.reset(http2.ErrCodeProtocol, ErrProtocol)
 	default:
-		s.trailer = parseTrailer(f)
+		s.trailer = parseTrailer(f, c.server != nil)
 		s.endReceive()
 	}
 	return nil
