@@ -33,6 +33,15 @@ type http2Conn struct {
 	bulk sync.Once // see allowStall
 }
 
+// socketConn is a TCP connection that reads and writes through a socket.
+type socketConn struct {
+	net.Conn
+	socket socket
+}
+
+func (c *socketConn) Read(p []byte) (int, error)  { return c.socket.Read(p) }
+func (c *socketConn) Write(p []byte) (int, error) { return c.socket.Write(p) }
+
 // pendingDial lets concurrent requests wait for one new connection.
 type pendingDial struct {
 	done chan struct{}
@@ -122,7 +131,9 @@ func (t *transport) dial(r *replica, rt *route, key transportKey, head *h2.Head,
 	if err != nil {
 		return nil, nil, err
 	}
-	conn, err := negotiateHTTP2(tcp, rt, key)
+	plain := &socketConn{Conn: tcp}
+	plain.socket.init(tcp)
+	conn, err := negotiateHTTP2(plain, rt, key)
 	if err != nil {
 		return nil, nil, err
 	}
