@@ -63,7 +63,7 @@ func (x *exchange) http2Head(r *replica) h2.Head {
 func (us *upstreamStream) roundTrip(request *h2.Head) error {
 	x := us.x
 	us.stopWatch = x.downstream.watchDisconnect(x.streaming, us.clientGone)
-	us.stream.SetWriteTimeout(x.idleTimeout())
+	us.stream.SetWriteTimeout(cmp.Or(x.route.Timeout, x.idleTimeout())) // for a small body; see startUpload
 	switch {
 	case request.Continue:
 		us.stream.SetResponseDeadline(time.Now().Add(continueTimeout))
@@ -126,6 +126,8 @@ func (us *upstreamStream) fail(err error) error {
 	client, isHTTP2 := x.downstream.(*http2Stream)
 	switch {
 	case errors.Is(err, errClientGone), errors.Is(err, errBodyIncomplete), errors.Is(err, errBodyTooLarge):
+		return err
+	case errors.Is(err, h2.ErrProtocol) && !unprocessed: // a retry would get the same response
 		return err
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return errUpstreamTimeout

@@ -109,6 +109,29 @@ func TestPostToHTTP2ReplicaIsResentOnlyIfRefused(t *testing.T) {
 	}
 }
 
+func TestInvalidHTTP2ResponseIsNotRetried(t *testing.T) {
+	h, l := newH2CListener(t)
+	go failFirstRequest(l, 1, func(f *http2.Framer) { f.WriteData(1, true, nil) }, respondWith("retried"))
+	got := h.sendRaw("PUT / HTTP/1.0\r\nHost: " + host + "\r\nContent-Length: 1\r\n\r\nx")
+	if !strings.Contains(got, "invalid HTTP/2 response") {
+		t.Errorf("got %q, want 502", got)
+	}
+}
+
+// The replica never accepts the connection, so the bodies use up its flow control window.
+func TestHungHTTP2ReplicaTimesOut(t *testing.T) {
+	h, _ := newH2CListener(t)
+	h.table.Routes[0].Route.Timeout = 20 * time.Millisecond
+	h.apply()
+	for range 6 {
+		resp, err := h.client(true).Post("https://"+host, "text/plain", bytes.NewReader(make([]byte, maxBufferedBody)))
+		if err != nil || resp.StatusCode != http.StatusGatewayTimeout {
+			t.Fatalf("got %v, %v; want status 504", resp, err)
+		}
+		resp.Body.Close()
+	}
+}
+
 func TestRefusedCallIsResentWhileClientWaitsForReply(t *testing.T) {
 	h, l := newH2CListener(t)
 	go failFirstRequest(l, 2, refuseByGoAway, echoLines)
@@ -165,7 +188,7 @@ func TestHTTP2ReplicaGetsRequestUnchanged(t *testing.T) {
 			w.WriteHeader(http.StatusEarlyHints)
 			http.NewResponseController(w).Flush()
 			fmt.Fprintf(w, "%s %q %s", req.RequestURI, req.Header["Cookie"], body)
-			w.Header().Set(http.TrailerPrefix+"Echo", req.Trailer.Get("Checksum"))
+			w.Header().Set(http.TrailerPrefix+"Set-Cookie", req.Trailer.Get("Checksum"))
 		})
 		var informational []int
 		ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{Got1xxResponse: func(code int, _ textproto.MIMEHeader) error {
@@ -182,7 +205,7 @@ func TestHTTP2ReplicaGetsRequestUnchanged(t *testing.T) {
 		}
 		defer resp.Body.Close()
 		body, _ := io.ReadAll(resp.Body)
-		const want = `[100 103] //x/%7E? ["a=1; b=2"] order map[Echo:[7]]`
+		const want = `[100 103] //x/%7E? ["a=1; b=2"] order map[Set-Cookie:[7]]`
 		if got := fmt.Sprintf("%v %s %v", informational, body, resp.Trailer); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}

@@ -35,6 +35,7 @@ func (us *upstreamStream) startUpload() {
 			return
 		}
 	}
+	us.stream.SetWriteTimeout(us.x.idleTimeout())
 	us.upload.running.Go(us.sendBody)
 }
 
