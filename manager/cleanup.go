@@ -157,6 +157,9 @@ func markBlobs(live map[swarm.Digest]bool, stack *swarm.Stack) {
 		}
 		for _, route := range service.Routes {
 			live[route.Sealed] = true
+			for _, page := range route.Pages() {
+				live[page] = true
+			}
 		}
 	}
 }

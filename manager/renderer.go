@@ -168,6 +168,9 @@ func (r *renderer) storeService(ctx context.Context, c *candidate, service *swar
 		}
 		file.Content = digest
 	}
+	if err := r.storePages(ctx, c, service); err != nil {
+		return err
+	}
 	if err := r.sealSpec(ctx, c, service); err != nil {
 		return err
 	}

@@ -85,6 +85,7 @@ type Agent struct {
 	hostPorts hostPorts
 	upstream  resolvers
 	faults    loggedFaults
+	pages     map[swarm.Digest][]byte // error and maintenance pages in the routing table
 	served    servedState
 
 	managers managers

@@ -130,6 +130,8 @@ func (a *Agent) serveRoutes(ctx context.Context, config network.Config) error {
 	var err error
 	table.Certificates, table.Settings, err = a.proxyTLSConfig(fetchCtx, keys)
 	missing = errors.Join(missing, err, keys.prune())
+	table.Pages, err = a.loadPages(fetchCtx, services)
+	missing = errors.Join(missing, err)
 	table.Settings.Resolvers = a.upstream.apply()
 	if a.hostPorts.listen(a.config.Router, a.config.HTTP, config, len(table.Routes) > 0) {
 		poke(a.rekey)

@@ -114,7 +114,9 @@ func (a *Agent) volumesInUse() map[swarm.VolumeID]bool {
 }
 
 func (a *Agent) sweepBlobs() {
-	live := make(map[swarm.Digest]bool)
+	a.mu.Lock()
+	live := pagesOf(a.held.Assignment.Services)
+	a.mu.Unlock()
 	for _, w := range a.everyone() {
 		w.mu.Lock()
 		live[w.task.Spec] = true

@@ -67,6 +67,9 @@ type Route struct {
 	HTTPS   bool   `json:"https" doc:"served over HTTPS"`
 	Port    uint16 `json:"port,omitempty" doc:"port that the replicas listen on"`
 	Problem string `json:"problem,omitempty" doc:"why the route rejects all requests"`
+
+	Maintenance bool `json:"maintenance,omitempty" doc:"the route is in maintenance mode"`
+	ErrorPage   bool `json:"errorPage,omitempty" doc:"the route has a custom error page"`
 }
 
 // HostName describes a domain served over HTTPS and its certificate.
@@ -111,6 +114,7 @@ func (s *Server) listRoutes(context.Context, *none) (*body[[]Route], error) {
 	for _, endpoint := range view.Endpoints() {
 		for _, r := range endpoint.Routes {
 			route := Route{Service: string(endpoint.Service), Name: r.Name, Rule: r.Rule.String(), HTTP: r.Plain, HTTPS: r.TLS, Port: r.Port, Problem: r.Closed}
+			route.Maintenance, route.ErrorPage = r.Maintenance.Enabled, r.ErrorPage.Page != ""
 			if r.Plain || r.TLS || r.Closed != "" { // the remaining routes only declare a service port to the nodes
 				all = append(all, route)
 			}

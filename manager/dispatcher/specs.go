@@ -116,8 +116,8 @@ func (d *Dispatcher) isCertificate(digest swarm.Digest) bool {
 // isOfRoute reports whether the digest is that of what a route does with requests, which
 // every node has.
 func isOfRoute(view *store.View, digest swarm.Digest) bool {
-	sealed := func(r swarm.Route) bool { return r.Sealed == digest }
-	return slices.ContainsFunc(view.Endpoints(), func(e swarm.Endpoint) bool { return slices.ContainsFunc(e.Routes, sealed) })
+	uses := func(r swarm.Route) bool { return r.Sealed == digest || slices.Contains(r.Pages(), digest) }
+	return slices.ContainsFunc(view.Endpoints(), func(e swarm.Endpoint) bool { return slices.ContainsFunc(e.Routes, uses) })
 }
 
 // names reports whether a task on the node names the digest.

@@ -21,6 +21,7 @@ func (b *builder) rewriteRoutes() {
 		service.Ports = nil
 		service.Routes = slices.Clone(service.Routes)
 		for j := range service.Routes {
+			service.Routes[j].Maintenance = swarm.Maintenance{} // a fix must be testable while production is closed
 			b.renameHosts(service.Name, &service.Routes[j], hosts)
 		}
 	}

@@ -22,6 +22,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.sourceProblems(),
 		s.stackProblems(stacks),
 		s.closedRouteProblems(),
+		s.maintenanceProblems(),
 		s.rereadProblems(),
 		s.skippedFileProblems(),
 		s.forgeProblems(),

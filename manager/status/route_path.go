@@ -61,6 +61,8 @@ func (c RouteCheck) pathOn(found swarm.FoundRoute) Path {
 		route.OK, route.Text, route.Remedy = false, "no route matches "+c.URL, "gitswarm route ls"
 	case found.Closed != "":
 		route.OK, route.Text, route.Remedy = false, route.Text+" is closed: "+found.Closed, "gitswarm status "+string(found.Service.Stack())
+	case found.Maintenance:
+		route.OK, route.Text, route.Remedy = false, route.Text+" is in maintenance mode", endMaintenance
 	}
 	if !route.OK {
 		return c.failedPath(hops, route)

@@ -32,7 +32,8 @@ func Command(a *cli.App) *cobra.Command {
 					if r.HTTPS {
 						schemes = cli.Pick(r.HTTP, "http, https", "https")
 					}
-					list.Add(r.Service, cli.OrDash(r.Rule), cli.OrDash(schemes), cli.OrDash(r.Problem))
+					problem := cmp.Or(r.Problem, cli.Pick(r.Maintenance, "in maintenance mode", ""))
+					list.Add(r.Service, cli.OrDash(r.Rule), cli.OrDash(schemes), cli.OrDash(problem))
 				}
 				list.Write(a.Stdout)
 			})

@@ -18,7 +18,7 @@ export function Routes() {
           <th scope="row"><a href="#/stacks/${encodeURIComponent(route.service.split("/")[0])}">${route.service}</a></th>
           <td><code>${route.rule}</code></td>
           <td>${[route.http && "http", route.https && "https"].filter(Boolean).join(", ") || "–"}</td>
-          <td class="message">${route.problem}</td>
+          <td class="message">${route.problem || (route.maintenance && "in maintenance mode")}</td>
         </tr>`)}</tbody></table>`}
     </section>
     <section aria-labelledby="certificates"><h2 id="certificates">Certificates</h2>
