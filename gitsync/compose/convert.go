@@ -55,7 +55,9 @@ func (c *conversion) stack() (rendered, error) {
 		stack.Services = append(stack.Services, service)
 	}
 	backup.RefuseSecond(stack.Services, c.refuseKey)
-	c.routes(stack)
+	if err := c.routes(stack); err != nil {
+		return rendered{}, err
+	}
 	c.leftOut()
 	stack.Networks = c.networks()
 	stack.Volumes = c.volumes()

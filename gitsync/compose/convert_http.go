@@ -15,10 +15,12 @@ import (
 
 // routes sets the routes of every service. It works on the whole stack because a Traefik middleware
 // defined on one service can be used by another.
-func (c *conversion) routes(stack *swarm.Stack) {
+func (c *conversion) routes(stack *swarm.Stack) error {
+	pages := pageLoader{conversion: c}
 	var inputs []routes.Given
 	for _, service := range stack.Services {
 		from := c.routeInput(c.model.Services[service.Name])
+		from.LoadPage = pages.load
 		inputs = append(inputs, from.WithOptions(service, func(config string) string { return c.model.Configs[config].Content }))
 	}
 	byService, findings := routes.Read(string(stack.Name), inputs)
@@ -39,6 +41,7 @@ func (c *conversion) routes(stack *swarm.Stack) {
 			c.warnKey(name, "network_mode", "closes the service's routes: %s", reason)
 		}
 	}
+	return pages.err
 }
 
 func (c *conversion) routeInput(from types.ServiceConfig) routes.Given {

@@ -338,6 +338,8 @@ func (c *conversion) contentFile(rule, key, name string, limit int64) error {
 		c.refuse(at, rule, "", "%s is a directory; expected a file", name)
 	case found[0].Size > limit:
 		c.refuse(at, rule, "", "%v", files.TooLarge(name, limit))
+	case found[0].Size == 0 && strings.HasPrefix(key, pageKind+":"):
+		c.refuse(at, rule, "", "%s is empty; add the HTML of the page", name)
 	case found[0].Size == 0: // as a shell leaves it behind where the command that writes it fails
 		c.warn(at, rule, "", "%s is empty, so the container gets an empty file; add its content, or encrypt it again", name)
 	}

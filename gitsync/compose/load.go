@@ -149,8 +149,13 @@ func fill(contents map[string][]byte, from *files.Confined, result rendered) (un
 			limit = maxConfig
 		case swarm.FileSecret:
 			limit = maxSecret
+		case pageKind:
+			limit = maxPageBytes
 		}
 		data, err := from.Read(result.Paths[key], limit)
+		if err == nil {
+			err = refuseEncryptedPage(from, key, result.Paths[key])
+		}
 		if refused, ok := errors.AsType[*files.Refusal](err); ok && len(unusable) < maxUnusable {
 			found := result.user(key)
 			found.Class, found.Text = swarm.Refused, refused.Text

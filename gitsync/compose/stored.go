@@ -50,6 +50,9 @@ func stored(tree Tree, result rendered) rendered {
 // user is the key of the compose files that wants a content, with its place.
 func (r rendered) user(content string) swarm.Finding {
 	kind, name, _ := strings.Cut(content, ":")
+	if kind == pageKind {
+		return r.pageUser(content)
+	}
 	rule := kind + "s." + name + ".file"
 	if swarm.FileKind(kind) == swarm.FileRepo {
 		for _, service := range r.Stack.Services {

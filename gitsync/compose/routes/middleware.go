@@ -199,7 +199,7 @@ var middlewareOptions = []option[middleware]{
 	{path: "contenttype", class: swarm.Honoured, text: "responses keep their Content-Type"},
 	{path: "contenttype.", class: swarm.Honoured, text: "responses keep their Content-Type"},
 	{path: "encodedcharacters.", class: swarm.Honoured, text: "paths are forwarded unchanged"},
-	{path: "errors.", class: swarm.Warned, text: "clients see the service's own error pages"},
+	{path: "errors.", class: swarm.Warned, text: "clients see the service's own error pages; to replace them, define the route with x-gitswarm.http and set error_page"},
 
 	{path: "digestauth.", class: swarm.Refused, text: "is not supported; write basicauth"},
 	{path: "inflightreq.", class: swarm.Refused, text: "is not supported; write ratelimit"},

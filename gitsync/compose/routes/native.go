@@ -1,6 +1,7 @@
 package routes
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -19,6 +20,9 @@ type httpEntry struct {
 	key     string // path suffix of the entry, such as "[1]"
 	keys    map[string]any
 	refused bool
+
+	parent   *httpEntry // set while parsing a nested mapping
+	loadPage func(rule, name string) swarm.Digest
 }
 
 // nativeKeys maps the keys of x-gitswarm.http to their descriptions in the documentation.
@@ -33,13 +37,21 @@ var nativeKeys = map[string]string{
 	"sticky":       "`true` enables cookie-based sticky sessions, which send a client to the same replica",
 	"max_body":     "maximum request body size, such as `20m`",
 	"timeout":      "how long to wait for the service to start responding, such as `30s`",
+
+	"idle_timeout":    "how long an upload or a download may stall, such as `1h`; see [timeouts and limits](#timeouts-and-limits)",
+	"min_upload_rate": "minimum average speed of a request body in bytes per second, such as `10k`",
+	"connect_timeout": "how long to wait for a connection to a replica, such as `5s`",
+	"queue_timeout":   "how long requests wait while no replica is available, such as `1m`",
+	"server_name":     "the TLS server name (SNI) to send to a service on a port such as `8443/https`; defaults to the request's host",
+	"error_page":      "an HTML file to show for errors; see [error and maintenance pages](error-pages.md)",
+	"maintenance":     "`true` responds with status 503 instead of forwarding requests; see [error and maintenance pages](error-pages.md)",
 }
 
 // parseNative parses x-gitswarm.http, which is a host, a mapping, or a list of either. If the key
 // is present, the service's Traefik routers are ignored. Setting it to false therefore turns off
 // all of the service's routes.
 func (r *builder) parseNative(from Given) {
-	base := httpEntry{builder: r, service: from.Service, line: from.Line}
+	base := httpEntry{builder: r, service: from.Service, line: from.Line, loadPage: from.LoadPage}
 	items, ok := from.HTTP.([]any)
 	if !ok {
 		if from.HTTP != false {
@@ -67,10 +79,15 @@ func normalizeBool(value any) any {
 	return value
 }
 
+// rule returns the full path of one of the entry's keys, such as ".host".
+func (e *httpEntry) rule(key string) string {
+	return "services." + e.service + ".x-gitswarm.http" + e.key + key
+}
+
 func (e *httpEntry) refuse(key, format string, args ...any) {
-	e.refused = true
+	cmp.Or(e.parent, e).refused = true
 	e.findings = append(e.findings, swarm.Finding{
-		Rule: "services." + e.service + ".x-gitswarm.http" + e.key + key, Class: swarm.Refused, Service: e.service,
+		Rule: e.rule(key), Class: swarm.Refused, Service: e.service,
 		Text: fmt.Sprintf(format, args...),
 	})
 }
@@ -100,6 +117,8 @@ func (e *httpEntry) parse(value any, ports []uint16) {
 	route := swarm.Route{Name: e.service, Line: e.line, Sticky: e.sticky(), MaxBody: e.size("max_body"), Timeout: e.duration("timeout")}
 	e.redirect(&route, addresses)
 	e.port(&route, ports)
+	e.limits(&route)
+	route.ServerName, route.ErrorPage, route.Maintenance = e.serverName(route.Scheme), e.errorPage(), e.maintenance()
 	e.auth(&route)
 	e.headers(&route)
 	var routes []swarm.Route

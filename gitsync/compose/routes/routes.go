@@ -28,6 +28,10 @@ type Given struct {
 	Started   []swarm.StartOption // static configuration, if the service is Traefik
 	Unread    string              // file or directory with static configuration that could not be read
 	Published map[uint16]uint16   // maps a container TCP port to its published port, or to 0 if it is published on only one address
+
+	// LoadPage returns the reference to the content of an error or maintenance page, given its
+	// Compose key and file name. If it is nil, routes refer to pages by file name.
+	LoadPage func(rule, name string) swarm.Digest
 }
 
 // Label is a label with its source position.
