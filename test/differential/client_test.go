@@ -68,11 +68,19 @@ var errWrongResponse = errors.New("wrong response")
 
 // probe sends a plain GET, to which the upstream responds with the path.
 func (t *trial) probe(w wire, path string) error {
+	t.sendProbe(w, path)
+	return t.readProbe(w, path)
+}
+
+func (t *trial) sendProbe(w wire, path string) {
 	req := t.addressed(message{method: "GET", target: path, framing: noBody, http10: t.request.http10})
 	if req.http10 {
 		req.add("Connection", "keep-alive")
 	}
 	send(w, req)
+}
+
+func (t *trial) readProbe(w wire, path string) error {
 	resp, err := w.readHead()
 	if err == nil {
 		err = w.readBody(resp, wholeBody)
@@ -85,6 +93,9 @@ func (t *trial) probe(w wire, path string) error {
 
 // sendFollowUp uses w if it is still open, and a new connection otherwise.
 func (t *trial) sendFollowUp(w wire) error {
+	if t.pipelined {
+		return t.readProbe(w, followUpPath)
+	}
 	withheldBody := t.waitsFor100 && t.receivedInterim == nil
 	if t.clientErr == nil && t.tunnel == nil && !t.connAuth && !withheldBody && !closes(t.received) {
 		if err := t.probe(w, followUpPath); err == nil || errors.Is(err, errWrongResponse) {
@@ -117,9 +128,14 @@ func (t *trial) roundTrip(w wire) error {
 			return err
 		}
 	}
-	if t.duplex {
+	switch {
+	case t.duplex:
 		sendHalf(w, req)
-	} else if t.received == nil {
+	case t.pipelined:
+		w.writeBody(req, req.body)
+		w.writeEnd(req)
+		t.sendProbe(w, followUpPath)
+	case t.received == nil:
 		sendRest(w, req, 0)
 	}
 	if err := t.readHalf(w); err != nil {
@@ -158,22 +174,20 @@ func (t *trial) readHalf(w wire) error {
 // interrupt proceeds to the stage of the client's fault and abandons the request. If the request
 // has reached the upstream, the proxy must then cancel it there.
 func (t *trial) interrupt(w wire, req *message) error {
-	sent := 0
 	switch t.clientFault.stage {
 	case afterRequestHead:
 		w.flush()
 	case inRequestBody:
-		sent = sendHalf(w, req)
+		sendHalf(w, req)
 	case beforeRequestEnd:
 		w.writeBody(req, req.body)
 		w.flush()
-		sent = len(req.body)
 	case afterRequest, inResponseBody:
 		sendRest(w, req, 0)
 		t.await(t.gotRequest)
 		defer t.await(t.handled)
 	}
-	if sent > routerBuffer {
+	if t.streamsUpload {
 		t.await(t.gotHead)
 		defer t.await(t.handled)
 	}

@@ -30,6 +30,8 @@ func (t *trial) outcome() string {
 			return corrupted
 		}
 		return relayed
+	case t.received != nil && t.received.status == 502:
+		return failed
 	case t.questionable && t.response.defect.name == "" && t.delivered() == nil:
 		return rejected
 	}
@@ -130,6 +132,9 @@ type difference struct{ aspect, got, want string }
 
 // compare returns the router's differences from two trials of the references.
 func compare(router, first, second *trial) (differences []difference) {
+	if first.hung != "" || second.hung != "" {
+		return nil
+	}
 	for _, view := range views {
 		got, want, other := view(router), view(first), view(second)
 		if got == nil || want == nil || other == nil {

@@ -1,6 +1,12 @@
 package differential
 
-// decisions are the intended differences from both references. Each has a section of the same name
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// decisions are the intended differences from both references. Each has a row of the same name
 // in docs/internals/differential-testing.md.
 var decisions = []struct {
 	name    string
@@ -18,6 +24,45 @@ var decisions = []struct {
 	{"One retry of idempotent requests", func(t *trial, d difference) bool {
 		return t.idempotent() && t.upstreamFault.losesRequest() && d.want == "failed, delivered 1" && len(t.deliveries) == 2
 	}},
+	{"Refused requests are retried", func(t *trial, d difference) bool {
+		return t.upstreamFault.refuses() && d.got == "relayed, delivered 1"
+	}},
+	{"Truncation is always visible", func(_ *trial, d difference) bool {
+		return d == difference{"outcome", "failed, delivered 1", "corrupted, delivered 1"}
+	}},
+	{"Request trailers are forwarded", func(t *trial, d difference) bool {
+		return d.aspect == "request trailer x-checksum" && t.delivered().trailers.get("X-Checksum") == t.request.trailers.get("X-Checksum")
+	}},
+	{"Hop-by-hop headers of a 101 response", func(t *trial, d difference) bool {
+		return t.tunnel != nil && d.aspect == "response header proxy-connection" && d.got == ""
+	}},
+	{"No headers are added to gRPC responses", func(t *trial, d difference) bool {
+		return t.scenario == "gRPC" && d.got == "" &&
+			(d.aspect == "response header date" && d.want == "now" || d.aspect == "response header content-length")
+	}},
+	{"Expect is forwarded", func(t *trial, d difference) bool {
+		return t.client.version == h2 && t.scenario == "Expect" && d == difference{"request header expect", "[100-continue]", ""}
+	}},
+	{"Invalid lengths are errors", func(t *trial, d difference) bool {
+		return t.upstream.version == h2 && t.response.defect.name == "negative length" && d.got == "failed, delivered 1"
+	}},
+	{"Mixed line endings are rejected", func(t *trial, d difference) bool {
+		return t.request.defect.name == "LF after one field" && d.got == "rejected, delivered 0"
+	}},
+	{"Response heads are repaired", func(t *trial, d difference) bool {
+		return t.upstream.version == h11 && d.got == "relayed, delivered 1" &&
+			oneOf(t.response.defect.name, "CR in value", "NUL in value", "empty name", "leading empty line")
+	}},
+}
+
+func TestEveryDecisionIsDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../docs/internals/differential-testing.md")
+	must(t, err)
+	for _, d := range decisions {
+		if !strings.Contains(string(page), "\n| "+d.name+" |") {
+			t.Errorf("decision %q has no row in differential-testing.md", d.name)
+		}
+	}
 }
 
 // decisionFor returns the name of the decision that explains d, or "".

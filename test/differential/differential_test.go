@@ -25,6 +25,9 @@ const (
 
 	// referenceReruns is how often the references must repeat a result before a difference counts.
 	referenceReruns = 5
+
+	// referenceTimeout is short, because a reference that hangs only loses its vote on one exchange.
+	referenceTimeout = 5 * time.Second
 )
 
 func TestRouterAgreesWithNginxAndReverseProxy(t *testing.T) {
@@ -74,7 +77,7 @@ type result struct {
 
 func (s suite) test(l *lane, e *exchange) (err error) {
 	var r result
-	if r.router, err = l.run(s.router, e); err != nil {
+	if r.router, err = l.run(s.router, e, *hangTimeout); err != nil {
 		return err
 	}
 	if r.nginx, r.reverseProxy, err = s.runReferences(l, e); err != nil {
@@ -96,8 +99,8 @@ func (s suite) test(l *lane, e *exchange) (err error) {
 }
 
 func (s suite) runReferences(l *lane, e *exchange) (nginx, reverseProxy *trial, err error) {
-	nginx, nginxErr := l.run(s.nginx, forNginx(*e))
-	reverseProxy, err = l.run(s.reverseProxy, e)
+	nginx, nginxErr := l.run(s.nginx, forNginx(*e), referenceTimeout)
+	reverseProxy, err = l.run(s.reverseProxy, e, referenceTimeout)
 	return nginx, reverseProxy, errors.Join(nginxErr, err)
 }
 

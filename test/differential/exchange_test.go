@@ -18,16 +18,18 @@ type exchange struct {
 
 	clientFault, upstreamFault fault
 
-	reused       bool   // an earlier request leaves connections open on both sides
-	followUp     bool   // a later request checks that the connections are still in step
-	needsSNI     bool   // the upstream refuses a TLS handshake without the request's host
-	waitsFor100  bool   // the client sends the body only after 100 Continue
-	early        bool   // the upstream responds without reading the body
-	lockstep     bool   // the upstream waits until the client has half of the response
-	duplex       bool   // the client sends the second half of the request only then
-	connAuth     bool   // the request authenticates its connection
-	questionable bool   // a proxy may reject the request or the response
-	tunnel       []byte // sent in both directions after a 101 response
+	reused        bool   // an earlier request leaves connections open on both sides
+	followUp      bool   // a later request checks that the connections are still in step
+	pipelined     bool   // the client sends that request before it reads the response
+	streamsUpload bool   // the client's fault waits until the upstream has the request head
+	needsSNI      bool   // the upstream refuses a TLS handshake without the request's host
+	waitsFor100   bool   // the client sends the body only after 100 Continue
+	early         bool   // the upstream responds without reading the body
+	lockstep      bool   // the upstream waits until the client has half of the response
+	duplex        bool   // the client sends the second half of the request only then
+	connAuth      bool   // the request authenticates its connection
+	questionable  bool   // a proxy may reject the request or the response
+	tunnel        []byte // sent in both directions after a 101 response
 }
 
 type protocol struct {

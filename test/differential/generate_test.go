@@ -13,7 +13,8 @@ var scenarios = []struct {
 	weight int
 	apply  func(*generator)
 }{
-	{"ordinary", 13, func(*generator) {}},
+	{"ordinary", 11, func(*generator) {}},
+	{"pipelining", 2, (*generator).pipelining},
 	{"unusual target", 10, (*generator).unusualTarget},
 	{"malformed request", 10, (*generator).malformedRequest},
 	{"malformed response", 10, (*generator).malformedResponse},
@@ -118,6 +119,7 @@ func (g *generator) download() {
 func (g *generator) finish(m *message, p protocol, choices []fields) {
 	m.http10 = p.version == h10
 	m.chunkSize = max(1, len(m.body)/pick(g, 1, 1, 2, 7))
+	m.padded = g.seed%8 == 0
 	if p.version != h2 && m.framing != untilClose && g.chance(15) {
 		choices = hopByHopFields
 	} else if g.chance(40) {
@@ -129,6 +131,11 @@ func (g *generator) finish(m *message, p protocol, choices []fields) {
 			m.fields = slices.Concat(m.fields, more)
 		}
 	}
+}
+
+func (g *generator) pipelining() {
+	g.client.version, g.followUp, g.pipelined = h11, true, true
+	g.request.add("Connection", "keep-alive")
 }
 
 func (g *generator) unusualTarget() {
@@ -294,4 +301,5 @@ func (g *generator) failClient() {
 		f.stage = inRequestBody
 	}
 	g.lockstep = f.stage == inResponseBody
+	g.streamsUpload = oneOf(f.stage, inRequestBody, beforeRequestEnd) && len(g.request.body)/2 > routerBuffer
 }

@@ -22,7 +22,12 @@ var invariants = []struct {
 		return t.client.version == h10 && (t.receivedInterim != nil || t.received != nil && t.received.framing == chunked)
 	}},
 	{"1xx responses are lost or altered", altersInterim},
-	{"response trailers are lost or altered", altersTrailers},
+	{"request trailers are lost or altered", func(t *trial) bool {
+		return t.delivered() != nil && altersTrailers(t.delivered(), &t.request, t.upstream)
+	}},
+	{"response trailers are lost or altered", func(t *trial) bool {
+		return t.outcome() == relayed && altersTrailers(t.received, &t.response, t.client)
+	}},
 	{"a trailers-only gRPC response is split", func(t *trial) bool {
 		return t.response.fields.get("Grpc-Status") != "" && t.fromUpstream() && t.received.framing != noBody
 	}},
@@ -32,7 +37,7 @@ var invariants = []struct {
 func (e *exchange) mustSucceed() bool {
 	f := e.upstreamFault
 	if f.refuses() {
-		return e.buffered()
+		return true
 	}
 	return !e.questionable && !e.racy() && e.clientFault == fault{} && !f.losesRequest() && !f.cutsResponse()
 }
@@ -49,8 +54,8 @@ func altersInterim(t *trial) bool {
 	return t.client.version != h10 && t.fromUpstream() && !slices.EqualFunc(got, t.interim, same)
 }
 
-func altersTrailers(t *trial) bool {
-	canCarry := t.client.version == h2 || t.client.version == h11 && t.response.framing == chunked
-	differs := func(f field) bool { return t.received.trailers.get(f.name) != t.response.trailers.get(f.name) }
-	return canCarry && t.outcome() == relayed && slices.ContainsFunc(t.response.trailers, differs)
+func altersTrailers(got, sent *message, receiver protocol) bool {
+	canCarry := receiver.version == h2 || receiver.version == h11 && sent.framing == chunked
+	differs := func(f field) bool { return got.trailers.get(f.name) != sent.trailers.get(f.name) }
+	return canCarry && slices.ContainsFunc(sent.trailers, differs)
 }

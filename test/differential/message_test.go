@@ -46,7 +46,8 @@ type message struct {
 	trailers       fields
 
 	// For sending.
-	chunkSize int // the most body bytes in one chunk or DATA frame
+	chunkSize int  // the most body bytes in one chunk or DATA frame
+	padded    bool // HTTP/2 frames are padded, and header blocks continue in a second frame
 	defect    defect
 
 	// For receiving.

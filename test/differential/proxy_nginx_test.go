@@ -18,11 +18,13 @@ type nginxProxy struct{ ports }
 // dropConns has nothing to do: nginx closes a pooled connection as soon as the upstream does.
 func (nginxProxy) dropConns(*lane) error { return nil }
 
-// forNginx removes the two features on which nginx 1.22 stalls: it takes a 1xx response for the
-// final one, and sends no 100 Continue over HTTP/2.
+// forNginx removes the features on which nginx 1.22 stalls: it takes a 1xx response for the
+// final one, and with HTTP/2 clients it sends no 100 Continue and can hold back part of an upload.
 func forNginx(e exchange) *exchange {
 	e.interim = nil
-	e.waitsFor100 = e.waitsFor100 && e.client.version != h2
+	if e.client.version == h2 {
+		e.waitsFor100, e.streamsUpload = false, false
+	}
 	return &e
 }
 

@@ -12,6 +12,7 @@ import (
 type report struct {
 	mu                              sync.Mutex
 	total, agreed, unstable, failed int
+	valid, validRelayed             int // exchanges that must succeed, and those that did in both references
 	scenarios, decisions            map[string]int
 	findings, notes                 findings // only findings fail the test
 }
@@ -58,6 +59,12 @@ func (p *report) add(r result) {
 	if r.nginx.outcome() == r.reverseProxy.outcome() {
 		p.agreed++
 	}
+	if r.router.mustSucceed() {
+		p.valid++
+		if r.nginx.outcome() == relayed && r.reverseProxy.outcome() == relayed {
+			p.validRelayed++
+		}
+	}
 	if r.unstable {
 		p.unstable++
 	}
@@ -85,7 +92,7 @@ func (p *report) addNotes(r result) {
 	if *exchanges == 1 {
 		p.notes.add("exchange", "", r)
 	}
-	if r.nginx.hung != "" || r.reverseProxy.hung != "" {
+	if *showSplits && (r.nginx.hung != "" || r.reverseProxy.hung != "") {
 		p.notes.add("a reference hangs in scenario "+r.router.scenario, "", r)
 	}
 	if nginx, other := r.nginx.outcome(), r.reverseProxy.outcome(); *showSplits && nginx != other {
@@ -108,8 +115,8 @@ func (p *report) print(t *testing.T) {
 	if p.total == 0 {
 		t.Errorf("No exchange belongs to scenario %q.", *only)
 	}
-	if *only == "" && p.total >= 500 && p.agreed < p.total*8/10 {
-		t.Error("The references agree too rarely for a comparison. Find the broken one with -splits.")
+	if *only == "" && p.total >= 500 && p.validRelayed < p.valid*9/10 {
+		t.Errorf("The references relay only %d of %d valid exchanges. Find the cause with -splits.", p.validRelayed, p.valid)
 	}
 	if p.failed > 0 {
 		t.Log("To repeat one exchange: make test-differential EXCHANGES=1 SEED=N")

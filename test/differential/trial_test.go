@@ -57,11 +57,11 @@ func (l *lane) setTrial(t *trial) {
 
 // run sends an exchange through a proxy. It returns when the proxy has closed all its upstream
 // connections, so that no delivery is missed and the next trial starts with an empty pool.
-func (l *lane) run(p proxy, e *exchange) (*trial, error) {
+func (l *lane) run(p proxy, e *exchange, timeout time.Duration) (*trial, error) {
 	l.trials++
 	t := &trial{
 		exchange: e, id: strconv.Itoa(l.trials), host: l.host(e.upstream), address: p.address(e.client),
-		deadline: time.Now().Add(*hangTimeout),
+		deadline: time.Now().Add(timeout),
 		warm:     newEvent(), idle: newEvent(),
 		gotHead: newEvent(), gotRequest: newEvent(), gotHalf: newEvent(), handled: newEvent(),
 	}

@@ -18,8 +18,8 @@ var errMalformed = errors.New("malformed message")
 // http1Wire implements wire for HTTP/1.0 and HTTP/1.1.
 type http1Wire struct {
 	output
-	in     *bufio.Reader
-	method string // of the last request sent
+	in      *bufio.Reader
+	methods []string // of the requests that await a final response
 }
 
 func (w *http1Wire) writeHead(m *message) {
@@ -28,7 +28,8 @@ func (w *http1Wire) writeHead(m *message) {
 		version = "HTTP/1.0"
 	}
 	head := fmt.Sprintf("%s %d %s\r\n", version, m.status, http.StatusText(m.status))
-	if w.method = m.method; m.status == 0 {
+	if m.status == 0 {
+		w.methods = append(w.methods, m.method)
 		head = fmt.Sprintf("%s %s %s\r\n", m.method, m.target, version)
 	}
 	if m.framing == chunked {
@@ -99,8 +100,12 @@ func (w *http1Wire) readHead() (*message, error) {
 	if m.fields, err = w.readFields(); err != nil {
 		return nil, err
 	}
+	method := ""
+	if m.status >= 200 && len(w.methods) > 0 {
+		method, w.methods = w.methods[0], w.methods[1:]
+	}
 	switch { // RFC 9112, section 6.3
-	case m.status != 0 && !allowsBody(w.method, m.status):
+	case m.status != 0 && !allowsBody(method, m.status):
 		m.framing = noBody
 	case m.fields.get("Transfer-Encoding") != "":
 		m.framing = chunked

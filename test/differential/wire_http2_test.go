@@ -22,6 +22,8 @@ const (
 	maxFrameSize  = 16384
 )
 
+const padLength = 7
+
 var errStreamReset = errors.New("stream reset")
 
 // http2Wire implements wire for HTTP/2. It needs no goroutine: frames that arrive while it waits for
@@ -34,11 +36,12 @@ type http2Wire struct {
 	block   bytes.Buffer // the encoder's output
 	scheme  string       // empty for a server
 
-	stream  uint32 // the current stream
-	stopped bool   // the peer has reset the current stream
-	events  []streamEvent
-	partial streamEvent // a header block that awaits CONTINUATION frames
-	err     error       // ends the connection
+	stream   uint32 // the current stream
+	stopped  bool   // the peer has reset the current stream
+	goneAway bool   // GOAWAY has promised that no later stream is processed
+	events   []streamEvent
+	partial  streamEvent // a header block that awaits CONTINUATION frames
+	err      error       // ends the connection
 
 	initialWindow int
 	credit        map[uint32]int // window updates minus bytes sent, by stream; 0 is the connection
@@ -80,17 +83,20 @@ func (w *http2Wire) writeHead(m *message) {
 	}
 	head = append(head, m.wireFields()...)
 	head = slices.DeleteFunc(head, func(f field) bool { return f.name == "Host" })
-	w.writeFields(head, m.framing == noBody && m.status/100 != 1)
+	w.writeFields(m, head, m.framing == noBody && m.status/100 != 1)
 }
 
-func (w *http2Wire) writeFields(fs fields, end bool) {
+func (w *http2Wire) writeFields(m *message, fs fields, end bool) {
 	for _, f := range fs {
 		w.encoder.WriteField(hpack.HeaderField{Name: strings.ToLower(f.name), Value: f.value})
 	}
-	first := w.block.Next(maxFrameSize)
-	w.framer.WriteHeaders(http2.HeadersFrameParam{
-		StreamID: w.stream, BlockFragment: first, EndStream: end, EndHeaders: w.block.Len() == 0,
-	})
+	first, size := http2.HeadersFrameParam{StreamID: w.stream, EndStream: end}, maxFrameSize
+	if m.padded {
+		first.PadLength, size = padLength, 5
+	}
+	first.BlockFragment = w.block.Next(size)
+	first.EndHeaders = w.block.Len() == 0
+	w.framer.WriteHeaders(first)
 	for w.block.Len() > 0 {
 		next := w.block.Next(maxFrameSize)
 		w.framer.WriteContinuation(w.stream, w.block.Len() == 0, next)
@@ -99,14 +105,19 @@ func (w *http2Wire) writeFields(fs fields, end bool) {
 
 func (w *http2Wire) writeBody(m *message, part []byte) {
 	for len(part) > 0 && w.err == nil && !w.stopped {
-		n := min(len(part), m.chunkSize, maxFrameSize, defaultWindow+w.credit[0], w.initialWindow+w.credit[w.stream])
+		room := min(maxFrameSize, defaultWindow+w.credit[0], w.initialWindow+w.credit[w.stream])
+		n := min(len(part), m.chunkSize, room)
 		if n <= 0 {
 			w.readFrame()
 			continue
 		}
-		w.framer.WriteData(w.stream, n == len(part) && endsWithData(m, part), part[:n])
-		w.credit[0] -= n
-		w.credit[w.stream] -= n
+		size, padding := n, []byte(nil)
+		if m.padded && n+1+padLength <= room {
+			size, padding = n+1+padLength, make([]byte, padLength)
+		}
+		w.framer.WriteDataPadded(w.stream, n == len(part) && endsWithData(m, part), part[:n], padding)
+		w.credit[0] -= size
+		w.credit[w.stream] -= size
 		part = part[n:]
 	}
 }
@@ -121,7 +132,7 @@ func (w *http2Wire) writeEnd(m *message) {
 	switch {
 	case m.framing == noBody || w.stopped || endsWithData(m, m.body):
 	case m.trailers != nil:
-		w.writeFields(m.trailers, true)
+		w.writeFields(m, m.trailers, true)
 	default:
 		w.framer.WriteData(w.stream, true, nil)
 	}
@@ -202,6 +213,12 @@ func (w *http2Wire) next(stream uint32) streamEvent {
 }
 
 func (w *http2Wire) readHead() (*message, error) {
+	for w.goneAway && w.err == nil {
+		w.readFrame()
+	}
+	if w.goneAway {
+		return nil, w.err
+	}
 	stream := w.stream
 	if w.scheme == "" {
 		stream++
@@ -252,6 +269,7 @@ func (w *http2Wire) awaitCancel() error {
 }
 
 func (w *http2Wire) abort(how action) {
+	w.goneAway = w.goneAway || oneOf(how, goAwayRefuse, goAwayFinish)
 	switch how {
 	case resetStream:
 		w.framer.WriteRSTStream(w.stream, http2.ErrCodeInternal)
