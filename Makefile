@@ -18,6 +18,7 @@ CROWD ?= 5000
 DATA_MB ?= 1024
 DATA_ROUNDS ?= 3
 SEEDS ?= 10000
+EXCHANGES ?= 4000
 # The releases that make test-upgrade starts from.
 RELEASES ?= a90fb87 b703e10
 # What make test-packages upgrades from: the latest tag, or a fixed commit until there is one.
@@ -102,11 +103,11 @@ test: setup ## linter, unit tests and the core end-to-end tests (under 10 minute
 .PHONY: ci
 ci: ## what .ci/run runs: make test, then all other checks that every change must pass (needs root; under 45 minutes)
 	@unshare --net --mount mount -t tmpfs probe /tmp || { echo "make ci needs root with namespaces and mounts; tests would be skipped otherwise" >&2; exit 1; }
-	@scripts/stages setup-data lint-scripts verify docs vet cross test test-kernel test-e2e-rest test-demos test-chaos test-page-short race-short
+	@scripts/stages setup-data lint-scripts verify docs vet cross test test-differential test-kernel test-e2e-rest test-demos test-chaos test-page-short race-short
 
 .PHONY: nightly
 nightly: setup-data ## everything that make ci leaves out (needs root; several hours)
-	@scripts/stages --keep-going race test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
+	@scripts/stages --keep-going race test-differential-long test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
 		test-shares test-data test-vm demo-preview chaos soak
 
 .PHONY: test-unit
@@ -160,6 +161,15 @@ test-import: setup ## migrate a Compose project and ten Docker Swarm stacks with
 	@scripts/setup --docker
 	go run ./test/migrate -compose "$$(scripts/docker-compose)"
 	go run ./test/migrate
+
+.PHONY: test-differential
+test-differential: ## compare the reverse proxy with nginx and httputil.ReverseProxy (installs nginx; EXCHANGES=4000, SEED=1)
+	@scripts/setup --nginx
+	go test -vet=off -count=1 -v -timeout 2h ./test/differential -exchanges $(EXCHANGES) -seed $(or $(SEED),1)
+
+.PHONY: test-differential-long
+test-differential-long:
+	@$(MAKE) test-differential EXCHANGES=100000 SEED=$$(date +%s)
 
 .PHONY: test-traefik
 test-traefik: ## compare our routes for Traefik labels with Traefik's own (STACKS=DIR for your Compose files)
