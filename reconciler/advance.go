@@ -103,8 +103,12 @@ func (s *step) finish(phase swarm.Phase) bool {
 }
 
 func (s *step) end(r swarm.Rollout) {
+	for i := range r.Analyses {
+		s.saveTraffic(&r.Analyses[i])
+	}
 	s.decision.Ended = &swarm.Ended{
 		ID: r.ID, To: r.To, Phase: r.Phase, Began: r.Began, Over: s.now, Why: r.Why, Operator: r.Operator,
+		Analyses: r.Analyses,
 	}
 }
 

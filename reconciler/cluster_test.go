@@ -43,6 +43,10 @@ type cluster struct {
 	check     func(*cluster, swarm.Decision) // called with each decision before it is applied
 	observe   func(*cluster)                 // called after each change
 	problem   string                         // the first broken rule
+
+	traffic  map[string]swarm.TrafficReport
+	silent   map[swarm.NodeID]bool
+	upgraded bool // rollback on errors is not the default
 }
 
 type since struct{ created, started, stopping time.Time }
@@ -96,6 +100,7 @@ func (c *cluster) view() View {
 		Record: c.record, Accepted: c.contents[c.record.Accepted.Content], Healthy: c.contents[c.record.Healthy.Content],
 		Obstacles: c.obstacles, Lent: c.lent, Chance: uint64(c.steps), Load: maps.Clone(c.others), History: c.history,
 		Crowded: c.crowded(), Specs: c.specs,
+		Traffic: c.traffic, Unreachable: c.silent, Settings: swarm.ClusterSettings{RollbackOnErrors: !c.upgraded},
 	}
 	if c.record.Removing {
 		view.Accepted = nil

@@ -22,13 +22,17 @@ func (s *judgement) blocked(sv *service) string {
 	if other == nil || sv.policy().OnFailure == swarm.FailureContinue && s.stalled(sv, other) {
 		return ""
 	}
+	if s.awaitsPromotion(other) {
+		return sv.name + " is waiting for the canary of " + other.name
+	}
 	return sv.name + " is waiting for " + other.name + " " + words(dependency.Condition)
 }
 
 // unmet returns the first service that sv has to wait for, or nil.
 func (s *comparison) unmet(sv *service) (*service, swarm.Dependency) {
 	for _, dependency := range s.dependencies(s.content(s.rollout.To))[sv.name] {
-		if other := s.service(dependency.Service); other != nil && other.want != nil && !s.met(other, dependency.Condition) {
+		other := s.service(dependency.Service)
+		if other != nil && other.want != nil && (!s.met(other, dependency.Condition) || sv.changed() && s.awaitsPromotion(other)) {
 			return other, dependency
 		}
 	}
@@ -64,6 +68,9 @@ func (s *judgement) stalled(sv, other *service) bool {
 		}
 	}
 	due := progress.Add(deadline(sv))
+	for _, a := range s.rollout.Analyses { // waiting for a canary or for more requests is no lack of progress
+		due = later(due, later(progress, a.Until).Add(maxExtension+deadline(sv)))
+	}
 	s.ask(due)
 	return !s.now.Before(due)
 }

@@ -65,6 +65,7 @@ func (s *comparison) diff(sv *service, heeds func(*comparison, *replica) bool) [
 			})
 		}
 	}
+	s.planCanary(sv, steps)
 	return s.withDefinition(sv, steps)
 }
 

@@ -63,6 +63,8 @@ var composeKeys = map[string]string{
 	"Names":         "container_name or links",
 	"HostAccess":    "host path grants",
 
+	"RollbackOnErrors": "rollback_on_errors",
+
 	"KnownAs": "name",
 	"Strict":  "x-gitswarm.isolation",
 	"Leased":  "x-gitswarm.failover",

@@ -205,7 +205,7 @@ func (s *step) judgeService(sv *service) *failure {
 		return nil
 	}
 	if first == nil || float64(count)/float64(max(1, s.rollout.Dirty[sv.name])) <= policy.MaxFailureRatio {
-		return s.waitedInVain(sv)
+		return cmp.Or(s.failedAnalysis(sv), s.waitedInVain(sv))
 	}
 	first.environment = environment
 	return first

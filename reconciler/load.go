@@ -91,7 +91,7 @@ func (s *situation) node(id swarm.NodeID) *swarm.Node {
 
 func cloneRollout(r swarm.Rollout) swarm.Rollout {
 	r.Failed, r.Dirty, r.Jobs = maps.Clone(r.Failed), maps.Clone(r.Dirty), maps.Clone(r.Jobs)
-	r.Groups = slices.Clone(r.Groups)
+	r.Groups, r.Analyses = slices.Clone(r.Groups), slices.Clone(r.Analyses)
 	return r
 }
 

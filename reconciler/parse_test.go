@@ -36,6 +36,9 @@ func parseStack(t *testing.T, text string) *swarm.Stack {
 	return stack
 }
 
+// healthcheck is shared, because its address is part of the fake digests.
+var healthcheck = new(swarm.Healthcheck)
+
 // newService is a service with the defaults that rendering writes.
 func newService(name string) swarm.Service {
 	return swarm.Service{
@@ -99,6 +102,15 @@ func set(t *testing.T, service *swarm.Service, key, value string) error {
 		service.RollbackGroup = value
 	case "reversible":
 		service.Reversible = value == "true"
+	case "route":
+		service.Routes = []swarm.Route{{Name: service.Name}}
+	case "checked":
+		service.Task.Health = healthcheck
+	case "rollback_on_errors":
+		service.RollbackOnErrors = new(value == "true")
+	case "canary":
+		weight, length, _ := strings.Cut(value, ":")
+		service.Canary = swarm.Canary{Weight: atoi(t, weight), Duration: duration(t, length)}
 	case "spread":
 		service.Spread = append(service.Spread, value)
 	case "max_per_node":

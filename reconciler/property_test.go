@@ -39,6 +39,9 @@ func drawStack(t *rapid.T, version int) *swarm.Stack {
 		}
 		service.Reversible = rapid.Bool().Draw(t, "reversible")
 		service.RollbackGroup = rapid.SampledFrom([]string{"", "", "g"}).Draw(t, "group")
+		if rapid.IntRange(0, 3).Draw(t, "canary") == 0 {
+			service.Canary = swarm.Canary{Weight: 10, Duration: 20 * time.Second}
+		}
 		drawPolicy(t, &service.Update)
 		drawPolicy(t, &service.Rollback)
 		for _, other := range stack.Services {

@@ -11,6 +11,8 @@ import (
 // progress takes the stack one step towards the rollout's target: replicas
 // first, what is no longer wanted last.
 func (s *step) progress() {
+	s.startAnalyses()
+	s.analyze()
 	if f := s.judge(); f != nil {
 		s.fail(f)
 		return
@@ -147,7 +149,7 @@ func (s *comparison) mine(st *replica, turn, free bool) bool {
 		return true
 	case s.lastOf(st, st.service.goal()) != nil:
 		return true
-	case !free:
+	case !free, s.awaitsPromotion(st.service):
 		return false
 	}
 	return st.service.ends || !s.hasOwn(st)
@@ -180,7 +182,7 @@ func (s *judgement) turns(sv *service) map[*replica]bool {
 			keeper := s.keeper(st, sv.goal())
 			busy += number(!failedTwice(st, keeper) && s.arrives(sv, keeper))
 		case s.lastOf(st, sv.goal()) != nil: // restart_policy has it, and needs no turn
-		case s.hasOwn(st):
+		case s.hasOwn(st), s.awaitsPromotion(sv):
 			due = append(due, st)
 		default: // empty: it starts now
 			busy++
@@ -188,7 +190,11 @@ func (s *judgement) turns(sv *service) map[*replica]bool {
 	}
 
 	free := len(due)
-	if parallelism := sv.policy().Parallelism; parallelism > 0 && !sv.ends {
+	parallelism := sv.policy().Parallelism
+	if s.awaitsPromotion(sv) {
+		parallelism = 1
+	}
+	if parallelism > 0 && !sv.ends {
 		free = min(free, max(0, parallelism-busy))
 	}
 	slices.SortStableFunc(due, func(a, b *replica) int {

@@ -143,6 +143,7 @@ func (s *comparison) involve(turned map[string]bool) {
 // rollBack takes the stack one step back: what depends on others first,
 // services that the revision added last. Groups that do not go back go on.
 func (s *step) rollBack() {
+	s.analyze()
 	if f := s.judge(); f != nil {
 		s.fail(f)
 		return

@@ -53,8 +53,13 @@ func (s *judgement) proven(sv *service, t *task) (bool, time.Time) {
 		return false, time.Time{}
 	}
 	until := s.since(later(t.Status.Healthy, t.Status.Reloaded)).Add(sv.policy().Monitor)
+	a := s.analysis(sv)
+	if a != nil && slices.Contains(a.Admitted, t.ID) { // the first period was its warm-up
+		until = until.Add(sv.policy().Monitor)
+	}
 	s.ask(until)
-	return !s.now.Before(until), until
+	held := a != nil && (a.Weight > 0 || s.inconclusive(sv, a, until))
+	return !held && !s.now.Before(until), until
 }
 
 // cleared lets what is no longer wanted go, once all else has settled or has no

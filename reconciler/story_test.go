@@ -47,6 +47,7 @@ func tell(t *testing.T, archive *txtar.Archive) string {
 type story struct {
 	cluster *cluster
 	stacks  map[string]*swarm.Stack
+	proxy   *proxy
 }
 
 func (s *story) images(t *testing.T, text string) {
@@ -85,9 +86,22 @@ func (s *story) do(t *testing.T, verb, rest string) {
 		c.apply(Retry(c.view(), c.now))
 		c.settle()
 	case "rollback":
-		c.record.Quarantine = append(c.record.Quarantine, swarm.Quarantined{Content: c.record.Accepted.Content})
+		c.record.Quarantine = append(c.record.Quarantine, swarm.Quarantined{Content: c.record.Accepted.Content, Why: swarm.ManualRollback, At: c.now})
 		c.record.Accepted = c.record.Healthy
+		if rest != "" {
+			c.accept(rest, s.stacks[rest])
+		}
 		s.changed()
+	case "requests":
+		s.requests(t, rest)
+	case "promote":
+		c.record.Rollout = cloneRollout(c.record.Rollout)
+		c.record.Rollout.Analyses[0].Weight = 0
+		s.changed()
+	case "unreachable":
+		c.silent = map[swarm.NodeID]bool{swarm.NodeID(rest): true}
+	case "upgraded":
+		c.upgraded = true
 	case "wait":
 		c.run(duration(t, rest), nil)
 	case "finish":

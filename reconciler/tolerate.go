@@ -77,6 +77,9 @@ func (s *judgement) passedMonitor(sv *service, t *task) bool {
 func (s *judgement) toleratedSummary() string {
 	var replicas []string
 	for _, sv := range s.services {
+		if f := s.failedAnalysis(sv); f != nil {
+			replicas = append(replicas, f.why)
+		}
 		for _, st := range sv.replicas {
 			f := s.tolerated(st)
 			if f == nil {

@@ -40,6 +40,12 @@ type View struct {
 	Precopying map[swarm.TaskID]bool
 
 	History int // ended tasks kept for a slot; 5 unless set
+
+	Settings swarm.ClusterSettings
+
+	Traffic       map[string]swarm.TrafficReport // latest request counts of the rollout's analyses, by service
+	Unreachable   map[swarm.NodeID]bool          // nodes that did not respond to the query for Traffic
+	OlderManagers bool                           // a manager cannot store analyses yet
 }
 
 const (
