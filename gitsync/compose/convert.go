@@ -58,6 +58,7 @@ func (c *conversion) stack() (rendered, error) {
 	if err := c.routes(stack); err != nil {
 		return rendered{}, err
 	}
+	c.analysis(stack)
 	c.leftOut()
 	stack.Networks = c.networks()
 	stack.Volumes = c.volumes()
