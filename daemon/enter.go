@@ -109,6 +109,7 @@ func (d *daemon) Begin(ctx context.Context, b api.Beginning, _ string) (api.Begu
 	if b.Settings.DataPort == 0 {
 		b.Settings.DataPort = dataPort()
 	}
+	b.Settings.RollbackOnErrors = true // not the zero value, so that upgraded and restored clusters keep their behavior
 	if err := cluster.CheckSettings(b.Settings); err != nil {
 		return api.Begun{}, fmt.Errorf("create cluster: %w", err)
 	}

@@ -89,6 +89,7 @@ func (m meters) Describe(to chan<- *prometheus.Desc) {
 	}
 	describeRoutes(to)
 	describeTasks(to)
+	describeAnalyses(to)
 	describeImages(to)
 	describeSwarm(to)
 	describeVolumes(to)
@@ -191,6 +192,7 @@ func (m meters) ofStacks(to chan<- prometheus.Metric) {
 	collectVolumes(to, page)
 	for _, stack := range page.Stacks {
 		counts[stack.Runtime]++
+		collectAnalyses(to, stack)
 		for _, service := range stack.Services {
 			to <- prometheus.MustNewConstMetric(replicas, prometheus.GaugeValue, float64(service.Replicas.Well), service.ID, "healthy")
 			to <- prometheus.MustNewConstMetric(replicas, prometheus.GaugeValue, float64(service.Replicas.Of), service.ID, "wanted")

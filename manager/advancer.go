@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/traffic"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/manager/turns"
@@ -19,11 +20,12 @@ import (
 type advancer struct {
 	*clusterState
 	queue      *turns.Queue
+	traffic    *traffic.Collector
 	unreported map[swarm.StackName]time.Time // when each stack went down or recovered; the entry is removed once an event reports it
 }
 
 func newAdvancer(state *clusterState) *advancer {
-	return &advancer{clusterState: state, queue: turns.New(), unreported: make(map[swarm.StackName]time.Time)}
+	return &advancer{clusterState: state, queue: turns.New(), traffic: traffic.NewCollector(), unreported: make(map[swarm.StackName]time.Time)}
 }
 
 // follow reconciles every stack that a Raft log entry changed or whose deadline has passed. Stacks
@@ -89,6 +91,8 @@ func (a *advancer) advanceAll(ctx context.Context, batch []swarm.StackName) erro
 			a.log.Error("failed to reconcile stack; retrying", "stack", name, "err", err)
 			requeueAt[i] = a.store.Now().Add(retryDelay)
 		}
+		record, _ := a.store.View().Stack(name)
+		a.traffic.Track(name, record)
 		a.queue.NoteStep(a.store.View(), name, requeueAt[i], a.dependsOnAllNodes(ctx, name))
 		if a.placer.Lacks(name) { // the current holder may release what the stack lacks
 			a.queue.Deadlines.SetIfEarlier(name, a.store.Now().Add(retryDelay))

@@ -68,6 +68,7 @@ func (l *leader) controllers() []controller {
 		l.watches.Lead,   // fetches commits
 		l.commits.follow, // calls accept
 		l.stacks.follow,  // calls advance
+		l.collectTraffic,
 		l.moveVolumes,
 		l.keepStandbyCopies,
 		l.site,
@@ -151,6 +152,8 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	stack.Obstacles = a.placer.Obstacles(view, stack, nil)            // would it fit, were it begun now?
 	stack.Lent = stack.Record.Removing && a.networksInUse(view, name) // by other stacks
 	stack.Crowded = a.placer.NoRoomBeside(view, stack)                // what must stop first, whatever its order
+	stack.Traffic, stack.Unreachable = a.traffic.Totals(name)         // how its new replicas answer requests
+	stack.OlderManagers = !a.store.Speaks(swarm.IngressLevel)
 
 	decision := reconciler.Advance(stack, now)
 	decide, err := a.assignResources(ctx, view, stack, decision) // networks, addresses, ports, nodes

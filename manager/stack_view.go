@@ -34,7 +34,7 @@ func (s *clusterState) viewStack(ctx context.Context, view *store.View, name swa
 	stackView := reconciler.View{
 		Record: record, Accepted: accepted, Healthy: healthy,
 		Tasks: replicas, Nodes: s.placer.Nodes(), Chance: randomSeed(),
-		History: cluster.Settings.TaskHistory, Precopying: s.precopyingTasks(view),
+		History: cluster.Settings.TaskHistory, Precopying: s.precopyingTasks(view), Settings: cluster.Settings,
 	}
 	if stackView.Specs, err = s.supersededSpecs(ctx, stackView); err != nil {
 		return reconciler.View{}, false, fmt.Errorf("read stack %s: %w", name, err)

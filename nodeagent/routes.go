@@ -202,10 +202,10 @@ func routingTable(services []swarm.AssignedService) *router.Table {
 			if shared, known := byPort[route.Port]; route.Port != 0 && (!known || older) {
 				replicas := upstreamsOf(s, route)
 				if separate = known && !maps.Equal(shared, replicas); separate {
-					table.Targets = append(table.Targets, router.Target{Service: s.ID, Port: route.Port, Route: route.Name, Replicas: replicas, Idling: s.Idling})
+					table.Targets = append(table.Targets, router.Target{Service: s.ID, Port: route.Port, Route: route.Name, Replicas: replicas, Idling: s.Idling, Split: s.Split})
 				} else if !known {
 					byPort[route.Port] = replicas
-					table.Targets = append(table.Targets, router.Target{Service: s.ID, Port: route.Port, Replicas: replicas, Idling: s.Idling})
+					table.Targets = append(table.Targets, router.Target{Service: s.ID, Port: route.Port, Replicas: replicas, Idling: s.Idling, Split: s.Split})
 				}
 			}
 			if route.Plain || route.TLS { // other routes only register a service port with the router
@@ -220,7 +220,7 @@ func routingTable(services []swarm.AssignedService) *router.Table {
 // defined by its own revision.
 func upstreamsOf(s swarm.AssignedService, route swarm.Route) map[swarm.TaskID]string {
 	replicas := make(map[swarm.TaskID]string, len(s.Backends))
-	for _, b := range s.Backends {
+	for _, b := range routedBackends(s) {
 		port, numbered := b.PortOf(route), s.NumberedPorts(b)
 		at := network.RoutedAddress(b, slices.Index(numbered[:], port.Port))
 		if !at.IsValid() {

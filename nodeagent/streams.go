@@ -121,6 +121,8 @@ func (a *Agent) fill(ctx context.Context, up wire.Attached, open wire.Open, hear
 			return err
 		}
 		return up.Send(&wire.UpFrame{Quiet: quiet})
+	case open.Traffic:
+		return up.Send(&wire.UpFrame{Traffic: a.trafficReports()})
 	case open.FarEnds:
 		ends, err := a.config.Network.FarEnds()
 		if err != nil {

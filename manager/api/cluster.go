@@ -38,6 +38,7 @@ type Cluster struct {
 	AddressPool      []string `json:"addressPool,omitempty" doc:"omitted if the default pool is used"`
 	DataPort         uint16   `json:"dataPort" doc:"UDP port for container traffic between nodes"`
 	WireGuardPort    uint16   `json:"wireguardPort" doc:"UDP port for encrypted networks; the next port is also used"`
+	RollbackOnErrors bool     `json:"rollbackOnErrors,omitempty" doc:"whether rollouts are judged by their HTTP error rate, unless a service overrides it"`
 	TraefikLabels    bool     `json:"traefikLabels,omitempty" doc:"whether Traefik labels define routes"`
 	ACMEURL          string   `json:"acmeUrl,omitempty" doc:"ACME directory of the CA that issues TLS certificates; defaults to Let's Encrypt"`
 	ACMEEmail        string   `json:"acmeEmail,omitempty"`
@@ -61,6 +62,7 @@ type (
 		SnapshotInterval *uint64 `json:"snapshotInterval,omitempty" minimum:"1" maximum:"10000000"`
 		Heartbeat        string  `json:"heartbeat,omitempty" maxLength:"32" doc:"duration, such as 800ms"`
 		WireGuardPort    *uint16 `json:"wireguardPort,omitempty" minimum:"1" maximum:"65534" doc:"UDP port for encrypted networks; the next port is also used"`
+		RollbackOnErrors *bool   `json:"rollbackOnErrors,omitempty" doc:"judge rollouts by their HTTP error rate"`
 		TraefikLabels    *bool   `json:"traefikLabels,omitempty" doc:"create routes from Traefik labels"`
 		Force            bool    `json:"force,omitempty" doc:"enable Traefik labels even if other Traefik behavior is lost, including access protection"`
 		ACMEURL          *string `json:"acmeUrl,omitempty" maxLength:"2048" doc:"ACME directory of the CA that issues TLS certificates; off to use the cluster's own CA; empty for Let's Encrypt"`
@@ -134,7 +136,8 @@ func (s *Server) getCluster(context.Context, *none) (*body[Cluster], error) {
 		ID: cluster.ID, Autolock: cluster.UnlockKey != nil, CertExpiry: settings.CertExpiry.String(),
 		TaskHistory: settings.TaskHistory, SnapshotInterval: settings.SnapshotInterval, Heartbeat: settings.Heartbeat.String(),
 		AddressPool: settings.AddressPool, DataPort: settings.DataPort, WireGuardPort: settings.ConduitPort, Pins: Pins(cluster.Authority.Trust),
-		TraefikLabels: settings.TraefikLabels, ACMEURL: settings.Certificates.Directory, ACMEEmail: settings.Certificates.Email,
+		RollbackOnErrors: settings.RollbackOnErrors,
+		TraefikLabels:    settings.TraefikLabels, ACMEURL: settings.Certificates.Directory, ACMEEmail: settings.Certificates.Email,
 		ACMEByDNS: settings.Certificates.DNS, LoadBalancers: settings.Balancers, HTTPNodes: settings.HTTPNodes, Policies: settings.Policies, ProviderSettings: login.Shown(settings.Login),
 	}
 	if signers, _ := signature.Parse(settings.CommitSigners); signers != nil { // invalid lines are skipped
@@ -206,7 +209,8 @@ func (s *Server) configure(ctx context.Context, in *struct{ Body configureBody }
 		}
 	}
 	change := Change{CommitSigners: r.CommitSigners, Policies: r.Policies, HTTPNodes: r.HTTPNodes, Autolock: r.Autolock, TaskHistory: r.TaskHistory, SnapshotInterval: r.SnapshotInterval, ConduitPort: r.WireGuardPort,
-		TraefikLabels: r.TraefikLabels, Certificates: CertificateChange{Authority: r.ACMEURL, Email: r.ACMEEmail, Roots: r.ACMERoots, ByDNS: r.ACMEByDNS}}
+		RollbackOnErrors: r.RollbackOnErrors,
+		TraefikLabels:    r.TraefikLabels, Certificates: CertificateChange{Authority: r.ACMEURL, Email: r.ACMEEmail, Roots: r.ACMERoots, ByDNS: r.ACMEByDNS}}
 	if change.Balancers, err = parseLoadBalancers(r.LoadBalancers); err != nil {
 		return nil, err
 	}

@@ -61,6 +61,9 @@ func applyChange(s swarm.ClusterSettings, change control.Change) (swarm.ClusterS
 		}
 		s.ConduitPort = *v
 	}
+	if v := change.RollbackOnErrors; v != nil {
+		s.RollbackOnErrors = *v
+	}
 	if v := change.TraefikLabels; v != nil {
 		s.TraefikLabels = *v
 	}

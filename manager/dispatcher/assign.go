@@ -122,6 +122,7 @@ func newStackParts(view cluster, stack swarm.StackName, facts func(swarm.Digest)
 		s.addRun(run, view, facts)
 	}
 	s.completeServices(view, record)
+	s.splitTraffic(record.Rollout, tasks, down, facts)
 	return s
 }
 

@@ -103,6 +103,9 @@ func (s *session) partOf(b *stackIndex, stack swarm.StackName) swarm.Assignment 
 	if s.level < 15 {
 		part = withoutLevel15(part)
 	}
+	if s.level < swarm.IngressLevel || !s.routes {
+		part = withoutSplits(part)
+	}
 	if s.level < givesPortsLevel {
 		part = withoutGivesPorts(part)
 	}

@@ -205,7 +205,7 @@ func (o *occupancy) refreshStack(view *store.View, stack swarm.StackName) {
 	}
 	o.indexNetworks(stack, uses)
 	record, exists := view.Stack(stack)
-	if delete(o.rolling, stack); exists && IsRolling(record) {
+	if delete(o.rolling, stack); exists && UsesRolloutSlot(record) {
 		o.rolling[stack] = true
 	}
 	if delete(o.previews, stack); record.Preview != nil {

@@ -47,6 +47,7 @@ func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared
 	found = append(found, unsupportedCgroupParents(view, stackView)...)
 	found = append(found, unsupportedSockets(view, stackView)...)
 	found = append(found, unsupportedPortTakeover(view, stackView)...)
+	found = append(found, unsupportedAnalysis(view, stackView)...)
 	found = append(found, unsupportedBackups(view, stackView)...)
 	found = append(found, p.missingVolumes(view, stackView)...)
 	if len(problems) > 0 {

@@ -112,6 +112,7 @@ func (s Snapshot) RolloutOf(r swarm.StackRecord, content *swarm.Stack) *Rollout 
 		Began: rollout.Began, Over: optionalTime(rollout.Over),
 		Deadline: optionalTime(deadline(r, content, s.Tasks[r.Name])),
 		Why:      rollout.Why, FailedBy: rollout.FailedBy,
+		Analyses: analysesOf(rollout.Phase, rollout.Analyses), Evidence: evidence(rollout.Phase, rollout.Analyses),
 	}
 }
 
@@ -127,6 +128,7 @@ func (s Snapshot) History(r swarm.StackRecord) []Rollout {
 			ID: ended.ID, Phase: string(ended.Phase), Revision: string(ended.To.Revision),
 			Author: ended.To.Author, Subject: ended.To.Subject, Operator: ended.Operator,
 			Began: ended.Began, Over: optionalTime(ended.Over), Why: ended.Why,
+			Analyses: analysesOf(ended.Phase, ended.Analyses), Evidence: evidence(ended.Phase, ended.Analyses),
 		})
 	}
 	return rollouts

@@ -149,6 +149,9 @@ type Rollout struct {
 	Deadline *time.Time `json:"deadline,omitempty" doc:"when the next replica must be healthy"`
 	Why      string     `json:"why,omitempty"`
 	FailedBy string     `json:"failedBy,omitempty"`
+
+	Analyses []Analysis `json:"analyses,omitempty" doc:"request counts and canaries, by service"`
+	Evidence string     `json:"evidence,omitempty" doc:"summary of the analyses that did not fail"`
 }
 
 // StackProblem is why the newest commit of a stack is not rolled out.

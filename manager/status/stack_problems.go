@@ -58,7 +58,7 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 	name := stack.Name
 	switch stack.Sync {
 	case Rolling:
-		return Problem{Kind: "ROLL", Text: s.progress(r, stack)}, true
+		return Problem{Kind: "ROLL", Text: s.progress(r, stack), Command: promoteCommand(r)}, true
 	case RolledBack:
 		return rolledBackProblem(r, stack), true
 	case Failed:

@@ -36,6 +36,7 @@ func (s Snapshot) progress(r swarm.StackRecord, stack Stack) string {
 	if stack.Rollout != nil && stack.Rollout.Deadline != nil && !s.steady {
 		parts = append(parts, "deadline in "+Ago(stack.Rollout.Deadline.Sub(s.Now)))
 	}
+	parts = append(parts, s.analysisProgress(r)...)
 	if why := r.Rollout.Why; why != "" && r.Rollout.Phase == swarm.PhaseProgressing {
 		parts = append(parts, why)
 	}

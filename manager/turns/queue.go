@@ -148,14 +148,14 @@ func (t *Queue) track(view *store.View, name swarm.StackName) {
 		return
 	}
 	t.waiting.put(name, isWaiting(record))
-	t.rolling.put(name, placement.IsRolling(record))
+	t.rolling.put(name, placement.UsesRolloutSlot(record))
 }
 
 func (t *Queue) trackAll(view *store.View, names stackSet) {
 	for _, record := range view.Stacks() {
 		names[record.Name] = true
 		t.waiting.put(record.Name, isWaiting(record))
-		t.rolling.put(record.Name, placement.IsRolling(record))
+		t.rolling.put(record.Name, placement.UsesRolloutSlot(record))
 	}
 }
 

@@ -62,6 +62,7 @@ func writeCluster(a *cli.App, cluster api.Cluster) {
 		{"ingress nodes", cmp.Or(cluster.HTTPNodes, "all nodes")},
 		{"TLS certificates", "issued by " + signerOf(cluster)},
 		{"traefik labels", onOff(cluster.TraefikLabels)},
+		{"rollback on errors", onOff(cluster.RollbackOnErrors)},
 		{"OIDC issuer", cli.OrDash(cluster.OIDCIssuer)},
 	} {
 		fmt.Fprintf(a.Stdout, "%-18s  %s\n", line[0], line[1])

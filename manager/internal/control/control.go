@@ -114,6 +114,7 @@ type Change struct {
 	SnapshotInterval *uint64
 	Heartbeat        *time.Duration
 	ConduitPort      *uint16
+	RollbackOnErrors *bool
 	TraefikLabels    *bool
 	Certificates     CertificateChange
 	Balancers        *[]string // CIDRs

@@ -7,6 +7,7 @@ const pace = "Each service's update_config determines how many replicas are repl
 const actions = [
   [/^approve (\S+)$/, { name: "Approve", send: (plan) => ["POST", "v1/approve", { plan }], confirmText: () => "Containers that the plan replaces or removes will be stopped." }],
   [/^retry (\S+)$/, { name: "Retry", send: (name) => stack(name, "retry"), confirmText: (name) => `The latest revision of ${name} will be rolled out again. ${pace}.` }],
+  [/^promote ([^\s/]+)(?:\/(\S+))?$/, { name: "Promote", send: (name, service) => stack(name, "promote", service ? { services: [service] } : {}), confirmText: (name) => `The canary will end, and the rollout of ${name} will continue. ${pace}.` }],
   [/^rollback (\S+)(?: (\S+))?$/, { name: "Roll back", send: (name, to) => stack(name, "rollback", to ? { to } : {}), confirmText: (name, to) => `${name} will be rolled back to ${to ?? "the previous healthy revision"}. ${pace}.` }],
   [/^restart ([^\s/]+)$/, { name: "Restart", send: (name) => stack(name, "restart", {}), confirmText: (name) => `All containers of ${name} will be replaced. ${pace}.` }],
   [/^redeploy (\S+) --pull$/, { name: "Update images", send: (name) => stack(name, "redeploy", { pull: true }), confirmText: (name) => `${name} will be redeployed with the latest images for its tags. ${pace}.` }],

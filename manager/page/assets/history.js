@@ -22,9 +22,10 @@ function Entry({ stack, rollout }) {
   const [open, setOpen] = useState(false);
   const revision = shortRevision(rollout.revision), at = rollout.over ?? rollout.began;
   const canRollBack = rollout.phase === "healthy" && rollout.revision !== stack.running;
+  const reason = rollout.why ?? rollout.evidence;
   return html`<li>
     <${StatusBadge} word=${rollout.phase} />
-    <div><code>${revision}</code> ${attribution(rollout)}${rollout.why && html`<br /><span class="muted">${rollout.why}</span>`}</div>
+    <div><code>${revision}</code> ${attribution(rollout)}${reason && html`<br /><span class="muted">${reason}</span>`}</div>
     <div class="help">
       ${canRollBack && html`<${ActionButton} command="gitswarm rollback ${stack.name} ${rollout.revision.split(":")[1].slice(0, 7)}" name="Roll back to this" />`}
       <button class="plain" aria-expanded=${open} aria-label="View changes in ${revision}" onClick=${() => setOpen(!open)}>View changes</button>

@@ -2,6 +2,7 @@
 import { html, ProgressBar, useTick } from "./view.js";
 import { shortRevision, formatDuration } from "./time.js";
 import { attribution } from "./stacks.js";
+import { ActionButton } from "./act.js";
 
 const verbs = { progressing: "Rolling out", "rolling-back": "Rolling back", waiting: "Waiting to roll out", paused: "Paused at" };
 
@@ -22,5 +23,16 @@ export function Rollout({ stack }) {
     <p><span role="status">${done} of ${of} replicas are healthy and up to date</span>
       <span class="muted"> · ${formatDuration(time - Date.parse(rollout.began))} elapsed${left > 0 && ` · next replica times out in ${formatDuration(left)}`}</span></p>
     ${rollout.why && html`<p>${rollout.why}</p>`}
+    ${rollout.evidence && html`<p>${rollout.evidence}</p>`}
+    ${rollout.analyses?.filter((analysis) => analysis.canaryWeight).map((analysis) => html`<${Canary} key=${analysis.service} stack=${stack.name} time=${time} ...${analysis} />`)}
   </section>`;
+}
+
+function Canary({ stack, time, service, canaryWeight, canaryUntil }) {
+  const left = Date.parse(canaryUntil) - time;
+  return html`<div class="line">
+    <span>Canary of <strong>${service}</strong> at ${canaryWeight}%<span class="muted"> · ${left > 0 ? `promoted in ${formatDuration(left)}` : "waiting for more requests"}</span></span>
+    <${ActionButton} command="gitswarm promote ${stack}/${service}" />
+    <${ActionButton} command="gitswarm rollback ${stack}" />
+  </div>`;
 }

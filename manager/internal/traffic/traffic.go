@@ -1,0 +1,127 @@
+// Package traffic collects the request counts of rollouts from the nodes' proxies. It keeps them
+// only in memory: proxies report totals, so a new leader recovers them with one query. It does not
+// judge the counts; the reconciler does.
+package traffic
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	pollInterval = 500 * time.Millisecond
+	maxCounters  = 64 // per node and analysis; each restart of a proxy adds one
+)
+
+// Nodes queries the nodes' proxies.
+type Nodes interface {
+	// Traffic returns the reports of the nodes that responded, and the nodes that did not. It asks
+	// those that serve routes or run tasks of the stacks.
+	Traffic(ctx context.Context, stacks []swarm.StackName) (map[swarm.NodeID][]swarm.TrafficReport, map[swarm.NodeID]bool)
+}
+
+// Collector polls the nodes while any rollout has an analysis.
+type Collector struct {
+	wake chan struct{}
+
+	mu          sync.Mutex
+	stacks      map[swarm.StackName]map[analysis]counters
+	unreachable map[swarm.NodeID]bool // replaced, never modified
+}
+
+type analysis struct {
+	service string
+	id      uint64
+}
+
+// counters holds the last report of each proxy process, including those that no longer exist.
+type counters map[swarm.NodeID]map[uint64]swarm.Traffic
+
+// NewCollector returns a Collector that tracks nothing.
+func NewCollector() *Collector {
+	return &Collector{wake: make(chan struct{}, 1), stacks: map[swarm.StackName]map[analysis]counters{}}
+}
+
+// Track starts or stops collecting for a stack, as its record requires. The zero record stands for
+// a stack that was removed.
+func (c *Collector) Track(stack swarm.StackName, record swarm.StackRecord) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := record.Rollout
+	rolling := r.Phase == swarm.PhaseProgressing || r.Phase == swarm.PhaseRollingBack
+	if !rolling || len(r.Analyses) == 0 || record.Suspended != "" {
+		delete(c.stacks, stack)
+		return
+	}
+	tracked := map[analysis]counters{}
+	for _, a := range r.Analyses {
+		key := analysis{a.Service, a.ID}
+		if tracked[key] = c.stacks[stack][key]; tracked[key] == nil {
+			tracked[key] = counters{}
+		}
+	}
+	c.stacks[stack] = tracked
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Totals returns the cluster-wide counts of a stack by service, and the nodes that missed the last
+// query. Services that no proxy has reported yet are absent.
+func (c *Collector) Totals(stack swarm.StackName) (map[string]swarm.TrafficReport, map[swarm.NodeID]bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	totals := map[string]swarm.TrafficReport{}
+	for key, nodes := range c.stacks[stack] {
+		for _, processes := range nodes {
+			for _, counts := range processes {
+				totals[key.service] = swarm.TrafficReport{Analysis: key.id, Traffic: totals[key.service].Traffic.Plus(counts)}
+			}
+		}
+	}
+	return totals, c.unreachable
+}
+
+// Run polls the nodes until ctx is done.
+func (c *Collector) Run(ctx context.Context, nodes Nodes) error {
+	for ctx.Err() == nil {
+		c.mu.Lock()
+		stacks := slices.Sorted(maps.Keys(c.stacks))
+		c.mu.Unlock()
+		if len(stacks) > 0 {
+			c.record(nodes.Traffic(ctx, stacks))
+			_ = sleep.For(ctx, pollInterval)
+			continue
+		}
+		select {
+		case <-ctx.Done():
+		case <-c.wake:
+		}
+	}
+	return nil
+}
+
+func (c *Collector) record(reports map[swarm.NodeID][]swarm.TrafficReport, unreachable map[swarm.NodeID]bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.unreachable = unreachable
+	for node, list := range reports {
+		for _, r := range list {
+			nodes := c.stacks[r.Service.Stack()][analysis{r.Service.Name(), r.Analysis}]
+			if nodes == nil || len(nodes[node]) >= maxCounters {
+				continue
+			}
+			if nodes[node] == nil {
+				nodes[node] = map[uint64]swarm.Traffic{}
+			}
+			nodes[node][r.Counter] = r.Traffic
+		}
+	}
+}
