@@ -7,6 +7,7 @@
 //	APP_EXIT_AFTER  end by itself after this long; "2s"
 //	APP_EXIT_CODE   with this code; 1 unless set
 //	APP_UNHEALTHY   answer the health check with 503 after this long; "0s" means at once
+//	APP_FAIL_EVERY  answer one in N requests for / with 500, starting with the first
 //	APP_SLOW_START  listen only after this long
 //	APP_NEEDS       end with code 9 at once unless these can be read: files or URLs, with commas
 //	APP_IGNORE_TERM stay when asked to stop, so that only SIGKILL ends it
@@ -120,7 +121,12 @@ func (l *lateness) note(conn net.Conn, state http.ConnState) {
 
 func pages(version, hostname string, began time.Time) http.Handler {
 	mux := http.NewServeMux()
+	failEvery, _ := strconv.ParseInt(os.Getenv("APP_FAIL_EVERY"), 10, 64)
+	var requests atomic.Int64
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
+		if failEvery > 0 && (requests.Add(1)-1)%failEvery == 0 {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
 		client, _, _ := net.SplitHostPort(r.RemoteAddr)
 		fmt.Fprintf(w, "hello from %s on %s to %s\n", version, hostname, client)
 	})

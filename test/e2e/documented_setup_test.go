@@ -74,6 +74,7 @@ var commandSetups = []commandSetup{
 
 	{prefix: "gitswarm rollback", after: []string{"gitswarm retry shop --wait"}},
 	{prefix: "gitswarm restart", after: []string{"gitswarm status shop --wait"}},
+	{prefix: "gitswarm promote", anyExit: true}, // shop has no canary; see TestRolloutsAreJudgedByRequests
 	{prefix: "gitswarm retry blog", before: []string{"fails"}},
 	{prefix: "gitswarm apply", after: []string{"gitswarm resume shop --wait"}},
 	{prefix: "gitswarm resume", before: []string{"gitswarm suspend shop"}},
