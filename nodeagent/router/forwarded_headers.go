@@ -39,6 +39,10 @@ func (x *exchange) normalize(trusted prefixes) bool {
 			x.client = fwd.clientIP(trusted, x.client)
 			forwardedFor, client = fwd.chain+", "+x.peer, x.client.String()
 		}
+		// A proxy that writes only X-Forwarded-For passes on a Forwarded header that the client forged.
+		if claim := (forwardedInfo{chain: fwd.standardChain}); claim.chain != "" && claim.clientIP(trusted, netip.Addr{}) != x.client {
+			x.Fields.Remove("Forwarded")
+		}
 		if fwd.scheme != "" {
 			scheme, x.secure, x.serverName = fwd.scheme, fwd.scheme == "https", normalizeHost(x.Host)
 		}
@@ -108,6 +112,7 @@ func isReplacedHeader(name string) bool {
 // forwardedInfo holds the forwarding headers sent by a trusted proxy.
 type forwardedInfo struct {
 	chain              string // comma-separated addresses, client first
+	standardChain      string // the addresses in Forwarded, if chain is from X-Forwarded-For
 	scheme, host, port string
 }
 
@@ -138,6 +143,8 @@ func parseForwardingHeaders(fields http1.Fields) (f forwardedInfo) {
 		standard.parseRFC7239(rfc7239)
 		if f.chain == "" { // otherwise the proxy uses X-Forwarded-*, and Forwarded may be the client's
 			f.chain, f.host, f.scheme = standard.chain, cmp.Or(standard.host, f.host), cmp.Or(standard.scheme, f.scheme)
+		} else {
+			f.standardChain = standard.chain
 		}
 		f.scheme = cmp.Or(f.scheme, standard.scheme)
 	}

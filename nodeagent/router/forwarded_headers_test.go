@@ -34,7 +34,7 @@ func TestForwardingHeadersRequireTrustedProxy(t *testing.T) {
 	}{
 		{nil, request + clientForwardingHeaders + "\r\n", "127.0.0.1 " + host + ":8080 8080 http 127.0.0.1   " + host + ":8080"},
 		{trusted, request + "\r\n", "127.0.0.1 " + host + ":8080 8080 http 127.0.0.1   " + host + ":8080"},
-		{trusted, strings.Replace(request, ", X-Forwarded-For", "", 1) + clientForwardingHeaders + "\r\n", "192.0.2.1, 198.51.100.7, 127.0.0.9, 127.0.0.1 other.org 8080 https 198.51.100.7 for=6.6.6.6  " + host + ":8080"},
+		{trusted, strings.Replace(request, ", X-Forwarded-For", "", 1) + clientForwardingHeaders + "\r\n", "192.0.2.1, 198.51.100.7, 127.0.0.9, 127.0.0.1 other.org 8080 https 198.51.100.7   " + host + ":8080"},
 		{trusted, request + "X-Forwarded-Proto: wss\r\n\r\n", "127.0.0.1 " + host + ":8080 8080 https 127.0.0.1   " + host + ":8080"},
 		{trusted, request + rfc7239, "2001:db8::1, 127.0.0.9, 127.0.0.1 other.org 8080 https 2001:db8::1 " + strings.TrimSpace(rfc7239[len("Forwarded:"):]) + "  " + host + ":8080"},
 		{trusted, "PROXY TCP4 192.0.2.1 192.0.2.2 4711 80\r\n" + request + clientForwardingHeaders + "\r\n", "192.0.2.1 " + host + ":8080 8080 http 192.0.2.1   " + host + ":8080"},

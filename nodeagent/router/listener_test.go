@@ -133,7 +133,8 @@ func TestTrustedProxyHeadersAreCombined(t *testing.T) {
 	for _, tt := range []struct{ headers, want string }{
 		{"X-Forwarded-For=192.0.2.1|X-Forwarded-For=127.0.0.2|X-Forwarded-Port=8443", "192.0.2.1, 127.0.0.2, 127.0.0.1|h|8443|http|192.0.2.1"},
 		{"X-Forwarded-For=192.0.2.1, unknown|X-Forwarded-Proto=ftp|X-Forwarded-Host=a b", "192.0.2.1, unknown, 127.0.0.1|h|80|http|127.0.0.1"},
-		{"Forwarded=for=192.0.2.1|X-Forwarded-For=192.0.2.2|X-Forwarded-Proto=HTTPS", "for=192.0.2.1|192.0.2.2, 127.0.0.1|h|443|https|192.0.2.2"},
+		{"Forwarded=for=192.0.2.1|X-Forwarded-For=192.0.2.2|X-Forwarded-Proto=HTTPS", "192.0.2.2, 127.0.0.1|h|443|https|192.0.2.2"},
+		{"Forwarded=for=192.0.2.2|X-Forwarded-For=192.0.2.2", "for=192.0.2.2|192.0.2.2, 127.0.0.1|h|80|http|192.0.2.2"},
 	} {
 		x := exchange{Head: http1.Head{Target: "/", Host: "h"}, peer: "127.0.0.1", client: netip.MustParseAddr("127.0.0.1")}
 		for header := range strings.SplitSeq(tt.headers, "|") {
