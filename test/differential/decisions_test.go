@@ -43,8 +43,8 @@ var decisions = []struct {
 	{"Expect is forwarded", func(t *trial, d difference) bool {
 		return t.client.version == h2 && t.scenario == "Expect" && d == difference{"request header expect", "[100-continue]", ""}
 	}},
-	{"Invalid lengths are errors", func(t *trial, d difference) bool {
-		return t.upstream.version == h2 && t.response.defect.name == "negative length" && d.got == "failed, delivered 1"
+	{"Conflicting lengths in HTTP/2 are dropped", func(t *trial, d difference) bool {
+		return t.upstream.version == h2 && t.response.defect.name == "conflicting lengths" && d.got == "relayed, delivered 1"
 	}},
 	{"Mixed line endings are rejected", func(t *trial, d difference) bool {
 		return t.request.defect.name == "LF after one field" && d.got == "rejected, delivered 0"

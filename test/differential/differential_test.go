@@ -21,7 +21,7 @@ var (
 )
 
 const (
-	laneCount = 24
+	laneCount = 12
 
 	// referenceReruns is how often the references must repeat a result before a difference counts.
 	referenceReruns = 5

@@ -62,8 +62,8 @@ func generate(seed uint64) *exchange {
 }
 
 func (g *generator) ordinary() {
-	g.client = protocol{pick(g, h10, h11, h11, h11, h2, h2), g.chance(15)}
-	g.upstream = protocol{pick(g, h10, h11, h11, h11, h2, h2), g.chance(15)}
+	g.client = protocol{pick(g, h10, h11, h11, h11, h2, h2), g.chance(10)}
+	g.upstream = protocol{pick(g, h10, h11, h11, h11, h2, h2), g.chance(10)}
 	g.reused, g.followUp, g.needsSNI = g.chance(30), g.chance(30), g.upstream.tls && g.chance(20)
 	g.request = message{target: pick(g, "/", "/a/b?c=d"), framing: noBody}
 	g.request.method = pick(g, "GET", "GET", "GET", "HEAD", "POST", "POST", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "LOCK")
