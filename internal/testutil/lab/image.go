@@ -56,12 +56,17 @@ func push(app, registry string, transport http.RoundTripper, reference string, c
 
 // PushProgram pushes an image that holds a program of this machine, as /NAME for a file that
 // is called NAME, to the hosts' registry. The program must need no library.
-func (c *Cluster) PushProgram(file, reference string, config v1.Config) error {
-	layer, err := programLayer(file, filepath.Base(file))
-	if err != nil {
-		return fmt.Errorf("build image %s: %w", reference, err)
+// The programs in extra are added in the same way.
+func (c *Cluster) PushProgram(file, reference string, config v1.Config, extra ...string) error {
+	var layers []v1.Layer
+	for _, file := range append([]string{file}, extra...) {
+		layer, err := programLayer(file, filepath.Base(file))
+		if err != nil {
+			return fmt.Errorf("build image %s: %w", reference, err)
+		}
+		layers = append(layers, layer)
 	}
-	return send(c.Registry, c.pusher, reference, config, layer)
+	return send(c.Registry, c.pusher, reference, config, layers...)
 }
 
 // programLayer is a layer with a program, and with the loader that it names, if any.
