@@ -43,7 +43,7 @@ func main() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		inputClosed.Store(true)
 	}()
-	cases := testCases(connect())
+	cases := testCases(connect(grpc.WithStreamInterceptor(newCancelFirstStream)))
 	if !*repeat { // orca_oob needs all of its calls to reach the same replica
 		cases = append(cases, testCase{"orca_oob", withORCA(interop.DoORCAOOBTest)})
 	}
@@ -111,6 +111,27 @@ func withORCA(do func(context.Context, testpb.TestServiceClient)) func(context.C
 		defer conn.Close()
 		do(ctx, testpb.NewTestServiceClient(conn))
 	}
+}
+
+// cancelFirstStream does not half-close a canceled call. cancel_after_begin does both, and grpc-go
+// cancels asynchronously, so on a busy machine the call could otherwise complete successfully.
+type cancelFirstStream struct {
+	grpc.ClientStream
+	ctx context.Context
+}
+
+func newCancelFirstStream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string,
+	start grpc.Streamer, options ...grpc.CallOption,
+) (grpc.ClientStream, error) {
+	stream, err := start(ctx, desc, conn, method, options...)
+	return cancelFirstStream{stream, ctx}, err
+}
+
+func (s cancelFirstStream) CloseSend() error {
+	if s.ctx.Err() != nil {
+		return nil
+	}
+	return s.ClientStream.CloseSend()
 }
 
 func connect(options ...grpc.DialOption) *grpc.ClientConn {
