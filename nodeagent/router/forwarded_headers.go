@@ -32,7 +32,7 @@ func (x *exchange) normalize(trusted prefixes) bool {
 	}
 	forwardedFor, forwardedHost, port, client := x.peer, x.Host, "", x.peer
 	remove := isForwardingHeader
-	if len(trusted) > 0 && trusted.contains(x.client) {
+	if len(trusted) > 0 && trusted.admits(x.conn, x.client) {
 		remove = isReplacedHeader
 		fwd := parseForwardingHeaders(x.Fields)
 		if fwd.chain != "" {

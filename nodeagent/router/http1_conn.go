@@ -34,7 +34,8 @@ type clientConn struct {
 	address    netip.AddrPort // client address, from the PROXY protocol header if there is one
 	peer       string         // address as a string, without the port
 
-	http2 atomic.Pointer[h2.Conn] // nil for HTTP/1.1
+	http2           atomic.Pointer[h2.Conn] // nil for HTTP/1.1
+	containerSubnet netip.Prefix            // valid if the connection comes from a container on this node
 
 	in           http1.Reader
 	x            *exchange     // current request

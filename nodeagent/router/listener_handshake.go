@@ -21,7 +21,9 @@ func (c *clientConn) handshake() bool {
 		return false
 	}
 	var buffered []byte
-	if trusted := c.frontend.server.current.Load().trustedProxies; len(trusted) > 0 && trusted.contains(c.address.Addr()) {
+	snap := c.frontend.server.current.Load()
+	c.containerSubnet = snap.containerSubnet(c.address.Addr())
+	if snap.trustedProxies.admits(c, c.address.Addr()) {
 		c.setReadDeadline(time.Now().Add(headerTimeout))
 		if buffered, err = c.readProxyHeader(); err != nil {
 			return false

@@ -22,7 +22,7 @@ func (x *exchange) hasAmbiguousPath(routes *routeIndex) bool {
 		return true
 	}
 	traverses := slices.ContainsFunc(paths, func(p string) bool { return strings.Contains(p+"/", "/../") })
-	probe := exchange{Head: x.Head, hostName: x.hostName, query: x.query, client: x.client, secure: x.secure}
+	probe := exchange{Head: x.Head, conn: x.conn, hostName: x.hostName, query: x.query, client: x.client, secure: x.secure}
 	for _, probe.matchPath = range paths {
 		switch other := routes.find(&probe); {
 		case other == x.route:

@@ -222,7 +222,7 @@ func compileRule(r swarm.RouteRule) (matcher, error) {
 		}, nil
 	case swarm.MatchClient:
 		allowed, err := parsePrefixes(r.Values)
-		return func(x *exchange) bool { return allowed.contains(x.client) }, err
+		return func(x *exchange) bool { return allowed.admits(x.conn, x.client) }, err
 	}
 	return nil, fmt.Errorf("rule %q is not supported by this build", r.Match)
 }

@@ -51,7 +51,7 @@ type ipAllowList struct {
 }
 
 func (s ipAllowList) onRequest(x *exchange) *response {
-	if s.allowed.contains(x.client) {
+	if s.allowed.admits(x.conn, x.client) {
 		return nil
 	}
 	return textResponse(403, "Your IP address "+x.client.String()+" is not allowed.")

@@ -45,8 +45,12 @@ func (s *basicAuth) onRequest(x *exchange) *response {
 		hash = s.anyHash() // hash anyway, so that timing does not reveal which users exist
 	}
 	if !ok || !s.cache.verify(hash, password) || !known {
+		if resp := s.previewPreflight(x); resp != nil {
+			return resp
+		}
 		resp := textResponse(401, "A user name and password are required.")
 		resp.Fields.Add("WWW-Authenticate", "Basic realm="+strconv.Quote(stripControl(s.Realm)))
+		s.allowPreviewOrigin(x, resp) // the page then sees the 401 instead of a CORS error
 		return resp
 	}
 	if s.Header != "" {

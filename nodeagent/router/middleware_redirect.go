@@ -73,7 +73,7 @@ func (s redirect) patternTarget(x *exchange) string {
 	origin := x.scheme() + "://" + x.Host
 	from := origin + x.path + x.query
 	normalized := origin + x.normalizedPath() + x.query
-	to, _ := rewriteURL(s.pattern, s.To, from, normalized)
+	to := s.rewrite(from, normalized)
 	if rest, secure := strings.CutPrefix(to, "https://"); secure {
 		snap := s.server.current.Load()
 		host := rest[:strings.IndexAny(rest+"/", "/?#")]
@@ -95,7 +95,7 @@ func (s *snapshot) httpsPort(x *exchange) string {
 	if x.secure {
 		return explicit
 	}
-	if peer, _ := parseHop(x.peer); explicit == "" && s.trustedProxies.contains(peer) {
+	if peer, _ := parseHop(x.peer); explicit == "" && s.trustedProxies.admits(x.conn, peer) {
 		return ""
 	}
 	direct := false

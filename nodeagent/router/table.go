@@ -75,6 +75,8 @@ type Settings struct {
 	Listening  []swarm.HostPort  `cbor:"20,keyasint,omitempty"` // the HTTP and HTTPS ports, for redirects
 
 	ClusterPorts []swarm.Port `cbor:"200,keyasint,omitempty"` // the router's ports and published ports; the only ports on the node that forward auth may reach
+
+	Containers []netip.Prefix `cbor:"40,keyasint,omitempty"` // addresses of local containers, with their networks' prefix lengths; sorted
 }
 
 // Gone lists the keys that a delta removes.

@@ -1,0 +1,48 @@
+package router
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// The node's containers connect from private addresses. A range such as 10.0.0.0/8 in an allowlist
+// or among the trusted proxies is meant for a VPN or a load balancer, and must not also admit every
+// container, including those of previews.
+
+// containerSubnet returns the subnet of the local container that has addr. For other clients it
+// returns the zero Prefix.
+func (s *Settings) containerSubnet(addr netip.Addr) netip.Prefix {
+	i, found := slices.BinarySearchFunc(s.Containers, addr, func(p netip.Prefix, addr netip.Addr) int {
+		return p.Addr().Compare(addr)
+	})
+	if !found {
+		return netip.Prefix{}
+	}
+	return s.Containers[i].Masked()
+}
+
+// admits reports whether a client on connection c is in one of the ranges. For a local container,
+// only ranges inside its own subnet count, and those that include every address. The connection is
+// nil when a route is only being explained.
+func (ranges prefixes) admits(c *clientConn, client netip.Addr) bool {
+	if c == nil || !c.containerSubnet.Contains(client) {
+		return ranges.contains(client)
+	}
+	return slices.ContainsFunc(ranges, func(p netip.Prefix) bool {
+		return p.Contains(client) && (p.Bits() == 0 || p.Bits() >= c.containerSubnet.Bits())
+	})
+}
+
+// Listeners returns the sorted addresses that the router listens on, including those that it kept
+// across a restart of the daemon.
+func (c *Client) Listeners() (all []netip.AddrPort) {
+	for _, name := range c.keeper.Names() {
+		_, address, _ := strings.Cut(name, " ")
+		if addr, err := netip.ParseAddrPort(address); err == nil {
+			all = append(all, addr)
+		}
+	}
+	slices.SortFunc(all, netip.AddrPort.Compare)
+	return all
+}
