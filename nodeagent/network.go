@@ -152,6 +152,9 @@ func (a *Agent) setNetwork(ctx context.Context) error {
 	if err == nil { // replicas are within reach before they get requests
 		routeErr = a.serveRoutes(ctx, config)
 	}
+	if !slices.Equal(config.Router, a.routerListeners()) {
+		a.passes.ask()
+	}
 	if a.served.observe(config.Services, err, routeErr, time.Now()) {
 		poke(a.rekey)
 	}
@@ -177,6 +180,7 @@ func (a *Agent) networkConfig(workers []*worker) (network.Config, uint64) {
 		Networks:  held.Assignment.Networks,
 		Services:  held.Assignment.Services,
 		Upstream:  a.config.Upstream,
+		Router:    a.routerListeners(),
 	}
 
 	away := make(map[swarm.TaskID]bool)

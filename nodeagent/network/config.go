@@ -1,6 +1,8 @@
 package network
 
 import (
+	"net/netip"
+
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -14,6 +16,7 @@ type Config struct {
 	Endpoints []Endpoint              // of the containers on this node
 	Services  []swarm.AssignedService // with the backends that take connections now
 	Upstream  []string                // resolvers, "address" or "address:port"; empty means those of /etc/resolv.conf
+	Router    []netip.AddrPort        // where the reverse proxy listens; open to containers
 }
 
 // Endpoint is the place of one container on its networks. It exists from

@@ -64,6 +64,7 @@ func layHost(n names, cfg Config, g underlay, plans map[swarm.NetworkID]plan, co
 
 	conflicts := publish(host, fronts(cfg, g, plans, containers))
 	g.exposeToRouter(host, cfg.Services, plans)
+	g.layHairpin(host, cfg.Router)
 	if cfg.takesPorts() {
 		for _, f := range host.families() {
 			host.tableOf(f).preemptDocker()

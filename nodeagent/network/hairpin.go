@@ -1,0 +1,87 @@
+package network
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/google/nftables/expr"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// layHairpin lets containers reach the cluster's domains and published ports when DNS points them
+// at their own node. The host's filters refuse internal networks before these rules apply.
+func (g underlay) layHairpin(host *space, listeners []netip.AddrPort) {
+	for _, f := range host.families() {
+		t := host.tableOf(f)
+		var toRouter []rule
+		public := g.nat && f.has(g.own.Addr())
+		for _, listener := range listeners {
+			addr, port := listener.Addr(), connectionTo(listener.Port())
+			if !f.has(addr) || addr.IsLoopback() {
+				continue
+			}
+			target := redirect()
+			if addr.IsUnspecified() {
+				t.open(port) // includes addresses that the node gets later, such as a floating IP
+			} else {
+				t.open(addressedTo(addr), port)
+				target = destination(addr)
+			}
+			if public {
+				toRouter = append(toRouter, g.toPublicAddress(port, target))
+			}
+		}
+		if public { // not every NAT gateway sends a host's packets back to it (RFC 5382, section 7.2)
+			c := t.Chains["prerouting"]
+			c.Rules = slices.Concat(c.Rules, []rule{g.toPublicAddress(jump("published"))}, toRouter)
+			t.Chains["prerouting"] = c
+		}
+	}
+}
+
+// toPublicAddress returns a rule for connections from containers to the node's advertised address.
+func (g underlay) toPublicAddress(then ...clause) rule {
+	return newRule(append([]clause{in("bridges", iifname()), addressedTo(g.own.Addr())}, then...)...)
+}
+
+func addressedTo(a netip.Addr) clause {
+	return within(familyOf(a.Is6()).daddr(), netip.PrefixFrom(a, a.BitLen()))
+}
+
+// redirect sends a connection to the node's address on the link where it arrived.
+func redirect() clause { return clause{text: "redirect", in: []expr.Any{&expr.Redir{}}} }
+
+func destination(a netip.Addr) clause {
+	return clause{text: "dnat to " + a.String(), in: []expr.Any{
+		&expr.Immediate{Register: register, Data: a.AsSlice()},
+		&expr.NAT{Type: expr.NATTypeDestNAT, Family: familyOf(a.Is6()).number, RegAddrMin: register},
+	}}
+}
+
+// IsolatedAddresses returns the addresses of the node's containers that have no access to the host,
+// each with the prefix length of its network, sorted by address.
+func (c Config) IsolatedAddresses() (all []netip.Prefix) {
+	networks := make(map[swarm.NetworkID]swarm.AssignedNetwork, len(c.Networks))
+	for _, n := range c.Networks {
+		networks[n.ID] = n
+	}
+	add := func(addr netip.Addr, subnet string) {
+		if p, err := netip.ParsePrefix(subnet); err == nil && addr.IsValid() {
+			all = append(all, netip.PrefixFrom(addr, p.Bits()))
+		}
+	}
+	for _, e := range c.Endpoints {
+		if e.asksHost() {
+			continue
+		}
+		for _, a := range e.Addresses {
+			n := networks[a.Network]
+			addr, _ := netip.ParseAddr(a.IP) // add skips an invalid address
+			add(addr, n.Subnet)
+			add(n.IPv6.Address(a), n.IPv6.Subnet)
+		}
+	}
+	slices.SortFunc(all, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
+	return all
+}
