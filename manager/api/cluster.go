@@ -42,6 +42,7 @@ type Cluster struct {
 	TraefikLabels    bool     `json:"traefikLabels,omitempty" doc:"whether Traefik labels define routes"`
 	ACMEURL          string   `json:"acmeUrl,omitempty" doc:"ACME directory of the CA that issues TLS certificates; defaults to Let's Encrypt"`
 	ACMEEmail        string   `json:"acmeEmail,omitempty"`
+	ACMEEABKeyID     string   `json:"acmeEabKeyId,omitempty" doc:"key ID of the ACME external account binding"`
 	ACMEByDNS        bool     `json:"acmeByDns,omitempty" doc:"whether all domains are validated with the DNS-01 challenge"`
 	LoadBalancers    []string `json:"loadBalancers,omitempty" doc:"CIDRs of external load balancers that are trusted to report the client address"`
 	Pins             []string `json:"pins,omitempty" doc:"fingerprints of the trusted root certificates, oldest first; two during a CA rotation"`
@@ -68,6 +69,8 @@ type (
 		ACMEURL          *string `json:"acmeUrl,omitempty" maxLength:"2048" doc:"ACME directory of the CA that issues TLS certificates; off to use the cluster's own CA; empty for Let's Encrypt"`
 		ACMEEmail        *string `json:"acmeEmail,omitempty" maxLength:"320" doc:"contact address for the ACME account; setting it enables Let's Encrypt"`
 		ACMERoots        *string `json:"acmeRoots,omitempty" maxLength:"262144" doc:"PEM root certificates for verifying the ACME server"`
+		ACMEEABKeyID     *string `json:"acmeEabKeyId,omitempty" maxLength:"1024" doc:"key ID of the ACME external account binding; empty removes the binding"`
+		ACMEEABHMACKey   *string `json:"acmeEabHmacKey,omitempty" maxLength:"4096" doc:"HMAC key of the binding, in base64url; never returned"`
 		ACMEByDNS        *bool   `json:"acmeByDns,omitempty" doc:"validate all domains with the DNS-01 challenge instead of HTTP-01 on port 80"`
 
 		LoadBalancers *[]string `json:"loadBalancers,omitempty" maxItems:"1000" doc:"addresses or CIDRs of external load balancers that are trusted to report the client address"`
@@ -139,6 +142,7 @@ func (s *Server) getCluster(context.Context, *none) (*body[Cluster], error) {
 		RollbackOnErrors: settings.RollbackOnErrors,
 		TraefikLabels:    settings.TraefikLabels, ACMEURL: settings.Certificates.Directory, ACMEEmail: settings.Certificates.Email,
 		ACMEByDNS: settings.Certificates.DNS, LoadBalancers: settings.Balancers, HTTPNodes: settings.HTTPNodes, Policies: settings.Policies, ProviderSettings: login.Shown(settings.Login),
+		ACMEEABKeyID: settings.Certificates.EABKeyID,
 	}
 	if signers, _ := signature.Parse(settings.CommitSigners); signers != nil { // invalid lines are skipped
 		view.CommitSigners = signers.Names()
@@ -211,6 +215,7 @@ func (s *Server) configure(ctx context.Context, in *struct{ Body configureBody }
 	change := Change{CommitSigners: r.CommitSigners, Policies: r.Policies, HTTPNodes: r.HTTPNodes, Autolock: r.Autolock, TaskHistory: r.TaskHistory, SnapshotInterval: r.SnapshotInterval, ConduitPort: r.WireGuardPort,
 		RollbackOnErrors: r.RollbackOnErrors,
 		TraefikLabels:    r.TraefikLabels, Certificates: CertificateChange{Authority: r.ACMEURL, Email: r.ACMEEmail, Roots: r.ACMERoots, ByDNS: r.ACMEByDNS}}
+	change.Certificates.EABKeyID, change.Certificates.EABHMACKey = r.ACMEEABKeyID, r.ACMEEABHMACKey
 	if change.Balancers, err = parseLoadBalancers(r.LoadBalancers); err != nil {
 		return nil, err
 	}

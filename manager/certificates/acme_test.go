@@ -42,6 +42,7 @@ func (c *cluster) withPebble(blocked ...string) (production, staging *caProxy, r
 	defer cancel()
 	pebble, err := acme.Start(ctx, acme.Config{
 		Program: binary, Dir: c.TempDir(), Address: address, HTTPPort: c.port, DNSServer: c.names.Address, Blocked: blocked,
+		EABKeys: c.eabKeys,
 	})
 	if err != nil {
 		c.Fatal(err)

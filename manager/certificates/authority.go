@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/mholt/acmez/v3/acme"
+
 	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -36,6 +38,8 @@ type authority struct {
 	useDNS         bool   // use DNS-01 challenges for all names, not only wildcards
 	public         bool   // the CA issues only for public DNS names
 
+	binding acme.EAB // external account binding; zero if there is none
+
 	orders          rateLimit // new orders per account
 	perDomain       rateLimit // new certificates per registered domain
 	requestInterval time.Duration
@@ -51,6 +55,7 @@ type rateLimit struct {
 // directory accepts the CA's terms of service; until then, ACME is disabled.
 func newAuthority(s swarm.CertificateSettings) authority {
 	a := authority{directory: s.Directory, email: s.Email, roots: s.Roots, useDNS: s.DNS}
+	a.binding = acme.EAB{KeyID: s.EABKeyID, MACKey: s.EABHMACKey}
 	switch {
 	case s.Directory == Off:
 		a.directory, a.disabledReason = "", "ACME is off, so the cluster issues all certificates itself; to use a CA, run `gitswarm cluster set --acme-url URL`"
@@ -90,6 +95,9 @@ func CheckSettings(s swarm.CertificateSettings) error {
 // to Let's Encrypt also clears the private CA's root certificates.
 func Change(s swarm.CertificateSettings, directory, email, roots *string, useDNS *bool) swarm.CertificateSettings {
 	if directory != nil {
+		if *directory != s.Directory { // a binding is valid at one CA
+			s.EABKeyID, s.EABHMACKey = "", ""
+		}
 		s.Directory = *directory
 		if *directory == "" {
 			s.Roots = nil

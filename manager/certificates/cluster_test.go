@@ -36,6 +36,7 @@ type cluster struct {
 	port      int // substitutes for port 80
 	authority authority
 	records   Records
+	eabKeys   map[string]string // see acme.Config
 
 	mu         sync.Mutex
 	hosts      []string
@@ -217,7 +218,11 @@ func (c *cluster) lead(m *manager) {
 		Store: m.store, Blobs: m.blobs, Nodes: c, Records: c.records, Log: slog.New(slog.NewTextHandler(c.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", m.id),
 		Settings: func(*store.View) swarm.CertificateSettings { return swarm.CertificateSettings{} },
 	})
-	m.renewer.authorityFor = func(swarm.CertificateSettings) authority { return c.authority }
+	m.renewer.authorityFor = func(swarm.CertificateSettings) authority {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.authority
+	}
 	m.renewer.hostsOf = func(*store.View) []string { return c.wanted() }
 	ctx, cancel := context.WithCancel(context.Background())
 	ended, kill := make(chan struct{}), m.kill

@@ -82,6 +82,9 @@ func (o *ordering) recordFailure(ctx context.Context, err error, retryAfter time
 // account's orders until the problem's Retry time.
 func problemAfterFailure(old *swarm.CertificateProblem, err error, host string, retryAfter, now time.Time) (problem *swarm.CertificateProblem, accountWide bool) {
 	accountWide, domain, isLimited := limited(err, registeredDomain(host))
+	if binding, ok := errors.AsType[bindingError](err); ok {
+		err = binding // leaves room for the CA's reason
+	}
 	problem = nextProblem(old, oneLine(err.Error()), now)
 	if isLimited {
 		problem.Reason, problem.Domain = "rate limited by the CA", domain

@@ -35,6 +35,15 @@ func (t *term) ensureAccount(ctx context.Context, authority authority, directory
 	if err != nil {
 		return nil, acme.Account{}, err
 	}
+	if id := authority.binding.KeyID; id != "" && id != issuer.EABKeyID {
+		// An account cannot be bound again, so each binding has its own key. The current account is
+		// replaced only once the CA has accepted the new one.
+		bound, err := t.issuer(ctx, directory+"#"+id)
+		if err != nil {
+			return nil, acme.Account{}, err
+		}
+		issuer.Key, issuer.Account, issuer.EABKeyID = bound.Key, "", id
+	}
 	key, err := decodeKey(issuer.Key)
 	if err != nil {
 		return nil, acme.Account{}, fmt.Errorf("read ACME account key: %w", err)
@@ -47,7 +56,7 @@ func (t *term) ensureAccount(ctx context.Context, authority authority, directory
 	if authority.email != "" {
 		req.Contact = []string{"mailto:" + authority.email}
 	}
-	if account, err = client.NewAccount(ctx, req); err != nil {
+	if account, err = register(ctx, client, req, authority.binding); err != nil {
 		return nil, acme.Account{}, fmt.Errorf("register ACME account at %s: %w", directory, err)
 	}
 	issuer.Account = account.Location

@@ -87,6 +87,10 @@ func applyChange(s swarm.ClusterSettings, change control.Change) (swarm.ClusterS
 	}
 	if v := change.Certificates; v != (control.CertificateChange{}) {
 		s.Certificates = certificates.Change(s.Certificates, v.Authority, v.Email, v.Roots, v.ByDNS)
+		var err error
+		if s.Certificates, err = certificates.ChangeBinding(s.Certificates, v.EABKeyID, v.EABHMACKey); err != nil {
+			return s, err
+		}
 		if err := certificates.CheckSettings(s.Certificates); err != nil {
 			return s, err
 		}

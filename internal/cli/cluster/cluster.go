@@ -76,6 +76,9 @@ func signerOf(cluster api.Cluster) string {
 		return "the cluster"
 	}
 	signer := cmp.Or(cluster.ACMEURL, "Let's Encrypt")
+	if cluster.ACMEEABKeyID != "" {
+		signer += ", EAB key ID " + cluster.ACMEEABKeyID
+	}
 	if cluster.ACMEByDNS {
 		signer += " (DNS-01 challenge)"
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -64,6 +65,8 @@ func addSettingFlags(f *pflag.FlagSet) {
 	f.String("commit-signers", "", "file of trusted SSH or OpenPGP public keys; only commits signed with one of them are deployed; '' accepts all commits")
 	f.String("policies", "", "file of policy rules for the stacks of all sources, in the format of .gitswarm/policies; '' removes them")
 	f.String("acme-root", "", "PEM file with the root certificate of the ACME CA, if nodes do not already trust it; '' removes it")
+	f.String("acme-eab-key-id", "", "key ID for ACME external account binding (EAB), which ZeroSSL and Google require; '' removes the binding")
+	f.String("acme-eab-hmac-key", "", "file containing the EAB HMAC key; - reads standard input or prompts on a terminal")
 	f.Bool("acme-by-dns", false, "validate all domains with the ACME DNS-01 challenge instead of on port 80; requires acme_dns in the managers' configuration")
 	f.String("oidc-issuer", "", "issuer URL of the OpenID Connect provider for single sign-on to the web UI; grant access with gitswarm token trust; '' disables it")
 	f.String("oidc-client-id", "", "OIDC client ID; register https://HOST:2380/login/callback as the redirect URI")
@@ -80,7 +83,7 @@ func changedSettings(a *cli.App, f *pflag.FlagSet) (map[string]any, error) {
 		"autolock": "autolock", "cert-expiry": "certExpiry", "heartbeat": "heartbeat", "task-history": "taskHistory",
 		"snapshot-interval": "snapshotInterval", "wireguard-port": "wireguardPort", "rollback-on-errors": "rollbackOnErrors",
 		"traefik-labels": "traefikLabels", "force": "force", "load-balancers": "loadBalancers", "http-nodes": "httpNodes",
-		"acme-url": "acmeUrl", "acme-email": "acmeEmail", "acme-by-dns": "acmeByDns",
+		"acme-url": "acmeUrl", "acme-email": "acmeEmail", "acme-by-dns": "acmeByDns", "acme-eab-key-id": "acmeEabKeyId",
 		"oidc-issuer": "oidcIssuer", "oidc-client-id": "oidcClientId", "oidc-groups": "oidcGroups", "oidc-scopes": "oidcScopes",
 	} {
 		if f.Changed(flag) {
@@ -100,12 +103,17 @@ func changedSettings(a *cli.App, f *pflag.FlagSet) (map[string]any, error) {
 			request[field] = text
 		}
 	}
-	if f.Changed("oidc-client-secret") {
-		secret, err := readClientSecret(a, f.Lookup("oidc-client-secret").Value.String())
+	for _, s := range []struct{ flag, field, what string }{
+		{"oidc-client-secret", "oidcClientSecret", "the client secret"}, {"acme-eab-hmac-key", "acmeEabHmacKey", "the EAB HMAC key"},
+	} {
+		if !f.Changed(s.flag) {
+			continue
+		}
+		secret, err := readSecret(a, f.Lookup(s.flag), s.what)
 		if err != nil {
 			return nil, err
 		}
-		request["oidcClientSecret"] = secret
+		request[s.field] = secret
 	}
 	return request, nil
 }
@@ -125,11 +133,14 @@ func flagJSONValue(f *pflag.FlagSet, flag *pflag.Flag) any {
 	return text
 }
 
-// readClientSecret reads the OIDC client secret from file, or from standard input if file is "-".
-func readClientSecret(a *cli.App, file string) (string, error) {
-	if file != "-" {
+// readSecret reads a secret from the file that flag names, or from standard input if that is "-".
+func readSecret(a *cli.App, flag *pflag.Flag, what string) (string, error) {
+	if file := flag.Value.String(); file != "-" {
 		text, err := cli.ReadSmallFile(file)
+		if errors.Is(err, fs.ErrNotExist) { // the value may be the secret itself, so do not print it
+			return "", fmt.Errorf("--%s: file not found; pass a file that contains %s, or - for standard input", flag.Name, what)
+		}
 		return strings.TrimSpace(text), err
 	}
-	return cli.ReadLine(a, "the client secret")
+	return cli.ReadLine(a, what)
 }

@@ -57,6 +57,9 @@ type Config struct {
 	DNSServer string   // required: host:port of the DNS server
 	Blocked   []string // optional: domains to reject orders for; Pebble fails if a parent of one of them is ordered
 
+	// EABKeys holds base64url HMAC keys by key ID. If it is set, accounts need an external account binding.
+	EABKeys map[string]string
+
 	// Within, if set, wraps every call that opens a socket or starts a process, so that it can run
 	// in another network namespace.
 	Within func(func() error) error
@@ -98,6 +101,7 @@ func Start(ctx context.Context, c Config) (*Authority, error) {
 	config, err := json.Marshal(map[string]any{"pebble": map[string]any{
 		"listenAddress": c.Address, "managementListenAddress": a.management, "certificate": certificateFile, "privateKey": keyFile,
 		"httpPort": c.HTTPPort, "tlsPort": 1, "retryAfter": map[string]int{"authz": 1, "order": 1}, "keyAlgorithm": "ecdsa", "domainBlocklist": c.Blocked,
+		"externalAccountBindingRequired": len(c.EABKeys) > 0, "externalAccountMACKeys": c.EABKeys,
 		"profiles": map[string]any{"default": map[string]any{"description": "the only one", "validityPeriod": int(certLifetime / time.Second)}},
 	}})
 	if err := errors.Join(err, os.WriteFile(certificateFile, certificate, 0o600), os.WriteFile(keyFile, key, 0o600), os.WriteFile(configFile, config, 0o600)); err != nil {

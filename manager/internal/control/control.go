@@ -104,6 +104,7 @@ type PreviewOrder struct {
 type PreviewLogin struct {
 	Stacks         []swarm.StackName
 	User, Password string // empty if the preview is public
+	Warnings       []string
 }
 
 // Change is a partial update of the cluster settings. Nil fields are left unchanged.
@@ -130,6 +131,8 @@ type CertificateChange struct {
 	Email     *string
 	Roots     *string // PEM
 	ByDNS     *bool
+
+	EABKeyID, EABHMACKey *string // external account binding
 }
 
 // Upgrading is a request for a rolling upgrade of the daemons.
