@@ -38,6 +38,12 @@ func (r *renderer) Render(ctx context.Context, req pullrequests.Rendering) (stor
 	if c.problem == nil {
 		c.noteLoaded(r.loader.LoadAll(ctx, req.Tree(commitfiles.Of(req.From.Tree)), []compose.Project{projectOf(c.found)})[0])
 	}
+	if req.Inspect != nil {
+		if c.stack != nil {
+			req.Inspect(c.loaded)
+		}
+		return store.AcceptStack{}, nil
+	}
 	if c.stack != nil {
 		verdict, err := r.rules.Judge(*c.stack, nil, c.place)
 		if err != nil {

@@ -37,6 +37,7 @@ type Preview struct {
 	Revision string         `json:"revision"`
 	By       string         `json:"by,omitempty"`
 	Until    time.Time      `json:"until" doc:"time at which the preview expires and is removed"`
+	Warnings []string       `json:"warnings,omitempty" doc:"only when the preview is applied"`
 	Idle     *time.Time     `json:"idle,omitempty" doc:"when the containers were stopped for inactivity; the next request starts them"`
 	URLs     []string       `json:"urls"`
 	Runtime  status.Runtime `json:"runtime"`
@@ -100,7 +101,7 @@ func (s *Server) applyPreview(ctx context.Context, in *struct{ Body PreviewReque
 	}
 	for _, preview := range previewsOf(s.snapshot(ctx).Snapshot) {
 		if slices.Contains(preview.Stacks, string(login.Stacks[0])) {
-			preview.User, preview.Password = login.User, login.Password
+			preview.User, preview.Password, preview.Warnings = login.User, login.Password, login.Warnings
 			return answer(preview)
 		}
 	}

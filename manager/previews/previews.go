@@ -40,6 +40,8 @@ type Request struct {
 	Images map[string]string // image overrides, keyed by service
 	Login  string            // basic auth credentials as "user:hash"
 	Place  func(service, key string) (file string, line int)
+
+	Topology Topology
 }
 
 // Result is the result of converting a stack to a preview.
@@ -61,7 +63,7 @@ const maxStopGrace = 2 * time.Second
 
 // Render converts a stack to its preview.
 func Render(req Request) Result {
-	b := &builder{Request: req}
+	b := &builder{Request: req, members: members(req)}
 	b.rejectSharedStorage()
 	b.rejectNodeResources()
 	b.rejectExternalSecrets()
@@ -72,6 +74,7 @@ func Render(req Request) Result {
 	b.rewriteRoutes()
 	for i := range b.Stack.Services {
 		b.applyLimits(&b.Stack.Services[i])
+		b.keepServiceNames(&b.Stack.Services[i])
 		b.dropHostGateway(&b.Stack.Services[i])
 	}
 	byPosition := func(a, b swarm.Finding) int {
@@ -85,6 +88,8 @@ func Render(req Request) Result {
 // builder holds a preview stack and its findings during the conversion.
 type builder struct {
 	Request
+	members              []swarm.Stack      // all stacks of the preview, not converted
+	hosts                swarm.PreviewHosts // of all members
 	warnings, rejections []swarm.Finding
 }
 
@@ -154,42 +159,6 @@ func (b *builder) dropHostGateway(service *swarm.Service) {
 		b.warn(service.Name, "extra_hosts", host.Name+":host-gateway is ignored: previews cannot connect to processes on the nodes")
 	}
 	service.Task.ExtraHosts = kept
-}
-
-// isolateNetworks replaces external networks with private ones. It also clears static subnets and
-// addresses, which would conflict with production. The allocator assigns new ones.
-func (b *builder) isolateNetworks() {
-	taken := map[string]bool{}
-	for _, network := range b.Stack.Networks {
-		taken[network.Name] = !network.External
-	}
-	isolated, renamed := []swarm.Network{}, map[string]string{}
-	for _, network := range b.Stack.Networks {
-		name := network.Name
-		if network.External {
-			name = strings.TrimPrefix(name, "/")
-			for name = name[strings.LastIndexByte(name, '/')+1:]; taken[name]; {
-				name += "-shared"
-			}
-			taken[name] = true
-			renamed[network.Name] = name
-		}
-		isolated = append(isolated, swarm.Network{
-			Name: name, Internal: network.Internal, Attachable: network.Attachable, MTU: network.MTU, Labels: network.Labels,
-			Strict: network.Strict, Encrypted: network.Encrypted, IPv6: swarm.IPv6{Enabled: network.IPv6.Enabled},
-		})
-	}
-	slices.SortFunc(isolated, func(a, b swarm.Network) int { return cmp.Compare(a.Name, b.Name) })
-	b.Stack.Networks = isolated
-	for i := range b.Stack.Services {
-		task := &b.Stack.Services[i].Task
-		task.Networks = slices.Clone(task.Networks)
-		for j := range task.Networks {
-			attachment := &task.Networks[j]
-			attachment.Network, attachment.Address, attachment.Address6 = cmp.Or(renamed[attachment.Network], attachment.Network), "", ""
-		}
-		slices.SortFunc(task.Networks, func(a, b swarm.Attachment) int { return cmp.Compare(a.Network, b.Network) })
-	}
 }
 
 // applyImages applies the image overrides and rejects images that are not on the allowlist.

@@ -2,7 +2,6 @@ package previews
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -12,58 +11,41 @@ import (
 // rewriteRoutes gives each route a preview host name and protects it with the preview's login. It
 // also removes published ports, so that the preview is reachable only through its routes.
 func (b *builder) rewriteRoutes() {
-	hosts := hostNames{toProduction: map[string]string{}, toPreview: map[string]string{}}
+	for _, stack := range b.members {
+		b.hosts = append(b.hosts, b.hostsOf(stack.Name, stack.Services...)...)
+	}
 	for i := range b.Stack.Services {
 		service := &b.Stack.Services[i]
 		if len(service.Ports) > 0 && len(service.Routes) == 0 {
 			b.warn(service.Name, "ports", "previews do not publish ports, so this service is not reachable from outside; give it a host name: x-gitswarm: {http: NAME}")
 		}
 		service.Ports = nil
+		hosts := b.hostsFor(*service)
+		b.warnProductionURLs(*service, hosts)
 		service.Routes = slices.Clone(service.Routes)
 		for j := range service.Routes {
-			service.Routes[j].Maintenance = swarm.Maintenance{} // a fix must be testable while production is closed
-			b.renameHosts(service.Name, &service.Routes[j], hosts)
-		}
-	}
-	replacer := hosts.replacer()
-	for _, service := range b.Stack.Services {
-		for j := range service.Routes {
 			route := &service.Routes[j]
-			route.Steps = b.rewriteSteps(service.Name, route.Name, route.Steps, replacer)
+			route.Maintenance = swarm.Maintenance{} // a fix must be testable while production is closed
+			b.renameHosts(service.Name, route)
+			route.Steps = b.rewriteSteps(service.Name, *route, hosts)
 		}
 	}
-}
-
-// hostNames maps between a stack's production and preview host names.
-type hostNames struct {
-	toProduction map[string]string // keyed by preview name
-	toPreview    map[string]string // keyed by production name
-}
-
-// replacer returns a Replacer that rewrites production host names in URLs to preview host names.
-func (h hostNames) replacer() *strings.Replacer {
-	var pairs []string
-	for _, host := range slices.Backward(slices.Sorted(maps.Keys(h.toPreview))) { // reverse order, so that a name comes before its own prefix
-		pairs = append(pairs, "://"+host, "://"+h.toPreview[host])
-	}
-	return strings.NewReplacer(pairs...)
 }
 
 // renameHosts replaces a route's host names with their preview equivalents.
-func (b *builder) renameHosts(service string, route *swarm.Route, hosts hostNames) {
+func (b *builder) renameHosts(service string, route *swarm.Route) {
 	if route.Rule.AnyHost() {
 		b.reject(service, "x-gitswarm.http", fmt.Sprintf("route %s matches every host name, including those of production; list its hosts explicitly%s", route.Name, overrideHint))
 		return
 	}
 	route.Rule = withHosts(route.Rule, func(host string) string {
-		renamed := HostName(b.Rules.Host, b.Name, strings.TrimPrefix(string(b.Stack.Name), b.Name+"-"), service, host)
-		if other, taken := hosts.toProduction[renamed]; taken && other != host {
-			b.reject(service, "x-gitswarm.http", fmt.Sprintf("%s and %s would both become %s in a preview; add {host} to `previews.host` in gitswarm.yaml", other, host, renamed))
+		renamed := HostName(b.Rules.Host, b.Name, string(b.productionName(b.Stack.Name)), service, host)
+		if at := slices.IndexFunc(b.hosts, func(h swarm.PreviewHost) bool { return h.Preview == renamed }); at >= 0 && b.hosts[at].Production != host {
+			b.reject(service, "x-gitswarm.http", fmt.Sprintf("%s and %s would both become %s in a preview; add {host} to `previews.host` in gitswarm.yaml", b.hosts[at].Production, host, renamed))
 		}
 		if !isValidHostName(renamed) {
 			b.reject(service, "x-gitswarm.http", fmt.Sprintf("%s would become %s in a preview, which is not a valid host name; choose a shorter name or change `previews.host` in gitswarm.yaml", host, renamed))
 		}
-		hosts.toProduction[renamed], hosts.toPreview[host] = host, renamed
 		return renamed
 	})
 	route.Names, route.Shared = nil, false // one certificate per host name
@@ -88,20 +70,20 @@ func withHosts(rule swarm.RouteRule, rename func(string) string) swarm.RouteRule
 // rewriteSteps replaces production's basic auth and forward auth middleware with the preview's
 // login. If the route starts with HTTPS redirects, the login comes after them, so that clients do
 // not send the password in plaintext.
-func (b *builder) rewriteSteps(service, route string, steps []swarm.RouteStep, hosts *strings.Replacer) []swarm.RouteStep {
+func (b *builder) rewriteSteps(service string, route swarm.Route, hosts swarm.PreviewHosts) []swarm.RouteStep {
 	var kept []swarm.RouteStep
 	redirects := 0
-	for _, step := range steps {
+	for _, step := range route.Steps {
 		switch {
 		case step.Ask != nil && b.Rules.Open:
-			b.reject(service, "x-gitswarm.http", fmt.Sprintf("route %s uses production's forward auth at %s; remove `previews.open` from gitswarm.yaml to replace it with the preview login", route, step.Ask.URL))
+			b.reject(service, "x-gitswarm.http", fmt.Sprintf("route %s uses production's forward auth at %s; remove `previews.open` from gitswarm.yaml to replace it with the preview login", route.Name, step.Ask.URL))
 		case step.Ask != nil, step.Auth != nil && !b.Rules.Open:
 			continue
+		case step.Headers != nil:
+			step.Headers = rewriteHeaders(*step.Headers, hosts)
 		case step.Redirect != nil:
-			redirect := *step.Redirect
-			redirect.To = hosts.Replace(redirect.To)
-			step.Redirect = &redirect
-			if redirects == len(kept) && redirect.Scheme != "" {
+			step.Redirect = b.rewriteRedirect(service, route, *step.Redirect, hosts)
+			if redirects == len(kept) && redirectsToHTTPS(step.Redirect) {
 				redirects++
 			}
 		}
@@ -111,6 +93,9 @@ func (b *builder) rewriteSteps(service, route string, steps []swarm.RouteStep, h
 		return kept
 	}
 	login := swarm.RouteStep{Auth: &swarm.AuthStep{Users: []string{b.Login}, Realm: "preview " + b.Name, Remove: true}}
+	if !b.Topology.OldManagers {
+		login.Auth.CORSHosts = hosts
+	}
 	return slices.Insert(kept, redirects, login)
 }
 

@@ -38,6 +38,7 @@ type applier struct {
 	commit   *gitsync.Commit // provides the stacks
 	password string
 
+	discovered []gitsync.Found  // all stacks in commit
 	credential swarm.Credential // the source's git credential
 }
 
@@ -88,6 +89,9 @@ func (a *applier) accept(ctx context.Context, accept *store.AcceptStacks, login 
 	}
 	for _, stack := range accept.Stacks {
 		login.Stacks = append(login.Stacks, stack.Name)
+		for _, warning := range stack.Warnings {
+			login.Warnings = append(login.Warnings, compose.FindingText(warning))
+		}
 		record, _ := a.Store.View().Stack(stack.Name)
 		failed := slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == stack.Head.Content })
 		if failed || record.Rollout.Phase == swarm.PhaseFailed && record.Rollout.To.Content == stack.Head.Content {
@@ -154,6 +158,7 @@ func (a *applier) selectStacks(ctx context.Context, all []previews.Group) ([]git
 	if err != nil {
 		return nil, fmt.Errorf("find stacks in %s: %w", a.commit.Revision.Short(), err)
 	}
+	a.discovered = discovered.Stacks
 	inPreview := func(stack swarm.StackName) bool {
 		return slices.ContainsFunc(all, func(p previews.Group) bool {
 			return p.Name == a.order.Name && p.Source == a.source.ID && slices.ContainsFunc(p.Stacks, func(r swarm.StackRecord) bool {
@@ -230,6 +235,10 @@ func htpasswdEntry(password string) string {
 
 // render renders the chosen stacks and returns the Raft command that submits them for rollout.
 func (a *applier) render(ctx context.Context, chosen []gitsync.Found, preview *swarm.Preview) (*store.AcceptStacks, error) {
+	topology, err := a.topology(ctx, chosen)
+	if err != nil {
+		return nil, err
+	}
 	accept, rejections, used := &store.AcceptStacks{}, []string{}, map[string]bool{}
 	for _, found := range chosen {
 		stack := found.Name
@@ -249,6 +258,7 @@ func (a *applier) render(ctx context.Context, chosen []gitsync.Found, preview *s
 			}
 			return previews.Render(previews.Request{
 				Name: a.order.Name, Stack: loaded.Stack, Rules: a.rules, Images: a.order.Images, Login: htpasswdEntry(a.password), Place: loaded.Place,
+				Topology: topology,
 			})
 		}
 		rendered, err := a.Stacks.Render(ctx, rendering)

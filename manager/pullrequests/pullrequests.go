@@ -85,6 +85,9 @@ type Rendering struct {
 	Tree   func(compose.Tree) compose.Tree // wraps the tree of From for reading Compose files
 	Make   func(compose.Loaded) previews.Result
 	Fresh  []string // images whose tags must be resolved again
+
+	// Inspect, if set, receives the loaded stack instead of Make, and rendering stops there.
+	Inspect func(compose.Loaded)
 }
 
 // A Runner applies, extends and removes previews on request, and removes expired previews.

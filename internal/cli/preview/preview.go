@@ -105,6 +105,9 @@ func apply(ctx context.Context, a *cli.App, request api.PreviewRequest, wait cli
 		return err
 	}
 	err = a.Show(preview, func(bool) {
+		for _, warning := range preview.Warnings {
+			fmt.Fprintln(a.Stderr, "warning:", warning)
+		}
 		for _, url := range preview.URLs {
 			fmt.Fprintln(a.Stdout, url)
 		}
@@ -112,6 +115,9 @@ func apply(ctx context.Context, a *cli.App, request api.PreviewRequest, wait cli
 			fmt.Fprintln(a.Stderr, "no service in the preview has a domain, so it is not reachable from outside; add x-gitswarm: {http: NAME} to a service")
 		} else if preview.Password != "" {
 			fmt.Fprintf(a.Stderr, "log in as %s with password %s\n", preview.User, preview.Password)
+			if len(preview.URLs) > 1 {
+				fmt.Fprintln(a.Stderr, "browsers keep a login per domain, so log in once at each URL that a page calls")
+			}
 		}
 		fmt.Fprintf(a.Stderr, "the preview expires at %s; to see its logs, run `gitswarm logs %s`\n", preview.Until.Format(time.RFC3339), preview.Stacks[0])
 	})
