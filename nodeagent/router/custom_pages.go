@@ -19,7 +19,7 @@ const defaultMaintenanceRetry = 5 * time.Minute
 // inMaintenance reports whether maintenance mode keeps the request from the replicas. It exempts
 // ACME challenges, because a service may be requesting its own certificate.
 func (x *exchange) inMaintenance() bool {
-	if !x.route.Maintenance.Enabled || x.route.maintenanceAllowed.contains(x.client) {
+	if !x.route.Maintenance.Enabled || x.route.maintenanceAllowed.admits(x.conn, x.client) {
 		return false
 	}
 	token, challenge := strings.CutPrefix(x.path, acmeChallengePath)
