@@ -20,6 +20,7 @@ func withoutRouteOptions(part swarm.Assignment) swarm.Assignment {
 			}
 			r.IdleTimeout, r.MinUploadRate, r.ConnectTimeout, r.QueueTimeout, r.ServerName = 0, 0, 0, 0, ""
 			r.ErrorPage, r.Maintenance = swarm.ErrorPage{}, swarm.Maintenance{}
+			r.Steps = withoutPreviewHosts(r.Steps)
 		}
 		part.Services[i].Routes = routes
 	}
