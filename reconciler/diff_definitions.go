@@ -46,7 +46,7 @@ func (s *comparison) withDefinition(sv *service, steps []swarm.Step) []swarm.Ste
 	if slices.ContainsFunc(steps, has(swarm.Start, swarm.Stop)) { // these steps already show the scaling
 		from.Replicas = want.Replicas
 	}
-	reasons := protectionChanges(from, want)
+	reasons := append(protectionChanges(from, want), maintenanceChanges(from, want)...)
 	from.Task, from.Spec, from.Line = want.Task, want.Spec, want.Line
 	from.Backup, from.Standby = want.Backup, want.Standby
 	if rest := fields(from, want); rest != "" {
