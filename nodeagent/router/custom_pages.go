@@ -58,7 +58,7 @@ func (s *snapshot) withCustomPage(x *exchange, resp *response) (_ *response, rep
 		return resp, replaced
 	}
 	custom := htmlResponse(resp.Head, s.pages[at].HTML)
-	resp.finish(false)
+	resp.finish(true) // false would abort the upload, which closes the client connection
 	return custom, true
 }
 
