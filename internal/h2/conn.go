@@ -130,6 +130,9 @@ func (c *Conn) fail(cause error) {
 	if code, ok := errors.AsType[http2.ConnectionError](cause); ok {
 		c.queueGoAway(http2.ErrCode(code))
 		err = fmt.Errorf("%w: %w", ErrProtocol, cause)
+		if !c.gotSettings {
+			err = ErrNotHTTP2
+		}
 	}
 	for _, s := range c.streams {
 		if c.server == nil && s.batch == c.batches {

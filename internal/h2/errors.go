@@ -2,6 +2,7 @@ package h2
 
 import (
 	"errors"
+	"fmt"
 
 	"golang.org/x/net/http2"
 )
@@ -13,6 +14,9 @@ var (
 
 	// ErrProtocol means that the peer violated the protocol.
 	ErrProtocol = errors.New("invalid HTTP/2")
+
+	// ErrNotHTTP2 is the ErrProtocol of a peer that did not start with a SETTINGS frame.
+	ErrNotHTTP2 = fmt.Errorf("%w: no connection preface", ErrProtocol)
 
 	// ErrInterrupted is returned by Read while reads are interrupted.
 	ErrInterrupted = errors.New("read interrupted")

@@ -36,8 +36,10 @@ func (x *exchange) errorResponse(err error) *response {
 		return textResponse(502, fmt.Sprintf("The service sent an invalid HTTP/1.1 response: %v.", err))
 	case errors.Is(err, errUnrequestedUpgrade):
 		return textResponse(502, "The service switched protocols, although the client did not request an upgrade.")
+	case errors.Is(err, h2.ErrNotHTTP2):
+		return textResponse(502, "The service does not speak HTTP/2. If it expects HTTP/1.1, remove /h2c from the route's port.")
 	case errors.Is(err, h2.ErrProtocol):
-		return textResponse(502, "The service sent an invalid HTTP/2 response. If it only speaks HTTP/1.1, remove /h2c from the route's port.")
+		return textResponse(502, "The service sent an invalid HTTP/2 response: a header field or a frame is malformed.")
 	case errors.Is(err, h2.ErrUnprocessed):
 		return textResponse(502, "The service refused the request without processing it.")
 	case errors.As(err, new(h2.ResetError)):
