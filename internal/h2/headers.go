@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/net/http/httpguts"
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
@@ -167,6 +168,9 @@ func (s *Stream) queueRequest(h *Head) {
 func (s *Stream) queueFields(fields http1.Fields, length int64, end bool) {
 	c := s.conn
 	for _, field := range fields {
+		if c.server != nil && !httpguts.ValidHeaderFieldValue(field.Value) {
+			continue // HTTP/2 clients reject a whole response for one control character
+		}
 		if name := lowerName(field.Name); !isConnectionSpecific(name) && name != "content-length" {
 			c.encode(name, textproto.TrimString(field.Value))
 		}

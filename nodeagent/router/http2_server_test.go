@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"io"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -108,4 +109,21 @@ func TestPausedHTTP2DownloadEndsAfterIdleTimeout(t *testing.T) {
 	}
 	defer resp.Body.Close()
 	receive(t, ended, "the download to be aborted")
+}
+
+func TestHTTP2ClientGetsLargeHeadersButNoInvalidOnes(t *testing.T) {
+	h, large := newHarness(t), strings.Repeat("~", 40_000)
+	h.table.Certificates = []Certificate{selfSignedCert(t, host)}
+	h.addRoute(host, nil, startUpstream(t, func(w http.ResponseWriter, req *http.Request) {
+		w.Header().Set("Invalid", "a\x7fb")
+		w.Header().Set("Large", req.URL.RawQuery)
+	}))
+	resp, err := h.client(true).Get("https://" + host + "?" + large)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if got := resp.Header.Get("Large"); got != large {
+		t.Errorf("got a header of %d bytes, want %d", len(got), len(large))
+	}
 }
