@@ -134,6 +134,9 @@ func (x *exchange) prepareBody() error {
 	x.Continue = false
 	x.bufferedBody = make([]byte, x.Length)
 	n, err := io.ReadFull(x.body, x.bufferedBody)
+	if x.Length == 0 { // an HTTP/2 stream can still bring a trailer
+		_, err = io.Copy(io.Discard, x.body)
+	}
 	x.received += int64(n)
 	if err != nil {
 		return bodyError(err)

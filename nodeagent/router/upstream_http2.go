@@ -51,7 +51,7 @@ func (t *transport) roundTrip(x *exchange, r *replica) (*response, error) {
 }
 
 func (x *exchange) http2Head(r *replica) h2.Head {
-	head := h2.Head{Head: x.Head, Scheme: "http", End: !x.streaming && len(x.bufferedBody) == 0}
+	head := h2.Head{Head: x.Head, Scheme: "http", End: !x.streaming && len(x.bufferedBody)+len(x.trailer()) == 0}
 	head.Target, head.Host, head.Continue = x.path+x.query, cmp.Or(x.Host, r.address), x.Continue && x.streaming
 	if r.protocol(x.route) == swarm.SchemeHTTPS {
 		head.Scheme = "https"

@@ -22,6 +22,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/gitswarm/gitswarm/internal/h2"
+	"github.com/gitswarm/gitswarm/internal/http1"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -210,6 +212,24 @@ func TestHTTP2ReplicaGetsRequestUnchanged(t *testing.T) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	})
+}
+
+func TestTrailerOfEmptyRequestIsForwarded(t *testing.T) {
+	trailer := make(chan string, 1)
+	h := newGRPCHarness(t, func(_ http.ResponseWriter, req *http.Request) {
+		io.Copy(io.Discard, req.Body)
+		trailer <- req.Trailer.Get("Checksum")
+	})
+	client := h2.NewClient(dialRouter(t, h.plain), time.Hour) // net/http cannot send this request
+	stream := client.Open(&h2.Head{Scheme: "http", Head: http1.Head{
+		Method: "POST", Host: host, Target: "/", ExplicitLength: true, Fields: http1.Fields{{Name: "Trailer", Value: "Checksum"}},
+	}}, false)
+	go client.Run()
+	receive(t, client.Ready(), "the router's settings")
+	stream.WriteLast(nil, http1.Fields{{Name: "Checksum", Value: "7"}})
+	if got := receive(t, trailer, "the request"); got != "7" {
+		t.Errorf("got trailer %q, want 7", got)
+	}
 }
 
 func TestCancellationAfterUploadReachesHTTP2Replica(t *testing.T) {
