@@ -22,13 +22,6 @@ const h2specCases = 145
 var knownH2specFailures = []string{
 	// The port also serves HTTP/1.1, so an invalid preface gets an HTTP/1.1 error response.
 	"h2c http2/3.5 Sends invalid connection preface",
-	// h2spec assumes a limit of 16 KB, but the router announces a larger one.
-	"http2/4.2 Sends a large size HEADERS frame that exceeds the SETTINGS_MAX_FRAME_SIZE",
-	// net/http rejects duplicate settings.
-	"http2/6.5.3 Sends multiple values of SETTINGS_INITIAL_WINDOW_SIZE",
-	// net/http responds to these with 400 instead of resetting the stream.
-	"http2/8.1.2.2 Sends a HEADERS frame that contains the connection-specific header field",
-	`http2/8.1.2.2 Sends a HEADERS frame that contains the TE header field with any value other than "trailers"`,
 }
 
 func TestH2specFindsOnlyKnownFailures(t *testing.T) {
