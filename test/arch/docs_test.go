@@ -41,7 +41,7 @@ var (
 	heading = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	block   = regexp.MustCompile("(?ms)^ *```.*?^ *```")
 	quoted  = regexp.MustCompile("`([^`\n]+)`")
-	target  = regexp.MustCompile(`\bmake ([a-z][a-z-]*)`)
+	target  = regexp.MustCompile(`\bmake ([a-z][a-z0-9-]*)`)
 	setting = regexp.MustCompile(`\b([A-Z][A-Z_]+)=`)
 )
 

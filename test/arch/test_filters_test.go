@@ -11,7 +11,7 @@ import (
 
 var (
 	// A filter is the argument of -run or -skip, or of the looped function in scripts/soak.
-	testFilter  = regexp.MustCompile(`(?: -run| -skip| looped \S+) '?([^' ]+)`)
+	testFilter  = regexp.MustCompile(`(?: -run| -skip| looped \S+) '?([^'\s]+)`)
 	testPackage = regexp.MustCompile(` (\./[\w/]+)`)
 	testFunc    = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 	coreE2E     = regexp.MustCompile(`(?m)^CORE_E2E := (.+)$`)
