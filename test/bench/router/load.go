@@ -107,15 +107,16 @@ func (p *proxy) newClients(k kind, o options) (all []loadClient) {
 }
 
 // runLoad runs a closed-loop load test: each client sends its next request as soon as it has the
-// previous response.
+// previous response. The measurement includes the requests that are in flight after duration;
+// dropping them would count their cost but not their result.
 func (p *proxy) runLoad(clients []loadClient, duration time.Duration) (f sample, err error) {
 	var ready, done sync.WaitGroup
 	begin, stopped := make(chan struct{}), atomic.Bool{}
 	latencies, errs := make([][]time.Duration, len(clients)), make([]error, len(clients))
 	ready.Add(len(clients))
 	for i, c := range clients {
+		defer c.close()
 		done.Go(func() {
-			defer c.close()
 			for n := 0; n < 2 && errs[i] == nil; n++ { // warm up the proxy's upstream connections
 				errs[i] = c.run(func(time.Duration) bool { return false })
 			}
@@ -125,11 +126,8 @@ func (p *proxy) runLoad(clients []loadClient, duration time.Duration) (f sample,
 			}
 			<-begin
 			errs[i] = c.run(func(latency time.Duration) bool {
-				if stopped.Load() {
-					return false
-				}
 				latencies[i] = append(latencies[i], latency)
-				return true
+				return !stopped.Load()
 			})
 		})
 	}
@@ -140,17 +138,14 @@ func (p *proxy) runLoad(clients []loadClient, duration time.Duration) (f sample,
 	close(begin)
 	time.Sleep(duration)
 	stopped.Store(true)
+	done.Wait()
 	length := time.Since(start)
 	after, err2 := cpuTime(processes)
-	done.Wait()
 	if err := errors.Join(append(errs, err1, err2)...); err != nil {
 		return f, fmt.Errorf("send requests to %s: %w", p.name, err)
 	}
 
 	all := slices.Concat(latencies...)
-	if len(all) == 0 {
-		return f, fmt.Errorf("send requests to %s: no response within %s", p.name, duration)
-	}
 	slices.Sort(all)
 	return sample{
 		perSecond:     float64(len(all)) / length.Seconds(),
