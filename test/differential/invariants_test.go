@@ -1,6 +1,9 @@
 package differential
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // invariants hold for the router whatever the references do. No decision excuses a violation.
 var invariants = []struct {
@@ -12,6 +15,13 @@ var invariants = []struct {
 	{"a non-idempotent request is delivered twice", func(t *trial) bool { return !t.idempotent() && len(t.deliveries) > 1 }},
 	{"a truncated or altered response looks complete", func(t *trial) bool { return t.outcome() == corrupted }},
 	{"a truncated or altered request looks complete", corruptsRequest},
+	{"the path or query is altered", func(t *trial) bool {
+		sent := t.request.target
+		return t.delivered() != nil && sent[0] == '/' && !strings.Contains(sent, "#") && t.delivered().target != sent
+	}},
+	{"the request's Content-Length is dropped", func(t *trial) bool {
+		return t.delivered() != nil && t.request.framing == withLength && t.delivered().fields.get("Content-Length") == ""
+	}},
 	{"two clients share an authenticated connection", func(t *trial) bool { return t.sharedAuth }},
 	{"the request before or after the exchange fails", func(t *trial) bool { return t.probeErr != nil }},
 	{"a valid exchange fails", func(t *trial) bool {

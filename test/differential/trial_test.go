@@ -23,8 +23,9 @@ type lane struct {
 	current *trial // nil between trials
 }
 
-// upstreamProtocols are the protocols for which each lane has a route.
-var upstreamProtocols = []protocol{{h11, false}, {h11, true}, {h2, false}, {h2, true}}
+// upstreamProtocols are the protocols for which each lane has a route. They are in the order of
+// their hosts, which saves the router's client from sorting the routes on every update.
+var upstreamProtocols = []protocol{{h11, false}, {h2, false}, {h11, true}, {h2, true}}
 
 // host returns the name whose route reaches the lane's upstream with protocol p.
 func (l *lane) host(p protocol) string {
