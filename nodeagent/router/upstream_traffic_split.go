@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 
@@ -143,7 +144,7 @@ func (x *exchange) countAttempt(resp *response, err error) {
 		if x.isReplicaFault(err, s.split.Checked) {
 			s.count(true)
 		}
-	case resp.Status != http.StatusOK || !x.isGRPC():
+	case resp.Status != http.StatusOK || !strings.HasPrefix(x.Fields.Get("Content-Type"), "application/grpc"):
 		s.count(resp.Status >= 500)
 	case resp.Fields.Get("Grpc-Status") != "": // a trailers-only response
 		s.count(isGRPCServerFault(resp.Fields.Get("Grpc-Status")))
