@@ -12,9 +12,10 @@ import (
 	"time"
 )
 
-// TestRolloutsAreJudgedByRequests deploys releases that all pass their health check to a new
+// TestRolloutsAreJudgedByRequests deploys releases that all become healthy to a new
 // cluster with default settings, while a client sends 20 requests a second across all nodes.
 func TestRolloutsAreJudgedByRequests(t *testing.T) {
+	const check = "{test: [CMD, /app, health], interval: 5s, start_period: 10s, start_interval: 300ms}"
 	c := calm(t)
 	wait := func(exit int, commit string) string {
 		return c.on(c.leader(), exit, "status", "--wait", "--revision", commit, "--timeout", "3m")
@@ -32,20 +33,21 @@ func TestRolloutsAreJudgedByRequests(t *testing.T) {
 			t.Errorf("no request counts after %q in:\n%s", pattern, text)
 		}
 	}
-	wait(0, c.pushRelease("first", 100, "monitor: 0s, parallelism: 0", "false"))
+	wait(0, c.pushRelease("first", 100, "monitor: 0s, parallelism: 0", check, "false"))
 	defer c.sendRequests(20)()
 
-	wait(0, c.pushRelease("good", 100, "order: start-first, parallelism: 0", "false"))
+	wait(0, c.pushRelease("good", 100, "order: start-first, parallelism: 0", check, "false"))
 	expectOnly("good")
 	expectCounts("healthy.*", c.on(c.leader(), 0, "history", "shop"))
 
-	expectCounts("rolled-back: ", wait(2, c.pushRelease("bad", 5, "order: stop-first", "false")))
+	expectCounts("rolled-back: ", wait(2, c.pushRelease("bad", 5, "order: stop-first", check, "false")))
 	expectOnly("good")
 	status, _ := c.leader().Run(t.Context(), "status")
 	expectCounts("rolled back to .*", status)
 	expect(t, "promote without a canary", c.on(c.leader(), 1, "promote", "shop"), "no canary in progress")
 
-	c.pushRelease("canary", 0, "monitor: 0s", "{weight: 10, duration: 1h}")
+	// Without a health check, only the proxies may use the canary.
+	c.pushRelease("canary", 0, "order: start-first, monitor: 0s", "{disable: true}", "{weight: 10, duration: 1h}")
 	c.until("status offers to promote the canary", func() bool {
 		status, _ = c.leader().Run(t.Context(), "status")
 		return strings.Contains(status, "gitswarm promote shop") && strings.Contains(status, "requests failed")
@@ -55,22 +57,30 @@ func TestRolloutsAreJudgedByRequests(t *testing.T) {
 	if t.Logf("the canary served %d of 1000 requests", n); n < 50 || n > 150 { // five standard deviations
 		t.Error("want about 100")
 	}
+	c.leader().Kill()
+	must(t, c.settle())
+	counts := func() string {
+		status, _ = c.leader().Run(t.Context(), "status")
+		return regexp.MustCompile(`against \d+ of \d+`).FindString(status)
+	}
+	before := counts()
+	c.until("the next leader keeps counting", func() bool { now := counts(); return now != "" && now != before })
 	c.on(c.leader(), 0, "promote", "shop", "--wait", "--timeout", "3m")
 	expectOnly("canary")
 }
 
 // pushRelease commits a version of shop/web whose replicas fail every Nth request.
-func (c *cluster) pushRelease(version string, failEvery int, updateConfig, canary string) (commit string) {
+func (c *cluster) pushRelease(version string, failEvery int, updateConfig, healthcheck, canary string) (commit string) {
 	c.t.Helper()
 	must(c.t, c.repo.Write(map[string]string{"shop/compose.yaml": fmt.Sprintf(`services:
   web:
     image: %s/app:v1
     environment: {APP_VERSION: %s, APP_FAIL_EVERY: "%d"}
     stop_grace_period: 2s
-    healthcheck: {test: [CMD, /app, health], interval: 5s, start_period: 10s, start_interval: 300ms}
+    healthcheck: %s
     deploy: {replicas: 2, update_config: {%s}, rollback_config: {monitor: 0s}}
     x-gitswarm: {http: %s, canary: %s}
-`, c.Registry, version, failEvery, updateConfig, catchAllRoute, canary)}))
+`, c.Registry, version, failEvery, healthcheck, updateConfig, catchAllRoute, canary)}))
 	commit, err := c.repo.Push("web: " + version)
 	must(c.t, err)
 	return commit
