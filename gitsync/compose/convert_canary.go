@@ -89,7 +89,7 @@ func (c *conversion) checkCanary(service *swarm.Service) {
 	case fixedAddress:
 		c.refuseKey(service.Name, key, "the canary and the old replica cannot share an ipv4_address; remove one of the two keys")
 	case single && service.Update.Order == swarm.StopFirst:
-		c.refuseKey(service.Name, key, "order: stop-first would stop the only old replica; use start-first, or run at least 2 replicas")
+		c.refuseKey(service.Name, key, "this update order stops the only old replica; use order: start-first, or run at least 2 replicas")
 	case len(service.Routes) == 0:
 		c.warnKey(service.Name, key, "the rollout waits at one new replica, but requests are neither weighted nor counted without an HTTP route; add x-gitswarm.http")
 	}
