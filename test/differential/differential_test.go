@@ -119,6 +119,8 @@ func (r *result) judge() {
 	}
 }
 
+func (r result) referenceHung() bool { return r.nginx.hung != "" || r.reverseProxy.hung != "" }
+
 func (r result) String() string {
 	return fmt.Sprintf("%v\n  gitswarm: %v\n  nginx: %v\n  ReverseProxy: %v", r.router.exchange, r.router, r.nginx, r.reverseProxy)
 }

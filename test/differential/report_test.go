@@ -10,11 +10,11 @@ import (
 
 // report counts results and groups similar findings.
 type report struct {
-	mu                              sync.Mutex
-	total, agreed, unstable, failed int
-	valid, validRelayed             int // exchanges that must succeed, and those that did in both references
-	scenarios, decisions            map[string]int
-	findings, notes                 findings // only findings fail the test
+	mu                                       sync.Mutex
+	total, agreed, unstable, stalled, failed int
+	valid, validRelayed                      int // exchanges that must succeed, and those that did in both references
+	scenarios, decisions                     map[string]int
+	findings, notes                          findings // only findings fail the test
 }
 
 // findings are grouped by title.
@@ -65,6 +65,9 @@ func (p *report) add(r result) {
 			p.validRelayed++
 		}
 	}
+	if r.referenceHung() {
+		p.stalled++
+	}
 	if r.unstable {
 		p.unstable++
 	}
@@ -92,7 +95,7 @@ func (p *report) addNotes(r result) {
 	if *exchanges == 1 {
 		p.notes.add("exchange", "", r)
 	}
-	if *showSplits && (r.nginx.hung != "" || r.reverseProxy.hung != "") {
+	if *showSplits && r.referenceHung() {
 		p.notes.add("a reference hangs in scenario "+r.router.scenario, "", r)
 	}
 	if nginx, other := r.nginx.outcome(), r.reverseProxy.outcome(); *showSplits && nginx != other {
@@ -111,6 +114,7 @@ func (p *report) print(t *testing.T) {
 	}
 	t.Logf("%7d with the same outcome in both references", p.agreed)
 	t.Logf("%7d with a difference that the references did not repeat", p.unstable)
+	t.Logf("%7d checked only for invariants, because a reference hung", p.stalled)
 	t.Logf("%7d exchanges from seed %d, %d with an unexplained difference or a violated invariant", p.total, *firstSeed, p.failed)
 	if p.total == 0 {
 		t.Errorf("No exchange belongs to scenario %q.", *only)
