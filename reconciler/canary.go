@@ -23,10 +23,15 @@ func (s *step) advanceCanary(sv *service, a *swarm.Analysis, tasks []*task) {
 	serving := slices.ContainsFunc(tasks, func(t *task) bool {
 		return t.holding() && t.healthy() && !t.Reloads() && (!shadowed(sv, t) || slices.Contains(a.Admitted, t.ID))
 	})
+	continues := sv.policy().OnFailure == swarm.FailureContinue
 	switch {
 	case len(sv.replicas) == 0 || !s.hasOldVersion(sv):
 		a.Weight = 0
 		s.happened("rollout", nil, "the canary of "+sv.name+" was skipped: no replica of the old version is running")
+		return
+	case continues && slices.ContainsFunc(sv.replicas, func(st *replica) bool { return s.tolerated(st) != nil }):
+		a.Weight = 0
+		s.happened("rollout", nil, "the canary of "+sv.name+" failed, and failure_action: continue ended it")
 		return
 	case !serving:
 		a.Since = time.Time{}
@@ -38,8 +43,7 @@ func (s *step) advanceCanary(sv *service, a *swarm.Analysis, tasks []*task) {
 	a.Until = a.Since.Add(sv.want.Canary.Duration)
 	due := later(a.Until, s.rollout.Opened.Add(sv.policy().Monitor)) // a new leader needs the counts first
 	s.ask(due)
-	passed := !a.Failed || sv.policy().OnFailure == swarm.FailureContinue
-	if passed && !s.now.Before(due) && !s.inconclusive(sv, a, due) {
+	if (!a.Failed || continues) && !s.now.Before(due) && !s.inconclusive(sv, a, due) {
 		a.Weight = 0
 		s.happened("rollout", nil, "the canary of "+sv.name+" was promoted")
 	}

@@ -204,6 +204,9 @@ func (s *step) judgeService(sv *service) *failure {
 	if policy.OnFailure == swarm.FailureContinue {
 		return nil
 	}
+	if s.awaitsPromotion(sv) { // the canary stands for all replicas
+		policy.MaxFailureRatio = 0
+	}
 	if first == nil || float64(count)/float64(max(1, s.rollout.Dirty[sv.name])) <= policy.MaxFailureRatio {
 		return cmp.Or(s.failedAnalysis(sv), s.waitedInVain(sv))
 	}
