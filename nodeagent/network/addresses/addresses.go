@@ -27,7 +27,7 @@ const maxDumpAttempts = 20
 // List returns the host's addresses in kernel order, except that temporary (RFC 8981) and
 // deprecated addresses come last because they are short-lived. It reads all links with a single
 // netlink dump. A node has several links per stack, and querying one link costs as much as querying
-// all of them.
+// all of them. The floating IP is left out.
 func List() ([]Local, error) {
 	links, err := net.Interfaces()
 	if err != nil {
@@ -37,12 +37,9 @@ func List() ([]Local, error) {
 	for _, link := range links {
 		names[link.Index] = link.Name
 	}
-	found, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
-	for attempt := 1; attempt < maxDumpAttempts && errors.Is(err, netlink.ErrDumpInterrupted); attempt++ {
-		found, err = netlink.AddrList(nil, netlink.FAMILY_ALL)
-	}
+	found, err := dump()
 	if err != nil {
-		return nil, fmt.Errorf("list host addresses: %w", err)
+		return nil, err
 	}
 	const transient = unix.IFA_F_TEMPORARY | unix.IFA_F_DEPRECATED
 	var all, last []Local
@@ -51,6 +48,7 @@ func List() ([]Local, error) {
 		ip, ok := netip.AddrFromSlice(address.IP)
 		switch ip = ip.Unmap(); {
 		case !ok || !known: // the link was created after the links were listed
+		case IsFloating(address):
 		case ip.Is6() && address.Flags&transient != 0: // in IPv4 the first flag means "secondary"
 			last = append(last, Local{Link: name, IP: ip})
 		default:
@@ -58,6 +56,17 @@ func List() ([]Local, error) {
 		}
 	}
 	return append(all, last...), nil
+}
+
+func dump() ([]netlink.Addr, error) {
+	found, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
+	for attempt := 1; attempt < maxDumpAttempts && errors.Is(err, netlink.ErrDumpInterrupted); attempt++ {
+		found, err = netlink.AddrList(nil, netlink.FAMILY_ALL)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list host addresses: %w", err)
+	}
+	return found, nil
 }
 
 // preferPublic is IPV6_PREFER_SRC_PUBLIC from RFC 5014.

@@ -72,6 +72,12 @@ func hostRoutes(resolvConfs ...string) ([]netip.Prefix, error) {
 		return nil, fmt.Errorf("list host routes: %w", err)
 	}
 
+	floating, _ := Floating() // on failure, it is avoided like any other address
+	for _, a := range floating {
+		ip, _ := netip.AddrFromSlice(a.IP)
+		delete(found, netip.PrefixFrom(ip.Unmap(), 32))
+	}
+
 	for _, path := range resolvConfs {
 		conf, _ := os.ReadFile(path) // a missing file lists no servers
 		for line := range strings.Lines(string(conf)) {

@@ -42,8 +42,12 @@ func subscribe(ctx context.Context, changes chan<- struct{}) error {
 	}
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	for {
-		if _, err := conn.Receive(); err != nil {
+		messages, err := conn.Receive()
+		if err != nil {
 			return err
+		}
+		if len(messages) == 1 && renewsFloating(messages[0]) {
+			continue
 		}
 		select {
 		case changes <- struct{}{}:
