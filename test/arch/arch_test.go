@@ -16,7 +16,7 @@ const module = "github.com/gitswarm/gitswarm/"
 
 // deciding lists the packages that only decide: values and `now` in, values
 // out, so that every decision can be replayed from a test file.
-var deciding = []string{"internal/migrate/translate", "internal/site/recovery", "policy", "reconciler", "manager/allocator", "manager/claims", "manager/news", "manager/previews", "manager/reviews", "manager/runs", "manager/scheduler", "manager/status", "nodeagent/converge"}
+var deciding = []string{"internal/floatingip/election", "internal/migrate/translate", "internal/site/recovery", "policy", "reconciler", "manager/allocator", "manager/claims", "manager/news", "manager/previews", "manager/reviews", "manager/runs", "manager/scheduler", "manager/status", "nodeagent/converge"}
 
 // worldly lists what a deciding package may not reach for.
 var worldly = []string{"os", "net", "net/http", "os/exec", "log", "log/slog", "sync", "sync/atomic", "math/rand", "math/rand/v2", "crypto/rand", "context"}
@@ -33,8 +33,8 @@ var homes = map[string][]string{
 	"github.com/tidwall/btree":               {"manager/store"},
 	"github.com/google/go-containerregistry": {"manager/registry", "internal/testutil/lab", "packaging/image"},
 	"github.com/containerd/containerd":       {"nodeagent/runtime", "nodeagent/runtime/shim"},
-	"github.com/vishvananda/netlink":         {"nodeagent/network", "nodeagent/network/addresses", "nodeagent/network/balancing", "nodeagent/network/connections", "nodeagent/network/doctor", "nodeagent/network/notifications"},
-	"github.com/google/nftables":             {"nodeagent/network", "nodeagent/network/doctor", "nodeagent/network/nft"},
+	"github.com/vishvananda/netlink":         {"internal/floatingip", "nodeagent/network", "nodeagent/network/addresses", "nodeagent/network/balancing", "nodeagent/network/connections", "nodeagent/network/doctor", "nodeagent/network/notifications"},
+	"github.com/google/nftables":             {"internal/floatingip", "nodeagent/network", "nodeagent/network/doctor", "nodeagent/network/nft"},
 	"github.com/cilium/ebpf":                 {"nodeagent/network/balancing"},
 	"github.com/moby/moby/client":            {"internal/migrate", "internal/migrate/docker", "internal/migrate/cutover"},
 	"github.com/miekg/dns":                   {"nodeagent/network/dns", "nodeagent/network/trace", "manager/certificates", "internal/testutil/acme"},
