@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/manager/cluster"
 	"github.com/gitswarm/gitswarm/manager/sources"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -75,6 +76,7 @@ func (l *leader) controllers() []controller {
 		l.followRuns,
 		l.cleanUpHourly,
 		l.voters().Lead,
+		func(ctx context.Context) error { return cluster.ReconcileFloatingIP(ctx, l.store, l.log) },
 		l.keepTime,
 	}
 }

@@ -230,6 +230,7 @@ func (r Request) rehearsalOf(view *store.View, now time.Time) (*swarm.Cluster, e
 	original, _ := view.Cluster()
 	settings := original.Settings
 	settings.Certificates.Directory = certificates.Off
+	settings.FloatingIP = swarm.FloatingIPSettings{} // the original still holds the address
 	trial, err := r.Bootstrap("", settings, original.SecretName, now)
 	trial.UnlockKey, trial.Version, trial.KeyEdition, trial.Rehearsal = original.UnlockKey, original.Version, original.KeyEdition, true
 	return &trial, err

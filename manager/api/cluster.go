@@ -52,6 +52,10 @@ type Cluster struct {
 	HTTPNodes     string   `json:"httpNodes,omitempty" doc:"label that selects the nodes serving HTTP routes; defaults to all nodes"`
 	login.ProviderSettings
 
+	FloatingIP       string `json:"floatingIp,omitempty" doc:"address that one healthy ingress node holds at a time"`
+	FloatingIPNodes  string `json:"floatingIpNodes,omitempty" doc:"label that selects the ingress nodes that may hold it"`
+	FloatingIPQuorum bool   `json:"floatingIpQuorum" doc:"whether a node needs a majority to take it"`
+
 	Awaited []Awaited `json:"awaited,omitempty" doc:"nodes without a certificate from the newest root; older roots remain trusted until this list is empty"`
 }
 
@@ -78,6 +82,10 @@ type (
 		Policies      *string   `json:"policies,omitempty" maxLength:"262144" doc:"cluster-wide policy rules, in the format of a file in .gitswarm/policies; empty removes them"`
 		HTTPNodes     *string   `json:"httpNodes,omitempty" maxLength:"255" doc:"label (NAME or NAME=VALUE) that selects the nodes serving HTTP routes; empty selects all nodes"`
 		login.ProviderChange
+
+		FloatingIP       *string `json:"floatingIp,omitempty" maxLength:"64" doc:"IPv4 or IPv6 address that one healthy ingress node holds at a time; empty removes it"`
+		FloatingIPNodes  *string `json:"floatingIpNodes,omitempty" maxLength:"255" doc:"label (NAME or NAME=VALUE) that selects the ingress nodes that may hold it; empty selects all"`
+		FloatingIPQuorum *bool   `json:"floatingIpQuorum,omitempty" doc:"require a majority to take it; if false, each side of a partition has a holder"`
 	}
 	rotateBody struct {
 		Rotate bool `json:"rotate,omitempty" doc:"generate a new key and invalidate the old one"`
@@ -143,6 +151,7 @@ func (s *Server) getCluster(context.Context, *none) (*body[Cluster], error) {
 		TraefikLabels:    settings.TraefikLabels, ACMEURL: settings.Certificates.Directory, ACMEEmail: settings.Certificates.Email,
 		ACMEByDNS: settings.Certificates.DNS, LoadBalancers: settings.Balancers, HTTPNodes: settings.HTTPNodes, Policies: settings.Policies, ProviderSettings: login.Shown(settings.Login),
 		ACMEEABKeyID: settings.Certificates.EABKeyID,
+		FloatingIP:   settings.FloatingIP.Address, FloatingIPNodes: settings.FloatingIP.Nodes, FloatingIPQuorum: !settings.FloatingIP.NoQuorum,
 	}
 	if signers, _ := signature.Parse(settings.CommitSigners); signers != nil { // invalid lines are skipped
 		view.CommitSigners = signers.Names()
@@ -216,6 +225,7 @@ func (s *Server) configure(ctx context.Context, in *struct{ Body configureBody }
 		RollbackOnErrors: r.RollbackOnErrors,
 		TraefikLabels:    r.TraefikLabels, Certificates: CertificateChange{Authority: r.ACMEURL, Email: r.ACMEEmail, Roots: r.ACMERoots, ByDNS: r.ACMEByDNS}}
 	change.Certificates.EABKeyID, change.Certificates.EABHMACKey = r.ACMEEABKeyID, r.ACMEEABHMACKey
+	change.FloatingIP, change.FloatingIPNodes, change.FloatingIPQuorum = r.FloatingIP, r.FloatingIPNodes, r.FloatingIPQuorum
 	if change.Balancers, err = parseLoadBalancers(r.LoadBalancers); err != nil {
 		return nil, err
 	}

@@ -36,6 +36,7 @@ func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 		snap.Tag = tags.Tag
 	}
 	snap.Volumes, snap.Rehearsal = view.Volumes(), s.cluster().Rehearsal
+	snap.FloatingIP = s.cluster().FloatingIP
 	if offsite, ok := view.(offsiteRecords); ok {
 		snap.BackupTargets, snap.StateBackups = offsite.BackupTargets(), offsite.StateBackups()
 	}

@@ -25,6 +25,9 @@ func (c Cluster) ports() map[swarm.Port]string {
 		{Protocol: swarm.UDP, Published: settings.ConduitPort}:     "WireGuard",
 		{Protocol: swarm.UDP, Published: settings.ConduitPort + 1}: "WireGuard",
 	}
+	if settings.FloatingIP.Address != "" {
+		ports[swarm.Port{Protocol: swarm.UDP, Published: swarm.FloatingIPPort}] = "the floating IP"
+	}
 	add := func(address, purpose string) {
 		text := address[strings.LastIndexByte(address, ':')+1:]
 		if port, err := strconv.ParseUint(text, 10, 16); err == nil && port != 0 {

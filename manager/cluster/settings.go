@@ -25,6 +25,9 @@ const (
 func (s *Controller) Configure(ctx context.Context, change control.Change, by string) (unlockKey string, err error) {
 	err = s.update(ctx, by, func(c *swarm.Cluster) error {
 		settings, err := applyChange(c.Settings, change)
+		if err == nil {
+			err = changeFloatingIP(&settings.FloatingIP, change, s.store.View())
+		}
 		c.Settings = settings
 		switch {
 		case change.Autolock == nil:

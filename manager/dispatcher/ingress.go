@@ -16,12 +16,16 @@ type ingressConfig struct {
 	certificates []swarm.AssignedCertificate // sorted by first name
 	challenges   []swarm.ChallengeAnswer     // ACME challenge responses, sorted by token
 	balancers    []string                    // sorted
+	floatingIPs  []swarm.FloatingIP
 }
 
 func newIngressConfig(view *store.View, now time.Time) *ingressConfig { // the log's clock does not advance while idle
 	all := view.Certificates()
 	cluster, _ := view.Cluster()
 	h := &ingressConfig{certificates: swarm.AssignCertificates(all, now), balancers: cluster.Settings.Balancers}
+	if cluster.FloatingIP.Address != "" {
+		h.floatingIPs = []swarm.FloatingIP{cluster.FloatingIP}
+	}
 	for _, certificate := range all {
 		if certificate.Order != nil {
 			h.challenges = append(h.challenges, certificate.Order.Answers...)
@@ -51,6 +55,9 @@ func servesRoutes(view *store.View, node swarm.Node) bool {
 
 // fill adds the ingress configuration to an assignment if the session's node serves routes.
 func (h *ingressConfig) fill(s *session, a *swarm.Assignment) {
+	if s.level >= swarm.IngressLevel { // nodes without routes can be voters
+		a.FloatingIPs = h.floatingIPs
+	}
 	if s.level >= routesLevel && s.routes {
 		a.Certificates, a.Answers, a.Balancers = h.certificates, h.challenges, h.balancers
 	}

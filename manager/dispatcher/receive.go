@@ -157,6 +157,9 @@ func checkDescription(d swarm.NodeDescription) error {
 	if err == nil && len(d.Repair.Text) > maxMessage {
 		err = fmt.Errorf("node repair report is too large: %d bytes, limit is %d", len(d.Repair.Text), maxMessage)
 	}
+	if r := d.FloatingIP; err == nil && r != nil && len(r.Key)+len(r.Problem) > maxMessage {
+		err = fmt.Errorf("floating IP report is too large: limit is %d bytes", maxMessage)
+	}
 	if err == nil && len(d.Unserved.Reason) > maxMessage {
 		err = fmt.Errorf("node network error is too large: %d bytes, limit is %d", len(d.Unserved.Reason), maxMessage)
 	}

@@ -75,7 +75,7 @@ func groupNotifications(all []swarm.Notification) []*group {
 	found := make(map[swarm.Notification]int) // index into groups
 	latest := make(map[[2]string]int)         // index into groups, by kind and name
 	for _, n := range all {
-		name := string(n.Stack) + n.Node + string(n.Source) // exactly one is set
+		name := string(n.Stack) + n.Node + string(n.Source) + n.FloatingIP // exactly one is set
 		if n.CronJob != "" {
 			name += "/" + n.CronJob
 		}
@@ -111,6 +111,8 @@ func kindOf(n swarm.Notification) string {
 		return "node"
 	case n.Source != "":
 		return "source"
+	case n.FloatingIP != "":
+		return "floating IP"
 	case n.CronJob != "":
 		return "cron job"
 	case n.Data.Volume != "":
@@ -149,6 +151,8 @@ func (g *group) sentence() string {
 		text += " became reachable again"
 	case g.Event == swarm.NewsDegraded && g.Node != "":
 		text += " cannot exchange container traffic with other nodes"
+	case g.Event == swarm.NewsDegraded && g.FloatingIP != "":
+		text += " cannot move to some nodes"
 	case g.Event == swarm.NewsHealthy && g.Source != "":
 		text += " became readable again"
 	default:

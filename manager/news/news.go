@@ -35,6 +35,8 @@ type Situation struct {
 
 	Data           []status.DataCheck
 	DataIncomplete bool // a stack could not be loaded, so Data may lack its checks
+
+	FloatingIP swarm.FloatingIP
 }
 
 // An observation is the current state of something that can raise an alert, such as a stack or a
@@ -92,6 +94,7 @@ func observeAll(cluster Situation) []observation {
 		all = append(all, observeNode(n))
 	}
 	all = append(all, observePaths(cluster.Nodes)...)
+	all = append(all, observeFloatingIP(cluster)...)
 	for _, s := range cluster.Sources {
 		all = append(all, observeSource(s))
 	}

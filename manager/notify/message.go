@@ -37,6 +37,8 @@ type item struct {
 	Volume   string                  `json:"volume,omitempty"`
 	Target   string                  `json:"target,omitempty"`
 	Detail   string                  `json:"detail,omitempty"`
+
+	FloatingIP string `json:"floatingIp,omitempty"`
 }
 
 func newMessage(r swarm.Receiver, box swarm.Outbox) message {
@@ -48,7 +50,7 @@ func newMessage(r swarm.Receiver, box swarm.Outbox) message {
 	for _, n := range box.News {
 		entry := item{
 			n.At.UTC(), n.Event, n.Stack, n.Node, n.Source, n.Revision, n.Author, n.Why, n.Plan, n.CronJob,
-			n.Data.Kind, n.Data.Volume, n.Data.Target, n.Data.Detail,
+			n.Data.Kind, n.Data.Volume, n.Data.Target, n.Data.Detail, n.FloatingIP,
 		}
 		if !r.Reasons {
 			entry.Reason = ""

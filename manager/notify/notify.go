@@ -159,7 +159,8 @@ func (n *Notifier) evaluate(ctx, sendCtx context.Context, contents Contents, wg 
 }
 
 func situationOf(view *store.View, now time.Time) news.Situation {
-	return news.Situation{Now: now, Stacks: view.Stacks(), Nodes: view.Nodes(), Sources: view.Sources()}
+	cluster, _ := view.Cluster()
+	return news.Situation{Now: now, Stacks: view.Stacks(), Nodes: view.Nodes(), Sources: view.Sources(), FloatingIP: cluster.FloatingIP}
 }
 
 // sooner returns the earlier of two times, where zero means never.

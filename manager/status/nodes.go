@@ -34,6 +34,8 @@ type Node struct {
 	MustStop     []string          `json:"mustStop,omitempty" doc:"replicas that would stop if the node were drained because no other node can run them; only when a single node is requested"`
 	LeftBehind   []string          `json:"leftBehind,omitempty" doc:"replicas that would leave bind-mounted data behind if the node were drained, with the host directories; only when a single node is requested"`
 	Moves        []string          `json:"moves,omitempty" doc:"volumes that a drain would move, with their destinations; only when a single node is requested"`
+
+	FloatingIP *NodeFloatingIP `json:"floatingIp,omitempty"`
 }
 
 // NodesOf shows every node. Leader is the one whose manager leads.
@@ -46,10 +48,11 @@ func (s Snapshot) NodesOf(leader swarm.NodeID) []Node {
 			}
 		}
 	}
-	nodes, paths := []Node{}, NetworkPaths(s.Nodes)
+	nodes, paths, floating := []Node{}, NetworkPaths(s.Nodes), s.floatingIPRoles()
 	for _, node := range s.Nodes {
 		view := nodeOf(node, running[node.ID])
 		view.Leader, view.Paths = node.ID == leader, s.pathsOf(node.ID, paths)
+		view.FloatingIP = floating[node.ID]
 		nodes = append(nodes, view)
 	}
 	return nodes

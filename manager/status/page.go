@@ -38,6 +38,7 @@ func New(s Snapshot) Status {
 
 	if !s.Restricted {
 		page.StateBackups = s.stateBackups()
+		page.FloatingIP = s.FloatingIPStatus()
 	}
 
 	page.Problems = append(page.Problems, s.problems(page.Stacks)...)

@@ -50,6 +50,8 @@ type Status struct {
 
 	Machine    *Place      `json:"machine,omitempty" doc:"present only if this host is not a manager; all other fields are then empty"`
 	Leaderless *Leaderless `json:"leaderless,omitempty" doc:"present only while there is no leader; the status is then stale"`
+
+	FloatingIP *FloatingIP `json:"floatingIp,omitempty"`
 }
 
 // Protected returns the protected volumes of all stacks. A shared volume appears once.

@@ -19,6 +19,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		nodeProblems{s}.all(),
 		s.pathProblems(),
 		s.overlapProblems(),
+		s.floatingIPProblems(),
 		s.sourceProblems(),
 		s.stackProblems(stacks),
 		s.closedRouteProblems(),

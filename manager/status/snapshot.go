@@ -40,6 +40,8 @@ type Snapshot struct {
 	Restricted    bool                 // the caller may see only some stacks, and nothing about the cluster's own state
 
 	steady bool // omit percentages and countdowns, so that a text changes only when the state does
+
+	FloatingIP swarm.FloatingIP
 }
 
 // Member is a manager as another one knows it.

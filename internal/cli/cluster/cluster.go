@@ -60,6 +60,7 @@ func writeCluster(a *cli.App, cluster api.Cluster) {
 		{"commit signers", cli.OrDash(strings.Join(cluster.CommitSigners, ", "))},
 		{"stack policies", cli.OrDash(strings.Repeat("set (use -o json to show them)", min(len(cluster.Policies), 1)))},
 		{"ingress nodes", cmp.Or(cluster.HTTPNodes, "all nodes")},
+		{"floating IP", floatingIPOf(cluster)},
 		{"TLS certificates", "issued by " + signerOf(cluster)},
 		{"traefik labels", onOff(cluster.TraefikLabels)},
 		{"rollback on errors", onOff(cluster.RollbackOnErrors)},
@@ -68,6 +69,13 @@ func writeCluster(a *cli.App, cluster api.Cluster) {
 		fmt.Fprintf(a.Stdout, "%-18s  %s\n", line[0], line[1])
 	}
 	writeAwaited(a, cluster.Awaited)
+}
+
+func floatingIPOf(cluster api.Cluster) string {
+	if cluster.FloatingIP == "" {
+		return cli.OrDash("")
+	}
+	return fmt.Sprintf("%s (nodes: %s, quorum: %s)", cluster.FloatingIP, cmp.Or(cluster.FloatingIPNodes, "all ingress nodes"), onOff(cluster.FloatingIPQuorum))
 }
 
 // signerOf is who signs the certificates of host names.

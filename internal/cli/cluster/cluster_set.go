@@ -62,6 +62,9 @@ func addSettingFlags(f *pflag.FlagSet) {
 	f.String("acme-email", "", "account email for Let's Encrypt or another ACME CA; enables automatic TLS certificates for domains")
 	f.String("acme-url", "", "ACME directory URL of a CA other than Let's Encrypt; off uses self-signed certificates")
 	f.String("http-nodes", "", "label that selects the ingress nodes that serve HTTP routes, NAME or NAME=VALUE; '' for all nodes")
+	f.String("floating-ip", "", "IPv4 or IPv6 address (virtual IP) that one healthy ingress node holds at a time; needs 23773/udp between the nodes; '' removes it")
+	f.String("floating-ip-nodes", "", "label that selects the ingress nodes that may hold the floating IP, NAME or NAME=VALUE; '' for all of them")
+	f.Bool("floating-ip-quorum", true, "require a majority of nodes to take the floating IP; off allows failover between two nodes, but a partition then has two holders")
 	f.String("commit-signers", "", "file of trusted SSH or OpenPGP public keys; only commits signed with one of them are deployed; '' accepts all commits")
 	f.String("policies", "", "file of policy rules for the stacks of all sources, in the format of .gitswarm/policies; '' removes them")
 	f.String("acme-root", "", "PEM file with the root certificate of the ACME CA, if nodes do not already trust it; '' removes it")
@@ -84,6 +87,7 @@ func changedSettings(a *cli.App, f *pflag.FlagSet) (map[string]any, error) {
 		"snapshot-interval": "snapshotInterval", "wireguard-port": "wireguardPort", "rollback-on-errors": "rollbackOnErrors",
 		"traefik-labels": "traefikLabels", "force": "force", "load-balancers": "loadBalancers", "http-nodes": "httpNodes",
 		"acme-url": "acmeUrl", "acme-email": "acmeEmail", "acme-by-dns": "acmeByDns", "acme-eab-key-id": "acmeEabKeyId",
+		"floating-ip": "floatingIp", "floating-ip-nodes": "floatingIpNodes", "floating-ip-quorum": "floatingIpQuorum",
 		"oidc-issuer": "oidcIssuer", "oidc-client-id": "oidcClientId", "oidc-groups": "oidcGroups", "oidc-scopes": "oidcScopes",
 	} {
 		if f.Changed(flag) {

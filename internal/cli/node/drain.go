@@ -56,7 +56,7 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not prompt for confirmation")
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until no tasks are running on the nodes and their volumes have moved")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until no tasks are running on the nodes and their volumes and the floating IP have moved")
 	cmd.Flags().BoolVar(&keepVolumes, "keep-volumes", false, "leave volumes on the nodes, and stop the replicas that use them")
 	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "maximum time to wait")
 	return a.ListFlags(cmd)
@@ -95,12 +95,15 @@ func awaitEmpty(ctx context.Context, a *cli.App, nodes []string, timeout time.Du
 			if err != nil {
 				return err
 			}
-			if node.Tasks == 0 && moving == 0 {
+			if node.Tasks == 0 && moving == 0 && (node.FloatingIP == nil || !node.FloatingIP.Busy) {
 				break
 			}
 			if time.Now().After(ends) && moving > 0 {
 				return &cli.ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("drain %s: timed out with %s still moving (see `gitswarm volume ls`)",
 					name, cli.Plural(moving, "volume"))}
+			}
+			if time.Now().After(ends) && node.Tasks == 0 {
+				return &cli.ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("drain %s: timed out while it still serves connections to the floating IP (see `gitswarm node ls`)", name)}
 			}
 			if time.Now().After(ends) {
 				return &cli.ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("drain %s: timed out with %s still running (see `gitswarm node ps %s`)",

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -53,6 +54,10 @@ func writeNodes(a *cli.App, nodes []api.Node, wide bool) {
 	if wide {
 		heads = append(heads, "SINCE", "CPUS", "MEMORY", "PLATFORM", "LABELS")
 	}
+	floating := slices.ContainsFunc(nodes, func(n api.Node) bool { return n.FloatingIP != nil })
+	if floating {
+		heads = append(heads, "FLOATING IP")
+	}
 	list := a.Table(heads...)
 	for _, node := range nodes {
 		cells := []string{
@@ -62,6 +67,11 @@ func writeNodes(a *cli.App, nodes []api.Node, wide bool) {
 		if wide {
 			cells = append(cells, cli.Ago(time.Now(), node.Since), fmt.Sprintf("%.3g", float64(node.NanoCPUs)/1e9),
 				bytesize.Text(node.Memory), node.OS+"/"+node.Arch, cli.OrDash(cli.FormatLabels(node.Labels)))
+		}
+		if node.FloatingIP != nil {
+			cells = append(cells, node.FloatingIP.Role)
+		} else if floating {
+			cells = append(cells, cli.OrDash(""))
 		}
 		list.Add(cells...)
 	}
@@ -190,11 +200,20 @@ func writeNodeFacts(a *cli.App, node api.Node) {
 		{"generic", strings.Join(node.Generic, ", ")}, {"data path", node.DataPath},
 		{"paths", strings.Join(node.Paths, "\n         ")},
 		{"port conflict", strings.Join(node.NoHosts, "\n                 ")},
+		{"floating IP", floatingIPFact(node)},
 	} {
 		if fact[1] != "" {
 			fmt.Fprintf(a.Stdout, "  %s: %s\n", fact[0], fact[1])
 		}
 	}
+}
+
+func floatingIPFact(node api.Node) string {
+	f := node.FloatingIP
+	if f == nil {
+		return ""
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%s, %s: %s", f.Address, f.Role, f.Problem), ": ")
 }
 
 // writePeers lists whom a node reaches on encrypted networks.

@@ -33,6 +33,10 @@ func writeStatus(a *cli.App, w io.Writer, page api.Status, all bool) {
 	}
 	fmt.Fprintln(w, statusHead(a.Paint, page))
 	writeProblems(w, a.Paint, page.Problems)
+	if f := page.FloatingIP; f != nil {
+		fmt.Fprintf(w, "\nfloating IP %s   %s   holder: %s   standby: %s\n", f.Address, a.Paint.State(string(f.State)),
+			cli.OrDash(f.Holder), cli.OrDash(strings.Join(f.Standby, ", ")))
+	}
 	if len(page.Stacks) == 0 {
 		fmt.Fprintln(w, "\n"+noStacks(page))
 		return

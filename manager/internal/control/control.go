@@ -123,6 +123,10 @@ type Change struct {
 	CommitSigners    *string   // see gitsync/signature
 	HTTPNodes        *string   // node label
 	Login            *swarm.LoginSettings
+
+	FloatingIP       *string
+	FloatingIPNodes  *string // node label
+	FloatingIPQuorum *bool
 }
 
 // CertificateChange is a partial update of the ACME settings. Nil fields are left unchanged.

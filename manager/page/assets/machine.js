@@ -18,6 +18,7 @@ export function NodePage({ names: [name] }) {
     ${node && html`<dl class="facts">
       <div><dt>Role</dt><dd>${node.role}${node.leader && ", leader"}</dd></div>
       <div><dt>Address</dt><dd>${node.address || "–"}</dd></div>
+      ${node.floatingIp && html`<div><dt>Floating IP</dt><dd>${node.floatingIp.address}, ${node.floatingIp.role}</dd></div>`}
       <div><dt>Platform</dt><dd>${node.os}/${node.arch}</dd></div>
       <div><dt>Build</dt><dd>${node.build || "–"}</dd></div>
       <div><dt>Joined</dt><dd>${ago(node.joined)}</dd></div>

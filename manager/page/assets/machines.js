@@ -33,7 +33,7 @@ const NodeCard = memo(({ node, tasks, named }) => {
   return html`<li class="machine ${node.state === "down" ? "down" : ""}">
     <header>
       <h3>${node.label ?? html`<a href="#/machines/${encodeURIComponent(nameOf(node))}">${nameOf(node)}</a>`}</h3>
-      <span class="muted">${[node.leader ? "leader" : node.role, node.nanoCPUs && `${node.nanoCPUs / 1e9} CPUs`, node.memory && gigabytes(node.memory)].filter(Boolean).join(" · ")}</span>
+      <span class="muted">${[node.leader ? "leader" : node.role, node.floatingIp?.role === "holder" && `holds ${node.floatingIp.address}`, node.nanoCPUs && `${node.nanoCPUs / 1e9} CPUs`, node.memory && gigabytes(node.memory)].filter(Boolean).join(" · ")}</span>
       ${node.state && node.state !== "ready" && html`<${StatusBadge} word=${node.state} />`}
       ${node.availability && node.availability !== "active" && html`<${StatusBadge} word=${node.availability} />`}
     </header>
