@@ -109,6 +109,12 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 		return errors.Join(err, containers.Close())
 	}
 	defer routes.Leave()
+	floating, err := openFloatingIP(d.config, now.node(), routes.Restart)
+	if err != nil {
+		return errors.Join(err, containers.Close())
+	}
+	defer floating.Close()
+	defer d.floatingIP.Store(nil)
 	requests := accesslog.New(d.config.accessDir(), d.config.Log)
 	luck := rand.Float64() // once: RenewAt is asked again and again
 	agent := nodeagent.New(nodeagent.Config{
@@ -145,12 +151,13 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 			description.Address, description.DataPath, description.Keys = now.place.Advertise, now.place.dataPath(), links.Keys()
 			description.BusyPorts = slices.DeleteFunc(description.BusyPorts, routes.Holds)
 			description.Repair, description.LowSpace = links.Repair(), doctor.LowSpace(d.config.DataDir)
-			description.Paths = links.Paths()
+			description.Paths, description.FloatingIP = links.Paths(), floating.Report()
 			return description
 		},
-		Boot:     filepath.Join(d.config.RunDir, "instance"),
-		Rebooted: rebooted,
-		Log:      d.config.Log,
+		Boot:       filepath.Join(d.config.RunDir, "instance"),
+		Rebooted:   rebooted,
+		FloatingIP: floating.Set,
+		Log:        d.config.Log,
 	})
 	d.setAgent(agent)
 	defer d.setAgent(nil)
@@ -160,13 +167,16 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	running.Go(func() error { return agent.Run(together) })
 	running.Go(func() error { return links.Watch(together) })
 	running.Go(func() error { return links.Probe(together, agent.Redescribe) })
+	running.Go(func() error {
+		return floating.Run(together, func() { d.floatingIP.Store(floating.Report()); agent.Redescribe() })
+	})
 	running.Go(func() error { return requests.Keep(together, routes.Access) })
 	running.Go(func() error { return closeLostConnections(together, d.config.Log, links) })
 	running.Go(func() error { return d.followTrust(together, now) })
 	if err = running.Wait(); ctx.Err() != nil { // what was interrupted, as by `leave` right after `join`, has not failed
 		err = nil
 	}
-	d.stopContainersOnShutdown(ctx, agent)
+	d.stopContainersOnShutdown(ctx, agent, floating.Yield)
 	links.Close()
 	return errors.Join(err, containers.Close())
 }

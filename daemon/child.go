@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/floatingip"
 	"github.com/gitswarm/gitswarm/nodeagent/network/proxy"
 	"github.com/gitswarm/gitswarm/nodeagent/router"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
@@ -25,6 +26,13 @@ func RunChild() {
 	if len(os.Args) > 1 && os.Args[1] == routerArgument {
 		if err := router.Run(); err != nil {
 			fmt.Fprintln(os.Stderr, "gitswarm router:", err)
+			os.Exit(1)
+		}
+		os.Exit(0)
+	}
+	if len(os.Args) > 1 && os.Args[1] == floatingip.Argument {
+		if err := floatingip.Run(); err != nil {
+			fmt.Fprintln(os.Stderr, "gitswarm floating-ip:", err)
 			os.Exit(1)
 		}
 		os.Exit(0)

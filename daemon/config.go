@@ -39,6 +39,9 @@ type Config struct {
 	Balancing      string         // service load balancing implementation: auto, ebpf or nft
 	Offer          Offer          // the node's labels and generic resources
 	Log            *slog.Logger
+
+	FloatingIPCommand   string // routes the floating IP to this node at a cloud provider
+	FloatingIPInterface string // empty selects the interface by its subnet
 }
 
 // ReadLoginProxy parses the authenticating proxy settings: the header that carries the user name on

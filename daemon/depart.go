@@ -66,7 +66,7 @@ func (c Config) forget() error {
 		return fmt.Errorf("remove cluster state: %w", err)
 	}
 	errs := []error{c.removeManager()}
-	for _, path := range []string{c.identityDir(), c.placeFile(), filepath.Join(c.DataDir, "agent"), c.accessDir(), filepath.Join(c.DataDir, "node"), c.requestFile(), c.removedFile()} {
+	for _, path := range []string{c.identityDir(), c.placeFile(), filepath.Join(c.DataDir, "agent"), c.accessDir(), filepath.Join(c.DataDir, "node"), c.requestFile(), c.removedFile(), c.floatingIPKeyFile()} {
 		errs = append(errs, removeAll(path))
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -120,6 +120,9 @@ func (d *daemon) clear(ctx context.Context) {
 
 // clearNode fails at once if the machine lacks what it needs to remove containers.
 func clearNode(ctx context.Context, config Config) error {
+	if err := removeFloatingIP(config); err != nil {
+		return err
+	}
 	if err := runtime.Check(ctx, config.containers()); err != nil {
 		return err
 	}

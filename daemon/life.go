@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -53,6 +54,8 @@ type daemon struct {
 	requests func() ([]router.RouteMetrics, error)          // by route, likewise
 	cleared  chan error                                     // Leave waits for it
 	changed  chan struct{}                                  // closed, and made anew, when any of these changes
+
+	floatingIP atomic.Pointer[swarm.FloatingIPReport] // for metrics
 }
 
 // membership is what this machine is. It is replaced, never changed.
@@ -104,6 +107,9 @@ func Run(ctx context.Context, config Config) error {
 // live is Run's one build. Manager and agent meet on sockets only.
 func live(ctx context.Context, config Config, next *successor, restart func()) error {
 	if _, err := secrets.ParseCommand(config.SecretCommand); err != nil {
+		return err
+	}
+	if _, err := config.floatingIPOptions(); err != nil {
 		return err
 	}
 	if _, err := certificates.ParseRecords(config.ACMEDNS); err != nil {

@@ -87,6 +87,8 @@ func (m meters) Describe(to chan<- *prometheus.Desc) {
 	for _, desc := range []*prometheus.Desc{nodesIn, tasksIn, stacksIn, runtimes, audited, replicas, problems, netPaths, leads, connections, received, sent, dropped, refused, queries, failures} {
 		to <- desc
 	}
+	to <- floatingIPHeld
+	to <- floatingIPHealthy
 	describeRoutes(to)
 	describeTasks(to)
 	describeAnalyses(to)
@@ -100,6 +102,7 @@ func (m meters) Collect(to chan<- prometheus.Metric) {
 	m.ofCluster(to)
 	m.ofStacks(to)
 	m.collectSwarm(to)
+	m.collectFloatingIP(to)
 	m.daemon.mu.Lock()
 	usage, requests := m.daemon.usage, m.daemon.requests
 	m.daemon.mu.Unlock()

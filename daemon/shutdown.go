@@ -35,7 +35,7 @@ func hostIsShuttingDown(ctx context.Context) bool {
 
 // stopContainersOnShutdown stops this node's containers if the host is shutting down. The agent
 // must already have stopped. If only the daemon is stopping, the containers keep running.
-func (d *daemon) stopContainersOnShutdown(ctx context.Context, agent *nodeagent.Agent) {
+func (d *daemon) stopContainersOnShutdown(ctx context.Context, agent *nodeagent.Agent, moveTraffic func(context.Context)) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	if !hostIsShuttingDown(ctx) {
@@ -56,6 +56,7 @@ func (d *daemon) stopContainersOnShutdown(ctx context.Context, agent *nodeagent.
 			_ = sleep.For(ctx, stopExtension/4) // the loop checks ctx
 		}
 	})
+	moveTraffic(ctx)
 	nodeagent.StopContainers(ctx, agent)
 	cancel()
 	extending.Wait()

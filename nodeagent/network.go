@@ -159,6 +159,7 @@ func (a *Agent) setNetwork(ctx context.Context) error {
 		poke(a.rekey)
 	}
 	err = cmp.Or(err, routeErr)
+	a.setFloatingIP(err)
 	a.passes.finish(pass, config.Services, err)
 	if err != nil {
 		return fmt.Errorf("set network for index %d: %w", index, err)

@@ -59,6 +59,9 @@ type Config struct {
 	Upstream []string                                                                // optional: resolvers for containers; the host's unless set
 	Boot     string                                                                  // optional: a file in memory, by which the node is known after a restart of its daemon; without it managers wait until they take the former agent for silent
 	Rebooted bool                                                                    // optional: the machine has restarted since the agent last ran: what it was to run is started again
+
+	// FloatingIP, if set, is called after each network update. It must not block.
+	FloatingIP func(assigned []swarm.FloatingIP, proxyPorts []swarm.HostPort, problem string)
 }
 
 // Agent makes one node converge. Only Run acts.

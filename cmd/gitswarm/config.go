@@ -20,6 +20,8 @@ type fileConfig struct {
 	RegistryConfig string       `yaml:"registry_config"`
 	SecretCommand  string       `yaml:"secret_command"`
 	ACMEDNS        string       `yaml:"acme_dns"`
+	VIPCommand     string       `yaml:"floating_ip_command"`
+	VIPInterface   string       `yaml:"floating_ip_interface"`
 	AddressPool    []string     `yaml:"address_pool"`
 	LogLevel       string       `yaml:"log_level"`
 	Listen         string       `yaml:"listen"`

@@ -42,6 +42,10 @@ func TestConfigKeysAreAppliedAndValidated(t *testing.T) {
 		"registry_config": {"", "/c.json", func(c daemon.Config) any { return c.RegistryConfig }, "/c.json", nil},
 		"secret_command":  {"", "pass {name}", func(c daemon.Config) any { return c.SecretCommand }, "pass {name}", []string{"[pass, x]"}},
 		"acme_dns":        {"", "/bin/dns", func(c daemon.Config) any { return c.ACMEDNS }, "/bin/dns", nil},
+
+		"floating_ip_command":   {"", "/bin/move", func(c daemon.Config) any { return c.FloatingIPCommand }, "/bin/move", nil},
+		"floating_ip_interface": {"", "eth1", func(c daemon.Config) any { return c.FloatingIPInterface }, "eth1", nil},
+
 		"address_pool": {"", "[10.128.0.1/9]", func(c daemon.Config) any { return c.AddressPool }, "[10.128.0.0/9]",
 			[]string{"[10.0.0.0]", "[10.0.0.0/28]", `["fd00::/16"]`, "10.0.0.0/8"}},
 		"log_level":      {"", "DEBUG", func(c daemon.Config) any { return c.Log.Enabled(t.Context(), slog.LevelDebug) }, "true", []string{"loud"}},

@@ -19,6 +19,7 @@ type daemonFlags struct {
 	runtime                                              string
 	listen, advertise, dataPath, apiListen, metrics      string
 	balancing, secretCommand, acmeDNS, http, https       string
+	floatingIPCommand, floatingIPInterface               string
 	loginHeader                                          string
 	pools, labels, resources, loginProxies               []string
 }
@@ -61,6 +62,8 @@ func daemonCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&flags.runtime, "runtime", "", "OCI runtime for new containers: crun, runc or a path (default: crun if it works, otherwise runc)")
 	f.StringVar(&flags.registry, "registry-config", "", "path to a Docker config.json with registry credentials, as written by docker login")
 	f.StringVar(&flags.acmeDNS, "acme-dns", "", "DNS provider that managers use for ACME DNS-01 challenges, required for wildcard certificates: a command compatible with lego's exec provider, or rfc2136://SERVER?key=FILE")
+	f.StringVar(&flags.floatingIPCommand, "floating-ip-command", "", "command that asks a cloud provider to route the floating IP to this node; it gets the address as its last argument")
+	f.StringVar(&flags.floatingIPInterface, "floating-ip-interface", "", "network interface for the floating IP, if it is not the one whose subnet contains the address")
 	f.StringVar(&flags.secretCommand, "secret-command", "", "command that fetches an external secret that is not stored in the cluster, for example vault kv get -field=value secret/{name}")
 	f.StringSliceVar(&flags.pools, "address-pool", nil, "CIDR ranges to allocate network subnets from, if none were given to gitswarm init")
 	f.StringVar(&flags.listen, "listen", "", "host:port on which a manager listens for other nodes (default: 0.0.0.0:2377)")
@@ -140,7 +143,11 @@ func (f daemonFlags) read(cmd *cobra.Command) (daemon.Config, error) {
 		Balancing:     pick("service-balancing", f.balancing, file.Balancing),
 		SecretCommand: pick("secret-command", f.secretCommand, file.SecretCommand),
 		ACMEDNS:       pick("acme-dns", f.acmeDNS, file.ACMEDNS),
-		Allow:         file.grants(),
+
+		FloatingIPCommand:   pick("floating-ip-command", f.floatingIPCommand, file.VIPCommand),
+		FloatingIPInterface: pick("floating-ip-interface", f.floatingIPInterface, file.VIPInterface),
+
+		Allow: file.grants(),
 	}
 	if config.Offer, err = readOffer(file, f.labels, f.resources); err != nil {
 		return config, err

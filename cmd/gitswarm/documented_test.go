@@ -237,7 +237,7 @@ func checkCommands(t *testing.T, at string, commands [][]string, complete bool) 
 // parse validates the subcommand, flags and arguments in args as cobra would before running the
 // command.
 func parse(args []string, complete bool) error {
-	if args[0] == "proxy" || args[0] == "router" || args[0] == "COMMAND" { // daemon subprocesses, and the generic placeholder
+	if args[0] == "proxy" || args[0] == "router" || args[0] == "floating-ip" || args[0] == "COMMAND" { // daemon subprocesses, and the generic placeholder
 		return nil
 	}
 	command, rest, err := commandTree().Find(args)

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/internal/floatingip"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -223,10 +224,15 @@ func tryPort(network, address string) error {
 }
 
 // examineNetwork looks for what other programs did to this machine's network.
-func examineNetwork() []Finding {
-	all, err := network.Doctor("", "", 4789,
-		swarm.Port{Published: 2377, Protocol: swarm.TCP}, swarm.Port{Published: 23770, Protocol: swarm.UDP}, swarm.Port{Published: 23771, Protocol: swarm.UDP},
-		swarm.Port{Published: 80, Protocol: swarm.TCP}, swarm.Port{Published: 443, Protocol: swarm.TCP})
+func examineNetwork(dataDir string) []Finding {
+	ports := []swarm.Port{
+		{Published: 2377, Protocol: swarm.TCP}, {Published: 23770, Protocol: swarm.UDP}, {Published: 23771, Protocol: swarm.UDP},
+		{Published: 80, Protocol: swarm.TCP}, {Published: 443, Protocol: swarm.TCP},
+	}
+	if _, err := os.Stat(filepath.Join(dataDir, floatingip.KeyFile)); err == nil {
+		ports = append(ports, swarm.Port{Published: swarm.FloatingIPPort, Protocol: swarm.UDP})
+	}
+	all, err := network.Doctor("", "", 4789, ports...)
 	var findings []Finding
 	for _, f := range all {
 		result := "ok"

@@ -59,5 +59,5 @@ func Examine(ctx context.Context, dataDir string, daemon func(context.Context) F
 		f.Check = c.name
 		findings = append(findings, f)
 	}
-	return append(findings, examineNetwork()...)
+	return append(findings, examineNetwork(dataDir)...)
 }
