@@ -103,14 +103,16 @@ func (r ruleset) arpFence() [][]expr.Any {
 
 // ndpFence is arpFence for IPv6.
 func (r ruleset) ndpFence() [][]expr.Any {
-	const source, target = 8, 8
+	const flowLabel, source, target = 2, 8, 8
 	icmp := matchMeta(expr.MetaKeyL4PROTO, unix.IPPROTO_ICMPV6)
 	return [][]expr.Any{
 		slices.Concat(icmp, match(transportHeader, 0, neighborSolicitation), match(networkHeader, source, r.ip.AsSlice()...), []expr.Any{
 			&expr.Immediate{Register: 1, Data: r.link.own.AsSlice()},
 			&expr.Payload{
 				OperationType: expr.PayloadWrite, SourceRegister: 1, Base: networkHeader, Offset: source, Len: 16,
-				CsumFlags: unix.NFT_PAYLOAD_L4CSUM_PSEUDOHDR,
+				// The library sends the flag only together with a header checksum, which IPv6 lacks.
+				// The flow label takes that update, since any value is valid there.
+				CsumType: expr.CsumTypeInet, CsumOffset: flowLabel, CsumFlags: unix.NFT_PAYLOAD_L4CSUM_PSEUDOHDR,
 			},
 		}),
 		slices.Concat(icmp, match(transportHeader, 0, neighborAdvertisement), r.dropWithoutLease(transportHeader, target)),
