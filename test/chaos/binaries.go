@@ -27,6 +27,8 @@ func (s *suite) stageBinaries(ctx context.Context) error {
 	}
 	s.routes, s.backups = supports("route", "ls"), supports("volume", "backup")
 	s.failover = supports("volume", "failover") && supports("backup-target", "add")
+	settings, _ := exec.CommandContext(ctx, first, "cluster", "set", "--help").Output()
+	s.floating = strings.Contains(string(settings), "--floating-ip")
 	return errors.Join(copyBuild(first, s.staged(), ""), copyBuild(s.lab.Bin, filepath.Join(s.staged(), "next"), trailer))
 }
 

@@ -34,14 +34,16 @@ const maxNodes = 9
 
 // The scenarios.
 const (
-	clusterScenario = "cluster"
-	dataScenario    = "data"
+	clusterScenario  = "cluster"
+	dataScenario     = "data"
+	floatingScenario = "floating-ip"
 )
 
 type options struct {
 	seed, seeds uint64
 	nodes       []int  // empty means each scenario's default
-	scenario    string // empty means both
+	scenario    string // empty means all
+	rounds      int
 	jobs        int
 	binary      string // empty means a build of this module
 	upgradeFrom string
@@ -51,15 +53,16 @@ type options struct {
 	logs        string
 	verbose     bool
 
-	sabotage func(context.Context, *dataRun) // set by tests to show that the checks can fail
+	sabotage       func(context.Context, *dataRun)           // set by tests to show that the checks can fail
+	floatingScript func(context.Context, *floatingRun) error // set by tests, in place of the rounds
 }
 
 // A suite holds what the runs of all seeds share.
 type suite struct {
 	options
-	lab                       *lab.Lab
-	s3                        *seaweed.Server
-	routes, backups, failover bool // whether the initial binary supports these features
+	lab                                 *lab.Lab
+	s3                                  *seaweed.Server
+	routes, backups, failover, floating bool // whether the initial binary supports these features
 }
 
 func main() {
@@ -82,8 +85,9 @@ func parseOptions(args []string, usage io.Writer) (options, error) {
 	flags.Uint64Var(&o.seed, "seed", rand.Uint64N(1e6), "first seed (random unless set)")
 	flags.Uint64Var(&o.seeds, "seeds", 1, "number of consecutive seeds")
 	flags.IntVar(&o.jobs, "jobs", 1, "number of runs at a time")
-	flags.StringVar(&o.scenario, "scenario", "", "cluster or data (default both)")
-	flags.Func("nodes", "cluster `sizes` that each seed runs on (default 1,5 for cluster; 3 or 4 for data)", func(list string) error {
+	flags.StringVar(&o.scenario, "scenario", "", "cluster, data or floating-ip (default all)")
+	flags.IntVar(&o.rounds, "rounds", 2, "how often the holder of the floating IP is killed, cut off and drained")
+	flags.Func("nodes", "cluster `sizes` that each seed runs on (default 1,5 for cluster; 3 or 4 for data; 5 for floating-ip)", func(list string) error {
 		o.nodes = nil
 		for text := range strings.SplitSeq(list, ",") {
 			n, err := strconv.Atoi(text)
@@ -116,18 +120,20 @@ func parseOptions(args []string, usage io.Writer) (options, error) {
 	switch {
 	case flags.NArg() > 0:
 		err = fmt.Errorf("unexpected argument %q", flags.Arg(0))
-	case o.jobs < 1:
-		err = errors.New("-jobs must be at least 1")
-	case !slices.Contains([]string{"", clusterScenario, dataScenario}, o.scenario):
-		err = errors.New("-scenario must be cluster or data")
-	case o.scenario == dataScenario && len(o.nodes) > 0 && slices.Min(o.nodes) < maxManagers:
-		err = fmt.Errorf("the data scenario needs at least %d nodes", maxManagers)
+	case o.jobs < 1 || o.rounds < 1:
+		err = errors.New("-jobs and -rounds must be at least 1")
+	case !slices.Contains([]string{"", clusterScenario, dataScenario, floatingScenario}, o.scenario):
+		err = errors.New("-scenario must be cluster, data or floating-ip")
+	case !o.includes(clusterScenario) && len(o.nodes) > 0 && slices.Min(o.nodes) < maxManagers:
+		err = fmt.Errorf("the %s scenario needs at least %d nodes", o.scenario, maxManagers)
 	default:
 		return o, nil
 	}
 	fmt.Fprintln(usage, err)
 	return o, err
 }
+
+func (o options) includes(scenario string) bool { return o.scenario == "" || o.scenario == scenario }
 
 func pathFlag(target *string) func(string) error {
 	return func(text string) (err error) {
@@ -163,7 +169,7 @@ func runSeeds(interrupted context.Context, o options, out io.Writer) (err error)
 
 	plan := s.plan()
 	if len(plan) == 0 {
-		return errors.New("the data scenario needs a build with standby copies and backup targets, and does not support -upgrade-from")
+		return fmt.Errorf("the %s scenario needs a build with the features that it tests, and does not support -upgrade-from", o.scenario)
 	}
 	if slices.ContainsFunc(plan, func(j job) bool { return j.scenario == dataScenario }) {
 		if _, err := exec.LookPath(amcheckProgram()); err != nil {
@@ -197,13 +203,18 @@ func (s *suite) plan() (plan []job) {
 	}
 	for seed := s.seed; seed < s.seed+s.seeds; seed++ {
 		for _, nodes := range sizes(1, 5) {
-			if s.scenario != dataScenario {
+			if s.includes(clusterScenario) {
 				plan = append(plan, job{clusterScenario, seed, nodes})
 			}
 		}
 		for _, nodes := range sizes(maxManagers + int(seed%4/3)) { // every fourth has a worker
-			if s.scenario != clusterScenario && nodes >= maxManagers && s.failover && s.upgradeFrom == "" {
+			if s.includes(dataScenario) && nodes >= maxManagers && s.failover && s.upgradeFrom == "" {
 				plan = append(plan, job{dataScenario, seed, nodes})
+			}
+		}
+		for _, nodes := range sizes(5) {
+			if s.includes(floatingScenario) && nodes >= maxManagers && s.floating && s.upgradeFrom == "" {
+				plan = append(plan, job{floatingScenario, seed, nodes})
 			}
 		}
 	}
@@ -256,14 +267,17 @@ func (s *suite) runJob(ctx context.Context, j job, out io.Writer) (*timeline, st
 	if s.verbose {
 		live = out
 	}
-	if j.scenario == dataScenario {
+	switch j.scenario {
+	case dataScenario:
 		runSeed = s.runDataSeed
+	case floatingScenario:
+		runSeed = s.runFloatingSeed
 	}
 	began := time.Now()
 	result, logs := runSeed(ctx, j.seed, j.nodes, live)
 	name := fmt.Sprintf("%s seed %d, nodes %d (%s)", j.scenario, j.seed, j.nodes, time.Since(began).Round(time.Second))
 	if len(result.failures()) == 0 {
-		return result, strings.TrimSpace(fmt.Sprintf("ok   %s %s", name, result.counts)) + "\n"
+		return result, strings.TrimSpace(fmt.Sprintf("ok   %s %s%s", name, result.summary, result.counts)) + "\n"
 	}
 	var report strings.Builder
 	if !s.verbose {
@@ -279,6 +293,9 @@ func (s *suite) runJob(ctx context.Context, j job, out io.Writer) (*timeline, st
 
 func (o options) repeatCommand(j job) string {
 	line := fmt.Sprintf("go run ./test/chaos -v -scenario %s -seed %d -nodes %d -duration %s -recovery %s", j.scenario, j.seed, j.nodes, o.duration, o.recovery)
+	if j.scenario == floatingScenario {
+		line += " -rounds " + strconv.Itoa(o.rounds)
+	}
 	if o.binary != "" {
 		line += " -binary " + o.binary
 	}

@@ -48,7 +48,8 @@ const clock = "15:04:05.000"
 
 // A timeline records what happened in a run. It is safe for concurrent use.
 type timeline struct {
-	live io.Writer // receives each line immediately
+	live    io.Writer // receives each line immediately
+	summary string    // figures that cannot be added up; set at the end of a run
 
 	mu         sync.Mutex
 	start      time.Time
