@@ -146,6 +146,10 @@ func (d *Dispatcher) admit(ctx context.Context, s *session, hello wire.Hello) er
 	if err := d.authorize(ctx, hello.Node); err != nil {
 		return err
 	}
+	cluster, _ := d.config.Store.View().Cluster()
+	if err := checkOwnAddress(hello.Description, cluster); err != nil {
+		return err
+	}
 	if err := checkDescription(hello.Description); err != nil {
 		return err
 	}
