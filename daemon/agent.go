@@ -176,6 +176,9 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	if err = running.Wait(); ctx.Err() != nil { // what was interrupted, as by `leave` right after `join`, has not failed
 		err = nil
 	}
+	if current, _ := d.membership(); current.left {
+		floating.Yield(context.WithoutCancel(ctx))
+	}
 	d.stopContainersOnShutdown(ctx, agent, floating.Yield)
 	links.Close()
 	return errors.Join(err, containers.Close())

@@ -170,7 +170,7 @@ func (c *Client) query() (report swarm.FloatingIPReport, err error) {
 	return report, err
 }
 
-// Yield hands the address to another node before the host shuts down. Run must have returned.
+// Yield hands the address to another node before this one shuts down or leaves. Run must have returned.
 func (c *Client) Yield(ctx context.Context) {
 	if c.applied == nil || len(c.applied.Config.Members) < 2 {
 		return
@@ -178,7 +178,7 @@ func (c *Client) Yield(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, yieldTimeout)
 	defer cancel()
 	t := *c.applied
-	t.Problem = "the host is shutting down"
+	t.Problem = "the node is shutting down or leaving"
 	closeOnce := sync.OnceFunc(c.closeKeepAlives)
 	for ; ctx.Err() == nil; _ = sleep.For(ctx, pollInterval) {
 		if role := c.sync(t).Role; role == swarm.FloatingIPDraining {
