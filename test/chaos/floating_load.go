@@ -32,8 +32,9 @@ type loadClient struct {
 
 var (
 	connectingClients = []loadClient{{name: "route", url: routeURL}, {name: "published port", url: portURL}}
-	keepAliveClient   = loadClient{name: "keep-alive", url: routeURL, keepAlive: true}
-	http2Client       = loadClient{name: "HTTP/2", url: routeURL, keepAlive: true, http2: true}
+	keepAliveClients  = []loadClient{
+		{name: "HTTP/1.1", url: routeURL, keepAlive: true}, {name: "HTTP/2", url: routeURL, keepAlive: true, http2: true},
+	}
 )
 
 func (r *floatingRun) transport(c loadClient) *http.Transport {

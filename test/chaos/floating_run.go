@@ -167,11 +167,7 @@ func (r *floatingRun) playRounds(ctx context.Context, rounds int) error {
 				r.failf(checkSlowFailover, "no request succeeded for %s after a %s", outage, fault.name)
 			}
 		}
-		clients := []loadClient{keepAliveClient}
-		if round%10 == 0 { // the proxy takes 10 s to close HTTP/2 connections
-			clients = append(clients, http2Client)
-		}
-		if err := r.drainHolder(ctx, clients...); err != nil {
+		if err := r.drainHolder(ctx); err != nil {
 			return err
 		}
 	}
@@ -236,12 +232,12 @@ func (r *floatingRun) failOver(ctx context.Context, fault holderFault) (time.Dur
 }
 
 // withoutFailures runs an operation on the holder under load, and expects every request to succeed.
-func (r *floatingRun) withoutFailures(ctx context.Context, name string, clients []loadClient, operate func(*node, *load) error) error {
+func (r *floatingRun) withoutFailures(ctx context.Context, name string, operate func(*node, *load) error) error {
 	holder, err := r.awaitCalm(ctx)
 	if err != nil {
 		return err
 	}
-	l := r.startLoad(ctx, slices.Concat(connectingClients, clients)...)
+	l := r.startLoad(ctx, slices.Concat(connectingClients, keepAliveClients)...)
 	err = errors.Join(l.awaitSuccess(ctx, r.recovery), operate(holder, l), l.awaitSuccess(ctx, r.recovery))
 	l.finish()
 	r.count(name+"s", 1)
@@ -254,8 +250,8 @@ func (r *floatingRun) withoutFailures(ctx context.Context, name string, clients 
 	return err
 }
 
-func (r *floatingRun) drainHolder(ctx context.Context, clients ...loadClient) error {
-	return r.withoutFailures(ctx, "drain", clients, func(old *node, l *load) error {
+func (r *floatingRun) drainHolder(ctx context.Context) error {
+	return r.withoutFailures(ctx, "drain", func(old *node, l *load) error {
 		finishUploads := r.startUploads(ctx, l)
 		defer finishUploads()
 		if err := r.gitswarm(ctx, "node", "drain", old.Name); err != nil {

@@ -25,7 +25,6 @@ func TestFloatingIPHasOneHolderThroughItsLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.floatingScript = func(ctx context.Context, r *floatingRun) error {
-		drain := func(ctx context.Context) error { return r.drainHolder(ctx, keepAliveClient) }
 		play := func(address string, steps ...func(context.Context) error) error {
 			return r.withAddress(ctx, address, func() error {
 				for _, step := range steps {
@@ -36,10 +35,10 @@ func TestFloatingIPHasOneHolderThroughItsLifecycle(t *testing.T) {
 				return nil
 			})
 		}
-		if err := play(floatingIPv6, drain, r.pauseRenewer); err != nil {
+		if err := play(floatingIPv6, r.drainHolder, r.pauseRenewer); err != nil {
 			return err
 		}
-		return play(floatingIPv4, drain, r.upgradeWithoutQuorum, r.pauseRenewer, r.failCommand, r.unset)
+		return play(floatingIPv4, r.drainHolder, r.upgradeWithoutQuorum, r.pauseRenewer, r.failCommand, r.unset)
 	}
 	interrupted, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	if err := runSeeds(interrupted, o, t.Output()); err != nil {
@@ -95,7 +94,7 @@ func (r *floatingRun) startDaemons(ctx context.Context) (err error) {
 }
 
 func (r *floatingRun) upgradeWithoutQuorum(ctx context.Context) error {
-	return r.withoutFailures(ctx, "upgrade", []loadClient{keepAliveClient}, func(holder *node, _ *load) error {
+	return r.withoutFailures(ctx, "upgrade", func(holder *node, _ *load) error {
 		old, bin := renewer(holder), filepath.Join(holder.Dir, "bin")
 		r.killDaemons()
 		err := errors.Join(os.Rename(filepath.Join(bin, "next", "gitswarm"), filepath.Join(bin, "gitswarm")), r.startDaemons(ctx),
