@@ -22,6 +22,12 @@
 # DNS provider that managers use for ACME DNS-01 challenges, required for wildcard certificates: a command compatible with lego's exec provider, or rfc2136://SERVER?key=FILE
 #acme_dns:
 
+# command that asks a cloud provider to route the floating IP to this node; it gets the address as its last argument
+#floating_ip_command:
+
+# network interface for the floating IP, if it is not the one whose subnet contains the address
+#floating_ip_interface:
+
 # CIDR ranges to allocate network subnets from, if none were given to gitswarm init
 #address_pool: []
 
