@@ -34,6 +34,9 @@ type Config struct {
 type Keeper struct {
 	config Config
 
+	// socketsMu is held in addition to mu to change sockets, and never while waiting for a process.
+	socketsMu sync.Mutex
+
 	mu      sync.Mutex // one change at a time; guards the rest
 	sockets map[string]int
 	now     *remote   // of this build; nil if none serves
@@ -85,7 +88,7 @@ func (k *Keeper) adopt(r *remote) {
 		if _, there := k.sockets[name]; there {
 			closeAll(reply.sockets[i : i+1])
 		} else {
-			k.sockets[name] = reply.sockets[i]
+			k.putSocket(name, reply.sockets[i])
 		}
 	}
 	if reply.Build == k.config.Build && k.now == nil {
@@ -96,11 +99,27 @@ func (k *Keeper) adopt(r *remote) {
 	}
 }
 
-// Names lists the sockets.
+// Names lists the sockets. It does not wait for the process, so a hung one cannot delay the node's
+// heartbeats.
 func (k *Keeper) Names() []string {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	k.socketsMu.Lock()
+	defer k.socketsMu.Unlock()
 	return slices.Sorted(maps.Keys(k.sockets))
+}
+
+func (k *Keeper) putSocket(name string, fd int) {
+	k.socketsMu.Lock()
+	defer k.socketsMu.Unlock()
+	k.sockets[name] = fd
+}
+
+func (k *Keeper) closeSocket(name string) {
+	k.socketsMu.Lock()
+	defer k.socketsMu.Unlock()
+	if socket, there := k.sockets[name]; there {
+		closeAll([]int{socket})
+		delete(k.sockets, name)
+	}
 }
 
 // Add gives the process a copy of a socket, with the next table.
@@ -112,14 +131,15 @@ func (k *Keeper) Add(name string, from syscall.Conn) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.remove(name)
-	k.sockets[name] = socket
+	k.putSocket(name, socket)
 	return nil
 }
 
-// Socket has do look at a socket. It reports whether there is one of that name.
+// Socket has do look at a socket. It reports whether there is one of that name. Like Names, it
+// does not wait for the process.
 func (k *Keeper) Socket(name string, do func(fd int)) bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	k.socketsMu.Lock()
+	defer k.socketsMu.Unlock()
 	socket, there := k.sockets[name]
 	if there {
 		do(socket)
@@ -137,10 +157,7 @@ func (k *Keeper) Remove(names ...string) {
 func (k *Keeper) remove(names ...string) {
 	var served []string
 	for _, name := range names {
-		if socket, there := k.sockets[name]; there {
-			closeAll([]int{socket})
-			delete(k.sockets, name)
-		}
+		k.closeSocket(name)
 		if k.now != nil && k.now.has[name] {
 			served = append(served, name)
 			delete(k.now.has, name)
@@ -356,8 +373,8 @@ func (k *Keeper) close(end bool) {
 		}
 		r.hangUp()
 	}
-	for _, socket := range k.sockets {
-		closeAll([]int{socket})
+	for name := range k.sockets {
+		k.closeSocket(name)
 	}
-	k.sockets, k.now, k.former, k.staying, k.table = map[string]int{}, nil, nil, nil, nil
+	k.now, k.former, k.staying, k.table = nil, nil, nil, nil
 }

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -23,6 +24,8 @@ type remote struct {
 	has     map[string]bool // the sockets that it serves
 	told    bool            // it has a table of this daemon's
 	over    chan struct{}   // closed once the process has ended
+	timeout time.Duration   // for a response; 0 means patience
+	hung    atomic.Bool     // it was killed by the watchdog
 }
 
 const (
@@ -162,9 +165,9 @@ type refusal string
 
 func (r refusal) Error() string { return string(r) }
 
-// ask sends a message and returns the answer.
+// ask sends a message and returns the answer. It kills a process that does not respond in time.
 func (r *remote) ask(m message) (message, error) {
-	_ = r.SetDeadline(time.Now().Add(patience))
+	defer r.startWatchdog()()
 	if err := send(r.UnixConn, m); err != nil {
 		return message{}, err
 	}
@@ -238,6 +241,9 @@ func (r *remote) end() {
 
 // lastWords are those that a process said before it died, as a rule why.
 func (r *remote) lastWords() string {
+	if r.hung.Load() {
+		return "killed because it stopped responding"
+	}
 	text, _ := os.ReadFile(r.path + ".log")
 	forget(r.path)
 	return strings.TrimSpace(string(text[:min(len(text), mostWords)]))
