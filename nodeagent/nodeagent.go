@@ -76,6 +76,7 @@ type Agent struct {
 	starts    slots
 	pulls     slots
 	flight    singleflight.Group // blobs on their way, by digest
+	unsaved   unsavedBlobs
 	tidy      chan struct{}      // volumes or kept blobs may have to go
 	renew     chan struct{}      // a manager asks for a new certificate
 	rekey     chan struct{}      // managers have yet to hear of the node's new keys, or of who has its ports

@@ -295,7 +295,9 @@ func (a *Agent) blob(ctx context.Context, digest swarm.Digest, keep bool) ([]byt
 		})
 		if err == nil && keep {
 			if err := a.keep.saveBlob(digest, data); err != nil {
-				a.log.Error("failed to cache config or file", "err", err)
+				a.log.Error("failed to cache config or file; retrying", "err", err)
+				a.unsaved.add(digest, data)
+				poke(a.tidy)
 			}
 		}
 		return data, err

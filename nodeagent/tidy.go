@@ -23,6 +23,9 @@ func (a *Agent) keepTidy(ctx context.Context) error {
 	swept := false
 	for {
 		select {
+		case <-a.unsaved.retryTimer():
+			a.unsaved.save(a.keep, a.liveBlobs())
+			continue
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-prune.C:
@@ -113,7 +116,8 @@ func (a *Agent) volumesInUse() map[swarm.VolumeID]bool {
 	return used
 }
 
-func (a *Agent) sweepBlobs() {
+// liveBlobs returns the digests that the node's tasks and routes refer to.
+func (a *Agent) liveBlobs() map[swarm.Digest]bool {
 	a.mu.Lock()
 	live := pagesOf(a.held.Assignment.Services)
 	a.mu.Unlock()
@@ -127,6 +131,12 @@ func (a *Agent) sweepBlobs() {
 		}
 		w.mu.Unlock()
 	}
+	return live
+}
+
+func (a *Agent) sweepBlobs() {
+	live := a.liveBlobs()
+	defer a.unsaved.save(a.keep, live) // the sweep may make room
 	if err := a.keep.sweep(live, time.Now().Add(-blobsKept)); err != nil {
 		a.log.Error("failed to remove unused configs and files", "err", err)
 	}
