@@ -89,7 +89,7 @@ SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/c
 # One test for each core promise: rollback, zero downtime, failover, HTTPS, volumes and secrets.
 CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|TasksOfADeadWorker|FirstRouteServesHTTPS|VolumesKeepTheirData|SecretReachesOnly
 # The packages in which goroutines share the most state.
-CONCURRENT := ./internal/supervisor ./internal/wire ./manager/dispatcher ./manager/store ./manager/volumebackup ./nodeagent ./nodeagent/router
+CONCURRENT := ./internal/h2 ./internal/supervisor ./internal/wire ./manager/dispatcher ./manager/store ./manager/volumebackup ./nodeagent ./nodeagent/router
 TAGS := browser,data,docker,h2spec,packages,upgrades,vm
 
 .PHONY: test-short
@@ -214,6 +214,7 @@ soak: setup ## long loops of everything that can fail by chance (needs root; und
 
 .PHONY: chaos
 chaos: SEEDS = 1
+chaos: ROUNDS = 2
 chaos: setup-data ## real clusters under random operations and faults (needs root; 1 to 2 minutes per run; SEED, SEEDS, NODES, DURATION, BINARY, UPGRADE_FROM, SCENARIO, JOBS, ROUNDS)
 	@$(if $(filter cluster floating-ip,$(SCENARIO)),:,scripts/setup --databases)
 	go run ./test/chaos -seeds $(SEEDS) $(if $(SEED),-seed $(SEED)) $(if $(NODES),-nodes $(NODES)) $(if $(DURATION),-duration $(DURATION)) \
