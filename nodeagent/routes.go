@@ -133,7 +133,7 @@ func (a *Agent) serveRoutes(ctx context.Context, config network.Config) error {
 	table.Pages, err = a.loadPages(fetchCtx, services)
 	missing = errors.Join(missing, err)
 	table.Settings.Resolvers = a.upstream.apply()
-	table.Settings.Containers = config.IsolatedAddresses()
+	table.Settings.Containers, table.Settings.NATAddress = config.IsolatedAddresses(), config.NATAddress()
 	if a.hostPorts.listen(a.config.Router, a.config.HTTP, config, len(table.Routes) > 0) {
 		poke(a.rekey)
 		for _, port := range a.hostPorts.get() {

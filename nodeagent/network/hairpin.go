@@ -1,8 +1,11 @@
 package network
 
 import (
+	"errors"
+	"net"
 	"net/netip"
 	"slices"
+	"syscall"
 
 	"github.com/google/nftables/expr"
 
@@ -57,6 +60,23 @@ func destination(a netip.Addr) clause {
 		&expr.Immediate{Register: register, Data: a.AsSlice()},
 		&expr.NAT{Type: expr.NATTypeDestNAT, Family: familyOf(a.Is6()).number, RegAddrMin: register},
 	}}
+}
+
+// NATAddress returns the node's advertised address if the host does not have it, as behind 1:1 NAT.
+// Otherwise it returns the zero Addr.
+func (c Config) NATAddress() netip.Addr {
+	i := slices.IndexFunc(c.Nodes, func(n swarm.AssignedNode) bool { return n.ID == c.Node })
+	if i < 0 {
+		return netip.Addr{}
+	}
+	own, _ := netip.ParseAddrPort(c.Nodes[i].DataPath)
+	probe, err := net.ListenUDP("udp", &net.UDPAddr{IP: own.Addr().AsSlice()}) // cheaper than listing every link
+	if err == nil {
+		_ = probe.Close()
+	} else if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		return own.Addr()
+	}
+	return netip.Addr{}
 }
 
 // IsolatedAddresses returns the addresses of the node's containers that have no access to the host,

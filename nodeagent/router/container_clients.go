@@ -23,13 +23,14 @@ func (s *Settings) containerSubnet(addr netip.Addr) netip.Prefix {
 }
 
 // admits reports whether a client on connection c is in one of the ranges. For a local container,
-// only ranges inside its own subnet count, and those that include every address. The connection is
-// nil when a route is only being explained.
+// only ranges inside its own subnet count, and those that include every address or the address that
+// a NAT gateway would have given the connection. The connection is nil when a route is only being
+// explained.
 func (ranges prefixes) admits(c *clientConn, client netip.Addr) bool {
 	if c == nil || !c.containerSubnet.Contains(client) {
 		return ranges.contains(client)
 	}
-	return slices.ContainsFunc(ranges, func(p netip.Prefix) bool {
+	return ranges.contains(c.frontend.server.current.Load().NATAddress) || slices.ContainsFunc(ranges, func(p netip.Prefix) bool {
 		return p.Contains(client) && (p.Bits() == 0 || p.Bits() >= c.containerSubnet.Bits())
 	})
 }

@@ -17,11 +17,14 @@ func TestWideRangesDoNotIncludeLocalContainers(t *testing.T) {
 	}{
 		{"127.0.0.1/24", "127.0.0.0/8", false},
 		{"127.0.0.1/24", "127.0.0.0/24", true},
+		{"127.0.0.1/24", "203.0.113.7/32", true},
+		{"127.0.0.2/24", "203.0.113.7/32", false},
 		{"127.0.0.1/24", "0.0.0.0/0", true},
 		{"127.0.0.2/24", "127.0.0.0/8", true}, // the client is not the container
 	} {
 		h := newHarness(t)
 		h.table.Settings = &Settings{
+			NATAddress: netip.MustParseAddr("203.0.113.7"),
 			Containers: []netip.Prefix{netip.MustParsePrefix(c.container)}, Trusted: []netip.Prefix{netip.MustParsePrefix(c.cidr)},
 		}
 		h.table.Certificates = []Certificate{selfSignedCert(t, "allow.org")}

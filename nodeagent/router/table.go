@@ -77,6 +77,7 @@ type Settings struct {
 	ClusterPorts []swarm.Port `cbor:"200,keyasint,omitempty"` // the router's ports and published ports; the only ports on the node that forward auth may reach
 
 	Containers []netip.Prefix `cbor:"40,keyasint,omitempty"` // addresses of local containers, with their networks' prefix lengths; sorted
+	NATAddress netip.Addr     `cbor:"41,keyasint,omitzero"`  // the node's public address, if it is behind 1:1 NAT
 }
 
 // Gone lists the keys that a delta removes.
