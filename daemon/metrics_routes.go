@@ -1,7 +1,9 @@
 package daemon
 
 import (
+	"errors"
 	"strconv"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -22,12 +24,33 @@ func describeRoutes(to chan<- *prometheus.Desc) {
 	}
 }
 
+// routeMetricsTimeout and measureTime add up to less than Prometheus's default scrape timeout.
+const routeMetricsTimeout = 3 * time.Second
+
+// readRouteMetrics gives up on a hung router, which would otherwise fail the whole scrape. The
+// abandoned read ends when the supervisor kills the router.
+func readRouteMetrics(read func() ([]router.RouteMetrics, error)) ([]router.RouteMetrics, error) {
+	var routes []router.RouteMetrics
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		routes, err = read()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return routes, err
+	case <-time.After(routeMetricsTimeout):
+		return nil, errors.New("the reverse proxy does not respond")
+	}
+}
+
 // collectRoutes collects the request metrics of this node's router.
 func (m meters) collectRoutes(to chan<- prometheus.Metric, read func() ([]router.RouteMetrics, error)) {
 	if read == nil {
 		return
 	}
-	routes, err := read()
+	routes, err := readRouteMetrics(read)
 	if err != nil {
 		m.daemon.config.Log.Warn("failed to read route metrics", "err", err)
 	}
