@@ -174,6 +174,10 @@ func testFallback(t *testing.T, server *seaweed.Server) {
 
 func testRehearsal(t *testing.T, server *seaweed.Server) {
 	m := newManager(t, server.Access("rehearsal"))
+	production, _ := m.Store.View().Cluster()
+	production.Settings.FloatingIP.Address, production.FloatingIP.Address = "192.0.2.10", "192.0.2.10"
+	_, err := m.Store.Propose(t.Context(), store.Command{PutCluster: &production})
+	must(t, err)
 	m.save(t)
 	_, restored, err := restoreFrom(t, m.config, Request{Rehearsal: true, Bootstrap: cluster.Bootstrap})
 	must(t, err)
@@ -182,6 +186,9 @@ func testRehearsal(t *testing.T, server *seaweed.Server) {
 	trial, _ := view.Cluster()
 	if trial.ID == original.ID || view.ClusterID() != trial.ID || strings.Contains(string(trial.Authority.Trust), string(original.Authority.Trust)) {
 		t.Error("the rehearsal shares the cluster's identity")
+	}
+	if trial.Settings.FloatingIP.Address != "" || trial.FloatingIP.Address != "" {
+		t.Error("the rehearsal competes for the cluster's floating IP")
 	}
 	target, _ := view.BackupTarget("s3")
 	node, _ := view.Node("w1")
