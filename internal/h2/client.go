@@ -18,6 +18,11 @@ const (
 	clientConnWindow   = 1 << 30
 
 	maxInformational = 32 // unread 1xx responses per stream; further ones are dropped
+
+	// resetBudget is the most streams that a client connection ever resets. Some servers take more for a
+	// rapid reset attack and close the connection with all its streams: Netty after 200 in 30 seconds.
+	// Every open stream counts, because it may still be canceled.
+	resetBudget = 200
 )
 
 // NewClient returns the client side of conn. The caller must call Run.
@@ -38,7 +43,7 @@ func (c *Conn) Ready() <-chan struct{} { return c.ready }
 func (c *Conn) Open(h *Head, exclusive bool) *Stream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.draining || len(c.streams) >= c.peerMaxStreams || c.out.len() >= maxQueuedHeaders {
+	if c.draining || len(c.streams) >= min(c.peerMaxStreams, resetBudget-c.resetsSent) || c.out.len() >= maxQueuedHeaders {
 		return nil
 	}
 	if len(c.streams) > 0 && (exclusive || c.exclusive || !h.End && c.sendWindow <= 0) {

@@ -103,3 +103,34 @@ func TestSilentCallIsNeitherPingedNorClosed(t *testing.T) {
 		}
 	})
 }
+
+func TestConnectionIsRetiredBeforeServerLimitsResets(t *testing.T) {
+	for name, burst := range map[string]int{"one by one": 1, "in bursts": 90, "all at once": maxStreams} {
+		inBubble(t, name, func(t *testing.T) {
+			const nettyLimit = 200
+			p := rawServer(t)
+			bystander := p.open(false)
+			for range 2 * maxStreams / burst {
+				var streams []*Stream
+				for range burst {
+					if s := p.open(false); s != nil {
+						streams = append(streams, s)
+					}
+				}
+				for _, s := range streams {
+					s.Close()
+				}
+			}
+			if got := len(p.received(http2.FrameRSTStream)); got == 0 || got > nettyLimit {
+				t.Errorf("the server got %d resets, want 1 to %d", got, nettyLimit)
+			}
+			p.headers(1, true, ":status", "200")
+			if _, err := bystander.ReadResponse(); err != nil {
+				t.Error(err)
+			}
+			if bystander.Close(); !p.isClosed() {
+				t.Error("the connection is still open")
+			}
+		})
+	}
+}

@@ -48,15 +48,16 @@ type Conn struct {
 	idleTimeout  time.Duration
 	ready        chan struct{} // closed when the peer's first SETTINGS have been applied
 
-	mu        sync.Mutex         // guards the fields below, server and all streams
-	streams   map[uint32]*Stream // open and half-closed streams
-	lastID    uint32             // highest stream ID used so far
-	lastReset uint32             // highest stream ID reset by this side
-	exclusive bool               // the newest stream does not share the connection
-	draining  bool               // no new streams; close after the last one
-	closing   bool               // the writer exits once out is empty
-	idleSince time.Time
-	idleTimer *time.Timer
+	mu         sync.Mutex         // guards the fields below, server and all streams
+	streams    map[uint32]*Stream // open and half-closed streams
+	lastID     uint32             // highest stream ID used so far
+	lastReset  uint32             // highest stream ID reset by this side
+	resetsSent int                // client side only; see resetBudget
+	exclusive  bool               // the newest stream does not share the connection
+	draining   bool               // no new streams; close after the last one
+	closing    bool               // the writer exits once out is empty
+	idleSince  time.Time
+	idleTimer  *time.Timer
 
 	gotSettings    bool
 	peerMaxStreams int

@@ -104,4 +104,9 @@ func (c *Conn) queueHeaderBlock(id uint32, end bool) {
 func (c *Conn) queueReset(id uint32, code http2.ErrCode) {
 	c.lastReset = max(c.lastReset, id)
 	_ = c.framer.WriteRSTStream(id, code)
+	if c.server == nil {
+		if c.resetsSent++; c.resetsSent >= resetBudget/2 { // a new connection has room for more streams
+			c.drain()
+		}
+	}
 }
