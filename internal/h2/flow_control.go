@@ -22,7 +22,8 @@ func (w *receiveWindow) take(n int) bool {
 // refund returns n bytes to the window of a stream, or of the connection if id is 0. It collects
 // small amounts unless the peer is running short.
 func (c *Conn) refund(id uint32, w *receiveWindow, n int) {
-	if w.owed += n; w.owed > 0 && w.owed >= min(c.streamWindow/4, w.available) {
+	const maxOwed = 256 << 10
+	if w.owed += n; w.owed > 0 && w.owed >= min(maxOwed, w.available/4) {
 		_ = c.framer.WriteWindowUpdate(id, uint32(w.owed))
 		w.available, w.owed = w.available+w.owed, 0
 	}
@@ -33,6 +34,15 @@ func (s *Stream) consumed(n int) {
 	s.conn.refund(0, &s.conn.recvWindow, n)
 	if !s.recvEnded && s.err == nil {
 		s.conn.refund(s.id, &s.recvWindow, n)
+	}
+}
+
+// growRecvWindow enlarges the window of a request body of which n bytes have been read. The window
+// can quadruple per round trip, which outpaces TCP slow start. Streams of small messages do not grow.
+func (s *Stream) growRecvWindow(n int) {
+	if srv := s.conn.server; srv != nil && n >= frameSize/4 && !s.recvEnded {
+		extra := min(3*n, maxStreamGrowth-s.growth, maxConnGrowth-srv.growth)
+		s.growth, srv.growth, s.recvWindow.owed = s.growth+extra, srv.growth+extra, s.recvWindow.owed+extra
 	}
 }
 

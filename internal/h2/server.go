@@ -14,9 +14,12 @@ import (
 )
 
 const (
-	// Receive windows for request bodies. The connection's window bounds a client's memory use.
-	serverStreamWindow = 1 << 20
-	serverConnWindow   = 4 << 20
+	// Receive windows for request bodies. The connection's window bounds a client's memory use. It
+	// covers those of all streams, so that unread bodies cannot block one that is being read.
+	serverStreamWindow = 64 << 10
+	maxStreamGrowth    = 1 << 20 // see growRecvWindow
+	maxConnGrowth      = 4 << 20
+	serverConnWindow   = maxStreams*serverStreamWindow + maxConnGrowth
 
 	// maxResets is how far reset streams can outnumber completed ones before the client has to
 	// reconnect. It limits the rapid reset attack (CVE-2023-44487).
@@ -37,6 +40,7 @@ type server struct {
 	running  int       // handlers, including those whose stream has been reset
 	backlog  []*Stream // open streams that wait for a handler to return
 	resets   int       // see maxResets
+	growth   int       // sum of Stream.growth
 
 	lastAccepted      uint32
 	shutdownPending   bool // shut down after the first request

@@ -116,20 +116,48 @@ func TestReceiveWindowsAreEnforced(t *testing.T) {
 		p.request(1, false)
 		p.data(1, serverStreamWindow+1)
 		p.expect(t, http2.FrameRSTStream, 1, http2.ErrCodeFlowControl)
-		for _, id := range []uint32{3, 5, 7} {
+		const last = 2*serverConnWindow/serverStreamWindow - 1
+		for id := uint32(3); id <= last; id += 2 {
 			p.request(id, false)
-			p.data(id, serverStreamWindow-1)
+			p.data(id, serverStreamWindow)
+			if id < maxStreams { // makes room for more streams, while the handler keeps the body
+				p.WriteRSTStream(id, http2.ErrCodeCancel)
+			}
 		}
-		p.request(9, false)
-		p.data(9, 4)
-		p.expect(t, http2.FrameGoAway, 9, http2.ErrCodeFlowControl)
+		p.expect(t, http2.FrameGoAway, last, http2.ErrCodeFlowControl)
+	})
+}
+
+func TestWindowsGrowWithinTheConnectionsBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := rawClient(t, echo)
+		grows := func(id uint32) bool {
+			p.request(id, false)
+			window := serverStreamWindow
+			for range maxStreamGrowth / frameSize {
+				p.data(id, frameSize)
+				window -= frameSize
+				for _, f := range p.received(http2.FrameWindowUpdate) {
+					if f.id == id {
+						window += f.size
+					}
+				}
+			}
+			return window > maxStreamGrowth/2
+		}
+		if !grows(1) || !grows(3) || !grows(5) || !grows(7) || grows(9) {
+			t.Error("want exactly four large windows")
+		}
+		if p.WriteRSTStream(1, http2.ErrCodeCancel); !grows(11) {
+			t.Error("a closed stream kept its share")
+		}
 	})
 }
 
 func TestUnreadBodiesReturnTheirWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := rawClient(t, func(s *Stream, _ *Head) { time.Sleep(time.Second); s.WriteResponse(403, nil, 0, true) })
-		for id := uint32(1); id < 40; id += 2 {
+		for id := uint32(1); id < 5*serverConnWindow/serverStreamWindow; id += 2 {
 			p.request(id, false)
 			p.data(id, serverStreamWindow/2)
 			time.Sleep(time.Second)

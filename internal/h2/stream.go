@@ -31,6 +31,7 @@ type Stream struct {
 	remaining     int64 // bytes that Content-Length still promises, or -1
 	trailer       http1.Fields
 	recvWindow    receiveWindow
+	growth        int // bytes added to the initial receive window; server side only
 	recvEnded     bool
 	interrupted   bool
 	headDeadline  time.Time
@@ -57,6 +58,7 @@ func (s *Stream) Read(p []byte) (int, error) {
 		}
 	}
 	n := s.body.read(p)
+	s.growRecvWindow(n)
 	s.consumed(n)
 	if s.recvEnded && s.body.size == 0 {
 		return n, io.EOF
@@ -234,6 +236,10 @@ func (s *Stream) resetCode(cause error) http2.ErrCode {
 func (s *Stream) discardBody() {
 	s.consumed(s.body.size)
 	s.body = receiveBuffer{}
+	if s.growth > 0 {
+		s.conn.server.growth -= s.growth
+		s.growth = 0
+	}
 }
 
 // reset sends RST_STREAM and aborts the stream, unless it is already closed.

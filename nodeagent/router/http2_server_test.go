@@ -127,3 +127,30 @@ func TestHTTP2ClientGetsLargeHeadersButNoInvalidOnes(t *testing.T) {
 		t.Errorf("got a header of %d bytes, want %d", len(got), len(large))
 	}
 }
+
+// A replica with one worker reads one upload at a time, while a browser sends all of them at once.
+func TestWaitingUploadsDoNotBlockTheOneBeingRead(t *testing.T) {
+	const waiting, size = 8, 32 << 20
+	h := newGRPCHarness(t, func(w http.ResponseWriter, req *http.Request) {
+		if req.URL.Path == "/wait" {
+			http.NewResponseController(w).Flush()
+			<-req.Context().Done()
+		}
+		io.Copy(io.Discard, req.Body)
+	})
+	client, body := h.client(true), strings.Repeat("x", size)
+	client.Timeout = 0 // a timeout would release the windows of the waiting uploads
+	for range waiting {
+		resp, err := client.Post("https://"+host+"/wait", "text/plain", strings.NewReader(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+	}
+	client.Timeout = 20 * time.Second
+	resp, err := client.Post("https://"+host, "text/plain", strings.NewReader(body))
+	if err != nil || resp.StatusCode != http.StatusOK {
+		t.Fatalf("got %v, %v; want status 200", resp, err)
+	}
+	resp.Body.Close()
+}
