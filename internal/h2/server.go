@@ -26,6 +26,7 @@ const (
 	maxResets = 4 * maxStreams
 
 	shutdownPingTimeout = 5 * time.Second
+	lingerTimeout       = 500 * time.Millisecond
 )
 
 var shutdownPing = [8]byte([]byte("shutdown"))
@@ -104,7 +105,25 @@ func (c *Conn) runHandlers(s *Stream) {
 	defer c.server.handlers.Done()
 	for ; s != nil; s = c.nextRequest() {
 		c.server.handler(s, &s.head)
+		s.linger()
 		s.Close()
+	}
+}
+
+// linger gives a client that is still uploading time to read a complete response and end the stream.
+// RFC 9113, section 8.1 allows an immediate reset, but curl 7.88 then discards the response.
+func (s *Stream) linger() {
+	s.conn.mu.Lock()
+	defer s.conn.mu.Unlock()
+	if !s.sendEnded || s.recvEnded {
+		return
+	}
+	for deadline := time.Now().Add(lingerTimeout); s.err == nil && !s.recvEnded; {
+		s.consumed(s.body.size)
+		s.body = receiveBuffer{}
+		if !s.wait(deadline) {
+			return
+		}
 	}
 }
 

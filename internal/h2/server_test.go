@@ -160,10 +160,23 @@ func TestUnreadBodiesReturnTheirWindow(t *testing.T) {
 		for id := uint32(1); id < 5*serverConnWindow/serverStreamWindow; id += 2 {
 			p.request(id, false)
 			p.data(id, serverStreamWindow/2)
-			time.Sleep(time.Second)
+			time.Sleep(time.Second + lingerTimeout)
 			p.expect(t, http2.FrameRSTStream, id, http2.ErrCodeNo)
 			p.data(id, serverStreamWindow/2) // was in transit
 			p.headers(id, true, "checksum", "1")
+		}
+	})
+}
+
+func TestClientCanEndUploadAfterEarlyResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := rawClient(t, func(s *Stream, _ *Head) { s.WriteResponse(413, nil, 0, true) })
+		p.request(1, false, "content-length", "1000000")
+		time.Sleep(100 * time.Millisecond)
+		p.WriteData(1, true, []byte("x"))
+		time.Sleep(time.Minute)
+		if got := p.received(http2.FrameRSTStream); len(got) > 0 {
+			t.Errorf("got %+v, want no reset", got)
 		}
 	})
 }

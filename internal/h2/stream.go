@@ -270,6 +270,10 @@ func (s *Stream) receiveData(data []byte, end bool) {
 }
 
 func (s *Stream) endReceive() {
+	if s.remaining > 0 && s.conn.server != nil && s.sendEnded { // the client gave up after an early response
+		s.abort(io.ErrUnexpectedEOF)
+		return
+	}
 	if s.remaining > 0 {
 		s.reset(http2.ErrCodeProtocol, ErrProtocol)
 		return
