@@ -90,8 +90,8 @@ func (g *gzipReader) Read(p []byte) (int, error) {
 	return 0, g.err
 }
 
-// fill compresses one read from src. It flushes after a short read so that streaming responses are
-// not delayed.
+// fill compresses one read from src. It always flushes, because a streaming response can pause after
+// a read of any size.
 func (g *gzipReader) fill() {
 	b := bufferPool.Get().(*buffer)
 	defer bufferPool.Put(b)
@@ -104,7 +104,7 @@ func (g *gzipReader) fill() {
 		}
 		gzipWriters.Put(g.zw)
 		g.zw, g.err = nil, err
-	case n < len(b):
+	default:
 		_ = g.zw.Flush()
 	}
 }
