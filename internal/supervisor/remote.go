@@ -167,7 +167,16 @@ func (r refusal) Error() string { return string(r) }
 
 // ask sends a message and returns the answer. It kills a process that does not respond in time.
 func (r *remote) ask(m message) (message, error) {
-	defer r.startWatchdog()()
+	stop := r.startWatchdog()
+	reply, err := r.roundTrip(m)
+	stop()
+	if err != nil && r.hung.Load() {
+		err = errHung
+	}
+	return reply, err
+}
+
+func (r *remote) roundTrip(m message) (message, error) {
 	if err := send(r.UnixConn, m); err != nil {
 		return message{}, err
 	}
@@ -242,7 +251,7 @@ func (r *remote) end() {
 // lastWords are those that a process said before it died, as a rule why.
 func (r *remote) lastWords() string {
 	if r.hung.Load() {
-		return "killed because it stopped responding"
+		return errHung.Error()
 	}
 	text, _ := os.ReadFile(r.path + ".log")
 	forget(r.path)

@@ -2,11 +2,14 @@ package supervisor
 
 import (
 	"cmp"
+	"errors"
 	"sync"
 	"time"
 )
 
 const watchdogTicks = 10
+
+var errHung = errors.New("the process stopped responding and was killed")
 
 // startWatchdog kills the process unless stop is called within its timeout. A hung process serves no
 // clients, and its late response would be mistaken for the response to the next request.

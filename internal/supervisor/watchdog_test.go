@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -26,8 +27,8 @@ func (d *desk) hang(timeout time.Duration) (pid int) {
 func TestAHungProcessIsReplaced(t *testing.T) {
 	d := newDesk(t)
 	d.hang(50 * time.Millisecond)
-	if _, err := d.AskAll([]byte("lost")); err == nil {
-		t.Error("a query to a hung process succeeded")
+	if _, err := d.AskAll([]byte("lost")); !errors.Is(err, errHung) {
+		t.Errorf("a query to a hung process returned %v", err)
 	}
 	d.want("after the timeout", "first")
 	if response, err := d.Ask([]byte("next"), false); err != nil || string(response) != "next!" {
