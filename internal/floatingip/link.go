@@ -118,14 +118,3 @@ func removeAddresses() error {
 	}
 	return err
 }
-
-// hasConnections reports whether a client has a TCP connection to ip on this node. Connection tracking
-// also sees published ports, which have no socket.
-func hasConnections(ip netip.Addr) bool {
-	const synReceived, closeWait = 2, 5 // enum tcp_conntrack
-	flows, err := netlink.ConntrackTableList(netlink.ConntrackTable, netlink.InetFamily(familyOf(ip)))
-	return err != nil || slices.ContainsFunc(flows, func(f *netlink.ConntrackFlow) bool {
-		tcp, ok := f.ProtoInfo.(*netlink.ProtoInfoTCP)
-		return ok && toAddr(f.Forward.DstIP) == ip && tcp.State >= synReceived && tcp.State <= closeWait
-	})
-}

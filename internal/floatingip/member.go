@@ -33,6 +33,8 @@ type member struct {
 	role    swarm.FloatingIPRole // whose background work is running
 	endRole func()               // ends that work
 
+	heldSince time.Time // when the node last lacked the address; zero if that was before this process
+
 	nextAnnouncement election.Time
 	announceInterval time.Duration
 }
@@ -138,6 +140,7 @@ func (m *member) apply(s *settings, on link) error {
 	if node.Role == swarm.FloatingIPDraining || node.Role == swarm.FloatingIPCandidate && m.kernel.applied.draining {
 		return m.kernel.serve(ruleset{ip: s.ip, link: on, draining: true}, 0, m.state.now)
 	}
+	m.heldSince = time.Now()
 	return m.kernel.clear()
 }
 
@@ -150,7 +153,7 @@ func (m *member) followRole(ctx context.Context, workers *sync.WaitGroup) {
 	m.role = m.state.Node.Role
 	ctx, m.endRole = context.WithCancel(ctx)
 	m.health.update(func(o *observations) { o.routed, o.idle = false, false })
-	ip := m.settings.Load().ip
+	ip, since := m.settings.Load().ip, m.heldSince
 	switch m.role {
 	case swarm.FloatingIPHolder:
 		workers.Go(func() {
@@ -162,7 +165,7 @@ func (m *member) followRole(ctx context.Context, workers *sync.WaitGroup) {
 	case swarm.FloatingIPDraining:
 		workers.Go(func() {
 			repeat(ctx, func() {
-				idle := !hasConnections(ip)
+				idle := !hasConnections(ip, time.Since(since))
 				m.health.update(func(o *observations) { o.idle = idle })
 			})
 		})
