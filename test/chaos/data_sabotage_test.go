@@ -16,7 +16,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 )
 
-var binary = flag.String("binary", "", "path of the gitswarm to test (built from this module unless set)")
+var binaryFlag = flag.String("binary", "", "path of the gitswarm to test (built from this module unless set)")
 
 // Each subtest damages a real cluster behind gitswarm's back, and expects the violations.
 func TestDataChecksDetectSabotage(t *testing.T) {
@@ -36,8 +36,8 @@ func TestDataChecksDetectSabotage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			args := []string{"-scenario", "data", "-seed", "1", "-logs", t.TempDir()} // this seed has manual failover
-			if *binary != "" {
-				args = append(args, "-binary", *binary)
+			if *binaryFlag != "" {
+				args = append(args, "-binary", *binaryFlag)
 			}
 			o, err := parseOptions(args, t.Output())
 			if err != nil {
