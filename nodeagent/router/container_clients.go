@@ -26,12 +26,12 @@ func (s *Settings) containerSubnet(addr netip.Addr) netip.Prefix {
 // only ranges inside its own subnet count, and those that include every address or the address that
 // a NAT gateway would have given the connection. The connection is nil when a route is only being
 // explained.
-func (ranges prefixes) admits(c *clientConn, client netip.Addr) bool {
+func (p prefixes) admits(c *clientConn, client netip.Addr) bool {
 	if c == nil || !c.containerSubnet.Contains(client) {
-		return ranges.contains(client)
+		return p.contains(client)
 	}
-	return ranges.contains(c.frontend.server.current.Load().NATAddress) || slices.ContainsFunc(ranges, func(p netip.Prefix) bool {
-		return p.Contains(client) && (p.Bits() == 0 || p.Bits() >= c.containerSubnet.Bits())
+	return p.contains(c.frontend.server.current.Load().NATAddress) || slices.ContainsFunc(p, func(cidr netip.Prefix) bool {
+		return cidr.Contains(client) && (cidr.Bits() == 0 || cidr.Bits() >= c.containerSubnet.Bits())
 	})
 }
 

@@ -30,7 +30,7 @@ func (h *harness) splitTraffic(fields string) swarm.Traffic {
 func TestSplitIgnoresLoadAndFollowsWeight(t *testing.T) {
 	for weight, want := range map[int]uint64{0: 500, 10: 100} {
 		older := startUpstream(t, respondWith("old"))
-		newer := startUpstream(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(500) })
+		newer := startUpstream(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) })
 		h := newSplitHarness(t, swarm.TrafficSplit{Weight: weight}, nil, older, newer)
 		h.inFlight(older).Add(100) // least connections would never choose it
 		client, failed := h.client(false), uint64(0)
@@ -114,7 +114,7 @@ func TestRefusedConnectionsCountOnlyAfterHealthCheck(t *testing.T) {
 }
 
 func TestPinnedClientCannotFailRelease(t *testing.T) {
-	broken := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(500) }
+	broken := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) }
 	sticky := func(r *swarm.Route) { r.Sticky = &swarm.StickyCookie{Name: "replica"} }
 	h := newSplitHarness(t, swarm.TrafficSplit{}, sticky, startUpstream(t, broken), startUpstream(t, broken))
 	cookie := "Cookie: replica=" + opaqueID(string(h.table.Targets[0].Split.New[0])) + "\r\n"
