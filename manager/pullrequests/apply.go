@@ -90,7 +90,7 @@ func (a *applier) accept(ctx context.Context, accept *store.AcceptStacks, login 
 	for _, stack := range accept.Stacks {
 		login.Stacks = append(login.Stacks, stack.Name)
 		for _, warning := range stack.Warnings {
-			login.Warnings = append(login.Warnings, compose.FindingText(warning))
+			login.Warnings = append(login.Warnings, findingLine(warning))
 		}
 		record, _ := a.Store.View().Stack(stack.Name)
 		failed := slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == stack.Head.Content })
@@ -279,14 +279,18 @@ func (a *applier) render(ctx context.Context, chosen []gitsync.Found, preview *s
 	return accept, rejectionError(rejections)
 }
 
+// findingLine formats a finding, with its location if it has one.
+func findingLine(f swarm.Finding) string {
+	if f.File == "" {
+		return f.Text
+	}
+	return compose.FindingText(f)
+}
+
 // problemLines returns one line per finding, with its file and line number.
 func problemLines(stack swarm.StackName, problem *swarm.Problem) (lines []string) {
 	for _, f := range problem.Refuse {
-		text := f.Text
-		if f.File != "" {
-			text = compose.FindingText(f)
-		}
-		lines = append(lines, text)
+		lines = append(lines, findingLine(f))
 	}
 	if len(lines) == 0 {
 		lines = append(lines, string(stack)+": "+problem.Text)

@@ -34,7 +34,7 @@ func TestApplyStartsPreviewWithRulesOfAcceptedCommit(t *testing.T) {
 		order := control.PreviewOrder{Name: "pr-1", Ref: "feature", Images: map[string]string{"web": "web:built"}, Variables: files{"COLOR": "blue"}}
 		login, err := h.ApplyPreview(t.Context(), order, "ana")
 		must(t, err)
-		equal(t, "login", login, control.PreviewLogin{Stacks: names{"pr-1-shop"}, User: "preview", Password: login.Password})
+		equal(t, "login", login, control.PreviewLogin{Stacks: names{"pr-1-shop"}, User: "preview", Password: login.Password, Warnings: []string{"no memory limit"}})
 		equal(t, "fetches", h.callsOf("Fetch"), []string{"infra-preview-pr-1 feature token"})
 		equal(t, "comparisons", h.callsOf("ChangedSince"), []string{"infra-preview-pr-1 main token"})
 
@@ -80,7 +80,7 @@ func TestPasswordIsStableAndUniqueToPreview(t *testing.T) {
 func TestOpenPreviewGetsPasswordOnlyOnceRulesRequireIt(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
 		h.setHead("infra", h.commit("main", files{"gitswarm.yaml": "previews: {host: \"{name}.{host}\", open: true}\n"}))
-		equal(t, "login", h.start("pr-1", 0), control.PreviewLogin{Stacks: names{"pr-1-shop"}})
+		equal(t, "login", h.start("pr-1", 0), control.PreviewLogin{Stacks: names{"pr-1-shop"}, Warnings: []string{"no memory limit"}})
 		equal(t, "password digest", h.stack("pr-1-shop").Preview.Login, "")
 		h.setHead("infra", h.commit("main", nil))
 		if login := h.start("pr-1", 0); login.Password == "" {

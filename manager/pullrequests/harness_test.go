@@ -265,6 +265,10 @@ func (h *harness) SearchOf(swarm.Source) gitsync.Search { return gitsync.Search{
 func (h *harness) Render(_ context.Context, req Rendering) (store.AcceptStack, error) {
 	route := swarm.Route{Name: "web", Rule: swarm.RouteRule{Match: swarm.MatchHost, Values: []string{"example.org"}}}
 	stack := swarm.Stack{Name: req.Found.Name, Services: []swarm.Service{{Name: "web", Routes: []swarm.Route{route}}}}
+	if req.Inspect != nil {
+		req.Inspect(compose.Loaded{Stack: stack})
+		return store.AcceptStack{}, nil
+	}
 	accept := store.AcceptStack{
 		Name: req.Found.Name, Path: req.Found.Dir, Warnings: []swarm.Finding{{Text: "no memory limit"}},
 		Head: swarm.Rendered{Revision: req.From.Revision, Content: swarm.Digest("content of " + req.From.Revision)},
