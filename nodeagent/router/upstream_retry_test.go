@@ -76,12 +76,7 @@ func TestPostAvoidsStaleTLSConnection(t *testing.T) {
 		want  int64
 	}{{0, 2}, {0, 2}, {maxIdleNonReplayable + maxIdleNonReplayable/2, 3}} { // the first connection only offers HTTP/2
 		time.Sleep(tt.pause)
-		resp, err := h.client(false).Post("http://"+host, "text/plain", strings.NewReader("order"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, _ = io.Copy(io.Discard, resp.Body)
-		resp.Body.Close()
+		h.sendRaw("POST / HTTP/1.0\r\nHost: " + host + "\r\n\r\n") // returns once the connection is back in the pool
 		if n := connections.Load(); n != tt.want {
 			t.Errorf("after %s: upstream saw %d connections, want %d", tt.pause, n, tt.want)
 		}
