@@ -22,7 +22,13 @@ const (
 	requestInterval = 100 * time.Millisecond // per client
 	connectTimeout  = 3 * time.Second        // per node; then the client tries the next node
 	responseTimeout = 20 * time.Second
+
+	// reuseWindow covers the time after a partition in which a proxy can still send a POST on a pooled
+	// connection to the lost node. It cannot know whether that request arrived, so it must not retry.
+	reuseWindow = 2 * time.Second
 )
+
+var errPostLost = errors.New("POST got 502")
 
 // load generates continuous traffic from clients outside the cluster.
 type load struct {
@@ -148,6 +154,9 @@ func (l *load) sendRequest(ctx context.Context, client *http.Client, url, body s
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
+	if method == http.MethodPost && resp.StatusCode == http.StatusBadGateway {
+		return fmt.Errorf("%w: %s: %.200s", errPostLost, url, text)
+	}
 	if err == nil && (resp.StatusCode != http.StatusOK || !bytes.HasPrefix(text, []byte(want))) {
 		err = fmt.Errorf("%s %s: %s: %.200s", method, url, resp.Status, text)
 	}
@@ -161,8 +170,9 @@ func (l *load) record(start time.Time, via string, err error) {
 	elapsed := time.Since(start)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	sentToLostNode := start.Before(l.partitionedAt) || errors.Is(err, errPostLost) && start.Before(l.partitionedAt.Add(reuseWindow))
 	switch {
-	case l.partitioned != nil && start.Add(elapsed).After(l.partitionStart) && (via == l.partitioned.Address && start.Before(l.healedAt) || start.Before(l.partitionedAt)):
+	case l.partitioned != nil && start.Add(elapsed).After(l.partitionStart) && (via == l.partitioned.Address && start.Before(l.healedAt) || sentToLostNode):
 		l.inFlight++
 		if err != nil {
 			l.lost++
