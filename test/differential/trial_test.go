@@ -59,6 +59,11 @@ func (l *lane) setTrial(t *trial) {
 // run sends an exchange through a proxy. It returns when the proxy has closed all its upstream
 // connections, so that no delivery is missed and the next trial starts with an empty pool.
 func (l *lane) run(p proxy, e *exchange, timeout time.Duration) (*trial, error) {
+	// An abandoned request may have reached the lane while it spoke another protocol, and the router
+	// remembers which protocol a replica negotiated.
+	if err := p.dropConns(l); err != nil {
+		return nil, err
+	}
 	l.trials++
 	t := &trial{
 		exchange: e, id: strconv.Itoa(l.trials), host: l.host(e.upstream), address: p.address(e.client),
