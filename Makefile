@@ -90,7 +90,7 @@ SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/c
 CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|TasksOfADeadWorker|FirstRouteServesHTTPS|VolumesKeepTheirData|SecretReachesOnly
 # The packages in which goroutines share the most state.
 CONCURRENT := ./internal/h2 ./internal/supervisor ./internal/wire ./manager/dispatcher ./manager/store ./manager/volumebackup ./nodeagent ./nodeagent/router
-TAGS := browser,data,docker,h2spec,packages,upgrades,vm
+TAGS := browser,builds,data,docker,h2spec,packages,upgrades,vm
 
 .PHONY: test-short
 test-short: ## the fast unit tests (no root; under 2 minutes)

@@ -52,7 +52,11 @@ type NodeCopy struct {
 // Level is what this build knows of the log's commands and of assignments. It grows
 // by one with each release that adds a command or a field of one of them; managers
 // tell each other by NodeDescription.Level.
-const Level = 17
+const Level = 18
+
+// BuildLevel is the first data level that supports builds, image transfers between nodes, image
+// updates, pre_start hooks, ordering between stacks and deployment windows.
+const BuildLevel = 18
 
 // NodeDescription is what a node says of itself.
 type NodeDescription struct {
