@@ -104,6 +104,8 @@ type Service struct {
 	Routes        []Route           `cbor:"150,keyasint,omitempty"` // by name; what x-gitswarm.http and the labels say
 	Overlap       bool              `cbor:"160,keyasint,omitempty"` // x-gitswarm.overlap: two of its containers may write the same files, see OrderOf
 
+	Build *BuildSpec `cbor:"220,keyasint,omitempty" json:",omitempty"` // nil if the image is pulled
+
 	Canary           Canary `cbor:"170,keyasint,omitzero"`  // x-gitswarm.canary
 	RollbackOnErrors *bool  `cbor:"171,keyasint,omitempty"` // x-gitswarm.rollback_on_errors; nil selects the default
 }
