@@ -71,6 +71,10 @@ type Credential struct {
 	Password   string `cbor:"2,keyasint,omitempty"` // or token
 	SSHKey     []byte `cbor:"3,keyasint,omitempty"` // PEM
 	KnownHosts []byte `cbor:"4,keyasint,omitempty"` // OpenSSH known_hosts
+
+	// A GitHub App replaces Password with short-lived installation tokens.
+	GitHubAppID  string `cbor:"230,keyasint,omitempty"` // app ID or client ID
+	GitHubAppKey []byte `cbor:"231,keyasint,omitempty"` // PEM
 }
 
 // Grant is an operator's leave for a stack to do what policy refuses.
