@@ -49,6 +49,8 @@ type ClusterSettings struct {
 
 	Login LoginSettings `cbor:"14,keyasint,omitzero"` // to the web page, without a token
 
+	Builds BuildSettings `cbor:"210,keyasint,omitzero"`
+
 	FloatingIP FloatingIPSettings `cbor:"230,keyasint,omitzero"`
 }
 

@@ -85,6 +85,8 @@ type NodeDescription struct {
 
 	Volumes *VolumeReport `cbor:"160,keyasint,omitempty"`
 
+	Builder BuilderStatus `cbor:"210,keyasint,omitzero"`
+
 	FloatingIP *FloatingIPReport `cbor:"230,keyasint,omitempty"`
 }
 
