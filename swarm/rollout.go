@@ -59,6 +59,8 @@ type Problem struct {
 	Since  time.Time   `cbor:"3,keyasint,omitzero"`
 	Refuse []Finding   `cbor:"4,keyasint,omitempty"` // file and line of each refusal
 	Plan   string      `cbor:"5,keyasint,omitempty"` // what `approve` takes, for ProblemApproval
+
+	Builds []string `cbor:"215,keyasint,omitempty"` // IDs, for ProblemBuilding and ProblemBuildFailed
 }
 
 // ProblemKind sorts problems by who can solve them.

@@ -12,10 +12,11 @@ import (
 // brought it.
 type Stack struct {
 	Name     StackName `cbor:"1,keyasint,omitempty"`
-	Services []Service `cbor:"2,keyasint,omitempty"` // by name
-	Networks []Network `cbor:"3,keyasint,omitempty"` // by name; those that services use
-	Volumes  []Volume  `cbor:"4,keyasint,omitempty"` // by name
-	Was      StackName `cbor:"5,keyasint,omitempty"` // the stack's former name (x-gitswarm: {was: OLD})
+	Builds   []Build   `cbor:"215,keyasint,omitempty"` // that an Unbuilt revision requests, dependencies first
+	Services []Service `cbor:"2,keyasint,omitempty"`   // by name
+	Networks []Network `cbor:"3,keyasint,omitempty"`   // by name; those that services use
+	Volumes  []Volume  `cbor:"4,keyasint,omitempty"`   // by name
+	Was      StackName `cbor:"5,keyasint,omitempty"`   // the stack's former name (x-gitswarm: {was: OLD})
 }
 
 // Service returns the service of that name.
@@ -39,6 +40,10 @@ type Rendered struct {
 	Author    string    `cbor:"3,keyasint,omitempty"`
 	Subject   string    `cbor:"4,keyasint,omitempty"` // first line of the commit message
 	Committed time.Time `cbor:"5,keyasint,omitzero"`
+
+	// Unbuilt marks Content that lacks the images of some services. It can be a Head, but is never
+	// Accepted.
+	Unbuilt bool `cbor:"215,keyasint,omitempty"`
 }
 
 // Mode says how many tasks a service has, and whether they end.
@@ -83,20 +88,21 @@ type Service struct {
 	Restart       RestartPolicy     `cbor:"10,keyasint,omitempty"`
 	Update        RolloutPolicy     `cbor:"11,keyasint,omitempty"`
 	Rollback      RolloutPolicy     `cbor:"12,keyasint,omitempty"`
-	DependsOn     []Dependency      `cbor:"13,keyasint,omitempty"` // by service name
-	Constraints   []string          `cbor:"14,keyasint,omitempty"` // "node.role==worker"
-	Deadline      time.Duration     `cbor:"15,keyasint,omitempty"` // x-gitswarm.progress_deadline: a new task must be healthy within it
-	RollbackGroup string            `cbor:"16,keyasint,omitempty"` // x-gitswarm.rollback_group
-	Reversible    bool              `cbor:"17,keyasint,omitempty"` // x-gitswarm.reversible: a completed job does not stop a rollback
-	Line          int               `cbor:"18,keyasint,omitempty"` // where the compose file declares it, for messages; not hashed into Spec
-	Image         ImageFacts        `cbor:"19,keyasint,omitempty"` // what Task.Image was resolved to; kept while that string is unchanged
-	Spread        []string          `cbor:"20,keyasint,omitempty"` // placement preferences in their order: "node.labels.zone"
-	MaxPerNode    int               `cbor:"21,keyasint,omitempty"` // replicas on one node; 0 means unlimited
-	Rebalance     bool              `cbor:"22,keyasint,omitempty"` // x-gitswarm.rebalance: auto
-	PortNames     []PortName        `cbor:"30,keyasint,omitempty"` // by name
-	Callers       Callers           `cbor:"31,keyasint,omitempty"` // x-gitswarm.allow
-	Names         []string          `cbor:"32,keyasint,omitempty"` // further ones, on all its networks; sorted
-	Stopping      Stopping          `cbor:"60,keyasint,omitzero"`  // where that is not as Task says, which is what runs
+	DependsOn     []Dependency      `cbor:"13,keyasint,omitempty"`  // by service name
+	Constraints   []string          `cbor:"14,keyasint,omitempty"`  // "node.role==worker"
+	Deadline      time.Duration     `cbor:"15,keyasint,omitempty"`  // x-gitswarm.progress_deadline: a new task must be healthy within it
+	RollbackGroup string            `cbor:"16,keyasint,omitempty"`  // x-gitswarm.rollback_group
+	Reversible    bool              `cbor:"17,keyasint,omitempty"`  // x-gitswarm.reversible: a completed job does not stop a rollback
+	Line          int               `cbor:"18,keyasint,omitempty"`  // where the compose file declares it, for messages; not hashed into Spec
+	Image         ImageFacts        `cbor:"19,keyasint,omitempty"`  // what Task.Image was resolved to; kept while that string is unchanged
+	BuildID       string            `cbor:"215,keyasint,omitempty"` // of the Build that provides Image
+	Spread        []string          `cbor:"20,keyasint,omitempty"`  // placement preferences in their order: "node.labels.zone"
+	MaxPerNode    int               `cbor:"21,keyasint,omitempty"`  // replicas on one node; 0 means unlimited
+	Rebalance     bool              `cbor:"22,keyasint,omitempty"`  // x-gitswarm.rebalance: auto
+	PortNames     []PortName        `cbor:"30,keyasint,omitempty"`  // by name
+	Callers       Callers           `cbor:"31,keyasint,omitempty"`  // x-gitswarm.allow
+	Names         []string          `cbor:"32,keyasint,omitempty"`  // further ones, on all its networks; sorted
+	Stopping      Stopping          `cbor:"60,keyasint,omitzero"`   // where that is not as Task says, which is what runs
 	Backup        *BackupPolicy     `cbor:"130,keyasint,omitempty"`
 	Standby       *StandbyPolicy    `cbor:"132,keyasint,omitempty"`
 	OnChange      OnChange          `cbor:"140,keyasint,omitzero"`  // x-gitswarm.on_change

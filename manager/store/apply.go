@@ -69,6 +69,8 @@ func (ch *change) command(c Command) error {
 		return ch.sawSource(c.SawSource.Source, c.SawSource.Status)
 	case c.AcceptStacks != nil:
 		return ch.acceptStacks(*c.AcceptStacks)
+	case c.UpdateBuilds != nil:
+		return ch.updateBuilds(*c.UpdateBuilds)
 	case c.Decide != nil:
 		return ch.decide(*c.Decide)
 	case c.ReportStatus != nil:

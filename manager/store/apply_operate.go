@@ -119,6 +119,9 @@ func promote(record *swarm.StackRecord, services []string) (string, error) {
 // retry forgets that content failed, and goes for the newest commit again. A
 // commit that a rule, a person or the loader holds back stays where it is.
 func (ch *change) retry(record *swarm.StackRecord) (string, error) {
+	if record.AwaitsBuild() {
+		return ch.retryBuilds(record), nil
+	}
 	if p := record.Problem; p != nil && p.Kind != swarm.ProblemQuarantine && p.Kind != swarm.ProblemWaiting {
 		return "", fmt.Errorf("a retry cannot fix this: %s", p.Text)
 	}
@@ -169,7 +172,7 @@ func redeploy(record *swarm.StackRecord, again swarm.Rendered) (string, error) {
 	}
 	record.Accepted = again
 	readAgain(record)
-	if record.Head.Revision == again.Revision {
+	if record.Head.Revision == again.Revision && !record.Head.Unbuilt {
 		record.Head, record.Problem = again, nil
 	}
 	return "redeployed " + again.Revision.Short(), nil

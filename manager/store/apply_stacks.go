@@ -106,6 +106,10 @@ func (ch *change) refuse(record *swarm.StackRecord, s AcceptStack) {
 // accept makes head what the rollout goes to. A stack that comes back has its
 // volumes again.
 func (ch *change) accept(record *swarm.StackRecord, head swarm.Rendered) {
+	if head.Unbuilt {
+		ch.awaitBuilds(record, head)
+		return
+	}
 	record.Head, record.Accepted = head, head
 	record.Problem, record.Removing, record.Reread = nil, false, nil
 	for _, v := range list[swarm.KeptVolume](ch.txn, tableVolumes, byIDPrefix, string(record.Name)+"/") {

@@ -60,6 +60,8 @@ type Command struct {
 
 	NoteInputs *NoteInputs `cbor:"80,keyasint,omitempty"` // gitsync
 
+	UpdateBuilds *UpdateBuilds `cbor:"215,keyasint,omitempty"` // the leader
+
 	NoteForge *NoteForge `cbor:"190,keyasint,omitempty"` // the leader
 
 	SetIdle *SetIdle `cbor:"200,keyasint,omitempty"` // the leader, or for whom a preview is to start again

@@ -22,6 +22,7 @@ type row struct {
 	Meta     *meta                   `cbor:"1,keyasint,omitempty"` // the first row
 	Source   *swarm.Source           `cbor:"2,keyasint,omitempty"`
 	Stack    *swarm.StackRecord      `cbor:"3,keyasint,omitempty"`
+	Build    *swarm.Build            `cbor:"215,keyasint,omitempty"`
 	Task     *swarm.Task             `cbor:"4,keyasint,omitempty"`
 	Node     *swarm.Node             `cbor:"5,keyasint,omitempty"`
 	Network  *swarm.AllocatedNetwork `cbor:"6,keyasint,omitempty"`
@@ -66,6 +67,7 @@ func writeState(to io.Writer, txn *memdb.Txn) error {
 	w.row(row{Meta: &m})
 	writeTable(w, txn, tableSources, func(v *swarm.Source) row { return row{Source: v} })
 	writeTable(w, txn, tableStacks, func(v *swarm.StackRecord) row { return row{Stack: v} })
+	writeTable(w, txn, tableBuilds, func(v *swarm.Build) row { return row{Build: v} })
 	for task := range tasksIn(txn).all {
 		w.row(row{Task: task})
 	}
@@ -272,6 +274,8 @@ func (r row) put(txn *memdb.Txn, tasks *tasks) error {
 		return txn.Insert(tableSources, r.Source)
 	case r.Stack != nil:
 		return txn.Insert(tableStacks, r.Stack)
+	case r.Build != nil:
+		return txn.Insert(tableBuilds, r.Build)
 	case r.Task != nil:
 		if r.Task.ID == "" {
 			return errors.New("a task has no id")

@@ -96,6 +96,7 @@ func schema() *memdb.DBSchema {
 	s := &memdb.DBSchema{Tables: map[string]*memdb.TableSchema{}}
 	table(s, tableMeta, key[meta]{func(*meta) string { return tableMeta }})
 	table(s, tableSources, key[swarm.Source]{func(v *swarm.Source) string { return string(v.ID) }})
+	table(s, tableBuilds, key[swarm.Build]{func(v *swarm.Build) string { return v.ID }})
 	table(s, tableTasks, key[tasks]{func(*tasks) string { return tableTasks }})
 	table(s, tableNodes, key[swarm.Node]{func(v *swarm.Node) string { return string(v.ID) }})
 	table(s, tableEndpoints, key[swarm.Endpoint]{func(v *swarm.Endpoint) string { return string(v.Service) }})
