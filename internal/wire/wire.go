@@ -90,6 +90,7 @@ type Open struct {
 	Exec    *swarm.ExecRequest    `cbor:"3,keyasint,omitempty"`
 	Stats   []swarm.TaskID        `cbor:"4,keyasint,omitempty"`
 	Upgrade *swarm.UpgradeRequest `cbor:"5,keyasint,omitempty"`
+	Build   bool                  `cbor:"210,keyasint,omitempty"` // see BuildInput
 	FarEnds bool                  `cbor:"6,keyasint,omitempty"`
 	Trace   *swarm.TraceRequest   `cbor:"7,keyasint,omitempty"`
 	Find    string                `cbor:"40,keyasint,omitempty"`  // a URL: what the node does with a request for it
@@ -112,6 +113,7 @@ type UpFrame struct {
 	Usage   []swarm.Usage          `cbor:"4,keyasint,omitempty"`
 	Error   string                 `cbor:"5,keyasint,omitempty"` // why the stream ends early
 	Upgrade *swarm.UpgradeAnswer   `cbor:"6,keyasint,omitempty"`
+	Build   *BuildOutput           `cbor:"210,keyasint,omitempty"`
 	FarEnds []swarm.WireGuardPeer  `cbor:"7,keyasint,omitempty"`
 	Trace   *swarm.Trace           `cbor:"8,keyasint,omitempty"`
 	Found   *swarm.FoundRoute      `cbor:"40,keyasint,omitempty"`
@@ -127,6 +129,7 @@ type UpFrame struct {
 // DownFrame is one message of a manager on an attached stream.
 type DownFrame struct {
 	Exec   *swarm.ExecFrame   `cbor:"1,keyasint,omitempty"`
+	Build  *BuildInput        `cbor:"210,keyasint,omitempty"`
 	Volume *swarm.VolumeFrame `cbor:"120,keyasint,omitempty"`
 	Sync   *swarm.SyncFrame   `cbor:"140,keyasint,omitempty"`
 }
