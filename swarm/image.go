@@ -28,7 +28,8 @@ type NodeImage struct {
 type NeededImage struct {
 	Manifest Digest    `cbor:"1,keyasint,omitempty"`
 	Service  ServiceID `cbor:"2,keyasint,omitempty"`
-	Rollback bool      `cbor:"3,keyasint,omitempty"` // needed only for a rollback
+	Rollback bool      `cbor:"3,keyasint,omitempty"`   // needed only for a rollback
+	Stored   bool      `cbor:"225,keyasint,omitempty"` // the node keeps a copy for the cluster; Service is empty
 }
 
 // ImageRequest is a request to a node to list its images, or to prune the unused ones and list what

@@ -28,6 +28,8 @@ type DataSubject struct {
 	Volume string `cbor:"2,keyasint,omitempty"` // as in VolumeID.Shown; empty for a backup of the cluster's state
 	Target string `cbor:"3,keyasint,omitempty"` // backup target, for a backup of the cluster's state
 	Detail string `cbor:"4,keyasint,omitempty"` // ages, data loss and advice; never quotes container output
+
+	Image string `cbor:"225,keyasint,omitempty"` // name, if the notification is about the copies of a ClusterImage
 }
 
 // NotificationEvent classifies notifications by the action they call for.
@@ -56,6 +58,7 @@ const (
 	NewsRestoring     NotificationEvent = "restoring"      // a volume is being restored
 	NewsRestoreFailed NotificationEvent = "restore-failed" // a restore failed
 	NewsStandbyStale  NotificationEvent = "standby-stale"  // a standby copy is missing or has fallen behind
+	NewsImageAtRisk   NotificationEvent = "image-at-risk"  // a built or pushed image is on one node or on none
 	NewsFailover      NotificationEvent = "failover"       // a service started from its standby copy
 )
 
@@ -65,7 +68,7 @@ func NewsEvents() []NotificationEvent {
 		NewsRolledBack, NewsFailed, NewsRefused, NewsApproval, NewsWaiting, NewsHealthy, NewsDegraded, NewsDown,
 		NewsNodeLost, NewsUnreadable, NewsCronFailed, NewsCronOverdue,
 		NewsBackupFailed, NewsBackupOverdue, NewsBackupAtRisk, NewsDrillFailed, NewsRestoring, NewsRestoreFailed,
-		NewsStandbyStale, NewsFailover,
+		NewsStandbyStale, NewsImageAtRisk, NewsFailover,
 	}
 }
 

@@ -107,6 +107,10 @@ func (ch *change) command(c Command) error {
 		return ch.putRegistry(*c.PutRegistry)
 	case c.DropRegistry != nil:
 		return ch.dropRegistry(*c.DropRegistry)
+	case c.PutImage != nil:
+		return ch.putImage(*c.PutImage)
+	case c.DropImage != nil:
+		return ch.dropImage(*c.DropImage)
 	case c.PutAgeKey != nil:
 		return ch.putAgeKey(*c.PutAgeKey)
 	case c.DropAgeKey != nil:

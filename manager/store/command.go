@@ -37,6 +37,9 @@ type Command struct {
 	PutRegistry  *swarm.Registry `cbor:"110,keyasint,omitempty"` // operator
 	DropRegistry *string         `cbor:"111,keyasint,omitempty"` // operator; its Host
 
+	PutImage  *swarm.ClusterImage `cbor:"225,keyasint,omitempty"` // the leader
+	DropImage *swarm.Digest       `cbor:"226,keyasint,omitempty"` // the leader; its Manifest
+
 	PutAgeKey  *AgeKey         `cbor:"112,keyasint,omitempty"` // operator, or the leader; of files in git
 	DropAgeKey *string         `cbor:"113,keyasint,omitempty"` // time; its Recipient
 	PutSecret  *ExternalSecret `cbor:"114,keyasint,omitempty"` // operator; of external secrets and configs

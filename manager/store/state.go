@@ -35,6 +35,7 @@ type row struct {
 	Token    *swarm.UserToken        `cbor:"13,keyasint,omitempty"`
 	Removed  *removed                `cbor:"14,keyasint,omitempty"`
 	Registry *swarm.Registry         `cbor:"110,keyasint,omitempty"`
+	Image    *swarm.ClusterImage     `cbor:"225,keyasint,omitempty"`
 	AgeKey   *AgeKey                 `cbor:"112,keyasint,omitempty"`
 	Secret   *ExternalSecret         `cbor:"114,keyasint,omitempty"`
 	Backup   *swarm.Backup           `cbor:"130,keyasint,omitempty"`
@@ -81,6 +82,7 @@ func writeState(to io.Writer, txn *memdb.Txn) error {
 	writeTable(w, txn, tableTokens, func(v *swarm.UserToken) row { return row{Token: v} })
 	writeTable(w, txn, tableRemoved, func(v *removed) row { return row{Removed: v} })
 	writeTable(w, txn, tableRegistries, func(v *swarm.Registry) row { return row{Registry: v} })
+	writeTable(w, txn, tableImages, func(v *swarm.ClusterImage) row { return row{Image: v} })
 	writeTable(w, txn, tableAgeKeys, func(v *AgeKey) row { return row{AgeKey: v} })
 	writeTable(w, txn, tableSecrets, func(v *ExternalSecret) row { return row{Secret: v} })
 	writeTable(w, txn, tableBackups, func(v *swarm.Backup) row { return row{Backup: v} })
@@ -302,6 +304,8 @@ func (r row) put(txn *memdb.Txn, tasks *tasks) error {
 		return txn.Insert(tableRemoved, r.Removed)
 	case r.Registry != nil:
 		return txn.Insert(tableRegistries, r.Registry)
+	case r.Image != nil:
+		return txn.Insert(tableImages, r.Image)
 	case r.AgeKey != nil:
 		return txn.Insert(tableAgeKeys, r.AgeKey)
 	case r.Secret != nil:

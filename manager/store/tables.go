@@ -105,6 +105,7 @@ func schema() *memdb.DBSchema {
 	table(s, tableTokens, key[swarm.UserToken]{func(v *swarm.UserToken) string { return v.ID }})
 	table(s, tableRemoved, key[removed]{func(v *removed) string { return string(v.Node) }})
 	table(s, tableRegistries, key[swarm.Registry]{func(v *swarm.Registry) string { return v.Host }})
+	table(s, tableImages, key[swarm.ClusterImage]{func(v *swarm.ClusterImage) string { return string(v.Manifest) }})
 	table(s, tableAgeKeys, key[AgeKey]{func(v *AgeKey) string { return v.Recipient }})
 	table(s, tableSecrets, key[ExternalSecret]{func(v *ExternalSecret) string { return secretKey(v.Kind, v.Name) }})
 	table(s, tableBackups, key[swarm.Backup]{func(v *swarm.Backup) string { return backupKey(v.Volume, v.ID) }})
