@@ -22,9 +22,11 @@ type BuildSpec struct {
 	Secrets []File `cbor:"13,keyasint,omitempty"`
 }
 
-// NamedContext is an additional build context. Exactly one of Path and Image is set.
+// NamedContext is an additional build context. Exactly one of Path, Image and Service is set.
 type NamedContext struct {
 	Name  string `cbor:"1,keyasint,omitempty"`
 	Path  string `cbor:"2,keyasint,omitempty"` // a directory in the repository
 	Image string `cbor:"3,keyasint,omitempty"` // an image reference, without docker-image://
+
+	Service string `cbor:"4,keyasint,omitempty"` // a built service of the same stack; there are no cycles
 }
