@@ -47,6 +47,8 @@ type AssignedTask struct {
 
 	Exclusive bool `cbor:"150,keyasint,omitempty"` // see Task.Exclusive
 
+	VolumesOf TaskID `cbor:"240,keyasint,omitempty"` // the task whose anonymous volumes it shares, see Run.Before
+
 	// Depth is the length of the longest depends_on chain that starts at its service. When a
 	// node shuts down, the deepest tasks of a stack stop first.
 	Depth int `cbor:"190,keyasint,omitempty"`

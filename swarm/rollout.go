@@ -28,6 +28,8 @@ type StackRecord struct {
 	Reread *Reread `cbor:"81,keyasint,omitempty"` // what this build makes of Inputs, where that differs from Accepted
 	Told   string  `cbor:"82,keyasint,omitempty"` // how events said last that it runs; empty is healthy
 
+	Gate *Gate `cbor:"240,keyasint,omitempty"` // nil if Head needs no release
+
 	Applied *Applied       `cbor:"140,keyasint,omitempty"` // nil while the stack follows its repository
 	Due     map[string]Due `cbor:"130,keyasint,omitempty"` // next starts by the clock, by service
 
@@ -57,8 +59,9 @@ type Problem struct {
 	Kind   ProblemKind `cbor:"1,keyasint,omitempty"`
 	Text   string      `cbor:"2,keyasint,omitempty"` // for people, with the way out
 	Since  time.Time   `cbor:"3,keyasint,omitzero"`
-	Refuse []Finding   `cbor:"4,keyasint,omitempty"` // file and line of each refusal
-	Plan   string      `cbor:"5,keyasint,omitempty"` // what `approve` takes, for ProblemApproval
+	Hold   Hold        `cbor:"240,keyasint,omitzero"` // for ProblemHeld
+	Refuse []Finding   `cbor:"4,keyasint,omitempty"`  // file and line of each refusal
+	Plan   string      `cbor:"5,keyasint,omitempty"`  // what `approve` takes, for ProblemApproval
 
 	Builds []string `cbor:"215,keyasint,omitempty"` // IDs, for ProblemBuilding and ProblemBuildFailed
 }
@@ -175,6 +178,9 @@ type Rollout struct {
 	Restarts map[string]uint64 `cbor:"18,keyasint,omitempty"` // StackRecord.Generation when it began
 
 	Analyses []Analysis `cbor:"19,keyasint,omitempty"` // by service
+
+	PreStart  []PreStartResult `cbor:"240,keyasint,omitempty"` // oldest first
+	Completed []CompletedStep  `cbor:"241,keyasint,omitempty"` // carried over from one rollout to the next
 }
 
 // Ended is a rollout that is over.
@@ -188,6 +194,8 @@ type Ended struct {
 	Operator string    `cbor:"7,keyasint,omitempty"`
 
 	Analyses []Analysis `cbor:"8,keyasint,omitempty"` // by service
+
+	PreStart []PreStartResult `cbor:"240,keyasint,omitempty"` // oldest first
 }
 
 // Endpoint is where a service is reached: its virtual addresses and published

@@ -14,6 +14,9 @@ type Run struct {
 	Due      time.Time `cbor:"5,keyasint,omitzero"`  // time for which the run was scheduled
 
 	Restore string `cbor:"6,keyasint,omitempty"` // Key of the restore or drill whose staged copy the task mounts
+
+	Step   string `cbor:"240,keyasint,omitempty"` // name of the pre_start step that the task runs
+	Before TaskID `cbor:"241,keyasint,omitempty"` // the replica's task that a per_replica step prepares
 }
 
 // ForRestore reports whether the task belongs to a restore or a restore drill. Such a task writes

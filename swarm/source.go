@@ -54,6 +54,8 @@ type SourceStatus struct {
 	PassedOver []Finding  `cbor:"80,keyasint,omitempty"` // files that look like stacks and are none, with the reason
 	Overtaken  []Revision `cbor:"81,keyasint,omitempty"` // the last commits that Head followed, read or not, the newest last
 
+	Rules *DeployRules `cbor:"240,keyasint,omitempty"` // as of Head; nil if there are none
+
 	Refused       []Revision `cbor:"210,keyasint,omitempty"` // recent commits that were refused as a whole, newest last
 	RefusedReason string     `cbor:"211,keyasint,omitempty"` // of the last of Refused; empty once a later commit was accepted
 }

@@ -110,6 +110,8 @@ type Service struct {
 	Routes        []Route           `cbor:"150,keyasint,omitempty"` // by name; what x-gitswarm.http and the labels say
 	Overlap       bool              `cbor:"160,keyasint,omitempty"` // x-gitswarm.overlap: two of its containers may write the same files, see OrderOf
 
+	PreStart *PreStart `cbor:"240,keyasint,omitempty"` // set if the entry is a step of another service
+
 	Build *BuildSpec `cbor:"220,keyasint,omitempty" json:",omitempty"` // nil if the image is pulled
 
 	Canary           Canary `cbor:"170,keyasint,omitzero"`  // x-gitswarm.canary

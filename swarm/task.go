@@ -222,6 +222,8 @@ type TaskStatus struct {
 
 	OOMKills int `cbor:"190,keyasint,omitempty"` // processes that the OOM killer ended while the container kept running
 
+	Output string `cbor:"240,keyasint,omitempty"` // of a pre_start task that has ended; at most MaxPreStartOutput bytes
+
 	// Unready is set while a task in TaskHealthy cannot serve: its node rebooted, and the new
 	// container is not healthy yet. State cannot express that, because it only grows.
 	Unready bool `cbor:"150,keyasint,omitempty"`

@@ -55,6 +55,8 @@ func (ch *change) say(record *swarm.StackRecord, o Operate) (string, error) {
 		return redeploy(record, *o.Accept)
 	case len(o.Promote) > 0:
 		return promote(record, o.Promote)
+	case o.Expedite != nil:
+		return expedite(record, *o.Expedite)
 	case o.Rebalance:
 		record.Rebalance = true
 		return "rebalance requested", nil
@@ -199,6 +201,7 @@ func (ch *change) approve(plan string) error {
 			continue
 		case record.Head.Content != "":
 			ch.accept(&record, record.Head)
+		case ch.hold(&record, record.Head):
 		default:
 			record.Problem, record.Removing = nil, true
 		}

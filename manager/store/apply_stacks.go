@@ -39,7 +39,8 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
 	if known && !s.Removed && (record.Preview == nil) != (s.Preview == nil) {
 		return fmt.Errorf("stack %q: a preview and a regular stack cannot share a name: %w", s.Name, ErrStale)
 	}
-	if s.Was != "" && s.Problem == nil && record.Accepted.Content == "" {
+	gate := ch.gateFor(source, record, s)
+	if s.Was != "" && s.Problem == nil && gate == nil && record.Accepted.Content == "" {
 		if former, there := ch.rename(s.Was, s.Name); there {
 			record, known = former, true
 		}
@@ -54,7 +55,7 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
 		}
 	}
 
-	record.Warnings = s.Warnings
+	record.Warnings, record.Gate = s.Warnings, gate
 	record.Inputs, record.Reread = s.Inputs, nil
 	if source != "" {
 		record.Source = source
@@ -62,6 +63,7 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
 	switch {
 	case s.Problem != nil:
 		ch.refuse(&record, s)
+	case s.Removed && ch.hold(&record, s.Head):
 	case s.Removed:
 		record.Head, record.Problem, record.Removing = s.Head, nil, true
 		if record.Preview != nil { // it has had its time, whatever somebody wanted of it
@@ -73,7 +75,9 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
 		if s.Applied != nil && s.Applied.FromDocker {
 			release(&record, s.Head.Content)
 		}
-		record.Scale = without(record.Scale, s.Rescale)
+		if record.Gate == nil {
+			record.Scale = without(record.Scale, s.Rescale)
+		}
 		record.Preview = s.Preview
 		if record.Applied = s.Applied; s.Applied != nil {
 			ch.event(swarm.Event{Kind: "operator", Stack: s.Name, Revision: s.Head.Revision, Text: s.Head.Revision.Short() + " was " + s.Applied.String()})
@@ -87,7 +91,8 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
 func (ch *change) refuse(record *swarm.StackRecord, s AcceptStack) {
 	problem := *s.Problem
 	old := record.Problem
-	same := old != nil && old.Kind == problem.Kind && old.Plan == problem.Plan
+	same := old != nil && old.Kind == problem.Kind && old.Plan == problem.Plan && old.Hold.After == problem.Hold.After &&
+		old.Hold.Blocked == problem.Hold.Blocked && old.Hold.Opens.Equal(problem.Hold.Opens)
 	if problem.Since.IsZero() {
 		problem.Since = ch.now
 		if same {
@@ -108,6 +113,9 @@ func (ch *change) refuse(record *swarm.StackRecord, s AcceptStack) {
 func (ch *change) accept(record *swarm.StackRecord, head swarm.Rendered) {
 	if head.Unbuilt {
 		ch.awaitBuilds(record, head)
+		return
+	}
+	if ch.hold(record, head) {
 		return
 	}
 	record.Head, record.Accepted = head, head

@@ -109,6 +109,8 @@ type AcceptStack struct {
 
 	Inputs swarm.Inputs `cbor:"80,keyasint,omitzero"` // of Head
 
+	Released bool `cbor:"240,keyasint,omitempty"` // Head has passed its gate
+
 	Applied *swarm.Applied `cbor:"140,keyasint,omitempty"` // by hand, and by whom; the command's Source is empty then
 	Preview *swarm.Preview `cbor:"160,keyasint,omitempty"` // it is one of a pull request; likewise
 }
@@ -183,6 +185,8 @@ type Operate struct {
 	Rebalance bool `cbor:"9,keyasint,omitempty"` // move replicas to emptier nodes, once
 
 	Promote []string `cbor:"10,keyasint,omitempty"` // services whose canary ends now
+
+	Expedite *Expedite `cbor:"240,keyasint,omitempty"`
 }
 
 // PutGrants replaces all grants.

@@ -222,6 +222,17 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Ended]("Analyses"):                   swarm.IngressLevel,
 		fieldOf[swarm.Rollout]("Analyses"):                 swarm.IngressLevel,
 
+		fieldOf[AcceptStack]("Released"):     swarm.BuildLevel,
+		fieldOf[Operate]("Expedite"):         swarm.BuildLevel,
+		fieldOf[swarm.Problem]("Hold"):       swarm.BuildLevel,
+		fieldOf[swarm.SourceStatus]("Rules"): swarm.BuildLevel,
+		fieldOf[swarm.Rollout]("PreStart"):   swarm.BuildLevel,
+		fieldOf[swarm.Rollout]("Completed"):  swarm.BuildLevel,
+		fieldOf[swarm.Ended]("PreStart"):     swarm.BuildLevel,
+		fieldOf[swarm.Run]("Step"):           swarm.BuildLevel,
+		fieldOf[swarm.Run]("Before"):         swarm.BuildLevel,
+		fieldOf[swarm.TaskStatus]("Output"):  swarm.BuildLevel,
+
 		fieldOf[swarm.Cluster]("FloatingIP"):         swarm.IngressLevel,
 		fieldOf[swarm.ClusterSettings]("FloatingIP"): swarm.IngressLevel,
 		fieldOf[swarm.NodeDescription]("FloatingIP"): swarm.IngressLevel,
