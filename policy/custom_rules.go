@@ -137,7 +137,7 @@ func Stricter(registries []string) []Rule {
 	rules := []Rule{
 		{
 			Name: "image-digest", Key: "image",
-			Offend: `service.digest == "" ? [service.image] : []`,
+			Offend: `!service.built && service.digest == "" ? [service.image] : []`,
 			Says:   "the tag can be moved to another image: pin the digest, as in nginx:1.29@sha256:…",
 		},
 		{
@@ -165,7 +165,7 @@ func Stricter(registries []string) []Rule {
 	}
 	return append(rules, Rule{
 		Name: Registries, Key: "image",
-		Offend: `[` + strings.Join(quoted, ", ") + `].exists(r, service.repository == r || service.repository.startsWith(r + "/")) ? [] : [service.repository]`,
+		Offend: `service.built || [` + strings.Join(quoted, ", ") + `].exists(r, service.repository == r || service.repository.startsWith(r + "/")) ? [] : [service.repository]`,
 		Says:   "images must come from an allowed registry (" + strings.Join(registries, ", ") + ")",
 	})
 }

@@ -23,6 +23,10 @@ type service struct {
 	Tag        string `cel:"tag" says:"image tag; \"latest\" if the image has neither a tag nor a digest"`
 	Digest     string `cel:"digest" says:"image digest as written: \"sha256:…\"; \"\" if there is none"`
 
+	Built        bool     `cel:"built" says:"the cluster builds its image; image, repository, tag and digest are then \"\""`
+	BuildArgs    []string `cel:"build_args" says:"build argument names, without values"`
+	BuildSecrets []string `cel:"build_secrets" says:"build secret names"`
+
 	Labels      map[string]string `cel:"labels" says:"labels: and deploy.labels: combined"`
 	Env         []string          `cel:"env" says:"environment variable names, without values"`
 	User        string            `cel:"user" says:"\"\" means the image's default user"`
@@ -103,7 +107,14 @@ func factsOf(svc swarm.Service) service {
 		facts.Labels = map[string]string{}
 	}
 	maps.Copy(facts.Labels, svc.Labels)
-	facts.Repository, facts.Tag, facts.Digest = splitImageRef(spec.Image)
+	if build := svc.Build; build != nil {
+		// The Compose file can give a built image any name, so rules must not trust it.
+		facts.Built, facts.Image, facts.BuildArgs = true, "", slices.Sorted(maps.Keys(build.Args))
+		for _, secret := range build.Secrets {
+			facts.BuildSecrets = append(facts.BuildSecrets, secret.Name)
+		}
+	}
+	facts.Repository, facts.Tag, facts.Digest = splitImageRef(facts.Image)
 	for _, attachment := range spec.Networks {
 		facts.Networks = append(facts.Networks, attachment.Network)
 	}
