@@ -41,7 +41,7 @@ type frame struct {
 
 // ask is a question about the tree.
 type ask struct {
-	What  string `cbor:"1,keyasint,omitempty"` // "read", "list" or "files"
+	What  string `cbor:"1,keyasint,omitempty"` // "read", "list", "files" or "resolve"
 	Path  string `cbor:"2,keyasint,omitempty"`
 	Limit int64  `cbor:"3,keyasint,omitempty"`
 }
@@ -181,6 +181,11 @@ func (r *remote) Read(name string, limit int64) ([]byte, error) {
 func (r *remote) List(name string) ([]Entry, error) {
 	got, err := r.ask(ask{What: "list", Path: name})
 	return got.Entries, err
+}
+
+func (r *remote) Resolve(name string) (string, bool, error) {
+	got, err := r.ask(ask{What: "resolve", Path: name})
+	return string(got.Data), got.Folder, err
 }
 
 func (r *remote) Files(name string, limit int) ([]files.File, bool, error) {

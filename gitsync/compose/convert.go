@@ -54,6 +54,9 @@ func (c *conversion) stack() (rendered, error) {
 		}
 		stack.Services = append(stack.Services, service)
 	}
+	if err := c.builds(stack); err != nil {
+		return rendered{}, err
+	}
 	backup.RefuseSecond(stack.Services, c.refuseKey)
 	if err := c.routes(stack); err != nil {
 		return rendered{}, err
@@ -100,8 +103,8 @@ func (c *conversion) service(from types.ServiceConfig) (swarm.Service, error) {
 		Line:      c.classes.at("services." + from.Name).line,
 		DependsOn: dependencies(from),
 	}
-	if from.Image == "" {
-		c.refuseKey(from.Name, "image", "image is required: gitswarm does not build images; build the image in CI and set image: to it")
+	if from.Image == "" && from.Build == nil {
+		c.refuseKey(from.Name, "image", "image is required; add image: NAME or build: DIRECTORY")
 	}
 	c.deploy(&service, from)
 	c.own(&service, from)

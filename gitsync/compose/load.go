@@ -98,6 +98,7 @@ func (w *worker) load(ctx context.Context, tree Tree, project Project) (Loaded, 
 	}
 	redactor := newRedactor(from, result)
 	redactor.loaderFindings(result.Findings)
+	result.Findings = append(result.Findings, buildLeaks(from, result)...)
 	if result.refused() {
 		return Loaded{}, &Error{Findings: visible(result.Findings), Reads: reads}
 	}

@@ -204,6 +204,10 @@ func answerFrom(from *files.Confined, question ask) (reply answer) {
 		for _, name := range append(mainFiles(), overrideFiles()...) {
 			from.Reads[path.Join(question.Path, name)] = true // what is absent now may come
 		}
+	case "resolve":
+		var real string
+		real, reply.Folder, err = from.Resolve(question.Path)
+		reply.Data = []byte(real)
 	case "files":
 		reply.Files, reply.Folder, err = from.Files(question.Path, int(min(max(question.Limit, 0), maxRepoFiles)))
 	default:

@@ -52,6 +52,21 @@ type secretUse struct {
 	Opaque    bool     `cbor:"7,keyasint,omitempty"` // see isOpaque
 }
 
+// secrets returns the encrypted values in the scalar. Outlines caches the lines of encrypted files.
+func (use secretUse) secrets(from *files.Confined, outlines map[string][][]byte) []string {
+	secrets := use.Variables
+	if use.Literal != "" {
+		if _, read := outlines[use.File]; !read {
+			outlines[use.File] = slices.Collect(bytes.Lines(from.Outline(use.File, maxFileBytes)))
+		}
+		// SOPS may encrypt only some values. The outline preserves line numbers.
+		if lines := outlines[use.File]; use.Line < 1 || use.Line > len(lines) || bytes.Contains(lines[use.Line-1], []byte(sops.Placeholder)) {
+			secrets = append(secrets, use.Literal)
+		}
+	}
+	return secrets
+}
+
 // secretUses returns the scalars that may contain a secret, either through a variable or because
 // their file is encrypted.
 func (l *loading) secretUses() (uses []secretUse) {
@@ -80,6 +95,9 @@ func (l *loading) secretUses() (uses []secretUse) {
 				}
 				return value, set
 			})
+			if value, _ := doc.env(inheritedBuildArg(rule, node, text)); secret(value) {
+				use.Variables = append(use.Variables, value)
+			}
 			use.Invalid, use.Opaque = err != nil, isOpaque(rule, node.Value) && !strings.Contains(text, "{{")
 			if encrypted {
 				use.Literal = cmp.Or(text, node.Value)
@@ -143,16 +161,7 @@ func newRedactor(from *files.Confined, result rendered) *redactor {
 	r := &redactor{fragments: map[string]bool{}, keys: map[place][]string{}}
 	values, outlines := slices.Clone(result.Secrets), map[string][][]byte{}
 	for _, use := range result.SecretUses {
-		secrets := use.Variables
-		if use.Literal != "" {
-			if _, read := outlines[use.File]; !read {
-				outlines[use.File] = slices.Collect(bytes.Lines(from.Outline(use.File, maxFileBytes)))
-			}
-			// SOPS may encrypt only some values. The outline preserves line numbers.
-			if lines := outlines[use.File]; use.Line < 1 || use.Line > len(lines) || bytes.Contains(lines[use.Line-1], []byte(sops.Placeholder)) {
-				secrets = append(secrets, use.Literal)
-			}
-		}
+		secrets := use.secrets(from, outlines)
 		if len(secrets) == 0 {
 			continue
 		}

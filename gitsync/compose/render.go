@@ -72,6 +72,7 @@ func (l *loading) stack(ctx context.Context, scratch string) (rendered, error) {
 		return rendered{}, err
 	}
 	l.dropResetFindings()
+	l.dropExtendedBuildFindings()
 	l.externalNames()
 	for _, doc := range l.docs {
 		l.variables(doc)

@@ -20,6 +20,7 @@ type source interface {
 	Read(name string, limit int64) ([]byte, error)
 	List(name string) ([]files.Entry, error)
 	Files(name string, limit int) (found []files.File, isFolder bool, err error)
+	Resolve(name string) (real string, isFolder bool, err error)
 }
 
 // loading is one project on its way from files to a stack.

@@ -156,6 +156,22 @@ func (c *Confined) gather(list []File, name string, limit, depth int) ([]File, e
 	return list, nil
 }
 
+// Resolve returns the path that name leads to, without symlinks. For a directory, everything below
+// it counts as read, although it is not listed.
+func (c *Confined) Resolve(name string) (real string, isFolder bool, err error) {
+	real, entry, err := c.find(name)
+	if err != nil {
+		return "", false, err
+	}
+	if !utf8.ValidString(real) {
+		return "", false, refusef("file name %q is not valid UTF-8; rename it", real)
+	}
+	if entry.Kind == KindFolder {
+		c.Reads[real+"/"] = true
+	}
+	return cmp.Or(real, "."), entry.Kind == KindFolder, nil
+}
+
 // Has reports whether there is something at name.
 func (c *Confined) Has(name string) bool {
 	_, _, err := c.find(name)

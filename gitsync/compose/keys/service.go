@@ -4,7 +4,7 @@ package keys
 func containerKeys() []Row {
 	return []Row{
 		honoured("services.*.image", "pinned to a digest when the revision is accepted"),
-		warned("services.*.build.**", "gitswarm does not build images; build in CI and set image: to the result"),
+		honoured("services.*.pull_policy", "the image is built from `build:` even though `image:` is set").of("build"),
 		warned("services.*.pull_policy", "the digest is resolved once per revision, and the image is pulled on nodes that lack it; see `gitswarm redeploy --pull`"),
 		warned("services.*.pull_refresh_after", "see `gitswarm redeploy --pull`"),
 		honoured("services.*.platform", "restricts the service to nodes of this platform"),

@@ -17,7 +17,7 @@ type Row struct {
 func Table() []Row {
 	var table []Row
 	for _, part := range [][]Row{
-		topKeys(), containerKeys(), isolationKeys(), storageKeys(), networkingKeys(), lifecycleKeys(), onChangeKeys(), httpKeys(), deployKeys(),
+		topKeys(), containerKeys(), buildKeys(), isolationKeys(), storageKeys(), networkingKeys(), lifecycleKeys(), onChangeKeys(), httpKeys(), deployKeys(),
 		networkKeys(), volumeKeys(), configKeys(), secretKeys(),
 	} {
 		table = append(table, part...)
