@@ -21,25 +21,26 @@ type pullPaths struct {
 	write      string // creates a comment (POST) or lists comments (GET)
 	comments   string // query that lists comments oldest first; Gitea always returns all comments in that order
 	comment    string // path for editing a comment; takes the pull request number, then the comment ID
-	edit       string // HTTP method for editing a comment
+	edit       string // HTTP method for editing a comment or a pull request
 	permission string // required token permission
+	proposals  proposalAPI
 }
 
 var (
 	githubPulls = pullPaths{
 		list: "/pulls?state=open&base=%s&per_page=%d", get: "/pulls/%d", head: "refs/pull/%d/head",
 		write: "/issues/%d/comments", comments: "?per_page=50", comment: "/issues/comments/%[2]d", edit: http.MethodPatch,
-		permission: "\"Pull requests: write\", or the scope repo",
+		permission: "\"Pull requests: write\", or the scope repo", proposals: githubProposals,
 	}
 	gitlabPulls = pullPaths{
 		list: "/merge_requests?state=opened&scope=all&target_branch=%s&per_page=%d", get: "/merge_requests/%d", head: "refs/merge-requests/%d/head",
 		write: "/merge_requests/%d/notes", comments: "?sort=asc&order_by=created_at&per_page=50", comment: "/merge_requests/%d/notes/%d", edit: http.MethodPut,
-		permission: "the role Reporter and the scope api",
+		permission: "the role Reporter and the scope api", proposals: gitlabProposals,
 	}
 	giteaPulls = pullPaths{
 		list: "/pulls?state=open&base_branch=%s&limit=%d", get: "/pulls/%d", head: "refs/pull/%d/head",
 		write: "/issues/%d/comments", comment: "/issues/comments/%[2]d", edit: http.MethodPatch,
-		permission: "the scopes read:repository and write:issue",
+		permission: "the scopes read:repository and write:issue", proposals: giteaProposals,
 	}
 	forgejoPulls = giteaPulls.withListPath("/pulls?state=open&base=%s&limit=%d")
 )

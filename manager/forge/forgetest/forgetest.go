@@ -55,6 +55,8 @@ type Pull struct {
 	Branch, Base string
 	Fork         bool
 	Closed       bool
+	Merged       bool // requires Closed
+	Title, Body  string
 }
 
 // Note is a comment on a pull request.

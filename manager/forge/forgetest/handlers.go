@@ -30,6 +30,8 @@ func routes(kind string) []route {
 	return []route{
 		{http.MethodGet, anchored(pulls), (*Forge).listPulls},
 		{http.MethodGet, anchored(pulls + `/(\d+)`), (*Forge).getPull},
+		{http.MethodPost, anchored(pulls), (*Forge).createPull},
+		{edit, anchored(pulls + `/(\d+)`), (*Forge).editPull},
 		{http.MethodGet, anchored(comments), (*Forge).listComments},
 		{http.MethodPost, anchored(comments), (*Forge).createComment},
 		{edit, anchored(comment), (*Forge).editComment},
@@ -122,14 +124,18 @@ func (f *Forge) pullJSON(pull Pull) map[string]any {
 	if f.Kind == "gitlab" {
 		if !pull.Closed {
 			state = "opened"
+		} else if pull.Merged {
+			state = "merged"
 		}
 		return map[string]any{
 			"id": 1000 + pull.Number, "iid": pull.Number, "state": state, "sha": pull.Commit, "web_url": fmt.Sprintf("https://forge/merge_requests/%d", pull.Number),
 			"source_branch": pull.Branch, "target_branch": pull.Base, "source_project_id": from, "target_project_id": 1,
+			"title": pull.Title, "description": pull.Body,
 		}
 	}
 	return map[string]any{
 		"id": 1000 + pull.Number, "number": pull.Number, "state": state, "html_url": fmt.Sprintf("https://forge/pull/%d", pull.Number),
+		"title": pull.Title, "body": pull.Body, "merged": pull.Merged,
 		"head": map[string]any{"ref": pull.Branch, "sha": pull.Commit, "repo": map[string]any{"id": from}},
 		"base": map[string]any{"ref": pull.Base, "sha": "", "repo": map[string]any{"id": 1}},
 	}
