@@ -65,6 +65,11 @@ func (v values) addRedacted(service swarm.Service) {
 		}
 		v["encrypted values"] = value{hidden, fmt.Sprintf("%q", secret)}
 	}
+	if service.Build != nil {
+		for _, secret := range service.Build.Secrets {
+			v[entryKey("build.secrets", secret.Target)] = value{notShown, string(secret.Content)}
+		}
+	}
 	for _, mount := range service.Task.Mounts {
 		if len(mount.Passwords) > 0 {
 			v[entryKey("mounts", mount.Target)+".passwords"] = value{notShown, fmt.Sprintf("%q", []string(mount.Passwords))}
@@ -96,6 +101,10 @@ func (v values) addVisible(service swarm.Service) {
 	service.Routes = slices.Clone(service.Routes)
 	for i := range service.Routes {
 		service.Routes[i].Line, service.Routes[i].Sealed = 0, ""
+	}
+	if service.Build != nil {
+		service.Build = new(*service.Build)
+		service.Build.Secrets = nil
 	}
 	fields := fieldsOf(service)
 	if labels, ok := fields["labels"]; ok { // avoid a clash with the container's labels

@@ -120,6 +120,9 @@ func (w wait) judgeNewest(r swarm.StackRecord, source swarm.Source) (Outcome, bo
 	if outcome, ok := heldOutcome(r, source); ok {
 		return outcome, true
 	}
+	if r.AwaitsBuild() {
+		return w.judgeBuild(r)
+	}
 	if r.Problem != nil {
 		return problemOutcome(r)
 	}
@@ -136,6 +139,9 @@ func (w wait) judgeNewest(r swarm.StackRecord, source swarm.Source) (Outcome, bo
 // judgeAsked answers for what an operator asked for: a restart, another number
 // of replicas, another revision. An older rollout that failed is none of it.
 func (w wait) judgeAsked(r swarm.StackRecord, source swarm.Source) (Outcome, bool) {
+	if awaitsRequestedBuild(r) {
+		return w.judgeBuild(r)
+	}
 	begun := r.Rollout.To.Key() == r.Accepted.Key() || quarantined(r, r.Accepted)
 	if begun && r.Rollout.Phase.Ended() && r.Rollout.ID <= w.goal.After {
 		if outcome, ok := w.judgeServices(r); ok {

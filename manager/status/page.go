@@ -56,6 +56,7 @@ func (s Snapshot) StackOf(r swarm.StackRecord) Stack {
 		stack.Runtime = RuntimeIdle
 	}
 	stack.Volumes = s.ProtectionOf(r)
+	stack.Builds = s.BuildsOf(r)
 	if stack.Runtime == RuntimeHealthy && slices.ContainsFunc(stack.Volumes, func(v Protection) bool { return v.Restore != nil }) {
 		stack.Runtime = RuntimeDegraded // its containers are healthy, but do not have the data that the operator asked for
 	}
@@ -126,7 +127,7 @@ func (s Snapshot) History(r swarm.StackRecord) []Rollout {
 	}
 	for _, ended := range r.History {
 		rollouts = append(rollouts, Rollout{
-			ID: ended.ID, Phase: string(ended.Phase), Revision: string(ended.To.Revision),
+			ID: ended.ID, Phase: string(ended.Phase), Revision: string(ended.To.Revision), Built: s.builtFor(r.Name, ended.To),
 			Author: ended.To.Author, Subject: ended.To.Subject, Operator: ended.Operator,
 			Began: ended.Began, Over: optionalTime(ended.Over), Why: ended.Why,
 			Analyses: analysesOf(ended.Phase, ended.Analyses), Evidence: evidence(ended.Phase, ended.Analyses),

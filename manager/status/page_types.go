@@ -31,6 +31,9 @@ const (
 	Stale      Sync = "stale" // the repository does not answer
 	Failed     Sync = "failed"
 	Paused     Sync = "paused"
+
+	Building    Sync = "building"     // the images of the newest commit are being built
+	BuildFailed Sync = "build-failed" // they could not be built, so nothing was changed
 )
 
 // Status is the page of `gitswarm status`.
@@ -115,6 +118,8 @@ type Stack struct {
 	Removing  bool          `json:"removing,omitempty"`
 	Warnings  []Finding     `json:"warnings,omitempty"`
 
+	Builds []Build `json:"builds,omitempty" doc:"builds of the newest revision"`
+
 	Preview *PreviewMark `json:"preview,omitempty" doc:"present only for preview stacks"`
 
 	Volumes []Protection `json:"volumes,omitempty" doc:"volumes with backups, a standby copy or a restore"`
@@ -154,6 +159,8 @@ type Rollout struct {
 
 	Analyses []Analysis `json:"analyses,omitempty" doc:"request counts and canaries, by service"`
 	Evidence string     `json:"evidence,omitempty" doc:"summary of the analyses that did not fail"`
+
+	Built []string `json:"built,omitempty" doc:"in the history: services whose images were built from this revision"`
 }
 
 // StackProblem is why the newest commit of a stack is not rolled out.

@@ -39,6 +39,8 @@ type Snapshot struct {
 	Rehearsal     bool                 // the cluster is a trial restore of another one
 	Restricted    bool                 // the caller may see only some stacks, and nothing about the cluster's own state
 
+	Build func(id string) (swarm.Build, bool) // optional
+
 	steady bool // omit percentages and countdowns, so that a text changes only when the state does
 
 	FloatingIP swarm.FloatingIP
@@ -141,6 +143,10 @@ func syncOf(r swarm.StackRecord, source swarm.Source) Sync {
 		return Failed
 	case r.Removing, r.Rollout.Phase == swarm.PhaseProgressing, r.Rollout.Phase == swarm.PhaseRollingBack:
 		return Rolling
+	case problem == swarm.ProblemBuilding:
+		return Building
+	case problem == swarm.ProblemBuildFailed:
+		return BuildFailed
 	case r.Applied != nil && !quarantined(r, r.Accepted):
 		return Suspended
 	case problem == swarm.ProblemLoad, problem == swarm.ProblemPolicy:

@@ -28,6 +28,9 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 		problem.Subject = stack.Name
 		found = append(found, problem)
 	}
+	if r.AwaitsBuild() {
+		found = append(found, s.buildProblem(r))
+	}
 
 	settled := stack.Sync != Rolling && stack.Sync != Failed && stack.Sync != Paused
 	first := slices.IndexFunc(stack.Services, lacksReplicas)
