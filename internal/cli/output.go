@@ -48,12 +48,12 @@ func (p Palette) Bold(text string) string { return p.Code("1", text) }
 // State colors a state name by severity. Other text is returned unchanged.
 func (p Palette) State(text string) string {
 	switch text {
-	case "healthy", "synced", "ready", "running", "complete", "active", "ok":
+	case "healthy", "synced", "ready", "running", "complete", "active", "ok", "succeeded":
 		return p.Green(text)
-	case "down", "failed", "rolled-back", "refused", "rejected", "fail", "lost":
+	case "down", "failed", "rolled-back", "refused", "rejected", "fail", "lost", "build-failed":
 		return p.Red(text)
 	case "degraded", "rolling", "waiting", "paused", "suspended", "stale", "unknown", "warn", "starting", "preparing",
-		"progressing", "rolling-back", "superseded", "drained":
+		"progressing", "rolling-back", "superseded", "drained", "building", "queued", "copying":
 		return p.Yellow(text)
 	}
 	return text

@@ -25,10 +25,14 @@ type logQuery struct {
 	Since    time.Time `query:"since" doc:"RFC 3339"`
 	Tail     int       `query:"tail" minimum:"-1" default:"-1" doc:"number of most recent lines per task; -1 means all"`
 	Access   bool      `query:"access" doc:"return the HTTP access log instead of task output"`
+	Build    bool      `query:"build" doc:"return build output instead of task output; its lines have no timestamps"`
 }
 
 func (s *Server) logs(ctx context.Context, in *logQuery) (func(context.Context, emitter) error, error) {
 	query := *in
+	if query.Build {
+		return s.buildLogs(ctx, query)
+	}
 	if query.Access {
 		return s.accessLog(ctx, query)
 	}

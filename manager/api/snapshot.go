@@ -40,6 +40,9 @@ func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 	if offsite, ok := view.(offsiteRecords); ok {
 		snap.BackupTargets, snap.StateBackups = offsite.BackupTargets(), offsite.StateBackups()
 	}
+	if records, ok := view.(buildRecords); ok {
+		snap.Build = records.Build
+	}
 	if s.Backups != nil {
 		snap.Backups, snap.Restores = s.Backups.Backups(), s.Backups.Restores()
 	}

@@ -189,6 +189,6 @@ func writeHints() []writeHint {
 		command("", "containers", "run a command in a container", "gitswarm exec STACK/SERVICE COMMAND"),
 		command("", "auth", "log in to a registry", "gitswarm registry login"),
 		{"", "images", "gitswarm pulls and removes images automatically as services need them"},
-		{"", "build", "gitswarm does not build images: build them in CI and push them to a registry"},
+		{"", "build", "gitswarm builds images from git: add build: to the service and push a commit"},
 	}
 }

@@ -52,7 +52,7 @@ func writeHistory(a *cli.App, rollouts []api.Rollout, wide bool) {
 		if wide {
 			when, revision = rollout.Began.Local().Format(time.DateTime), rollout.Revision
 		}
-		list.Add(when, revision, rollout.Phase, cli.Elapsed(rollout.Began, rollout.Over), cli.OrDash(whose(rollout)), cli.OrDash(cmp.Or(rollout.Why, rollout.Evidence)))
+		list.Add(when, revision, rollout.Phase, cli.Elapsed(rollout.Began, rollout.Over), cli.OrDash(whose(rollout)+builtNote(rollout)), cli.OrDash(cmp.Or(rollout.Why, rollout.Evidence)))
 	}
 	list.Write(a.Stdout)
 }

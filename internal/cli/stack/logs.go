@@ -17,20 +17,22 @@ import (
 )
 
 type logFlags struct {
-	follow, timestamps, noPrefix, access bool
-	since, revision                      string
-	tail                                 int
+	follow, timestamps, noPrefix, access, build bool
+	since, revision                             string
+	tail                                        int
 }
 
 func logsCommand(a *cli.App) *cobra.Command {
 	var flags logFlags
 	cmd := &cobra.Command{
 		Use:   "logs STACK[/SERVICE[.SLOT]] | TASK",
-		Short: "Show container logs or HTTP access logs",
+		Short: "Show container logs, HTTP access logs or build logs",
 		Long: "Show the container logs of all replicas, including stopped ones, merged by time. With -f, the command\n" +
 			"also follows replicas that start later, and reconnects if the daemon restarts.\n\n" +
 			"With --access, the command shows the reverse proxy's HTTP access logs from all nodes instead, for a\n" +
-			"stack or a service. If you name neither, it shows all requests, including those that match no route.",
+			"stack or a service. If you name neither, it shows all requests, including those that match no route.\n\n" +
+			"With --build, the command shows the output of the image builds for the stack's newest commit, or for\n" +
+			"--revision. With -f, it follows them until they end.",
 		Example: "  gitswarm logs -f shop/web\n  gitswarm logs shop/web.2 --tail 50\n" +
 			"  gitswarm logs shop --since 10m\n  gitswarm logs blog/web --revision 77aa102\n  gitswarm logs --access -f shop",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -53,9 +55,13 @@ func logsCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().BoolVar(&flags.noPrefix, "no-prefix", false, "do not prefix lines with the replica name")
 	cmd.Flags().StringVar(&flags.since, "since", "", "only show logs since a relative time (10m) or an RFC 3339 timestamp")
 	cmd.Flags().IntVarP(&flags.tail, "tail", "n", -1, "number of lines to show from the end of each replica's log (with --access: per service and node); -1 shows all")
-	cmd.Flags().StringVar(&flags.revision, "revision", "", "only show replicas started by this commit")
+	cmd.Flags().StringVar(&flags.revision, "revision", "", "only show the replicas or builds of this commit")
 	cmd.Flags().BoolVar(&flags.access, "access", false, "show HTTP access logs instead of container logs")
 	cmd.MarkFlagsMutuallyExclusive("access", "revision")
+	cmd.Flags().BoolVar(&flags.build, "build", false, "show build logs instead of container logs")
+	for _, other := range []string{"access", "since", "tail", "timestamps"} {
+		cmd.MarkFlagsMutuallyExclusive("build", other)
+	}
 	return a.ListFlags(cmd)
 }
 
@@ -90,7 +96,7 @@ func printLogs(ctx context.Context, a *cli.App, target string, flags logFlags, s
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case !flags.follow || !lost:
+		case !flags.follow || flags.build || !lost:
 			return err
 		}
 		since, flags.tail = printer.Last(since), -1
@@ -109,6 +115,9 @@ func logQuery(target string, flags logFlags, since time.Time) url.Values {
 	}
 	if flags.access {
 		query.Set("access", "true")
+	}
+	if flags.build {
+		query.Set("build", "true")
 	}
 	if flags.revision != "" {
 		query.Set("revision", flags.revision)

@@ -22,11 +22,11 @@ func statusCommand(a *cli.App) *cobra.Command {
 		Long: "Show the status of the cluster or of one stack. The output lists any problems first, each with a\n" +
 			"suggested command, and then the stacks. The RUNTIME column shows the health of a stack's services, and\n" +
 			"the SYNC column shows whether the running revision matches the repository.\n\n" +
-			"With --wait, the command blocks until the rollouts finish, which is useful in CI/CD pipelines. Exit\n" +
-			"codes:\n\n" +
+			"With --wait, the command blocks until builds and rollouts finish, which is useful in CI/CD pipelines.\n" +
+			"Exit codes:\n\n" +
 			"  0 healthy: rolled out, and every service has all of its replicas\n" +
 			"  1 usage error, or the daemon is not reachable\n" +
-			"  2 failed, rolled back, or permanently down\n" +
+			"  2 failed to build, failed, rolled back, or permanently down\n" +
 			"  3 timed out\n" +
 			"  4 refused\n" +
 			"  5 superseded by a newer commit\n" +

@@ -267,6 +267,7 @@ func writeStack(a *cli.App, w io.Writer, page api.Status, stack api.Stack, tasks
 			cli.OrDash(service.Image), cli.OrDash(strings.Join(service.Ports, ", ")))
 	}
 	services.Write(w)
+	writeBuilds(a, w, page.Now, stack.Builds)
 	writeStarts(a, w, page.Now, stack.Services)
 	writeVolumes(a, w, page.Now, stack.Volumes, true)
 	if len(tasks) > 0 {

@@ -1,0 +1,126 @@
+package api
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// buildRecords is an optional extension of View.
+type buildRecords interface {
+	Build(id string) (swarm.Build, bool)
+	Builds() []swarm.Build // newest first
+}
+
+// buildLogger is an optional extension of Rollouts.
+type buildLogger interface {
+	// BuildLog writes a build's output. With follow, it returns when the build has ended.
+	BuildLog(ctx context.Context, id string, follow bool, w io.Writer) error
+}
+
+// maxBuildLogLine is the length in bytes at which a line of build output is split.
+const maxBuildLogLine = 64 << 10
+
+func (s *Server) buildLogs(ctx context.Context, query logQuery) (func(context.Context, emitter) error, error) {
+	target, err := parseTarget(query.Target)
+	if err != nil {
+		return nil, err
+	}
+	if target.stack == "" || query.Access || query.Tail >= 0 || !query.Since.IsZero() {
+		return nil, Invalid("invalid request for build logs", "name a stack or a service, and omit access, tail and since")
+	}
+	builds, err := s.loggedBuilds(ctx, target, query)
+	if err != nil {
+		return nil, err
+	}
+	logger, ok := s.Rollouts.(buildLogger)
+	if !ok || len(builds) == 0 {
+		return nil, NotFound("no builds found for "+query.Target,
+			fmt.Sprintf("run `gitswarm status %s` to list the stack's builds", target.stack))
+	}
+	return func(ctx context.Context, emit emitter) error {
+		group, ctx := errgroup.WithContext(ctx)
+		if !query.Follow {
+			group.SetLimit(1) // one log after the other
+		}
+		send := serial(emitLine(emit))
+		for _, build := range builds {
+			service := swarm.NewServiceID(target.stack, cmp.Or(target.service, cmp.Or(build.Services...)))
+			group.Go(func() error {
+				return eachLine(
+					func(w io.Writer) error { return logger.BuildLog(ctx, build.ID, query.Follow, w) },
+					func(text []byte) error { return send(swarm.LogLine{Task: swarm.TaskID(service), Text: text}) })
+			})
+		}
+		return s.withHostnames(group.Wait())
+	}, nil
+}
+
+// loggedBuilds returns the builds that a query selects. It finds them only through a stack that the
+// caller may see. When following, it waits until the builds of a new revision are queued.
+func (s *Server) loggedBuilds(ctx context.Context, target selection, query logQuery) ([]status.Build, error) {
+	changes := s.Changes()
+	defer changes.Close()
+	for {
+		changed := changes.Next()
+		snap := s.snapshot(ctx, target.stack)
+		record, ok := snap.Record(target.stack)
+		if !ok {
+			return nil, snap.noStack(target.stack)
+		}
+		if p := record.Problem; !query.Follow || p == nil || p.Kind != swarm.ProblemBuilding || len(p.Builds) > 0 {
+			return slices.DeleteFunc(s.buildsAt(snap, record, query.Revision), func(b status.Build) bool {
+				return target.service != "" && !slices.Contains(b.Services, target.service)
+			}), nil
+		}
+		if err := waitForChange(ctx, changed, 0); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// buildsAt returns the builds of a revision, or of the newest one if revision is empty.
+func (s *Server) buildsAt(snap lookup, record swarm.StackRecord, revision string) (builds []status.Build) {
+	if revision == "" || record.AwaitsBuild() && status.Matches(record.Head.Revision, revision) {
+		return snap.BuildsOf(record)
+	}
+	if rendered, ok := status.FindRevision(record, revision); ok {
+		return snap.BuildsAt(record.Name, rendered)
+	}
+	if records, ok := s.View().(buildRecords); ok { // a commit that failed to build is not in the history
+		for _, build := range records.Builds() {
+			if build.Source == record.Of() && build.For(record.Name) && status.Matches(build.Revision, revision) {
+				builds = append(builds, snap.BuildOf(record.Name, build))
+			}
+		}
+	}
+	return builds
+}
+
+// eachLine calls consume for each line that produce writes.
+func eachLine(produce func(io.Writer) error, consume func([]byte) error) error {
+	r, w := io.Pipe()
+	defer r.Close()
+	go func() { w.CloseWithError(produce(w)) }()
+	for lines := bufio.NewReaderSize(r, maxBuildLogLine); ; {
+		line, _, err := lines.ReadLine()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil {
+			err = consume(line)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
