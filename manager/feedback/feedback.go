@@ -261,6 +261,7 @@ func (r *Reporter) snapshot(ctx context.Context, source swarm.Source, contents f
 	source, _ = view.Source(source.ID)
 	snap := status.Snapshot{
 		Now: view.Now(), Sources: []swarm.Source{source}, Nodes: view.Nodes(), Tasks: make(map[swarm.StackName][]swarm.Task),
+		Build: view.Build,
 		Content: func(digest swarm.Digest) (*swarm.Stack, bool) {
 			stack, err := contents(ctx, digest)
 			return stack, err == nil && stack != nil

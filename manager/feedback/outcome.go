@@ -10,6 +10,9 @@ import (
 // matches the result of `gitswarm status --wait`. Failure reasons can quote container output, so
 // they are included only if the reasons flag is set.
 func Outcome(snap status.Snapshot, commit string, reasons bool) forge.CommitState {
+	if state, ok := buildState(snap, commit, reasons); ok {
+		return state
+	}
 	var progress status.Progress
 	progress.Add(snap, commit)
 	goal := status.Goal{Revision: commit}

@@ -30,6 +30,7 @@ type Situation struct {
 	Stacks  []swarm.StackRecord
 	Nodes   []swarm.Node
 	Sources []swarm.Source
+	Builds  []swarm.Build
 
 	CronJobs []CronJob
 
@@ -86,7 +87,11 @@ func Find(cluster Situation, notified map[string]string) (states map[string]stri
 func observeAll(cluster Situation) []observation {
 	var all []observation
 	for _, r := range cluster.Stacks {
-		if r.Preview == nil { // the author of a preview is already watching it
+		switch {
+		case r.Preview != nil: // the author of a preview is already watching it
+		case r.AwaitsBuild():
+			all = append(all, observeBuilds(r, cluster.Builds), observeReplicas(r))
+		default:
 			all = append(all, observeCommit(r), observeReplicas(r))
 		}
 	}

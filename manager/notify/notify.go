@@ -160,7 +160,7 @@ func (n *Notifier) evaluate(ctx, sendCtx context.Context, contents Contents, wg 
 
 func situationOf(view *store.View, now time.Time) news.Situation {
 	cluster, _ := view.Cluster()
-	return news.Situation{Now: now, Stacks: view.Stacks(), Nodes: view.Nodes(), Sources: view.Sources(), FloatingIP: cluster.FloatingIP}
+	return news.Situation{Now: now, Stacks: view.Stacks(), Nodes: view.Nodes(), Sources: view.Sources(), Builds: view.Builds(), FloatingIP: cluster.FloatingIP}
 }
 
 // sooner returns the earlier of two times, where zero means never.
