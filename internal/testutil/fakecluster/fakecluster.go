@@ -49,6 +49,7 @@ type state struct {
 
 	endpoints []swarm.Endpoint
 	volumes   []swarm.KeptVolume
+	builds    []swarm.Build
 }
 
 // New returns a cluster with the given number of nodes and no stacks.

@@ -6,7 +6,7 @@ import { hasRole } from "./commands.js";
 
 export function StackActions({ stack }) {
   if (!hasRole(live.viewer, "operator")) return null;
-  const failed = ["rolled-back", "failed", "paused"].includes(stack.sync);
+  const failed = ["rolled-back", "failed", "paused", "build-failed"].includes(stack.sync);
   const commands = [
     failed && `gitswarm retry ${stack.name}`, !failed && `gitswarm rollback ${stack.name}`,
     `gitswarm restart ${stack.name}`, `gitswarm redeploy ${stack.name} --pull`,

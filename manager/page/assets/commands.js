@@ -23,6 +23,7 @@ const actions = [
 ];
 
 const links = [
+  [/^logs --build (?:-f )?([^\s/]+)/, (name) => [`stacks/${name}/builds`, "View build"]],
   [/^logs ([^\s/]+)\S*(?: --revision (\w+))?/, (name, revision) => [`stacks/${name}/logs${revision ? `/${revision}` : ""}`, "View logs"]],
   [/^(?:inspect|ps|status) ([^\s/]+)/, (name) => [`stacks/${name}`, "View stack"]],
   [/^node (?:inspect|ps) (\S+)/, (name) => [`machines/${name}`, "View node"]],

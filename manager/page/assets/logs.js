@@ -63,7 +63,7 @@ function useLog(target, revision, paused) {
 let count = 0;
 
 // parseLine strips ANSI escape sequences and control characters from a line.
-const parseLine = (line) => ({
+export const parseLine = (line) => ({
   key: ++count, at: line.at, stderr: line.stderr,
   from: line.task.split("/")[1]?.replace(/\.[^.]+$/, "") ?? line.task,
   // oxlint-disable-next-line no-control-regex -- the regexp exists to strip control characters
@@ -74,7 +74,7 @@ const parseLine = (line) => ({
 const hue = (from) => [...from].reduce((sum, char) => (sum * 31 + char.charCodeAt(0)) % 6007, 7) % 6;
 
 // Lines scrolls to new lines automatically unless the user has scrolled up.
-function Lines({ shown, search }) {
+export function Lines({ shown, search }) {
   const box = useRef(), atEnd = useRef(true), top = useRef(0);
   useLayoutEffect(() => {
     if (atEnd.current) box.current.scrollTop = box.current.scrollHeight;
@@ -92,7 +92,7 @@ function Lines({ shown, search }) {
 }
 
 const Line = memo(({ line, search }) => html`<div class=${line.stderr ? "stderr" : ""}>
-  <time datetime=${line.at} title=${formatDateTime(line.at)}>${formatTime(line.at)}</time> <span class="writer w${hue(line.from)}">${line.from}</span> ${highlight(line.text, search)}
+  ${line.at && html`<time datetime=${line.at} title=${formatDateTime(line.at)}>${formatTime(line.at)}</time>`} <span class="writer w${hue(line.from)}">${line.from}</span> ${highlight(line.text, search)}
 </div>`);
 
 function highlight(text, search) {

@@ -6,6 +6,7 @@ import { List } from "./problems.js";
 import { Rollout } from "./rollout.js";
 import { Replicas } from "./replicas.js";
 import { Logs } from "./logs.js";
+import { Builds } from "./builds.js";
 import { Usage } from "./usage.js";
 import { History } from "./history.js";
 import { Changes } from "./plan.js";
@@ -15,6 +16,7 @@ import { StackActions } from "./acts.js";
 const tabs = [
   { at: "", name: "Replicas", component: Replicas },
   { at: "logs", name: "Logs", component: Logs },
+  { at: "builds", name: "Builds", component: Builds, shown: (stack) => stack.builds },
   { at: "usage", name: "Usage", component: Usage },
   { at: "history", name: "History", component: History },
   { at: "changes", name: "Changes", component: Changes, shown: (stack) => stack.head !== stack.running },
@@ -26,7 +28,8 @@ export function Stack({ names: [name, at = "", revision] }) {
   const tab = tabs.find((item) => item.at === at) ?? tabs[0];
   const concerns = (subject) => subject === name || subject === stack.source || subject.startsWith(`${name}/`) // the prefix matches volumes
     || stack.volumes?.some((volume) => volume.volume === subject);
-  const problems = live.cluster.problems.filter((problem) => !["NODE", "ROLL"].includes(problem.kind) && concerns(problem.subject));
+  const omitted = stack.sync === "building" ? ["NODE"] : ["NODE", "ROLL"]; // a rollout has its own section
+  const problems = live.cluster.problems.filter((problem) => !omitted.includes(problem.kind) && concerns(problem.subject));
   return html`
     <p class="back"><a href="#/">Overview</a></p>
     <div class="line">

@@ -35,12 +35,13 @@ export const Shape = ({ tone }) => html`
 // toneOf maps a CLI status word to its severity.
 export function toneOf(word) {
   switch (word) {
-    case "healthy": case "synced": case "ready": case "active": case "complete": case "ok": case "valid":
+    case "healthy": case "synced": case "ready": case "active": case "complete": case "ok": case "valid": case "succeeded":
       return "good";
     case "rolling": case "progressing": case "rolling-back": case "starting": case "preparing": case "prepared": case "assigned": case "new": case "restoring": case "ROLL":
+    case "building": case "copying":
       return "busy";
     case "down": case "failed": case "rolled-back": case "refused": case "rejected": case "lost": case "FAIL": case "DENY": case "DOWN": case "NODE": case "GIT":
-    case "backup-failed": case "backup-overdue": case "drill-failed": case "restore-failed":
+    case "backup-failed": case "backup-overdue": case "drill-failed": case "restore-failed": case "build-failed":
       return "bad";
     case "degraded": case "waiting": case "paused": case "suspended": case "stale": case "unknown": case "drained": case "superseded": case "ASK": case "WAIT": case "HOLD":
     case "WARN": case "backup-at-risk": case "standby-stale": case "failover": case "no copy":
