@@ -64,6 +64,7 @@ var composeKeys = map[string]string{
 	"HostAccess":    "host path grants",
 
 	"RollbackOnErrors": "rollback_on_errors",
+	"ImageUpdate":      "x-gitswarm.update",
 
 	"KnownAs": "name",
 	"Strict":  "x-gitswarm.isolation",

@@ -60,6 +60,8 @@ const (
 	NewsStandbyStale  NotificationEvent = "standby-stale"  // a standby copy is missing or has fallen behind
 	NewsImageAtRisk   NotificationEvent = "image-at-risk"  // a built or pushed image is on one node or on none
 	NewsFailover      NotificationEvent = "failover"       // a service started from its standby copy
+
+	NewsUpdateFailed NotificationEvent = "update-failed" // image updates cannot be checked or proposed
 )
 
 // NewsEvents returns all events in the order in which they are documented.
@@ -68,7 +70,7 @@ func NewsEvents() []NotificationEvent {
 		NewsRolledBack, NewsFailed, NewsRefused, NewsApproval, NewsWaiting, NewsHealthy, NewsDegraded, NewsDown,
 		NewsNodeLost, NewsUnreadable, NewsCronFailed, NewsCronOverdue,
 		NewsBackupFailed, NewsBackupOverdue, NewsBackupAtRisk, NewsDrillFailed, NewsRestoring, NewsRestoreFailed,
-		NewsStandbyStale, NewsImageAtRisk, NewsFailover,
+		NewsStandbyStale, NewsImageAtRisk, NewsFailover, NewsUpdateFailed,
 	}
 }
 

@@ -18,6 +18,8 @@ type Source struct {
 
 	Discovery Discovery `cbor:"80,keyasint,omitempty"` // how stacks are found; kept until an operator changes it
 
+	Proposals []UpdateProposal `cbor:"235,keyasint,omitempty"` // pull requests for image updates, by stack
+
 	Reviews    []Review `cbor:"190,keyasint,omitempty"` // what was done for open pull requests, by number
 	Unreviewed string   `cbor:"191,keyasint,omitempty"` // why the forge does not take or tell what it should of them
 	Unreported string   `cbor:"192,keyasint,omitempty"` // why it does not take the status of a commit

@@ -114,6 +114,8 @@ type Service struct {
 
 	Build *BuildSpec `cbor:"220,keyasint,omitempty" json:",omitempty"` // nil if the image is pulled
 
+	ImageUpdate UpdatePolicy `cbor:"235,keyasint,omitzero"` // x-gitswarm.update
+
 	Canary           Canary `cbor:"170,keyasint,omitzero"`  // x-gitswarm.canary
 	RollbackOnErrors *bool  `cbor:"171,keyasint,omitempty"` // x-gitswarm.rollback_on_errors; nil selects the default
 }

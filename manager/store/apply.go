@@ -153,6 +153,8 @@ func (ch *change) command(c Command) error {
 		return ch.updateNotificationState(*c.Tell)
 	case c.NoteForge != nil:
 		return ch.noteForge(*c.NoteForge)
+	case c.PutImageUpdates != nil:
+		return ch.putImageUpdates(*c.PutImageUpdates)
 	case c.SetIdle != nil:
 		ch.setIdle(*c.SetIdle)
 		return nil
@@ -171,6 +173,7 @@ func (ch *change) putSource(source swarm.Source) error {
 	}
 	old, known := get[swarm.Source](ch.txn, tableSources, string(source.ID))
 	source.Status, source.Reviews, source.Unreviewed, source.Unreported = old.Status, old.Reviews, old.Unreviewed, old.Unreported
+	source.Proposals = old.Proposals
 	source.Approved = source.Approved || old.Approved
 	if known {
 		source.Created = old.Created

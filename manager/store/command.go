@@ -67,6 +67,8 @@ type Command struct {
 
 	NoteForge *NoteForge `cbor:"190,keyasint,omitempty"` // the leader
 
+	PutImageUpdates *PutImageUpdates `cbor:"235,keyasint,omitempty"` // the leader
+
 	SetIdle *SetIdle `cbor:"200,keyasint,omitempty"` // the leader, or for whom a preview is to start again
 
 	AdoptVolume *AdoptVolume `cbor:"160,keyasint,omitempty"` // operator
