@@ -63,9 +63,13 @@ func markNeeded(image *swarm.NodeImage, needed []swarm.NeededImage) {
 		if need.Manifest != image.Manifest {
 			continue
 		}
-		image.Services = append(image.Services, need.Service)
+		if !need.Stored {
+			image.Services = append(image.Services, need.Service)
+		}
 		switch {
-		case image.Use == swarm.ImageRunning:
+		case image.Use == swarm.ImageRunning, image.Use == swarm.ImageCurrent:
+		case need.Stored:
+			image.Use = swarm.ImageStored
 		case !need.Rollback:
 			image.Use = swarm.ImageCurrent
 		case image.Use == swarm.ImageUnused:
@@ -137,6 +141,8 @@ type ImageStats struct {
 	Bytes        int64  // shared layers count toward every image
 	Removed      uint64 // since the agent started
 	DiskPressure bool
+
+	FromPeers, FromRegistries uint64 // bytes downloaded since the daemon started
 }
 
 // imageMeter caches the state that ImageStats needs between calls.
@@ -168,7 +174,11 @@ func (a *Agent) ImageStats(ctx context.Context) (ImageStats, error) {
 			m.bytes += image.Size
 		}
 	}
-	return ImageStats{Bytes: m.bytes, Removed: m.removed.Load(), DiskPressure: store.DiskPressure(0)}, nil
+	stats := ImageStats{Bytes: m.bytes, Removed: m.removed.Load(), DiskPressure: store.DiskPressure(0)}
+	if blobs, ok := store.(blobStore); ok {
+		stats.FromPeers, stats.FromRegistries = blobs.ImageTraffic()
+	}
+	return stats, nil
 }
 
 // serveImages serves `gitswarm image ls` and `gitswarm image prune`.

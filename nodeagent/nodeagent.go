@@ -95,6 +95,7 @@ type Agent struct {
 	managers managers
 	identity identity
 	stamps   volumeStamps
+	peers    imagePeers
 	syncs    volumeSyncs
 	images   imageMeter
 
@@ -139,6 +140,9 @@ func New(config Config) *Agent {
 func (a *Agent) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	a.life = ctx
+	if store, ok := a.config.Runtime.(blobStore); ok {
+		store.SetImagePeers(a.connectImagePeer)
+	}
 	if err := a.adopt(ctx); err != nil {
 		return err
 	}

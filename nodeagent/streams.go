@@ -101,6 +101,8 @@ func (a *Agent) fill(ctx context.Context, up wire.Attached, open wire.Open, hear
 		return a.serveVolume(ctx, up, *open.Volume, heard)
 	case open.Sync != nil:
 		return a.serveSync(ctx, up, *open.Sync, heard)
+	case open.Image != nil:
+		return a.serveImageCommand(ctx, up, *open.Image, heard)
 	case open.Find != "":
 		known, can := a.config.Router.(routeInspector)
 		if !can {

@@ -222,14 +222,28 @@ func (a *Agent) readersOf(volumes []swarm.VolumeID) map[swarm.TaskID]bool {
 // connectPeer returns a connection to the other node of a sync, through the managers if there is no
 // direct one. The source decides which.
 func (a *Agent) connectPeer(ctx context.Context, manager *syncStream, request swarm.SyncRequest) (conn io.ReadWriteCloser, relayed bool, err error) {
-	sending, peer := request.Action == swarm.StandbySend, request.Sync.From
-	if sending {
-		peer = request.Sync.To
+	if request.Action != swarm.StandbySend {
+		return a.meetPeer(ctx, manager, request.Sync.From, request.Ticket, 0)
 	}
+	timeout := directTimeout
+	if last, _ := a.syncs.relayed.Load(request.Sync.To); last == true {
+		timeout = directRetryTimeout
+	}
+	if conn, relayed, err = a.meetPeer(ctx, manager, request.Sync.To, request.Ticket, timeout); err == nil {
+		a.syncs.relayed.Store(request.Sync.To, relayed)
+	}
+	return conn, relayed, err
+}
+
+// meetPeer connects to the holder of the same ticket. Exactly one of the two nodes passes a timeout,
+// after which it uses the managers as a relay. That node must write first.
+func (a *Agent) meetPeer(ctx context.Context, manager *syncStream, peer swarm.NodeID, ticket string,
+	timeout time.Duration,
+) (conn io.ReadWriteCloser, relayed bool, err error) {
 	var meeting *peerconn.Meeting
 	var greeting swarm.SyncFrame
 	if a.config.Direct != nil {
-		meeting = a.syncs.listener.Meet(ctx, request.Ticket, a.config.Direct(peer), sending)
+		meeting = a.syncs.listener.Meet(ctx, ticket, a.config.Direct(peer), timeout > 0)
 		greeting.Port = meeting.Port
 	}
 	if err := manager.send(greeting); err != nil {
@@ -246,13 +260,8 @@ func (a *Agent) connectPeer(ctx context.Context, manager *syncStream, request sw
 	if meeting == nil {
 		return relay, true, nil
 	}
-	if sending {
-		timeout := directTimeout
-		if last, _ := a.syncs.relayed.Load(peer); last == true {
-			timeout = directRetryTimeout
-		}
+	if timeout > 0 {
 		defer time.AfterFunc(timeout, giveUp).Stop()
-		defer func() { a.syncs.relayed.Store(peer, relayed) }()
 	}
 	if direct := meeting.Await(introduction.Sync.Dial, waiting.Done()); direct != nil {
 		relay.Close()

@@ -133,6 +133,7 @@ var managersDescription = grpc.ServiceDesc{
 		{MethodName: "Beat", Handler: unary(func(ctx context.Context, s ManagerServer, b Beat) (BeatReply, error) { return s.Beat(ctx, b) })},
 		{MethodName: "Fill", Handler: unary(func(ctx context.Context, s ManagerServer, _ nothing) (Filled, error) { return s.Fill(ctx) })},
 		{MethodName: "Locate", Handler: unary(locate)},
+		{MethodName: "ConnectImagePeer", Handler: unary(connectImagePeer)},
 		{MethodName: "GrantLeases", Handler: unary(grantLeases)},
 	},
 	Streams: []grpc.StreamDesc{

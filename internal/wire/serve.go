@@ -150,6 +150,7 @@ var description = grpc.ServiceDesc{
 		{StreamName: "Attach", Handler: serveAttach, ServerStreams: true, ClientStreams: true},
 		{StreamName: "Registry", Handler: serveRegistry, ServerStreams: true},
 		{StreamName: "NeededImages", Handler: serveNeededImages, ServerStreams: true},
+		{StreamName: "FindImagePeer", Handler: serveFindImagePeer, ServerStreams: true},
 		{StreamName: "RenewLeases", Handler: serveRenewLeases, ServerStreams: true},
 	},
 }

@@ -98,6 +98,7 @@ type Open struct {
 	Traffic bool                  `cbor:"170,keyasint,omitempty"` // request counts of the services that are being rolled out
 	Volume  *swarm.VolumeRequest  `cbor:"120,keyasint,omitempty"`
 	Pull    *swarm.PullRequest    `cbor:"121,keyasint,omitempty"`
+	Image   *ImageCommand         `cbor:"225,keyasint,omitempty"`
 	Backup  *swarm.BackupRequest  `cbor:"130,keyasint,omitempty"` // its frames are those of Volume
 	Sync    *swarm.SyncRequest    `cbor:"140,keyasint,omitempty"`
 	Offsite *swarm.OffsiteRequest `cbor:"131,keyasint,omitempty"`
@@ -119,6 +120,7 @@ type UpFrame struct {
 	Found   *swarm.FoundRoute      `cbor:"40,keyasint,omitempty"`
 	Quiet   []time.Duration        `cbor:"41,keyasint,omitempty"` // in the order of the question
 	Traffic []swarm.TrafficReport  `cbor:"170,keyasint,omitempty"`
+	Image   *ImageResult           `cbor:"225,keyasint,omitempty"`
 	Volume  *swarm.VolumeFrame     `cbor:"120,keyasint,omitempty"`
 	Sync    *swarm.SyncFrame       `cbor:"140,keyasint,omitempty"`
 	Offsite *swarm.OffsiteResponse `cbor:"131,keyasint,omitempty"`

@@ -47,7 +47,7 @@ func (d *Dispatcher) NeededImages(ctx context.Context, session string) ([]swarm.
 	}
 	slices.Sort(stacks)
 
-	var needed []swarm.NeededImage
+	needed := storedImages(view, node)
 	for _, name := range slices.Compact(stacks) {
 		record, _ := view.Stack(name)
 		for _, revision := range neededRevisions(record) {
@@ -63,6 +63,17 @@ func (d *Dispatcher) NeededImages(ctx context.Context, session string) ([]swarm.
 		}
 	}
 	return needed, nil
+}
+
+// storedImages returns the cluster images of which a node must keep its copy. While an image has no
+// holder, any node may have the last copy.
+func storedImages(view *store.View, node swarm.NodeID) (needed []swarm.NeededImage) {
+	for _, image := range view.ClusterImages() {
+		if slices.Contains(image.Nodes, node) || !view.ImageAvailable(image.Manifest) {
+			needed = append(needed, swarm.NeededImage{Manifest: image.Manifest, Stored: true})
+		}
+	}
+	return needed
 }
 
 // stacksWithCopiesOn returns the stacks that may start on a node after a failover or a move.

@@ -25,8 +25,9 @@ type specs struct {
 
 type specFacts struct {
 	Facts
-	registry string   // that the image is from
-	written  []string // the named volumes that a leased task writes to
+	registry string       // that the image is from
+	manifest swarm.Digest // of the image
+	written  []string     // the named volumes that a leased task writes to
 }
 
 func (s *specs) known(digest swarm.Digest) (specFacts, bool) {
@@ -71,6 +72,7 @@ func (d *Dispatcher) read(ctx context.Context, digest swarm.Digest) specFacts {
 	facts := specFacts{
 		Facts:    Facts{Hostname: spec.Hostname, Networks: spec.Networks, Checked: spec.Health != nil, Shares: spec.Beside()},
 		registry: swarm.RegistryOf(spec.Image),
+		manifest: spec.Manifest,
 	}
 	for _, mount := range spec.Mounts {
 		if spec.Leased && mount.Kind == swarm.MountVolume && mount.Source != "" && !mount.ReadOnly {

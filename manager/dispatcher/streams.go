@@ -24,6 +24,7 @@ type streams struct {
 	peers     Peers
 	agents    agents
 	authorize func(context.Context, swarm.NodeID) error
+	images    imageTransfers
 
 	mu      sync.Mutex
 	awaited map[string]*attached // that agents were asked for, by id

@@ -116,7 +116,12 @@ func (s *streams) openSync(ctx context.Context, node swarm.NodeID, action swarm.
 	if clock, ok := s.store.(interface{ Now() time.Time }); ok {
 		request.Now = clock.Now()
 	}
-	a, err := s.open(ctx, node, wire.Open{Sync: &request}, 0)
+	return s.openPeerStream(ctx, node, wire.Open{Sync: &request})
+}
+
+// openPeerStream opens the stream of a node that is going to connect to another node.
+func (s *streams) openPeerStream(ctx context.Context, node swarm.NodeID, request wire.Open) (syncStream, error) {
+	a, err := s.open(ctx, node, request, 0)
 	if err != nil {
 		return syncStream{}, err
 	}

@@ -30,6 +30,7 @@ func (s *streams) MeasureVolume(ctx context.Context, node swarm.NodeID, volume s
 
 // Pull pulls an image on a node.
 func (s *streams) Pull(ctx context.Context, node swarm.NodeID, request swarm.PullRequest) error {
+	defer s.AllowImage(node, request.Manifest)()
 	m, err := s.call(ctx, node, wire.Open{Pull: &request})
 	if err == nil && !m.Pulled {
 		err = fmt.Errorf("node %q: %w", node, errNoVolumes)

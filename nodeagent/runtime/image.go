@@ -37,6 +37,8 @@ type imageStore struct {
 	client *client.Client
 	busy   retryafter.Hosts // registries that ask for time
 
+	transfers imageTransfers
+
 	mu     *sync.Mutex // the Runtime's, which drops images that are gone
 	images map[string]*image
 	pulls  map[string]*pull

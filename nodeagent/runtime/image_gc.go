@@ -76,20 +76,24 @@ func underPressure(fs unix.Statfs_t, incoming int64) bool {
 func (s *imageStore) freeSpaceHandler(next images.Handler) images.Handler {
 	return images.HandlerFunc(func(ctx context.Context, parent ocispec.Descriptor) ([]ocispec.Descriptor, error) {
 		children, err := next.Handle(ctx, parent)
-		var incoming int64
-		for _, child := range children {
-			if !images.IsLayerType(child.MediaType) {
-				continue
-			}
-			if _, err := s.client.ContentStore().Info(ctx, child.Digest); err != nil {
-				incoming += min(max(child.Size, 0), 1<<40) * unpackFactor
-			}
-		}
-		if incoming > 0 {
+		if incoming := s.spaceNeeded(ctx, children); incoming > 0 {
 			s.collect(ctx, incoming)
 		}
 		return children, err
 	})
+}
+
+// spaceNeeded estimates the disk space for the layers that the node does not have yet.
+func (s *imageStore) spaceNeeded(ctx context.Context, children []ocispec.Descriptor) (incoming int64) {
+	for _, child := range children {
+		if !images.IsLayerType(child.MediaType) {
+			continue
+		}
+		if _, err := s.client.ContentStore().Info(ctx, child.Digest); err != nil {
+			incoming += min(max(child.Size, 0), 1<<40) * unpackFactor
+		}
+	}
+	return incoming
 }
 
 // retryIfDiskFull calls fetch. If the disk fills up, it removes all unused images and retries once.

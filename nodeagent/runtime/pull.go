@@ -119,10 +119,14 @@ func (p *pull) wait(ctx context.Context, progress func(int)) error {
 
 // fetch transfers and unpacks.
 func (s *imageStore) fetch(ctx context.Context, access func(context.Context) swarm.RegistryAccess, name string, p *pull) error {
-	resolver, err := s.resolver(access(ctx), name)
+	err := s.withSources(ctx, access, name, func(resolver remotes.Resolver) error { return s.pullFrom(ctx, resolver, name, p) })
 	if err != nil {
-		return environmentError("pull %s: %w", name, err)
+		return judgePull(name, err)
 	}
+	return nil
+}
+
+func (s *imageStore) pullFrom(ctx context.Context, resolver remotes.Resolver, name string, p *pull) error {
 	layers := &layerSet{}
 	counted := make(chan struct{})
 	watch, stop := context.WithCancel(ctx)
@@ -130,7 +134,7 @@ func (s *imageStore) fetch(ctx context.Context, access func(context.Context) swa
 		defer close(counted)
 		s.count(watch, layers, p)
 	}()
-	_, err = s.client.Pull(ctx, name,
+	_, err := s.client.Pull(ctx, name,
 		client.WithResolver(resolver),
 		client.WithPullUnpack,
 		// containerd syncs its record of a layer but not the layer's files, and never unpacks it again.
@@ -141,10 +145,7 @@ func (s *imageStore) fetch(ctx context.Context, access func(context.Context) swa
 		client.WithImageHandler(images.HandlerFunc(layers.add)))
 	stop()
 	<-counted
-	if err != nil {
-		return judgePull(name, err)
-	}
-	return nil
+	return err
 }
 
 // layerSet collects the layers of an image while it is pulled.
