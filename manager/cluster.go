@@ -71,10 +71,10 @@ func operator(by string) string { return cmp.Or(by, "an operator") }
 // Backup writes the cluster, encrypted with a key, to to, and returns how many blobs are
 // missing in it.
 func (m *Manager) Backup(ctx context.Context, to io.Writer, key string) (missing int, err error) {
-	return m.writeBackup(ctx, to, key, m.now())
+	return m.writeBackup(ctx, to, key, m.now(), m.images)
 }
 
-func (m *Manager) writeBackup(ctx context.Context, to io.Writer, key string, now time.Time) (missing int, err error) {
+func (m *Manager) writeBackup(ctx context.Context, to io.Writer, key string, now time.Time, images backup.Images) (missing int, err error) {
 	parsed, err := backup.ParseKey(key)
 	if err != nil {
 		return 0, err
@@ -84,7 +84,7 @@ func (m *Manager) writeBackup(ctx context.Context, to io.Writer, key string, now
 		return 0, fmt.Errorf("write backup: %w", admission.ErrNoCluster)
 	}
 	summary, err := backup.Write(ctx, to, parsed, backup.Content{
-		Cluster: shared, State: m.store, Blobs: m.blobs, Naming: shared.SecretName,
+		Cluster: shared, State: m.store, Blobs: m.blobs, Naming: shared.SecretName, Images: images,
 		Named: func(ctx context.Context) ([]swarm.Digest, error) {
 			live, _ := m.liveBlobs(ctx, m.store.View()) // a revision that can't be read is missing
 			return slices.Sorted(maps.Keys(live)), ctx.Err()

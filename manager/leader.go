@@ -72,6 +72,7 @@ func (l *leader) controllers() []controller {
 		l.collectTraffic,
 		l.moveVolumes,
 		l.keepStandbyCopies,
+		l.images.Run,
 		l.site,
 		l.followRuns,
 		l.cleanUpHourly,

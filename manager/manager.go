@@ -45,6 +45,8 @@ type Config struct {
 	Log      *slog.Logger     // optional
 
 	APIListen string // optional: host:port of the users' API, which no stack may publish
+
+	RestoredImages string // optional: the directory in which package restore leaves pushed images
 }
 
 // Agents are the nodes' daemons.

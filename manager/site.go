@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"time"
 
 	sitebackup "github.com/gitswarm/gitswarm/internal/site"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
@@ -21,7 +23,10 @@ func (m *Manager) newSiteControl() siteControl {
 	targets := backuptarget.Targets{Store: m.store, Blobs: m.blobs}
 	return siteControl{sitebackup.New(sitebackup.Config{
 		Store: m.store, Log: m.log, Open: targets.OpenForWriting,
-		Export: m.writeBackup, Services: m.currentServices, Restore: m.restoreLostVolume,
+		Export: func(ctx context.Context, to io.Writer, key string, now time.Time) (int, error) {
+			return m.writeBackup(ctx, to, key, now, nil)
+		},
+		UploadImages: m.images.Upload, Services: m.currentServices, Restore: m.restoreLostVolume,
 		Import: func(ctx context.Context, target string) (warning string, err error) {
 			if _, err = targets.Import(ctx, target); errors.Is(err, backuptarget.ErrUnreadable) {
 				return err.Error(), nil

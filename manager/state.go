@@ -11,6 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/manager/blobs"
+	"github.com/gitswarm/gitswarm/manager/internal/clusterimages"
 	"github.com/gitswarm/gitswarm/manager/internal/standby"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/registry"
@@ -30,6 +31,7 @@ type clusterState struct {
 	store    *store.Store
 	blobs    *blobs.Blobs
 	registry *registry.Client
+	images   *clusterimages.Controller
 	contents *lru.Cache[swarm.Digest, *swarm.Stack]
 	placer   *placement.Placer
 	log      *slog.Logger
@@ -58,6 +60,7 @@ func newClusterState(config Config) (*clusterState, error) {
 	}
 	s := &clusterState{allocating: make(lock, 1), config: config, store: config.Store, blobs: config.Blobs, registry: config.Registry, contents: contents, log: config.Log}
 	s.placer = placement.New(placement.Config{Store: config.Store, Pool: config.Pool, Claims: s.claimsOf, Accepted: s.acceptedStacks})
+	s.images = s.newImageController()
 	return s, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"path/filepath"
 
 	"golang.org/x/sync/errgroup"
 
@@ -24,6 +25,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/peers"
 	"github.com/gitswarm/gitswarm/manager/pullrequests"
 	"github.com/gitswarm/gitswarm/manager/registry"
+	"github.com/gitswarm/gitswarm/manager/restore"
 	"github.com/gitswarm/gitswarm/manager/secrets"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/manager/volumebackup"
@@ -93,6 +95,7 @@ func Manager(c Config) (_ *Parts, err error) {
 	p.Dispatcher = dispatcher.New(c.Dispatcher)
 	c.Leader.Node, c.Leader.Store, c.Leader.Blobs, c.Leader.Agents, c.Leader.Peers = node, p.Store, p.Blobs, p.Dispatcher, p.Peers
 	c.Leader.Log = c.Log
+	c.Leader.RestoredImages = filepath.Join(c.BlobsDir, restore.ImagesDir)
 	p.Secrets = secrets.New(secrets.Config{
 		Store: p.Store, Blobs: p.Blobs, Commits: c.Leader.Syncer,
 		Changed: func(ctx context.Context, of store.ExternalSecret, by string) error {

@@ -79,6 +79,11 @@ func digestOf(view *store.View) swarm.Digest {
 			parts = append(parts, stack.Name, stack.Accepted.Content, stack.Healthy.Content, stack.Scale, stack.Suspended)
 		}
 	}
+	for _, image := range view.ClusterImages() {
+		if image.Pushed {
+			parts = append(parts, image.Manifest, image.Tags)
+		}
+	}
 	for _, certificate := range view.Certificates() {
 		parts = append(parts, certificate.Content)
 	}
@@ -139,6 +144,10 @@ func (t *term) backUp(ctx context.Context, name string) error {
 		defer target.Close()
 		state, err = t.upload(limited, target, recordOf(t.Store.View(), name).Taken)
 	}
+	var imagesErr error
+	if err == nil && t.UploadImages != nil { // afterwards, so that a lost image cannot prevent the backup of the state
+		imagesErr = t.UploadImages(limited, target)
+	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -148,6 +157,9 @@ func (t *term) backUp(ctx context.Context, name string) error {
 			return
 		}
 		record.Taken, record.Object, record.Size, record.Covers = state.Taken, state.key(), state.Size, digest
+		if imagesErr != nil {
+			record.Problem = "the state was saved, but not all pushed images: " + imagesErr.Error()
+		}
 	})
 	if err != nil || recordErr != nil {
 		return cmp.Or(err, recordErr)
@@ -155,7 +167,7 @@ func (t *term) backUp(ctx context.Context, name string) error {
 	if err := prune(limited, target, state); err != nil && ctx.Err() == nil {
 		t.Log.Warn("failed to delete old backups of the cluster's state; will retry", "target", name, "err", err)
 	}
-	return nil
+	return imagesErr
 }
 
 // upload stores the state under a name that sorts after that of the previous backup. It uses the

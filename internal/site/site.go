@@ -46,6 +46,8 @@ type Config struct {
 	// Export writes the cluster's state in the format of package backup, and returns the number of
 	// blobs that no manager has.
 	Export func(ctx context.Context, to io.Writer, key string, now time.Time) (missing int, err error)
+	// UploadImages, which is optional, brings the pushed images on a target up to date.
+	UploadImages func(context.Context, *offsite.Target) error
 	// Services returns the services of a stack's current revision.
 	Services func(context.Context, swarm.StackRecord) ([]swarm.Service, error)
 	// Restore starts restoring a lost volume. That restore must fail if the volume's own data

@@ -8,6 +8,7 @@
 //	kind (1) | length (uvarint, at most 1 MiB) | content
 //
 // H header · S state, in pieces · B a blob begins · D its content, in pieces ·
+// I a blob of a pushed image begins, with D as for B ·
 // M a blob that no manager had · E end, with counts and a checksum.
 package backup
 
@@ -78,6 +79,7 @@ type Content struct {
 	Blobs   Blobs         // required
 	Naming  []byte        // required: seal.Keyring.ClusterKey
 	Build   string        // optional: for people
+	Images  Images        // optional
 
 	// Named are the blobs that the state names; those that are not on this
 	// manager's disk come from others. Optional.
@@ -123,6 +125,9 @@ func write(ctx context.Context, to io.Writer, key Key, content Content, now time
 	}
 	summary := Summary{Cluster: content.Cluster.ID, Build: content.Build, Taken: now.UTC(), Index: index}
 	if err := writeBlobs(ctx, w, content, &summary); err != nil {
+		return Summary{}, err
+	}
+	if err := writeImages(ctx, w, content.Images, &summary); err != nil {
 		return Summary{}, err
 	}
 	w.value(kindEnd, end{Index: index, Blobs: summary.Blobs, Missing: len(summary.Missing), Sum: w.sum.Sum(nil)})

@@ -20,6 +20,7 @@ const (
 	kindState   = 'S'
 	kindBlob    = 'B'
 	kindData    = 'D'
+	kindImage   = 'I'
 	kindMissing = 'M'
 	kindEnd     = 'E'
 )
@@ -174,7 +175,7 @@ func (r *frameReader) value(kind byte, v any) error {
 
 // state gives the pieces of the state as one stream.
 func (r *frameReader) state(to Receiver) error {
-	from := &stateReader{frames: r}
+	from := &piecesReader{frames: r, kind: kindState}
 	if err := to.State(from); err != nil {
 		return err
 	}
@@ -184,19 +185,20 @@ func (r *frameReader) state(to Receiver) error {
 	return nil
 }
 
-type stateReader struct {
+type piecesReader struct {
 	frames *frameReader
+	kind   byte
 	rest   []byte
 }
 
 // Read implements io.Reader; it ends before the first frame of another kind.
-func (s *stateReader) Read(p []byte) (int, error) {
+func (s *piecesReader) Read(p []byte) (int, error) {
 	for len(s.rest) == 0 {
 		kind, err := s.frames.peek()
 		if err != nil {
 			return 0, err
 		}
-		if kind != kindState {
+		if kind != s.kind {
 			return 0, io.EOF
 		}
 		s.rest = s.frames.take()
@@ -218,6 +220,10 @@ func (r *frameReader) blobs(to Receiver, summary *Summary) error {
 				return err
 			}
 			summary.Blobs++
+		case kindImage:
+			if err := r.imageBlob(to); err != nil {
+				return err
+			}
 		case kindMissing:
 			var digest swarm.Digest
 			if err := r.value(kindMissing, &digest); err != nil {

@@ -49,6 +49,7 @@ func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared
 	found = append(found, unsupportedPortTakeover(view, stackView)...)
 	found = append(found, unsupportedAnalysis(view, stackView)...)
 	found = append(found, unsupportedBackups(view, stackView)...)
+	found = append(found, unsupportedImages(view, stackView)...)
 	found = append(found, p.missingVolumes(view, stackView)...)
 	if len(problems) > 0 {
 		return append(found, p.unplaced(view, stackView, nil)...)

@@ -308,6 +308,9 @@ func (c *Client) puller(ctx context.Context, repository name.Repository) (*remot
 // locate returns the name by which an image is asked for: that of its registry's
 // mirror, if it has one. It says whether to speak TLS.
 func (c *Client) locate(ctx context.Context, ref name.Reference) (name.Reference, error) {
+	if swarm.IsClusterImage(ref.Name()) {
+		return nil, fmt.Errorf("%w: %s is not a registry", ErrNotFound, swarm.ClusterRegistry)
+	}
 	access, err := c.access(ctx, ref.Context())
 	if err != nil {
 		return nil, err
