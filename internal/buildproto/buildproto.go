@@ -32,8 +32,8 @@ type Request struct {
 	// Name identifies successive builds of one image, such as shop/web, so that only changed files
 	// are copied into the cache.
 	Name string
-	// Time is the image's creation time and the earliest modification time of changed files. It
-	// should be when these inputs were first requested, and stay the same for a rebuild.
+	// Time is the earliest modification time of changed files. It should be when these inputs were
+	// first requested, and stay the same for a rebuild.
 	Time time.Time
 
 	Context    string             // only read; its owners and modification times are ignored
