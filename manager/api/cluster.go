@@ -51,6 +51,7 @@ type Cluster struct {
 	Policies      string   `json:"policies,omitempty" doc:"cluster-wide policy rules, as submitted"`
 	HTTPNodes     string   `json:"httpNodes,omitempty" doc:"label that selects the nodes serving HTTP routes; defaults to all nodes"`
 	login.ProviderSettings
+	BuildSettings
 
 	FloatingIP       string `json:"floatingIp,omitempty" doc:"address that one healthy ingress node holds at a time"`
 	FloatingIPNodes  string `json:"floatingIpNodes,omitempty" doc:"label that selects the ingress nodes that may hold it"`
@@ -82,6 +83,7 @@ type (
 		Policies      *string   `json:"policies,omitempty" maxLength:"262144" doc:"cluster-wide policy rules, in the format of a file in .gitswarm/policies; empty removes them"`
 		HTTPNodes     *string   `json:"httpNodes,omitempty" maxLength:"255" doc:"label (NAME or NAME=VALUE) that selects the nodes serving HTTP routes; empty selects all nodes"`
 		login.ProviderChange
+		BuildSettingsChange
 
 		FloatingIP       *string `json:"floatingIp,omitempty" maxLength:"64" doc:"IPv4 or IPv6 address that one healthy ingress node holds at a time; empty removes it"`
 		FloatingIPNodes  *string `json:"floatingIpNodes,omitempty" maxLength:"255" doc:"label (NAME or NAME=VALUE) that selects the ingress nodes that may hold it; empty selects all"`
@@ -153,6 +155,7 @@ func (s *Server) getCluster(context.Context, *none) (*body[Cluster], error) {
 		ACMEEABKeyID: settings.Certificates.EABKeyID,
 		FloatingIP:   settings.FloatingIP.Address, FloatingIPNodes: settings.FloatingIP.Nodes, FloatingIPQuorum: !settings.FloatingIP.NoQuorum,
 	}
+	view.BuildSettings = buildSettingsOf(settings.Builds)
 	if signers, _ := signature.Parse(settings.CommitSigners); signers != nil { // invalid lines are skipped
 		view.CommitSigners = signers.Names()
 	}
@@ -227,6 +230,9 @@ func (s *Server) configure(ctx context.Context, in *struct{ Body configureBody }
 	change.Certificates.EABKeyID, change.Certificates.EABHMACKey = r.ACMEEABKeyID, r.ACMEEABHMACKey
 	change.FloatingIP, change.FloatingIPNodes, change.FloatingIPQuorum = r.FloatingIP, r.FloatingIPNodes, r.FloatingIPQuorum
 	if change.Balancers, err = parseLoadBalancers(r.LoadBalancers); err != nil {
+		return nil, err
+	}
+	if change.Builds, err = r.BuildSettingsChange.parse(); err != nil {
 		return nil, err
 	}
 	if change.Login, err = s.logins.Changed(ctx, s.cluster().Settings.Login, r.ProviderChange); err != nil {

@@ -85,6 +85,7 @@ func applyChange(s swarm.ClusterSettings, change control.Change) (swarm.ClusterS
 	if v := change.HTTPNodes; v != nil {
 		s.HTTPNodes = *v
 	}
+	s.Builds = change.Builds.Apply(s.Builds)
 	if v := change.Login; v != nil {
 		s.Login = *v
 	}

@@ -235,6 +235,9 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Run]("Before"):         swarm.BuildLevel,
 		fieldOf[swarm.TaskStatus]("Output"):  swarm.BuildLevel,
 
+		fieldOf[swarm.ClusterSettings]("Builds"):  swarm.BuildLevel,
+		fieldOf[swarm.NodeDescription]("Builder"): swarm.BuildLevel,
+
 		fieldOf[swarm.Cluster]("FloatingIP"):         swarm.IngressLevel,
 		fieldOf[swarm.ClusterSettings]("FloatingIP"): swarm.IngressLevel,
 		fieldOf[swarm.NodeDescription]("FloatingIP"): swarm.IngressLevel,

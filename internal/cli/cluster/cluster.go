@@ -64,6 +64,9 @@ func writeCluster(a *cli.App, cluster api.Cluster) {
 		{"TLS certificates", "issued by " + signerOf(cluster)},
 		{"traefik labels", onOff(cluster.TraefikLabels)},
 		{"rollback on errors", onOff(cluster.RollbackOnErrors)},
+		{"build nodes", cmp.Or(cluster.BuildNodes, "all nodes")},
+		{"build limits", buildLimitsOf(cluster.BuildSettings)},
+		{"build network", buildAccessOf(cluster.BuildSettings)},
 		{"OIDC issuer", cli.OrDash(cluster.OIDCIssuer)},
 	} {
 		fmt.Fprintf(a.Stdout, "%-18s  %s\n", line[0], line[1])

@@ -45,6 +45,7 @@ func clusterSetCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	addSettingFlags(cmd.Flags())
+	addBuildFlags(cmd.Flags())
 	cmd.Args = acceptOnOff(cmd.Flags()).parseArgs
 	return a.ListFlags(cmd)
 }
@@ -88,6 +89,8 @@ func changedSettings(a *cli.App, f *pflag.FlagSet) (map[string]any, error) {
 		"traefik-labels": "traefikLabels", "force": "force", "load-balancers": "loadBalancers", "http-nodes": "httpNodes",
 		"acme-url": "acmeUrl", "acme-email": "acmeEmail", "acme-by-dns": "acmeByDns", "acme-eab-key-id": "acmeEabKeyId",
 		"floating-ip": "floatingIp", "floating-ip-nodes": "floatingIpNodes", "floating-ip-quorum": "floatingIpQuorum",
+		"build-cpus": "buildCpus", "build-memory": "buildMemory", "build-pids": "buildPids", "build-disk": "buildDisk",
+		"build-timeout": "buildTimeout", "build-cache": "buildCache", "build-nodes": "buildNodes", "build-allow": "buildAllow",
 		"oidc-issuer": "oidcIssuer", "oidc-client-id": "oidcClientId", "oidc-groups": "oidcGroups", "oidc-scopes": "oidcScopes",
 	} {
 		if f.Changed(flag) {

@@ -116,6 +116,7 @@ type Change struct {
 	Heartbeat        *time.Duration
 	ConduitPort      *uint16
 	RollbackOnErrors *bool
+	Builds           BuildChange
 	TraefikLabels    *bool
 	Certificates     CertificateChange
 	Balancers        *[]string // CIDRs

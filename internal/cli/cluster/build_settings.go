@@ -1,0 +1,41 @@
+package cluster
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/manager/api"
+)
+
+func addBuildFlags(f *pflag.FlagSet) {
+	f.String("build-cpus", "", "number of CPUs that an image build may use, such as 1.5; '' for all idle CPUs")
+	f.String("build-memory", "", "memory limit of a build, such as 4g; '' for half of the node's memory")
+	f.String("build-pids", "", "maximum number of processes and threads in a build; '' for 4096")
+	f.String("build-disk", "", "disk space that a build may use in addition to its cache; '' for 20g")
+	f.String("build-timeout", "", "time limit of a build; '' for 30m")
+	f.String("build-cache", "", "maximum size of the build cache on each node; '' for 10g")
+	f.String("build-nodes", "", "label that selects the nodes that build images, NAME or NAME=VALUE; '' for all nodes")
+	f.StringSlice("build-allow", nil, "private IPv4 addresses or CIDRs that builds may connect to, such as a package mirror; empty for none")
+}
+
+func buildLimitsOf(s api.BuildSettings) string {
+	if s.BuildTimeout == "" { // an older manager
+		return "-"
+	}
+	cpus, memory := "idle", "half of the node's"
+	if s.BuildCPUs > 0 {
+		cpus = fmt.Sprint(s.BuildCPUs)
+	}
+	if s.BuildMemory > 0 {
+		memory = bytesize.Text(s.BuildMemory)
+	}
+	return fmt.Sprintf("%s CPUs, %s memory, %d processes, %s disk, %s cache, %s",
+		cpus, memory, s.BuildPids, bytesize.Text(s.BuildDisk), bytesize.Text(s.BuildCache), s.BuildTimeout)
+}
+
+func buildAccessOf(s api.BuildSettings) string {
+	return strings.Join(append([]string{"public addresses"}, s.BuildAllow...), ", ")
+}
