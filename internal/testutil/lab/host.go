@@ -284,7 +284,8 @@ func removeGroupsNamed(pattern string) error {
 		if err != nil {
 			return err
 		}
-		trees = append(trees, found...)
+		builds, _ := filepath.Glob(filepath.Join(hierarchy, "..", pattern+"-build")) // as valid as the first
+		trees = slices.Concat(trees, found, builds)
 	}
 	for _, tree := range trees {
 		err := Poll(context.Background(), 10*time.Second, tree+" is empty", func() bool { return removeTree(tree) })

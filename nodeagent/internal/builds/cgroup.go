@@ -1,0 +1,212 @@
+package builds
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
+)
+
+const (
+	cgroupRoot  = "/sys/fs/cgroup"
+	builderLeaf = "builder" // version 2 allows no processes in a cgroup that has children
+)
+
+var requiredControllers = []string{"cpu", "memory", "pids"}
+
+// cgroup limits the builder and all of its steps together.
+type cgroup struct {
+	path      string
+	unified   bool // version 2
+	oomEvents int  // an eventfd, or -1; version 1 does not count the OOM kills of child cgroups
+}
+
+func isUnified() bool { return unix.Access(cgroupRoot+"/cgroup.controllers", unix.F_OK) == nil }
+
+func hasController(name string) bool {
+	if list, err := os.ReadFile(cgroupRoot + "/cgroup.controllers"); err == nil {
+		return slices.Contains(strings.Fields(string(list)), name)
+	}
+	return unix.Access(filepath.Join(cgroupRoot, name, "cgroup.procs"), unix.F_OK) == nil
+}
+
+func checkControllers() error {
+	for _, name := range requiredControllers {
+		if !hasController(name) {
+			return fmt.Errorf("the cgroup controller %q is not available: enable it in the kernel", name)
+		}
+	}
+	return nil
+}
+
+func controllers() []string {
+	optional := slices.DeleteFunc([]string{"io", "blkio", "cpuacct"}, func(name string) bool { return !hasController(name) })
+	return append(optional, requiredControllers...)
+}
+
+func newCgroup(path string) *cgroup { return &cgroup{path: path, unified: isUnified(), oomEvents: -1} }
+
+func (c *cgroup) dir(controller string) string {
+	if c.unified {
+		controller = ""
+	}
+	return filepath.Join(cgroupRoot, controller, c.path)
+}
+
+func (c *cgroup) file(name string) string {
+	controller, _, _ := strings.Cut(name, ".")
+	return filepath.Join(c.dir(controller), name)
+}
+
+func (c *cgroup) set(name string, value any) error { return writeValue(c.file(name), value) }
+
+// prefer sets a value that only some kernels, I/O schedulers or cgroup versions support.
+func (c *cgroup) prefer(name string, value any) { _ = c.set(name, value) }
+
+func (c *cgroup) create(l limits) error {
+	if err := removeCgroup(c.path); err != nil {
+		return err
+	}
+	for _, name := range controllers() {
+		if err := c.enable(name); err != nil {
+			return fmt.Errorf("enable the %s controller: %w", name, err)
+		}
+	}
+	c.prefer("io.weight", 1)
+	c.prefer("io.bfq.weight", 1)
+	c.prefer("io.prio.class", "idle")
+	c.prefer("blkio.bfq.weight", 1)
+	c.prefer("blkio.prio.class", "idle")
+	return errors.Join(c.limitMemory(l.memory), c.set("pids.max", l.pids), c.setCPU(idlePriority, l.cpus))
+}
+
+func (c *cgroup) enable(controller string) error {
+	dir := c.dir(controller)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	if c.unified { // systemd cannot disable a controller at the root while a child has it enabled
+		for _, parent := range []string{cgroupRoot, dir} {
+			if err := writeValue(parent+"/cgroup.subtree_control", "+"+controller); err != nil {
+				return err
+			}
+		}
+	}
+	c.prefer("memory.use_hierarchy", 1) // must precede the first child
+	return os.MkdirAll(filepath.Join(dir, builderLeaf), 0o755)
+}
+
+func (c *cgroup) limitMemory(bytes int64) error {
+	if c.unified {
+		c.prefer("memory.swap.max", 0)
+		return c.set("memory.max", bytes)
+	}
+	if err := c.set("memory.limit_in_bytes", bytes); err != nil {
+		return err
+	}
+	c.prefer("memory.memsw.limit_in_bytes", bytes)
+	c.prefer("memory.swappiness", 0)
+	control, err := os.Open(c.file("memory.oom_control"))
+	if err != nil {
+		return err
+	}
+	defer control.Close()
+	if c.oomEvents, err = unix.Eventfd(0, unix.EFD_CLOEXEC); err != nil {
+		return err
+	}
+	return writeValue(c.dir("memory")+"/cgroup.event_control", fmt.Sprint(c.oomEvents, control.Fd()))
+}
+
+func (c *cgroup) add(pid int) (err error) {
+	for _, name := range controllers() {
+		err = errors.Join(err, writeValue(filepath.Join(c.dir(name), builderLeaf, "cgroup.procs"), pid))
+	}
+	return err
+}
+
+func (c *cgroup) outOfMemory() bool {
+	if c.unified {
+		return shim.OOMKilled(c.path)
+	}
+	ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(c.oomEvents), Events: unix.POLLIN}}, 0)
+	return ready > 0
+}
+
+// outOfPids uses three counters, because only recent kernels keep the first two for child cgroups.
+func (c *cgroup) outOfPids(limit int64) bool {
+	return readValue(c.file("pids.events"), "max ") > 0 ||
+		max(readValue(c.file("pids.peak"), ""), readValue(c.file("pids.current"), "")) >= limit
+}
+
+func (c *cgroup) remove() error {
+	if c.oomEvents >= 0 {
+		unix.Close(c.oomEvents)
+	}
+	return removeCgroup(c.path)
+}
+
+// removeCgroup removes a cgroup and its children from all hierarchies, including those in which only
+// the OCI runtime created it.
+func removeCgroup(path string) (err error) {
+	shim.KillGroup(path)
+	for _, dir := range slices.Backward(cgroupDirs(path)) {
+		if e := os.Remove(dir); !errors.Is(e, fs.ErrNotExist) {
+			err = errors.Join(err, e)
+		}
+	}
+	return err
+}
+
+// cgroupDirs lists parents before their children.
+func cgroupDirs(path string) (dirs []string) {
+	roots := []string{cgroupRoot + path}
+	if !isUnified() {
+		roots, _ = filepath.Glob(cgroupRoot + "/*" + path) // the pattern is valid
+	}
+	for _, root := range roots {
+		_ = filepath.WalkDir(root, func(dir string, entry fs.DirEntry, err error) error {
+			if err == nil && entry.IsDir() {
+				dirs = append(dirs, dir)
+			}
+			return nil
+		})
+	}
+	return dirs
+}
+
+// thaw lets steps die that the OCI runtime had frozen when it was killed. Version 2 needs no help.
+func (c *cgroup) thaw() {
+	for _, dir := range cgroupDirs(c.path) {
+		_ = writeValue(dir+"/freezer.state", "THAWED") // exists in one hierarchy
+	}
+}
+
+func writeValue(path string, value any) error {
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprint(file, value)
+	return errors.Join(err, file.Close())
+}
+
+// readValue returns the number after the first line prefix that matches, or 0 if there is none.
+func readValue(path, prefix string) int64 {
+	text, _ := os.ReadFile(path)
+	for line := range strings.Lines(string(text)) {
+		if rest, ok := strings.CutPrefix(line, prefix); ok {
+			word, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
+			n, _ := strconv.ParseInt(word, 10, 64)
+			return n
+		}
+	}
+	return 0
+}
