@@ -193,6 +193,12 @@ COPY link *.go /`)
 	equal(t, "requested images", n.requested, []string{baseName})
 	n.Inline = "FROM scratch\nCOPY . ."
 	equal(t, "paths", n.build().Paths, "[.]")
+
+	for text, want := range map[string]string{"COPY a.go /\nRUN false": `[]string{"a.go"}`, "RNU": "[]string{}"} {
+		n.Inline = "FROM base\n" + text
+		_, err := n.try()
+		equal(t, "paths of a failure", fmt.Sprintf("%#v", err.(*buildproto.Failure).Paths), want)
+	}
 }
 
 func TestAnotherServicesImageIsAContext(t *testing.T) {

@@ -49,6 +49,9 @@ func (b *build) explain(err error) *buildproto.Failure {
 	if sources := errdefs.Sources(err); len(sources) > 0 && len(sources[0].Ranges) > 0 {
 		f.File, f.Line = b.dockerfile.name, int(sources[0].Ranges[0].Start.Line)
 	}
+	if f.Code == buildproto.StepFailed || f.Code == buildproto.BadInput && errors.As(err, new(dockerfileError)) {
+		f.Paths, f.Ignore = append([]string{}, b.paths...), b.dockerfile.ignore
+	}
 	return &f
 }
 

@@ -164,10 +164,7 @@ func (b *build) recordPaths(list string) error {
 			return err
 		}
 		targets, err := fsutil.FollowLinks(b.dirs[mainContext].(*contextFS).FS, paths)
-		if err != nil {
-			return err
-		}
-		if paths = append(paths, targets...); targets == nil { // a link to the context itself
+		if paths = append(paths, targets...); err != nil || targets == nil { // nil for a link to the context itself
 			paths = []string{"."}
 		}
 	}

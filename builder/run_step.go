@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -132,10 +133,13 @@ func (r *stepRunner) spec(
 	return spec, release, nil
 }
 
+var nameserverLine = regexp.MustCompile(`(?m)^[ \t]*nameserver\b.*\n?`)
+
 func (r *stepRunner) writeNetworkFiles(bundle string, meta executor.Meta) (resolvConf, hosts string, err error) {
 	servers, _ := os.ReadFile("/etc/resolv.conf") // optional
 	if len(r.DNS) > 0 {
-		servers = []byte("nameserver " + strings.Join(r.DNS, "\nnameserver ") + "\n")
+		others := nameserverLine.ReplaceAll(servers, nil)
+		servers = fmt.Appendf(nil, "nameserver %s\n%s", strings.Join(r.DNS, "\nnameserver "), others)
 	}
 	names := fmt.Appendf(nil, "127.0.0.1\tlocalhost %s\n::1\tlocalhost ip6-localhost ip6-loopback\n",
 		cmp.Or(meta.Hostname, "buildkitsandbox"))

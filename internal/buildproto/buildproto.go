@@ -147,6 +147,9 @@ type Failure struct {
 	Line     int
 	ExitCode int
 	LastLine string // of the step's output
+
+	// Paths and Ignore are as in Result. Paths is empty if the context played no part, and nil if unknown.
+	Paths, Ignore []string
 }
 
 func (f *Failure) Error() string {
