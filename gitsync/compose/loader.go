@@ -5,8 +5,6 @@ import (
 	"io/fs"
 	"sync"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 )
 
@@ -91,14 +89,6 @@ func (l *Loader) take() *child {
 		return nil
 	}
 	return c
-}
-
-// alive reports whether the process has not ended, which may be for want of
-// memory.
-func (c *child) alive() bool {
-	var ended unix.Siginfo
-	err := unix.Waitid(unix.P_PID, c.cmd.Process.Pid, &ended, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil)
-	return err == nil && ended.Signo == 0
 }
 
 // specimen is a tree with one small stack.
