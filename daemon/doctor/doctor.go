@@ -47,6 +47,7 @@ func Examine(ctx context.Context, dataDir string, daemon func(context.Context) F
 		{"wireguard", checkWireGuard},
 		{"cgroups", checkCgroups},
 		{"runtime", func() Finding { return checkRuntime(ctx) }},
+		{"builder", func() Finding { return checkBuilder(ctx) }},
 		{"ports", func() Finding { return checkPorts(daemonFinding.Result == "ok") }},
 		{"clock", checkClock},
 		{"disk", func() Finding { return checkDisk(dataDir) }},
