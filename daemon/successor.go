@@ -32,7 +32,7 @@ const (
 )
 
 // companions are the smaller programs that lie beside a gitswarm.
-func companions() []string { return []string{"gitswarm-shim", "gitswarm-client"} }
+func companions() []string { return []string{"gitswarm-shim", "gitswarm-client", "gitswarm-builder"} }
 
 // errRestart ends a daemon whose successor is in place.
 var errRestart = errors.New("restarting into the new version")

@@ -47,6 +47,7 @@ func TestInstallsABuildWithItsCompanionsAndKeepsWhatWasThere(t *testing.T) {
 	writeProgram(t, next, says(store.Level+9))
 	writeProgram(t, filepath.Join(dir, "new", "gitswarm-shim"), "new shim")
 	writeProgram(t, filepath.Join(dir, "new", "gitswarm-client"), "new client")
+	writeProgram(t, filepath.Join(dir, "new", "gitswarm-builder"), "new builder")
 
 	looked, err := s.upgrade(t.Context(), swarm.UpgradeRequest{Binary: next})
 	must(t, err)
@@ -61,6 +62,7 @@ func TestInstallsABuildWithItsCompanionsAndKeepsWhatWasThere(t *testing.T) {
 	must(t, err)
 	for name, want := range map[string]string{
 		"gitswarm": says(store.Level + 9), "gitswarm-shim": "new shim", "gitswarm-shim.previous": "old shim", "gitswarm-client": "new client",
+		"gitswarm-builder": "new builder",
 	} {
 		path := filepath.Join(dir, "own", name)
 		text, err := os.ReadFile(path)

@@ -32,7 +32,7 @@ func upgradeCommand(a *cli.App) *cobra.Command {
 		Long: "Upgrade gitswarm one node at a time: workers first, then managers, and the leader last. Containers keep\n" +
 			"running during the upgrade.\n\n" +
 			"BINARY is the path of the new build. The path must be the same on every node, and only root may have\n" +
-			"write access to the file. The gitswarm-shim and gitswarm-client binaries in the same directory are\n" +
+			"write access to the file. gitswarm-shim, gitswarm-client and gitswarm-builder in the same directory are\n" +
 			"installed with it. If you have already installed the new build with a package manager, omit BINARY. Each\n" +
 			"daemon then restarts from its own path.\n\n" +
 			"Every node checks the new build first, and the upgrade does not start if any node rejects it. You can\n" +

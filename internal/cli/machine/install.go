@@ -106,9 +106,9 @@ func packLocalBinaries(f facts) ([]byte, error) {
 		_, err := w.Write(text)
 		return err
 	}
-	for _, name := range []string{"gitswarm", "gitswarm-shim", "gitswarm-client"} {
+	for _, name := range []string{"gitswarm", "gitswarm-shim", "gitswarm-client", "gitswarm-builder"} {
 		text, err := os.ReadFile(filepath.Join(filepath.Dir(executable), name))
-		if errors.Is(err, os.ErrNotExist) && name != "gitswarm" { // the shim and the client are optional
+		if errors.Is(err, os.ErrNotExist) && name != "gitswarm" { // the others are optional
 			continue
 		}
 		if err != nil {
