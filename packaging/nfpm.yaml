@@ -17,6 +17,7 @@ contents:
   - {src: "${STAGE}/bin/gitswarm", dst: /usr/bin/gitswarm, expand: true}
   - {src: "${STAGE}/bin/gitswarm-shim", dst: /usr/bin/gitswarm-shim, expand: true}
   - {src: "${STAGE}/bin/gitswarm-client", dst: /usr/bin/gitswarm-client, expand: true}
+  - {src: "${STAGE}/bin/gitswarm-builder", dst: /usr/bin/gitswarm-builder, expand: true}
   - {src: "${STAGE}/gitswarm.service", dst: /usr/lib/systemd/system/gitswarm.service, expand: true}
   - {src: "${STAGE}/pages/man1/*", dst: /usr/share/man/man1/, expand: true}
   - {src: "${STAGE}/pages/gitswarm.bash", dst: /usr/share/bash-completion/completions/gitswarm, expand: true}
@@ -36,7 +37,7 @@ contents:
 
 overrides:
   deb:
-    depends: ["crun | runc", nftables, iproute2, ca-certificates, "debconf (>= 0.5) | debconf-2.0"]
+    depends: ["crun | runc", nftables, iproute2, e2fsprogs, ca-certificates, "debconf (>= 0.5) | debconf-2.0"]
     scripts:
       preinstall: packaging/deb/preinst
       postinstall: packaging/deb/postinst
@@ -44,7 +45,7 @@ overrides:
       postremove: packaging/deb/postrm
   rpm:
     # The package is iproute on Fedora and iproute2 on openSUSE.
-    depends: ["(crun or runc)", nftables, "(iproute or iproute2)", ca-certificates]
+    depends: ["(crun or runc)", nftables, "(iproute or iproute2)", e2fsprogs, ca-certificates]
     scripts:
       postinstall: packaging/rpm/post
       preremove: packaging/rpm/preun

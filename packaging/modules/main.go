@@ -1,8 +1,8 @@
-// Command modules generates a CycloneDX software bill of materials (SBOM) for the gitswarm binary.
+// Command modules generates a CycloneDX software bill of materials (SBOM) for the gitswarm binaries.
 // It also collects the licenses of all modules in one file, which must be distributed with the
-// binary.
+// binaries. The first binary is the subject of the SBOM.
 //
-//	modules BINARY VERSION BILL.json LICENCES
+//	modules VERSION BILL.json LICENCES BINARY...
 package main
 
 import (
@@ -31,18 +31,23 @@ import (
 )
 
 func main() {
-	if len(os.Args) != 5 {
-		log.Fatal("usage: modules BINARY VERSION BILL.json LICENCES")
+	if len(os.Args) < 5 {
+		log.Fatal("usage: modules VERSION BILL.json LICENCES BINARY...")
 	}
-	if err := write(os.Args[1], os.Args[2], os.Args[3], os.Args[4]); err != nil {
+	if err := write(os.Args[1], os.Args[2], os.Args[3], os.Args[4], os.Args[5:]); err != nil {
 		log.Fatal("modules: ", err)
 	}
 }
 
-func write(binary, version, sbomPath, licensesPath string) error {
+func write(version, sbomPath, licensesPath, binary string, others []string) error {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {
 		return err
+	}
+	for _, other := range others {
+		if err := addDeps(info, other); err != nil {
+			return err
+		}
 	}
 	modules, err := loadModules(info)
 	if err != nil {
@@ -53,6 +58,21 @@ func write(binary, version, sbomPath, licensesPath string) error {
 		return err
 	}
 	return errors.Join(os.WriteFile(sbomPath, text, 0o644), os.WriteFile(licensesPath, texts(modules), 0o644))
+}
+
+// addDeps adds the third-party modules of another binary, which may have other versions.
+func addDeps(info *debug.BuildInfo, binary string) error {
+	other, err := buildinfo.ReadFile(binary)
+	if err != nil {
+		return err
+	}
+	for _, dep := range other.Deps {
+		same := func(m *debug.Module) bool { return m.Path == dep.Path && m.Version == dep.Version }
+		if dep.Path != info.Main.Path && !slices.ContainsFunc(info.Deps, same) {
+			info.Deps = append(info.Deps, dep)
+		}
+	}
+	return nil
 }
 
 // A module is a Go module linked into the binary.
@@ -73,7 +93,9 @@ func loadModules(info *debug.BuildInfo) ([]module, error) {
 		modules = append(modules, module{path: dep.Path, version: dep.Version, sum: dep.Sum})
 		args = append(args, dep.Path+"@"+dep.Version)
 	}
-	text, err := exec.Command("go", args...).Output()
+	download := exec.Command("go", args...)
+	download.Dir = "/" // outside the module, so that its go.sum stays as it is
+	text, err := download.Output()
 	if err != nil {
 		return nil, fmt.Errorf("go mod download: %w", err)
 	}
@@ -81,18 +103,18 @@ func loadModules(info *debug.BuildInfo) ([]module, error) {
 	if err != nil {
 		return nil, fmt.Errorf("go env GOROOT: %w", err)
 	}
-	dirs := map[string]string{"std": strings.TrimSpace(string(root))}
+	dirs := map[string]string{"std@" + modules[0].version: strings.TrimSpace(string(root))}
 	for decoder := json.NewDecoder(bytes.NewReader(text)); ; {
-		var found struct{ Path, Dir string }
+		var found struct{ Path, Version, Dir string }
 		if err := decoder.Decode(&found); errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
 			return nil, fmt.Errorf("go mod download: %w", err)
 		}
-		dirs[found.Path] = found.Dir
+		dirs[found.Path+"@"+found.Version] = found.Dir
 	}
 	for i := range modules {
-		if err := modules[i].readLicenses(dirs[modules[i].path]); err != nil {
+		if err := modules[i].readLicenses(dirs[modules[i].path+"@"+modules[i].version]); err != nil {
 			return nil, err
 		}
 	}

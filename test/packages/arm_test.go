@@ -30,7 +30,7 @@ func TestPackagesForARM(t *testing.T) {
 	if got, want := mustRun("find", unpacked, "-printf", "%M %P\n"), mustRun("find", native, "-printf", "%M %P\n"); sorted(got) != sorted(want) {
 		t.Errorf("the arm64 deb and the native deb contain different files:\n%s\n%s", got, want)
 	}
-	for _, program := range []string{"gitswarm", "gitswarm-client", "gitswarm-shim"} {
+	for _, program := range []string{"gitswarm", "gitswarm-client", "gitswarm-shim", "gitswarm-builder"} {
 		text, err := os.ReadFile(filepath.Join(unpacked, "usr/bin", program))
 		must(t, err)
 		if header := text[:20]; header[18] != 183 { // EM_AARCH64 of elf(5)

@@ -18,7 +18,7 @@ func TestRPMInstallUpgradeAndRemove(t *testing.T) {
 	m.run(packRPMs)
 	old, now := m.upload(built.before, ".rpm"), m.upload(built.current, ".rpm")
 	expect(t, "install with openSUSE package names", m.run("zypper --non-interactive install --dry-run --allow-unsigned-rpm "+now),
-		"crun gitswarm iproute2 nftables")
+		"crun e2fsprogs gitswarm iproute2 nftables")
 
 	expect(t, "install with Fedora package names", m.run("dnf install -y "+old), "Complete!")
 	m.run("rpm -q gitswarm crun nftables iproute")
@@ -67,6 +67,7 @@ pack() { # REPOSITORY PACKAGE FILE
 }
 for repository in fedora suse; do
 	pack $repository crun /usr/bin/crun
+	pack $repository e2fsprogs /usr/sbin/mkfs.ext4
 	pack $repository nftables /usr/sbin/nft
 	pack $repository ca-certificates /usr/sbin/update-ca-certificates
 done

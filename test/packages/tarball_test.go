@@ -36,6 +36,8 @@ func TestSBOMListsEveryModule(t *testing.T) {
 	must(t, err)
 	info, err := buildinfo.ReadFile(filepath.Join(unpacked, "bin", "gitswarm"))
 	must(t, err)
+	builder, err := buildinfo.ReadFile(filepath.Join(unpacked, "bin", "gitswarm-builder"))
+	must(t, err)
 	text, err := os.ReadFile(only(".cdx.json"))
 	must(t, err)
 	type component struct{ Name, Version string }
@@ -44,8 +46,8 @@ func TestSBOMListsEveryModule(t *testing.T) {
 	if len(info.Deps) == 0 {
 		t.Fatal("the binary's build info lists no modules")
 	}
-	for _, module := range info.Deps {
-		if !slices.Contains(sbom.Components, component{module.Path, module.Version}) {
+	for _, module := range slices.Concat(info.Deps, builder.Deps) {
+		if module.Path != info.Main.Path && !slices.Contains(sbom.Components, component{module.Path, module.Version}) {
 			t.Errorf("the SBOM does not list %s %s", module.Path, module.Version)
 		}
 	}
