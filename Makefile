@@ -33,8 +33,8 @@ setup: ## install the Debian packages that the demo and the tests need
 	@scripts/setup
 
 .PHONY: build
-build: ## build bin/gitswarm, bin/gitswarm-shim and bin/gitswarm-client
-	@scripts/build bin '$(LDFLAGS)'
+build: ## build bin/gitswarm, bin/gitswarm-shim, bin/gitswarm-client and bin/gitswarm-builder
+	@BUILDER=1 scripts/build bin '$(LDFLAGS)'
 
 .PHONY: packages
 packages: ## build a deb, an rpm, a tarball, the CLI image, an SBOM and checksums in dist/ (GOARCH=arm64 for ARM)
@@ -103,12 +103,12 @@ test: setup ## linter, unit tests and the core end-to-end tests (under 10 minute
 .PHONY: ci
 ci: ## what .ci/run runs: make test, then all other checks that every change must pass (needs root; under 45 minutes)
 	@unshare --net --mount mount -t tmpfs probe /tmp || { echo "make ci needs root with namespaces and mounts; tests would be skipped otherwise" >&2; exit 1; }
-	@scripts/stages setup-data lint-scripts verify docs vet cross test test-differential test-kernel test-e2e-rest test-demos test-chaos test-page-short race-short
+	@scripts/stages setup-data lint-scripts verify docs vet cross test test-differential test-kernel test-builder test-e2e-rest test-demos test-chaos test-page-short race-short
 
 .PHONY: nightly
 nightly: setup-data ## everything that make ci leaves out (needs root; several hours)
 	@scripts/stages --keep-going race test-differential-long test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
-		test-shares test-data test-vm demo-preview chaos soak
+		test-shares test-data test-builds test-vm demo-preview chaos soak
 
 .PHONY: test-unit
 test-unit: setup
@@ -117,6 +117,10 @@ test-unit: setup
 .PHONY: test-kernel
 test-kernel: setup
 	@$(TEST) -timeout 20m $(KERNEL)
+
+.PHONY: test-builder
+test-builder: setup
+	@scripts/test -C builder -vet=off .
 
 .PHONY: test-e2e-core
 test-e2e-core: setup
@@ -155,6 +159,11 @@ test-data: setup-data ## dumps and restores of five real database servers, and t
 	@$(TEST) -timeout 30m -tags data -p 1 ./manager/internal/dbdump ./nodeagent/internal/volumesync ./test/bench/data
 	@$(TEST) -timeout 30m -tags data ./test/e2e -run 'DrillJudges|OffsiteBackupsRestore|SiteIsRestored'
 	@$(TEST) -timeout 30m -tags data ./test/chaos -run 'Sabotage'
+
+.PHONY: test-builds
+test-builds: setup ## the tests behind the tag "builds": comparison with docker build, and a real Gitea (needs root; installs docker.io)
+	@scripts/setup --docker
+	@gitea=$$(scripts/gitea) && engine=$$(scripts/docker-engine) && PATH="$$gitea:$$PATH" DOCKER_ENGINE="$$engine" scripts/test-tag builds
 
 .PHONY: test-import
 test-import: setup ## migrate a Compose project and ten Docker Swarm stacks with their data, under load (needs root; installs docker.io; about 5 minutes)
@@ -282,6 +291,7 @@ bpf: ## compile the eBPF programs (needs clang, llvm and libbpf-dev; go build do
 .PHONY: lint
 lint: ## run golangci-lint, also on tests behind build tags
 	$(GOLANGCI) run --build-tags $(TAGS) ./...
+	cd builder && $(GOLANGCI) run --build-tags $(TAGS) ./...
 
 .PHONY: lint-scripts
 lint-scripts: ## run shellcheck on the shell scripts and oxlint on the web UI
@@ -293,12 +303,14 @@ lint-scripts: ## run shellcheck on the shell scripts and oxlint on the web UI
 vet: ## run go vet with every build tag, which compiles every test file
 	go vet -tags $(TAGS) ./...
 	go vet -tags race ./gitsync/compose
+	go -C builder vet -tags $(TAGS) ./...
 	go -C test/conformance vet ./...
 	go -C test/traefik vet ./...
 
 .PHONY: cross
 cross: ## check that everything builds for ARM, and gitswarm-client for macOS and Windows
 	GOARCH=arm64 go build ./cmd/...
+	GOARCH=arm64 go -C builder build -o /dev/null .
 	GOOS=darwin GOARCH=arm64 go build -o /dev/null ./cmd/gitswarm-client
 	GOOS=windows go build -o /dev/null ./cmd/gitswarm-client
 
@@ -310,6 +322,7 @@ released: ## freeze what this version offers in api/ (see RELEASING.md)
 verify: ## format, tidy and regenerate; fails if that changes anything
 	gofmt -l -w .
 	go mod tidy
+	go -C builder mod tidy
 	go -C test/conformance mod tidy
 	go -C test/traefik mod tidy
 	go test -vet=off ./gitsync/compose ./gitsync/compose/routes ./manager/api ./manager/claims ./policy ./cmd/gitswarm -run TestTheManual -update
