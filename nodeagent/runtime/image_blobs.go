@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"syscall"
 	"time"
 
 	"github.com/containerd/containerd/v2/core/content"
@@ -20,6 +21,7 @@ import (
 const (
 	maxManifest   = 4 << 20 // bytes; the limit that the OCI distribution specification suggests
 	maxImageBlobs = 2000
+	blobHeadroom  = 256 << 20 // bytes that an upload leaves free for the Raft log and volumes
 
 	// blobLeaseTTL is the minimum time for which a blob is kept before it becomes part of an image.
 	blobLeaseTTL = time.Hour
@@ -71,6 +73,9 @@ func (s *imageStore) WriteBlob(ctx context.Context, blob swarm.ImageBlob, from i
 	}
 	s.ensureReserve()
 	s.collect(ctx, blob.Size)
+	if fs, err := s.statDisk(); err == nil && blob.Size > int64(fs.Bavail)*fs.Bsize-blobHeadroom {
+		return fmt.Errorf("write blob %s: %w: free up disk space on the node", blob.Digest, syscall.ENOSPC)
+	}
 	lease, err := s.blobLease(ctx)
 	ref := "import-" + chance()
 	if err == nil {

@@ -53,12 +53,17 @@ func (s *imageStore) collect(ctx context.Context, incoming int64) bool {
 // DiskPressure reports whether the disk that holds the images is low on space, or would be after
 // the given number of additional bytes were written.
 func (s *imageStore) DiskPressure(incoming int64) bool {
+	fs, err := s.statDisk()
+	return err == nil && underPressure(fs, incoming)
+}
+
+func (s *imageStore) statDisk() (fs unix.Statfs_t, err error) {
 	dir := s.config.Dir
 	if s.config.Socket != "" {
 		dir = hostContainerdRoot
 	}
-	var fs unix.Statfs_t
-	return unix.Statfs(dir, &fs) == nil && underPressure(fs, incoming)
+	err = unix.Statfs(dir, &fs)
+	return fs, err
 }
 
 // underPressure applies the thresholds to fs. As in df(1), blocks reserved for root count as

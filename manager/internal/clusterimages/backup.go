@@ -28,6 +28,9 @@ func objectKey(blob swarm.Digest) string {
 func (c *Controller) Export(ctx context.Context, save func(blob swarm.ImageBlob, write func(io.Writer) error) error) (missing []swarm.Digest, cause error) {
 	view, saved := c.Store.View(), make(map[swarm.Digest]bool)
 	for _, image := range view.ClusterImages() {
+		if len(image.Services) == 0 && !view.ImageAvailable(image.Manifest) {
+			continue // a lost image that nothing runs must not fail every later backup
+		}
 		for _, blob := range image.Blobs {
 			err := ErrLost
 			for _, node := range view.ImageHolders(image.Manifest) {

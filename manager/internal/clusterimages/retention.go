@@ -3,6 +3,7 @@ package clusterimages
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -24,9 +25,6 @@ type usage map[swarm.Digest][]swarm.ServiceID
 // usageOf fails if any revision cannot be read, because that one may need any image.
 func (c *Controller) usageOf(ctx context.Context, view *store.View, cache *revisionImages) (usage, error) {
 	used, revisions := make(usage), make(revisionImages)
-	for _, build := range view.Builds() {
-		used[build.Image.Manifest] = nil
-	}
 	for record := range view.EachStack() {
 		for _, content := range c.Revisions(*record) {
 			images, cached := (*cache)[content]
@@ -104,14 +102,25 @@ func expired(image swarm.ClusterImage, now time.Time) bool {
 	return !image.Unused.IsZero() && min(now.Sub(image.Unused), now.Sub(image.Added)) > retention
 }
 
-// Remove releases an image now. It fails with ErrInUse if a retained revision needs it.
-func (c *Controller) Remove(ctx context.Context, manifest swarm.Digest) error {
-	used, err := c.usageOf(ctx, c.Store.View(), new(revisionImages))
+// Untag removes a tag of a pushed image, and releases the image with its last tag. It fails with
+// ErrInUse if a retained revision needs the image.
+func (c *Controller) Untag(ctx context.Context, tag string) error {
+	view := c.Store.View()
+	image, found := view.PushedImage(tag)
+	if !found {
+		return fmt.Errorf("remove image %s: %w", tag, store.ErrNotFound)
+	}
+	used, err := c.usageOf(ctx, view, new(revisionImages))
+	if _, needed := used[image.Manifest]; needed {
+		err = ErrInUse
+	}
 	if err != nil {
-		return err
+		return fmt.Errorf("remove image %s: %w", tag, err)
 	}
-	if _, needed := used[manifest]; needed {
-		return ErrInUse
-	}
-	return c.update(ctx, manifest, func(image *swarm.ClusterImage) { image.Manifest = "" })
+	return c.update(ctx, image.Manifest, func(image *swarm.ClusterImage) {
+		image.Tags = slices.DeleteFunc(slices.Clone(image.Tags), func(other string) bool { return other == tag })
+		if len(image.Tags) == 0 {
+			image.Manifest = ""
+		}
+	})
 }
