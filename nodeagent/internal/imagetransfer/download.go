@@ -100,6 +100,9 @@ func (d *Download) drop(peer *Peer, err error) {
 		return
 	}
 	peer.conn.Close()
+	if errors.Is(err, io.EOF) {
+		err = io.ErrUnexpectedEOF
+	}
 	d.peer, d.failure = nil, fmt.Errorf("node %q: %w", peer.node, err)
 	if errors.Is(err, errStalled) || !peer.received.Load() {
 		d.request.Exclude = append(d.request.Exclude, peer.node)
