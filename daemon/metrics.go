@@ -194,6 +194,7 @@ func (m meters) ofStacks(to chan<- prometheus.Metric) {
 	counts := map[api.Runtime]int{api.RuntimeHealthy: 0, api.RuntimeDegraded: 0, api.RuntimeDown: 0, api.RuntimeUnknown: 0}
 	page := manager.api.Page(ctx)
 	collectVolumes(to, page)
+	collectImageCopies(to, page)
 	for _, stack := range page.Stacks {
 		counts[stack.Runtime]++
 		collectAnalyses(to, stack)

@@ -29,13 +29,22 @@ type Image struct {
 	Digest     string            `json:"digest"`
 	Size       int64             `json:"size" doc:"bytes on disk; shared layers are counted once per image"`
 	LastUsed   time.Time         `json:"last_used"`
-	Use        string            `json:"use" enum:"running,current,rollback,unused" doc:"why the image is retained"`
+	Use        string            `json:"use" enum:"running,current,stored,rollback,unused" doc:"why the image is retained"`
 	Services   []swarm.ServiceID `json:"services,omitempty" doc:"services that use the image"`
+	Tags       []string          `json:"tags,omitempty" doc:"of a pushed image"`
 }
 
 // imageStreams is an optional extension of Streams. It queries the image stores of the nodes.
 type imageStreams interface {
 	Images(context.Context, swarm.NodeID, swarm.ImageRequest) ([]swarm.NodeImage, error)
+}
+
+// clusterImages returns the built and pushed images, if the view knows them.
+func clusterImages(view View) []swarm.ClusterImage {
+	if records, ok := view.(interface{ ClusterImages() []swarm.ClusterImage }); ok {
+		return records.ClusterImages()
+	}
+	return nil
 }
 
 type imagesQuery struct {
@@ -74,6 +83,10 @@ func (s *Server) requestImages(ctx context.Context, name string, request swarm.I
 		nodes = []swarm.Node{node}
 	}
 
+	tags := make(map[swarm.Digest][]string)
+	for _, image := range clusterImages(s.View()) {
+		tags[image.Manifest] = image.Tags
+	}
 	results := make([]NodeImages, len(nodes))
 	var group errgroup.Group
 	group.SetLimit(maxImageRequests)
@@ -92,7 +105,7 @@ func (s *Server) requestImages(ctx context.Context, name string, request swarm.I
 			for _, image := range images {
 				result.Images = append(result.Images, Image{
 					Repository: image.Repository, Digest: string(image.Manifest), Size: image.Size, LastUsed: image.LastUsed,
-					Use: string(image.Use), Services: image.Services,
+					Use: string(image.Use), Services: image.Services, Tags: tags[image.Manifest],
 				})
 			}
 			return nil

@@ -37,6 +37,7 @@ func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 	}
 	snap.Volumes, snap.Rehearsal = view.Volumes(), s.cluster().Rehearsal
 	snap.FloatingIP = s.cluster().FloatingIP
+	snap.Images = clusterImages(view)
 	if offsite, ok := view.(offsiteRecords); ok {
 		snap.BackupTargets, snap.StateBackups = offsite.BackupTargets(), offsite.StateBackups()
 	}

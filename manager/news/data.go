@@ -15,12 +15,12 @@ const dataPrefix = "data "
 // way is reported only once.
 func observeData(c status.DataCheck) observation {
 	s := observation{
-		subject: fmt.Sprintf("%s%s of %s%s in %s", dataPrefix, c.Kind, c.Volume, c.Target, c.Stack),
+		subject: fmt.Sprintf("%s%s of %s%s in %s", dataPrefix, c.Kind, c.Volume, c.Target+c.Image, c.Stack),
 		inFlux:  c.Event == "", silent: c.Silent, notBefore: c.NotBefore,
 	}
 	s.notification = swarm.Notification{
 		Event: c.Event, Stack: c.Stack,
-		Data: swarm.DataSubject{Kind: string(c.Kind), Volume: c.Volume.Shown(), Target: c.Target},
+		Data: swarm.DataSubject{Kind: string(c.Kind), Volume: c.Volume.Shown(), Target: c.Target, Image: c.Image},
 	}
 	if c.Event != swarm.NewsHealthy {
 		s.state = strings.TrimSpace(string(c.Event) + " " + c.Instance)
@@ -38,6 +38,7 @@ var dataRecoveries = map[status.DataKind]string{
 	status.CheckDrill:          "a backup of %s passed its restore drill",
 	status.CheckRestore:        "the restore of %s is complete",
 	status.CheckStandby:        "the standby copy of %s is up to date again",
+	status.CheckImage:          "the cluster has enough copies of %s again",
 	status.CheckStateBackup:    "backups of the cluster's state to %s succeed again",
 }
 

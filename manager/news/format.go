@@ -80,7 +80,7 @@ func groupNotifications(all []swarm.Notification) []*group {
 			name += "/" + n.CronJob
 		}
 		if n.Data.Kind != "" {
-			name = n.Data.Volume + n.Data.Target
+			name = n.Data.Volume + n.Data.Target + n.Data.Image
 		}
 		kind := kindOf(n) + n.Data.Kind
 		key := swarm.Notification{Event: n.Event, Revision: n.Revision, Plan: n.Plan, Again: n.Again, Node: kind}
@@ -119,6 +119,8 @@ func kindOf(n swarm.Notification) string {
 		return "volume"
 	case n.Data.Target != "":
 		return "target"
+	case n.Data.Image != "":
+		return "image"
 	}
 	return "stack"
 }
@@ -205,6 +207,7 @@ func phrase(event swarm.NotificationEvent, plural bool) string {
 		swarm.NewsRestoring:     {"restore is in progress", "restores are in progress"},
 		swarm.NewsRestoreFailed: {"restore failed", "restores failed"},
 		swarm.NewsStandbyStale:  {"standby copy is stale", "standby copies are stale"},
+		swarm.NewsImageAtRisk:   {"too few copies", "too few copies"},
 		swarm.NewsFailover:      {"failed over", "failed over"},
 	}[event]
 	if plural {

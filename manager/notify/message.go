@@ -36,6 +36,7 @@ type item struct {
 	Check    string                  `json:"check,omitempty"`
 	Volume   string                  `json:"volume,omitempty"`
 	Target   string                  `json:"target,omitempty"`
+	Image    string                  `json:"image,omitempty"`
 	Detail   string                  `json:"detail,omitempty"`
 
 	FloatingIP string `json:"floatingIp,omitempty"`
@@ -50,7 +51,7 @@ func newMessage(r swarm.Receiver, box swarm.Outbox) message {
 	for _, n := range box.News {
 		entry := item{
 			n.At.UTC(), n.Event, n.Stack, n.Node, n.Source, n.Revision, n.Author, n.Why, n.Plan, n.CronJob,
-			n.Data.Kind, n.Data.Volume, n.Data.Target, n.Data.Detail, n.FloatingIP,
+			n.Data.Kind, n.Data.Volume, n.Data.Target, n.Data.Image, n.Data.Detail, n.FloatingIP,
 		}
 		if !r.Reasons {
 			entry.Reason = ""

@@ -16,6 +16,7 @@ type DataCheck struct {
 	Stack  swarm.StackName // empty for the cluster's state
 	Volume swarm.VolumeID  // likewise
 	Target string          // backup target, for the cluster's state
+	Image  string          // name, for CheckImage
 
 	Event     swarm.NotificationEvent // NewsHealthy if the check passes; empty if the records cannot tell
 	Instance  string                  // distinguishes failures that each deserve an alert, such as two restores
@@ -46,7 +47,7 @@ var passed = DataCheck{Event: swarm.NewsHealthy}
 
 func (c DataCheck) failing() bool { return c.Event != "" && c.Event != swarm.NewsHealthy }
 
-// DataChecks evaluates the volumes of all stacks except previews, and the backups of the cluster's
+// DataChecks evaluates the volumes and images of all stacks except previews, and the backups of the cluster's
 // state.
 func (s Snapshot) DataChecks() []DataCheck {
 	var all []DataCheck
@@ -58,7 +59,7 @@ func (s Snapshot) DataChecks() []DataCheck {
 			all = append(all, p.checks()...)
 		}
 	}
-	return append(all, s.stateChecks()...)
+	return slices.Concat(all, s.stateChecks(), s.imageChecks())
 }
 
 func (p *protected) checks() []DataCheck {
@@ -92,11 +93,11 @@ func (s Snapshot) dataProblems() []Problem {
 		if !c.failing() || c.Kind == CheckBackupSchedule && checks[i-1].failing() {
 			continue
 		}
-		problem := Problem{Kind: "FAIL", Subject: c.Volume.Shown(), Text: c.Text, Command: c.Command}
+		problem := Problem{Kind: "FAIL", Subject: cmp.Or(c.Image, c.Volume.Shown()), Text: c.Text, Command: c.Command}
 		switch c.Event {
 		case swarm.NewsRestoring:
 			problem.Kind = "WAIT"
-		case swarm.NewsBackupAtRisk, swarm.NewsStandbyStale, swarm.NewsFailover:
+		case swarm.NewsBackupAtRisk, swarm.NewsStandbyStale, swarm.NewsFailover, swarm.NewsImageAtRisk:
 			problem.Kind = "WARN"
 		}
 		if c.Kind == CheckStateBackup {

@@ -36,6 +36,7 @@ func New(s Snapshot) Status {
 		page.Sources = append(page.Sources, SourceOf(source, s.Stacks))
 	}
 
+	page.Images = s.imageCopies()
 	if !s.Restricted {
 		page.StateBackups = s.stateBackups()
 		page.FloatingIP = s.FloatingIPStatus()

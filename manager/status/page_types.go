@@ -51,6 +51,8 @@ type Status struct {
 
 	StateBackups []StateBackup `json:"stateBackups,omitempty" doc:"backups of the cluster's own state, by backup target"`
 
+	Images []ImageCopies `json:"images,omitempty" doc:"built and pushed images that stacks use"`
+
 	Machine    *Place      `json:"machine,omitempty" doc:"present only if this host is not a manager; all other fields are then empty"`
 	Leaderless *Leaderless `json:"leaderless,omitempty" doc:"present only while there is no leader; the status is then stale"`
 

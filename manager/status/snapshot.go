@@ -36,8 +36,9 @@ type Snapshot struct {
 	Restores      []swarm.Restore      // by volume and age, including drills
 	BackupTargets []swarm.BackupTarget // by name
 	StateBackups  []swarm.StateBackup  // by target
-	Rehearsal     bool                 // the cluster is a trial restore of another one
-	Restricted    bool                 // the caller may see only some stacks, and nothing about the cluster's own state
+	Images        []swarm.ClusterImage
+	Rehearsal     bool // the cluster is a trial restore of another one
+	Restricted    bool // the caller may see only some stacks, and nothing about the cluster's own state
 
 	Build func(id string) (swarm.Build, bool) // optional
 

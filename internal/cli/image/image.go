@@ -3,6 +3,7 @@
 package image
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -34,6 +35,7 @@ func listCommand(a *cli.App) *cobra.Command {
 		Long: "List the images on each node, least recently used first. The USE column is one of:\n\n" +
 			"  running   a container uses the image\n" +
 			"  current   the current revision of a stack refers to it\n" +
+			"  stored    the node keeps one of the two copies of a built or pushed image\n" +
 			"  rollback  a rollback would need it\n" +
 			"  unused    nothing needs it",
 		Example: "  gitswarm image ls",
@@ -65,7 +67,8 @@ func writeTable(a *cli.App, nodes []api.NodeImages, wide bool) {
 			for _, service := range image.Services {
 				services = append(services, string(service))
 			}
-			table.Add(node.Hostname, image.Repository, cli.OrDash(digest), bytesize.Text(image.Size), image.Use, lastUsed,
+			name := cmp.Or(strings.Join(image.Tags, ", "), image.Repository)
+			table.Add(node.Hostname, name, cli.OrDash(digest), bytesize.Text(image.Size), image.Use, lastUsed,
 				cli.OrDash(strings.Join(services, ", ")))
 		}
 	}
