@@ -163,6 +163,7 @@ func (p *applier) evaluateAll(ctx context.Context, from *gitsync.Commit, found [
 		if p.req.FromDocker {
 			candidate.record.Quarantine = nil // repeating a migration retries content that failed
 		}
+		candidate.origin.Upload = true
 		p.resolve(ctx, candidate)
 		p.checkPolicy(ctx, p.view, candidate, rules)
 		p.storeContent(ctx, candidate)

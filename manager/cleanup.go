@@ -116,6 +116,7 @@ func (s *clusterState) liveBlobs(ctx context.Context, view *store.View) (map[swa
 			live[certificate.Order.Key] = true
 		}
 	}
+	markBuildBlobs(live, view.Builds())
 	for _, task := range view.AllTasks() {
 		live[task.Spec] = true
 	}
@@ -150,6 +151,7 @@ func contentsOf(record swarm.StackRecord) []swarm.Digest {
 }
 
 func markBlobs(live map[swarm.Digest]bool, stack *swarm.Stack) {
+	markBuildBlobs(live, stack.Builds)
 	for _, service := range stack.Services {
 		live[service.Spec] = true
 		for _, file := range service.Task.Files {

@@ -11,6 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/gitsync/signature"
+	"github.com/gitswarm/gitswarm/manager/internal/builds"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -37,6 +38,7 @@ type commit struct {
 // A candidate is one stack of a commit on its way to being accepted.
 type candidate struct {
 	found    gitsync.Found
+	origin   builds.Origin
 	record   swarm.StackRecord // as it is now; zero for a new stack
 	before   *swarm.Stack      // what is accepted now; nil for a new stack
 	healthy  *swarm.Stack      // what was healthy last; nil if nothing was
@@ -46,6 +48,7 @@ type candidate struct {
 	inputs   swarm.Inputs        // the same, for the state
 	touch    touch               // whether the commit changed them
 	adopted  bool                // it was of another source
+	built    bool                // the builds that it waited for have succeeded
 	removed  []swarm.StackRecord // what the same commit removes
 	newcomer bool                // it needs an approval for where it lies
 	stack    *swarm.Stack        // what the commit wants; nil if it can't be rendered
@@ -80,7 +83,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 			touch = touchYes
 		}
 		switch waits := record.Problem != nil && (record.Problem.Kind == swarm.ProblemWaiting || reruled && record.Problem.Kind == swarm.ProblemPolicy); {
-		case touch != touchNo, waits, record.Applied != nil, compare && a.outdated(record):
+		case touch != touchNo, waits, buildsDone(view, record), record.Applied != nil, compare && a.outdated(record):
 		case old == nil && settled(record) && !a.regranted:
 			if err := a.restoreCache(ctx, c.cache, record); err != nil {
 				return nil, err
@@ -94,6 +97,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		if err != nil {
 			return nil, err
 		}
+		candidate.origin.Source, candidate.built = source.ID, buildsDone(view, record)
 		candidate.touch, candidate.adopted = touch, record.Source != source.ID
 		c.candidates = append(c.candidates, candidate)
 	}
@@ -186,7 +190,7 @@ func loadProblem(refused *compose.Error) swarm.ProblemKind {
 func (c *candidate) refuse(kind swarm.ProblemKind, text string, findings ...swarm.Finding) {
 	c.problem = &swarm.Problem{Kind: kind, Text: text, Refuse: findings}
 	c.redact()
-	c.stack, c.head.Content = nil, ""
+	c.stack, c.head.Content, c.head.Unbuilt = nil, "", false
 }
 
 // refusals leaves the warnings out.
@@ -230,7 +234,7 @@ func (c *candidate) acceptance(now time.Time) (store.AcceptStack, bool) {
 			c.problem.Since = old.Since
 		}
 	}
-	if c.stack != nil {
+	if c.stack != nil && !c.head.Unbuilt {
 		accept.Was = c.stack.Was
 		accept.Rescale = rescaled(c.before, c.stack)
 	}

@@ -40,6 +40,7 @@ func (r *renderer) ruleViolations(c *candidate, rules []*rulefile.Set) (all []sw
 	}
 	for _, set := range rules {
 		all = append(all, set.Offences(*c.stack, r.now(), c.place)...)
+		all = append(all, r.baseImageViolations(c, set)...)
 	}
 	return all
 }

@@ -21,12 +21,15 @@ const maxConcurrentResolves = 8
 // previous digest, so editing a comment in a stack that uses `:latest` restarts nothing and does
 // not contact the registry.
 func (r *renderer) resolve(ctx context.Context, c *candidate) {
-	if c.stack == nil {
+	if r.resolveBuilds(ctx, c); c.stack == nil {
 		return
 	}
 	missing, refs := make(map[string]swarm.ImageFacts), make([]string, len(c.stack.Services))
 	for i := range c.stack.Services {
 		service := &c.stack.Services[i]
+		if isBuilt(*service) {
+			continue
+		}
 		facts, pinned := c.pinned(*service)
 		service.Image = facts
 		switch {
@@ -47,6 +50,8 @@ func (r *renderer) resolve(ctx context.Context, c *candidate) {
 	for i := range c.stack.Services {
 		service := &c.stack.Services[i]
 		switch facts := missing[refs[i]]; {
+		case isBuilt(*service):
+			continue
 		case service.Image.Manifest != "":
 			service.Image.Ports = append(service.Image.Ports, facts.Ports...)
 		default:

@@ -130,18 +130,20 @@ func (a *accepter) keepUntouched(ctx context.Context, c *commit) error {
 	for _, candidate := range c.candidates {
 		candidate.inputs.Build = a.config.Build
 		candidate.askForNewcomer()
+		candidate.holdUpgradedBuild()
+		if p := candidate.problem; p != nil && p.Kind == swarm.ProblemApproval && candidate.approvedBeforeBuild() {
+			candidate.problem = nil
+		}
 		stays := candidate.stays(a.regranted)
 		if stays && candidate.onlyNames() {
 			content := candidate.head.Content
 			candidate.head, stays = candidate.record.Head, false
 			candidate.head.Content = content
 		}
-		if old := candidate.record; candidate.touch == touchNo && old.Applied == nil && old.Problem != nil && old.Problem.Kind == swarm.ProblemWaiting {
+		if old := candidate.record; candidate.touch == touchNo && old.Applied == nil && old.Problem != nil && (old.Problem.Kind == swarm.ProblemWaiting || old.AwaitsBuild()) {
 			// A stack that is only retried stays with the commit that changed it, so that a wait
 			// for a later commit does not depend on it.
-			content := candidate.head.Content
-			candidate.head = old.Head
-			candidate.head.Content = content
+			candidate.head = withContent(old.Head, candidate.head)
 		}
 		if !stays {
 			left = append(left, candidate)
@@ -163,6 +165,9 @@ func (a *accepter) keepUntouched(ctx context.Context, c *commit) error {
 // commit touched it, and it waits for nothing outside. What an earlier build
 // refused and this one does not waits for an approval.
 func (c *candidate) stays(regranted bool) bool {
+	if c.record.Applied != nil && c.record.AwaitsBuild() {
+		return true // Head holds the applied revision until it is built
+	}
 	if c.touch != touchNo || c.record.Applied != nil {
 		return false
 	}
@@ -173,6 +178,8 @@ func (c *candidate) stays(regranted bool) bool {
 		return false
 	case old == nil, old.Kind == swarm.ProblemApproval, old.Kind == swarm.ProblemQuarantine:
 		return true
+	case c.record.AwaitsBuild():
+		return !c.built
 	case old.Kind == swarm.ProblemWaiting:
 		return false
 	}
@@ -205,8 +212,7 @@ func (a *accepter) reread(ctx context.Context, c *candidate) (*store.StackInputs
 		return nil, err
 	}
 	if why != "" {
-		head := c.record.Head
-		head.Content = c.head.Content
+		head := withContent(c.record.Head, c.head)
 		note.Reread = &swarm.Reread{Head: head, Why: why, Since: a.now()}
 		if head.Content != "" {
 			note.Reread.Plan = planOf(head)

@@ -69,6 +69,7 @@ func (l *leader) controllers() []controller {
 		l.watches.Lead,   // fetches commits
 		l.commits.follow, // calls accept
 		l.stacks.follow,  // calls advance
+		l.runBuilds,      // builds the images that accepted commits lack
 		l.collectTraffic,
 		l.moveVolumes,
 		l.keepStandbyCopies,

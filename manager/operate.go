@@ -72,6 +72,9 @@ func (m *Manager) Retry(ctx context.Context, name swarm.StackName, by string) er
 	if record.Problem != nil && record.Problem.Kind == swarm.ProblemWaiting {
 		return m.watches.Retry(ctx, record.Source)
 	}
+	if record.AwaitsBuild() {
+		return m.operate(ctx, by, store.Operate{Stack: name, Retry: true})
+	}
 	if record.Head.Content == "" {
 		return fmt.Errorf("retry %s: latest commit %s has no valid stack: %s", name, record.Head.Revision.Short(), problemText(record))
 	}
@@ -175,6 +178,9 @@ func (m *Manager) Redeploy(ctx context.Context, name swarm.StackName, services [
 	if err != nil {
 		return fmt.Errorf("redeploy %s: %w", name, err)
 	}
+	if head.Unbuilt {
+		return m.redeployUnbuilt(ctx, record, head, by)
+	}
 	return m.operate(ctx, by, store.Operate{Stack: name, Accept: &head})
 }
 
@@ -182,8 +188,14 @@ func (m *Manager) Redeploy(ctx context.Context, name swarm.StackName, services [
 func (m *Manager) resolveAnew(ctx context.Context, record swarm.StackRecord, stack *swarm.Stack, services []string) (swarm.Rendered, error) {
 	anew := *stack
 	anew.Services = slices.Clone(stack.Services)
+	if err := m.rebase(ctx, record, &anew, services); err != nil {
+		return swarm.Rendered{}, err
+	}
 	images := make(map[string]swarm.ImageFacts)
 	for _, service := range anew.Services {
+		if isBuilt(imageOwner(stack, service)) {
+			continue
+		}
 		if len(services) == 0 || slices.Contains(services, service.Name) {
 			images[service.Task.Image] = swarm.ImageFacts{}
 			m.registry.Forget(service.Task.Image)
@@ -207,7 +219,7 @@ func (m *Manager) resolveAnew(ctx context.Context, record swarm.StackRecord, sta
 	}
 	head := record.Accepted
 	content, err := m.put(ctx, &anew)
-	head.Content = content
+	head.Content, head.Unbuilt = content, len(anew.Builds) > 0
 	return head, err
 }
 

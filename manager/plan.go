@@ -156,6 +156,7 @@ func (p *planner) candidates(ctx context.Context, commit *gitsync.Commit, found 
 		if err != nil {
 			return nil, err
 		}
+		c.origin.Source = p.source.ID
 		candidates = append(candidates, c)
 	}
 	tree := p.decryptingTree(ctx, p.keys, commit.Tree)
@@ -260,7 +261,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	if !found {
 		stackView = reconciler.View{Record: swarm.StackRecord{Name: c.found.Name}, Nodes: p.view.Nodes()}
 	}
-	stackView.Previous, stackView.Accepted, stackView.Record.Accepted = c.before, c.stack, c.head
+	stackView.Previous, stackView.Accepted, stackView.Record.Accepted = c.before, c.assumingSameMetadata(), c.head
 	stackView.Record.Removing = false
 	plan.Plan, plan.Interrupted = reconciler.Diff(stackView), reconciler.Interrupted(stackView)
 
@@ -272,6 +273,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	if plan.Problem == nil && len(obstacles) > 0 {
 		plan.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: obstacles[0]}
 	}
+	plan.Plan.Steps = append(c.buildSteps(p.view), plan.Plan.Steps...)
 	c.redactPlan(&plan)
 	return plan
 }

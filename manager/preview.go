@@ -35,6 +35,7 @@ func (r *renderer) Render(ctx context.Context, req pullrequests.Rendering) (stor
 	if err != nil {
 		return store.AcceptStack{}, err
 	}
+	c.origin.Source, c.origin.Preview = req.Source.ID, req.Preview
 	if c.problem == nil {
 		c.noteLoaded(r.loader.LoadAll(ctx, req.Tree(commitfiles.Of(req.From.Tree)), []compose.Project{projectOf(c.found)})[0])
 	}

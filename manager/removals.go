@@ -81,7 +81,7 @@ func (a *accepter) collectRemoved(ctx context.Context, view *store.View, c *comm
 }
 
 func (c *candidate) removedServices() []swarm.ServiceID {
-	if c.before == nil || c.stack == nil {
+	if c.before == nil || c.stack == nil || c.approvedBeforeBuild() {
 		return nil
 	}
 	var removed []swarm.ServiceID

@@ -31,6 +31,7 @@ func (r *renderer) candidate(ctx context.Context, from *gitsync.Commit, found gi
 	c := &candidate{found: found, record: record, head: swarm.Rendered{
 		Revision: from.Revision, Author: from.Author, Subject: from.Subject, Committed: from.Committed,
 	}}
+	c.origin.Commit = from
 	c.all = r.contentsWith(ctx, []*candidate{c})
 	var err error
 	if c.before, err = r.content(ctx, record.Accepted.Content); err != nil {
@@ -156,7 +157,7 @@ func (r *renderer) storeContent(ctx context.Context, c *candidate) {
 		c.refuse(swarm.ProblemWaiting, err.Error())
 		return
 	}
-	c.head.Content = content
+	c.head.Content, c.head.Unbuilt = content, len(c.stack.Builds) > 0
 }
 
 func (r *renderer) storeService(ctx context.Context, c *candidate, service *swarm.Service) error {

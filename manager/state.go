@@ -11,6 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/manager/blobs"
+	"github.com/gitswarm/gitswarm/manager/internal/builds"
 	"github.com/gitswarm/gitswarm/manager/internal/clusterimages"
 	"github.com/gitswarm/gitswarm/manager/internal/standby"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -43,6 +44,7 @@ type clusterState struct {
 	attached attachedRuns
 
 	standby atomic.Pointer[standby.Controller] // nil unless this manager leads
+	builds  atomic.Pointer[builds.Controller]  // nil unless this manager leads
 }
 
 // lock is a channel-based mutex. It is used where the holder may wait on a timer, for example

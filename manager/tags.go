@@ -26,8 +26,9 @@ func (m *Manager) Moved(ctx context.Context, name swarm.StackName) ([]string, er
 	if err != nil || stack == nil {
 		return nil, err
 	}
+	pulled := slices.DeleteFunc(slices.Clone(stack.Services), func(s swarm.Service) bool { return isBuilt(imageOwner(stack, s)) })
 	now := make(map[string]swarm.ImageFacts)
-	for _, service := range stack.Services {
+	for _, service := range pulled {
 		now[service.Task.Image] = swarm.ImageFacts{}
 		m.registry.Forget(service.Task.Image)
 	}
@@ -35,7 +36,7 @@ func (m *Manager) Moved(ctx context.Context, name swarm.StackName) ([]string, er
 		return nil, err
 	}
 	var moved []string
-	for _, service := range stack.Services {
+	for _, service := range pulled {
 		if image := service.Task.Image; now[image].Manifest != service.Image.Manifest && !slices.Contains(moved, image) {
 			moved = append(moved, image)
 		}

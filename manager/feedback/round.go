@@ -78,6 +78,12 @@ func (r *round) runningPreviews(ctx context.Context) (all []reviews.Running) {
 				phase = swarm.PhaseNone // the rollout has not started yet
 			}
 			preview.Commit = record.Accepted.Revision.Commit()
+			if record.AwaitsBuild() {
+				preview.Commit, preview.Building = record.Head.Revision.Commit(), true
+				if record.Problem.Kind == swarm.ProblemBuildFailed {
+					preview.BuildFailed = record.Name
+				}
+			}
 			preview.Healthy = preview.Healthy && phase == swarm.PhaseHealthy
 			preview.Idle = preview.Idle || record.IsIdle()
 			preview.Down = preview.Down || phase == swarm.PhaseFailed || phase == swarm.PhaseRolledBack

@@ -8,6 +8,7 @@ package previews
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -166,18 +167,26 @@ func (b *builder) applyImages() {
 	for _, name := range slices.Sorted(maps.Keys(b.Images)) {
 		at := slices.IndexFunc(b.Stack.Services, func(s swarm.Service) bool { return s.Name == name })
 		if at >= 0 {
-			b.Stack.Services[at].Task.Image = b.Images[name]
+			b.Stack.Services[at].Task.Image, b.Stack.Services[at].Build = b.Images[name], nil
 		}
-	}
-	if len(b.Rules.Images) == 0 {
-		return
 	}
 	for _, service := range b.Stack.Services {
-		if image := service.Task.Image; !slices.ContainsFunc(b.Rules.Images, func(allowed string) bool { return inRepository(image, allowed) }) {
-			b.reject(service.Name, "image", "image "+image+" is not allowed in previews; "+
-				"add its repository to `previews.images` in gitswarm.yaml, which currently allows: "+strings.Join(b.Rules.Images, ", "))
+		if service.Build != nil || service.InheritsImage() {
+			continue // base images are checked during the build
+		}
+		if err := b.Rules.CheckImage(service.Task.Image); err != nil {
+			b.reject(service.Name, "image", err.Error())
 		}
 	}
+}
+
+// CheckImage returns an error if previews may neither run an image nor build on it.
+func (l Limits) CheckImage(image string) error {
+	if len(l.Images) == 0 || slices.ContainsFunc(l.Images, func(allowed string) bool { return inRepository(image, allowed) }) {
+		return nil
+	}
+	return errors.New("image " + image + " is not allowed in previews; " +
+		"add its repository to `previews.images` in gitswarm.yaml, which currently allows: " + strings.Join(l.Images, ", "))
 }
 
 // inRepository reports whether an image belongs to the given repository or to a repository nested

@@ -58,7 +58,11 @@ const external = "external:"
 // rejectExternalSecrets rejects external secrets and configs that are not on the allowlist.
 func (b *builder) rejectExternalSecrets() {
 	for _, service := range b.Stack.Services {
-		for _, file := range service.Task.Files {
+		files := service.Task.Files
+		if service.Build != nil {
+			files = slices.Concat(files, service.Build.Secrets)
+		}
+		for _, file := range files {
 			name, isExternal := strings.CutPrefix(file.Name, external)
 			if isExternal && !slices.Contains(b.Rules.Secrets, name) {
 				b.reject(service.Name, string(file.Kind)+"s", fmt.Sprintf("previews may not read the external %s %s; add it to `previews.secrets` in gitswarm.yaml, or use a file instead", file.Kind, name))

@@ -167,8 +167,9 @@ func (a *applier) selectStacks(ctx context.Context, all []previews.Group) ([]git
 		})
 	}
 	isChanged := a.dirChanged
+	var changed []string
 	if len(a.order.Stacks) == 0 && len(discovered.Stacks) > 1 {
-		changed, err := a.Git.ChangedSince(ctx, a.sourceAt(a.source.Branch), a.credential, a.commit)
+		changed, err = a.Git.ChangedSince(ctx, a.sourceAt(a.source.Branch), a.credential, a.commit)
 		if err == nil { // fails if the server has too little history
 			isChanged = func(found gitsync.Found) bool { return a.containsAny(found, changed) }
 		}
@@ -179,7 +180,7 @@ func (a *applier) selectStacks(ctx context.Context, all []previews.Group) ([]git
 		names = append(names, string(found.Name))
 		switch {
 		case len(a.order.Stacks) > 0 && !slices.Contains(a.order.Stacks, found.Name):
-		case len(a.order.Stacks) == 0 && len(discovered.Stacks) > 1 && !inPreview(found.Name) && !isChanged(found):
+		case len(a.order.Stacks) == 0 && len(discovered.Stacks) > 1 && !inPreview(found.Name) && !isChanged(found) && !a.inputsChanged(found, changed):
 		default:
 			chosen = append(chosen, found)
 		}
@@ -199,6 +200,19 @@ func (a *applier) selectStacks(ctx context.Context, all []previews.Group) ([]git
 func (a *applier) containsAny(found gitsync.Found, files []string) bool {
 	dir, err := a.commit.Tree.Real(found.Dir)
 	return err != nil || slices.ContainsFunc(files, func(file string) bool { return dir == "" || strings.HasPrefix(file, dir+"/") })
+}
+
+// inputsChanged reports whether the commit changes something that the deployed stack reads, such as
+// a build context outside its directory. Without a list of changed files it compares the commit with
+// the accepted one.
+func (a *applier) inputsChanged(found gitsync.Found, changed []string) bool {
+	record, _ := a.view.Stack(found.Name)
+	if changed != nil {
+		return gitsync.Touches(changed, found, record.Inputs.Paths)
+	}
+	now, err := a.commit.Tree.Digest(record.Inputs.Paths)
+	before, beforeErr := a.accepted.Tree.Digest(record.Inputs.Paths)
+	return err != nil || beforeErr != nil || now != before
 }
 
 // dirChanged reports whether the stack's directory differs from the accepted commit.
@@ -248,7 +262,7 @@ func (a *applier) render(ctx context.Context, chosen []gitsync.Found, preview *s
 			return nil, failure.Conflict(err.Error(), "")
 		}
 		found.Name = name
-		rendering := Rendering{Source: a.source, From: a.commit, Tree: a.tree, Fresh: slices.Sorted(maps.Values(a.order.Images))}
+		rendering := Rendering{Source: a.source, Preview: a.order.Name, From: a.commit, Tree: a.tree, Fresh: slices.Sorted(maps.Values(a.order.Images))}
 		if rendering.Found, err = a.withOverrides(found); err != nil {
 			return nil, err
 		}

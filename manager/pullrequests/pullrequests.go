@@ -86,6 +86,8 @@ type Rendering struct {
 	Make   func(compose.Loaded) previews.Result
 	Fresh  []string // images whose tags must be resolved again
 
+	Preview string // name of the preview, which scopes its builds
+
 	// Inspect, if set, receives the loaded stack instead of Make, and rendering stops there.
 	Inspect func(compose.Loaded)
 }
@@ -148,8 +150,12 @@ func (r *Runner) ExtendPreview(ctx context.Context, source swarm.SourceID, name 
 	for _, record := range preview.Stacks {
 		extended := *record.Preview
 		extended.Until, extended.Idle = until, time.Time{}
+		head := record.Accepted
+		if record.AwaitsBuild() {
+			head = record.Head
+		}
 		accept.Stacks = append(accept.Stacks, store.AcceptStack{
-			Name: record.Name, Path: record.Path, Head: record.Accepted, Warnings: record.Warnings, Version: record.Version, Preview: &extended,
+			Name: record.Name, Path: record.Path, Head: head, Warnings: record.Warnings, Version: record.Version, Preview: &extended,
 		})
 	}
 	_, err = r.Store.Propose(ctx, store.Command{By: by, AcceptStacks: accept})

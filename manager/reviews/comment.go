@@ -53,6 +53,10 @@ func (s State) previewText(p PullRequest, review swarm.Review, preview *Running)
 func (r Running) statusText(command string) string {
 	var text strings.Builder
 	switch {
+	case r.BuildFailed != "":
+		return "**The preview's build failed.** Run `gitswarm logs --build " + string(r.BuildFailed) + "` for details.\n"
+	case r.Building:
+		return "The preview is being built.\n"
 	case r.Healthy && r.Idle:
 		text.WriteString("**The preview is idle.** It starts when you open it:")
 	case r.Healthy:

@@ -55,6 +55,9 @@ type Running struct {
 	Healthy bool
 	Down    bool
 	Idle    bool // stopped until the next request
+
+	Building    bool            // Commit is waiting for its images
+	BuildFailed swarm.StackName // a stack whose build has failed
 }
 
 // Act is the kind of action to take for a pull request.

@@ -22,6 +22,9 @@ type Rotation struct {
 	Render   func(ctx context.Context, stack, before *swarm.Stack) (swarm.Digest, error)       // stores a stack and its task specs
 	External func(ctx context.Context, kind swarm.FileKind, name string) (swarm.Digest, error) // returns a secret's current digest
 	Kept     func(swarm.StackRecord) []swarm.Digest                                            // lists the revisions that garbage collection retains
+
+	// Images is optional. It replaces the lost images of a stack, and reports whether there were any.
+	Images func(*swarm.Stack) bool
 }
 
 // Used returns the external secrets and configs that stacks use, with one entry for each version in
@@ -83,6 +86,18 @@ func (r Rotation) Give(ctx context.Context, secret store.ExternalSecret, by stri
 	for _, record := range r.Store.View().Stacks() {
 		if err := r.updateRecord(record.Name, func(record swarm.StackRecord) error { return r.rollOut(ctx, record, changed, by) }); err != nil {
 			return fmt.Errorf("roll out new %s %s to stack %s: %w", secret.Kind, secret.Name, record.Name, err)
+		}
+	}
+	return nil
+}
+
+// UpdateImages starts a rollout in each stack for which Images has a replacement. As with a new
+// secret, a revision that failed stays quarantined.
+func (r Rotation) UpdateImages(ctx context.Context) error {
+	same := func(prev store.ExternalSecret) (swarm.Digest, error) { return prev.Content, nil }
+	for _, record := range r.Store.View().Stacks() {
+		if err := r.updateRecord(record.Name, func(record swarm.StackRecord) error { return r.rollOut(ctx, record, same, "") }); err != nil {
+			return fmt.Errorf("roll out rebuilt images to stack %s: %w", record.Name, err)
 		}
 	}
 	return nil
@@ -233,7 +248,7 @@ func (r Rotation) refreshSecrets(ctx context.Context, head swarm.Rendered, resol
 			file.Content = content
 		}
 	}
-	if !changed {
+	if rebuilt := r.Images != nil && r.Images(&updated); !changed && !rebuilt {
 		return head, nil
 	}
 	head.Content, err = r.Render(ctx, &updated, stack)

@@ -137,7 +137,7 @@ func findings(all []status.Finding) []string {
 // diffMarkers maps the verb of a plan step to a diff line prefix, which determines the line's color
 // on the forge.
 var diffMarkers = map[string]string{
-	"start": "+", "create": "+",
+	"start": "+", "create": "+", "build": "+",
 	"stop": "-", "remove": "-",
 	"replace": "!", "reload": "!", "adjust": "!", "change": "!",
 }

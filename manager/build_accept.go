@@ -1,0 +1,154 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/security/secretspec"
+	"github.com/gitswarm/gitswarm/manager/internal/builds"
+	"github.com/gitswarm/gitswarm/manager/registry"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// acceptBuilt accepts a stack whose images have been built. A commit goes through accept again,
+// which now finds the images. Any other revision cannot be loaded again, so its stored content is
+// completed instead.
+func (l *leader) acceptBuilt(ctx context.Context, record swarm.StackRecord) error {
+	if isNewCommit(record) {
+		return l.watches.Retry(ctx, record.Source)
+	}
+	r := l.commits.renderer
+	before, err := r.content(ctx, record.Accepted.Content)
+	if err != nil {
+		return err
+	}
+	stack, err := r.withBuiltImages(ctx, record.Head.Content)
+	if err != nil {
+		return err
+	}
+	head := withContent(record.Head, swarm.Rendered{})
+	if head.Content, err = r.rerender(ctx, stack, before); err != nil {
+		return err
+	}
+	if head, err = r.rotation().Renewed(ctx, record, head); err != nil { // secrets may have been rotated meanwhile
+		return err
+	}
+	accept := replaceHead(record, head)
+	if head.Revision != record.Accepted.Revision {
+		accept.Was, accept.Rescale = stack.Was, rescaled(before, stack)
+	}
+	if err := r.propose(ctx, store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{accept}}}); err != nil || record.Applied == nil {
+		return err
+	}
+	return l.watches.Retry(ctx, record.Source) // so that the source reports how its commit differs
+}
+
+func replaceHead(record swarm.StackRecord, head swarm.Rendered) store.AcceptStack {
+	return store.AcceptStack{
+		Name: record.Name, Path: record.Path, Head: head, Warnings: record.Warnings, Version: record.Version,
+		Inputs: record.Inputs, Applied: record.Applied, Preview: record.Preview,
+	}
+}
+
+// withBuiltImages returns a copy of an unbuilt stack with the results of its builds.
+func (r *renderer) withBuiltImages(ctx context.Context, content swarm.Digest) (*swarm.Stack, error) {
+	unbuilt, err := r.content(ctx, content)
+	if err != nil {
+		return nil, err
+	}
+	stack := *unbuilt
+	stack.Services, stack.Builds = slices.Clone(stack.Services), nil
+	for i := range stack.Services {
+		service := &stack.Services[i]
+		build, found := r.store.View().Build(imageOwner(&stack, *service).BuildID)
+		if found && build.Image.Manifest != service.Image.Manifest {
+			if err := r.setImage(ctx, service, build.Image); err != nil {
+				return nil, fmt.Errorf("service %s: %w", service.Name, err)
+			}
+		}
+	}
+	return &stack, nil
+}
+
+// setImage replaces the image of a stored service, including what the service inherited from it.
+func (r *renderer) setImage(ctx context.Context, service *swarm.Service, image swarm.ImageFacts) error {
+	spec := &service.Task
+	ref, sealed := secretspec.Ref(spec)
+	if sealed { // the health check is in the secret part
+		secret, err := r.blobs.Get(ctx, ref)
+		if err != nil {
+			return err
+		}
+		spec.Mounts, spec.Files = slices.Clone(spec.Mounts), slices.DeleteFunc(slices.Clone(spec.Files), secretspec.IsRef)
+		if err := secretspec.Join(spec, secret); err != nil {
+			return err
+		}
+	}
+	if reflect.DeepEqual(spec.Health, registry.Health(nil, service.Image.Health)) && spec.Health != nil {
+		spec.Health = nil
+	} else if spec.Health == nil && registry.Health(nil, service.Image.Health) != nil {
+		spec.Health = &swarm.Healthcheck{Test: []string{"NONE"}} // the Compose file disabled it
+	}
+	if spec.StopSignal == service.Image.StopSignal {
+		spec.StopSignal = ""
+	}
+	service.Image = image
+	if applyFacts(service); !sealed {
+		return nil
+	}
+	public, secret, err := secretspec.Split(*spec)
+	if err == nil {
+		ref, err = r.blobs.PutSecret(ctx, secret)
+	}
+	*spec = public
+	secretspec.AddRef(spec, ref)
+	return err
+}
+
+// replaceLostImages switches services from images that no node has to their rebuilt successors, and
+// reports whether there were any. Only the digest differs, because the inputs were the same.
+func (r *renderer) replaceLostImages(stack *swarm.Stack) (changed bool) {
+	view := r.store.View()
+	for i := range stack.Services {
+		service := &stack.Services[i]
+		build, _ := view.Build(imageOwner(stack, *service).BuildID)
+		if lost := service.Task.Manifest; lost != "" && builds.Usable(view, build) && !view.ImageAvailable(lost) {
+			service.Task.Manifest, service.Image.Manifest, changed = build.Image.Manifest, build.Image.Manifest, true
+		}
+	}
+	return changed
+}
+
+// imageOwner returns the service whose build provides a service's image. A pre_start step may
+// inherit the image of its service.
+func imageOwner(stack *swarm.Stack, service swarm.Service) swarm.Service {
+	if service.InheritsImage() {
+		service, _ = stack.Service(service.PreStart.Service)
+	}
+	return service
+}
+
+// rebase requests builds for those of the services whose base images have moved.
+func (m *Manager) rebase(ctx context.Context, record swarm.StackRecord, stack *swarm.Stack, services []string) error {
+	preview := ""
+	if record.Preview != nil {
+		preview = record.Preview.Name
+	}
+	return builds.Rebase(m.store.View(), stack, preview, services, func(image string) (swarm.Digest, error) {
+		m.registry.Forget(image)
+		return m.resolveBase(ctx, image)
+	})
+}
+
+// redeployUnbuilt lets a redeployment wait for its builds. It waits as the stack's Head, so it must
+// not displace a newer commit.
+func (m *Manager) redeployUnbuilt(ctx context.Context, record swarm.StackRecord, head swarm.Rendered, by string) error {
+	if record.Head.Revision != head.Revision && record.Applied == nil {
+		return fmt.Errorf("redeploy %s: cannot rebuild %s while the newer commit %s is not deployed; see `gitswarm status %[1]s`",
+			record.Name, head.Revision.Short(), record.Head.Revision.Short())
+	}
+	return m.propose(ctx, store.Command{By: by, AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{replaceHead(record, head)}}})
+}

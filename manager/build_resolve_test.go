@@ -1,0 +1,39 @@
+package manager
+
+import (
+	"testing"
+
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// The stack waits for an image in between, as it would for an older manager during a rolling upgrade.
+func TestUpgradeBuildsNothingUntilApproved(t *testing.T) {
+	s := newSite(t)
+	reaches := func(kind swarm.ProblemKind) {
+		t.Helper()
+		s.until("shop has the problem "+string(kind), func(v *store.View) bool {
+			record, _ := v.Stack("shop")
+			return record.Problem != nil && record.Problem.Kind == kind
+		})
+	}
+	s.push(map[string]string{"shop/compose.yaml": web("1", "") + "  built: {build: .}\n", "shop/Dockerfile": "FROM scratch\n"})
+	reaches(swarm.ProblemWaiting)
+	s.stop()
+	s.stop = nil
+	refused := replaceHead(s.record("shop"), s.record("shop").Head)
+	refused.Problem = &swarm.Problem{Kind: swarm.ProblemLoad, Text: "build is not supported"}
+	s.propose(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{refused}}})
+
+	s.config.Build = "next"
+	s.lead()
+	reaches(swarm.ProblemWaiting)
+	s.image("1")
+	must(t, s.manager.Retry(t.Context(), "shop", "ana"))
+	reaches(swarm.ProblemApproval)
+	_, err := s.manager.Approve(t.Context(), s.record("shop").Problem.Plan, "ana")
+	must(t, err)
+	if reaches(swarm.ProblemBuilding); s.record("shop").Accepted.Content != "" {
+		t.Error("the stack was accepted without its image")
+	}
+}
