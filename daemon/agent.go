@@ -116,6 +116,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	defer floating.Close()
 	defer d.floatingIP.Store(nil)
 	requests := accesslog.New(d.config.accessDir(), d.config.Log)
+	builder := nodeagent.NewBuilder(containers, links, d.config.Log)
 	luck := rand.Float64() // once: RenewAt is asked again and again
 	agent := nodeagent.New(nodeagent.Config{
 		Node: now.node(), Dir: filepath.Join(d.config.DataDir, "agent"), Runtime: containers, Network: links, Router: routes, HTTP: http, Requests: requests, Keys: d.config.hostKeysDir(),
@@ -152,9 +153,11 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 			description.BusyPorts = slices.DeleteFunc(description.BusyPorts, routes.Holds)
 			description.Repair, description.LowSpace = links.Repair(), doctor.LowSpace(d.config.DataDir)
 			description.Paths, description.FloatingIP = links.Paths(), floating.Report()
+			description.Builder = builder.Status()
 			return description
 		},
 		Boot:       filepath.Join(d.config.RunDir, "instance"),
+		Builder:    builder,
 		Rebooted:   rebooted,
 		FloatingIP: floating.Set,
 		Log:        d.config.Log,

@@ -6,6 +6,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/floatingip"
+	"github.com/gitswarm/gitswarm/nodeagent"
 	"github.com/gitswarm/gitswarm/nodeagent/network/proxy"
 	"github.com/gitswarm/gitswarm/nodeagent/router"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
@@ -16,6 +17,7 @@ import (
 // child reads no flags and no configuration.
 func RunChild() {
 	runtime.Main() // a container's shim or init
+	nodeagent.BuilderMain()
 	if len(os.Args) > 1 && os.Args[1] == compose.ChildArgument {
 		if err := compose.ServeChild(os.Stdin, os.Stdout); err != nil {
 			fmt.Fprintln(os.Stderr, err)

@@ -16,6 +16,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/security/tmpfs"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/nodeagent"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -131,6 +132,7 @@ func clearNode(ctx context.Context, config Config) error {
 		return err
 	}
 	defer links.Close()
+	nodeagent.NewBuilder(containers, links, config.Log).ClearCache()
 	routes, err := openRouter(config)
 	if err != nil {
 		return errors.Join(err, containers.Close())

@@ -101,16 +101,17 @@ func (a *Agent) removeImages(ctx context.Context, store imageStore, pick func(sw
 }
 
 // collectImages removes unused images that are past the retention period. It also removes newer
-// unused images until the disk has room for the given number of incoming bytes. It reports whether
-// it removed any image.
+// unused images until the disk has room for the given number of incoming bytes. The build cache goes
+// before those. It reports whether it removed anything.
 func (a *Agent) collectImages(ctx context.Context, store imageStore, incoming int64) bool {
+	freed := a.config.Builder.freeCache(func() bool { return store.DiskPressure(incoming) })
 	removed, err := a.removeImages(ctx, store, func(image swarm.NodeImage) bool {
 		return image.Use == swarm.ImageUnused && (time.Since(image.LastUsed) > imageRetention || store.DiskPressure(incoming))
 	})
 	if err != nil && ctx.Err() == nil {
 		a.log.Warn("failed to remove unused images", "err", err)
 	}
-	return len(removed) > 0
+	return freed || len(removed) > 0
 }
 
 // runImageGC garbage-collects images periodically, under disk pressure, and when a pull needs
@@ -189,6 +190,7 @@ func (a *Agent) serveImages(ctx context.Context, up wire.Attached, request swarm
 	}
 	var response swarm.ImageResponse
 	if request.Prune {
+		a.config.Builder.freeCache(func() bool { return request.All })
 		response.Images, err = a.removeImages(ctx, store, func(image swarm.NodeImage) bool {
 			return image.Use == swarm.ImageUnused || request.All && image.Use == swarm.ImageRollback
 		})

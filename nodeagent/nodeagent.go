@@ -60,6 +60,8 @@ type Config struct {
 	Boot     string                                                                  // optional: a file in memory, by which the node is known after a restart of its daemon; without it managers wait until they take the former agent for silent
 	Rebooted bool                                                                    // optional: the machine has restarted since the agent last ran: what it was to run is started again
 
+	Builder *Builder // optional: builds images
+
 	// FloatingIP, if set, is called after each network update. It must not block.
 	FloatingIP func(assigned []swarm.FloatingIP, proxyPorts []swarm.HostPort, problem string)
 }

@@ -79,6 +79,8 @@ func (a *Agent) fill(ctx context.Context, up wire.Attached, open wire.Open, hear
 	switch {
 	case open.Exec != nil:
 		return a.serveExec(ctx, up, *open.Exec, heard)
+	case open.Build:
+		return a.serveBuild(ctx, up, heard)
 	case open.Logs != nil:
 		return a.serveLogs(ctx, up, *open.Logs)
 	case open.Pull != nil:

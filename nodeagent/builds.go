@@ -1,0 +1,54 @@
+package nodeagent
+
+import (
+	"log/slog"
+
+	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/builds"
+	"github.com/gitswarm/gitswarm/nodeagent/network"
+	"github.com/gitswarm/gitswarm/nodeagent/runtime"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Builder builds images on a node.
+type Builder struct {
+	runner *builds.Runner
+	images *runtime.Runtime
+	log    *slog.Logger
+}
+
+// BuilderMain must be called at the start of every program that uses a Builder. It does not return
+// in the first process of a build.
+func BuilderMain() { builds.Main() }
+
+// NewBuilder returns a Builder, after removing what an interrupted build left behind.
+func NewBuilder(containers *runtime.Runtime, links *network.Network, log *slog.Logger) *Builder {
+	dir, cgroup := containers.BuilderPaths()
+	runner := builds.New(builds.Config{Dir: dir, Cgroup: cgroup, Network: links, Log: log})
+	if err := runner.Sweep(); err != nil {
+		log.Warn("failed to clean up after a build", "err", err)
+	}
+	return &Builder{runner: runner, images: containers, log: log}
+}
+
+// Status reports whether the node can build.
+func (b *Builder) Status() swarm.BuilderStatus { return b.runner.Status() }
+
+// ClearCache removes the build cache, except for the part that a running build uses.
+func (b *Builder) ClearCache() { b.freeCache(func() bool { return true }) }
+
+// freeCache removes build caches while needed returns true, and reports whether it removed any. The
+// Builder may be nil.
+func (b *Builder) freeCache(needed func() bool) bool {
+	if b == nil {
+		return false
+	}
+	freed, err := b.runner.FreeCache(needed)
+	if err != nil {
+		b.log.Warn("failed to remove the build cache", "err", err)
+	}
+	if freed > 0 {
+		b.log.Info("build cache removed", "size", bytesize.Text(freed))
+	}
+	return freed > 0
+}
