@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/githubapp"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -110,6 +111,10 @@ func (s *largeServer) endpoint(ctx context.Context, address string) (endpoint, e
 	own := url.URL{Scheme: "https", Host: s.where.hostname(), Path: "/" + strings.TrimPrefix(s.where.path, "/")}
 	if s.where.url != nil {
 		own = *s.where.url
+		var err error
+		if s.credential, err = githubapp.Resolve(ctx, s.client.Transport, s.where.url, s.credential); err != nil {
+			return endpoint{}, err
+		}
 	}
 	own.Path = largePath(own.Path)
 	if address != "" {

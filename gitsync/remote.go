@@ -15,6 +15,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/protocol/packp/capability"
 
 	"github.com/gitswarm/gitswarm/gitsync/pack"
+	"github.com/gitswarm/gitswarm/internal/githubapp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -45,11 +46,17 @@ func newRemote(s *Syncer, source swarm.Source, where location, credential swarm.
 		return r, nil
 	}
 
-	if where.scheme == schemeHTTP && credential.Password != "" && !loopback(where.url.Hostname()) {
+	if where.scheme == schemeHTTP && (credential.Password != "" || credential.GitHubAppID != "") && !loopback(where.url.Hostname()) {
 		s.log.Warn("credentials sent unencrypted", "source", source.ID, "host", where.host)
 	}
 	client := newHTTPClient()
-	r.dial = func(ctx context.Context) (session, error) { return openHTTP(ctx, client, where, credential), nil }
+	r.dial = func(ctx context.Context) (session, error) {
+		current, err := githubapp.Resolve(ctx, client.Transport, where.url, credential)
+		if err != nil {
+			return nil, err
+		}
+		return openHTTP(ctx, client, where, current), nil
+	}
 	r.idle = client.CloseIdleConnections
 	return r, nil
 }

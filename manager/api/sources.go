@@ -26,6 +26,9 @@ type SourceRequest struct {
 	SSHKey      string `json:"sshKey,omitempty" maxLength:"65536" doc:"PEM"`
 	KnownHosts  string `json:"knownHosts,omitempty" maxLength:"262144"`
 	Approved    bool   `json:"approved,omitempty" doc:"deploy the first sync without waiting for gitswarm approve"`
+
+	GitHubAppID  string `json:"githubAppID,omitempty" maxLength:"100" doc:"app ID or client ID of a GitHub App, used instead of a password"`
+	GitHubAppKey string `json:"githubAppKey,omitempty" maxLength:"65536" doc:"private key of the GitHub App, PEM"`
 }
 
 // SourceUpdate is the request body for updating a source. Unset fields are left unchanged.
@@ -39,6 +42,9 @@ type SourceUpdate struct {
 	Password    string  `json:"password,omitempty" maxLength:"65536" doc:"password or access token"`
 	SSHKey      string  `json:"sshKey,omitempty" maxLength:"65536" doc:"PEM"`
 	KnownHosts  string  `json:"knownHosts,omitempty" maxLength:"262144"`
+
+	GitHubAppID  string `json:"githubAppID,omitempty" maxLength:"100" doc:"app ID or client ID of a GitHub App, used instead of a password"`
+	GitHubAppKey string `json:"githubAppKey,omitempty" maxLength:"65536" doc:"private key of the GitHub App, PEM"`
 }
 
 type sourceParam struct {
@@ -82,6 +88,7 @@ func (s *Server) addSource(ctx context.Context, in *struct{ Body SourceRequest }
 		Poll: time.Duration(r.PollSeconds) * time.Second,
 		Credential: swarm.Credential{
 			Username: r.Username, Password: r.Password, SSHKey: []byte(r.SSHKey), KnownHosts: []byte(r.KnownHosts),
+			GitHubAppID: r.GitHubAppID, GitHubAppKey: []byte(r.GitHubAppKey),
 		},
 	}, access.By(ctx))
 	if err != nil {
@@ -121,7 +128,10 @@ func (s *Server) setSource(ctx context.Context, in *struct {
 	update := in.Body
 	change := SourceChange{
 		Branch: update.Branch, Path: update.Path, Environment: update.Environment,
-		Credential: CredentialChange{Username: update.Username, Password: update.Password, SSHKey: update.SSHKey, KnownHosts: update.KnownHosts},
+		Credential: CredentialChange{
+			Username: update.Username, Password: update.Password, SSHKey: update.SSHKey, KnownHosts: update.KnownHosts,
+			GitHubAppID: update.GitHubAppID, GitHubAppKey: update.GitHubAppKey,
+		},
 	}
 	if update.PollSeconds != nil {
 		change.Poll = new(time.Duration(*update.PollSeconds) * time.Second)

@@ -12,11 +12,13 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/codec"
+	"github.com/gitswarm/gitswarm/internal/githubapp"
 	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/forge"
@@ -224,13 +226,13 @@ func (c Config) repository(ctx context.Context, source swarm.Source, key, kind, 
 	if source.Environment != "" {
 		repository.Name += "/" + source.Environment
 	}
-	repository.Token, err = c.token(ctx, source, key, secret)
+	repository.Token, err = c.token(ctx, source, web, key, secret)
 	return repository, err
 }
 
 // token returns the forge API token. It reads the token from the named external secret. If no
-// secret is named, it uses the source's git password.
-func (c Config) token(ctx context.Context, source swarm.Source, key, secret string) (string, error) {
+// secret is named, it uses the source's git password or GitHub App.
+func (c Config) token(ctx context.Context, source swarm.Source, web *url.URL, key, secret string) (string, error) {
 	if secret != "" {
 		digest, err := c.Secrets.External(ctx, swarm.FileSecret, secret)
 		if err != nil {
@@ -248,6 +250,10 @@ func (c Config) token(ctx context.Context, source swarm.Source, key, secret stri
 		if err := codec.Decode(data, &credential); err != nil {
 			return "", err
 		}
+	}
+	credential, err := githubapp.Resolve(ctx, c.Client, web, credential)
+	if err != nil {
+		return "", err
 	}
 	if credential.Password == "" {
 		return "", errors.New("source has no API token: run `gitswarm secret set forge-token` and add `token: forge-token` under " + key)

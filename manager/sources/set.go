@@ -34,7 +34,11 @@ func (s *Sources) SetSource(ctx context.Context, id swarm.SourceID, change contr
 		if err != nil {
 			return fmt.Errorf("set source %s: %w", id, err)
 		}
-		data, err := codec.Encode(changedCredential(credential, change.Credential))
+		credential = changedCredential(credential, change.Credential)
+		if err := s.checkGitHubApp(credential); err != nil {
+			return fmt.Errorf("set source %s: %w", id, err)
+		}
+		data, err := codec.Encode(credential)
 		if err != nil {
 			return err
 		}
@@ -85,6 +89,14 @@ func changedCredential(old swarm.Credential, change control.CredentialChange) sw
 	old.Username = cmp.Or(change.Username, old.Username)
 	if change.Password != "" {
 		old.Password, old.SSHKey = change.Password, nil
+		old.GitHubAppID, old.GitHubAppKey = "", nil
+	}
+	old.GitHubAppID = cmp.Or(change.GitHubAppID, old.GitHubAppID)
+	if change.GitHubAppKey != "" {
+		old.GitHubAppKey = []byte(change.GitHubAppKey)
+		if len(old.SSHKey) == 0 { // otherwise the password is the key's passphrase
+			old.Password = change.Password
+		}
 	}
 	if change.SSHKey != "" {
 		old.Password, old.SSHKey = "", []byte(change.SSHKey)

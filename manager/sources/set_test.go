@@ -16,3 +16,14 @@ func TestTokenAndSSHKeyReplaceEachOther(t *testing.T) {
 		t.Errorf("got %+v, want the SSH key without the token", got)
 	}
 }
+
+func TestTokenAndGitHubAppReplaceEachOther(t *testing.T) {
+	app := changedCredential(swarm.Credential{Password: "token"}, control.CredentialChange{GitHubAppID: "1", GitHubAppKey: "old"})
+	app = changedCredential(app, control.CredentialChange{GitHubAppKey: "new"})
+	if app.Password != "" || app.GitHubAppID != "1" || string(app.GitHubAppKey) != "new" {
+		t.Errorf("got %+v, want the app with its new key", app)
+	}
+	if got := changedCredential(app, control.CredentialChange{Password: "token"}); got.GitHubAppID != "" || got.GitHubAppKey != nil {
+		t.Errorf("got %+v, want the token without the app", got)
+	}
+}

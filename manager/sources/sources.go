@@ -64,7 +64,11 @@ func (s *Sources) AddSource(ctx context.Context, added control.NewSource, by str
 	if s.config.Store.Speaks(store.InputsLevel) {
 		source.Discovery = swarm.DiscoverAll
 	}
-	if credential := added.Credential; credential.Password != "" || len(credential.SSHKey) > 0 || len(credential.KnownHosts) > 0 {
+	credential := added.Credential
+	if err := s.checkGitHubApp(credential); err != nil {
+		return "", fmt.Errorf("add source %s: %w", added.URL, err)
+	}
+	if credential.Password != "" || credential.GitHubAppID != "" || len(credential.SSHKey) > 0 || len(credential.KnownHosts) > 0 {
 		data, err := codec.Encode(credential)
 		if err != nil {
 			return "", err

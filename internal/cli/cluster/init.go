@@ -22,6 +22,7 @@ import (
 type sourceFlags struct {
 	repo, branch, path, environment     string
 	user, tokenFile, sshKey, knownHosts string
+	appID, appKey                       string
 	poll                                time.Duration
 	yes                                 bool
 	wait                                cli.WaitFlags
@@ -43,6 +44,8 @@ func (f *sourceFlags) addReach(cmd *cobra.Command) {
 	flags.StringVar(&f.environment, "environment", "", "environment to deploy, as defined in the repository's gitswarm.yaml")
 	flags.StringVar(&f.user, "git-user", "", "user name for HTTP(S) authentication")
 	flags.StringVar(&f.tokenFile, "git-token-file", "", "file containing an access token or password for HTTP(S) authentication")
+	flags.StringVar(&f.appID, "github-app-id", "", "app ID or client ID of a GitHub App to authenticate as, instead of a token")
+	flags.StringVar(&f.appKey, "github-app-key", "", "file containing the GitHub App's private key")
 	flags.StringVar(&f.sshKey, "git-ssh-key", "", "file containing an SSH private key (deploy key)")
 	flags.StringVar(&f.knownHosts, "known-hosts", "", "known_hosts file with the SSH host keys to trust")
 	flags.DurationVar(&f.poll, "poll", 0, "polling interval for a remote repository (default: 30s)")
@@ -84,12 +87,14 @@ func (f sourceFlags) request() (api.SourceRequest, error) {
 	token, err1 := cli.ReadSmallFile(f.tokenFile)
 	key, err2 := cli.ReadSmallFile(f.sshKey)
 	hosts, err3 := cli.ReadSmallFile(f.knownHosts)
-	if err := errors.Join(err1, err2, err3); err != nil {
+	appKey, err4 := cli.ReadSmallFile(f.appKey)
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return api.SourceRequest{}, err
 	}
 	return api.SourceRequest{
 		URL: f.repo, Branch: f.branch, Path: f.path, Environment: f.environment, Approved: f.yes,
 		PollSeconds: int(f.poll.Seconds()), Username: f.user, Password: strings.TrimSpace(token), SSHKey: key, KnownHosts: hosts,
+		GitHubAppID: f.appID, GitHubAppKey: appKey,
 	}, nil
 }
 

@@ -46,6 +46,7 @@ func (f sourceFlags) update(cmd *cobra.Command) (api.SourceUpdate, error) {
 	}
 	update := api.SourceUpdate{
 		Username: request.Username, Password: request.Password, SSHKey: request.SSHKey, KnownHosts: request.KnownHosts,
+		GitHubAppID: request.GitHubAppID, GitHubAppKey: request.GitHubAppKey,
 	}
 	for flag, set := range map[string]func(){
 		"branch":      func() { update.Branch = &request.Branch },

@@ -51,7 +51,7 @@ type SourceChange struct {
 }
 
 // CredentialChange is a partial update of a credential. Empty fields are left unchanged.
-type CredentialChange struct{ Username, Password, SSHKey, KnownHosts string }
+type CredentialChange struct{ Username, Password, SSHKey, KnownHosts, GitHubAppID, GitHubAppKey string }
 
 // RegistryChange is a partial update of a container registry's settings. Nil fields are left
 // unchanged.
