@@ -37,6 +37,8 @@ type objects struct {
 	damaged func()     // told when one is met; may be nil
 	beside  []*objects // of a merged tree: they have what merging did not make
 
+	external ObjectReader // optional; replaces git
+
 	mu      sync.Mutex // go-git's storage is for one goroutine
 	git     *filesystem.Storage
 	folders map[plumbing.Hash][]Entry // decoded, checked
@@ -103,6 +105,9 @@ func (o *objects) readLocked(kind plumbing.ObjectType, id plumbing.Hash, limit i
 func (o *objects) load(kind plumbing.ObjectType, id plumbing.Hash, limit int64) (data []byte, err error) {
 	defer recovered(&err)
 
+	if o.external != nil {
+		return o.loadExternal(id, limit)
+	}
 	size, err := o.git.EncodedObjectSize(id)
 	if err != nil {
 		return nil, err
@@ -172,6 +177,9 @@ func (o *objects) size(id plumbing.Hash) (size int64, err error) {
 
 	if other := o.owner(id); other != nil {
 		return other.size(id)
+	}
+	if o.external != nil {
+		return o.external.ObjectSize(id.String())
 	}
 	if size, err = o.git.EncodedObjectSize(id); err != nil {
 		o.git.Reindex()
