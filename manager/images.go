@@ -80,7 +80,11 @@ func (s *clusterState) resolveImages(ctx context.Context, images map[string]swar
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConcurrentResolves)
 	for i, name := range names {
-		group.Go(func() error {
+		group.Go(func() (err error) {
+			if swarm.IsClusterImage(name) {
+				facts[i], err = s.resolvePushed(name)
+				return err
+			}
 			image, err := s.registry.Resolve(ctx, name, defaultPlatform)
 			if err != nil {
 				return err

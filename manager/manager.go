@@ -12,6 +12,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/allocator"
 	"github.com/gitswarm/gitswarm/manager/blobs"
 	"github.com/gitswarm/gitswarm/manager/cluster"
+	"github.com/gitswarm/gitswarm/manager/internal/imagepush"
 	"github.com/gitswarm/gitswarm/manager/members"
 	"github.com/gitswarm/gitswarm/manager/registry"
 	"github.com/gitswarm/gitswarm/manager/sources"
@@ -106,6 +107,7 @@ type Manager struct {
 	*repositories
 	siteControl
 	watches *sources.Watches
+	pusher  *imagepush.Pusher
 
 	upgrading chan struct{} // of capacity 1: whoever upgrades nodes holds it
 }
@@ -137,6 +139,7 @@ func New(config Config) (*Manager, error) {
 		shared:   cluster.New(config.Store), nodes: members.NewNodes(config.Store),
 		repositories: repositories, watches: watches, upgrading: make(chan struct{}, 1),
 	}
+	m.pusher = &imagepush.Pusher{Store: config.Store, Images: state.images}
 	m.siteControl = m.newSiteControl()
 	return m, nil
 }

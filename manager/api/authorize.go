@@ -108,8 +108,11 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request) {
 // limitBody caps the size of the request body, including for operations that declare no body.
 func (s *Server) limitBody(w http.ResponseWriter, r *http.Request, operation string) {
 	limit := int64(upload.MaxBytes + maxBodyBytes)
-	if operation == "restore" {
+	switch operation {
+	case "restore":
 		limit = maxBackupBytes
+	case "upload-image-blob":
+		limit = maxImageBlobBytes
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, limit)
 }

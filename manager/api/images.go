@@ -57,6 +57,7 @@ type pruneImagesBody struct {
 }
 
 func (s *Server) imageRoutes(to router) {
+	s.imagePushRoutes(to)
 	add(to, reading("list-images", "/v1/images", "List the images on each node and why they are retained"),
 		func(ctx context.Context, in *imagesQuery) (*body[[]NodeImages], error) {
 			return s.requestImages(ctx, in.Node, swarm.ImageRequest{})

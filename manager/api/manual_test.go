@@ -45,7 +45,8 @@ func commandsByOperation() map[string][]string {
 		"unlock-key": {"unlock-key"}, "rotate-ca": {"ca rotate"}, "rotate-keys": {"cluster rotate-keys"}, "configure": {"cluster set"}, "upgrade": {"upgrade"},
 		"set-registry": {"registry login", "registry set"}, "remove-registry": {"registry logout"},
 		"list-secrets": {"secret ls"}, "set-secret": {"secret set"}, "remove-secret": {"secret rm"}, "refresh-secrets": {"secret refresh"}, "list-recipients": {"secret recipient"}, "rotate-recipient": {"secret rotate-key"},
-		"backup":      {"backup"},
+		"backup":     {"backup"},
+		"push-image": {"image push"}, "upload-image-blob": {"image push"}, "remove-image": {"image rm"},
 		"list-images": {"image ls"}, "prune-images": {"image prune"},
 		"list-receivers": {"notify ls"}, "set-receiver": {"notify add"}, "remove-receiver": {"notify rm"}, "test-receiver": {"notify test"},
 

@@ -42,7 +42,7 @@ func RequirementsFor(operation string) (Requirements, bool) {
 	case "list-recipients": // the first call generates a key, so it must run on the leader
 		return Requirements{Role: swarm.UserViewer}, true
 
-	case "plan", "plan-tree", "sync-source", "apply-preview", "extend-preview", "remove-preview":
+	case "plan", "plan-tree", "sync-source", "apply-preview", "extend-preview", "remove-preview", "push-image", "upload-image-blob":
 		return Requirements{Role: swarm.UserCI, Bound: true}, true
 
 	case "add-source", "set-source", "remove-source", "approve", "retry", "rollback", "promote", "redeploy", "restart", "scale", "suspend",
@@ -51,7 +51,7 @@ func RequirementsFor(operation string) (Requirements, bool) {
 		return Requirements{Role: swarm.UserOperator}, true
 	case "list-images", "get-recovery":
 		return Requirements{Role: swarm.UserViewer}, true
-	case "prune-images":
+	case "prune-images", "remove-image":
 		return Requirements{Role: swarm.UserOperator}, true
 	case "list-volume-backups", "list-volume-restores", "list-backup-targets":
 		return Requirements{Role: swarm.UserViewer, Stale: true}, true
