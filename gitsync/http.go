@@ -20,7 +20,6 @@ import (
 
 const (
 	refsPath    = "/info/refs"
-	packPath    = "/git-upload-pack"
 	maxRedirect = 3
 )
 
@@ -67,6 +66,7 @@ type httpSession struct {
 	cancel context.CancelCauseFunc
 	client *http.Client
 	base   *url.URL
+	where  location
 	user   string
 	named  bool // user was given
 	secret string
@@ -75,7 +75,7 @@ type httpSession struct {
 
 func openHTTP(ctx context.Context, client *http.Client, where location, credential swarm.Credential) session {
 	ctx, cancel := context.WithCancelCause(ctx)
-	s := &httpSession{ctx: ctx, cancel: cancel, client: client, base: where.url, user: credential.Username, secret: credential.Password}
+	s := &httpSession{ctx: ctx, cancel: cancel, client: client, base: where.url, where: where, user: credential.Username, secret: credential.Password}
 	if s.user == "" {
 		s.user = where.user
 	}
@@ -99,7 +99,7 @@ func isBitbucket(repository *url.URL) bool {
 }
 
 func (s *httpSession) refs() (*packp.AdvRefs, error) {
-	response, err := s.do(http.MethodGet, refsPath, "service=git-upload-pack", nil)
+	response, err := s.do(http.MethodGet, refsPath, "service="+s.where.service(), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -108,10 +108,10 @@ func (s *httpSession) refs() (*packp.AdvRefs, error) {
 	// Everything else goes where this went, which is the same host.
 	final := *response.Request.URL
 	path, ok := strings.CutSuffix(final.Path, refsPath)
-	if !ok || final.RawQuery != "service=git-upload-pack" {
+	if !ok || final.RawQuery != "service="+s.where.service() {
 		return nil, fmt.Errorf("the server redirects to a web page instead of a repository: %w", errRedirect)
 	}
-	if kind := response.Header.Get("Content-Type"); kind != "application/x-git-upload-pack-advertisement" {
+	if kind := response.Header.Get("Content-Type"); kind != "application/x-"+s.where.service()+"-advertisement" {
 		return nil, fmt.Errorf("not a git server (the response has content type %q): check the URL", plain(kind, 60))
 	}
 	s.base = &url.URL{Scheme: final.Scheme, Host: final.Host, Path: path}
@@ -124,7 +124,7 @@ func (s *httpSession) refs() (*packp.AdvRefs, error) {
 }
 
 func (s *httpSession) ask(request []byte) (io.ReadCloser, error) {
-	response, err := s.do(http.MethodPost, packPath, "", request)
+	response, err := s.do(http.MethodPost, "/"+s.where.service(), "", request)
 	if err != nil {
 		return nil, err
 	}
@@ -150,8 +150,8 @@ func (s *httpSession) do(method, path, query string, body []byte) (*http.Respons
 	}
 	request.Header.Set("User-Agent", "git/2 (gitswarm)") // forges tell git from browsers by it
 	if body != nil {
-		request.Header.Set("Content-Type", "application/x-git-upload-pack-request")
-		request.Header.Set("Accept", "application/x-git-upload-pack-result")
+		request.Header.Set("Content-Type", "application/x-"+s.where.service()+"-request")
+		request.Header.Set("Accept", "application/x-"+s.where.service()+"-result")
 	}
 	if s.secret != "" {
 		request.SetBasicAuth(s.user, s.secret)
@@ -182,6 +182,8 @@ func (s *httpSession) checkStatus(response *http.Response) error {
 	switch code := response.StatusCode; {
 	case code == http.StatusOK:
 		return nil
+	case s.where.push && (code == http.StatusUnauthorized || code == http.StatusForbidden):
+		return fmt.Errorf("the server denied write access (%d): pass a token that can push with `gitswarm source set --git-token-file`", code)
 	case code == http.StatusUnauthorized && s.secret == "":
 		return fmt.Errorf("the server requires authentication: pass a token with --git-token-file")
 	case (code == http.StatusUnauthorized || code == http.StatusGone) && isBitbucket(s.base):

@@ -134,11 +134,11 @@ func newSSHServer(t testing.TB, root string) *sshServer {
 
 func serveGit(s gossh.Session, root string) {
 	words := s.Command()
-	if len(words) != 2 || words[0] != "git-upload-pack" {
+	if len(words) != 2 || words[0] != "git-upload-pack" && words[0] != "git-receive-pack" {
 		_ = s.Exit(1)
 		return
 	}
-	cmd := exec.Command("git-upload-pack", filepath.Join(root, filepath.Clean("/"+words[1])))
+	cmd := exec.Command(words[0], filepath.Join(root, filepath.Clean("/"+words[1])))
 	cmd.Env = gitEnv()
 	stdin, err := cmd.StdinPipe()
 	if err != nil {

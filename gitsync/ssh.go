@@ -118,6 +118,7 @@ type sshSession struct {
 	stdout *liveReader
 	stderr *tail
 	asked  bool
+	push   bool
 }
 
 func openSSH(ctx context.Context, where location, access *sshAccess) (session, error) {
@@ -128,7 +129,7 @@ func openSSH(ctx context.Context, where location, access *sshAccess) (session, e
 	ctx, cancel := context.WithCancelCause(ctx)
 	context.AfterFunc(ctx, func() { conn.Close() }) // ends every read and write
 
-	s := &sshSession{ctx: ctx, cancel: cancel, stderr: &tail{}}
+	s := &sshSession{ctx: ctx, cancel: cancel, stderr: &tail{}, push: where.push}
 	if err := s.start(conn, where, access); err != nil {
 		cancel(nil)
 		return nil, err
@@ -140,7 +141,7 @@ func (s *sshSession) start(conn net.Conn, where location, access *sshAccess) (er
 	if s.client, err = connectSSH(conn, where, access); err != nil {
 		return err
 	}
-	if err := s.run(where.path); err != nil {
+	if err := s.run(where.service(), where.path); err != nil {
 		return fmt.Errorf("open ssh: %w", err)
 	}
 	return nil
@@ -171,8 +172,8 @@ func connectSSH(conn net.Conn, where location, access *sshAccess) (*ssh.Client, 
 	return ssh.NewClient(c, channels, requests), nil
 }
 
-// run starts git-upload-pack. parseURL let no quote and no leading '-' through.
-func (s *sshSession) run(path string) (err error) {
+// run starts a git service. parseURL let no quote and no leading '-' through.
+func (s *sshSession) run(service, path string) (err error) {
 	if s.remote, err = s.client.NewSession(); err != nil {
 		return err
 	}
@@ -184,7 +185,7 @@ func (s *sshSession) run(path string) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := s.remote.Start("git-upload-pack '" + path + "'"); err != nil {
+	if err := s.remote.Start(service + " '" + path + "'"); err != nil {
 		return err
 	}
 	s.stdout = keepLive(stdout, s.cancel)
@@ -204,6 +205,9 @@ func (s *sshSession) ask(request []byte) (io.ReadCloser, error) {
 	s.asked = true
 	if _, err := s.stdin.Write(request); err != nil {
 		return nil, s.cause(err)
+	}
+	if s.push { // some servers read the pack until EOF
+		_ = s.stdin.Close() // fails only if the server has already responded and hung up
 	}
 	return io.NopCloser(s.stdout), nil
 }

@@ -25,6 +25,7 @@ type location struct {
 	host   string // with port for ssh; empty for files
 	path   string // absolute for files, as the server wants it for ssh
 	url    *url.URL
+	push   bool // sessions push instead of fetching
 }
 
 const maxURL = 2048
