@@ -27,6 +27,7 @@ type listing struct {
 	networks     []Declared
 	commitStatus *CommitStatus
 	pullRequests *OnPullRequest
+	imageUpdates *ImageUpdates
 	previews     *Previews
 	notes        []swarm.Finding // what of it is not read
 }

@@ -52,7 +52,7 @@ func parseListing(file string, data []byte, rule swarm.Discovery) (*listing, []s
 	if pr := all.pullRequests; pr != nil && pr.Preview && all.previews == nil && len(r.findings) == 0 {
 		r.reject(pr.line, "preview", "preview: true requires a previews section: add `previews: {host: \"{name}.{host}\"}`")
 	}
-	empty := all.commitStatus == nil && all.pullRequests == nil && all.previews == nil
+	empty := all.commitStatus == nil && all.pullRequests == nil && all.imageUpdates == nil && all.previews == nil
 	if len(all.environments) == 0 && len(all.networks) == 0 && empty && len(r.findings) == 0 {
 		r.reject(1, "environments", "no environments are defined: add `environments: {production: {stacks: [{path: DIR}]}}`")
 	}
@@ -79,6 +79,7 @@ func (r *listingParser) document(document *yaml.Node, all *listing) {
 		"networks":      func(node *yaml.Node) { all.networks = r.networks(node, all.networks) },
 		"commit_status": func(node *yaml.Node) { all.commitStatus = r.commitStatus(node) },
 		"pull_requests": func(node *yaml.Node) { all.pullRequests = r.pullRequests(node) },
+		"image_updates": func(node *yaml.Node) { all.imageUpdates = r.imageUpdates(node) },
 		"previews":      func(node *yaml.Node) { all.previews = r.previews(node) },
 	})
 }
