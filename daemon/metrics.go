@@ -94,6 +94,7 @@ func (m meters) Describe(to chan<- *prometheus.Desc) {
 	describeAnalyses(to)
 	describeBuilds(to)
 	describeImages(to)
+	describeImageUpdates(to)
 	describeSwarm(to)
 	describeVolumes(to)
 }
@@ -146,6 +147,7 @@ func (m meters) ofCluster(to chan<- prometheus.Metric) {
 		leading = 1
 	}
 	to <- prometheus.MustNewConstMetric(leads, prometheus.GaugeValue, leading)
+	collectImageUpdates(to, view)
 
 	nodes, tasks, stacks, offending := map[string]int{}, map[string]int{}, map[string]int{}, map[string]int{}
 	up := map[swarm.NodeID]bool{}

@@ -33,6 +33,9 @@ func newAdvancer(state *clusterState) *advancer {
 func (a *advancer) follow(ctx context.Context) error {
 	touched := a.store.Subscribe()
 	defer touched.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer a.updates.gate.Wait()
+	defer cancel()
 	for {
 		changes, changed := touched.Take()
 		for _, batch := range a.queue.Next(a.store.View(), changes, a.store.Now()) {

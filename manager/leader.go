@@ -158,6 +158,7 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	stack.Crowded = a.placer.NoRoomBeside(view, stack)                // what must stop first, whatever its order
 	stack.Traffic, stack.Unreachable = a.traffic.Totals(name)         // how its new replicas answer requests
 	stack.OlderManagers = !a.store.Speaks(swarm.IngressLevel)
+	backingUp := a.awaitBackups(ctx, view, &stack, now) // before an image update
 
 	decision := reconciler.Advance(stack, now)
 	decide, err := a.assignResources(ctx, view, stack, decision) // networks, addresses, ports, nodes
@@ -165,6 +166,9 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 		return time.Time{}, fmt.Errorf("advance %s: %w", name, err)
 	}
 	askAt = decision.AskAt
+	if backingUp {
+		askAt = pollBackups(askAt, now)
+	}
 	if isNoop(decide) {
 		decide.Decision, askAt = a.runtimeEvent(ctx, stack, now, askAt) // that it went down, or came back
 	}

@@ -141,6 +141,7 @@ func New(config Config) (*Manager, error) {
 	}
 	m.pusher = &imagepush.Pusher{Store: config.Store, Images: state.images}
 	m.siteControl = m.newSiteControl()
+	m.setUpImageUpdates()
 	return m, nil
 }
 
@@ -163,6 +164,7 @@ func (l *leader) optionalControllers() (all []controller) {
 	if cluster, _ := l.store.View().Cluster(); cluster.Rehearsal {
 		return all // the original cluster reports to forges and sends the alerts
 	}
+	all = append(all, l.updates.controller.Lead)
 	if c.Feedback != nil {
 		all = append(all, func(ctx context.Context) error { return c.Feedback.Lead(ctx, l.content) })
 	}

@@ -273,6 +273,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	if plan.Problem == nil && len(obstacles) > 0 {
 		plan.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: obstacles[0]}
 	}
+	c.planImageUpdates(&plan)
 	plan.Plan.Steps = append(c.buildSteps(p.view), plan.Plan.Steps...)
 	c.redactPlan(&plan)
 	return plan

@@ -42,6 +42,7 @@ type clusterState struct {
 	allocating lock
 
 	attached attachedRuns
+	updates  imageUpdates
 
 	standby atomic.Pointer[standby.Controller] // nil unless this manager leads
 	builds  atomic.Pointer[builds.Controller]  // nil unless this manager leads

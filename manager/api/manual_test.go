@@ -47,6 +47,7 @@ func commandsByOperation() map[string][]string {
 		"list-secrets": {"secret ls"}, "set-secret": {"secret set"}, "remove-secret": {"secret rm"}, "refresh-secrets": {"secret refresh"}, "list-recipients": {"secret recipient"}, "rotate-recipient": {"secret rotate-key"},
 		"backup":     {"backup"},
 		"push-image": {"image push"}, "upload-image-blob": {"image push"}, "remove-image": {"image rm"},
+		"list-outdated-images": {"image outdated"}, "get-signing-key": {"image signing-key"},
 		"list-images": {"image ls"}, "prune-images": {"image prune"},
 		"list-receivers": {"notify ls"}, "set-receiver": {"notify add"}, "remove-receiver": {"notify rm"}, "test-receiver": {"notify test"},
 

@@ -200,6 +200,8 @@ func phrase(event swarm.NotificationEvent, plural bool) string {
 		swarm.NewsCronFailed:  {"failed", "failed"},
 		swarm.NewsCronOverdue: {"is overdue", "are overdue"},
 
+		swarm.NewsUpdateFailed: {"cannot get image updates", "cannot get image updates"},
+
 		swarm.NewsBackupFailed:  {"backup failed", "backups failed"},
 		swarm.NewsBackupOverdue: {"backup or drill is overdue", "backups or drills are overdue"},
 		swarm.NewsBackupAtRisk:  {"backup is at risk", "backups are at risk"},

@@ -90,7 +90,7 @@ func observeAll(cluster Situation) []observation {
 		switch {
 		case r.Preview != nil: // the author of a preview is already watching it
 		case r.AwaitsBuild():
-			all = append(all, observeBuilds(r, cluster.Builds), observeReplicas(r))
+			all = append(all, observeBuilds(r, cluster.Builds), observeReplicas(r), observeImageUpdates(r))
 		default:
 			all = append(all, observeCommit(r), observeReplicas(r))
 		}

@@ -48,6 +48,7 @@ func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared
 	found = append(found, unsupportedSockets(view, stackView)...)
 	found = append(found, unsupportedPortTakeover(view, stackView)...)
 	found = append(found, unsupportedAnalysis(view, stackView)...)
+	found = append(found, unsupportedImageUpdates(view, stackView)...)
 	found = append(found, unsupportedBackups(view, stackView)...)
 	found = append(found, unsupportedImages(view, stackView)...)
 	found = append(found, p.missingVolumes(view, stackView)...)

@@ -122,6 +122,7 @@ func (b *builder) applyLimits(service *swarm.Service) {
 	service.Replicas = min(service.Replicas, most)
 	service.Schedule, service.Backup, service.Rebalance = swarm.Schedule{}, nil, false
 	service.Standby, service.Task.Leased = nil, false
+	service.ImageUpdate = swarm.UpdatePolicy{}
 
 	task := &service.Task
 	for _, one := range []struct{ to, reserved, most *int64 }{

@@ -3,6 +3,8 @@ package status
 import (
 	"fmt"
 	"slices"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // movedTagProblems reports image tags that now point to a different image than the one deployed. It
@@ -21,7 +23,7 @@ func (s Snapshot) movedTagProblems() []Problem {
 		var moved []string
 		for _, service := range content.Services {
 			latest, known := s.Tag(service.Task.Image)
-			if known && service.Image.Manifest != "" && latest != service.Image.Manifest && !slices.Contains(moved, service.Task.Image) {
+			if known && service.ImageUpdate.Track != swarm.TrackDigest && service.Image.Manifest != "" && latest != service.Image.Manifest && !slices.Contains(moved, service.Task.Image) {
 				moved = append(moved, service.Task.Image)
 			}
 		}

@@ -142,6 +142,8 @@ type Service struct {
 	Starts   *Starts  `json:"starts,omitempty" doc:"schedule and last result; present only for cron jobs"`
 
 	Unreachable string `json:"unreachable,omitempty" doc:"why some clients cannot reach its healthy replicas"`
+
+	Updates []ImageUpdate `json:"updates,omitempty" doc:"newer versions that x-gitswarm.update has found, highest first"`
 }
 
 // Rollout is a rollout that goes on or is over.

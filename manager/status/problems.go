@@ -28,6 +28,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.skippedFileProblems(),
 		s.forgeProblems(),
 		s.movedTagProblems(),
+		s.imageUpdateProblems(),
 		s.volumeProblems(),
 		s.lostVolumeProblems(),
 		s.dataProblems(),

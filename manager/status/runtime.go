@@ -41,7 +41,7 @@ func (s Snapshot) ServiceOf(r swarm.StackRecord, service swarm.Service, tasks []
 		Replicas: Count{count.healthy, count.wanted},
 		Current:  Count{count.current, count.wanted},
 		Ports:    s.portsOf(id, service), Scaled: scaled, Message: count.message, Unreachable: count.unreachable,
-		Starts: startsOf(r, service, tasks),
+		Starts: startsOf(r, service, tasks), Updates: s.imageUpdates(r, service),
 	}
 }
 

@@ -24,7 +24,7 @@ func Command(a *cli.App) *cobra.Command {
 		Use: "image", Short: "List and prune container images on nodes",
 		Example: "  gitswarm image ls\n  gitswarm image prune",
 	}
-	cmd.AddCommand(listCommand(a), pushCommand(a), removeCommand(a), pruneCommand(a))
+	cmd.AddCommand(listCommand(a), outdatedCommand(a), signingKeyCommand(a), pushCommand(a), removeCommand(a), pruneCommand(a))
 	return cmd
 }
 

@@ -49,7 +49,7 @@ func RequirementsFor(operation string) (Requirements, bool) {
 		"resume", "rebalance", "release-volume", "adopt-volume", "remove-volume", "move-volume", "stop-move", "create-volume", "create-network", "remove-network", "exec", "run", "start-run", "trace-path",
 		"set-availability", "set-role", "label-node", "remove-node", "get-webhook", "set-secret", "remove-secret", "refresh-secrets", "retry-certificates":
 		return Requirements{Role: swarm.UserOperator}, true
-	case "list-images", "get-recovery":
+	case "list-images", "list-outdated-images", "get-signing-key", "get-recovery":
 		return Requirements{Role: swarm.UserViewer}, true
 	case "prune-images", "remove-image":
 		return Requirements{Role: swarm.UserOperator}, true

@@ -26,11 +26,15 @@ function Service({ service, revision, tasks = [] }) {
       ${service.ports && html`<span class="muted">${service.ports.join(", ")}</span>`}
     </div>
     ${service.unreachable && html`<p class="bad">${service.unreachable}</p>`}
+    ${service.updates && html`<${ImageUpdate} ...${service.updates.at(-1)} />`}
     ${service.starts && html`<p class="muted">schedule: ${service.starts.schedule}${service.starts.next && `, next run in ${formatDuration(Date.parse(service.starts.next) - now())}`}</p>`}
     <ul class="replicas">${shown.map((attempts) => html`<${Replica} key=${attempts[0].slot || attempts[0].node} line=${attempts} revision=${revision} />`)}</ul>
     ${shown.length < replicas.length && html`<button class="more" onClick=${() => setAll(true)}>Show ${replicas.length - shown.length} more healthy replicas</button>`}
   </section>`;
 }
+
+// The URL comes from the forge, so only web links are followed.
+const ImageUpdate = ({ text, url }) => html`<p class="muted">image update: ${/^https?:\/\//.test(url) ? html`<a href=${url} rel="noreferrer">${text}</a>` : text}</p>`;
 
 const isLive = (task) => !["complete", "stopped", "failed", "rejected", "lost"].includes(task.state);
 const isSteady = (task) => task.state === "healthy" && task.desired === "run" && !task.watchedUntil;

@@ -1,0 +1,69 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// OutdatedImage compares the image that a service runs with its registry.
+type OutdatedImage = control.OutdatedImage
+
+// SigningKey is the key that signs the commits of image updates.
+type SigningKey struct {
+	PublicKey string `json:"publicKey" doc:"in OpenSSH format"`
+}
+
+// imageUpdater is an optional extension of Rollouts.
+type imageUpdater interface {
+	OutdatedImages(ctx context.Context, stack swarm.StackName, refresh bool) ([]OutdatedImage, error)
+	SigningKey() (string, error)
+}
+
+type outdatedQuery struct {
+	Stack   string `query:"stack" maxLength:"255" doc:"defaults to all stacks"`
+	All     bool   `query:"all" doc:"include images that are up to date"`
+	Refresh bool   `query:"refresh" doc:"ignore cached registry responses"`
+}
+
+var errNoImageUpdates = Conflict("this daemon does not support image updates", "run `gitswarm upgrade`")
+
+func (s *Server) imageUpdateRoutes(to router) {
+	add(to, reading("list-outdated-images", "/v1/images/outdated", "List newer versions and moved tags of running images"), s.listOutdatedImages)
+	add(to, reading("get-signing-key", "/v1/images/signing-key", "Get the public key that signs image updates"), s.getSigningKey)
+}
+
+func (s *Server) listOutdatedImages(ctx context.Context, in *outdatedQuery) (*body[[]OutdatedImage], error) {
+	updater, ok := s.Rollouts.(imageUpdater)
+	if !ok {
+		return nil, errNoImageUpdates
+	}
+	stack := swarm.StackName(in.Stack)
+	if _, found := s.View().Stack(stack); stack != "" && !found {
+		return nil, failure.NotFound(fmt.Sprintf("stack %q not found", stack), "gitswarm status -a")
+	}
+	images, err := updater.OutdatedImages(ctx, stack, in.Refresh)
+	if err != nil {
+		return nil, err
+	}
+	if !in.All {
+		images = slices.DeleteFunc(images, OutdatedImage.Current)
+	}
+	return answer(images)
+}
+
+func (s *Server) getSigningKey(context.Context, *none) (*body[SigningKey], error) {
+	updater, ok := s.Rollouts.(imageUpdater)
+	if !ok {
+		return nil, errNoImageUpdates
+	}
+	key, err := updater.SigningKey()
+	if err != nil {
+		return nil, err
+	}
+	return answer(SigningKey{PublicKey: key})
+}

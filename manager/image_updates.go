@@ -1,0 +1,140 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/imageedit"
+	"github.com/gitswarm/gitswarm/manager/api/markdown"
+	"github.com/gitswarm/gitswarm/manager/forge"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/imageupdate"
+	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
+	"github.com/gitswarm/gitswarm/manager/sources"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/reconciler"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// imageUpdates holds the parts of a manager that implement x-gitswarm.update.
+type imageUpdates struct {
+	controller *imageupdate.Controller
+	gate       imageupdate.BackupGate
+}
+
+func (m *Manager) setUpImageUpdates() {
+	m.updates.gate.Backups, _ = m.config.Backups.(imageupdate.Backups)
+	m.updates.controller = imageupdate.New(imageupdate.Config{
+		Store: m.store, Registry: m.registry, Git: m.config.Syncer, Sources: updateSources{m}, Contents: m.content, Log: m.log,
+		Platform: func() string { return platform(m.placer.Nodes()) },
+	})
+}
+
+// OutdatedImages compares the images of a stack, or of all stacks, with their registries.
+func (m *Manager) OutdatedImages(ctx context.Context, stack swarm.StackName, refresh bool) ([]control.OutdatedImage, error) {
+	return m.updates.controller.Outdated(ctx, stack, refresh)
+}
+
+// SigningKey returns the public key that signs the commits of image updates.
+func (m *Manager) SigningKey() (string, error) { return m.updates.controller.SigningKey() }
+
+// awaitBackups adds an obstacle while an image update waits for its backups, and reports whether it did.
+func (a *advancer) awaitBackups(ctx context.Context, view *store.View, stack *reconciler.View, now time.Time) bool {
+	if len(stack.Obstacles) > 0 {
+		return false
+	}
+	reason := a.updates.gate.Hold(ctx, view, *stack, now)
+	if reason != "" {
+		stack.Obstacles = []string{reason}
+	}
+	return reason != ""
+}
+
+// pollBackups returns when to reconcile a stack that waits for backups and is otherwise due at askAt.
+func pollBackups(askAt, now time.Time) time.Time {
+	if poll := now.Add(imageupdate.BackupPoll); askAt.IsZero() || poll.Before(askAt) {
+		return poll
+	}
+	return askAt
+}
+
+// planImageUpdates adds the backups that precede the rollout to a plan, and warns of update policies
+// that cannot work.
+func (c *candidate) planImageUpdates(plan *control.StackPlan) {
+	var steps []swarm.Step
+	for _, volume := range versions.VolumesToBackUp(c.healthy, c.stack) {
+		steps = append(steps, swarm.Step{Verb: swarm.Adjust, Stack: plan.Name, Why: "volume " + volume.Shown() + " is backed up before the image update"})
+	}
+	plan.Plan.Steps = slices.Insert(plan.Plan.Steps, 0, steps...)
+	for _, s := range c.stack.Services {
+		if !versions.Tracked(s) {
+			continue
+		}
+		reason := versions.CheckTrack(s.Task.Image, s.ImageUpdate.Track)
+		if c.loaded.HasSecret(s.Task.Image) {
+			reason = "the image comes from an encrypted file; move its tag to a plain file"
+		}
+		if reason != "" {
+			f := swarm.Finding{Rule: "services." + s.Name + ".x-gitswarm.update", Class: swarm.Warned, Service: s.Name, Text: "has no effect: " + reason}
+			f.File, f.Line = c.place(s.Name, "x-gitswarm.update")
+			plan.Findings = append(slices.Clip(plan.Findings), f)
+		}
+	}
+}
+
+// updateSources implements imageupdate.Sources.
+type updateSources struct{ m *Manager }
+
+func (u updateSources) Credential(ctx context.Context, source swarm.Source) (swarm.Credential, error) {
+	return sources.Credential(ctx, u.m.blobs, source.Credential)
+}
+
+func (u updateSources) Forge(ctx context.Context, source swarm.Source, kind, token string) (*forge.Repository, error) {
+	forges, ok := u.m.config.Reviews.(interface {
+		Forge(ctx context.Context, source swarm.Source, section, kind, secret string) (*forge.Repository, error)
+	})
+	if !ok {
+		return nil, errors.New("this manager does not open pull requests")
+	}
+	return forges.Forge(ctx, source, "image_updates", kind, token)
+}
+
+func (u updateSources) Edit(
+	ctx context.Context, source swarm.Source, commit *gitsync.Commit, stack swarm.StackName, changes []swarm.ImageChange,
+) (imageupdate.Edit, error) {
+	editor := imageedit.Editor{
+		Files: commit.Tree, Tree: u.m.decryptingTree(ctx, source.Environment, commit.Tree),
+		Search: search(u.m.store.View(), source), Limits: u.m.config.Limits,
+	}
+	defer editor.Close()
+	var targets []imageedit.Target
+	for _, c := range changes {
+		targets = append(targets, imageedit.Target{Stack: stack, Service: c.Service, Image: c.To})
+	}
+	result, err := editor.Set(ctx, targets)
+	edit := imageupdate.Edit{Files: result.Files}
+	for _, other := range result.Others {
+		name := string(swarm.NewServiceID(other.Stack, other.Service))
+		edit.Others = append(edit.Others, strings.TrimSuffix(name+" in "+other.Environment, " in "))
+	}
+	return edit, err
+}
+
+func (u updateSources) Plan(ctx context.Context, source swarm.SourceID, stack swarm.StackName, branch string) (string, error) {
+	result, err := u.m.Plan(ctx, control.PlanRequest{Source: source, Stack: stack, Ref: branch})
+	if err != nil {
+		return "", err
+	}
+	return markdown.Plan(control.PlanOf(result, u.m.store.View().Nodes())), nil
+}
+
+func (u updateSources) Sync(ctx context.Context, source swarm.SourceID) error {
+	if reviews := u.m.config.Reviews; reviews != nil {
+		reviews.Announce(source)
+	}
+	return u.m.SyncSource(ctx, source)
+}

@@ -1,0 +1,94 @@
+package imageupdate
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
+	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/reconciler"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Backups starts volume backups.
+type Backups interface {
+	Begin(ctx context.Context, volume swarm.VolumeID, by string) (swarm.Backup, error)
+}
+
+// BackupPoll is how often a rollout that a BackupGate holds must be evaluated.
+const BackupPoll = 5 * time.Second
+
+// A BackupGate holds the rollout of an image update until the stack's volumes are backed up. It
+// decides from the backup records alone, so a new leader does not repeat a finished backup.
+type BackupGate struct {
+	Backups Backups // nil if this manager makes no backups
+
+	running  sync.WaitGroup
+	mu       sync.Mutex
+	attempts map[swarm.VolumeID]attempt
+}
+
+// attempt is the last call of Backups.Begin for a volume.
+type attempt struct {
+	rollout uint64
+	ended   time.Time // zero during the call
+	err     error
+}
+
+// Hold returns why a stack's rollout must wait, or "". It starts the backups in the background. Call
+// it only if nothing else holds the rollout, so that the backups are as recent as possible.
+func (g *BackupGate) Hold(ctx context.Context, view *store.View, stack reconciler.View, now time.Time) string {
+	record := stack.Record
+	if g.Backups == nil || !versions.AwaitsBackup(record) {
+		return ""
+	}
+	volumes := slices.DeleteFunc(versions.VolumesToBackUp(stack.Healthy, stack.Accepted), func(id swarm.VolumeID) bool {
+		kept, _ := placement.VolumesNamed(view, id)
+		return len(kept) == 0 && len(view.BackupsOf(id)) == 0 // it has never had data
+	})
+	if record.Rollout.To.Content != record.Accepted.Content || record.Rollout.Phase != swarm.PhaseWaiting {
+		wait, _ := versions.BackupStep(volumes, nil, now, now) // the rollout must be recorded first
+		return wait
+	}
+	var backups []swarm.Backup
+	for _, volume := range volumes {
+		backups = append(backups, view.BackupsOf(volume)...)
+	}
+	wait, start := versions.BackupStep(volumes, backups, record.Rollout.Began, now)
+	if start != "" {
+		if err := g.begin(ctx, start, record.Rollout.ID); err != nil {
+			return versions.BackupFailed(start, err.Error())
+		}
+	}
+	return wait
+}
+
+// begin starts a backup unless that was just tried, and returns why the last attempt could not start.
+func (g *BackupGate) begin(ctx context.Context, volume swarm.VolumeID, rollout uint64) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	last, tried := g.attempts[volume]
+	if last.rollout != rollout {
+		last.err = nil
+	}
+	if tried && (last.ended.IsZero() || time.Since(last.ended) < BackupPoll) {
+		return last.err
+	}
+	if g.attempts == nil {
+		g.attempts = make(map[swarm.VolumeID]attempt)
+	}
+	g.attempts[volume] = attempt{rollout: rollout, err: last.err}
+	g.running.Go(func() {
+		_, err := g.Backups.Begin(ctx, volume, "image update")
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.attempts[volume] = attempt{rollout, time.Now(), err}
+	})
+	return last.err
+}
+
+// Wait blocks until the calls that Hold started have returned. Their context must be canceled.
+func (g *BackupGate) Wait() { g.running.Wait() }
