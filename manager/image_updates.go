@@ -30,7 +30,7 @@ func (m *Manager) setUpImageUpdates() {
 	m.updates.gate.Backups, _ = m.config.Backups.(imageupdate.Backups)
 	m.updates.controller = imageupdate.New(imageupdate.Config{
 		Store: m.store, Registry: m.registry, Git: m.config.Syncer, Sources: updateSources{m}, Contents: m.content, Log: m.log,
-		Platform: func() string { return platform(m.placer.Nodes()) },
+		Blob: m.blobs.Get, Platform: func() string { return platform(m.placer.Nodes()) },
 	})
 }
 
@@ -40,7 +40,9 @@ func (m *Manager) OutdatedImages(ctx context.Context, stack swarm.StackName, ref
 }
 
 // SigningKey returns the public key that signs the commits of image updates.
-func (m *Manager) SigningKey() (string, error) { return m.updates.controller.SigningKey() }
+func (m *Manager) SigningKey(ctx context.Context) (string, error) {
+	return m.updates.controller.SigningKey(ctx)
+}
 
 // awaitBackups adds an obstacle while an image update waits for its backups, and reports whether it did.
 func (a *advancer) awaitBackups(ctx context.Context, view *store.View, stack *reconciler.View, now time.Time) bool {

@@ -21,7 +21,7 @@ type SigningKey struct {
 // imageUpdater is an optional extension of Rollouts.
 type imageUpdater interface {
 	OutdatedImages(ctx context.Context, stack swarm.StackName, refresh bool) ([]OutdatedImage, error)
-	SigningKey() (string, error)
+	SigningKey(context.Context) (string, error)
 }
 
 type outdatedQuery struct {
@@ -56,12 +56,12 @@ func (s *Server) listOutdatedImages(ctx context.Context, in *outdatedQuery) (*bo
 	return answer(images)
 }
 
-func (s *Server) getSigningKey(context.Context, *none) (*body[SigningKey], error) {
+func (s *Server) getSigningKey(ctx context.Context, _ *none) (*body[SigningKey], error) {
 	updater, ok := s.Rollouts.(imageUpdater)
 	if !ok {
 		return nil, errNoImageUpdates
 	}
-	key, err := updater.SigningKey()
+	key, err := updater.SigningKey(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package imageupdate
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/ed25519"
@@ -23,9 +24,28 @@ import (
 
 const defaultEmail = "gitswarm@gitswarm.invalid"
 
-// signingKey derives the key that signs commits. All managers and a restored cluster get the same
-// key, and it is never written to disk.
-func signingKey(cluster swarm.Cluster) (ssh.Signer, error) {
+// keySecret names the external secret with which an operator replaces the cluster's signing key.
+const keySecret = "gitswarm-signing-key"
+
+// signingKey returns the operator's key, or derives one. All managers and a restored cluster derive
+// the same key, and it is never written to disk.
+func (c *Controller) signingKey(ctx context.Context) (ssh.Signer, error) {
+	view := c.Store.View()
+	for _, secret := range view.Secrets() {
+		if secret.Kind != swarm.FileSecret || secret.Name != keySecret {
+			continue
+		}
+		data, err := c.Blob(ctx, secret.Content)
+		if err != nil {
+			return nil, fmt.Errorf("read secret %s: %w", keySecret, err)
+		}
+		key, err := ssh.ParsePrivateKey(bytes.TrimPrefix(data, []byte("\ufeff")))
+		if err != nil { // the cause might quote the key
+			return nil, fmt.Errorf("secret %s is not a private SSH key without a passphrase; replace it with `gitswarm secret set`", keySecret)
+		}
+		return key, nil
+	}
+	cluster, _ := view.Cluster()
 	if len(cluster.SecretName) == 0 {
 		return nil, errors.New("the cluster has no keys yet")
 	}
@@ -37,9 +57,8 @@ func signingKey(cluster swarm.Cluster) (ssh.Signer, error) {
 }
 
 // SigningKey returns the public key of the cluster's commits in OpenSSH format.
-func (c *Controller) SigningKey() (string, error) {
-	cluster, _ := c.Store.View().Cluster()
-	key, err := signingKey(cluster)
+func (c *Controller) SigningKey(ctx context.Context) (string, error) {
+	key, err := c.signingKey(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -80,7 +99,7 @@ func (p *pass) prepare(ctx context.Context, changes []swarm.ImageChange) (update
 	if err != nil {
 		return update{}, err
 	}
-	key, err := signingKey(p.cluster)
+	key, err := p.signingKey(ctx)
 	if err != nil {
 		return update{}, err
 	}

@@ -31,6 +31,7 @@ type Config struct {
 	Git      *gitsync.Syncer
 	Sources  Sources
 	Contents func(context.Context, swarm.Digest) (*swarm.Stack, error)
+	Blob     func(context.Context, swarm.Digest) ([]byte, error)
 	Platform func() string // for which deployments resolve images, so that both share a cache
 	Log      *slog.Logger
 }

@@ -240,7 +240,7 @@ func TestDirectCommitNeedsAVerifiedParentAndATrustedKey(t *testing.T) {
 			t.Fatalf("got %s and problem %q, want %s and %q", h.sh("cat image"), got, image, problem)
 		}
 	}
-	key, err := New(h.Config).SigningKey()
+	key, err := New(h.Config).SigningKey(t.Context())
 	must(t, err)
 	ana := "ana " + h.sh("ssh-keygen -qt ed25519 -N '' -f ../key && cat ../key.pub")
 	both := ana + "\ngitswarm " + key
@@ -253,6 +253,16 @@ func TestDirectCommitNeedsAVerifiedParentAndATrustedKey(t *testing.T) {
 	expect(both, "would also change shop/web in production", "app:1.0")
 	h.others = nil
 	expect(both, "", "app:1.1")
+}
+
+func TestOperatorsKeyReplacesTheDerivedOne(t *testing.T) {
+	h := newHarness(t)
+	h.deploy("shop", direct, "app:1.0")
+	key := h.sh("ssh-keygen -qt ed25519 -N '' -f ../key && echo bot $(cat ../key.pub) >../signers && cat ../key")
+	h.Blob = func(context.Context, swarm.Digest) ([]byte, error) { return []byte(key), nil }
+	h.propose(store.Command{PutSecret: &store.ExternalSecret{Kind: swarm.FileSecret, Name: keySecret, Content: digestOf(key)}})
+	h.check("1.1")
+	h.sh("git -c gpg.ssh.allowedSignersFile=../signers verify-commit main")
 }
 
 func TestRehearsalNeverPushes(t *testing.T) {
