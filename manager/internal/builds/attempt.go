@@ -227,6 +227,9 @@ func (a *attempt) markFailed(b *swarm.Build, cause error) {
 	a.reads = b.Reads[mainContext]
 	if failure, ok := errors.AsType[*buildproto.Failure](cause); ok {
 		b.Step, b.Line = oneLine(failure.Step), failure.Line
+		if failure.Paths != nil {
+			a.reads = failure.Paths
+		}
 		b.Error = oneLine((&buildproto.Failure{Message: failure.Message, LastLine: failure.LastLine}).Error())
 	}
 	if b.Image.Manifest == "" { // a failed rebuild keeps the identity of the deployed build
