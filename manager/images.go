@@ -62,6 +62,9 @@ func (r *renderer) resolve(ctx context.Context, c *candidate) {
 }
 
 func (c *candidate) pinned(service swarm.Service) (swarm.ImageFacts, bool) {
+	if service.InheritsImage() { // a new step must not get a newer image than its service
+		service.Name = service.PreStart.Service
+	}
 	for _, stack := range c.pins {
 		before, found := stack.Service(service.Name)
 		if found && before.Task.Image == service.Task.Image && before.Image.Manifest != "" {

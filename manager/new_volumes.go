@@ -41,7 +41,7 @@ func (c *candidate) inherited(service swarm.Service) []swarm.Mount {
 	var mounts []swarm.Mount
 	for _, stack := range c.pins {
 		old, found := stack.Service(service.Name)
-		if !found {
+		if !found || service.PreStart != nil {
 			continue
 		}
 		for _, mount := range policy.Inherited(old, service) {

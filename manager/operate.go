@@ -196,7 +196,7 @@ func (m *Manager) resolveAnew(ctx context.Context, record swarm.StackRecord, sta
 		if isBuilt(imageOwner(stack, service)) {
 			continue
 		}
-		if len(services) == 0 || slices.Contains(services, service.Name) {
+		if len(services) == 0 || slices.Contains(services, swarm.DeclaredService(service.Name)) {
 			images[service.Task.Image] = swarm.ImageFacts{}
 			m.registry.Forget(service.Task.Image)
 		}

@@ -72,7 +72,7 @@ func (a *accepter) collectRemoved(ctx context.Context, view *store.View, c *comm
 			continue
 		}
 		d.Stacks = append(d.Stacks, record.Name)
-		d.Services = append(d.Services, servicesOf(record.Name, stack.Services)...)
+		d.Services = append(d.Services, servicesOf(record.Name, stack.WithoutPreStart().Services)...)
 		if ownsVolumes(view, record.Name, stack) {
 			d.Owning = append(d.Owning, record.Name)
 		}
@@ -85,7 +85,7 @@ func (c *candidate) removedServices() []swarm.ServiceID {
 		return nil
 	}
 	var removed []swarm.ServiceID
-	for _, service := range c.before.Services {
+	for _, service := range c.before.WithoutPreStart().Services {
 		if _, ok := c.stack.Service(service.Name); !ok {
 			removed = append(removed, swarm.NewServiceID(c.found.Name, service.Name))
 		}
@@ -126,7 +126,7 @@ func (a *accepter) countServices(ctx context.Context, view *store.View, source s
 			return 0, err
 		}
 		if stack != nil {
-			n += len(stack.Services)
+			n += len(stack.WithoutPreStart().Services)
 		}
 	}
 	return n, nil

@@ -262,7 +262,7 @@ func (s *clusterState) advanceRuns(ctx context.Context, name swarm.StackName) (r
 func (s *clusterState) hasRuns(ctx context.Context, name swarm.StackName) bool {
 	view := s.store.View()
 	for task := range view.EachTask(name) {
-		if task.Run != nil {
+		if task.Run != nil && !task.IsPreStart() {
 			return true
 		}
 	}
@@ -276,6 +276,7 @@ func (s *clusterState) stepRuns(ctx context.Context, name swarm.StackName) (requ
 	view := s.store.View()
 	record, found := view.Stack(name)
 	_, tasks := swarm.SplitRuns(view.Tasks(name))
+	tasks = slices.DeleteFunc(tasks, swarm.Task.IsPreStart) // the reconciler owns them
 	services, err := s.currentServices(ctx, record)
 	if err != nil || !found {
 		return time.Time{}, err

@@ -30,11 +30,12 @@ func (s *clusterState) viewStack(ctx context.Context, view *store.View, name swa
 		accepted = nil
 	}
 	cluster, _ := view.Cluster()
-	replicas, _ := swarm.SplitRuns(view.Tasks(name))
+	replicas, runs := swarm.SplitRuns(view.Tasks(name))
 	stackView := reconciler.View{
 		Record: record, Accepted: accepted, Healthy: healthy,
 		Tasks: replicas, Nodes: s.placer.Nodes(), Chance: randomSeed(),
-		History: cluster.Settings.TaskHistory, Precopying: s.precopyingTasks(view), Settings: cluster.Settings,
+		PreStart: slices.DeleteFunc(runs, func(t swarm.Task) bool { return !t.IsPreStart() }),
+		History:  cluster.Settings.TaskHistory, Precopying: s.precopyingTasks(view), Settings: cluster.Settings,
 	}
 	if stackView.Specs, err = s.supersededSpecs(ctx, stackView); err != nil {
 		return reconciler.View{}, false, fmt.Errorf("read stack %s: %w", name, err)

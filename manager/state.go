@@ -112,8 +112,10 @@ func (s *clusterState) serviceOfTask(view *store.View, task swarm.Task) (swarm.S
 	if !found {
 		return swarm.Service{}, false
 	}
-	spec := task.Spec
-	if task.Run != nil {
+	name, spec := task.Service.Name(), task.Spec
+	if task.IsPreStart() {
+		name = task.Run.Step
+	} else if task.Run != nil {
 		spec = task.Run.Of
 	}
 	for _, digest := range []swarm.Digest{record.Accepted.Content, record.Healthy.Content} {
@@ -121,7 +123,7 @@ func (s *clusterState) serviceOfTask(view *store.View, task swarm.Task) (swarm.S
 		if err != nil {
 			continue
 		}
-		if service, ok := stack.Service(task.Service.Name()); ok && service.Spec == spec {
+		if service, ok := stack.Service(name); ok && service.Spec == spec {
 			return service, true
 		}
 	}

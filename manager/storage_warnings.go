@@ -26,7 +26,7 @@ func (c *candidate) warnOfSplitData(view *store.View) {
 		maySplit := a.Replicas > 1 || b.Replicas > 1 || !slices.Equal(a.Constraints, b.Constraints)
 		return maySplit && len(view.Nodes()) > 1 || status.RunApart(view.Tasks(c.found.Name), a.Name, b.Name)
 	}
-	for _, finding := range status.SharedPathWarnings(c.stack, apart) {
+	for _, finding := range status.SharedPathWarnings(c.stack.WithoutPreStart(), apart) {
 		warn(finding.Service, "volumes", finding.Text)
 	}
 }

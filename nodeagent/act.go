@@ -227,7 +227,7 @@ func (w *worker) create(ctx context.Context) error {
 	c := runtime.Container{
 		ID: w.id, Spec: *w.spec, SpecDigest: w.task.Spec, Service: w.task.Service, Slot: w.task.Slot, Files: w.files,
 		NetNS: w.endpoint.NetNS, ResolvConf: w.endpoint.ResolvConf, Hosts: w.endpoint.Hosts, Env: genericEnv(w.task.Generic), Beside: w.beside,
-		GPUs: namesOf(swarm.GPU, w.task.Generic),
+		GPUs: namesOf(swarm.GPU, w.task.Generic), VolumesOf: w.task.VolumesOf,
 	}
 	_, c.Secret = secretspec.Ref(w.spec)
 	w.mu.Unlock()

@@ -64,7 +64,7 @@ func (w *worker) setStarting(starting bool) {
 func (w *worker) conflictsWith(task swarm.AssignedTask, spec *swarm.TaskSpec) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.task.Run || !w.starting && w.seen.Container != converge.Running {
+	if w.task.Run && !w.task.Exclusive || !w.starting && w.seen.Container != converge.Running {
 		return false
 	}
 	sameService := w.task.Service == task.Service

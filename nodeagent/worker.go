@@ -65,7 +65,7 @@ func (w *worker) run(ctx context.Context) {
 	for {
 		verb, status, say := w.decide()
 		if say {
-			w.report(status)
+			w.report(w.withOutput(ctx, status))
 		}
 		if verb == converge.Forget && w.agent.forget(w) {
 			return

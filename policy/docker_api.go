@@ -22,7 +22,7 @@ func dockerSockets() []string {
 // hasDockerAPIGrant reports whether a service has a docker-api grant for any socket path.
 func hasDockerAPIGrant(grants []swarm.Grant, stack swarm.StackName, service string) bool {
 	return slices.ContainsFunc(grants, func(g swarm.Grant) bool {
-		return g.Stack == stack && g.Rule == DockerAPI && (g.Service == "" || g.Service == service)
+		return g.Stack == stack && g.Rule == DockerAPI && (g.Service == "" || g.Service == swarm.DeclaredService(service))
 	})
 }
 

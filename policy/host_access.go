@@ -17,7 +17,7 @@ func HostAccess(stack swarm.StackName, service swarm.Service, grants []swarm.Gra
 	access.Checked = true
 	for _, g := range grants {
 		isPathRule := g.Rule == RuleRuntimeSocket || g.Rule == RuleSensitiveBind || g.Rule == RuleDevice
-		if isPathRule && g.Stack == stack && (g.Service == "" || g.Service == service.Name) {
+		if isPathRule && g.Stack == stack && (g.Service == "" || g.Service == swarm.DeclaredService(service.Name)) {
 			access.Grants = append(access.Grants, swarm.Grant{Rule: g.Rule, Value: g.Value})
 		}
 	}

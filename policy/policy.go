@@ -60,7 +60,7 @@ func inOrder(findings []swarm.Finding) {
 func granted(grants []swarm.Grant, stack swarm.StackName, service, rule, value string) bool {
 	return slices.ContainsFunc(grants, func(g swarm.Grant) bool {
 		return g.Stack == stack && g.Rule == rule &&
-			(g.Service == "" || g.Service == service) &&
+			(g.Service == "" || g.Service == swarm.DeclaredService(service)) &&
 			(g.Value == "" || g.Value == value)
 	})
 }
@@ -76,9 +76,9 @@ func (o ruleViolation) key() string {
 func violation(stack swarm.StackName, o ruleViolation, place Place) swarm.Finding {
 	file, line := place(o.service, o.key())
 	text := fmt.Sprintf("service %s: %s %s"+swarm.GrantRemedy+" in the daemon's configuration: allow: [{stack: %s, service: %s, rule: %s, value: %q}]",
-		o.service, o.value, o.rule.Says, stack, o.service, o.rule.Name, o.value)
+		o.service, o.value, o.rule.Says, stack, swarm.DeclaredService(o.service), o.rule.Name, o.value)
 	if o.rule.Name == runtimeSocket && slices.Contains(dockerSockets(), o.value) {
-		text += fmt.Sprintf("; if it only needs read access, as Traefik does, grant gitswarm's read-only Docker API instead: allow: [{stack: %s, service: %s, rule: %s}]", stack, o.service, DockerAPI)
+		text += fmt.Sprintf("; if it only needs read access, as Traefik does, grant gitswarm's read-only Docker API instead: allow: [{stack: %s, service: %s, rule: %s}]", stack, swarm.DeclaredService(o.service), DockerAPI)
 	}
 	return swarm.Finding{Rule: o.rule.Name, Class: swarm.Refused, Service: o.service, File: file, Line: line, Text: text}
 }

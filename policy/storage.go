@@ -17,6 +17,7 @@ func JudgeStorage(before, after *swarm.Stack, where func(swarm.VolumeID) string)
 	if before == nil || after == nil {
 		return swarm.Verdict{Answer: swarm.Allow}
 	}
+	before, after = before.WithoutPreStart(), after.WithoutPreStart()
 	var why []string
 	for _, old := range before.Services {
 		now, stays := after.Service(old.Name)

@@ -24,6 +24,7 @@ func Advance(view View, now time.Time) swarm.Decision {
 		return s.result()
 	}
 
+	s.collectSteps()
 	switch {
 	case view.Record.Removing:
 		s.hold()
@@ -34,6 +35,7 @@ func Advance(view View, now time.Time) swarm.Decision {
 		s.run()
 	}
 	s.forget()
+	s.cleanUpSteps()
 
 	return s.result()
 }
@@ -108,7 +110,7 @@ func (s *step) end(r swarm.Rollout) {
 	}
 	s.decision.Ended = &swarm.Ended{
 		ID: r.ID, To: r.To, Phase: r.Phase, Began: r.Began, Over: s.now, Why: r.Why, Operator: r.Operator,
-		Analyses: r.Analyses,
+		Analyses: r.Analyses, PreStart: r.PreStart,
 	}
 }
 

@@ -29,9 +29,10 @@ func (s *step) begin() {
 	s.rollout = swarm.Rollout{
 		ID: old.ID + 1, From: s.view.Record.Healthy, To: to,
 		Phase: swarm.PhaseProgressing, Began: s.now, Opened: old.Opened, Operator: reason,
-		Restarts: maps.Clone(s.view.Record.Generation),
+		Restarts: maps.Clone(s.view.Record.Generation), Completed: old.Completed,
 	}
 	s.load()
+	s.skipStepsOfRollback()
 	s.countDirty(func(*service) bool { return true })
 	if s.beganAny() { // taken over from the superseded one
 		s.touch()

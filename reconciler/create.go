@@ -36,7 +36,7 @@ func (s *changes) create(st *replica, g target, notBefore time.Time) {
 
 	first := s.startsFirst(st, g) && t.NoRoom == ""
 	crowded := st.any(func(t *task) bool { return t.live() && (!first || !t.holding()) })
-	if !crowded && !s.mayOverlapWriter(st, g, t.Node) && !s.now.Before(notBefore) {
+	if !crowded && s.pendingStep(st, g.def, &t) == nil && !s.mayOverlapWriter(st, g, t.Node) && !s.now.Before(notBefore) {
 		t.Desired, t.Touched = swarm.DesiredRun, s.now
 		if t.Rollout != 0 {
 			s.touch()
@@ -94,7 +94,10 @@ func (s *situation) brings(sv *service, g target) bool {
 
 // newID names a new task of the replica. Chance makes it unlike any before it.
 func (s *changes) newID(st *replica) swarm.TaskID {
-	prefix := string(s.view.Record.Name) + "/" + swarm.SlotName(st.service.name, st.slot) + "."
+	return s.uniqueID(string(s.view.Record.Name)+"/"+swarm.SlotName(st.service.name, st.slot)+".", st)
+}
+
+func (s *changes) uniqueID(prefix string, st *replica) swarm.TaskID {
 	for {
 		s.created++
 		seed := fmt.Sprintf("%d|%s|%d|%s|%d", s.view.Chance, st.service.name, st.slot, st.node, s.created)

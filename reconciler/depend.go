@@ -56,6 +56,7 @@ func (s *judgement) stalled(sv, other *service) bool {
 	}
 	progress := s.since(s.rollout.Began)
 	for _, each := range s.services {
+		progress = later(progress, s.stepProgress(each))
 		for _, st := range each.replicas {
 			if !each.ends && st.any(func(t *task) bool { return s.failed(each, st, t) }) {
 				continue // its next task is no better than those before

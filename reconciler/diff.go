@@ -21,7 +21,7 @@ func DiffContent(view View) swarm.Plan {
 
 func diff(view View, heeds func(*comparison, *replica) bool) swarm.Plan {
 	record := &view.Record
-	record.Rollout = swarm.Rollout{From: record.Healthy, To: record.Accepted, Phase: swarm.PhaseWaiting}
+	record.Rollout = swarm.Rollout{From: record.Healthy, To: record.Accepted, Phase: swarm.PhaseWaiting, Completed: record.Rollout.Completed}
 	if record.Removing {
 		return removal(view)
 	}
@@ -66,7 +66,7 @@ func (s *comparison) diff(sv *service, heeds func(*comparison, *replica) bool) [
 		}
 	}
 	s.planCanary(sv, steps)
-	return s.withDefinition(sv, steps)
+	return s.withPreStart(sv, s.withDefinition(sv, steps))
 }
 
 func (s *comparison) diffReplica(st *replica) (swarm.Step, bool) {
@@ -109,7 +109,7 @@ func (s *comparison) difference(st *replica, t *task) string {
 		from, want := sv.from.Task, sv.want.Task
 		why := "image " + from.Image + " changed to " + want.Image
 		from.Image, from.Manifest = want.Image, want.Manifest
-		if more := fields(from, want); more != "" {
+		if more := fields(from, want); more != "" && more != "pre_start" { // steps inherit the image
 			why += "; " + more + " changed"
 		}
 		return why

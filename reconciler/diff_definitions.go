@@ -71,7 +71,7 @@ func (s *comparison) diffStack() []swarm.Step {
 		return nil
 	}
 	var steps []swarm.Step
-	for _, old := range from.Services {
+	for _, old := range from.WithoutPreStart().Services {
 		if sv := s.service(old.Name); sv != nil && (sv.want != nil || len(sv.extra) > 0) {
 			continue
 		}

@@ -20,6 +20,9 @@ func exclusive(def *swarm.Service) bool {
 // mayOverlapWriter reports whether a new task could start on the given node while another container
 // is still writing to the same data. An empty node ID means any node.
 func (s *judgement) mayOverlapWriter(st *replica, g target, node swarm.NodeID) bool {
+	if s.stepWrites(st) {
+		return true
+	}
 	if !exclusive(g.def) && (!mountsVolume(g.def) || s.order(st, g) == swarm.StartFirst) {
 		return false
 	}

@@ -86,6 +86,11 @@ func fields[T any](a, b T) string {
 			continue // derived from mounts and devices, or set along with a service's first change
 		}
 		name := cmp.Or(composeKeys[field], strings.ToLower(field))
+		if field == "Follows" && sameButSteps(oldValue.(map[string]swarm.Digest), newValue.(map[string]swarm.Digest)) {
+			if name = "pre_start"; len(names) > 0 {
+				continue // steps inherit most changes
+			}
+		}
 		if entries := changedEntries(oldValue, newValue); len(entries) > 0 {
 			name += " (" + joinTruncated(entries) + ")"
 		}

@@ -62,10 +62,10 @@ func WithFollowers(stack *swarm.Stack, names []string) []string {
 
 // followed returns the services that one follows.
 func followed(stack *swarm.Stack, edges map[string][]swarm.Dependency, service *swarm.Service) []*swarm.Service {
+	others := stack.PreStartSteps(service.Name) // a changed step replaces the replicas, as in Docker Compose
 	if service.Mode.Job() {
-		return nil
+		return others
 	}
-	var others []*swarm.Service
 	for _, dependency := range edges[service.Name] {
 		at := slices.IndexFunc(stack.Services, func(other swarm.Service) bool { return other.Name == dependency.Service })
 		if dependency.Restart && at >= 0 {

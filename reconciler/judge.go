@@ -70,6 +70,10 @@ func (s *judgement) tolerated(st *replica) *failure {
 		return nil
 	}
 
+	if f := s.failedStep(st); f != nil && !f.environment {
+		return f
+	}
+
 	var first, last *task
 	count := 0
 	for _, t := range st.tasks {
@@ -100,12 +104,18 @@ func (s *judgement) overtime(st *replica) *failure {
 	if last == nil || last.healthy() && !last.Reloads() {
 		return nil
 	}
+	if !last.began() {
+		first = later(first, s.stepProgress(sv))
+	}
 	due := s.since(first).Add(deadline(sv))
 	s.ask(due)
 	if s.now.Before(due) {
 		return nil
 	}
 
+	if f := s.failedStep(st); f != nil {
+		return f
+	}
 	f := &failure{replica: st, at: due, why: fmt.Sprintf("%s did not become healthy within %s", st.name(), deadline(sv))}
 	if last.healthy() { // its program is not at fault: the files did not get there
 		f.environment = true

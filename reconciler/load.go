@@ -18,6 +18,7 @@ type situation struct {
 	rollout  swarm.Rollout // as it will be
 	nodes    []swarm.Node  // by id
 	tasks    []*task       // by id; copies
+	preStart []*task       // oldest first; copies
 	known    map[swarm.TaskID]bool
 	services []*service                                     // by name
 	refuge   bool                                           // a node takes new tasks: where none does, no task is given up for lost
@@ -66,6 +67,11 @@ func newStep(view View, now time.Time) *step {
 		s.tasks = append(s.tasks, s.observe(t))
 	}
 	slices.SortFunc(s.tasks, func(a, b *task) int { return cmp.Compare(a.ID, b.ID) })
+	for _, t := range view.PreStart {
+		s.known[t.ID] = true
+		s.preStart = append(s.preStart, s.observe(t))
+	}
+	slices.SortFunc(s.preStart, byAge)
 
 	s.load()
 	return s
@@ -92,6 +98,7 @@ func (s *situation) node(id swarm.NodeID) *swarm.Node {
 func cloneRollout(r swarm.Rollout) swarm.Rollout {
 	r.Failed, r.Dirty, r.Jobs = maps.Clone(r.Failed), maps.Clone(r.Dirty), maps.Clone(r.Jobs)
 	r.Groups, r.Analyses = slices.Clone(r.Groups), slices.Clone(r.Analyses)
+	r.PreStart, r.Completed = slices.Clone(r.PreStart), slices.Clone(r.Completed)
 	return r
 }
 
@@ -112,7 +119,7 @@ func (s *situation) load() {
 	names := make(map[string]bool)
 	for _, stack := range []*swarm.Stack{from, to} {
 		if stack != nil {
-			for _, service := range stack.Services {
+			for _, service := range stack.WithoutPreStart().Services {
 				names[service.Name] = true
 			}
 		}

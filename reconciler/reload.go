@@ -96,6 +96,7 @@ func (s *changes) reload(st *replica, t *task, g target) {
 	s.desire(t, t.Desired)
 	s.desires[t.ID].Reload = &req
 	t.Take(req)
+	s.skipSteps(g.def)
 	s.touch()
 	s.happened("task", st, "reloaded the files of "+req.Revision.Short()+" in place")
 }

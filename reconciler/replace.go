@@ -90,6 +90,7 @@ func (s *situation) fits(t *task, g target) bool {
 // itself, the old task is drained and stopped.
 func (s *changes) exchange(st *replica, g target, keeper *task) {
 	first := s.startsFirst(st, g)
+	waits := s.runPreStart(st, g, keeper)
 	newer := false
 	for _, t := range st.tasks {
 		if t == keeper {
@@ -106,6 +107,7 @@ func (s *changes) exchange(st *replica, g target, keeper *task) {
 			s.push(t, swarm.DesiredStop)
 		case t.unwelcome != "" && s.leftover(t) && !keeper.healthy(): // it can not move
 			s.evict(t)
+		case waits && keeper.Node != "": // it serves until the pre_start steps have succeeded
 		case s.moves(t, g):
 			if s.mayGo(st, t, keeper, first) {
 				s.moveOff(t, keeper)
@@ -119,6 +121,9 @@ func (s *changes) exchange(st *replica, g target, keeper *task) {
 				s.happened("task", st, "was replaced by "+keeper.Revision.Short())
 			}
 		}
+	}
+	if waits {
+		return
 	}
 	s.stopFormerWriters(st, g, keeper)
 	s.raise(st, g, keeper, first)

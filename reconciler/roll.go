@@ -60,7 +60,7 @@ func (s *step) show(waits string) {
 		return
 	}
 	s.rollout.Phase = swarm.PhaseProgressing
-	s.rollout.Why = cmp.Or(refused, s.stopsFirstForRoom(), s.restarting(), waits)
+	s.rollout.Why = cmp.Or(refused, s.stepStatus(), s.stopsFirstForRoom(), s.restarting(), waits)
 }
 
 // beganAny reports whether the rollout has brought any replica a task.

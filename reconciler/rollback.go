@@ -180,8 +180,12 @@ func (s *situation) mixed() *swarm.Stack {
 	for _, sv := range s.services {
 		if sv.want != nil {
 			mixed.Services = append(mixed.Services, *sv.want)
+			for _, step := range s.stepsOf(sv.want) {
+				mixed.Services = append(mixed.Services, *step)
+			}
 		}
 	}
+	slices.SortFunc(mixed.Services, func(a, b swarm.Service) int { return strings.Compare(a.Name, b.Name) })
 	mixed.Networks = union(to.Networks, from.Networks, func(n swarm.Network) string { return n.Name })
 	mixed.Volumes = union(to.Volumes, from.Volumes, func(v swarm.Volume) string { return v.Name })
 	return &mixed

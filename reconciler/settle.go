@@ -98,7 +98,7 @@ func (s *comparison) waitsForRemovals() bool {
 // settled reports whether every replica that must be there has become what it
 // must be.
 func (s *step) settled() bool {
-	if s.decision.Ended != nil || len(s.decision.Create) > 0 {
+	if s.decision.Ended != nil || len(s.decision.Create) > 0 || slices.ContainsFunc(s.preStart, (*task).live) {
 		return false
 	}
 	for _, sv := range s.services {

@@ -19,6 +19,8 @@ type View struct {
 	Lent      bool         // other stacks have tasks on its networks, which would go with it
 	Chance    uint64       // seeds the ids of new tasks
 
+	PreStart []swarm.Task // the tasks of pre_start steps, which are not in Tasks
+
 	// Specs are those of tasks that neither content has any more, by digest; of
 	// services with OnChange alone.
 	Specs map[swarm.Digest]*swarm.TaskSpec

@@ -8,6 +8,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose/inplace"
 	"github.com/gitswarm/gitswarm/gitsync/compose/keys"
 	"github.com/gitswarm/gitswarm/internal/interpolate"
+	"github.com/gitswarm/gitswarm/swarm"
 
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/template"
@@ -21,6 +22,7 @@ type loaded struct {
 
 	containers map[string]string              // container_name, by service
 	refused    map[string]map[string]keys.Row // keys of merged services that are refused, by service and key
+	steps      map[string]*swarm.PreStart     // the services that are lifted pre_start steps
 }
 
 // changeInPlace writes what compose-go would not read as people mean it, once in each file.
@@ -68,6 +70,7 @@ func (l *loading) compose(ctx context.Context, scratch string, env map[string]st
 	}
 	given, refused := map[string]map[string]any{}, map[string]map[string]keys.Row{}
 	services, _ := dict["services"].(map[string]any)
+	steps := l.liftPreStart(services)
 	bindPaths(services)
 	resolveContainerModes(services)
 	containers := map[string]string{}
@@ -96,5 +99,5 @@ func (l *loading) compose(ctx context.Context, scratch string, env map[string]st
 	if len(model.Services) == 0 {
 		return loaded{}, l.nothingRuns(model)
 	}
-	return loaded{model: model, given: given, refused: refused, containers: containers}, nil
+	return loaded{model: model, given: given, refused: refused, containers: containers, steps: steps}, nil
 }

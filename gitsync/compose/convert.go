@@ -67,7 +67,8 @@ func (c *conversion) stack() (rendered, error) {
 	stack.Networks = c.networks()
 	stack.Volumes = c.volumes()
 	backup.ApplyStandby(stack, c.refuseKey, c.warnKey)
-	volumes.SayStopFirst(*stack, c.warnKey)
+	volumes.SayStopFirst(*stack.WithoutPreStart(), c.warnKey)
+	c.dropInheritedFindings()
 	return c.result, nil
 }
 
@@ -99,6 +100,9 @@ func (c *conversion) leftOut() {
 }
 
 func (c *conversion) service(from types.ServiceConfig) (swarm.Service, error) {
+	if c.steps[from.Name] != nil {
+		return c.preStartStep(from)
+	}
 	service := swarm.Service{
 		Name:      from.Name,
 		Line:      c.classes.at("services." + from.Name).line,

@@ -1,6 +1,10 @@
 package compose
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
 
 // Place tells where the project's files write a key of a service ("volumes",
 // "cap_add"), or else the service itself; line 0 means nowhere.
@@ -14,6 +18,9 @@ func (l Loaded) Place(service, key string) (file string, line int) {
 		if k.Rule == whole || file == "" && strings.HasPrefix(k.Rule, whole+".") { // keys of an anchor are written elsewhere
 			file, line = k.File, k.Line
 		}
+	}
+	if owner := swarm.DeclaredService(service); owner != service { // the step inherits the key
+		return l.Place(owner, key)
 	}
 	return file, line
 }

@@ -219,6 +219,9 @@ func assigned(t swarm.Task, offline bool) swarm.AssignedTask {
 		Desired: t.Desired, Job: t.Job, Addresses: t.Addresses, Offline: offline, Reload: t.Reload, Run: t.Run != nil,
 		Exclusive: t.Exclusive,
 	}
+	if t.Run != nil {
+		a.VolumesOf = t.Run.Before
+	}
 	if !t.Status.State.Live() { // a node that lost its record of the end, on a full disk, must not start it again
 		a.Desired = max(a.Desired, swarm.DesiredStop)
 	}

@@ -175,6 +175,7 @@ func sanitized(s swarm.TaskStatus) swarm.TaskStatus {
 	return swarm.TaskStatus{
 		State: s.State, Exit: s.Exit, Message: strings.ToValidUTF8(s.Message[:min(len(s.Message), maxMessage)], "?"),
 		Cause: s.Cause, Pulled: s.Pulled, OOM: s.OOM, OOMKills: s.OOMKills, Reloads: s.Reloads, Unready: s.Unready,
+		Output: strings.ToValidUTF8(s.Output[:min(len(s.Output), swarm.MaxPreStartOutput)], "?"),
 	}
 }
 

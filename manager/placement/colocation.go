@@ -21,7 +21,7 @@ func linkedServices(stackView reconciler.View, service swarm.Service, linked fun
 		members := []int{own}
 		for next := 0; next < len(members); next++ {
 			for i := range stack.Services {
-				if other := &stack.Services[i]; !other.Mode.PerNode() && !slices.Contains(members, i) && linked(&stack.Services[members[next]], other) {
+				if other := &stack.Services[i]; !other.Mode.PerNode() && other.PreStart == nil && !slices.Contains(members, i) && linked(&stack.Services[members[next]], other) {
 					members = append(members, i)
 				}
 			}

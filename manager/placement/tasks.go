@@ -35,18 +35,22 @@ func number(b bool) int {
 // placeTasks assigns a node and addresses to the decision's new tasks and to tasks that are still
 // unscheduled.
 func (p *Placer) placeTasks(view *store.View, stackView reconciler.View, decide *store.Decide) {
-	created := decide.Decision.Create
+	created, steps := swarm.SplitRuns(decide.Decision.Create)
 	pending := slices.Clone(created)
 	for _, task := range stackView.Tasks {
 		if WaitsForNode(task) {
 			pending = append(pending, task)
 		}
 	}
-	if len(pending) == 0 {
+	if len(pending)+len(steps) == 0 {
 		return
 	}
 
 	table := p.bookFor(view, stackView.Record.Name, stacksOf(stackView), *decide)
+	decide.Decision.Create = created
+	for _, step := range steps {
+		decide.Decision.Create = append(decide.Decision.Create, assignPreStart(step, stackView, table))
+	}
 	wanted := make([]scheduler.Wanted, 0, len(pending))
 	for _, task := range pending {
 		wanted = append(wanted, wantedOf(view, stackView, task))
@@ -58,7 +62,7 @@ func (p *Placer) placeTasks(view *store.View, stackView reconciler.View, decide 
 	for i, placement := range placements {
 		placed := pending[i]
 		assignTo(&placed, placement, stackView, table)
-		if i < len(decide.Decision.Create) {
+		if i < len(created) {
 			decide.Decision.Create[i] = placed
 		} else if placed.Node != "" || placed.Status.Message != pending[i].Status.Message {
 			decide.Decision.Desire = append(decide.Decision.Desire, swarm.Desire{

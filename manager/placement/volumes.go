@@ -44,7 +44,7 @@ func volumesOf(view *store.View, stackView reconciler.View, task swarm.Task) []s
 	if !found {
 		return nil
 	}
-	return newVolumes(view, service, task)
+	return newVolumes(view, withPreStartVolumes(stackView, service), task)
 }
 
 func newVolumes(view *store.View, service swarm.Service, task swarm.Task) []swarm.KeptVolume {
@@ -119,7 +119,7 @@ func isShared(stackView reconciler.View, service swarm.Service, id swarm.VolumeI
 	}
 	for _, stack := range stacksOf(stackView) {
 		for _, other := range stack.Services {
-			if other.Name != service.Name && slices.Contains(MountedVolumes(stackView.Record.Name, other), id) {
+			if swarm.DeclaredService(other.Name) != service.Name && slices.Contains(MountedVolumes(stackView.Record.Name, other), id) {
 				return true
 			}
 		}

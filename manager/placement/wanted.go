@@ -25,6 +25,7 @@ func wantedOf(view *store.View, stackView reconciler.View, task swarm.Task) sche
 }
 
 func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service, task swarm.Task) scheduler.Wanted {
+	service = withPreStartVolumes(stackView, service)
 	w := scheduler.Wanted{
 		Task: task.ID, Service: task.Service, Slot: task.Slot, Node: task.Node,
 		Reservations: service.Reservations, Constraints: service.Constraints, Spread: service.Spread, MaxPerNode: service.MaxPerNode,

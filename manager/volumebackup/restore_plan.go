@@ -166,7 +166,7 @@ func (t *term) mountingServices(ctx context.Context, view *store.View, name swar
 	if stack == nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Clone(stack.Services), func(s swarm.Service) bool {
+	return slices.DeleteFunc(slices.Clone(stack.WithoutPreStart().Services), func(s swarm.Service) bool {
 		return !slices.Contains(placement.MountedVolumes(name, s), volume)
 	}), nil
 }

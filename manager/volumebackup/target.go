@@ -57,6 +57,7 @@ func (t *term) runningServices(ctx context.Context, view *store.View, record swa
 	if stack == nil || err != nil {
 		return nil, err
 	}
+	stack = stack.WithoutPreStart()
 	if record.Accepted.Content == record.Healthy.Content {
 		return stack.Services, nil
 	}

@@ -47,6 +47,7 @@ type Container struct {
 	Hosts      []byte                  // /etc/hosts; nil means localhost and Spec.ExtraHosts
 	Env        []string                // "K=V", over Spec.Env
 	Beside     swarm.TaskID            // whose processes Spec.PIDOf, and whose memory Spec.IPCOf stands for
+	VolumesOf  swarm.TaskID            // whose anonymous volumes it shares
 	GPUs       []string                // names of those that Spec.GPUs stands for
 	Secret     bool                    // the command and the environment of Spec may be on no disk
 }

@@ -32,7 +32,9 @@ func (v *volumeStore) former(ctx context.Context, but swarm.TaskID, service swar
 	if err != nil {
 		return nil, err
 	}
-	all = slices.DeleteFunc(all, func(o Observed) bool { return o.Service != service || o.ID == but || o.Started.IsZero() })
+	all = slices.DeleteFunc(all, func(o Observed) bool {
+		return o.Service != service || o.ID == but || o.ID.IsPreStart() || o.Started.IsZero()
+	})
 	slices.SortFunc(all, func(x, y Observed) int {
 		if own := x.Slot == slot; own != (y.Slot == slot) {
 			if own {

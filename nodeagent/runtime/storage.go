@@ -74,6 +74,9 @@ func (r *Runtime) prepareMounts(ctx context.Context, b *blueprint, im *image) ([
 	if err := writeRecord(filepath.Join(r.dir(b.id), volumesFile), []byte(strings.Join(volumes, "\n"))); err != nil {
 		return nil, environmentError("%w", err)
 	}
+	if mounts, err = r.shareAnonymousVolumes(ctx, b, mounts); err != nil {
+		return nil, err
+	}
 	files, err := r.files(b)
 	return append(mounts, files...), err
 }

@@ -39,6 +39,7 @@ func Of(table []Row) *Known {
 		at.Rows = append(at.Rows, row)
 		slices.SortStableFunc(at.Rows, func(a, b Row) int { return len(b.Value) - len(a.Value) })
 	}
+	addPreStartKeys(root)
 	return root
 }
 

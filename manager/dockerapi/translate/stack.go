@@ -90,7 +90,7 @@ func (s Original) services() []swarm.Service {
 	var found []swarm.Service
 	first := true
 	for stack := range s.contents {
-		for _, service := range stack.Services {
+		for _, service := range stack.WithoutPreStart().Services {
 			if first && !s.Record.Removing || missing[service.Name] {
 				found = append(found, service)
 				delete(missing, service.Name)
