@@ -92,6 +92,7 @@ func (m meters) Describe(to chan<- *prometheus.Desc) {
 	describeRoutes(to)
 	describeTasks(to)
 	describeAnalyses(to)
+	describeOrder(to)
 	describeBuilds(to)
 	describeImages(to)
 	describeImageUpdates(to)
@@ -200,6 +201,7 @@ func (m meters) ofStacks(to chan<- prometheus.Metric) {
 	for _, stack := range page.Stacks {
 		counts[stack.Runtime]++
 		collectAnalyses(to, stack)
+		collectOrder(to, stack)
 		collectBuilds(to, stack)
 		for _, service := range stack.Services {
 			to <- prometheus.MustNewConstMetric(replicas, prometheus.GaugeValue, float64(service.Replicas.Well), service.ID, "healthy")

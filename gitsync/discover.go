@@ -29,6 +29,8 @@ type Discovered struct {
 	PassedOver []swarm.Finding // files that look like stacks and are none, with the reason, by path; honoured where that is what one expects
 	Listed     bool            // a gitswarm.yaml says which stacks there are
 	Rules      *rulefile.Set   // that the tree has for its stacks
+
+	Deploy *swarm.DeployRules // nil if the environment has neither windows nor after:
 }
 
 // How far stacks are looked for.
@@ -62,7 +64,7 @@ func Discover(tree Files, s Search) (Discovered, error) {
 	}
 
 	var d Discovered
-	d.Stacks, err = findListed(tree, at, s)
+	d.Stacks, d.Deploy, err = findListed(tree, at, s)
 	switch {
 	case err == nil:
 		d.Listed = true

@@ -80,7 +80,7 @@ func FindStacks(tree *Tree, at, environment string) ([]Found, []swarm.Finding, e
 	if err != nil {
 		return nil, nil, err
 	}
-	found, err := findListed(tree, at, Search{Environment: environment})
+	found, _, err := findListed(tree, at, Search{Environment: environment})
 	if errors.Is(err, errNoListing) {
 		if environment != "" {
 			return nil, nil, noEnvironments(tree, environment)

@@ -23,13 +23,19 @@ var errNoListing = errors.New("no gitswarm.yaml")
 
 // listing is a gitswarm.yaml.
 type listing struct {
-	environments map[string][]listed
+	environments map[string]listedEnvironment
 	networks     []Declared
 	commitStatus *CommitStatus
 	pullRequests *OnPullRequest
 	imageUpdates *ImageUpdates
 	previews     *Previews
 	notes        []swarm.Finding // what of it is not read
+}
+
+// listedEnvironment is one environment, as written.
+type listedEnvironment struct {
+	stacks  []listed
+	windows []swarm.Window
 }
 
 // listed is one stack of an environment, as written.
@@ -40,31 +46,35 @@ type listed struct {
 	envFiles  []string
 	variables map[string]string
 	profiles  []string
+	after     []dependency
 	line      int
 }
 
 // findListed reads the stacks that the nearest gitswarm.yaml lists.
-func findListed(tree Files, at string, s Search) ([]Found, error) {
+func findListed(tree Files, at string, s Search) ([]Found, *swarm.DeployRules, error) {
 	all, file, err := readListing(tree, at, s.Rule)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if len(all.environments) == 0 {
-		return nil, errNoListing
+		return nil, nil, errNoListing
 	}
 	chosen, err := choose(all.environments, file, s.Environment)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 
 	var found []Found
-	base := parent(file)
-	for _, stack := range chosen {
-		if f := stack.find(tree, base, file, s.Rule); at == base || f.Dir == at || strings.HasPrefix(f.Dir, at+"/") {
+	base, order := parent(file), stackOrder{}
+	for _, stack := range chosen.stacks {
+		f := stack.find(tree, base, file, s.Rule)
+		order[f.Name] = stack.after
+		if at == base || f.Dir == at || strings.HasPrefix(f.Dir, at+"/") {
 			found = append(found, f)
 		}
 	}
-	return found, nil
+	rules, err := order.deployRules(file, chosen.windows)
+	return found, rules, err
 }
 
 // listingFiles are the files of a folder, or else of the tree's root, that may
@@ -161,7 +171,7 @@ func unreadListings(tree Files, at string, rule swarm.Discovery) (notes []swarm.
 }
 
 // choose picks the environment; the only one needs no name.
-func choose(all map[string][]listed, file, environment string) ([]listed, error) {
+func choose(all map[string]listedEnvironment, file, environment string) (listedEnvironment, error) {
 	names := slices.Sorted(maps.Keys(all))
 	if environment == "" && len(names) == 1 {
 		environment = names[0]
@@ -171,9 +181,9 @@ func choose(all map[string][]listed, file, environment string) ([]listed, error)
 	case ok:
 		return chosen, nil
 	case environment == "":
-		return nil, refusal(file, 1, "multiple environments are defined: select one of "+strings.Join(names, ", ")+" with --environment")
+		return chosen, refusal(file, 1, "multiple environments are defined: select one of "+strings.Join(names, ", ")+" with --environment")
 	default:
-		return nil, refusal(file, 1, fmt.Sprintf("environment %q is not defined: add it, or select one of %s", environment, strings.Join(names, ", ")))
+		return chosen, refusal(file, 1, fmt.Sprintf("environment %q is not defined: add it, or select one of %s", environment, strings.Join(names, ", ")))
 	}
 }
 

@@ -38,7 +38,7 @@ func parseListing(file string, data []byte, rule swarm.Discovery) (*listing, []s
 		return nil, r.findings
 	}
 
-	all := &listing{environments: map[string][]listed{}}
+	all := &listing{environments: map[string]listedEnvironment{}}
 	if len(documents) > 1 && rule == swarm.DiscoverFirstLevel {
 		all.notes = []swarm.Finding{{
 			Rule: ListingFile, Class: swarm.Warned, File: file, Line: max(documents[1].Line, 1),
@@ -84,13 +84,14 @@ func (r *listingParser) document(document *yaml.Node, all *listing) {
 	})
 }
 
-func (r *listingParser) environment(node *yaml.Node) (stacks []listed) {
+func (r *listingParser) environment(node *yaml.Node) (e listedEnvironment) {
 	r.mapping(node, "environment", map[string]func(*yaml.Node){
+		"windows": func(node *yaml.Node) { e.windows = r.windows(node) },
 		"stacks": func(node *yaml.Node) {
-			r.sequence(node, "stacks", func(item *yaml.Node) { stacks = append(stacks, r.stack(item)) })
+			r.sequence(node, "stacks", func(item *yaml.Node) { e.stacks = append(e.stacks, r.stack(item)) })
 		},
 	})
-	return stacks
+	return e
 }
 
 func (r *listingParser) stack(node *yaml.Node) listed {
@@ -101,6 +102,7 @@ func (r *listingParser) stack(node *yaml.Node) listed {
 		"files":     func(node *yaml.Node) { l.files = r.scalars(node, "files") },
 		"env_files": func(node *yaml.Node) { l.envFiles = r.scalars(node, "env_files") },
 		"profiles":  func(node *yaml.Node) { l.profiles = r.scalars(node, "profiles") },
+		"after":     func(node *yaml.Node) { l.after = r.after(node) },
 		"name": func(node *yaml.Node) {
 			if l.name = r.scalar(node, "name"); !validName.MatchString(l.name) {
 				r.reject(node.Line, "name", "%s", badName(l.name))

@@ -33,6 +33,8 @@ type commit struct {
 	listed     bool            // a gitswarm.yaml says which stacks there are
 	problem    string          // what of the commit can't be read; the rest is accepted
 	cache      *sourceCache    // what to remember once the commit is accepted
+
+	deploy *swarm.DeployRules
 }
 
 // A candidate is one stack of a commit on its way to being accepted.
@@ -63,6 +65,7 @@ type candidate struct {
 func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Source, from *gitsync.Commit, discovered gitsync.Discovered) (*commit, error) {
 	found := discovered.Stacks
 	c := &commit{revision: from.Revision, parents: from.Parents, kept: len(found), listed: discovered.Listed, passedOver: fewFindings(discovered.PassedOver), cache: newSourceCache(from.Tree)}
+	c.deploy = discovered.Deploy
 	old := a.caches[source.ID]
 	progress := a.progress(view, source, from, old)
 	c.cache.compared = a.compares()
@@ -134,6 +137,9 @@ func (a *accepter) find(source swarm.Source, from *gitsync.Commit) (gitsync.Disc
 	}
 	if err == nil {
 		found, err = gitsync.Discover(from.Tree, search(a.store.View(), source))
+	}
+	if found.Deploy != nil && !a.store.Speaks(swarm.BuildLevel) {
+		err = errors.New("a manager runs an older version that does not support windows: and after:; run `gitswarm upgrade`")
 	}
 	if err != nil {
 		err = fmt.Errorf("find stacks in %s: %w", from.Revision.Short(), err)

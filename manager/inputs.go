@@ -74,7 +74,7 @@ func (p progress) touch(f gitsync.Found, record swarm.StackRecord) touch {
 		}
 	}
 	switch {
-	case record.Name == "" || record.Removing:
+	case record.Name == "" || record.Removing || record.Held() && record.Head.Content == "":
 		return touchYes
 	case record.Inputs.Digest != "":
 		now, err := gitsync.InputsOf(p.tree, f, record.Inputs.Paths)
@@ -174,6 +174,8 @@ func (c *candidate) stays(regranted bool) bool {
 	newlyDenied := regranted && c.problem != nil && c.problem.Kind == swarm.ProblemPolicy
 	old := c.record.Problem
 	switch {
+	case c.record.Held() && !newlyDenied:
+		return true
 	case newlyDenied:
 		return false
 	case old == nil, old.Kind == swarm.ProblemApproval, old.Kind == swarm.ProblemQuarantine:

@@ -71,6 +71,7 @@ func (l *leader) controllers() []controller {
 		l.stacks.follow,  // calls advance
 		l.runBuilds,      // builds the images that accepted commits lack
 		l.collectTraffic,
+		l.commits.releaseHolds,
 		l.moveVolumes,
 		l.keepStandbyCopies,
 		l.images.Run,

@@ -96,6 +96,7 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 	if p.request.Stack == "" {
 		result.Stacks = append(result.Stacks, p.removals(ctx, discovered.Stacks, needed)...)
 	}
+	p.planHolds(discovered.Deploy, result.Stacks)
 	slices.SortFunc(result.Stacks, func(a, b control.StackPlan) int { return cmp.Compare(a.Name, b.Name) })
 	return result, nil
 }
@@ -249,7 +250,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	if c.stack == nil {
 		return plan
 	}
-	for _, f := range (status.Snapshot{Nodes: p.view.Nodes(), BackupTargets: p.view.BackupTargets()}).ProtectionWarnings(c.stack) {
+	for _, f := range (status.Snapshot{Nodes: p.view.Nodes(), BackupTargets: p.view.BackupTargets()}).ProtectionWarnings(c.stack.WithoutPreStart()) {
 		f.File, f.Line = c.place(f.Service, "x-gitswarm")
 		plan.Findings = append(slices.Clip(plan.Findings), f)
 	}

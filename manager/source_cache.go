@@ -42,6 +42,9 @@ func (c *sourceCache) carry(old *sourceCache, name swarm.StackName) {
 
 // settled reports whether nothing but a commit can change the stack's answer.
 func settled(record swarm.StackRecord) bool {
+	if record.Held() {
+		return true
+	}
 	if record.Name == "" {
 		return false
 	}
@@ -78,6 +81,9 @@ func removedStacks(view *store.View, source swarm.SourceID, cache *sourceCache) 
 	}
 	var removed []swarm.StackRecord
 	for _, record := range view.Stacks() {
+		if record.Held() && record.Head.Content == "" { // its removal was judged already
+			continue
+		}
 		if record.Applied != nil { // by hand: nobody expects the tree to have it
 			continue
 		}

@@ -148,7 +148,7 @@ func ActOnStack(ctx context.Context, a *App, stack, verb string, in any, wait Wa
 	if err != nil {
 		return err
 	}
-	goal := api.Goal{Stack: swarm.StackName(stack), Services: services, Accepted: verb != "retry" && verb != "resume"}
+	goal := api.Goal{Stack: swarm.StackName(stack), Services: services, Accepted: verb != "retry" && verb != "resume" && verb != "expedite"}
 	if wait.Wait && verb != "resume" { // resume reports the outcome of the latest commit, even if that rollout already finished
 		var before api.Stack
 		if err := client.Get(ctx, "/v1/stacks/"+url.PathEscape(stack), nil, &before); err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cron"
 	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/manager/internal/holds"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -26,6 +27,8 @@ func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 			return stack, err == nil
 		},
 		NextRun: cron.Next,
+
+		NextWindow: func(rules *swarm.DeployRules) time.Time { return holds.NextWindow(rules, time.Now()) },
 	}}
 	if s.Behind != nil {
 		snap.NextRun = cron.NextBehind(s.Behind())

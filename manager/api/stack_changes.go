@@ -55,6 +55,7 @@ func (s *Server) stackChangeRoutes(to router) {
 	add(to, acting("retry", "/v1/stacks/{stack}/retry", "Retry a failed revision"), s.retry)
 	add(to, acting("rollback", "/v1/stacks/{stack}/rollback", "Roll back to an earlier revision"), s.rollback)
 	add(to, acting("promote", "/v1/stacks/{stack}/promote", "Promote a canary"), s.promote)
+	add(to, acting("expedite", "/v1/stacks/{stack}/expedite", "Deploy a held commit now"), s.expedite)
 	add(to, acting("redeploy", "/v1/stacks/{stack}/redeploy", "Redeploy the current revision"), s.redeploy)
 	add(to, acting("restart", "/v1/stacks/{stack}/restart", "Perform a rolling restart"), s.restart)
 	add(to, acting("scale", "/v1/stacks/{stack}/scale", "Set the number of replicas"), s.scale)

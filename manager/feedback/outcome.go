@@ -43,7 +43,7 @@ func Outcome(snap status.Snapshot, commit string, reasons bool) forge.CommitStat
 	case outcome.Code == status.CodeHeld:
 		state.State = forge.Pending
 	}
-	if reasons {
+	if reasons || outcome.Word == string(swarm.ProblemHeld) { // a hold quotes no output
 		state.Text = outcome.Text
 	}
 	return state

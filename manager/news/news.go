@@ -128,6 +128,11 @@ func observeCommit(r swarm.StackRecord) observation {
 	switch {
 	case p == nil:
 		return s.withRollout(r)
+	case r.Held() && p.Hold.After == "" && !p.Hold.Opens.IsZero(): // waiting for a window is normal
+		return s.withRollout(r)
+	case r.Held():
+		s.set(swarm.NewsWaiting, string(r.Head.Revision), p.Text)
+		s.notBefore = p.Since.Add(waitAlertDelay)
 	case p.Kind == swarm.ProblemApproval:
 		s.set(swarm.NewsApproval, p.Plan, p.Text)
 		s.notification.Plan = p.Plan

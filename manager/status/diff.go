@@ -49,10 +49,10 @@ func DiffOf(s Snapshot, r swarm.StackRecord, id uint64) (Diff, bool) {
 		diff.Missing = "the previous revision is no longer stored"
 		return diff, true
 	}
-	after, haveNew := s.ContentOf(rollouts[idx].To)
+	after, haveNew := s.contentWithSteps(rollouts[idx].To)
 	before, haveOld := &swarm.Stack{}, true
 	if from.Content != "" {
-		before, haveOld = s.ContentOf(from)
+		before, haveOld = s.contentWithSteps(from)
 	}
 	if !haveNew || !haveOld {
 		diff.Missing = "this manager cannot currently load both revisions"

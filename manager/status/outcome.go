@@ -260,6 +260,8 @@ func problemOutcome(r swarm.StackRecord) (Outcome, bool) {
 	case swarm.ProblemApproval:
 		problem := waitProblem(r)
 		return Outcome{CodeHeld, "approval", fmt.Sprintf("%s: %s → %s", r.Name, problem.Text, problem.Command)}, true
+	case swarm.ProblemHeld:
+		return holdOutcome(r)
 	case swarm.ProblemApplied:
 		return Outcome{CodeHeld, "suspended", fmt.Sprintf("%s: %s → %s", r.Name, heldBack(r), r.EndHold())}, true
 	case swarm.ProblemQuarantine:

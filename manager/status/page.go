@@ -33,7 +33,7 @@ func New(s Snapshot) Status {
 		}
 	}
 	for _, source := range s.Sources {
-		page.Sources = append(page.Sources, SourceOf(source, s.Stacks))
+		page.Sources = append(page.Sources, s.withWindow(SourceOf(source, s.Stacks), source))
 	}
 
 	page.Images = s.imageCopies()
@@ -95,7 +95,13 @@ func (s Snapshot) stackOf(r swarm.StackRecord) Stack {
 }
 
 // ContentOf is a revision as it was rendered, if that can be read.
+// It omits pre_start steps, which are not services to users.
 func (s Snapshot) ContentOf(rendered swarm.Rendered) (stack *swarm.Stack, known bool) {
+	stack, known = s.contentWithSteps(rendered)
+	return stack.WithoutPreStart(), known
+}
+
+func (s Snapshot) contentWithSteps(rendered swarm.Rendered) (stack *swarm.Stack, known bool) {
 	if rendered.Content == "" || s.Content == nil {
 		return nil, false
 	}
@@ -116,6 +122,7 @@ func (s Snapshot) RolloutOf(r swarm.StackRecord, content *swarm.Stack) *Rollout 
 		Deadline: optionalTime(deadline(r, content, s.Tasks[r.Name])),
 		Why:      rollout.Why, FailedBy: rollout.FailedBy,
 		Analyses: analysesOf(rollout.Phase, rollout.Analyses), Evidence: evidence(rollout.Phase, rollout.Analyses),
+		PreStart: s.preStartResults(rollout.PreStart, false),
 	}
 }
 
@@ -125,6 +132,7 @@ func (s Snapshot) History(r swarm.StackRecord) []Rollout {
 	if !r.Rollout.Phase.Ended() {
 		content, _ := s.ContentOf(Target(r))
 		rollouts = append(rollouts, *s.RolloutOf(r, content))
+		rollouts[0].PreStart = s.preStartResults(r.Rollout.PreStart, true)
 	}
 	for _, ended := range r.History {
 		rollouts = append(rollouts, Rollout{
@@ -132,6 +140,7 @@ func (s Snapshot) History(r swarm.StackRecord) []Rollout {
 			Author: ended.To.Author, Subject: ended.To.Subject, Operator: ended.Operator,
 			Began: ended.Began, Over: optionalTime(ended.Over), Why: ended.Why,
 			Analyses: analysesOf(ended.Phase, ended.Analyses), Evidence: evidence(ended.Phase, ended.Analyses),
+			PreStart: s.preStartResults(ended.PreStart, true),
 		})
 	}
 	return rollouts

@@ -164,6 +164,8 @@ type Rollout struct {
 	Analyses []Analysis `json:"analyses,omitempty" doc:"request counts and canaries, by service"`
 	Evidence string     `json:"evidence,omitempty" doc:"summary of the analyses that did not fail"`
 
+	PreStart []PreStartResult `json:"preStart,omitempty" doc:"the last success and the last failure of each pre_start step"`
+
 	Built []string `json:"built,omitempty" doc:"in the history: services whose images were built from this revision"`
 }
 
@@ -174,6 +176,8 @@ type StackProblem struct {
 	Since    time.Time `json:"since"`
 	Plan     string    `json:"plan,omitempty" doc:"plan ID to pass to approve"`
 	Findings []Finding `json:"findings,omitempty"`
+
+	Hold *Hold `json:"hold,omitempty"`
 }
 
 // InFindings reports whether a finding says the same as the text, with the place.
@@ -214,4 +218,6 @@ type Source struct {
 	Unreviewed  string    `json:"unreviewed,omitempty" doc:"why pull requests get no comment or preview although gitswarm.yaml enables them"`
 
 	TraefikLabels []string `json:"traefikLabels,omitempty" doc:"stacks whose Traefik labels create no routes until the cluster enables them; only when a single source is requested"`
+
+	NextWindow *time.Time `json:"nextWindow,omitempty" doc:"in the status: when the next deployment window opens, unless one is open"`
 }

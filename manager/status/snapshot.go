@@ -33,6 +33,8 @@ type Snapshot struct {
 	Volumes []swarm.KeptVolume                                          // by id and node
 	NextRun func(line, zone string, after time.Time) (time.Time, error) // of a cron schedule; without it no run is overdue
 
+	NextWindow func(*swarm.DeployRules) time.Time // zero while a deployment window is open; optional
+
 	Restores      []swarm.Restore      // by volume and age, including drills
 	BackupTargets []swarm.BackupTarget // by name
 	StateBackups  []swarm.StateBackup  // by target

@@ -51,7 +51,7 @@ func ProblemOf(problem *swarm.Problem) *StackProblem {
 	}
 	return &StackProblem{
 		Kind: string(problem.Kind), Text: problem.Text, Since: problem.Since,
-		Plan: problem.Plan, Findings: FindingsOf(problem.Refuse),
+		Plan: problem.Plan, Findings: FindingsOf(problem.Refuse), Hold: holdOf(problem),
 	}
 }
 

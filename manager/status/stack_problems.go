@@ -47,6 +47,7 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 	}
 	if arrived(r) {
 		found = append(found, s.domainConflictProblems(r)...)
+		found = append(found, s.preStartProblems(r)...)
 	}
 	return found
 }
@@ -97,7 +98,7 @@ func headProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 	switch r.Problem.Kind {
 	case swarm.ProblemLoad, swarm.ProblemPolicy:
 		return refusedProblem(r), true
-	case swarm.ProblemApproval, swarm.ProblemWaiting:
+	case swarm.ProblemHeld, swarm.ProblemApproval, swarm.ProblemWaiting:
 		return waitProblem(r), true
 	}
 	return Problem{}, false
@@ -139,6 +140,8 @@ func waitProblem(r swarm.StackRecord) Problem {
 		command := "gitswarm approve " + r.Problem.Plan
 		why := strings.TrimSuffix(r.Problem.Text, "; run `"+command+"`") // the command is shown next to the text
 		return Problem{Kind: "ASK", Command: command, Text: fmt.Sprintf("%s needs approval: %s", shortCommit(r.Head.Revision), why)}
+	case r.Held():
+		return holdProblem(r)
 	case r.Problem != nil:
 		text := fmt.Sprintf("%s is waiting: %s", shortCommit(r.Head.Revision), refusal(r.Problem))
 		return Problem{Kind: "WAIT", Text: text, Command: inspect}

@@ -56,7 +56,7 @@ func (s Snapshot) TasksOf(tasks []swarm.Task) []Task {
 
 // specOf returns the digest of the service spec that a task was created from.
 func specOf(task swarm.Task) swarm.Digest {
-	if task.Run != nil {
+	if task.Run != nil && !task.IsPreStart() {
 		return task.Run.Of
 	}
 	return task.Spec
@@ -72,7 +72,7 @@ func (s Snapshot) taskOf(task swarm.Task) Task {
 		Pulled: task.Status.Pulled, OOM: task.Status.OOM, Replaces: string(task.Replaces),
 	}
 	if task.Run != nil {
-		view.RunBy = cmp.Or(task.Run.By, "schedule")
+		view.RunBy = cmp.Or(task.Run.By, task.Run.Step, "schedule")
 	}
 	if task.ForRestore() {
 		view.RunBy = "restore " + task.Run.Restore
@@ -110,7 +110,7 @@ func (s Snapshot) images(tasks []swarm.Task) map[swarm.Digest]string {
 			if len(missing[record.Name]) == 0 {
 				break
 			}
-			content, _ := s.ContentOf(rendered)
+			content, _ := s.contentWithSteps(rendered)
 			if content == nil {
 				continue
 			}

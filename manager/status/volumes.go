@@ -148,7 +148,7 @@ func (s Snapshot) mountedBy(volume swarm.VolumeID) (services []string, unused bo
 	}
 	unused = true
 	for _, rendered := range []swarm.Rendered{record.Accepted, record.Healthy} {
-		content, known := s.ContentOf(rendered)
+		content, known := s.contentWithSteps(rendered)
 		if content == nil {
 			unused = unused && (known || rendered.Content == "")
 			continue
@@ -168,7 +168,7 @@ func (s Snapshot) mountedBy(volume swarm.VolumeID) (services []string, unused bo
 // external volumes, such as those that an operator creates.
 func (s Snapshot) externalUsers(volume swarm.VolumeID) (services []string) {
 	for _, record := range s.Stacks {
-		content, _ := s.ContentOf(Target(record))
+		content, _ := s.contentWithSteps(Target(record))
 		if content == nil {
 			continue
 		}

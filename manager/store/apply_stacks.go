@@ -75,7 +75,7 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
 		if s.Applied != nil && s.Applied.FromDocker {
 			release(&record, s.Head.Content)
 		}
-		if record.Gate == nil {
+		if record.Gate == nil || s.Applied != nil {
 			record.Scale = without(record.Scale, s.Rescale)
 		}
 		record.Preview = s.Preview

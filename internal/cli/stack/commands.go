@@ -24,7 +24,7 @@ func InspectCommands(a *cli.App) []*cobra.Command {
 // OperateCommands returns the commands that change what a stack runs.
 func OperateCommands(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
-		approveCommand(a), applyCommand(a), promoteCommand(a), rollbackCommand(a), retryCommand(a), redeployCommand(a),
+		approveCommand(a), applyCommand(a), expediteCommand(a), promoteCommand(a), rollbackCommand(a), retryCommand(a), redeployCommand(a),
 		restartCommand(a), scaleCommand(a), suspendCommand(a), resumeCommand(a), rebalanceCommand(a),
 	}
 }

@@ -20,6 +20,7 @@ func historyCommand(a *cli.App) *cobra.Command {
 		Use:   "history STACK",
 		Short: "Show a stack's deployment history",
 		Long: "List a stack's rollouts, newest first. To return to one of them, run `gitswarm rollback STACK REVISION`.\n\n" +
+			"The output of the latest pre_start steps follows the list; -o wide shows it for every rollout.\n\n" +
 			"With --diff, the command shows what each rollout changed since the last healthy rollout before it.\n" +
 			"Settings have the same names as in `gitswarm inspect`. If a file, password or encrypted value changed,\n" +
 			"the command reports the change but does not show the contents.",
@@ -55,6 +56,22 @@ func writeHistory(a *cli.App, rollouts []api.Rollout, wide bool) {
 		list.Add(when, revision, rollout.Phase, cli.Elapsed(rollout.Began, rollout.Over), cli.OrDash(whose(rollout)+builtNote(rollout)), cli.OrDash(cmp.Or(rollout.Why, rollout.Evidence)))
 	}
 	list.Write(a.Stdout)
+	writePreStart(a, rollouts, wide)
+}
+
+// writePreStart prints the pre_start output of the newest rollout that has any, or of all of them.
+func writePreStart(a *cli.App, rollouts []api.Rollout, all bool) {
+	for _, rollout := range rollouts {
+		for _, run := range rollout.PreStart {
+			fmt.Fprintf(a.Stdout, "\n%s  %s on %s: %s\n", a.Paint.Bold(cli.ShortRevision(rollout.Revision)), run.Step, run.Hostname, run.Message)
+			for line := range strings.Lines(run.Output) {
+				fmt.Fprintf(a.Stdout, "  %s\n", strings.TrimRight(line, "\n"))
+			}
+		}
+		if len(rollout.PreStart) > 0 && !all {
+			return
+		}
+	}
 }
 
 // comparedRollout is an entry of `history --diff`.

@@ -60,6 +60,9 @@ func WritePlan(a *cli.App, plan api.Plan) {
 		}
 		writeFindings(a.Stdout, a.Paint, stack.Findings)
 		writeSteps(a, stack.Steps)
+		for _, wait := range stack.Waits {
+			fmt.Fprintf(a.Stdout, "  %s\n", wait)
+		}
 		for _, service := range stack.Interrupted {
 			fmt.Fprintf(a.Stdout, "  %s will be unavailable while it is replaced\n", service)
 		}

@@ -32,6 +32,11 @@ func writeStatus(a *cli.App, w io.Writer, page api.Status, all bool) {
 		fmt.Fprintf(w, "%s  → %s\n", a.Paint.Red(page.Leaderless.Text), page.Leaderless.Remedy)
 	}
 	fmt.Fprintln(w, statusHead(a.Paint, page))
+	for _, source := range page.Sources {
+		if at := source.NextWindow; at != nil {
+			fmt.Fprintf(w, "source %s: the next deployment window opens %s\n", source.ID, at.Format("Mon 2006-01-02 15:04 -07:00"))
+		}
+	}
 	writeProblems(w, a.Paint, page.Problems)
 	if f := page.FloatingIP; f != nil {
 		fmt.Fprintf(w, "\nfloating IP %s   %s   holder: %s   standby: %s\n", f.Address, a.Paint.State(string(f.State)),

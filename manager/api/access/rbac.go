@@ -45,7 +45,7 @@ func RequirementsFor(operation string) (Requirements, bool) {
 	case "plan", "plan-tree", "sync-source", "apply-preview", "extend-preview", "remove-preview", "push-image", "upload-image-blob":
 		return Requirements{Role: swarm.UserCI, Bound: true}, true
 
-	case "add-source", "set-source", "remove-source", "approve", "retry", "rollback", "promote", "redeploy", "restart", "scale", "suspend",
+	case "add-source", "set-source", "remove-source", "approve", "retry", "rollback", "promote", "expedite", "redeploy", "restart", "scale", "suspend",
 		"resume", "rebalance", "release-volume", "adopt-volume", "remove-volume", "move-volume", "stop-move", "create-volume", "create-network", "remove-network", "exec", "run", "start-run", "trace-path",
 		"set-availability", "set-role", "label-node", "remove-node", "get-webhook", "set-secret", "remove-secret", "refresh-secrets", "retry-certificates":
 		return Requirements{Role: swarm.UserOperator}, true

@@ -116,6 +116,9 @@ func section(stack control.PlannedStack) string {
 	if len(stack.Steps) > 0 {
 		text += codeBlock("diff", changes(stack.Steps))
 	}
+	if len(stack.Waits) > 0 {
+		text += "\n" + codeBlock("", stack.Waits)
+	}
 	for _, service := range stack.Interrupted {
 		text += "\n" + inlineCode(service) + " will be unavailable while it is replaced.\n"
 	}
@@ -155,7 +158,7 @@ func changes(steps []control.Step) []string {
 			same = len(steps)
 		}
 
-		line := diffMarkers[first.Verb] + " " + first.Verb + " " + service
+		line := cmp.Or(diffMarkers[first.Verb], " ") + " " + first.Verb + " " + service
 		if same > 1 {
 			line += ", " + pluralize(same, "replica")
 		}

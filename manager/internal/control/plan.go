@@ -52,6 +52,7 @@ type StackPlan struct {
 	Findings []swarm.Finding // warnings
 
 	Interrupted []string // services that are unavailable while they are replaced
+	Waits       []string // deployment windows and stacks that the commit would wait for
 }
 
 // Planner computes plans with the real reconciler and scheduler.
@@ -89,6 +90,7 @@ type PlannedStack struct {
 	Findings []status.Finding     `json:"findings,omitempty"`
 
 	Interrupted []string `json:"interrupted,omitempty" doc:"services that are unavailable while they are replaced"`
+	Waits       []string `json:"waits,omitempty" doc:"deployment windows and stacks that the commit would wait for"`
 }
 
 // Step is a single change in a Plan.
@@ -111,7 +113,7 @@ func PlanOf(result PlanResult, of []swarm.Node) Plan {
 		view := PlannedStack{
 			Name: string(stack.Name), Steps: []Step{},
 			Problem: status.ProblemOf(stack.Problem), Findings: status.FindingsOf(stack.Findings),
-			Interrupted: stack.Interrupted,
+			Interrupted: stack.Interrupted, Waits: stack.Waits,
 		}
 		for _, step := range stack.Plan.Steps {
 			view.Steps = append(view.Steps, Step{

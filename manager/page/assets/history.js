@@ -31,6 +31,10 @@ function Entry({ stack, rollout }) {
       <button class="plain" aria-expanded=${open} aria-label="View changes in ${revision}" onClick=${() => setOpen(!open)}>View changes</button>
     </div>
     <time class="muted" datetime=${at} title=${formatDateTime(at)}>${ago(rollout.over) || "now"}</time>
+    ${rollout.preStart?.map((run) => html`<details class="diff" key=${run.task} open=${run.failed}>
+      <summary class=${run.failed ? "bad" : "muted"}>${run.step} on ${run.hostname}: ${run.message}</summary>
+      <pre class="lines" tabindex="0">${run.output ?? "No output."}</pre>
+    </details>`)}
     ${open && html`<div class="diff"><${Diff} stack=${stack.name} rollout=${rollout} /></div>`}
   </li>`;
 }

@@ -51,6 +51,7 @@ function PlanResult({ params }) {
       ${stack.findings?.map((found) => html`<p class="wait">${found.file}${found.line > 0 && `:${found.line}`} ${found.text}</p>`)}
       ${stack.steps.length > 0 && html`<table><thead><tr><th>Step</th><th>Target</th><th>Node</th><th>Reason</th></tr></thead>
         <tbody>${stack.steps.map((step) => html`<tr key=${step.target + step.verb}><td>${step.verb}</td><th scope="row">${step.target}</th><td>${step.hostname || step.node || "–"}</td><td class="message">${step.why}</td></tr>`)}</tbody></table>`}
+      ${stack.waits?.map((text) => html`<p class="wait">${text}</p>`)}
       ${stack.interrupted?.map((service) => html`<p class="wait">${service} will be unavailable while it is replaced</p>`)}
     </section>`)}`;
 }

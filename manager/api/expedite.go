@@ -1,0 +1,36 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// expediter is a Rollouts that supports held commits.
+type expediter interface {
+	Expedite(ctx context.Context, stack swarm.StackName, reason, by string) (swarm.Revision, error)
+}
+
+type expediteBody struct {
+	Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"recorded in the stack's events"`
+}
+
+func (s *Server) expedite(ctx context.Context, in *onStack[expediteBody]) (*body[Done], error) {
+	rollouts, ok := s.Rollouts.(expediter)
+	if !ok {
+		return nil, errors.New("expedite: this manager does not support held commits")
+	}
+	stack, err := s.stack(ctx, in.Stack)
+	if err != nil {
+		return nil, err
+	}
+	revision, err := rollouts.Expedite(ctx, stack, in.Body.Reason, access.By(ctx))
+	if err != nil {
+		return nil, err
+	}
+	text := fmt.Sprintf("%s of %s no longer waits for a deployment window or another stack", revision.Short(), stack)
+	return answer(Done{Text: text, Stacks: []string{in.Stack}, Revision: string(revision)})
+}

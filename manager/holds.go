@@ -1,0 +1,166 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/holds"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A commit that falls under deployment windows or after: stays the stack's Head until it is
+// released here. Restarts, scaling, secret rotation and rollbacks work from the accepted revision,
+// so they are never held and cannot deploy a held commit.
+
+// holdCheckInterval is how often held commits are compared with the clock. Unlike a timer for the
+// next window, this also notices when the clock is set.
+const holdCheckInterval = time.Second
+
+// releaseHolds is the controller that accepts held commits once their rules allow it.
+func (r *renderer) releaseHolds(ctx context.Context) error {
+	touched := r.store.Subscribe()
+	defer touched.Close()
+	held := make(map[swarm.StackName]time.Time) // the value is the end of the backoff after an error
+	for {
+		changes, changed := touched.Take()
+		names := changes.Stacks
+		if changes.Everything {
+			for _, record := range r.store.View().Stacks() {
+				names = append(names, record.Name)
+			}
+		}
+		for _, name := range names {
+			if _, known := held[name]; !known {
+				held[name] = time.Time{}
+			}
+		}
+		if err := r.checkHeld(ctx, held); err != nil {
+			return err
+		}
+		var tick <-chan time.Time
+		if len(held) > 0 {
+			tick = time.After(holdCheckInterval)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		case <-tick:
+		}
+	}
+}
+
+// checkHeld updates the given stacks and forgets those that are not held. The only error that it
+// returns is store.ErrNotLeader.
+func (r *renderer) checkHeld(ctx context.Context, held map[swarm.StackName]time.Time) error {
+	opens := make(map[*swarm.DeployRules]time.Time)
+	for _, name := range slices.Sorted(maps.Keys(held)) {
+		view := r.store.View()
+		record, _ := view.Stack(name)
+		if !record.Held() {
+			delete(held, name)
+			continue
+		}
+		source, watched := view.Source(record.Source)
+		if !watched || source.Suspended != "" || record.Suspended != "" || time.Now().Before(held[name]) {
+			continue
+		}
+		rules := source.Status.Rules
+		if _, known := opens[rules]; !known {
+			opens[rules] = holds.NextWindow(rules, r.now())
+		}
+		problem := holds.Environment{Rules: rules, Opens: opens[rules], Stack: view.Stack}.Check(name)
+		switch err := r.updateHold(ctx, record, problem); {
+		case ctx.Err() != nil:
+			return nil
+		case errors.Is(err, store.ErrNotLeader):
+			return err
+		case err != nil && !errors.Is(err, store.ErrStale): // a stale record has changed, which brings it back
+			r.log.Error("failed to release held commit; retrying", "stack", name, "err", err)
+			held[name] = time.Now().Add(retryDelay)
+		}
+	}
+	return nil
+}
+
+// updateHold records why a commit is held, or releases it if problem is nil.
+func (r *renderer) updateHold(ctx context.Context, record swarm.StackRecord, problem *swarm.Problem) (err error) {
+	update := store.AcceptStack{
+		Name: record.Name, Path: record.Path, Head: record.Head, Warnings: record.Warnings, Inputs: record.Inputs,
+		Version: record.Version, Problem: problem,
+	}
+	if problem == nil || record.Gate != nil && record.Gate.Expedited {
+		if update, err = r.released(ctx, record, update); err != nil {
+			update.Problem = &swarm.Problem{Kind: swarm.ProblemHeld, Text: err.Error()}
+		}
+	}
+	if update.Problem != nil && update.Problem.Text == record.Problem.Text {
+		return err
+	}
+	return errors.Join(err, r.propose(ctx, store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{update}}}))
+}
+
+// released turns an update into the acceptance of the held commit, with the secrets of now.
+func (r *renderer) released(ctx context.Context, record swarm.StackRecord, update store.AcceptStack) (store.AcceptStack, error) {
+	head, err := r.rotation().Renewed(ctx, record, record.Head)
+	if err != nil {
+		return update, err
+	}
+	before, err := r.content(ctx, record.Accepted.Content)
+	if err != nil {
+		return update, err
+	}
+	after, err := r.content(ctx, head.Content)
+	if err != nil {
+		return update, err
+	}
+	update.Head, update.Problem, update.Released, update.Removed = head, nil, true, head.Content == ""
+	if after != nil {
+		update.Was, update.Rescale = after.Was, rescaled(before, after)
+	}
+	return update, nil
+}
+
+// Expedite exempts a stack's newest commit from deployment windows and after:, and returns its
+// revision. The commit still needs its builds and approvals.
+func (m *Manager) Expedite(ctx context.Context, name swarm.StackName, reason, by string) (swarm.Revision, error) {
+	record, err := m.record(name)
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("expedite %s: %w", name, err)
+	case record.Gate == nil || record.Gate.Revision != record.Head.Revision:
+		return "", fmt.Errorf("expedite %[1]s: no commit is held; if you have just pushed, wait until `gitswarm status %[1]s` shows it", name)
+	case record.Suspended != "":
+		return "", fmt.Errorf("expedite %[1]s: the stack is suspended; run `gitswarm resume %[1]s` first", name)
+	}
+	expedite := store.Expedite{Revision: record.Head.Revision, Reason: reason}
+	return expedite.Revision, m.operate(ctx, by, store.Operate{Stack: name, Expedite: &expedite})
+}
+
+// planHolds adds to each plan that changes something what its commit would wait for.
+func (p *planner) planHolds(rules *swarm.DeployRules, plans []control.StackPlan) {
+	opens := holds.NextWindow(rules, p.now())
+	for i := range plans {
+		plan := &plans[i]
+		if len(plan.Plan.Steps) == 0 {
+			continue
+		}
+		var first []string
+		for _, name := range holds.Dependencies(rules, plan.Name) {
+			first = append(first, string(name))
+		}
+		if len(first) > 0 {
+			plan.Waits = append(plan.Waits, "deploys after "+strings.Join(first, ", "))
+		}
+		if !opens.IsZero() {
+			plan.Waits = append(plan.Waits, "held until "+holds.WindowText(opens))
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Hold is what a held commit waits for.
+type Hold struct {
+	Opens   *time.Time `json:"opens,omitempty" doc:"when the next deployment window opens"`
+	After   string     `json:"after,omitempty" doc:"the stack that must be deployed first"`
+	Blocked bool       `json:"blocked,omitempty" doc:"that stack needs a commit or an operator"`
+}
+
+func holdOf(problem *swarm.Problem) *Hold {
+	if problem.Kind != swarm.ProblemHeld {
+		return nil
+	}
+	return &Hold{Opens: optionalTime(problem.Hold.Opens), After: string(problem.Hold.After), Blocked: problem.Hold.Blocked}
+}
+
+// holdProblem does not suggest `gitswarm expedite`: the suggested command must be safe to run.
+func holdProblem(r swarm.StackRecord) Problem {
+	what := shortCommit(r.Head.Revision)
+	if r.Head.Content == "" {
+		what += ", which removes the stack,"
+	}
+	problem := Problem{Kind: "WAIT", Text: what + " is held: " + r.Problem.Text, Command: "gitswarm plan"}
+	if hold := r.Problem.Hold; hold.After != "" {
+		problem.Command = "gitswarm status " + string(hold.After)
+	}
+	if r.Problem.Hold.Blocked {
+		problem.Kind = "HOLD"
+	}
+	return problem
+}
+
+// holdOutcome ends a wait unless the commit is only waiting for another stack to finish.
+func holdOutcome(r swarm.StackRecord) (Outcome, bool) {
+	text := fmt.Sprintf("%s: %s is held: %s", r.Name, r.Head.Revision.Short(), r.Problem.Text)
+	if hold := r.Problem.Hold; expedited(r) || hold.Opens.IsZero() && !hold.Blocked {
+		return Outcome{Text: text}, false
+	}
+	return Outcome{CodeHeld, string(swarm.ProblemHeld), text}, true
+}
+
+func expedited(r swarm.StackRecord) bool { return r.Gate != nil && r.Gate.Expedited }
+
+// withWindow adds the start of the next deployment window to a source that is outside of one.
+func (s Snapshot) withWindow(view Source, source swarm.Source) Source {
+	if s.NextWindow != nil {
+		view.NextWindow = optionalTime(s.NextWindow(source.Status.Rules))
+	}
+	return view
+}
