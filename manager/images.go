@@ -27,7 +27,7 @@ func (r *renderer) resolve(ctx context.Context, c *candidate) {
 	missing, refs := make(map[string]swarm.ImageFacts), make([]string, len(c.stack.Services))
 	for i := range c.stack.Services {
 		service := &c.stack.Services[i]
-		if isBuilt(*service) {
+		if isBuilt(*service) || service.InheritsImage() {
 			continue
 		}
 		facts, pinned := c.pinned(*service)
@@ -50,6 +50,11 @@ func (r *renderer) resolve(ctx context.Context, c *candidate) {
 	for i := range c.stack.Services {
 		service := &c.stack.Services[i]
 		switch facts := missing[refs[i]]; {
+		case service.InheritsImage(): // its service sorts before it
+			owner := imageOwner(c.stack, *service)
+			if service.Task.Image, service.Image = owner.Task.Image, owner.Image; owner.Image.Manifest == "" {
+				continue // not built yet
+			}
 		case isBuilt(*service):
 			continue
 		case service.Image.Manifest != "":
@@ -62,9 +67,6 @@ func (r *renderer) resolve(ctx context.Context, c *candidate) {
 }
 
 func (c *candidate) pinned(service swarm.Service) (swarm.ImageFacts, bool) {
-	if service.InheritsImage() { // a new step must not get a newer image than its service
-		service.Name = service.PreStart.Service
-	}
 	for _, stack := range c.pins {
 		before, found := stack.Service(service.Name)
 		if found && before.Task.Image == service.Task.Image && before.Image.Manifest != "" {

@@ -39,7 +39,7 @@ func (c *conversion) builds(stack *swarm.Stack) (err error) {
 		}
 	}
 	for i := range stack.Services {
-		if service := &stack.Services[i]; service.Build == nil {
+		if service := &stack.Services[i]; service.Build == nil && !service.InheritsImage() {
 			c.shareBuild(service, builders[normalizedImage(service.Task.Image)])
 			c.ignoreBuild(service)
 		}
