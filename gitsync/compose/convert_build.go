@@ -26,6 +26,9 @@ func isBuilt(service types.ServiceConfig) bool {
 
 // builds sets Service.Build for the services that are built, and for those that name their images.
 func (c *conversion) builds(stack *swarm.Stack) (err error) {
+	if c.project.SkipBuilds {
+		return nil
+	}
 	builders := map[string][]*swarm.Service{} // by normalized image name
 	for i := range stack.Services {
 		service := &stack.Services[i]

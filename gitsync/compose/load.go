@@ -20,6 +20,8 @@ type Project struct {
 	EnvFiles  []string          `cbor:"4,keyasint,omitempty"` // more variables; each overrides those before, and .env
 	Variables map[string]string `cbor:"5,keyasint,omitempty"` // override those of files
 	Profiles  []string          `cbor:"6,keyasint,omitempty"` // services of other profiles are left out
+
+	SkipBuilds bool `cbor:"220,keyasint,omitempty"` // build sections are not converted, so Reads omits their files
 }
 
 // Loaded is a project, rendered. Service.Spec and TaskSpec.Manifest are empty,

@@ -108,7 +108,8 @@ func readHost(ctx context.Context, engine *client.Client) (found translate.Host,
 // if a Compose file is missing or outside dir. It skips data directories, meaning those that
 // containers write to or that are too large.
 func readProject(ctx context.Context, name, dir string, composeFiles, dataDirs []string, readOnly []container.MountPoint) []translate.File {
-	project := compose.Project{Name: name}
+	// A build context on a server may contain untracked credentials, which must not end up in git.
+	project := compose.Project{Name: name, SkipBuilds: true}
 	for _, file := range composeFiles {
 		if !filepath.IsAbs(file) { // Docker Compose v1 records relative paths
 			file = filepath.Join(dir, file)

@@ -116,6 +116,15 @@ func TestSecretsAreNotCopiedInPlaintext(t *testing.T) {
 	}
 }
 
+func TestBuildContextIsNotCopied(t *testing.T) {
+	written, _ := importProject(t, fileTree{
+		"compose.yaml": "services: {web: {build: .}}\n", "Dockerfile": "FROM scratch\n", ".npmrc": "token",
+	}.writeTemp(t), "compose.yaml", nil)
+	if !strings.Contains(written["compose.yaml"], "build: .") || written[".npmrc"] != "" {
+		t.Errorf("got files %q, want the Compose file without its build context", written)
+	}
+}
+
 func TestSymlinksAreCopiedAsTargets(t *testing.T) {
 	written, _ := importProject(t, fileTree{
 		"compose.yaml": web + "    volumes: [./conf:/conf:ro]\n", ".env": "-> production.env", "production.env": "TAG=2\n",

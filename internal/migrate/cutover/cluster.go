@@ -120,6 +120,9 @@ func (m *migration) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := checkNotBuilt(desired); err != nil {
+		return err
+	}
 	if err := checkMountsAll(desired, m.allVolumes()); err != nil {
 		return err
 	}
