@@ -18,7 +18,7 @@ import (
 var (
 	unsetVariable = regexp.MustCompile(`variable (\w+) is not set`)
 	missingFile   = regexp.MustCompile(`^(\S+) does not exist in the repository`)
-	onlyBuilt     = regexp.MustCompile(`^services\.([^.]+)\.image$`)
+	onlyBuilt     = regexp.MustCompile(`^services\.([^.]+)\.(image$|build\.)`)
 	emptyDir      = regexp.MustCompile(`^(\S+) has no content in git, so it becomes volume (\S+) of this stack`)
 )
 
@@ -37,9 +37,9 @@ func (f *realFile) fixFindings(findings []swarm.Finding) (fixed bool) {
 				files[env] = string(before)
 			}
 			files[env] += variable[1] + "=" + sampleValue(variable[1]) + "\n"
-		} else if missing := missingFile.FindStringSubmatch(finding.Text); missing != nil {
+		} else if missing := missingFile.FindStringSubmatch(finding.Text); missing != nil && !onlyBuilt.MatchString(finding.Rule) {
 			files[missing[1]] = sampleContent(missing[1])
-		} else if service := onlyBuilt.FindStringSubmatch(finding.Rule); service != nil && f.overrides[service[1]] == "" {
+		} else if service := onlyBuilt.FindStringSubmatch(finding.Rule); service != nil && (f.overrides[service[1]] == "" || files[path.Join(f.dir(), override)] != "") {
 			f.overrides[service[1]] = "registry.example.org/" + f.name + "/" + strings.ToLower(service[1]) + ":built"
 			files[path.Join(f.dir(), override)] = f.override()
 		} else {
