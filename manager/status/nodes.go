@@ -35,6 +35,8 @@ type Node struct {
 	LeftBehind   []string          `json:"leftBehind,omitempty" doc:"replicas that would leave bind-mounted data behind if the node were drained, with the host directories; only when a single node is requested"`
 	Moves        []string          `json:"moves,omitempty" doc:"volumes that a drain would move, with their destinations; only when a single node is requested"`
 
+	CannotBuild string `json:"cannotBuild,omitempty" doc:"why the node cannot build images"`
+
 	FloatingIP *NodeFloatingIP `json:"floatingIp,omitempty"`
 }
 
@@ -64,7 +66,7 @@ func nodeOf(node swarm.Node, tasks int) Node {
 		ID: string(node.ID), Hostname: d.Hostname, Role: node.Role,
 		State: string(node.State), Availability: string(node.Availability), Since: node.Since, Joined: node.Joined,
 		OS: d.OS, Arch: d.Arch, NanoCPUs: d.Resources.NanoCPUs, Memory: d.Resources.Memory,
-		Build: d.Build, Address: d.Address, Labels: node.Labels, Tasks: tasks,
+		Build: d.Build, Address: d.Address, Labels: node.Labels, Tasks: tasks, CannotBuild: d.Builder.Reason,
 		EngineLabels: d.Labels, DataPath: d.DataPath, Generic: genericOf(d.Resources.Generic), NoHosts: ingressPortConflicts(node, func(s swarm.ServiceID) string { return string(s) }),
 	}
 }
