@@ -159,7 +159,8 @@ func (c *Controller) serve(ctx context.Context, record swarm.StackRecord, wanted
 	problem, built := problemOf(c.Store.View(), stack)
 	if old := record.Problem; old.Kind != problem.Kind || !built && old.Text != problem.Text || !slices.Equal(old.Builds, problem.Builds) {
 		_, err := c.Store.Propose(ctx, store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{
-			Name: record.Name, Head: record.Head, Problem: &problem, Warnings: record.Warnings, Inputs: record.Inputs, Version: record.Version,
+			Name: record.Name, Head: record.Head, Problem: &problem, Version: record.Version,
+			Warnings: record.Warnings, Inputs: record.Inputs, Preview: record.Preview,
 		}}}})
 		return err
 	}

@@ -79,7 +79,11 @@ func (c *cluster) propose(command store.Command) error {
 }
 
 func (c *cluster) accept(name swarm.StackName, head swarm.Rendered) error {
-	return c.propose(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{Name: name, Head: head}}}})
+	stack := store.AcceptStack{Name: name, Head: head}
+	if name == "pr" {
+		stack.Preview = &swarm.Preview{Name: "pr"}
+	}
+	return c.propose(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{stack}}})
 }
 
 func (c *cluster) content(ctx context.Context, digest swarm.Digest) (*swarm.Stack, error) {
@@ -178,6 +182,9 @@ func TestProductionPreemptsPreviewAndIsAcceptedAfterTheCopy(t *testing.T) {
 		c.expect("copy")
 		c.finish("copy", nil)
 		c.expect("pr@n1", "shop accepted", "staging accepted")
+		c.finish("pr@n1", nil)
+		c.finish("copy", nil)
+		c.expect("pr accepted", "shop accepted", "staging accepted")
 	})
 }
 
