@@ -143,6 +143,33 @@ func (m *Manager) rebase(ctx context.Context, record swarm.StackRecord, stack *s
 	})
 }
 
+// awaitsFirstBuild reports whether a revision other than the deployed one is waiting for builds.
+func awaitsFirstBuild(record swarm.StackRecord) bool {
+	return record.AwaitsBuild() && record.Head.Revision != record.Accepted.Revision
+}
+
+// rebaseHead moves the base images of a revision that is waiting for builds, and reports whether any
+// has moved. New code may not build on the old base at all.
+func (m *Manager) rebaseHead(ctx context.Context, record swarm.StackRecord, services []string, by string) (bool, error) {
+	if !awaitsFirstBuild(record) {
+		return false, nil
+	}
+	old, err := m.content(ctx, record.Head.Content)
+	if err != nil {
+		return false, err
+	}
+	stack, head := *old, record.Head
+	stack.Services = slices.Clone(old.Services)
+	err = m.rebase(ctx, record, &stack, services)
+	if err != nil || slices.EqualFunc(old.Services, stack.Services, func(a, b swarm.Service) bool { return a.BuildID == b.BuildID }) {
+		return false, err
+	}
+	if head.Content, err = m.put(ctx, &stack); err != nil {
+		return false, err
+	}
+	return true, m.redeployUnbuilt(ctx, record, head, by)
+}
+
 // redeployUnbuilt lets a redeployment wait for its builds. It waits as the stack's Head, so it must
 // not displace a newer commit.
 func (m *Manager) redeployUnbuilt(ctx context.Context, record swarm.StackRecord, head swarm.Rendered, by string) error {

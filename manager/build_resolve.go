@@ -33,6 +33,14 @@ func (r *renderer) resolveBuilds(ctx context.Context, c *candidate) {
 	}
 	view := r.store.View()
 	resolver := builds.Resolver{Origin: c.origin, State: view, Blobs: r.blobs, Stack: c.stack, Previous: c.pins}
+	if awaitsFirstBuild(c.record) { // `redeploy --pull` may have moved its pins
+		head, err := r.content(ctx, c.record.Head.Content)
+		if err != nil {
+			c.refuse(swarm.ProblemWaiting, err.Error())
+			return
+		}
+		resolver.Previous = append([]*swarm.Stack{head}, c.pins...)
+	}
 	for i := range c.stack.Services {
 		service := &c.stack.Services[i]
 		if !isBuilt(*service) {

@@ -174,6 +174,9 @@ func (m *Manager) Redeploy(ctx context.Context, name swarm.StackName, services [
 	if err := known(stack, services); err != nil {
 		return fmt.Errorf("redeploy %s: %w", name, err)
 	}
+	if moved, err := m.rebaseHead(ctx, record, services, by); moved || err != nil {
+		return err
+	}
 	head, err := m.resolveAnew(ctx, record, stack, services)
 	if err != nil {
 		return fmt.Errorf("redeploy %s: %w", name, err)

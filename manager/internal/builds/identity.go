@@ -146,9 +146,9 @@ func (r *Resolver) identify(ctx context.Context, want swarm.Build, service swarm
 	}
 	previous := r.previous(service.Name)
 	want.Bases = previous.Bases
-	known := r.State.Builds()
+	known := slices.Concat([]swarm.Build{previous}, r.State.Builds(), r.Stack.Builds)
 	slices.SortStableFunc(known, func(a, b swarm.Build) int { return trueFirst(Usable(r.State, a), Usable(r.State, b)) })
-	for _, build := range slices.Concat([]swarm.Build{previous}, known, r.Stack.Builds) {
+	for _, build := range known {
 		if !r.compatible(build, want) {
 			continue
 		}
@@ -172,11 +172,11 @@ func (r *Resolver) identify(ctx context.Context, want swarm.Build, service swarm
 	return want, err
 }
 
-// previous returns the service's latest build that produced an image.
+// previous returns the service's latest build, or the zero Build.
 func (r *Resolver) previous(service string) swarm.Build {
 	for _, stack := range r.Previous {
 		before, _ := stack.Service(service)
-		if build, _ := r.State.Build(before.BuildID); build.Image.Manifest != "" {
+		if build, found := r.State.Build(before.BuildID); found {
 			return build
 		}
 	}

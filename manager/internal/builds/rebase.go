@@ -9,8 +9,8 @@ import (
 )
 
 // Rebase implements `redeploy --pull` for the named services of a stack, or for all if none is
-// named. It adds a build to stack.Builds for each service whose base images have moved, and for the
-// services that are built on top of these.
+// named. Afterwards stack.Builds has a build for each service that lacks an image, whose base images
+// have moved, or that is built on top of such a service.
 func Rebase(state State, stack *swarm.Stack, preview string, services []string, resolve func(image string) (swarm.Digest, error)) error {
 	r := rebaser{state: state, preview: preview, resolve: resolve, selected: map[string]bool{}, done: map[string]swarm.Build{}}
 	for _, service := range stack.Services {
@@ -18,6 +18,7 @@ func Rebase(state State, stack *swarm.Stack, preview string, services []string, 
 			addWithNeeds(state, r.selected, service.BuildID)
 		}
 	}
+	stack.Builds = nil
 	for i, service := range stack.Services {
 		if service.Build == nil {
 			continue
@@ -26,7 +27,7 @@ func Rebase(state State, stack *swarm.Stack, preview string, services []string, 
 		if err != nil {
 			return fmt.Errorf("service %s: %w", service.Name, err)
 		}
-		if build.ID != service.BuildID {
+		if build.ID != service.BuildID || service.Image.Manifest == "" {
 			stack.Services[i].BuildID = build.ID
 			request(stack, service.Name, build)
 		}
