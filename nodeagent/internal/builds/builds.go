@@ -105,14 +105,14 @@ func (r *Runner) Run(ctx context.Context, job Job) error {
 	if err = s.open(ctx, builder); err == nil {
 		err = s.run(ctx)
 	}
+	if file, _ := os.Stat(builder); file != nil && errors.Is(err, buildproto.ErrVersion) {
+		r.mismatch.Store(&versionMismatch{file, err})
+	}
 	if err != nil {
 		err = s.explain(ctx, err)
 	}
 	if err := s.close(); err != nil {
 		r.config.Log.Warn("failed to clean up after a build", "err", err)
-	}
-	if file, _ := os.Stat(builder); file != nil && errors.Is(err, buildproto.ErrVersion) {
-		r.mismatch.Store(&versionMismatch{file, err})
 	}
 	return err
 }

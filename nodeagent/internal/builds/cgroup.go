@@ -140,9 +140,11 @@ func (c *cgroup) outOfMemory() bool {
 	return ready > 0
 }
 
-// outOfPids uses three counters, because only recent kernels keep the first two for child cgroups.
+// outOfPids reads several counters. Older kernels have no peak, and count a refused fork only in the
+// cgroup of the step, which disappears with it.
 func (c *cgroup) outOfPids(limit int64) bool {
-	return readValue(c.file("pids.events"), "max ") > 0 ||
+	events, _ := filepath.Glob(c.dir("pids") + "/*/pids.events") // the pattern is valid
+	return slices.ContainsFunc(events, func(file string) bool { return readValue(file, "max ") > 0 }) ||
 		max(readValue(c.file("pids.peak"), ""), readValue(c.file("pids.current"), "")) >= limit
 }
 

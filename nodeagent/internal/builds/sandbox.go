@@ -127,7 +127,10 @@ func (s *sandbox) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.job.Export(ctx, result, layout)
+	if err := s.job.Export(ctx, result, layout); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	return nil
 }
 
 func (s *sandbox) build(ctx context.Context) (*buildproto.Result, error) {
@@ -210,7 +213,7 @@ func (s *sandbox) exceeded() error {
 func withLocation(cause, reported error) error {
 	to, _ := errors.AsType[*buildproto.Failure](cause)
 	if from, ok := errors.AsType[*buildproto.Failure](reported); ok && to != nil {
-		to.Step, to.File, to.Line = from.Step, from.File, from.Line
+		to.Step, to.File, to.Line, to.Paths, to.Ignore = from.Step, from.File, from.Line, from.Paths, from.Ignore
 	}
 	return cause
 }
@@ -220,9 +223,10 @@ func (s *sandbox) explain(ctx context.Context, err error) error {
 	f, ok := errors.AsType[*buildproto.Failure](cmp.Or(context.Cause(ctx), err))
 	switch {
 	case !ok && errors.Is(err, buildproto.ErrNoResult):
-		return fmt.Errorf("%w (%s): %q", err, s.process.cmd.ProcessState, strings.TrimSpace(s.process.stderr.text.String()))
-	case !ok:
-		return err
+		s.discardCache = true // it may be what made the builder crash
+		return failure(buildproto.Internal, "%v (%s): %q", err, s.process.cmd.ProcessState, strings.TrimSpace(s.process.stderr.text.String()))
+	case !ok: // the leader limits its attempts after a failure, but not after a lost connection
+		return failure(buildproto.Internal, "%v", err)
 	case f.Code == buildproto.DiskFull:
 		f.Message, s.discardCache = s.limits.diskFailure().Error(), true // the cache may have incomplete files
 	case f.Code == wire.BuildTimedOut && s.limits.cpus > 0:
