@@ -279,6 +279,10 @@ bin/peers/traefik: test/bench/router/traefik/go.mod
 bench-data: setup-data ## backups paired with tar, zstd and age, standby syncs paired with rsync, pauses and moves (needs root and 40 GB of disk; DATA_MB=1024)
 	go run ./test/bench/data -size $(DATA_MB) -rounds $(DATA_ROUNDS) $(if $(ONLY),-only $(ONLY))
 
+.PHONY: bench-build-isolation
+bench-build-isolation: setup ## a service's p99 with and without builds that exhaust memory, disk or CPU, or hang (needs root; under 2 minutes)
+	go run ./test/bench/buildload
+
 .PHONY: bench-crowd
 bench-crowd: setup ## three managers with CROWD simulated agents (default 5000), and one change among 100 and 10,000 services (needs root)
 	go run ./test/bench/crowd -agents $(CROWD) -many 1000 -steady 60s

@@ -26,6 +26,7 @@ func (s *sandboxSite) cacheFiles() string {
 
 func TestBuildLeavesNothingBehind(t *testing.T) {
 	s := newSandboxSite(t, 1, func(*sandboxSite) {})
+	s.on(s.manager, 0, "source", "set", "repo", "--poll", "1s")
 	s.push("job", "", "RUN sleep 600")
 	s.awaitHangingStep()
 	for _, want := range []string{"gitswarm-builder", "build@", "/dev/loop", "table ip", "/sys/fs/cgroup"} {

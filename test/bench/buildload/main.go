@@ -1,0 +1,97 @@
+// Command buildload measures the latency of a service while a build on its node exhausts memory,
+// disk or CPU, or hangs. Each build is paired with an equally long period without one.
+//
+// It checks that each build fails at its limit and that no request fails, but judges no figure. It
+// needs root. Its temporary directory must be on a disk, not in memory.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/narrator"
+	"github.com/gitswarm/gitswarm/internal/testutil/stats"
+)
+
+type scenario struct{ name, step, timeout, limit string }
+
+var scenarios = []scenario{
+	{"exhausts memory", "dd if=/dev/zero of=/dev/null bs=1500M count=1", "1m", "--build-memory"},
+	{"fills its disk", "dd if=/dev/zero of=/big bs=1M count=2000", "1m", "--build-disk"},
+	{"spins on all CPUs", "for i in $(seq $((4 * $(nproc)))); do while :; do :; done & done; wait", "3s", "--build-timeout"},
+	{"hangs", "sleep 600", "3s", "--build-timeout"},
+}
+
+func main() {
+	rounds := flag.Int("rounds", 3, "number of builds of each kind")
+	binary := flag.String("binary", "", "absolute path of the gitswarm binary to measure (default: build it)")
+	flag.Parse()
+	narrator.Main("buildload", func(ctx context.Context, out io.Writer) error { return run(ctx, out, *rounds, *binary) })
+}
+
+func run(ctx context.Context, out io.Writer, rounds int, binary string) (err error) {
+	l, err := lab.NewWithBinary(ctx, io.Discard, binary)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, l.Close()) }()
+	if err := l.InstallBuilder(ctx); err != nil {
+		return err
+	}
+	cluster, err := l.NewCluster(1)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, cluster.Close()) }()
+	s := &site{Cluster: cluster, host: cluster.Hosts[0]}
+	if err := s.start(ctx); err != nil {
+		return err
+	}
+
+	fmt.Fprintf(out, "%d rounds, %d cores, load %s at the start; medians (min–max)\n\n", rounds, runtime.NumCPU(), stats.Load())
+	fmt.Fprintln(out, stats.Row("the build", "requests", "p99 with it", "p99 without", "ratio (goal: at most 1.5)"))
+	fmt.Fprintln(out, "|---|---|---|---|---|")
+	for _, c := range scenarios {
+		if err := compare(ctx, out, s, c, rounds); err != nil {
+			return fmt.Errorf("measure a build that %s: %w", c.name, err)
+		}
+	}
+	return nil
+}
+
+func compare(ctx context.Context, out io.Writer, s *site, c scenario, rounds int) error {
+	var with, without stats.Samples
+	requests := 0
+	for round := range rounds {
+		commit, err := s.startBuild(ctx, c, round)
+		if err != nil {
+			return err
+		}
+		start := time.Now()
+		loaded, err := s.measure(ctx, func() error { return s.awaitSandbox(ctx, false) })
+		took := time.Since(start)
+		if err := errors.Join(err, s.expectFailure(ctx, commit, c.limit)); err != nil {
+			return err
+		}
+		quiet, err := s.measure(ctx, func() error { return sleep.For(ctx, took) })
+		if err != nil {
+			return err
+		}
+		with, without, requests = append(with, p99(loaded)), append(without, p99(quiet)), requests+len(loaded)
+	}
+	fmt.Fprintln(out, stats.Row(c.name, fmt.Sprint(requests), with.Text("ms"), without.Text("ms"), with.Over(without).Text("×")))
+	return nil
+}
+
+func p99(latencies stats.Samples) float64 {
+	slices.Sort(latencies)
+	return latencies[len(latencies)*99/100]
+}
