@@ -96,7 +96,7 @@ func pruneCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&node, "node", "", "only prune images on this node")
-	cmd.Flags().BoolVarP(&all, "all", "a", false, "also remove images that are kept only for rollback; a rollback then pulls them again")
+	cmd.Flags().BoolVarP(&all, "all", "a", false, "also remove the build cache and images that are kept only for rollback; a rollback then pulls them again")
 	return a.OutputFlag(cmd, "json", "yaml")
 }
 
