@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/gitsync"
@@ -43,6 +44,7 @@ type harness struct {
 	forge    *forgetest.Forge
 	contents map[swarm.Digest]*swarm.Stack
 	others   []string
+	loseEdit atomic.Bool // the next edit of a pull request succeeds, but its response is lost
 }
 
 func newHarness(t *testing.T) *harness {
@@ -55,7 +57,13 @@ func newHarness(t *testing.T) *harness {
 	h.forge = &forgetest.Forge{T: t, Kind: "gitea", Else: &cgi.Handler{
 		Path: "/usr/bin/git", Args: []string{"http-backend"}, Env: []string{"GIT_PROJECT_ROOT=" + dir, "GIT_HTTP_EXPORT_ALL=1"},
 	}}
-	server := httptest.NewServer(h.forge)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPatch && h.loseEdit.Swap(false) {
+			w.WriteHeader(http.StatusBadGateway)
+			w = httptest.NewRecorder()
+		}
+		h.forge.ServeHTTP(w, r)
+	}))
 	t.Cleanup(server.Close)
 
 	keyring, err := seal.Create(filepath.Join(dir, "keys"))
@@ -188,7 +196,7 @@ func TestOnlyAPersonDeclinesAVersion(t *testing.T) {
 	h.deploy("shop", minor, "app:1.0")
 	h.check("1.1", "1.2")
 	h.deploy("shop", swarm.UpdatePolicy{}, "app:1.0")
-	h.forge.Lose(1)
+	h.loseEdit.Store(true)
 	h.check("1.1", "1.2")
 	h.expectPulls("1.2 closed")
 

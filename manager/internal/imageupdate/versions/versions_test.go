@@ -140,7 +140,9 @@ func TestUnusableVersionsAreSkipped(t *testing.T) {
 	s.reject("1.1", "bad", swarm.RejectRolledBack)
 	s.next("1.2 1.3", start)
 	v, amd64 := s.Ready(start)[0], swarm.ImageFacts{Manifest: "good", Platforms: []string{"linux/amd64"}}
-	node := func(arch string) swarm.Node { return swarm.Node{Description: swarm.NodeDescription{OS: "linux", Arch: arch}} }
+	node := func(arch string) swarm.Node {
+		return swarm.Node{Description: swarm.NodeDescription{OS: "linux", Arch: arch}}
+	}
 	expect(t, s.Check(v, amd64, []swarm.Node{node("amd64"), node("arm64")}), false)
 	expect(t, s.Check(v, amd64, []swarm.Node{node("amd64"), node("riscv64")}), true)
 	expect(t, s.Check(v, swarm.ImageFacts{Manifest: "bad"}, nil), false)
