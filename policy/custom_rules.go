@@ -78,7 +78,7 @@ func (o *Own) matchException(stack swarm.StackName, violation ruleViolation, now
 		return nil, false
 	}
 	for _, e := range o.Exceptions {
-		if e.Rule != violation.rule.Name || e.Stack != stack || e.Service != "" && e.Service != violation.service || e.Value != "" && e.Value != violation.value {
+		if e.Rule != violation.rule.Name || e.Stack != stack || e.Service != "" && e.Service != swarm.DeclaredService(violation.service) || e.Value != "" && e.Value != violation.value {
 			continue
 		}
 		if now.Before(e.Until) {

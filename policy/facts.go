@@ -87,6 +87,10 @@ type stack struct {
 func factsOfStack(spec swarm.Stack) *stack {
 	facts := &stack{Name: string(spec.Name), Services: make([]service, 0, len(spec.Services))}
 	for _, svc := range spec.Services {
+		if svc.InheritsImage() {
+			owner, _ := spec.Service(svc.PreStart.Service)
+			svc.Build = owner.Build
+		}
 		facts.Services = append(facts.Services, factsOf(svc))
 	}
 	return facts

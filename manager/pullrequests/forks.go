@@ -34,7 +34,7 @@ func Elsewhere(stack *swarm.Stack, registries []swarm.Registry, used []*swarm.St
 		}
 	}
 	for _, service := range stack.Services {
-		if service.Build == nil && !slices.Contains(known, previews.Registry(service.Task.Image)) {
+		if service.Build == nil && !service.InheritsImage() && !slices.Contains(known, previews.Registry(service.Task.Image)) {
 			return service.Name, service.Task.Image
 		}
 	}

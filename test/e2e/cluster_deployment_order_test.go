@@ -31,12 +31,12 @@ const migratingShop = `services:
       - entrypoint: [sh, -ec]
         command:
           - |
-            until wget -T2 -qO- http://db:8080/health; do sleep 0.2; done
+            until timeout 2 wget -qO- http://db:8080/health; do sleep 0.2; done
             wget -qO- http://db:8080/log?text=migration-$$RELEASE
             seq -s ' ' 5000
             case $$RELEASE in
               bad) echo no such column >&2; exit 3;;
-              two) until wget -T2 -qO- http://db:8080/file/continue 2>/dev/null; do sleep 0.2; done;;
+              two) until timeout 2 wget -qO- http://db:8080/file/continue 2>/dev/null; do sleep 0.2; done;;
             esac
             echo migrated to $$RELEASE
       - entrypoint: [sh, -c, "echo $$RELEASE >/site/release"]
@@ -45,18 +45,7 @@ const migratingShop = `services:
 
 func TestPreStartAfterAndWindowsOrderADeployment(t *testing.T) {
 	onFive.take(t)
-	c := &cluster{hosts: &hosts{}, t: t} // its own, because the listing would remove the stacks of other tests
-	t.Cleanup(func() {
-		if t.Failed() {
-			c.explain()
-		}
-		must(t, c.close())
-	})
-	var err error
-	c.Cluster, err = shared.NewCluster(managers)
-	must(t, err)
-	must(t, c.start())
-	must(t, c.PushBase(t.Context(), "tools:1"))
+	c := listedCluster(t, managers)
 	run := func(exit int, args ...string) string { t.Helper(); return c.on(c.leader(), exit, args...) }
 	wait := func(exit int, commit string, stack ...string) string {
 		t.Helper()
@@ -140,4 +129,23 @@ func (c *cluster) expectReleases(shop, front string) {
 			expect(c.t, h.Name+path, body, want)
 		}
 	}
+}
+
+// listedCluster forms a cluster of managers. On the shared one, a listing would remove the stacks of
+// other tests.
+func listedCluster(t *testing.T, nodes int) *cluster {
+	c := &cluster{hosts: &hosts{}, t: t}
+	t.Cleanup(func() {
+		if t.Failed() {
+			c.explain()
+		}
+		must(t, c.close())
+	})
+	var err error
+	c.Cluster, err = shared.NewCluster(nodes)
+	must(t, err)
+	must(t, c.startWith(nodes))
+	must(t, c.settle())
+	must(t, c.PushBase(t.Context(), "tools:1"))
+	return c
 }
