@@ -145,8 +145,8 @@ func FuzzGitswarmYAML(f *testing.F) {
 				t.Fatalf("%+v", network)
 			}
 		}
-		for _, stacks := range all.environments {
-			for _, stack := range stacks {
+		for _, environment := range all.environments {
+			for _, stack := range environment.stacks {
 				if stack.path == "" || stack.line < 1 {
 					t.Fatalf("%+v", stack)
 				}
