@@ -93,6 +93,7 @@ func TestOnlyTheBytesOfTheImageChange(t *testing.T) {
 		"comments":           {"app:1.5", repository{mainFile: "# app:1.4\n" + web("  'app:«1.4|1.5»'  # app:1.4") + "  db: {image: app:1.4}"}, ""},
 		"BOM and CRLF":       {"app:1.5", repository{mainFile: "\ufeffservices:\r\n  web: # größe\r\n    image: \"app:«1.4|1.5»\"\r\n"}, ""},
 		"JSON":               {"app:2", repository{mainFile: `{"services":{"db":{"image":"app:1"},"web":{"image":"app:«1|2»"}}}`}, ""},
+		"pre_start":          {"app:2", repository{mainFile: web("app:«1|2»") + "    pre_start: [{command: [migrate]}]"}, ""},
 		"block scalar":       {"app:2", repository{mainFile: web(">-\n      app:«1|2»")}, ""},
 		"first tag":          {"host:5000/app:2", repository{mainFile: web("host:5000/app«|:2»")}, ""},
 		"new registry":       {"example.org/app:1", repository{mainFile: web("«|example.org/»app:1")}, ""},
@@ -169,6 +170,7 @@ func TestImpossibleEditsAreExplained(t *testing.T) {
 		{"app:2.0", repository{mainFile: web("app:$A.$B"), envFile: "A=1\nB=9"}, "shop/compose.yaml:3: the image cannot be edited"},
 		{"app:2\n    privileged: true", repository{mainFile: web("app:1")}, "invalid image reference"},
 		{"app:2", repository{mainFile: "services: {db: {image: db}}"}, "the stack has db"},
+		{"app:2", repository{mainFile: "services: {web: {build: .}}", "shop/Dockerfile": "FROM scratch"}, "the cluster builds it"},
 		{"app:2", repository{"blog/compose.yaml": web("app:1")}, "the repository has [blog]"},
 		{"app:2", repository{mainFile: web("app:1") + "    imagine: 1"}, "shop/compose.yaml:4"},
 		{"app:x", repository{

@@ -52,6 +52,9 @@ func (e *Editor) compare(ctx context.Context, edits map[string][]byte, key stack
 	}
 	var changes []Change
 	for _, old := range before.loaded.Stack.Services {
+		if step := old.PreStart; step != nil && before.image(step.Service) != after.image(step.Service) {
+			continue // part of the change to its service
+		}
 		if now, _ := after.loaded.Stack.Service(old.Name); !reflect.DeepEqual(old, now) {
 			changes = append(changes, Change{
 				Environment: key.environment, Stack: key.name, Service: old.Name,
