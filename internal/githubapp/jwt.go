@@ -17,7 +17,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-var validID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,100}$`)
+var validID = regexp.MustCompile(`^[A-Za-z0-9._-]+$`)
 
 // Validate checks the GitHub App of a credential, if it has one, without contacting GitHub.
 func Validate(c swarm.Credential) error {
