@@ -21,7 +21,7 @@ import (
 // Command returns the `gitswarm image` command.
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "image", Short: "List and prune container images on nodes",
+		Use: "image", Short: "Manage container images",
 		Example: "  gitswarm image ls\n  gitswarm image prune",
 	}
 	cmd.AddCommand(listCommand(a), outdatedCommand(a), signingKeyCommand(a), pushCommand(a), removeCommand(a), pruneCommand(a))
