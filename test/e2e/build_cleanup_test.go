@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -26,7 +27,8 @@ func (s *sandboxSite) cacheFiles() string {
 
 func TestBuildLeavesNothingBehind(t *testing.T) {
 	s := newSandboxSite(t, 1, func(*sandboxSite) {})
-	s.on(s.manager, 0, "source", "set", "repo", "--poll", "1s")
+	source := regexp.MustCompile(`src-\w+`).FindString(s.on(s.manager, 0, "source", "ls"))
+	s.on(s.manager, 0, "source", "set", source, "--poll", "1s")
 	s.push("job", "", "RUN sleep 600")
 	s.awaitHangingStep()
 	for _, want := range []string{"gitswarm-builder", "build@", "/dev/loop", "table ip", "/sys/fs/cgroup"} {
