@@ -109,6 +109,7 @@ func openStores(ctx context.Context, s *state) (base.WorkerOpt, error) {
 	}
 	db := metadata.NewDB(file, blobs, map[string]snapshots.Snapshotter{snapshotterName: layers})
 	content := containerdsnapshot.NewContentStore(db.ContentStore(), namespace)
+	overlays := containerdsnapshot.NewSnapshotter(snapshotterName, db.Snapshotter(snapshotterName), namespace, nil)
 	return base.WorkerOpt{
 		ID:             "gitswarm",
 		Root:           s.cacheDir,
@@ -116,7 +117,7 @@ func openStores(ctx context.Context, s *state) (base.WorkerOpt, error) {
 		Platforms:      []ocispec.Platform{nativePlatform()},
 		MetadataStore:  records,
 		ContentStore:   content,
-		Snapshotter:    containerdsnapshot.NewSnapshotter(snapshotterName, db.Snapshotter(snapshotterName), namespace, nil),
+		Snapshotter:    volatileSnapshotter{overlays},
 		LeaseManager:   leaseutil.WithNamespace(metadata.NewLeaseManager(db), namespace),
 		GarbageCollect: db.GarbageCollect,
 		Applier:        apply.NewFileSystemApplier(content),

@@ -39,6 +39,19 @@ func TestCacheSurvivesFailureCancellationAndKill(t *testing.T) {
 	contains(t, n.log, "executed")
 }
 
+// A cache mount with an owner is an overlay, and so is a stage that a later build reads.
+func TestVolatileOverlaysCanBeMountedAgain(t *testing.T) {
+	n := newNode(t)
+	for i, want := range []string{"0\n", "0\n1\n"} {
+		n.Inline = fmt.Sprintf(`FROM base AS first
+RUN grep ' / .*volatile' /proc/mounts >/mount
+FROM base
+RUN --mount=type=cache,target=/c,uid=1 --mount=from=first,target=/f,rw echo %d >>/c/runs && cp /c/runs /f/mount /
+COPY --from=first --link /mount /copy%[1]d`, i)
+		equal(t, "runs", n.files(n.build())["runs"].text, want)
+	}
+}
+
 func TestDamagedCacheIsDiscarded(t *testing.T) {
 	n := newNode(t)
 	n.Inline = cachedSteps
