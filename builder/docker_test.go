@@ -64,7 +64,7 @@ for dir in /etc /var/lib /opt; do
 	mkdir -p /run/upper$dir /run/work$dir
 	mount -t overlay overlay -o lowerdir=$dir,upperdir=/run/upper$dir,workdir=/run/work$dir $dir
 done
-echo '{}' >/run/docker.json
+echo '{"features": {"time-namespaces": false}}' >/run/docker.json # runc 1.1 has none
 "$0" --config-file /run/docker.json --bridge none --iptables=false --ip6tables=false --userland-proxy=false \
 	--storage-driver overlay2 --exec-opt native.cgroupdriver=cgroupfs "$@" &
 wait`
@@ -80,12 +80,15 @@ func startDocker(t *testing.T) (buildx string) {
 	cmd := exec.Command("bash", "-c", engineScript, tools+"/dockerd", "--log-level", "fatal",
 		"--host", os.Getenv("DOCKER_HOST"), "--data-root", dir+"/data", "--cgroup-parent", newCgroup(t))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
-	cmd.Stderr = t.Output()
+	log, err := os.Create(dir + "/log")
+	must(t, err)
+	defer log.Close()
+	cmd.Stderr = log
 	must(t, cmd.Start())
 	t.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
 	for deadline := time.Now().Add(time.Minute); exec.Command("docker", "version").Run() != nil; time.Sleep(time.Second) {
 		if time.Now().After(deadline) {
-			t.Fatal("dockerd did not start")
+			t.Fatal("dockerd did not start: ", run(t, "cat", log.Name()))
 		}
 	}
 	t.Log(run(t, tools+"/docker-buildx", "ls"))
@@ -115,7 +118,13 @@ func (n *node) dockerArgs() []string {
 	args := []string{
 		"build", n.Context, "--tag=theirs", "--network=host", "--no-cache", "--target=" + n.Target,
 		fmt.Sprint("--shm-size=", n.ShmSize),
-		"--build-arg=BUILDKIT_SYNTAX=dockerfile.v0", // the engine's own frontend, since nothing can be pulled
+	}
+	// Docker would pull the frontend that this line names, so it gets a copy without it.
+	if text, _ := os.ReadFile(n.Context + "/Dockerfile"); strings.HasPrefix(string(text), "# syntax=") {
+		_, rest, _ := strings.Cut(string(text), "\n")
+		file := n.t.TempDir() + "/Dockerfile"
+		writeFile(n.t, file, rest)
+		args = append(args, "--file="+file)
 	}
 	if n.Dockerfile != "" {
 		args = append(args, "--file="+filepath.Join(n.Context, n.Dockerfile))
@@ -173,6 +182,9 @@ func describe(t *testing.T, image string) []string {
 	facts := []string{fmt.Sprintf("output %q", output)}
 	for i, entry := range config.History {
 		delete(entry, "created")
+		if ports, ok := strings.CutPrefix(fmt.Sprint(entry["created_by"]), "EXPOSE ["); ok { // as BuildKit 0.33 prints it
+			entry["created_by"] = "EXPOSE " + strings.TrimSuffix(ports, "]")
+		}
 		facts = append(facts, fmt.Sprint("history ", i, entry))
 	}
 	config.History = nil

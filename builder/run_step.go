@@ -54,6 +54,7 @@ func (r *stepRunner) Run(
 	}
 	defer unmount()
 	defer executor.MountStubsCleaner(context.WithoutCancel(ctx), rootfs, mounts, process.Meta.RemoveMountStubsRecursive)()
+	makeMountDirs(rootfs, mounts)
 
 	spec, release, err := r.spec(ctx, bundle, process.Meta, mounts)
 	if err != nil {
@@ -90,6 +91,20 @@ func mountRoot(ctx context.Context, root executor.Mount, dir string) (unmount fu
 		return nil, err
 	}
 	return unmount, nil
+}
+
+// makeMountDirs creates the directories that mounts can leave in a layer. crun would create them
+// with the sticky bit, so the image would depend on the runtime.
+func makeMountDirs(rootfs string, mounts []executor.Mount) {
+	dirs := []string{"/dev", "/etc", "/proc", "/sys"}
+	for _, m := range mounts {
+		dirs = append(dirs, path.Dir(path.Clean(m.Dest)))
+	}
+	for _, dir := range dirs {
+		if resolved, err := continuity.RootPath(rootfs, dir); err == nil {
+			_ = os.MkdirAll(resolved, 0o755) // the runtime reports it if it matters
+		}
+	}
 }
 
 // spec prepares a step's container. It has Docker's default seccomp profile and capabilities, except
