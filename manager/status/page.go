@@ -90,6 +90,10 @@ func (s Snapshot) stackOf(r swarm.StackRecord) Stack {
 	}
 	stack.Runtime = runtimeOf(stack.Services, known)
 	stack.Preview = previewOf(r, content)
+	if r.Preview != nil && r.AwaitsBuild() { // `preview apply` prints the URLs before the build ends
+		unbuilt, _ := s.ContentOf(r.Head)
+		stack.Preview.URLs = unbuilt.URLs()
+	}
 	stack.Rollout = s.RolloutOf(r, content)
 	return stack
 }
