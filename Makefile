@@ -157,7 +157,7 @@ test-data: setup-data ## dumps and restores of five real database servers, and t
 	@scripts/setup --databases
 	@scripts/databases
 	@$(TEST) -timeout 30m -tags data -p 1 ./manager/internal/dbdump ./nodeagent/internal/volumesync ./test/bench/data
-	@$(TEST) -timeout 30m -tags data ./test/e2e -run 'DrillJudges|OffsiteBackupsRestore|SiteIsRestored'
+	@$(TEST) -timeout 30m -tags data ./test/e2e -run 'DrillJudges|OffsiteBackupsRestore|SiteIsRestored|PushedImageIsRestored'
 	@$(TEST) -timeout 30m -tags data ./test/chaos -run 'Sabotage'
 
 .PHONY: test-builds
@@ -282,6 +282,10 @@ bench-data: setup-data ## backups paired with tar, zstd and age, standby syncs p
 .PHONY: bench-build-isolation
 bench-build-isolation: setup ## a service's p99 with and without builds that exhaust memory, disk or CPU, or hang (needs root; under 2 minutes)
 	go run ./test/bench/buildload
+
+.PHONY: bench-images
+bench-images: setup ## a 500 MB image to five nodes, and idle memory, paired with a build that pulls directly (needs root and 25 GB of disk; BASELINE=binary)
+	go run ./test/bench/images -baseline "$(or $(abspath $(BASELINE)),$$(scripts/release-build e94362de)/gitswarm)"
 
 .PHONY: bench-crowd
 bench-crowd: setup ## three managers with CROWD simulated agents (default 5000), and one change among 100 and 10,000 services (needs root)
