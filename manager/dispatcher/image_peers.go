@@ -78,9 +78,9 @@ func (d *Dispatcher) ConnectImagePeer(ctx context.Context, request wire.ImagePee
 		}
 	}
 	sender, done := d.images.tracker.Choose(ctx, request.Manifest, request.Node, nodes, d.likelyHolders(view, request.Manifest),
-		func(ctx context.Context, node swarm.NodeID) wire.ImageState {
+		func(ctx context.Context, node swarm.NodeID, mayFollow bool) bool {
 			result, _ := d.ImageCommand(ctx, node, wire.ImageCommand{Action: wire.ImageProbe, Manifest: request.Manifest})
-			return result.State // absent after an error
+			return result.State == wire.ImageServable || mayFollow && result.State == wire.ImageFollowing // absent after an error
 		})
 	if sender == "" {
 		done()

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -36,12 +35,13 @@ type image struct {
 	load    map[swarm.NodeID]int // running transfers, by sender
 }
 
-// A Probe asks a node for the state of an image. It returns wire.ImageAbsent on failure.
-type Probe func(context.Context, swarm.NodeID) wire.ImageState
+// A Probe asks a node whether it can serve an image. A node that is itself getting the image from
+// a peer counts only if mayFollow is set.
+type Probe func(ctx context.Context, node swarm.NodeID, mayFollow bool) bool
 
 type candidate struct {
-	node  swarm.NodeID
-	needs wire.ImageState // the lowest state in which it can be chosen
+	node      swarm.NodeID
+	mayFollow bool
 }
 
 // Choose returns a node that can serve an image to the receiver, or "". Of the nodes, those in likely
@@ -98,13 +98,13 @@ func (i *image) candidates(receiver swarm.NodeID, nodes []swarm.NodeID, likely m
 		switch arrival := i.arrival[node]; {
 		case node == receiver:
 		case arrival != 0 && arrival < i.arrival[receiver]:
-			earlier = append(earlier, candidate{node, wire.ImageFollowing})
+			earlier = append(earlier, candidate{node, true})
 		case likely[node]:
-			hinted = slices.Insert(hinted, 0, candidate{node, wire.ImageServable})
+			hinted = slices.Insert(hinted, 0, candidate{node, false})
 		case arrival != 0:
-			hinted = append(hinted, candidate{node, wire.ImageServable})
+			hinted = append(hinted, candidate{node, false})
 		default:
-			others = append(others, candidate{node, wire.ImageServable})
+			others = append(others, candidate{node, false})
 		}
 	}
 	slices.SortFunc(earlier, func(a, b candidate) int {
@@ -127,7 +127,7 @@ func firstToServe(ctx context.Context, candidates []candidate, probe Probe) swar
 			if i > 0 {
 				<-headStart.Done()
 			}
-			if ctx.Err() != nil || probe(ctx, c.node) < c.needs {
+			if ctx.Err() != nil || !probe(ctx, c.node, c.mayFollow) {
 				c.node = ""
 			}
 			responses <- c.node

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -28,9 +27,9 @@ func TestSimultaneousPullsFormOneShallowTree(t *testing.T) {
 		nodes, senders, load := manyNodes(), map[swarm.NodeID]swarm.NodeID{}, map[swarm.NodeID]int{}
 		for _, node := range nodes {
 			pulls.Go(func() {
-				sender, _ := tracker.Choose(t.Context(), "image", node, nodes, nil, func(context.Context, swarm.NodeID) wire.ImageState {
+				sender, _ := tracker.Choose(t.Context(), "image", node, nodes, nil, func(_ context.Context, _ swarm.NodeID, mayFollow bool) bool {
 					time.Sleep(time.Millisecond)
-					return wire.ImageFollowing
+					return mayFollow
 				})
 				mu.Lock()
 				defer mu.Unlock()
@@ -59,11 +58,11 @@ func TestNewLeaderFindsACopyAmongNodesThatHang(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			got, _ := new(Tracker).Choose(t.Context(), "image", "new", manyNodes(), map[swarm.NodeID]bool{running: true},
-				func(ctx context.Context, node swarm.NodeID) wire.ImageState {
+				func(ctx context.Context, node swarm.NodeID, _ bool) bool {
 					if node != holder && sleep.For(ctx, time.Hour) != nil {
-						return wire.ImageAbsent
+						return false
 					}
-					return wire.ImageServable
+					return true
 				})
 			if took := time.Since(began); got != holder || holder != "" && took > hedgeDelay {
 				t.Errorf("chose %q after %s, want %q", got, took, holder)
