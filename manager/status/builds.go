@@ -108,10 +108,13 @@ func (s Snapshot) BuildsAt(stack swarm.StackName, revision swarm.Rendered) (buil
 	return builds
 }
 
-// builtFor returns the services whose images were built from a revision, and not reused.
-func (s Snapshot) builtFor(stack swarm.StackName, revision swarm.Rendered) (services []string) {
-	for _, b := range s.BuildsAt(stack, revision) {
-		if b.Revision == string(revision.Revision) {
+// builtFor returns the services whose images were built for a rollout. A rollback has the revision of
+// an earlier rollout, but its images are older than the rollout that it follows.
+func (s Snapshot) builtFor(r swarm.StackRecord, rollout swarm.Ended) (services []string) {
+	previous := slices.IndexFunc(r.History, func(e swarm.Ended) bool { return e.ID < rollout.ID })
+	for _, b := range s.BuildsAt(r.Name, rollout.To) {
+		fresh := previous < 0 || b.Finished != nil && b.Finished.After(r.History[previous].Began)
+		if fresh && b.Revision == string(rollout.To.Revision) {
 			services = append(services, b.Services...)
 		}
 	}
@@ -144,8 +147,11 @@ func (s Snapshot) buildProblem(r swarm.StackRecord) Problem {
 	name := string(r.Name)
 	problem := Problem{Kind: "ROLL", Subject: name, Text: r.Problem.Text, Command: "gitswarm logs --build -f " + name}
 	build, found := s.BlockingBuild(r)
-	if found {
+	switch {
+	case found:
 		problem.Text = build.summary()
+	case r.Problem.Kind == swarm.ProblemBuilding: // just before its builds are queued, or just after they end
+		problem.Text = "is waiting for its images"
 	}
 	problem.Text = shortCommit(r.Head.Revision) + " " + problem.Text
 	switch {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -66,6 +67,26 @@ func TestCommandsWaitOnlyForTheirOwnBuilds(t *testing.T) {
 		prepare(&snap.Stacks[0])
 		if outcome, ended := snap.Judge(snap.Stacks[0], Goal{Accepted: true, After: 1}, Progress{}); ended != (command == "scale") {
 			t.Errorf("%s: outcome %+v, ended = %t", command, outcome, ended)
+		}
+	}
+}
+
+func TestHistoryShowsNoBuildForARollback(t *testing.T) {
+	one, two := swarm.Rendered{Revision: "one", Content: "one"}, swarm.Rendered{Revision: "two", Content: "two"}
+	finished := map[string]int64{"one": 9, "two": 19}
+	snap := Snapshot{
+		Content: func(d swarm.Digest) (*swarm.Stack, bool) {
+			return &swarm.Stack{Services: []swarm.Service{{Name: "web", BuildID: string(d)}}}, true
+		},
+		Build: func(id string) (swarm.Build, bool) {
+			return swarm.Build{ID: id, Revision: swarm.Revision(id), State: swarm.BuildSucceeded, Finished: time.Unix(finished[id], 0)}, true
+		},
+	}
+	for _, rollout := range snap.History(swarm.StackRecord{Name: "shop", History: []swarm.Ended{
+		{ID: 3, To: one, Began: time.Unix(30, 0)}, {ID: 2, To: two, Began: time.Unix(20, 0)}, {ID: 1, To: one, Began: time.Unix(10, 0)},
+	}}) {
+		if slices.Contains(rollout.Built, "web") == (rollout.ID == 3) {
+			t.Errorf("rollout %d built %q", rollout.ID, rollout.Built)
 		}
 	}
 }

@@ -140,7 +140,7 @@ func (s Snapshot) History(r swarm.StackRecord) []Rollout {
 	}
 	for _, ended := range r.History {
 		rollouts = append(rollouts, Rollout{
-			ID: ended.ID, Phase: string(ended.Phase), Revision: string(ended.To.Revision), Built: s.builtFor(r.Name, ended.To),
+			ID: ended.ID, Phase: string(ended.Phase), Revision: string(ended.To.Revision), Built: s.builtFor(r, ended),
 			Author: ended.To.Author, Subject: ended.To.Subject, Operator: ended.Operator,
 			Began: ended.Began, Over: optionalTime(ended.Over), Why: ended.Why,
 			Analyses: analysesOf(ended.Phase, ended.Analyses), Evidence: evidence(ended.Phase, ended.Analyses),

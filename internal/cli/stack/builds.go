@@ -31,7 +31,7 @@ func writeBuilds(a *cli.App, w io.Writer, now time.Time, builds []status.Build) 
 
 // builtNote returns a suffix such as " (built web)" for a rollout in the history.
 func builtNote(rollout status.Rollout) string {
-	if len(rollout.Built) == 0 || rollout.Operator != "" { // a rollback or restart reuses the images
+	if len(rollout.Built) == 0 {
 		return ""
 	}
 	return " (built " + status.FirstFew(rollout.Built) + ")"
