@@ -1,0 +1,22 @@
+package main
+
+import (
+	"os"
+	"os/signal"
+	"syscall"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+)
+
+func TestBuildDemoRunsAndCleansUp(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("the demo requires root to create namespaces")
+	}
+	lab.UseMemory()
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx, t.Output()); err != nil {
+		t.Fatal(err)
+	}
+}
