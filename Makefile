@@ -56,6 +56,10 @@ demo-network: setup ## service discovery and the routing mesh on five nodes, one
 demo-https: setup ## HTTPS on five nodes under load, through a crash, a partition, a rollout and an upgrade (needs root; under 3 minutes)
 	@go run ./test/demo/https
 
+.PHONY: demo-build
+demo-build: setup ## build from source on three nodes: a code change, a rollback, a broken Dockerfile, a lost node (needs root; under 2 minutes)
+	@go run ./test/demo/build
+
 .PHONY: demo-recovery
 demo-recovery: setup-data ## fail over PostgreSQL under writes, then restore the whole cluster from an S3 bucket (needs root; under 3 minutes)
 	@go run ./test/demo/recovery
@@ -254,6 +258,12 @@ bench-start: ## CPU time of a CLI command, paired with an empty Go program
 .PHONY: bench-comment
 bench-comment: ## time from a webhook to the pull request comment, with 1,000 stacks (a few minutes)
 	go test -count=1 -timeout 30m -run ACommentFollowsTheWebhook -v ./manager -stacks 1000
+
+.PHONY: bench-build
+bench-build: setup ## from a code change to healthy replicas, paired with Docker, then bench-images (needs root; installs docker.io)
+	@scripts/setup --peers
+	go run ./test/bench/peers -only build -rounds $(PEER_ROUNDS) -engine '$(ENGINE)'
+	@$(MAKE) bench-images
 
 .PHONY: bench-peers
 bench-peers: setup ## a five-node cluster, paired with Docker Swarm (needs root; installs docker.io; ENGINE=DIR for another engine)

@@ -26,6 +26,7 @@ type docker struct {
 	cluster *lab.Cluster
 	engine  string // folder with another engine; empty means Debian's
 	version string
+	pulls   bool // tasks pull their images; otherwise every host must already have them
 }
 
 func (d *docker) form(ctx context.Context) error {
@@ -77,7 +78,10 @@ func (d *docker) start(ctx context.Context, h *lab.Host) error {
 	if _, err := h.Exec(ctx, "rm", "-f", "/run/docker.pid", "/run/docker/containerd/containerd.pid"); err != nil {
 		return err
 	}
-	env := []string{"DOCKER_SERVICE_PREFER_OFFLINE_IMAGE=1"}
+	var env []string
+	if !d.pulls {
+		env = append(env, "DOCKER_SERVICE_PREFER_OFFLINE_IMAGE=1")
+	}
 	if d.engine != "" {
 		env = append(env, "PATH="+d.engine+":"+os.Getenv("PATH"))
 	}

@@ -33,7 +33,7 @@ type options struct {
 func main() {
 	var o options
 	flag.IntVar(&o.rounds, "rounds", 3, "number of measurements per comparison")
-	flag.StringVar(&o.only, "only", "idle,leader,worker,deploy,replace,rollback,drain", "comma-separated benchmarks to run")
+	flag.StringVar(&o.only, "only", "idle,leader,worker,deploy,replace,rollback,drain", "comma-separated benchmarks to run, or build")
 	flag.StringVar(&o.engine, "engine", "", "directory with an alternative dockerd, containerd, runc and shim, prepended to PATH")
 	flag.Parse()
 
@@ -60,6 +60,7 @@ func run(ctx context.Context, out io.Writer, o options) (err error) {
 		{"replace", s.replaces},
 		{"rollback", s.rollbacks},
 		{"drain", s.drains},
+		{buildPart, s.builds},
 	}
 	for _, part := range parts {
 		if !strings.Contains(","+o.only+",", ","+part.name+",") {

@@ -37,6 +37,7 @@ type side interface {
 	// prepare does what comes before the clock starts; apply is what a person
 	// types then, to its end.
 	prepare(w workload) (apply func(ctx context.Context) error, err error)
+	prepareBuild(code string) (apply func(ctx context.Context) error, err error)
 	remove(ctx context.Context, w workload) error
 	groups(h *lab.Host) string // folder that holds a control group for each container
 	daemons(h *lab.Host) ([]int, error)
@@ -72,11 +73,16 @@ func set(ctx context.Context, out io.Writer, o options) (_ *stage, err error) {
 	if s.lab, err = lab.New(ctx, io.Discard); err != nil {
 		return nil, err
 	}
+	if o.only == buildPart {
+		if err := s.lab.InstallBuilder(ctx); err != nil {
+			return nil, errors.Join(err, s.lab.Close())
+		}
+	}
 	if s.cluster, err = s.lab.NewCluster(machines); err != nil {
 		return nil, errors.Join(err, s.lab.Close())
 	}
 	ours := &gitswarm{cluster: s.cluster}
-	theirs := &docker{cluster: s.cluster, engine: o.engine}
+	theirs := &docker{cluster: s.cluster, engine: o.engine, pulls: o.only == buildPart}
 	s.ours, s.theirs = &watched{ours, newObserver(s.cluster, ours.groups)}, &watched{theirs, newObserver(s.cluster, theirs.groups)}
 	if err := errors.Join(s.cluster.PushApp("v1"), s.form(ctx)); err != nil {
 		return nil, errors.Join(err, s.clear())
