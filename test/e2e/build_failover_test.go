@@ -40,7 +40,10 @@ func TestBuildSurvivesLeaderCrash(t *testing.T) {
 	c, push := buildCluster(t, 3, 3)
 	c.on(c.leader(), 0, "status", "--wait", "--revision", push("echo one >/out"), "--timeout", "2m")
 	leader, commit := c.leader(), push("echo $((6*7))th; sleep 10; echo two >/out")
-	c.until("the step runs", func() bool { return strings.Contains(c.on(leader, 0, "logs", "--build", "shop/web"), "42th") })
+	c.until("the step runs", func() bool {
+		log, _ := leader.Run(t.Context(), "logs", "--build", "shop/web") // fails until the build is queued
+		return strings.Contains(log, "42th")
+	})
 	must(t, leader.Crash())
 	c.on(c.leader(), 0, "status", "--wait", "--revision", commit, "--timeout", "3m")
 	expect(t, "the built file", c.on(c.leader(), 0, "exec", "shop/web", "--", "cat", "/out"), "two")

@@ -72,7 +72,8 @@ func TestPushBuildsOnlyWhatChanged(t *testing.T) {
 
 	w.push(version("hang"))
 	w.until("the live log shows the step's output", func() bool {
-		return strings.Contains(w.run(0, "logs", "--build", "shop/web"), "compiling hang")
+		log, _ := w.Run(t.Context(), "logs", "--build", "shop/web") // fails until the build is queued
+		return strings.Contains(log, "compiling hang")
 	})
 	w.wait(w.push(otherStack("v2")), 0)
 	if kept(before, w.healthy("shop/web")) != 1 {
