@@ -92,7 +92,7 @@ func observeAll(cluster Situation) []observation {
 		case r.AwaitsBuild():
 			all = append(all, observeBuilds(r, cluster.Builds), observeReplicas(r), observeImageUpdates(r))
 		default:
-			all = append(all, observeCommit(r), observeReplicas(r))
+			all = append(all, observeCommit(r), observeReplicas(r), observeImageUpdates(r))
 		}
 	}
 	for _, n := range cluster.Nodes {
