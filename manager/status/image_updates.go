@@ -28,7 +28,7 @@ func UpdateProposal(source swarm.Source, stack swarm.StackName) swarm.UpdateProp
 }
 
 // ImageUpdates lists a service's newer versions from the highest down to the one that is proposed
-// next. If there are none, it names the version that was rejected last.
+// next.
 func ImageUpdates(record swarm.StackRecord, source swarm.Source, service swarm.Service, now time.Time) (all []ImageUpdate) {
 	at := slices.IndexFunc(record.Updates.Services, func(u swarm.ServiceUpdates) bool { return u.Service == service.Name })
 	if at < 0 {
@@ -52,13 +52,12 @@ func ImageUpdates(record swarm.StackRecord, source swarm.Source, service swarm.S
 			return append(all, u.in("ready", "is ready"))
 		}
 	}
-	if n := len(state.Rejected); len(all) == 0 && n > 0 {
-		// Every digest update replaces a digest, which is not worth reporting.
-		if r := state.Rejected[n-1]; r.Reason != swarm.RejectReplaced || r.Digest == "" {
-			all = append(all, ImageUpdate{Tag: r.Tag, Digest: r.Digest}.in("skipped", "was "+string(r.Reason)))
-		}
-	}
 	return all
+}
+
+// RejectedUpdate describes a version that is not proposed again.
+func RejectedUpdate(r swarm.RejectedVersion) ImageUpdate {
+	return ImageUpdate{Tag: r.Tag, Digest: r.Digest}.in("skipped", "was "+string(r.Reason))
 }
 
 func (u ImageUpdate) in(state, text string) ImageUpdate {

@@ -208,6 +208,14 @@ func TestOnlyAPersonDeclinesAVersion(t *testing.T) {
 	h.check("1.1", "1.2")
 	h.check("1.1", "1.2")
 	h.expectPulls("1.2 closed, 1.2 closed")
+
+	for image, shown := range map[string]bool{"app:1.0": true, "app:1.2": false, "app:1.3": false} {
+		h.deploy("shop", minor, image)
+		outdated, err := New(h.Config).Outdated(t.Context(), "shop", false)
+		if err != nil || strings.Contains(fmt.Sprint(outdated), "1.2 was declined") != shown {
+			t.Errorf("got %+v and error %v", outdated, err)
+		}
+	}
 }
 
 func TestRemovedStackLeavesNoPullRequestOrBranch(t *testing.T) {

@@ -68,12 +68,29 @@ func (c *Controller) runningImages(ctx context.Context, name swarm.StackName) ([
 			if versions.FromRegistry(service) {
 				images = append(images, control.OutdatedImage{
 					Service: swarm.NewServiceID(record.Name, service.Name), Image: service.Task.Image, Digest: service.Image.Manifest,
-					Track: service.ImageUpdate.Track, Updates: status.ImageUpdates(record, source, service, c.Store.Now()),
+					Track: service.ImageUpdate.Track, Updates: c.updatesOf(record, source, service),
 				})
 			}
 		}
 	}
 	return images, nil
+}
+
+// updatesOf returns a service's pending versions or, if there are none, the rejected ones that it
+// has not passed.
+func (c *Controller) updatesOf(record swarm.StackRecord, source swarm.Source, service swarm.Service) []status.ImageUpdate {
+	updates := status.ImageUpdates(record, source, service, c.Store.Now())
+	if len(updates) > 0 {
+		return updates
+	}
+	for _, state := range record.Updates.Services {
+		for _, r := range state.Rejected {
+			if state.Service == service.Name && versions.Ahead(r, service.Task.Image, service.Image.Manifest) {
+				updates = append(updates, status.RejectedUpdate(r))
+			}
+		}
+	}
+	return updates
 }
 
 func (c *Controller) compare(ctx context.Context, image *control.OutdatedImage, since time.Time) error {

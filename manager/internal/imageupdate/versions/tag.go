@@ -132,6 +132,13 @@ func change(from, to string) swarm.UpdateTrack {
 	return a.changeTo(b)
 }
 
+// Ahead reports whether a rejected version would otherwise still be an update of an image.
+func Ahead(r swarm.RejectedVersion, image string, digest swarm.Digest) bool {
+	tag := ParseReference(image).Tag
+	// Every digest update replaces a digest, so a replaced one is usually older.
+	return change(tag, r.Tag) != "" || r.Tag == tag && r.Digest != "" && r.Digest != digest && r.Reason != swarm.RejectReplaced
+}
+
 func allows(track, change swarm.UpdateTrack) bool {
 	limit := slices.Index(tracks, track)
 	return limit >= 0 && slices.Index(tracks, change) >= limit
