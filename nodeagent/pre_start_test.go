@@ -1,0 +1,24 @@
+package nodeagent
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/internal/security/secretspec"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func TestPreStartOutputIsBoundedRedactedAndKeepsTheError(t *testing.T) {
+	spec := &swarm.TaskSpec{Env: map[string]string{"TOKEN": "very-secret"}}
+	secretspec.AddRef(spec, "sha256:1")
+	tail, long := outputTail{spec: spec, partial: map[bool]string{}}, strings.Repeat("x", 9000)
+	for range outputLines {
+		tail.add(swarm.LogLine{Text: []byte(long)})
+	}
+	tail.add(swarm.LogLine{Text: []byte("very-"), Part: true})
+	tail.add(swarm.LogLine{Text: []byte("no such column"), Stderr: true})
+	tail.add(swarm.LogLine{Text: []byte("secret" + long)})
+	if len(tail.text) > swarm.MaxPreStartOutput || !strings.Contains(tail.text, "\nno such column\n"+secretspec.Redacted) {
+		t.Errorf("output:\n%s", tail.text)
+	}
+}
