@@ -217,14 +217,29 @@ func TestHangingPreStartFailsTheRollout(t *testing.T) {
 	s.expectReplicas(old...)
 }
 
-func TestPreStartMovesWhenItsNodeIsLost(t *testing.T) {
-	s := siteWithSteps(t, "")
+// loseNodeOfStep starts a step on n1, and then marks n1 as down while n2 can take over.
+func (s *site) loseNodeOfStep() swarm.Task {
 	s.pushWeb("2", oneStep)
-	s.runningStep(0)
+	step := s.runningStep(0)
 	s.join("n2")
+	s.set("n2", "", func(n *swarm.Node) { n.Description.Level = swarm.Level })
 	s.set("n1", "", func(n *swarm.Node) { n.State = swarm.NodeDown })
-	s.completeSteps(0)
+	return step
+}
+
+func TestPreStartOnTheFormerLeaderIsNotRepeatedElsewhere(t *testing.T) {
+	s := siteWithSteps(t, "")
+	step := s.loseNodeOfStep()
+	s.lead()
+	s.until("the replica is rescheduled", func(v *store.View) bool {
+		return slices.ContainsFunc(v.TasksOn("n2"), func(t swarm.Task) bool { return t.Status.State == swarm.TaskPrepared })
+	})
+	s.awaitPrepared(step.Revision)
+	s.expectStepTasks(1)
+	s.set("n1", "", func(n *swarm.Node) { n.State = swarm.NodeReady })
+	s.exitTask(step, 0)
 	s.rolloutEnds(2, swarm.PhaseHealthy)
+	s.expectStepTasks(1)
 }
 
 func TestFirstDeploymentRecoversFromAFailedPreStartStep(t *testing.T) {

@@ -16,7 +16,7 @@ func TestPreStartStepHasTheBuildGrantsAndExceptionsOfItsService(t *testing.T) {
 	stack := swarm.Stack{Name: "shop", Services: []swarm.Service{{Name: "web", Build: &swarm.BuildSpec{}}, {Name: step.Name(), PreStart: step}}}
 	place := func(string, string) (string, int) { return "compose.yaml", 1 }
 	for service, want := range map[string]int{"web": 0, "db": 2} {
-		own := &Own{Rules: rules, Exceptions: []Exception{{Rule: "no-builds", Stack: "shop", Service: service}}}
+		own := &Own{Rules: rules, Exceptions: []Exception{{Rule: "no-builds", Stack: "shop", Service: service, Until: time.Unix(0, 0)}}}
 		if found := own.Offences(stack, time.Time{}, place); len(found) != want {
 			t.Errorf("with an exception for %s: %v, want %d violations", service, found, want)
 		}

@@ -69,7 +69,7 @@ func newStep(view View, now time.Time) *step {
 	slices.SortFunc(s.tasks, func(a, b *task) int { return cmp.Compare(a.ID, b.ID) })
 	for _, t := range view.PreStart {
 		s.known[t.ID] = true
-		s.preStart = append(s.preStart, s.observe(t))
+		s.preStart = append(s.preStart, s.observeStep(t))
 	}
 	slices.SortFunc(s.preStart, byAge)
 

@@ -11,6 +11,21 @@ import (
 // start, on that task's node. The steps therefore see the replica's volumes, and the old task keeps
 // serving unless a step writes data that allows only one writer.
 
+// observeStep is observe for a pre_start task. Containers outlive their daemon, so a migration on a
+// node that is down, such as the former leader, may still be running. It is therefore awaited until
+// its deadline and then counts as failed, instead of being started a second time elsewhere.
+func (s *situation) observeStep(t swarm.Task) *task {
+	seen := s.observe(t)
+	switch {
+	case !seen.lost || s.node(t.Node) == nil || t.Run.Before != "" || !t.Status.State.Live():
+	case t.Desired == swarm.DesiredRun:
+		seen.lost = false
+	case t.Excused == stepTimedOut:
+		seen.Status.State, seen.Status.Since = swarm.TaskFailed, t.DesiredAt
+	}
+	return seen
+}
+
 // stepsOf returns the pre_start steps that belong to a definition of a service.
 func (s *situation) stepsOf(def *swarm.Service) []*swarm.Service {
 	if def == nil || len(def.Task.Follows) == 0 { // a service follows its steps
@@ -181,7 +196,9 @@ func (s *changes) startWriter(st *replica, g target, keeper, run *task) {
 
 // stepWrites reports whether a step has sole access to the replica's data.
 func (s *situation) stepWrites(st *replica) bool {
-	return slices.ContainsFunc(s.preStart, func(t *task) bool { return t.Exclusive && t.live() && t.began() && st.owns(t) })
+	return slices.ContainsFunc(s.preStart, func(t *task) bool {
+		return t.Exclusive && t.began() && st.owns(t) && s.observe(t.Task).live() // a failover fences a lost node
+	})
 }
 
 // failedStep returns the failure of the step that the replica's new task waits for, or nil. The

@@ -17,6 +17,7 @@ const migratingShop = `services:
   db:
     image: %[1]s/tools:1
     entrypoint: [/app]
+    volumes: [/data] # keeps it on its node when the leader is killed
     x-gitswarm: {allow: [web]}
     deploy: {update_config: {monitor: 0s}}
   web:
@@ -65,7 +66,6 @@ func TestPreStartAfterAndWindowsOrderADeployment(t *testing.T) {
 		t.Errorf("the history has %d bytes", len(history))
 	}
 	expect(t, "logs", run(0, "logs", "shop/web", "--revision", bad), "no such column")
-	t.Log(run(0, "ps", "-a"), run(0, "events"))
 
 	two := c.pushOrdered("two", "")
 	c.until("the migration has started", func() bool { return migrations("two") > 0 })
@@ -84,7 +84,6 @@ func TestPreStartAfterAndWindowsOrderADeployment(t *testing.T) {
 	closed := fmt.Sprintf("windows: [{days: %s}], ", time.Now().AddDate(0, 0, 3).Weekday())
 	expect(t, "wait", wait(6, c.pushOrdered("three", closed)), "the next deployment window opens")
 	expect(t, "plan", run(0, "plan"), "deploys after shop")
-	t.Log(run(0, "plan"), run(0, "status"))
 	run(0, "rollback", "shop", "--wait")
 	c.expectReleases("one", "two")
 	run(0, "expedite", "shop", "--reason", "urgent", "--wait")
