@@ -17,7 +17,11 @@ import (
 
 // ignoredFields lists the fields that plans do not mention, because changing only these fields has
 // no effect.
-var ignoredFields = []string{"Name", "Services.Spec", "Services.Line"}
+var ignoredFields = []string{
+	"Name", "Services.Spec", "Services.Line",
+	"Builds",            // derived from Services.Build
+	"Services.PreStart", // a service never becomes a step, because their names differ
+}
 
 // TestPlanCoversEveryStackField changes each field of the stack types in turn. It finds them by
 // reflection, so new fields are covered automatically.
@@ -28,7 +32,7 @@ func TestPlanCoversEveryStackField(t *testing.T) {
 	}
 	for kind, text := range kinds {
 		for _, path := range leafPaths(reflect.TypeFor[swarm.Stack](), nil) {
-			if slices.Contains(ignoredFields, strings.Join(path, ".")) {
+			if slices.ContainsFunc(ignoredFields, func(f string) bool { return strings.HasPrefix(strings.Join(path, ".")+".", f+".") }) {
 				continue
 			}
 			build := func() *swarm.Stack {

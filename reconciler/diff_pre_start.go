@@ -12,6 +12,7 @@ const runStep swarm.Verb = "run"
 
 // withPreStart puts the pre_start steps that would run before the plan of a service's replicas.
 func (s *comparison) withPreStart(sv *service, plan []swarm.Step) []swarm.Step {
+	plan = append(plan, s.diffStepModes(sv)...)
 	if !slices.ContainsFunc(plan, func(p swarm.Step) bool { return p.Verb == swarm.Start || p.Verb == swarm.Replace }) {
 		return plan
 	}
@@ -30,6 +31,16 @@ func (s *comparison) withPreStart(sv *service, plan []swarm.Step) []swarm.Step {
 		runs = append(runs, swarm.Step{Verb: runStep, Stack: s.view.Record.Name, Service: step.Name, Why: why})
 	}
 	return append(runs, plan...)
+}
+
+// diffStepModes reports the steps whose per_replica changes, which replaces no container.
+func (s *comparison) diffStepModes(sv *service) (plan []swarm.Step) {
+	for _, step := range s.stepsOf(sv.want) {
+		if old, _ := s.baseline().Service(step.Name); old.PreStart != nil && old.PreStart.PerReplica != step.PreStart.PerReplica {
+			plan = append(plan, swarm.Step{Verb: swarm.Adjust, Stack: s.view.Record.Name, Service: step.Name, Why: "per_replica changed"})
+		}
+	}
+	return plan
 }
 
 // sameButSteps reports whether two values of TaskSpec.Follows differ only in pre_start steps.

@@ -40,3 +40,17 @@ func TestPreStartOnANodeThatStaysDownFailsAtItsDeadline(t *testing.T) {
 		t.Fatalf("after the deadline: %+v", d)
 	}
 }
+
+func TestPlanShowsAChangedPerReplicaOfAPreStartStep(t *testing.T) {
+	stack := func(perReplica bool) *swarm.Stack {
+		step := &swarm.PreStart{Service: "web", PerReplica: perReplica}
+		return &swarm.Stack{Services: []swarm.Service{
+			{Name: "web", Spec: "web", Task: swarm.TaskSpec{Follows: map[string]swarm.Digest{step.Name(): "step"}}},
+			{Name: step.Name(), Spec: "step", PreStart: step},
+		}}
+	}
+	record := swarm.StackRecord{Name: "shop", Healthy: swarm.Rendered{Content: "old"}, Accepted: swarm.Rendered{Content: "new"}}
+	if plan := Diff(View{Record: record, Healthy: stack(false), Accepted: stack(true)}).String(); !strings.Contains(plan, "per_replica changed") {
+		t.Errorf("plan: %q", plan)
+	}
+}
