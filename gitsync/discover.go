@@ -54,16 +54,6 @@ var (
 //
 // Errors are those of FindStacks.
 func Discover(tree Files, s Search) (Discovered, error) {
-	d, err := DiscoverWithoutRules(tree, s)
-	if err == nil {
-		d.Rules, err = FindRules(tree)
-	}
-	return d, err
-}
-
-// DiscoverWithoutRules is like Discover, but leaves Rules nil. A program that calls only this
-// function does not link the CEL compiler.
-func DiscoverWithoutRules(tree Files, s Search) (Discovered, error) {
 	at, err := sourcePath(tree, s.Path)
 	if err != nil {
 		return Discovered{}, err
@@ -93,7 +83,8 @@ func DiscoverWithoutRules(tree Files, s Search) (Discovered, error) {
 		return Discovered{}, err
 	}
 	d.PassedOver = append(unreadListings(tree, at, s.Rule), all.passedOver(d, s.Rule)...)
-	return d, nil
+	d.Rules, err = FindRules(tree)
+	return d, err
 }
 
 // composeFile is a file that looks like a Compose file.

@@ -16,6 +16,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/build"
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/policy"
+	"github.com/gitswarm/gitswarm/internal/cli/release"
 	"github.com/gitswarm/gitswarm/internal/cli/root"
 	"github.com/gitswarm/gitswarm/internal/cli/validate"
 	"github.com/gitswarm/gitswarm/internal/migrate"
@@ -36,7 +37,7 @@ func main() {
 func rootCommand(a *cli.App) *cobra.Command {
 	cmd := root.Command(a)
 	root.Add(cmd, root.GroupStart, doctorCommand(a), validate.Command(a))
-	root.Add(cmd, root.GroupDaily, policy.Command(a))
+	root.Add(cmd, root.GroupDaily, release.Command(a), policy.Command(a))
 	root.Add(cmd, root.GroupMachine, leaveCommand(a), daemonCommand(a), migrate.Command(a, runner(a)))
 	return cmd
 }

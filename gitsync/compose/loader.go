@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"sync"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 )
 
@@ -89,6 +91,14 @@ func (l *Loader) take() *child {
 		return nil
 	}
 	return c
+}
+
+// alive reports whether the process has not ended, which may be for want of
+// memory.
+func (c *child) alive() bool {
+	var ended unix.Siginfo
+	err := unix.Waitid(unix.P_PID, c.cmd.Process.Pid, &ended, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil)
+	return err == nil && ended.Signo == 0
 }
 
 // specimen is a tree with one small stack.

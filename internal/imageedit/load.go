@@ -115,7 +115,7 @@ func (e *Editor) discover(tree *overlay, environment string) ([]gitsync.Found, e
 	}
 	search := e.Search
 	search.Environment = environment
-	discovered, err := gitsync.DiscoverWithoutRules(editedFiles{e.Files, listings}, search)
+	discovered, err := gitsync.Discover(editedFiles{e.Files, listings}, search)
 	if err == nil && !edited {
 		e.found[environment] = discovered.Stacks
 	}

@@ -1,5 +1,3 @@
-//go:build linux
-
 // Package sandbox confines child processes that handle untrusted input. It restricts file system
 // access (chroot or Landlock), memory and CPU time. The restrictions apply to the whole process and
 // cannot be undone.

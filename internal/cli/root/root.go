@@ -9,7 +9,6 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli/cluster"
 	"github.com/gitswarm/gitswarm/internal/cli/node"
 	"github.com/gitswarm/gitswarm/internal/cli/registry"
-	"github.com/gitswarm/gitswarm/internal/cli/release"
 	"github.com/gitswarm/gitswarm/internal/cli/route"
 	"github.com/gitswarm/gitswarm/internal/cli/secret"
 	"github.com/gitswarm/gitswarm/internal/cli/stack"
@@ -76,7 +75,7 @@ func Command(a *cli.App) *cobra.Command {
 	Add(root, GroupStart, cluster.StartCommands(a)...)
 	Add(root, GroupStart, stack.StartCommands(a)...)
 	Add(root, GroupDaily, stack.InspectCommands(a)...)
-	Add(root, GroupDaily, release.Command(a), ui.Command(a))
+	Add(root, GroupDaily, ui.Command(a))
 	Add(root, GroupOperate, stack.OperateCommands(a)...)
 	Add(root, GroupMachine, cluster.Commands(a)...)
 	Add(root, GroupMachine, machine.Command(a), token.Command(a), node.Command(a), volume.Command(a), image.Command(a),
