@@ -20,6 +20,7 @@ import (
 var ignoredFields = []string{
 	"Name", "Services.Spec", "Services.Line",
 	"Builds",            // derived from Services.Build
+	"Services.BuildID",  // likewise
 	"Services.PreStart", // a service never becomes a step, because their names differ
 }
 
