@@ -108,7 +108,7 @@ func TestApprovedRemovalWaitsForTheWindow(t *testing.T) {
 	s.healthy("blog")
 	remove()
 	s.pushAndSync(map[string]string{"gitswarm.yaml": listingWithWindow(-time.Hour, "{path: shop}")})
-	s.waitForRemoval("blog")
+	s.until("blog is removed", func(*store.View) bool { return s.record("blog").Name == "" })
 }
 
 func TestRenameWaitsForTheWindow(t *testing.T) {
