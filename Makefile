@@ -229,7 +229,7 @@ soak: setup ## long loops of everything that can fail by chance (needs root; und
 chaos: SEEDS = 1
 chaos: ROUNDS = 2
 chaos: setup-data ## real clusters under random operations and faults (needs root; 1 to 2 minutes per run; SEED, SEEDS, NODES, DURATION, BINARY, UPGRADE_FROM, SCENARIO, JOBS, ROUNDS)
-	@$(if $(filter cluster floating-ip,$(SCENARIO)),:,scripts/setup --databases)
+	@$(if $(filter cluster floating-ip builds,$(SCENARIO)),:,scripts/setup --databases)
 	go run ./test/chaos -seeds $(SEEDS) $(if $(SEED),-seed $(SEED)) $(if $(NODES),-nodes $(NODES)) $(if $(DURATION),-duration $(DURATION)) \
 		$(if $(BINARY),-binary '$(BINARY)') $(if $(UPGRADE_FROM),-upgrade-from '$(UPGRADE_FROM)') \
 		$(if $(SCENARIO),-scenario $(SCENARIO)) $(if $(JOBS),-jobs $(JOBS)) $(if $(ROUNDS),-rounds $(ROUNDS))

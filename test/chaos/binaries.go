@@ -8,13 +8,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 )
 
 // stageBinaries copies two builds into the lab: the one that nodes start with, and the one that an
-// upgrade installs. If no older build is given, both are the same build with different digests.
+// upgrade installs. If no older build is given, these are the same build with different digests.
 func (s *suite) stageBinaries(ctx context.Context) error {
 	first := cmp.Or(s.upgradeFrom, s.lab.Bin)
 	trailer := ""
@@ -29,6 +30,13 @@ func (s *suite) stageBinaries(ctx context.Context) error {
 	s.failover = supports("volume", "failover") && supports("backup-target", "add")
 	settings, _ := exec.CommandContext(ctx, first, "cluster", "set", "--help").Output()
 	s.floating = strings.Contains(string(settings), "--floating-ip")
+	_, err := os.Stat(filepath.Join(filepath.Dir(first), "gitswarm-builder"))
+	s.builds = err == nil || s.binary == ""
+	if slices.ContainsFunc(s.plan(), func(j job) bool { return j.scenario == buildScenario }) {
+		if err := s.lab.InstallBuilder(ctx); err != nil {
+			return err
+		}
+	}
 	return errors.Join(copyBuild(first, s.staged(), ""), copyBuild(s.lab.Bin, filepath.Join(s.staged(), "next"), trailer))
 }
 
@@ -40,13 +48,14 @@ func copyBuild(binary, dir, trailer string) error {
 		return err
 	}
 	for name, source := range map[string]string{
-		"gitswarm":        binary,
-		"gitswarm-shim":   filepath.Join(filepath.Dir(binary), "gitswarm-shim"),
-		"gitswarm-client": filepath.Join(filepath.Dir(binary), "gitswarm-client"),
+		"gitswarm":         binary,
+		"gitswarm-shim":    filepath.Join(filepath.Dir(binary), "gitswarm-shim"),
+		"gitswarm-client":  filepath.Join(filepath.Dir(binary), "gitswarm-client"),
+		"gitswarm-builder": filepath.Join(filepath.Dir(binary), "gitswarm-builder"),
 	} {
 		content, err := os.ReadFile(source)
 		if errors.Is(err, fs.ErrNotExist) && source != binary {
-			continue // both are optional
+			continue // these are optional
 		}
 		if err != nil {
 			return err

@@ -25,6 +25,8 @@ type node struct {
 	disk      sync.Mutex // held while the disk is full
 	draining  sync.Mutex // held by a drain
 	drained   atomic.Bool
+
+	intactBlobs sync.Map // modification time of the file that was verified, by digest
 }
 
 // supervise restarts the daemon when it exits, as systemd would.

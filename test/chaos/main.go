@@ -37,6 +37,7 @@ const (
 	clusterScenario  = "cluster"
 	dataScenario     = "data"
 	floatingScenario = "floating-ip"
+	buildScenario    = "builds"
 )
 
 type options struct {
@@ -55,14 +56,15 @@ type options struct {
 
 	sabotage       func(context.Context, *dataRun)           // set by tests to show that the checks can fail
 	floatingScript func(context.Context, *floatingRun) error // set by tests, in place of the rounds
+	buildScript    func(context.Context, *buildRun) error    // likewise
 }
 
 // A suite holds what the runs of all seeds share.
 type suite struct {
 	options
-	lab                                 *lab.Lab
-	s3                                  *seaweed.Server
-	routes, backups, failover, floating bool // whether the initial binary supports these features
+	lab                                         *lab.Lab
+	s3                                          *seaweed.Server
+	routes, backups, failover, floating, builds bool // whether the initial binary supports these features
 }
 
 func main() {
@@ -85,9 +87,9 @@ func parseOptions(args []string, usage io.Writer) (options, error) {
 	flags.Uint64Var(&o.seed, "seed", rand.Uint64N(1e6), "first seed (random unless set)")
 	flags.Uint64Var(&o.seeds, "seeds", 1, "number of consecutive seeds")
 	flags.IntVar(&o.jobs, "jobs", 1, "number of runs at a time")
-	flags.StringVar(&o.scenario, "scenario", "", "cluster, data or floating-ip (default all)")
-	flags.IntVar(&o.rounds, "rounds", 2, "how often the holder of the floating IP is killed, cut off and drained")
-	flags.Func("nodes", "cluster `sizes` that each seed runs on (default 1,5 for cluster; 3 or 4 for data; 5 for floating-ip)", func(list string) error {
+	flags.StringVar(&o.scenario, "scenario", "", "cluster, data, floating-ip or builds (default all)")
+	flags.IntVar(&o.rounds, "rounds", 2, "rounds of three faults each in floating-ip and builds")
+	flags.Func("nodes", "cluster `sizes` that each seed runs on (default 1,5 for cluster; 3 or 4 for data; 5 for floating-ip; 4 for builds)", func(list string) error {
 		o.nodes = nil
 		for text := range strings.SplitSeq(list, ",") {
 			n, err := strconv.Atoi(text)
@@ -104,7 +106,8 @@ func parseOptions(args []string, usage io.Writer) (options, error) {
 	flags.Func("recovery", "`time` allowed for the cluster to recover (default 1m)", durationFlag(&o.recovery))
 	flags.Func("without", "comma-separated `kinds` of operations and faults to skip", func(list string) error {
 		for name := range strings.SplitSeq(list, ",") {
-			if all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(operations, faults, dataOperations, dataFaults, nodeLosses)))); !slices.Contains(all, kind(name)) {
+			all := slices.Concat(operations, faults, dataOperations, dataFaults, nodeLosses, buildOperations, buildFaults)
+			if all = slices.Compact(slices.Sorted(slices.Values(all))); !slices.Contains(all, kind(name)) {
 				return fmt.Errorf("kinds must be among %v", all)
 			}
 			o.without = append(o.without, kind(name))
@@ -122,8 +125,8 @@ func parseOptions(args []string, usage io.Writer) (options, error) {
 		err = fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	case o.jobs < 1 || o.rounds < 1:
 		err = errors.New("-jobs and -rounds must be at least 1")
-	case !slices.Contains([]string{"", clusterScenario, dataScenario, floatingScenario}, o.scenario):
-		err = errors.New("-scenario must be cluster, data or floating-ip")
+	case !slices.Contains([]string{"", clusterScenario, dataScenario, floatingScenario, buildScenario}, o.scenario):
+		err = errors.New("-scenario must be cluster, data, floating-ip or builds")
 	case !o.includes(clusterScenario) && len(o.nodes) > 0 && slices.Min(o.nodes) < maxManagers:
 		err = fmt.Errorf("the %s scenario needs at least %d nodes", o.scenario, maxManagers)
 	default:
@@ -217,6 +220,11 @@ func (s *suite) plan() (plan []job) {
 				plan = append(plan, job{floatingScenario, seed, nodes})
 			}
 		}
+		for _, nodes := range sizes(maxManagers + 1) {
+			if s.includes(buildScenario) && nodes >= maxManagers && s.builds && s.upgradeFrom == "" {
+				plan = append(plan, job{buildScenario, seed, nodes})
+			}
+		}
 	}
 	return plan
 }
@@ -272,6 +280,8 @@ func (s *suite) runJob(ctx context.Context, j job, out io.Writer) (*timeline, st
 		runSeed = s.runDataSeed
 	case floatingScenario:
 		runSeed = s.runFloatingSeed
+	case buildScenario:
+		runSeed = s.runBuildSeed
 	}
 	began := time.Now()
 	result, logs := runSeed(ctx, j.seed, j.nodes, live)
@@ -293,7 +303,7 @@ func (s *suite) runJob(ctx context.Context, j job, out io.Writer) (*timeline, st
 
 func (o options) repeatCommand(j job) string {
 	line := fmt.Sprintf("go run ./test/chaos -v -scenario %s -seed %d -nodes %d -duration %s -recovery %s", j.scenario, j.seed, j.nodes, o.duration, o.recovery)
-	if j.scenario == floatingScenario {
+	if j.scenario == floatingScenario || j.scenario == buildScenario {
 		line += " -rounds " + strconv.Itoa(o.rounds)
 	}
 	if o.binary != "" {

@@ -69,3 +69,16 @@ func TestOlderBinaryIsAlwaysUpgraded(t *testing.T) {
 		}
 	}
 }
+
+func TestBuildSchedulesRepeatAndCoverEveryKind(t *testing.T) {
+	trials := newBuildSchedule(1, 100, []kind{faultKill})
+	if !slices.Equal(trials, newBuildSchedule(1, 100, []kind{faultKill})) {
+		t.Error("the same seed gave two schedules")
+	}
+	for _, k := range slices.Concat(buildOperations, buildFaults) {
+		drawn := slices.ContainsFunc(trials, func(trial buildTrial) bool { return trial.operation == k || trial.fault.kind == k })
+		if drawn == (k == faultKill) {
+			t.Errorf("without %s, %s is drawn: %t", faultKill, k, drawn)
+		}
+	}
+}
