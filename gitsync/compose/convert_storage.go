@@ -294,6 +294,9 @@ func (c *conversion) content(task *swarm.TaskSpec, file swarm.File, section stri
 	_, isInline := c.result.Inline[key]
 	_, isPath := c.result.Paths[key]
 	switch {
+	case file.Kind == swarm.FileSecret && file.Name == ExternalContent+SigningKeySecret:
+		c.refuse(at, rule, "", "%s is reserved for signing the cluster's commits; use a secret with another name", SigningKeySecret)
+		return nil
 	case bool(from.External) || isInline || isPath:
 		return nil
 	case inline && from.Environment != "":

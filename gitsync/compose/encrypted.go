@@ -17,6 +17,9 @@ import (
 // Content fields consist of this prefix followed by the object's name in the cluster.
 const ExternalContent = "external:"
 
+// SigningKeySecret names the external secret that signs the cluster's commits. No stack may use it.
+const SigningKeySecret = "gitswarm-signing-key"
+
 // wasEncrypted reports whether the named file was encrypted, which makes its content secret.
 func wasEncrypted(from source, name string) bool {
 	parent, ok := from.(*remote)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -35,8 +36,11 @@ type cacheEntry struct {
 }
 
 // External returns the content digest of an external secret or config. A value set by an operator
-// takes precedence over the provider.
+// takes precedence over the provider. Names come from repositories, so the signing key is refused.
 func (k *Keyholder) External(ctx context.Context, kind swarm.FileKind, name string) (swarm.Digest, error) {
+	if kind == swarm.FileSecret && name == compose.SigningKeySecret {
+		return "", errors.New("reserved for signing the cluster's commits; use a secret with another name")
+	}
 	if secret, set := k.Store.View().Secret(kind, name); set {
 		return secret.Content, nil
 	}

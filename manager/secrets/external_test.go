@@ -134,3 +134,11 @@ func TestRefreshReportsEveryFailure(t *testing.T) {
 		wantError(f.T, err, "refresh secret db: injected")
 	})
 }
+
+func TestSigningKeyCanBeSetButNotUsed(t *testing.T) {
+	withFixture(t, func(f *fixture) {
+		must(f.T, f.SetSecret(f.Context(), swarm.FileSecret, "gitswarm-signing-key", []byte("key"), "ana"))
+		_, err := f.External(f.Context(), swarm.FileSecret, "gitswarm-signing-key")
+		f.want("refused", err != nil, true)
+	})
+}

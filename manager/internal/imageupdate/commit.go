@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/gitsync/signature"
 	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -25,7 +26,7 @@ import (
 const defaultEmail = "gitswarm@gitswarm.invalid"
 
 // keySecret names the external secret with which an operator replaces the cluster's signing key.
-const keySecret = "gitswarm-signing-key"
+const keySecret = compose.SigningKeySecret
 
 // signingKey returns the operator's key, or derives one. All managers and a restored cluster derive
 // the same key, and it is never written to disk.
