@@ -171,7 +171,8 @@ func (c *conversion) buildContext(service, key, name string) (string, error) {
 	return real, nil
 }
 
-// dockerfile returns the real path of a Dockerfile, whose name is relative to the context.
+// dockerfile returns the path of a Dockerfile, whose name is relative to the context. A Dockerfile
+// that is a symlink keeps its own name, because that selects the ignore file.
 func (c *conversion) dockerfile(service, context, name string) (string, error) {
 	const key = "build.dockerfile"
 	if problem := escapes(context, name); problem != "" {
@@ -182,11 +183,16 @@ func (c *conversion) dockerfile(service, context, name string) (string, error) {
 	real, _, err := c.from.Resolve(name)
 	if absent(err) && path.Base(name) == "Dockerfile" { // Docker also accepts the name in lower case
 		if lower, _, lowerErr := c.from.Resolve(path.Join(path.Dir(name), "dockerfile")); !absent(lowerErr) {
-			real, err = lower, lowerErr
+			name, real, err = path.Join(path.Dir(name), "dockerfile"), lower, lowerErr
 		}
 	}
 	if err == nil {
 		_, err = c.from.Read(real, maxFileBytes)
+	}
+	if err == nil && real != name {
+		var dir string
+		dir, _, err = c.from.Resolve(path.Dir(name))
+		name = path.Join(dir, path.Base(name))
 	}
 	if err != nil {
 		return "", c.refuseBuildPath(service, key, err, "commit it, or set dockerfile: to its path relative to "+folderName(context))
@@ -195,10 +201,10 @@ func (c *conversion) dockerfile(service, context, name string) (string, error) {
 		c.refuseKey(service, key, "%s is encrypted; commit it in plaintext, and pass secrets with build.secrets", real)
 	}
 	// Looking the file up makes it an input of the stack, even if it is outside the context.
-	if _, _, err := c.from.Resolve(real + ".dockerignore"); err != nil && !absent(err) {
+	if _, _, err := c.from.Resolve(name + ".dockerignore"); err != nil && !absent(err) {
 		return "", c.refuseBuildPath(service, key, err, "")
 	}
-	return real, nil
+	return name, nil
 }
 
 // refuseBuildPath reports a path that cannot be used, with the remedy if the path does not exist.
