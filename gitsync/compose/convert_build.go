@@ -234,7 +234,9 @@ func (c *conversion) namedContexts(service types.ServiceConfig) (list []swarm.Na
 			}
 		case strings.HasPrefix(value, types.ServicePrefix):
 			context.Service = strings.TrimPrefix(value, types.ServicePrefix) // compose-go has checked that it exists
-			if !isBuilt(c.model.Services[context.Service]) {
+			if _, disabled := c.model.DisabledServices[context.Service]; disabled {
+				c.refuseKey(service.Name, key, "service %s is disabled by its profiles; to build it without running it, replace them with scale: 0", context.Service)
+			} else if !isBuilt(c.model.Services[context.Service]) {
 				c.refuseKey(service.Name, key, "service %s pulls its image; set pull_policy: build on it, or use docker-image://", context.Service)
 			} else if c.buildNeeds(context.Service, service.Name, map[string]bool{}) {
 				c.refuseKey(service.Name, key, "%s needs the image of %s, which is a cycle; remove one of the contexts", value, service.Name)
