@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -35,5 +36,19 @@ func TestUpgradeBuildsNothingUntilApproved(t *testing.T) {
 	must(t, err)
 	if reaches(swarm.ProblemBuilding); s.record("shop").Accepted.Content != "" {
 		t.Error("the stack was accepted without its image")
+	}
+}
+
+func TestMissingImageWithBuildSectionSuggestsBuilding(t *testing.T) {
+	s := newSite(t)
+	s.push(map[string]string{"shop/compose.yaml": web("1", "    build: .\n"), "blog/compose.yaml": web("1", "")})
+	for name, want := range map[swarm.StackName]bool{"shop": true, "blog": false} {
+		s.until("the stack waits for its image", func(v *store.View) bool {
+			record, _ := v.Stack(name)
+			return record.Problem != nil
+		})
+		if text := s.record(name).Problem.Text; strings.Contains(text, "pull_policy: build") != want {
+			t.Errorf("%s: got %q", name, text)
+		}
 	}
 }

@@ -44,7 +44,7 @@ func (r *renderer) resolve(ctx context.Context, c *candidate) {
 		missing[refs[i]] = swarm.ImageFacts{}
 	}
 	if err := r.resolveImages(ctx, missing); err != nil {
-		c.refuse(swarm.ProblemWaiting, err.Error())
+		c.refuse(swarm.ProblemWaiting, err.Error()+c.unusedBuildHint(err))
 		return
 	}
 	for i := range c.stack.Services {
@@ -92,7 +92,7 @@ func (s *clusterState) resolveImages(ctx context.Context, images map[string]swar
 			}
 			image, err := s.registry.Resolve(ctx, name, defaultPlatform)
 			if err != nil {
-				return err
+				return &resolveError{image: name, err: err}
 			}
 			facts[i] = factsOf(image)
 			return nil
