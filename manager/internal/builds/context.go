@@ -111,6 +111,9 @@ func (s *fileSet) readIgnoreFile(names []string) (matcher *patternmatcher.Patter
 			return nil, name, err
 		}
 	}
+	if text := bytes.TrimSpace(data); bytes.ContainsRune(text, '\r') && !bytes.ContainsRune(text, '\n') {
+		return nil, name, badInput("%s has CR line endings, so it would exclude nothing; save it with LF or CRLF", name)
+	}
 	patterns, err := ignorefile.ReadAll(bytes.NewReader(data))
 	if err == nil {
 		matcher, err = patternmatcher.New(patterns)

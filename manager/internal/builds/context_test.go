@@ -95,6 +95,7 @@ func TestArchiveOmitsIgnoredFilesExceptTheDockerfile(t *testing.T) {
 func TestUnusableFilesAreInputErrors(t *testing.T) {
 	for name, text := range (files{
 		"app/.dockerignore": "[",
+		"lib/.dockerignore": "a\rb\r",
 		"app/model":         "version https://git-lfs.github.com/spec/v1\noid sha256:" + strings.Repeat("a", 64) + "\nsize 5\n",
 	}) {
 		set, err := listFiles(t.Context(), commitOf(t, appFiles, files{name: text}).Tree, appSpec)
