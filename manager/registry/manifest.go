@@ -152,6 +152,7 @@ func (c *Client) config(ctx context.Context, ref name.Digest, manifest []byte) (
 type imageConfig struct {
 	OS           string `json:"os"`
 	Architecture string `json:"architecture"`
+	Created      any    `json:"created"` // a malformed date must not make the image unusable
 	Config       struct {
 		Healthcheck  *healthConfig       `json:"Healthcheck"`
 		Shell        []string            `json:"Shell"`
@@ -179,7 +180,10 @@ func (c imageConfig) platform() string {
 func platformName(p v1.Platform) string { return p.OS + "/" + p.Architecture }
 
 func (c imageConfig) image() Image {
+	date, _ := c.Created.(string)
+	created, _ := time.Parse(time.RFC3339, date)
 	return Image{
+		Created:      created,
 		Health:       c.health(),
 		StopSignal:   c.Config.StopSignal,
 		ExposedPorts: slices.Sorted(maps.Keys(c.Config.ExposedPorts)),

@@ -77,8 +77,9 @@ type Image struct {
 	Platforms    []string           // "linux/amd64", sorted
 	Health       *swarm.Healthcheck // nil: none; defaults are filled in
 	StopSignal   string
-	ExposedPorts []string // "80/tcp", sorted
-	Volumes      []string // paths in the container, sorted
+	ExposedPorts []string  // "80/tcp", sorted
+	Volumes      []string  // paths in the container, sorted
+	Created      time.Time // zero if unknown
 }
 
 // New returns a Client. It fails if the credentials file cannot be understood.

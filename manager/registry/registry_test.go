@@ -332,3 +332,12 @@ func TestVerifiesTheConfigurationAgainstItsDigest(t *testing.T) {
 }
 
 // TestWorksWithARealRegistry runs Debian's docker-registry with a password.
+
+func TestMalformedCreationDateIsUnknown(t *testing.T) {
+	for date, year := range map[string]int{`"2021-03-04T05:06:07.89+01:00"`: 2021, `""`: 1, `17`: 1} {
+		var parsed imageConfig
+		if err := json.Unmarshal([]byte(`{"created":`+date+`}`), &parsed); err != nil || parsed.image().Created.Year() != year {
+			t.Errorf("%s: got %v and error %v", date, parsed.image().Created, err)
+		}
+	}
+}

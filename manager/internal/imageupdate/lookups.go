@@ -54,6 +54,7 @@ type host struct {
 type response struct {
 	releases []versions.Tag
 	facts    swarm.ImageFacts
+	created  time.Time
 	err      error
 	at, used time.Time
 }
@@ -86,16 +87,21 @@ func (l *lookups) digest(ctx context.Context, image string, since time.Time) (sw
 func (l *lookups) inspect(ctx context.Context, image, platform string, since time.Time) (swarm.ImageFacts, error) {
 	var r response
 	if r.facts.Manifest, r.err = l.digest(ctx, image, since); r.err == nil {
-		pinned := versions.ParseReference(image).Name + "@" + string(r.facts.Manifest)
-		r = l.lookUp(ctx, pullManifest, pinned, since, func() (response, int) {
-			found, err := l.registry.Resolve(ctx, pinned, platform)
-			return response{facts: swarm.ImageFacts{Manifest: found.Manifest, Platforms: found.Platforms}, err: err}, requestsPerPull
-		})
+		r = l.manifest(ctx, versions.ParseReference(image).Name, r.facts.Manifest, platform, since)
 	}
 	if errors.Is(r.err, registry.ErrNotFound) {
 		return swarm.ImageFacts{}, nil
 	}
 	return r.facts, r.err
+}
+
+func (l *lookups) manifest(ctx context.Context, repository string, digest swarm.Digest, platform string, since time.Time) response {
+	pinned := repository + "@" + string(digest)
+	return l.lookUp(ctx, pullManifest, pinned, since, func() (response, int) {
+		found, err := l.registry.Resolve(ctx, pinned, platform)
+		facts := swarm.ImageFacts{Manifest: found.Manifest, Platforms: found.Platforms}
+		return response{facts: facts, created: found.Created, err: err}, requestsPerPull
+	})
 }
 
 // lookUp returns a cached response or calls send, which also returns the number of its requests.

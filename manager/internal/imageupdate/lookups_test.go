@@ -19,6 +19,7 @@ import (
 type countingRegistry struct {
 	tags         []string
 	err          error
+	created      map[swarm.Digest]time.Time
 	lists, pulls int
 }
 
@@ -34,7 +35,7 @@ func (r *countingRegistry) Digest(_ context.Context, image string) (swarm.Digest
 func (r *countingRegistry) Resolve(_ context.Context, image, _ string) (registry.Image, error) {
 	r.pulls++
 	_, digest, _ := strings.Cut(image, "@")
-	return registry.Image{Manifest: swarm.Digest(digest)}, r.err
+	return registry.Image{Manifest: swarm.Digest(digest), Created: r.created[swarm.Digest(digest)]}, r.err
 }
 
 func TestLookupsStopAtTheHourlyBudgetAndResume(t *testing.T) {
@@ -119,5 +120,23 @@ func TestRefreshHonorsRetryAfter(t *testing.T) {
 	}
 	if served.Load() != 1 {
 		t.Errorf("got %d requests, want 1", served.Load())
+	}
+}
+
+func TestHigherTagOfAMuchOlderImageIsSkipped(t *testing.T) {
+	for built, want := range map[string]string{"2022-01-01": "1.3.0", "2023-01-01": "1.8.1259", "1980-01-01": "1.8.1259"} {
+		t.Run(built, func(t *testing.T) {
+			h := newHarness(t)
+			h.sh("echo app:1.2.2 >image && git commit -qam second")
+			must(t, h.Sync(t.Context(), ""))
+			h.deploy("shop", minor, "app:1.2.2")
+			date, err := time.Parse(time.DateOnly, built)
+			must(t, err)
+			h.Registry = &countingRegistry{tags: []string{"1.3.0", "1.8.1259"}, created: map[swarm.Digest]time.Time{
+				digestOf("app:1.2.2"): time.Date(2023, 3, 1, 0, 0, 0, 0, time.UTC), digestOf("app:1.8.1259"): date,
+			}}
+			New(h.Config).reconcileAll(t.Context(), nil)
+			h.expectPulls(want)
+		})
 	}
 }

@@ -126,11 +126,11 @@ func (p *pass) choose(ctx context.Context) (direct, reviewed []swarm.ImageChange
 	chosen := make(map[string]swarm.ImageVersion)
 	for _, s := range p.stack.Services {
 		for _, v := range s.Ready(p.Store.Now()) {
-			facts, err := p.lookups.inspect(ctx, s.Ref.With(v.Tag, v.Digest), p.Platform(), time.Now().Add(-s.Interval()))
+			usable, err := p.usable(ctx, s, v)
 			if err != nil {
 				return nil, nil, fmt.Errorf("service %s: %w", s.Service, err)
 			}
-			if s.Check(v, facts, p.view.Nodes()) {
+			if usable {
 				chosen[s.Service] = v
 				break
 			}
@@ -138,6 +138,24 @@ func (p *pass) choose(ctx context.Context) (direct, reviewed []swarm.ImageChange
 	}
 	direct, reviewed = p.stack.Changes(chosen)
 	return direct, reviewed, nil
+}
+
+// usable inspects a version and reports whether it can replace the service's image.
+func (p *pass) usable(ctx context.Context, s *versions.Service, v swarm.ImageVersion) (bool, error) {
+	since := time.Now().Add(-s.Interval())
+	facts, err := p.lookups.inspect(ctx, s.Ref.With(v.Tag, v.Digest), p.Platform(), since)
+	if err != nil || !s.Check(v, facts, p.view.Nodes()) {
+		return false, err
+	}
+	next := p.lookups.manifest(ctx, s.Ref.Name, facts.Manifest, p.Platform(), since) // cached by inspect
+	if v.Tag == s.Ref.Tag || !versions.Predates(next.created, time.Now()) {
+		return true, next.err
+	}
+	current := p.lookups.manifest(ctx, s.Ref.Name, s.Facts.Manifest, p.Platform(), since)
+	if current.err != nil && !errors.Is(current.err, registry.ErrNotFound) {
+		return false, current.err
+	}
+	return s.CheckAge(v, next.created, current.created), nil
 }
 
 // propose makes the repository reflect the chosen versions.

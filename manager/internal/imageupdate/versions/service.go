@@ -126,6 +126,22 @@ func (s *Service) Check(v swarm.ImageVersion, facts swarm.ImageFacts, nodes []sw
 	return unusable == ""
 }
 
+// Predates reports whether an image was built so long before t that a backport or a rebuild does not
+// explain it. Reproducible builds have dates such as 1970 or 1980, which say nothing.
+func Predates(built, t time.Time) bool {
+	return built.Year() >= 2013 && built.AddDate(0, 6, 0).Before(t)
+}
+
+// CheckAge is like Check for the dates on which a version and the current image were built. A higher
+// but much older tag is left over from another numbering scheme, and would be a downgrade.
+func (s *Service) CheckAge(v swarm.ImageVersion, built, current time.Time) bool {
+	if !Predates(built, current) {
+		return true
+	}
+	s.Newer[s.index(v.Tag, v.Digest)].Unusable = "built on " + built.UTC().Format(time.DateOnly) + ", long before the current image"
+	return false
+}
+
 func (s *Service) mature(v swarm.ImageVersion, now time.Time) bool {
 	return !now.Before(v.FirstSeen.Add(s.Policy.MinAge))
 }

@@ -114,7 +114,7 @@ func (t Tag) changeTo(next Tag) swarm.UpdateTrack {
 		return ""
 	}
 	for i, n := range next.numbers {
-		if n < t.numbers[i] {
+		if n < t.numbers[i] || n > 2000_00_00 && t.numbers[i] < 10_000 { // nor does 1.20231001 follow 1.4
 			return ""
 		} else if n > t.numbers[i] {
 			return tracks[min(i, len(tracks)-1)]
