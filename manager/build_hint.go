@@ -17,7 +17,8 @@ func (e *resolveError) Error() string { return e.err.Error() }
 func (e *resolveError) Unwrap() error { return e.err }
 
 // unusedBuildHint returns the remedy for a missing image whose service also has build:. Docker
-// Compose builds such an image, so it may never have been pushed.
+// Compose builds such an image, so it may never have been pushed. The remedy precedes the error,
+// because status truncates long lines.
 func (c *candidate) unusedBuildHint(err error) string {
 	failed, ok := errors.AsType[*resolveError](err)
 	// Docker Hub reports an unknown repository as unauthorized.
@@ -29,7 +30,7 @@ func (c *candidate) unusedBuildHint(err error) string {
 			continue
 		}
 		if service, _ := c.stack.Service(f.Service); service.Task.Image == failed.image {
-			return "; to build it in the cluster, set pull_policy: build on service " + f.Service
+			return "service " + f.Service + " is built only with pull_policy: build, and its image cannot be pulled: "
 		}
 	}
 	return ""

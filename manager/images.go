@@ -44,7 +44,7 @@ func (r *renderer) resolve(ctx context.Context, c *candidate) {
 		missing[refs[i]] = swarm.ImageFacts{}
 	}
 	if err := r.resolveImages(ctx, missing); err != nil {
-		c.refuse(swarm.ProblemWaiting, err.Error()+c.unusedBuildHint(err))
+		c.refuse(swarm.ProblemWaiting, c.unusedBuildHint(err)+err.Error())
 		return
 	}
 	for i := range c.stack.Services {
