@@ -94,7 +94,7 @@ func (b *buildRun) undeployed(ctx context.Context) (reasons []string) {
 
 func (b *buildRun) missingCopies() (reasons []string) {
 	holders := b.holders()
-	for _, commit := range b.deployed[max(len(b.deployed)-neededImages, 0):] {
+	for _, commit := range b.deployed[max(len(b.deployed)-neededImages, b.wiped):] {
 		if n := len(holders[commit.version]); n < 2 {
 			reasons = append(reasons, fmt.Sprintf("the image of %s is intact on %d of 2 nodes", commit.version, n))
 		}

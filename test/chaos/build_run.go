@@ -56,6 +56,7 @@ type buildRun struct {
 	pushes   int
 	head     builtCommit
 	deployed []builtCommit // oldest first; the last one must be served
+	wiped    int           // how many of them have lost all copies of their images for good
 }
 
 // runBuildSeed is runSeed for the builds scenario.
@@ -160,6 +161,9 @@ func (b *buildRun) try(ctx context.Context, trial buildTrial) error {
 	if fault.kind == lossPower || fault.kind == lossImages {
 		return b.lose(ctx, fault.kind, victim, finished)
 	}
+	if fault.kind == lossAllImages {
+		return errors.Join(<-finished, b.loseAllImages(ctx))
+	}
 	fault.role, fault.node = anyNode, slices.Index(b.nodes, victim)
 	return errors.Join(b.inject(ctx, fault), <-finished)
 }
@@ -233,4 +237,19 @@ func (b *buildRun) lose(ctx context.Context, loss kind, n *node, finished <-chan
 	}
 	b.logf("end of %s of %s", loss, n.Name)
 	return b.boot(ctx, n)
+}
+
+// loseAllImages reboots every node with an empty image store, so that the cluster has to rebuild.
+func (b *buildRun) loseAllImages(ctx context.Context) (err error) {
+	b.logf("FAULT %s", lossAllImages)
+	b.wiped = len(b.deployed) - 1
+	for _, n := range b.nodes {
+		n.processes.Lock()
+		err = errors.Join(err, n.Crash(), os.RemoveAll(n.containerdDir()))
+	}
+	for _, n := range b.nodes {
+		err = errors.Join(err, b.boot(ctx, n))
+		n.processes.Unlock()
+	}
+	return err
 }

@@ -13,14 +13,15 @@ const (
 	opRollback    kind = "rollback"
 	opPrune       kind = "prune"
 
-	lossImages kind = "lose-images"
+	lossImages    kind = "lose-images"
+	lossAllImages kind = "lose-all-images"
 )
 
 var (
 	buildOperations = []kind{opRelease, opBrokenBuild, opSupersede, opRollback, opPrune}
 	buildFaults     = []kind{
 		faultKill, faultKill, faultReboot, faultReboot, faultPartition, faultPartition,
-		faultFreeze, faultRebootAll, faultRegistry, lossPower, lossImages,
+		faultFreeze, faultRebootAll, faultRegistry, lossPower, lossImages, lossAllImages,
 	}
 )
 
@@ -61,7 +62,7 @@ func newBuildSchedule(seed uint64, rounds int, without []kind) (trials []buildTr
 	for range rounds {
 		draw(duringBuild, stepDuration, buildFaults, opRelease, opBrokenBuild, opSupersede)
 		draw(duringTransfer, transferDuration/4, buildFaults, opRelease)
-		draw(afterRollout, time.Second, []kind{lossPower, lossImages, faultReboot, faultPartition}, opRollback, opPrune)
+		draw(afterRollout, time.Second, []kind{lossPower, lossImages, lossAllImages, faultReboot, faultPartition}, opRollback, opPrune)
 	}
 	return trials
 }
