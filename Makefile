@@ -209,7 +209,7 @@ test-upgrade: setup ## upgrade three-node clusters of each release under load (n
 
 .PHONY: test-vm
 test-vm: UPGRADE_FROM ?= $(shell git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2>/dev/null || echo b703e10)
-test-vm: setup ## the deb on two emulated Debian 13 VMs: install, join, deploy, upgrade, reboot, power cut (needs root; about 25 minutes; UPGRADE_FROM=COMMIT)
+test-vm: setup ## the deb on two emulated Debian 13 VMs: install, join, deploy, upgrade, reboot, power cut, build (needs root; about 25 minutes; UPGRADE_FROM=COMMIT)
 	@scripts/setup --vm
 	go test -tags vm -count=1 -v -timeout 4h ./test/vm -before '$(UPGRADE_FROM)'
 

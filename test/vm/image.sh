@@ -28,7 +28,7 @@ printf 'MODULES=list\nCOMPRESS=zstd\nCOMPRESSLEVEL=1\n' >"$root/etc/initramfs-to
 printf '%s\n' virtio_pci virtio_blk crc32c_generic ext4 >"$root/etc/initramfs-tools/modules"
 chroot "$root" apt-get -qq -y --no-install-recommends install \
 	linux-image-amd64 initramfs-tools zstd kmod e2fsprogs systemd-sysv systemd-resolved udev dbus procps \
-	apparmor ufw docker.io docker-cli openssh-server ca-certificates curl crun runc nftables iproute2 e2fsprogs </dev/null
+	apparmor ufw docker.io docker-cli openssh-server ca-certificates curl crun runc nftables iproute2 </dev/null
 chroot "$root" systemctl enable systemd-networkd
 chroot "$root" apt-get clean
 rm -rf "$root"/usr/sbin/policy-rc.d "$root"/etc/dpkg/dpkg.cfg.d/unsafe-io "$root"/var/lib/apt/lists/*_*

@@ -63,6 +63,7 @@ func TestDebOnStockDebian(t *testing.T) {
 		{"traffic", c.traffic},
 		{"reboot", c.reboot},
 		{"power cut", c.powerCut},
+		{"build", c.build},
 	} {
 		passed := t.Run(step.name, func(t *testing.T) {
 			err := step.run(ctx)
