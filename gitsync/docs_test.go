@@ -29,12 +29,14 @@ func TestTheManualHasEveryKeyOfGitswarmYAML(t *testing.T) {
 	environments, networks, _ := strings.Cut(environments, "\n## networks\n")
 	networks, commitStatus, _ := strings.Cut(networks, "\n## commit_status\n")
 	commitStatus, pullRequests, _ := strings.Cut(commitStatus, "\n## pull_requests\n")
-	pullRequests, previews, _ := strings.Cut(pullRequests, "\n## previews\n")
+	pullRequests, imageUpdates, _ := strings.Cut(pullRequests, "\n## image_updates\n")
+	imageUpdates, previews, _ := strings.Cut(imageUpdates, "\n## previews\n")
 	for _, part := range []struct{ text, unknown string }{
 		{environments, "environments: {a: {stacks: [{path: x, unknown: 1}]}}"},
 		{networks, "networks: [{name: x, unknown: 1}]"},
 		{commitStatus, "commit_status: {unknown: 1}"},
 		{pullRequests, "pull_requests: {unknown: 1}"},
+		{imageUpdates, "image_updates: {unknown: 1}"},
 		{previews, "previews: {unknown: 1}"},
 	} {
 		_, findings := parseListing(ListingFile, []byte(part.unknown), swarm.DiscoverAll)
