@@ -18,7 +18,6 @@ const (
 	minBytes    = 64 << 20 // of memory and of disk space, below which no build starts
 	comfortDisk = 2 << 30  // caches are evicted to give a build this much
 
-	raiseWith    = "raise it with `gitswarm cluster set %s`"
 	buildOnOther = "build on other nodes with `gitswarm cluster set --build-nodes LABEL`"
 )
 
@@ -76,7 +75,8 @@ func (l limits) memoryFailure() error {
 	if l.lowMemory {
 		return failure(wire.BuildOutOfMemory, "the build needs more than the %s of memory that the node can spare: add memory, or "+buildOnOther, size)
 	}
-	return failure(wire.BuildOutOfMemory, "the build exceeded its memory limit of %s: "+raiseWith, size, "--build-memory SIZE")
+	return failure(wire.BuildOutOfMemory, "the build exceeded its memory limit of %s: "+
+		"raise it with `gitswarm cluster set --build-memory SIZE`", size)
 }
 
 func (l limits) diskFailure() error {
@@ -84,15 +84,18 @@ func (l limits) diskFailure() error {
 	if l.lowDisk {
 		return failure(buildproto.DiskFull, "the build needs more than the %s of disk space that the node can spare: free some, or "+buildOnOther, size)
 	}
-	return failure(buildproto.DiskFull, "the build exceeded its disk limit of %s: "+raiseWith, size, "--build-disk SIZE")
+	return failure(buildproto.DiskFull, "the build exceeded its disk limit of %s: "+
+		"raise it with `gitswarm cluster set --build-disk SIZE`", size)
 }
 
 func (l limits) pidsFailure() error {
-	return failure(wire.BuildOutOfPids, "the build reached its limit of %d processes and threads: "+raiseWith, l.pids, "--build-pids NUMBER")
+	return failure(wire.BuildOutOfPids, "the build reached its limit of %d processes and threads: "+
+		"raise it with `gitswarm cluster set --build-pids NUMBER`", l.pids)
 }
 
 func timeoutFailure(limit time.Duration) error {
-	return failure(wire.BuildTimedOut, "the build exceeded its time limit of %s: "+raiseWith, limit, "--build-timeout DURATION")
+	return failure(wire.BuildTimedOut, "the build exceeded its time limit of %s: "+
+		"raise it with `gitswarm cluster set --build-timeout DURATION`", limit)
 }
 
 func failure(code buildproto.FailureCode, format string, args ...any) error {
