@@ -75,11 +75,18 @@ func (c *Controller) eachBuiltService(ctx context.Context, view *store.View, vis
 			}
 			c.built[content] = services
 			for _, service := range services {
-				visit(service, !record.Removing && content == c.Serving(*record).Content)
+				visit(service, c.needsImages(*record, content))
 			}
 		}
 	}
 	return err
+}
+
+// needsImages reports whether a revision is serving, or is the target of a rollout that waits. A
+// rollout waits for as long as its images are missing.
+func (c *Controller) needsImages(record swarm.StackRecord, content swarm.Digest) bool {
+	waiting := record.Rollout.Phase == swarm.PhaseWaiting && content == record.Rollout.To.Content
+	return !record.Removing && (waiting || content == c.Serving(record).Content)
 }
 
 // obsolete returns the IDs of the records that can be removed. The builds are sorted newest first.
