@@ -167,7 +167,7 @@ func (p *applier) evaluateAll(ctx context.Context, from *gitsync.Commit, found [
 		p.resolve(ctx, candidate)
 		p.checkPolicy(ctx, p.view, candidate, rules)
 		p.storeContent(ctx, candidate)
-		p.checkHolds(p.view, candidate)
+		p.checkHolds(ctx, p.view, candidate)
 		if err := candidate.keepNeededNetworks(needed); err != nil {
 			return nil, err
 		}

@@ -115,7 +115,7 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 		a.resolve(ctx, candidate)                               // image strings to digests
 		a.checkPolicy(ctx, view, candidate, commit.cache.rules) // policy on the stack
 		a.storeContent(ctx, candidate)                          // contents and specs to blobs
-		a.checkHolds(view, candidate)                           // quarantine
+		a.checkHolds(ctx, view, candidate)                      // quarantine
 	}
 	if err := a.keepUntouched(ctx, commit); err != nil { // what no commit asks for
 		return fmt.Errorf("compare stacks unchanged by %s: %w", answer.Commit.Revision, err)

@@ -118,7 +118,7 @@ func (p *planner) consider(ctx context.Context, c *candidate, tree *gitsync.Tree
 	later = p.ruleViolations(c, planned)
 	p.checkPolicy(ctx, p.view, c, rules)
 	p.storeContent(ctx, c)
-	p.checkHolds(p.view, c)
+	p.checkHolds(ctx, p.view, c)
 	c.planUntouched(tree, p.request.Ref == "" && p.request.Dir == "")
 	return later
 }

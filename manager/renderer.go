@@ -194,7 +194,7 @@ func (r *renderer) assignSpec(ctx context.Context, stack *swarm.Stack, service *
 // checkHolds rejects a stack whose definition is quarantined because it failed before. It also
 // rejects a rename that would orphan volumes, and holds back a change that would cut a service off
 // from its data.
-func (r *renderer) checkHolds(view *store.View, c *candidate) {
+func (r *renderer) checkHolds(ctx context.Context, view *store.View, c *candidate) {
 	if c.stack == nil {
 		return
 	}
@@ -202,6 +202,7 @@ func (r *renderer) checkHolds(view *store.View, c *candidate) {
 		c.refuse(swarm.ProblemLoad, fmt.Sprintf("stack %s owns volumes, which are not carried over by a rename; keep the name, or remove the volumes in a separate commit first", was))
 		return
 	}
+	r.matchRebuilt(ctx, c)
 	for _, q := range c.record.Quarantine {
 		if q.Content == c.head.Content {
 			c.problem = &swarm.Problem{Kind: swarm.ProblemQuarantine, Text: fmt.Sprintf(
