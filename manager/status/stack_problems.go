@@ -24,6 +24,9 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 		problem.Subject = stack.Name
 		found = append(found, problem)
 	}
+	if pending := r.Held() || r.AwaitsBuild(); pending && stack.Sync != Suspended && r.Rollout.Phase == swarm.PhaseWaiting && r.Rollout.Why != "" {
+		found = append(found, rolloutWaitProblem(r)) // the sync state describes the newer commit
+	}
 	if problem, ok := headProblem(r, stack); ok {
 		problem.Subject = stack.Name
 		found = append(found, problem)
@@ -146,10 +149,14 @@ func waitProblem(r swarm.StackRecord) Problem {
 		text := fmt.Sprintf("%s is waiting: %s", shortCommit(r.Head.Revision), refusal(r.Problem))
 		return Problem{Kind: "WAIT", Text: text, Command: inspect}
 	case r.Rollout.Why != "":
-		text := fmt.Sprintf("%s is waiting: %s", shortCommit(r.Accepted.Revision), r.Rollout.Why)
-		return Problem{Kind: "WAIT", Text: text, Command: inspect}
+		return rolloutWaitProblem(r)
 	}
 	return Problem{Kind: "WAIT", Text: "no revision has been accepted yet", Command: inspect}
+}
+
+func rolloutWaitProblem(r swarm.StackRecord) Problem {
+	text := fmt.Sprintf("%s is waiting: %s", shortCommit(r.Accepted.Revision), r.Rollout.Why)
+	return Problem{Kind: "WAIT", Subject: string(r.Name), Text: text, Command: "gitswarm inspect " + string(r.Name)}
 }
 
 // refusal is a problem's first finding, or its text.
