@@ -139,7 +139,22 @@ func (s *Server) rollback(ctx context.Context, in *onStack[rollbackBody]) (*body
 	}
 	done.Body.Revision = string(to)
 	done.Body.Text = fmt.Sprintf("rolling back %s to %s; the newer version of the stack is quarantined", in.Stack, to.Short())
+	record, _ := s.View().Stack(swarm.StackName(in.Stack))
+	done.Body.Warnings = rollbackWarnings(record)
+	for _, warning := range done.Body.Warnings {
+		done.Body.Text += "\nwarning: " + warning
+	}
 	return done, nil
+}
+
+// rollbackWarnings names a pending commit that will end a rollback without anyone acting.
+func rollbackWarnings(record swarm.StackRecord) []string {
+	building := record.Problem != nil && record.Problem.Kind == swarm.ProblemBuilding
+	if !building && !record.Held() {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s is pending and will replace this rollback; to prevent that, run `gitswarm suspend %s` once the rollback is done",
+		record.Head.Revision.Short(), record.Name)}
 }
 
 func (s *Server) redeploy(ctx context.Context, in *onStack[redeployBody]) (*body[Done], error) {
