@@ -38,7 +38,7 @@ func TestImportedImageIsVerifiedAndServesOnlyItsOwnBlobs(t *testing.T) {
 		{"mediaType":"text/plain","digest":%q,"size":%d,"platform":{"os":"unknown","architecture":"unknown"}}]}`,
 		ocispec.MediaTypeImageManifest, manifest, blobs[0].Size, runtime.GOARCH, blobOf(extra).Digest, len(extra))
 	root := blobOf(index).Digest
-	if err := r.Pull(ctx, name, root, nil); !errors.Is(err, imagetransfer.ErrNoPeer) {
+	if err := r.Pull(ctx, name, root, nil); !errors.Is(err, imagetransfer.ErrNoPeer) || !strings.HasPrefix(err.Error(), "no reachable node") {
 		t.Errorf("pull of a missing cluster image: %v", err)
 	}
 	check(r.WriteBlob(ctx, blobOf(index), strings.NewReader(index)))

@@ -16,6 +16,7 @@ import (
 	"github.com/containerd/errdefs"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/imagetransfer"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -205,6 +206,13 @@ func (s *imageStore) fetched(ctx context.Context, d ocispec.Descriptor) int64 {
 // judgePull finds the cause of a failed pull. Registries and disks are the
 // environment; bytes that no container can be made of are content.
 func judgePull(name string, err error) error {
+	if errors.Is(err, imagetransfer.ErrNoPeer) && swarm.IsClusterImage(name) {
+		// Status shortens long messages, so the cause goes first, without containerd's wrappers.
+		for errors.Unwrap(err) != nil {
+			err = errors.Unwrap(err)
+		}
+		return &Error{Cause: swarm.CauseEnvironment, Err: fmt.Errorf("%w: %s", err, name)}
+	}
 	err = fmt.Errorf("pull %s: %w", name, err)
 	if errors.Is(err, syscall.ENOSPC) || strings.Contains(err.Error(), syscall.ENOSPC.Error()) {
 		return &Error{Cause: swarm.CauseEnvironment, Err: fmt.Errorf("%w: free up disk space on the node", err)}
