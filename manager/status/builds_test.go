@@ -90,3 +90,12 @@ func TestHistoryShowsNoBuildForARollback(t *testing.T) {
 		}
 	}
 }
+
+func TestScaleIgnoresTheFailedBuildOfARedeployment(t *testing.T) {
+	snap := awaitingBuild(swarm.Build{State: swarm.BuildFailed})
+	snap.Stacks[0].Head.Revision = snap.Stacks[0].Accepted.Revision
+	goal := Goal{Accepted: true, After: 1, Services: []string{"web"}}
+	if outcome, ended := snap.Judge(snap.Stacks[0], goal, Progress{}); !ended || outcome.Code != CodeHealthy {
+		t.Errorf("outcome %+v, ended = %t", outcome, ended)
+	}
+}
