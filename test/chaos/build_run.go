@@ -211,7 +211,9 @@ func (b *buildRun) awaitMoment(ctx context.Context, m moment) (involved []*node)
 		case duringTransfer:
 			involved = b.transferring(since)
 		case afterRollout:
-			involved = b.holders()[b.deployed[len(b.deployed)-1].version]
+			if involved = b.holders()[b.deployed[len(b.deployed)-1].version]; len(involved) == 0 {
+				involved = b.nodes // the target of a rollback has to be rebuilt
+			}
 		}
 	}
 	return involved
