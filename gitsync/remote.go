@@ -238,8 +238,10 @@ func pickCommit(adv *packp.AdvRefs, commit plumbing.Hash) (string, plumbing.Hash
 	if givesAny(adv) {
 		return byItself, commit, nil
 	}
-	return "", commit, fmt.Errorf("no branch or tag points to commit %s, and the server does not allow fetching by commit ID: specify the branch, or push the commit", commit)
+	return "", commit, fmt.Errorf("no branch or tag points to commit %s, and %w: specify the branch, or push the commit", commit, errNoFetchByID)
 }
+
+var errNoFetchByID = errors.New("the server does not allow fetching by commit ID")
 
 // givesAny reports whether a server gives commits that no ref names.
 func givesAny(adv *packp.AdvRefs) bool {

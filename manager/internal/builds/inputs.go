@@ -50,7 +50,7 @@ func (a *attempt) findFiles(ctx context.Context, d definition) (*fileSet, error)
 		return nil, badInput("source %s has been removed", a.build.Source)
 	}
 	own := source
-	own.ID, own.Branch = source.ID+"-build", a.build.Revision.Commit()
+	own.ID = source.ID + "-build"
 	if a.build.Preview != "" {
 		own.ID = source.ID + swarm.SourceID("-preview-"+a.build.Preview) // where the preview's commit was fetched to
 	} else if commit, err := a.Git.Commit(source, a.build.Revision); err == nil {
@@ -64,7 +64,7 @@ func (a *attempt) findFiles(ctx context.Context, d definition) (*fileSet, error)
 	if err != nil {
 		return nil, err
 	}
-	commit, err := a.Git.Fetch(ctx, own, credential)
+	commit, err := a.Git.FetchRevision(ctx, own, credential, a.build.Revision)
 	if err != nil {
 		return nil, fmt.Errorf("fetch %s: %w", a.build.Revision.Short(), err)
 	}
