@@ -63,6 +63,7 @@ func (s Snapshot) imageChecks() (all []DataCheck) {
 			c.Text = "no node that is up has this image, so new replicas cannot start until one returns or you push it again"
 		case image.Copies == 0:
 			c.Text = "no node that is up has this image, so new replicas cannot start until one returns or it is rebuilt"
+			c.Cause = s.rebuildFailure(image)
 		case image.Copies < min(usable, swarm.ImageCopies):
 			c.Text, c.Cause = "only one node has this image", image.record.Problem
 		default:
@@ -75,4 +76,17 @@ func (s Snapshot) imageChecks() (all []DataCheck) {
 		all = append(all, c)
 	}
 	return all
+}
+
+// rebuildFailure returns why the rebuild of a lost image has failed or cannot start, or "".
+func (s Snapshot) rebuildFailure(image ImageCopies) string {
+	at := slices.IndexFunc(s.Stacks, func(r swarm.StackRecord) bool { return r.Name == image.Stack })
+	if stack, found := s.contentWithSteps(Target(s.Stacks[at])); found {
+		for _, service := range stack.Services {
+			if build, _ := s.build(service.BuildID); build.Error != "" && service.Image.Manifest == image.record.Manifest {
+				return build.Error
+			}
+		}
+	}
+	return ""
 }

@@ -33,3 +33,15 @@ func TestImageWithTooFewCopiesIsAProblem(t *testing.T) {
 		}
 	}
 }
+
+func TestLostImageShowsWhyItsRebuildFails(t *testing.T) {
+	s := awaitingBuild(swarm.Build{State: swarm.BuildQueued, Error: "the git server is down"})
+	s.Stacks[0].Accepted.Content = "deployed"
+	s.Images = []swarm.ClusterImage{{Repository: "web", Services: []swarm.ServiceID{"shop/web"}}}
+	s.Content = func(swarm.Digest) (*swarm.Stack, bool) {
+		return &swarm.Stack{Name: "shop", Services: []swarm.Service{{Name: "web", BuildID: "web"}}}, true
+	}
+	if got := s.dataProblems(); len(got) != 1 || !strings.Contains(got[0].Text, "git server is down") {
+		t.Errorf("got %v, want the cause", got)
+	}
+}
