@@ -2,6 +2,8 @@ package main
 
 import (
 	"archive/tar"
+	"bytes"
+	"encoding/json"
 	"io"
 	"os"
 	"path/filepath"
@@ -10,8 +12,9 @@ import (
 	"strings"
 	"time"
 
-	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/klauspost/compress/zstd"
+	"github.com/opencontainers/go-digest"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
 func (n *node) containerdDir() string { return filepath.Join(n.Dir, "data", "containerd") }
@@ -49,15 +52,16 @@ func (n *node) imageVersion(hex string) string {
 		return ""
 	}
 	defer file.Close()
-	manifest, err := v1.ParseManifest(file)
+	var manifest ocispec.Manifest
+	err = json.NewDecoder(file).Decode(&manifest)
 	if err != nil || len(manifest.Layers) == 0 || n.lacks(manifest.Config) || slices.ContainsFunc(manifest.Layers, n.lacks) {
 		return ""
 	}
-	return versionInLayer(n.blobFile(manifest.Layers[len(manifest.Layers)-1].Digest.Hex))
+	return versionInLayer(n.blobFile(manifest.Layers[len(manifest.Layers)-1].Digest.Encoded()))
 }
 
-func (n *node) lacks(blob v1.Descriptor) bool {
-	file, err := os.Open(n.blobFile(blob.Digest.Hex))
+func (n *node) lacks(blob ocispec.Descriptor) bool {
+	file, err := os.Open(n.blobFile(blob.Digest.Encoded()))
 	if err != nil {
 		return true
 	}
@@ -69,7 +73,7 @@ func (n *node) lacks(blob v1.Descriptor) bool {
 	if verified, _ := n.intactBlobs.Load(blob.Digest); verified == info.ModTime().UnixNano() {
 		return false
 	}
-	if digest, _, err := v1.SHA256(file); err != nil || digest != blob.Digest {
+	if sum, err := digest.FromReader(file); err != nil || sum != blob.Digest {
 		return true
 	}
 	n.intactBlobs.Store(blob.Digest, info.ModTime().UnixNano())
@@ -80,11 +84,11 @@ func versionInLayer(file string) string {
 	if info, err := os.Stat(file); err != nil || info.Size() > 64<<10 { // a layer of the base image
 		return ""
 	}
-	layer, err := tarball.LayerFromFile(file)
+	layer, err := os.ReadFile(file)
 	if err != nil {
 		return ""
 	}
-	content, err := layer.Uncompressed()
+	content, err := zstd.NewReader(bytes.NewReader(layer))
 	if err != nil {
 		return ""
 	}
