@@ -10,7 +10,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// ImagesDir, inside BlobsDir, holds the blobs of pushed images until the leader has loaded them onto
+// ImagesDir (inside BlobsDir) holds the blobs of pushed images until the leader has loaded them onto
 // a node. Like a node's images, they are not encrypted.
 const ImagesDir = "restored-images"
 
