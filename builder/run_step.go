@@ -185,7 +185,7 @@ func (r *stepRunner) runContainer(ctx context.Context, bundle string, output io.
 	for {
 		_ = r.runtime("kill", id, "KILL").Run() // fails until the container exists
 		select {
-		case <-exited:
+		case <-exited: //nolint:errcheck // the step was killed
 			return context.Cause(ctx)
 		case <-time.After(100 * time.Millisecond):
 		}
