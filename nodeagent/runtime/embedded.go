@@ -72,6 +72,7 @@ func embed(ctx context.Context, dir, runDir string) (*embedded, error) {
 			// A removed container's files go soon, not after a hundred further changes.
 			"io.containerd.gc.v1.scheduler": map[string]any{"deletion_threshold": 1, "schedule_delay": "200ms"},
 		},
+		DisabledPlugins: []string{"io.containerd.metrics.v1.grpc-prometheus"}, // 1 MB of counters that are never exported
 	}
 	if err := removeStale(address, address+".ttrpc"); err != nil {
 		return nil, err
