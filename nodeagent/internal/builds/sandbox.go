@@ -58,16 +58,19 @@ func (s *sandbox) open(ctx context.Context, builder string) (err error) {
 	if s.process, err = startProcess(builder, s.disk.device, s.caches.mountPoint(), env); err != nil {
 		return fmt.Errorf("start the builder: %w", err)
 	}
+	pid := s.process.cmd.Process.Pid
+	if err := s.cgroup.add(pid); err != nil { // first, so that its startup already has idle priority
+		return fmt.Errorf("confine the builder: %w", err)
+	}
 	egress, err := egressFor(ctx, s.job.BuildRequest, proxies)
 	if err != nil {
 		return err
 	}
-	pid := s.process.cmd.Process.Pid
 	if s.network, err = s.config.Network.ConnectBuild(fmt.Sprintf("/proc/%d/ns/net", pid), egress); err != nil {
 		return err
 	}
-	if err := errors.Join(s.disk.WriteFile(resolvFile, s.network.ResolvConf, 0o644), s.cgroup.add(pid)); err != nil {
-		return fmt.Errorf("confine the builder: %w", err)
+	if err := s.disk.WriteFile(resolvFile, s.network.ResolvConf, 0o644); err != nil {
+		return fmt.Errorf("write the builder's resolv.conf: %w", err)
 	}
 	return s.process.release()
 }
