@@ -140,6 +140,16 @@ func (c *cgroup) outOfMemory() bool {
 	return ready > 0
 }
 
+// nearlyOutOfMemory reports whether memory that cannot be reclaimed leaves almost no page cache. The
+// kernel would then reread the build's programs from the node's disk for a long time before it kills.
+func (c *cgroup) nearlyOutOfMemory(limit int64) bool {
+	stat, prefix := c.file("memory.stat"), "total_"
+	if c.unified {
+		prefix = ""
+	}
+	return readValue(stat, prefix+"active_anon ")+readValue(stat, prefix+"inactive_anon ") >= limit/100*97
+}
+
 // outOfPids reads several counters. Older kernels have no peak, and count a refused fork only in the
 // cgroup of the step, which disappears with it.
 func (c *cgroup) outOfPids(limit int64) bool {

@@ -202,7 +202,7 @@ func (s *sandbox) monitor(cancel context.CancelCauseFunc) {
 
 func (s *sandbox) exceeded() error {
 	switch {
-	case s.cgroup.outOfMemory():
+	case s.cgroup.outOfMemory(), s.cgroup.nearlyOutOfMemory(s.limits.memory):
 		return s.limits.memoryFailure()
 	case s.cgroup.outOfPids(s.limits.pids):
 		return s.limits.pidsFailure()

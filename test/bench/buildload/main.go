@@ -24,6 +24,7 @@ import (
 type scenario struct{ name, step, timeout, limit string }
 
 var scenarios = []scenario{
+	{"leaks memory", `awk 'BEGIN { s = "x"; for (i = 0; i < 12; i++) s = s s; while (1) a[n++] = s n }'`, "1m", "--build-memory"},
 	{"exhausts memory", "dd if=/dev/zero of=/dev/null bs=1500M count=1", "1m", "--build-memory"},
 	{"fills its disk", "dd if=/dev/zero of=/big bs=1M count=2000", "1m", "--build-disk"},
 	{"spins on all CPUs", "for i in $(seq $((4 * $(nproc)))); do while :; do :; done & done; wait", "3s", "--build-timeout"},

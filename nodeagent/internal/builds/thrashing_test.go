@@ -1,0 +1,44 @@
+package builds
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestMemoryCountsAsExhaustedBeforeTheOOMKillerActs(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	const limit = 512 << 20
+	c := newCgroup(fmt.Sprint("/gitswarm-test-thrashing-", os.Getpid()))
+	defer c.remove()
+	if err := c.create(limits{memory: limit, pids: 100}); err != nil {
+		t.Fatal(err)
+	}
+	fd, err := unix.MemfdCreate("leak", unix.MFD_CLOEXEC)
+	if err != nil {
+		t.Fatal(err)
+	}
+	memory := os.NewFile(uintptr(fd), "leak")
+	defer memory.Close()
+	procs := filepath.Join(c.dir("memory"), builderLeaf, "cgroup.procs")
+
+	for _, step := range []struct {
+		more string
+		want bool
+	}{{"450M", false}, {"55M", true}} {
+		leak := exec.Command("sh", "-ec", `echo $$ >"$0"; head -c "$1" /dev/zero`, procs, step.more)
+		leak.Stdout = memory
+		if err := leak.Run(); err != nil {
+			t.Fatal(err)
+		}
+		if got := c.nearlyOutOfMemory(limit); got != step.want {
+			t.Errorf("after another %s: nearlyOutOfMemory = %t, want %t", step.more, got, step.want)
+		}
+	}
+}
