@@ -52,7 +52,11 @@ type NodeCopy struct {
 // Level is what this build knows of the log's commands and of assignments. It grows
 // by one with each release that adds a command or a field of one of them; managers
 // tell each other by NodeDescription.Level.
-const Level = 18
+const Level = 19
+
+// VariablesLevel is the first data level that supports stored variables, stopped stacks, roles per
+// environment, and cluster settings for policy grants and the API.
+const VariablesLevel = 19
 
 // BuildLevel is the first data level that supports builds, image transfers between nodes, image
 // updates, pre_start hooks, ordering between stacks and deployment windows.
