@@ -94,7 +94,7 @@ SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/c
 CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|TasksOfADeadWorker|FirstRouteServesHTTPS|VolumesKeepTheirData|SecretReachesOnly
 # The packages in which goroutines share the most state.
 CONCURRENT := ./internal/h2 ./internal/supervisor ./internal/wire ./manager/dispatcher ./manager/store ./manager/volumebackup ./nodeagent ./nodeagent/router
-TAGS := browser,builds,data,docker,h2spec,packages,upgrades,vm
+TAGS := browser,builds,data,docker,h2spec,packages,upgrades,vm,workflows
 
 .PHONY: test-short
 test-short: ## the fast unit tests (no root; under 2 minutes)
@@ -112,7 +112,7 @@ ci: ## what .ci/run runs: make test, then all other checks that every change mus
 .PHONY: nightly
 nightly: setup-data ## everything that make ci leaves out (needs root; several hours)
 	@scripts/stages --keep-going race test-differential-long test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
-		test-shares test-data test-builds test-vm demo-preview chaos soak
+		test-shares test-data test-builds test-workflows test-vm demo-preview chaos soak
 
 .PHONY: test-unit
 test-unit: setup
@@ -168,6 +168,10 @@ test-data: setup-data ## dumps and restores of five real database servers, and t
 test-builds: setup ## the tests behind the tag "builds": comparison with docker build, and a real Gitea (needs root; installs docker.io)
 	@scripts/setup --docker
 	@gitea=$$(scripts/gitea) && engine=$$(scripts/docker-engine) && PATH="$$gitea:$$PATH" DOCKER_ENGINE="$$engine" scripts/test-tag builds
+
+.PHONY: test-workflows
+test-workflows: setup ## the tests behind the tag "workflows": up, environments and laptop commands, with a real Gitea and sshd (needs root)
+	@gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" scripts/test-tag workflows
 
 .PHONY: test-import
 test-import: setup ## migrate a Compose project and ten Docker Swarm stacks with their data, under load (needs root; installs docker.io; about 5 minutes)
