@@ -229,4 +229,6 @@ type Event struct {
 	Node     NodeID    `cbor:"8,keyasint,omitempty"`
 	Revision Revision  `cbor:"9,keyasint,omitempty"`
 	Text     string    `cbor:"10,keyasint,omitempty"` // past tense, for people
+
+	By string `cbor:"285,keyasint,omitempty"` // who made the request; set only for the kind "audit"
 }

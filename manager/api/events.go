@@ -54,5 +54,6 @@ func eventOf(event swarm.Event, names *strings.Replacer) Event {
 	return Event{
 		Index: event.Index, At: event.At, Kind: event.Kind, Stack: string(event.Stack), Service: event.Service,
 		Slot: event.Slot, Task: string(event.Task), Node: string(event.Node), Revision: string(event.Revision), Text: names.Replace(event.Text),
+		By: event.By,
 	}
 }

@@ -29,6 +29,8 @@ type Event struct {
 	Node     string    `json:"node,omitempty"`
 	Revision string    `json:"revision,omitempty"`
 	Text     string    `json:"text"`
+
+	By string `json:"by,omitempty" doc:"who made the request; present for the kind audit"`
 }
 
 // LogLine is a line of task output or an HTTP access log entry.

@@ -155,6 +155,9 @@ func (ch *change) command(c Command) error {
 		return ch.noteForge(*c.NoteForge)
 	case c.PutImageUpdates != nil:
 		return ch.putImageUpdates(*c.PutImageUpdates)
+	case c.Audit != nil:
+		ch.event(*c.Audit)
+		return nil
 	case c.SetIdle != nil:
 		ch.setIdle(*c.SetIdle)
 		return nil

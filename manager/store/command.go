@@ -69,6 +69,8 @@ type Command struct {
 
 	PutImageUpdates *PutImageUpdates `cbor:"235,keyasint,omitempty"` // the leader
 
+	Audit *swarm.Event `cbor:"285,keyasint,omitempty"` // the API: who made a request
+
 	SetIdle *SetIdle `cbor:"200,keyasint,omitempty"` // the leader, or for whom a preview is to start again
 
 	AdoptVolume *AdoptVolume `cbor:"160,keyasint,omitempty"` // operator

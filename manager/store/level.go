@@ -238,6 +238,9 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.ClusterSettings]("Builds"):  swarm.BuildLevel,
 		fieldOf[swarm.NodeDescription]("Builder"): swarm.BuildLevel,
 
+		fieldOf[Command]("Audit"):  swarm.VariablesLevel,
+		fieldOf[swarm.Event]("By"): swarm.VariablesLevel,
+
 		fieldOf[swarm.Cluster]("FloatingIP"):         swarm.IngressLevel,
 		fieldOf[swarm.ClusterSettings]("FloatingIP"): swarm.IngressLevel,
 		fieldOf[swarm.NodeDescription]("FloatingIP"): swarm.IngressLevel,
