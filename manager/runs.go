@@ -90,6 +90,7 @@ func (m *Manager) startRun(ctx context.Context, order control.RunOrder, by strin
 	}
 
 	run := swarm.Run{Of: service.Spec, By: by, Attached: order.Attached}
+	run.Rerun = service.Schedule.Line != "" && !order.Attached && !hasOverrides(order) && m.store.Speaks(swarm.VariablesLevel)
 	if order.Timeout > 0 {
 		run.Until = m.store.Now().Add(order.Timeout)
 	}
@@ -109,6 +110,12 @@ func (m *Manager) startRun(ctx context.Context, order control.RunOrder, by strin
 		return "", err
 	}
 	return task.ID, nil
+}
+
+// hasOverrides reports whether a run would differ from the service's own process.
+func hasOverrides(order control.RunOrder) bool {
+	once := order.Once
+	return once.Waits || len(once.Entrypoint)+len(once.Command)+len(once.Env) > 0 || order.User != "" || order.WorkingDir != ""
 }
 
 // checkConcurrency rejects a manual run of a cron job whose concurrency policy forbids overlapping

@@ -17,6 +17,14 @@ type Run struct {
 
 	Step   string `cbor:"240,keyasint,omitempty"` // name of the pre_start step that the task runs
 	Before TaskID `cbor:"241,keyasint,omitempty"` // the replica's task that a per_replica step prepares
+
+	Rerun bool `cbor:"285,keyasint,omitempty"` // a detached manual run of a cron job, without overrides
+}
+
+// IsSuccessfulRerun reports whether a user has run a cron job successfully in this task. That clears
+// the failure of an earlier scheduled run.
+func (t Task) IsSuccessfulRerun() bool {
+	return t.Run != nil && t.Run.Rerun && t.Status.State == TaskComplete
 }
 
 // ForRestore reports whether the task belongs to a restore or a restore drill. Such a task writes

@@ -96,6 +96,7 @@ func (s *step) pruneHistory() {
 	type kind struct {
 		service   swarm.ServiceID
 		scheduled bool
+		rerun     bool // other manual runs must not evict it: the failure that it cleared would return
 	}
 	declared := make(map[string]bool)
 	for _, service := range s.Services {
@@ -109,7 +110,7 @@ func (s *step) pruneHistory() {
 		if task.Status.State.Live() || task.Run.Attached || s.lost(task) {
 			continue
 		}
-		key := kind{task.Service, !task.Run.Due.IsZero()}
+		key := kind{task.Service, !task.Run.Due.IsZero(), task.IsSuccessfulRerun()}
 		if kept[key]++; kept[key] > max(s.History, 1) || !declared[task.Service.Name()] {
 			s.decision.Forget = append(s.decision.Forget, task.ID)
 		}

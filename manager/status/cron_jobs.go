@@ -76,10 +76,13 @@ func (s Snapshot) cronJob(id swarm.ServiceID, due swarm.Due) CronJob {
 		}
 	}
 
+	rerun, recovered := successfulRerun(last, s.Tasks[id.Stack()])
 	switch state := last.Status.State; {
 	case due.Why != "":
 		job.State, job.Since, job.Reason = CronBlocked, due.At, "cannot start: "+due.Why
 	case last.Run == nil:
+	case state > swarm.TaskStopped && recovered:
+		job.State, job.Since = CronOK, rerun.Created
 	case state > swarm.TaskStopped:
 		job.State, job.Since, job.Reason = CronFailed, last.Run.Due, cmp.Or(last.Status.Message, state.String())
 	case state == swarm.TaskStopped || last.Status.Since.After(deadline(last)):

@@ -15,6 +15,7 @@ func TestCronJobStateFollowsRuns(t *testing.T) {
 		return swarm.Task{Service: "shop/tidy", Created: at(began), Run: &swarm.Run{Due: at(began)}, Status: swarm.TaskStatus{State: state, Since: at(ended)}}
 	}
 	manual := func(task swarm.Task) swarm.Task { task.Run = &swarm.Run{By: "ana"}; return task }
+	rerun := func(task swarm.Task) swarm.Task { task.Run = &swarm.Run{By: "ana", Rerun: true}; return task }
 	for name, test := range map[string]struct {
 		runs    []swarm.Task
 		reason  string
@@ -26,6 +27,10 @@ func TestCronJobStateFollowsRuns(t *testing.T) {
 		"failed":                  {runs: []swarm.Task{run(0, 1, swarm.TaskFailed), run(-60, -59, swarm.TaskComplete)}, want: CronFailed},
 		"failed to start":         {runs: []swarm.Task{run(0, 0, swarm.TaskRejected)}, want: CronFailed},
 		"a manual run failed":     {runs: []swarm.Task{run(0, 1, swarm.TaskComplete), manual(run(5, 6, swarm.TaskFailed))}, want: CronOK},
+		"a rerun succeeded":       {runs: []swarm.Task{run(0, 1, swarm.TaskFailed), rerun(run(5, 6, swarm.TaskComplete))}, want: CronOK},
+		"a rerun failed":          {runs: []swarm.Task{run(0, 1, swarm.TaskFailed), rerun(run(5, 6, swarm.TaskFailed))}, want: CronFailed},
+		"failed after a rerun":    {runs: []swarm.Task{run(0, 1, swarm.TaskFailed), rerun(run(-5, -4, swarm.TaskComplete))}, want: CronFailed},
+		"another command ran":     {runs: []swarm.Task{run(0, 1, swarm.TaskFailed), manual(run(5, 6, swarm.TaskComplete))}, want: CronFailed},
 		"running within interval": {runs: []swarm.Task{run(0, 0, swarm.TaskHealthy)}, want: CronUnknown, recheck: at(60)},
 		"hangs":                   {runs: []swarm.Task{run(-60, -60, swarm.TaskHealthy)}, want: CronHung},
 		"blocked by manual run":   {runs: []swarm.Task{manual(run(-5, -5, swarm.TaskHealthy))}, want: CronHung},

@@ -42,6 +42,9 @@ func startsOf(r swarm.StackRecord, service swarm.Service, tasks []swarm.Task) *S
 	if last.Run != nil {
 		starts.Last = &last.Run.Due
 	}
+	if rerun, ok := successfulRerun(finished, tasks); ok {
+		finished = rerun
+	}
 	if finished.Run != nil {
 		starts.Result = finished.Status.State.String()
 		if starts.Failed = finished.Status.State > swarm.TaskStopped; starts.Failed {
@@ -49,6 +52,16 @@ func startsOf(r swarm.StackRecord, service swarm.Service, tasks []swarm.Task) *S
 		}
 	}
 	return starts
+}
+
+// successfulRerun returns a manual run that succeeded after the given run of the same job.
+func successfulRerun(run swarm.Task, tasks []swarm.Task) (swarm.Task, bool) {
+	for _, task := range tasks {
+		if task.Service == run.Service && task.IsSuccessfulRerun() && task.Created.After(run.Created) {
+			return task, true
+		}
+	}
+	return swarm.Task{}, false
 }
 
 // LastByClock reports whether a task is the most recent scheduled run of a cron job. That run stays

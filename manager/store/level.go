@@ -238,8 +238,9 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.ClusterSettings]("Builds"):  swarm.BuildLevel,
 		fieldOf[swarm.NodeDescription]("Builder"): swarm.BuildLevel,
 
-		fieldOf[Command]("Audit"):  swarm.VariablesLevel,
-		fieldOf[swarm.Event]("By"): swarm.VariablesLevel,
+		fieldOf[Command]("Audit"):   swarm.VariablesLevel,
+		fieldOf[swarm.Event]("By"):  swarm.VariablesLevel,
+		fieldOf[swarm.Run]("Rerun"): swarm.VariablesLevel,
 
 		fieldOf[swarm.Cluster]("FloatingIP"):         swarm.IngressLevel,
 		fieldOf[swarm.ClusterSettings]("FloatingIP"): swarm.IngressLevel,
