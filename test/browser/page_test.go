@@ -164,7 +164,7 @@ func (v *visitor) login(role string) {
 	}
 	v.do(chromedp.SetValue("#token", created.Secret))
 	v.click("Log in")
-	v.waitText("Nodes")
+	v.wait(20*time.Second, `document.querySelector("#main h1") !== null`)
 }
 
 // checkAccessibility runs axe-core on the current page in light mode, in dark mode and at phone
@@ -213,7 +213,7 @@ func TestDiagnoseFailedStack(t *testing.T) {
 	v.waitText("password authentication failed")
 	v.screenshot("page-failed")
 	v.checkAccessibility("logs")
-	v.click("Usage")
+	v.click("Metrics")
 	v.waitText("cores")
 	v.checkAccessibility("usage")
 	v.click("History")
@@ -235,7 +235,7 @@ func TestApprovePlanAndWatchRollout(t *testing.T) {
 	v.checkAccessibility("confirmation dialog")
 	v.do(chromedp.Click(chromedp.CSS("dialog button.main")))
 	v.waitText("Rolling out main@9c1b2aa")
-	v.click("Replicas")
+	v.click("Resources")
 	v.waitText("pulling ")
 	v.waitText("monitoring, ")
 	v.checkAccessibility("rollout")

@@ -5,7 +5,7 @@ import { follow, logCursor } from "./follow.js";
 
 const maxBuffered = 5000, maxVisible = 1000;
 
-export function Logs({ stack, revision }) {
+export function Logs({ stack, argument: revision }) {
   const [search, setSearch] = useState("");
   const [service, setService] = useState("");
   const [paused, setPaused] = useState(false);

@@ -6,6 +6,9 @@ import { ActionButton } from "./act.js";
 import { useQuery } from "./answer.js";
 import { List } from "./problems.js";
 import { Tasks } from "./tasks.js";
+import { Nodes } from "./machines.js";
+
+export const NodesPage = () => html`<h1 tabindex="-1" class="unseen">Nodes</h1><${Nodes} />`;
 
 export function NodePage({ names: [name] }) {
   const node = [...live.nodes.values()].find((item) => item.hostname === name || item.id === name);

@@ -4,28 +4,16 @@ import { live } from "./live.js";
 import { shortRevision } from "./time.js";
 import { List } from "./problems.js";
 import { Rollout } from "./rollout.js";
-import { Replicas } from "./replicas.js";
-import { Logs } from "./logs.js";
-import { Builds } from "./builds.js";
-import { Usage } from "./usage.js";
-import { History } from "./history.js";
-import { Changes } from "./plan.js";
 import { Volumes } from "./volumes.js";
 import { StackActions } from "./acts.js";
+import { useComponent } from "./lazy.js";
+import { stackTabs as tabs } from "./pages.js";
 
-const tabs = [
-  { at: "", name: "Replicas", component: Replicas },
-  { at: "logs", name: "Logs", component: Logs },
-  { at: "builds", name: "Builds", component: Builds, shown: (stack) => stack.builds },
-  { at: "usage", name: "Usage", component: Usage },
-  { at: "history", name: "History", component: History },
-  { at: "changes", name: "Changes", component: Changes, shown: (stack) => stack.head !== stack.running },
-];
-
-export function Stack({ names: [name, at = "", revision] }) {
+export function Stack({ names: [name, at = "", argument] }) {
   const stack = live.stacks.get(name);
-  if (!stack) return html`<h1 tabindex="-1">${name}</h1><p>Stack not found. See the <a href="#/">overview</a> for all stacks.</p>`;
   const tab = tabs.find((item) => item.at === at) ?? tabs[0];
+  const content = useComponent(tab);
+  if (!stack) return html`<h1 tabindex="-1">${name}</h1><p>Stack not found. See <a href="#/">all stacks</a>.</p>`;
   const concerns = (subject) => subject === name || subject === stack.source || subject.startsWith(`${name}/`) // the prefix matches volumes
     || stack.volumes?.some((volume) => volume.volume === subject);
   const omitted = stack.sync === "building" ? ["NODE"] : ["NODE", "ROLL"]; // a rollout has its own section
@@ -44,7 +32,7 @@ export function Stack({ names: [name, at = "", revision] }) {
     <nav class="tabs" aria-label="Stack sections">
       ${tabs.filter((item) => item === tab || !item.shown || item.shown(stack)).map((item) => html`<a href="#/stacks/${encodeURIComponent(name)}${item.at && `/${item.at}`}" aria-current=${item === tab ? "page" : null}>${item.name}</a>`)}
     </nav>
-    <${tab.component} stack=${stack} revision=${revision} changed=${live.stackVersions.get(name)} />`;
+    ${content && html`<${content} stack=${stack} argument=${argument} changed=${live.stackVersions.get(name)} />`}`;
 }
 
 // Revisions shows the head, accepted and running revisions like the CLI, or just one if they are equal.
