@@ -11,7 +11,7 @@ import (
 )
 
 func addBuildFlags(f *pflag.FlagSet) {
-	f.String("build-cpus", "", "number of CPUs that an image build may use, such as 1.5; '' for all idle CPUs")
+	f.String("build-cpus", "", "number of CPUs that an image build may use, such as 1.5; '' for all CPUs but one")
 	f.String("build-memory", "", "memory limit of a build, such as 4g; '' for half of the node's memory")
 	f.String("build-pids", "", "maximum number of processes and threads in a build; '' for 4096")
 	f.String("build-disk", "", "disk space that a build may use in addition to its cache; '' for 20g")

@@ -25,8 +25,9 @@ var requiredControllers = []string{"cpu", "memory", "pids"}
 // cgroup limits the builder and all of its steps together.
 type cgroup struct {
 	path      string
-	unified   bool // version 2
-	oomEvents int  // an eventfd, or -1; version 1 does not count the OOM kills of child cgroups
+	unified   bool  // version 2
+	cpus      []int // the CPUs on which the build may run
+	oomEvents int   // an eventfd, or -1; version 1 does not count the OOM kills of child cgroups
 }
 
 func isUnified() bool { return unix.Access(cgroupRoot+"/cgroup.controllers", unix.F_OK) == nil }
@@ -48,7 +49,7 @@ func checkControllers() error {
 }
 
 func controllers() []string {
-	optional := slices.DeleteFunc([]string{"io", "blkio", "cpuacct"}, func(name string) bool { return !hasController(name) })
+	optional := slices.DeleteFunc([]string{"io", "blkio", "cpuacct", "cpuset"}, func(name string) bool { return !hasController(name) })
 	return append(optional, requiredControllers...)
 }
 
@@ -85,7 +86,7 @@ func (c *cgroup) create(l limits) error {
 	c.prefer("io.prio.class", "idle")
 	c.prefer("blkio.bfq.weight", 1)
 	c.prefer("blkio.prio.class", "idle")
-	return errors.Join(c.limitMemory(l.memory), c.set("pids.max", l.pids), c.setCPU(idlePriority, l.cpus))
+	return errors.Join(c.limitMemory(l.memory), c.set("pids.max", l.pids), c.setCPU(idlePriority, l.cpus), c.restrictCPUs(l.cpus))
 }
 
 func (c *cgroup) enable(controller string) error {

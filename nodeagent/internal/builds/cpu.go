@@ -1,6 +1,7 @@
 package builds
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -43,16 +44,21 @@ func (c *cgroup) setCPU(p cpuPriority, cpus float64) error {
 	return errors.Join(c.set("cpu.shares", p.shares), c.set("cpu.cfs_period_us", period), c.set("cpu.cfs_quota_us", quota))
 }
 
-// spareTime returns the CPU time that was idle or went to the build.
+// spareTime returns the time of the build's CPUs that was idle or went to the build.
 func (c *cgroup) spareTime() time.Duration {
-	var user, nice, system, idle, iowait time.Duration
-	stat, _ := os.ReadFile("/proc/stat")
-	_, _ = fmt.Sscanf(string(stat), "cpu %d %d %d %d %d", &user, &nice, &system, &idle, &iowait) // else the node counts as busy
+	var idleTicks time.Duration
+	stat, _ := os.ReadFile("/proc/stat") // else the node counts as busy
+	for _, cpu := range c.cpus {
+		var user, nice, system, idle, iowait time.Duration
+		_, fields, _ := bytes.Cut(stat, fmt.Appendf(nil, "\ncpu%d ", cpu))
+		_, _ = fmt.Fscan(bytes.NewReader(fields), &user, &nice, &system, &idle, &iowait)
+		idleTicks += idle + iowait
+	}
 	used := time.Duration(readValue(c.file("cpuacct.usage"), ""))
 	if c.unified {
 		used = time.Duration(readValue(c.file("cpu.stat"), "usage_usec ")) * time.Microsecond
 	}
-	return (idle+iowait)*clockTick + used
+	return idleTicks*clockTick + used
 }
 
 // starvationGuard switches a build between idle priority and a quota of minCPUShare at normal priority.
