@@ -57,32 +57,35 @@ func run(ctx context.Context, out io.Writer, rounds int, binary string) (err err
 		return err
 	}
 
-	fmt.Fprintf(out, "%d rounds, %d cores, load %s at the start; medians (min–max)\n\n", rounds, runtime.NumCPU(), stats.Load())
-	fmt.Fprintln(out, stats.Row("the build", "requests", "p99 with it", "p99 without", "ratio (goal: at most 1.5)"))
-	fmt.Fprintln(out, "|---|---|---|---|---|")
-	for _, c := range scenarios {
-		if err := compare(ctx, out, s, c, rounds); err != nil {
-			return fmt.Errorf("measure a build that %s: %w", c.name, err)
+	fmt.Fprintf(out, "%d rounds, %d cores, load %s at the start; medians (min–max)\n", rounds, runtime.NumCPU(), stats.Load())
+	for _, w := range workloads {
+		fmt.Fprintf(out, "\n%s, %d requests per second:\n\n", w.name, time.Second/w.interval)
+		fmt.Fprintln(out, stats.Row("the build", "requests", "p99 with it", "p99 without", "ratio (goal: at most 1.5)"))
+		fmt.Fprintln(out, "|---|---|---|---|---|")
+		for _, c := range scenarios {
+			if err := compare(ctx, out, s, w, c, rounds); err != nil {
+				return fmt.Errorf("measure a build that %s: %w", c.name, err)
+			}
 		}
 	}
 	return nil
 }
 
-func compare(ctx context.Context, out io.Writer, s *site, c scenario, rounds int) error {
+func compare(ctx context.Context, out io.Writer, s *site, w workload, c scenario, rounds int) error {
 	var with, without stats.Samples
 	requests := 0
-	for round := range rounds {
-		commit, err := s.startBuild(ctx, c, round)
+	for range rounds {
+		commit, err := s.startBuild(ctx, c)
 		if err != nil {
 			return err
 		}
 		start := time.Now()
-		loaded, err := s.measure(ctx, func() error { return s.awaitSandbox(ctx, false) })
+		loaded, err := s.measure(ctx, w, func() error { return s.awaitSandbox(ctx, false) })
 		took := time.Since(start)
 		if err := errors.Join(err, s.expectFailure(ctx, commit, c.limit)); err != nil {
 			return err
 		}
-		quiet, err := s.measure(ctx, func() error { return sleep.For(ctx, took) })
+		quiet, err := s.measure(ctx, w, func() error { return sleep.For(ctx, took) })
 		if err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
@@ -15,8 +16,6 @@ import (
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/internal/testutil/stats"
 )
-
-const requestInterval = time.Millisecond
 
 // site is one node that runs a service and builds.
 type site struct {
@@ -32,12 +31,14 @@ func (s *site) start(ctx context.Context) (err error) {
 	if s.repo, url, err = s.NewRepo("repo"); err != nil {
 		return err
 	}
+	if err := s.PushSoftware(ctx, "postgres", "redis", "guestbook"); err != nil {
+		return err
+	}
 	run := lab.Typed(ctx)
 	if err := errors.Join(s.PushBase(ctx, "base:1"), s.host.StartDaemon(ctx), s.Form(1, run)); err != nil {
 		return err
 	}
-	commit, err := s.push(map[string]string{"shop/compose.yaml": "services:\n  web:\n    image: " + s.Registry + "/base:1\n" +
-		"    ports: [\"8080:8080\"]\n    deploy: {update_config: {monitor: 0s}}\n"})
+	commit, err := s.push(map[string]string{"shop/compose.yaml": fmt.Sprintf(composeFile, s.Registry)})
 	if err != nil {
 		return err
 	}
@@ -56,14 +57,14 @@ func (s *site) push(files map[string]string) (commit string, err error) {
 }
 
 // startBuild returns when the build's sandbox exists.
-func (s *site) startBuild(ctx context.Context, c scenario, round int) (commit string, err error) {
+func (s *site) startBuild(ctx context.Context, c scenario) (commit string, err error) {
 	_, err = lab.Typed(ctx)(s.host, "cluster", "set", "--build-memory", "1g", "--build-disk", "1500m", "--build-timeout", c.timeout)
 	if err != nil {
 		return "", err
 	}
 	commit, err = s.push(map[string]string{
 		"job/compose.yaml": "services: {app: {build: .}}\n",
-		"job/Dockerfile":   fmt.Sprintf("FROM %s/base:1\nRUN %s # %d\n", s.Registry, c.step, round),
+		"job/Dockerfile":   fmt.Sprintf("FROM %s/base:1\nRUN %s # %s\n", s.Registry, c.step, rand.Text()),
 	})
 	if err != nil {
 		return "", err
@@ -91,17 +92,17 @@ func (s *site) expectFailure(ctx context.Context, commit, limit string) error {
 
 // measure sends requests until wait returns. It does not wait for responses, so a stall of the
 // service counts for every request that it delays.
-func (s *site) measure(ctx context.Context, wait func() error) (latencies stats.Samples, failed error) {
+func (s *site) measure(ctx context.Context, w workload, wait func() error) (latencies stats.Samples, failed error) {
 	var (
 		mu       sync.Mutex
 		requests sync.WaitGroup
 	)
 	done := make(chan error, 1)
 	go func() { done <- wait() }()
-	for tick := time.Tick(requestInterval); ; {
+	for tick := time.Tick(w.interval); ; {
 		requests.Go(func() {
 			start := time.Now()
-			_, err := lab.Get(ctx, s.client, "http://"+s.host.Address+":8080/health")
+			err := w.send(ctx, s.client, s.host.Address)
 			mu.Lock()
 			defer mu.Unlock()
 			latencies.Add(time.Since(start))
