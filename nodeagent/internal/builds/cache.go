@@ -42,7 +42,7 @@ func (c caches) checkOut(path string, size int64) (bool, error) {
 		return false, err
 	}
 	if info, err := os.Stat(path); err != nil || info.Size() != size || os.Rename(path, c.active()) != nil {
-		return false, os.RemoveAll(path)
+		return false, removeImage(path)
 	}
 	dir, err := os.Open(string(c))
 	if err != nil {
@@ -56,7 +56,7 @@ func (c caches) checkOut(path string, size int64) (bool, error) {
 func (c caches) checkIn(path string, limit int64) error {
 	info, err := os.Stat(c.active())
 	if err != nil || allocated(info) > limit { // it would evict all others, and then itself
-		return errors.Join(err, os.RemoveAll(c.active()))
+		return errors.Join(err, removeImage(c.active()))
 	}
 	if err := errors.Join(os.Chtimes(c.active(), time.Time{}, time.Now()), os.Rename(c.active(), path)); err != nil {
 		return err

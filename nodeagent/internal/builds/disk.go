@@ -41,6 +41,8 @@ type disk struct {
 	image  string
 	device string
 	dir    *os.File // the root directory
+
+	restoreQueue func()
 }
 
 func findMkfs() (string, error) {
@@ -101,6 +103,7 @@ func mountDisk(image string) (*disk, error) {
 	if d.dir, err = d.Open("."); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
+	d.restoreQueue = limitQueue(d.device)
 	return d, nil
 }
 
@@ -212,6 +215,7 @@ func (d *disk) compact() error {
 
 // unmount returns when the loop device is free and the image is on stable storage.
 func (d *disk) unmount() error {
+	d.restoreQueue()
 	if err := errors.Join(d.dir.Close(), d.Close()); err != nil {
 		return err
 	}

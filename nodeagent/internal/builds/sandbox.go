@@ -261,10 +261,11 @@ func (s *sandbox) close() (err error) {
 	if s.disk != nil {
 		err = errors.Join(err, s.closeDisk())
 	}
+	err = errors.Join(err, removeImage(s.caches.active()))
 	if s.cgroup != nil {
 		err = errors.Join(err, s.cgroup.remove())
 	}
-	return errors.Join(err, os.RemoveAll(s.caches.active()))
+	return err
 }
 
 func (s *sandbox) closeDisk() error {
