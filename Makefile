@@ -294,7 +294,7 @@ bench-data: setup-data ## backups paired with tar, zstd and age, standby syncs p
 	go run ./test/bench/data -size $(DATA_MB) -rounds $(DATA_ROUNDS) $(if $(ONLY),-only $(ONLY))
 
 .PHONY: bench-build-isolation
-bench-build-isolation: setup ## a service's p99 with and without builds that exhaust memory, disk or CPU, or hang (needs root; about 4 minutes)
+bench-build-isolation: setup ## a service's p99 with and without builds that exhaust memory, disk or CPU, or hang (needs root; about 6 minutes)
 	go run ./test/bench/buildload
 
 .PHONY: bench-images

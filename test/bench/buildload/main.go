@@ -21,6 +21,9 @@ import (
 	"github.com/gitswarm/gitswarm/internal/testutil/stats"
 )
 
+// cooldown keeps the aftermath of a build out of the period that it is compared with.
+const cooldown = 4 * time.Second
+
 type scenario struct{ name, step, timeout, limit string }
 
 var scenarios = []scenario{
@@ -82,7 +85,7 @@ func compare(ctx context.Context, out io.Writer, s *site, w workload, c scenario
 		start := time.Now()
 		loaded, err := s.measure(ctx, w, func() error { return s.awaitSandbox(ctx, false) })
 		took := time.Since(start)
-		if err := errors.Join(err, s.expectFailure(ctx, commit, c.limit)); err != nil {
+		if err := errors.Join(err, s.expectFailure(ctx, commit, c.limit), sleep.For(ctx, cooldown)); err != nil {
 			return err
 		}
 		quiet, err := s.measure(ctx, w, func() error { return sleep.For(ctx, took) })
