@@ -11,7 +11,13 @@ type Applied struct {
 	Source SourceID  `cbor:"4,keyasint,omitempty"` // source that owns the stack
 
 	FromDocker bool `cbor:"5,keyasint,omitempty"` // Docker still holds the published ports, and gitswarm takes them over
+
+	Dir string `cbor:"250,keyasint,omitempty"` // the project's directory on the host; set only by `gitswarm up`
 }
+
+// Local reports whether `gitswarm up` deployed the stack. It has no source, and the first source
+// with a stack of the same name takes it over. The receiver may be nil.
+func (a *Applied) Local() bool { return a != nil && a.Dir != "" }
 
 // TakesPortsLevel is the first data level (state format version) at which nodes can take over
 // published ports from Docker.

@@ -47,6 +47,8 @@ type ClusterSettings struct {
 
 	RollbackOnErrors bool `cbor:"170,keyasint,omitempty"` // default of Service.RollbackOnErrors; set when a cluster is created
 
+	Local bool `cbor:"250,keyasint,omitempty"` // created by `gitswarm up`, and has never had a stack from git
+
 	Login LoginSettings `cbor:"14,keyasint,omitzero"` // to the web page, without a token
 
 	Builds BuildSettings `cbor:"210,keyasint,omitzero"`

@@ -256,7 +256,7 @@ func (ch *change) gone(record swarm.StackRecord) {
 		remove(ch.txn, tableNetworks, n)
 	}
 	for _, v := range list[swarm.KeptVolume](ch.txn, tableVolumes, byIDPrefix, prefix) {
-		if v.Orphan.IsZero() && !v.Asked {
+		if v.Orphan.IsZero() && !v.Asked && !record.Applied.Local() { // the volumes that `down` keeps never expire
 			v.Orphan = ch.now
 			if record.Preview != nil && v.Dropped.IsZero() {
 				v.Dropped = ch.now

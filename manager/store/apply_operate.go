@@ -70,6 +70,13 @@ func (ch *change) followAgain(record *swarm.StackRecord) {
 	if record.Applied == nil {
 		return
 	}
+	if record.Applied.Local() {
+		sources := list[swarm.Source](ch.txn, tableSources, byID)
+		if len(sources) == 0 {
+			return
+		}
+		record.Source = sources[0].ID // no source has the stack, so any of them proposes its removal
+	}
 	record.Applied = nil
 	record.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Since: ch.now, Text: "the stack tracks its repository again and is waiting for the next sync"}
 }

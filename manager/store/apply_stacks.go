@@ -59,6 +59,10 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
 	record.Inputs, record.Reread = s.Inputs, nil
 	if source != "" {
 		record.Source = source
+		ch.endLocal()
+		if record.Applied.Local() {
+			record.Applied = nil
+		}
 	}
 	switch {
 	case s.Problem != nil:
@@ -72,7 +76,7 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
 	default:
 		record.Path = s.Path
 		ch.accept(&record, s.Head)
-		if s.Applied != nil && s.Applied.FromDocker {
+		if s.Applied != nil && s.Applied.FromDocker || s.Applied.Local() {
 			release(&record, s.Head.Content)
 		}
 		if record.Gate == nil || s.Applied != nil {

@@ -127,6 +127,8 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.AllocatedNetwork]("Shared"):       3,
 		fieldOf[swarm.AllocatedNetwork]("Strict"):       3,
 		fieldOf[swarm.Applied]("FromDocker"):            swarm.TakesPortsLevel,
+		fieldOf[swarm.Applied]("Dir"):                   swarm.VariablesLevel,
+		fieldOf[swarm.ClusterSettings]("Local"):         swarm.VariablesLevel,
 		fieldOf[swarm.Outbox]("Leaving"):                12,
 		fieldOf[swarm.Cluster]("KeyEdition"):            4,
 		fieldOf[swarm.Cluster]("KeysSince"):             4,
