@@ -136,7 +136,7 @@ type UserToken struct {
 	ID      string    `cbor:"1,keyasint,omitempty"` // public part of the token
 	Name    string    `cbor:"2,keyasint,omitempty"` // whose it is, for people
 	Role    UserRole  `cbor:"3,keyasint,omitempty"`
-	Source  SourceID  `cbor:"4,keyasint,omitempty"` // role ci: the one source it may act on; empty means every one
+	Source  SourceID  `cbor:"4,keyasint,omitempty"` // the one source it may act on, or an EnvironmentScope; empty means all
 	Hash    []byte    `cbor:"5,keyasint,omitempty"` // SHA-256 of its secret part, which has 256 bits of chance
 	Created time.Time `cbor:"6,keyasint,omitzero"`
 	Expires time.Time `cbor:"7,keyasint,omitzero"`

@@ -15,6 +15,8 @@ type Notification struct {
 	Plan     string            `cbor:"9,keyasint,omitempty"`  // plan to pass to `gitswarm approve`
 	Again    bool              `cbor:"10,keyasint,omitempty"` // with NewsHealthy: this is a recovery from a problem that was notified earlier
 
+	Environment string `cbor:"260,keyasint,omitempty"` // of Stack or Source
+
 	CronJob string `cbor:"210,keyasint,omitempty"` // service in Stack, if the notification is about its cron job
 
 	Data DataSubject `cbor:"211,keyasint,omitzero"` // set if the notification is about a backup, restore or standby copy

@@ -56,6 +56,8 @@ type SourceStatus struct {
 	PassedOver []Finding  `cbor:"80,keyasint,omitempty"` // files that look like stacks and are none, with the reason
 	Overtaken  []Revision `cbor:"81,keyasint,omitempty"` // the last commits that Head followed, read or not, the newest last
 
+	Environment string `cbor:"260,keyasint,omitempty"` // inferred from gitswarm.yaml if the source selects none
+
 	Rules *DeployRules `cbor:"240,keyasint,omitempty"` // as of Head; nil if there are none
 
 	Refused       []Revision `cbor:"210,keyasint,omitempty"` // recent commits that were refused as a whole, newest last

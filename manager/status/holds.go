@@ -27,7 +27,7 @@ func holdProblem(r swarm.StackRecord) Problem {
 	if r.Head.Content == "" {
 		what += ", which removes the stack,"
 	}
-	problem := Problem{Kind: "WAIT", Text: what + " is held: " + r.Problem.Text, Command: "gitswarm plan"}
+	problem := Problem{Kind: "WAIT", Text: what + " is held: " + r.Problem.Text, Command: planCommand}
 	if hold := r.Problem.Hold; hold.After != "" {
 		problem.Command = "gitswarm status " + string(hold.After)
 	}

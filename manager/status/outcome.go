@@ -272,9 +272,10 @@ func problemOutcome(r swarm.StackRecord) (Outcome, bool) {
 
 func unseenText(source swarm.Source, goal Goal) string {
 	if source.Status.Problem != "" && source.Status.Problem != source.Status.RefusedReason {
-		return fmt.Sprintf("cannot sync source %s: %s", source.ID, source.Status.Problem)
+		return fmt.Sprintf("cannot sync source %s: %s", SourceLabel(string(source.ID), source.EnvironmentName()), source.Status.Problem)
 	}
-	return fmt.Sprintf("source %s is at %s; %s has not been fetched yet", source.ID, source.Status.Head.Short(), goal.Revision)
+	return fmt.Sprintf("source %s is at %s; %s has not been fetched yet",
+		SourceLabel(string(source.ID), source.EnvironmentName()), source.Status.Head.Short(), goal.Revision)
 }
 
 func (w wait) judgeAll() (outcome Outcome, pending []string, ok bool) {

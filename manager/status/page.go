@@ -45,6 +45,7 @@ func New(s Snapshot) Status {
 	page.Problems = append(page.Problems, s.problems(page.Stacks)...)
 	names := HostNames(s.Nodes)
 	for i := range page.Problems {
+		s.nameEnvironment(&page.Problems[i])
 		page.Problems[i].Text = names.Replace(page.Problems[i].Text)
 	}
 	return page
@@ -56,6 +57,7 @@ func (s Snapshot) StackOf(r swarm.StackRecord) Stack {
 	if r.IsIdle() && stack.Runtime == RuntimeHealthy {
 		stack.Runtime = RuntimeIdle
 	}
+	stack.Environment = s.EnvironmentOf(r.Of())
 	stack.Volumes = s.ProtectionOf(r)
 	stack.Builds = s.BuildsOf(r)
 	if stack.Runtime == RuntimeHealthy && slices.ContainsFunc(stack.Volumes, func(v Protection) bool { return v.Restore != nil }) {

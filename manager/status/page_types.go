@@ -96,6 +96,8 @@ type Problem struct {
 	Text    string `json:"text"`
 	Command string `json:"command,omitempty" doc:"suggested command to run next"`
 
+	Environment string `json:"environment,omitempty" doc:"present if the subject is a source"`
+
 	Advice *Advice `json:"advice,omitempty" doc:"present if there are several ways out"`
 }
 
@@ -119,6 +121,8 @@ type Stack struct {
 	Suspended string        `json:"suspended,omitempty"`
 	Removing  bool          `json:"removing,omitempty"`
 	Warnings  []Finding     `json:"warnings,omitempty"`
+
+	Environment string `json:"environment,omitempty" doc:"environment of the stack's source"`
 
 	Builds []Build `json:"builds,omitempty" doc:"builds of the newest revision"`
 

@@ -11,7 +11,7 @@ import (
 func SourceOf(source swarm.Source, stacks []swarm.StackRecord) Source {
 	view := Source{
 		ID: string(source.ID), URL: source.URL, Branch: source.Branch, Path: source.Path,
-		Environment: source.Environment, Head: string(source.Status.Head), Seen: source.Status.Seen,
+		Environment: source.EnvironmentName(), Head: string(source.Status.Head), Seen: source.Status.Seen,
 		Problem: source.Status.Problem, Since: source.Status.Since, Approved: source.Approved,
 		Suspended: source.Suspended, Credential: source.Credential != "", Stacks: []string{}, Created: source.Created,
 		Discovery: discoveries()[source.Discovery], PassedOver: FindingsOf(source.Status.PassedOver),

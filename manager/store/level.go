@@ -244,6 +244,9 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Event]("By"):  swarm.VariablesLevel,
 		fieldOf[swarm.Run]("Rerun"): swarm.VariablesLevel,
 
+		fieldOf[swarm.SourceStatus]("Environment"): swarm.VariablesLevel,
+		fieldOf[swarm.Notification]("Environment"): swarm.VariablesLevel,
+
 		fieldOf[swarm.Cluster]("FloatingIP"):         swarm.IngressLevel,
 		fieldOf[swarm.ClusterSettings]("FloatingIP"): swarm.IngressLevel,
 		fieldOf[swarm.NodeDescription]("FloatingIP"): swarm.IngressLevel,

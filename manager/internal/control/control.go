@@ -40,6 +40,8 @@ type NewSource struct {
 	Poll        time.Duration // 0 means 30 s
 	Credential  swarm.Credential
 	Approved    bool // the first sync needs no approval
+
+	CredentialFrom swarm.SourceID // a source of the same URL, whose credential is used if Credential is empty
 }
 
 // SourceChange is a partial update of a source. Nil fields are left unchanged.

@@ -26,6 +26,8 @@ type PlanResult struct {
 	Stacks   []StackPlan    // sorted by name
 	Networks []NetworkPlan  // shared networks that gitswarm.yaml changes
 	Rules    string         // changes to the repository's policy rules; empty if none
+
+	Environment string
 }
 
 // PlannedMerge describes the merge that was made before a commit was planned.
@@ -66,6 +68,8 @@ type Plan struct {
 	Stacks   []PlannedStack `json:"stacks" doc:"stacks that would change or cannot be deployed, sorted by name"`
 	Changes  int            `json:"changes"`
 
+	Environment string `json:"environment,omitempty"`
+
 	Networks []PlannedNetwork `json:"networks,omitempty" doc:"networks changed by gitswarm.yaml"`
 	Rules    string           `json:"rules,omitempty" doc:"changes to policy rules, which take effect once they are on the source's branch"`
 
@@ -105,7 +109,7 @@ type Step struct {
 // PlanOf converts result to its API representation.
 func PlanOf(result PlanResult, of []swarm.Node) Plan {
 	nodes := status.Snapshot{Nodes: of}
-	plan := Plan{Revision: string(result.Revision), Stacks: []PlannedStack{}, Rules: result.Rules}
+	plan := Plan{Revision: string(result.Revision), Stacks: []PlannedStack{}, Rules: result.Rules, Environment: result.Environment}
 	if merge := result.Merge; merge != nil {
 		plan.Against, plan.Merged, plan.Conflicts = string(merge.Into), merge.Known, status.FindingsOf(merge.Conflicts)
 	}
