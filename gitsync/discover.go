@@ -21,6 +21,11 @@ type Search struct {
 	Repository  string          // gives its name to a stack at the root that has none
 
 	Known map[swarm.StackName]string // folders of stacks that were accepted: another file may not make them vanish
+
+	// If Environment is empty, Infer selects the environment named Previous, or else the only one
+	// that lists all of Known.
+	Infer    bool
+	Previous string
 }
 
 // Discovered is what a tree has.
@@ -29,6 +34,8 @@ type Discovered struct {
 	PassedOver []swarm.Finding // files that look like stacks and are none, with the reason, by path; honoured where that is what one expects
 	Listed     bool            // a gitswarm.yaml says which stacks there are
 	Rules      *rulefile.Set   // that the tree has for its stacks
+
+	Environment string // of gitswarm.yaml; empty unless Listed
 
 	Deploy *swarm.DeployRules // nil if the environment has neither windows nor after:
 }
@@ -63,8 +70,7 @@ func Discover(tree Files, s Search) (Discovered, error) {
 		return Discovered{}, err
 	}
 
-	var d Discovered
-	d.Stacks, d.Deploy, err = findListed(tree, at, s)
+	d, err := findListed(tree, at, s)
 	switch {
 	case err == nil:
 		d.Listed = true

@@ -80,7 +80,8 @@ func FindStacks(tree *Tree, at, environment string) ([]Found, []swarm.Finding, e
 	if err != nil {
 		return nil, nil, err
 	}
-	found, _, err := findListed(tree, at, Search{Environment: environment})
+	listed, err := findListed(tree, at, Search{Environment: environment})
+	found := listed.Stacks
 	if errors.Is(err, errNoListing) {
 		if environment != "" {
 			return nil, nil, noEnvironments(tree, environment)

@@ -51,30 +51,32 @@ type listed struct {
 }
 
 // findListed reads the stacks that the nearest gitswarm.yaml lists.
-func findListed(tree Files, at string, s Search) ([]Found, *swarm.DeployRules, error) {
+func findListed(tree Files, at string, s Search) (d Discovered, err error) {
 	all, file, err := readListing(tree, at, s.Rule)
 	if err != nil {
-		return nil, nil, err
+		return d, err
 	}
 	if len(all.environments) == 0 {
-		return nil, nil, errNoListing
+		return d, errNoListing
 	}
-	chosen, err := choose(all.environments, file, s.Environment)
+	if d.Environment, err = all.infer(tree, file, s); err != nil {
+		return d, err
+	}
+	chosen, err := choose(all.environments, file, d.Environment)
 	if err != nil {
-		return nil, nil, err
+		return d, err
 	}
 
-	var found []Found
 	base, order := parent(file), stackOrder{}
 	for _, stack := range chosen.stacks {
 		f := stack.find(tree, base, file, s.Rule)
 		order[f.Name] = stack.after
 		if at == base || f.Dir == at || strings.HasPrefix(f.Dir, at+"/") {
-			found = append(found, f)
+			d.Stacks = append(d.Stacks, f)
 		}
 	}
-	rules, err := order.deployRules(file, chosen.windows)
-	return found, rules, err
+	d.Deploy, err = order.deployRules(file, chosen.windows)
+	return d, err
 }
 
 // listingFiles are the files of a folder, or else of the tree's root, that may
@@ -170,12 +172,9 @@ func unreadListings(tree Files, at string, rule swarm.Discovery) (notes []swarm.
 	return notes
 }
 
-// choose picks the environment; the only one needs no name.
+// choose picks the environment.
 func choose(all map[string]listedEnvironment, file, environment string) (listedEnvironment, error) {
 	names := slices.Sorted(maps.Keys(all))
-	if environment == "" && len(names) == 1 {
-		environment = names[0]
-	}
 	chosen, ok := all[environment]
 	switch {
 	case ok:

@@ -35,6 +35,8 @@ type commit struct {
 	cache      *sourceCache    // what to remember once the commit is accepted
 
 	deploy *swarm.DeployRules
+
+	inferred string // the environment, if the source selects none
 }
 
 // A candidate is one stack of a commit on its way to being accepted.
@@ -66,6 +68,9 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 	found := discovered.Stacks
 	c := &commit{revision: from.Revision, parents: from.Parents, kept: len(found), listed: discovered.Listed, passedOver: fewFindings(discovered.PassedOver), cache: newSourceCache(from.Tree)}
 	c.deploy = discovered.Deploy
+	if source.Environment == "" && a.store.Speaks(swarm.VariablesLevel) {
+		c.inferred = discovered.Environment
+	}
 	old := a.caches[source.ID]
 	progress := a.progress(view, source, from, old)
 	c.cache.compared = a.compares()
@@ -124,7 +129,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 }
 
 func ownedText(name swarm.StackName, owner swarm.SourceID) string {
-	return fmt.Sprintf("stack %q already belongs to source %s; rename one of them", name, owner)
+	return fmt.Sprintf("stack %q already belongs to source %s; rename one of them with `name:` in gitswarm.yaml or its Compose file", name, owner)
 }
 
 // find lists the stacks that a commit has. What keeps it from being read stays
@@ -137,6 +142,9 @@ func (a *accepter) find(source swarm.Source, from *gitsync.Commit) (gitsync.Disc
 	}
 	if err == nil {
 		found, err = gitsync.Discover(from.Tree, search(a.store.View(), source))
+	}
+	if err == nil && refusedForItsEnvironments(source, from) {
+		_, err = gitsync.Discover(from.Tree, gitsync.Search{Path: source.Path, Rule: source.Discovery})
 	}
 	if found.Deploy != nil && !a.store.Speaks(swarm.BuildLevel) {
 		err = errors.New("a manager runs an older version that does not support windows: and after:; run `gitswarm upgrade`")
@@ -227,6 +235,7 @@ func (c *commit) acceptance(source swarm.Source, seen, now time.Time) (store.Com
 
 	old := source.Status
 	changed := len(accept.Stacks) > 0 || old.Head != c.revision || old.Problem != accept.Status.Problem ||
+		old.Environment != accept.Status.Environment ||
 		old.Scope != accept.Status.Scope || !slices.Equal(old.PassedOver, accept.Status.PassedOver) || accept.Status.Seen.Sub(old.Seen) >= seenInterval
 	return store.Command{AcceptStacks: accept}, changed
 }

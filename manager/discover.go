@@ -22,6 +22,7 @@ func search(view *store.View, source swarm.Source) gitsync.Search {
 	}
 	return gitsync.Search{
 		Path: source.Path, Environment: source.Environment, Rule: source.Discovery, Repository: repositoryName(source.URL), Known: known,
+		Infer: true, Previous: source.Status.Environment,
 	}
 }
 
@@ -77,4 +78,11 @@ func (c *candidate) askForNewcomer() {
 	plan := planOf(c.head)
 	text := fmt.Sprintf("new stack needs approval because no stack next to %s has been approved before; run %s, or `gitswarm approve %.7s` for all new stacks in this commit", c.found.Dir, approveCommand(plan), c.head.Revision.Commit())
 	c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: text}
+}
+
+// refusedForItsEnvironments reports whether an earlier release, which could not infer the
+// environment, may have refused the commit for that. An upgrade alone must not deploy it.
+func refusedForItsEnvironments(source swarm.Source, commit *gitsync.Commit) bool {
+	return source.EnvironmentName() == "" && slices.Contains(source.Status.Refused, commit.Revision) &&
+		len(gitsync.Environments(commit.Tree, source.Path)) > 1
 }

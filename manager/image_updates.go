@@ -112,6 +112,7 @@ func (u updateSources) Edit(
 		Files: commit.Tree, Tree: u.m.decryptingTree(ctx, source.Environment, commit.Tree),
 		Search: search(u.m.store.View(), source), Limits: u.m.config.Limits,
 	}
+	editor.Search.Environment = source.EnvironmentName()
 	defer editor.Close()
 	var targets []imageedit.Target
 	for _, c := range changes {

@@ -57,6 +57,7 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 	if err != nil {
 		return result, fmt.Errorf("find stacks: %w", err)
 	}
+	result.Environment = discovered.Environment
 
 	declared, err := p.networks(ctx, commit, &result)
 	if err != nil {
@@ -208,7 +209,7 @@ func planSource(view *store.View, id swarm.SourceID) (swarm.Source, error) {
 	case 1:
 		return watched[0], nil
 	}
-	return swarm.Source{}, fmt.Errorf("%d sources are configured; select one with --source", len(watched))
+	return swarm.Source{}, fmt.Errorf("%d sources are configured; select one with %s", len(watched), status.SourceChoices(watched))
 }
 
 // commit reads what the plan is for: a folder, a branch, or what was accepted last.

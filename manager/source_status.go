@@ -28,6 +28,7 @@ func (c *commit) status(source swarm.Source, seen, now time.Time) swarm.SourceSt
 	status := source.Status
 	status.Head, status.Removed = c.revision, recent(source.Status.Removed, now)
 	status.PassedOver, status.Rules = c.passedOver, c.deploy
+	status.Environment = c.inferred
 	status.Overtaken = c.overtaken(source.Status)
 	status.Refused, status.RefusedReason = without(status.Refused, c.revision), ""
 	if c.asked == nil || !c.moved {

@@ -27,6 +27,8 @@ type SourceRequest struct {
 	KnownHosts  string `json:"knownHosts,omitempty" maxLength:"262144"`
 	Approved    bool   `json:"approved,omitempty" doc:"deploy the first sync without waiting for gitswarm approve"`
 
+	CredentialFrom string `json:"credentialFrom,omitempty" maxLength:"255" doc:"ID of a source with the same URL, whose credential is used if none is given"`
+
 	GitHubAppID  string `json:"githubAppID,omitempty" maxLength:"100" doc:"app ID or client ID of a GitHub App, used instead of a password"`
 	GitHubAppKey string `json:"githubAppKey,omitempty" maxLength:"65536" doc:"private key of the GitHub App, PEM"`
 }
@@ -85,7 +87,7 @@ func (s *Server) addSource(ctx context.Context, in *struct{ Body SourceRequest }
 	}
 	id, err := s.Sources.AddSource(ctx, NewSource{
 		URL: r.URL, Branch: r.Branch, Path: r.Path, Environment: r.Environment, Approved: r.Approved,
-		Poll: time.Duration(r.PollSeconds) * time.Second,
+		Poll: time.Duration(r.PollSeconds) * time.Second, CredentialFrom: swarm.SourceID(r.CredentialFrom),
 		Credential: swarm.Credential{
 			Username: r.Username, Password: r.Password, SSHKey: []byte(r.SSHKey), KnownHosts: []byte(r.KnownHosts),
 			GitHubAppID: r.GitHubAppID, GitHubAppKey: []byte(r.GitHubAppKey),

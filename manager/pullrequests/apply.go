@@ -21,6 +21,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/previews"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -114,7 +115,7 @@ func (a *applier) resolveSource() (swarm.Source, error) {
 		return source, nil
 	}
 	if len(all) != 1 {
-		return swarm.Source{}, failure.Conflict(fmt.Sprintf("the cluster has %d sources", len(all)), "select one with --source")
+		return swarm.Source{}, failure.Conflict(fmt.Sprintf("the cluster has %d sources", len(all)), "select one with "+status.SourceChoices(all))
 	}
 	return all[0], nil
 }

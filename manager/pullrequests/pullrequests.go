@@ -177,7 +177,7 @@ func (r *Runner) find(source swarm.SourceID, name string) (previews.Group, error
 	case 1:
 		return found[0], nil
 	}
-	return found[0], failure.Conflict(fmt.Sprintf("sources %s and %s both have a preview named %s", found[0].Source, found[1].Source, name), "select one with --source")
+	return found[0], failure.Conflict(fmt.Sprintf("sources %s and %s both have a preview named %s", found[0].Source, found[1].Source, name), "select one with --source or --env")
 }
 
 func (r *Runner) removeStacks(ctx context.Context, records []swarm.StackRecord, by string) (names []swarm.StackName, err error) {

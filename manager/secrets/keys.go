@@ -98,7 +98,8 @@ const previews = "previews"
 // files that still depend on it.
 func (k *Keyholder) Recipients(ctx context.Context, environment string) ([]control.Recipient, error) {
 	if environment != "" && environment != previews && !slices.ContainsFunc(k.Store.View().Sources(), inEnvironment(environment)) {
-		return nil, failure.NotFound("no source has environment "+environment, "list the sources: gitswarm source ls")
+		return nil, failure.NotFound("no source has environment "+environment,
+			"only a source that selects it explicitly can use its key: gitswarm source set --env "+environment+" --environment "+environment)
 	}
 	kept, err := k.Keys(ctx, environment)
 	if err != nil {

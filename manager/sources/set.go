@@ -22,7 +22,7 @@ func (s *Sources) SetSource(ctx context.Context, id swarm.SourceID, change contr
 	}
 	set := changedSource(source, change)
 	for _, other := range view.Sources() {
-		if other.ID != id && other.URL == set.URL && other.Branch == set.Branch && other.Path == set.Path && other.Environment == set.Environment {
+		if other.ID != id && other.URL == set.URL && other.Branch == set.Branch && other.Path == set.Path && selects(other, set.Environment) {
 			return fmt.Errorf("set source %s: source %s already watches the same repository", id, other.ID)
 		}
 	}

@@ -53,7 +53,8 @@ func now() time.Time { return time.Now().UTC() }
 // AddSource adds a repository to watch.
 func (s *Sources) AddSource(ctx context.Context, added control.NewSource, by string) (swarm.SourceID, error) {
 	for _, source := range s.config.Store.View().Sources() {
-		if source.URL == added.URL && source.Branch == added.Branch && source.Path == added.Path && source.Environment == added.Environment {
+		if source.URL == added.URL && source.Branch == added.Branch && source.Path == added.Path &&
+			selects(source, added.Environment) {
 			return "", fmt.Errorf("add source %s: source %s already watches this repository", added.URL, source.ID)
 		}
 	}
@@ -63,6 +64,13 @@ func (s *Sources) AddSource(ctx context.Context, added control.NewSource, by str
 	}
 	if s.config.Store.Speaks(store.InputsLevel) {
 		source.Discovery = swarm.DiscoverAll
+	}
+	if added.CredentialFrom != "" {
+		from, _ := s.config.Store.View().Source(added.CredentialFrom)
+		if from.URL != added.URL { // a credential is sent only to the repository that it was stored for
+			return "", fmt.Errorf("add source %s: source %s does not watch this repository; pass a credential", added.URL, added.CredentialFrom)
+		}
+		source.Credential = from.Credential
 	}
 	credential := added.Credential
 	if err := s.checkGitHubApp(credential); err != nil {
@@ -78,6 +86,11 @@ func (s *Sources) AddSource(ctx context.Context, added control.NewSource, by str
 		}
 	}
 	return source.ID, s.propose(ctx, store.Command{By: by, PutSource: &source})
+}
+
+// selects reports whether a source is configured with the environment or has inferred it.
+func selects(source swarm.Source, environment string) bool {
+	return source.Environment == environment || source.EnvironmentName() == environment
 }
 
 func newSourceID() swarm.SourceID {
