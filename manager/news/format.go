@@ -83,7 +83,7 @@ func groupNotifications(all []swarm.Notification) []*group {
 			name = n.Data.Volume + n.Data.Target + n.Data.Image
 		}
 		kind := kindOf(n) + n.Data.Kind
-		key := swarm.Notification{Event: n.Event, Revision: n.Revision, Plan: n.Plan, Again: n.Again, Node: kind}
+		key := swarm.Notification{Event: n.Event, Revision: n.Revision, Plan: n.Plan, Again: n.Again, Node: kind, Environment: n.Environment}
 		subject := [2]string{kind, name}
 		idx, exists := found[key]
 		if !exists || idx < latest[subject] {
@@ -145,6 +145,9 @@ func (g *group) sentence() string {
 	text := kind + " " + joinNames(names)
 	if more := len(names) - maxNames; more > 0 {
 		text = fmt.Sprintf("%d %s (%s and %d more)", len(names), kind, strings.Join(names[:maxNames], ", "), more)
+	}
+	if g.Environment != "" {
+		text += " in " + g.Environment
 	}
 	switch {
 	case g.Data.Kind != "":

@@ -39,7 +39,8 @@ type item struct {
 	Image    string                  `json:"image,omitempty"`
 	Detail   string                  `json:"detail,omitempty"`
 
-	FloatingIP string `json:"floatingIp,omitempty"`
+	FloatingIP  string `json:"floatingIp,omitempty"`
+	Environment string `json:"environment,omitempty"`
 }
 
 func newMessage(r swarm.Receiver, box swarm.Outbox) message {
@@ -51,7 +52,7 @@ func newMessage(r swarm.Receiver, box swarm.Outbox) message {
 	for _, n := range box.News {
 		entry := item{
 			n.At.UTC(), n.Event, n.Stack, n.Node, n.Source, n.Revision, n.Author, n.Why, n.Plan, n.CronJob,
-			n.Data.Kind, n.Data.Volume, n.Data.Target, n.Data.Image, n.Data.Detail, n.FloatingIP,
+			n.Data.Kind, n.Data.Volume, n.Data.Target, n.Data.Image, n.Data.Detail, n.FloatingIP, n.Environment,
 		}
 		if !r.Reasons {
 			entry.Reason = ""

@@ -125,6 +125,9 @@ func (n *Notifier) evaluate(ctx, sendCtx context.Context, contents Contents, wg 
 	}
 	recheck = sooner(recheck, n.addDataChecks(ctx, view, contents, &situation))
 	states, found, nextRun := news.Find(situation, notified.States)
+	if n.Store.Speaks(swarm.VariablesLevel) {
+		nameEnvironments(view, found)
+	}
 	nextRun = sooner(nextRun, recheck)
 	next := swarm.Told{States: states, Boxes: make(map[string]swarm.Outbox), Version: notified.Version}
 	for _, r := range receivers {
