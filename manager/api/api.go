@@ -112,7 +112,7 @@ func New(config Config) *Server {
 	}
 	s.logins = login.New(login.Config{Cluster: s.cluster, Tokens: s.tokens, Checker: s.jobs, Client: config.Forges, Log: config.Log})
 	s.forwarder = forward.Forwarder{
-		Node: config.Node, Managers: config.Managers, Started: s.started, Here: s.mux,
+		Node: config.Node, Managers: config.Managers, Started: s.started, Here: http.HandlerFunc(s.serveScoped),
 		Nodes: func() []swarm.Node { return s.View().Nodes() }, Pass: config.Pass,
 	}
 
@@ -132,6 +132,7 @@ func New(config Config) *Server {
 		register(router{api, s})
 	}
 	s.document = api.OpenAPI()
+	documentEnvironmentFilter(s.document)
 	s.operations = operationsByPattern(s.document)
 	return s
 }

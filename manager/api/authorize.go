@@ -99,7 +99,7 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request) {
 	case standing.Membership == IsManager && s.Managers != nil:
 		s.forwarder.Forward(w, r, terms)
 	case standing.Membership == IsManager || operation == "status":
-		s.mux.ServeHTTP(w, r)
+		s.serveScoped(w, r)
 	default:
 		failure.Refuse(w, refusal(standing))
 	}

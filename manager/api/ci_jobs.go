@@ -44,6 +44,8 @@ type trustBody struct {
 	Ref        string `json:"ref,omitempty" maxLength:"255" doc:"a full ref such as refs/heads/main, or any; required for the operator and admin roles"`
 	Role       string `json:"role" enum:"viewer,ci,operator,admin"`
 	Source     string `json:"source,omitempty" maxLength:"255" doc:"restrict access to this source; only for the viewer and ci roles"`
+
+	Environment string `json:"environment,omitempty" maxLength:"63" doc:"restrict access to this environment; not for the admin role"`
 }
 
 // trustJobs allows the CI jobs of a repository to call the API without a stored secret.
@@ -67,9 +69,13 @@ func (s *Server) trustJobs(ctx context.Context, in *struct{ Body trustBody }) (*
 		}
 	}
 
+	scope, err := tokenScope(r.Source, r.Environment)
+	if err != nil {
+		return nil, err
+	}
 	_, id, _ := access.NewToken()
 	token := swarm.UserToken{
-		ID: id, Name: idtoken.Name(*jobs), Role: role, Source: swarm.SourceID(r.Source), Created: time.Now().UTC().Truncate(time.Second), Jobs: jobs,
+		ID: id, Name: idtoken.Name(*jobs), Role: role, Source: scope, Created: time.Now().UTC().Truncate(time.Second), Jobs: jobs,
 	}
 	if err := s.putToken(ctx, token); err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ func (s *Server) events(ctx context.Context, in *eventQuery) (func(context.Conte
 				if query.Stack != "" && string(event.Stack) != query.Stack || !s.canSeeEvent(caller, event) {
 					continue
 				}
-				if err := emit(eventOf(event, names)); err != nil {
+				if err := emit(s.withEnvironment(eventOf(event, names))); err != nil {
 					return err
 				}
 			}

@@ -81,7 +81,7 @@ func (s *Server) pushImage(ctx context.Context, in *struct{ Body ImagePush }) (*
 	if err != nil {
 		return nil, err
 	}
-	pushed, err := pusher.Push(ctx, access.CallerOf(ctx).Source, in.Body.Name, in.Body.Manifests)
+	pushed, err := pusher.Push(ctx, s.imageScope(ctx, in.Body.Name), in.Body.Name, in.Body.Manifests)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (s *Server) uploadImageBlob(ctx context.Context, in *imageBlobInput) (*body
 		}
 	}
 	blob := swarm.ImageBlob{Digest: swarm.Digest(in.Digest), Size: in.Size}
-	if err := pusher.WriteBlob(ctx, access.CallerOf(ctx).Source, in.Name, blob, content); err != nil {
+	if err := pusher.WriteBlob(ctx, s.imageScope(ctx, in.Name), in.Name, blob, content); err != nil {
 		return nil, err
 	}
 	return answer(Done{Text: "stored " + in.Digest})

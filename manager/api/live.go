@@ -28,7 +28,7 @@ func (s *Server) liveRoute(to router) {
 		changes, caller := s.Changes(), access.CallerOf(r.Context())
 		defer changes.Close()
 		pages.Serve(w, r, page.View{
-			Viewer: page.Viewer{Name: caller.Name, Role: string(caller.Role), Source: string(caller.Source)},
+			Viewer: page.Viewer{Name: caller.Name, Role: string(caller.Role), Source: string(caller.Source), Environment: caller.Source.ScopedEnvironment()},
 			Read: func() page.Contents {
 				ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), contentFetchTimeout) // the result is shared with other viewers
 				defer cancel()

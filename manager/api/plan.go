@@ -1,10 +1,7 @@
 package api
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -51,7 +48,7 @@ func (s *Server) planRoutes(to router) {
 }
 
 func (s *Server) planCommit(ctx context.Context, in *planQuery) (*body[Plan], error) {
-	source, err := sourceToPlan(ctx, in.Source)
+	source, err := s.selectSource(ctx, in.Source)
 	if err != nil {
 		return nil, err
 	}
@@ -67,18 +64,8 @@ func (s *Server) planCommit(ctx context.Context, in *planQuery) (*body[Plan], er
 	return answer(PlanOf(result, s.View().Nodes()))
 }
 
-// sourceToPlan is the source that was named, or the only one that the caller's token is for.
-func sourceToPlan(ctx context.Context, named string) (swarm.SourceID, error) {
-	who := access.CallerOf(ctx)
-	source := cmp.Or(swarm.SourceID(named), who.Source)
-	if !who.Sees(source) {
-		return "", Fail(http.StatusForbidden, fmt.Sprintf("token %s is restricted to source %s", who.Name, who.Source), "omit --source")
-	}
-	return source, nil
-}
-
 func (s *Server) planTree(ctx context.Context, in *TreeQuery) (*body[Plan], error) {
-	source, err := sourceToPlan(ctx, in.Source)
+	source, err := s.selectSource(ctx, in.Source)
 	if err != nil {
 		return nil, err
 	}

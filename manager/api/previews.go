@@ -31,20 +31,21 @@ type PreviewRequest struct {
 
 // Preview is the API representation of a preview environment.
 type Preview struct {
-	Name     string         `json:"name"`
-	Source   string         `json:"source"`
-	Ref      string         `json:"ref"`
-	Revision string         `json:"revision"`
-	By       string         `json:"by,omitempty"`
-	Until    time.Time      `json:"until" doc:"time at which the preview expires and is removed"`
-	Warnings []string       `json:"warnings,omitempty" doc:"only when the preview is applied"`
-	Idle     *time.Time     `json:"idle,omitempty" doc:"when the containers were stopped for inactivity; the next request starts them"`
-	URLs     []string       `json:"urls"`
-	Runtime  status.Runtime `json:"runtime"`
-	Why      string         `json:"why,omitempty" doc:"why the preview is not healthy"`
-	Stacks   []string       `json:"stacks" doc:"stack names, for use with logs, ps and inspect"`
-	User     string         `json:"user,omitempty" doc:"user name for accessing the preview; returned only by apply-preview"`
-	Password string         `json:"password,omitempty" doc:"password for accessing the preview; returned only by apply-preview"`
+	Name        string         `json:"name"`
+	Source      string         `json:"source"`
+	Environment string         `json:"environment,omitempty"`
+	Ref         string         `json:"ref"`
+	Revision    string         `json:"revision"`
+	By          string         `json:"by,omitempty"`
+	Until       time.Time      `json:"until" doc:"time at which the preview expires and is removed"`
+	Warnings    []string       `json:"warnings,omitempty" doc:"only when the preview is applied"`
+	Idle        *time.Time     `json:"idle,omitempty" doc:"when the containers were stopped for inactivity; the next request starts them"`
+	URLs        []string       `json:"urls"`
+	Runtime     status.Runtime `json:"runtime"`
+	Why         string         `json:"why,omitempty" doc:"why the preview is not healthy"`
+	Stacks      []string       `json:"stacks" doc:"stack names, for use with logs, ps and inspect"`
+	User        string         `json:"user,omitempty" doc:"user name for accessing the preview; returned only by apply-preview"`
+	Password    string         `json:"password,omitempty" doc:"password for accessing the preview; returned only by apply-preview"`
 }
 
 // Previews manages preview environments: temporary copies of stacks for pull requests.
@@ -147,7 +148,7 @@ func (s *Server) previewSource(ctx context.Context, source string) (swarm.Source
 	if s.Previews == nil {
 		return "", Fail(http.StatusNotImplemented, "this manager does not support previews", "")
 	}
-	return sourceToPlan(ctx, source)
+	return s.selectSource(ctx, source)
 }
 
 func parseTTL(text string) (time.Duration, error) {
@@ -168,7 +169,7 @@ func previewsOf(snap Snapshot) []Preview {
 		info := stack.Preview
 		p := found[[2]string{info.Source, info.Name}]
 		if p == nil {
-			p = &Preview{Name: info.Name, Source: info.Source, URLs: []string{}, Runtime: status.RuntimeHealthy}
+			p = &Preview{Name: info.Name, Source: info.Source, Environment: stack.Environment, URLs: []string{}, Runtime: status.RuntimeHealthy}
 			found[[2]string{info.Source, info.Name}] = p
 		}
 		p.Ref, p.Revision, p.By, p.Until = info.Ref, cmp.Or(stack.Accepted, p.Revision), info.By, info.Until

@@ -53,7 +53,7 @@ func (s *Server) runRoutes(to router) {
 }
 
 func (s *Server) startRun(ctx context.Context, in *struct{ Body RunRequest }) (*body[RunStarted], error) {
-	order, err := in.Body.order()
+	order, err := s.runOrder(ctx, in.Body)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (s *Server) startRun(ctx context.Context, in *struct{ Body RunRequest }) (*
 	return answer(RunStarted{ID: string(id)})
 }
 
-func (in RunRequest) order() (RunOrder, error) {
+func (s *Server) runOrder(ctx context.Context, in RunRequest) (RunOrder, error) {
 	sel, err := parseTarget(in.Service)
 	if err != nil {
 		return RunOrder{}, err
@@ -89,7 +89,7 @@ func (in RunRequest) order() (RunOrder, error) {
 	return RunOrder{
 		Service: swarm.NewServiceID(sel.stack, sel.service),
 		Once:    swarm.Once{Entrypoint: in.Entrypoint, Command: in.Args},
-	}, nil
+	}, s.checkStackScope(ctx, sel.stack)
 }
 
 func (s *Server) run(w http.ResponseWriter, r *http.Request) {
@@ -98,7 +98,7 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request) {
 		failure.Refuse(w, err)
 		return
 	}
-	order, err := in.order()
+	order, err := s.runOrder(r.Context(), in)
 	if err != nil {
 		failure.Refuse(w, err)
 		return

@@ -64,6 +64,9 @@ func (s *Server) stackChangeRoutes(to router) {
 }
 
 func (s *Server) approve(ctx context.Context, in *struct{ Body approveBody }) (*body[Done], error) {
+	if err := s.checkPlanScope(ctx, in.Body.Plan); err != nil {
+		return nil, err
+	}
 	stacks, err := s.Rollouts.Approve(ctx, in.Body.Plan, access.By(ctx))
 	if err != nil {
 		return nil, err
@@ -125,7 +128,7 @@ func (s *Server) rollback(ctx context.Context, in *onStack[rollbackBody]) (*body
 	if in.Body.To != "" {
 		record, ok := s.View().Stack(swarm.StackName(in.Stack))
 		rendered, found := status.FindRevision(record, in.Body.To)
-		if ok && !found {
+		if ok && !found && access.CallerOf(ctx).Sees(record.Of()) {
 			return nil, noRevision(swarm.StackName(in.Stack), in.Body.To)
 		}
 		to = rendered.Revision

@@ -25,10 +25,12 @@ type Token struct {
 	ID      string    `json:"id"`
 	Name    string    `json:"name"`
 	Role    string    `json:"role"`
-	Source  string    `json:"source,omitempty" doc:"source that the token is restricted to"`
+	Source  string    `json:"source,omitempty" doc:"source that the token is restricted to, or env:NAME"`
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires,omitzero"`
 	Expired bool      `json:"expired,omitempty"`
+
+	Environment string `json:"environment,omitempty" doc:"environment that the token is restricted to"`
 
 	Jobs   *TrustedJobs   `json:"jobs,omitempty" doc:"CI jobs that authenticate without a secret; this token does not expire"`
 	People *TrustedPeople `json:"people,omitempty" doc:"users who log in through the OpenID provider; this token does not expire"`
@@ -43,9 +45,12 @@ type MadeToken struct {
 }
 
 type tokenBody struct {
-	Name    string `json:"name" minLength:"1" maxLength:"64" pattern:"^[^\\x00-\\x1f\\x7f]+$" doc:"name of the token's owner, shown in events"`
-	Role    string `json:"role" enum:"viewer,ci,operator,admin"`
-	Source  string `json:"source,omitempty" maxLength:"255" doc:"restrict access to this source; only for the viewer and ci roles"`
+	Name   string `json:"name" minLength:"1" maxLength:"64" pattern:"^[^\\x00-\\x1f\\x7f]+$" doc:"name of the token's owner, shown in events"`
+	Role   string `json:"role" enum:"viewer,ci,operator,admin"`
+	Source string `json:"source,omitempty" maxLength:"255" doc:"restrict access to this source; only for the viewer and ci roles"`
+
+	Environment string `json:"environment,omitempty" maxLength:"63" doc:"restrict access to this environment; not for the admin role"`
+
 	Seconds int    `json:"seconds" minimum:"1" doc:"lifetime in seconds; at most two years"`
 	Host    string `json:"host,omitempty" maxLength:"255" doc:"API address to use in the returned command"`
 }
@@ -64,7 +69,7 @@ func (s *Server) tokenRoutes(to router) {
 
 func tokenView(token swarm.UserToken, now time.Time) Token {
 	return Token{
-		ID: token.ID, Name: token.Name, Role: string(token.Role), Source: string(token.Source),
+		ID: token.ID, Name: token.Name, Role: string(token.Role), Source: string(token.Source), Environment: token.Source.ScopedEnvironment(),
 		Created: token.Created, Expires: token.Expires, Expired: token.Expired(now), Jobs: jobsView(token.Jobs), People: (*TrustedPeople)(token.People),
 	}
 }
@@ -84,10 +89,14 @@ func (s *Server) addToken(ctx context.Context, in *struct{ Body tokenBody }) (*b
 	if r.Seconds > int(longestToken/time.Second) {
 		return nil, Invalid("a token's lifetime cannot exceed two years", "pass --expires 90d and create a new token when it expires")
 	}
+	scope, err := tokenScope(r.Source, r.Environment)
+	if err != nil {
+		return nil, err
+	}
 	text, id, hash := access.NewToken()
 	now := time.Now().UTC().Truncate(time.Second)
 	token := swarm.UserToken{
-		ID: id, Name: r.Name, Role: swarm.UserRole(r.Role), Source: swarm.SourceID(r.Source), Hash: hash, Created: now, Expires: now.Add(life),
+		ID: id, Name: r.Name, Role: swarm.UserRole(r.Role), Source: scope, Hash: hash, Created: now, Expires: now.Add(life),
 	}
 	if err := s.putToken(ctx, token); err != nil {
 		return nil, err
@@ -99,16 +108,11 @@ func (s *Server) addToken(ctx context.Context, in *struct{ Body tokenBody }) (*b
 
 // putToken keeps a new token if its role and source fit together.
 func (s *Server) putToken(ctx context.Context, token swarm.UserToken) error {
-	switch {
-	case token.Source != "" && token.Role != swarm.UserCI && token.Role != swarm.UserViewer:
-		return Invalid("a token restricted to one source must have role viewer or ci", "omit --source, or pass --role ci")
-	case len(s.tokens()) >= maxTokens:
+	if len(s.tokens()) >= maxTokens {
 		return Conflict(fmt.Sprintf("the limit of %d tokens has been reached", maxTokens), "run `gitswarm token ls` to find expired tokens and `gitswarm token rm` to remove them")
 	}
-	if token.Source != "" {
-		if _, err := s.source(ctx, string(token.Source)); err != nil {
-			return err
-		}
+	if err := s.checkTokenScope(ctx, token); err != nil {
+		return err
 	}
 	return s.Users.PutToken(ctx, token, access.By(ctx))
 }

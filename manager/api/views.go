@@ -30,6 +30,8 @@ type Event struct {
 	Revision string    `json:"revision,omitempty"`
 	Text     string    `json:"text"`
 
+	Environment string `json:"environment,omitempty" doc:"current environment of the stack or source"`
+
 	By string `json:"by,omitempty" doc:"who made the request; present for the kind audit"`
 }
 

@@ -21,7 +21,9 @@ import (
 type Viewer struct {
 	Name   string `json:"name"`
 	Role   string `json:"role"`
-	Source string `json:"source,omitempty"` // set if the token is scoped to one source
+	Source string `json:"source,omitempty"` // set if the token is scoped to one source or environment
+
+	Environment string `json:"environment,omitempty"`
 }
 
 // View supplies the data for one live stream.

@@ -24,11 +24,26 @@ func Ranks() []swarm.UserRole {
 type Caller struct {
 	Name   string         `json:"name"`
 	Role   swarm.UserRole `json:"role"`
-	Source swarm.SourceID `json:"source,omitempty"` // if set, the only source that the caller can access
+	Source swarm.SourceID `json:"source,omitempty"` // if set, the only source or environment that the caller can access; see Sees
 	Token  string         `json:"token,omitempty"`  // ID of the token that authenticated the caller
 	Until  time.Time      `json:"until,omitzero"`   // for login sessions, when the session must be validated again
 	Socket bool           `json:"-"`                // the request arrived on the local control socket
 	Passed bool           `json:"-"`                // the request was forwarded by another manager
+
+	Scope Scope `json:"-"` // resolves Source if it is an environment; without it, such a caller sees nothing
+}
+
+// Scope is a set of sources that can change during a request.
+type Scope interface {
+	Contains(swarm.SourceID) bool
+}
+
+// Restriction describes what the caller is limited to, such as "environment staging".
+func (c Caller) Restriction() string {
+	if name := c.Source.ScopedEnvironment(); name != "" {
+		return "environment " + name
+	}
+	return "source " + string(c.Source)
 }
 
 type callerKey struct{}
@@ -58,8 +73,8 @@ func (c Caller) Authorize(operation string, terms Requirements) error {
 		return failure.New(http.StatusForbidden, fmt.Sprintf("%s requires role %s; %s has role %s", operation, terms.Role, cmp.Or(c.Name, "the caller"), cmp.Or(c.Role, "none")),
 			"ask an admin for a token with that role: gitswarm token user NAME --role "+string(terms.Role))
 	case c.Source != "" && !terms.Bound:
-		return failure.New(http.StatusForbidden, fmt.Sprintf("token %s is restricted to source %s; %s requires a cluster-wide token", c.Name, c.Source, operation),
-			"use a token created without --source")
+		return failure.New(http.StatusForbidden, fmt.Sprintf("token %s is restricted to %s; %s requires a cluster-wide token", c.Name, c.Restriction(), operation),
+			"use a token created without --source or --env")
 	case terms.Socket && !c.Socket:
 		return failure.New(http.StatusForbidden, operation+" is available only on the node's local socket", "run the command on that node")
 	}
@@ -67,7 +82,12 @@ func (c Caller) Authorize(operation string, terms Requirements) error {
 }
 
 // Sees reports whether the caller may see the stacks of source.
-func (c Caller) Sees(source swarm.SourceID) bool { return c.Source == "" || c.Source == source }
+func (c Caller) Sees(source swarm.SourceID) bool {
+	if c.Source.ScopedEnvironment() != "" {
+		return c.Scope != nil && c.Scope.Contains(source)
+	}
+	return c.Source == "" || c.Source == source
+}
 
 // CallerHeader carries the original caller of a forwarded request. It is trusted only on
 // connections from other managers.

@@ -8,7 +8,7 @@ import "github.com/gitswarm/gitswarm/swarm"
 // Requirements specify who may call an operation (RBAC) and which node may serve it.
 type Requirements struct {
 	Role   swarm.UserRole // minimum role; empty means no authentication is required
-	Bound  bool           // source-scoped tokens are allowed; results are limited to their source
+	Bound  bool           // tokens limited to a source or environment are allowed; the handler enforces the limit
 	Here   bool           // served by the receiving node, even if it is not a manager; never forwarded
 	Socket bool           // available only on the local control socket
 	Stale  bool           // may be served from this manager's local state when there is no leader
@@ -45,8 +45,10 @@ func RequirementsFor(operation string) (Requirements, bool) {
 	case "plan", "plan-tree", "sync-source", "apply-preview", "extend-preview", "remove-preview", "push-image", "upload-image-blob":
 		return Requirements{Role: swarm.UserCI, Bound: true}, true
 
-	case "add-source", "set-source", "remove-source", "approve", "retry", "rollback", "promote", "expedite", "redeploy", "restart", "scale", "suspend",
-		"resume", "rebalance", "release-volume", "adopt-volume", "remove-volume", "move-volume", "stop-move", "create-volume", "create-network", "remove-network", "exec", "run", "start-run", "trace-path",
+	case "approve", "retry", "rollback", "promote", "expedite", "redeploy", "restart", "scale", "suspend", "resume", "exec", "run", "start-run":
+		return Requirements{Role: swarm.UserOperator, Bound: true}, true
+	case "add-source", "set-source", "remove-source",
+		"rebalance", "release-volume", "adopt-volume", "remove-volume", "move-volume", "stop-move", "create-volume", "create-network", "remove-network", "trace-path",
 		"set-availability", "set-role", "label-node", "remove-node", "get-webhook", "set-secret", "remove-secret", "refresh-secrets", "retry-certificates":
 		return Requirements{Role: swarm.UserOperator}, true
 	case "list-images", "list-outdated-images", "get-signing-key", "get-recovery":
