@@ -15,6 +15,7 @@ import (
 	"github.com/gitswarm/gitswarm/daemon"
 	"github.com/gitswarm/gitswarm/internal/build"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/environment"
 	"github.com/gitswarm/gitswarm/internal/cli/policy"
 	"github.com/gitswarm/gitswarm/internal/cli/release"
 	"github.com/gitswarm/gitswarm/internal/cli/root"
@@ -39,6 +40,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	root.Add(cmd, root.GroupStart, doctorCommand(a), validate.Command(a))
 	root.Add(cmd, root.GroupDaily, release.Command(a), policy.Command(a))
 	root.Add(cmd, root.GroupMachine, leaveCommand(a), daemonCommand(a), migrate.Command(a, runner(a)))
+	environment.AddFlags(a, cmd)
 	return cmd
 }
 

@@ -28,6 +28,7 @@ type App struct {
 	Host           string // if empty, the context's host or the local daemon is used
 	Context        string
 	Output         string
+	Environment    string          // if set, lists and streams are limited to this environment
 	Interrupt      <-chan struct{} // optional; closed on Ctrl-C, which ends a read from Stdin
 	interrupted    bool            // a read from Stdin was interrupted
 	yamlWritten    bool            // the next YAML document needs a separator

@@ -72,6 +72,9 @@ func (c *Client) Call(ctx context.Context, method, path string, query url.Values
 // Send returns an answer that is no error; the caller closes its body.
 func (c *Client) Send(ctx context.Context, method, path string, query url.Values, in io.Reader, header http.Header) (*http.Response, error) {
 	address := url.URL{Scheme: c.base.Scheme, Host: c.base.Host, RawQuery: query.Encode()}
+	if name := c.app.Environment; name != "" && api.FiltersByEnvironment(method, path) {
+		address.RawQuery = strings.TrimPrefix(address.RawQuery+"&"+url.Values{api.EnvironmentFilter: {name}}.Encode(), "&")
+	}
 	request, err := http.NewRequestWithContext(ctx, method, address.JoinPath(path).String(), in) // callers have escaped the path
 	if err != nil {
 		return nil, fmt.Errorf("create request: %w", err)

@@ -30,7 +30,7 @@ func SourcesIn(sources []Source, environment string) ([]Source, error) {
 	}
 	slices.Sort(names)
 	return nil, fmt.Errorf("environment %q not found (available: %s); to add it, list it in gitswarm.yaml and run `gitswarm source add --env NAME`",
-		environment, cmp.Or(FirstFew(slices.Compact(names)), "none"))
+		environment, cmp.Or(strings.Join(slices.Compact(names), ", "), "none"))
 }
 
 // SourceLabel names a source in messages: "staging (src-85d9362f)".
@@ -57,7 +57,7 @@ func SourceChoices(sources []swarm.Source) string {
 		flags = append(flags, SourceFlag(sources, source))
 	}
 	slices.Sort(flags)
-	return FirstFew(flags)
+	return strings.Join(flags, " or ")
 }
 
 // EnvironmentOf returns the environment of a source, or "" if it has none.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -22,7 +23,7 @@ import (
 type sourceFlags struct {
 	repo, branch, path, environment     string
 	user, tokenFile, sshKey, knownHosts string
-	appID, appKey                       string
+	appID, appKey, credentialFrom       string
 	poll                                time.Duration
 	yes                                 bool
 	wait                                cli.WaitFlags
@@ -94,7 +95,7 @@ func (f sourceFlags) request() (api.SourceRequest, error) {
 	return api.SourceRequest{
 		URL: f.repo, Branch: f.branch, Path: f.path, Environment: f.environment, Approved: f.yes,
 		PollSeconds: int(f.poll.Seconds()), Username: f.user, Password: strings.TrimSpace(token), SSHKey: key, KnownHosts: hosts,
-		GitHubAppID: f.appID, GitHubAppKey: appKey,
+		GitHubAppID: f.appID, GitHubAppKey: appKey, CredentialFrom: f.credentialFrom,
 	}, nil
 }
 
@@ -157,7 +158,8 @@ func watchSource(ctx context.Context, a *cli.App, c *cli.Client, request api.Sou
 
 // writeFound prints what a new source holds and how to go on.
 func writeFound(a *cli.App, source api.Source, page api.Status, plan api.Plan, approved bool) {
-	fmt.Fprintf(a.Stdout, "source %s: %s, %s: %s\n", source.ID, cli.ShortRevision(source.Head), cli.Plural(len(source.Stacks), "stack"), cli.OrDash(strings.Join(source.Stacks, ", ")))
+	fmt.Fprintf(a.Stdout, "source %s: %s, %s: %s\n", status.SourceLabel(source.ID, source.Environment),
+		cli.ShortRevision(source.Head), cli.Plural(len(source.Stacks), "stack"), cli.OrDash(strings.Join(source.Stacks, ", ")))
 	writePassedOver(a, source)
 	if labelled := source.TraefikLabels; len(labelled) > 0 {
 		fmt.Fprintf(a.Stdout, "Traefik labels in %s are ignored until you enable them → gitswarm cluster set --traefik-labels\n", strings.Join(labelled, ", "))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -18,8 +19,8 @@ func sourceCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "source", Short: "Manage git repositories (sources)",
 		Long: "Manage sources, the git repositories that the cluster deploys from. SOURCE is an ID, as listed by\n" +
-			"`gitswarm source ls`.",
-		Example: "  gitswarm source ls\n  gitswarm source add --repo https://example.com/team/more.git\n  gitswarm source sync src-5c1d2e3f",
+			"`gitswarm source ls`. You can pass --env with the name of its environment instead.",
+		Example: "  gitswarm source ls\n  gitswarm source add --repo https://example.com/team/more.git\n  gitswarm source sync --env staging",
 	}
 	cmd.AddCommand(sourceListCommand(a), sourceAddCommand(a), sourceSetCommand(a), sourceInspectCommand(a), sourceSyncCommand(a), sourceWebhookCommand(a),
 		sourceRemoveCommand(a))
@@ -37,9 +38,12 @@ func sourceListCommand(a *cli.App) *cobra.Command {
 }
 
 func writeSources(a *cli.App, sources []api.Source, wide bool) {
+	named := slices.ContainsFunc(sources, func(s api.Source) bool { return s.Environment != "" })
 	heads := []string{"SOURCE", "HEAD", "SEEN", "STACKS", "PROBLEM", "URL"}
 	if wide {
 		heads = append(heads, "BRANCH", "PATH", "ENVIRONMENT", "POLL", "APPROVED")
+	} else if named {
+		heads = append(heads, "ENVIRONMENT")
 	}
 	list := a.Table(heads...)
 	for _, source := range sources {
@@ -56,6 +60,8 @@ func writeSources(a *cli.App, sources []api.Source, wide bool) {
 		}
 		if wide {
 			cells = append(cells, cli.OrDash(source.Branch), cli.OrDash(source.Path), cli.OrDash(source.Environment), cli.OrDash(source.Poll), strconv.FormatBool(source.Approved))
+		} else if named {
+			cells = append(cells, cli.OrDash(source.Environment))
 		}
 		list.Add(cells...)
 	}
@@ -65,13 +71,20 @@ func writeSources(a *cli.App, sources []api.Source, wide bool) {
 func sourceAddCommand(a *cli.App) *cobra.Command {
 	var flags sourceFlags
 	cmd := &cobra.Command{
-		Use: "add --repo URL", Short: "Add a git repository to deploy from",
-		Example: "  gitswarm source add --repo git@example.com:team/more.git --git-ssh-key deploy_key --known-hosts known_hosts",
-		Args:    cobra.NoArgs,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return addSource(cmd.Context(), a, flags, nil) },
+		Use: "add [--repo URL]", Short: "Add a git repository or an environment to deploy",
+		Long: "Add a git repository to deploy from. With --env and without --repo, deploy another environment of the\n" +
+			"repository that the cluster already watches, with the same branch, path and credentials.",
+		Example: "  gitswarm source add --env staging\n" +
+			"  gitswarm source add --repo git@example.com:team/more.git --git-ssh-key deploy_key --known-hosts known_hosts",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := flags.inherit(cmd, a); err != nil {
+				return err
+			}
+			return addSource(cmd.Context(), a, flags, nil)
+		},
 	}
 	flags.add(cmd)
-	_ = cmd.MarkFlagRequired("repo")
 	return a.ListFlags(cmd)
 }
 

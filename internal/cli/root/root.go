@@ -18,6 +18,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/backuptarget"
+	"github.com/gitswarm/gitswarm/internal/cli/environment"
 	"github.com/gitswarm/gitswarm/internal/cli/image"
 	"github.com/gitswarm/gitswarm/internal/cli/machine"
 	"github.com/gitswarm/gitswarm/internal/cli/network"
@@ -81,6 +82,7 @@ func Command(a *cli.App) *cobra.Command {
 	Add(root, GroupMachine, machine.Command(a), token.Command(a), node.Command(a), volume.Command(a), image.Command(a),
 		network.Command(a), notify.Command(a), preview.Command(a), registry.Command(a), backuptarget.Command(a), route.Command(a),
 		route.CertificateCommand(a), secret.Command(a), contextCommand(a), versionCommand(a))
+	environment.AddFlags(a, root)
 	return root
 }
 

@@ -68,6 +68,9 @@ func writeEvent(a *cli.App, line []byte) error {
 		subject += "." + strconv.Itoa(event.Slot)
 	}
 	parts := []string{a.Paint.Faint(event.At.Local().Format(time.DateTime)), fmt.Sprintf("%-8s", event.Kind)}
+	if event.Environment != "" {
+		parts = append(parts, "["+event.Environment+"]")
+	}
 	if subject != "" {
 		parts = append(parts, a.Paint.Bold(subject)+":")
 	}

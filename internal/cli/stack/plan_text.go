@@ -23,6 +23,7 @@ func WritePlan(a *cli.App, plan api.Plan) {
 	if plan.Against != "" {
 		subject += ", merged into " + cli.ShortRevision(plan.Against) + ","
 	}
+	subject += inEnvironment(plan.Environment)
 	blocked := 0
 	for _, stack := range plan.Stacks {
 		if stack.Problem != nil {

@@ -34,7 +34,8 @@ func writeStatus(a *cli.App, w io.Writer, page api.Status, all bool) {
 	fmt.Fprintln(w, statusHead(a.Paint, page))
 	for _, source := range page.Sources {
 		if at := source.NextWindow; at != nil {
-			fmt.Fprintf(w, "source %s: the next deployment window opens %s\n", source.ID, at.Format("Mon 2006-01-02 15:04 -07:00"))
+			fmt.Fprintf(w, "source %s: the next deployment window opens %s\n", status.SourceLabel(source.ID, source.Environment),
+				at.Format("Mon 2006-01-02 15:04 -07:00"))
 		}
 	}
 	writeProblems(w, a.Paint, page.Problems)
@@ -47,7 +48,14 @@ func writeStatus(a *cli.App, w io.Writer, page api.Status, all bool) {
 		return
 	}
 
-	list := a.Table("STACK", "RUNTIME", "SYNC", "REVISION", "SERVICES", "REPLICAS", "LAST ROLLOUT")
+	named := slices.ContainsFunc(page.Stacks, func(s api.Stack) bool { return s.Environment != "" })
+	row := func(environment string, cells ...string) []string {
+		if named {
+			return slices.Insert(cells, len(cells)-1, environment)
+		}
+		return cells
+	}
+	list := a.Table(row("ENVIRONMENT", "STACK", "RUNTIME", "SYNC", "REVISION", "SERVICES", "REPLICAS", "LAST ROLLOUT")...)
 	list.MinWidths[0], list.MinWidths[1], list.MinWidths[2] = 6, len("degraded"), len("rolled-back")
 	calm := 0
 	for _, stack := range page.Stacks {
@@ -61,8 +69,8 @@ func writeStatus(a *cli.App, w io.Writer, page api.Status, all bool) {
 		if hide && isCalm(stack) {
 			continue
 		}
-		list.Add(stack.Name, string(stack.Runtime), string(stack.Sync), cli.OrDash(cli.ShortRevision(stack.Revision)),
-			count(stack.Working), count(stack.Replicas), lastRollout(page.Now, stack))
+		list.Add(row(cli.OrDash(stack.Environment), stack.Name, string(stack.Runtime), string(stack.Sync), cli.OrDash(cli.ShortRevision(stack.Revision)),
+			count(stack.Working), count(stack.Replicas), lastRollout(page.Now, stack))...)
 	}
 	fmt.Fprintln(w)
 	if !hide || calm < len(page.Stacks) {
@@ -75,6 +83,13 @@ func writeStatus(a *cli.App, w io.Writer, page api.Status, all bool) {
 	if len(page.Previews) > 0 {
 		fmt.Fprintf(w, "\nnot counted: %s in previews → gitswarm preview ls\n", cli.Plural(len(page.Previews), "stack"))
 	}
+}
+
+func inEnvironment(name string) string {
+	if name == "" {
+		return ""
+	}
+	return " in " + name
 }
 
 func isCalm(stack api.Stack) bool {
@@ -142,7 +157,7 @@ func writeProblems(w io.Writer, paint cli.Palette, problems []api.Problem) {
 		if problem.Kind == "NODE" {
 			join = " "
 		}
-		texts[i] = problem.Subject + join + brief(problem.Text)
+		texts[i] = status.SourceLabel(problem.Subject, problem.Environment) + join + brief(problem.Text)
 		if n := utf8.RuneCountInString(texts[i]); n <= widestProblem && problem.Command != "" {
 			width = max(width, n)
 		}
@@ -244,7 +259,7 @@ func count(c api.Count) string { return fmt.Sprintf("%d/%d", c.Well, c.Of) }
 
 // writeStack prints one stack: what git says, what runs, and why they differ.
 func writeStack(a *cli.App, w io.Writer, page api.Status, stack api.Stack, tasks []api.Task) {
-	fmt.Fprintf(w, "%s   %s   %s   %s\n", a.Paint.Bold(stack.Name), a.Paint.State(string(stack.Runtime)),
+	fmt.Fprintf(w, "%s   %s   %s   %s\n", a.Paint.Bold(stack.Name)+inEnvironment(stack.Environment), a.Paint.State(string(stack.Runtime)),
 		a.Paint.State(string(stack.Sync)), lastRollout(page.Now, stack))
 	var own []api.Problem
 	for _, problem := range page.Problems {

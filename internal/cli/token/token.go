@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/environment"
 	"github.com/gitswarm/gitswarm/internal/duration"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -20,7 +21,7 @@ import (
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "token", Short: "Manage join tokens, API tokens and access control (RBAC)",
-		Example: "  gitswarm token worker\n  gitswarm token manager --rotate\n  gitswarm token user ci --role ci --source src-5c1d2e3f --expires 90d",
+		Example: "  gitswarm token worker\n  gitswarm token manager --rotate\n  gitswarm token user ci --role ci --env staging --expires 90d",
 	}
 	cmd.AddCommand(joinTokenCommand(a, swarm.RoleWorker), joinTokenCommand(a, swarm.RoleManager),
 		userTokenCommand(a), tokenTrustCommand(a), tokenListCommand(a), tokenRemoveCommand(a))
@@ -55,7 +56,7 @@ func joinTokenCommand(a *cli.App, role string) *cobra.Command {
 }
 
 func userTokenCommand(a *cli.App) *cobra.Command {
-	var role, source, expires string
+	var role, env, source, expires string
 	var quiet bool
 	cmd := &cobra.Command{
 		Use: "user NAME --role ROLE", Short: "Create an API token for a user or CI pipeline", Args: cobra.ExactArgs(1),
@@ -66,7 +67,7 @@ func userTokenCommand(a *cli.App) *cobra.Command {
 			"  operator  can also change nodes, stacks and sources\n" +
 			"  admin     can also manage tokens, keys, certificates and backups",
 		Example: "  gitswarm token user ana --role operator --expires 90d\n" +
-			"  gitswarm token user pipeline --role ci --source src-5c1d2e3f --expires 365d -q > token",
+			"  gitswarm token user pipeline --role ci --env staging --expires 365d -q > token",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			life, err := duration.Parse(expires)
 			if err != nil {
@@ -77,6 +78,9 @@ func userTokenCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			request := map[string]any{"name": args[0], "role": role, "seconds": int(life.Seconds()), "host": client.RemoteAPIHost()}
+			if env != "" {
+				request["environment"] = env
+			}
 			if source != "" {
 				request["source"] = source
 			}
@@ -94,12 +98,17 @@ func userTokenCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&role, "role", "", "RBAC role: viewer, ci, operator or admin")
+	addEnvFlag(cmd, &env)
 	cmd.Flags().StringVar(&source, "source", "", "restrict a viewer or ci token to one source")
 	cmd.Flags().StringVar(&expires, "expires", "90d", "validity period of the token (maximum 730d)")
 	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the token")
 	_ = cmd.MarkFlagRequired("role")
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(userRoles(), cobra.ShellCompDirectiveNoFileComp))
 	return a.ListFlags(cmd)
+}
+
+func addEnvFlag(cmd *cobra.Command, name *string) {
+	cmd.Flags().Var((*environment.Flag)(name), "env", "restrict the viewer, ci or operator role to one environment")
 }
 
 func userRoles() []string { return []string{"viewer", "ci", "operator", "admin"} }

@@ -12,7 +12,7 @@ import (
 // trustUsersCommand returns a command that grants single sign-on access to users of the cluster's
 // OIDC provider. kind is the claim to match: email, domain or group.
 func trustUsersCommand(a *cli.App, kind, value, subject, example string) *cobra.Command {
-	var role, source string
+	var role, env, source string
 	cmd := &cobra.Command{
 		Use: kind + " " + value + " --role ROLE", Short: "Allow " + subject + " to log in to the web UI", Args: cobra.ExactArgs(1),
 		Long: "Allow " + subject + " to log in to the web UI with single sign-on (SSO).\n" +
@@ -23,6 +23,9 @@ func trustUsersCommand(a *cli.App, kind, value, subject, example string) *cobra.
 		Example: example,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := map[string]string{"kind": kind, "value": args[0], "role": role}
+			if env != "" {
+				request["environment"] = env
+			}
 			if source != "" {
 				request["source"] = source
 			}
@@ -34,6 +37,7 @@ func trustUsersCommand(a *cli.App, kind, value, subject, example string) *cobra.
 		},
 	}
 	cmd.Flags().StringVar(&role, "role", "", "RBAC role: viewer, ci, operator or admin")
+	addEnvFlag(cmd, &env)
 	cmd.Flags().StringVar(&source, "source", "", "restrict the viewer or ci role to one source")
 	_ = cmd.MarkFlagRequired("role")
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(userRoles(), cobra.ShellCompDirectiveNoFileComp))

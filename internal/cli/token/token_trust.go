@@ -22,7 +22,7 @@ func tokenTrustCommand(a *cli.App) *cobra.Command {
 		snippet: "permissions:\n  contents: read\n  id-token: write\nenv:",
 	}), trustCommand(a, ciProvider{
 		kind: swarm.GitLab, name: "GitLab", flag: "project", issuer: "OIDC issuer URL, for self-managed GitLab: https://gitlab.example.com",
-		example: "  gitswarm token trust gitlab --project group/stacks --source src-5c1d2e3f",
+		example: "  gitswarm token trust gitlab --project group/stacks --env staging",
 		snippet: "id_tokens:\n  GITSWARM_TOKEN:\n    aud: AUDIENCE\nvariables:",
 	}), trustCommand(a, ciProvider{
 		kind: swarm.Forgejo, name: "Forgejo", flag: "repo", issuer: "https://HOST/api/actions",
@@ -44,6 +44,7 @@ type ciProvider struct {
 
 func trustCommand(a *cli.App, forge ciProvider) *cobra.Command {
 	request := map[string]*string{"repository": new(string), "issuer": new(string), "role": new(string), "source": new(string), "ref": new(string)}
+	request["environment"] = new(string)
 	cmd := &cobra.Command{
 		Use: string(forge.kind) + " --" + forge.flag + " NAME", Short: "Trust the CI jobs of a repository on " + forge.name, Args: cobra.NoArgs,
 		Long: "Allow the CI jobs of a repository on " + forge.name + " to use the API without a stored secret. Jobs authenticate\nwith the short-lived OpenID Connect (OIDC) ID tokens that " + forge.name + " issues.\n\n" +
@@ -75,6 +76,7 @@ func trustCommand(a *cli.App, forge ciProvider) *cobra.Command {
 	flags.StringVar(request["repository"], forge.flag, "", "repository whose jobs to trust, such as org/stacks")
 	flags.StringVar(request["issuer"], "issuer", "", forge.issuer)
 	flags.StringVar(request["role"], "role", string(swarm.UserCI), "RBAC role: viewer, ci, operator or admin")
+	addEnvFlag(cmd, request["environment"])
 	flags.StringVar(request["source"], "source", "", "restrict the viewer or ci role to one source")
 	flags.StringVar(request["ref"], "ref", "", "only trust jobs for this ref, such as refs/heads/main, or any for all refs (required for the operator and admin roles)")
 	_ = cmd.MarkFlagRequired(forge.flag)
