@@ -30,6 +30,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	root.Add(cmd, root.GroupStart, forward("doctor"), forward("validate"))
 	root.Add(cmd, root.GroupDaily, forward("release"), forward("policy"))
 	root.Add(cmd, root.GroupMachine, forward("daemon"), forward("import"), forward("leave"))
+	forwardPromotion(cmd, os.Args[1:])
 	return cmd
 }
 

@@ -40,6 +40,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	root.Add(cmd, root.GroupStart, doctorCommand(a), validate.Command(a))
 	root.Add(cmd, root.GroupDaily, release.Command(a), policy.Command(a))
 	root.Add(cmd, root.GroupMachine, leaveCommand(a), daemonCommand(a), migrate.Command(a, runner(a)))
+	release.ExtendPromote(a, cmd)
 	environment.AddFlags(a, cmd)
 	return cmd
 }

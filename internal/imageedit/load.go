@@ -44,7 +44,7 @@ func (e *Editor) loadTarget(ctx context.Context, edits map[string][]byte, target
 	switch {
 	case err != nil:
 		return nil, err
-	case s.problem != nil && s.tree.imagesOnly:
+	case s.problem != nil && s.tree.imagesOnly && len(s.tree.encrypted) > 0:
 		return nil, fmt.Errorf("%w\n%w", s.explainFailure(target.Service), s.problem)
 	case s.problem != nil:
 		return nil, s.problem
@@ -75,8 +75,8 @@ func (e *Editor) load(ctx context.Context, edits map[string][]byte, key stackKey
 			Name: string(f.Name), Dir: f.Dir, Files: f.Files, EnvFiles: f.EnvFiles, Variables: f.Variables, Profiles: f.Profiles,
 		}
 		s.loaded, s.problem = e.probe.Load(ctx, s.tree.withOpener(), project)
-		if s.problem != nil && len(s.tree.encrypted) > 0 && s.tree.opener == nil {
-			s.tree.imagesOnly = true // without the key, a valid stack can have unset variables and invalid values
+		if s.problem != nil && len(s.tree.encrypted) > 0 && s.tree.opener == nil || lacksVariables(s.problem) {
+			s.tree.imagesOnly = true // without the key or the cluster's variables, a valid stack can have unset variables and invalid values
 			s.loaded, s.problem = e.probe.Load(ctx, s.tree, project)
 		}
 		if _, refused := errors.AsType[*compose.Error](s.problem); s.problem != nil && !refused {
@@ -87,6 +87,12 @@ func (e *Editor) load(ctx context.Context, edits map[string][]byte, key stackKey
 		e.original[key] = s
 	}
 	return s, nil
+}
+
+// lacksVariables reports whether a stack was refused for a variable, which the cluster may store.
+func lacksVariables(err error) bool {
+	refused, ok := errors.AsType[*compose.Error](err)
+	return ok && slices.ContainsFunc(refused.Findings, func(f swarm.Finding) bool { return f.Code == swarm.FindingUnsetVariable })
 }
 
 func (e *Editor) find(tree *overlay, key stackKey) (gitsync.Found, error) {

@@ -55,14 +55,20 @@ func Command(a *cli.App) *cobra.Command {
 	flags.StringVar(&o.branch, "branch", "", "branch that the cluster deploys (default: the remote's HEAD)")
 	flags.StringVar(&o.path, "path", "", "directory within the repository, if the source has one")
 	flags.StringVar(&o.environment, "environment", "", "environment to change, as defined in gitswarm.yaml")
+	o.addPublishFlags(cmd)
+	o.wait.Add(cmd)
+	cmd.MarkFlagsMutuallyExclusive("repo", "remote")
+	return a.OutputFlag(cmd, "json", "yaml")
+}
+
+// addPublishFlags adds the flags that release and promote share.
+func (o *options) addPublishFlags(cmd *cobra.Command) {
+	flags := cmd.Flags()
 	flags.StringVarP(&o.message, "message", "m", "", "commit message (default: lists the images)")
 	flags.BoolVar(&o.pullRequest, "pull-request", false, "open or update a pull request, with the API token in "+tokenVariable)
 	flags.StringVar(&o.forge, "forge", "", "github, gitlab, gitea or forgejo (default: from gitswarm.yaml or the host name)")
 	flags.BoolVar(&o.allowShared, "allow-shared", false, "allow the edit to change services that are not listed, in any stack or environment")
 	flags.BoolVar(&o.dryRun, "dry-run", false, "show what would change, and push nothing")
-	o.wait.Add(cmd)
-	cmd.MarkFlagsMutuallyExclusive("repo", "remote")
-	return a.OutputFlag(cmd, "json", "yaml")
 }
 
 // parseTargets returns the targets in a canonical order.

@@ -7,14 +7,17 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/environment"
 	"github.com/gitswarm/gitswarm/internal/gitrepo"
 	"github.com/gitswarm/gitswarm/internal/imageedit"
 	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/commitfiles"
 	"github.com/gitswarm/gitswarm/manager/forge"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -30,6 +33,8 @@ type release struct {
 	app     *cli.App
 	targets []imageedit.Target
 
+	promotion *promotion // nil for `gitswarm release`
+
 	repo    *gitrepo.Repository
 	objects *gitrepo.Objects
 	api     *forge.Repository // only for a pull request
@@ -38,7 +43,8 @@ type release struct {
 // edit is what the release changes in the newest commit of a branch.
 type edit struct {
 	imageedit.Result
-	parent *gitsync.Commit
+	parent  *gitsync.Commit
+	subject string // of the commit message; optional
 }
 
 func (r *release) run(ctx context.Context) (err error) {
@@ -121,10 +127,42 @@ func (r *release) fetch(ctx context.Context, branch string) (*gitsync.Commit, er
 }
 
 func (r *release) edit(ctx context.Context, commit *gitsync.Commit) (edit, error) {
+	r.resolveTargets(commit)
 	editor := imageedit.Editor{Files: commit.Tree, Tree: commitfiles.Of(commit.Tree), Search: r.search(), InProcess: true}
 	defer editor.Close()
 	edited, err := editor.Set(ctx, r.targets)
-	return edit{edited, commit}, err
+	e := edit{Result: edited, parent: commit}
+	if r.promotion != nil {
+		return r.promotion.review(e, err)
+	}
+	return e, err
+}
+
+// resolveTargets infers the environment from the targets' stacks if there are several, or looks the
+// stacks up in the given one. It leaves errors to the editor, which reports them with more detail.
+func (r *release) resolveTargets(commit *gitsync.Commit) {
+	if r.promotion != nil || len(gitsync.Environments(commit.Tree, r.path)) < 2 {
+		return
+	}
+	search := r.search()
+	search.Infer, search.Known = true, map[swarm.StackName]string{}
+	for _, target := range r.targets {
+		search.Known[target.Stack] = ""
+	}
+	found, err := gitsync.Discover(commit.Tree, search)
+	if err != nil {
+		return
+	}
+	r.environment = found.Environment
+	e := environment.Environment{Name: r.environment}
+	for _, stack := range found.Stacks {
+		e.Stacks = append(e.Stacks, api.Stack{Name: string(stack.Name), Path: stack.Dir})
+	}
+	for i, target := range r.targets {
+		if stack, err := e.Stack(string(target.Stack)); err == nil {
+			r.targets[i].Stack = swarm.StackName(stack.Name)
+		}
+	}
 }
 
 func (r *release) search() gitsync.Search {
@@ -136,8 +174,11 @@ func (r *release) checkShared(e edit) error {
 	if len(e.Others) == 0 || r.allowShared {
 		return nil
 	}
-	return fmt.Errorf("nothing was pushed, because the edit would also change:\n%s"+
-		"List those services too, define their images separately, or pass --allow-shared", describe("  ", e.Others))
+	remedy := "List those services too, define their images separately"
+	if slices.ContainsFunc(e.Others, func(c imageedit.Change) bool { return c.Environment != r.environment }) {
+		remedy = "Write the tag as a variable that each environment sets under `variables:` in gitswarm.yaml"
+	}
+	return fmt.Errorf("nothing was pushed, because the edit would also change:\n%s%s, or pass --allow-shared", describe("  ", e.Others), remedy)
 }
 
 // push commits an edit to a branch. If the branch has moved meanwhile, it computes the edit anew.

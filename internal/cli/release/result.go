@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -44,7 +45,7 @@ func (e edit) message() string {
 	if more := len(e.Changes) - 1; more > 0 {
 		subject += fmt.Sprintf(" and %d more", more)
 	}
-	return subject + "\n\n" + describe("- ", e.Changes) + describe("- also ", e.Others)
+	return cmp.Or(e.subject, subject) + "\n\n" + describe("- ", e.Changes) + describe("- also ", e.Others)
 }
 
 // describe returns one line for each change.
