@@ -30,6 +30,8 @@ type StackRecord struct {
 
 	Gate *Gate `cbor:"240,keyasint,omitempty"` // nil if Head needs no release
 
+	Stop StackStop `cbor:"270,keyasint,omitzero"`
+
 	Updates StackUpdates `cbor:"235,keyasint,omitzero"` // written by the image update controller
 
 	Applied *Applied       `cbor:"140,keyasint,omitempty"` // nil while the stack follows its repository

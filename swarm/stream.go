@@ -56,6 +56,19 @@ type ExecRequest struct {
 	Program bool `cbor:"131,keyasint,omitempty"` // instead of Args: what the task waits for, see Once.Waits
 
 	ReadsAll bool `cbor:"132,keyasint,omitempty"` // with Stdin: exiting with 0 before the end of the input is an error
+
+	// Instead of running Args, the node itself serves one of these on Stdin and Stdout.
+	ForwardPort uint16    `cbor:"270,keyasint,omitempty"` // multiplexed TCP connections to this port of the container
+	Copy        *FileCopy `cbor:"271,keyasint,omitempty"` // a tar archive
+}
+
+// FileCopy asks for files to be copied from or to a container.
+type FileCopy struct {
+	Path       string `cbor:"1,keyasint,omitempty"` // in the container
+	Upload     bool   `cbor:"2,keyasint,omitempty"` // Path is the destination
+	Name       string `cbor:"3,keyasint,omitempty"` // with Upload: the archive's only top-level entry; empty allows any
+	KeepOwner  bool   `cbor:"4,keyasint,omitempty"` // with Upload: apply the archive's user and group IDs
+	FollowLink bool   `cbor:"5,keyasint,omitempty"` // without Upload: if Path is a symbolic link, copy its target
 }
 
 // ExecFrame is one piece of a process's conversation, in either direction.

@@ -15,6 +15,7 @@ const (
 	RuntimeDown     Runtime = "down"     // none is
 	RuntimeUnknown  Runtime = "unknown"  // its nodes have not answered, or nothing was ever accepted
 	RuntimeIdle     Runtime = "idle"     // a preview's that nobody asks for: the next request starts it
+	RuntimeStopped  Runtime = "stopped"  // by `gitswarm stop`
 )
 
 // Sync is how what runs relates to what git says.
@@ -123,6 +124,8 @@ type Stack struct {
 	Warnings  []Finding     `json:"warnings,omitempty"`
 
 	Environment string `json:"environment,omitempty" doc:"environment of the stack's source"`
+
+	Stopped *Stopped `json:"stopped,omitempty" doc:"present only while the stack is stopped"`
 
 	Builds []Build `json:"builds,omitempty" doc:"builds of the newest revision"`
 

@@ -43,6 +43,10 @@ func (ch *change) say(record *swarm.StackRecord, o Operate) (string, error) {
 			return "resumed", nil
 		}
 		return "suspended (" + *o.Suspend + ")", nil
+	case o.Stop:
+		return ch.stopStack(record)
+	case o.Start:
+		return ch.startStack(record)
 	case len(o.Scale) > 0:
 		return scale(record, o.Scale)
 	case len(o.Restart) > 0:

@@ -188,6 +188,9 @@ type Operate struct {
 
 	Rebalance bool `cbor:"9,keyasint,omitempty"` // move replicas to emptier nodes, once
 
+	Stop  bool `cbor:"270,keyasint,omitempty"`
+	Start bool `cbor:"271,keyasint,omitempty"`
+
 	Promote []string `cbor:"10,keyasint,omitempty"` // services whose canary ends now
 
 	Expedite *Expedite `cbor:"240,keyasint,omitempty"`

@@ -221,6 +221,9 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.TaskStatus]("OOMKills"):      15,
 		fieldOf[swarm.TaskStatus]("Unready"):       15,
 
+		fieldOf[Operate]("Stop"):  swarm.VariablesLevel,
+		fieldOf[Operate]("Start"): swarm.VariablesLevel,
+
 		fieldOf[Operate]("Promote"):                        swarm.IngressLevel,
 		fieldOf[swarm.ClusterSettings]("RollbackOnErrors"): swarm.IngressLevel,
 		fieldOf[swarm.Ended]("Analyses"):                   swarm.IngressLevel,
