@@ -32,6 +32,8 @@ type StackRecord struct {
 
 	Stop StackStop `cbor:"270,keyasint,omitzero"`
 
+	VariablesPending bool `cbor:"255,keyasint,omitempty"` // the stored variables have changed since Head was rendered
+
 	Updates StackUpdates `cbor:"235,keyasint,omitzero"` // written by the image update controller
 
 	Applied *Applied       `cbor:"140,keyasint,omitempty"` // nil while the stack follows its repository

@@ -68,6 +68,10 @@ type TaskSpec struct {
 
 	Once *Once `cbor:"130,keyasint,omitempty"` // of a Run alone
 
+	// Redact lists values that the node removes from status messages. It is set only in the secret
+	// part of a spec.
+	Redact []string `cbor:"255,keyasint,omitempty" json:",omitempty"`
+
 	// Leased is set if the task writes to a volume with automatic failover. Its container is killed
 	// when its lease expires; see LeaseDuration.
 	Leased bool `cbor:"131,keyasint,omitempty"`

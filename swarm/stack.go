@@ -17,6 +17,8 @@ type Stack struct {
 	Networks []Network `cbor:"3,keyasint,omitempty"`   // by name; those that services use
 	Volumes  []Volume  `cbor:"4,keyasint,omitempty"`   // by name
 	Was      StackName `cbor:"5,keyasint,omitempty"`   // the stack's former name (x-gitswarm: {was: OLD})
+
+	Exposed []string `cbor:"255,keyasint,omitempty" json:",omitempty"` // stored variables used in keys that are not secret, sorted
 }
 
 // Service returns the service of that name.
@@ -44,6 +46,8 @@ type Rendered struct {
 	// Unbuilt marks Content that lacks the images of some services. It can be a Head, but is never
 	// Accepted.
 	Unbuilt bool `cbor:"215,keyasint,omitempty"`
+
+	Variables Digest `cbor:"255,keyasint,omitempty"` // secret blob: the stored variables that it was rendered with
 }
 
 // Mode says how many tasks a service has, and whether they end.
@@ -111,6 +115,9 @@ type Service struct {
 	Overlap       bool              `cbor:"160,keyasint,omitempty"` // x-gitswarm.overlap: two of its containers may write the same files, see OrderOf
 
 	PreStart *PreStart `cbor:"240,keyasint,omitempty"` // set if the entry is a step of another service
+
+	Env        map[string]EnvEntry `cbor:"255,keyasint,omitempty" json:",omitempty"` // for display; nil if Task has no secret part
+	SealedRest Digest              `cbor:"256,keyasint,omitempty" json:",omitempty"` // keyed digest of that part without the environment; not a blob
 
 	Build *BuildSpec `cbor:"220,keyasint,omitempty" json:",omitempty"` // nil if the image is pulled
 

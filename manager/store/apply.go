@@ -119,6 +119,8 @@ func (ch *change) command(c Command) error {
 		return ch.putSecret(*c.PutSecret)
 	case c.DropSecret != nil:
 		return ch.dropSecret(*c.DropSecret)
+	case c.PutVariables != nil:
+		return ch.putVariables(*c.PutVariables)
 	case c.PutBackup != nil:
 		return ch.putBackup(*c.PutBackup)
 	case c.DropBackup != nil:

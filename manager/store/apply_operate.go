@@ -165,6 +165,7 @@ func (ch *change) rollback(record *swarm.StackRecord, to swarm.Rendered) (string
 		})
 	}
 	record.Accepted, record.Removing = to, false
+	ch.rollBackVariables(record, to)
 	readAgain(record)
 	if record.Problem == nil && record.Head.Content != to.Content {
 		record.Problem = &swarm.Problem{
@@ -185,7 +186,7 @@ func redeploy(record *swarm.StackRecord, again swarm.Rendered) (string, error) {
 	}
 	record.Accepted = again
 	readAgain(record)
-	if record.Head.Revision == again.Revision && !record.Head.Unbuilt {
+	if record.Head.Revision == again.Revision && record.Head.Variables == again.Variables && !record.Head.Unbuilt {
 		record.Head, record.Problem = again, nil
 	}
 	return "redeployed " + again.Revision.Short(), nil

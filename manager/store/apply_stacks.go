@@ -87,6 +87,9 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
 			ch.event(swarm.Event{Kind: "operator", Stack: s.Name, Revision: s.Head.Revision, Text: s.Head.Revision.Short() + " was " + s.Applied.String()})
 		}
 	}
+	if source != "" || s.Applied != nil {
+		ch.noteVariables(&record, s)
+	}
 	ch.record(record)
 	return nil
 }

@@ -45,6 +45,8 @@ type Command struct {
 	PutSecret  *ExternalSecret `cbor:"114,keyasint,omitempty"` // operator; of external secrets and configs
 	DropSecret *ExternalSecret `cbor:"115,keyasint,omitempty"` // operator; its Kind and Name
 
+	PutVariables *PutVariables `cbor:"255,keyasint,omitempty"` // operator
+
 	PutBackup  *swarm.Backup `cbor:"130,keyasint,omitempty"` // the leader: it begins, or has ended
 	DropBackup *swarm.Backup `cbor:"131,keyasint,omitempty"` // the leader, once its file is gone; its Volume and ID
 

@@ -209,6 +209,9 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.UserToken]("Jobs"):                JobsLevel,
 		fieldOf[swarm.UserToken]("People"):              LoginLevel,
 
+		fieldOf[Command]("PutVariables"):     swarm.VariablesLevel,
+		fieldOf[swarm.Rendered]("Variables"): swarm.VariablesLevel,
+
 		fieldOf[Issuer]("EABKeyID"):                      swarm.IngressLevel,
 		fieldOf[swarm.CertificateSettings]("EABKeyID"):   swarm.IngressLevel,
 		fieldOf[swarm.CertificateSettings]("EABHMACKey"): swarm.IngressLevel,

@@ -41,6 +41,8 @@ type row struct {
 	Backup   *swarm.Backup           `cbor:"130,keyasint,omitempty"`
 	Restore  *swarm.Restore          `cbor:"131,keyasint,omitempty"`
 
+	Variables *Variables `cbor:"255,keyasint,omitempty"`
+
 	BackupTarget *swarm.BackupTarget `cbor:"135,keyasint,omitempty"`
 	StateBackup  *swarm.StateBackup  `cbor:"137,keyasint,omitempty"`
 
@@ -85,6 +87,7 @@ func writeState(to io.Writer, txn *memdb.Txn) error {
 	writeTable(w, txn, tableImages, func(v *swarm.ClusterImage) row { return row{Image: v} })
 	writeTable(w, txn, tableAgeKeys, func(v *AgeKey) row { return row{AgeKey: v} })
 	writeTable(w, txn, tableSecrets, func(v *ExternalSecret) row { return row{Secret: v} })
+	writeTable(w, txn, tableVariables, func(v *Variables) row { return row{Variables: v} })
 	writeTable(w, txn, tableBackups, func(v *swarm.Backup) row { return row{Backup: v} })
 	writeTable(w, txn, tableRestores, func(v *swarm.Restore) row { return row{Restore: v} })
 	writeTable(w, txn, tableCertificates, func(v *swarm.HostCertificate) row { return row{Certificate: v} })
@@ -310,6 +313,8 @@ func (r row) put(txn *memdb.Txn, tasks *tasks) error {
 		return txn.Insert(tableAgeKeys, r.AgeKey)
 	case r.Secret != nil:
 		return txn.Insert(tableSecrets, r.Secret)
+	case r.Variables != nil:
+		return txn.Insert(tableVariables, r.Variables)
 	case r.Backup != nil:
 		return txn.Insert(tableBackups, r.Backup)
 	case r.Restore != nil:

@@ -1,0 +1,125 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const tableVariables = "variables"
+
+// Variables refers to the stored variables of a stack, or to those of its previews. They may exist
+// before the stack does, and they outlive it.
+type Variables struct {
+	Stack   swarm.StackName `cbor:"1,keyasint,omitempty"`
+	Preview bool            `cbor:"2,keyasint,omitempty"`
+	Content swarm.Digest    `cbor:"3,keyasint,omitempty"` // secret blob
+
+	// Source is the first source that had the stack. As long as it exists, no other source gets the
+	// values by giving a stack the same name.
+	Source swarm.SourceID `cbor:"4,keyasint,omitempty"`
+}
+
+// PutVariables replaces stored variables, or removes them if Content is empty.
+type PutVariables struct {
+	Stack    swarm.StackName `cbor:"1,keyasint,omitempty"`
+	Preview  bool            `cbor:"2,keyasint,omitempty"`
+	Content  swarm.Digest    `cbor:"3,keyasint,omitempty"`
+	Previous swarm.Digest    `cbor:"4,keyasint,omitempty"` // that the change is based on; any other makes it stale
+	Summary  string          `cbor:"5,keyasint,omitempty"` // for the event; never contains a value
+}
+
+func variablesKey(stack swarm.StackName, preview bool) string {
+	if preview {
+		return string(stack) + "\x00preview"
+	}
+	return string(stack)
+}
+
+// AllVariables returns the stored variables of all stacks, sorted by stack.
+func (v *View) AllVariables() []Variables { return list[Variables](v.txn, tableVariables, byID) }
+
+// Variables returns the digest of the stored variables that a source's stack gets, or "". The
+// source is empty for a stack that has none yet.
+func (v *View) Variables(source swarm.SourceID, stack swarm.StackName, preview bool) swarm.Digest {
+	stored, _ := get[Variables](v.txn, tableVariables, variablesKey(stack, preview))
+	if _, owned := v.Source(stored.Source); owned && source != "" && source != stored.Source {
+		return ""
+	}
+	return stored.Content
+}
+
+func (ch *change) variables(source swarm.SourceID, stack swarm.StackName, preview bool) swarm.Digest {
+	return (&View{txn: ch.txn}).Variables(source, stack, preview)
+}
+
+func (ch *change) putVariables(p PutVariables) error {
+	if p.Stack == "" {
+		return errors.New("put variables: stack name is required")
+	}
+	record, exists := get[swarm.StackRecord](ch.txn, tableStacks, string(p.Stack))
+	if ch.variables(record.Source, p.Stack, p.Preview) != p.Previous {
+		return fmt.Errorf("variables of stack %q: %w", p.Stack, ErrStale)
+	}
+	ch.writeVariables(Variables{Stack: p.Stack, Preview: p.Preview, Content: p.Content, Source: record.Source})
+	if exists && !p.Preview && !record.Removing {
+		record.VariablesPending = record.Head.Variables != p.Content
+		ch.record(record)
+	}
+	ch.event(swarm.Event{Kind: "operator", Stack: p.Stack, Text: p.Summary + ch.byWhom()})
+	return nil
+}
+
+func (ch *change) writeVariables(next Variables) {
+	old, exists := get[Variables](ch.txn, tableVariables, variablesKey(next.Stack, next.Preview))
+	if next.Source == "" {
+		next.Source = old.Source
+	}
+	if next.Content != "" {
+		put(ch.txn, tableVariables, next)
+	} else if exists {
+		remove(ch.txn, tableVariables, old)
+	}
+}
+
+// noteVariables updates a stack that was just rendered from its files.
+func (ch *change) noteVariables(record *swarm.StackRecord, s AcceptStack) {
+	for _, preview := range []bool{false, true} {
+		if content := ch.variables(record.Source, s.Name, preview); content != "" {
+			ch.writeVariables(Variables{Stack: s.Name, Preview: preview, Content: content, Source: record.Source})
+		}
+	}
+	record.VariablesPending = !s.Removed && s.Head.Variables != ch.variables(record.Source, s.Name, false)
+	if s.Head.Variables == "" || s.Head.Content == "" {
+		return
+	}
+
+	// Setting a variable that the stack does not use yet starts no rollout. It must still survive
+	// the rollback of a later change.
+	record.History = slices.Clone(record.History)
+	revisions := []*swarm.Rendered{&record.Healthy, &record.Rollout.To}
+	for i := range record.History {
+		revisions = append(revisions, &record.History[i].To)
+	}
+	for _, revision := range revisions {
+		if revision.Content == s.Head.Content {
+			revision.Variables = s.Head.Variables
+		}
+	}
+}
+
+// rollBackVariables restores the stored variables if a rollback undoes nothing but changes to them.
+// Otherwise the next commit would bring the newer values back. A rollback to another commit leaves
+// them alone, because the newest commit may need them.
+func (ch *change) rollBackVariables(record *swarm.StackRecord, to swarm.Rendered) {
+	if record.Preview != nil || to.Revision != record.Head.Revision || to.Variables == record.Head.Variables {
+		return
+	}
+	if ch.variables(record.Source, record.Name, false) != record.Head.Variables {
+		return // changed again in the meantime
+	}
+	ch.writeVariables(Variables{Stack: record.Name, Content: to.Variables, Source: record.Source})
+	record.Head, record.Problem = to, nil
+}
