@@ -122,7 +122,7 @@ func earliestRetry(waiting []swarm.Problem, now time.Time) (earliest time.Time) 
 // cluster state, where policy checks read them. If the grants changed, every stack is checked again
 // after the next fetch of its source.
 func (a *accepter) applyGrants(ctx context.Context) error {
-	a.regranted = !slices.Equal(a.config.Grants, a.store.View().Grants())
+	a.regranted = !slices.Equal(a.config.Grants, a.store.View().FileGrants())
 	if !a.regranted {
 		return nil
 	}

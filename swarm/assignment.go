@@ -22,6 +22,7 @@ type Assignment struct {
 	Stamps []AssignedVolume `cbor:"160,keyasint,omitempty"` // by id; of the node's volumes, except those that are being copied
 
 	FloatingIPs []FloatingIP `cbor:"230,keyasint,omitempty"` // at most one
+	APIRoutes   []APIRoute   `cbor:"265,keyasint,omitempty"` // at most one
 }
 
 // AssignedTask is a task as its node sees it.

@@ -53,6 +53,9 @@ type ClusterSettings struct {
 
 	Builds BuildSettings `cbor:"210,keyasint,omitzero"`
 
+	Grants []ClusterGrant `cbor:"265,keyasint,omitempty"` // oldest first
+	API    APISettings    `cbor:"266,keyasint,omitzero"`
+
 	FloatingIP FloatingIPSettings `cbor:"230,keyasint,omitzero"`
 }
 

@@ -5,10 +5,11 @@ import "time"
 // Inputs is what a stack was rendered from. Equal Digests: no commit between
 // touched the stack's own files.
 type Inputs struct {
-	Paths  []string `cbor:"1,keyasint,omitempty"` // that decide what it renders to, from the tree's root; a final / stands for all below
-	Digest Digest   `cbor:"2,keyasint,omitempty"` // of what is at Paths, and of how the source lists the stack
-	Build  string   `cbor:"3,keyasint,omitempty"` // the build that read them last
-	First  bool     `cbor:"4,keyasint,omitempty"` // they came with the source's first commit, which is approved as a whole
+	Paths  []string `cbor:"1,keyasint,omitempty"`   // that decide what it renders to, from the tree's root; a final / stands for all below
+	Digest Digest   `cbor:"2,keyasint,omitempty"`   // of what is at Paths, and of how the source lists the stack
+	Grants Digest   `cbor:"265,keyasint,omitempty"` // of the ClusterGrants that it was judged with; empty if it had none
+	Build  string   `cbor:"3,keyasint,omitempty"`   // the build that read them last
+	First  bool     `cbor:"4,keyasint,omitempty"`   // they came with the source's first commit, which is approved as a whole
 }
 
 // Reread is what another build of gitswarm makes of a stack that no commit

@@ -87,6 +87,8 @@ type NodeDescription struct {
 
 	Unserved Unserved `cbor:"150,keyasint,omitzero"`
 
+	API APIStatus `cbor:"265,keyasint,omitzero"`
+
 	Volumes *VolumeReport `cbor:"160,keyasint,omitempty"`
 
 	Builder BuilderStatus `cbor:"210,keyasint,omitzero"`

@@ -51,6 +51,9 @@ type Changes struct {
 
 	FloatingIPs     []swarm.FloatingIP `cbor:"230,keyasint,omitempty"`
 	GoneFloatingIPs []string           `cbor:"231,keyasint,omitempty"` // addresses
+
+	APIRoutes     []swarm.APIRoute `cbor:"265,keyasint,omitempty"`
+	GoneAPIRoutes []string         `cbor:"266,keyasint,omitempty"` // domains
 }
 
 // Empty reports whether nothing differs.
@@ -77,7 +80,7 @@ func Diff(old, new swarm.Assignment) (Changes, Hash) {
 		tasks, networks, services, volumes Hash
 		neighbors, nodes                   Hash
 		certificates, answers, balancers   Hash
-		aside, stamps, floating            Hash
+		aside, stamps, floating, api       Hash
 	)
 	c.Tasks, c.GoneTasks, tasks = diff(kindTask, old.Tasks, new.Tasks, taskID)
 	c.Networks, c.GoneNetworks, networks = diff(kindNetwork, old.Networks, new.Networks, networkID)
@@ -91,7 +94,8 @@ func Diff(old, new swarm.Assignment) (Changes, Hash) {
 	c.Aside, c.GoneAside, aside = diff(kindAside, old.Aside, new.Aside, volumeID)
 	c.Stamps, c.GoneStamps, stamps = diff(kindStamp, old.Stamps, new.Stamps, stampID)
 	c.FloatingIPs, c.GoneFloatingIPs, floating = diff(kindFloatingIP, old.FloatingIPs, new.FloatingIPs, floatingIPID)
-	return c, tasks + networks + services + volumes + neighbors + nodes + certificates + answers + balancers + aside + stamps + floating
+	c.APIRoutes, c.GoneAPIRoutes, api = diff(kindAPIRoute, old.APIRoutes, new.APIRoutes, apiRouteID)
+	return c, tasks + networks + services + volumes + neighbors + nodes + certificates + answers + balancers + aside + stamps + floating + api
 }
 
 // Everything returns the delta that replaces whatever is held.
@@ -126,6 +130,7 @@ func Apply(held Held, d Delta) (Held, error) {
 	next.Assignment.Aside = patch(&next.Hash, kindAside, had.Aside, c.Aside, c.GoneAside, volumeID)
 	next.Assignment.Stamps = patch(&next.Hash, kindStamp, had.Stamps, c.Stamps, c.GoneStamps, stampID)
 	next.Assignment.FloatingIPs = patch(&next.Hash, kindFloatingIP, had.FloatingIPs, c.FloatingIPs, c.GoneFloatingIPs, floatingIPID)
+	next.Assignment.APIRoutes = patch(&next.Hash, kindAPIRoute, had.APIRoutes, c.APIRoutes, c.GoneAPIRoutes, apiRouteID)
 
 	if next.Hash != d.Hash {
 		return held, fmt.Errorf("apply delta of index %d: hash is %x, want %x: %w", d.Index, next.Hash, d.Hash, ErrMisfit)
@@ -146,6 +151,7 @@ func certificateID(c swarm.AssignedCertificate) string {
 func answerID(a swarm.ChallengeAnswer) string { return a.Token }
 func balancerID(b string) string              { return b }
 func floatingIPID(f swarm.FloatingIP) string  { return f.Address }
+func apiRouteID(r swarm.APIRoute) string      { return r.Domain }
 
 // diff walks two sorted lists side by side.
 func diff[T any, K cmp.Ordered](kind byte, old, new []T, id func(T) K) (put []T, gone []K, shift Hash) {

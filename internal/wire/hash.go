@@ -27,6 +27,7 @@ const (
 	kindAside
 	kindStamp
 	kindFloatingIP
+	kindAPIRoute
 )
 
 // Sum hashes a whole assignment.
@@ -36,7 +37,7 @@ func Sum(a swarm.Assignment) Hash {
 		sumOf(kindNeighbor, a.Neighbors) + sumOf(kindNode, a.Nodes) +
 		sumOf(kindCertificate, a.Certificates) + sumOf(kindAnswer, a.Answers) +
 		sumOf(kindBalancer, a.Balancers) + sumOf(kindAside, a.Aside) + sumOf(kindStamp, a.Stamps) +
-		sumOf(kindFloatingIP, a.FloatingIPs)
+		sumOf(kindFloatingIP, a.FloatingIPs) + sumOf(kindAPIRoute, a.APIRoutes)
 }
 
 func sumOf[T any](kind byte, parts []T) Hash {

@@ -24,6 +24,8 @@ func (ch *change) putCluster(next swarm.Cluster) error {
 	put(ch.txn, tableCluster, next)
 	ch.marks.everything = true
 	if known {
+		ch.recordAccessChanges(old.Settings, next.Settings)
+		old.Settings.Grants, old.Settings.API = next.Settings.Grants, next.Settings.API // recorded above
 		for _, text := range clusterChanges(old, next) {
 			ch.event(swarm.Event{Kind: "cluster", Text: text + ch.byWhom()})
 		}

@@ -246,6 +246,11 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.ClusterSettings]("Builds"):  swarm.BuildLevel,
 		fieldOf[swarm.NodeDescription]("Builder"): swarm.BuildLevel,
 
+		fieldOf[swarm.ClusterSettings]("Grants"): swarm.VariablesLevel,
+		fieldOf[swarm.ClusterSettings]("API"):    swarm.VariablesLevel,
+		fieldOf[swarm.NodeDescription]("API"):    swarm.VariablesLevel,
+		fieldOf[swarm.Inputs]("Grants"):          swarm.VariablesLevel,
+
 		fieldOf[Command]("Audit"):   swarm.VariablesLevel,
 		fieldOf[swarm.Event]("By"):  swarm.VariablesLevel,
 		fieldOf[swarm.Run]("Rerun"): swarm.VariablesLevel,

@@ -194,8 +194,18 @@ func (v *View) VolumesOf(stack swarm.StackName) []swarm.KeptVolume {
 	return list[swarm.KeptVolume](v.txn, tableVolumes, byIDPrefix, string(stack)+"/")
 }
 
-// Grants returns all grants in the operator's order.
+// Grants returns all grants: FileGrants, then those in the cluster's settings.
 func (v *View) Grants() []swarm.Grant {
+	all := slices.Clone(v.FileGrants())
+	cluster, _ := v.Cluster()
+	for _, g := range cluster.Settings.Grants {
+		all = append(all, g.Grant)
+	}
+	return all
+}
+
+// FileGrants returns the grants from the leader's configuration file, in the operator's order.
+func (v *View) FileGrants() []swarm.Grant {
 	row, _ := get[grants](v.txn, tableGrants, tableGrants)
 	return row.Grants
 }
