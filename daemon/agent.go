@@ -18,10 +18,12 @@ import (
 	"github.com/gitswarm/gitswarm/daemon/doctor"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent"
 	"github.com/gitswarm/gitswarm/nodeagent/accesslog"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
+	"github.com/gitswarm/gitswarm/nodeagent/router"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -117,6 +119,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	defer d.floatingIP.Store(nil)
 	requests := accesslog.New(d.config.accessDir(), d.config.Log)
 	builder := nodeagent.NewBuilder(containers, links, d.config.Log)
+	history := &usage.Recorder{Bounds: router.Bounds()}
 	luck := rand.Float64() // once: RenewAt is asked again and again
 	agent := nodeagent.New(nodeagent.Config{
 		Node: now.node(), Dir: filepath.Join(d.config.DataDir, "agent"), Runtime: containers, Network: links, Router: routes, HTTP: http, Requests: requests, Keys: d.config.hostKeysDir(),
@@ -158,6 +161,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 		},
 		Boot:       filepath.Join(d.config.RunDir, "instance"),
 		Builder:    builder,
+		History:    history,
 		Rebooted:   rebooted,
 		FloatingIP: floating.Set,
 		Log:        d.config.Log,
@@ -174,6 +178,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 		return floating.Run(together, func() { d.floatingIP.Store(floating.Report()); agent.Redescribe() })
 	})
 	running.Go(func() error { return requests.Keep(together, routes.Access) })
+	running.Go(func() error { return d.recordUsage(together, history, agent, routes) })
 	running.Go(func() error { return closeLostConnections(together, d.config.Log, links) })
 	running.Go(func() error { return d.followTrust(together, now) })
 	if err = running.Wait(); ctx.Err() != nil { // what was interrupted, as by `leave` right after `join`, has not failed

@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -61,6 +62,8 @@ type Config struct {
 	Rebooted bool                                                                    // optional: the machine has restarted since the agent last ran: what it was to run is started again
 
 	Builder *Builder // optional: builds images
+
+	History *usage.Recorder // optional: recent usage, which managers query
 
 	// FloatingIP, if set, is called after each network update. It must not block.
 	FloatingIP func(assigned []swarm.FloatingIP, proxyPorts []swarm.HostPort, problem string)

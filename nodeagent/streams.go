@@ -125,6 +125,8 @@ func (a *Agent) fill(ctx context.Context, up wire.Attached, open wire.Open, hear
 			return err
 		}
 		return up.Send(&wire.UpFrame{Quiet: quiet})
+	case open.History != nil && a.config.History != nil:
+		return up.Send(&wire.UpFrame{History: a.config.History.History(*open.History)})
 	case open.Traffic:
 		return up.Send(&wire.UpFrame{Traffic: a.trafficReports()})
 	case open.FarEnds:

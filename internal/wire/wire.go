@@ -11,6 +11,7 @@ package wire
 import (
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -89,6 +90,7 @@ type Open struct {
 	Logs    *swarm.LogQuery       `cbor:"2,keyasint,omitempty"`
 	Exec    *swarm.ExecRequest    `cbor:"3,keyasint,omitempty"`
 	Stats   []swarm.TaskID        `cbor:"4,keyasint,omitempty"`
+	History *usage.Query          `cbor:"280,keyasint,omitempty"`
 	Upgrade *swarm.UpgradeRequest `cbor:"5,keyasint,omitempty"`
 	Build   bool                  `cbor:"210,keyasint,omitempty"` // see BuildInput
 	FarEnds bool                  `cbor:"6,keyasint,omitempty"`
@@ -112,6 +114,7 @@ type UpFrame struct {
 	Lines   []swarm.LogLine        `cbor:"2,keyasint,omitempty"`
 	Exec    *swarm.ExecFrame       `cbor:"3,keyasint,omitempty"`
 	Usage   []swarm.Usage          `cbor:"4,keyasint,omitempty"`
+	History *usage.History         `cbor:"280,keyasint,omitempty"`
 	Error   string                 `cbor:"5,keyasint,omitempty"` // why the stream ends early
 	Upgrade *swarm.UpgradeAnswer   `cbor:"6,keyasint,omitempty"`
 	Build   *BuildOutput           `cbor:"210,keyasint,omitempty"`

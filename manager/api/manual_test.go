@@ -21,6 +21,7 @@ func commandsByOperation() map[string][]string {
 		"status": {"status"}, "get-stack": nil, "list-stacks": nil, "list-services": nil, "wait": {"status --wait"}, "version": {"version"},
 		"list-tasks": {"ps", "node ps"}, "logs": {"logs"}, "stats": {"stats"}, "inspect": {"inspect"}, "history": {"history"}, "diff": {"history --diff"}, "events": {"events"}, "live": {"ui"},
 		"list-sources": {"source ls"}, "get-source": {"source inspect"},
+		"stack-resources": nil, "stack-usage": nil, "node-usage": nil,
 		"list-nodes": {"node ls"}, "get-node": {"node inspect"}, "get-peers": nil, "list-volumes": {"volume ls"}, "list-grants": nil,
 		"list-networks": {"network ls"}, "get-network": {"network inspect"}, "check-path": {"network check (without a test from inside a replica)"}, "get-cluster": {"cluster inspect"}, "list-registries": {"registry ls"},
 		"list-routes": {"route ls"}, "find-route": {"route check"}, "list-certificates": {"cert ls"}, "get-root": {"cert root"}, "set-certificate": {"cert set"}, "remove-certificate": {"cert rm"}, "replace-certificate": nil, "retry-certificates": {"cert retry"},

@@ -45,6 +45,7 @@ func (s *Server) stackRoutes(to router) {
 	add(to, reading("list-grants", "/v1/grants", "List the policy exceptions granted to stacks"), s.listGrants)
 	add(to, reading("stats", "/v1/stats", "Get the resource usage of running tasks"), s.stats)
 	s.liveRoute(to)
+	s.dashboardRoutes(to)
 }
 
 func (s *Server) version(context.Context, *none) (*body[Version], error) {

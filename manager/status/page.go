@@ -91,7 +91,7 @@ func (s Snapshot) stackOf(r swarm.StackRecord) Stack {
 		stack.Replicas.Of += service.Replicas.Of
 	}
 	stack.Runtime = runtimeOf(stack.Services, known)
-	stack.Preview = previewOf(r, content)
+	stack.Preview, stack.URLs = previewOf(r, content), content.URLs()
 	if r.Preview != nil && r.AwaitsBuild() { // `preview apply` prints the URLs before the build ends
 		unbuilt, _ := s.ContentOf(r.Head)
 		stack.Preview.URLs = unbuilt.URLs()

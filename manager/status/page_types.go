@@ -129,6 +129,8 @@ type Stack struct {
 
 	Builds []Build `json:"builds,omitempty" doc:"builds of the newest revision"`
 
+	URLs []string `json:"urls,omitempty" doc:"of its HTTP routes"`
+
 	Preview *PreviewMark `json:"preview,omitempty" doc:"present only for preview stacks"`
 
 	Volumes []Protection `json:"volumes,omitempty" doc:"volumes with backups, a standby copy or a restore"`

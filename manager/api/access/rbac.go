@@ -30,7 +30,11 @@ func RequirementsFor(operation string) (Requirements, bool) {
 	case "status", "list-stacks", "get-stack", "history", "diff", "inspect", "list-services", "list-tasks",
 		"list-sources", "get-source", "events", "live":
 		return Requirements{Role: swarm.UserViewer, Bound: true, Stale: true}, true
-	case "wait", "logs", "stats":
+	case "stack-resources":
+		return Requirements{Role: swarm.UserViewer, Bound: true, Stale: true}, true
+	case "node-usage":
+		return Requirements{Role: swarm.UserViewer}, true
+	case "wait", "logs", "stats", "stack-usage":
 		return Requirements{Role: swarm.UserViewer, Bound: true}, true
 	case "list-nodes", "get-node", "get-peers", "list-volumes", "list-networks", "get-network", "check-path", "list-grants", "get-cluster", "list-registries", "list-secrets",
 		"list-routes", "find-route", "list-certificates", "get-root", "list-receivers":

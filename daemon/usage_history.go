@@ -1,0 +1,85 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/usage"
+	"github.com/gitswarm/gitswarm/nodeagent"
+	"github.com/gitswarm/gitswarm/nodeagent/router"
+)
+
+// recordUsage adds a reading to history at each multiple of usage.Interval until ctx is done.
+func (d *daemon) recordUsage(ctx context.Context, history *usage.Recorder, agent *nodeagent.Agent, routes *router.Client) error {
+	for {
+		host, hostErr := hostUsage(d.config.DataDir)
+		tasks, tasksErr := taskUsage(ctx, agent)
+		requests, routesErr := routeUsage(routes)
+		if err := errors.Join(hostErr, tasksErr, routesErr); err != nil {
+			d.config.Log.Debug("usage sample is incomplete", "err", err)
+		}
+		now := time.Now()
+		history.Add(usage.Reading{At: now, Host: host, Tasks: tasks, Routes: requests})
+		next := now.Add(usage.Interval + time.Second).Truncate(usage.Interval) // at least a second away
+		if sleep.For(ctx, next.Sub(now)) != nil {
+			return nil
+		}
+	}
+}
+
+func hostUsage(dataDir string) (usage.Host, error) {
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		return usage.Host{}, fmt.Errorf("measure host: %w", err)
+	}
+	stat, statErr := proc.Stat()
+	memory, memoryErr := proc.Meminfo()
+	var disk unix.Statfs_t
+	if err := errors.Join(statErr, memoryErr, unix.Statfs(dataDir, &disk)); err != nil {
+		return usage.Host{}, fmt.Errorf("measure host: %w", err)
+	}
+	cpu, used := stat.CPUTotal, disk.Blocks-disk.Bfree
+	host := usage.Host{
+		Busy: int64((cpu.User + cpu.Nice + cpu.System + cpu.IRQ + cpu.SoftIRQ + cpu.Steal) * 1000),
+		Idle: int64((cpu.Idle + cpu.Iowait) * 1000),
+		Disk: used * uint64(disk.Bsize), DiskTotal: (used + disk.Bavail) * uint64(disk.Bsize), // as in df's Use%
+	}
+	if total, available := memory.MemTotalBytes, memory.MemAvailableBytes; total != nil && available != nil {
+		host.Memory, host.MemoryTotal = *total-min(*total, *available), *total
+	}
+	return host, nil
+}
+
+func taskUsage(ctx context.Context, agent *nodeagent.Agent) (map[string]usage.Service, error) {
+	replicas, err := nodeagent.Usage(ctx, agent)
+	tasks := make(map[string]usage.Service, len(replicas))
+	for _, r := range replicas {
+		tasks[string(r.Task)] = usage.Service{ID: string(r.Service), CPU: r.CPU, Memory: r.Memory, Received: r.Received, Sent: r.Sent}
+	}
+	return tasks, err
+}
+
+func routeUsage(client *router.Client) (map[string]usage.Service, error) {
+	metrics, err := readRouteMetrics(client.Counts)
+	if err != nil {
+		return nil, err
+	}
+	routes := make(map[string]usage.Service, len(metrics))
+	for _, route := range metrics {
+		counts := usage.Service{ID: string(route.Service), Durations: route.Durations}
+		for class, count := range route.Codes {
+			counts.Requests += count
+			if class == 5 {
+				counts.Errors = count
+			}
+		}
+		routes[counts.ID+" "+route.Route] = counts
+	}
+	return routes, nil
+}
