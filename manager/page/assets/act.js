@@ -9,7 +9,7 @@ export function ActionButton({ command, name, main, showCommand }) {
   const [confirming, setConfirming] = useState(false);
   const [result, setResult] = useState(null);
   const action = actionFor(command);
-  if (!action || !hasRole(live.viewer, action.role)) return null;
+  if (!action || !hasRole(live.viewer, action.role, action.onStack)) return null;
   const execute = async () => {
     setConfirming(false);
     setResult({ text: "…" });
@@ -20,7 +20,7 @@ export function ActionButton({ command, name, main, showCommand }) {
     }
   };
   return html`<span class="act">
-    <button class=${main ? "main" : ""} onClick=${() => (action.confirmText ? setConfirming(true) : execute())} title=${command}>${name ?? action.name}</button>
+    <button class="${main ? "main" : ""} ${action.danger ? "danger" : ""}" onClick=${() => (action.confirmText ? setConfirming(true) : execute())} title=${command}>${name ?? action.name}</button>
     ${showCommand && html`<code>${command}</code>`}
     <span role="status" class=${result?.bad ? "bad" : "muted"}>${result?.text}</span>
     ${confirming && html`<${ConfirmDialog} action=${action} command=${command} onConfirm=${execute} onCancel=${() => setConfirming(false)} />`}
@@ -50,6 +50,6 @@ function ConfirmDialog({ action, command, onConfirm, onCancel }) {
     <${AffectedReplicas} warning="These replicas will move without their data, which remains in these directories on this node:" replicas=${node.leftBehind} />
     ${warnings?.map((warning) => html`<p class="wait" key=${warning}>${warning}</p>`)}
     <p><code>${command}</code></p>
-    <form method="dialog"><button autofocus>Cancel</button><button type="button" class="main" disabled=${!warnings} onClick=${onConfirm}>${action.name}</button></form>
+    <form method="dialog"><button autofocus>Cancel</button><button type="button" class="main ${action.danger ? "danger" : ""}" disabled=${!warnings} onClick=${onConfirm}>${action.name}</button></form>
   </dialog>`;
 }

@@ -1,38 +1,55 @@
 // The stack actions menu. Each action is shown with its CLI equivalent.
-import { html, useState } from "./view.js";
+import { html, useEffect, useRef, useState } from "./view.js";
 import { live } from "./live.js";
 import { ActionButton } from "./act.js";
 import { hasRole } from "./commands.js";
 
 export function StackActions({ stack }) {
-  if (!hasRole(live.viewer, "operator")) return null;
+  const menu = useRef();
+  useEffect(() => {
+    const dismiss = (event) => {
+      const outside = event.type === "pointerdown" && !menu.current?.contains(event.target);
+      if (menu.current && (outside || event.key === "Escape") && !menu.current.querySelector("dialog")) menu.current.open = false;
+    };
+    const controller = new AbortController();
+    for (const type of ["pointerdown", "keydown"]) addEventListener(type, dismiss, { signal: controller.signal });
+    return () => controller.abort();
+  }, []);
+  if (!hasRole(live.viewer, "operator", true)) return null;
+  const command = (verb) => `gitswarm ${verb} ${stack.name}`;
+  if (stack.stopped) return html`<div class="help actions"><${ActionButton} key="start" main command=${command("start")} /></div>`;
   const failed = ["rolled-back", "failed", "paused", "build-failed"].includes(stack.sync);
   const commands = [
-    failed && `gitswarm retry ${stack.name}`, !failed && `gitswarm rollback ${stack.name}`,
-    `gitswarm restart ${stack.name}`, `gitswarm redeploy ${stack.name} --pull`,
-    stack.suspended ? `gitswarm resume ${stack.name}` : `gitswarm suspend ${stack.name}`,
+    command("restart"), `${command("redeploy")} --pull`, command(stack.suspended ? "resume" : "suspend"),
+    stack.sync !== "rolled-back" && stack.running && command("rollback"),
   ];
-  return html`<details class="acts">
-    <summary>Actions</summary>
-    <ul>
-      ${commands.filter(Boolean).map((command) => html`<li key=${command}><${ActionButton} command=${command} /><code>${command}</code></li>`)}
-      <${Scale} stack=${stack} />
-    </ul>
-  </details>`;
+  return html`<div class="help actions">
+    ${failed && html`<${ActionButton} key="retry" main command=${command("retry")} />`}
+    ${!stack.preview && html`<${ActionButton} key="stop" command=${command("stop")} />`}
+    <details class="acts" ref=${menu}>
+      <summary>Actions</summary>
+      <ul>
+        ${commands.filter(Boolean).map((item) => html`<li key=${item}><${ActionButton} command=${item} /><code>${item}</code></li>`)}
+        <${Scale} stack=${stack} />
+      </ul>
+    </details>
+  </div>`;
 }
 
+// Scale preselects no service, because any guess could be the database.
 function Scale({ stack }) {
-  const services = stack.services.filter((service) => service.mode === "replicated");
-  const [id, setId] = useState(services[0]?.id);
+  const services = stack.services.filter((service) => service.mode === "replicated" && !service.starts);
+  const [id, setId] = useState("");
   const [count, setCount] = useState();
-  const service = services.find((item) => item.id === id);
-  if (!service) return null;
-  const command = `gitswarm scale ${id}=${count ?? service.replicas.of}`;
-  return html`<li>
-    <${ActionButton} command=${command} /><code>${command}</code>
-    <span class="of"><select aria-label="Service" value=${id} onChange=${(event) => { setId(event.target.value); setCount(); }}>
+  const service = services.find((item) => item.id === id), replicas = count ?? service?.replicas.of ?? "";
+  const command = `gitswarm scale ${id}=${replicas}`;
+  return services.length > 0 && html`<li class="scale">
+    <select aria-label="Service to scale" value=${id} onChange=${(event) => { setId(event.target.value); setCount(); }}>
+      <option value="">Scale a service…</option>
       ${services.map((item) => html`<option value=${item.id}>${item.id.split("/")[1]}</option>`)}
     </select>
-    <input type="number" aria-label="Replicas" min="0" max="10000" value=${count ?? service.replicas.of} onInput=${(event) => setCount(Math.max(0, Math.trunc(event.target.valueAsNumber || 0)))} /></span>
+    ${service && html`
+      <input type="number" aria-label="Replicas" min="0" max="10000" value=${replicas} onInput=${(event) => setCount(event.target.value && Number(event.target.value))} />
+      <${ActionButton} command=${command} /><code>${command}</code>`}
   </li>`;
 }

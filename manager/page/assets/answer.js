@@ -29,5 +29,5 @@ export function useQuery(path, query, changed) {
   return result;
 }
 
-// usePolling refetches every 5s, for data that the live stream does not cover.
-export const usePolling = (path) => useQuery(path, {}, Math.floor(useTick(5) / 5000));
+// usePolling refetches periodically, for data that the live stream does not cover.
+export const usePolling = (path, seconds = 5) => useQuery(path, {}, Math.floor(useTick(seconds) / seconds / 1000));

@@ -3,6 +3,7 @@ import { html, ErrorMessage, useState, StatusBadge } from "./view.js";
 import { ago, formatDateTime, shortRevision } from "./time.js";
 import { useQuery } from "./answer.js";
 import { ActionButton } from "./act.js";
+import { Commit, PullRequest } from "./links.js";
 import { Diff } from "./diff.js";
 import { Events } from "./events.js";
 import { attribution } from "./stacks.js";
@@ -25,7 +26,7 @@ function Entry({ stack, rollout }) {
   const reason = rollout.why ?? rollout.evidence;
   return html`<li>
     <${StatusBadge} word=${rollout.phase} />
-    <div><code>${revision}</code> ${attribution(rollout)}${reason && html`<br /><span class="muted">${reason}</span>`}</div>
+    <div><${Commit} stack=${stack} revision=${rollout.revision} /> ${attribution(rollout)} <${PullRequest} stack=${stack} subject=${rollout.subject} />${reason && html`<br /><span class="muted">${reason}</span>`}</div>
     <div class="help">
       ${canRollBack && html`<${ActionButton} command="gitswarm rollback ${stack.name} ${rollout.revision.split(":")[1].slice(0, 7)}" name="Roll back to this" />`}
       <button class="plain" aria-expanded=${open} aria-label="View changes in ${revision}" onClick=${() => setOpen(!open)}>View changes</button>

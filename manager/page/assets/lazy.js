@@ -18,7 +18,7 @@ export function useComponent(entry) {
   const [, rerender] = useState(0);
   useEffect(() => {
     if (entry.loaded) return;
-    Promise.all([entry.load(), entry.style && loadStyle(entry.style)])
+    Promise.all([entry.load(), loadStyle("details.css"), entry.style && loadStyle(entry.style)])
       .then(([module]) => module[entry.component], () => LoadError)
       .then((component) => { entry.loaded = component; rerender((n) => n + 1); });
   }, [entry]);

@@ -66,6 +66,6 @@ export function Logout() {
     await mutate("POST", "logout");
     location.reload();
   };
-  const { role, source } = live.viewer;
-  return html`<span class="viewer"><span class="muted" title=${`role ${role}${source ? `, limited to source ${source}` : ""}`}>${live.viewer.name}</span> <button class="plain" onClick=${logOut}>Log out</button></span>`;
+  const { role, source, environment } = live.viewer;
+  return html`<span class="viewer"><span class="muted" title=${`role ${role}${source ? `, limited to ${environment ? `environment ${environment}` : `source ${source}`}` : ""}`}>${live.viewer.name}</span> <button class="plain" onClick=${logOut}>Log out</button></span>`;
 }

@@ -1,23 +1,30 @@
-// The node detail page, with its tasks as in `gitswarm node ps`.
+// The list of nodes, and the page of one node with its usage and its tasks as in `gitswarm node ps`.
 import { html, ErrorMessage, StatusBadge } from "./view.js";
 import { live } from "./live.js";
 import { ago } from "./time.js";
 import { ActionButton } from "./act.js";
-import { useQuery } from "./answer.js";
-import { List } from "./problems.js";
+import { usePolling, useQuery } from "./answer.js";
+import { Problems } from "./problems.js";
 import { Tasks } from "./tasks.js";
 import { Nodes } from "./machines.js";
+import { bytes } from "./bytes.js";
+import { binarySteps } from "./chart.js";
+import { percent } from "./meters.js";
+import { Charts } from "./usage.js";
 
-export const NodesPage = () => html`<h1 tabindex="-1" class="unseen">Nodes</h1><${Nodes} />`;
+export const NodesPage = () => html`
+  <h1 tabindex="-1">Nodes</h1>
+  <${Problems} problems=${live.cluster.problems.filter((problem) => problem.kind === "NODE")} />
+  <section><h2 class="unseen">Usage and tasks</h2><${Nodes} meters /></section>`;
 
 export function NodePage({ names: [name] }) {
   const node = [...live.nodes.values()].find((item) => item.hostname === name || item.id === name);
   const [tasks, problem] = useQuery("v1/tasks", { node: name }, live.tasks.get(name));
   const problems = live.cluster.problems.filter((item) => item.kind === "NODE" && item.subject === node?.hostname);
   return html`
-    <p class="back"><a href="#/">Overview</a></p>
+    <p class="back"><a href="#/machines">Nodes</a></p>
     <div class="line"><h1 tabindex="-1">${name}</h1>${node && html`<${StatusBadge} word=${node.state} /><${StatusBadge} word=${node.availability} />`}</div>
-    ${problems.length > 0 && html`<section class="problems" aria-label="Needs attention"><${List} problems=${problems} of=${node.hostname} /></section>`}
+    <${Problems} problems=${problems} of=${node?.hostname} />
     ${node && html`<dl class="facts">
       <div><dt>Role</dt><dd>${node.role}${node.leader && ", leader"}</dd></div>
       <div><dt>Address</dt><dd>${node.address || "–"}</dd></div>
@@ -30,7 +37,17 @@ export function NodePage({ names: [name] }) {
     <div class="line tools">
       ${(node.availability === "active" ? ["drain", "pause"] : ["activate"]).map((verb) => html`<${ActionButton} key=${verb} showCommand command="gitswarm node ${verb} ${name}" />`)}
     </div>`}
+    ${node && html`<${NodeUsage} node=${node} />`}
     <section aria-labelledby="tasks"><h2 id="tasks">Tasks</h2>
       ${problem ? html`<${ErrorMessage} problem=${problem} />` : html`<${Tasks} tasks=${tasks} />`}
     </section>`;
+}
+
+function NodeUsage({ node }) {
+  const [usage, problem] = usePolling(`v1/usage?node=${encodeURIComponent(node.id)}`, 15);
+  if (!usage) return problem && html`<${ErrorMessage} problem=${problem} />`;
+  const points = usage.nodes[node.id], last = points.at(-1);
+  const size = (name, field, top) => ({ name: `${name} (${bytes(top)})`, field, top, steps: binarySteps, format: bytes });
+  const metrics = [{ name: "CPU", field: "cpu", top: 1, format: percent }, size("Memory", "memory", last?.memoryTotal), size("Disk", "disk", last?.diskTotal)];
+  return html`<${Charts} metrics=${metrics} lines=${last ? [{ name: "used", color: 0, points }] : []} empty="No usage data from this node." />`;
 }

@@ -1,11 +1,13 @@
-// The node grid of the overview, with each node's tasks.
-import { html, memo, StatusBadge } from "./view.js";
+// The node grid, with each node's usage and tasks.
+import { html, memo, StatusBadge, useEffect, useState } from "./view.js";
 import { live, tasksOf } from "./live.js";
 
 const maxNamed = 12; // if any node has more tasks, they are drawn as unlabeled squares
 const columns = 18, pitch = 14; // square grid layout
 
-export function Nodes() {
+export function Nodes({ meters: wanted }) {
+  const [module, setModule] = useState(), [meters, setMeters] = useState({});
+  useEffect(() => { if (wanted && !live.viewer.source) import("./meters.js").then(setModule, () => {}); }, [wanted]); // the cards work without it
   const nodes = [...live.nodes.values()].sort((a, b) => a.hostname.localeCompare(b.hostname, "en", { numeric: true }));
   const known = new Set(nodes.map(nameOf));
   for (const [name, tasks] of live.tasks) {
@@ -13,21 +15,20 @@ export function Nodes() {
   }
   const maxTasks = Math.max(0, ...nodes.map((node) => countOf(live.tasks.get(nameOf(node)))));
   const unplaced = live.tasks.get("");
-  return html`<section aria-labelledby="machines">
-    <h2 id="machines">Nodes</h2>
+  return html`
+    ${module && html`<${module.MeterSource} onChange=${setMeters} />`}
     <ul class="machines ${maxTasks > maxNamed ? "dense" : ""}">
-      ${nodes.map((node) => html`<${NodeCard} key=${node.id} node=${node} tasks=${live.tasks.get(nameOf(node))} named=${maxTasks <= maxNamed} />`)}
+      ${nodes.map((node) => html`<${NodeCard} key=${node.id} node=${node} meters=${meters[node.id]} tasks=${live.tasks.get(nameOf(node))} named=${maxTasks <= maxNamed} />`)}
       ${unplaced?.size > 0 && html`<${NodeCard} key="" node=${unassigned} tasks=${unplaced} named=${maxTasks <= maxNamed} />`}
     </ul>
-    <${Legend} />
-  </section>`;
+    <${Legend} />`;
 }
 
 const unassigned = { id: "", hostname: "", label: "Unassigned" };
 const countOf = (groups = new Map()) => [...groups.values()].reduce((sum, tasks) => sum + tasks.length, 0);
 const nameOf = (node) => node.hostname || node.id;
 
-const NodeCard = memo(({ node, tasks, named }) => {
+const NodeCard = memo(({ node, meters, tasks, named }) => {
   const all = tasksOf(tasks);
   const healthy = all.filter((task) => taskClass(task) === "healthy").length;
   return html`<li class="machine ${node.state === "down" ? "down" : ""}">
@@ -37,6 +38,7 @@ const NodeCard = memo(({ node, tasks, named }) => {
       ${node.state && node.state !== "ready" && html`<${StatusBadge} word=${node.state} />`}
       ${node.availability && node.availability !== "active" && html`<${StatusBadge} word=${node.availability} />`}
     </header>
+    ${node.state === "ready" && meters}
     <p class="unseen">${all.length} tasks, ${healthy} healthy</p>
     ${all.length ? html`<${named ? Named : Squares} all=${all} />` : html`<span class="muted" aria-hidden="true">no tasks</span>`}
   </li>`;

@@ -1,6 +1,6 @@
 // The app shell and hash router. It re-renders whenever the cluster state changes.
 import { render } from "preact";
-import { html, useEffect, useLayoutEffect, useRef, useState, useTick } from "./view.js";
+import { html, Icon, useEffect, useLayoutEffect, useRef, useState, useTick } from "./view.js";
 import { live, connect, onChange } from "./live.js";
 import { formatDuration } from "./time.js";
 import { Overview } from "./overview.js";
@@ -53,11 +53,11 @@ const Waiting = () => (live.disconnectedAt
   : html`<p class="muted">Loading…</p>`);
 
 function Navigation({ current }) {
-  const links = pages.filter((page) => page.link && (!page.role || hasRole(live.viewer, page.role)));
+  const links = pages.filter((page) => page.link && (!page.role || hasRole(live.viewer, page.role, true)));
   return html`<nav aria-label="Pages">
     ${[...new Set(links.map((page) => page.group))].map((group) => html`<p>${group}</p>
       ${links.filter((page) => page.group === group).map((page) => html`
-        <a href="#/${page.at}" aria-current=${page.link === current ? "page" : null}>${page.link}</a>`)}`)}
+        <a href="#/${page.at}" aria-current=${page.link === current ? "page" : null}><${Icon} name=${page.at || "stacks"} />${page.link}</a>`)}`)}
   </nav>`;
 }
 

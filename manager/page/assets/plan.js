@@ -6,21 +6,31 @@ import { shortRevision } from "./time.js";
 import { ActionButton } from "./act.js";
 import { hasRole } from "./commands.js";
 
+const nameOf = ({ environment = "default", url, path = "" }) => `${environment} (${url.split("/").at(-1)}${path && `/${path}`})`;
+
 // Plan is the page for planning any branch, tag or commit.
-export function Plan() {
+export function Plan({ names: [initial] }) {
+  const sources = [...live.sources.values()].sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
+  const [id, setId] = useState(initial);
+  const source = live.sources.get(id) ?? sources[0];
+  const flag = sources.length > 1 ? (source.environment ? ` --env ${source.environment}` : ` --source ${source.id}`) : "";
+  const [attempt, setAttempt] = useState(0); // a branch may have moved since it was last planned
   const [search, setSearch] = useState("");
   const [ref, setRef] = useState("");
-  const plan = (event) => { event.preventDefault(); setRef(search.trim()); };
+  const plan = (event) => { event.preventDefault(); setRef(search.trim()); setAttempt(attempt + 1); };
   return html`
     <h1 tabindex="-1">Plan</h1>
     <p class="muted">See what a branch, tag or commit would change. This is a dry run; nothing is deployed.</p>
     ${hasRole(live.viewer, "ci") ? html`
       <form class="line tools" onSubmit=${plan}>
+        ${sources.length > 1 && html`<label>Environment <select value=${source.id} onChange=${(event) => setId(event.target.value)}>
+          ${sources.map((item) => html`<option value=${item.id}>${nameOf(item)}</option>`)}
+        </select></label>`}
         <input type="search" aria-label="Branch, tag or commit" placeholder="Branch, tag or commit" value=${search} onInput=${(event) => setSearch(event.target.value)} />
         <button class="main">Plan</button>
-        <code>gitswarm plan ${search}</code>
+        <code>gitswarm plan ${search}${flag}</code>
       </form>
-      <${PlanResult} key=${ref} params=${{ ref }} />` : html`<p>Viewing plans requires the ci role.</p>`}`;
+      <${PlanResult} key="${source?.id} ${attempt}" params=${{ ref, source: source?.id }} />` : html`<p>Viewing plans requires the ci role.</p>`}`;
 }
 
 // Changes is the stack tab that shows the plan for the latest commit.
@@ -28,7 +38,7 @@ export function Changes({ stack }) {
   const approve = stack.problem?.plan && `gitswarm approve ${stack.problem.plan}`;
   return html`<section aria-label="Changes">
     ${hasRole(live.viewer, "ci")
-      ? html`<${PlanResult} key=${stack.head} params=${{ stack: stack.name, ...(!live.viewer.source && { source: stack.source }) }} />`
+      ? html`<${PlanResult} key=${stack.head} params=${{ stack: stack.name, source: stack.source }} />`
       : html`<p>Viewing plans requires the ci role. <a href="#/stacks/${encodeURIComponent(stack.name)}/history">History</a> shows the changes of past rollouts.</p>`}
     ${approve && html`<p class="line tools"><${ActionButton} main command=${approve} /><code>${approve}</code></p>`}
   </section>`;

@@ -1,6 +1,7 @@
 // Pull request previews, like `gitswarm preview ls`.
 import { html, ExternalLink, ErrorMessage, StatusBadge } from "./view.js";
-import { now, shortRevision, formatDuration } from "./time.js";
+import { now, formatDuration } from "./time.js";
+import { Commit, PullRequest } from "./links.js";
 import { ActionButton } from "./act.js";
 import { usePolling } from "./answer.js";
 
@@ -9,13 +10,13 @@ export function Previews() {
   return html`
     <h1 tabindex="-1">Previews</h1>
     ${problem && html`<${ErrorMessage} problem=${problem} />`}
-    ${previews?.length === 0 && html`<p class="muted">No previews. Run <code>gitswarm preview apply</code> to deploy a pull request's stacks alongside production.</p>`}
+    ${previews?.length === 0 && html`<p class="empty">No previews. Run <code>gitswarm preview apply</code> to deploy a pull request's stacks alongside production.</p>`}
     ${previews?.length > 0 && html`<table class="previews listed">
       <thead><tr><th>Name</th><th>Runtime</th><th>Revision</th><th>Expires in</th><th>Stacks</th><th>URLs</th><th>Actions</th></tr></thead>
       <tbody>${previews.map((preview) => html`<tr key=${preview.source + preview.name}>
         <th scope="row">${preview.name}</th>
         <td><${StatusBadge} word=${preview.runtime} /></td>
-        <td class="revision">${shortRevision(preview.revision)}</td>
+        <td><${Commit} stack=${{ preview }} revision=${preview.revision} /><br /><${PullRequest} stack=${{ preview }} /></td>
         <td data-label="left">${formatDuration(Date.parse(preview.until) - now())}</td>
         <td>${preview.stacks.map((name) => html`<a href="#/stacks/${encodeURIComponent(name)}">${name}</a> `)}</td>
         <td>${preview.urls.map((url) => html`<${ExternalLink} url=${url} /> `)}</td>

@@ -2,6 +2,8 @@
 import { html, ProgressBar, ErrorMessage, useState, useTick, StatusBadge } from "./view.js";
 import { ago, now, shortRevision, formatDuration } from "./time.js";
 import { useQuery } from "./answer.js";
+import { live } from "./live.js";
+import { hasRole } from "./commands.js";
 import { messageOf } from "./tasks.js";
 
 const maxVisible = 24; // per service; the rest are collapsed
@@ -17,13 +19,18 @@ function Service({ service, revision, tasks = [] }) {
   const [all, setAll] = useState(false);
   const replicas = replicasOf(tasks);
   const shown = all || replicas.length <= maxVisible ? replicas : replicas.filter((attempts) => !isSteady(attempts[0])).slice(0, maxVisible);
-  const name = service.id.split("/")[1];
+  const [stack, name] = service.id.split("/");
   return html`<section class="service" aria-labelledby="service-${name}">
     <div class="line">
       <h2 id="service-${name}">${name}</h2><${StatusBadge} word=${service.runtime} />
-      <span>${service.replicas.well}<span class="muted">/${service.replicas.of} replicas</span></span>
+      ${!service.starts && html`<span>${service.replicas.well}<span class="muted">/${service.replicas.of} replicas</span></span>`}
       <span class="image muted">${service.image}</span>
       ${service.ports && html`<span class="muted">${service.ports.join(", ")}</span>`}
+      <span class="help actions">
+        <a href="#/stacks/${stack}/usage/${name}" aria-label="Metrics of ${name}">Metrics</a>
+        ${service.starts && html`<a href="#/cron/${service.id}" aria-label="Runs of ${name}">Runs</a>`}
+        ${hasRole(live.viewer, "operator", true) && tasks.some((task) => task.state === "healthy") && html`<a href="#/terminal/${service.id}" aria-label="Terminal in ${name}">Terminal</a>`}
+      </span>
     </div>
     ${service.unreachable && html`<p class="bad">${service.unreachable}</p>`}
     ${service.updates && html`<${ImageUpdate} ...${service.updates.at(-1)} />`}
@@ -37,10 +44,11 @@ function Service({ service, revision, tasks = [] }) {
 const ImageUpdate = ({ text, url }) => html`<p class="muted">image update: ${/^https?:\/\//.test(url) ? html`<a href=${url} rel="noreferrer">${text}</a>` : text}</p>`;
 
 const isLive = (task) => !["complete", "stopped", "failed", "rejected", "lost"].includes(task.state);
+const isCurrent = (task) => isLive(task) && ["run", "prepare"].includes(task.desired);
 const isSteady = (task) => task.state === "healthy" && task.desired === "run" && !task.watchedUntil;
 
-// replicasOf groups tasks by replica, newest first. A terminated task is shown only if it has no
-// successor, or to explain why it was replaced.
+// replicasOf groups tasks by replica, current task first. That is not always the newest: after a
+// start-first update fails, the old task keeps serving. Other tasks only explain the current one.
 function replicasOf(tasks) {
   const byReplica = new Map();
   for (const task of tasks) {
@@ -48,7 +56,7 @@ function replicasOf(tasks) {
     byReplica.set(replica, [...(byReplica.get(replica) ?? []), task]);
   }
   return [...byReplica.values()]
-    .map((attempts) => attempts.sort((a, b) => Date.parse(b.created) - Date.parse(a.created)))
+    .map((attempts) => attempts.sort((a, b) => isCurrent(b) - isCurrent(a) || Date.parse(b.created) - Date.parse(a.created)))
     .filter((attempts) => isLive(attempts[0]) || attempts[0].desired === "run" || attempts[0].desired === "prepare")
     .sort((a, b) => a[0].slot - b[0].slot || (a[0].hostname < b[0].hostname ? -1 : 1));
 }
@@ -66,7 +74,7 @@ function Replica({ line: attempts, revision }) {
     ${task.state === "preparing" && task.pulled > 0 && html`<${ProgressBar} part=${task.pulled} of=${100} label="Image pull progress" />`}
     ${message && html`<p>${message}</p>`}
     ${monitorLeft > 0 && html`<p class="muted">monitoring, ${Math.ceil(monitorLeft / 1000)}s left</p>`}
-    ${previous && isLive(previous) && html`<p class="muted">${shortRevision(previous.revision)} ${previous.desired === "run" ? "is still serving" : "is stopping"}</p>`}
+    ${previous && isLive(previous) && previous.state !== "unknown" && html`<p class="muted">${shortRevision(previous.revision)} ${previous.desired === "run" ? "is still serving" : "is stopping"}</p>`}
     ${previous && !isLive(previous) && previous.state !== "stopped" && !isSteady(task) && previous.message && html`<p class="muted">previous task: ${previous.message}</p>`}
   </li>`;
 }

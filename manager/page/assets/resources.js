@@ -1,2 +1,18 @@
-// The first tab of a stack.
-export { Replicas as Resources } from "./replicas.js";
+// The first tab of a stack: its resource graph, its replicas and the copies of its volumes.
+import { html, ErrorMessage } from "./view.js";
+import { live } from "./live.js";
+import { useQuery } from "./answer.js";
+import { Graph } from "./graph.js";
+import { Replicas } from "./replicas.js";
+import { Volumes } from "./volumes.js";
+
+export function Resources({ stack, changed }) {
+  // A volume's health can change without a change to its stack, but not without a problem.
+  const [resources, problem] = useQuery(`v1/stacks/${encodeURIComponent(stack.name)}/resources`, {}, `${changed} ${live.cluster.problems.length}`);
+  return html`
+    ${problem && html`<${ErrorMessage} problem=${problem} />`}
+    ${resources?.length === 0 && html`<p class="empty">No revision of this stack has been deployed yet.</p>`}
+    ${resources?.length > 0 && html`<${Graph} stack=${stack} resources=${resources} />`}
+    <${Replicas} stack=${stack} changed=${changed} />
+    <${Volumes} stacks=${[stack]} />`;
+}

@@ -11,7 +11,7 @@ export function Routes() {
     <h1 tabindex="-1">Domains</h1>
     ${problem && html`<${ErrorMessage} problem=${problem} />`}
     <section aria-labelledby="routes"><h2 id="routes">Routes</h2>
-      ${routes?.length === 0 && html`<p class="muted">No HTTP routes.</p>`}
+      ${routes?.length === 0 && html`<p class="empty">No HTTP routes.</p>`}
       ${routes?.length > 0 && html`<table class="listed">
         <thead><tr><th>Service</th><th>Rule</th><th>Protocols</th><th>Problem</th></tr></thead>
         <tbody>${routes.map((route) => html`<tr key=${route.service + route.name}>
@@ -22,7 +22,7 @@ export function Routes() {
         </tr>`)}</tbody></table>`}
     </section>
     <section aria-labelledby="certificates"><h2 id="certificates">Certificates</h2>
-      ${certificates?.length === 0 && html`<p class="muted">No certificates are needed.</p>`}
+      ${certificates?.length === 0 && html`<p class="empty">No certificates are needed.</p>`}
       ${certificates?.length > 0 && html`<table class="listed">
         <thead><tr><th>Host</th><th>Issuer</th><th>Expires in</th><th>Problem</th></tr></thead>
         <tbody>${certificates.map((item) => html`<tr key=${item.host}>

@@ -1,10 +1,10 @@
 // The stack detail page: status, replicas, logs and history.
 import { html, StatusBadge } from "./view.js";
 import { live } from "./live.js";
-import { shortRevision } from "./time.js";
-import { List } from "./problems.js";
+import { Commit, environmentOf, PullRequest, Sites } from "./links.js";
+import { lastRollout } from "./stacks.js";
+import { Problems } from "./problems.js";
 import { Rollout } from "./rollout.js";
-import { Volumes } from "./volumes.js";
 import { StackActions } from "./acts.js";
 import { useComponent } from "./lazy.js";
 import { stackTabs as tabs } from "./pages.js";
@@ -19,16 +19,16 @@ export function Stack({ names: [name, at = "", argument] }) {
   const omitted = stack.sync === "building" ? ["NODE"] : ["NODE", "ROLL"]; // a rollout has its own section
   const problems = live.cluster.problems.filter((problem) => !omitted.includes(problem.kind) && concerns(problem.subject));
   return html`
-    <p class="back"><a href="#/">Overview</a></p>
+    <p class="back"><a href="#/">Stacks</a>${environmentOf(stack) && html`<span class="muted"> / ${environmentOf(stack)}</span>`}</p>
     <div class="line">
       <h1 tabindex="-1">${name}</h1><${StatusBadge} word=${stack.runtime} /><${StatusBadge} word=${stack.sync} />
+      <${Sites} urls=${stack.urls} max=${4} />
       <${StackActions} stack=${stack} />
     </div>
     <${Revisions} stack=${stack} why=${!problems.length && stack.sync !== "rolling" && stack.why} />
-    ${problems.length > 0 && html`<section class="problems" aria-label="Needs attention"><${List} problems=${problems} of=${name} /></section>`}
+    <${Problems} problems=${problems} of=${name} />
     <${Findings} findings=${[...(stack.problem?.findings ?? []), ...(stack.warnings ?? [])]} />
     <${Rollout} stack=${stack} />
-    <${Volumes} stacks=${[stack]} />
     <nav class="tabs" aria-label="Stack sections">
       ${tabs.filter((item) => item === tab || !item.shown || item.shown(stack)).map((item) => html`<a href="#/stacks/${encodeURIComponent(name)}${item.at && `/${item.at}`}" aria-current=${item === tab ? "page" : null}>${item.name}</a>`)}
     </nav>
@@ -38,9 +38,11 @@ export function Stack({ names: [name, at = "", argument] }) {
 // Revisions shows the head, accepted and running revisions like the CLI, or just one if they are equal.
 function Revisions({ stack, why }) {
   const { head, accepted, running } = stack;
-  if (head === running && accepted === running) return html`<p class="revisions">running <code>${shortRevision(running)}</code></p>`;
+  const revisions = head === running && accepted === running ? { running } : { running, accepted, head };
   return html`<p class="revisions">
-    ${Object.entries({ head, accepted, running }).map(([name, revision]) => html`<span>${name} <code>${shortRevision(revision) || "–"}</code></span> `)}
+    ${Object.entries(revisions).map(([name, revision]) => html`<span>${name} <${Commit} stack=${stack} revision=${revision ?? ""} /></span> `)}
+    ${stack.rollout?.phase === "healthy" && html`<span>${lastRollout(stack)}</span>`}
+    <${PullRequest} stack=${stack} subject=${stack.rollout?.subject} />
     ${why && html`<br />${why}`}
   </p>`;
 }

@@ -1,6 +1,7 @@
-// The stack table, like `gitswarm status`, with unhealthy and unsynced stacks first.
+// One stack table per environment, with unhealthy and unsynced stacks first.
 import { html, memo, useState, StatusBadge } from "./view.js";
 import { ago, shortRevision } from "./time.js";
+import { Commit, environmentOf, PullRequest, Sites, sourceOf } from "./links.js";
 
 const maxSteady = 40; // above this count, healthy and synced stacks are collapsed
 
@@ -16,30 +17,30 @@ export function Stacks({ stacks }) {
   const steady = found.filter(isSteady).length;
   const hide = !all && !words.length && steady > maxSteady;
   const shown = hide ? found.filter((stack) => !isSteady(stack)) : found;
-  return html`<section aria-labelledby="stacks">
-    <div class="line">
-      <h2 id="stacks">Stacks</h2>
-      <input type="search" placeholder="Filter by stack, image or state" aria-label="Filter by stack, image or state" value=${search} onInput=${(event) => setSearch(event.target.value)} />
-    </div>
-    ${!stacks.size && html`<p>No stacks yet. Push a directory with a Compose file.</p>`}
-    ${stacks.size > 0 && !found.length && html`<p class="muted">No stacks match “${search}”.</p>`}
-    ${shown.length > 0 && html`<table class="stacks">
+  const environments = [...new Set(shown.map(environmentOf))].sort((a, b) => rank(a) - rank(b) || a.localeCompare(b));
+  if (!stacks.size) return html`<p class="empty">No stacks yet. Push a directory with a Compose file, or run <code>gitswarm up</code> in one.</p>`;
+  return html`<section class="environments" aria-label="Stacks">
+    <input type="search" placeholder="Filter by stack, image or state" aria-label="Filter by stack, image or state" value=${search} onInput=${(event) => setSearch(event.target.value)} />
+    ${!found.length && html`<p class="muted">No stacks match “${search}”.</p>`}
+    ${environments.map((name) => html`<h2>${name || (environments.length > 1 ? "default" : "All stacks")}</h2><table class="stacks">
       <thead><tr><th>Stack</th><th>Runtime</th><th>Sync</th><th>Replicas</th><th>Revision</th><th>Last rollout</th></tr></thead>
-      <tbody>${shown.map((stack) => html`<${Row} key=${stack.name} stack=${stack} />`)}</tbody>
-    </table>`}
+      <tbody>${shown.filter((stack) => environmentOf(stack) === name).map((stack) => html`<${Row} key=${stack.name} stack=${stack} source=${sourceOf(stack)} />`)}</tbody>
+    </table>`)}
     ${hide && html`<button class="more" onClick=${() => setAll(true)}>Show ${steady} more healthy, synced stacks</button>`}
   </section>`;
 }
 
-const textOf = (stack) => [stack.name, stack.runtime, stack.sync, ...stack.services.map((service) => service.image)].join(" ").toLowerCase();
+const rank = (environment) => (environment === "previews") - (environment === "production");
+const textOf = (stack) => [stack.name, environmentOf(stack), stack.urls, stack.runtime, stack.sync, ...stack.services.map((service) => service.image)].join(" ").toLowerCase();
 
+// The source prop re-renders a row when the target of its links changes.
 const Row = memo(({ stack }) => html`<tr>
-  <th scope="row"><a href="#/stacks/${encodeURIComponent(stack.name)}">${stack.name}</a>${stack.preview && html` <span class="muted">preview</span>`}</th>
+  <th scope="row"><a href="#/stacks/${encodeURIComponent(stack.name)}">${stack.name}</a><${Sites} urls=${stack.urls} /></th>
   <td><${StatusBadge} word=${stack.runtime} /></td>
   <td><${StatusBadge} word=${stack.sync} /></td>
   <td data-label="replicas">${stack.replicas.well}<span class="muted">/${stack.replicas.of}</span></td>
-  <td class="revision">${shortRevision(stack.revision) || "–"}</td>
-  <td class="last">${lastRollout(stack)}</td>
+  <td><${Commit} stack=${stack} /></td>
+  <td class="last"><span>${lastRollout(stack)}</span> <${PullRequest} stack=${stack} subject=${stack.rollout?.subject} /></td>
 </tr>`);
 
 // lastRollout summarizes the last rollout like `gitswarm status`.

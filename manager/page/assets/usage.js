@@ -1,102 +1,44 @@
-// Charts of a stack's CPU, memory and network usage.
-import { html, ErrorMessage, useEffect, useRef, useState } from "./view.js";
-import { getJSON } from "./ask.js";
+// The Metrics tab: the HTTP requests and resource usage of each service.
+import { html, ErrorMessage } from "./view.js";
+import { usePolling } from "./answer.js";
 import { bytes } from "./bytes.js";
+import { binarySteps, Chart } from "./chart.js";
 
-const pollInterval = 3000, maxPoints = 100; // five minutes
-const metrics = [
-  { name: "CPU", sum: "cpuSeconds", rate: true, format: (value) => `${(value ?? 0).toFixed(2)} cores` },
-  { name: "Memory", sum: "memory", format: bytes },
-  { name: "Received", sum: "received", rate: true, format: (value) => `${bytes(value)}/s` },
-  { name: "Sent", sum: "sent", rate: true, format: (value) => `${bytes(value)}/s` },
+const round = (value) => Number(value.toFixed(value < 1 ? 3 : 1));
+const rate = { top: 1, format: (value) => `${round(value)}/s` };
+const bandwidth = { top: 1024, steps: binarySteps, format: (value) => `${bytes(value)}/s` };
+const httpMetrics = [
+  { name: "Requests", field: "requests", ...rate },
+  { name: "Errors (5xx)", field: "errors", ...rate },
+  { name: "Latency (95th percentile)", field: "latency", top: 0.01, sparse: true, format: (value) => (value < 1 ? `${round(value * 1000)} ms` : `${round(value)} s`) },
+];
+const resourceMetrics = [
+  { name: "CPU", field: "cpu", top: 0.04, format: (value) => `${round(value)} cores` },
+  { name: "Memory", field: "memory", top: 2 ** 20, steps: binarySteps, format: bytes },
+  { name: "Network received", field: "received", ...bandwidth },
+  { name: "Network sent", field: "sent", ...bandwidth },
 ];
 
-export function Usage({ stack }) {
-  const [points, problem] = usePoints(stack.name);
+export function Usage({ stack, argument: selected = "" }) {
+  const path = `stacks/${encodeURIComponent(stack.name)}/usage`;
+  const [usage, problem] = usePolling(`v1/${path}`, 15);
   if (problem) return html`<${ErrorMessage} problem=${problem} />`;
-  return html`<section aria-label="Usage" class="usage">
-    ${metrics.map((kind) => html`<${Chart} key=${kind.name} kind=${kind} points=${points.filter((point) => kind.name in point)} />`)}
-    ${points.length < 2 && html`<p class="muted" role="status">Collecting metrics…</p>`}
+  if (!usage) return html`<p class="muted">Loading…</p>`;
+  const all = Object.entries(usage.services).map(([name, points], color) => ({ name, points, color }));
+  const lines = all.filter((line) => line.points.length && (!selected || line.name === selected));
+  const served = lines.filter((line) => line.points.some((point) => point.requests));
+  const select = ({ target: { value } }) => { location.hash = `#/${path}${value && `/${value}`}`; };
+  return html`<section aria-label="Metrics">
+    <div class="line tools">
+      <label>Service <select value=${selected} onChange=${select}><option value="">all</option>${all.map(({ name }) => html`<option value=${name}>${name}</option>`)}</select></label>
+      <span class="muted">Up to 30 minutes, summed over all replicas</span>
+      ${usage.missing > 0 && html`<span class="wait">No data from ${usage.missing} ${usage.missing > 1 ? "nodes" : "node"}</span>`}
+    </div>
+    <${Charts} metrics=${httpMetrics} lines=${served} empty="No HTTP requests through the reverse proxy in this period." />
+    <${Charts} metrics=${resourceMetrics} lines=${lines} empty="No samples yet. Nodes take one every 15 seconds." />
   </section>`;
 }
 
-// usePoints polls the task statistics while the tab is visible and sums them.
-function usePoints(target) {
-  const [points, setPoints] = useState([]);
-  const [problem, setProblem] = useState(null);
-  useEffect(() => {
-    const controller = new AbortController();
-    let previous = new Map(), timer = 0;
-    const measure = async () => {
-      try {
-        if (!document.hidden) {
-          const usages = await getJSON("v1/stats", { target }, controller.signal);
-          const point = sumOf(usages, previous);
-          previous = new Map(usages.map((usage) => [usage.task, usage]));
-          setPoints((known) => [...known, point].slice(-maxPoints));
-          setProblem(null);
-        }
-      } catch (error) {
-        if (controller.signal.aborted) return;
-        setProblem(error);
-      }
-      timer = setTimeout(measure, pollInterval);
-    };
-    measure();
-    return () => { controller.abort(); clearTimeout(timer); };
-  }, [target]);
-  return [points, problem];
-}
-
-// sumOf sums the usage of all tasks. Rates are computed from the previous sample of each counter, so a new
-// task contributes from its second sample on.
-function sumOf(usages, previous) {
-  const point = { at: Math.max(Date.now(), ...usages.map((usage) => Date.parse(usage.at))) / 1000 };
-  for (const { name, sum, rate } of metrics) {
-    if (rate && !previous.size) continue;
-    point[name] = usages.reduce((all, usage) => {
-      if (!rate) return all + usage[sum];
-      const last = previous.get(usage.task);
-      const seconds = last && (Date.parse(usage.at) - Date.parse(last.at)) / 1000;
-      return seconds > 0 ? all + Math.max(0, usage[sum] - last[sum]) / seconds : all;
-    }, 0);
-  }
-  return point;
-}
-
-// Chart draws a line chart. uPlot is loaded on first use.
-function Chart({ kind, points }) {
-  const times = points.map((point) => point.at), values = points.map((point) => point[kind.name]);
-  const box = useRef(), plot = useRef();
-  useEffect(() => {
-    const container = box.current;
-    const dark = matchMedia("(prefers-color-scheme: dark)");
-    dark.onchange = () => plot.current?.redraw();
-    let unmounted = false, observer;
-    load().then((UPlot) => {
-      if (unmounted) return;
-      const color = (name) => () => getComputedStyle(container).getPropertyValue(name);
-      plot.current = new UPlot({
-        width: container.clientWidth, height: 90, cursor: { show: false }, legend: { show: false }, padding: [6, 0, 0, 0],
-        scales: { y: { range: (_, __, max) => [0, max > 0 ? max * 1.15 : 1] } }, axes: [{ show: false }, { show: false }],
-        series: [{}, { stroke: color("--accent"), width: 1.5, fill: color("--shade"), points: { show: false } }],
-      }, [[], []], container);
-      observer = new ResizeObserver(() => plot.current.setSize({ width: container.clientWidth, height: 90 }));
-      observer.observe(container);
-    });
-    return () => { unmounted = true; dark.onchange = null; observer?.disconnect(); plot.current?.destroy(); };
-  }, []);
-  useEffect(() => plot.current?.setData([times, values]), [times.at(-1), plot.current]);
-  const last = values.at(-1);
-  return html`<figure>
-    <figcaption><span class="muted">${kind.name}</span> <strong>${last === undefined ? "–" : kind.format(last)}</strong></figcaption>
-    <div ref=${box} aria-hidden="true"></div>
-  </figure>`;
-}
-
-let loaded;
-
-function load() {
-  if (!loaded) document.head.append(Object.assign(document.createElement("link"), { rel: "stylesheet", href: "vendor/uplot.css" }));
-  return loaded ??= import("./vendor/uplot.mjs").then((module) => module.default);
-}
+export const Charts = ({ metrics, lines, empty }) => (lines.length
+  ? html`<div class="usage of-${metrics.length}">${metrics.map((metric) => html`<${Chart} key=${metric.name} metric=${metric} lines=${lines} />`)}</div>`
+  : html`<p class="empty">${empty}</p>`);

@@ -32,6 +32,24 @@ const shapes = {
 export const Shape = ({ tone }) => html`
   <svg class="shape" viewBox="0 0 12 12" aria-hidden="true"><path d=${shapes[tone]} /></svg>`;
 
+const icons = {
+  stacks: "M8 2l6 3-6 3-6-3zM2 8l6 3 6-3M2 11l6 3 6-3",
+  previews: "M1 8q7-9 14 0q-7 9-14 0M6 8a2 2 0 1 0 0-.1",
+  plan: "M3 2h10v12H3zM6 6.5h4M8 4.5v4M6 11h4",
+  builds: "M2 9h12v5H2zM8 9v5M5 9V3h6v6",
+  images: "M8 1.5l6 3v7l-6 3-6-3v-7zM2 4.5l6 3 6-3M8 7.5v7",
+  routes: "M2 8a6 6 0 1 0 0-.01M2 8h12M8 2q-5 6 0 12q5-6 0-12",
+  volumes: "M3 4a5 2 0 0 0 10 0a5 2 0 0 0-10 0v8a5 2 0 0 0 10 0V4M3 8a5 2 0 0 0 10 0",
+  cron: "M2 8a6 6 0 1 0 0-.01M8 5v3l2 2",
+  variables: "M2 11a3 3 0 1 0 0-.1M7 9l6-7M11 5l2 2",
+  terminal: "M2 4l4 4-4 4M8 12h6",
+  machines: "M2 2h12v5H2zM2 9h12v5H2zM4.5 4.5h1M4.5 11.5h1",
+  sources: "M4 2v12M4 11q8 0 8-5M10 4a2 2 0 1 0 0-.1",
+  events: "M1 8h3l2-5 4 10 2-5h3",
+};
+
+export const Icon = ({ name }) => html`<svg class="icon" viewBox="0 0 16 16" aria-hidden="true"><path d=${icons[name]} /></svg>`;
+
 // toneOf maps a CLI status word to its severity.
 export function toneOf(word) {
   switch (word) {
@@ -50,8 +68,8 @@ export function toneOf(word) {
   return "calm";
 }
 
-export const StatusBadge = ({ word }) => html`
-  <span class="word ${toneOf(word)}"><${Shape} tone=${toneOf(word)} />${word}</span>`;
+export const StatusBadge = ({ word, label = word }) => html`
+  <span class="word ${toneOf(word)}"><${Shape} tone=${toneOf(word)} />${label}</span>`;
 
 // Command shows a CLI command with a copy button.
 export function Command({ text }) {
