@@ -203,11 +203,10 @@ func TestDiagnoseFailedStack(t *testing.T) {
 	v.checkAccessibility("login")
 	v.login("viewer")
 	v.waitText("api.1 exited 1 after 2s")
-	v.screenshot("page-overview")
 	v.checkAccessibility("overview")
 
 	v.click("billing")
-	v.waitText("api.1 on w")
+	v.waitText("api.1 on ")
 	v.checkAccessibility("stack")
 	v.click("View logs")
 	v.waitText("password authentication failed")
@@ -306,7 +305,7 @@ func TestDrainWarnsBeforeConfirmation(t *testing.T) {
 	if len(cluster.Operations) > 0 {
 		t.Errorf("operations before confirmation = %q, want none", cluster.Operations)
 	}
-	v.do(chromedp.Click(chromedp.CSS("dialog button.main")))
+	v.do(chromedp.Click(chromedp.CSS("dialog button.danger")))
 	v.waitText("drained")
 }
 

@@ -23,7 +23,9 @@ func (v *visitor) screenshot(name string) {
 	if dir == "" {
 		return
 	}
-	v.do(setViewport(1200, 760, false))
+	v.do(setViewport(1360, 860, false))
+	_, _ = chromedp.Run(v.ctx, chromedp.Evaluate[float64]( // charts resize in the next frame
+		"new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))", chromedp.EvalAwaitPromise))
 	data, err := chromedp.Run(v.ctx, chromedp.CaptureScreenshot())
 	if err == nil {
 		data, err = quantize(data)

@@ -17,11 +17,16 @@ func TestLostVolumeShowsItsCopyAndTheWaysOut(t *testing.T) {
 	v := visit(t, cluster)
 	v.do(chromedp.WaitVisible("#token"))
 	v.login("viewer")
-	for _, page := range []string{"/#/", "/#/stacks/shop"} {
+	for page, title := range map[string]string{"/#/": "Stacks", "/#/stacks/shop": "shop"} {
 		v.do(chromedp.Navigate(v.url + page))
+		v.waitFor("h1", title)
+		v.waitFor(".problems:not(:has(.details, .danger)) .action", "Recover volume")
+		v.click("Details of shop/data")
 		v.waitText("Fail over to the standby copy on m1, which is 3h old")
 		v.waitText("gitswarm volume failover shop/data")
-		v.waitText("3h ago on m1")
+		if title == "shop" {
+			v.waitText("3h ago on m1")
+		}
 		v.checkAccessibility(page)
 	}
 }

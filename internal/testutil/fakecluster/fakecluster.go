@@ -202,10 +202,10 @@ func (v view) Sources() []swarm.Source {
 	for _, record := range v.stacks {
 		head = max(head, record.Head.Revision)
 	}
-	return []swarm.Source{{
+	return v.withStaging(swarm.Source{
 		ID: source, URL: "https://git.example.org/team/stacks.git", Branch: "main", Approved: true,
 		Status: swarm.SourceStatus{Head: head, Seen: time.Now().Add(-4 * time.Second).Truncate(30 * time.Second)},
-	}}
+	})
 }
 
 func (v view) Events(since uint64, limit int) (found []swarm.Event) {

@@ -120,8 +120,11 @@ func (c manager) SyncSource(context.Context, swarm.SourceID) error           { r
 
 // Plan returns a plan that replaces every replica of the stacks awaiting approval.
 func (c manager) Plan(_ context.Context, request api.PlanRequest) (result api.PlanResult, err error) {
+	if request.Source == "" && len(c.view().Sources()) > 1 {
+		return result, errors.New("2 sources are configured; select one")
+	}
 	for _, record := range c.view().stacks {
-		if record.Problem == nil || record.Problem.Kind != swarm.ProblemApproval {
+		if record.Problem == nil || record.Problem.Kind != swarm.ProblemApproval || request.Source != "" && request.Source != record.Source {
 			continue
 		}
 		result.Revision = record.Head.Revision
