@@ -20,11 +20,11 @@ func (v *visitor) waitFor(selector, text string) {
 	v.wait(time.Minute, fmt.Sprintf(`[...document.querySelectorAll(%q)].some((each) => each.textContent.includes(%q))`, selector, text))
 }
 
-// choose selects the option whose text starts with prefix.
+// choose selects the last option whose text starts with prefix.
 func (v *visitor) choose(prefix string) {
 	v.Helper()
 	v.wait(20*time.Second, fmt.Sprintf(`(() => {
-		const option = [...document.querySelectorAll("option")].find((each) => each.text.startsWith(%q));
+		const option = [...document.querySelectorAll("option")].findLast((each) => each.text.startsWith(%q));
 		option.selected = true;
 		return option.parentNode.dispatchEvent(new Event("change"));
 	})()`, prefix))
