@@ -36,7 +36,17 @@ export function PullRequest({ stack, subject = "" }) {
   return link(`${base}/${path}/${number}`, `PR #${number}`);
 }
 
-export const Sites = ({ urls = [], max = 2 }) => html`<span class="sites">
-  ${urls.slice(0, max).map((url) => /^https?:\/\//.test(url) && link(url, url.split("//")[1]))}
-  ${urls.length > max && html`<span class="muted">+${urls.length - max}</span>`}
-</span>`;
+// portURLs guesses the sites of a stack without routes from published ports that usually serve HTTP.
+function portURLs(stack) {
+  const ports = stack.services.flatMap((service) => service.ports ?? []).flatMap((port) => /^(\d+)->(?:80|[3458]000|8080)\/tcp$/.exec(port)?.[1] ?? []);
+  const node = ports.length && [...live.nodes.values()].find((item) => item.state === "ready" && item.address);
+  return node ? ports.map((port) => `http://${node.address.replace(/:\d+$/, "")}:${port}`) : [];
+}
+
+export function Sites({ stack, max = 2 }) {
+  const urls = stack.urls ?? portURLs(stack);
+  return html`<span class="sites">
+    ${urls.slice(0, max).map((url) => /^https?:\/\//.test(url) && link(url, url.split("//")[1]))}
+    ${urls.length > max && html`<span class="muted">+${urls.length - max}</span>`}
+  </span>`;
+}

@@ -22,7 +22,7 @@ export function Stack({ names: [name, at = "", argument] }) {
     <p class="back"><a href="#/">Stacks</a>${environmentOf(stack) && html`<span class="muted"> / ${environmentOf(stack)}</span>`}</p>
     <div class="line">
       <h1 tabindex="-1">${name}</h1><${StatusBadge} word=${stack.runtime} /><${StatusBadge} word=${stack.sync} />
-      <${Sites} urls=${stack.urls} max=${4} />
+      <${Sites} stack=${stack} max=${4} />
       <${StackActions} stack=${stack} />
     </div>
     <${Revisions} stack=${stack} why=${!problems.length && stack.sync !== "rolling" && stack.why} />

@@ -1,5 +1,6 @@
 // One stack table per environment, with unhealthy and unsynced stacks first.
 import { html, memo, useState, StatusBadge } from "./view.js";
+import { live } from "./live.js";
 import { ago, shortRevision } from "./time.js";
 import { Commit, environmentOf, PullRequest, Sites, sourceOf } from "./links.js";
 
@@ -24,7 +25,7 @@ export function Stacks({ stacks }) {
     ${!found.length && html`<p class="muted">No stacks match “${search}”.</p>`}
     ${environments.map((name) => html`<h2>${name || (environments.length > 1 ? "default" : "All stacks")}</h2><table class="stacks">
       <thead><tr><th>Stack</th><th>Runtime</th><th>Sync</th><th>Replicas</th><th>Revision</th><th>Last rollout</th></tr></thead>
-      <tbody>${shown.filter((stack) => environmentOf(stack) === name).map((stack) => html`<${Row} key=${stack.name} stack=${stack} source=${sourceOf(stack)} />`)}</tbody>
+      <tbody>${shown.filter((stack) => environmentOf(stack) === name).map((stack) => html`<${Row} key=${stack.name} stack=${stack} links="${sourceOf(stack)?.url} ${live.cluster.nodes.well}" />`)}</tbody>
     </table>`)}
     ${hide && html`<button class="more" onClick=${() => setAll(true)}>Show ${steady} more healthy, synced stacks</button>`}
   </section>`;
@@ -33,9 +34,9 @@ export function Stacks({ stacks }) {
 const rank = (environment) => (environment === "previews") - (environment === "production");
 const textOf = (stack) => [stack.name, environmentOf(stack), stack.urls, stack.runtime, stack.sync, ...stack.services.map((service) => service.image)].join(" ").toLowerCase();
 
-// The source prop re-renders a row when the target of its links changes.
+// The links prop re-renders a row when the target of its links changes.
 const Row = memo(({ stack }) => html`<tr>
-  <th scope="row"><a href="#/stacks/${encodeURIComponent(stack.name)}">${stack.name}</a><${Sites} urls=${stack.urls} /></th>
+  <th scope="row"><a href="#/stacks/${encodeURIComponent(stack.name)}">${stack.name}</a><${Sites} stack=${stack} /></th>
   <td><${StatusBadge} word=${stack.runtime} /></td>
   <td><${StatusBadge} word=${stack.sync} /></td>
   <td data-label="replicas">${stack.replicas.well}<span class="muted">/${stack.replicas.of}</span></td>
