@@ -9,8 +9,9 @@ import { Volumes } from "./volumes.js";
 export function Resources({ stack, changed }) {
   // A volume's health can change without a change to its stack, but not without a problem.
   const [resources, problem] = useQuery(`v1/stacks/${encodeURIComponent(stack.name)}/resources`, {}, `${changed} ${live.cluster.problems.length}`);
+  // Older clusters respond with 404, and get no graph.
   return html`
-    ${problem && html`<${ErrorMessage} problem=${problem} />`}
+    ${problem && problem.status !== 404 && html`<${ErrorMessage} problem=${problem} />`}
     ${resources?.length === 0 && html`<p class="empty">No revision of this stack has been deployed yet.</p>`}
     ${resources?.length > 0 && html`<${Graph} stack=${stack} resources=${resources} />`}
     <${Replicas} stack=${stack} changed=${changed} />
