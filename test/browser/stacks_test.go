@@ -59,6 +59,11 @@ func TestStacksInTwoEnvironments(t *testing.T) {
 		v.waitText("db 0.08 cores")
 	})
 	on("#/machines", "nodes show their usage", func(v *visitor) { v.waitFor(".meters", "CPU25%Memory25%Disk60%") })
+	on("#/", "phones navigate with a menu", func(v *visitor) {
+		v.do(setViewport(360, 900, false), chromedp.Click(chromedp.CSS(".menu")), chromedp.Click(chromedp.CSS(`nav a[href="#/routes"]`)))
+		v.waitFor("h1", "Domains")
+		v.do(setViewport(1440, 900, false))
+	})
 	on("#/stacks/billing", "a replica that outlives its failed replacement is healthy", func(v *visitor) {
 		v.waitFor(".replica.healthy", "api.1")
 	})

@@ -50,6 +50,6 @@ function ConfirmDialog({ action, command, onConfirm, onCancel }) {
     <${AffectedReplicas} warning="These replicas will move without their data, which remains in these directories on this node:" replicas=${node.leftBehind} />
     ${warnings?.map((warning) => html`<p class="wait" key=${warning}>${warning}</p>`)}
     <p><code>${command}</code></p>
-    <form method="dialog"><button autofocus>Cancel</button><button type="button" class="main ${action.danger ? "danger" : ""}" disabled=${!warnings} onClick=${onConfirm}>${action.name}</button></form>
+    <form method="dialog"><button>Cancel</button><button type="button" class="main ${action.danger ? "danger" : ""}" disabled=${!warnings} onClick=${onConfirm}>${action.name}</button></form>
   </dialog>`;
 }

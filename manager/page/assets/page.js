@@ -54,7 +54,9 @@ const Waiting = () => (live.disconnectedAt
 
 function Navigation({ current }) {
   const links = pages.filter((page) => page.link && (!page.role || hasRole(live.viewer, page.role, true)));
-  return html`<nav aria-label="Pages">
+  const [open, setOpen] = useState(false); // on narrow screens only
+  return html`<button class="menu" aria-expanded=${open} onClick=${() => setOpen(!open)}>Menu</button>
+  <nav aria-label="Pages" onClick=${() => setOpen(false)}>
     ${[...new Set(links.map((page) => page.group))].map((group) => html`<p>${group}</p>
       ${links.filter((page) => page.group === group).map((page) => html`
         <a href="#/${page.at}" aria-current=${page.link === current ? "page" : null}><${Icon} name=${page.at || "stacks"} />${page.link}</a>`)}`)}

@@ -23,15 +23,15 @@ function Problem(problem) {
   const [open, setOpen] = useState(false);
   const action = actionFor(command), safe = action && !action.danger;
   const [path, name] = pageFor(problem) ?? [];
+  const here = location.hash === `#/${path}` || path === `stacks/${of}`;
   return html`<li>
     <${StatusBadge} word=${kind} label=${labels[kind]} />
-    <div class="headline">${subject !== of && html`<strong><${Subject} name=${subject} /></strong> `}${text.split(/; |\. (?=[A-Z])|\n/)[0]}</div>
+    <div class="headline ${open ? "open" : ""}">${subject !== of && html`<strong><${Subject} name=${subject} /></strong> `}${open ? text : text.split(/; |\. (?=[A-Z])|\n/)[0]}</div>
     <div class="help">
-      ${safe ? html`<${ActionButton} command=${command} />` : path && location.hash !== `#/${path}` && html`<a class="action" href="#/${path}">${name}</a>`}
+      ${safe ? html`<${ActionButton} command=${command} />` : path && !here && html`<a class="action" href="#/${path}">${name}</a>`}
       <button class="plain" aria-expanded=${open} aria-label="Details of ${subject}" onClick=${() => setOpen(!open)}>Details</button>
     </div>
     ${open && html`<div class="details">
-      <p>${subject}: ${text}</p>
       ${advice && html`<ol class="options">${advice.options.map((option) => html`<li>${option.text} ${option.command && html`<${Command} text=${option.command} />`}</li>`)}</ol>`}
       ${command && html`<div class="help">${!safe && html`<${ActionButton} command=${command} />`}<${Command} text=${command} /></div>`}
     </div>`}

@@ -27,7 +27,7 @@ function Service({ service, revision, tasks = [] }) {
       <span class="image muted">${service.image}</span>
       ${service.ports && html`<span class="muted">${service.ports.join(", ")}</span>`}
       <span class="help actions">
-        <a href="#/stacks/${stack}/usage/${name}" aria-label="Metrics of ${name}">Metrics</a>
+        ${!service.starts && html`<a href="#/stacks/${stack}/usage/${name}" aria-label="Metrics of ${name}">Metrics</a>`}
         ${service.starts && html`<a href="#/cron/${service.id}" aria-label="Runs of ${name}">Runs</a>`}
         ${hasRole(live.viewer, "operator", true) && tasks.some((task) => task.state === "healthy") && html`<a href="#/terminal/${service.id}" aria-label="Terminal in ${name}">Terminal</a>`}
       </span>

@@ -24,7 +24,8 @@ export function Usage({ stack, argument: selected = "" }) {
   const [usage, problem] = usePolling(`v1/${path}`, 15);
   if (problem) return html`<${ErrorMessage} problem=${problem} />`;
   if (!usage) return html`<p class="muted">Loading…</p>`;
-  const all = Object.entries(usage.services).map(([name, points], color) => ({ name, points, color }));
+  const isCronJob = (name) => stack.services.some((service) => service.starts && service.id === `${stack.name}/${name}`); // runs are not sampled
+  const all = Object.entries(usage.services).filter(([name]) => !isCronJob(name)).map(([name, points], color) => ({ name, points, color }));
   const lines = all.filter((line) => line.points.length && (!selected || line.name === selected));
   const served = lines.filter((line) => line.points.some((point) => point.requests));
   const select = ({ target: { value } }) => { location.hash = `#/${path}${value && `/${value}`}`; };
