@@ -1,11 +1,12 @@
 // A stack's resource graph, from left to right: routes and ports, services, their dependencies, volumes.
 import { html, Icon, StatusBadge, toneOf, useState } from "./view.js";
 
+const minColumns = 3;
 const inset = 0.09; // the space on each side of a card, as a share of a column; see .graph li
 const icons = { route: "routes", port: "routes", service: "images", volume: "volumes" };
 
 // layout assigns each resource a column to the right of everything that uses it, and a row next to its
-// first user. It returns the cells in reading order.
+// first user. Unconnected services fill the rows below. It returns the cells in reading order.
 function layout(resources) {
   const cells = new Map(resources.map((resource) => [resource.id, { ...resource, users: [] }]));
   for (const cell of cells.values()) {
@@ -21,15 +22,18 @@ function layout(resources) {
     return cell.column;
   };
   const columns = [];
-  for (const cell of cells.values()) (columns[columnOf(cell)] ??= []).push(cell);
-  const wantedRow = (cell) => Math.min(cells.size + !cell.targets.length, ...cell.users.map((user) => user.row));
-  return columns.flatMap((column) => {
+  const unconnected = [];
+  for (const cell of cells.values()) (cell.users.length || cell.targets.length ? columns[columnOf(cell)] ??= [] : unconnected).push(cell);
+  const wantedRow = (cell) => Math.min(cells.size, ...cell.users.map((user) => user.row));
+  const connected = columns.flatMap((column) => {
     let row = -1;
     for (const cell of column.sort((a, b) => wantedRow(a) - wantedRow(b))) {
       cell.row = row = Math.max(row + 1, cell.users.length ? wantedRow(cell) : 0);
     }
     return column;
   });
+  const width = Math.max(minColumns, columns.length), top = Math.max(0, ...connected.map((cell) => cell.row + 1));
+  return [...connected, ...unconnected.map((cell, i) => ({ ...cell, column: i % width, row: top + Math.floor(i / width) }))];
 }
 
 // edgePath connects two cells, in grid units. If cards are in the way, it runs between the rows.
@@ -44,7 +48,7 @@ function edgePath(from, to, cells) {
 export function Graph({ stack, resources }) {
   const [active, setActive] = useState(null);
   const cells = layout(resources);
-  const columns = Math.max(3, ...cells.map((cell) => cell.column + 1)), rows = Math.max(...cells.map((cell) => cell.row + 1));
+  const columns = Math.max(minColumns, ...cells.map((cell) => cell.column + 1)), rows = Math.max(...cells.map((cell) => cell.row + 1));
   return html`<section class="graph" aria-label="Resource graph"><div style=${{ "--columns": columns }}>
     <svg viewBox="0 0 ${columns} ${rows}" preserveAspectRatio="none" aria-hidden="true">
       ${cells.flatMap((from) => from.targets.map((to) => html`
