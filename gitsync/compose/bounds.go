@@ -69,11 +69,11 @@ func (l *loading) variable(doc *document, node *yaml.Node, at, service string) {
 		l.refuse(where, at, service, "%v", err)
 		return
 	}
-	remedy := "give it a default (${%[2]s:-VALUE}), or set it in %[3]s or under this stack's variables: in gitswarm.yaml"
-	if unset.Reason != "" {
-		remedy = "set it in %[3]s or under this stack's variables: in gitswarm.yaml"
+	remedy := l.unsetRemedy()
+	if unset.Reason == "" {
+		remedy += ", or give it a default (${" + unset.Name + ":-VALUE})"
 	}
-	l.refuse(where, at, service, "%[1]v; "+remedy, err, unset.Name, inside(l.project.Dir, ".env"))
+	l.refuse(where, at, service, "%v; %s", err, remedy)
 }
 
 // paths refuses files that are named by something else than a relative path,

@@ -302,7 +302,7 @@ func (c *conversion) content(task *swarm.TaskSpec, file swarm.File, section stri
 	case inline && from.Environment != "":
 		value, ok := c.model.Environment[from.Environment]
 		if !ok {
-			c.refuse(at, rule, "", "variable %s is not set; set it in %s or under this stack's variables: in gitswarm.yaml", from.Environment, inside(c.project.Dir, ".env"))
+			c.refuse(at, rule, "", "variable %s is not set; %s", from.Environment, c.unsetRemedy())
 			c.setCode(swarm.FindingUnsetVariable)
 		}
 		text = value

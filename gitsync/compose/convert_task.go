@@ -211,8 +211,16 @@ func (c *conversion) environmentOf(from types.ServiceConfig) (map[string]string,
 	}
 	for _, envFile := range from.EnvFiles {
 		data, err := c.readRequired(from.Name, "env_file", envFile.Path, maxFileBytes)
-		if absent(err) && !bool(envFile.Required) {
+		name := inside(c.project.Dir, envFile.Path)
+		isDotEnv := name == inside(c.project.Dir, ".env")
+		switch {
+		case !absent(err):
+		case isDotEnv && len(c.project.Stored) > 0:
+			err = nil
+		case !bool(envFile.Required):
 			continue
+		case isDotEnv:
+			err = fmt.Errorf("%w; if it is not in git, store its variables with %s", err, c.importCommand(name))
 		}
 		if err := c.refuseFile(from.Name, "env_file", err); err != nil {
 			return nil, err
@@ -221,11 +229,15 @@ func (c *conversion) environmentOf(from types.ServiceConfig) (map[string]string,
 		if envFile.Format == "raw" {
 			outer = nil
 		}
-		vars, found := c.parseEnvFile(inside(c.project.Dir, envFile.Path), data, outer)
+		vars, found := c.parseEnvFile(name, data, outer)
 		if found != nil {
 			c.refuse(found.place, "services."+from.Name+".env_file", from.Name, "%s", found.text)
 			c.setCode(found.code)
 		}
+		if isDotEnv && found == nil {
+			maps.Copy(vars, c.storedValues())
+		}
+		c.noteEnvFile(from.Name, name, vars, own)
 		maps.Copy(env, vars)
 	}
 	c.warnUnset(from, env)
@@ -250,6 +262,8 @@ func (c *conversion) labelsOf(from types.ServiceConfig) (map[string]string, erro
 			c.refuse(found.place, "services."+from.Name+".label_file", from.Name, "%s", found.text)
 			c.setCode(found.code)
 		}
+		at, rule := c.key(from.Name, "label_file")
+		c.noteUses(storedUse{Service: from.Name, at: at, rule: rule, public: true}, vars) // they may define routes
 		maps.Copy(all, vars)
 	}
 	maps.Copy(all, from.Labels)

@@ -38,8 +38,17 @@ func (l *loading) parseEnvFile(name string, data []byte, outer interpolate.Looku
 	if outer == nil {
 		vars, problem = parseRawEnv(name, data)
 	} else {
-		vars, problem = parseEnv(name, data, outer)
+		quotesStored := false
+		vars, problem = parseEnv(name, data, func(key string) (string, bool) {
+			value, set := outer(key)
+			quotesStored = l.noteReference(key, value) || quotesStored
+			return value, set
+		})
+		if problem != nil && problem.code == 0 && quotesStored { // as in ${UNSET:?$PASSWORD}
+			problem.text = "cannot be parsed as KEY=VALUE lines, or requires a variable that is not set"
+		}
 	}
+	l.lintEnvFile(name, vars)
 	if wasEncrypted(l.from, name) {
 		for key, value := range vars {
 			if l.secrets = append(l.secrets, value); strings.Trim(value, "=") == "" {

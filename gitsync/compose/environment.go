@@ -13,6 +13,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/dotenv"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
+	"github.com/gitswarm/gitswarm/internal/envfile"
 	"github.com/gitswarm/gitswarm/internal/interpolate"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -47,7 +48,7 @@ func parseEnv(name string, data []byte, outer interpolate.Lookup) (map[string]st
 		if _, ok := vars[key]; ok {
 			continue
 		}
-		if at := bareReference(data, key); at > 0 {
+		if at := envfile.BareReference(data, key); at > 0 {
 			return nil, &located{place: place{name, at}, code: swarm.FindingUnsetVariable,
 				text: fmt.Sprintf("variable %s is not set; set it before this line, or put a value that contains $ in single quotes", key)}
 		}
@@ -64,30 +65,6 @@ func envError(name string, data []byte, err error) *located {
 		at.line = line(data, i)
 	}
 	return &located{place: at, text: fmt.Sprintf("cannot be parsed as KEY=VALUE lines: %s", errorLine.ReplaceAllString(err.Error(), "line $1"))}
-}
-
-// bareReference is the first line, from 1, that refers to the variable and
-// gives no default for it; 0 if there is none.
-func bareReference(data []byte, key string) int {
-	number := 0
-	for text := range strings.Lines(string(data)) {
-		number++
-		if strings.HasPrefix(strings.TrimSpace(text), "#") {
-			continue
-		}
-		for rest := text; ; {
-			_, after, found := strings.Cut(rest, "$")
-			if !found {
-				break
-			}
-			rest = after
-			inner := strings.TrimPrefix(after, "{")
-			if interpolate.Name(inner) == key && (inner == after || strings.HasPrefix(inner[len(key):], "}")) {
-				return number
-			}
-		}
-	}
-	return 0
 }
 
 // parseRawEnv reads KEY=VALUE lines without quotes and variables (format:
@@ -115,12 +92,11 @@ func parseRawEnv(name string, data []byte) (map[string]string, *located) {
 }
 
 // environment reads the files that variables of the whole stack come from:
-// its folder's .env, then the project's own. Variables win over all of them.
+// its folder's .env, then the project's own. Stored variables override the files, and
+// Variables override both.
 func (l *loading) environment(project Project) (map[string]string, error) {
-	env := maps.Clone(project.Variables)
-	if env == nil {
-		env = map[string]string{}
-	}
+	env := l.storedValues()
+	maps.Copy(env, project.Variables)
 	fromFiles := map[string]string{}
 	for i, name := range append([]string{inside(project.Dir, ".env")}, project.EnvFiles...) {
 		data, err := l.text(place{file: name}, name)

@@ -22,6 +22,9 @@ type Project struct {
 	Profiles  []string          `cbor:"6,keyasint,omitempty"` // services of other profiles are left out
 
 	SkipBuilds bool `cbor:"220,keyasint,omitempty"` // build sections are not converted, so Reads omits their files
+
+	Stored  map[string]StoredVariable `cbor:"255,keyasint,omitempty"` // override those of files, but not Variables
+	EnvLint EnvLint                   `cbor:"256,keyasint,omitempty"`
 }
 
 // Loaded is a project, rendered. Service.Spec and TaskSpec.Manifest are empty,
@@ -40,6 +43,8 @@ type Loaded struct {
 
 	keys     []swarm.Finding // every key that was read, for Place
 	redactor *redactor       // for Hide
+	secrecy  secrecy
+	stored   map[string]StoredVariable
 }
 
 // Error says why a project is refused.
@@ -113,6 +118,7 @@ func (w *worker) load(ctx context.Context, tree Tree, project Project) (Loaded, 
 	for key := range loaded.Contents { // written in the Compose file, perhaps with variables
 		loaded.Encrypted[key] = loaded.Secret
 	}
+	loaded.noteSecrecy(from, project, result.Secrecy)
 	unusable, err := fill(loaded.Contents, from, result)
 	if err != nil {
 		return Loaded{}, fmt.Errorf("load stack %q: %w", result.Stack.Name, redactor.error(err))

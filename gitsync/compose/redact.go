@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 	"github.com/gitswarm/gitswarm/gitsync/sops"
-	"github.com/gitswarm/gitswarm/internal/yamlnode"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -86,7 +84,8 @@ func (l *loading) secretUses() (uses []secretUse) {
 		if !encrypted && len(l.secrets) == 0 {
 			continue
 		}
-		walkScalars(doc.top, "", func(rule string, node *yaml.Node) {
+		walkKeys(doc.top, keyPath{}, func(at keyPath, node *yaml.Node) {
+			rule := at.rule
 			use := secretUse{Rule: rule, File: doc.name, Line: node.Line}
 			text, err := expand(node.Value, func(name string) (string, bool) {
 				value, set := doc.env(name)
@@ -111,23 +110,6 @@ func (l *loading) secretUses() (uses []secretUse) {
 		})
 	}
 	return uses
-}
-
-// walkScalars calls visit for each scalar with its key path. An aliased scalar is visited once per
-// alias.
-func walkScalars(node *yaml.Node, rule string, visit func(rule string, node *yaml.Node)) {
-	switch node = yamlnode.Resolve(node); node.Kind {
-	case yaml.ScalarNode:
-		visit(rule, node)
-	case yaml.MappingNode:
-		for _, p := range pairs(node) {
-			walkScalars(p.value, strings.TrimPrefix(rule+"."+p.key.Value, "."), visit)
-		}
-	default:
-		for i, item := range node.Content {
-			walkScalars(item, fmt.Sprintf("%s[%d]", rule, i), visit)
-		}
-	}
 }
 
 var opaqueKey = regexp.MustCompile(`^(services\.[^.]+\.(environment|command|entrypoint|healthcheck\.test)\b|configs\.[^.]+\.content$|x-)`)

@@ -30,6 +30,7 @@ type rendered struct {
 	Locked   []string          `cbor:"6,keyasint,omitempty"` // see Loaded
 
 	SecretUses []secretUse `cbor:"200,keyasint,omitempty"`
+	Secrecy    secrecy     `cbor:"255,keyasint,omitempty"`
 }
 
 func (r rendered) refused() bool {
@@ -43,6 +44,7 @@ func render(ctx context.Context, table *keys.Known, from source, project Project
 	l := &loading{
 		project: project, from: from, texts: map[string][]byte{}, seen: map[string]bool{},
 		classes: &classification{rules: table, places: map[string]place{}},
+		secrecy: secrecy{Extends: map[string]bool{}, referenced: map[string]bool{}},
 	}
 	defer func() {
 		if r := recover(); r != nil {
@@ -70,6 +72,9 @@ func (l *loading) stack(ctx context.Context, scratch string) (rendered, error) {
 	}
 	if err := l.openAll(env); err != nil {
 		return rendered{}, err
+	}
+	if l.traceSecrets(env); len(l.secrecy.exposures) > 0 {
+		return rendered{}, nil
 	}
 	l.dropResetFindings()
 	l.dropExtendedBuildFindings()
@@ -121,6 +126,7 @@ func (l *loading) end(result rendered, err error) (rendered, error) {
 	l.secrets = slices.Compact(l.secrets)
 	result.Secrets, result.SecretUses = l.secrets, l.secretUses()
 	l.problems = append(l.problems, result.Findings...)
+	l.hideStored(&result)
 	slices.SortStableFunc(l.problems, func(a, b swarm.Finding) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Rule, b.Rule), cmp.Compare(a.Text, b.Text))
 	})

@@ -35,6 +35,7 @@ type loading struct {
 	called   string // by COMPOSE_PROJECT_NAME of its variables, which does not count
 	problems []swarm.Finding
 	secrets  []string // values of encrypted files, which no finding may quote
+	secrecy  secrecy
 	resets   []reset
 	nested   bool // a file includes or extends another, and compose-go opens that by itself
 	selects  bool // the project names profiles, and COMPOSE_PROFILES does not count
@@ -138,6 +139,9 @@ func (l *loading) openAll(env map[string]string) error {
 func (l *loading) open(at place, rule, name, base string, env map[string]string, library bool, depth int) error {
 	l.nested = l.nested || depth > 0
 	key := strings.Join([]string{name, base, fmt.Sprint(library)}, "\x00")
+	if len(l.secrecy.referenced) > 0 { // each include can pass stored values under other names
+		key += fmt.Sprint(env)
+	}
 	if l.seen[key] {
 		return nil
 	}

@@ -21,6 +21,7 @@ func (c *conversion) warnUnset(from types.ServiceConfig, fromFiles map[string]st
 		return set || from.Environment[key] != nil
 	})
 	file := inside(c.project.Dir, ".env")
+	file += " or with " + c.importCommand(file)
 	switch len(unset) {
 	case 0:
 	case 1:

@@ -26,7 +26,7 @@ var worldly = []string{"os", "net", "net/http", "os/exec", "log", "log/slog", "s
 var homes = map[string][]string{
 	"github.com/go-git/go-git/v5":            {"gitsync", "gitsync/pack", "internal/fsutil/worktree"},
 	"github.com/fsnotify/fsnotify":           {"gitsync", "nodeagent/runtime/tasklog"},
-	"github.com/compose-spec/compose-go/v2":  {"gitsync/compose"},
+	"github.com/compose-spec/compose-go/v2":  {"gitsync/compose", "internal/envfile"},
 	"github.com/hashicorp/raft":              {"manager/store"},
 	"github.com/hashicorp/raft-wal":          {"manager/store"},
 	"github.com/hashicorp/go-memdb":          {"manager/store"},

@@ -1,0 +1,94 @@
+// Package envfile parses .env files for the CLI and guesses which variables are credentials. It
+// never reads the process's environment, and its errors never quote the file.
+package envfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/dotenv"
+	"github.com/sirupsen/logrus"
+
+	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/interpolate"
+)
+
+// MaxBytes limits a file, and the names and values of one stack together.
+const MaxBytes = 256 << 10
+
+var (
+	errorLine = regexp.MustCompile(`^line (\d+):`)
+	encrypted = regexp.MustCompile(`\Aage-encryption\.org/|\A-----BEGIN AGE |(?m:^sops_mac=)`)
+)
+
+// Parse reads KEY=VALUE lines as Compose does. Unlike Compose, it rejects a reference to an unset
+// variable, which would silently truncate a password that contains $.
+func Parse(name string, data []byte) (map[string]string, error) {
+	if len(data) > MaxBytes {
+		return nil, fmt.Errorf("%s is larger than %d KiB; store large values with `gitswarm secret set`", name, MaxBytes>>10)
+	}
+	if encrypted.Match(data) {
+		return nil, fmt.Errorf("%s is encrypted; commit it as it is, or decrypt it first", name)
+	}
+	data, err := textfile.Decode(data)
+	if problem, ok := errors.AsType[*textfile.Problem](err); ok {
+		return nil, fmt.Errorf("%s:%d: %s", name, max(problem.Line, 1), problem.WithoutLine())
+	}
+	data = append(slices.Clip(data), '\n') // otherwise a name alone on the last line parses as a value
+
+	logrus.SetOutput(io.Discard) // the parser's warnings quote values
+	var referenced []string
+	values, err := dotenv.ParseWithLookup(bytes.NewReader(data), func(key string) (string, bool) {
+		referenced = append(referenced, key)
+		return "", false
+	})
+	const quoteDollar = "put a value that contains $ in single quotes"
+	if err != nil {
+		if match := errorLine.FindStringSubmatch(err.Error()); match != nil {
+			line, _ := strconv.Atoi(match[1])
+			line = min(line, bytes.Count(bytes.TrimRight(data, "\n"), []byte("\n"))+1)
+			return nil, fmt.Errorf("%s:%d: expected NAME=VALUE; check this line, and that all quotes up to here are closed", name, line)
+		}
+		before, _, _ := bytes.Cut(data, []byte("${"))
+		return nil, fmt.Errorf("%s:%d: invalid ${...} here or below; %s", name, bytes.Count(before, []byte("\n"))+1, quoteDollar)
+	}
+	for _, key := range referenced {
+		if _, set := values[key]; set {
+			continue
+		}
+		if line := BareReference(data, key); line > 0 {
+			return nil, fmt.Errorf("%s:%d: the value refers to a variable that the file does not set; set it above, or %s", name, line, quoteDollar)
+		}
+	}
+	return values, nil
+}
+
+// BareReference is the first line, from 1, that refers to the variable and
+// gives no default for it; 0 if there is none.
+func BareReference(data []byte, key string) int {
+	number := 0
+	for text := range strings.Lines(string(data)) {
+		number++
+		if strings.HasPrefix(strings.TrimSpace(text), "#") {
+			continue
+		}
+		for rest := text; ; {
+			_, after, found := strings.Cut(rest, "$")
+			if !found {
+				break
+			}
+			rest = after
+			inner := strings.TrimPrefix(after, "{")
+			if interpolate.Name(inner) == key && (inner == after || strings.HasPrefix(inner[len(key):], "}")) {
+				return number
+			}
+		}
+	}
+	return 0
+}

@@ -1,0 +1,37 @@
+package envfile
+
+import (
+	"maps"
+	"strings"
+	"testing"
+)
+
+func TestParseFollowsComposeSyntax(t *testing.T) {
+	text := "# comment\nexport A=1 # one\nB='x$y'\nC=\"l1\\nl2\"\nD=${A}0\nE=\nF=\"two\nlines\"\nG=${NONE:-z}\nBARE"
+	want := map[string]string{"A": "1", "B": "x$y", "C": "l1\nl2", "D": "10", "E": "", "F": "two\nlines", "G": "z"}
+	for _, file := range []string{text, "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")} {
+		if got, err := Parse(".env", []byte(file)); err != nil || !maps.Equal(got, want) {
+			t.Errorf("Parse(%q) = %q, %v", file, got, err)
+		}
+	}
+}
+
+func TestErrorsNameTheLineButQuoteNothing(t *testing.T) {
+	for _, line := range []string{"B=x$hunter2", "B='hunter2", "hunter2!", "B=${hunter2", "B=${X:?$A}"} {
+		_, err := Parse(".env", []byte("A=hunter2\n"+line+"\n"))
+		if err == nil || !strings.HasPrefix(err.Error(), ".env:2: ") || strings.Contains(err.Error(), "hunter") {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+}
+
+func TestSensitiveTellsCredentialsFromSettings(t *testing.T) {
+	for line, want := range map[string]bool{
+		"DB_PASSWORD=x": true, "pgpassword=x": true, "API_KEY=x": true, "PIN=1234": true, "URL=redis://:x@db": true,
+		"DB_PASSWORD_FILE=/x": false, "KEYCLOAK_URL=http://a:80/b": false, "ALLOW_EMPTY_PASSWORD=yes": false, "NEXT_PUBLIC_KEY=x": false,
+	} {
+		if name, value, _ := strings.Cut(line, "="); Sensitive(name, value) != want {
+			t.Errorf("Sensitive(%s) = %t", line, !want)
+		}
+	}
+}
