@@ -99,6 +99,9 @@ func (r *renderer) setImage(ctx context.Context, service *swarm.Service, image s
 	if applyFacts(service); !sealed {
 		return nil
 	}
+	if err := r.digestSealedRest(service); err != nil {
+		return err
+	}
 	public, secret, err := secretspec.Split(*spec)
 	if err == nil {
 		ref, err = r.blobs.PutSecret(ctx, secret)

@@ -117,6 +117,7 @@ func (s *clusterState) liveBlobs(ctx context.Context, view *store.View) (map[swa
 		}
 	}
 	markBuildBlobs(live, view.Builds())
+	markVariables(live, view)
 	for _, task := range view.AllTasks() {
 		live[task.Spec] = true
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/gitsync/signature"
 	"github.com/gitswarm/gitswarm/manager/internal/builds"
+	"github.com/gitswarm/gitswarm/manager/internal/variables"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -59,6 +60,11 @@ type candidate struct {
 	head     swarm.Rendered
 	problem  *swarm.Problem
 	all      contents // of the stacks beside it, and of itself
+
+	variables variables.Set // the stored ones that it is rendered with
+	planned   bool          // it is rendered for a plan
+	unmerged  bool          // the plan's files are not those of the source's branch
+	fork      bool          // they are from a fork
 }
 
 // load renders the stacks of a commit whose files differ from what was last
@@ -91,7 +97,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 			touch = touchYes
 		}
 		switch waits := record.Problem != nil && (record.Problem.Kind == swarm.ProblemWaiting || reruled && record.Problem.Kind == swarm.ProblemPolicy); {
-		case touch != touchNo, waits, buildsDone(view, record), record.Applied != nil, compare && a.outdated(record):
+		case touch != touchNo, record.VariablesPending, waits, buildsDone(view, record), record.Applied != nil, compare && a.outdated(record):
 		case old == nil && settled(record) && !a.regranted:
 			if err := a.restoreCache(ctx, c.cache, record); err != nil {
 				return nil, err

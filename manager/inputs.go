@@ -129,6 +129,7 @@ func (a *accepter) keepUntouched(ctx context.Context, c *commit) error {
 	var left []*candidate
 	for _, candidate := range c.candidates {
 		candidate.inputs.Build = a.config.Build
+		candidate.noteVariableChange()
 		candidate.askForNewcomer()
 		candidate.holdUpgradedBuild()
 		if p := candidate.problem; p != nil && p.Kind == swarm.ProblemApproval && candidate.approvedBeforeBuild() {
@@ -253,7 +254,7 @@ func (a *accepter) noteInputs(ctx context.Context, c *commit) error {
 
 // untouched reports whether a tree has what a stack was accepted from.
 func untouched(tree *gitsync.Tree, f gitsync.Found, record swarm.StackRecord) bool {
-	if record.Inputs.Digest == "" || record.Problem != nil || record.Removing {
+	if record.Inputs.Digest == "" || record.Problem != nil || record.Removing || record.VariablesPending {
 		return false
 	}
 	now, err := gitsync.InputsOf(tree, f, record.Inputs.Paths)

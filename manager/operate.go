@@ -151,6 +151,10 @@ func rollbackTarget(record swarm.StackRecord, to swarm.Revision) (swarm.Rendered
 	}
 	for _, ended := range record.History {
 		wanted := ended.To.Revision == to || to == "" && ended.Phase == swarm.PhaseHealthy
+		// A commit may have been rolled out again with variables that failed.
+		wanted = wanted && (ended.Phase == swarm.PhaseHealthy || !slices.ContainsFunc(record.History, func(e swarm.Ended) bool {
+			return e.Phase == swarm.PhaseHealthy && e.To.Revision == to && e.To.Variables != ended.To.Variables
+		}))
 		if wanted && ended.To.Content != "" && ended.To.Content != record.Accepted.Content {
 			return ended.To, nil
 		}

@@ -23,7 +23,7 @@ import (
 // Plan says what a commit or a folder would change, by the same steps that
 // would change it: load, resolve, judge, diff, place. It proposes nothing.
 func (m *Manager) Plan(ctx context.Context, request control.PlanRequest) (control.PlanResult, error) {
-	p := &planner{renderer: m.renderer, request: request, view: m.store.View()}
+	p := &planner{renderer: m.renderer, request: request, view: m.store.View(), dryRun: true}
 	result, err := p.plan(ctx)
 	if err != nil {
 		return result, fmt.Errorf("plan: %w", err)
@@ -38,6 +38,7 @@ type planner struct {
 	view    *store.View
 	source  swarm.Source
 	keys    string // the environment whose keys open encrypted files: the source's own, whatever the request says
+	dryRun  bool   // false for an apply
 }
 
 func (p *planner) plan(ctx context.Context) (result control.PlanResult, err error) {
@@ -113,7 +114,7 @@ func (p *planner) consider(ctx context.Context, c *candidate, tree *gitsync.Tree
 		p.keepFromRegistries(c)
 	}
 	p.resolve(ctx, c)
-	if c.loaded.Secret {
+	if c.loaded.Secret || c.loaded.HidesStored() {
 		planned = rules // a rule that the request brings could spell out a secret, letter by letter
 	}
 	later = p.ruleViolations(c, planned)
@@ -159,6 +160,7 @@ func (p *planner) candidates(ctx context.Context, commit *gitsync.Commit, found 
 			return nil, err
 		}
 		c.origin.Source = p.source.ID
+		c.planned, c.unmerged, c.fork = p.dryRun, p.dryRun && p.request.Ref+p.request.Dir != "", p.request.Foreign
 		candidates = append(candidates, c)
 	}
 	tree := p.decryptingTree(ctx, p.keys, commit.Tree)

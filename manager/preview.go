@@ -36,8 +36,12 @@ func (r *renderer) Render(ctx context.Context, req pullrequests.Rendering) (stor
 		return store.AcceptStack{}, err
 	}
 	c.origin.Source, c.origin.Preview = req.Source.ID, req.Preview
+	project, err := r.project(ctx, c)
+	if err != nil {
+		return store.AcceptStack{}, err
+	}
 	if c.problem == nil {
-		c.noteLoaded(r.loader.LoadAll(ctx, req.Tree(commitfiles.Of(req.From.Tree)), []compose.Project{projectOf(c.found)})[0])
+		c.noteLoaded(r.loader.LoadAll(ctx, req.Tree(commitfiles.Of(req.From.Tree)), []compose.Project{project})[0])
 	}
 	if req.Inspect != nil {
 		if c.stack != nil {

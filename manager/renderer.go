@@ -55,9 +55,13 @@ func (r *renderer) render(ctx context.Context, from compose.Tree, candidates []*
 	var loadable []*candidate
 	var projects []compose.Project
 	for _, c := range candidates {
+		project, err := r.project(ctx, c)
+		if err != nil {
+			return err
+		}
 		if c.problem == nil {
 			loadable = append(loadable, c)
-			projects = append(projects, projectOf(c.found))
+			projects = append(projects, project)
 		}
 	}
 	for i, result := range r.loader.LoadAll(ctx, from, projects) {
@@ -195,6 +199,7 @@ func (r *renderer) assignSpec(ctx context.Context, stack *swarm.Stack, service *
 // rejects a rename that would orphan volumes, and holds back a change that would cut a service off
 // from its data.
 func (r *renderer) checkHolds(ctx context.Context, view *store.View, c *candidate) {
+	r.checkRenamedVariables(ctx, view, c)
 	if c.stack == nil {
 		return
 	}

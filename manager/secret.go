@@ -120,12 +120,24 @@ func (r *renderer) external(ctx context.Context, kind swarm.FileKind, name strin
 }
 
 // sealSpec moves the sensitive parts of a service's task spec into a secret blob. It does so if the
-// stack uses a value from an encrypted file, or if the service mounts an external network share
-// that has a password.
-func (r *renderer) sealSpec(ctx context.Context, c *candidate, service *swarm.Service) error {
-	if !c.loaded.Secret && !mountsWithPassword(c.stack, service) {
+// stack uses a value from an encrypted file, if the service uses a stored variable, or if it mounts
+// a network share whose password is not in the repository.
+func (r *renderer) sealSpec(ctx context.Context, c *candidate, service *swarm.Service) (err error) {
+	if c.loaded.Secret || c.loaded.HidesStored() { // a route can use the middleware of another service
+		service.Routes, err = secretspec.SplitRoutes(service.Routes, func(secret []byte) (swarm.Digest, error) { return r.blobs.PutSecret(ctx, secret) })
+		if err != nil {
+			return err
+		}
+	}
+	redact, stored := c.loaded.StoredIn(service.Name)
+	stored = stored || c.loaded.HidesStored() && slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool { return len(m.Passwords) > 0 })
+	if !c.loaded.Secret && !stored && !mountsWithPassword(c.stack, service) {
 		return nil
 	}
+	if err := r.describeSealed(c, service); err != nil {
+		return err
+	}
+	service.Task.Redact = redact
 	public, secret, err := secretspec.Split(service.Task)
 	if err != nil {
 		return err
@@ -136,10 +148,7 @@ func (r *renderer) sealSpec(ctx context.Context, c *candidate, service *swarm.Se
 	}
 	service.Task = public
 	secretspec.AddRef(&service.Task, content)
-	if c.loaded.Secret {
-		service.Routes, err = secretspec.SplitRoutes(service.Routes, func(secret []byte) (swarm.Digest, error) { return r.blobs.PutSecret(ctx, secret) })
-	}
-	return err
+	return nil
 }
 
 // mountsWithPassword reports whether the service mounts an external share with a password. Such a

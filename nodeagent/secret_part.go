@@ -48,6 +48,7 @@ func redactSecrets(message string, spec *swarm.TaskSpec) string {
 		return message
 	}
 	values := slices.Concat(spec.Entrypoint, spec.Command, slices.Collect(maps.Values(spec.Env)), slices.Collect(maps.Values(spec.Labels)))
+	values = append(values, spec.Redact...)
 	if spec.Health != nil {
 		values = append(values, spec.Health.Test...)
 	}
@@ -68,7 +69,7 @@ func redactSecrets(message string, spec *swarm.TaskSpec) string {
 	slices.SortFunc(values, func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b)) })
 	var pairs []string
 	for _, value := range values {
-		if len(value) >= minRedactLen {
+		if len(value) >= minRedactLen || slices.Contains(spec.Redact, value) {
 			pairs = append(pairs, value, secretspec.Redacted, strings.Trim(strconv.Quote(value), `"`), secretspec.Redacted)
 		} else if value != "" {
 			pairs = append(pairs, `"`+value+`"`, secretspec.Redacted, "`"+value+"`", secretspec.Redacted)

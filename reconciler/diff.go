@@ -106,13 +106,13 @@ func (s *comparison) difference(st *replica, t *task) string {
 	case sv.from == nil || t.Spec != sv.from.Spec:
 		return "container spec changed"
 	case sv.from.Task.Image != sv.want.Task.Image:
-		from, want := sv.from.Task, sv.want.Task
-		why := "image " + from.Image + " changed to " + want.Image
-		from.Image, from.Manifest = want.Image, want.Manifest
-		if more := fields(from, want); more != "" && more != "pre_start" { // steps inherit the image
+		from, want := *sv.from, *sv.want
+		why := "image " + from.Task.Image + " changed to " + want.Task.Image
+		from.Task.Image, from.Task.Manifest = want.Task.Image, want.Task.Manifest
+		if more := taskFields(from, want); more != "" && more != "pre_start" { // steps inherit the image
 			why += "; " + more + " changed"
 		}
 		return why
 	}
-	return cmp.Or(followsAnew(sv.from, sv.want), fields(sv.from.Task, sv.want.Task)+" changed")
+	return cmp.Or(followsAnew(sv.from, sv.want), taskFields(*sv.from, *sv.want)+" changed")
 }

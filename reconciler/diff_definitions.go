@@ -36,7 +36,7 @@ func (s *comparison) withDefinition(sv *service, steps []swarm.Step) []swarm.Ste
 		return func(step swarm.Step) bool { return slices.Contains(verbs, step.Verb) }
 	}
 	var changed []string
-	if task := fields(from.Task, want.Task); task != "" && !slices.ContainsFunc(steps, has(swarm.Replace, swarm.ReloadFiles)) {
+	if task := taskFields(from, want); task != "" && !slices.ContainsFunc(steps, has(swarm.Replace, swarm.ReloadFiles)) {
 		if i := slices.IndexFunc(steps, has(swarm.Start)); i >= 0 {
 			steps[i].Why += "; " + task + " changed"
 		} else {
@@ -48,6 +48,7 @@ func (s *comparison) withDefinition(sv *service, steps []swarm.Step) []swarm.Ste
 	}
 	reasons := append(protectionChanges(from, want), maintenanceChanges(from, want)...)
 	from.Task, from.Spec, from.Line = want.Task, want.Spec, want.Line
+	from.Env, from.SealedRest = want.Env, want.SealedRest
 	from.Backup, from.Standby = want.Backup, want.Standby
 	from.BuildID = want.BuildID // the image says whether the result differs
 	if rest := fields(from, want); rest != "" {

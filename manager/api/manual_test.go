@@ -46,6 +46,7 @@ func commandsByOperation() map[string][]string {
 		"unlock-key": {"unlock-key"}, "rotate-ca": {"ca rotate"}, "rotate-keys": {"cluster rotate-keys"}, "configure": {"cluster set"}, "upgrade": {"upgrade"},
 		"set-registry": {"registry login", "registry set"}, "remove-registry": {"registry logout"},
 		"list-secrets": {"secret ls"}, "set-secret": {"secret set"}, "remove-secret": {"secret rm"}, "refresh-secrets": {"secret refresh"}, "list-recipients": {"secret recipient"}, "rotate-recipient": {"secret rotate-key"},
+		"list-variables": {"env ls"}, "change-variables": {"env import", "env set", "env rm", "env expose", "env revert"},
 		"backup":     {"backup"},
 		"push-image": {"image push"}, "upload-image-blob": {"image push"}, "remove-image": {"image rm"},
 		"list-outdated-images": {"image outdated"}, "get-signing-key": {"image signing-key"},

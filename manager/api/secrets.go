@@ -50,6 +50,7 @@ func (s *Server) secretRoutes(to router) {
 	add(to, acting("refresh-secrets", "/v1/secrets/refresh", "Reload secrets from the external secret store"), s.refreshSecrets)
 	add(to, reading("list-recipients", "/v1/recipients", "List the public keys for encrypting files in git"), s.listRecipients)
 	add(to, acting("rotate-recipient", "/v1/recipients", "Generate a new key for encrypting files in git"), s.rotateRecipient)
+	s.variableRoutes(to)
 }
 
 func (s *Server) listSecrets(context.Context, *none) (*body[[]Secret], error) {

@@ -336,3 +336,6 @@ func (b *Blobs) walk(do func(path string, digest swarm.Digest) error) error {
 		return do(path, digest)
 	})
 }
+
+// SecretDigest returns the name that PutSecret would give to data.
+func (b *Blobs) SecretDigest(data []byte) swarm.Digest { return b.keyring.SecretDigest(data) }

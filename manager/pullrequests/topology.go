@@ -39,7 +39,7 @@ func (a *applier) topology(ctx context.Context, chosen []gitsync.Found) (preview
 	for _, found := range members {
 		found, err := a.withOverrides(found)
 		if err == nil {
-			_, err = a.Stacks.Render(ctx, Rendering{Source: a.source, From: a.commit, Found: found, Tree: a.tree, Inspect: collect})
+			_, err = a.Stacks.Render(ctx, Rendering{Source: a.source, Preview: a.order.Name, From: a.commit, Found: found, Tree: a.tree, Inspect: collect})
 		}
 		if err != nil {
 			return t, err

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -46,6 +47,7 @@ func serviceValues(stack *swarm.Stack) map[string]values {
 		found := values{}
 		found.addRedacted(service)
 		found.addVisible(withoutSecrets(service))
+		found.addEnvFingerprints(service)
 		all[service.Name] = found
 	}
 	return all
@@ -59,7 +61,7 @@ func (v values) addRedacted(service swarm.Service) {
 			v[entryKey("files", file.Target)+".content"] = value{notShown, string(file.Content)}
 			continue
 		}
-		secret := []any{file.Content, service.Labels} // see withoutSecrets
+		secret := []any{cmp.Or(service.SealedRest, file.Content), service.Labels} // see withoutSecrets
 		if backup := service.Backup; backup != nil {
 			secret = append(secret, backup.Command, backup.Restore, backup.Verify.Command, backup.Verify.Query)
 		}

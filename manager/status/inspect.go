@@ -60,6 +60,7 @@ func withoutSecrets(service swarm.Service) swarm.Service {
 	if !slices.ContainsFunc(service.Task.Files, func(f swarm.File) bool { return f.Target == "" }) {
 		return service
 	}
+	service.Task.Env, service.Env, service.SealedRest = visibleEnv(service), nil, ""
 	service.Labels, service.Task.ServiceLabels = redactValues(service.Labels), redactValues(service.Task.ServiceLabels)
 	if service.Backup != nil {
 		backup := *service.Backup

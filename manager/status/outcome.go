@@ -120,6 +120,9 @@ func (w wait) judgeNewest(r swarm.StackRecord, source swarm.Source) (Outcome, bo
 	if outcome, ok := heldOutcome(r, source); ok {
 		return outcome, true
 	}
+	if awaitsVariables(r, source) {
+		return Outcome{Text: pendingVariablesText(r, source)}, false
+	}
 	if r.AwaitsBuild() {
 		return w.judgeBuild(r)
 	}

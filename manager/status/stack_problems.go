@@ -108,6 +108,9 @@ func headProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 }
 
 func refusedProblem(r swarm.StackRecord) Problem {
+	if onlyVariablesChanged(r) {
+		return variablesProblem(r, "DENY", "refused", refusal(r.Problem))
+	}
 	text := fmt.Sprintf("%s refused: %s", shortCommit(r.Head.Revision), refusal(r.Problem))
 	return Problem{Kind: "DENY", Text: text, Command: "gitswarm inspect " + string(r.Name)}
 }
@@ -131,6 +134,9 @@ func rolledBackProblem(r swarm.StackRecord, stack Stack) Problem {
 	if byPerson, ok := strings.CutPrefix(why, swarm.ManualRollback); ok {
 		text := fmt.Sprintf("%s rolled back%s; now running %s", shortCommit(bad), byPerson, runs)
 		return Problem{Kind: "HOLD", Text: text, Command: "gitswarm retry " + stack.Name}
+	}
+	if onlyVariablesChanged(r) && r.Head.Content != "" {
+		return variablesProblem(r, "FAIL", "rolled back", why)
 	}
 	text := fmt.Sprintf("%s rolled back to %s: %s", shortCommit(bad), runs, why)
 	return Problem{Kind: "FAIL", Text: text, Command: logsCommand(r, bad)}

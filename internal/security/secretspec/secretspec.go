@@ -20,8 +20,9 @@ const Redacted = "(encrypted)"
 func Split(spec swarm.TaskSpec) (public swarm.TaskSpec, secret []byte, err error) {
 	part := swarm.TaskSpec{
 		Entrypoint: spec.Entrypoint, Command: spec.Command, Env: spec.Env, Labels: spec.Labels, Health: spec.Health,
-		PostStart: spec.PostStart, PreStop: spec.PreStop, Templates: spec.Templates,
+		PostStart: spec.PostStart, PreStop: spec.PreStop, Templates: spec.Templates, Redact: spec.Redact,
 	}
+	spec.Redact = nil
 	spec.PostStart, spec.PreStop = redactHooks(spec.PostStart), redactHooks(spec.PreStop)
 	spec.Mounts = slices.Clone(spec.Mounts)
 	for i := range spec.Mounts {
@@ -73,7 +74,7 @@ func Join(spec *swarm.TaskSpec, secret []byte) error {
 	for i := range min(len(spec.Mounts), len(part.Mounts)) {
 		spec.Mounts[i].Passwords = part.Mounts[i].Passwords
 	}
-	spec.Templates = part.Templates
+	spec.Templates, spec.Redact = part.Templates, part.Redact
 	return nil
 }
 

@@ -43,6 +43,11 @@ func RequirementsFor(operation string) (Requirements, bool) {
 	case "list-previews":
 		return Requirements{Role: swarm.UserViewer, Bound: true, Stale: true}, true
 
+	case "list-variables":
+		return Requirements{Role: swarm.UserViewer, Bound: true, Stale: true}, true
+	case "change-variables":
+		return Requirements{Role: swarm.UserOperator, Bound: true}, true
+
 	case "list-recipients": // the first call generates a key, so it must run on the leader
 		return Requirements{Role: swarm.UserViewer}, true
 

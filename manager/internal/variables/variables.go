@@ -1,0 +1,133 @@
+// Package variables defines the stored variables of a stack and how a request changes them. It
+// neither stores nor deploys them.
+package variables
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/envfile"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+)
+
+const (
+	maxVariables  = 1000
+	maxValueBytes = 64 << 10 // Linux limits one environment entry to 128 KiB
+)
+
+var validName = regexp.MustCompile(`^[\pL\pN_.\[\]-]{1,255}$`) // as in Compose's .env files
+
+// A Set is one version of a stack's variables. Like a commit, it is immutable and describes the
+// change that produced it.
+type Set struct {
+	Values  map[string]Value `cbor:"1,keyasint,omitempty"`
+	Summary string           `cbor:"2,keyasint,omitempty"`
+	By      string           `cbor:"3,keyasint,omitempty"`
+	At      time.Time        `cbor:"4,keyasint,omitzero"`
+}
+
+// A Value is one variable.
+type Value struct {
+	Text    string    `cbor:"1,keyasint,omitempty"`
+	Exposed bool      `cbor:"2,keyasint,omitempty"` // by `env expose`
+	By      string    `cbor:"3,keyasint,omitempty"`
+	At      time.Time `cbor:"4,keyasint,omitzero"`
+}
+
+// Apply returns the set after a request. Its Summary is empty if nothing changed. Errors never quote
+// a value or an invalid name, which may be a misplaced value.
+func (s Set) Apply(request control.VariablesRequest, by string, now time.Time) (Set, error) {
+	values := map[string]Value{}
+	if !request.Replace {
+		maps.Copy(values, s.Values)
+	}
+	for name, text := range request.Set {
+		value, exists := s.Values[name]
+		if !exists || value.Text != text {
+			value.Text, value.By, value.At = text, by, now
+		}
+		values[name] = value
+	}
+	named := slices.Concat(request.Remove, request.Expose)
+	for _, name := range slices.AppendSeq(named, maps.Keys(request.Set)) {
+		if !validName.MatchString(name) {
+			return Set{}, errors.New("a variable has an invalid name; use up to 255 letters, digits and underscores")
+		}
+		if _, exists := values[name]; !exists {
+			return Set{}, fmt.Errorf("variable %s is not stored; run `gitswarm env ls` to list the variables", name)
+		}
+	}
+	for _, name := range request.Expose {
+		value := values[name]
+		value.Exposed = true
+		values[name] = value
+	}
+	for _, name := range request.Remove {
+		delete(values, name)
+	}
+	return s.With(values, by, now), checkLimits(values)
+}
+
+func checkLimits(values map[string]Value) error {
+	size := 0
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		text := values[name].Text
+		if len(text) > maxValueBytes || strings.ContainsRune(text, 0) {
+			return fmt.Errorf("variable %s is binary or larger than %d KiB; store it with `gitswarm secret set`", name, maxValueBytes>>10)
+		}
+		size += len(name) + len(text)
+	}
+	if len(values) > maxVariables || size > envfile.MaxBytes {
+		return fmt.Errorf("a stack can store at most %d variables and %d KiB; commit those that are not secret", maxVariables, envfile.MaxBytes>>10)
+	}
+	return nil
+}
+
+// With returns the successor of s that has the given values. Its Summary is empty if they are equal.
+func (s Set) With(values map[string]Value, by string, now time.Time) Set {
+	changes := map[string][]string{}
+	for name, value := range values {
+		switch old, existed := s.Values[name]; {
+		case !existed, old.Text != value.Text, old.Exposed && !value.Exposed:
+			changes["set"] = append(changes["set"], name)
+		case old.Exposed != value.Exposed:
+			changes["exposed"] = append(changes["exposed"], name)
+		}
+	}
+	for name := range s.Values {
+		if _, stays := values[name]; !stays {
+			changes["removed"] = append(changes["removed"], name)
+		}
+	}
+	var parts []string
+	for _, verb := range []string{"set", "exposed", "removed"} {
+		if names := changes[verb]; len(names) > 0 {
+			parts = append(parts, verb+" "+listNames(names))
+		}
+	}
+	return Set{Values: values, Summary: strings.Join(parts, "; "), By: by, At: now}
+}
+
+func listNames(names []string) string {
+	const limit = 5
+	slices.Sort(names)
+	switch {
+	case len(names) == 1:
+		return "variable " + names[0]
+	case len(names) > limit:
+		return fmt.Sprintf("variables %s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
+	}
+	return "variables " + strings.Join(names, ", ")
+}
+
+// Public reports whether a variable may be used in keys that the cluster shows, such as image. The
+// use is reviewed if the deployed branch has it, and not just a pull request.
+func (s Set) Public(name string, reviewed bool) bool {
+	value := s.Values[name]
+	return value.Exposed || envfile.Trivial(name, value.Text) || reviewed && !envfile.Sensitive(name, value.Text)
+}

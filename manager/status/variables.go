@@ -1,0 +1,52 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// onlyVariablesChanged reports whether the newest revision differs from the last healthy one by its
+// stored variables, and not by a commit.
+func onlyVariablesChanged(r swarm.StackRecord) bool {
+	return r.Preview == nil && r.Head.Revision == r.Healthy.Revision && r.Head.Variables != r.Healthy.Variables
+}
+
+// variablesProblem describes a change of the stored variables that did not get deployed.
+func variablesProblem(r swarm.StackRecord, kind, outcome, why string) Problem {
+	text := fmt.Sprintf("change (%s) %s: %s", r.Head.Subject, outcome, why)
+	return Problem{Kind: kind, Text: text, Command: "gitswarm env revert " + string(r.Name)}
+}
+
+// awaitsVariables reports whether the stack's source has yet to render it with new variables.
+func awaitsVariables(r swarm.StackRecord, source swarm.Source) bool {
+	return r.VariablesPending && source.ID != "" && r.Applied == nil
+}
+
+func pendingVariablesText(r swarm.StackRecord, source swarm.Source) string {
+	return fmt.Sprintf("%s: new variables are waiting: %s", r.Name, cmp.Or(source.Status.Problem, "loading the stack"))
+}
+
+// visibleEnv returns the environment of a sealed service with only the secret values hidden.
+func visibleEnv(service swarm.Service) map[string]string {
+	if service.Env == nil { // rendered by an earlier version
+		return service.Task.Env
+	}
+	env := make(map[string]string, len(service.Env))
+	for name, entry := range service.Env {
+		if env[name] = entry.Value; entry.Secret != "" {
+			env[name] = hidden
+		}
+	}
+	return env
+}
+
+// addEnvFingerprints lets a diff show which secret variables have changed.
+func (v values) addEnvFingerprints(service swarm.Service) {
+	for name, entry := range service.Env {
+		if entry.Secret != "" {
+			v["env."+printable(name)] = value{hidden, string(entry.Secret)}
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/security/secretspec"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// project returns what the loader needs to render a candidate, including its stored variables.
+func (r *renderer) project(ctx context.Context, c *candidate) (project compose.Project, err error) {
+	name, preview := c.found.Name, c.origin.Preview != ""
+	if preview {
+		name = swarm.StackName(strings.TrimPrefix(string(name), c.origin.Preview+"-"))
+	}
+	project = projectOf(c.found)
+	if c.planned {
+		project.EnvLint = compose.LintCommit
+	}
+	c.head.Variables = r.store.View().Variables(c.origin.Source, name, preview)
+	if c.variables, err = r.variableSet(ctx, c.head.Variables); err != nil || len(c.variables.Values) == 0 {
+		return project, err
+	}
+	if c.fork {
+		c.refuse(swarm.ProblemLoad, "the stack has stored variables, which a pull request from a fork does not get; review the commit, then run `gitswarm plan`")
+		return project, nil
+	}
+	newest, err := r.content(ctx, c.record.Head.Content)
+	project.Stored = map[string]compose.StoredVariable{}
+	for name, value := range c.variables.Values {
+		reviewed := !c.unmerged || exposes(c.before, name) || exposes(newest, name)
+		project.Stored[name] = compose.StoredVariable{Value: value.Text, Public: c.variables.Public(name, reviewed)}
+	}
+	return project, err
+}
+
+func exposes(stack *swarm.Stack, variable string) bool {
+	return stack != nil && slices.Contains(stack.Exposed, variable)
+}
+
+// noteVariableChange makes a change of the stored variables count as a commit to the stack. It keeps
+// the revision that last changed the stack's files.
+func (c *candidate) noteVariableChange() {
+	old := c.record
+	if c.touch != touchNo || old.Applied != nil {
+		return
+	}
+	if c.head.Variables == old.Head.Variables {
+		if old.Head.Variables != old.Accepted.Variables { // a refused change is being loaded again
+			c.head = withContent(old.Head, c.head)
+		}
+		return
+	}
+	c.touch, c.head.Revision = touchYes, old.Head.Revision
+	if old.Head.Revision == old.Accepted.Revision {
+		c.head.Author, c.head.Subject, c.head.Committed = c.variables.By, c.variables.Summary, c.variables.At
+		return
+	}
+	c.head.Author, c.head.Subject, c.head.Committed = old.Head.Author, old.Head.Subject, old.Head.Committed
+	if old.Problem != nil && old.Problem.Kind == swarm.ProblemQuarantine && slices.ContainsFunc(old.Quarantine, func(q swarm.Quarantined) bool {
+		return q.Revision == old.Head.Revision && strings.HasPrefix(q.Why, swarm.ManualRollback)
+	}) {
+		c.problem = new(*old.Problem) // a variable must not bring back a commit that an operator rolled back
+	}
+}
+
+// checkRenamedVariables refuses a rename that would silently replace stored values with defaults.
+func (r *renderer) checkRenamedVariables(ctx context.Context, view *store.View, c *candidate) {
+	if c.stack == nil || c.stack.Was == "" || c.record.Accepted.Content != "" || c.head.Variables != "" {
+		return
+	}
+	former, err := r.variableSet(ctx, view.Variables(c.origin.Source, c.stack.Was, false))
+	if err != nil {
+		c.refuse(swarm.ProblemWaiting, err.Error())
+	} else if len(former.Values) > 0 {
+		c.refuse(swarm.ProblemLoad, fmt.Sprintf("a rename does not carry over the stored variables of %s; run `gitswarm env import %s FILE`", c.stack.Was, c.found.Name))
+	}
+}
+
+// describeSealed records what plans and inspect may know about a service that is about to be sealed.
+func (r *renderer) describeSealed(c *candidate, service *swarm.Service) error {
+	if len(service.Task.Env) == 0 || !r.store.Speaks(swarm.VariablesLevel) {
+		return nil
+	}
+	service.Env = make(map[string]swarm.EnvEntry, len(service.Task.Env))
+	for name, value := range service.Task.Env {
+		service.Env[name] = swarm.EnvEntry{Value: value}
+		if c.loaded.SecretEnv(service.Name, name) {
+			service.Env[name] = swarm.EnvEntry{Secret: r.blobs.SecretDigest([]byte(name + "\x00" + value))}
+		}
+	}
+	return r.digestSealedRest(service)
+}
+
+// digestSealedRest sets SealedRest from the service's complete task spec.
+func (r *renderer) digestSealedRest(service *swarm.Service) error {
+	if service.Env == nil {
+		return nil
+	}
+	rest := service.Task
+	rest.Env, rest.Redact = nil, nil
+	_, secret, err := secretspec.Split(rest)
+	service.SealedRest = r.blobs.SecretDigest(secret)
+	return err
+}
