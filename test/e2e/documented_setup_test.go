@@ -72,6 +72,10 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm approve", before: []string{"gitswarm source add --repo https://example.com/team/more.git"}, after: []string{"gitswarm source rm $(other)"}},
 	{prefix: "gitswarm approve COMMIT", before: []string{"gitswarm source add --repo https://git.example.org/team/stacks.git"}, overrides: map[string]string{"COMMIT": "$(echo PLAN | cut -c3-9)"}, after: []string{"gitswarm source rm $(other)"}},
 
+	{prefix: "gitswarm env", before: []string{
+		"printf 'LOG_LEVEL=info\\nDOMAIN=example.org\\n' | tee .env.preview > .env", "gitswarm env import shop .env",
+	}, after: []string{"rm .env .env.preview"}},
+
 	{prefix: "gitswarm rollback", after: []string{"gitswarm retry shop --wait"}},
 	{prefix: "gitswarm restart", after: []string{"gitswarm status shop --wait"}},
 	{prefix: "gitswarm promote", anyExit: true}, // shop has no canary; see TestRolloutsAreJudgedByRequests

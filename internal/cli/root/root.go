@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/gitswarm/gitswarm/internal/cli/cluster"
+	"github.com/gitswarm/gitswarm/internal/cli/env"
 	"github.com/gitswarm/gitswarm/internal/cli/node"
 	"github.com/gitswarm/gitswarm/internal/cli/registry"
 	"github.com/gitswarm/gitswarm/internal/cli/route"
@@ -77,6 +78,7 @@ func Command(a *cli.App) *cobra.Command {
 	Add(root, GroupStart, stack.StartCommands(a)...)
 	Add(root, GroupDaily, stack.InspectCommands(a)...)
 	Add(root, GroupDaily, ui.Command(a))
+	Add(root, GroupOperate, env.Command(a))
 	Add(root, GroupOperate, stack.OperateCommands(a)...)
 	Add(root, GroupMachine, cluster.Commands(a)...)
 	Add(root, GroupMachine, machine.Command(a), token.Command(a), node.Command(a), volume.Command(a), image.Command(a),

@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/api/markdown"
 )
@@ -97,7 +96,7 @@ func fetchPlan(ctx context.Context, a *cli.App, what string, query url.Values) (
 	case isPath && query.Has("against"):
 		return plan, fmt.Errorf("plan %s: cannot merge a directory; commit and push it, then plan that branch with --against %s", what, query.Get("against"))
 	case isPath:
-		archive, err := worktree.Pack(what, what)
+		archive, err := packForPlan(a, what)
 		if err != nil {
 			return plan, err
 		}

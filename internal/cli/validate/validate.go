@@ -6,12 +6,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/env"
 )
 
 // Command returns the `gitswarm validate` command.
 func Command(a *cli.App) *cobra.Command {
-	var environment string
+	var environment, variables string
 	var profiles []string
 	cmd := &cobra.Command{
 		Use:   "validate PATH…",
@@ -28,6 +30,9 @@ func Command(a *cli.App) *cobra.Command {
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			all := validation{profiles: profiles}
+			if err := all.readStored(a, variables); err != nil {
+				return err
+			}
 			for _, path := range args {
 				if err := all.validate(cmd.Context(), path, environment); err != nil {
 					return err
@@ -44,7 +49,20 @@ func Command(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&environment, "environment", "", "only validate this environment of gitswarm.yaml (default: all)")
 	cmd.Flags().StringSliceVar(&profiles, "profile", nil, "Compose profiles to enable instead of those that the stacks select")
+	cmd.Flags().StringVar(&variables, "env-file", "", "file that stands in for the variables stored in the cluster, such as .env.example")
 	return a.ListFlags(cmd)
+}
+
+func (v *validation) readStored(a *cli.App, file string) error {
+	if file == "" {
+		return nil
+	}
+	values, err := env.ReadFile(a, file)
+	v.stored = map[string]compose.StoredVariable{}
+	for name, value := range values {
+		v.stored[name] = compose.StoredVariable{Value: value, Public: true} // only the cluster knows which are exposed
+	}
+	return err
 }
 
 // writeReport prints what is not simply honoured, and with wide every key.

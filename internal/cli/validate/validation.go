@@ -28,7 +28,8 @@ type validation struct {
 	compose.Report
 	PassedOver []passedOver `json:"passed_over,omitempty"`
 
-	profiles []string // in place of those that each stack selects
+	profiles []string                          // in place of those that each stack selects
+	stored   map[string]compose.StoredVariable // stand-ins for the variables in the cluster
 
 	used     map[string]bool  // files of stacks: another environment may pass them over
 	reported map[string][]int // indexes into Files, by file and stack name
@@ -166,6 +167,7 @@ func (v *validation) judge(ctx context.Context, root string, found gitsync.Disco
 		}
 		projects = append(projects, compose.Project{
 			Name: string(stack.Name), Dir: stack.Dir, Files: stack.Files, EnvFiles: stack.EnvFiles, Variables: stack.Variables, Profiles: stack.Profiles,
+			Stored: v.stored, EnvLint: compose.LintWorkTree,
 		})
 	}
 	builtin, err := policy.Compile(policy.Builtin())
