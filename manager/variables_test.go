@@ -1,0 +1,157 @@
+package manager
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/internal/security/secretspec"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const withPassword = "    environment: {PASSWORD: $PASSWORD, MODE: plain}\n"
+
+func siteWithVariables(t *testing.T) *site {
+	s := newSite(t)
+	s.image("1")
+	s.image("2")
+	s.setVariable("PASSWORD", "first")
+	s.pushWeb("1", withPassword)
+	s.runsWithPassword("first")
+	return s
+}
+
+func (s *site) setVariable(name, value string) {
+	s.Helper()
+	s.changeVariables(control.VariablesRequest{Set: map[string]string{name: value}})
+}
+
+func (s *site) changeVariables(request control.VariablesRequest) {
+	s.Helper()
+	_, err := s.manager.ChangeVariables(s.Context(), "shop", request, "ana")
+	must(s.T, err)
+	s.variablesRendered()
+}
+
+func (s *site) variablesRendered() {
+	s.Helper()
+	s.until("the variables are rendered", func(v *store.View) bool {
+		record, _ := v.Stack("shop")
+		return !record.VariablesPending
+	})
+}
+
+func (s *site) runsWithPassword(want string) (r swarm.StackRecord) {
+	s.Helper()
+	s.until("the accepted revision is healthy", func(v *store.View) bool {
+		r, _ = v.Stack("shop")
+		return r.Rollout.Phase == swarm.PhaseHealthy && r.Healthy.Content == r.Accepted.Content
+	})
+	spec := s.spec(r)
+	part, _ := secretspec.Ref(&spec)
+	secret, err := s.config.Blobs.Get(s.Context(), part)
+	must(s.T, err)
+	must(s.T, secretspec.Join(&spec, secret))
+	if got := spec.Env["PASSWORD"]; got != want {
+		s.Fatalf("PASSWORD = %q, want %q", got, want)
+	}
+	return r
+}
+
+func TestRollbackRestoresStoredVariables(t *testing.T) {
+	s := siteWithVariables(t)
+	s.setVariable("LATER", "unused")
+	s.setVariable("PASSWORD", "second")
+	record := s.runsWithPassword("second")
+	if to := record.History[0].To; len(record.History) != 2 || to.Author != "ana" || to.Subject != "set variable PASSWORD" {
+		t.Errorf("history = %+v", record.History)
+	}
+	live, err := s.manager.liveBlobs(t.Context(), s.config.Store.View())
+	if must(t, err); !live[record.Head.Variables] || !live[record.History[1].To.Variables] {
+		t.Error("garbage collection would delete variables")
+	}
+	_, err = s.manager.Rollback(t.Context(), "shop", "", "ana")
+	must(t, err)
+	s.runsWithPassword("first")
+
+	s.pushAndSync(map[string]string{"shop/compose.yaml": web("2", withPassword+"    command: [$LATER]\n")})
+	if record = s.runsWithPassword("first"); record.Problem != nil {
+		t.Errorf("the next commit has the problem %+v", record.Problem)
+	}
+}
+
+func TestVariablesDoNotUndoTheRollbackOfACommit(t *testing.T) {
+	s := siteWithVariables(t)
+	s.pushAndSync(map[string]string{"shop/compose.yaml": web("2", withPassword)})
+	s.healthy("shop")
+	_, err := s.manager.Rollback(t.Context(), "shop", "", "ana")
+	must(t, err)
+	s.setVariable("PASSWORD", "second")
+	s.runsWithPassword("first")
+	must(t, s.manager.Retry(t.Context(), "shop", "ana"))
+	s.runsWithPassword("second")
+}
+
+func TestNewLeaderDeploysPendingVariables(t *testing.T) {
+	s := siteWithVariables(t)
+	_, err := s.manager.putVariables(t.Context(), "shop", control.VariablesRequest{Set: map[string]string{"PASSWORD": "second"}}, "ana")
+	must(t, err)
+	s.lead()
+	s.variablesRendered()
+	s.runsWithPassword("second")
+}
+
+func TestVariablesStayWithTheirSource(t *testing.T) {
+	s := siteWithVariables(t)
+	if view := s.config.Store.View(); view.Variables("other", "shop", false) != "" || view.Variables(s.source, "shop", true) != "" {
+		t.Error("another source or a preview would get the variables")
+	}
+}
+
+func TestUnmergedPlanCannotExposeVariables(t *testing.T) {
+	s := siteWithVariables(t)
+	s.setVariable("OWNER", "nobody")
+	s.pullRequest("feature", map[string]string{"shop/compose.yaml": web("1", "    user: $OWNER\n")})
+	problem := func(fork bool) string {
+		plan, err := s.manager.Plan(t.Context(), control.PlanRequest{Ref: "feature", Foreign: fork})
+		must(t, err)
+		return fmt.Sprint(plan.Stacks[0].Problem)
+	}
+	if got := problem(false); !strings.Contains(got, "gitswarm env expose shop OWNER") {
+		t.Errorf("problem = %s", got)
+	}
+	s.changeVariables(control.VariablesRequest{Expose: []string{"OWNER"}})
+	if own, fork := problem(false), problem(true); own != "<nil>" || !strings.Contains(fork, "from a fork") {
+		t.Errorf("problems = %s and, for a fork, %s", own, fork)
+	}
+}
+
+func TestEncryptedValueHidesNoOtherVariables(t *testing.T) {
+	s := newSite(t)
+	keys, err := s.withSecrets().Recipients(t.Context(), "")
+	must(t, err)
+	s.image("1")
+	s.push(map[string]string{"shop/.env": encryptFor(t, keys[0].Recipient, "PASSWORD=x1\n"), "shop/compose.yaml": web("1", withPassword)})
+	record := s.healthy("shop")
+	stack, err := s.manager.content(t.Context(), record.Accepted.Content)
+	must(t, err)
+	if shown := fmt.Sprint(status.Snapshot{}.InspectStack(record, stack).Content); !strings.Contains(shown, "MODE:plain PASSWORD:(encrypted)") {
+		t.Errorf("inspect shows %s", shown)
+	}
+	s.pullRequest("feature", map[string]string{"shop/compose.yaml": web("1", strings.Replace(withPassword, "plain", "other", 1))})
+	plan, err := s.manager.Plan(t.Context(), control.PlanRequest{Ref: "feature"})
+	if must(t, err); plan.Stacks[0].Plan.Steps[0].Why != "environment (MODE) changed" {
+		t.Errorf("plan = %s", plan.Stacks[0].Plan)
+	}
+
+	s.readByAnotherBuild("shop", func(stack *swarm.Stack) { stack.Services[0].Env, stack.Services[0].SealedRest = nil, "" })
+	s.config.Build = "newer"
+	s.lead()
+	s.until("the upgrade has read the stack", func(*store.View) bool { return s.record("shop").Inputs.Build == "newer" })
+	if reread := s.record("shop").Reread; reread != nil {
+		t.Errorf("an upgrade reports a difference: %s", reread.Why)
+	}
+}
