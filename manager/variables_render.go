@@ -90,7 +90,7 @@ func (r *renderer) describeSealed(c *candidate, service *swarm.Service) error {
 	service.Env = make(map[string]swarm.EnvEntry, len(service.Task.Env))
 	for name, value := range service.Task.Env {
 		service.Env[name] = swarm.EnvEntry{Value: value}
-		if c.loaded.SecretEnv(service.Name, name) {
+		if c.loaded.SecretEnv(service.Name, name) || c.loaded.HasSecret(value) {
 			service.Env[name] = swarm.EnvEntry{Secret: r.blobs.SecretDigest([]byte(name + "\x00" + value))}
 		}
 	}

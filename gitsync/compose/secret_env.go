@@ -2,6 +2,7 @@ package compose
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -12,19 +13,20 @@ type secretEnv struct {
 	Service string `cbor:"1,keyasint,omitempty"`
 	Name    string `cbor:"2,keyasint,omitempty"`
 
-	// File and Line are set if the value is secret only if that line is encrypted.
+	// These are set for a literal in an encrypted Compose file, which SOPS may have left in plaintext.
 	File string `cbor:"3,keyasint,omitempty"`
 	Line int    `cbor:"4,keyasint,omitempty"`
+	Text string `cbor:"5,keyasint,omitempty"`
 }
 
 // noteEnv records an entry of a service's environment key.
-func (l *loading) noteEnv(use storedUse, name string, secret bool) {
-	switch {
+func (l *loading) noteEnv(use storedUse, part fragment, secret bool) {
+	switch name := part.env; {
 	case name == "":
 	case secret:
 		l.secrecy.Env = append(l.secrecy.Env, secretEnv{Service: use.Service, Name: name})
 	case wasEncrypted(l.from, use.at.file):
-		l.secrecy.Env = append(l.secrecy.Env, secretEnv{Service: use.Service, Name: name, File: use.at.file, Line: use.at.line})
+		l.secrecy.Env = append(l.secrecy.Env, secretEnv{Service: use.Service, Name: name, File: use.at.file, Line: use.at.line, Text: part.text})
 	}
 }
 
@@ -50,7 +52,10 @@ func (c *conversion) noteEnvFile(service, file string, variables, own map[string
 func (l *Loaded) noteSecrecy(from *files.Confined, project Project, found secrecy) {
 	outlines := map[string][][]byte{}
 	found.Env = slices.DeleteFunc(found.Env, func(e secretEnv) bool {
-		return e.File != "" && len(secretUse{File: e.File, Line: e.Line, Literal: e.Name}.secrets(from, outlines)) == 0
+		if e.File == "" || e.Name == "" || len(secretUse{File: e.File, Line: e.Line, Literal: e.Name}.secrets(from, outlines)) > 0 {
+			return false
+		}
+		return strings.Contains(string(outlines[e.File][e.Line-1]), e.Text) // in case decryption has moved lines
 	})
 	for _, use := range found.Uses {
 		if _, inline := l.Contents[use.Content]; inline {

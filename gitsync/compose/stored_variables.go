@@ -100,7 +100,7 @@ func (l *loading) traceSecrets(env map[string]string) {
 					Service: at.service(), Content: part.content, at: place{doc.name, node.Line}, rule: at.rule,
 					public: part.public, unused: part.unused,
 				}
-				l.noteEnv(use, part.env, l.noteUses(use, doc.lookups(part)))
+				l.noteEnv(use, part, l.noteUses(use, doc.lookups(part)))
 			}
 		})
 	}

@@ -138,3 +138,20 @@ func TestCommittedPasswordsAreReportedByName(t *testing.T) {
 		t.Errorf("findings %s, error %v", text, err)
 	}
 }
+
+func TestOnlyEncryptedEnvironmentIsSecret(t *testing.T) {
+	tree := withKey(t, treeOf(""), "key.txt")
+	tree.add("shop/compose.yaml", []byte("services: {web: {image: web, env_file: [a.env, b.env], environment: {PLAIN: x}}}"))
+	tree.add("shop/compose.override.yaml", ageEncrypt(t, tree.key, "services: {web: {environment: [INLINE=i1]}}"))
+	tree.add("shop/a.env", ageEncrypt(t, tree.key, "FILE=f1\n"))
+	tree.add("shop/b.env", []byte("COPY=x$FILE\nCOPY2=x$INLINE\nPLAIN2=y\n"))
+	loaded, err := Load(t.Context(), Limits{}, tree, Project{Dir: "shop"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name := range loaded.Stack.Services[0].Task.Env {
+		if secret := loaded.SecretEnv("web", name); secret == strings.HasPrefix(name, "PLAIN") {
+			t.Errorf("%s is secret: %t", name, secret)
+		}
+	}
+}
