@@ -22,6 +22,8 @@ var ignoredFields = []string{
 	"Builds",            // derived from Services.Build
 	"Services.BuildID",  // likewise
 	"Services.PreStart", // a service never becomes a step, because their names differ
+
+	"Exposed", "Services.Env", "Services.SealedRest", // describe other fields
 }
 
 // TestPlanCoversEveryStackField changes each field of the stack types in turn. It finds them by
