@@ -16,7 +16,7 @@ func ClearContainers(ctx context.Context, config Config) error {
 	}
 	defer unlock()
 	config.Log = slog.New(slog.DiscardHandler)
-	if err := clearNode(ctx, config); err != nil {
+	if err := clearNode(ctx, config, false); err != nil {
 		return fmt.Errorf("remove containers: %w", err)
 	}
 	return removeAll(config.RunDir)
@@ -31,7 +31,7 @@ func Clear(ctx context.Context, config Config) error {
 	}
 	defer unlock()
 	config.Log = slog.New(slog.DiscardHandler)
-	if err := clearNode(ctx, config); err != nil {
+	if err := clearNode(ctx, config, false); err != nil {
 		return fmt.Errorf("leave: %w", err)
 	}
 	if err := config.forget(); err != nil { // must come first: after a crash here, the daemon must not start as a cluster member

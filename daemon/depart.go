@@ -34,7 +34,7 @@ func (d *daemon) Leave(ctx context.Context, force bool, _ string) error {
 			"run gitswarm node demote on another manager first, or gitswarm leave --force")
 	}
 	d.config.Log.Info("leaving the cluster", "node", now.node())
-	now.left = true
+	now.left, now.local = true, d.managesLocalCluster()
 	cleared := make(chan error, 1)
 	d.mu.Lock()
 	d.cleared = cleared
@@ -112,7 +112,8 @@ func holdsNothing(dir string) bool {
 
 // clear removes every container and network of this machine, and says so.
 func (d *daemon) clear(ctx context.Context) {
-	err := clearNode(ctx, d.config)
+	now, _ := d.membership()
+	err := clearNode(ctx, d.config, now.local)
 	d.mu.Lock()
 	cleared := d.cleared
 	d.mu.Unlock()
@@ -120,7 +121,7 @@ func (d *daemon) clear(ctx context.Context) {
 }
 
 // clearNode fails at once if the machine lacks what it needs to remove containers.
-func clearNode(ctx context.Context, config Config) error {
+func clearNode(ctx context.Context, config Config, keepBuildCache bool) error {
 	if err := removeFloatingIP(config); err != nil {
 		return err
 	}
@@ -132,7 +133,9 @@ func clearNode(ctx context.Context, config Config) error {
 		return err
 	}
 	defer links.Close()
-	nodeagent.NewBuilder(containers, links, config.Log).ClearCache()
+	if !keepBuildCache {
+		nodeagent.NewBuilder(containers, links, config.Log).ClearCache()
+	}
 	routes, err := openRouter(config)
 	if err != nil {
 		return errors.Join(err, containers.Close())
@@ -204,7 +207,7 @@ const clearAgain = 5 * time.Second
 // clearRemoved clears a machine that was removed from its cluster.
 func (d *daemon) clearRemoved(ctx context.Context) {
 	for {
-		err := clearNode(ctx, d.config)
+		err := clearNode(ctx, d.config, false)
 		if err == nil {
 			d.config.Log.Info("removed the cluster's containers and networks")
 			return

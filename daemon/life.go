@@ -65,6 +65,7 @@ type membership struct {
 	keyring *seal.Keyring // of a manager that is not locked
 	locked  bool
 	left    bool // containers and networks are to go, then the rest
+	local   bool // with left: `gitswarm up` created the cluster, so the build cache is kept for the next one
 	removed bool // by the cluster: containers and networks are to go
 	paused  bool // no manager runs although this machine is one
 }

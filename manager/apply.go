@@ -45,6 +45,7 @@ type applier struct {
 	accepter *accepter
 	req      control.ApplyRequest
 	by       string
+	hostDir  string // set by Up, which has neither a source nor an accepter
 }
 
 func (p *applier) apply(ctx context.Context) (applied control.Applied, err error) {
@@ -61,6 +62,11 @@ func (p *applier) apply(ctx context.Context) (applied control.Applied, err error
 	if err != nil {
 		return applied, err
 	}
+	return p.accept(ctx, from, found)
+}
+
+// accept proposes the stacks, unless one of them is rejected.
+func (p *applier) accept(ctx context.Context, from *gitsync.Commit, found []gitsync.Found) (applied control.Applied, err error) {
 	c, err := p.evaluateAll(ctx, from, found)
 	if err != nil {
 		return applied, err
@@ -72,7 +78,7 @@ func (p *applier) apply(ctx context.Context) (applied control.Applied, err error
 	accept := &store.AcceptStacks{}
 	for _, candidate := range c.candidates {
 		stack, _ := candidate.acceptance(p.now())
-		stack.Applied = &swarm.Applied{By: p.by, Reason: p.req.Reason, At: p.now(), Source: p.source.ID, FromDocker: p.req.FromDocker}
+		stack.Applied = &swarm.Applied{By: p.by, Reason: p.req.Reason, At: p.now(), Source: p.source.ID, FromDocker: p.req.FromDocker, Dir: p.hostDir}
 		accept.Stacks = append(accept.Stacks, stack)
 		applied.Stacks = append(applied.Stacks, stack.Name)
 	}
@@ -160,8 +166,8 @@ func (p *applier) evaluateAll(ctx context.Context, from *gitsync.Commit, found [
 	needed := p.neededNetworks(ctx, p.view, nil)
 	for _, candidate := range c.candidates {
 		candidate.record.Applied = nil // an earlier apply does not block this one
-		if p.req.FromDocker {
-			candidate.record.Quarantine = nil // repeating a migration retries content that failed
+		if p.req.FromDocker || p.hostDir != "" {
+			candidate.record.Quarantine = nil // repeating a migration or `up` retries content that failed
 		}
 		candidate.origin.Upload = true
 		p.resolve(ctx, candidate)
@@ -175,6 +181,9 @@ func (p *applier) evaluateAll(ctx context.Context, from *gitsync.Commit, found [
 			return nil, err
 		}
 		candidate.inputs.Build = p.config.Build
+	}
+	if p.hostDir != "" {
+		return c, p.requeueFailedBuilds(ctx, c.candidates[0].stack)
 	}
 	return c, p.accepter.guardRemovals(ctx, p.view, p.source, c)
 }
@@ -232,7 +241,7 @@ func formatProblem(problem *swarm.Problem) string {
 // apply`. A commit that contains the same definition is not blocked.
 func (c *candidate) holdForApplied() {
 	applied := c.record.Applied
-	if applied == nil || c.head.Content == c.record.Accepted.Content {
+	if applied == nil || applied.Local() || c.head.Content == c.record.Accepted.Content {
 		return
 	}
 	text := fmt.Sprintf("different content was %s; commit the same content, or run `%s`", applied, c.record.EndHold())

@@ -166,7 +166,7 @@ func (a *accepter) keepUntouched(ctx context.Context, c *commit) error {
 // commit touched it, and it waits for nothing outside. What an earlier build
 // refused and this one does not waits for an approval.
 func (c *candidate) stays(regranted bool) bool {
-	if c.record.Applied != nil && c.record.AwaitsBuild() && (c.touch == touchNo || c.record.Problem.Kind == swarm.ProblemBuilding) {
+	if c.record.Applied != nil && !c.record.Applied.Local() && c.record.AwaitsBuild() && (c.touch == touchNo || c.record.Problem.Kind == swarm.ProblemBuilding) {
 		return true // Head holds the applied revision until it is built
 	}
 	if c.touch != touchNo || c.record.Applied != nil {

@@ -339,6 +339,7 @@ func (m *Manager) Resume(ctx context.Context, name swarm.StackName, by string) e
 	if err := m.operate(ctx, by, store.Operate{Stack: name, Suspend: &none}); err != nil || record.Applied == nil {
 		return err
 	}
+	record, _ = m.store.View().Stack(name) // a stack from `up` had no source until now
 	return m.watches.Retry(ctx, record.Source)
 }
 

@@ -216,6 +216,7 @@ func (r *renderer) checkHolds(ctx context.Context, view *store.View, c *candidat
 	}
 	r.askIfDataHidden(view, c)
 	r.holdIfRenamed(view, c)
+	c.holdIfLocalRenamed(view)
 	c.holdForApplied()
 }
 

@@ -58,6 +58,7 @@ type BeginRequest struct {
 	Reach
 	Autolock         bool     `json:"autolock,omitempty"`
 	ForceNew         bool     `json:"forceNew,omitempty" doc:"force a new single-manager cluster from this manager's state"`
+	Local            bool     `json:"local,omitempty" doc:"let gitswarm up and gitswarm down manage the cluster"`
 	CertExpiry       string   `json:"certExpiry,omitempty" maxLength:"32" doc:"duration, such as 2160h"`
 	TaskHistory      int      `json:"taskHistory,omitempty" minimum:"0" maximum:"1000"`
 	SnapshotInterval uint64   `json:"snapshotInterval,omitempty" maximum:"10000000" doc:"number of Raft log entries between snapshots"`
@@ -113,6 +114,7 @@ func (s *Server) machineRoutes(to router) {
 	add(to, acting("unlock", "/v1/machine/unlock", "Unlock a locked manager"), s.unlock)
 	s.restoreRoute(to)
 	s.siteRoutes(to)
+	s.localRoutes(to)
 }
 
 func (s *Server) machine(context.Context, *none) (*body[Place], error) {
@@ -135,7 +137,7 @@ func (s *Server) begin(ctx context.Context, in *struct{ Body BeginRequest }) (*b
 	r := in.Body
 	settings, err := checkSettings(swarm.ClusterSettings{
 		TaskHistory: r.TaskHistory, SnapshotInterval: r.SnapshotInterval, AddressPool: r.AddressPool, DataPort: r.DataPort,
-		ConduitPort: r.WireGuardPort,
+		ConduitPort: r.WireGuardPort, Local: r.Local,
 	}, r.CertExpiry, r.Heartbeat)
 	if err != nil {
 		return nil, err

@@ -187,6 +187,13 @@ func (w wait) judgeRollout(r swarm.StackRecord) (Outcome, bool) {
 		return Outcome{Text: fmt.Sprintf("%s is waiting: %s", name, rollout.Why)}, false
 	case swarm.PhaseHealthy:
 		return w.judgeServices(r)
+	case swarm.PhaseProgressing:
+		// The first `up` does not wait for the monitor period: there is nothing to roll back to.
+		if w.goal.Accepted && r.Applied.Local() && r.Healthy.Content == "" {
+			if outcome, ok := w.judgeServices(r); ok && outcome.Code == CodeHealthy {
+				return outcome, true
+			}
+		}
 	}
 	return Outcome{Text: string(r.Name) + ": " + w.progress(r, w.stackOf(r))}, false
 }

@@ -206,7 +206,7 @@ func shortCommit(r swarm.Revision) string {
 
 // suspended says why the stack does not follow its repository, or "".
 func suspended(r swarm.StackRecord) string {
-	if r.Suspended == "" && r.Applied != nil {
+	if r.Suspended == "" && r.Applied != nil && !r.Applied.Local() {
 		return r.Applied.String()
 	}
 	return r.Suspended

@@ -150,7 +150,7 @@ func syncOf(r swarm.StackRecord, source swarm.Source) Sync {
 		return Building
 	case problem == swarm.ProblemBuildFailed:
 		return BuildFailed
-	case r.Applied != nil && !quarantined(r, r.Accepted):
+	case r.Applied != nil && !r.Applied.Local() && !quarantined(r, r.Accepted):
 		return Suspended
 	case problem == swarm.ProblemLoad, problem == swarm.ProblemPolicy:
 		return Refused

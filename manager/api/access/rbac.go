@@ -26,6 +26,8 @@ func RequirementsFor(operation string) (Requirements, bool) {
 		return Requirements{Role: swarm.UserViewer, Bound: true, Here: true}, true
 	case "machine", "begin", "join", "leave", "unlock", "restore", "restore-from-bucket", "list-bucket-states":
 		return Requirements{Role: swarm.UserAdmin, Here: true, Socket: true}, true
+	case "get-local", "up", "down":
+		return Requirements{Role: swarm.UserAdmin, Socket: true}, true
 
 	case "status", "list-stacks", "get-stack", "history", "diff", "inspect", "list-services", "list-tasks",
 		"list-sources", "get-source", "events", "live":

@@ -1,0 +1,32 @@
+package daemon
+
+import (
+	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/manager/store"
+)
+
+// InLocalCluster reports whether a node whose daemon is stopped manages a cluster that `gitswarm up`
+// created. It is false if the state cannot be read.
+func (c Config) InLocalCluster() bool {
+	unlock, err := c.lock()
+	if err != nil {
+		return false
+	}
+	defer unlock()
+	keyring, err := seal.Open(c.keysFile(), nil)
+	if err != nil {
+		return false
+	}
+	cluster, _, err := store.ClusterIn(store.Config{Dir: c.raftDir(), Keyring: keyring})
+	return err == nil && cluster.Settings.Local
+}
+
+// managesLocalCluster is InLocalCluster for the running daemon.
+func (d *daemon) managesLocalCluster() bool {
+	running := d.manager()
+	if running == nil {
+		return false
+	}
+	cluster, _ := running.Store.View().Cluster()
+	return cluster.Settings.Local
+}

@@ -1,0 +1,70 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/manager/api/upload"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+)
+
+type (
+	// UpRequest deploys a working tree to the local cluster.
+	UpRequest = control.UpRequest
+	// UpResult describes an accepted UpRequest.
+	UpResult = control.UpResult
+	// DownRequest removes a stack from the local cluster.
+	DownRequest = control.DownRequest
+	// DownResult describes a completed DownRequest.
+	DownResult = control.DownResult
+	// LocalCluster describes a cluster that `gitswarm up` created.
+	LocalCluster = control.LocalCluster
+)
+
+// localManager is an optional extension of Planner. Each method fails unless `gitswarm up` created
+// the cluster.
+type localManager interface {
+	LocalCluster(ctx context.Context) (LocalCluster, error)
+	Up(ctx context.Context, request UpRequest, dir, by string) (UpResult, error)
+	Down(ctx context.Context, request DownRequest, by string) (DownResult, error)
+}
+
+func (s *Server) localRoutes(to router) {
+	add(to, reading("get-local", "/v1/local", "Describe the cluster that gitswarm up created"), s.getLocal)
+	up := acting("up", "/v1/local/up", "Deploy a working tree to the local cluster")
+	up.MaxBodyBytes, up.BodyReadTimeout = upload.MaxBytes*3/2, treeTimeout // the archive is base64-encoded
+	add(to, up, s.localUp)
+	add(to, acting("down", "/v1/local/down", "Remove a stack from the local cluster"), s.localDown)
+}
+
+func callLocal[T any](s *Server, call func(localManager) (T, error)) (*body[T], error) {
+	manager, ok := s.Planner.(localManager)
+	if !ok {
+		return nil, Fail(http.StatusNotImplemented, "this manager does not support up and down", "push a commit instead")
+	}
+	result, err := call(manager)
+	if err != nil {
+		return nil, err
+	}
+	return answer(result)
+}
+
+func (s *Server) getLocal(ctx context.Context, _ *none) (*body[LocalCluster], error) {
+	return callLocal(s, func(m localManager) (LocalCluster, error) { return m.LocalCluster(ctx) })
+}
+
+func (s *Server) localUp(ctx context.Context, in *struct{ Body UpRequest }) (*body[UpResult], error) {
+	return callLocal(s, func(m localManager) (UpResult, error) {
+		dir, remove, err := upload.Receive(s.Scratch, in.Body.Archive)
+		if err != nil {
+			return UpResult{}, err
+		}
+		defer remove()
+		return m.Up(ctx, in.Body, dir, access.By(ctx))
+	})
+}
+
+func (s *Server) localDown(ctx context.Context, in *struct{ Body DownRequest }) (*body[DownResult], error) {
+	return callLocal(s, func(m localManager) (DownResult, error) { return m.Down(ctx, in.Body, access.By(ctx)) })
+}

@@ -1,0 +1,289 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// requireLocal keeps `gitswarm up` and `gitswarm down` away from any cluster that may be production.
+func requireLocal(view *store.View) error {
+	const remedy = "push a commit to change it, or use `gitswarm apply` in an emergency"
+	switch cluster, _ := view.Cluster(); {
+	case len(view.Sources()) > 0:
+		return failure.Conflict("this cluster follows git, so up and down do not change it", remedy)
+	case !cluster.Settings.Local:
+		return failure.Conflict("this cluster was not created by `gitswarm up` or has followed git, so up and down do not change it",
+			"deploy from git with `gitswarm init --repo .`")
+	case len(view.Nodes()) > 1:
+		return failure.Conflict("this cluster has several nodes, so up and down do not change it", "deploy from git with `gitswarm init --repo .`")
+	}
+	return nil
+}
+
+// localRecord returns a stack's record, which is zero if there is none. Two directories with the same
+// name must not replace each other's containers.
+func localRecord(view *store.View, name swarm.StackName, hostDir string) (swarm.StackRecord, error) {
+	record, _ := view.Stack(name)
+	if err := requireLocal(view); err != nil {
+		return record, err
+	}
+	if record.Applied.Local() && hostDir != "" && record.Applied.Dir != hostDir {
+		return record, failure.Conflict(fmt.Sprintf("project %s was started from %s", name, record.Applied.Dir),
+			fmt.Sprintf("choose another name with -p, or remove it with `gitswarm down -p %s`", name))
+	}
+	return record, nil
+}
+
+// Up is Apply for a stack without a source. The request's archive has been extracted to dir. Content
+// that failed before is tried again, since the user asks for it.
+func (m *Manager) Up(ctx context.Context, request control.UpRequest, dir, by string) (result control.UpResult, err error) {
+	name := swarm.StackName(request.Stack)
+	before, err := localRecord(m.store.View(), name, request.HostDir)
+	if err != nil {
+		return result, err
+	}
+	if err := m.replaceVariables(ctx, name, request.Variables, by); err != nil {
+		return result, err
+	}
+	p := &applier{
+		planner: planner{renderer: m.renderer}, by: by, hostDir: request.HostDir,
+		req: control.ApplyRequest{Dir: dir, Reason: "gitswarm up in " + request.HostDir, Approve: request.Approve},
+	}
+	from, err := p.readDir()
+	if err != nil {
+		return result, err
+	}
+	found := []gitsync.Found{{Name: name, Dir: request.Dir, Files: request.Files, Profiles: request.Profiles}}
+	for err = store.ErrStale; errors.Is(err, store.ErrStale); { // the previous change may still be rolling out
+		p.view = m.store.View()
+		if before, err = localRecord(p.view, name, request.HostDir); err == nil {
+			_, err = p.accept(ctx, from, found)
+		}
+	}
+	if err != nil {
+		return result, err
+	}
+
+	record, _ := m.store.View().Stack(name)
+	for _, warning := range record.Warnings {
+		result.Warnings = append(result.Warnings, compose.FindingText(warning))
+	}
+	failed := slices.Contains([]swarm.Phase{swarm.PhaseFailed, swarm.PhaseRolledBack, swarm.PhasePaused}, before.Rollout.Phase)
+	if failed {
+		result.After = before.Rollout.ID
+	}
+	if failed && record.Head.Content == before.Rollout.To.Content {
+		err = m.Retry(ctx, name, by)
+	}
+	return result, err
+}
+
+// requeueFailedBuilds forgets the failed builds that a stack needs, so that they are queued again.
+func (s *clusterState) requeueFailedBuilds(ctx context.Context, stack *swarm.Stack) error {
+	var update store.UpdateBuilds
+	for _, wanted := range cmp.Or(stack, &swarm.Stack{}).Builds {
+		if build, _ := s.store.View().Build(wanted.ID); build.State == swarm.BuildFailed {
+			update.Drop = append(update.Drop, build.ID)
+		}
+	}
+	if len(update.Drop) == 0 {
+		return nil
+	}
+	return s.propose(ctx, store.Command{UpdateBuilds: &update})
+}
+
+// holdIfLocalRenamed requires approval if git gives a stack another name than `up` did, because it
+// would start with empty volumes.
+func (c *candidate) holdIfLocalRenamed(view *store.View) {
+	if c.problem != nil || c.record.Accepted.Content != "" || c.origin.Source == "" || len(c.stack.Volumes) == 0 {
+		return
+	}
+	for _, volume := range view.Volumes() {
+		local, _ := view.Stack(swarm.ServiceID(volume.ID).Stack())
+		if !local.Applied.Local() || local.Name == c.found.Name || local.Path != c.found.Dir {
+			continue
+		}
+		plan := planOf(c.head)
+		c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: fmt.Sprintf(
+			"this stack would not use the volumes of %s, which `gitswarm up` started; to keep the data, add `name: %[1]s` to the Compose file, otherwise run %s",
+			local.Name, approveCommand(plan))}
+	}
+}
+
+// Down removes a stack that Up deployed, and returns when its containers are gone.
+func (m *Manager) Down(ctx context.Context, request control.DownRequest, by string) (result control.DownResult, err error) {
+	name := swarm.StackName(request.Stack)
+	record, err := localRecord(m.store.View(), name, request.HostDir)
+	if err != nil {
+		return result, err
+	}
+	if result.Removed = record.Name != ""; result.Removed {
+		if err := m.removeLocal(ctx, record, by); err != nil {
+			return result, fmt.Errorf("remove stack %s: %w", name, err)
+		}
+	}
+	volumes := volumesOnDisk(m.store.View(), name)
+	for _, volume := range volumes {
+		result.Volumes = append(result.Volumes, volume.ID.Shown())
+	}
+	if request.Volumes && len(volumes) > 0 {
+		if err := m.deleteVolumes(ctx, name, volumes, by); err != nil {
+			return result, fmt.Errorf("delete the volumes of %s: %w", name, err)
+		}
+	}
+	return result, m.replaceVariables(ctx, name, map[string]string{}, by)
+}
+
+func (m *Manager) removeLocal(ctx context.Context, record swarm.StackRecord, by string) error {
+	view := m.store.View()
+	why, err := m.renderer.neededNetworks(ctx, view, []swarm.StackRecord{record}).blockReason(record.Name, nil)
+	if why != "" {
+		err = failure.Conflict(why, "run `gitswarm down` for that project first")
+	}
+	if err == nil && record.Suspended != "" {
+		err = m.Resume(ctx, record.Name, by)
+	}
+	if err != nil {
+		return err
+	}
+	removal := store.AcceptStack{Name: record.Name, Path: record.Path, Head: swarm.Rendered{Revision: record.Head.Revision}, Removed: true}
+	if err := m.propose(ctx, store.Command{By: by, AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{removal}}}); err != nil {
+		return err
+	}
+	return m.awaitView(ctx, func(view *store.View) bool { now, _ := view.Stack(record.Name); return !now.Removing })
+}
+
+// volumesOnDisk returns a stack's volumes, including those that an earlier local cluster left. These
+// have no creation time.
+func volumesOnDisk(view *store.View, stack swarm.StackName) []swarm.KeptVolume {
+	volumes := view.VolumesOf(stack)
+	for _, node := range view.Nodes() {
+		for _, disk := range cmp.Or(node.Description.Volumes, &swarm.VolumeReport{}).Copies {
+			recorded := slices.ContainsFunc(volumes, func(v swarm.KeptVolume) bool { return v.ID == disk.ID })
+			if !recorded && swarm.ServiceID(disk.ID).Stack() == stack {
+				volumes = append(volumes, swarm.KeptVolume{ID: disk.ID, Node: node.ID})
+			}
+		}
+	}
+	return slices.DeleteFunc(volumes, func(v swarm.KeptVolume) bool { return v.Asked })
+}
+
+func (m *Manager) deleteVolumes(ctx context.Context, stack swarm.StackName, volumes []swarm.KeptVolume, by string) error {
+	for _, volume := range volumes {
+		if volume.Created.IsZero() {
+			if _, err := m.AdoptVolume(ctx, volume.ID, volume.Node, by); err != nil {
+				return err
+			}
+		}
+		if volume.Dropped.IsZero() {
+			if err := m.RemoveVolume(ctx, volume.ID, volume.Node, by); err != nil {
+				return err
+			}
+		}
+	}
+	return m.awaitView(ctx, func(view *store.View) bool { return len(volumesOnDisk(view, stack)) == 0 })
+}
+
+func (m *Manager) awaitView(ctx context.Context, done func(*store.View) bool) error {
+	changes := m.store.Subscribe()
+	defer changes.Close()
+	for {
+		_, changed := changes.Take()
+		if done(m.store.View()) {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// LocalCluster describes the cluster, if `gitswarm up` created it.
+func (m *Manager) LocalCluster(ctx context.Context) (control.LocalCluster, error) {
+	view := m.store.View()
+	local := control.LocalCluster{URLs: map[string][]string{}}
+	if err := requireLocal(view); err != nil {
+		return local, err
+	}
+	cluster, _ := view.Cluster()
+	for _, record := range view.Stacks() {
+		local.Stacks = append(local.Stacks, string(record.Name))
+		stack, err := m.content(ctx, record.Accepted.Content)
+		if err != nil {
+			return local, err
+		}
+		for _, service := range cmp.Or(stack, &swarm.Stack{}).Services {
+			id := swarm.NewServiceID(record.Name, service.Name)
+			endpoint, _ := view.Endpoint(id)
+			local.URLs[string(id)] = localURLs(cluster.Settings.Routes(service.Routes), slices.Concat(endpoint.Ports, service.Task.HostPorts))
+		}
+	}
+	for kind, n := range map[string]int{
+		"secrets": len(view.Secrets()), "encryption keys": len(view.AgeKeys()), "backup targets": len(view.BackupTargets()),
+	} {
+		if n > 0 {
+			local.Stored = append(local.Stored, kind)
+		}
+	}
+	slices.Sort(local.Stored)
+	return local, nil
+}
+
+// portSchemes lists the well-known container ports that do not serve plain HTTP.
+var portSchemes = map[uint16]string{
+	22: "ssh", 25: "smtp", 443: "https", 1883: "mqtt", 3306: "mysql", 5432: "postgres", 5672: "amqp",
+	6379: "redis", 8443: "https", 27017: "mongodb",
+}
+
+func localURLs(routes []swarm.Route, ports []swarm.Port) (urls []string) {
+	for _, port := range ports {
+		scheme := cmp.Or(portSchemes[port.Target], "http")
+		if port.Protocol != swarm.TCP {
+			scheme = string(port.Protocol)
+		}
+		if port.Published != 0 {
+			urls = append(urls, scheme+"://"+net.JoinHostPort(cmp.Or(port.Address, "localhost"), strconv.Itoa(int(port.Published))))
+		}
+	}
+	secure := map[string]bool{}
+	for _, route := range routes {
+		for _, host := range route.Rule.Hosts() {
+			secure[host] = secure[host] || route.TLS
+		}
+		if route.Rule.AnyHost() && route.Plain {
+			urls = append(urls, "http://localhost")
+		}
+	}
+	for host, tls := range secure {
+		if tls {
+			urls = append(urls, "https://"+host)
+		} else {
+			urls = append(urls, "http://"+host)
+		}
+	}
+	slices.Sort(urls)
+	return slices.Compact(urls)
+}
+
+// replaceVariables stores the contents of a project's .env file. A nil map changes nothing.
+func (m *Manager) replaceVariables(ctx context.Context, stack swarm.StackName, variables map[string]string, by string) error {
+	if variables == nil {
+		return nil
+	}
+	_, err := m.ChangeVariables(ctx, stack, control.VariablesRequest{Set: variables, Replace: true}, by)
+	return err
+}
