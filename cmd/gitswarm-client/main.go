@@ -27,7 +27,7 @@ func main() {
 
 func rootCommand(a *cli.App) *cobra.Command {
 	cmd := root.Command(a)
-	root.Add(cmd, root.GroupStart, forward("doctor"), forward("validate"))
+	root.Add(cmd, root.GroupStart, forward("up"), forward("down"), forward("doctor"), forward("validate"))
 	root.Add(cmd, root.GroupDaily, forward("release"), forward("policy"))
 	root.Add(cmd, root.GroupMachine, forward("daemon"), forward("import"), forward("leave"))
 	forwardPromotion(cmd, os.Args[1:])

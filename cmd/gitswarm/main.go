@@ -19,6 +19,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli/policy"
 	"github.com/gitswarm/gitswarm/internal/cli/release"
 	"github.com/gitswarm/gitswarm/internal/cli/root"
+	"github.com/gitswarm/gitswarm/internal/cli/up"
 	"github.com/gitswarm/gitswarm/internal/cli/validate"
 	"github.com/gitswarm/gitswarm/internal/migrate"
 	"github.com/gitswarm/gitswarm/internal/migrate/cutover"
@@ -37,7 +38,7 @@ func main() {
 // added here.
 func rootCommand(a *cli.App) *cobra.Command {
 	cmd := root.Command(a)
-	root.Add(cmd, root.GroupStart, doctorCommand(a), validate.Command(a))
+	root.Add(cmd, root.GroupStart, up.Command(a, localDaemon), up.DownCommand(a, localDaemon), doctorCommand(a), validate.Command(a))
 	root.Add(cmd, root.GroupDaily, release.Command(a), policy.Command(a))
 	root.Add(cmd, root.GroupMachine, leaveCommand(a), daemonCommand(a), migrate.Command(a, runner(a)))
 	release.ExtendPromote(a, cmd)

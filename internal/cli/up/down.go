@@ -1,0 +1,90 @@
+package up
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/manager/api"
+)
+
+// DownCommand returns the `gitswarm down` command.
+func DownCommand(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
+	var flags projectFlags
+	var request api.DownRequest
+	cmd := &cobra.Command{
+		Use:   "down",
+		Short: "Remove what gitswarm up started",
+		Long: "Remove the containers, networks and variables of the Compose project in this directory. If nothing else\n" +
+			"is left in the local cluster, the command removes the cluster too.\n\n" +
+			"Volumes are kept unless you pass --volumes, and the next `gitswarm up` uses them again.",
+		Example: "  gitswarm down\n  gitswarm down --volumes\n  gitswarm down -p shop-dev",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			h, err := newHost(a, daemon)
+			if err != nil {
+				return err
+			}
+			if request.Stack = flags.name; request.Stack == "" {
+				p, err := findProject(flags)
+				if err != nil {
+					return fmt.Errorf("%w\nto remove a project without its files, run `gitswarm down -p NAME`", err)
+				}
+				request.Stack, request.HostDir = string(p.Name), p.hostDir()
+			}
+			if err := checkName(request.Stack); err != nil {
+				return err
+			}
+			return h.down(cmd.Context(), request)
+		},
+	}
+	flags.add(cmd)
+	cmd.Flags().BoolVarP(&request.Volumes, "volumes", "v", false, "also delete the project's volumes and their data")
+	return cmd
+}
+
+func (h *host) down(ctx context.Context, request api.DownRequest) error {
+	out := h.app.Stdout
+	unlock, err := h.lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if !request.Volumes && !h.inCluster(ctx) {
+		fmt.Fprintf(out, "%s is not running\n", request.Stack)
+		return h.stopDaemon(ctx)
+	}
+	created, err := h.ensureCluster(ctx) // only a node's agent deletes volumes
+	if err != nil {
+		return err
+	}
+	var result api.DownResult
+	if err := h.client.Post(ctx, "/v1/local/down", request, &result); err != nil {
+		return err
+	}
+	if result.Removed {
+		fmt.Fprintf(out, "removed %s\n", request.Stack)
+	} else {
+		fmt.Fprintf(out, "%s is not running\n", request.Stack)
+	}
+	if names := strings.Join(result.Volumes, ", "); names != "" && request.Volumes {
+		fmt.Fprintf(out, "deleted volumes: %s\n", names)
+	} else if names != "" {
+		fmt.Fprintf(out, "kept volumes: %s (to delete them, run `gitswarm down -v -p %s`)\n", names, request.Stack)
+	}
+
+	local, removed, err := h.removeClusterIfEmpty(ctx)
+	switch {
+	case err != nil, created:
+	case removed:
+		fmt.Fprintln(out, "removed the local cluster")
+	case len(local.Stacks) > 0:
+		fmt.Fprintf(out, "the local cluster still runs %s\n", strings.Join(local.Stacks, ", "))
+	default:
+		fmt.Fprintf(out, "kept the local cluster because it stores %s (to discard it, run `gitswarm leave --force`)\n", strings.Join(local.Stored, " and "))
+	}
+	return err
+}

@@ -1,0 +1,183 @@
+package up
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/gitsync/sops"
+	"github.com/gitswarm/gitswarm/internal/envfile"
+	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// projectFlags select a project, as Docker Compose's flags of the same names do.
+type projectFlags struct {
+	files, profiles []string
+	name            string
+}
+
+func (f *projectFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringArrayVarP(&f.files, "file", "f", nil, "Compose file; can be repeated (default: compose.yaml and its override file)")
+	cmd.Flags().StringVarP(&f.name, "project-name", "p", "", "name of the stack (default: the name in the Compose file, or the directory's)")
+}
+
+// A project is a stack in a working tree. The paths in Found are relative to root.
+type project struct {
+	gitsync.Found
+	root      string            // top of the git repository, or else the parent of the project's directory
+	variables map[string]string // from .env; nil if there is none or it is committed
+}
+
+func (p *project) abs(name string) string { return filepath.Join(p.root, name) }
+func (p *project) hostDir() string        { return p.abs(p.Dir) }
+func (p *project) envFile() string        { return path.Join(p.Dir, ".env") }
+
+func findProject(flags projectFlags) (*project, error) {
+	dir, files, err := locate(flags.files)
+	if err != nil {
+		return nil, err
+	}
+	p := &project{}
+	if err := p.discover(dir, files); err != nil {
+		return nil, err
+	}
+	env, err := readEnv(dir)
+	if err != nil {
+		return nil, err
+	}
+	if !p.committed(p.envFile()) {
+		p.variables = env
+	}
+	if p.Profiles = flags.profiles; len(p.Profiles) == 0 {
+		p.Profiles = strings.FieldsFunc(os.Getenv("COMPOSE_PROFILES"), func(r rune) bool { return r == ',' })
+	}
+	name := cmp.Or(flags.name, os.Getenv("COMPOSE_PROJECT_NAME"), env["COMPOSE_PROJECT_NAME"])
+	for _, finding := range p.Findings {
+		if name == "" || finding.Rule != "name" {
+			return nil, errors.New(compose.FindingText(finding))
+		}
+	}
+	p.Name = cmp.Or(swarm.StackName(name), p.Name)
+	return p, checkName(string(p.Name))
+}
+
+var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
+
+func checkName(name string) error {
+	if !validName.MatchString(name) {
+		return fmt.Errorf("invalid project name %q: use at most 63 lower-case letters, digits, '-' and '_'", name)
+	}
+	return nil
+}
+
+var errNoProject = errors.New("no compose.yaml or docker-compose.yml in this directory or its parents → change to the project's directory, or pass -f FILE")
+
+// locate returns the project's directory and the explicitly selected files, as absolute paths.
+func locate(selected []string) (dir string, files []string, err error) {
+	if len(selected) == 0 {
+		env, err := readEnv(".")
+		if err != nil {
+			return "", nil, err
+		}
+		selected = filepath.SplitList(cmp.Or(os.Getenv("COMPOSE_FILE"), env["COMPOSE_FILE"]))
+	}
+	for _, file := range selected {
+		if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+			return "", nil, fmt.Errorf("%s is not a file → check -f and COMPOSE_FILE", file)
+		}
+		if dir, err = realPath(filepath.Dir(file)); err != nil {
+			return "", nil, err
+		}
+		files = append(files, filepath.Join(dir, filepath.Base(file)))
+	}
+	if len(files) > 0 {
+		return filepath.Dir(files[0]), files, nil
+	}
+	for dir, err = realPath("."); err == nil && dir != "/"; dir = filepath.Dir(dir) {
+		names := []string{"compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"}
+		if slices.ContainsFunc(names, func(name string) bool { return exists(filepath.Join(dir, name)) }) {
+			return dir, nil, nil
+		}
+	}
+	return "", nil, cmp.Or(err, errNoProject)
+}
+
+func (p *project) discover(dir string, files []string) (err error) {
+	if p.root, dir, err = worktree.Find(dir); err != nil {
+		return err
+	}
+	for i, file := range files {
+		if files[i], err = filepath.Rel(p.root, file); err != nil || !filepath.IsLocal(files[i]) {
+			return fmt.Errorf("%s is outside %s → move it next to the first Compose file", file, p.root)
+		}
+	}
+	folder, err := gitsync.OpenFolder(p.root)
+	if err != nil {
+		return err
+	}
+	defer folder.Close()
+	var found bool
+	if p.Found, found, err = gitsync.FindProject(folder, path.Clean("/" + dir)[1:], files, filepath.Base(p.root)); !found {
+		return cmp.Or(err, errNoProject)
+	}
+	return nil
+}
+
+func (p *project) committed(name string) bool {
+	for _, entry := range worktree.IndexEntries(p.root) {
+		if entry.Name == name {
+			return true
+		}
+	}
+	return false
+}
+
+// maxEnvFile is the size limit of a .env file, in bytes.
+const maxEnvFile = 1 << 20
+
+// readEnv returns nil if dir has no .env file, or if only the cluster can decrypt it.
+func readEnv(dir string) (map[string]string, error) {
+	name := filepath.Join(dir, ".env")
+	if info, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
+		return nil, nil
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	data, err := io.ReadAll(io.LimitReader(file, maxEnvFile+1))
+	switch {
+	case err != nil || sops.Recognise(data):
+		return nil, err
+	case len(data) > maxEnvFile:
+		return nil, fmt.Errorf("%s is larger than 1 MiB → move large values to secrets", name)
+	}
+	return envfile.Parse(name, data)
+}
+
+func realPath(name string) (string, error) {
+	name, err := filepath.Abs(name)
+	if err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(name)
+}
+
+func exists(name string) bool {
+	_, err := os.Stat(name)
+	return err == nil
+}

@@ -1,0 +1,148 @@
+// Package up implements `gitswarm up` and `gitswarm down`, which run a working tree on a local
+// single-node cluster. It does not decide which clusters they may change: the manager does.
+package up
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A deployer runs one `gitswarm up`.
+type deployer struct {
+	*host
+	flags   projectFlags
+	approve string
+	timeout time.Duration
+	watch   bool
+}
+
+// Command returns the `gitswarm up` command.
+func Command(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
+	var d deployer
+	cmd := &cobra.Command{
+		Use:   "up",
+		Short: "Build and run the Compose project in this directory",
+		Long: "Build and deploy the Compose project in this directory, with its uncommitted changes and its .env file.\n" +
+			"If this host is in no cluster, the command creates a local single-node cluster. It returns when the\n" +
+			"services are healthy, and prints their URLs. A change that fails is rolled back.\n\n" +
+			"The command needs root. It refuses remote clusters, clusters that it did not create, and clusters that\n" +
+			"follow git. Its exit codes are those of `gitswarm status --wait`.",
+		Example: "  gitswarm up\n  gitswarm up --watch\n  gitswarm up -f compose.yaml -f compose.dev.yaml -p shop-dev",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if d.host, err = newHost(a, daemon); err != nil {
+				return err
+			}
+			return d.run(cmd.Context())
+		},
+	}
+	d.flags.add(cmd)
+	f := cmd.Flags()
+	f.StringSliceVar(&d.flags.profiles, "profile", nil, "Compose profiles to enable")
+	f.BoolVarP(&d.watch, "watch", "w", false, "keep running, and deploy each saved change")
+	f.StringVar(&d.approve, "approve", "", "ID of the plan to approve, as printed by a previous attempt")
+	f.DurationVar(&d.timeout, "timeout", 30*time.Minute, "maximum time to wait for a build and its rollout")
+	for name, short := range map[string]string{"detach": "d", "wait": "", "build": "", "remove-orphans": ""} {
+		f.BoolP(name, short, true, "always on; accepted for compatibility with Docker Compose")
+		f.Lookup(name).Hidden = true
+	}
+	return cmd
+}
+
+func (d *deployer) run(ctx context.Context) error {
+	s, err := takeSnapshot(ctx, d.flags)
+	if err != nil {
+		return err
+	}
+	if d.watch {
+		return d.watchTree(ctx, s)
+	}
+	result, err := d.submit(ctx, s)
+	if err == nil {
+		err = d.await(ctx, s, result)
+	}
+	if err == nil {
+		writeNextStep(d.app, s.project)
+	}
+	return err
+}
+
+// submit creates the cluster if there is none, and sends it the working tree.
+func (d *deployer) submit(ctx context.Context, s *snapshot) (result api.UpResult, err error) {
+	unlock, err := d.lock(ctx)
+	if err != nil {
+		return result, err
+	}
+	defer unlock()
+	created, err := d.ensureCluster(ctx)
+	if err != nil {
+		return result, err
+	}
+	err = d.client.Post(ctx, "/v1/local/up", api.UpRequest{
+		Stack: string(s.Name), HostDir: s.hostDir(), Dir: s.Dir, Files: s.Files, Profiles: s.Profiles,
+		Approve: d.approve, Archive: s.archive, Variables: s.variables,
+	}, &result)
+	switch {
+	case created && err != nil && !s.loaded:
+		_, _, cleanupErr := d.removeClusterIfEmpty(context.WithoutCancel(ctx))
+		err = errors.Join(err, cleanupErr)
+	case created: // also after a refusal, because a grant, a registry login or a secret needs the cluster
+		fmt.Fprintln(d.app.Stderr, "created a local cluster; `gitswarm down` removes it")
+	}
+	for _, warning := range result.Warnings {
+		fmt.Fprintln(d.app.Stderr, d.app.Paint.Yellow("warning:"), warning)
+	}
+	if failed, ok := errors.AsType[*api.Failure](err); ok {
+		if code, known := map[string]int{api.CodeNotApplied: api.CodeRefused, api.CodeNotApproved: api.CodeHeld}[failed.Code]; known {
+			err = &cli.ExitError{Code: code, Err: err}
+		}
+	}
+	return result, err
+}
+
+// crashWindow is how long a service without a health check must run before `up` reports success.
+const crashWindow = 300 * time.Millisecond
+
+// await shows the progress of the build and the rollout, and then the URLs.
+func (d *deployer) await(ctx context.Context, s *snapshot, result api.UpResult) error {
+	goal := api.Goal{Stack: s.Name, After: result.After, Accepted: true}
+	var outcome strings.Builder
+	app := *d.app
+	app.Stdout = &outcome
+	err := cli.AwaitGoal(ctx, &app, goal, d.timeout)
+	if err == nil && s.unchecked && sleep.For(ctx, crashWindow) == nil {
+		outcome.Reset()
+		err = cli.AwaitGoal(ctx, &app, goal, d.timeout)
+	}
+	fmt.Fprint(d.app.Stdout, outcome.String())
+	if err != nil {
+		return err
+	}
+	var local api.LocalCluster
+	if err := d.client.Get(ctx, "/v1/local", nil, &local); err != nil {
+		return err
+	}
+	writeURLs(d.app.Stdout, local, s.Name)
+	return nil
+}
+
+func writeURLs(w io.Writer, local api.LocalCluster, stack swarm.StackName) {
+	for _, id := range slices.Sorted(maps.Keys(local.URLs)) {
+		if service := swarm.ServiceID(id); service.Stack() == stack && len(local.URLs[id]) > 0 {
+			fmt.Fprintf(w, "  %s  %s\n", service.Name(), strings.Join(local.URLs[id], "  "))
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package up
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// pollInterval is how often the files are checked. Unlike inotify, polling also works in the shared
+// directories of virtual machines.
+const pollInterval = 250 * time.Millisecond
+
+// watchTree deploys s and then each change, until ctx is canceled or the project is taken down. A
+// change supersedes a build or a rollout that is still running.
+func (d *deployer) watchTree(ctx context.Context, s *snapshot) error {
+	for deployed := false; ; {
+		result, err := d.submit(ctx, s)
+		if _, refused := errors.AsType[*cli.ExitError](err); err != nil && !refused {
+			return err
+		}
+		deployed = deployed || err == nil
+		rollout, cancel := context.WithCancel(ctx)
+		var progress sync.WaitGroup
+		progress.Go(func() {
+			if err == nil {
+				err = d.await(rollout, s, result)
+			}
+			if rollout.Err() == nil {
+				d.report(err)
+			}
+		})
+		next := d.nextChange(ctx, s)
+		cancel()
+		progress.Wait()
+		if next == nil {
+			if deployed {
+				fmt.Fprintf(d.app.Stderr, "stopped watching; %s keeps running until `gitswarm down`\n", s.Name)
+				writeNextStep(d.app, s.project)
+			}
+			return nil
+		}
+		if s = next; deployed {
+			if err := d.awaitRollbackTarget(ctx, s.Name); err != nil {
+				return fmt.Errorf("stopped watching %s: %w", s.Name, err)
+			}
+		}
+		fmt.Fprintln(d.app.Stderr, "files changed, deploying")
+	}
+}
+
+// awaitRollbackTarget lets a first deployment that is serving finish its monitor period. Until then,
+// a bad change would have nothing to roll back to.
+func (d *deployer) awaitRollbackTarget(ctx context.Context, name swarm.StackName) error {
+	for {
+		var stack api.Stack
+		if err := d.client.Get(ctx, "/v1/stacks/"+string(name), nil, &stack); err != nil {
+			return err
+		}
+		rolling := stack.Rollout != nil && stack.Rollout.Phase == string(swarm.PhaseProgressing)
+		if stack.Running != "" || !rolling || stack.Replicas.Well < stack.Replicas.Of {
+			return nil
+		}
+		if err := sleep.For(ctx, pollInterval); err != nil {
+			return err
+		}
+	}
+}
+
+func (d *deployer) report(err error) {
+	if exit, ok := errors.AsType[*cli.ExitError](err); ok {
+		err = exit.Err // nil if the outcome has been printed
+	}
+	if err != nil {
+		fmt.Fprintln(d.app.Stderr, d.app.Paint.Red("error:"), err)
+	}
+	fmt.Fprintln(d.app.Stderr, "watching for changes; press Ctrl-C to stop")
+}
+
+// nextChange returns the first snapshot whose content differs from that of last, or nil if ctx is
+// canceled.
+func (d *deployer) nextChange(ctx context.Context, last *snapshot) *snapshot {
+	flags, reported := d.flags, ""
+	flags.name = string(last.Name) // an edit of `name:` must not start a second stack
+	for sleep.For(ctx, pollInterval) == nil {
+		if !last.stale() {
+			continue
+		}
+		next, err := takeSnapshot(ctx, flags)
+		switch {
+		case err != nil:
+			if err.Error() != reported && ctx.Err() == nil {
+				reported = err.Error()
+				d.report(err)
+			}
+		case bytes.Equal(next.archive, last.archive) && maps.Equal(next.variables, last.variables):
+			last = next
+		case sleep.For(ctx, pollInterval/2) == nil && !next.stale(): // else an editor or git is still writing
+			return next
+		}
+	}
+	return nil
+}
