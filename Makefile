@@ -204,7 +204,7 @@ test-page: ## the web UI in Chromium, with OIDC login and manager failover (need
 .PHONY: test-packages
 test-packages: setup ## install, upgrade and purge the packages on fresh Debian hosts with systemd (needs root; about 10 minutes; BEFORE=COMMIT to upgrade from)
 	@scripts/setup --packages
-	go test -tags packages -count=1 -v -timeout 60m ./test/packages -before '$(BEFORE)'
+	go test -tags packages -count=1 -v -timeout 60m ./test/packages -run '$(RUN)' -before '$(BEFORE)'
 
 .PHONY: test-upgrade
 test-upgrade: setup ## upgrade three-node clusters of each release under load (needs root; about 5 minutes; RELEASE_DIRS="DIR…" for prebuilt releases)
@@ -268,6 +268,11 @@ bench-build: setup ## from a code change to healthy replicas, paired with Docker
 	@scripts/setup --peers
 	go run ./test/bench/peers -only build -rounds $(PEER_ROUNDS) -engine '$(ENGINE)'
 	@$(MAKE) bench-images
+
+.PHONY: bench-up
+bench-up: setup ## gitswarm up, paired with docker compose up --wait (needs root; installs docker.io)
+	@scripts/setup --docker
+	go run ./test/bench/up -compose "$$(scripts/docker-compose)"
 
 .PHONY: bench-peers
 bench-peers: setup ## a five-node cluster, paired with Docker Swarm (needs root; installs docker.io; ENGINE=DIR for another engine)

@@ -144,7 +144,8 @@ var skippedCommands = []struct {
 	blocksOnly bool   // skip only commands in code blocks
 	reason     string
 }{
-	{prefix: "", page: "tutorials/getting-started.md", blocksOnly: true, reason: "covered by TestGettingStartedCommandsWork"},
+	{prefix: "", page: "tutorials/getting-started.md", blocksOnly: true, reason: "covered by TestWorkflowGettingStarted"},
+	{prefix: "", page: "guides/installation.md", blocksOnly: true, reason: "covered by TestInstallationCommandsWork"},
 	{prefix: "", page: "guides/disaster-recovery.md", blocksOnly: true, reason: "covered by TestDisasterRecoveryCommandsWork"},
 	{prefix: "make ", reason: "build, test or benchmark; may take hours"},
 	{prefix: "go ", reason: "build, test or benchmark; may take hours"},

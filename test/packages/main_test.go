@@ -84,9 +84,9 @@ func packagesOf(ctx context.Context, dir, commit, arch string) (out string, err 
 	out = filepath.Join(dir, "packages-"+id, arch)
 	if *keep != "" {
 		out = filepath.Join(*keep, id, arch)
-		if _, err := os.Stat(filepath.Join(out, "SHA256SUMS")); err == nil {
-			return out, nil
-		}
+	}
+	if _, err := os.Stat(filepath.Join(out, "SHA256SUMS")); err == nil {
+		return out, nil
 	}
 	return out, makePackages(ctx, filepath.Join(dir, "tree-"+id), id, arch, out)
 }

@@ -11,9 +11,9 @@ import (
 
 var planID = regexp.MustCompile(`gitswarm approve ([0-9a-z-]+)`)
 
-// TestGettingStartedCommandsWork follows the tutorial: it sets up one node, uninstalls gitswarm,
+// TestInstallationCommandsWork follows the guide: it sets up one node, uninstalls gitswarm,
 // and then forms a cluster of two managers and two workers.
-func TestGettingStartedCommandsWork(t *testing.T) {
+func TestInstallationCommandsWork(t *testing.T) {
 	onHosts.take(t)
 	c := &cluster{hosts: &hosts{}, t: t}
 	t.Cleanup(func() {
@@ -30,7 +30,7 @@ func TestGettingStartedCommandsWork(t *testing.T) {
 	for _, h := range c.Hosts {
 		must(t, h.StartDaemon(t.Context()))
 	}
-	m := newWalkthrough(c, page("tutorials/getting-started.md"))
+	m := newWalkthrough(c, page("guides/installation.md"))
 	m.substitutions = map[string]string{"nginx:1.27": c.Registry + "/app:v1", "8080:80": "8080:8080", "/srv/stacks.git": m.dir + "/stacks.git"}
 	m.runSingleNode(c.Hosts[0])
 	m.uninstall(c.Hosts[0])

@@ -1,0 +1,44 @@
+//go:build packages
+
+package packages
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestUpServesExampleAndDownLeavesNothing runs on its own with `make test-packages RUN=TestUp BEFORE=HEAD`.
+func TestUpServesExampleAndDownLeavesNothing(t *testing.T) {
+	m := newMachine(t)
+	m.run("apt-get install -y " + m.upload(built.current, ".deb"))
+	must(t, shared.CopyShop(t.Context(), filepath.Join(m.Disk, "root", "shop")))
+	m.run("echo DB_PASSWORD=not-in-git >shop/.env")
+	const state = `ip -br link; nft list tables; grep gitswarm /proc/mounts; readlink /proc/[0-9]*/exe | grep -E 'gitswarm|postgres|python'`
+	request := func(line string) string {
+		return m.run(`bash -c 'exec 3<>/dev/tcp/127.0.0.1/8080; printf "` + line + ` HTTP/1.0\r\n\r\n" >&3; cat <&3'`)
+	}
+	before := m.run(state)
+	down := func(flags string) {
+		t.Log(m.run("cd shop && gitswarm down " + flags))
+		if after := m.run(state); after != before {
+			t.Errorf("after down:\n%s\nbefore up:\n%s", after, before)
+		}
+	}
+
+	output := m.run("cd shop && gitswarm up")
+	t.Log(output)
+	expect(t, "up", output, "http://127.0.0.1:8080", "gitswarm init --repo .")
+	expect(t, "an order", request("POST /tea"), "Ordered")
+	down("")
+
+	output += m.run("systemctl stop gitswarm && cd shop && gitswarm up && systemctl is-active gitswarm")
+	expect(t, "the orders after down and up", request("GET /"), "Orders: tea")
+	down("--volumes")
+	if left := m.run("find /var/lib/gitswarm/volumes -type f"); left != "" {
+		t.Errorf("down --volumes left:\n%s", left)
+	}
+	if strings.Contains(output+m.run("journalctl -u gitswarm"), "not-in-git") {
+		t.Error("the password from .env was printed or logged")
+	}
+}
