@@ -83,7 +83,7 @@ func TestUpRunsProjectsAndDownLeavesOnlyVolumes(t *testing.T) {
 	w.sh(0, "cd My* && gitswarm up && curl -fsS localhost:8080", "http://localhost:8080", "gitswarm init --repo .")
 	w.sh(0, `gitswarm exec myblog/web -- sh -c 'echo ${#TOKEN} letters >/data/row'; gitswarm status; gitswarm inspect myblog; gitswarm events`)
 	w.sh(1, "gitswarm up -f wiki/dev.yaml -p myblog", "was started from")
-	w.sh(4, "gitswarm up -f wiki/dev.yaml -f wiki/host.yaml", "wiki/host.yaml:1", "privileged")
+	w.sh(4, "gitswarm up -f wiki/dev.yaml -f wiki/host.yaml", "wiki/host.yaml:1", "privileged", "gitswarm policy grant")
 	w.sh(0, "gitswarm up -f wiki/dev.yaml", "http://localhost:8081", "gitswarm.yaml")
 	w.sh(0, "cd My* && gitswarm down && curl -fsS localhost:8081 && ! curl -sm2 localhost:8080", "myblog/data", "still runs wiki")
 	w.sh(0, "gitswarm down -p wiki", "removed the local cluster")

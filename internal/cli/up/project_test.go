@@ -72,11 +72,11 @@ func TestSnapshotHoldsOnlyWhatTheProjectUses(t *testing.T) {
 		"compose.yaml": "services: {web: {build: app, env_file: .env, volumes: [./data:/data, ./dist:/html:ro, ./conf:/conf:ro]}}",
 		".git/HEAD":    "", ".gitignore": ".env\ndata\ndist\ntarget\n", ".env": "A=b\n", "unused": "",
 		"app/Dockerfile": "FROM scratch", "app/.dockerignore": "deps\n!deps/keep\n", "app/deps/a": "", "app/deps/keep": "", "app/target/a.jar": "",
-		"data/PG_VERSION": "17", "dist/js/a.js": "a", "conf/sub/a.conf": "a",
+		"data/PG_VERSION": "17", "dist/a.html": "a", "dist/js/a.js": "a", "conf/sub/a.conf": "a",
 	})
 	s, err := takeSnapshot(t.Context(), projectFlags{})
 	if err != nil || !s.loaded || s.variables["A"] != "b" {
-		t.Fatalf("got %+v, %v", s, err)
+		t.Fatalf("the project or its variables were not loaded (error %v)", err)
 	}
 	var names []string
 	for r := tar.NewReader(bytes.NewReader(s.archive)); ; {
@@ -88,7 +88,7 @@ func TestSnapshotHoldsOnlyWhatTheProjectUses(t *testing.T) {
 			names = append(names, header.Name)
 		}
 	}
-	const want = "app/.dockerignore app/Dockerfile app/deps/keep app/target/a.jar compose.yaml conf/sub/a.conf dist/js/a.js"
+	const want = "app/.dockerignore app/Dockerfile app/deps/keep app/target/a.jar compose.yaml conf/sub/a.conf dist/a.html dist/js/a.js"
 	if got := strings.Join(names, " "); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/moby/patternmatcher/ignorefile"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/envfile"
 	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -53,9 +54,7 @@ func takeSnapshot(ctx context.Context, flags projectFlags) (*snapshot, error) {
 	for _, name := range append([]string{p.envFile()}, p.Files...) {
 		s.add(name)
 	}
-	probe := compose.Probe{InProcess: true}
-	loaded, err := probe.Load(ctx, compose.FromWorkTree(p.root, s.ignored),
-		compose.Project{Name: string(p.Name), Dir: p.Dir, Files: p.Files, Profiles: p.Profiles})
+	loaded, err := s.load(ctx, nil)
 	if refused, ok := errors.AsType[*compose.Error](err); ok {
 		err = s.addDirectory(refused.Reads)
 	} else if s.loaded = err == nil; s.loaded {
@@ -65,16 +64,30 @@ func takeSnapshot(ctx context.Context, flags projectFlags) (*snapshot, error) {
 		err = s.pack()
 	}
 	if errors.Is(err, errTooLarge) && !s.loaded {
-		err = errors.New("the Compose files cannot be loaded → gitswarm validate " + p.hostDir())
+		_, masked := s.load(ctx, s.variables)
+		err = cmp.Or(masked, err)
 	}
 	return s, err
+}
+
+// load reads the Compose files. Its error may quote values from .env, except those in masked.
+func (s *snapshot) load(ctx context.Context, masked map[string]string) (compose.Loaded, error) {
+	stored := map[string]compose.StoredVariable{}
+	for name, value := range masked {
+		stored[name] = compose.StoredVariable{Value: value, Public: !envfile.Sensitive(name, value)}
+	}
+	probe := compose.Probe{InProcess: true}
+	return probe.Load(ctx, compose.FromWorkTree(s.root, s.ignored),
+		compose.Project{Name: string(s.Name), Dir: s.Dir, Files: s.Files, Profiles: s.Profiles, Stored: stored})
 }
 
 // addDirectory is the fallback for a project that does not load here. The cluster may have the key or
 // the variable that is missing. Otherwise it reports the problem, with the values from .env masked.
 func (s *snapshot) addDirectory(reads []string) error {
 	for _, name := range reads {
-		s.add(name)
+		if !s.ignored(path.Dir(name), true) { // else a data directory would not become a volume
+			s.add(name)
+		}
 	}
 	return s.walk(s.Dir, func(name string, dir bool) (skip, prune bool) {
 		skip = dir && s.ignored(path.Join(s.Dir, name), true)
