@@ -68,7 +68,7 @@ func TestWorkflowGettingStarted(t *testing.T) {
 	must(t, w.CopyShop(t.Context(), filepath.Join(repo.Work, "examples", "shop")))
 	_, err = repo.Push("shop")
 	must(t, err)
-	w.sh(0, "GIT_SSL_CAINFO=$SSL_CERT_FILE git clone "+url+" gitswarm")
+	w.sh(0, "git clone "+url+" gitswarm")
 	block := func(title string, i int) string { return "set -e\n" + w.blocks[title][i] }
 
 	output := w.sh(0, block("Run the application", 0), "http://127.0.0.1:8080", "https://shop.example.org")
