@@ -58,6 +58,28 @@ func TestWorkflowUpWatchRollsOutAndBack(t *testing.T) {
 	w.sh(0, "p=$(cat /run/gitswarm/up.pid); kill $p; while [ -e /proc/$p/exe ]; do sleep 0.1; done; gitswarm down -p site", "removed the local cluster")
 }
 
+func TestWorkflowUpHandsOverToGitOnlyUnderTheSameName(t *testing.T) {
+	w := newWorkstation(t, 1)
+	must(t, w.PushBase(t.Context(), "base:1"))
+	w.save(map[string]string{
+		"site/compose.yaml":  "services: {web: {image: REGISTRY/base:1, volumes: [./data:/data]}}\n",
+		"other/compose.yaml": "services: {web: {image: REGISTRY/base:1, ports: ['8080:8080'], command: 'false'}}\n",
+	})
+	w.sh(2, "cd other && gitswarm up --timeout 2m")
+	w.sh(2, "cd other && gitswarm up --timeout 2m")
+	w.sh(0, "cd other && sed -i s/false/app/ compose.yaml && gitswarm up")
+
+	const commit = "git add . && git -c user.name=me -c user.email=me@example.org commit -qm site"
+	w.sh(0, "cd site && git init -qb main && "+commit+" && gitswarm up -p dev && gitswarm exec dev/web -- touch /data/row")
+	w.sh(6, "gitswarm init --repo $PWD/site --yes --wait", "add `name: dev`")
+	w.sh(0, "cd site && echo 'name: dev' >>compose.yaml && "+commit+" && gitswarm status dev --wait --timeout 1m --revision $(git rev-parse HEAD)")
+	w.sh(0, "gitswarm exec dev/web -- ls /data/row && curl -fsS localhost:8080 && gitswarm status", "main@")
+
+	w.sh(0, "gitswarm resume other")
+	w.waitForOutput(w.host, "gitswarm status", "gitswarm approve")
+	w.sh(1, "gitswarm source rm $(gitswarm source ls | grep -om1 'src-[0-9a-f]*') && gitswarm down -p dev", "has followed git")
+}
+
 // TestWorkflowGettingStarted runs the tutorial, with two exceptions: the nodes join with a token instead
 // of SSH, and the cluster's own CA takes the place of Let's Encrypt.
 func TestWorkflowGettingStarted(t *testing.T) {
