@@ -42,7 +42,8 @@ func TestWorkflowUpWatchRollsOutAndBack(t *testing.T) {
 		w.sh(0, "curl -fsS localhost:8080", response)
 	}
 	step(nil, "is healthy", "one-red")
-	step(map[string]string{"site/run.sh": "#!/bin/sh\nexit 3\n"}, "rolled-back", "one-red")
+	step(map[string]string{"site/run.sh": "#!/bin/sh\necho broken; exit 3\n"}, "rolled-back", "one-red")
+	w.sh(0, "$(grep -o 'gitswarm logs .*' log)", "broken")
 	step(map[string]string{"site/run.sh": script("two")}, "is healthy", "two-red")
 	step(map[string]string{"site/.env": "WORD=blue\n"}, "is healthy", "two-blue")
 	step(map[string]string{"site/compose.override.yaml": "services: {web: {colour: 1}}"}, "compose.override.yaml:1", "two-blue")
@@ -65,7 +66,6 @@ func TestWorkflowUpHandsOverToGitOnlyUnderTheSameName(t *testing.T) {
 		"site/compose.yaml":  "services: {web: {image: REGISTRY/base:1, volumes: [./data:/data]}}\n",
 		"other/compose.yaml": "services: {web: {image: REGISTRY/base:1, ports: ['8080:8080'], command: 'false'}}\n",
 	})
-	w.sh(2, "cd other && gitswarm up --timeout 2m")
 	w.sh(2, "cd other && gitswarm up --timeout 2m")
 	w.sh(0, "cd other && sed -i s/false/app/ compose.yaml && gitswarm up")
 

@@ -128,6 +128,11 @@ func (d *deployer) await(ctx context.Context, s *snapshot, result api.UpResult) 
 		err = cli.AwaitGoal(ctx, &app, goal, d.timeout)
 	}
 	fmt.Fprint(d.app.Stdout, outcome.String())
+	var stack api.Stack
+	if err != nil && d.client.Get(ctx, "/v1/stacks/"+string(s.Name), nil, &stack) == nil &&
+		stack.Rollout != nil && stack.Rollout.ID > result.After && stack.Rollout.FailedBy != "" {
+		fmt.Fprintf(d.app.Stdout, "for the containers' output, run: gitswarm logs %s --revision %.7s\n", s.Name, swarm.Revision(stack.Rollout.Revision).Commit())
+	}
 	if err != nil {
 		return err
 	}
