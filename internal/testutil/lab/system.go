@@ -142,6 +142,7 @@ else
 fi
 mount -t tmpfs -o mode=755 tmpfs dev
 for device in null zero full random urandom tty; do touch dev/$device; mount --bind /dev/$device dev/$device; done
+[ ! -e /dev/loop-control ] || cp -a /dev/loop* dev/ # for build caches
 mkdir dev/pts dev/shm
 mount -t devpts -o newinstance,ptmxmode=666 devpts dev/pts
 ln -s pts/ptmx dev/ptmx
