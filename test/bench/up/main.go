@@ -57,7 +57,9 @@ func run(ctx context.Context) (err error) {
 	dir := filepath.Join(c.Hosts[0].Dir, "shop")
 	ours := side{c.Hosts[0], dir, "gitswarm up", "gitswarm down"}
 	theirs := side{c.Hosts[1], dir, *compose + " up --wait", *compose + " down"}
-	err = errors.Join(l.InstallBuilder(ctx), c.CopyShop(ctx, dir), ours.shell(ctx, "echo DB_PASSWORD=benchmark >.env"),
+	// Docker before version 25 ignores start_interval, and would wait 10 s for each health check.
+	const prepare = "echo DB_PASSWORD=benchmark >.env && sed -i 's/interval: 10s/interval: 1s/' compose.yaml"
+	err = errors.Join(l.InstallBuilder(ctx), c.CopyShop(ctx, dir), ours.shell(ctx, prepare),
 		ours.host.StartDaemon(ctx), startDocker(ctx, theirs, c.Registry))
 	if err != nil {
 		return err
