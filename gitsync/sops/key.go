@@ -1,7 +1,6 @@
 package sops
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -9,7 +8,6 @@ import (
 	"strings"
 
 	"filippo.io/age"
-	"filippo.io/age/armor"
 )
 
 // Key is an age key pair. Only the public key is shown when a Key is printed or logged.
@@ -66,16 +64,12 @@ func decryptAge(data []byte, keys []Key) (Opened, error) {
 	if len(keys) == 0 {
 		return Opened{}, errNoKey
 	}
-	return Opened{}, errors.New("is encrypted by age, but not for the cluster; encrypt it with `age -r $(gitswarm secret recipient)`")
+	return Opened{}, notRecipientError{errors.New("is encrypted by age, but not for the cluster; run `gitswarm secret encrypt FILE --replace`")}
 }
 
 // ageDecrypt decrypts age ciphertext in binary or ASCII-armored form.
 func ageDecrypt(data []byte, key Key) ([]byte, error) {
-	var r io.Reader = bytes.NewReader(data)
-	if !bytes.HasPrefix(data, ageHeader) {
-		r = armor.NewReader(bytes.NewReader(bytes.TrimSpace(plainText(data))))
-	}
-	decrypted, err := age.Decrypt(r, key.identity)
+	decrypted, err := age.Decrypt(ageReader(data), key.identity)
 	if err != nil {
 		return nil, err
 	}
@@ -115,5 +109,6 @@ func (m metadata) noMatchingKeyError(keys []Key) error {
 	case len(m.age) == 0:
 		return fmt.Errorf("is encrypted by sops only for %s; %s", strings.Join(m.otherKeyTypes, " and "), remedy)
 	}
-	return errors.New("is encrypted by sops, but not for the cluster; " + remedy)
+	return notRecipientError{errors.New("is encrypted by sops, but not for the cluster; " +
+		"run `gitswarm secret encrypt FILE --recipient KEY` with the key that `gitswarm secret recipient` prints")}
 }

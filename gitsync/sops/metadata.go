@@ -74,7 +74,7 @@ func parseMetadata(flat map[string]string) (metadata, error) {
 // `sops rotate` write a rule for binary files too.
 func hasRule(flat map[string]string) bool {
 	for name, value := range flat {
-		if value != "" && (strings.HasSuffix(name, "_suffix") || strings.HasSuffix(name, "_regex")) {
+		if value != "" && isRuleSetting(name) {
 			return true
 		}
 	}

@@ -1,6 +1,6 @@
-// Package sops decrypts files encrypted with sops or age, so that secrets can be stored in git. It
-// supports only age keys, and rejects files that were modified after encryption. It does not
-// encrypt and never writes to disk; plaintext stays in memory.
+// Package sops reads and writes files in the formats of sops and age, so that secrets can be stored
+// in git. It supports only age keys, and rejects files that were modified after encryption. It
+// never writes to disk; plaintext stays in memory.
 //
 // The format of a file is detected from its content. For the definition of the MAC, see the Encrypt
 // and Decrypt functions of github.com/getsops/sops/v3.

@@ -32,7 +32,7 @@ func TestModifiedFileIsRejected(t *testing.T) {
 	}{
 		{"settings.yaml", "value removed", without("port"), "was changed after sops encrypted it"},
 		{"settings.yaml", "values swapped", swapped("host", "password"), "the value of database.host was modified or moved from another key"},
-		{"settings.yaml", "plaintext value changed", replaced("seen by all", "seen by none"), "was changed after sops encrypted it; use `sops edit` to change it"},
+		{"settings.yaml", "plaintext value changed", replaced("seen by all", "seen by none"), "was changed after sops encrypted it; restore it from git"},
 		{"settings.yaml", "plaintext value added", func(text string) string { return "admin: yes\n" + text }, "the value of admin is not encrypted"},
 		{"settings.yaml", "alias added", replaced("seen by all", "&a x\nother_unencrypted: *a"), "alias"},
 		{"settings.yaml", "recipient removed", without("recipient"), "not for the cluster"},

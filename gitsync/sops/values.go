@@ -38,8 +38,7 @@ func parse(kind format, text []byte) (file, error) {
 // decryptFile decrypts all values and verifies the MAC, which detects added, removed and modified
 // values.
 func decryptFile(f file, keys []Key) (Opened, error) {
-	flat := f.metadata()
-	meta, err := parseMetadata(flat)
+	meta, err := parseMetadata(f.metadata())
 	if err != nil {
 		return Opened{}, fmt.Errorf("is encrypted by sops, but is corrupt: %w", err)
 	}
@@ -51,21 +50,33 @@ func decryptFile(f file, keys []Key) (Opened, error) {
 	if err != nil {
 		return Opened{}, err
 	}
-	if err := f.open(v); err != nil {
-		return Opened{}, err
-	}
-	if !v.verifyMAC() {
-		return Opened{}, errors.New("was changed after sops encrypted it; use `sops edit` to change it")
-	}
-	if !hasRule(flat) && v.onlyData() {
-		return Opened{Data: []byte(v.data), Key: recipient}, nil
-	}
-	data, err := f.bytes()
+	data, err := v.file(f)
 	if err != nil {
-		return Opened{}, errors.New("was decrypted, but cannot be encoded in its original format")
+		return Opened{}, err
 	}
 	return Opened{Data: data, Key: recipient}, nil
 }
+
+// file returns the plaintext of f.
+func (v *decrypter) file(f file) ([]byte, error) {
+	noRule := !hasRule(f.metadata())
+	if err := f.open(v); err != nil {
+		return nil, err
+	}
+	if !v.verifyMAC() {
+		return nil, errors.New("was changed after sops encrypted it; " + changedRemedy)
+	}
+	if noRule && v.onlyData() {
+		return []byte(v.data), nil
+	}
+	data, err := f.bytes()
+	if err != nil {
+		return nil, errors.New("was decrypted, but cannot be encoded in its original format")
+	}
+	return data, nil
+}
+
+const changedRemedy = "restore it from git, and change it with `gitswarm secret edit`"
 
 // decrypter decrypts the values of one file and computes its MAC. Values must be passed in file
 // order.
@@ -74,6 +85,8 @@ type decrypter struct {
 	block   cipher.Block
 	sum     hash.Hash
 	keyless bool // replace values with Placeholder instead of decrypting; see Outline
+
+	ciphertexts map[plainValue][]string // if non-nil, collects the decrypted values
 
 	count   int    // number of values seen
 	hasData bool   // the top-level key "data" was seen
@@ -137,7 +150,7 @@ func (v *decrypter) value(path []string, text string, macText func() (string, er
 		return "", typeString, nil
 	}
 	if plaintext, kind, err = v.decrypt(text, strings.Join(path, ":")+":"); err != nil {
-		return "", "", fmt.Errorf("was changed after sops encrypted it: the value of %s %w; use `sops edit` to change it", strings.Join(path, "."), err)
+		return "", "", fmt.Errorf("was changed after sops encrypted it: the value of %s %w; %s", strings.Join(path, "."), err, changedRemedy)
 	}
 	if kind != typeComment {
 		v.sum.Write([]byte(plaintext))
@@ -181,6 +194,10 @@ func (v *decrypter) decrypt(text, additionalData string) (plaintext, valueType s
 	out, err := aead.Open(nil, raw[1], append(raw[0], raw[2]...), []byte(additionalData))
 	if err != nil {
 		return "", "", errors.New("was modified or moved from another key")
+	}
+	if v.ciphertexts != nil {
+		value := plainValue{string(out), parts[4], additionalData}
+		v.ciphertexts[value] = append(v.ciphertexts[value], text)
 	}
 	return string(out), parts[4], nil
 }
