@@ -1,5 +1,5 @@
 // Package gitrepo commits to the branches of a remote repository with the user's git program, and
-// therefore with the user's credentials, identity and signing key. It never reads or changes a work
+// therefore with the user's credentials, identity and signing key. It never changes a work
 // tree, an index or a local branch, and it never forces a push. Daemons use gitsync instead.
 package gitrepo
 

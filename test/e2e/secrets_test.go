@@ -66,8 +66,8 @@ func TestSecretErrorsIncludeRemedy(t *testing.T) {
 	files["missing/compose.yaml"] = "services: {web: {image: \"REGISTRY/app:v1\", secrets: [absent]}}\nsecrets: {absent: {external: true}}\n"
 	w.push(files)
 	for stack, want := range map[string]string{
-		"stranger": "stranger/token is encrypted by sops, but not for the cluster; add the output of `gitswarm secret recipient` to .sops.yaml, and run `sops updatekeys`",
-		"changed":  "changed/token was changed after sops encrypted it; use `sops edit` to change it",
+		"stranger": "stranger/token is encrypted by sops, but not for the cluster; run `gitswarm secret encrypt FILE --recipient KEY`",
+		"changed":  "changed/token was changed after sops encrypted it; restore it from git",
 		"pgp":      "pgp/token is encrypted by sops only for PGP and AWS KMS; add the output of `gitswarm secret recipient`",
 		"missing":  "provide secret absent to service web: not set; run `gitswarm secret set absent < FILE`",
 	} {
@@ -104,7 +104,7 @@ func TestKeyRotationKeepsContainersAndListsOldFiles(t *testing.T) {
 	before := w.healthy("shop/web")
 
 	output := w.run(0, "secret", "rotate-key")
-	expect(t, "rotate-key output", output, oldKey, ":shop/app.env", "sops updatekeys")
+	expect(t, "rotate-key output", output, oldKey, ":shop/app.env", "gitswarm secret encrypt FILE --recipient age1")
 	key := recipient(t, output)
 	if key == oldKey {
 		t.Fatal("the key is the same after its rotation")

@@ -1,4 +1,4 @@
-// Package secret implements `gitswarm secret`: encryption keys and external secrets.
+// Package secret implements `gitswarm secret`: encrypted files, their keys, and external secrets.
 package secret
 
 import (
@@ -18,12 +18,13 @@ import (
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "secret", Short: "Manage encrypted secrets in git and external secrets",
-		Long: "Manage secrets. To keep a secret in git, encrypt the file with SOPS or age for the cluster's key.\n" +
+		Long: "Manage secrets. To keep a secret in git, encrypt the file with `gitswarm secret encrypt`, SOPS or age.\n" +
 			"gitswarm decrypts the file automatically wherever a Compose file refers to it.\n\n" +
 			"To keep a secret or config out of git, declare it with `external: true` and store its value in the\n" +
 			"cluster with `gitswarm secret set`.",
-		Example: "  gitswarm secret recipient\n  gitswarm secret set db_password < password.txt\n  gitswarm secret ls",
+		Example: "  gitswarm secret encrypt shop/app.env\n  gitswarm secret set db_password < password.txt\n  gitswarm secret ls",
 	}
+	cmd.AddCommand(encryptCommand(a), editCommand(a), publicKeyCommand(a))
 	cmd.AddCommand(secretRecipientCommand(a), secretRotateCommand(a), secretSetCommand(a), secretListCommand(a), secretRemoveCommand(a), secretRefreshCommand(a))
 	return cmd
 }
@@ -54,7 +55,7 @@ func secretRotateCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rotate-key", Short: "Rotate the encryption key for secrets in git", Args: cobra.NoArgs,
 		Long: "Generate a new age key for secrets in git. Old keys can still decrypt existing files, and the command\n" +
-			"lists the files that depend on them. Re-encrypt those files for the new key with `sops updatekeys FILE`.\n\n" +
+			"lists the files that depend on them. Add the new key with `gitswarm secret encrypt FILE --recipient KEY`.\n\n" +
 			"gitswarm deletes an old key once no file needs it, but no earlier than 7 days after the rotation.",
 		Example: "  gitswarm secret rotate-key",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -81,18 +82,25 @@ func showRecipients(a *cli.App, cmd *cobra.Command, method, environment string) 
 			return
 		}
 		fmt.Fprintln(a.Stdout, keys[0].Recipient)
-		fmt.Fprintf(a.Stderr, "\nAdd this to .sops.yaml in the repository root:\n\ncreation_rules:\n  - age: %s\n\nAppend a comma and your own public key so that you can edit the files later.\n", keys[0].Recipient)
+		switch environment {
+		case "":
+			fmt.Fprintf(a.Stderr, "\nAdd this to .sops.yaml in the repository root:\n\ncreation_rules:\n  - age: %s\n\nAppend a comma and your own public key so that you can edit the files later.\n", keys[0].Recipient)
+		case previews:
+			fmt.Fprintln(a.Stderr, previewsWarning)
+		default: // a rule for all files would give this environment the secrets of the others
+			fmt.Fprintf(a.Stderr, "\nEncrypt this environment's files with `gitswarm secret encrypt FILE --environment %s`.\n", environment)
+		}
 		for _, old := range keys[1:] {
-			fmt.Fprintf(a.Stderr, "\n%s\n", describeOldKey(old))
+			fmt.Fprintf(a.Stderr, "\n%s\n", describeOldKey(old, keys[0].Recipient))
 		}
 	})
 }
 
-func describeOldKey(old api.Recipient) string {
+func describeOldKey(old api.Recipient, current string) string {
 	if len(old.Files) == 0 {
 		return "No files need the old key " + old.Recipient + "; it will be deleted automatically."
 	}
-	return "These files still need the old key " + old.Recipient + ". Add the new key to .sops.yaml and run `sops updatekeys FILE` for each:\n  " +
+	return "These files still need the old key " + old.Recipient + ". Update .sops.yaml if you have one, and run `gitswarm secret encrypt FILE --recipient " + current + "` for each:\n  " +
 		strings.Join(old.Files, "\n  ")
 }
 
