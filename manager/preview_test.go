@@ -146,7 +146,7 @@ func TestRejectedPreviewChangesNothing(t *testing.T) {
 	s.synced()
 
 	secret := map[string]string{"shop/compose.yaml": web("1", "    env_file: app.env\n"), "shop/app.env": s.encrypted("encrypted/app.env")}
-	if err := apply("pr-2", secret); err == nil || !strings.Contains(err.Error(), "gitswarm secret recipient --environment previews") {
+	if err := apply("pr-2", secret); err == nil || !strings.Contains(err.Error(), "a separate file with test values") {
 		t.Errorf("file encrypted for the cluster key: got %v, want an error", err)
 	}
 	err := apply("pr-3", map[string]string{"shop/compose.yaml": web("1", "    privileged: true\n    volumes: [/srv:/srv]\n")})

@@ -20,8 +20,10 @@ func (a *applier) tree(files compose.Tree) compose.Tree {
 // open decrypts a file with the preview keys.
 func (a *applier) open(name string, data []byte) ([]byte, error) {
 	plaintext, err := a.Secrets.OpenWith(context.Background(), Environment, name, data)
-	if unusable, ok := errors.AsType[*gitsync.Unusable](err); ok {
-		return nil, &compose.Unusable{Text: unusable.Text + "; previews use a separate key, so also encrypt the file for this recipient: gitswarm secret recipient --environment " + Environment}
+	if _, ok := errors.AsType[*gitsync.Unusable](err); ok { // its own advice is to add a key to the file
+		return nil, &compose.Unusable{Text: "cannot be decrypted in a preview, because any pull request could then read it; " +
+			"create a separate file with test values (`gitswarm secret edit preview.env --environment " + Environment + "`), " +
+			"and use that one in a Compose file listed under previews.overrides"}
 	}
 	return plaintext, err
 }
