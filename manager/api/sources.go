@@ -81,8 +81,9 @@ func (s *Server) getSource(ctx context.Context, in *sourceParam) (*body[Source],
 
 func (s *Server) addSource(ctx context.Context, in *struct{ Body SourceRequest }) (*body[Source], error) {
 	r := in.Body
-	if _, after, ok := strings.Cut(r.URL, "://"); ok && strings.Contains(strings.SplitN(after, "/", 2)[0], ":") &&
-		strings.Contains(strings.SplitN(after, "/", 2)[0], "@") {
+	_, rest, _ := strings.Cut(r.URL, "://")
+	authority, _, _ := strings.Cut(rest, "/")
+	if at := strings.LastIndex(authority, "@"); at >= 0 && strings.Contains(authority[:at], ":") {
 		return nil, Invalid("the URL must not contain a password", "use --git-user and --git-token-file instead")
 	}
 	id, err := s.Sources.AddSource(ctx, NewSource{
