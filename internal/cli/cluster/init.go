@@ -27,11 +27,13 @@ type sourceFlags struct {
 	poll                                time.Duration
 	yes                                 bool
 	wait                                cli.WaitFlags
+
+	fetchHint string // added to the error if the first sync fails
 }
 
 func (f *sourceFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.repo, "repo", "", "git repository: a path, file://, http(s)://, ssh:// or user@host:path")
+	flags.StringVar(&f.repo, "repo", "", "git repository: . for this checkout, an absolute path, file://, http(s)://, ssh:// or user@host:path")
 	flags.BoolVarP(&f.yes, "yes", "y", false, "approve the first deployment immediately")
 	f.addReach(cmd)
 	f.wait.Add(cmd)
@@ -61,13 +63,19 @@ func initCommand(a *cli.App) *cobra.Command {
 		Long: "Create a cluster with this host as its first manager, unless the host is already in a cluster.\n\n" +
 			"With --repo, the cluster watches a git repository and deploys its Compose stacks (GitOps). The command\n" +
 			"lists the stacks that it found and what they would start. gitswarm deploys nothing until you run\n" +
-			"`gitswarm approve`. To approve the deployment immediately, pass --yes.",
+			"`gitswarm approve`. To approve the deployment immediately, pass --yes.\n\n" +
+			"With --repo ., the cluster follows the remote, branch and directory of the current checkout, or its local\n" +
+			"commits if it has no remote. If the repository cannot be read, neither a cluster nor a source is created.",
 		Example: "  gitswarm init --advertise 10.0.0.1\n" +
 			"  gitswarm init --repo https://example.com/team/stacks.git --git-token-file token\n" +
 			"  gitswarm init --repo git@example.com:team/stacks.git --git-ssh-key deploy_key --known-hosts known_hosts\n" +
 			"  gitswarm init --repo /srv/git/stacks.git --environment production --yes --wait",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			request, err := flags.prepare(cmd.Context(), a)
+			if err != nil {
+				return err
+			}
 			begun, err := beginCluster(cmd.Context(), a, cmd, beginning, flags.repo)
 			if err != nil {
 				return err
@@ -75,12 +83,20 @@ func initCommand(a *cli.App) *cobra.Command {
 			if begun != nil && flags.repo == "" {
 				return a.Show(*begun, func(bool) { writeBegun(a, a.Stdout, *begun) })
 			}
-			return addSource(cmd.Context(), a, flags, begun)
+			return addSource(cmd.Context(), a, flags, request, begun, !beginning.forceNew)
 		},
 	}
 	beginning.add(cmd)
 	flags.add(cmd)
 	return a.ListFlags(cmd)
+}
+
+// prepare does everything that can fail before the cluster is changed.
+func (f *sourceFlags) prepare(ctx context.Context, a *cli.App) (api.SourceRequest, error) {
+	if err := f.resolveCheckout(ctx, a); err != nil {
+		return api.SourceRequest{}, err
+	}
+	return f.request()
 }
 
 // request reads the files that the flags name.
@@ -106,20 +122,24 @@ type began struct {
 	api.Source
 }
 
-func addSource(ctx context.Context, a *cli.App, flags sourceFlags, begun *api.Beginner) error {
-	if begun != nil { // said at once: its key must not be lost if the repository does not answer
-		writeBegun(a, noticesTo(a), *begun)
-	}
+// addSource adds a source and shows what it holds. If that fails, it removes the cluster in begun,
+// provided that it is fresh and not a recovered one.
+func addSource(ctx context.Context, a *cli.App, flags sourceFlags, request api.SourceRequest, begun *api.Beginner, fresh bool) error {
 	client, err := a.Client()
 	if err != nil {
 		return err
 	}
-	request, err := flags.request()
-	if err != nil {
-		return err
-	}
 	source, err := watchSource(ctx, a, client, request)
+	if err != nil && source.ID != "" {
+		undoSource(ctx, a, client, source.ID)
+	}
+	if begun != nil && (err == nil || !fresh || !undoCluster(ctx, a, client)) {
+		writeBegun(a, noticesTo(a), *begun) // also after an error: the unlock key must not be lost
+	}
 	if err != nil {
+		if source.Problem != "" && flags.fetchHint != "" {
+			return fmt.Errorf("%w\n%s", err, flags.fetchHint)
+		}
 		return err
 	}
 
@@ -150,8 +170,7 @@ func watchSource(ctx context.Context, a *cli.App, c *cli.Client, request api.Sou
 		return source, err
 	}
 	if source.Problem != "" {
-		return source, fmt.Errorf("source %s was added, but its first sync failed: %s (it is retried automatically; to remove it, run `gitswarm source rm %s`)",
-			source.ID, source.Problem, source.ID)
+		return source, fmt.Errorf("add source: %s", source.Problem)
 	}
 	return source, nil
 }

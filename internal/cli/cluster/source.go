@@ -81,7 +81,11 @@ func sourceAddCommand(a *cli.App) *cobra.Command {
 			if err := flags.inherit(cmd, a); err != nil {
 				return err
 			}
-			return addSource(cmd.Context(), a, flags, nil)
+			request, err := flags.prepare(cmd.Context(), a)
+			if err != nil {
+				return err
+			}
+			return addSource(cmd.Context(), a, flags, request, nil, false)
 		},
 	}
 	flags.add(cmd)
