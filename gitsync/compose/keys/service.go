@@ -290,7 +290,7 @@ func lifecycleKeys() []Row {
 		honoured("services.*.x-gitswarm.standby.interval", "time between syncs; default: 1 min"),
 		honoured("services.*.x-gitswarm.standby.max_pause", "time limit for freezing the service during a sync"),
 		honoured("services.*.x-gitswarm.standby.failover", "same as x-gitswarm.failover"),
-		honoured("services.*.x-gitswarm.standby.failover.max_data_loss", ""),
+		honoured("services.*.x-gitswarm.standby.failover.max_data_loss", "same as x-gitswarm.failover.max_data_loss"),
 		honoured("services.*.x-gitswarm.failover", "starts the service from its standby copy when its node is lost. The service stops whenever its node cannot reach the managers"),
 		honoured("services.*.x-gitswarm.failover.max_data_loss", "failover is automatic only if it loses at most this period of writes; must be longer than the standby interval plus 15 s"),
 		honoured("services.*.x-gitswarm.schedule", "runs the service as a cron job, such as `15 3 * * *`, with no replicas; see [Cron jobs](../guides/cron-jobs.md#cron-jobs)"),

@@ -13,9 +13,40 @@ import (
 // maxPageListItems limits the lists of error_page and maintenance, which every route repeats.
 const maxPageListItems = 32
 
+// nestedKeys describes the keys of the mappings in an entry of x-gitswarm.http.
+var nestedKeys = map[string][]struct{ name, text string }{
+	"error_page": {
+		{"file", "the page for the proxy's own errors: 500, 502, 503 and 504"},
+		{"upstream_status", "responses of the service to replace too, such as `[404, 502-504]` or `5xx`"},
+	},
+	"maintenance": {
+		{"enabled", "`true` responds with 503 instead of forwarding requests"},
+		{"file", "the page to show during maintenance"},
+		{"allow", "client addresses and CIDR ranges that still reach the service"},
+		{"retry_after", "the value of Retry-After, such as `30m`"},
+	},
+}
+
+// NativeKeys maps the keys of an x-gitswarm.http entry to their descriptions. If parent is not
+// empty, it returns the keys below that one.
+func NativeKeys(parent string) map[string]string {
+	if parent == "" {
+		return maps.Clone(nativeKeys)
+	}
+	keys := map[string]string{}
+	for _, key := range nestedKeys[parent] {
+		keys[key.name] = key.text
+	}
+	return keys
+}
+
 // options returns a parser for the mapping under key. A single value stands for the first of the
 // valid keys.
-func (e *httpEntry) options(key string, valid ...string) *httpEntry {
+func (e *httpEntry) options(key string) *httpEntry {
+	var valid []string
+	for _, nested := range nestedKeys[key] {
+		valid = append(valid, nested.name)
+	}
 	keys, ok := e.keys[key].(map[string]any)
 	if !ok {
 		keys = map[string]any{valid[0]: e.keys[key]}
@@ -46,7 +77,7 @@ func (e *httpEntry) errorPage() (page swarm.ErrorPage) {
 	if _, given := e.keys["error_page"]; !given {
 		return page
 	}
-	options := e.options("error_page", "file", "upstream_status")
+	options := e.options("error_page")
 	if page.Page = options.file(); page.Page == "" {
 		options.refuse("", "a file is required; use error_page: error.html")
 	}
@@ -78,7 +109,7 @@ func (e *httpEntry) maintenance() (off swarm.Maintenance) {
 	if _, given := e.keys["maintenance"]; !given {
 		return off
 	}
-	options := e.options("maintenance", "enabled", "file", "allow", "retry_after")
+	options := e.options("maintenance")
 	on := swarm.Maintenance{Enabled: true, Page: options.file(), Allow: options.texts("allow"), RetryAfter: options.limit("retry_after")}
 	for _, text := range on.Allow {
 		if _, err := netip.ParsePrefix(text); err == nil {
