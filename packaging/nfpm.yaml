@@ -24,6 +24,7 @@ contents:
   - {src: "${STAGE}/pages/_gitswarm", dst: /usr/share/zsh/vendor-completions/_gitswarm, expand: true, packager: deb}
   - {src: "${STAGE}/pages/_gitswarm", dst: /usr/share/zsh/site-functions/_gitswarm, expand: true, packager: rpm}
   - {src: "${STAGE}/pages/gitswarm.fish", dst: /usr/share/fish/vendor_completions.d/gitswarm.fish, expand: true}
+  - {src: "docs/schemas/*.json", dst: /usr/share/gitswarm/schemas/}
   # postinst copies it to /etc/gitswarm
   - {src: packaging/gitswarm.yaml, dst: /usr/share/gitswarm/gitswarm.yaml, packager: deb}
   - {src: packaging/gitswarm.yaml, dst: /etc/gitswarm/gitswarm.yaml, type: "config|noreplace", packager: rpm}
@@ -37,7 +38,7 @@ contents:
 
 overrides:
   deb:
-    depends: ["crun | runc", nftables, iproute2, e2fsprogs, ca-certificates, "debconf (>= 0.5) | debconf-2.0"]
+    depends: ["crun | runc", nftables, iproute2, e2fsprogs, ca-certificates, passwd, "debconf (>= 0.5) | debconf-2.0"]
     scripts:
       preinstall: packaging/deb/preinst
       postinstall: packaging/deb/postinst
@@ -46,6 +47,7 @@ overrides:
   rpm:
     # The package is iproute on Fedora and iproute2 on openSUSE.
     depends: ["(crun or runc)", nftables, "(iproute or iproute2)", e2fsprogs, ca-certificates]
+    recommends: ["(shadow-utils or shadow)"] # groupadd
     scripts:
       postinstall: packaging/rpm/post
       preremove: packaging/rpm/preun

@@ -165,7 +165,7 @@ func (c *Client) unreachable(err error) error {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
 		remedy = "the daemon is not running: start it with `systemctl start gitswarm` or `gitswarm daemon`, or set GITSWARM_HOST"
 	case errors.Is(err, fs.ErrPermission):
-		remedy = "no permission to use the socket: run `sudo usermod -aG gitswarm $USER`, then log in again"
+		remedy = "no permission to use the socket: " + socketAdvice()
 	}
 	if cause, ok := errors.AsType[*net.OpError](err); ok {
 		err = cause.Err

@@ -18,6 +18,7 @@ func TestDebInstallUpgradeAndRemove(t *testing.T) {
 	repo := m.deployHello("hello-deb")
 	m.checkService()
 	m.checkUpgrade(repo)
+	m.checkSocketGroup()
 	m.checkConfigPreserved()
 	m.checkRemove()
 	m.checkPurge()
@@ -29,6 +30,14 @@ func (m *machine) checkService() {
 	expect(m.t, "journal", m.run("journalctl --no-pager -u gitswarm"), "msg=")
 	m.run("zcat /usr/share/doc/gitswarm/changelog.Debian.gz | grep -q '^gitswarm ('")
 	m.run("echo '# of an earlier version' | tee -a /usr/share/gitswarm/gitswarm.yaml >>/etc/gitswarm/gitswarm.yaml")
+}
+
+// checkSocketGroup follows the advice that a user without root gets.
+func (m *machine) checkSocketGroup() {
+	m.t.Helper()
+	m.run("getent group gitswarm | grep -q ':$' && useradd ana")
+	expect(m.t, "status as a user", m.run("! runuser -u ana gitswarm status 2>&1"), "`sudo usermod -aG gitswarm $USER`")
+	m.run("usermod -aG gitswarm ana && runuser -u ana gitswarm ps")
 }
 
 // checkConfigPreserved checks that an upgrade replaces an unmodified configuration file, and keeps

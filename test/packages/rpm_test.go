@@ -34,6 +34,7 @@ func TestRPMInstallUpgradeAndRemove(t *testing.T) {
 	m.run("grep -q '^log_level: debug' /etc/gitswarm/gitswarm.yaml")
 	m.run("gitswarm upgrade")
 	m.expectSameContainers("after gitswarm upgrade", containers)
+	m.checkSocketGroup()
 
 	// dnf also removes unused dependencies, and must remove gitswarm before them.
 	expect(t, "package removal", m.run("dnf remove -y gitswarm; ! command -v crun"), "Complete!", "/var/lib/gitswarm")
