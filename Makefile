@@ -112,7 +112,7 @@ ci: ## what .ci/run runs: make test, then all other checks that every change mus
 .PHONY: nightly
 nightly: setup-data ## everything that make ci leaves out (needs root; several hours)
 	@scripts/stages --keep-going race test-differential-long test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
-		test-shares test-data test-builds test-workflows test-vm demo-preview chaos soak
+		test-shares test-data test-sops test-builds test-workflows test-vm demo-preview chaos soak
 
 .PHONY: test-unit
 test-unit: setup
@@ -172,6 +172,11 @@ test-builds: setup ## the tests behind the tag "builds": comparison with docker 
 .PHONY: test-workflows
 test-workflows: setup ## the tests behind the tag "workflows": up, environments and laptop commands, with a real Gitea and sshd (needs root)
 	@gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" scripts/test-tag workflows
+
+.PHONY: test-sops
+test-sops: setup-data ## compare encryption and decryption with the real sops and age
+	@scripts/conda-tools sops=go-sops
+	@$(TEST) ./gitsync/sops
 
 .PHONY: test-import
 test-import: setup ## migrate a Compose project and ten Docker Swarm stacks with their data, under load (needs root; installs docker.io; about 5 minutes)
@@ -347,5 +352,5 @@ verify: ## format, tidy and regenerate; fails if that changes anything
 	go -C builder mod tidy
 	go -C test/conformance mod tidy
 	go -C test/traefik mod tidy
-	go test -vet=off ./gitsync/compose ./gitsync/compose/routes ./manager/api ./manager/claims ./policy ./cmd/gitswarm -run TestTheManual -update
+	go test -vet=off ./gitsync/compose ./gitsync/compose/routes ./manager/api ./manager/claims ./policy ./internal/schema ./cmd/gitswarm -run TestTheManual -update
 	git diff --exit-code
