@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gitswarm/gitswarm/internal/build"
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/backuptarget"
 	"github.com/gitswarm/gitswarm/internal/cli/environment"
@@ -51,6 +52,8 @@ func Command(a *cli.App) *cobra.Command {
 		Example: "  gitswarm init --repo https://example.com/team/stacks.git\n" +
 			"  gitswarm status\n" +
 			"  gitswarm logs -f shop/web",
+		Version: VersionLine(build.Version()),
+
 		SilenceErrors: true, SilenceUsage: true,
 		PersistentPreRun: func(cmd *cobra.Command, _ []string) {
 			if cmd.Flags().Changed("context") && !cmd.Flags().Changed("host") {

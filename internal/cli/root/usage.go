@@ -3,6 +3,7 @@ package root
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,6 +12,12 @@ import (
 // execute runs the command line and rejects unknown subcommands. Cobra does so only at the top
 // level: for `gitswarm volume bogus` and `gitswarm help bogus` it prints help and reports success.
 func execute(ctx context.Context, root *cobra.Command) error {
+	args, err := translateDockerVerb(root, os.Args[1:])
+	if err != nil {
+		return err
+	}
+	root.SetArgs(args)
+	acceptSeparateService(root)
 	addUsageToArgErrors(root)
 	var unknown error
 	help := root.HelpFunc()

@@ -60,6 +60,7 @@ func runCommand(a *cli.App) *cobra.Command {
 	flags.add(cmd)
 	cmd.Flags().StringVar(&flags.entrypoint, "entrypoint", "", "override the entrypoint; \"\" clears it")
 	cmd.Flags().BoolVarP(&flags.detach, "detach", "d", false, "run the command in the background and print its task ID")
+	cmd.Flags().Bool("rm", false, "accepted for compatibility with Docker; the container is always removed")
 	cmd.Flags().DurationVar(&flags.timeout, "timeout", 0, "stop the command after this duration and exit with code 124")
 	return cmd
 }
