@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -38,6 +40,9 @@ func (s *Server) buildLogs(ctx context.Context, query logQuery) (func(context.Co
 	if target.stack == "" || query.Access || query.Tail >= 0 || !query.Since.IsZero() {
 		return nil, Invalid("invalid request for build logs", "name a stack or a service, and omit access, tail and since")
 	}
+	if query.Follow {
+		s.fetchNewCommit(ctx, target.stack, query.Revision)
+	}
 	builds, err := s.loggedBuilds(ctx, target, query)
 	if err != nil {
 		return nil, err
@@ -63,6 +68,25 @@ func (s *Server) buildLogs(ctx context.Context, query logQuery) (func(context.Co
 		}
 		return s.withHostnames(group.Wait())
 	}, nil
+}
+
+// buildFetchTimeout limits how long a slow git server delays a build log.
+const buildFetchTimeout = 15 * time.Second
+
+// fetchNewCommit syncs the sources that may have a stack, so that a request right after a push
+// finds the builds of that commit without waiting for the next poll.
+func (s *Server) fetchNewCommit(ctx context.Context, stack swarm.StackName, revision string) {
+	ctx, cancel := context.WithTimeout(ctx, buildFetchTimeout)
+	defer cancel()
+	var syncs sync.WaitGroup
+	for _, source := range s.pendingSources(ctx, Goal{Stack: stack, Revision: revision}) {
+		syncs.Go(func() {
+			if err := s.Sources.SyncSource(ctx, source.ID); err != nil {
+				s.Log.Debug("failed to fetch source for a build log", "source", source.ID, "err", err)
+			}
+		})
+	}
+	syncs.Wait()
 }
 
 // loggedBuilds returns the builds that a query selects. It finds them only through a stack that the

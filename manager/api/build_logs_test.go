@@ -43,7 +43,8 @@ func (buildOutput) BuildLog(_ context.Context, id string, _ bool, w io.Writer) e
 
 func TestBuildLogsAreLimitedToTheCallersSource(t *testing.T) {
 	cluster := building{&small{}}
-	server := New(Config{View: func() View { return cluster }, Changes: func() Changes { return still{} }, Rollouts: buildOutput{}})
+	server := New(Config{View: func() View { return cluster }, Changes: func() Changes { return still{} }, Rollouts: buildOutput{},
+		Sources: onSync{do: func() {}}})
 	token := cluster.user("ana", swarm.UserViewer, "apps", time.Now().Add(time.Hour))
 	for target, want := range map[string]string{
 		"shop": "shop", "shop/web&follow=true": "shop", "pr-2-shop": "pr-2-shop", "shop&revision=aaaa": "earlier",
@@ -54,5 +55,29 @@ func TestBuildLogsAreLimitedToTheCallersSource(t *testing.T) {
 		if want == "" && response.Code != http.StatusNotFound || want != "" && !strings.Contains(body, `"output of `+want+`"`) {
 			t.Errorf("%s: got %d %s, want the log of %q", target, response.Code, body[max(len(body)-200, 0):], want)
 		}
+	}
+}
+
+type onSync struct {
+	Sources
+	do func()
+}
+
+func (s onSync) SyncSource(context.Context, swarm.SourceID) error {
+	s.do()
+	return nil
+}
+
+func TestFollowedBuildLogFindsACommitThatWasNotPolledYet(t *testing.T) {
+	cluster := &small{}
+	var view View = cluster
+	server := New(Config{
+		View: func() View { return view }, Changes: func() Changes { return still{} }, Rollouts: buildOutput{},
+		Sources: onSync{do: func() { view = building{cluster} }},
+	})
+	token := cluster.user("ana", swarm.UserViewer, "apps", time.Now().Add(time.Hour))
+	response := askAs(server, token, http.MethodGet, "/v1/logs?build=true&follow=true&target=shop")
+	if !strings.Contains(response.Body.String(), "output of shop") {
+		t.Errorf("got %d %.200s", response.Code, response.Body)
 	}
 }
