@@ -87,6 +87,9 @@ func awaitGoalOnce(ctx context.Context, a *App, c *Client, goal api.Goal, remain
 	if goal.Accepted {
 		query.Set("accepted", "true")
 	}
+	if goal.IgnoreBuilds {
+		query.Set("ignoreBuilds", "true")
+	}
 	if goal.After > 0 {
 		query.Set("after", strconv.FormatUint(goal.After, 10))
 	}
@@ -149,6 +152,7 @@ func ActOnStack(ctx context.Context, a *App, stack, verb string, in any, wait Wa
 		return err
 	}
 	goal := api.Goal{Stack: swarm.StackName(stack), Services: services, Accepted: verb != "retry" && verb != "resume" && verb != "expedite"}
+	goal.IgnoreBuilds = wait.IgnoreBuilds
 	if wait.Wait && verb != "resume" { // resume reports the outcome of the latest commit, even if that rollout already finished
 		var before api.Stack
 		if err := client.Get(ctx, "/v1/stacks/"+url.PathEscape(stack), nil, &before); err != nil {
@@ -173,6 +177,8 @@ func ActOnStack(ctx context.Context, a *App, stack, verb string, in any, wait Wa
 type WaitFlags struct {
 	Wait    bool
 	Timeout time.Duration
+
+	IgnoreBuilds bool // not a flag: set by commands that start no build
 }
 
 // Add registers the flags on cmd.

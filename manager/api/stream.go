@@ -36,6 +36,8 @@ type (
 		After    uint64   `query:"after" doc:"ignore failures of rollouts with this ID or lower"`
 		Accepted bool     `query:"accepted" doc:"wait for the accepted revision, regardless of newer commits"`
 		Seconds  int      `query:"seconds" minimum:"1" maximum:"86400" default:"1800" doc:"timeout in seconds"`
+
+		IgnoreBuilds bool `query:"ignoreBuilds" doc:"ignore running and failed builds; applies only if the accepted parameter is set"`
 	}
 )
 

@@ -99,3 +99,14 @@ func TestScaleIgnoresTheFailedBuildOfARedeployment(t *testing.T) {
 		t.Errorf("outcome %+v, ended = %t", outcome, ended)
 	}
 }
+
+func TestRestartIgnoresTheFailedBuildOfARedeployment(t *testing.T) {
+	snap := awaitingBuild(swarm.Build{State: swarm.BuildFailed})
+	snap.Stacks[0].Head.Revision = snap.Stacks[0].Accepted.Revision
+	for ignore, want := range map[bool]int{true: CodeHealthy, false: CodeFailed} {
+		goal := Goal{Accepted: true, After: 1, IgnoreBuilds: ignore}
+		if outcome, ended := snap.Judge(snap.Stacks[0], goal, Progress{}); !ended || outcome.Code != want {
+			t.Errorf("IgnoreBuilds = %t: outcome %+v, ended = %t", ignore, outcome, ended)
+		}
+	}
+}

@@ -16,6 +16,8 @@ type Goal struct {
 	Accepted bool              // wait for the accepted revision and ignore problems with the newest commit
 
 	Source swarm.SourceID // restricts the wait to the stacks of this source; empty means all sources
+
+	IgnoreBuilds bool // used with Accepted: the command starts no build, so any build is that of another command
 }
 
 // includes reports whether the goal covers the named stack.

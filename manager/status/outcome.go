@@ -139,7 +139,7 @@ func (w wait) judgeNewest(r swarm.StackRecord, source swarm.Source) (Outcome, bo
 // judgeAsked answers for what an operator asked for: a restart, another number
 // of replicas, another revision. An older rollout that failed is none of it.
 func (w wait) judgeAsked(r swarm.StackRecord, source swarm.Source) (Outcome, bool) {
-	if awaitsRequestedBuild(r) && len(w.goal.Services) == 0 { // commands that start builds wait for the whole stack
+	if awaitsRequestedBuild(r) && !w.goal.IgnoreBuilds && len(w.goal.Services) == 0 { // commands that start builds wait for the whole stack
 		return w.judgeBuild(r)
 	}
 	begun := r.Rollout.To.Key() == r.Accepted.Key() || quarantined(r, r.Accepted)

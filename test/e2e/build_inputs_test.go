@@ -43,6 +43,12 @@ func TestBuildKeepsItsBaseUntilRedeployPull(t *testing.T) {
 	w.run(0, "redeploy", "shop", "--pull")
 	w.wait(commit, 0)
 	w.expectBuilt("a commit that needs the newer base", "shop/web", "newest", 8)
+
+	// A failed build is reported only by the command that started it.
+	must(t, w.PushBase(t.Context(), "moving:1", "BASE=broken"))
+	w.run(2, "redeploy", "shop", "--pull", "--wait")
+	w.run(0, "restart", "shop", "--wait")
+	w.run(0, "redeploy", "shop", "--wait")
 }
 
 func TestBuildFromAppliedDirectory(t *testing.T) {

@@ -23,6 +23,7 @@ func redeployCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			wait.IgnoreBuilds = !pull
 			return cli.ActOnStack(cmd.Context(), a, stack, "redeploy", map[string]any{"services": orNone(services), "pull": pull}, wait)
 		},
 	}

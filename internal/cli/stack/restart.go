@@ -7,7 +7,7 @@ import (
 )
 
 func restartCommand(a *cli.App) *cobra.Command {
-	var wait cli.WaitFlags
+	wait := cli.WaitFlags{IgnoreBuilds: true}
 	cmd := &cobra.Command{
 		Use:   "restart STACK | STACK/SERVICE…",
 		Short: "Perform a rolling restart of a stack or services",
