@@ -3,6 +3,8 @@ package stack
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -40,7 +42,12 @@ func execCommand(a *cli.App) *cobra.Command {
 			if len(command) == 0 {
 				return errors.New("a command is required: gitswarm exec STACK/SERVICE -- COMMAND")
 			}
-			return runInReplica(cmd.Context(), a, args[0], command, flags)
+			err := runInReplica(cmd.Context(), a, args[0], command, flags)
+			exit, _ := errors.AsType[*cli.ExitError](err)
+			if exit != nil && exit.Code == 127 && args[1] != "--" && len(command) > 1 && !strings.Contains(args[0], "/") {
+				fmt.Fprintf(a.Stderr, "if %s is a service, write %s/%s\n", args[1], args[0], args[1])
+			}
+			return err
 		},
 	}
 	cmd.Flags().SetInterspersed(false)

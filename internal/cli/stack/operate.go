@@ -14,7 +14,7 @@ func splitTargets(targets []string) (stack string, services []string, err error)
 			return "", nil, fmt.Errorf("invalid target %q: use STACK or STACK/SERVICE", target)
 		}
 		if stack != "" && name != stack {
-			return "", nil, fmt.Errorf("%s and %s are in different stacks; all services must be in the same stack", targets[0], target)
+			return "", nil, fmt.Errorf("%s and %s are in different stacks; all services must be in the same stack (name each as STACK/SERVICE)", targets[0], target)
 		}
 		stack = name
 		if ok {
