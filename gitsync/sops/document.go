@@ -192,9 +192,10 @@ func (d *Document) Encrypt(plaintext []byte) ([]byte, error) {
 	// The caller is about to overwrite the only copy of the content.
 	decrypted, binary, err := d.decrypt(data)
 	switch {
-	case err != nil || binary != d.binary || !Recognise(data) || CheckMetadata(data) != nil,
-		d.kind == formatINI && !slices.Equal(iniSettings(plaintext), iniSettings(decrypted)):
+	case err != nil || binary != d.binary || !Recognise(data) || CheckMetadata(data) != nil:
 		return nil, &SyntaxError{Problem: "its content would change if it were encrypted value by value"}
+	case d.kind == formatINI && !slices.Equal(iniSettings(plaintext), iniSettings(decrypted)):
+		return nil, &SyntaxError{Problem: "the INI format of sops would change quoted values, repeated keys, or values with # or ;"}
 	case d.original != nil && bytes.Equal(decrypted, d.Plaintext):
 		return d.original, nil
 	case w.encrypted == 0 && w.skipped > 0:

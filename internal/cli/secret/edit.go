@@ -64,7 +64,7 @@ func editCommand(a *cli.App) *cobra.Command {
 }
 
 func saveEdit(a *cli.App, file secretFile, doc *sops.Document, content []byte) error {
-	if len(content) == 0 { // what a failed pipeline or a full disk leaves
+	if len(content) == 0 && (!file.exists || len(doc.Plaintext) > 0) { // what a failed pipeline or a full disk leaves
 		return fmt.Errorf("%s was not saved, because the new content is empty", file.name)
 	}
 	return file.save(a.Stdout, doc, content)
