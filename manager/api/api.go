@@ -182,6 +182,9 @@ func add[I, O any](to router, op huma.Operation, handle func(context.Context, *I
 		if err != nil {
 			return nil, failure.Of(to.server.Explain(err), status)
 		}
+		if isAudited(op) {
+			to.server.auditRequest(ctx, op.OperationID, in)
+		}
 		return out, nil
 	})
 }
