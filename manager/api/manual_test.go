@@ -49,6 +49,7 @@ func commandsByOperation() map[string][]string {
 		"backup":     {"backup"},
 		"push-image": {"image push"}, "upload-image-blob": {"image push"}, "remove-image": {"image rm"},
 		"list-outdated-images": {"image outdated"}, "get-signing-key": {"image signing-key"},
+		"list-builds": nil, "terminal": nil,
 		"list-images": {"image ls"}, "prune-images": {"image prune"},
 		"list-receivers": {"notify ls"}, "set-receiver": {"notify add"}, "remove-receiver": {"notify rm"}, "test-receiver": {"notify test"},
 

@@ -44,6 +44,8 @@ func (s *Server) streamRoutes(to router) {
 	addStream(to, "wait", "/v1/wait", "Wait for a revision, streaming JSON lines; the last line has the outcome", WaitLine{}, s.wait)
 	addStream(to, "logs", "/v1/logs", "Stream task logs as JSON lines", LogLine{}, s.logs)
 	s.findRoutes(to)
+	s.terminalRoute(to)
+	s.buildRoutes(to)
 	s.imageUpdateRoutes(to)
 	s.imageRoutes(to)
 	s.execRoute(to)

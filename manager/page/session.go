@@ -88,6 +88,9 @@ func checkSameOrigin(r *http.Request) error {
 	if from := r.Header.Get("Sec-Fetch-Site"); from != "" && from != "same-origin" && from != "none" {
 		return fmt.Errorf("cross-origin request rejected (%s)", strings.Map(printable, from))
 	}
+	if r.Method == http.MethodGet && r.Header.Get("Upgrade") != "" {
+		return checkWebSocketOrigin(r)
+	}
 	if r.Method == http.MethodGet || r.Method == http.MethodHead {
 		return nil
 	}
@@ -98,6 +101,17 @@ func checkSameOrigin(r *http.Request) error {
 		return fmt.Errorf("missing %s header", csrfHeader)
 	}
 	return nil
+}
+
+// checkWebSocketOrigin prevents cross-site WebSocket hijacking. A handshake is a GET request that any
+// page can send with the user's cookies. It cannot carry csrfHeader, and may lack Sec-Fetch-Site, but
+// browsers always send Origin (RFC 6455, section 4.1).
+func checkWebSocketOrigin(r *http.Request) error {
+	origin := r.Header.Get("Origin")
+	if strings.EqualFold(origin, "https://"+r.Host) || r.TLS == nil && strings.EqualFold(origin, "http://"+r.Host) {
+		return nil
+	}
+	return fmt.Errorf("cross-origin WebSocket rejected (%s)", strings.Map(printable, origin))
 }
 
 func printable(char rune) rune {

@@ -14,7 +14,9 @@ import (
 
 // requestHeaders are the browser request headers that are forwarded to the daemon. Cookies are
 // deliberately excluded.
-var requestHeaders = []string{"Accept-Encoding", "Content-Type", "Last-Event-Id"}
+var requestHeaders = []string{
+	"Accept-Encoding", "Content-Type", "Last-Event-Id", "Upgrade", "Sec-WebSocket-Key", "Sec-WebSocket-Version",
+}
 
 // responseHeaders are the daemon response headers that are forwarded to the browser.
 var responseHeaders = []string{"Content-Type", "Content-Encoding", "Cache-Control", forward.StaleHeader}
@@ -33,12 +35,19 @@ func newAPIProxy(client *cli.Client) http.Handler {
 				header.Set(name, value)
 			}
 		}
+		if header.Get("Upgrade") != "" {
+			header.Set("Connection", "Upgrade")
+		}
 		resp, err := client.Send(r.Context(), r.Method, r.URL.EscapedPath(), r.URL.Query(), r.Body, header)
 		if err != nil {
 			writeError(w, err)
 			return
 		}
 		defer resp.Body.Close()
+		if daemon, ok := resp.Body.(io.ReadWriteCloser); ok && resp.StatusCode == http.StatusSwitchingProtocols {
+			relayUpgrade(r.Context(), w, resp.Header, daemon)
+			return
+		}
 		for _, name := range responseHeaders {
 			if value := resp.Header.Get(name); value != "" {
 				w.Header().Set(name, value)

@@ -40,7 +40,7 @@ func RequirementsFor(operation string) (Requirements, bool) {
 		"list-routes", "find-route", "list-certificates", "get-root", "list-receivers":
 		return Requirements{Role: swarm.UserViewer, Stale: true}, true
 
-	case "list-previews":
+	case "list-previews", "list-builds":
 		return Requirements{Role: swarm.UserViewer, Bound: true, Stale: true}, true
 
 	case "list-recipients": // the first call generates a key, so it must run on the leader
@@ -57,6 +57,8 @@ func RequirementsFor(operation string) (Requirements, bool) {
 		return Requirements{Role: swarm.UserOperator}, true
 	case "list-images", "list-outdated-images", "get-signing-key", "get-recovery":
 		return Requirements{Role: swarm.UserViewer}, true
+	case "terminal":
+		return Requirements{Role: swarm.UserOperator, Bound: true}, true
 	case "prune-images", "remove-image":
 		return Requirements{Role: swarm.UserOperator}, true
 	case "list-volume-backups", "list-volume-restores", "list-backup-targets":
