@@ -1,47 +1,53 @@
-// The builds of a stack's newest revision and their output, like `gitswarm logs --build`.
-import { html, ErrorMessage, StatusBadge, useEffect, useState, useTick } from "./view.js";
-import { streamLines } from "./ask.js";
-import { Lines, parseLine } from "./logs.js";
-import { ago, shortRevision } from "./time.js";
+// Builds and their output, like `gitswarm logs --build`.
+import { html, StatusBadge, useTick } from "./view.js";
+import { live } from "./live.js";
+import { formatDuration, now, shortRevision } from "./time.js";
+import { ActionButton } from "./act.js";
+import { Output } from "./output.js";
+import { age, detail, linkTo, ListPage, Table, useResource } from "./list-page.js";
 
-const maxLines = 2000;
+const idOf = (build) => `${build.stack}/${build.id}`;
+const versionOf = (build) => build.id + build.started + build.state;
 
+const columns = {
+  State: (build) => html`<${StatusBadge} word=${build.state} />`,
+  Revision: (build) => html`<span class="revision">${shortRevision(build.revision)}</span>`,
+  Node: (build) => build.node,
+  Started: (build) => age(build.started),
+  Duration: ({ started, finished }) => started && formatDuration((finished ? Date.parse(finished) : now()) - Date.parse(started)),
+  Step: ({ step, error, file, line }) => (step || error) && html`<code>${step}</code>${detail(line ? `${file ?? "dockerfile_inline"}:${line}: ${error}` : error)}`,
+};
+
+// Builds is the stack tab with the builds of the newest revision.
 export function Builds({ stack }) {
   useTick();
   const builds = stack.builds ?? [];
-  if (!builds.length) return html`<p class="muted">No builds.</p>`;
+  const query = { target: stack.name, build: true, follow: builds.some((build) => build.state === "running") };
   return html`<section aria-label="Builds" class="logs">
-    <table class="builds">
-      <thead><tr><th>Services</th><th>State</th><th>Revision</th><th>Node</th><th>Started</th><th>Step</th></tr></thead>
-      <tbody>${builds.map((build) => html`<tr key=${build.id}>
-        <th scope="row">${build.services.join(", ")}</th>
-        <td><${StatusBadge} word=${build.state} /></td>
-        <td><code>${shortRevision(build.revision)}</code></td>
-        <td>${build.node ?? "–"}</td>
-        <td>${ago(build.started) || "–"}</td>
-        <td>${build.step ? html`<code>${build.step}</code>` : "–"}</td>
-      </tr>`)}</tbody>
-    </table>
-    <${Output} key=${builds.map((build) => build.id + build.started + build.state).join()} target=${stack.name}
-      follow=${builds.some((build) => build.state === "running")} />
+    <${Table} rows=${builds} empty="No builds." columns=${{ Services: (build) => build.services.join(", "), ...columns }} />
+    ${builds.length > 0 && html`<${Output} key=${builds.map(versionOf).join()} query=${query} />`}
   </section>`;
 }
 
-// Output shows the log from its start. Build output has no timestamps to resume from, so the
-// component is replaced whenever a build changes its state or starts again.
-function Output({ target, follow }) {
-  const [lines, setLines] = useState([]);
-  const [problem, setProblem] = useState(null);
-  useEffect(() => {
-    const controller = new AbortController();
-    const read = async () => {
-      for await (const batch of streamLines("v1/logs", { target, build: true, follow }, controller.signal)) {
-        const fresh = batch.map((line) => ({ ...parseLine(line), at: null, from: line.task.split("/")[1] }));
-        setLines((previous) => [...previous, ...fresh].slice(-maxLines));
-      }
-    };
-    read().catch((error) => controller.signal.aborted || setProblem(error));
-    return () => controller.abort();
-  }, [target, follow]);
-  return html`${problem && html`<${ErrorMessage} problem=${problem} />`}<${Lines} shown=${lines} />`;
+export function BuildsPage({ names: [id] }) {
+  const [builds, problem] = useResource("v1/builds");
+  if (id) return html`<${Build} rows=${builds?.filter((build) => idOf(build) === id)} problem=${problem} stack=${id.split("/")[0]} />`;
+  return html`<${ListPage} title="Builds" intro="The images that the cluster built, newest first. Select one to read its log.">
+    <${Table} rows=${builds} problem=${problem} keyOf=${idOf}
+      empty=${html`No builds yet. Give a service a <code>build:</code> section and push it.`}
+      columns=${{ Build: (build) => html`<a href=${linkTo("builds", idOf(build))}>${build.stack}/${build.services.join(", ")}</a>`, ...columns }} />
+  <//>`;
+}
+
+function Build({ stack, rows, problem }) {
+  const build = rows?.[0];
+  const newest = live.stacks.get(stack)?.builds?.some(({ id }) => id === build?.id);
+  return html`<${ListPage} title="Build of ${stack}" back=${["builds", "Builds"]}>
+    <${Table} rows=${rows} problem=${problem} empty="This build is no longer retained."
+      columns=${{ Services: ({ services }) => html`<a href=${linkTo("stacks", stack)}>${services.join(", ")}</a>`, ...columns }} />
+    ${newest && build.state === "failed" && html`<div class="tools"><${ActionButton} command="gitswarm retry ${stack}" /></div>`}
+    ${build && html`<${Output} key=${versionOf(build)} query=${{
+      target: `${stack}/${build.services[0]}`, build: true, revision: newest ? "" : build.revision, follow: build.state === "running",
+    }} />`}
+  <//>`;
 }

@@ -1,4 +1,5 @@
 // The registry of pages and stack tabs. Each module is loaded on first use, after its stylesheet (style).
+const style = "list-page.css";
 
 // A page with a link appears in the navigation, under its group. The groups that path captures are passed
 // to the component as names. parent is the link to highlight for a page that has none.
@@ -6,12 +7,20 @@ export const pages = [
   { path: /^$/, at: "", link: "Stacks", group: "Deploy", load: () => import("./overview.js"), component: "Overview" },
   { path: /^stacks\/([^/]+)(?:\/(\w+))?(?:\/(.+))?$/, parent: "Stacks", load: () => import("./stack.js"), component: "Stack" },
   { path: /^previews$/, at: "previews", link: "Previews", group: "Deploy", load: () => import("./previews.js"), component: "Previews" },
-  { path: /^plan$/, at: "plan", link: "Plan", group: "Deploy", load: () => import("./plan.js"), component: "Plan" },
+  { path: /^plan(?:\/(.+))?$/, at: "plan", link: "Plan", group: "Deploy", load: () => import("./plan.js"), component: "Plan" },
+  { path: /^builds(?:\/(.+))?$/, at: "builds", link: "Builds", group: "Deploy", load: () => import("./builds.js"), component: "BuildsPage", style },
+  { path: /^images$/, at: "images", link: "Image updates", group: "Deploy", load: () => import("./images.js"), component: "ImagesPage", style },
 
   { path: /^routes$/, at: "routes", link: "Domains", group: "Operate", load: () => import("./routes.js"), component: "Routes" },
+  { path: /^volumes(?:\/(.+))?$/, at: "volumes", link: "Volumes", group: "Operate", load: () => import("./volumes-page.js"), component: "VolumesPage", style },
+  { path: /^cron(?:\/(.+))?$/, at: "cron", link: "Cron jobs", group: "Operate", load: () => import("./cron.js"), component: "CronPage", style },
+  { path: /^variables(?:\/(.+))?$/, at: "variables", link: "Variables", group: "Operate", load: () => import("./variables.js"), component: "VariablesPage", style },
+  { path: /^terminal(?:\/(.+))?$/, at: "terminal", link: "Terminal", group: "Operate", load: () => import("./terminal.js"), component: "TerminalPage", style, role: "operator" },
 
   { path: /^machines$/, at: "machines", link: "Nodes", group: "Cluster", load: () => import("./machine.js"), component: "NodesPage" },
   { path: /^machines\/([^/]+)$/, parent: "Nodes", load: () => import("./machine.js"), component: "NodePage" },
+  { path: /^sources$/, at: "sources", link: "Sources", group: "Cluster", load: () => import("./sources.js"), component: "SourcesPage", style },
+  { path: /^events$/, at: "events", link: "Events", group: "Cluster", load: () => import("./events.js"), component: "EventsPage", style },
 ];
 
 // A tab's component receives { stack, argument, changed }. argument is the rest of the path.
@@ -19,7 +28,7 @@ export const stackTabs = [
   { at: "", name: "Resources", load: () => import("./resources.js"), component: "Resources" },
   { at: "logs", name: "Logs", load: () => import("./logs.js"), component: "Logs" },
   { at: "usage", name: "Metrics", load: () => import("./usage.js"), component: "Usage" },
-  { at: "builds", name: "Builds", load: () => import("./builds.js"), component: "Builds", shown: (stack) => stack.builds },
+  { at: "builds", name: "Builds", load: () => import("./builds.js"), component: "Builds", style, shown: (stack) => stack.builds },
   { at: "history", name: "History", load: () => import("./history.js"), component: "History" },
   { at: "changes", name: "Changes", load: () => import("./plan.js"), component: "Changes", shown: (stack) => stack.head !== stack.running },
 ];

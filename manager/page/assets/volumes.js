@@ -12,7 +12,7 @@ export function Volumes({ stacks }) {
     <table class="volumes">
       <thead><tr><th>Volume</th><th>State</th><th>Newest backup</th><th>Standby copy</th><th>Last drill passed</th></tr></thead>
       <tbody>${volumes.map((volume) => html`<tr key=${volume.volume}>
-        <th scope="row">${volume.volume}</th>
+        <th scope="row"><a href="#/volumes/${encodeURI(volume.volume)}">${volume.volume}</a></th>
         <td>${(volume.problems ?? [volume.newest ? "ok" : "no copy"]).map((word) => html`<${StatusBadge} word=${word} /> `)}</td>
         <td data-label="backup">${describe(volume.backup, volume.wantsBackup)}</td>
         <td data-label="standby">${describe(volume.standby, volume.wantsStandby)}</td>

@@ -1,0 +1,85 @@
+// The names of stored variables, secrets and configs, like `gitswarm env ls` and `secret ls`. Values
+// can be set, but the API never returns them.
+import { html, ErrorMessage, StatusBadge, useState } from "./view.js";
+import { live } from "./live.js";
+import { mutate } from "./ask.js";
+import { canOperate, Operation, OperatorsOnly } from "./operation.js";
+import { age, ClusterWideOnly, linkTo, ListPage, refresh, Select, sortedStacks, Table, useResource } from "./list-page.js";
+
+const changeVariables = (stack, change) => mutate("POST", `v1/stacks/${encodeURIComponent(stack)}/variables`, change);
+const base64 = (text) => btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(""));
+
+const Name = ({ name }) => html`<code>${name}</code>`;
+const lastChange = { Changed: ({ changed }) => age(changed), "Changed by": ({ by }) => by };
+
+export const VariablesPage = ({ names: [stack] }) => html`
+  <${ListPage} title="Variables and secrets" intro="Values are stored encrypted and are not shown here. A change rolls out at once.">
+    <${OperatorsOnly} what="Setting a value" />
+    <section aria-labelledby="variables"><h2 id="variables">Variables</h2><${Variables} initial=${stack ?? ""} /></section>
+    <section aria-labelledby="secrets"><h2 id="secrets">External secrets and configs</h2><${live.viewer.source ? ClusterWideOnly : Secrets} /></section>
+  <//>`;
+
+function Variables({ initial }) {
+  const [stack, setStack] = useState(initial);
+  const [scope, setScope] = useState("stack");
+  const [variables, problem] = useResource("v1/variables", { stack });
+  const stacks = new Set([...sortedStacks().filter(({ preview }) => !preview).map(({ name }) => name), initial].filter(Boolean));
+  return html`
+    <${Select} label="Stack" value=${stack} options=${[["", "all"], ...stacks]} onChange=${setStack} />
+    <${Table} rows=${variables} problem=${problem} keyOf=${(variable) => `${variable.stack} ${variable.name} ${variable.preview}`}
+      empty=${html`No variables. To store a whole file, run <code>gitswarm env import ${stack || "STACK"} .env</code>.`}
+      columns=${{
+        Name, Stack: (variable) => html`<a href=${linkTo("stacks", variable.stack)}>${variable.stack}</a>`,
+        State: ({ preview, deployed }) => (preview ? "for previews" : deployed ? html`<span class="good">deployed</span>` : html`<${StatusBadge} word="not deployed" />`),
+        ...lastChange, Actions: canOperate() && removeVariable,
+      }} />
+    ${canOperate() && (stack ? html`
+      <${ValueForm} key=${stack} what="variable" save=${(name, value) => changeVariables(stack, { set: { [name]: value }, preview: scope === "previews" })}>
+        <${Select} label="For" value=${scope} options=${[["stack", stack], ["previews", "its previews"]]} onChange=${setScope} />
+      <//>` : html`<p class="muted tools">Choose a stack to set a variable.</p>`)}`;
+}
+
+const removeVariable = ({ stack, name, preview }) => html`<${Operation} name="Remove" subject="${name} of ${stack}" danger
+  plan=${() => ({
+    text: `${preview ? `Previews of ${stack}` : stack} will be deployed without ${name}.`, command: `gitswarm env rm ${stack} ${name}${preview ? " --preview" : ""}`,
+  })}
+  run=${() => changeVariables(stack, { remove: [name], preview }).then(({ text }) => text)} />`;
+
+function Secrets() {
+  const [kind, setKind] = useState("secret");
+  const [secrets, problem] = useResource("v1/secrets");
+  return html`
+    <${Table} rows=${secrets} problem=${problem} keyOf=${(secret) => `${secret.kind} ${secret.name}`}
+      empty=${html`No secrets or configs are stored in the cluster. Stacks refer to them with <code>external: true</code>.`}
+      columns=${{ Name, Kind: (secret) => secret.kind, ...lastChange }} />
+    ${canOperate() && html`<${ValueForm} what=${kind} save=${(name, value) => mutate("POST", "v1/secrets", { name, kind, content: base64(value) })}>
+      <${Select} label="Kind" value=${kind} options=${["secret", "config"]} onChange=${setKind} />
+    <//>`}`;
+}
+
+// The value is a text area, because a password field would drop the line breaks of a pasted key.
+// Spell checking is off, because browsers may send the text to a service.
+function ValueForm({ what, save, children }) {
+  const [result, setResult] = useState({});
+  const onSubmit = async (event) => {
+    event.preventDefault();
+    const { key, content } = event.target.elements;
+    setResult({ text: "Saving…" });
+    try {
+      setResult({ text: (await save(key.value.trim(), content.value)).text });
+      key.value = content.value = "";
+      refresh();
+    } catch (problem) {
+      setResult({ problem });
+    }
+  };
+  return html`
+    <form class="line tools" aria-label="Set a ${what}" autocomplete="off" onSubmit=${onSubmit}>
+      <label>Name <input name="key" required maxlength="255" spellcheck=${false} autocapitalize="off" /></label>
+      <label>Value <textarea name="content" rows="1" spellcheck=${false} autocapitalize="off"></textarea></label>
+      ${children}
+      <button class="main">Set ${what}</button>
+    </form>
+    <p role="status" class="muted">${result.text}</p>
+    ${result.problem && html`<${ErrorMessage} problem=${result.problem} />`}`;
+}

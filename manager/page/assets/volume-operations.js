@@ -1,0 +1,63 @@
+// The operations on a volume. Those that lose data say which data before they run.
+import { html } from "./view.js";
+import { mutate } from "./ask.js";
+import { ago, formatDateTime } from "./time.js";
+import { Operation } from "./operation.js";
+
+const post = (path, body) => mutate("POST", `v1/volumes/${path}`, body);
+const textOf = (response) => response.text;
+const silent = () => ""; // the page shows the progress
+const writesSince = (at) => `Everything written after ${formatDateTime(at)} (${ago(at)}) will be lost.`;
+
+// BackUp asks first, because a file backup stops the service.
+export const BackUp = ({ volume }) => html`<${Operation} name="Back up now" subject=${volume.id}
+  plan=${() => ({
+    text: "A database dump runs while the service keeps serving. A backup of the volume's files stops the service until it has finished.",
+    command: `gitswarm volume backup ${volume.id}`,
+  })}
+  run=${() => post("backups", { volume: volume.id }).then((backup) => `Started backup ${backup.id}.`)} />`;
+
+export const CancelBackup = ({ volume }) => html`<${Operation} name="Cancel backup" subject=${volume.id}
+  run=${() => post("backups/cancel", { volume: volume.id }).then(textOf)} />`;
+
+export const Verify = ({ volume, backup }) => html`<${Operation} name="Verify" subject=${backup}
+  run=${() => post("backups/verify", { volume: volume.id, backup }).then(silent)} />`;
+
+export const SyncStandby = ({ volume }) => html`<${Operation} name="Sync standby" subject=${volume.id}
+  run=${() => post("sync", { volume: volume.id, node: volume.node }).then(textOf)} />`;
+
+export function FailOver({ volume, lost }) {
+  const request = { volume: volume.id, node: volume.node };
+  const plan = async () => {
+    const planned = await post("failover", { ...request, dryRun: true });
+    return { ...planned, losses: planned.switchover ? [] : [writesSince(planned.taken)], command: `gitswarm volume failover ${volume.id}` };
+  };
+  // If the user confirmed a switchover, the request must fail when the node has died in the meantime.
+  const run = ({ switchover }) => post("failover", { ...request, lossless: switchover }).then(silent);
+  return html`<${Operation} name=${lost ? "Fail over" : "Switch over"} subject=${volume.id} danger=${lost} plan=${plan} run=${run} />`;
+}
+
+const copyNames = { volume: "The current data", backup: "Another backup", standby: "The standby copy", moved: "The copy that a move left" };
+
+function describeNewer({ kind, node, taken, reachable }) {
+  const copy = `${copyNames[kind] ?? "An unrecorded copy"} ${node ? `on ${node}` : "off-site"}`;
+  if (kind === "volume") return `${copy} is set aside for a day${reachable ? "" : " if that node returns"}.`;
+  return `${copy} ${taken ? `is newer (${ago(taken)})` : "may be newer"}${reachable ? "" : ", but unreachable"}.`;
+}
+
+// Restore uses the cluster's choice of backup if none is given.
+export function Restore({ volume, backup }) {
+  const plan = async () => {
+    const { backup: { id, began }, node, newer, note } = await post("restores/plan", { volume: volume.id, backup });
+    return {
+      id, text: `Backup ${id} will replace the data of ${volume.id} on ${node}, and its services will restart.`,
+      losses: [writesSince(began)], warnings: [note, ...newer.map(describeNewer)].filter(Boolean),
+      command: `gitswarm volume restore ${volume.id} --backup ${id}`,
+    };
+  };
+  return html`<${Operation} name="Restore" subject=${backup ?? volume.id} danger plan=${plan}
+    run=${({ id }) => post("restores", { volume: volume.id, backup: id }).then(silent)} />`;
+}
+
+export const CancelRestore = ({ volume }) => html`<${Operation} name="Cancel restore" subject=${volume.id}
+  run=${() => post("restores/cancel", { volume: volume.id }).then(textOf)} />`;

@@ -1,0 +1,135 @@
+// Volumes, their backups and standby copies, and the recovery of a volume whose node is down.
+import { html, Command, ErrorMessage, StatusBadge } from "./view.js";
+import { live } from "./live.js";
+import { bytes } from "./bytes.js";
+import { ago, formatDuration } from "./time.js";
+import { canOperate, OperatorsOnly } from "./operation.js";
+import { age, byName, detail, Facts, linkTo, Notice, ListPage, Table, useResource } from "./list-page.js";
+import { BackUp, CancelBackup, CancelRestore, FailOver, Restore, SyncStandby, Verify } from "./volume-operations.js";
+
+const keyOf = (volume) => `${volume.id} ${volume.node}`;
+const isCurrent = ({ dropped, failedOver, unrecorded, move }) => !dropped && !failedOver && !unrecorded && !(move?.ended && !move.problem);
+const isLost = (volume) => Boolean(volume.node) && (live.nodes.get(volume.node)?.state ?? "down") === "down";
+
+function statesOf(volume) {
+  const { protection, standby, move } = volume;
+  if (!isCurrent(volume)) return [volume.unrecorded ? "unrecorded" : "old copy"];
+  if (standby?.failingOver) return ["failover"];
+  if (protection?.restore?.step) return ["restoring"];
+  if (isLost(volume)) return ["down"];
+  if (volume.fault) return [volume.fault];
+  if (move && !move.ended) return ["copying"];
+  if (volume.orphan || volume.unused) return ["unused"];
+  return protection?.problems ?? [protection?.newest || volume.mounts ? "ok" : "no copy"];
+}
+
+const describeCopy = (copy, wanted) => (copy ? html`${age(copy.taken)} <span class="muted">on ${copy.where}</span>` : wanted && "none");
+
+const columns = {
+  State: (volume) => statesOf(volume).map((word) => html`<${StatusBadge} word=${word} /> `),
+  Node: (volume) => volume.mounts ?? html`<a href=${linkTo("machines", volume.hostname ?? volume.node)}>${volume.hostname ?? volume.node}</a>`,
+  "Used by": (volume) => isCurrent(volume) && volume.services?.join(", "),
+  "Newest backup": ({ protection }) => describeCopy(protection?.backup, protection?.wantsBackup),
+  "Standby copy": ({ protection }) => describeCopy(protection?.standby, protection?.wantsStandby),
+  "Last drill passed": ({ protection }) => age(protection?.verified),
+};
+
+export const VolumesPage = ({ names: [id] }) => (id
+  ? html`<${ListPage} title=${id} back=${["volumes", "Volumes"]} clusterWide><${Volume} id=${id} /><//>`
+  : html`<${ListPage} title="Volumes" intro="Select a volume to back it up, restore it or fail over." clusterWide><${VolumeList} /><//>`);
+
+function VolumeList() {
+  const [volumes, problem] = useResource("v1/volumes");
+  const urgency = (volume) => (isCurrent(volume) ? 2 * isLost(volume) + Boolean(volume.protection?.problems) : -1);
+  return html`
+    <${Table} rows=${volumes?.toSorted((a, b) => urgency(b) - urgency(a) || byName(a.id, b.id))} problem=${problem} keyOf=${keyOf}
+      empty="No volumes. A named volume appears here when a service that mounts it starts."
+      columns=${{ Volume: ({ id }) => html`<a href=${linkTo("volumes", id)}>${id}</a>`, ...columns }} />
+    <section aria-labelledby="state"><h2 id="state">Backups of the cluster's state</h2>
+      <${Table} rows=${live.cluster.stateBackups ?? []} keyOf=${(backup) => backup.target}
+        empty=${html`The cluster's state has no off-site backup. An admin can add a bucket with <code>gitswarm backup-target add</code>.`}
+        columns=${{ Target: (backup) => backup.target, "Newest backup": (backup) => age(backup.taken), Problem: (backup) => backup.problem }} />
+    </section>`;
+}
+
+function Volume({ id }) {
+  const problems = live.cluster.problems.filter(({ subject }) => subject === id);
+  const [volumes, problem] = useResource("v1/volumes", {}, problems.map(({ kind }) => kind).join());
+  if (problem) return html`<${ErrorMessage} problem=${problem} />`;
+  if (!volumes) return html`<${Notice}>Loading…<//>`;
+  const copies = volumes.filter((volume) => volume.id === id && isCurrent(volume)); // one per node, if several replicas mount it
+  const volume = copies.find(isLost) ?? copies[0] ?? { id };
+  return html`
+    ${!copies.length && html`<${Notice}>No node has a current copy of this volume.<//>`}
+    ${copies.map((copy) => html`<${Summary} key=${keyOf(copy)} volume=${copy} />`)}
+    ${problems.map((item) => (item.advice
+      ? html`<${Recovery} key="recovery" volume=${volume} problem=${item} />` : html`<p class="wait tools">${id} ${item.text}</p>`))}
+    <${OperatorsOnly} what="Backing up, restoring or failing over" />
+    <${Restores} volume=${volume} />
+    <${Backups} volume=${volume} />`;
+}
+
+function Summary({ volume }) {
+  const { failover, standby, protection } = volume;
+  return html`
+    <${Facts} of=${Object.fromEntries(Object.entries(columns).map(([name, cell]) => [name, cell(volume)]))} />
+    ${failover && html`<p class="tools">${`Failed over from ${failover.hostname ?? failover.from} ${ago(failover.at)}, ${failover.by ? `requested by ${failover.by}` : "automatically"}.
+      Up to ${formatDuration(failover.lossSeconds * 1000)} of writes were lost.`}</p>`}
+    ${!isLost(volume) && html`<div class="line tools">
+      ${protection?.wantsBackup && html`<${BackUp} volume=${volume} />`}
+      ${protection?.wantsStandby && html`<${SyncStandby} volume=${volume} />`}
+      ${standby?.usable && html`<${FailOver} volume=${volume} />`}
+    </div>`}`;
+}
+
+// Recovery lists the options of `gitswarm status`. Starting with an empty volume deliberately has no button.
+function Recovery({ volume, problem }) {
+  const action = ({ kind, command }) => {
+    if (kind === "wait") return html`<a href=${linkTo("machines", volume.hostname)}>View node</a>`;
+    if (kind === "failover" && canOperate()) return html`<${FailOver} volume=${volume} lost />`;
+    if (kind === "restore" && canOperate()) return html`<${Restore} volume=${volume} backup=${/--backup (\S+)/.exec(command)?.[1]} />`;
+    return html`<${Command} text=${command} />`;
+  };
+  return html`<section class="card lost" aria-labelledby="recovery">
+    <h2 id="recovery">${volume.id} ${problem.text}</h2>
+    <p class="muted">The option that loses the least data comes first.</p>
+    <ol class="choices">${problem.advice.options.map((option) => html`
+      <li key=${option.kind + option.command}><span>${option.text}</span>${option.command && action(option)}</li>`)}</ol>
+  </section>`;
+}
+
+function Restores({ volume }) {
+  const [all, problem] = useResource("v1/volumes/restores");
+  const restores = all?.filter((restore) => restore.volume === volume.id).reverse();
+  const stateOf = ({ phase }) => ({ done: "complete", failed: "failed" })[phase] ?? "restoring";
+  return (problem || restores?.length > 0) && html`<section aria-labelledby="restores"><h2 id="restores">Restores in the last day</h2>
+    <${Table} rows=${restores} problem=${problem} columns=${{
+      Backup: (restore) => restore.backup,
+      State: (restore) => html`<${StatusBadge} word=${stateOf(restore)} />${detail(restore.problem ?? restore.step ?? restore.warning)}`,
+      Started: (restore) => age(restore.began), Node: (restore) => restore.node, "Started by": (restore) => restore.by,
+      Actions: canOperate() && ((restore) => restore.step && html`<${CancelRestore} volume=${volume} />`),
+    }} />
+  </section>`;
+}
+
+// outcome shows the state of a backup or a restore drill.
+function outcome({ ended, problem, usable = true, note, offsite }) {
+  const word = problem ? "failed" : !ended ? "progressing" : usable ? "ok" : "unusable";
+  return html`<${StatusBadge} word=${word} />${detail(problem ?? note ?? offsite?.problem)}`;
+}
+
+function Backups({ volume }) {
+  const [backups, problem] = useResource("v1/volumes/backups", { volume: volume.id });
+  const actions = (backup) => (backup.ended
+    ? !backup.problem && html`<${Verify} volume=${volume} backup=${backup.id} /><${Restore} volume=${volume} backup=${backup.id} />`
+    : html`<${CancelBackup} volume=${volume} />`);
+  return html`<section aria-labelledby="backups"><h2 id="backups">Backups</h2>
+    <${Table} rows=${backups?.toReversed()} problem=${problem}
+      empty=${volume.protection?.wantsBackup ? "No backups yet." : html`No backups. Add <code>x-gitswarm.backup</code> to the service that mounts this volume.`}
+      columns=${{
+        Backup: (backup) => html`${backup.id}${detail(backup.by ? `by ${backup.by}` : "scheduled")}`,
+        State: outcome, Taken: (backup) => age(backup.began), Size: (backup) => backup.size && bytes(backup.size),
+        "Stored on": (backup) => backup.where, "Restore drill": ({ drill }) => drill && outcome(drill), Actions: canOperate() && actions,
+      }} />
+  </section>`;
+}
