@@ -32,7 +32,7 @@ func TestOnlySuccessfulChangesAreAudited(t *testing.T) {
 	server, cluster := newSmall(t, nil)
 	log := &auditLog{}
 	server.Users, server.Sources = log, syncer{}
-	token := cluster.user("ana", swarm.UserCI, "", time.Time{})
+	token := cluster.user("ana", swarm.UserCI, "", time.Now().Add(time.Hour))
 	askAs(server, token, http.MethodGet, "/v1/sources/apps")
 	askAs(server, token, http.MethodPost, "/v1/sources/missing/sync")
 	askAs(server, token, http.MethodDelete, "/v1/sources/apps")

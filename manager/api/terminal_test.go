@@ -30,10 +30,14 @@ func TestTerminalIsRefusedToViewersAndOtherOrigins(t *testing.T) {
 	} {
 		request := httptest.NewRequest(http.MethodGet, "https://m1.test/v1/terminal?target=shop/web", nil)
 		request.Header = http.Header{"Upgrade": {"websocket"}, "Origin": {test.origin}}
-		request.AddCookie(&http.Cookie{Name: "__Host-gitswarm", Value: cluster.user("ana", test.role, "", time.Time{})})
+		request.AddCookie(&http.Cookie{Name: "__Host-gitswarm", Value: cluster.user("ana", test.role, "", time.Now().Add(time.Hour))})
 		resp := httptest.NewRecorder()
 		server.UsersHandler().ServeHTTP(resp, request)
-		if (resp.Code == http.StatusForbidden) != (test.refusal != "") || !strings.Contains(resp.Body.String(), test.refusal) {
+		want := http.StatusForbidden
+		if test.refusal == "" {
+			want = http.StatusUpgradeRequired // it reached the handshake, which is incomplete
+		}
+		if resp.Code != want || !strings.Contains(resp.Body.String(), test.refusal) {
 			t.Errorf("%+v: got %d %s", test, resp.Code, resp.Body)
 		}
 	}
