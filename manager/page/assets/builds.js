@@ -1,8 +1,9 @@
 // Builds and their output, like `gitswarm logs --build`.
 import { html, StatusBadge, useTick } from "./view.js";
 import { live } from "./live.js";
-import { formatDuration, now, shortRevision } from "./time.js";
+import { formatDuration, now } from "./time.js";
 import { ActionButton } from "./act.js";
+import { Commit } from "./links.js";
 import { Output } from "./output.js";
 import { age, detail, linkTo, ListPage, Table, useResource } from "./list-page.js";
 
@@ -11,7 +12,7 @@ const versionOf = (build) => build.id + build.started + build.state;
 
 const columns = {
   State: (build) => html`<${StatusBadge} word=${build.state} />`,
-  Revision: (build) => html`<span class="revision">${shortRevision(build.revision)}</span>`,
+  Revision: (build) => html`<span class="revision"><${Commit} stack=${live.stacks.get(build.stack) ?? {}} revision=${build.revision} /></span>`,
   Node: (build) => build.node,
   Started: (build) => age(build.started),
   Duration: ({ started, finished }) => started && formatDuration((finished ? Date.parse(finished) : now()) - Date.parse(started)),
@@ -21,7 +22,7 @@ const columns = {
 // Builds is the stack tab with the builds of the newest revision.
 export function Builds({ stack }) {
   useTick();
-  const builds = stack.builds ?? [];
+  const builds = stack.builds?.map((build) => ({ ...build, stack: stack.name })) ?? [];
   const query = { target: stack.name, build: true, follow: builds.some((build) => build.state === "running") };
   return html`<section aria-label="Builds" class="logs">
     <${Table} rows=${builds} empty="No builds." columns=${{ Services: (build) => build.services.join(", "), ...columns }} />

@@ -1,10 +1,11 @@
 // The repositories that the cluster follows, like `gitswarm source ls`, and their pending approvals.
-import { html, StatusBadge, useTick } from "./view.js";
+import { html, ExternalLink, StatusBadge, useTick } from "./view.js";
 import { live } from "./live.js";
 import { mutate } from "./ask.js";
 import { shortRevision } from "./time.js";
 import { ActionButton } from "./act.js";
 import { hasRole } from "./commands.js";
+import { Commit, repositoryURL } from "./links.js";
 import { Operation, OperatorsOnly } from "./operation.js";
 import { age, byName, Facts, linkTo, Notice, ListPage, sortedStacks } from "./list-page.js";
 
@@ -30,7 +31,7 @@ function Source({ source }) {
   const pending = sortedStacks().filter((stack) => stack.source === source.id && stack.problem?.plan);
   const plans = [...new Set(pending.map((stack) => stack.problem.plan))];
   const state = source.problem ? "failed" : source.suspended ? "suspended" : plans.length || !source.head ? "waiting" : "synced";
-  const warnings = [source.suspended, source.unreported, source.unreviewed, ...(source.passedOver ?? []).map(({ file, text }) => `${file}: ${text}`)];
+  const warnings = [source.suspended, source.unreported, source.unreviewed];
   return html`<section class="card" aria-label="Source ${source.id}">
     <div class="line">
       <h2>${nameOf(source)} <${StatusBadge} word=${state} /></h2>
@@ -38,11 +39,13 @@ function Source({ source }) {
     </div>
     ${source.problem && html`<p class="bad">${source.problem}</p>`}
     <${Facts} of=${{
-      Repository: source.url, Branch: source.branch, Directory: source.path, "Newest commit": source.head && html`<code>${shortRevision(source.head)}</code>`,
+      Repository: html`<${ExternalLink} url=${repositoryURL(source.url) || source.url} />`, Branch: source.branch, Directory: source.path,
+      "Newest commit": source.head && html`<${Commit} stack=${{ source: source.id }} revision=${source.head} />`,
       "Last response": age(source.seen), "Poll interval": source.poll, ID: source.environment && source.id,
       Stacks: source.stacks?.length > 0 && source.stacks.map((name, i) => html`${i > 0 && ", "}<a href=${linkTo("stacks", name)}>${name}</a>`),
     }} />
     ${warnings.filter(Boolean).map((text) => html`<p class="wait">${text}</p>`)}
+    ${source.passedOver?.map(({ file, text }) => html`<p class="muted">Skipped ${file}: ${text}</p>`)}
     ${plans.map((plan) => html`<${Approval} key=${plan} plan=${plan} stacks=${pending.filter((stack) => stack.problem.plan === plan)} />`)}
   </section>`;
 }
