@@ -30,6 +30,8 @@ type Cluster struct {
 	Login  swarm.LoginSettings // OIDC provider settings
 	Forges http.RoundTripper   // transport for requests to the provider
 
+	Resources Resources
+
 	mu         sync.Mutex
 	current    state
 	changed    chan struct{}
@@ -79,6 +81,7 @@ func (c *Cluster) Server(log *slog.Logger) *api.Server {
 	return api.New(api.Config{
 		View: func() api.View { return c.view() }, Changes: func() api.Changes { return changes{c} }, Blobs: m,
 		Rollouts: m, Stacks: m, Streams: m, Nodes: m, Users: m, Sources: m, Planner: m, Previews: m, Hosts: hosts{}, Node: "node-0001", Forges: c.Forges, Log: log,
+		Backups: lists{resources: c.Resources}, Secrets: lists{resources: c.Resources},
 		Version: api.Version{Version: "v0.0.0-test", Go: "go1"},
 	})
 }
