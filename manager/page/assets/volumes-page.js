@@ -2,7 +2,6 @@
 import { html, Command, ErrorMessage, StatusBadge } from "./view.js";
 import { live } from "./live.js";
 import { bytes } from "./bytes.js";
-import { ago, formatDuration } from "./time.js";
 import { canOperate, OperatorsOnly } from "./operation.js";
 import { age, byName, detail, Facts, linkTo, Notice, ListPage, Table, useResource } from "./list-page.js";
 import { BackUp, CancelBackup, CancelRestore, FailOver, Restore, SyncStandby, Verify } from "./volume-operations.js";
@@ -70,12 +69,11 @@ function Volume({ id }) {
 }
 
 function Summary({ volume }) {
-  const { failover, standby, protection } = volume;
+  const { standby, protection } = volume;
+  const busy = protection?.restore?.step || standby?.failingOver;
   return html`
     <${Facts} of=${Object.fromEntries(Object.entries(columns).map(([name, cell]) => [name, cell(volume)]))} />
-    ${failover && html`<p class="tools">${`Failed over from ${failover.hostname ?? failover.from} ${ago(failover.at)}, ${failover.by ? `requested by ${failover.by}` : "automatically"}.
-      Up to ${formatDuration(failover.lossSeconds * 1000)} of writes were lost.`}</p>`}
-    ${!isLost(volume) && html`<div class="line tools">
+    ${!isLost(volume) && !busy && html`<div class="line tools">
       ${protection?.wantsBackup && html`<${BackUp} volume=${volume} />`}
       ${protection?.wantsStandby && html`<${SyncStandby} volume=${volume} />`}
       ${standby?.usable && html`<${FailOver} volume=${volume} />`}
@@ -92,7 +90,7 @@ function Recovery({ volume, problem }) {
   };
   return html`<section class="card lost" aria-labelledby="recovery">
     <h2 id="recovery">${volume.id} ${problem.text}</h2>
-    <p class="muted">The option that loses the least data comes first.</p>
+    <p class="muted">Compare the ages: writes that are newer than the copy you choose are lost.</p>
     <ol class="choices">${problem.advice.options.map((option) => html`
       <li key=${option.kind + option.command}><span>${option.text}</span>${option.command && action(option)}</li>`)}</ol>
   </section>`;
