@@ -137,5 +137,9 @@ func (l ledger) testLocalTerminal(t *testing.T) {
 	v.enter("exit 7", "The process exited with code 7.")
 	v.do(chromedp.SetValue("[name=command]", "no-such-shell"))
 	v.click("Connect")
-	v.wait(operationTimeout, `document.querySelector("main [role=alert]").innerText.includes("no-such-shell")`)
+	v.waitText(`"no-such-shell" not found`)
+	v.waitText("exited with code 127")
+	v.do(chromedp.SetValue("[name=command]", "sh -c 'open"))
+	v.click("Connect")
+	v.waitText("invalid command")
 }
