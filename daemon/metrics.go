@@ -194,7 +194,7 @@ func (m meters) ofStacks(to chan<- prometheus.Metric) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), measureTime)
 	defer cancel()
-	counts := map[api.Runtime]int{api.RuntimeHealthy: 0, api.RuntimeDegraded: 0, api.RuntimeDown: 0, api.RuntimeUnknown: 0}
+	counts := map[api.Runtime]int{api.RuntimeHealthy: 0, api.RuntimeDegraded: 0, api.RuntimeDown: 0, api.RuntimeUnknown: 0, api.RuntimeStopped: 0}
 	page := manager.api.Page(ctx)
 	collectVolumes(to, page)
 	collectImageCopies(to, page)

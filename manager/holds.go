@@ -69,7 +69,7 @@ func (r *renderer) checkHeld(ctx context.Context, held map[swarm.StackName]time.
 			continue
 		}
 		source, watched := view.Source(record.Source)
-		if !watched || source.Suspended != "" || record.Suspended != "" || time.Now().Before(held[name]) {
+		if !watched || source.Suspended != "" || record.Frozen() || time.Now().Before(held[name]) {
 			continue
 		}
 		rules := source.Status.Rules
@@ -137,6 +137,8 @@ func (m *Manager) Expedite(ctx context.Context, name swarm.StackName, reason, by
 		return "", fmt.Errorf("expedite %s: %w", name, err)
 	case record.Gate == nil || record.Gate.Revision != record.Head.Revision:
 		return "", fmt.Errorf("expedite %[1]s: no commit is held; if you have just pushed, wait until `gitswarm status %[1]s` shows it", name)
+	case record.IsStopped():
+		return "", fmt.Errorf("expedite %s: the stack is stopped; run `gitswarm start %[1]s` first", name)
 	case record.Suspended != "":
 		return "", fmt.Errorf("expedite %[1]s: the stack is suspended; run `gitswarm resume %[1]s` first", name)
 	}

@@ -303,7 +303,7 @@ func (m *Manager) Rebalance(ctx context.Context, name swarm.StackName, by string
 	for _, stack := range stacks {
 		// Stacks move concurrently, so one without a planned move could take the room that is
 		// meant for another. A stack that cannot move yet is evaluated when it can.
-		deferred := stack.Record.Suspended != "" || !stack.Record.Rollout.Phase.Ended()
+		deferred := stack.Record.Frozen() || !stack.Record.Rollout.Phase.Ended()
 		if name == "" && !moving[stack.Record.Name] && !deferred {
 			continue
 		}

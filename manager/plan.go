@@ -277,6 +277,12 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	}
 	c.planImageUpdates(&plan)
 	plan.Plan.Steps = append(c.buildSteps(p.view), plan.Plan.Steps...)
+	if stackView.Record.IsStopped() && len(plan.Plan.Steps) > 0 {
+		plan.Interrupted = nil
+		plan.Findings = append(slices.Clip(plan.Findings), swarm.Finding{
+			Rule: "stopped", Class: swarm.Warned, Text: "the stack is stopped: these changes wait for `gitswarm start " + string(plan.Name) + "`",
+		})
+	}
 	c.redactPlan(&plan)
 	return plan
 }

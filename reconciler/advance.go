@@ -26,6 +26,8 @@ func Advance(view View, now time.Time) swarm.Decision {
 
 	s.collectSteps()
 	switch {
+	case view.Record.IsStopped():
+		s.stopAll()
 	case view.Record.Removing:
 		s.hold()
 	case s.corrupt() != "":

@@ -11,7 +11,7 @@ import (
 // begin starts a rollout where one is due. A running one is superseded: what
 // it left half done is taken over where it stands.
 func (s *step) begin() {
-	if s.view.Record.Suspended != "" {
+	if s.view.Record.Frozen() {
 		return
 	}
 	to, due := s.due()

@@ -90,6 +90,12 @@ func (s *comparison) diffReplica(st *replica) (swarm.Step, bool) {
 		return step, false // restart_policy leaves it ended
 	}
 	step.Verb, step.Why = swarm.Start, "not running"
+	if s.view.Record.IsStopped() { // list what the revision changes, not everything that a start would run
+		if t := s.stoppedTask(st); t != nil {
+			step.Why = s.difference(st, t)
+		}
+		return step, st.service.changed() || len(st.tasks) == 0
+	}
 	return step, true
 }
 

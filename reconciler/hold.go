@@ -1,6 +1,8 @@
 package reconciler
 
 import (
+	"cmp"
+
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -94,7 +96,7 @@ func (s *comparison) current(st *replica) *task {
 	case stays != nil:
 		return stays
 	}
-	return began
+	return cmp.Or(s.stoppedTask(st), began)
 }
 
 // own returns what the replica runs, as its target. Where nobody knows any more

@@ -23,9 +23,13 @@ func (s *changes) fill(st *replica, g target, fresh bool) {
 	if s.waitsForTurn(st, g) {
 		return
 	}
+	stopped := s.stoppedTask(st) != nil
+	if stopped && s.awaitsDependencies(st.service) {
+		return
+	}
 	last := s.lastOf(st, g)
 	if last == nil || last.asked() {
-		if fresh || last != nil || s.successorDue(st) {
+		if fresh || stopped || last != nil || s.successorDue(st) {
 			s.create(st, g, time.Time{})
 		}
 		return

@@ -17,7 +17,7 @@ func Retry(view View, now time.Time) swarm.Decision {
 	case r.Phase == swarm.PhaseRollingBack: // during a rollback, Again records that the environment caused the failure
 	case !r.Again.IsZero():
 		r.Again = time.Time{}
-	case view.Record.Suspended != "": // the rollout continues when the stack is resumed
+	case view.Record.Frozen(): // the rollout continues when the stack is resumed
 	case !r.Phase.Ended() && r.Phase != swarm.PhasePaused && s.refusal() != "":
 		r.Phase = swarm.PhaseSuperseded // the next rollout takes over its progress
 		s.end(*r)

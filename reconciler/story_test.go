@@ -128,6 +128,12 @@ func (s *story) do(t *testing.T, verb, rest string) {
 	case "suspend", "resume":
 		c.record.Suspended = map[string]string{"suspend": "by ana"}[verb]
 		s.changed()
+	case "stop-stack":
+		c.record.Stop = swarm.StackStop{At: c.now}
+		s.changed()
+	case "start-stack":
+		c.record.Stop.Started, c.record.Rollout.Opened = c.now, c.now
+		s.changed()
 	case "idle", "wake": // the stack is a preview that nobody asks for, or somebody again
 		c.record.Preview = new(swarm.Preview)
 		if verb == "idle" {

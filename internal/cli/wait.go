@@ -154,7 +154,8 @@ func ActOnStack(ctx context.Context, a *App, stack, verb string, in any, wait Wa
 		if err := client.Get(ctx, "/v1/stacks/"+url.PathEscape(stack), nil, &before); err != nil {
 			return err
 		}
-		if before.Rollout != nil && verb != "promote" { // promote continues the current rollout
+		continues := verb == "promote" || verb == "start" && before.Rollout != nil && before.Rollout.Over == nil
+		if before.Rollout != nil && !continues {
 			goal.After = before.Rollout.ID
 		}
 	}

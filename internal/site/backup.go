@@ -77,6 +77,9 @@ func digestOf(view *store.View) swarm.Digest {
 	for stack := range view.EachStack() {
 		if previews[stack.Name] = stack.Preview != nil; stack.Preview == nil {
 			parts = append(parts, stack.Name, stack.Accepted.Content, stack.Healthy.Content, stack.Scale, stack.Suspended)
+			if stack.IsStopped() {
+				parts = append(parts, "stopped")
+			}
 		}
 	}
 	for _, image := range view.ClusterImages() {

@@ -97,6 +97,7 @@ const (
 	RuntimeDegraded = status.RuntimeDegraded
 	RuntimeDown     = status.RuntimeDown
 	RuntimeUnknown  = status.RuntimeUnknown
+	RuntimeStopped  = status.RuntimeStopped
 	RuntimeIdle     = status.RuntimeIdle
 )
 

@@ -30,6 +30,7 @@ func commandsByOperation() map[string][]string {
 		"list-previews": {"preview ls"}, "apply-preview": {"preview apply"}, "extend-preview": {"preview extend"}, "remove-preview": {"preview rm"},
 
 		"approve": {"approve"}, "retry": {"retry"}, "rollback": {"rollback"}, "promote": {"promote"}, "expedite": {"expedite"}, "redeploy": {"redeploy"}, "restart": {"restart"}, "scale": {"scale"},
+		"stop": {"stop"}, "start": {"start"}, "port-forward": {"port-forward"}, "copy-files": {"cp"},
 		"suspend": {"suspend"}, "resume": {"resume"}, "rebalance": {"rebalance"}, "exec": {"exec"}, "run": {"run"}, "start-run": nil, "trace-path": {"network check"},
 		"add-source": {"source add"}, "set-source": {"source set"}, "remove-source": {"source rm"}, "get-webhook": {"source webhook"},
 		"list-volume-backups": {"volume backups"}, "back-up-volume": {"volume backup"}, "remove-volume-backup": {"volume backups rm"}, "list-volume-restores": nil, "restore-volume": {"volume restore"},

@@ -59,6 +59,8 @@ func (s *Server) stackChangeRoutes(to router) {
 	add(to, acting("redeploy", "/v1/stacks/{stack}/redeploy", "Redeploy the current revision"), s.redeploy)
 	add(to, acting("restart", "/v1/stacks/{stack}/restart", "Perform a rolling restart"), s.restart)
 	add(to, acting("scale", "/v1/stacks/{stack}/scale", "Set the number of replicas"), s.scale)
+	add(to, acting("stop", "/v1/stacks/{stack}/stop", "Stop all containers of a stack"), s.stopStack)
+	add(to, acting("start", "/v1/stacks/{stack}/start", "Start a stopped stack"), s.startStack)
 	add(to, acting("suspend", "/v1/stacks/{stack}/suspend", "Suspend rollouts of new revisions"), s.suspend)
 	add(to, acting("resume", "/v1/stacks/{stack}/resume", "Resume syncing from the repository"), s.resume)
 }
@@ -163,6 +165,9 @@ func rollbackWarnings(record swarm.StackRecord) []string {
 func (s *Server) redeploy(ctx context.Context, in *onStack[redeployBody]) (*body[Done], error) {
 	return s.applyToStack(ctx, in.Stack, in.Body.Services, servicesText(in.Stack, in.Body.Services)+" being redeployed",
 		func(stack swarm.StackName) error {
+			if err := s.checkStarted(stack); err != nil {
+				return err
+			}
 			return s.Rollouts.Redeploy(ctx, stack, in.Body.Services, in.Body.Pull, access.By(ctx))
 		})
 }
@@ -170,6 +175,9 @@ func (s *Server) redeploy(ctx context.Context, in *onStack[redeployBody]) (*body
 func (s *Server) restart(ctx context.Context, in *onStack[someServices]) (*body[Done], error) {
 	return s.applyToStack(ctx, in.Stack, in.Body.Services, servicesText(in.Stack, in.Body.Services)+" being restarted, one replica at a time",
 		func(stack swarm.StackName) error {
+			if err := s.checkStarted(stack); err != nil {
+				return err
+			}
 			record, _ := s.View().Stack(stack)
 			if reason, remedy := status.RestartRefusal(record); reason != "" {
 				return Conflict("restart "+in.Stack+": "+reason, remedy)
@@ -208,6 +216,9 @@ func (s *Server) scale(ctx context.Context, in *onStack[scaleBody]) (*body[Done]
 	var warnings []string
 	done, err := s.applyToStack(ctx, in.Stack, services, text,
 		func(stack swarm.StackName) error {
+			if err := s.checkStarted(stack); err != nil {
+				return err
+			}
 			snap := s.snapshot(ctx, stack)
 			record, _ := snap.Record(stack)
 			if reason, remedy := snap.ScaleRefusal(record, in.Body.Replicas); reason != "" {

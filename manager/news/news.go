@@ -183,7 +183,7 @@ func (s observation) withRollout(r swarm.StackRecord) observation {
 	default:
 		s.inFlux = true
 	}
-	s.inFlux = s.inFlux || r.Removing
+	s.inFlux = s.inFlux || r.Removing || r.IsStopped()
 	return s
 }
 
@@ -196,7 +196,7 @@ const (
 
 // observeReplicas observes the runtime health of a stack, independently of commits.
 func observeReplicas(r swarm.StackRecord) observation {
-	s := observation{subject: "replicas of " + string(r.Name), inFlux: r.Removing || r.Suspended != ""}
+	s := observation{subject: "replicas of " + string(r.Name), inFlux: r.Removing || r.Frozen()}
 	s.notification = swarm.Notification{Event: swarm.NewsHealthy, Stack: r.Name, Revision: r.Rollout.To.Revision}
 	if r.Told != "" && r.Told != reportedHealthy {
 		s.state, s.notification.Event = r.Told, swarm.NewsDegraded

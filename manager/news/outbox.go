@@ -114,7 +114,7 @@ func earlier(a, b time.Time) time.Time {
 func UnderWay(stacks []swarm.StackRecord) map[swarm.Revision]bool {
 	all := make(map[swarm.Revision]bool)
 	for _, r := range stacks {
-		if r.Problem == nil && r.Suspended == "" && (!r.Rollout.Phase.Ended() || r.Rollout.To.Content != r.Accepted.Content) {
+		if r.Problem == nil && !r.Frozen() && (!r.Rollout.Phase.Ended() || r.Rollout.To.Content != r.Accepted.Content) {
 			all[r.Accepted.Revision] = true
 		}
 	}

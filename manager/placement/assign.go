@@ -44,7 +44,7 @@ func rolloutWaiting(stackView reconciler.View, decision swarm.Decision) bool {
 	if decision.Rollout != nil {
 		rollout = *decision.Rollout
 	}
-	heldBack := stackView.Record.Suspended != "" && rollout.To.Content != stackView.Record.Accepted.Content
+	heldBack := stackView.Record.Frozen() && rollout.To.Content != stackView.Record.Accepted.Content
 	return heldBack || rollout.Phase == swarm.PhaseWaiting && rollout.Touched.IsZero()
 }
 

@@ -22,7 +22,7 @@ func TakesTasks(node swarm.Node) bool {
 
 // IsRolling reports whether the stack has a rollout or rollback in progress.
 func IsRolling(record swarm.StackRecord) bool {
-	return !record.Leaves() && (record.Rollout.Phase == swarm.PhaseProgressing || record.Rollout.Phase == swarm.PhaseRollingBack)
+	return !record.Leaves() && !record.IsStopped() && (record.Rollout.Phase == swarm.PhaseProgressing || record.Rollout.Phase == swarm.PhaseRollingBack)
 }
 
 func number(b bool) int {

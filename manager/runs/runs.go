@@ -59,6 +59,8 @@ func (s *step) advance(task swarm.Task) {
 	case lost:
 		s.recordEvent(task, "was lost: its node has left the cluster")
 		s.decision.Forget = append(s.decision.Forget, task.ID)
+	case live && task.Desired < swarm.DesiredStop && s.Record.IsStopped() && !task.ForRestore() && !task.Created.After(s.Record.Stop.At):
+		s.stop(task, "the stack was stopped")
 	case live && task.Desired < swarm.DesiredStop && !task.Run.Until.IsZero():
 		s.enforceTimeout(task)
 	case !live && task.Desired < swarm.DesiredStop: // exited on its own and not yet reported

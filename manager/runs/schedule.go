@@ -50,7 +50,7 @@ func (s Start) Waits(d *swarm.Decision, reason string, now time.Time) {
 func (s *step) schedules() {
 	scheduled := make(map[string]bool)
 	for _, service := range s.Services {
-		if service.Schedule.Line != "" {
+		if service.Schedule.Line != "" && !s.Record.IsStopped() {
 			scheduled[service.Name] = true
 			s.schedule(service)
 		}

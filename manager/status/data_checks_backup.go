@@ -94,13 +94,14 @@ func (p *protected) checkSchedule(of series) DataCheck {
 		return stuck
 	}
 	neverRan := p.stack.Healthy.Content == "" || p.volume.ID == "" && !of.policy.Dumps()
-	if of.policy.Schedule == "" || p.NextRun == nil || neverRan {
+	if of.policy.Schedule == "" || p.NextRun == nil || neverRan || p.stack.IsStopped() {
 		return DataCheck{Event: swarm.NewsHealthy, Silent: true}
 	}
 	if exists && !p.overdue(of, good.Began, good.Ended.Sub(good.Began), false) {
 		return passed
 	}
 	since := p.configuredSince(of.service, func(s swarm.Service) bool { return s.Backup != nil && s.Backup.Schedule == of.policy.Schedule })
+	since = latest(since, p.stack.Stop.Started)
 	if !exists {
 		since = latest(since, p.volume.Created)
 	}

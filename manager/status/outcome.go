@@ -70,6 +70,9 @@ func (w wait) judge(r swarm.StackRecord) (outcome Outcome, ok bool) {
 		}
 		return outcome, ok
 	}
+	if r.IsStopped() {
+		return w.judgeStopped(r), true
+	}
 	if w.goal.Accepted {
 		return w.judgeAsked(r, source)
 	}

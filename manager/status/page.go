@@ -20,7 +20,9 @@ func New(s Snapshot) Status {
 	for _, record := range s.Stacks {
 		stack := s.StackOf(record)
 		page.Stacks = append(page.Stacks, stack)
-		page.Healthy.count(stack.Runtime == RuntimeHealthy)
+		if !record.IsStopped() {
+			page.Healthy.count(stack.Runtime == RuntimeHealthy)
+		}
 	}
 
 	for _, record := range previews {
@@ -92,6 +94,7 @@ func (s Snapshot) stackOf(r swarm.StackRecord) Stack {
 	}
 	stack.Runtime = runtimeOf(stack.Services, known)
 	stack.Preview, stack.URLs = previewOf(r, content), content.URLs()
+	s.markStopped(r, &stack)
 	if r.Preview != nil && r.AwaitsBuild() { // `preview apply` prints the URLs before the build ends
 		unbuilt, _ := s.ContentOf(r.Head)
 		stack.Preview.URLs = unbuilt.URLs()

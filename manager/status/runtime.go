@@ -25,6 +25,8 @@ type tally struct {
 
 	probing bool // a path between nodes that its traffic needs has begun to lose probes
 
+	stopped bool // with its stack
+
 	restarted bool // a task replaced one that failed a moment ago
 }
 
@@ -47,6 +49,8 @@ func (s Snapshot) ServiceOf(r swarm.StackRecord, service swarm.Service, tasks []
 
 func (t tally) runtime() Runtime {
 	switch {
+	case t.stopped:
+		return RuntimeStopped
 	case t.healthy >= t.floor && t.unreachable != "":
 		return RuntimeDegraded
 	case t.healthy >= t.floor && t.probing:
@@ -63,6 +67,9 @@ func (t tally) runtime() Runtime {
 
 // count judges every replica of a service.
 func (s Snapshot) count(r swarm.StackRecord, service swarm.Service, tasks []swarm.Task) tally {
+	if r.IsStopped() {
+		return tally{stopped: true}
+	}
 	wanted := s.wantedOf(r, service, tasks)
 	lines := byReplica(tasks, wanted.id)
 	wantedReplicas := wanted.slots(lines)

@@ -16,6 +16,7 @@ import (
 const (
 	failureDebounce  = 10 * time.Second // long enough for a restart to fix it
 	recoveryDebounce = 30 * time.Second
+	startGrace       = 2 * time.Minute // after `gitswarm start`
 )
 
 // News is a change in a stack's runtime state that should be recorded as an event.
@@ -30,7 +31,7 @@ type News struct {
 // stack's record. The caller must pass in the Since field of the previous result.
 func (s Snapshot) NewsOf(r swarm.StackRecord, since time.Time) News {
 	rolling := r.Rollout.Phase == swarm.PhaseProgressing || r.Rollout.Phase == swarm.PhaseRollingBack
-	if rolling || r.Removing || r.Healthy.Content == "" {
+	if rolling || r.IsStopped() || r.Removing || r.Healthy.Content == "" {
 		return News{}
 	}
 	if r.Rollout.To.Key() != r.Accepted.Key() {
@@ -50,6 +51,8 @@ func (s Snapshot) NewsOf(r swarm.StackRecord, since time.Time) News {
 		return News{}
 	case reported == RuntimeHealthy && s.onlyPlannedStops(r, stack):
 		return News{AskAt: s.Now.Add(failureDebounce)}
+	case reported == RuntimeHealthy && s.Now.Before(r.Stop.Started.Add(startGrace)):
+		return News{AskAt: r.Stop.Started.Add(startGrace)}
 	case since.IsZero():
 		since = s.Now
 	}

@@ -140,6 +140,8 @@ func syncOf(r swarm.StackRecord, source swarm.Source) Sync {
 	switch {
 	case r.Suspended != "" || source.Suspended != "":
 		return Suspended
+	case awaitsStart(r):
+		return Waiting
 	case current && r.Rollout.Phase == swarm.PhasePaused:
 		return Paused
 	case current && r.Rollout.Phase == swarm.PhaseFailed:

@@ -20,6 +20,9 @@ func (s Snapshot) stackProblems(stacks []Stack) []Problem {
 // came after that, and one about how it runs.
 func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 	var found []Problem
+	if r.IsStopped() {
+		found = append(found, s.stoppedProblem(r))
+	}
 	if problem, ok := s.syncProblem(r, stack); ok {
 		problem.Subject = stack.Name
 		found = append(found, problem)
@@ -86,7 +89,7 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 		}
 		return Problem{Kind: "HOLD", Text: "suspended: " + r.Suspended, Command: "gitswarm resume " + name}, r.Suspended != ""
 	case Waiting:
-		return waitProblem(r), true
+		return waitProblem(r), !awaitsStart(r)
 	}
 	return Problem{}, false
 }
@@ -94,7 +97,7 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 // headProblem is what keeps the newest commit from being rolled out, where the stack's
 // sync tells of an earlier one: who pushed a repair would wait for it in vain.
 func headProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
-	earlier := stack.Sync == Rolling || stack.Sync == RolledBack || stack.Sync == Failed || stack.Sync == Paused
+	earlier := stack.Sync == Rolling || stack.Sync == RolledBack || stack.Sync == Failed || stack.Sync == Paused || awaitsStart(r)
 	if !earlier || r.Problem == nil {
 		return Problem{}, false
 	}

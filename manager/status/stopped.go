@@ -1,10 +1,59 @@
 package status
 
-import "time"
+import (
+	"fmt"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
 
 // Stopped describes a stack that an operator has stopped.
 type Stopped struct {
 	By       string    `json:"by,omitempty"`
 	At       time.Time `json:"at"`
 	Stopping int       `json:"stopping" doc:"containers on reachable nodes that have not exited yet"`
+}
+
+// markStopped overrides the runtime of a stopped stack.
+func (s Snapshot) markStopped(r swarm.StackRecord, stack *Stack) {
+	if !r.IsStopped() {
+		return
+	}
+	stack.Runtime, stack.Stopped = RuntimeStopped, &Stopped{By: r.Stop.By, At: r.Stop.At}
+	for _, task := range s.Tasks[r.Name] {
+		affected := task.Run == nil || !task.ForRestore() && !task.Created.After(r.Stop.At)
+		stack.Stopped.Stopping += number(affected && task.Status.State.Live() && s.there(task.Node))
+	}
+}
+
+// awaitsStart reports whether a stopped stack will roll something out when it is started.
+func awaitsStart(r swarm.StackRecord) bool {
+	rolling := !r.Rollout.Phase.Ended() && r.Rollout.Phase != swarm.PhasePaused
+	return r.IsStopped() && !r.Removing && (rolling || r.Rollout.To.Key() != r.Accepted.Key() && !quarantined(r, r.Accepted))
+}
+
+func (s Snapshot) stoppedProblem(r swarm.StackRecord) Problem {
+	text := "stopped " + s.age(r.Stop.At) + " ago"
+	if r.Stop.By != "" {
+		text += " by " + r.Stop.By
+	}
+	if awaitsStart(r) {
+		text += "; " + shortCommit(Target(r).Revision) + " is deployed when it starts"
+	}
+	return Problem{Kind: "HOLD", Subject: string(r.Name), Text: text, Command: "gitswarm start " + string(r.Name)}
+}
+
+// judgeStopped ends a wait for a stopped stack. A wait for the whole cluster ignores the stack
+// unless it has something to deploy.
+func (w wait) judgeStopped(r swarm.StackRecord) Outcome {
+	text := fmt.Sprintf("%s is stopped → gitswarm start %[1]s", r.Name)
+	if r.Problem != nil {
+		if outcome, ok := problemOutcome(r); ok && outcome.Code == CodeRefused {
+			return outcome
+		}
+	}
+	if w.goal.Stack == "" && len(w.goal.Stacks) == 0 && r.Problem == nil && !awaitsStart(r) {
+		return Outcome{CodeHealthy, "stopped", text}
+	}
+	return Outcome{CodeHeld, "stopped", text}
 }

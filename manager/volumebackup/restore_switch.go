@@ -164,7 +164,7 @@ func newestReplica(view *store.View, service swarm.ServiceID) (newest swarm.Task
 func (t *term) wantsReplicas(ctx context.Context, view *store.View, r swarm.Restore) bool {
 	record, _ := view.Stack(r.Service.Stack())
 	services, _ := t.mountingServices(ctx, view, r.Service.Stack(), r.Volume) // without them, there is nothing to wait for
-	return !record.IsIdle() && slices.ContainsFunc(services, func(s swarm.Service) bool {
+	return !record.IsIdle() && !record.IsStopped() && slices.ContainsFunc(services, func(s swarm.Service) bool {
 		if replicas, scaled := record.Scale[s.Name]; scaled {
 			s.Replicas = replicas
 		}

@@ -59,6 +59,9 @@ func (t *term) beginIfDue(ctx context.Context, s target, volumeOf map[swarm.Serv
 	}
 	backups := ownBackups(view, s, volumeOf)
 	record, _ := view.Stack(s.service.Stack())
+	if record.IsStopped() { // a dump would fail, and identical file backups would evict the older ones
+		return nil, nil
+	}
 	plan := schedule{s.policy, cron.NextBehind(t.Store.Behind())}
 	wait, waiting := t.postponed[s.service]
 	if !waiting {

@@ -25,6 +25,6 @@ func InspectCommands(a *cli.App) []*cobra.Command {
 func OperateCommands(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
 		approveCommand(a), applyCommand(a), expediteCommand(a), promoteCommand(a), rollbackCommand(a), retryCommand(a), redeployCommand(a),
-		restartCommand(a), scaleCommand(a), suspendCommand(a), resumeCommand(a), rebalanceCommand(a),
+		restartCommand(a), scaleCommand(a), stopCommand(a), startCommand(a), suspendCommand(a), resumeCommand(a), rebalanceCommand(a),
 	}
 }

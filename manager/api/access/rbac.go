@@ -57,6 +57,8 @@ func RequirementsFor(operation string) (Requirements, bool) {
 		return Requirements{Role: swarm.UserOperator}, true
 	case "list-images", "list-outdated-images", "get-signing-key", "get-recovery":
 		return Requirements{Role: swarm.UserViewer}, true
+	case "stop", "start", "port-forward", "copy-files":
+		return Requirements{Role: swarm.UserOperator, Bound: true}, true
 	case "prune-images", "remove-image":
 		return Requirements{Role: swarm.UserOperator}, true
 	case "list-volume-backups", "list-volume-restores", "list-backup-targets":

@@ -41,7 +41,7 @@ func (s Original) replicas(from swarm.Service) uint64 {
 	if scaled, ok := s.Record.Scale[from.Name]; ok {
 		count = scaled
 	}
-	if s.Record.Removing || s.Record.IsIdle() {
+	if s.Record.Removing || s.Record.IsIdle() || s.Record.IsStopped() {
 		count = 0
 	}
 	return uint64(max(0, count))

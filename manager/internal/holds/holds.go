@@ -74,6 +74,8 @@ func pending(r swarm.StackRecord) (state string, blocked bool) {
 	switch {
 	case r.Problem == nil && r.Accepted.Content == r.Healthy.Content && phase == swarm.PhaseHealthy:
 		return "", false
+	case r.IsStopped():
+		return "is stopped", true
 	case r.Suspended != "":
 		return "is suspended", true
 	case r.Problem != nil:

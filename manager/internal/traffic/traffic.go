@@ -55,7 +55,7 @@ func (c *Collector) Track(stack swarm.StackName, record swarm.StackRecord) {
 	defer c.mu.Unlock()
 	r := record.Rollout
 	rolling := r.Phase == swarm.PhaseProgressing || r.Phase == swarm.PhaseRollingBack
-	if !rolling || len(r.Analyses) == 0 || record.Suspended != "" {
+	if !rolling || len(r.Analyses) == 0 || record.Frozen() {
 		delete(c.stacks, stack)
 		return
 	}

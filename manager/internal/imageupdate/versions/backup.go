@@ -43,7 +43,7 @@ func AwaitsBackup(r swarm.StackRecord) bool {
 	pending := r.Rollout.To.Content != r.Accepted.Content || r.Rollout.Phase == swarm.PhaseWaiting && r.Rollout.Touched.IsZero() ||
 		r.Rollout.Phase == swarm.PhaseRolledBack // a retry
 	rollback := quarantined(r, r.Healthy.Content) || r.Head.Content != r.Accepted.Content && quarantined(r, r.Head.Content)
-	return pending && !rollback && r.Suspended == ""
+	return pending && !rollback && !r.Frozen()
 }
 
 // BackupStep decides what a rollout that began at the given time still needs. The backups are those

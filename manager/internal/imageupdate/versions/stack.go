@@ -104,7 +104,7 @@ func (k *Stack) Decline(changes []swarm.ImageChange) {
 // of its own and would then be rejected for good.
 func (k *Stack) Settled() bool {
 	r := k.Record
-	if r.Suspended != "" || r.Applied != nil || r.Accepted.Content != r.Healthy.Content && !quarantined(r, r.Accepted.Content) ||
+	if r.Frozen() || r.Applied != nil || r.Accepted.Content != r.Healthy.Content && !quarantined(r, r.Accepted.Content) ||
 		r.Rollout.Phase != swarm.PhaseHealthy && r.Rollout.Phase != swarm.PhaseRolledBack {
 		return false
 	}
