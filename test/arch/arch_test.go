@@ -35,6 +35,7 @@ var homes = map[string][]string{
 	"github.com/containerd/containerd":       {"nodeagent/runtime", "nodeagent/runtime/shim"},
 	"github.com/vishvananda/netlink":         {"internal/floatingip", "nodeagent/network", "nodeagent/network/addresses", "nodeagent/network/balancing", "nodeagent/network/connections", "nodeagent/network/doctor", "nodeagent/network/notifications"},
 	"github.com/google/nftables":             {"internal/floatingip", "nodeagent/network", "nodeagent/network/doctor", "nodeagent/network/nft"},
+	"github.com/libp2p/go-yamux":             {"internal/tunnel"},
 	"github.com/cilium/ebpf":                 {"nodeagent/network/balancing"},
 	"github.com/moby/moby/client":            {"internal/migrate", "internal/migrate/docker", "internal/migrate/cutover"},
 	"github.com/miekg/dns":                   {"nodeagent/network/dns", "nodeagent/network/trace", "manager/certificates", "internal/testutil/acme"},
