@@ -155,6 +155,9 @@ func (c *Client) unreachable(err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
+	if IsSSH(c.host) {
+		return c.sshFailure(err)
+	}
 	remedy := "run `gitswarm doctor` to check this host"
 	var unknown x509.UnknownAuthorityError
 	switch {

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -56,6 +57,9 @@ func (a *App) Client() (*Client, error) {
 
 // NewClient returns a client for the daemon that target describes.
 func NewClient(a *App, target contexts.Context) (*Client, error) {
+	if IsSSH(target.Host) {
+		return newSSHClient(a, target.Host)
+	}
 	path, ok := strings.CutPrefix(target.Host, "unix://")
 	if !ok && strings.HasPrefix(target.Host, "/") {
 		path, ok = target.Host, true
@@ -126,7 +130,7 @@ func newTLSTransport(config *tls.Config) *http.Transport {
 func parseRemoteURL(host string) (*url.URL, error) {
 	base, err := url.Parse(host)
 	if err != nil || base.Scheme != "https" || base.Hostname() == "" || strings.Trim(base.Path, "/") != "" || base.User != nil {
-		return nil, fmt.Errorf("invalid host %q: use unix:///path/to/gitswarm.sock or https://HOST:%s", host, remoteAPIPort)
+		return nil, fmt.Errorf("invalid host %q: use unix:///path/to/gitswarm.sock, ssh://USER@HOST or https://HOST:%s", host, remoteAPIPort)
 	}
 	if base.Port() == "" {
 		base.Host = net.JoinHostPort(base.Hostname(), remoteAPIPort)
@@ -157,6 +161,9 @@ func resolveTarget(a *App) (contexts.Context, error) {
 		return contexts.Context{}, err
 	}
 	name := cmp.Or(a.Context, known.Current)
+	if name == "" && runtime.GOOS != "linux" {
+		return contexts.Context{}, errors.New("no cluster is selected: run `gitswarm context add prod ssh://USER@HOST`, then `gitswarm context use prod`")
+	}
 	if name == "" {
 		return contexts.Context{Host: DefaultHost}, nil
 	}

@@ -22,7 +22,7 @@ func contextCommand(a *cli.App) *cobra.Command {
 			"Commands select a cluster in this order of precedence: --host, --context, GITSWARM_HOST,\n" +
 			"GITSWARM_CONTEXT, then the context set with `gitswarm context use`. If none is set, they connect to the\n" +
 			"local daemon.",
-		Example: "  gitswarm context add prod --host https://m1.example.com:2380 --token-file token --ca-pin sha256:…\n" +
+		Example: "  gitswarm context add prod ssh://ana@m1.example.com\n" +
 			"  gitswarm context use prod\n  gitswarm --context prod status",
 	}
 	cmd.AddCommand(contextAddCommand(a), contextListCommand(a), contextUseCommand(a), contextRemoveCommand(a))
@@ -33,16 +33,25 @@ func contextAddCommand(a *cli.App) *cobra.Command {
 	var host, tokenFile, pin, caFile string
 	var replace bool
 	cmd := &cobra.Command{
-		Use: "add NAME --host HOST", Short: "Save a cluster's address and token as a context", Args: cobra.ExactArgs(1),
+		Use: "add NAME [HOST]", Short: "Save a cluster's address and token as a context", Args: cobra.RangeArgs(1, 2),
 		Long: "Save a cluster's address and token as a context, in a file that only you can read.\n\n" +
-			"To verify the cluster's identity, pass --ca-pin with the fingerprint of its certificate authority (CA),\n" +
+			"With ssh://[USER@]HOST[:PORT], commands reach a manager through your ssh client and ~/.ssh/config. This\n" +
+			"needs no token and no open API port. The user must be root or in the group gitswarm on that manager.\n\n" +
+			"With https://HOST[:2380], pass --ca-pin with the fingerprint of the cluster's certificate authority (CA),\n" +
 			"as printed by `gitswarm token user`. If you pass neither --ca-pin nor --ca-file, gitswarm uses the\n" +
 			"system's trusted root certificates.\n\n" +
 			"Use --replace to update an existing context. Settings that you do not pass keep their values.",
-		Example: "  gitswarm context add prod --host https://m1.example.com:2380 --token-file token --ca-pin sha256:…\n" +
+		Example: "  gitswarm context add prod ssh://ana@m1.example.com\n" +
+			"  gitswarm context add prod --host https://m1.example.com:2380 --token-file token --ca-pin sha256:…\n" +
 			"  gitswarm context add prod --replace --token-file token\n" +
 			"  gitswarm context add prod --replace --ca-pin sha256:…",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 2 {
+				if host != "" {
+					return errors.New("context add: pass the address either as an argument or with --host")
+				}
+				host = args[1]
+			}
 			added := contexts.Context{Name: args[0], Host: host}
 			token, err1 := cli.ReadSmallFile(tokenFile)
 			authority, err2 := cli.ReadSmallFile(caFile)
@@ -53,7 +62,7 @@ func contextAddCommand(a *cli.App) *cobra.Command {
 			return addContext(cmd.Context(), a, added, pin, replace)
 		},
 	}
-	cmd.Flags().StringVar(&host, "host", "", "address of any manager, as https://HOST[:2380] or unix:///path")
+	cmd.Flags().StringVar(&host, "host", "", "address of any manager, as ssh://USER@HOST, https://HOST[:2380] or unix:///path")
 	cmd.Flags().StringVar(&tokenFile, "token-file", "", "file containing a token created with gitswarm token user")
 	cmd.Flags().StringVar(&pin, "ca-pin", "", "fingerprint of the cluster's CA certificate, sha256:…")
 	cmd.Flags().StringVar(&caFile, "ca-file", "", "PEM file containing the cluster's CA certificate")
@@ -68,6 +77,7 @@ func addContext(ctx context.Context, a *cli.App, added contexts.Context, pin str
 	if err != nil {
 		return err
 	}
+	credentials := added.Token != "" || added.CA != "" || pin != ""
 	if old, err := known.Find(added.Name); err == nil {
 		if !replace {
 			return fmt.Errorf("context %s already exists (to update it, run `gitswarm context add %[1]s --replace`)", added.Name)
@@ -75,7 +85,13 @@ func addContext(ctx context.Context, a *cli.App, added contexts.Context, pin str
 		added.Host, added.Token, added.CA = cmp.Or(added.Host, old.Host), cmp.Or(added.Token, old.Token), cmp.Or(added.CA, old.CA)
 	}
 	if added.Host == "" {
-		return errors.New("context add: --host is required: https://HOST[:2380] of any manager")
+		return errors.New("context add: the address of a manager is required: ssh://USER@HOST or https://HOST[:2380]")
+	}
+	if cli.IsSSH(added.Host) {
+		if credentials {
+			return errors.New("context add: an ssh:// address uses your SSH login; omit --token-file, --ca-pin and --ca-file")
+		}
+		added.Token, added.CA = "", ""
 	}
 	if pin != "" {
 		if added.CA, err = cli.FetchAuthority(ctx, added.Host, pin); err != nil {
@@ -90,6 +106,9 @@ func addContext(ctx context.Context, a *cli.App, added contexts.Context, pin str
 	if err := client.Get(ctx, "/v1/version", nil, &version); err != nil {
 		return err
 	}
+	if cli.IsSSH(added.Host) && isWorker(ctx, client) {
+		return fmt.Errorf("context add: %s is a worker, which cannot manage the cluster; use the address of a manager", added.Host)
+	}
 
 	err = contexts.Update(func(known *contexts.File) error {
 		known.Put(added)
@@ -100,6 +119,12 @@ func addContext(ctx context.Context, a *cli.App, added contexts.Context, pin str
 	}
 	fmt.Fprintf(a.Stdout, "context %s: connected to %s → gitswarm context use %s\n", added.Name, added.Host, added.Name)
 	return nil
+}
+
+// isWorker is false for a host that is in no cluster yet, so that `init` can be run through a context.
+func isWorker(ctx context.Context, client *cli.Client) bool {
+	failed, ok := errors.AsType[*api.Failure](client.Get(ctx, "/v1/sources", nil, new(any)))
+	return ok && failed.Code == api.CodeWorker
 }
 
 func contextListCommand(a *cli.App) *cobra.Command {
@@ -124,7 +149,7 @@ func contextListCommand(a *cli.App) *cobra.Command {
 			return a.Show(views, func(bool) {
 				list := a.Table("NAME", "IN USE", "HOST", "TOKEN", "CA")
 				for _, v := range views {
-					list.Add(v.Name, cli.Pick(v.Current, "yes", "-"), v.Host, cli.Pick(v.Token, "yes", "-"), cli.Pick(v.Pinned, "pinned", "system's"))
+					list.Add(v.Name, cli.Pick(v.Current, "yes", "-"), v.Host, cli.Pick(v.Token, "yes", "-"), cli.Pick(v.Pinned, "pinned", cli.Pick(cli.IsSSH(v.Host), "-", "system's")))
 				}
 				list.Write(a.Stdout)
 			})

@@ -65,7 +65,7 @@ func Command(a *cli.App) *cobra.Command {
 		&cobra.Group{ID: GroupMachine, Title: "Nodes, clusters and repositories:"},
 	)
 	root.PersistentFlags().StringVar(&a.Host, "host", os.Getenv("GITSWARM_HOST"),
-		"daemon address: unix:///PATH, or https://HOST:2380 with GITSWARM_TOKEN and GITSWARM_CA_PIN (default: GITSWARM_HOST, then "+cli.DefaultHost+")")
+		"daemon address: unix:///PATH, ssh://USER@HOST, or https://HOST:2380 with GITSWARM_TOKEN and GITSWARM_CA_PIN (default: GITSWARM_HOST, then "+cli.DefaultHost+")")
 	root.PersistentFlags().StringVar(&a.Context, "context", os.Getenv("GITSWARM_CONTEXT"), "name of the context to use (default: GITSWARM_CONTEXT)")
 	root.SetOut(a.Stdout)
 	root.SetErr(a.Stderr)
@@ -79,6 +79,7 @@ func Command(a *cli.App) *cobra.Command {
 	Add(root, GroupDaily, ui.Command(a))
 	Add(root, GroupOperate, stack.OperateCommands(a)...)
 	Add(root, GroupMachine, cluster.Commands(a)...)
+	Add(root, GroupMachine, dialStdioCommand(a))
 	Add(root, GroupMachine, machine.Command(a), token.Command(a), node.Command(a), volume.Command(a), image.Command(a),
 		network.Command(a), notify.Command(a), preview.Command(a), registry.Command(a), backuptarget.Command(a), route.Command(a),
 		route.CertificateCommand(a), secret.Command(a), contextCommand(a), versionCommand(a))
