@@ -46,6 +46,7 @@ func (s *Server) streamRoutes(to router) {
 	s.findRoutes(to)
 	s.imageUpdateRoutes(to)
 	s.imageRoutes(to)
+	s.containerAccessRoutes(to)
 	s.execRoute(to)
 	s.runRoutes(to)
 }

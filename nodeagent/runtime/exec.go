@@ -44,6 +44,9 @@ type ExecStream interface {
 // that can't be executed. When ctx ends or the stream breaks
 // the process is killed. What it started and left behind ends with it.
 func (r *Runtime) Exec(ctx context.Context, request swarm.ExecRequest, stream ExecStream) error {
+	if request.ForwardPort != 0 || request.Copy != nil {
+		return r.execBuiltin(ctx, request, stream)
+	}
 	ctx, cancel := context.WithCancelCause(r.namespaced(ctx))
 	defer cancel(nil)
 	p, err := r.process(ctx, request)
@@ -103,6 +106,9 @@ type frameSender struct {
 func (s *frameSender) send(frame swarm.ExecFrame) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.stream == nil {
+		return io.ErrClosedPipe
+	}
 	err := s.stream.Send(frame)
 	if err != nil {
 		s.broken(err)

@@ -16,7 +16,7 @@ func StartCommands(a *cli.App) []*cobra.Command {
 // InspectCommands returns the commands for everyday use.
 func InspectCommands(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
-		planCommand(a), psCommand(a), logsCommand(a), execCommand(a), runCommand(a),
+		planCommand(a), psCommand(a), logsCommand(a), execCommand(a), runCommand(a), cpCommand(a), portForwardCommand(a),
 		statsCommand(a), inspectCommand(a), historyCommand(a), eventsCommand(a),
 	}
 }

@@ -1,0 +1,100 @@
+package api
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const maxCopyPath = 4096
+
+// PortForwardRequest asks for a tunnel to a TCP port of a running task.
+type PortForwardRequest struct {
+	Target string `json:"target" minLength:"1" maxLength:"512" doc:"as for /v1/exec"`
+	Port   uint16 `json:"port" minimum:"1"`
+}
+
+// CopyRequest asks for files to be copied from or to a running task.
+type CopyRequest struct {
+	Target     string `json:"target" minLength:"1" maxLength:"512" doc:"as for /v1/exec"`
+	Path       string `json:"path" minLength:"1" maxLength:"4096" doc:"relative to the container's root"`
+	Upload     bool   `json:"upload,omitempty" doc:"copy to the container instead of from it"`
+	Name       string `json:"name,omitempty" maxLength:"4096" doc:"an upload's only top-level entry, which becomes path unless that is a directory"`
+	KeepOwner  bool   `json:"keepOwner,omitempty" doc:"apply the user and group IDs of an upload"`
+	FollowLink bool   `json:"followLink,omitempty" doc:"if path is a symbolic link, download its target"`
+}
+
+func (s *Server) containerAccessRoutes(to router) {
+	s.upgradeRoute(to, huma.Operation{
+		OperationID: "port-forward", Path: "/v1/port-forward", Summary: "Connect to a TCP port of a task",
+		Description: "Like /v1/exec. Stdin and stdout carry a yamux session with one stream per connection. The node begins " +
+			"each stream with a 2-byte big-endian length and an error message, which is empty if it has connected.",
+	}, PortForwardRequest{}, s.portForward)
+	s.upgradeRoute(to, huma.Operation{
+		OperationID: "copy-files", Path: "/v1/copy", Summary: "Copy files from or to a task",
+		Description: "Like /v1/exec. Stdin or stdout carries a tar archive, and stderr names the files that were skipped.",
+	}, CopyRequest{}, s.copyFiles)
+}
+
+func (s *Server) portForward(w http.ResponseWriter, r *http.Request) {
+	var in PortForwardRequest
+	switch err := readUpgrade(w, r, &in); {
+	case err != nil:
+		failure.Refuse(w, err)
+	case in.Port == 0:
+		failure.Refuse(w, Invalid("no port specified", "gitswarm port-forward STACK/SERVICE PORT"))
+	default:
+		s.execBuiltin(w, r, in.Target, swarm.ExecRequest{ForwardPort: in.Port})
+	}
+}
+
+func (s *Server) copyFiles(w http.ResponseWriter, r *http.Request) {
+	var in CopyRequest
+	switch err := readUpgrade(w, r, &in); {
+	case err != nil:
+		failure.Refuse(w, err)
+	case in.Path == "" || max(len(in.Path), len(in.Name)) > maxCopyPath || strings.Contains(in.Name, "/"):
+		failure.Refuse(w, Invalid("invalid path or name", "use a path of 1 to 4096 bytes, and a name without a slash"))
+	default:
+		s.execBuiltin(w, r, in.Target, swarm.ExecRequest{Copy: &swarm.FileCopy{
+			Path: in.Path, Upload: in.Upload, Name: in.Name, KeepOwner: in.KeepOwner, FollowLink: in.FollowLink,
+		}})
+	}
+}
+
+// execBuiltin connects the client to the node of target, which serves the request without a process.
+func (s *Server) execBuiltin(w http.ResponseWriter, r *http.Request, target string, request swarm.ExecRequest) {
+	var err error
+	if request.Task, err = s.awaitExecTask(r.Context(), target); err != nil {
+		failure.Refuse(w, err)
+		return
+	}
+	view := s.View()
+	task, _ := view.Task(request.Task)
+	for _, node := range view.Nodes() {
+		if node.ID == task.Node && node.Description.Level < swarm.VariablesLevel {
+			failure.Refuse(w, Conflict(target+" runs on "+node.Description.Hostname+", whose version of gitswarm has no cp or port-forward", "upgrade that node"))
+			return
+		}
+	}
+	s.talk(w, r, request)
+}
+
+// accessDetails returns what the audit event of an exec request may show.
+func accessDetails(request swarm.ExecRequest) []string {
+	details := []string{"task=" + string(request.Task)}
+	switch {
+	case request.ForwardPort != 0:
+		return append(details, "port="+strconv.Itoa(int(request.ForwardPort)))
+	case request.Copy == nil:
+		return details
+	case request.Copy.Upload:
+		return append(details, "to="+request.Copy.Path)
+	}
+	return append(details, "from="+request.Copy.Path)
+}

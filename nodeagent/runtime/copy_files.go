@@ -1,0 +1,81 @@
+package runtime
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/internal/filecopy"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// copyFiles packs or unpacks files in the container's mount namespace, so that it sees volumes and
+// tmpfs mounts, and read-only mounts stay read-only. The kernel resolves symbolic links within the
+// container's root, even while the container changes them.
+func (l *life) copyFiles(ctx context.Context, c swarm.FileCopy, stdin io.Reader, stdout, stderr io.Writer) error {
+	root, err := l.openProc(ctx, "root")
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	files := filecopy.FS{Open: openStoredFile, OpenRoot: func(path string) (*os.Root, error) {
+		dir, err := openIn(root, path, unix.O_PATH|unix.O_DIRECTORY)
+		if err != nil {
+			return nil, err
+		}
+		defer dir.Close()
+		if err := checkStored(dir); err != nil {
+			return nil, err
+		}
+		return os.OpenRoot(fmt.Sprintf("/proc/self/fd/%d", dir.Fd()))
+	}}
+	if !c.Upload {
+		return files.Pack(stdout, stderr, c.Path, c.FollowLink)
+	}
+	err = files.Unpack(stdin, c.Path, c.Name, c.KeepOwner)
+	if errors.Is(err, unix.EBUSY) {
+		return fmt.Errorf("%w: a mounted file, such as a config or secret, cannot be replaced", err)
+	}
+	if err == nil {
+		_, err = io.Copy(io.Discard, stdin) // the archive's trailer
+	}
+	return err
+}
+
+// openStoredFile checks what a file is before opening it. The container could replace it with a
+// device, which its own cgroup denies but the daemon's does not.
+func openStoredFile(root *os.Root, name string) (*os.File, error) {
+	handle, err := root.OpenFile(name, unix.O_PATH, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer handle.Close()
+	info, err := handle.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if !info.IsDir() && !info.Mode().IsRegular() {
+		return nil, errors.New("the file changed its type while it was being copied")
+	}
+	if err := checkStored(handle); err != nil {
+		return nil, err
+	}
+	return os.Open(fmt.Sprintf("/proc/self/fd/%d", handle.Fd()))
+}
+
+// checkStored refuses kernel file systems, which show the daemon more than they show the container.
+func checkStored(file *os.File) error {
+	var fs unix.Statfs_t
+	if err := unix.Fstatfs(int(file.Fd()), &fs); err != nil {
+		return err
+	}
+	switch fs.Type {
+	case unix.PROC_SUPER_MAGIC, unix.SYSFS_MAGIC, unix.CGROUP_SUPER_MAGIC, unix.CGROUP2_SUPER_MAGIC:
+		return filecopy.ErrVirtual
+	}
+	return nil
+}
