@@ -37,8 +37,9 @@ build: ## build bin/gitswarm, bin/gitswarm-shim, bin/gitswarm-client and bin/git
 	@BUILDER=1 scripts/build bin '$(LDFLAGS)'
 
 .PHONY: packages
-packages: ## build a deb, an rpm, a tarball, the CLI image, an SBOM and checksums in dist/ (GOARCH=arm64 for ARM)
+packages: ## build a deb, an rpm, a tarball, the CLI image, macOS and Windows clients, an SBOM and checksums in dist/ (GOARCH=arm64 for ARM)
 	@scripts/packages
+	@scripts/clients
 
 .PHONY: demo
 demo: setup ## push four versions of a web service: rolling update, failure, rollback, fix (needs root; under 3 minutes)
@@ -171,6 +172,7 @@ test-builds: setup ## the tests behind the tag "builds": comparison with docker 
 
 .PHONY: test-workflows
 test-workflows: setup ## the tests behind the tag "workflows": up, environments and laptop commands, with a real Gitea and sshd (needs root)
+	@scripts/setup --ssh
 	@gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" scripts/test-tag workflows
 
 .PHONY: test-import
@@ -333,8 +335,7 @@ vet: ## run go vet with every build tag, which compiles every test file
 cross: ## check that everything builds for ARM, and gitswarm-client for macOS and Windows
 	GOARCH=arm64 go build ./cmd/...
 	GOARCH=arm64 go -C builder build -o /dev/null .
-	GOOS=darwin GOARCH=arm64 go build -o /dev/null ./cmd/gitswarm-client
-	GOOS=windows go build -o /dev/null ./cmd/gitswarm-client
+	scripts/clients bin/clients
 
 .PHONY: released
 released: ## freeze what this version offers in api/ (see RELEASING.md)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -39,9 +40,25 @@ func forward(name string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: "Forwarded to the full binary, which runs only on Linux", DisableFlagParsing: true,
 		RunE: func(*cobra.Command, []string) error {
-			return fmt.Errorf("%s needs the full binary in the same directory as gitswarm-client: %w", name, execFull())
+			if runtime.GOOS != "linux" {
+				return fmt.Errorf("%s is not part of the macOS and Windows clients\n%s", name, alternative(name))
+			}
+			return fmt.Errorf("%s needs the full binary in the same directory as gitswarm-client: %w\n%s", name, execFull(), alternative(name))
 		},
 	}
+}
+
+// alternative tells a user who has only the client what to do instead of a forwarded command.
+func alternative(name string) string {
+	switch name {
+	case "validate":
+		return "Run `gitswarm plan .` to have the cluster check this directory, or install the package on Linux."
+	case "up", "down":
+		return "It needs a cluster on this computer: install the package on Linux, for example in a virtual machine."
+	case "daemon", "doctor", "import", "leave":
+		return "Run it on the server: ssh -t USER@HOST sudo gitswarm " + name
+	}
+	return "Install the package on Linux, or run it in CI with the gitswarm image."
 }
 
 // execFull replaces this process with the gitswarm binary next to it. It returns only on failure.
