@@ -78,10 +78,15 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm retry blog", before: []string{"fails"}},
 	{prefix: "gitswarm apply", after: []string{"gitswarm resume shop --wait"}},
 	{prefix: "gitswarm resume", before: []string{"gitswarm suspend shop"}},
+	{prefix: "gitswarm stop", after: []string{"gitswarm start shop --wait"}},
+	{prefix: "gitswarm start", before: []string{"gitswarm stop shop --wait"}},
+	{prefix: "gitswarm port-forward", endless: true},
+	{prefix: "gitswarm cp", before: []string{"mkdir -p uploads && gitswarm cp uploads/. shop/web.1:/data"}, overrides: map[string]string{"shop/web:": "shop/web.1:"}},
 	{prefix: "gitswarm suspend", after: []string{"gitswarm resume shop"}},
 	{prefix: "gitswarm scale shop/web=0", after: []string{"gitswarm scale shop/web=2 shop/db=1 --wait"}},
 
 	{prefix: "gitswarm context add", before: []string{"gitswarm token user ben --role admin -q > token", "gitswarm cluster inspect", "gitswarm context rm prod || true"}},
+	{prefix: "gitswarm context add prod ssh:", anyExit: true, after: addProdContext}, // these hosts have no sshd; see TestWorkflowFromALaptop
 	{prefix: "gitswarm context add prod --replace", before: addProdContext},
 	{prefix: "gitswarm context use prod", after: []string{"gitswarm context use"}},
 	{prefix: "gitswarm token user ana", after: []string{"gitswarm token rm ana"}},
