@@ -25,7 +25,7 @@ func (s *step) advanceCanary(sv *service, a *swarm.Analysis, tasks []*task) {
 	})
 	continues := sv.policy().OnFailure == swarm.FailureContinue
 	switch {
-	case len(sv.replicas) == 0 || !s.hasOldVersion(sv):
+	case len(sv.replicas) == 0 || !s.hasOldVersion(sv) && !s.restartsOldVersion(sv):
 		a.Weight = 0
 		s.happened("rollout", nil, "the canary of "+sv.name+" was skipped: no replica of the old version is running")
 		return

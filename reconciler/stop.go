@@ -71,6 +71,15 @@ func (s *situation) stoppedTask(st *replica) *task {
 	return st.newest(stopped)
 }
 
+// restartsOldVersion reports whether a replica was stopped with the last healthy spec and has yet to
+// start again. Without it, a start would skip the canary and give the new revision all traffic.
+func (s *situation) restartsOldVersion(sv *service) bool {
+	return slices.ContainsFunc(sv.replicas, func(st *replica) bool {
+		t := s.stoppedTask(st)
+		return t != nil && sv.from != nil && t.Spec == sv.from.Spec
+	})
+}
+
 // awaitsDependencies reports whether a service of a stack that was started again must still wait
 // for its depends_on. It waits no longer than its progress deadline, and not for jobs.
 func (s *judgement) awaitsDependencies(sv *service) bool {
