@@ -40,7 +40,11 @@ func (s Snapshot) CronJobs(r swarm.StackRecord) []CronJob {
 	}
 	var jobs []CronJob
 	for _, name := range slices.Sorted(maps.Keys(r.Due)) {
-		jobs = append(jobs, s.cronJob(swarm.NewServiceID(r.Name, name), r.Due[name]))
+		job := s.cronJob(swarm.NewServiceID(r.Name, name), r.Due[name])
+		if job.State == CronLate && job.Since.Before(r.Stop.At) { // `gitswarm stop` may have ended that run
+			job = CronJob{Service: job.Service, Recheck: job.Recheck}
+		}
+		jobs = append(jobs, job)
 	}
 	return jobs
 }

@@ -1,0 +1,56 @@
+package status
+
+import (
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func stoppedShop() (Snapshot, swarm.StackRecord) {
+	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	r := swarm.StackRecord{Name: "shop", Accepted: revisionOf("v1"), Healthy: revisionOf("v1"), Stop: swarm.StackStop{At: now.Add(-time.Hour)}}
+	r.Rollout = swarm.Rollout{ID: 1, To: r.Accepted, Phase: swarm.PhaseHealthy}
+	return Snapshot{Now: now, Content: func(swarm.Digest) (*swarm.Stack, bool) {
+		return &swarm.Stack{Services: []swarm.Service{{Name: "web", Spec: "v1", Mode: swarm.Replicated, Replicas: 1}}}, true
+	}}, r
+}
+
+func TestStoppedStackIsDownOnlyIfItFailsToStart(t *testing.T) {
+	s, r := stoppedShop()
+	for started, want := range map[time.Time]Runtime{{}: "", s.Now.Add(-time.Minute): "", s.Now.Add(-startGrace): RuntimeDown} {
+		r.Stop.Started = started
+		if got := s.NewsOf(r, r.Stop.At).Runtime; got != want {
+			t.Errorf("started at %s: reported %q, want %q", started, got, want)
+		}
+	}
+}
+
+func TestStoppedStackHoldsOnlyTheWaitsThatConcernIt(t *testing.T) {
+	s, r := stoppedShop()
+	expect := func(goal Goal, want int) {
+		t.Helper()
+		if outcome, ended := s.Judge(r, goal, Progress{}); !ended || outcome.Code != want {
+			t.Errorf("got %+v, want code %d", outcome, want)
+		}
+	}
+	expect(Goal{}, CodeHealthy)
+	expect(Goal{Stack: "shop"}, CodeHeld)
+	r.Accepted = revisionOf("v2")
+	expect(Goal{}, CodeHeld)
+	r.Problem = &swarm.Problem{Kind: swarm.ProblemLoad}
+	expect(Goal{}, CodeRefused)
+}
+
+func TestStoppedCronRunIsNotOverdueAfterTheStart(t *testing.T) {
+	s, r := stoppedShop()
+	began := r.Stop.At.Add(-time.Minute)
+	r.Stop.Started, r.Due = s.Now, map[string]swarm.Due{"tidy": {At: s.Now.Add(time.Hour)}}
+	s.NextRun = func(_, _ string, after time.Time) (time.Time, error) { return after.Add(time.Hour), nil }
+	s.Tasks = map[swarm.StackName][]swarm.Task{"shop": {{
+		Service: "shop/tidy", Created: began, Run: &swarm.Run{Due: began}, Status: swarm.TaskStatus{State: swarm.TaskStopped},
+	}}}
+	if job := s.CronJobs(r)[0]; job.State == CronLate {
+		t.Errorf("got %+v", job)
+	}
+}
