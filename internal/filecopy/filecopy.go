@@ -20,10 +20,12 @@ type FS struct {
 	OpenRoot func(path string) (*os.Root, error)
 	// Open opens a regular file or directory for reading. It returns ErrVirtual to leave it out.
 	Open func(root *os.Root, name string) (*os.File, error)
+	// Rename renames a file. It must fail if the new name is a mount point.
+	Rename func(root *os.Root, from, to string) error
 }
 
 // Local is the file system of this process.
-var Local = FS{OpenRoot: os.OpenRoot, Open: (*os.Root).Open}
+var Local = FS{OpenRoot: os.OpenRoot, Open: (*os.Root).Open, Rename: (*os.Root).Rename}
 
 // ErrVirtual is the error for files whose content the kernel generates.
 var ErrVirtual = errors.New("files in /proc and /sys cannot be copied")

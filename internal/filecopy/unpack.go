@@ -181,7 +181,7 @@ func (u *unpacker) replace(root *os.Root, name string, h *tar.Header) error {
 	if err := u.create(root, temp, h); err != nil {
 		return err
 	}
-	return root.Rename(temp, name)
+	return u.fs.Rename(root, temp, name)
 }
 
 func (u *unpacker) create(root *os.Root, name string, h *tar.Header) error {

@@ -13,7 +13,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// copyFiles packs or unpacks files in the container's mount namespace, so that it sees volumes and
+// copyFiles packs or unpacks files through the container's own mounts, so that it sees volumes and
 // tmpfs mounts, and read-only mounts stay read-only. The kernel resolves symbolic links within the
 // container's root, even while the container changes them.
 func (l *life) copyFiles(ctx context.Context, c swarm.FileCopy, stdin io.Reader, stdout, stderr io.Writer) error {
@@ -22,7 +22,12 @@ func (l *life) copyFiles(ctx context.Context, c swarm.FileCopy, stdin io.Reader,
 		return err
 	}
 	defer root.Close()
-	files := filecopy.FS{Open: openStoredFile, OpenRoot: func(path string) (*os.Root, error) {
+	mountNS, err := l.openProc(ctx, "ns/mnt")
+	if err != nil {
+		return err
+	}
+	defer mountNS.Close()
+	files := filecopy.FS{Open: openStoredFile, Rename: renameIn(mountNS), OpenRoot: func(path string) (*os.Root, error) {
 		dir, err := openIn(root, path, unix.O_PATH|unix.O_DIRECTORY)
 		if err != nil {
 			return nil, err
@@ -44,6 +49,19 @@ func (l *life) copyFiles(ctx context.Context, c swarm.FileCopy, stdin io.Reader,
 		_, err = io.Copy(io.Discard, stdin) // the archive's trailer
 	}
 	return err
+}
+
+// renameIn renames from within a mount namespace. From outside, replacing a mount point would
+// succeed and unmount it; see mount_namespaces(7).
+func renameIn(mountNS *os.File) func(*os.Root, string, string) error {
+	return func(root *os.Root, from, to string) error {
+		return onDisposableThread(func() error {
+			if err := enterMountNamespace(mountNS); err != nil {
+				return err
+			}
+			return root.Rename(from, to)
+		})
+	}
 }
 
 // openStoredFile checks what a file is before opening it. The container could replace it with a

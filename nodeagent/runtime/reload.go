@@ -112,13 +112,21 @@ func detachedMount(path string, file swarm.File) (*os.File, error) {
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// swapInNamespace moves the calling thread into mountNS and applies swaps there.
-func swapInNamespace(mountNS *os.File, swaps []mountSwap) error {
+// enterMountNamespace moves the calling thread, which must be disposable, into mountNS.
+func enterMountNamespace(mountNS *os.File) error {
 	if err := unix.Unshare(unix.CLONE_FS); err != nil { // otherwise all threads would share the new root
 		return err
 	}
 	if err := unix.Setns(int(mountNS.Fd()), unix.CLONE_NEWNS); err != nil {
 		return fmt.Errorf("enter mount namespace: %w", err)
+	}
+	return nil
+}
+
+// swapInNamespace moves the calling thread into mountNS and applies swaps there.
+func swapInNamespace(mountNS *os.File, swaps []mountSwap) error {
+	if err := enterMountNamespace(mountNS); err != nil {
+		return err
 	}
 	for _, e := range swaps {
 		if err := e.apply(); err != nil {
