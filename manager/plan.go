@@ -279,9 +279,9 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	plan.Plan.Steps = append(c.buildSteps(p.view), plan.Plan.Steps...)
 	if stackView.Record.IsStopped() && len(plan.Plan.Steps) > 0 {
 		plan.Interrupted = nil
-		plan.Findings = append(slices.Clip(plan.Findings), swarm.Finding{
-			Rule: "stopped", Class: swarm.Warned, Text: "the stack is stopped: these changes wait for `gitswarm start " + string(plan.Name) + "`",
-		})
+		f := swarm.Finding{Rule: "services", Class: swarm.Warned, Text: "the stack is stopped: changes wait for `gitswarm start " + string(plan.Name) + "`"}
+		f.File, f.Line = c.place(plan.Plan.Steps[0].Service, "image")
+		plan.Findings = append(slices.Clip(plan.Findings), f)
 	}
 	c.redactPlan(&plan)
 	return plan

@@ -153,12 +153,11 @@ func (s *Server) execTask(ctx context.Context, target string) (swarm.TaskID, err
 		return "", Invalid(target+" has multiple services: "+strings.Join(services, ", "), "choose one: gitswarm exec "+target+"/"+services[0]+" -- COMMAND")
 	}
 	best := status.RunningTask(tasks)
-	if best == nil && len(tasks) > 0 {
-		if err := s.checkStarted(tasks[0].Service.Stack()); err != nil {
+	if best == nil {
+		sel, _ := parseTarget(target) // tasksOf has validated it, and that the caller may see it
+		if err := s.checkStarted(sel.stack); err != nil {
 			return "", err
 		}
-	}
-	if best == nil {
 		return "", Conflict(fmt.Sprintf("%s has no running task", target), "run `gitswarm ps --all "+target+"` to see why")
 	}
 	return best.ID, nil
