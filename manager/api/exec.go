@@ -155,6 +155,10 @@ func (s *Server) execTask(ctx context.Context, target string) (swarm.TaskID, err
 	}
 	best := status.RunningTask(tasks)
 	if best == nil {
+		sel, _ := parseTarget(target) // tasksOf has validated it, and that the caller may see it
+		if err := s.checkStarted(sel.stack); err != nil {
+			return "", err
+		}
 		return "", Conflict(fmt.Sprintf("%s has no running task", target), "run `gitswarm ps --all "+target+"` to see why")
 	}
 	return best.ID, nil

@@ -50,6 +50,7 @@ func (s *Server) streamRoutes(to router) {
 	s.buildRoutes(to)
 	s.imageUpdateRoutes(to)
 	s.imageRoutes(to)
+	s.containerAccessRoutes(to)
 	s.execRoute(to)
 	s.runRoutes(to)
 }
