@@ -190,7 +190,7 @@ func stackPositions(use string, args []string) (positions []int) {
 	repeated := strings.Contains(last, "STACK") && strings.Contains(last, "…")
 	for i, arg := range args {
 		isStack := repeated || i < len(words) && strings.Contains(words[i], "STACK")
-		if strings.Contains(use, ":PATH") {
+		if strings.Contains(use, "SERVICE:") {
 			isStack = containerPath.MatchString(arg)
 		}
 		if isStack {
@@ -202,33 +202,41 @@ func stackPositions(use string, args []string) (positions []int) {
 
 const sharedUsage = "; a lowercase name alone selects the stack's environment"
 
-// shareFlag handles exec and run, whose --env also sets variables, as in Docker. These commands stop
-// parsing flags at the target, so an --env right after it is among the arguments.
+// shareFlag handles exec and run, whose --env also sets variables, as in Docker.
 func (r resolver) shareFlag(cmd *cobra.Command) {
 	flag := cmd.Flag("env")
 	flag.Usage += sharedUsage
 	before(cmd, func(args []string) ([]string, error) {
+		args, err := parseFlagsAfterTarget(cmd, args)
+		if err != nil {
+			return nil, err
+		}
 		list := flag.Value.(listValue)
 		values := list.GetSlice()
-		if len(args) > 1 && strings.HasPrefix(args[1], "--env=") {
-			args = slices.Replace(args, 1, 2, strings.SplitN(args[1], "=", 2)...)
-		}
-		if len(args) > 2 && args[1] == "--env" {
-			values = append(values, args[2])
-			if args = slices.Delete(args, 1, 3); cmd.ValidateArgs(args) != nil {
-				return nil, cmd.ValidateArgs(args)
-			}
-		}
 		// Anything but an uppercase variable name counts, so that a typo is an error.
 		at := slices.IndexFunc(values, func(v string) bool { return v == "" || !strings.Contains(v, "=") && v != strings.ToUpper(v) })
 		if at < 0 {
-			return args, list.Replace(values)
+			return args, nil
 		}
 		var name Flag
 		if err := name.Set(values[at]); err != nil {
 			return nil, err
 		}
-		args, err := r.stackArguments(cmd, string(name), args)
+		args, err = r.stackArguments(cmd, string(name), args)
 		return args, errors.Join(err, list.Replace(slices.Delete(values, at, at+1)))
 	})
+}
+
+// parseFlagsAfterTarget parses the flags between the target and the command if --env is among them.
+// They would otherwise be passed to a container of the wrong environment.
+func parseFlagsAfterTarget(cmd *cobra.Command, args []string) ([]string, error) {
+	isEnv := func(arg string) bool { return arg == "--env" || strings.HasPrefix(arg, "--env=") }
+	at := slices.IndexFunc(args, isEnv)
+	if at < 1 || !strings.HasPrefix(args[1], "-") || slices.Contains(args[:at], "--") {
+		return args, nil
+	}
+	if err := cmd.Flags().Parse(args[1:]); err != nil {
+		return nil, fmt.Errorf("%w; put -- before the container's arguments", err)
+	}
+	return slices.Concat(args[:1], []string{"--"}, cmd.Flags().Args()), nil
 }
