@@ -19,13 +19,13 @@ type expediteBody struct {
 }
 
 func (s *Server) expedite(ctx context.Context, in *onStack[expediteBody]) (*body[Done], error) {
-	rollouts, ok := s.Rollouts.(expediter)
-	if !ok {
-		return nil, errors.New("expedite: this manager does not support held commits")
-	}
 	stack, err := s.stack(ctx, in.Stack)
 	if err != nil {
 		return nil, err
+	}
+	rollouts, ok := s.Rollouts.(expediter)
+	if !ok {
+		return nil, errors.New("expedite: this manager does not support held commits")
 	}
 	revision, err := rollouts.Expedite(ctx, stack, in.Body.Reason, access.By(ctx))
 	if err != nil {

@@ -16,13 +16,13 @@ type promoter interface {
 }
 
 func (s *Server) promote(ctx context.Context, in *onStack[someServices]) (*body[Done], error) {
-	canaries, ok := s.Rollouts.(promoter)
-	if !ok {
-		return nil, errors.New("promote: this manager does not support canaries")
-	}
 	stack, err := s.stack(ctx, in.Stack, in.Body.Services...)
 	if err != nil {
 		return nil, err
+	}
+	canaries, ok := s.Rollouts.(promoter)
+	if !ok {
+		return nil, errors.New("promote: this manager does not support canaries")
 	}
 	promoted, err := canaries.Promote(ctx, stack, in.Body.Services, access.By(ctx))
 	if err != nil {
