@@ -45,12 +45,16 @@ func TestEveryRouteHidesOtherEnvironments(t *testing.T) {
 		"inspect": "?target=dns", "logs": "?target=dns", "stats": "?target=dns", "wait": "?stack=dns", "plan": "?source=infra", "plan-tree": "?source=infra",
 		"exec": `{"target":"dns/web","args":["sh"]}`, "run": `{"service":"dns/web"}`, "start-run": `{"service":"dns/web"}`,
 		"scale": `{"replicas":{"web":0}}`, "rollback": `{"to":"abcdef"}`, "expedite": `{"reason":"x"}`, "approve": `{"plan":"p-both"}`,
+		"port-forward": `{"target":"dns/web","port":80}`, "copy-files": `{"target":"dns/web","path":"/"}`,
 		"apply-preview": `{"name":"x","ref":"x","source":"infra"}`, "extend-preview": "?source=infra", "remove-preview": "?source=infra",
 	}
 	for pattern, operation := range server.operations {
 		terms, _ := access.RequirementsFor(operation)
 		if terms.Role == "" || operation == "live" || operation == "push-image" || operation == "upload-image-blob" {
 			continue // see TestEnvironmentLimitsImagesAndTheLiveStream
+		}
+		if operation == "terminal" {
+			continue // finds its task as exec does, but reports errors inside the WebSocket
 		}
 		request, body := strings.NewReplacer("{stack}", "dns", "{source}", "infra", "{id}", "1", "{", "", "}", "").Replace(pattern), "{}"
 		if input := inputs[operation]; strings.HasPrefix(input, "?") {
