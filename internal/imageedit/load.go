@@ -89,10 +89,12 @@ func (e *Editor) load(ctx context.Context, edits map[string][]byte, key stackKey
 	return s, nil
 }
 
-// lacksVariables reports whether a stack was refused for a variable, which the cluster may store.
+// lacksVariables reports whether a stack was refused for a variable or an env file, which the cluster may store.
 func lacksVariables(err error) bool {
 	refused, ok := errors.AsType[*compose.Error](err)
-	return ok && slices.ContainsFunc(refused.Findings, func(f swarm.Finding) bool { return f.Code == swarm.FindingUnsetVariable })
+	return ok && slices.ContainsFunc(refused.Findings, func(f swarm.Finding) bool {
+		return f.Code == swarm.FindingUnsetVariable || strings.HasSuffix(f.Rule, ".env_file")
+	})
 }
 
 func (e *Editor) find(tree *overlay, key stackKey) (gitsync.Found, error) {

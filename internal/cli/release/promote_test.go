@@ -18,10 +18,10 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// setUpEnvironments gives web a tag per environment, and db one image for both. Only the cluster knows PASSWORD.
+// setUpEnvironments gives web a tag per environment, and db one image for both. Only the cluster has .env.
 func setUpEnvironments(t *testing.T) {
 	setUp(t)
-	sh(t, `cd other; echo 'services: {web: {image: "app:${TAG}", environment: [P=$PASSWORD]}, db: {image: "db:1"}}' >shop/compose.yaml
+	sh(t, `cd other; echo 'services: {web: {image: "app:${TAG}", env_file: .env}, db: {image: "db:1"}}' >shop/compose.yaml
 		echo 'environments: {production: {stacks: [{path: shop, variables: {TAG: v1}}]},
 		staging: {stacks: [{path: shop, name: shop-staging, variables: {TAG: v2}}]}}' >gitswarm.yaml
 		git add .; git commit -qm environments; git push -q`)
@@ -95,5 +95,6 @@ func TestPromotionDependsOnWhatRuns(t *testing.T) {
 func TestReleaseKeepsWorkingWhenAnEnvironmentIsAdded(t *testing.T) {
 	setUpEnvironments(t)
 	wantRelease(t, "--repo $ORIGIN shop/web=app:v3", "shop/web in production: app:v1 → app:v3")
+	sh(t, `cd other; git pull -q; sed -i 's/env_file: .env/user: "${WHO:?required}"/' shop/compose.yaml; git commit -qam user; git push -q`)
 	wantRelease(t, "--repo $ORIGIN shop/web=app:v4 --environment staging", "shop-staging/web in staging: app:v2 → app:v4")
 }
