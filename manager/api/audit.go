@@ -143,8 +143,8 @@ func (s *Server) recordAudit(ctx context.Context, operation string, service swar
 	})
 }
 
-// auditProcess records an exec or an attached run, but not its arguments, which often hold passwords.
-func (s *Server) auditProcess(r *http.Request, id swarm.TaskID) {
-	task, _ := s.View().Task(id)
-	s.audit(r.Context(), s.operationOf(r), task.Service, "task="+string(id))
+// auditProcess records an exec, attached run, copy or port forward. It omits arguments, which often hold passwords.
+func (s *Server) auditProcess(r *http.Request, request swarm.ExecRequest) {
+	task, _ := s.View().Task(request.Task)
+	s.audit(r.Context(), s.operationOf(r), task.Service, accessDetails(request)...)
 }

@@ -74,7 +74,7 @@ func (s *Server) exec(w http.ResponseWriter, r *http.Request) {
 func (s *Server) talk(w http.ResponseWriter, r *http.Request, request swarm.ExecRequest) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	s.auditProcess(r, request.Task)
+	s.auditProcess(r, request)
 	process, err := s.Streams.Exec(ctx, request)
 	if err != nil {
 		failure.Refuse(w, s.withHostnames(err))
