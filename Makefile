@@ -171,7 +171,7 @@ test-builds: setup ## the tests behind the tag "builds": comparison with docker 
 	@gitea=$$(scripts/gitea) && engine=$$(scripts/docker-engine) && PATH="$$gitea:$$PATH" DOCKER_ENGINE="$$engine" scripts/test-tag builds
 
 .PHONY: test-workflows
-test-workflows: setup ## the tests behind the tag "workflows": up, environments and laptop commands, with a real Gitea and sshd (needs root)
+test-workflows: setup-data ## the tests behind the tag "workflows": up, environments and laptop commands, with a real Gitea and sshd (needs root)
 	@scripts/setup --ssh
 	@gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" scripts/test-tag workflows
 

@@ -17,7 +17,7 @@ import (
 const stopPollInterval = 250 * time.Millisecond
 
 func stopCommand(a *cli.App) *cobra.Command {
-	var wait cli.WaitFlags
+	wait := cli.WaitFlags{IgnoreBuilds: true}
 	cmd := &cobra.Command{
 		Use:   "stop STACK",
 		Short: "Stop a stack's containers and keep its data",
@@ -41,7 +41,7 @@ func stopCommand(a *cli.App) *cobra.Command {
 }
 
 func startCommand(a *cli.App) *cobra.Command {
-	var wait cli.WaitFlags
+	wait := cli.WaitFlags{IgnoreBuilds: true}
 	cmd := &cobra.Command{
 		Use:   "start STACK",
 		Short: "Start a stopped stack",
