@@ -157,6 +157,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 			description.Repair, description.LowSpace = links.Repair(), doctor.LowSpace(d.config.DataDir)
 			description.Paths, description.FloatingIP = links.Paths(), floating.Report()
 			description.Builder = builder.Status()
+			description.API = d.apiStatus()
 			return description
 		},
 		Boot:       filepath.Join(d.config.RunDir, "instance"),
@@ -167,6 +168,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 		Log:        d.config.Log,
 	})
 	d.setAgent(agent)
+	d.announceAPI()
 	defer d.setAgent(nil)
 	d.setUsage(links.Usage, routes.Counts)
 	defer d.setUsage(nil, nil)

@@ -6,16 +6,12 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"regexp"
 	"slices"
-	"strings"
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/gitswarm/gitswarm/manager/claims"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/policy"
-	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // Check validates the configuration. The error has one line per invalid setting, and names the
@@ -51,15 +47,12 @@ func (c Config) Check() error {
 		}
 	}
 	if len(c.LoginProxy.Addresses) > 0 {
-		if c.APIListen == "" {
-			check("login_proxies", errors.New("has no effect unless api_listen is set"))
-		}
 		if !httpguts.ValidHeaderFieldName(c.LoginProxy.Header) {
 			check("login_header", fmt.Errorf("%q is not a header name: use one such as X-Forwarded-User", c.LoginProxy.Header))
 		}
 	}
 	for i, grant := range c.Allow {
-		check(fmt.Sprintf("allow entry %d", i+1), checkGrant(grant))
+		check(fmt.Sprintf("allow entry %d", i+1), policy.CheckGrant(grant))
 	}
 	return errors.Join(problems...)
 }
@@ -87,24 +80,4 @@ func checkHostPort(address string) error {
 func checkOptionalPort(address string) error {
 	_, err := withPort(address, "0.0.0.0", managerPort)
 	return err
-}
-
-var stackName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
-
-// checkGrant rejects a grant that can never match.
-func checkGrant(grant swarm.Grant) error {
-	rules := []string{policy.DockerAPI, claims.HostName}
-	for _, rule := range policy.Builtin() {
-		rules = append(rules, rule.Name)
-	}
-	slices.Sort(rules)
-	switch {
-	case !slices.Contains(rules, grant.Rule):
-		return fmt.Errorf("rule %q is unknown: use one of %s", grant.Rule, strings.Join(slices.Compact(rules), ", "))
-	case !stackName.MatchString(string(grant.Stack)):
-		return fmt.Errorf("invalid stack name %q: names are lower case, and wildcards are not supported; add one entry per stack", grant.Stack)
-	case strings.ContainsAny(grant.Service, "*?/, "):
-		return fmt.Errorf("invalid service name %q: add one entry per service, or omit the service key to allow all services", grant.Service)
-	}
-	return nil
 }

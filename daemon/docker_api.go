@@ -11,6 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/api/unixsocket"
 	"github.com/gitswarm/gitswarm/manager/dockerapi"
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -32,11 +33,15 @@ func (d *daemon) listenAndServeDocker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	server := dockerapi.New(dockerapi.Config{Manager: d.dockerManager, Standing: d.Standing, Version: build.Version(), Log: d.config.Log})
+	server := d.newDockerServer()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return api.ServeLocal(ctx, listener, server, d.config.Log) })
 	group.Go(func() error { return d.serveContainers(ctx, server) })
 	return group.Wait()
+}
+
+func (d *daemon) newDockerServer() *dockerapi.Server {
+	return dockerapi.New(dockerapi.Config{Manager: d.dockerManager, Standing: d.Standing, Version: build.Version(), Log: d.config.Log})
 }
 
 // dockerManager returns this node's manager for the Docker API. It returns nil if the node has no
@@ -55,6 +60,9 @@ func (m *runningManager) forDocker() *dockerapi.LocalManager {
 		Node: m.now.node(), Blobs: m.Blobs, Managers: managers{m.Store}, Control: m.api.Handler(),
 		View:    func() dockerapi.View { return m.Store.View() },
 		Changes: func() dockerapi.Changes { return stackChanges{m.Store.Subscribe()} },
+		Granted: func(service swarm.ServiceID) bool {
+			return policy.HasDockerAPIGrant(m.Store.View().Grants(), service.Stack(), service.Name())
+		},
 	}
 }
 

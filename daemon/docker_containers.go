@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -19,25 +20,35 @@ func (c Config) containersSocket() string {
 	return filepath.Join(c.RunDir, filepath.Base(swarm.DockerAPI))
 }
 
-// serveContainers serves the Docker API to containers that have the docker-api grant.
+// aboutNode matches the Docker API paths that a worker answers itself.
+var aboutNode = regexp.MustCompile(`^(/v[\d.]+)?/(_ping|version|info)$`)
+
+// serveContainers serves the Docker API to the containers that mount it.
 func (d *daemon) serveContainers(ctx context.Context, server *dockerapi.Server) error {
 	listener, err := listenPrivately(d.config.containersSocket())
 	if err != nil {
 		return err
 	}
+	managers := d.dockerTransport()
+	defer managers.CloseIdleConnections()
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		from, _ := r.Context().Value(http.LocalAddrContextKey).(relayAddr)
-		if from.stack == "" {
+		switch service := swarm.ServiceID(from.caller); {
+		case from.caller == "":
 			http.Error(w, "the connection does not identify a stack", http.StatusForbidden)
-			return
+		case !strings.Contains(from.caller, "/"): // created before data level 19, when the mount required the grant
+			server.ForStack(swarm.StackName(from.caller)).ServeHTTP(w, r)
+		case d.Standing().Membership == api.IsWorker && !aboutNode.MatchString(r.URL.Path):
+			d.forwardDocker(managers, service).ServeHTTP(w, r)
+		default:
+			server.ForService(service).ServeHTTP(w, r)
 		}
-		server.ForStack(from.stack).ServeHTTP(w, r)
 	})
 	return api.ServeLocal(ctx, relayListener{listener}, handler, d.config.Log)
 }
 
 // relayListener accepts connections from shims. Each connection begins with a line that names the
-// container's stack.
+// container's service.
 type relayListener struct{ net.Listener }
 
 // preambleTimeout is how long a shim has to send that line.
@@ -50,16 +61,16 @@ func (l relayListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if stack, err := readPreamble(conn); err == nil && stack != "" {
-			return relayedConn{conn, relayAddr{conn.LocalAddr(), stack}}, nil
+		if caller, err := readPreamble(conn); err == nil && caller != "" {
+			return relayedConn{conn, relayAddr{Addr: conn.LocalAddr(), caller: caller}}, nil
 		}
 		conn.Close()
 	}
 }
 
-// readPreamble reads the stack name one byte at a time, so that it consumes none of the container's
+// readPreamble reads the name one byte at a time, so that it consumes none of the container's
 // data that follows.
-func readPreamble(conn net.Conn) (swarm.StackName, error) {
+func readPreamble(conn net.Conn) (string, error) {
 	if err := conn.SetReadDeadline(time.Now().Add(preambleTimeout)); err != nil {
 		return "", err
 	}
@@ -69,16 +80,17 @@ func readPreamble(conn net.Conn) (swarm.StackName, error) {
 			return "", err
 		}
 		if b[0] == '\n' {
-			return swarm.StackName(name.String()), conn.SetReadDeadline(time.Time{})
+			return name.String(), conn.SetReadDeadline(time.Time{})
 		}
 	}
 	return "", nil
 }
 
-// relayAddr is the local address of a shim's connection, annotated with the container's stack.
+// relayAddr is the local address of a relayed connection, annotated with its origin.
 type relayAddr struct {
 	net.Addr
-	stack swarm.StackName
+	caller string       // the preamble of a shim
+	node   swarm.NodeID // the identity of a worker
 }
 
 type relayedConn struct {

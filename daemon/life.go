@@ -56,6 +56,7 @@ type daemon struct {
 	changed  chan struct{}                                  // closed, and made anew, when any of these changes
 
 	floatingIP atomic.Pointer[swarm.FloatingIPReport] // for metrics
+	remoteAPI  atomic.Value                           // swarm.APIStatus
 }
 
 // membership is what this machine is. It is replaced, never changed.

@@ -45,6 +45,9 @@ type runningManager struct {
 	docker  *dockerapi.LocalManager
 	current atomic.Bool // its state was once as new as any
 	*assemble.Parts
+
+	dockerServer *dockerapi.Server // for the containers of workers
+	reportAPI    func(swarm.APIStatus)
 }
 
 // managerNeed is the part of managerKey that says whether a manager runs, and with which keys.
@@ -78,7 +81,7 @@ func (c Config) managerPaths() []string {
 // openManager opens all that a manager keeps. What it opened is closed again
 // if something fails.
 func (d *daemon) openManager(ctx context.Context, now membership) (_ *runningManager, err error) {
-	m := &runningManager{config: d.config, now: now}
+	m := &runningManager{config: d.config, now: now, dockerServer: d.newDockerServer(), reportAPI: d.setAPIStatus}
 	defer func() {
 		if err != nil {
 			m.close()
@@ -89,7 +92,7 @@ func (d *daemon) openManager(ctx context.Context, now membership) (_ *runningMan
 	}
 	m.address = now.place.Advertise
 	m.port = identity.Listen(m.bound, func() *tls.Config {
-		return now.self.Server(identity.ProtocolRaft, identity.ProtocolWire, identity.ProtocolAPI)
+		return now.self.Server(identity.ProtocolRaft, identity.ProtocolWire, identity.ProtocolAPI, identity.ProtocolDomain, identity.ProtocolDocker)
 	}, d.config.Log)
 	if m.Parts, err = m.assemble(); err != nil {
 		return nil, err
@@ -183,6 +186,7 @@ func (m *runningManager) run(ctx context.Context, seek func(context.Context) []s
 		Services: wire.Services{Join: control, Admit: control.Admit, Enter: control.Enter, Refusals: m.port.Refusals()},
 	}
 	forwarded := m.port.For(identity.ProtocolAPI) // before Serve, which closes connections that have no listener
+	domain, workers := m.port.For(identity.ProtocolDomain), m.port.For(identity.ProtocolDocker)
 
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return m.port.Serve(ctx) })
@@ -190,22 +194,10 @@ func (m *runningManager) run(ctx context.Context, seek func(context.Context) []s
 	group.Go(func() error { return m.api.ServeManagers(ctx, forwarded) })
 	group.Go(func() error { return m.keepKeys(ctx) })
 	group.Go(func() error { return m.keepDisk(ctx) })
-	if m.config.APIListen != "" {
-		group.Go(func() error { return m.serveUsers(ctx) })
-	}
+	group.Go(func() error { return m.serveUsers(ctx) })
+	group.Go(func() error { return m.api.ServeDomain(ctx, domain) })
+	group.Go(func() error { return m.serveWorkers(ctx, workers) })
 	return group.Wait()
-}
-
-// serveUsers answers users on their own port, with this manager's certificate.
-func (m *runningManager) serveUsers(ctx context.Context) error {
-	bound, err := net.Listen("tcp", m.config.APIListen)
-	if err != nil {
-		return fmt.Errorf("listen for the remote API: %w (set --api-listen to another address)", err)
-	}
-	config := &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		return m.now.self.Server(identity.ProtocolHTTP), nil // as it is now
-	}}
-	return m.api.ServeUsers(ctx, bound, config)
 }
 
 // close closes what is open, in the order of who uses whom.

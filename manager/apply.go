@@ -162,6 +162,7 @@ func (p *applier) evaluateAll(ctx context.Context, from *gitsync.Commit, found [
 		candidate.record.Applied = nil // an earlier apply does not block this one
 		if p.req.FromDocker {
 			candidate.record.Quarantine = nil // repeating a migration retries content that failed
+			candidate.fromDocker = true
 		}
 		candidate.origin.Upload = true
 		p.resolve(ctx, candidate)

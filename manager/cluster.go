@@ -62,6 +62,11 @@ func (m *Manager) Configure(ctx context.Context, change control.Change, by strin
 	if err == nil && change.Policies != nil {
 		err = m.watches.RetryWaiting(ctx) // what rules refused may go on
 	}
+	if grant := cmp.Or(change.Grant, change.Revoke); err == nil && grant != nil {
+		if record, _ := m.store.View().Stack(grant.Stack); record.Source != "" {
+			err = m.watches.Retry(ctx, record.Source)
+		}
+	}
 	return unlockKey, err
 }
 

@@ -59,6 +59,8 @@ type candidate struct {
 	head     swarm.Rendered
 	problem  *swarm.Problem
 	all      contents // of the stacks beside it, and of itself
+
+	fromDocker bool // it is being migrated from Docker
 }
 
 // load renders the stacks of a commit whose files differ from what was last
@@ -92,6 +94,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		}
 		switch waits := record.Problem != nil && (record.Problem.Kind == swarm.ProblemWaiting || reruled && record.Problem.Kind == swarm.ProblemPolicy); {
 		case touch != touchNo, waits, buildsDone(view, record), record.Applied != nil, compare && a.outdated(record):
+		case record.Inputs.Grants != grantsDigest(view, f.Name):
 		case old == nil && settled(record) && !a.regranted:
 			if err := a.restoreCache(ctx, c.cache, record); err != nil {
 				return nil, err
@@ -116,6 +119,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		if err := progress.noteInputs(candidate); err != nil {
 			return nil, err
 		}
+		candidate.inputs.Grants = grantsDigest(view, candidate.found.Name)
 		if err := a.recordOrigin(ctx, view, source.ID, candidate, c.cache); err != nil {
 			return nil, err
 		}
@@ -253,7 +257,7 @@ func (c *candidate) acceptance(now time.Time) (store.AcceptStack, bool) {
 		accept.Was = c.stack.Was
 		accept.Rescale = rescaled(c.before, c.stack)
 	}
-	return accept, c.adopted || !sameAnswer(c.record, accept)
+	return accept, c.adopted || c.regranted() || !sameAnswer(c.record, accept)
 }
 
 // sameAnswer reports whether the record says already what accept would say.

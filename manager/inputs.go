@@ -134,7 +134,7 @@ func (a *accepter) keepUntouched(ctx context.Context, c *commit) error {
 		if p := candidate.problem; p != nil && p.Kind == swarm.ProblemApproval && candidate.approvedBeforeBuild() {
 			candidate.problem = nil
 		}
-		stays := candidate.stays(a.regranted)
+		stays := candidate.stays(a.regranted || candidate.regranted()) && !candidate.acceptsRegrant()
 		if stays && candidate.onlyNames() {
 			content := candidate.head.Content
 			candidate.head, stays = candidate.record.Head, false

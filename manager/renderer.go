@@ -121,7 +121,7 @@ func (r *renderer) checkPolicy(ctx context.Context, view *store.View, c *candida
 		return
 	}
 	c.stopFirst()
-	policy.ServeDockerAPI(c.stack, view.Grants())
+	c.applyDockerGrants(view.Grants())
 	verdict, err := r.rules.Judge(*c.stack, view.Grants(), c.place)
 	switch {
 	case err != nil:
@@ -131,7 +131,9 @@ func (r *renderer) checkPolicy(ctx context.Context, view *store.View, c *candida
 	default:
 		cluster, _ := view.Cluster()
 		listening := claims.Cluster{Settings: cluster.Settings, Nodes: view.Nodes(), APIListen: r.config.APIListen}
-		if taken := claims.ClusterPorts(c.stack, c.pins, listening, c.place); len(taken) > 0 {
+		if taken := claims.APIDomain(c.stack, cluster.Settings, c.place); len(taken) > 0 {
+			c.refuse(swarm.ProblemLoad, taken[0].Text, taken...)
+		} else if taken := claims.ClusterPorts(c.stack, c.pins, listening, c.place); len(taken) > 0 {
 			c.refuse(swarm.ProblemLoad, taken[0].Text, taken...)
 		} else if taken := claims.Ports(c.stack, c.pins, listening.Nodes, c.place); len(taken) > 0 {
 			c.refuse(swarm.ProblemWaiting, taken[0].Text, taken...)

@@ -180,6 +180,7 @@ func (a *Agent) networkConfig(workers []*worker) (network.Config, uint64) {
 		Neighbors: held.Assignment.Neighbors,
 		Networks:  held.Assignment.Networks,
 		Services:  held.Assignment.Services,
+		API:       uint16(a.apiPort.Load()),
 		Upstream:  a.config.Upstream,
 		Router:    a.routerListeners(),
 	}

@@ -19,6 +19,7 @@ import (
 	"net"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -71,6 +72,8 @@ type Config struct {
 
 // Agent makes one node converge. Only Run acts.
 type Agent struct {
+	apiPort atomic.Uint32 // see SetAPIPort
+
 	config    Config
 	log       *slog.Logger
 	keep      *keeper

@@ -124,6 +124,7 @@ func (a *Agent) serveRoutes(ctx context.Context, config network.Config) error {
 	defer cancel()
 	services, missing := keys.openRoutes(fetchCtx, config.Services)
 	table := routingTable(services)
+	a.addAPIRoute(table)
 	if len(table.Routes) == 0 && !a.routing {
 		return nil
 	}

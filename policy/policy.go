@@ -35,11 +35,11 @@ type Place func(service, key string) (file string, line int)
 // that no grant covers.
 func (r *Rules) Judge(stack swarm.Stack, grants []swarm.Grant, place Place) (swarm.Verdict, error) {
 	var violations []swarm.Finding
-	for _, o := range r.evaluate(stack) {
+	for _, o := range r.evaluate(withoutDockerAPI(stack)) {
 		if o.err != nil {
 			return swarm.Verdict{}, fmt.Errorf("check %s/%s against rule %q: %w", stack.Name, o.service, o.rule.Name, o.err)
 		}
-		reads := o.rule.Name == runtimeSocket && o.value == swarm.DockerAPI && hasDockerAPIGrant(grants, stack.Name, o.service)
+		reads := o.rule.Name == runtimeSocket && o.value == swarm.DockerAPI && HasDockerAPIGrant(grants, stack.Name, o.service)
 		if !reads && !granted(grants, stack.Name, o.service, o.rule.Name, o.value) {
 			violations = append(violations, violation(stack.Name, o, place))
 		}
@@ -75,10 +75,11 @@ func (o ruleViolation) key() string {
 
 func violation(stack swarm.StackName, o ruleViolation, place Place) swarm.Finding {
 	file, line := place(o.service, o.key())
-	text := fmt.Sprintf("service %s: %s %s"+swarm.GrantRemedy+" in the daemon's configuration: allow: [{stack: %s, service: %s, rule: %s, value: %q}]",
-		o.service, o.value, o.rule.Says, stack, swarm.DeclaredService(o.service), o.rule.Name, o.value)
+	grant := swarm.Grant{Stack: stack, Service: swarm.DeclaredService(o.service), Rule: o.rule.Name, Value: o.value}
+	text := fmt.Sprintf("service %s: %s %s%s", o.service, o.value, o.rule.Says, Remedy(grant))
 	if o.rule.Name == runtimeSocket && slices.Contains(dockerSockets(), o.value) {
-		text += fmt.Sprintf("; if it only needs read access, as Traefik does, grant gitswarm's read-only Docker API instead: allow: [{stack: %s, service: %s, rule: %s}]", stack, swarm.DeclaredService(o.service), DockerAPI)
+		grant.Rule, grant.Value = DockerAPI, ""
+		text += "; if it only needs read access, as Traefik does, grant gitswarm's read-only Docker API instead: `" + grant.Command() + "`"
 	}
 	return swarm.Finding{Rule: o.rule.Name, Class: swarm.Refused, Service: o.service, File: file, Line: line, Text: text}
 }

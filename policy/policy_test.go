@@ -77,7 +77,7 @@ func TestBuiltinRulesRefuseWhatReachesTheNode(t *testing.T) {
 			continue
 		}
 		v := verdict.Violations[0]
-		if v.Rule != c.rule || v.Service != "web" || v.File != "shop/compose.yaml" || v.Line == 0 || !strings.Contains(v.Text, "allow: [{stack: shop, service: web, rule: "+c.rule) {
+		if v.Rule != c.rule || v.Service != "web" || v.File != "shop/compose.yaml" || v.Line == 0 || !strings.Contains(v.Text, "`gitswarm policy grant shop/web "+c.rule) {
 			t.Errorf("%s: violation is %+v, want rule, service, file, line and remedy", c.rule, v)
 		}
 	}
@@ -180,7 +180,7 @@ func TestAGrantPutsGitswarmsApiInThePlaceOfDockersSocket(t *testing.T) {
 		if allowed := verdict.Answer == swarm.Allow; allowed != (c.want != "") || allowed && mounted != c.want {
 			t.Errorf("%s with %v: %s, and %s is mounted", c.source, c.grants, verdict.Answer, mounted)
 		}
-		if text := "rule: docker-api"; c.source == "/var/run/docker.sock" && c.want == "" && !strings.Contains(verdict.Violations[0].Text, text) {
+		if text := "grant shop/web docker-api`"; c.source == "/var/run/docker.sock" && c.want == "" && !strings.Contains(verdict.Violations[0].Text, text) {
 			t.Errorf("the refusal does not name the other way: %s", verdict.Violations[0].Text)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/build"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/grant"
 	"github.com/gitswarm/gitswarm/internal/cli/root"
 )
 
@@ -28,7 +29,7 @@ func main() {
 func rootCommand(a *cli.App) *cobra.Command {
 	cmd := root.Command(a)
 	root.Add(cmd, root.GroupStart, forward("doctor"), forward("validate"))
-	root.Add(cmd, root.GroupDaily, forward("release"), forward("policy"))
+	root.Add(cmd, root.GroupDaily, forward("release"), grant.PolicyCommand(a, forward("test")))
 	root.Add(cmd, root.GroupMachine, forward("daemon"), forward("import"), forward("leave"))
 	forwardPromotion(cmd, os.Args[1:])
 	return cmd

@@ -99,8 +99,8 @@ func TestEmptyConfigKeyKeepsDefault(t *testing.T) {
 }
 
 func TestAllInvalidSettingsAreReported(t *testing.T) {
-	_, err := loadConfig(t, "login_proxies: [10.0.0.5]\ndata_path: eth1\n")
-	if err == nil || !strings.Contains(err.Error(), "login_proxies: has no effect unless api_listen is set") || !strings.Contains(err.Error(), "data_path: ") {
+	_, err := loadConfig(t, "api_listen: nowhere\ndata_path: eth1\n")
+	if err == nil || !strings.Contains(err.Error(), "api_listen: ") || !strings.Contains(err.Error(), "data_path: ") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -143,7 +143,7 @@ type routeCertificates struct{ *certificates.Renewer }
 
 func (h routeCertificates) Lead(ctx context.Context) error {
 	return h.Renewer.Lead(ctx, func(_ context.Context, view *store.View) ([]string, error) {
-		return certificates.HostsOf(view.Endpoints()), nil
+		return certificates.ClusterHosts(view), nil
 	})
 }
 

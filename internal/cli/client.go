@@ -161,7 +161,8 @@ func (c *Client) unreachable(err error) error {
 	case errors.As(err, &unknown) && c.saved.CA != "":
 		remedy = fmt.Sprintf("the cluster's CA was rotated (`gitswarm ca rotate`) or the connection is being intercepted; get the new pin with `gitswarm cluster inspect` on a manager, then run `gitswarm context add %s --replace --ca-pin PIN`", c.saved.Name)
 	case strings.HasPrefix(c.host, "https:"):
-		remedy = "check the address with `gitswarm context ls`, and pass the CA fingerprint with --ca-pin; `gitswarm cluster inspect` on a manager prints it"
+		remedy = "check the address with `gitswarm context ls`, and pass the CA fingerprint with --ca-pin; `gitswarm cluster inspect` on a manager prints it. " +
+			"The API's domain needs no pin, but a trusted certificate on port 443: see `gitswarm cert ls`"
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
 		remedy = "the daemon is not running: start it with `systemctl start gitswarm` or `gitswarm daemon`, or set GITSWARM_HOST"
 	case errors.Is(err, fs.ErrPermission):

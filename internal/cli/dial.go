@@ -42,6 +42,7 @@ func (a *App) Client() (*Client, error) {
 		}
 		notePin(a, pin, target.CA)
 	}
+	target.Host = ResolveHost(context.Background(), target)
 	client, err := NewClient(a, target)
 	if err != nil {
 		return nil, err
@@ -50,6 +51,10 @@ func (a *App) Client() (*Client, error) {
 		client.saved = target
 	} else if target.Token == "" && target.CA != "" {
 		client.job = &jobToken{audience: audienceFromCA(target.CA)}
+	} else if target.Token == "" && client.base.Scheme == "https" {
+		if authority := publicAuthority(context.Background(), client.base); authority != "" {
+			client.job = &jobToken{audience: audienceFromCA(authority)}
+		}
 	}
 	return client, nil
 }

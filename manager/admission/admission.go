@@ -246,7 +246,7 @@ func (c Control) Admit(peer identity.Peer, protocol string) error {
 	switch {
 	case view.Removed(peer.Node):
 		return wire.ErrRemoved
-	case protocol != identity.ProtocolWire && known && node.Role == swarm.RoleWorker && !c.keepsLog(node.ID) && c.hearsLeader():
+	case protocol != identity.ProtocolWire && protocol != identity.ProtocolDocker && known && node.Role == swarm.RoleWorker && !c.keepsLog(node.ID) && c.hearsLeader():
 		return identity.ErrRole
 	}
 	return nil

@@ -217,9 +217,9 @@ func removalMessage(removed swarm.HostCertificate, all []swarm.HostStatus) strin
 
 var errCertificatesUnsupported = Conflict("this manager does not manage TLS certificates", "try another manager")
 
-// parseLoadBalancers converts a list of IP addresses and CIDRs to a sorted list of CIDRs. It
+// parseCIDRs converts a list of IP addresses and CIDRs to a sorted list of CIDRs. It
 // returns nil for a nil list.
-func parseLoadBalancers(texts *[]string) (*[]string, error) {
+func parseCIDRs(what string, texts *[]string) (*[]string, error) {
 	if texts == nil {
 		return nil, nil
 	}
@@ -230,7 +230,7 @@ func parseLoadBalancers(texts *[]string) (*[]string, error) {
 			balancer, err = netip.PrefixFrom(address, address.BitLen()), nil
 		}
 		if err != nil {
-			return nil, Invalid(fmt.Sprintf("invalid load balancer address %q", text), "use an IP address or CIDR, such as 10.0.0.5 or 10.0.0.0/24")
+			return nil, Invalid(fmt.Sprintf("invalid %s address %q", what, text), "use an IP address or CIDR, such as 10.0.0.5 or 10.0.0.0/24")
 		}
 		all = append(all, balancer.Masked().String())
 	}

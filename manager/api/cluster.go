@@ -52,6 +52,7 @@ type Cluster struct {
 	HTTPNodes     string   `json:"httpNodes,omitempty" doc:"label that selects the nodes serving HTTP routes; defaults to all nodes"`
 	login.ProviderSettings
 	BuildSettings
+	RemoteSettings
 
 	FloatingIP       string `json:"floatingIp,omitempty" doc:"address that one healthy ingress node holds at a time"`
 	FloatingIPNodes  string `json:"floatingIpNodes,omitempty" doc:"label that selects the ingress nodes that may hold it"`
@@ -84,6 +85,7 @@ type (
 		HTTPNodes     *string   `json:"httpNodes,omitempty" maxLength:"255" doc:"label (NAME or NAME=VALUE) that selects the nodes serving HTTP routes; empty selects all nodes"`
 		login.ProviderChange
 		BuildSettingsChange
+		RemoteSettingsChange
 
 		FloatingIP       *string `json:"floatingIp,omitempty" maxLength:"64" doc:"IPv4 or IPv6 address that one healthy ingress node holds at a time; empty removes it"`
 		FloatingIPNodes  *string `json:"floatingIpNodes,omitempty" maxLength:"255" doc:"label (NAME or NAME=VALUE) that selects the ingress nodes that may hold it; empty selects all"`
@@ -160,6 +162,7 @@ func (s *Server) getCluster(context.Context, *none) (*body[Cluster], error) {
 		view.CommitSigners = signers.Names()
 	}
 	nodes := s.View().Nodes()
+	view.RemoteSettings = remoteSettingsOf(settings.API, nodes)
 	view.Awaited = status.AwaitedOf(identity.Awaited(cluster.Authority, nodes))
 	for _, node := range nodes {
 		view.Nodes++
@@ -229,10 +232,13 @@ func (s *Server) configure(ctx context.Context, in *struct{ Body configureBody }
 		TraefikLabels:    r.TraefikLabels, Certificates: CertificateChange{Authority: r.ACMEURL, Email: r.ACMEEmail, Roots: r.ACMERoots, ByDNS: r.ACMEByDNS}}
 	change.Certificates.EABKeyID, change.Certificates.EABHMACKey = r.ACMEEABKeyID, r.ACMEEABHMACKey
 	change.FloatingIP, change.FloatingIPNodes, change.FloatingIPQuorum = r.FloatingIP, r.FloatingIPNodes, r.FloatingIPQuorum
-	if change.Balancers, err = parseLoadBalancers(r.LoadBalancers); err != nil {
+	if change.Balancers, err = parseCIDRs("load balancer", r.LoadBalancers); err != nil {
 		return nil, err
 	}
 	if change.Builds, err = r.BuildSettingsChange.parse(); err != nil {
+		return nil, err
+	}
+	if change.API, err = r.RemoteSettingsChange.parse(); err != nil {
 		return nil, err
 	}
 	if change.Login, err = s.logins.Changed(ctx, s.cluster().Settings.Login, r.ProviderChange); err != nil {

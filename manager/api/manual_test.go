@@ -22,7 +22,8 @@ func commandsByOperation() map[string][]string {
 		"list-tasks": {"ps", "node ps"}, "logs": {"logs"}, "stats": {"stats"}, "inspect": {"inspect"}, "history": {"history"}, "diff": {"history --diff"}, "events": {"events"}, "live": {"ui"},
 		"list-sources": {"source ls"}, "get-source": {"source inspect"},
 		"stack-resources": nil, "stack-usage": nil, "node-usage": nil,
-		"list-nodes": {"node ls"}, "get-node": {"node inspect"}, "get-peers": nil, "list-volumes": {"volume ls"}, "list-grants": nil,
+		"list-nodes": {"node ls"}, "get-node": {"node inspect"}, "get-peers": nil, "list-volumes": {"volume ls"}, "list-grants": {"policy ls"},
+		"add-grant": {"policy grant"}, "revoke-grant": {"policy revoke"},
 		"list-networks": {"network ls"}, "get-network": {"network inspect"}, "check-path": {"network check (without a test from inside a replica)"}, "get-cluster": {"cluster inspect"}, "list-registries": {"registry ls"},
 		"list-routes": {"route ls"}, "find-route": {"route check"}, "list-certificates": {"cert ls"}, "get-root": {"cert root"}, "set-certificate": {"cert set"}, "remove-certificate": {"cert rm"}, "replace-certificate": nil, "retry-certificates": {"cert retry"},
 

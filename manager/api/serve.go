@@ -38,14 +38,24 @@ func (s *Server) serveAs(w http.ResponseWriter, r *http.Request, caller access.C
 // UsersHandler returns the handler for remote users. Each request authenticates with a user token
 // (`Authorization: Bearer GSUSR-1-…`) or a CI job's ID token. The handler also serves the web UI,
 // which accepts the same tokens.
-func (s *Server) UsersHandler() http.Handler {
+func (s *Server) UsersHandler() http.Handler { return s.usersHandler(s.loginProxy) }
+
+func (s *Server) usersHandler(proxy func() page.Proxy) http.Handler {
 	throttle := limits.NewThrottle(s.Log)
-	return page.ForUsers(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		proxy := proxy()
+		page.ForUsers(s.authenticating(proxy, throttle), proxy, s.logins, throttle.Note).ServeHTTP(w, r)
+	})
+}
+
+// authenticating returns a handler that identifies a remote caller before it serves the request.
+func (s *Server) authenticating(proxy page.Proxy, throttle *limits.Throttle) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if terms, ok := access.RequirementsFor(s.operationOf(r)); ok && terms.Role == "" {
 			s.serveAs(w, r, access.Caller{})
 			return
 		}
-		caller, err := s.authenticate(r)
+		caller, err := s.authenticate(r, proxy)
 		if err == nil {
 			ctx, cancel := limits.While(r.Context(), func() bool { _, err := caller.Recheck(s.tokens(), time.Now()); return err == nil })
 			defer cancel()
@@ -68,13 +78,13 @@ func (s *Server) UsersHandler() http.Handler {
 		}
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		failure.Refuse(w, Fail(http.StatusUnauthorized, err.Error(), remedy))
-	}), s.Proxy, s.logins, throttle.Note)
+	})
 }
 
 // authenticate identifies the caller from a trusted proxy's header, a login session, a CI job's ID
 // token or a user token, in that order.
-func (s *Server) authenticate(r *http.Request) (access.Caller, error) {
-	if name := s.Proxy.User(r); name != "" {
+func (s *Server) authenticate(r *http.Request, proxy page.Proxy) (access.Caller, error) {
+	if name := proxy.User(r); name != "" {
 		return access.ByName(s.tokens(), name, time.Now())
 	}
 	bearer, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")

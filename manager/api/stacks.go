@@ -42,7 +42,7 @@ func (s *Server) stackRoutes(to router) {
 	add(to, reading("inspect", "/v1/inspect", "Get the details of a stack, service or task"), s.inspect)
 	add(to, reading("list-services", "/v1/services", "Services"), s.listServices)
 	add(to, reading("list-tasks", "/v1/tasks", "Tasks"), s.listTasks)
-	add(to, reading("list-grants", "/v1/grants", "List the policy exceptions granted to stacks"), s.listGrants)
+	s.grantRoutes(to)
 	add(to, reading("stats", "/v1/stats", "Get the resource usage of running tasks"), s.stats)
 	s.liveRoute(to)
 	s.dashboardRoutes(to)
@@ -159,16 +159,6 @@ func (s *Server) listTasks(ctx context.Context, in *taskQuery) (*body[[]Task], e
 			cmp.Compare(a.Hostname, b.Hostname), b.Created.Compare(a.Created))
 	})
 	return answer(views)
-}
-
-func (s *Server) listGrants(context.Context, *none) (*body[[]Grant], error) {
-	grants := []Grant{}
-	for _, grant := range s.View().Grants() {
-		grants = append(grants, Grant{
-			Stack: string(grant.Stack), Service: grant.Service, Rule: grant.Rule, Value: grant.Value,
-		})
-	}
-	return answer(grants)
 }
 
 func (s *Server) stats(ctx context.Context, in *targetQuery) (*body[[]Usage], error) {

@@ -103,6 +103,9 @@ func (s *Server) addToken(ctx context.Context, in *struct{ Body tokenBody }) (*b
 	}
 	made := MadeToken{Token: tokenView(token, now), Secret: text, Pin: s.newestPin()}
 	made.Command = contextCommand(r.Host, made.Pin)
+	if r.Host != "" && r.Host == s.cluster().Settings.API.Domain {
+		made.Command = contextCommand(r.Host, "")
+	}
 	return answer(made)
 }
 

@@ -66,6 +66,10 @@ type Grant struct {
 	Service string `json:"service,omitempty"`
 	Rule    string `json:"rule"`
 	Value   string `json:"value,omitempty"`
+
+	Origin  string     `json:"origin" doc:"cluster if an admin added it, file if it is from the leader's configuration file"`
+	By      string     `json:"by,omitempty"`
+	Created *time.Time `json:"created,omitempty"`
 }
 
 // Version identifies the server's build.

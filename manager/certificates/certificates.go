@@ -68,7 +68,7 @@ type Renewer struct {
 
 // New returns a Renewer. It orders no certificates until Lead is called.
 func New(config Config) *Renewer {
-	return &Renewer{Config: config, authorityFor: newAuthority, hostsOf: func(view *store.View) []string { return HostsOf(view.Endpoints()) }}
+	return &Renewer{Config: config, authorityFor: newAuthority, hostsOf: ClusterHosts}
 }
 
 // Hosts returns the host names that routes serve over HTTPS.

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/net/idna"
 	"golang.org/x/net/publicsuffix"
 
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -30,6 +31,17 @@ func HostsOf(endpoints []swarm.Endpoint) []string {
 	}
 	slices.Sort(hosts)
 	return slices.Compact(hosts)
+}
+
+// ClusterHosts returns the sorted host names of all routes and of the cluster's API.
+func ClusterHosts(view *store.View) []string {
+	hosts := HostsOf(view.Endpoints())
+	cluster, _ := view.Cluster()
+	domain := cluster.Settings.API.Domain
+	if at, found := slices.BinarySearch(hosts, domain); domain != "" && !found {
+		hosts = slices.Insert(hosts, at, domain)
+	}
+	return hosts
 }
 
 func isAddress(host string) bool {

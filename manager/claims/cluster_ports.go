@@ -35,6 +35,7 @@ func (c Cluster) ports() map[swarm.Port]string {
 		}
 	}
 	add(c.APIListen, "its API")
+	add(settings.API.Listen, "its API")
 	for _, node := range c.Nodes {
 		add(node.Description.Address, "connections to managers")
 	}

@@ -35,8 +35,9 @@ func Hosts(id swarm.ServiceID, routes, previous []swarm.Route, others []swarm.En
 				return e.Service.Stack() != id.Stack() && hasHost(e.Routes, host) && !granted(grants, e.Service, host)
 			})
 			if holder >= 0 {
-				return routes, fmt.Errorf("route %s: host %s belongs to %s; use a different host name, or allow sharing it in the daemon's configuration: allow: [{stack: %s, service: %s, rule: %s, value: %s}]",
-					route.Name, host, others[holder].Service, id.Stack(), id.Name(), HostName, host)
+				grant := swarm.Grant{Stack: id.Stack(), Service: id.Name(), Rule: HostName, Value: host}
+				return routes, fmt.Errorf("route %s: host %s belongs to %s; use a different host name, or allow sharing it with `%s`",
+					route.Name, host, others[holder].Service, grant.Command())
 			}
 		}
 		if slices.ContainsFunc(previous, func(r swarm.Route) bool { return r.Labels == route.Labels && reflect.DeepEqual(r.Rule, route.Rule) }) {

@@ -119,10 +119,10 @@ func sharedHosts(stacks []*swarm.Stack, grants []swarm.Grant) (shared []string) 
 		var stacks, allow []string
 		for _, id := range services {
 			stacks = append(stacks, string(id.Stack()))
-			allow = append(allow, fmt.Sprintf("{stack: %s, rule: %s, value: %s}", id.Stack(), HostName, host))
+			allow = append(allow, swarm.Grant{Stack: id.Stack(), Rule: HostName, Value: host}.Command())
 		}
-		shared = append(shared, fmt.Sprintf("host %s: stacks %s have routes for it, but only one would get it; allow sharing it in the managers' configuration: allow: [%s]",
-			host, strings.Join(stacks, ", "), strings.Join(allow[1:], ", ")))
+		shared = append(shared, fmt.Sprintf("host %s: stacks %s have routes for it, but only one would get it; allow sharing it with `%s`",
+			host, strings.Join(stacks, ", "), strings.Join(allow[1:], " && ")))
 	}
 	return shared
 }

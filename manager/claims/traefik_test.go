@@ -103,7 +103,7 @@ func TestLostWithTraefikReportsSharedHosts(t *testing.T) {
 	}
 	both := []*swarm.Stack{stack("shop", labelled("Example.org")), stack("blog", labelled("example.org")), stack("alone", labelled("alone.example.org"))}
 	lost := claims.LostWithTraefik(both, nil)
-	if want := "host example.org: stacks blog, shop have routes for it, but only one would get it; allow sharing it in the managers' configuration: allow: [{stack: shop, rule: host-name, value: example.org}]"; len(lost) != 1 || lost[0] != want {
+	if want := "host example.org: stacks blog, shop have routes for it, but only one would get it; allow sharing it with `gitswarm policy grant shop host-name example.org`"; len(lost) != 1 || lost[0] != want {
 		t.Errorf("got  %q\nwant %q", lost, want)
 	}
 	if lost := claims.LostWithTraefik(both, []swarm.Grant{{Stack: "shop", Rule: claims.HostName, Value: "example.org"}}); len(lost) != 0 {

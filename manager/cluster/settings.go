@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -28,6 +29,7 @@ func (s *Controller) Configure(ctx context.Context, change control.Change, by st
 		if err == nil {
 			err = changeFloatingIP(&settings.FloatingIP, change, s.store.View())
 		}
+		err = cmp.Or(err, changeGrants(&settings, change, s.store.View(), by), changeAPI(&settings.API, change.API, s.store.View()))
 		c.Settings = settings
 		switch {
 		case change.Autolock == nil:

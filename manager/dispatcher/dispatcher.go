@@ -267,7 +267,7 @@ func (d *Dispatcher) refresh(ctx context.Context, view *store.View, touched stor
 			s.markStale()
 		}
 	}
-	if touched.Hosts || touched.Everything {
+	if touched.Hosts || touched.Everything || d.hosts.apiManagersChanged(view, nodes) {
 		d.refreshHosts(view)
 	}
 	d.reportDrained()

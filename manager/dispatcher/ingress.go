@@ -17,12 +17,14 @@ type ingressConfig struct {
 	challenges   []swarm.ChallengeAnswer     // ACME challenge responses, sorted by token
 	balancers    []string                    // sorted
 	floatingIPs  []swarm.FloatingIP
+	apiRoutes    []swarm.APIRoute
 }
 
 func newIngressConfig(view *store.View, now time.Time) *ingressConfig { // the log's clock does not advance while idle
 	all := view.Certificates()
 	cluster, _ := view.Cluster()
 	h := &ingressConfig{certificates: swarm.AssignCertificates(all, now), balancers: cluster.Settings.Balancers}
+	h.apiRoutes = apiRoutes(view)
 	if cluster.FloatingIP.Address != "" {
 		h.floatingIPs = []swarm.FloatingIP{cluster.FloatingIP}
 	}
@@ -57,6 +59,9 @@ func servesRoutes(view *store.View, node swarm.Node) bool {
 func (h *ingressConfig) fill(s *session, a *swarm.Assignment) {
 	if s.level >= swarm.IngressLevel { // nodes without routes can be voters
 		a.FloatingIPs = h.floatingIPs
+	}
+	if s.level >= swarm.VariablesLevel && s.routes {
+		a.APIRoutes = h.apiRoutes
 	}
 	if s.level >= routesLevel && s.routes {
 		a.Certificates, a.Answers, a.Balancers = h.certificates, h.challenges, h.balancers

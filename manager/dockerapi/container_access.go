@@ -37,6 +37,11 @@ func (r *request) callerStack() swarm.StackName {
 
 // authorizeLogs returns an error if a container requests the logs of another stack.
 func (r *request) authorizeLogs(stack swarm.StackName) error {
+	if r.confined() {
+		service, _ := r.Context().Value(serviceKey{}).(swarm.ServiceID)
+		grant := swarm.Grant{Stack: service.Stack(), Service: swarm.DeclaredService(service.Name()), Rule: "docker-api"}
+		return httpErrorf(http.StatusForbidden, "reading logs needs a grant: run `%s`", grant.Command())
+	}
 	if caller := r.callerStack(); caller != "" && caller != stack {
 		return httpErrorf(http.StatusForbidden, "containers of stack %s cannot read the logs of stack %s", caller, stack)
 	}

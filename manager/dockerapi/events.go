@@ -55,7 +55,7 @@ func (s *Server) events(r *request) (any, error) {
 	defer changes.Close()
 	now := s.takeSnapshot(r)
 	replay := r.URL.Query().Get("since") != "" || !until.IsZero() // since=0 requests all retained events
-	if replay && send(pastEvents(r.manager.View().Events(0, 0), now, since, until)) != nil {
+	if replay && send(pastEvents(r.view().Events(0, 0), now, since, until)) != nil {
 		return responseWritten{}, nil
 	}
 	s.streamEvents(r, changes, now, until, send)
@@ -118,7 +118,7 @@ type snapshot struct {
 }
 
 func (s *Server) takeSnapshot(r *request) snapshot {
-	view := r.manager.View()
+	view := r.view()
 	return snapshot{s.stacks(r), view.Nodes(), view.Networks(), view.Secrets()}
 }
 

@@ -20,6 +20,8 @@ type LocalManager struct {
 	Blobs    api.Blobs
 	Managers api.Managers
 	Control  http.Handler // the control API, as served on the node's socket
+
+	Granted func(swarm.ServiceID) bool // whether a service has the docker-api grant; nil means that none has
 }
 
 // View is a snapshot of the cluster. Callers must not modify the values that it returns.

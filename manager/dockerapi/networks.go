@@ -24,7 +24,7 @@ func (s *Server) networks(r *request) []network.Network {
 	}
 	stacks := s.stacks(r)
 	var list []network.Network
-	for _, nw := range r.manager.View().Networks() {
+	for _, nw := range r.view().Networks() {
 		labels, since := declaredNetwork(stacks, nw.ID)
 		list = append(list, translate.Network(nw, labels, since))
 	}

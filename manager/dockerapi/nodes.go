@@ -6,8 +6,8 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-func findNode(m *LocalManager, ref string) (swarm.Node, error) {
-	return find("node", ref, m.View().Nodes(),
+func findNode(r *request, ref string) (swarm.Node, error) {
+	return find("node", ref, r.view().Nodes(),
 		func(n swarm.Node) string { return translate.NodeID(n.ID) }, func(n swarm.Node) string { return n.Description.Hostname })
 }
 
@@ -23,7 +23,7 @@ func (s *Server) listNodes(r *request) (any, error) {
 		return nil, err
 	}
 	list, toDocker := rawList{}, r.manager.nodeTranslator()
-	for _, node := range r.manager.View().Nodes() {
+	for _, node := range r.view().Nodes() {
 		if f.prefix("id", translate.NodeID(node.ID)) && f.prefix("name", node.Description.Hostname) && f.exact("role", node.Role) &&
 			f.labels("label", node.Description.Labels) && f.labels("node.label", node.Labels) && f.exact("membership", "accepted") {
 			list = append(list, encode(toDocker(node)))
@@ -33,7 +33,7 @@ func (s *Server) listNodes(r *request) (any, error) {
 }
 
 func (s *Server) inspectNode(r *request) (any, error) {
-	node, err := findNode(r.manager, r.PathValue("id"))
+	node, err := findNode(r, r.PathValue("id"))
 	if err != nil {
 		return nil, err
 	}

@@ -62,7 +62,7 @@ func (s *Server) listFiles(kind swarm.FileKind) handlerFunc {
 			return nil, err
 		}
 		list := rawList{}
-		for _, item := range allFiles(kind, r.manager.View().Secrets(), s.stacks(r)) {
+		for _, item := range allFiles(kind, r.view().Secrets(), s.stacks(r)) {
 			if f.prefix("id", item.id) && f.prefix("name", item.annotations.Name) && f.exact("names", item.annotations.Name) && f.labels("label", item.annotations.Labels) {
 				list = append(list, item.json)
 			}
@@ -73,7 +73,7 @@ func (s *Server) listFiles(kind swarm.FileKind) handlerFunc {
 
 func (s *Server) inspectFile(kind swarm.FileKind) handlerFunc {
 	return func(r *request) (any, error) {
-		found, err := find(string(kind), r.PathValue("id"), allFiles(kind, r.manager.View().Secrets(), s.stacks(r)),
+		found, err := find(string(kind), r.PathValue("id"), allFiles(kind, r.view().Secrets(), s.stacks(r)),
 			func(f file) string { return f.id }, func(f file) string { return f.annotations.Name })
 		return json.RawMessage(found.json), err
 	}

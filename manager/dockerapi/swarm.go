@@ -32,7 +32,11 @@ func (s *Server) swarmRoutes() {
 }
 
 func (s *Server) stacks(r *request) []*cachedStack {
-	return redactFor(r.callerStack(), s.cache.get(r.Context(), r.manager))
+	all := s.cache.get(r.Context(), r.manager)
+	if r.confined() {
+		return only(r.callerStack(), all)
+	}
+	return redactFor(r.callerStack(), all)
 }
 
 // collect concatenates one kind of entry from all stacks.
@@ -185,7 +189,7 @@ func (s *Server) resolveFilters(r *request) error {
 		r.filters["service"][i] = service.value.ID
 	}
 	for i, ref := range r.filters["node"] {
-		node, err := findNode(r.manager, ref)
+		node, err := findNode(r, ref)
 		if err != nil {
 			return err
 		}

@@ -61,7 +61,7 @@ func (r *request) postControlAPI(path string, body any) error {
 }
 
 func (s *Server) updateNode(r *request) (any, error) {
-	node, err := findNode(r.manager, r.PathValue("id"))
+	node, err := findNode(r, r.PathValue("id"))
 	if err != nil {
 		return nil, err
 	}

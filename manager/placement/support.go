@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -43,7 +44,11 @@ func unsupportedSockets(view *store.View, stackView reconciler.View) (found []st
 		if !slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool { return m.Source == swarm.DockerAPI }) {
 			continue
 		}
-		if older := nodesBelow(view, dockerAPILevel); older != "" {
+		level := dockerAPILevel
+		if !policy.HasDockerAPIGrant(view.Grants(), stackView.Record.Name, service.Name) {
+			level = swarm.VariablesLevel // an older node would show it all stacks
+		}
+		if older := nodesBelow(view, level); older != "" {
 			found = append(found, fmt.Sprintf("give %s/%s access to the Docker API: %s", stackView.Record.Name, service.Name, older))
 		}
 	}

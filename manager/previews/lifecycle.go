@@ -38,7 +38,7 @@ func StackName(preview string, source swarm.SourceID, stack swarm.StackName, rec
 	case record.Name != "" && (owner.Name != preview || owner.Source != source):
 		return "", fmt.Errorf("stack %s would be named %s, which belongs to preview %s of source %s; choose another preview name", stack, name, owner.Name, owner.Source)
 	case slices.ContainsFunc(grants, func(g swarm.Grant) bool { return g.Stack == name }):
-		return "", fmt.Errorf("stack %s would be named %s, which has a grant in the daemon configuration (allow:); choose another preview name", stack, name)
+		return "", fmt.Errorf("stack %s would be named %s, which has a grant (see `gitswarm policy ls`); choose another preview name", stack, name)
 	}
 	return name, nil
 }

@@ -24,6 +24,7 @@ func (s nodeProblems) all() []Problem {
 		}
 		found = append(found, s.unservedProblem(node)...)
 		found = append(found, s.portProblem(node)...)
+		found = append(found, s.apiProblem(node)...)
 		found = append(found, s.copyProblem(node)...)
 		found = append(found, s.diskSpaceProblem(node)...)
 	}

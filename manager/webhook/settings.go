@@ -48,7 +48,7 @@ func Settings(forge, address, secret string) (where string, settings []Setting) 
 		{p.address, address},
 		{p.kind, p.format},
 		{p.secret, secret},
-		{p.verify, "off, unless the server trusts the cluster CA"},
+		{p.verify, Unverified},
 		{p.events, p.push},
 	} {
 		if s.Field != "" {
@@ -57,6 +57,9 @@ func Settings(forge, address, secret string) (where string, settings []Setting) 
 	}
 	return p.menuPath, settings
 }
+
+// Unverified is the value of the setting for TLS verification, unless the API has a public certificate.
+const Unverified = "off, unless the server trusts the cluster CA"
 
 // ForgeOf guesses the forge type from the host name in a repository URL. It returns "" if the host
 // name gives no hint.

@@ -17,6 +17,8 @@ type Config struct {
 	Services  []swarm.AssignedService // with the backends that take connections now
 	Upstream  []string                // resolvers, "address" or "address:port"; empty means those of /etc/resolv.conf
 	Router    []netip.AddrPort        // where the reverse proxy listens; open to containers
+
+	API uint16 // used if Options.API is 0
 }
 
 // Endpoint is the place of one container on its networks. It exists from

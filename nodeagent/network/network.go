@@ -232,7 +232,7 @@ func (n *Network) set(ctx context.Context, cfg Config) (Reached, error) {
 	cfg, withheld, err := n.withoutForeignPorts(cfg)
 	failed = errors.Join(failed, err)
 	program, err := n.balance(cfg)
-	g.program, g.api, failed = program, n.options.API, errors.Join(failed, err)
+	g.program, g.api, failed = program, cmp.Or(n.options.API, cfg.API), errors.Join(failed, err)
 	var turns dns.Changes
 	n.want = lay(n.names, cfg, g, n.options.MTU, host, n.want, &turns)
 	if n.frameless {

@@ -60,7 +60,7 @@ func (s *Server) record(x *exchange) {
 	if x.route != nil {
 		x.route.metrics.observe(x, elapsed)
 	}
-	if !s.current.Load().Access {
+	if !s.current.Load().Access || x.route.toManagers() { // the URLs of webhooks and logins contain secrets
 		return
 	}
 	r := AccessRecord{At: now.UnixNano(), Text: x.logEntry(elapsed)}

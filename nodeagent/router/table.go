@@ -38,6 +38,10 @@ type Entry struct {
 	Apart   bool                       `cbor:"6,keyasint,omitempty"` // the route has its own Target, keyed by the route's name
 	Asked   map[string]swarm.ServiceID `cbor:"4,keyasint,omitempty"` // in-cluster forward auth services, by the host name in their URL
 	OwnTLS  bool                       `cbor:"5,keyasint,omitempty"` // require the TLS server name (SNI) to match the request's host
+
+	// ManagerRoots marks the route of the cluster's API. Its upstreams must be managers with a
+	// certificate from one of these roots (PEM). Managers reject the protocols of an older router.
+	ManagerRoots []byte `cbor:"265,keyasint,omitempty"`
 }
 
 // Target lists the replica addresses for one port of a service.

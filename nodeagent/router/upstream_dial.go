@@ -9,6 +9,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/gitswarm/gitswarm/internal/security/identity"
 )
 
 // Errors from connecting to a replica. No part of the request has been sent.
@@ -45,7 +47,15 @@ func (x *exchange) upstreamServerName() string { return cmp.Or(x.route.ServerNam
 func startTLS(c net.Conn, rt *route, serverName string, protocols ...string) (*tls.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), max(rt.ConnectTimeout, minHandshakeTimeout))
 	defer cancel()
-	conn := tls.Client(c, upstreamTLSConfig(serverName, protocols...))
+	config := upstreamTLSConfig(serverName, protocols...)
+	if rt.toManagers() {
+		var err error
+		if config, err = identity.Pinned(rt.ManagerRoots, identity.ProtocolDomain); err != nil {
+			_ = c.Close()
+			return nil, fmt.Errorf("%w: %w", errTLSHandshake, err)
+		}
+	}
+	conn := tls.Client(c, config)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		_ = c.Close()
 		return nil, fmt.Errorf("%w: %w", errTLSHandshake, err)

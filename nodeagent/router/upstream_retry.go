@@ -43,7 +43,7 @@ func (x *exchange) proxy() *response {
 		}
 		x.releaseReplica()
 		lastErr = err
-		if errors.Is(err, errDialFailed) {
+		if errors.Is(err, errDialFailed) || x.route.toManagers() && errors.Is(err, errTLSHandshake) {
 			r.recordDialFailure(time.Now())
 			refused = append(refused, r)
 			continue
@@ -86,6 +86,9 @@ func (x *exchange) isReplayable() bool {
 // prefersHTTP2 reports whether to send the request to r over HTTP/2, which supports neither
 // protocol upgrades nor connection-based authentication.
 func (x *exchange) prefersHTTP2(r *replica) bool {
+	if x.route.toManagers() {
+		return false
+	}
 	scheme := r.protocol(x.route)
 	if scheme == swarm.SchemeHTTP || x.Upgrade != "" {
 		return false

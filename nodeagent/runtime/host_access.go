@@ -34,8 +34,8 @@ func (p paths) checkHostAccess(c Container) error {
 		if resolved != source {
 			reason = "resolves to " + resolved + ", which " + reason
 		}
-		return contentError("%s %s; remove it, or grant it in the daemon's configuration: allow: [{stack: %s, service: %s, rule: %s, value: %q}]",
-			source, reason, c.Service.Stack(), c.Service.Name(), rule, source)
+		grant := swarm.Grant{Stack: c.Service.Stack(), Service: swarm.DeclaredService(c.Service.Name()), Rule: rule, Value: source}
+		return contentError("%s %s%s", source, reason, policy.Remedy(grant))
 	}
 	for _, m := range c.Spec.Mounts {
 		if m.Kind != swarm.MountBind || m.Source == swarm.DockerAPI || policy.TimeZoneMount(m) {

@@ -54,7 +54,7 @@ func (p paths) relay(b *blueprint) shim.Relay {
 	if !slices.ContainsFunc(b.Spec.Mounts, func(m swarm.Mount) bool { return m.Source == swarm.DockerAPI }) {
 		return shim.Relay{}
 	}
-	return shim.Relay{Socket: p.relaySocket(b.id), Daemon: filepath.Join(p.config.RunDir, filepath.Base(swarm.DockerAPI)), Name: string(b.Service.Stack())}
+	return shim.Relay{Socket: p.relaySocket(b.id), Daemon: filepath.Join(p.config.RunDir, filepath.Base(swarm.DockerAPI)), Name: string(b.Service)}
 }
 
 func (p paths) socket(cid string) string {

@@ -251,7 +251,7 @@ func (r *parser) addExceptions() {
 		case e.Rule.text == "" || e.Stack.text == "" || e.Owner.text == "" || e.Until.text == "":
 			r.reject(e.line, e.Rule.text, "an exception needs rule, stack, owner and until")
 		case !known && slices.ContainsFunc(policy.Builtin(), func(rule policy.Rule) bool { return rule.Name == e.Rule.text }):
-			r.reject(e.line, e.Rule.text, "rule %s is built in and cannot have exceptions: a cluster operator can grant it with `allow:` in the daemon's configuration", e.Rule.text)
+			r.reject(e.line, e.Rule.text, "rule %s is built in and cannot have exceptions: an admin can grant it with `gitswarm policy grant`", e.Rule.text)
 		case !known:
 			r.reject(e.line, e.Rule.text, "unknown rule %q: correct the name, or remove the exception", truncate(e.Rule.text))
 		case err != nil:

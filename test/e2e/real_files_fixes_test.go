@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/shellwords"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -191,7 +192,7 @@ func runsToCompletion(stack swarm.Stack, service swarm.Service) bool {
 
 var (
 	suggestedCommand = regexp.MustCompile("`gitswarm ((?:network create|volume create|secret set|node label|approve) [^`→]+)`")
-	grant            = regexp.MustCompile(`allow: \[(\{stack: \S+, service: \S+, rule: \S+, value: "[^"]*"\})\]`)
+	grant            = regexp.MustCompile("grant it with `gitswarm (policy grant [^`]+)`")
 )
 
 // applySuggestions runs the commands and adds the grants that output suggests. It reports whether
@@ -206,19 +207,13 @@ func (f *realFile) applySuggestions(output string) (applied bool) {
 		words := strings.Fields(strings.NewReplacer(" < FILE", "", " NODE ", " "+f.manager.Name+" ").Replace(command[1]))
 		f.t.Logf("$ gitswarm %s\n%s", strings.Join(words, " "), f.do(f.t, words...))
 	}
-	allowed := len(f.allowed)
-	for _, entry := range grant.FindAllStringSubmatch(output, -1) {
-		if !slices.Contains(f.allowed, entry[1]) {
-			f.allowed = append(f.allowed, entry[1])
+	for _, command := range grant.FindAllStringSubmatch(output, -1) {
+		if !f.done[command[1]] {
+			f.done[command[1]], applied = true, true
+			words, err := shellwords.Split(command[1])
+			must(f.t, err)
+			f.t.Logf("$ gitswarm %s\n%s", command[1], f.do(f.t, words...))
 		}
 	}
-	if len(f.allowed) == allowed {
-		return applied
-	}
-	config := filepath.Join(f.manager.Dir, "gitswarm.yaml")
-	must(f.t, os.WriteFile(config, []byte("allow: ["+strings.Join(f.allowed, ", ")+"]\n"), 0o600))
-	f.t.Logf("allowed: %v", f.allowed[allowed:])
-	f.manager.Stop()
-	must(f.t, f.manager.StartDaemon(f.t.Context(), "--config", config))
-	return true
+	return applied
 }

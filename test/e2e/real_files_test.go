@@ -81,7 +81,7 @@ type operator struct {
 	manager *lab.Host
 	repo    *lab.Repo
 	source  string
-	allowed []string        // allow: entries of the daemon configuration
+
 	mirrors map[string]bool // registries with a configured mirror
 }
 

@@ -68,6 +68,9 @@ func writeCluster(a *cli.App, cluster api.Cluster) {
 		{"build limits", buildLimitsOf(cluster.BuildSettings)},
 		{"build network", buildAccessOf(cluster.BuildSettings)},
 		{"OIDC issuer", cli.OrDash(cluster.OIDCIssuer)},
+		{"API address", apiListenOf(cluster.RemoteSettings)},
+		{"API domain", cli.OrDash(cluster.APIDomain)},
+		{"login proxies", loginProxiesOf(cluster.RemoteSettings)},
 	} {
 		fmt.Fprintf(a.Stdout, "%-18s  %s\n", line[0], line[1])
 	}

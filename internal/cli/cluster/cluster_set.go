@@ -38,6 +38,9 @@ func clusterSetCommand(a *cli.App) *cobra.Command {
 			}
 			return a.Show(configured, func(bool) {
 				writeCluster(a, configured.Cluster)
+				if cmd.Flags().Changed("api-domain") && configured.Cluster.APIDomain != "" {
+					writeDomainAdvice(a, configured.Cluster)
+				}
 				if configured.UnlockKey != "" {
 					fmt.Fprintf(a.Stdout, "\nunlock key: %s\n%s\n", configured.UnlockKey, keepKey)
 				}
@@ -46,6 +49,7 @@ func clusterSetCommand(a *cli.App) *cobra.Command {
 	}
 	addSettingFlags(cmd.Flags())
 	addBuildFlags(cmd.Flags())
+	addRemoteAPIFlags(cmd.Flags())
 	cmd.Args = acceptOnOff(cmd.Flags()).parseArgs
 	return a.ListFlags(cmd)
 }
@@ -73,7 +77,7 @@ func addSettingFlags(f *pflag.FlagSet) {
 	f.String("acme-eab-hmac-key", "", "file containing the EAB HMAC key; - reads standard input or prompts on a terminal")
 	f.Bool("acme-by-dns", false, "validate all domains with the ACME DNS-01 challenge instead of on port 80; requires acme_dns in the managers' configuration")
 	f.String("oidc-issuer", "", "issuer URL of the OpenID Connect provider for single sign-on to the web UI; grant access with gitswarm token trust; '' disables it")
-	f.String("oidc-client-id", "", "OIDC client ID; register https://HOST:2380/login/callback as the redirect URI")
+	f.String("oidc-client-id", "", "OIDC client ID; register the web UI's address followed by /login/callback as the redirect URI")
 	f.String("oidc-client-secret", "", "file containing the OIDC client secret; - reads standard input or prompts on a terminal")
 	f.String("oidc-groups", "", "OIDC claim that lists a user's groups (default: groups)")
 	f.String("oidc-scopes", "", "comma-separated OIDC scopes to request in addition to openid (default: email, profile and groups, if the provider lists them)")
@@ -92,6 +96,7 @@ func changedSettings(a *cli.App, f *pflag.FlagSet) (map[string]any, error) {
 		"build-cpus": "buildCpus", "build-memory": "buildMemory", "build-pids": "buildPids", "build-disk": "buildDisk",
 		"build-timeout": "buildTimeout", "build-cache": "buildCache", "build-nodes": "buildNodes", "build-allow": "buildAllow",
 		"oidc-issuer": "oidcIssuer", "oidc-client-id": "oidcClientId", "oidc-groups": "oidcGroups", "oidc-scopes": "oidcScopes",
+		"api-listen": "apiListen", "api-domain": "apiDomain", "login-proxies": "loginProxies", "login-header": "loginHeader",
 	} {
 		if f.Changed(flag) {
 			request[field] = flagJSONValue(f, f.Lookup(flag))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/grant"
 	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
 	"github.com/gitswarm/gitswarm/policy/rulefile"
 	"github.com/gitswarm/gitswarm/policy/trial"
@@ -18,9 +19,7 @@ import (
 
 // Command returns the `gitswarm policy` command.
 func Command(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "policy", Short: "Test policy rules for stacks", Example: "  gitswarm policy test"}
-	cmd.AddCommand(testCommand(a))
-	return cmd
+	return grant.PolicyCommand(a, testCommand(a))
 }
 
 func testCommand(a *cli.App) *cobra.Command {

@@ -82,6 +82,7 @@ func addContext(ctx context.Context, a *cli.App, added contexts.Context, pin str
 			return err
 		}
 	}
+	added.Host = cli.ResolveHost(ctx, added)
 	client, err := cli.NewClient(a, added)
 	if err != nil {
 		return err

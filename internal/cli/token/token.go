@@ -77,7 +77,8 @@ func userTokenCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			request := map[string]any{"name": args[0], "role": role, "seconds": int(life.Seconds()), "host": client.RemoteAPIHost()}
+			host, _ := client.PublicHost(cmd.Context())
+			request := map[string]any{"name": args[0], "role": role, "seconds": int(life.Seconds()), "host": host}
 			if env != "" {
 				request["environment"] = env
 			}

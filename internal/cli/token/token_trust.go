@@ -67,8 +67,11 @@ func trustCommand(a *cli.App, forge ciProvider) *cobra.Command {
 			}
 			return a.Show(trusted, func(bool) {
 				fmt.Fprintf(a.Stderr, "%s is trusted with role %s. Add this to its CI configuration:\n", trusted.Name, trusted.Role)
-				fmt.Fprintf(a.Stdout, "%s\n  GITSWARM_HOST: https://%s\n  GITSWARM_CA_PIN: %s\n",
-					strings.ReplaceAll(forge.snippet, "AUDIENCE", trusted.Audience), client.RemoteAPIHost(), trusted.Pin)
+				host, isDomain := client.PublicHost(cmd.Context())
+				fmt.Fprintf(a.Stdout, "%s\n  GITSWARM_HOST: https://%s\n", strings.ReplaceAll(forge.snippet, "AUDIENCE", trusted.Audience), host)
+				if !isDomain {
+					fmt.Fprintf(a.Stdout, "  GITSWARM_CA_PIN: %s\n", trusted.Pin)
+				}
 			})
 		},
 	}

@@ -184,9 +184,11 @@ func (v *validation) judge(ctx context.Context, root string, found gitsync.Disco
 	return nil
 }
 
-// ungranted warns of what a cluster refuses unless its daemons' configuration allows it,
+// ungranted warns of what a cluster refuses unless a grant allows it,
 // which is not known here.
 func ungranted(builtin *policy.Rules, stack swarm.Stack, place policy.Place) []swarm.Finding {
+	stack.Services = slices.Clone(stack.Services)
+	offered := policy.OfferDockerAPI(&stack, nil, nil, place)
 	verdict, err := builtin.Judge(stack, nil, place)
 	if err != nil {
 		return []swarm.Finding{{Class: swarm.Warned, Text: err.Error()}}
@@ -195,7 +197,7 @@ func ungranted(builtin *policy.Rules, stack swarm.Stack, place policy.Place) []s
 		verdict.Violations[i].Class = swarm.Warned
 		verdict.Violations[i].Text += "; otherwise the cluster rejects the stack"
 	}
-	return verdict.Violations
+	return append(offered, verdict.Violations...)
 }
 
 // refusedFile is the report of a file that keeps a stack from being found.

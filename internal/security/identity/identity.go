@@ -25,6 +25,9 @@ const (
 	ProtocolWire = "h2"            // gRPC, internal/wire: anybody; the services ask for certificates
 	ProtocolAPI  = "gitswarm-api"  // HTTP/1.1 from manager to manager
 	ProtocolHTTP = "http/1.1"      // the users' API, on a port of its own; also of clients that name no protocol
+
+	ProtocolDomain = "gitswarm-domain" // HTTP/1.1 from reverse proxies: the users' API on its domain
+	ProtocolDocker = "gitswarm-docker" // HTTP/1.1 from workers: their containers' Docker API requests
 )
 
 // Peer is what a verified certificate says of its holder.

@@ -119,6 +119,8 @@ type Change struct {
 	ConduitPort      *uint16
 	RollbackOnErrors *bool
 	Builds           BuildChange
+	API              APIChange
+	Grant, Revoke    *swarm.Grant
 	TraefikLabels    *bool
 	Certificates     CertificateChange
 	Balancers        *[]string // CIDRs

@@ -1,0 +1,88 @@
+// Package grant implements the subcommands of `gitswarm policy` that manage grants. It does not load
+// Compose files or rules, so that gitswarm-client can include it.
+package grant
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/manager/api"
+)
+
+// PolicyCommand returns `gitswarm policy` with the given `policy test` subcommand.
+func PolicyCommand(a *cli.App, test *cobra.Command) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "policy", Short: "Grant stacks access to nodes, and test policy rules",
+		Example: "  gitswarm policy ls\n  gitswarm policy test",
+	}
+	cmd.AddCommand(grantCommand(a), listCommand(a), revokeCommand(a), test)
+	return cmd
+}
+
+func grantCommand(a *cli.App) *cobra.Command {
+	return a.ListFlags(&cobra.Command{
+		Use: "grant STACK[/SERVICE] RULE [VALUE]", Short: "Exempt a stack from a built-in policy rule", Args: cobra.RangeArgs(2, 3),
+		Long: "Exempt a stack from a built-in policy rule, such as privileged or sensitive-bind. A refusal prints the\n" +
+			"command that you need. The grant is stored in the cluster, and a refused commit then deploys by itself.\n\n" +
+			"Without SERVICE, the grant covers all services of the stack. Without VALUE, it covers every path,\n" +
+			"capability or domain. Previews never get grants.",
+		Example: "  gitswarm policy grant shop/web capability NET_ADMIN\n  gitswarm policy grant traefik docker-api",
+		RunE:    func(cmd *cobra.Command, args []string) error { return post(a, cmd, "/v1/grants", args) },
+	})
+}
+
+func revokeCommand(a *cli.App) *cobra.Command {
+	return a.ListFlags(&cobra.Command{
+		Use: "revoke STACK[/SERVICE] RULE [VALUE]", Short: "Revoke a policy grant", Args: cobra.RangeArgs(2, 3),
+		Long: "Revoke a grant, with the arguments that added it. The stack's containers keep running, but gitswarm\n" +
+			"refuses its commits while they need the grant.",
+		Example: "  gitswarm policy revoke shop/web capability NET_ADMIN",
+		RunE:    func(cmd *cobra.Command, args []string) error { return post(a, cmd, "/v1/grants/revoke", args) },
+	})
+}
+
+func post(a *cli.App, cmd *cobra.Command, path string, args []string) error {
+	if slices.Contains(args, "") || strings.HasSuffix(args[0], "/") { // an unset shell variable must not widen a grant
+		return errors.New("an argument is empty: omit SERVICE or VALUE to cover all of them")
+	}
+	stack, service, _ := strings.Cut(args[0], "/")
+	request := map[string]string{"stack": stack, "service": service, "rule": args[1], "value": append(args, "")[2]}
+	var done api.Done
+	if err := a.Post(cmd.Context(), path, request, &done); err != nil {
+		return err
+	}
+	for _, warning := range done.Warnings {
+		fmt.Fprintln(a.Stderr, "warning:", warning)
+	}
+	return a.ShowDone(done)
+}
+
+func listCommand(a *cli.App) *cobra.Command {
+	return a.ListFlags(&cobra.Command{
+		Use: "ls", Short: "List policy grants and where they come from", Args: cobra.NoArgs,
+		Long: "List policy grants. ORIGIN is cluster for those added with `gitswarm policy grant`, and file for those\n" +
+			"under allow: in the leader's configuration file.",
+		Example: "  gitswarm policy ls",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var grants []api.Grant
+			return a.List(cmd, "/v1/grants", &grants, func(bool) {
+				list := a.Table("GRANTED TO", "RULE", "VALUE", "ORIGIN", "BY", "AGE")
+				for _, g := range grants {
+					age := "-"
+					if g.Created != nil {
+						age = cli.Ago(time.Now(), *g.Created)
+					}
+					list.Add(strings.TrimSuffix(g.Stack+"/"+g.Service, "/"), g.Rule, cmp.Or(g.Value, "(any)"), cmp.Or(g.Origin, "file"), cli.OrDash(g.By), age)
+				}
+				list.Write(a.Stdout)
+			})
+		},
+	})
+}

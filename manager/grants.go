@@ -1,0 +1,55 @@
+package manager
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/policy"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// grantsDigest identifies a stack's grants in the cluster's settings; it is empty if there are none.
+// It is stored with the stack's inputs, so that a new leader also notices a change.
+func grantsDigest(view *store.View, stack swarm.StackName) swarm.Digest {
+	cluster, _ := view.Cluster()
+	var text []byte
+	for _, g := range cluster.Settings.Grants {
+		if g.Grant.Stack == stack {
+			text = fmt.Appendln(text, g.Grant.Arguments())
+		}
+	}
+	if text == nil {
+		return ""
+	}
+	return swarm.Digest(fmt.Sprintf("sha256:%x", sha256.Sum256(text)))
+}
+
+// regranted reports whether an admin has changed the stack's grants since it was last checked.
+func (c *candidate) regranted() bool { return c.inputs.Grants != c.record.Inputs.Grants }
+
+// applyDockerGrants decides what the services that mount Docker's socket get there.
+func (c *candidate) applyDockerGrants(grants []swarm.Grant) {
+	policy.ServeDockerAPI(c.stack, grants)
+	if !c.fromDocker { // such a stack has the node's socket now, so an admin has to choose
+		c.addFindings(policy.OfferDockerAPI(c.stack, c.before, grants, c.place))
+	}
+}
+
+// acceptsRegrant reports whether changed grants have an effect that needs no commit: a service gets
+// another socket, the warning about its scope comes or goes, or failed content becomes different.
+func (c *candidate) acceptsRegrant() bool {
+	if !c.regranted() || c.stack == nil || c.problem != nil || c.record.Applied != nil {
+		return false
+	}
+	if old := c.record.Problem; old != nil {
+		return old.Kind == swarm.ProblemQuarantine && c.record.Inputs.Build == c.inputs.Build
+	}
+	isAPI := func(m swarm.Mount) bool { return m.Source == swarm.DockerAPI }
+	return slices.ContainsFunc(c.stack.Services, func(service swarm.Service) bool {
+		old, _ := c.before.Service(service.Name)
+		had, has := slices.ContainsFunc(old.Task.Mounts, isAPI), slices.ContainsFunc(service.Task.Mounts, isAPI)
+		return had != has || has && c.head.Content == c.record.Accepted.Content
+	})
+}

@@ -1,0 +1,39 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// hostName is claims.HostName, the grant that lets a stack share a domain with other stacks.
+const hostName = "host-name"
+
+// Remedy returns the end of a refusal's text: how to add the grant that lifts it.
+func Remedy(grant swarm.Grant) string {
+	return swarm.GrantRemedy + " with `" + grant.Command() + "` (or under allow: in the daemon's configuration)"
+}
+
+// CheckGrant rejects a grant that can never match.
+func CheckGrant(grant swarm.Grant) error {
+	rules := []string{DockerAPI, hostName}
+	for _, rule := range Builtin() {
+		rules = append(rules, rule.Name)
+	}
+	slices.Sort(rules)
+	switch {
+	case !slices.Contains(rules, grant.Rule):
+		return fmt.Errorf("rule %q is unknown: use one of %s", grant.Rule, strings.Join(slices.Compact(rules), ", "))
+	case !isStackName(string(grant.Stack)):
+		return fmt.Errorf("invalid stack name %q: names are lower case, and wildcards are not supported; add one grant per stack", grant.Stack)
+	case strings.ContainsAny(grant.Service, "*?/, "):
+		return fmt.Errorf("invalid service name %q: add one grant per service, or omit the service to allow all services", grant.Service)
+	}
+	return nil
+}
+
+func isStackName(name string) bool {
+	return name != "" && name[0] != '_' && name[0] != '-' && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_-") == ""
+}
