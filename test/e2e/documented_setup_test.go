@@ -103,6 +103,8 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm cluster set --acme-url https", after: []string{"gitswarm cluster set --acme-url off"}},
 	{prefix: "gitswarm cluster set --acme-by-dns", after: []string{"gitswarm cluster set --acme-by-dns=false"}},
 	{prefix: "gitswarm cluster set --http-nodes", after: []string{"gitswarm cluster set --http-nodes ''"}},
+	{prefix: "gitswarm cluster set --api-domain", after: []string{"gitswarm cluster set --api-domain ''"}},
+	{prefix: "gitswarm policy revoke", before: []string{"gitswarm policy grant shop/web capability NET_ADMIN"}},
 	{prefix: "gitswarm cluster set --commit-signers", after: []string{"gitswarm cluster set --commit-signers ''"}},
 	{prefix: "gitswarm cluster set --traefik-labels", after: []string{"gitswarm cluster set --traefik-labels=false"}},
 	{prefix: "gitswarm notify test", before: []string{"gitswarm notify add ops - < url"}},
