@@ -231,6 +231,7 @@ func (r Request) rehearsalOf(view *store.View, now time.Time) (*swarm.Cluster, e
 	settings := original.Settings
 	settings.Certificates.Directory = certificates.Off
 	settings.FloatingIP = swarm.FloatingIPSettings{} // the original still holds the address
+	settings.API.Domain = ""                         // and the domain
 	trial, err := r.Bootstrap("", settings, original.SecretName, now)
 	trial.UnlockKey, trial.Version, trial.KeyEdition, trial.Rehearsal = original.UnlockKey, original.Version, original.KeyEdition, true
 	return &trial, err

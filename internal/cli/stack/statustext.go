@@ -142,6 +142,9 @@ func gitHead(page api.Status) string {
 // first line, which names the revision and the replica.
 func brief(text string) string {
 	first, last := swarm.FirstAndLastLine(text)
+	if last == "" && strings.Contains(first, "`gitswarm policy grant ") { // a shortened command would grant more
+		return first
+	}
 	if first = cli.FirstLine([]byte(first)); last == "" {
 		return first
 	}
