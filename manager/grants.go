@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy"
@@ -52,4 +53,17 @@ func (c *candidate) acceptsRegrant() bool {
 		had, has := slices.ContainsFunc(old.Task.Mounts, isAPI), slices.ContainsFunc(service.Task.Mounts, isAPI)
 		return had != has || has && c.head.Content == c.record.Accepted.Content
 	})
+}
+
+// restoreGrantCommand undoes the redaction of the stack's and service's names in a suggested grant.
+// They are public, but often equal a stored variable, such as POSTGRES_USER.
+func (c *candidate) restoreGrantCommand(text, service string) string {
+	start := "`" + strings.TrimSpace(swarm.Grant{Stack: c.found.Name, Service: swarm.DeclaredService(service)}.Command()) + " "
+	return strings.ReplaceAll(text, c.loaded.Hide(start), start)
+}
+
+func (c *candidate) restoreGrantCommands(findings []swarm.Finding) {
+	for i, f := range findings {
+		findings[i].Text = c.restoreGrantCommand(f.Text, f.Service)
+	}
 }

@@ -75,9 +75,14 @@ func (c *candidate) rejectSecretImages() {
 // must be the last step before a problem or warning leaves the renderer.
 func (c *candidate) redact() {
 	c.loaded.HideFindings(c.loaded.Findings)
+	c.restoreGrantCommands(c.loaded.Findings)
 	if c.problem != nil {
 		c.problem.Text = c.loaded.Hide(c.problem.Text)
 		c.loaded.HideFindings(c.problem.Refuse)
+		c.restoreGrantCommands(c.problem.Refuse)
+		if len(c.problem.Refuse) > 0 {
+			c.problem.Text = c.restoreGrantCommand(c.problem.Text, c.problem.Refuse[0].Service)
+		}
 	}
 }
 
