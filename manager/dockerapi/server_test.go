@@ -133,13 +133,15 @@ func (v fakeView) Now() time.Time { return time.Time{} }
 func (v fakeView) Cluster() (swarm.Cluster, bool) {
 	return swarm.Cluster{ID: "c", Version: 3, Tokens: swarm.JoinTokens{Worker: "secret-token"}}, true
 }
-func (v fakeView) Stacks() []swarm.StackRecord                    { return v.stacks }
-func (v fakeView) EachTask(swarm.StackName) iter.Seq[*swarm.Task] { return slices.Values(v.tasks) }
-func (v fakeView) EndpointsOf(swarm.StackName) []swarm.Endpoint   { return v.endpoints }
-func (v fakeView) Networks() []swarm.AllocatedNetwork             { return v.networks }
-func (v fakeView) Events(uint64, int) []swarm.Event               { return v.events }
-func (v fakeView) Nodes() []swarm.Node                            { return v.nodes }
-func (v fakeView) Secrets() []store.ExternalSecret                { return v.external }
+func (v fakeView) Stacks() []swarm.StackRecord { return v.stacks }
+func (v fakeView) EachTask(stack swarm.StackName) iter.Seq[*swarm.Task] {
+	return slices.Values(v.tasks)
+}
+func (v fakeView) EndpointsOf(swarm.StackName) []swarm.Endpoint { return v.endpoints }
+func (v fakeView) Networks() []swarm.AllocatedNetwork           { return v.networks }
+func (v fakeView) Events(uint64, int) []swarm.Event             { return v.events }
+func (v fakeView) Nodes() []swarm.Node                          { return v.nodes }
+func (v fakeView) Secrets() []store.ExternalSecret              { return v.external }
 
 func (v fakeView) Stack(name swarm.StackName) (swarm.StackRecord, bool) {
 	for _, record := range v.stacks {
