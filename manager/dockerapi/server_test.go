@@ -135,8 +135,9 @@ func (v fakeView) Cluster() (swarm.Cluster, bool) {
 }
 func (v fakeView) Stacks() []swarm.StackRecord { return v.stacks }
 func (v fakeView) EachTask(stack swarm.StackName) iter.Seq[*swarm.Task] {
-	return slices.Values(v.tasks)
+	return slices.Values(slices.DeleteFunc(slices.Clone(v.tasks), func(t *swarm.Task) bool { return t.Service.Stack() != stack }))
 }
+
 func (v fakeView) EndpointsOf(swarm.StackName) []swarm.Endpoint { return v.endpoints }
 func (v fakeView) Networks() []swarm.AllocatedNetwork           { return v.networks }
 func (v fakeView) Events(uint64, int) []swarm.Event             { return v.events }
