@@ -47,6 +47,9 @@ func (s settingsCluster) managersFollowListenAddress() {
 		answers(h, ":2390", "200 OK", "X-Forwarded-User", "ana")
 		answers(h, ":2380", "refused")
 	}
+	onManager := settingsCluster{s.cluster, s.manager, s.manager}
+	onManager.push("runner", 1, "")
+	s.shows("400|HTTPS server", "exec", "runner/web", "--", "/app", "get", "http://"+s.manager.Address+":2390") // not firewalled
 	s.shows("listen address was set to :2390.*ana", "events")
 	s.on(s.manager, 0, "cluster", "set", "--api-listen", "")
 	answers(s.manager, ":2390", "refused")
