@@ -166,6 +166,7 @@ func (p *applier) evaluateAll(ctx context.Context, from *gitsync.Commit, found [
 	needed := p.neededNetworks(ctx, p.view, nil)
 	for _, candidate := range c.candidates {
 		candidate.record.Applied = nil // an earlier apply does not block this one
+		candidate.fromDocker = p.req.FromDocker
 		if p.req.FromDocker || p.hostDir != "" {
 			candidate.record.Quarantine = nil // repeating a migration or `up` retries content that failed
 		}

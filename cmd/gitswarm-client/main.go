@@ -15,6 +15,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/build"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/grant"
 	"github.com/gitswarm/gitswarm/internal/cli/root"
 )
 
@@ -29,7 +30,7 @@ func main() {
 func rootCommand(a *cli.App) *cobra.Command {
 	cmd := root.Command(a)
 	root.Add(cmd, root.GroupStart, forward("up"), forward("down"), forward("doctor"), forward("validate"))
-	root.Add(cmd, root.GroupDaily, forward("release"), forward("policy"))
+	root.Add(cmd, root.GroupDaily, forward("release"), grant.PolicyCommand(a, forward("test")))
 	root.Add(cmd, root.GroupMachine, forward("daemon"), forward("import"), forward("leave"))
 	forwardPromotion(cmd, os.Args[1:])
 	return cmd
