@@ -58,13 +58,13 @@ func checkInitTrace(t *testing.T, trace string) {
 		must(t, err)
 		bytes += size
 		for _, heavy := range []string{"santhosh-tekuri/jsonschema", "prometheus/client_golang", "hashicorp/raft", "protobuf/types", "gitswarm/gitsync"} {
-			if strings.Contains(line[1], heavy) {
+			if strings.Contains(line[1], heavy) && !strings.HasSuffix(line[1], "/sops") { // `secret edit` needs sops
 				t.Errorf("%s was initialized; gitswarm-client must not import it", line[1])
 			}
 		}
 	}
-	if bytes == 0 || bytes > 500_000 { // about 290,000 in 2026, against 4,700,000 for the full binary
-		t.Errorf("package initialization allocated %d bytes, want 1 to 500000", bytes)
+	if bytes == 0 || bytes > 900_000 { // about 820,000 in 2026, against 4,700,000 for the full binary
+		t.Errorf("package initialization allocated %d bytes, want 1 to 900000", bytes)
 	}
 }
 
