@@ -14,7 +14,9 @@ type ClusterGrant struct {
 }
 
 // Command returns the shell command that adds the grant.
-func (g Grant) Command() string { return "gitswarm policy grant " + g.Arguments() }
+func (g Grant) Command() string {
+	return strings.Join([]string{"gitswarm policy grant", g.Arguments()}, " ")
+}
 
 // Arguments returns the grant as arguments of `policy grant` and `policy revoke`, quoted for a
 // POSIX shell.

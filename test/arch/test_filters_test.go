@@ -27,7 +27,7 @@ func TestFiltersInScriptsMatchTests(t *testing.T) {
 		}
 		for line := range strings.Lines(text) {
 			filter := testFilter.FindStringSubmatch(line)
-			if filter == nil || filter[1] == "^$$" { // benchmarks run no tests
+			if filter == nil || filter[1] == "^$$" || filter[1] == "$(RUN)" { // benchmarks run no tests; the user sets RUN
 				continue
 			}
 			for _, dir := range testPackage.FindAllStringSubmatch(line, -1) {

@@ -28,8 +28,8 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 			"Volumes move with their services, as with `gitswarm volume move`: they are copied while the services run,\n" +
 			"which then stop briefly. For a quick reboot of a node with large volumes, pass --keep-volumes.\n\n" +
 			"Some replicas are stopped instead of moved. If a volume that stays, a host port or max_replicas_per_node\n" +
-			"prevents a replica from running elsewhere, gitswarm stops it until you run `gitswarm node activate`. If a\n" +
-			"replica still runs an older revision because the newer one failed there, gitswarm stops it permanently.\n\n" +
+			"prevents a replica from running elsewhere, gitswarm will stop it until you run `gitswarm node activate`. If a\n" +
+			"replica still runs an older revision because the newer one failed there, gitswarm will stop it permanently.\n\n" +
 			"Before it drains the node, the command lists the volumes that move and the replicas that will be stopped.\n" +
 			"It also lists replicas that write to bind mounts, because their data stays on the node. On a terminal, the\n" +
 			"command then prompts for confirmation; otherwise it only prints a warning.",

@@ -22,9 +22,6 @@ type promoteOptions struct {
 func ExtendPromote(a *cli.App, root *cobra.Command) {
 	cmd, _, _ := root.Find([]string{"promote"}) // always registered
 	cmd.Short = "Promote images to another environment, or promote a canary"
-	cmd.Long = "With --from and --to, commit the image digests that are healthy in one environment to the files of\n" +
-		"another, or open a pull request. Like `gitswarm release`, this runs git with your credentials.\n\n" +
-		"Without them, the command promotes a canary.\n" + cmd.Long
 	cmd.Example = "  gitswarm promote shop --from staging --to production --pull-request\n" + cmd.Example
 
 	o := promoteOptions{options: options{remote: "origin"}}

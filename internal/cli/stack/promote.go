@@ -11,7 +11,10 @@ func promoteCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "promote STACK | STACK/SERVICE…",
 		Short: "Promote a canary and continue its rollout",
-		Long: "End a canary before its duration has passed, so that the rollout replaces the remaining replicas.\n" +
+		Long: "With --from and --to, commit the image digests that are healthy in one environment to the files of\n" +
+			"another, or open a pull request. Like `gitswarm release`, this runs git with your credentials.\n\n" +
+			"Without them, the command promotes a canary.\n" +
+			"End a canary before its duration has passed, so that the rollout replaces the remaining replicas.\n" +
 			"gitswarm keeps comparing error rates while old replicas serve.\n\n" +
 			"To reject the canary instead, run `gitswarm rollback STACK`. To make a node a manager, run\n" +
 			"`gitswarm node promote`.",

@@ -95,7 +95,7 @@ func backupCommand(a *cli.App) *cobra.Command {
 		Use: "backup STACK/VOLUME", Short: "Back up a volume now", Args: cobra.ExactArgs(1),
 		Long: "Back up a volume now, using the `x-gitswarm: {backup: …}` settings of the service that mounts it, and\n" +
 			"wait until the backup is stored on another node or a backup target. If the settings include no dump\n" +
-			"command or database type, gitswarm stops the service during the backup.\n\n" +
+			"command or database type, gitswarm will stop the service during the backup.\n\n" +
 			"If a dump is already running, gitswarm waits for it to finish before it starts the new backup. Once the\n" +
 			"new backup has started, it continues even if you interrupt the command. To stop it, use --cancel.",
 		Example: "  gitswarm volume backup shop/data\n  gitswarm volume backup shop/data --cancel",

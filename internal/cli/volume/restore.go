@@ -34,7 +34,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 		Use: "restore STACK/VOLUME", Short: "Restore a volume from a backup", Args: cobra.ExactArgs(1),
 		Long: "Restore a volume from a backup, by default the latest successful one. The command first shows which\n" +
 			"backup it takes, and whether a newer copy of the data exists.\n\n" +
-			"gitswarm stops the services that use the volume, restores the backup into a separate copy, and checks\n" +
+			"gitswarm first stops the services that use the volume, restores the backup into a separate copy, and checks\n" +
 			"that the service starts on that copy. Clients cannot reach the service meanwhile. Only then does the\n" +
 			"copy replace the volume, and the node keeps the previous contents for one day. If the restore fails or\n" +
 			"is canceled, the volume is unchanged. If the volume's node is lost, the service moves to another node.\n" +
