@@ -40,7 +40,9 @@ func Name(path string) string {
 	return name
 }
 
-func trimSlashes(path string) string { return strings.TrimRight(path, "/"+string(filepath.Separator)) }
+func trimSlashes(path string) string {
+	return strings.TrimRightFunc(path, func(r rune) bool { return r == '/' || r == filepath.Separator })
+}
 
 // locate returns the directory that contains path, and its name there, which need not exist. Paths
 // are not cleaned, because ".." after a symbolic link is not a lexical operation.
