@@ -73,8 +73,7 @@ func TestEnvBecomesSourcesAndStacks(t *testing.T) {
 		"run shop/web -d --env staging -- migrate":      `/v1/runs {"service":"shop-staging/web","args":["migrate"]}`,
 	} {
 		cmd := Command(&cli.App{Stdout: io.Discard, Stderr: io.Discard})
-		cmd.SetArgs(strings.Fields(line))
-		if got := fmt.Sprint(execute(t.Context(), cmd)); !strings.Contains(got, want) {
+		if got := fmt.Sprint(execute(t.Context(), cmd, strings.Fields(line))); !strings.Contains(got, want) {
 			t.Errorf("%s: %s\nwant %s", line, got, want)
 		}
 	}

@@ -26,7 +26,7 @@ func Run(build func(*cli.App) *cobra.Command) int {
 		app.Stdout = stdout
 	}
 
-	err := execute(ctx, build(app))
+	err := execute(ctx, build(app), os.Args[1:])
 	switch {
 	case app.InputInterrupted():
 		err = context.Canceled

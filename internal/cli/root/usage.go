@@ -3,7 +3,6 @@ package root
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,8 +10,8 @@ import (
 
 // execute runs the command line and rejects unknown subcommands. Cobra does so only at the top
 // level: for `gitswarm volume bogus` and `gitswarm help bogus` it prints help and reports success.
-func execute(ctx context.Context, root *cobra.Command) error {
-	args, err := translateDockerVerb(root, os.Args[1:])
+func execute(ctx context.Context, root *cobra.Command, args []string) error {
+	args, err := translateDockerVerb(root, args)
 	if err != nil {
 		return err
 	}
