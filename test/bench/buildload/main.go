@@ -13,6 +13,7 @@ import (
 	"io"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
@@ -30,14 +31,16 @@ var scenarios = []scenario{
 	{"leaks memory", `awk 'BEGIN { s = "x"; for (i = 0; i < 12; i++) s = s s; while (1) a[n++] = s n }'`, "1m", "--build-memory"},
 	{"exhausts memory", "dd if=/dev/zero of=/dev/null bs=1500M count=1", "1m", "--build-memory"},
 	{"fills its disk", "dd if=/dev/zero of=/big bs=1M count=2000", "1m", "--build-disk"},
-	{"spins on all CPUs", "for i in $(seq $((4 * $(nproc)))); do while :; do :; done & done; wait", "3s", "--build-timeout"},
-	{"hangs", "sleep 600", "3s", "--build-timeout"},
+	{"spins on all CPUs", "for i in $(seq $((4 * $(nproc)))); do while :; do :; done & done; wait", "10s", "--build-timeout"},
+	{"hangs", "sleep 600", "10s", "--build-timeout"},
 }
 
 func main() {
 	rounds := flag.Int("rounds", 3, "number of builds of each kind")
 	binary := flag.String("binary", "", "absolute path of the gitswarm binary to measure (default: build it)")
+	only := flag.String("only", "", "measure only the builds whose description contains this text")
 	flag.Parse()
+	scenarios = slices.DeleteFunc(scenarios, func(c scenario) bool { return !strings.Contains(c.name, *only) })
 	narrator.Main("buildload", func(ctx context.Context, out io.Writer) error { return run(ctx, out, *rounds, *binary) })
 }
 
@@ -78,7 +81,7 @@ func compare(ctx context.Context, out io.Writer, s *site, w workload, c scenario
 	var with, without stats.Samples
 	requests := 0
 	for range rounds {
-		commit, err := s.startBuild(ctx, c)
+		commit, err := s.startBuild(ctx, c, w.buildDisk)
 		if err != nil {
 			return err
 		}

@@ -57,8 +57,8 @@ func (s *site) push(files map[string]string) (commit string, err error) {
 }
 
 // startBuild returns when the build's sandbox exists.
-func (s *site) startBuild(ctx context.Context, c scenario) (commit string, err error) {
-	_, err = lab.Typed(ctx)(s.host, "cluster", "set", "--build-memory", "1g", "--build-disk", "1500m", "--build-timeout", c.timeout)
+func (s *site) startBuild(ctx context.Context, c scenario, disk string) (commit string, err error) {
+	_, err = lab.Typed(ctx)(s.host, "cluster", "set", "--build-memory", "1g", "--build-disk", disk, "--build-timeout", c.timeout)
 	if err != nil {
 		return "", err
 	}

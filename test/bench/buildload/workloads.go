@@ -32,11 +32,12 @@ type workload struct {
 	name, method string
 	target       string // port and path; a random word is appended
 	interval     time.Duration
+	buildDisk    string // smaller where builds are throttled, and fill it slowly
 }
 
 var workloads = []workload{
-	{"A Python application that commits a row to PostgreSQL", http.MethodPost, "8000/", 5 * time.Millisecond},
-	{"A Go handler that does nothing", http.MethodGet, "8080/health?", time.Millisecond},
+	{"A Python application that commits a row to PostgreSQL", http.MethodPost, "8000/", 5 * time.Millisecond, "200m"},
+	{"A Go handler that does nothing", http.MethodGet, "8080/health?", time.Millisecond, "1500m"},
 }
 
 func (w workload) send(ctx context.Context, client *http.Client, host string) error {
