@@ -17,6 +17,8 @@ type BuildSettings struct {
 	Cache    int64         `cbor:"6,keyasint,omitempty"` // bytes that a node keeps between builds
 	Nodes    string        `cbor:"7,keyasint,omitempty"` // label of the nodes that build, "ci" or "ci=yes"; empty means all
 	Allow    []string      `cbor:"8,keyasint,omitempty"` // private CIDRs that builds may connect to
+
+	WriteRate int64 `cbor:"9,keyasint,omitempty"` // bytes per second while other programs commit to the node's disks
 }
 
 // Defaulted fills in the defaults that do not depend on the node.
@@ -25,6 +27,7 @@ func (s BuildSettings) Defaulted() BuildSettings {
 	s.Disk = cmp.Or(s.Disk, 20<<30)
 	s.Timeout = cmp.Or(s.Timeout, 30*time.Minute)
 	s.Cache = cmp.Or(s.Cache, 10<<30)
+	s.WriteRate = cmp.Or(s.WriteRate, 8<<20)
 	return s
 }
 

@@ -27,6 +27,8 @@ type BuildSettings struct {
 	BuildCache   int64    `json:"buildCache,omitempty" doc:"bytes of build cache per node"`
 	BuildNodes   string   `json:"buildNodes,omitempty" doc:"label that selects the nodes that build; defaults to all nodes"`
 	BuildAllow   []string `json:"buildAllow,omitempty" doc:"private CIDRs that builds may connect to"`
+
+	BuildWriteRate int64 `json:"buildWriteRate,omitempty" doc:"bytes per second that a build may write while the node's disk is busy"`
 }
 
 func buildSettingsOf(s swarm.BuildSettings) BuildSettings {
@@ -34,6 +36,7 @@ func buildSettingsOf(s swarm.BuildSettings) BuildSettings {
 	return BuildSettings{
 		BuildCPUs: float64(s.NanoCPUs) / 1e9, BuildMemory: s.Memory, BuildPids: s.Pids, BuildDisk: s.Disk,
 		BuildTimeout: s.Timeout.String(), BuildCache: s.Cache, BuildNodes: s.Nodes, BuildAllow: s.Allow,
+		BuildWriteRate: s.WriteRate,
 	}
 }
 
@@ -47,6 +50,8 @@ type BuildSettingsChange struct {
 	BuildCache   *string   `json:"buildCache,omitempty" maxLength:"32" doc:"size, such as 20g; empty for the default"`
 	BuildNodes   *string   `json:"buildNodes,omitempty" maxLength:"255" doc:"label (NAME or NAME=VALUE) that selects the nodes that build; empty selects all"`
 	BuildAllow   *[]string `json:"buildAllow,omitempty" maxItems:"100" doc:"private IPv4 addresses or CIDRs that builds may connect to"`
+
+	BuildWriteRate *string `json:"buildWriteRate,omitempty" maxLength:"32" doc:"size per second, such as 50m; empty for the default"`
 }
 
 func (r BuildSettingsChange) parse() (control.BuildChange, error) {
@@ -57,7 +62,7 @@ func (r BuildSettingsChange) parse() (control.BuildChange, error) {
 		return int64(cpus * 1e9), err
 	}
 	integer := func(text string) (int64, error) { return strconv.ParseInt(text, 10, 64) }
-	var errs [7]error
+	var errs [8]error
 	c.NanoCPUs, errs[0] = parseBuildLimit("cpus", r.BuildCPUs, nanoCPUs, 1e8, 1024e9, "a number from 0.1 to 1024")
 	c.Memory, errs[1] = parseBuildLimit("memory", r.BuildMemory, units.RAMInBytes, minBuildBytes, maxBuildBytes, sizes)
 	c.Pids, errs[2] = parseBuildLimit("pids", r.BuildPids, integer, 64, 1e6, "a number from 64 to 1000000")
@@ -65,6 +70,8 @@ func (r BuildSettingsChange) parse() (control.BuildChange, error) {
 	c.Timeout, errs[4] = parseBuildLimit("timeout", r.BuildTimeout, time.ParseDuration, time.Second, 24*time.Hour, "a duration from 1s to 24h")
 	c.Cache, errs[5] = parseBuildLimit("cache", r.BuildCache, units.RAMInBytes, minBuildBytes, maxBuildBytes, sizes)
 	c.Allow, errs[6] = parseBuildAllow(r.BuildAllow)
+	c.WriteRate, errs[7] = parseBuildLimit("write-rate", r.BuildWriteRate, units.RAMInBytes, 1<<20, 100<<30,
+		"a size per second from 1m to 100g, such as 50m")
 	return c, cmp.Or(errs[:]...)
 }
 

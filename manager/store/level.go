@@ -245,6 +245,7 @@ var since = sync.OnceValue(func() map[string]int {
 
 		fieldOf[swarm.ClusterSettings]("Builds"):  swarm.BuildLevel,
 		fieldOf[swarm.NodeDescription]("Builder"): swarm.BuildLevel,
+		fieldOf[swarm.BuildSettings]("WriteRate"): swarm.VariablesLevel,
 
 		fieldOf[swarm.ClusterSettings]("Grants"): swarm.VariablesLevel,
 		fieldOf[swarm.ClusterSettings]("API"):    swarm.VariablesLevel,

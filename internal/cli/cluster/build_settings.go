@@ -15,6 +15,7 @@ func addBuildFlags(f *pflag.FlagSet) {
 	f.String("build-memory", "", "memory limit of a build, such as 4g; '' for half of the node's memory")
 	f.String("build-pids", "", "maximum number of processes and threads in a build; '' for 4096")
 	f.String("build-disk", "", "disk space that a build may use in addition to its cache; '' for 20g")
+	f.String("build-write-rate", "", "bytes per second that a build may write while services commit to the node's disk; '' for 8m")
 	f.String("build-timeout", "", "time limit of a build; '' for 30m")
 	f.String("build-cache", "", "maximum size of the build cache on each node; '' for 10g")
 	f.String("build-nodes", "", "label that selects the nodes that build images, NAME or NAME=VALUE; '' for all nodes")
@@ -32,8 +33,12 @@ func buildLimitsOf(s api.BuildSettings) string {
 	if s.BuildMemory > 0 {
 		memory = bytesize.Text(s.BuildMemory)
 	}
-	return fmt.Sprintf("%s CPUs, %s memory, %d processes, %s disk, %s cache, %s",
+	limits := fmt.Sprintf("%s CPUs, %s memory, %d processes, %s disk, %s cache, %s",
 		cpus, memory, s.BuildPids, bytesize.Text(s.BuildDisk), bytesize.Text(s.BuildCache), s.BuildTimeout)
+	if s.BuildWriteRate > 0 {
+		limits += ", " + bytesize.Text(s.BuildWriteRate) + "/s on a busy disk"
+	}
+	return limits
 }
 
 func buildAccessOf(s api.BuildSettings) string {

@@ -94,7 +94,8 @@ func changedSettings(a *cli.App, f *pflag.FlagSet) (map[string]any, error) {
 		"acme-url": "acmeUrl", "acme-email": "acmeEmail", "acme-by-dns": "acmeByDns", "acme-eab-key-id": "acmeEabKeyId",
 		"floating-ip": "floatingIp", "floating-ip-nodes": "floatingIpNodes", "floating-ip-quorum": "floatingIpQuorum",
 		"build-cpus": "buildCpus", "build-memory": "buildMemory", "build-pids": "buildPids", "build-disk": "buildDisk",
-		"build-timeout": "buildTimeout", "build-cache": "buildCache", "build-nodes": "buildNodes", "build-allow": "buildAllow",
+		"build-timeout": "buildTimeout", "build-cache": "buildCache", "build-write-rate": "buildWriteRate",
+		"build-nodes": "buildNodes", "build-allow": "buildAllow",
 		"oidc-issuer": "oidcIssuer", "oidc-client-id": "oidcClientId", "oidc-groups": "oidcGroups", "oidc-scopes": "oidcScopes",
 		"api-listen": "apiListen", "api-domain": "apiDomain", "login-proxies": "loginProxies", "login-header": "loginHeader",
 	} {

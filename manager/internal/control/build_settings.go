@@ -9,7 +9,7 @@ import (
 
 // BuildChange changes the build settings whose fields are not nil.
 type BuildChange struct {
-	NanoCPUs, Memory, Pids, Disk, Cache *int64
+	NanoCPUs, Memory, Pids, Disk, Cache, WriteRate *int64
 
 	Timeout *time.Duration
 	Nodes   *string
@@ -21,6 +21,6 @@ func (c BuildChange) Apply(s swarm.BuildSettings) swarm.BuildSettings {
 	return swarm.BuildSettings{
 		NanoCPUs: *cmp.Or(c.NanoCPUs, &s.NanoCPUs), Memory: *cmp.Or(c.Memory, &s.Memory), Pids: *cmp.Or(c.Pids, &s.Pids),
 		Disk: *cmp.Or(c.Disk, &s.Disk), Cache: *cmp.Or(c.Cache, &s.Cache), Timeout: *cmp.Or(c.Timeout, &s.Timeout),
-		Nodes: *cmp.Or(c.Nodes, &s.Nodes), Allow: *cmp.Or(c.Allow, &s.Allow),
+		Nodes: *cmp.Or(c.Nodes, &s.Nodes), Allow: *cmp.Or(c.Allow, &s.Allow), WriteRate: *cmp.Or(c.WriteRate, &s.WriteRate),
 	}
 }

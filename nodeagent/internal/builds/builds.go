@@ -101,7 +101,7 @@ func (r *Runner) Run(ctx context.Context, job Job) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, job.Settings.Timeout, timeoutFailure(job.Settings.Timeout))
 	defer cancel()
 
-	s := &sandbox{config: r.config, caches: r.caches, job: job}
+	s := &sandbox{config: r.config, caches: r.caches, job: job, stopThrottle: func() {}}
 	if err = s.open(ctx, builder); err == nil {
 		err = s.run(ctx)
 	}
@@ -123,7 +123,8 @@ func (r *Runner) Sweep() error {
 	if _, err := os.Stat(r.config.Dir); errors.Is(err, fs.ErrNotExist) {
 		return nil // the node has never built
 	}
-	err := errors.Join(removeCgroup(r.config.Cgroup), r.config.Network.DisconnectBuild(), os.RemoveAll(r.caches.active()))
+	err := errors.Join(clearThrottle(newCgroup(r.config.Cgroup), r.caches.throttled()),
+		removeCgroup(r.config.Cgroup), r.config.Network.DisconnectBuild(), os.RemoveAll(r.caches.active()))
 	if err != nil {
 		return fmt.Errorf("remove an interrupted build: %w", err)
 	}

@@ -25,6 +25,9 @@ type caches string
 
 func (c caches) active() string { return filepath.Join(string(c), "active") }
 
+// throttled is the marker of a writeThrottle.
+func (c caches) throttled() string { return filepath.Join(string(c), "throttled") }
+
 // mountPoint is where a builder sees its disk. It is empty for everyone else.
 func (c caches) mountPoint() string { return filepath.Join(string(c), "mnt") }
 

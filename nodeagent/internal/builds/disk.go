@@ -232,8 +232,8 @@ func (d *disk) unmount() error {
 	return file.Sync()
 }
 
-// discard unmounts a disk that is about to be deleted. Removing the files first drops their dirty
-// pages, which unmounting would write.
-func (d *disk) discard() error {
-	return errors.Join(d.RemoveAll(workDir), d.RemoveAll(stateDir), d.unmount())
+// empty removes the files of a disk that is about to be deleted. That drops their dirty pages, which
+// unmounting would write.
+func (d *disk) empty() error {
+	return errors.Join(d.RemoveAll(workDir), d.RemoveAll(stateDir))
 }

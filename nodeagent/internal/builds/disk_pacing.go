@@ -22,7 +22,7 @@ var queueLimits = map[string]int{"nr_requests": 4, "max_sectors_kb": 128}
 func limitQueue(device string) (restore func()) {
 	previous := map[string]int64{}
 	for name, limit := range queueLimits {
-		file := queueFile(device, name)
+		file := deviceFile(device, "queue/"+name)
 		previous[file] = readValue(file, "")
 		_ = writeValue(file, limit)
 	}
@@ -33,8 +33,8 @@ func limitQueue(device string) (restore func()) {
 	}
 }
 
-func queueFile(device, name string) string {
-	return filepath.Join("/sys/block", filepath.Base(device), "queue", name)
+func deviceFile(device, name string) string {
+	return filepath.Join("/sys/block", filepath.Base(device), name)
 }
 
 // removeImage frees a sparse file in steps, because freeing gigabytes at once stalls a disk that is

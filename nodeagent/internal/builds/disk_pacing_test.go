@@ -14,7 +14,7 @@ func TestMountedDiskHasAShortQueue(t *testing.T) {
 	must(t, formatDisk(t.Context(), image, 64<<20))
 	d, err := mountDisk(image)
 	must(t, err)
-	inFlight := readValue(queueFile(d.device, "nr_requests"), "") * readValue(queueFile(d.device, "max_sectors_kb"), "")
+	inFlight := readValue(deviceFile(d.device, "queue/nr_requests"), "") * readValue(deviceFile(d.device, "queue/max_sectors_kb"), "")
 	if inFlight != 512 {
 		t.Errorf("%d KiB can be in flight, want 512", inFlight)
 	}

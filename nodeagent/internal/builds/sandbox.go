@@ -23,6 +23,7 @@ const (
 	monitorInterval = 100 * time.Millisecond
 	cancelGrace     = 3 * time.Second  // for the builder to save its cache after a cancellation
 	exitGrace       = 15 * time.Second // for the builder to prune its cache after a build
+	throttleGrace   = 30 * time.Second // for throttled cleanup, which holds up the next build
 )
 
 // sandbox holds the resources of one build. Each is nil until open has created it.
@@ -37,6 +38,8 @@ type sandbox struct {
 	process *process
 	network *network.BuildNetwork
 
+	stopThrottle func() // returns once the limit is lifted; may be called more than once
+
 	running      []buildproto.Step
 	discardCache bool
 }
@@ -50,6 +53,7 @@ func (s *sandbox) open(ctx context.Context, builder string) (err error) {
 	if err := s.cgroup.create(s.limits); err != nil {
 		return fmt.Errorf("create the build's cgroup: %w", err)
 	}
+	s.startThrottle()
 	variables, proxies := proxySettings(s.job.Preview)
 	var env []string
 	for name, value := range variables {
@@ -73,6 +77,18 @@ func (s *sandbox) open(ctx context.Context, builder string) (err error) {
 		return fmt.Errorf("write the builder's resolv.conf: %w", err)
 	}
 	return s.process.release()
+}
+
+// startThrottle does not take the build's context, because the cleanup writes too.
+func (s *sandbox) startThrottle() {
+	throttle := writeThrottle{cgroup: s.cgroup, device: s.disk.device, marker: s.caches.throttled(), rate: s.job.Settings.WriteRate}
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { throttle.run(ctx) })
+	s.stopThrottle = func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 func (s *sandbox) openDisk(ctx context.Context) error {
@@ -235,6 +251,9 @@ func (s *sandbox) explain(ctx context.Context, err error) error {
 	case f.Code == wire.BuildTimedOut && s.limits.cpus > 0:
 		f.Message += fmt.Sprintf(", or raise --build-cpus from %g", s.limits.cpus)
 	}
+	if _, err := os.Lstat(s.caches.throttled()); err == nil && f.Code == wire.BuildTimedOut {
+		f.Message += ", or raise --build-write-rate, because the node's disk is busy"
+	}
 	if f.Step == "" && f.Line == 0 && len(s.running) > 0 {
 		f.Step = s.running[len(s.running)-1].Name
 	}
@@ -252,6 +271,7 @@ func (s *sandbox) stop() {
 }
 
 func (s *sandbox) close() (err error) {
+	defer time.AfterFunc(throttleGrace, s.stopThrottle).Stop()
 	if s.process != nil {
 		s.stop()
 	}
@@ -269,10 +289,13 @@ func (s *sandbox) close() (err error) {
 }
 
 func (s *sandbox) closeDisk() error {
-	if s.discardCache || readCapacity(s.config.Dir).spareDisk() == 0 {
-		return s.disk.discard()
+	keep, finish := !s.discardCache && readCapacity(s.config.Dir).spareDisk() > 0, s.disk.empty
+	if keep {
+		finish = s.disk.compact
 	}
-	if err := errors.Join(s.disk.compact(), s.disk.unmount()); err != nil {
+	err := finish()
+	s.stopThrottle() // before another program can get the loop device
+	if err := errors.Join(err, s.disk.unmount()); err != nil || !keep {
 		return err
 	}
 	return s.caches.checkIn(s.caches.path(s.job.Scope, s.job.Preview), s.job.Settings.Cache)

@@ -1,0 +1,146 @@
+package builds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+)
+
+const (
+	// The node's disks count as busy from busyFlushes per flushWindow.
+	busyFlushes = 10
+	flushWindow = time.Second
+
+	// maxDirtySeconds bounds a throttled build's unwritten data, for which its cleanup has to wait.
+	maxDirtySeconds = 2
+
+	flushField = 15 // of a disk's stat file, see Documentation/block/stat.rst in Linux
+)
+
+// writeThrottle limits a build's write rate while other programs commit to the node's disks. Their
+// fsync flushes a disk's whole write cache, so it waits for whatever the build has put there. I/O
+// priorities cannot prevent that. The build itself never flushes.
+//
+// Kernels that lack a setting are left unthrottled.
+type writeThrottle struct {
+	cgroup *cgroup
+	device string // the build's loop device
+	marker string // a symlink to device while it is throttled, for clearThrottle after a crash
+	rate   int64  // bytes per second
+
+	windowStart time.Time
+	flushes     int64           // the count at windowStart
+	limited     map[string]bool // the cgroup files that hold the limit; nil while there is none
+}
+
+// run follows the disks until ctx ends, and then lifts the limit.
+func (t *writeThrottle) run(ctx context.Context) {
+	defer t.lift()
+	for ctx.Err() == nil {
+		t.update(time.Now(), countFlushes())
+		_ = sleep.For(ctx, monitorInterval)
+	}
+}
+
+func (t *writeThrottle) update(now time.Time, flushes int64) {
+	busy := !t.windowStart.IsZero() && flushes-t.flushes >= busyFlushes
+	if busy || now.Sub(t.windowStart) >= flushWindow {
+		t.windowStart, t.flushes = now, flushes
+		if !busy {
+			t.lift()
+		}
+	}
+	if busy || t.limited != nil {
+		t.apply()
+	}
+}
+
+// apply also covers the steps that have started since the last call. It leaves existing limits alone,
+// because rewriting one grants a new burst.
+func (t *writeThrottle) apply() {
+	if t.limited == nil {
+		if os.Symlink(t.device, t.marker) != nil {
+			return
+		}
+		t.limited = map[string]bool{}
+		_ = writeValue(deviceFile(t.device, "bdi/max_bytes"), maxDirtySeconds*t.rate) // since Linux 6.2
+		_ = writeValue(deviceFile(t.device, "bdi/strict_limit"), 1)
+	}
+	for _, file := range t.cgroup.writeLimitFiles() {
+		if !t.limited[file] {
+			t.limited[file] = true
+			setWriteLimit(file, t.device, t.rate)
+		}
+	}
+}
+
+func (t *writeThrottle) lift() {
+	if t.limited != nil {
+		_ = clearThrottle(t.cgroup, t.marker) // Sweep tries again
+		t.limited = nil
+	}
+}
+
+// clearThrottle restores the loop device that marker names, if any. Its settings would otherwise apply
+// to the next program that uses it.
+func clearThrottle(c *cgroup, marker string) error {
+	device, err := os.Readlink(marker)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, file := range c.writeLimitFiles() {
+		setWriteLimit(file, device, 0)
+	}
+	_ = writeValue(deviceFile(device, "bdi/strict_limit"), 0)
+	_ = writeValue(deviceFile(device, "bdi/max_ratio"), 100)
+	return os.Remove(marker)
+}
+
+// writeLimitFiles lists the files that must hold a limit for it to cover the build. In version 1,
+// limits are not inherited, and writeback belongs to the root.
+func (c *cgroup) writeLimitFiles() []string {
+	if c.unified {
+		return []string{c.file("io.max")}
+	}
+	const name = "blkio.throttle.write_bps_device"
+	steps, _ := filepath.Glob(filepath.Join(c.dir("blkio"), "*", name)) // the pattern is valid
+	return append(steps, filepath.Join(cgroupRoot, "blkio", name))
+}
+
+// setWriteLimit removes the limit if rate is 0.
+func setWriteLimit(file, device string, rate int64) {
+	limit := strconv.FormatInt(rate, 10)
+	if filepath.Base(file) == "io.max" {
+		if rate == 0 {
+			limit = "max"
+		}
+		limit = "wbps=" + limit
+	}
+	number, _ := os.ReadFile(deviceFile(device, "dev"))
+	_ = writeValue(file, fmt.Sprint(strings.TrimSpace(string(number)), " ", limit))
+}
+
+// countFlushes returns the number of cache flushes of all disks, which covers LVM, RAID, Btrfs and ZFS
+// without resolving their devices.
+func countFlushes() (total int64) {
+	files, _ := filepath.Glob("/sys/block/*/stat") // the pattern is valid
+	for _, file := range files {
+		text, _ := os.ReadFile(file)
+		if fields := strings.Fields(string(text)); len(fields) > flushField {
+			n, _ := strconv.ParseInt(fields[flushField], 10, 64)
+			total += n
+		}
+	}
+	return total
+}
