@@ -118,6 +118,34 @@ func TestExecWithATerminalIsInteractive(t *testing.T) {
 	}
 }
 
+// A caller's disconnect arrives after its input, so input that nobody reads must not block the stream.
+func TestExecReceivesAPasteThatTheTerminalDoesNotRead(t *testing.T) {
+	r := shared.open(t)
+	c := started(t, tinySpec(t))
+	s := newTalk()
+	const pieces, size = 64, 16 << 10
+	script := fmt.Sprintf("stty raw -echo; echo on; until [ -e /tmp/go ]; do sleep 0.1; done; head -c %d | wc -c", pieces*size)
+	done := make(chan error, 1)
+	go func() {
+		done <- r.Exec(t.Context(), swarm.ExecRequest{Task: c.ID, Args: []string{"/bin/sh", "-c", script}, TTY: true, Stdin: true}, s)
+	}()
+	defer close(s.frames)
+	if err := eventually(func() error { return s.heard("on") }); err != nil {
+		t.Fatal(err)
+	}
+	for i := range pieces {
+		select {
+		case s.frames <- swarm.ExecFrame{Stdin: []byte(strings.Repeat("x", size))}:
+		case <-time.After(time.Minute):
+			t.Fatalf("the stream is blocked after %d frames", i)
+		}
+	}
+	inside(t, c.ID, "touch /tmp/go")
+	if err := errors.Join(<-done, s.heard(fmt.Sprint(pieces*size))); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestExecEndsWithItsCaller(t *testing.T) {
 	r := shared.open(t)
 	c := started(t, tinySpec(t))

@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -99,13 +100,48 @@ func (s *stdio) copy(c *command, d dialog) (read <-chan struct{}) {
 // input is where the command's input goes to.
 func (s *stdio) input(c *command) io.WriteCloser {
 	if c.terminal != nil {
-		return keyboard{c.terminal}
+		return newKeyboard(c.terminal, c.gone)
 	}
 	return s.stdin
 }
 
 // keyboard writes to a terminal, whose input has no end.
-type keyboard struct{ io.Writer }
+//
+// It queues what the program has not read yet. A caller's disconnect arrives on the same stream as
+// its input, so a blocked write would keep the program running after the caller has gone.
+type keyboard struct {
+	queue chan<- []byte
+	gone  <-chan struct{}
+}
+
+// A keyboard queues up to 4 MiB. Beyond that, writes block.
+const keyboardChunk, keyboardQueue = 1 << 10, 4 << 10
+
+func newKeyboard(terminal io.Writer, gone <-chan struct{}) keyboard {
+	queue := make(chan []byte, keyboardQueue)
+	go func() {
+		for {
+			select {
+			case chunk := <-queue:
+				_, _ = terminal.Write(chunk) // fails only if the program has closed the terminal
+			case <-gone:
+				return
+			}
+		}
+	}()
+	return keyboard{queue, gone}
+}
+
+func (k keyboard) Write(p []byte) (int, error) {
+	for chunk := range slices.Chunk(bytes.Clone(p), keyboardChunk) {
+		select {
+		case k.queue <- chunk:
+		case <-k.gone:
+			return 0, io.ErrClosedPipe
+		}
+	}
+	return len(p), nil
+}
 
 // Close leaves the terminal open: the program may still write.
 func (keyboard) Close() error { return nil }
