@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"io"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/dotenv"
+	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/sirupsen/logrus"
 
 	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
@@ -24,6 +24,7 @@ const MaxBytes = 256 << 10
 
 var (
 	errorLine = regexp.MustCompile(`^line (\d+):`)
+	reference = regexp.MustCompile(`\$(?:([A-Za-z_]\w*)|\{([A-Za-z_]\w*)\})`)
 	encrypted = regexp.MustCompile(`\Aage-encryption\.org/|\A-----BEGIN AGE |(?m:^sops_mac=)`)
 )
 
@@ -40,14 +41,11 @@ func Parse(name string, data []byte) (map[string]string, error) {
 	if problem, ok := errors.AsType[*textfile.Problem](err); ok {
 		return nil, fmt.Errorf("%s:%d: %s", name, max(problem.Line, 1), problem.WithoutLine())
 	}
-	data = append(slices.Clip(data), '\n') // otherwise a name alone on the last line parses as a value
+	data = bytes.ReplaceAll(data, []byte("\n\ufeff"), []byte("\n")) // the byte-order marks of concatenated files
+	data = append(data, '\n')                                       // otherwise a name alone on the last line parses as a value
 
 	logrus.SetOutput(io.Discard) // the parser's warnings quote values
-	var referenced []string
-	values, err := dotenv.ParseWithLookup(bytes.NewReader(data), func(key string) (string, bool) {
-		referenced = append(referenced, key)
-		return "", false
-	})
+	values, err := dotenv.ParseWithLookup(bytes.NewReader(data), nil)
 	const quoteDollar = "put a value that contains $ in single quotes"
 	if err != nil {
 		if match := errorLine.FindStringSubmatch(err.Error()); match != nil {
@@ -58,15 +56,24 @@ func Parse(name string, data []byte) (map[string]string, error) {
 		before, _, _ := bytes.Cut(data, []byte("${"))
 		return nil, fmt.Errorf("%s:%d: invalid ${...} here or below; %s", name, bytes.Count(before, []byte("\n"))+1, quoteDollar)
 	}
-	for _, key := range referenced {
-		if _, set := values[key]; set {
-			continue
-		}
-		if line := BareReference(data, key); line > 0 {
-			return nil, fmt.Errorf("%s:%d: the value refers to a variable that the file does not set; set it above, or %s", name, line, quoteDollar)
-		}
+	if line := unsetReference(data); line != "" {
+		return nil, fmt.Errorf("%s:%s: the value refers to a variable that the file does not set before this line; set it above, or %s", name, line, quoteDollar)
 	}
 	return values, nil
+}
+
+// unsetReference returns the number of the first line that expands a variable that is not set yet, or
+// "". It turns each $NAME into ${NAME?LINE}, so that the parser decides what is quoted or a comment.
+func unsetReference(data []byte) (line string) {
+	var strict bytes.Buffer
+	for i, text := range bytes.SplitAfter(data, []byte("\n")) {
+		strict.Write(reference.ReplaceAll(text, fmt.Appendf(nil, "$${${1}${2}?%d}", i+1)))
+	}
+	_, err := dotenv.ParseWithLookup(&strict, nil)
+	if missing, ok := errors.AsType[*template.MissingRequiredError](err); ok {
+		return missing.Reason
+	}
+	return ""
 }
 
 // BareReference is the first line, from 1, that refers to the variable and

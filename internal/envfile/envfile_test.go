@@ -16,6 +16,27 @@ func TestParseFollowsComposeSyntax(t *testing.T) {
 	}
 }
 
+func TestReferenceIsRejectedOnlyIfItIsEvaluatedBeforeTheVariableIsSet(t *testing.T) {
+	for text, want := range map[string]string{
+		"A=1\nFOO=foo${BAR}\nBAR=bar":                ".env:2: ",
+		"DIRS=$DIRS:/opt":                            ".env:1: ",
+		"A='$B'\nC=1 # $B\nD=\"$C\n$B\"":             ".env:4: ",
+		"A=1\nB=${A}${C:-$D}\nD=1":                   ".env:2: ",
+		"A='$B'\nC=${B:-x}$$B\nD=\"\\$B\"\nB=\nE=$B": "",
+		"A=1\nB={\"a\":${A},\"b\":{\"c\":$A}}":       "",
+	} {
+		if _, err := Parse(".env", []byte(text)); (err == nil) != (want == "") || err != nil && !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestConcatenatedFilesMayEachHaveAByteOrderMark(t *testing.T) {
+	if got, err := Parse(".env", []byte("\ufeffA=1\r\n\ufeffB=2\r\n")); err != nil || got["B"] != "2" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
 func TestErrorsNameTheLineButQuoteNothing(t *testing.T) {
 	for _, line := range []string{"B=x$hunter2", "B='hunter2", "hunter2!", "B=${hunter2", "B=${X:?$A}"} {
 		_, err := Parse(".env", []byte("A=hunter2\n"+line+"\n"))
