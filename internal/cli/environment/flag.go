@@ -216,7 +216,7 @@ func (r resolver) shareFlag(cmd *cobra.Command) {
 		// Anything but an uppercase variable name counts, so that a typo is an error.
 		at := slices.IndexFunc(values, func(v string) bool { return v == "" || !strings.Contains(v, "=") && v != strings.ToUpper(v) })
 		if at < 0 {
-			return args, nil
+			return args, r.checkVariableNames(cmd, values, args)
 		}
 		var name Flag
 		if err := name.Set(values[at]); err != nil {
@@ -225,6 +225,21 @@ func (r resolver) shareFlag(cmd *cobra.Command) {
 		args, err = r.stackArguments(cmd, string(name), args)
 		return args, errors.Join(err, list.Replace(slices.Delete(values, at, at+1)))
 	})
+}
+
+// checkVariableNames refuses --env STAGING, which selects an environment in all other commands, if it
+// would run the command in another environment's stack.
+func (r resolver) checkVariableNames(cmd *cobra.Command, values, args []string) error {
+	for _, name := range values {
+		if strings.Contains(name, "=") {
+			continue
+		}
+		if selected, err := r.stackArguments(cmd, name, slices.Clone(args)); err == nil && !slices.Equal(selected, args) {
+			return fmt.Errorf("--env %s can mean a variable or an environment; write --env %s for the environment, or --env %[1]s=VALUE",
+				name, strings.ToLower(name))
+		}
+	}
+	return nil
 }
 
 // parseFlagsAfterTarget parses the flags between the target and the command if --env is among them.

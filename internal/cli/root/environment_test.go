@@ -69,6 +69,9 @@ func TestEnvBecomesSourcesAndStacks(t *testing.T) {
 		"token trust github --repo a/b --env staging":   `"environment":"staging"`,
 		"exec -e A=b shop/web --env staging -- sh":      `"shop-staging/web","args":["sh"],"env":["A=b"]`,
 		"exec --env A=b shop/web -- sh --env staging":   `"shop/web","args":["sh","--env","staging"],"env":["A=b"]`,
+		"exec --env STAGING shop/web -- sh":             "write --env staging",
+		"run shop/web --env QA":                         "write --env qa",
+		"exec -e DEBUG -e PRODUCTION shop/web -- sh":    `"shop/web","args":["sh"],"env":["DEBUG","PRODUCTION"]`,
 		"run --env staging shop/web":                    `{"service":"shop-staging/web"}`,
 		"run shop/web -d --env staging -- migrate":      `/v1/runs {"service":"shop-staging/web","args":["migrate"]}`,
 	} {
