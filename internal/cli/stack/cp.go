@@ -36,7 +36,10 @@ func cpCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			from, source := splitCopyPath(args[0])
 			to, dest := splitCopyPath(args[1])
-			if (from == "") == (to == "") || source == "" || dest == "" {
+			if from != "" && to != "" {
+				return errors.New("cp needs one local path, but both contain a colon; start the local one with ./")
+			}
+			if from == to || source == "" || dest == "" {
 				return errors.New("cp needs one local path and one STACK/SERVICE:PATH, as in `gitswarm cp shop/web:/etc/hosts .`")
 			}
 			client, err := a.Client()
@@ -73,6 +76,9 @@ func splitCopyPath(arg string) (target, path string) {
 func copyFromContainer(ctx context.Context, a *cli.App, client *cli.Client, request api.CopyRequest, dest string) error {
 	if dest == "-" && cli.IsTerminal(a.Stdout) {
 		return errors.New("refusing to write a tar archive to a terminal; redirect the output")
+	}
+	if info, err := os.Stat(dest); err == nil && dest != "-" && cli.IsOutput(info) { // a redirect's file would be replaced
+		return errors.New("the destination is this command's own output; to print a file, copy it to - and pipe that to `tar -xO`")
 	}
 	stream, err := openExecStream(ctx, client, "/v1/copy", request, a.Stderr)
 	if err != nil {
