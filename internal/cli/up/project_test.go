@@ -99,3 +99,34 @@ func TestSnapshotHoldsOnlyWhatTheProjectUses(t *testing.T) {
 		t.Error("a change of .env was missed")
 	}
 }
+
+func TestEditorFilesAndOwnOutputDoNotChangeTheSnapshot(t *testing.T) {
+	enter(t, files{
+		"compose.yaml": "services: {web: {build: ., volumes: [./conf:/conf:ro]}}",
+		"Dockerfile":   "FROM scratch", ".env": "A=b\n", "conf/a": "a", "nohup.out": "",
+	})
+	log, err := os.OpenFile("nohup.out", os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	stderr := os.Stderr
+	os.Stderr = log
+	defer func() { os.Stderr = stderr }()
+	archive := func() []byte {
+		s, err := takeSnapshot(t.Context(), projectFlags{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s.archive
+	}
+	for name, wantChange := range map[string]bool{
+		".env.swp": false, ".env~": false, "conf/.a.swo": false, "#app.py#": false, ".#app.py": false, "app.py___jb_tmp___": false,
+		"nohup.out": false, "movie.swf": true, "data.swp": true, "old~/app.py": true,
+	} {
+		before := archive()
+		if write(t, files{name: "x"}); bytes.Equal(archive(), before) == wantChange {
+			t.Errorf("%s: want a change: %t", name, wantChange)
+		}
+	}
+}

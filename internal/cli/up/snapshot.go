@@ -12,6 +12,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/moby/patternmatcher/ignorefile"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/envfile"
 	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -205,9 +207,18 @@ func (s *snapshot) add(name string) {
 		}
 	}
 	info, err := os.Lstat(s.abs(name))
-	if err != nil || !s.isData(name, info.IsDir()) {
+	if err != nil || !s.isData(name, info.IsDir()) && !isScratch(info) {
 		s.paths[name] = info
 	}
+}
+
+// editorFile matches the swap, lock and backup files of Vim, Emacs, nano, Kate and JetBrains IDEs.
+var editorFile = regexp.MustCompile(`^(\..+\.(sw[k-p]|kate-swp)|\.#.+|#.+#|.+~|.+___jb_(tmp|old)___)$`)
+
+// isScratch reports whether a file changes without being saved. An editor's file may also hold the
+// content of .env, and this command's own output would make --watch deploy forever.
+func isScratch(info fs.FileInfo) bool {
+	return !info.IsDir() && editorFile.MatchString(info.Name()) || cli.IsOutput(info)
 }
 
 // stale reports whether a path has changed since the snapshot was taken.
