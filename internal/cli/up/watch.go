@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"sync"
 	"time"
 
@@ -24,7 +25,7 @@ const pollInterval = 250 * time.Millisecond
 func (d *deployer) watchTree(ctx context.Context, s *snapshot) error {
 	for deployed := false; ; {
 		result, err := d.submit(ctx, s)
-		if _, refused := errors.AsType[*cli.ExitError](err); err != nil && !refused {
+		if err != nil && !fixableByEditing(err) {
 			return err
 		}
 		deployed = deployed || err == nil
@@ -55,6 +56,13 @@ func (d *deployer) watchTree(ctx context.Context, s *snapshot) error {
 		}
 		fmt.Fprintln(d.app.Stderr, "files changed, deploying")
 	}
+}
+
+// fixableByEditing reports whether the cluster refused the project's files or variables.
+func fixableByEditing(err error) bool {
+	_, refused := errors.AsType[*cli.ExitError](err)
+	failed, ok := errors.AsType[*api.Failure](err)
+	return refused || ok && failed.Status == http.StatusUnprocessableEntity
 }
 
 // awaitRollbackTarget lets a first deployment that is serving finish its monitor period. Until then,
