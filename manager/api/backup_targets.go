@@ -137,7 +137,7 @@ func describeBackupTarget(result control.BackupTargetResult, added bool) string 
 	case target.ReadOnly:
 		lines[0] += " (read-only)"
 	case target.Default:
-		lines[0] += "; from now on, backups go there unless a service names another target"
+		lines[0] += "; the newest backups and all future ones go there unless a service names another target"
 	default:
 		lines[0] += "; use it with x-gitswarm.backup.target: " + target.Name
 	}

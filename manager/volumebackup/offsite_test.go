@@ -142,6 +142,7 @@ func TestBackupTargets(t *testing.T) {
 		{"a second cluster may read but not delete", "s3://backups/shared", testSecondCluster},
 		{"a locked backup stays restorable", "s3://locked", testObjectLock},
 		{"backups from an outage are uploaded", "s3://backups/outage", testLateUpload},
+		{"a new target gets the newest backup of each volume", "s3://backups/first", testFirstUpload},
 		{"policies select their target", "s3://backups/policies", testTargetSelection},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -247,6 +248,28 @@ func testLateUpload(c *bucketCluster) {
 		c.Errorf("unfinished uploads: %+v (error %v)", page.Uploads, err)
 	}
 	c.wantError(c.BackupTargets().Remove(ctx, "s3", true, "ana"), "is being backed up")
+}
+
+func testFirstUpload(c *bucketCluster) {
+	stack := &swarm.Stack{Services: []swarm.Service{
+		{Name: "db", Backup: &swarm.BackupPolicy{Volume: "db"}},
+		{Name: "cache", Backup: &swarm.BackupPolicy{Volume: "cache", Target: swarm.NoBackupTarget}},
+	}}
+	c.contents = func(context.Context, swarm.Digest) (*swarm.Stack, error) { return stack, nil }
+	c.do(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{Name: "shop"}}}})
+	for _, backup := range []swarm.Backup{
+		{Volume: "shop/db", Service: "shop/db", ID: "a"},
+		{Volume: "shop/db", Service: "shop/db", ID: "b"},
+		{Volume: "shop/db", Service: "shop/db", ID: "c", Problem: "failed"},
+		{Volume: "shop/cache", Service: "shop/cache", ID: "d"},
+	} {
+		backup.Node, backup.Began, backup.Ended = "n1", c.Store.Now(), c.Store.Now()
+		c.do(store.Command{PutBackup: &backup})
+	}
+	for range 2 {
+		c.must(c.uploadPending(c.Context(), "s3"))
+		c.wantReadable("b")
+	}
 }
 
 func testTargetSelection(c *bucketCluster) {

@@ -55,15 +55,32 @@ func (t *term) upkeep(ctx context.Context, key string, interval time.Duration, w
 	})
 }
 
-// awaitsUpload reports whether a backup belongs on a target but is only on a node.
+// awaitsUpload reports whether a backup belongs on a target but is only on a node. The target ""
+// matches the backups that were made without one.
 func awaitsUpload(backup swarm.Backup, target string) bool {
 	return backup.Good() && backup.Offsite.Target == target && !backup.Offsite.Stored() && backup.Node != ""
 }
 
-// uploadPending uploads the backups that were stored on nodes during an outage, newest first.
+// firstUploads returns the newest backup of each volume that uses a target, if it was made without
+// one. Otherwise a new target would have no data until the next scheduled backup.
+func (t *term) firstUploads(ctx context.Context, view *store.View, target string) (first []swarm.Backup) {
+	all, _ := t.targets(ctx, view) // reconcile reports the error
+	for _, s := range all {
+		backups := slices.DeleteFunc(view.BackupsOf(s.volume), func(b swarm.Backup) bool { return !b.Good() || b.Service != s.service })
+		if n := len(backups); n > 0 && awaitsUpload(backups[n-1], "") && offsiteTarget(view, s.service, s.policy) == target {
+			first = append(first, backups[n-1])
+		}
+	}
+	return first
+}
+
+// uploadPending uploads the backups that were stored on nodes during an outage, and the
+// firstUploads, newest first.
 func (t *term) uploadPending(ctx context.Context, target string) error {
 	view := t.Store.View()
-	pending := slices.DeleteFunc(view.Backups(), func(b swarm.Backup) bool { return !awaitsUpload(b, target) || !nodeReady(view, b.Node) })
+	pending := slices.DeleteFunc(view.Backups(), func(b swarm.Backup) bool { return !awaitsUpload(b, target) })
+	pending = append(pending, t.firstUploads(ctx, view, target)...)
+	pending = slices.DeleteFunc(pending, func(b swarm.Backup) bool { return !nodeReady(view, b.Node) })
 	if len(pending) == 0 {
 		return nil
 	}
@@ -75,7 +92,7 @@ func (t *term) uploadPending(ctx context.Context, target string) error {
 	defer client.Close()
 	var errs []error
 	for _, backup := range pending {
-		if err := t.uploadStored(ctx, client, backup); err != nil { // another node may still reach the target
+		if err := t.uploadStored(ctx, client, target, backup); err != nil { // another node may still reach the target
 			errs = append(errs, fmt.Errorf("upload backup %s of volume %s: %w", backup.ID, backup.Volume.Shown(), err))
 		}
 	}
@@ -84,10 +101,12 @@ func (t *term) uploadPending(ctx context.Context, target string) error {
 
 // uploadStored has a node upload a backup that it stores, and records the outcome. The node keeps
 // its copy until the backup expires.
-func (t *term) uploadStored(ctx context.Context, client *offsite.Target, backup swarm.Backup) error {
+func (t *term) uploadStored(ctx context.Context, client *offsite.Target, target string, backup swarm.Backup) error {
+	recorded := backup.Offsite.Target
+	backup.Offsite.Target = target
 	stillPending := func() bool {
 		return slices.ContainsFunc(t.Store.View().BackupsOf(backup.Volume), func(b swarm.Backup) bool {
-			return b.ID == backup.ID && awaitsUpload(b, backup.Offsite.Target)
+			return b.ID == backup.ID && awaitsUpload(b, recorded)
 		})
 	}
 	if !stillPending() {
@@ -122,7 +141,7 @@ func (t *term) cleanUpTarget(ctx context.Context, name string) error {
 	// A backup is recorded before its upload begins, so an upload without such a record is dead.
 	err = client.AbortUploads(ctx, offsite.VolumesDir, func(key string, _ time.Time) bool {
 		return !slices.ContainsFunc(t.Store.View().Backups(), func(b swarm.Backup) bool {
-			return (b.Ended.IsZero() || awaitsUpload(b, name)) && offsite.DataKey(b) == key
+			return (b.Ended.IsZero() || awaitsUpload(b, name) || awaitsUpload(b, "")) && offsite.DataKey(b) == key
 		})
 	})
 	return errors.Join(err, client.DeleteProbes(ctx))

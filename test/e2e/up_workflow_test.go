@@ -129,7 +129,7 @@ func (w *workstation) backUpOffSite(command string) {
 	defer stop()
 	command = strings.NewReplacer("https://s3.example.org", "http://"+address, "s3://backups", "s3://"+seaweed.Bucket).Replace(command)
 	w.sh(0, fmt.Sprintf("export AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s; %s", seaweed.AccessKey, seaweed.SecretKey, command))
-	w.sh(0, "gitswarm volume backup shop/data && gitswarm status")
+	w.waitForOutput(w.host, "gitswarm volume backups shop/data", "offsite")
 	if keys, err := s3.Keys(t.Context(), seaweed.Bucket, "shop/volumes/shop/data/"); err != nil || len(keys) == 0 {
 		t.Errorf("the bucket has no backup of shop/data (error %v)", err)
 	}
