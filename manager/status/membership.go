@@ -53,7 +53,7 @@ func (s Standing) Place() Place {
 func (s Standing) Explain() (text, remedy string) {
 	switch s.Membership {
 	case InNone:
-		return "this host is not part of a cluster", "run `gitswarm init` to create one or `gitswarm join --token TOKEN HOST` to join one"
+		return "this host is not part of a cluster", "run `gitswarm up` in a Compose project, `gitswarm init` to create a cluster or `gitswarm join --token TOKEN HOST` to join one"
 	case IsLocked:
 		return "this manager is locked", "run `gitswarm unlock` with the key from `gitswarm unlock-key` on another manager"
 	case IsJoining:
