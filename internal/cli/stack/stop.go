@@ -75,7 +75,8 @@ func awaitStopped(ctx context.Context, a *cli.App, name string, timeout time.Dur
 	}
 	for began := time.Now(); ; {
 		var stack api.Stack
-		switch err := client.Get(ctx, "/v1/stacks/"+url.PathEscape(name), nil, &stack); {
+		err := cli.RetryDuringOutage(ctx, func() error { return client.Get(ctx, "/v1/stacks/"+url.PathEscape(name), nil, &stack) })
+		switch {
 		case err != nil:
 			return err
 		case stack.Stopped == nil:
