@@ -19,14 +19,15 @@ import (
 // A host creates and removes the local cluster.
 type host struct {
 	app    *cli.App
-	client *cli.Client
+	client client
 	socket string
 	daemon Daemon
 }
 
 func newHost(a *cli.App, daemon func() (Daemon, error)) (h *host, err error) {
 	h = &host{app: a}
-	if h.client, err = a.Client(); err != nil {
+	h.client.inCluster = h.inCluster
+	if h.client.Client, err = a.Client(); err != nil {
 		return nil, err
 	}
 	if !strings.HasPrefix(h.client.Host(), "unix://") {
@@ -42,7 +43,7 @@ func newHost(a *cli.App, daemon func() (Daemon, error)) (h *host, err error) {
 		a.Host = "unix://" + h.daemon.Socket
 	}
 	h.socket = strings.TrimPrefix(a.Host, "unix://")
-	h.client, err = a.Client()
+	h.client.Client, err = a.Client()
 	return h, err
 }
 
@@ -79,7 +80,7 @@ func poll(ctx context.Context, timeout time.Duration, done func() bool) error {
 }
 
 func (h *host) membership(ctx context.Context) (place api.Place, err error) {
-	err = h.client.Get(ctx, "/v1/machine", nil, &place)
+	err = h.client.Client.Get(ctx, "/v1/machine", nil, &place) // a stopped daemon is an answer too
 	return place, err
 }
 
@@ -112,11 +113,7 @@ func (h *host) ensureCluster(ctx context.Context) (created bool, err error) {
 	case place.Membership != "manager":
 		return false, fmt.Errorf("up and down work only on a local single-node cluster: %s", place.Text)
 	}
-	_ = poll(ctx, daemonTimeout, func() bool { // on a timeout, the last error says more
-		err = h.client.Get(ctx, "/v1/local", nil, &api.LocalCluster{})
-		return !cli.IsTransient(err)
-	})
-	return false, err
+	return false, h.client.Get(ctx, "/v1/local", nil, &api.LocalCluster{})
 }
 
 func (h *host) removeClusterIfEmpty(ctx context.Context) (local api.LocalCluster, removed bool, err error) {

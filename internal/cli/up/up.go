@@ -97,7 +97,9 @@ func (d *deployer) submit(ctx context.Context, s *snapshot) (result api.UpResult
 	}, &result)
 	switch {
 	case created && err != nil && !s.loaded:
-		_, _, cleanupErr := d.removeClusterIfEmpty(context.WithoutCancel(ctx))
+		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), daemonTimeout) // Ctrl-C cannot end it
+		defer cancel()
+		_, _, cleanupErr := d.removeClusterIfEmpty(cleanup)
 		err = errors.Join(err, cleanupErr)
 	case created: // also after a refusal, because a grant, a registry login or a secret needs the cluster
 		fmt.Fprintln(d.app.Stderr, "created a local cluster; `gitswarm down` removes it")
@@ -127,6 +129,13 @@ func (d *deployer) await(ctx context.Context, s *snapshot, result api.UpResult) 
 		outcome.Reset()
 		err = cli.AwaitGoal(ctx, &app, goal, d.timeout)
 	}
+	var local api.LocalCluster
+	if err == nil { // a wait also succeeds if its stack is removed
+		err = d.client.Get(ctx, "/v1/local", nil, &local)
+	}
+	if errors.Is(err, errClusterRemoved) || err == nil && !slices.Contains(local.Stacks, string(s.Name)) {
+		return &cli.ExitError{Code: api.CodeSuperseded, Err: fmt.Errorf("%s was removed by `gitswarm down` before it became healthy", s.Name)}
+	}
 	fmt.Fprint(d.app.Stdout, outcome.String())
 	var stack api.Stack
 	if err != nil && d.client.Get(ctx, "/v1/stacks/"+string(s.Name), nil, &stack) == nil &&
@@ -134,10 +143,6 @@ func (d *deployer) await(ctx context.Context, s *snapshot, result api.UpResult) 
 		fmt.Fprintf(d.app.Stdout, "for the containers' output, run: gitswarm logs %s --revision %.7s\n", s.Name, swarm.Revision(stack.Rollout.Revision).Commit())
 	}
 	if err != nil {
-		return err
-	}
-	var local api.LocalCluster
-	if err := d.client.Get(ctx, "/v1/local", nil, &local); err != nil {
 		return err
 	}
 	writeURLs(d.app.Stdout, local, s.Name)
