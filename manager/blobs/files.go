@@ -181,7 +181,7 @@ var errTooLarge = fmt.Errorf("size exceeds the limit of %d bytes", MaxSize)
 type diskFullError struct{ errno syscall.Errno }
 
 func (e diskFullError) Error() string {
-	return "a manager's disk is full (" + e.errno.Error() + "). Free up space; the operation will be retried"
+	return "a manager's disk is full (" + e.errno.Error() + "). Free up space; commits are then retried, but a command has to be repeated"
 }
 
 func (e diskFullError) Unwrap() error { return e.errno }

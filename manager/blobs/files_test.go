@@ -13,7 +13,7 @@ import (
 
 func TestFullDiskErrorIsShortAndTheSameOnEveryAttempt(t *testing.T) {
 	b, _, _ := open(t)
-	const want = "a manager's disk is full (no space left on device). Free up space; the operation will be retried"
+	const want = "a manager's disk is full (no space left on device). Free up space; commits are then retried, but a command has to be repeated"
 	for _, temp := range []string{"put-1", "put-2"} {
 		full := &fs.PathError{Op: "write", Path: temp, Err: syscall.ENOSPC}
 		err := b.Take(t.Context(), swarm.Digest("sha256:"+strings.Repeat("a", 64)), iotest.ErrReader(full))
