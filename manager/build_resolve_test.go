@@ -39,6 +39,25 @@ func TestUpgradeBuildsNothingUntilApproved(t *testing.T) {
 	}
 }
 
+func TestLostImageIsNotTakenForADifferentRendering(t *testing.T) {
+	s := siteWithSteps(t, "")
+	s.push(map[string]string{"shop/compose.yaml": web("1", "    build: app\n    pull_policy: build\n"), "shop/app/Dockerfile": "FROM scratch\n"})
+	lost := s.finishBuild("a")
+	s.rolloutEnds(2, swarm.PhaseHealthy)
+	s.pushAndSync(map[string]string{"blog/compose.yaml": web("1", "")})
+
+	s.stop()
+	s.stop = nil
+	lost.Nodes = nil
+	s.propose(store.Command{PutImage: &lost})
+	s.config.Build = "next"
+	s.lead()
+	s.until("the new build has read the stacks", func(v *store.View) bool { r, _ := v.Stack("blog"); return r.Inputs.Build == "next" })
+	if reread := s.record("shop").Reread; reread != nil {
+		t.Errorf("shop asks for an approval: %s", reread.Why)
+	}
+}
+
 func TestMissingImageWithBuildSectionSuggestsBuilding(t *testing.T) {
 	s := newSite(t)
 	s.push(map[string]string{"shop/compose.yaml": web("1", "    build: .\n"), "blog/compose.yaml": web("1", "")})

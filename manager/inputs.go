@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 
@@ -209,6 +210,9 @@ func (a *accepter) reread(ctx context.Context, c *candidate) (*store.StackInputs
 	if c.record.Problem != nil || c.problem != nil && c.problem.Kind == swarm.ProblemWaiting {
 		return nil, nil // it is compared once it runs as git says
 	}
+	if c.problem == nil && c.needsOnlyLostImages() {
+		return nil, nil // everything that comes from those images would appear to differ
+	}
 	note := &store.StackInputs{Name: c.found.Name, Version: c.record.Version, Inputs: c.inputs}
 	why, err := a.difference(ctx, c)
 	if err != nil {
@@ -222,6 +226,15 @@ func (a *accepter) reread(ctx context.Context, c *candidate) (*store.StackInputs
 		}
 	}
 	return note, nil
+}
+
+// needsOnlyLostImages reports whether a candidate is unbuilt only because no node has the images of
+// the accepted revision, as after a site recovery.
+func (c *candidate) needsOnlyLostImages() bool {
+	return c.head.Unbuilt && c.before != nil && !slices.ContainsFunc(c.stack.Services, func(service swarm.Service) bool {
+		before, _ := c.before.Service(service.Name)
+		return service.BuildID != before.BuildID
+	})
 }
 
 // difference says what this build makes of a stack's files that another build
