@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/shorten"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -46,7 +47,7 @@ func (s *servedState) observe(want []swarm.AssignedService, networkErr, routeErr
 	case now.Sub(s.failingSince) >= unservedAfter:
 		if unserved.Services = s.outdated(want); len(unserved.Services) > 0 {
 			reason, _, _ := strings.Cut(err.Error(), "\n")
-			unserved.Reason = strings.ToValidUTF8(reason[:min(len(reason), maxUnservedReason)], "")
+			unserved.Reason = strings.ToValidUTF8(shorten.Prefix(reason, maxUnservedReason), "")
 		}
 	}
 

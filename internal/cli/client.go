@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/contexts"
+	"github.com/gitswarm/gitswarm/internal/shorten"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/api/forward"
 	"github.com/gitswarm/gitswarm/manager/api/frames"
@@ -142,9 +143,9 @@ func FirstLine(data []byte) string {
 	}
 	end := bytes.LastIndexByte(line[:most+1], ' ')
 	if end < 0 {
-		return strings.ToValidUTF8(string(line[:most]), "") + "…"
+		return shorten.Bytes(string(line), most)
 	}
-	return string(line[:end]) + " …"
+	return strings.TrimSuffix(shorten.Prefix(string(line), end), " ") + " …"
 }
 
 // ErrUnreachable is wrapped by what a daemon that cannot be asked gives.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/libp2p/go-yamux/v5"
+	"github.com/gitswarm/gitswarm/internal/shorten"
 )
 
 const (
@@ -107,7 +107,7 @@ func readResult(r io.Reader) error {
 }
 
 func writeResult(w io.Writer, text string) {
-	text = text[:min(len(text), maxRefusal)]
+	text = shorten.Prefix(text, maxRefusal)
 	_, _ = w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(text))), text...)) // the next read fails too
 }
 

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/gitswarm/gitswarm/internal/security/identity"
+	"github.com/gitswarm/gitswarm/internal/shorten"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -25,7 +26,7 @@ func (j joins) reportNotReady(ctx context.Context, req notReadyRequest) (nothing
 	if err != nil {
 		return nothing{}, status.Error(codes.Unauthenticated, err.Error())
 	}
-	reason := strings.ToValidUTF8(req.Why[:min(len(req.Why), maxReasonLength)], "") // truncation may split a rune
+	reason := strings.ToValidUTF8(shorten.Prefix(req.Why, maxReasonLength), "")
 	return nothing{}, j.refuse(ctx, j.server.Lacks(ctx, caller, reason))
 }
 

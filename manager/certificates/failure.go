@@ -12,6 +12,7 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
+	"github.com/gitswarm/gitswarm/internal/shorten"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -210,10 +211,7 @@ var challengeTokenRE = regexp.MustCompile(`acme-challenge/[\w-]+`)
 
 func oneLine(text string) string {
 	text = challengeTokenRE.ReplaceAllString(strings.Join(strings.Fields(text), " "), "acme-challenge/…")
-	if len(text) > maxDetailLen {
-		text = strings.ToValidUTF8(text[:maxDetailLen], "") + "…"
-	}
-	return text
+	return shorten.Bytes(text, maxDetailLen)
 }
 
 // retryBackoff is the backoff schedule for failed orders. It makes 5 attempts in the first hour,

@@ -14,6 +14,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/shorten"
 )
 
 // Commit states supported by all forges.
@@ -185,13 +187,9 @@ func (r *Repository) Set(ctx context.Context, commit string, status CommitState)
 	if status.State == Failure {
 		state = r.kind.failure
 	}
-	text := []rune(status.Text)
-	if len(text) > MaxStatusLength {
-		text = append(text[:MaxStatusLength-1], '…')
-	}
 	_, err := r.call(ctx, request{
 		method: http.MethodPost, path: "/statuses/" + commit, permission: r.kind.permission,
-		body: map[string]string{"state": state, "context": r.Name, "description": string(text)},
+		body: map[string]string{"state": state, "context": r.Name, "description": shorten.Runes(status.Text, MaxStatusLength)},
 	})
 	if errors.Is(err, errSameState) {
 		return nil

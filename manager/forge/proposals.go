@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+
+	"github.com/gitswarm/gitswarm/internal/shorten"
 )
 
 // Proposal is a pull request that gitswarm opens from a branch of the same repository.
@@ -120,7 +122,7 @@ func (r *Repository) ClosePullRequest(ctx context.Context, number int) error {
 }
 
 func (a proposalAPI) text(title, body string) map[string]string {
-	return map[string]string{"title": fmt.Sprintf("%.*s", maxTitleLength, title), a.body: fmt.Sprintf("%.*s", MaxCommentSize, body)}
+	return map[string]string{"title": fmt.Sprintf("%.*s", maxTitleLength, title), a.body: shorten.Runes(body, MaxCommentSize)}
 }
 
 func (r *Repository) callProposal(ctx context.Context, method, path string, body any) (Proposal, error) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/shorten"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -127,11 +128,7 @@ func kindOf(n swarm.Notification) string {
 
 // truncate collapses text to one line of at most maxReasonLen runes.
 func truncate(reason string) string {
-	text := []rune(strings.Join(strings.Fields(reason), " "))
-	if len(text) > maxReasonLen {
-		return string(text[:maxReasonLen-1]) + "…"
-	}
-	return string(text)
+	return shorten.Runes(strings.Join(strings.Fields(reason), " "), maxReasonLen)
 }
 
 // sentence describes the group, for example "stacks shop and blog were rolled back: main@3f2c91a by

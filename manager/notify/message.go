@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/shorten"
 	"github.com/gitswarm/gitswarm/manager/news"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -104,8 +105,5 @@ var mentionPattern = regexp.MustCompile(`(^|[^\pL\pN_])@(\pL)`)
 func escapeForChat(text string) string {
 	text = mentionPattern.ReplaceAllString(text, "$1@\u200b$2")
 	text = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(text)
-	if runes := []rune(text); len(runes) > maxChatLen {
-		text = string(runes[:maxChatLen]) + "…"
-	}
-	return text
+	return shorten.Runes(text, maxChatLen)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/gitswarm/gitswarm/internal/shorten"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -83,9 +84,7 @@ func (r Running) statusText(command string) string {
 // codeBlock formats text as an indented Markdown code block, so that the forge does not interpret
 // markup, mentions or links in it. Long text is truncated.
 func codeBlock(text string) string {
-	if len(text) > maxReasonSize {
-		text = strings.ToValidUTF8(text[:maxReasonSize], "") + "…"
-	}
+	text = shorten.Bytes(text, maxReasonSize)
 	text = strings.Map(func(r rune) rune {
 		if r != '\n' && !unicode.IsPrint(r) {
 			return ' '

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/shorten"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -73,10 +74,7 @@ func shortMessage(task swarm.Task) string {
 	}
 	// Leave room for the command within the 200 bytes that gitswarm status prints of a line.
 	const maxSummary = 100
-	if len(summary) > maxSummary {
-		summary = strings.ToValidUTF8(summary[:maxSummary], "") + "…"
-	}
-	return fmt.Sprintf("%s (full output: gitswarm ps --all %s)", summary, task.Service)
+	return fmt.Sprintf("%s (full output: gitswarm ps --all %s)", shorten.Bytes(summary, maxSummary), task.Service)
 }
 
 // FirstFew joins texts and counts what it leaves out.

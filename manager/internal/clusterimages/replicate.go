@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/shorten"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/internal/imagepeers"
@@ -43,7 +44,7 @@ func (c *Controller) Replicate(ctx context.Context, manifest swarm.Digest, prefe
 	}
 	return cmp.Or(err, c.update(ctx, manifest, func(image *swarm.ClusterImage) {
 		if image.Problem = ""; err != nil {
-			image.Problem = fmt.Sprintf("%.500s", err)
+			image.Problem = shorten.Runes(err.Error(), 500)
 		}
 		// A holder that is down or drained keeps its copy until it has been replaced.
 		if lasting := lastingHolders(c.Store.View(), manifest); len(lasting) >= swarm.ImageCopies {
