@@ -20,7 +20,7 @@ type notRecipientError struct{ error }
 
 func (notRecipientError) Is(target error) bool { return target == ErrNotRecipient }
 
-// A Document is an encrypted file that is being created or changed. It keeps the file's data key,
+// A Document is an encrypted file that is being created or changed. It keeps a sops file's data key,
 // so every recipient can read the new version, including those with PGP or KMS keys.
 type Document struct {
 	Plaintext []byte // as it was opened
@@ -71,8 +71,7 @@ func Open(name string, data []byte, keys ...Key) (*Document, error) {
 	}
 	d := &Document{Plaintext: opened.Data, original: data, kind: formatOf(name, data), ciphertexts: map[plainValue][]string{}}
 	if d.kind == formatAge {
-		d.key, err = ageFileKey(data, keys)
-		return d, err
+		return d, nil
 	}
 	text := plainText(data)
 	if d.kind == formatDotenv && bytes.HasPrefix(data, byteOrderMark) && bytes.HasPrefix(opened.Data, byteOrderMark) {
@@ -139,6 +138,18 @@ func (d *Document) Options() Options {
 	return opts
 }
 
+var errUnknownRecipients = errors.New("is an age file, which does not list its recipients; " +
+	"pass --replace, with the --environment and --recipient flags for everyone who should be able to read it")
+
+// CheckEditable returns an error if the document was opened from an age file. New content could only
+// reuse its header and file key, and so be readable by recipients that nobody can list or remove.
+func (d *Document) CheckEditable() error {
+	if d.kind == formatAge && d.original != nil {
+		return errUnknownRecipients
+	}
+	return nil
+}
+
 func ageField(i int, name string) string { return fmt.Sprintf("age__list_%d__map_%s", i, name) }
 
 func isRuleSetting(name string) bool {
@@ -151,7 +162,7 @@ func (d *Document) AddRecipients(recipients []string) error {
 	for _, recipient := range recipients {
 		switch {
 		case d.meta == nil:
-			return errors.New("is an age file, which does not list its recipients; name all of them and pass --replace")
+			return errUnknownRecipients
 		case slices.Contains(have, recipient):
 			continue
 		case len(have) >= maxRecipients:
@@ -174,7 +185,7 @@ func (d *Document) Encrypt(plaintext []byte) ([]byte, error) {
 	case d.original != nil && bytes.Equal(plaintext, d.Plaintext):
 		return d.original, nil
 	case d.kind == formatAge && d.original != nil:
-		return ageReplacePayload(d.original, d.key, plaintext)
+		return nil, errUnknownRecipients
 	case d.kind == formatAge:
 		return ageEncrypt(plaintext, d.Options().Recipients...)
 	}

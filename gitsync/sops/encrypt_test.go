@@ -187,24 +187,19 @@ func TestEditKeepsKeysOfOtherTypes(t *testing.T) {
 	}
 }
 
-func TestEditedAgeFileKeepsItsRecipients(t *testing.T) {
-	key, other := testKey(t, "key.txt"), testKey(t, "stranger.txt")
-	ours, err := ageEncrypt([]byte("old"), key.Recipient(), other.Recipient())
+func TestAgeFileGetsNoNewContentUnderItsOldKey(t *testing.T) {
+	key := testKey(t, "key.txt")
+	doc, err := New("a.age", Options{Recipients: []string{key.Recipient()}})
 	noError(t, err)
-	for _, first := range [][]byte{ours, runTool(t, key, "a", []byte("old"), "age", "-r", key.Recipient(), "-r", other.Recipient())} {
-		doc, err := Open("a", first, key)
-		noError(t, err)
-		for _, size := range []int{0, 1, 64 << 10, 64<<10 + 1, 128 << 10} {
-			want := bytes.Repeat([]byte("x"), size)
-			data, err := doc.Encrypt(want)
-			noError(t, err)
-			if again, _ := doc.Encrypt(want); bytes.Equal(again, data) {
-				t.Error("the nonce was reused")
-			}
-			if got := runTool(t, other, "a", data, "age", "-d", "-i", "-"); !bytes.Equal(got, want) {
-				t.Errorf("age read %d bytes, want %d", len(got), size)
-			}
-		}
+	data, err := doc.Encrypt([]byte("old"))
+	noError(t, err)
+	if got := runTool(t, key, "a", data, "age", "-d", "-i", "-"); string(got) != "old" {
+		t.Errorf("age read %q", got)
+	}
+	doc, err = Open("a.age", data, key)
+	noError(t, err)
+	if _, err := doc.Encrypt([]byte("new")); !errors.Is(err, errUnknownRecipients) {
+		t.Errorf("got %v, want %v", err, errUnknownRecipients)
 	}
 }
 

@@ -29,6 +29,8 @@ func editCommand(a *cli.App) *cobra.Command {
 		Use: "edit FILE", Short: "Edit or create an encrypted file", Args: cobra.ExactArgs(1),
 		Long: "Decrypt a sops or age file with your personal key, open it in $VISUAL or $EDITOR, and encrypt it again\n" +
 			"for the same recipients. If the file does not exist, it is created as by `gitswarm secret encrypt`.\n\n" +
+			"With --replace, the recipients are chosen as for a new file. An age file needs this flag, because it\n" +
+			"does not list its recipients.\n\n" +
 			"If the editor fails or the new content is invalid, the file stays as it was. Your changes are kept in an\n" +
 			"encrypted draft, which --recover opens.",
 		Example: "  gitswarm secret edit shop/app.env\n  openssl rand -hex 24 | gitswarm secret edit --stdin shop/password",
@@ -38,22 +40,26 @@ func editCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			var doc *sops.Document
+			var current []byte
 			if file.exists {
-				doc, err = flags.openDocument(file)
+				doc, current, err = flags.documentFor(cmd.Context(), a, file)
 			} else {
 				doc, err = flags.newDocument(cmd.Context(), a, file.name, sops.Options{})
 			}
 			if err != nil {
 				return err
 			}
+			if err := doc.CheckEditable(); err != nil {
+				return fmt.Errorf("%s %w", file.name, err)
+			}
 			if !stdin {
-				return editFile(a, file, doc, resume)
+				return editFile(a, file, doc, current, resume)
 			}
 			content, err := cli.ReadSecret(a, file.name)
 			if err != nil {
 				return err
 			}
-			return saveEdit(a, file, doc, content)
+			return saveEdit(a, file, doc, current, content)
 		},
 	}
 	flags.add(cmd)
@@ -63,18 +69,18 @@ func editCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-func saveEdit(a *cli.App, file secretFile, doc *sops.Document, content []byte) error {
-	if len(content) == 0 && (!file.exists || len(doc.Plaintext) > 0) { // what a failed pipeline or a full disk leaves
+func saveEdit(a *cli.App, file secretFile, doc *sops.Document, current, content []byte) error {
+	if len(content) == 0 && (!file.exists || len(current) > 0) { // what a failed pipeline or a full disk leaves
 		return fmt.Errorf("%s was not saved, because the new content is empty", file.name)
 	}
 	return file.save(a.Stdout, doc, content)
 }
 
-func editFile(a *cli.App, file secretFile, doc *sops.Document, resume bool) error {
+func editFile(a *cli.App, file secretFile, doc *sops.Document, current []byte, resume bool) error {
 	// Survive a closed terminal long enough to remove the plaintext. Ctrl-C is left to the editor.
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGHUP, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGPIPE)
 	defer stop()
-	draft, content, err := openDraft(file, doc.Plaintext, resume)
+	draft, content, err := openDraft(file, current, resume)
 	if err != nil {
 		return err
 	}
@@ -85,12 +91,12 @@ func editFile(a *cli.App, file secretFile, doc *sops.Document, resume bool) erro
 	err = runEditor(ctx, a, temp)
 	edited, readErr := readSecretFile(temp)
 	if err = cmp.Or(err, readErr); err == nil {
-		err = saveEdit(a, file, doc, edited.data)
+		err = saveEdit(a, file, doc, current, edited.data)
 	}
 	switch {
 	case err == nil:
 		os.Remove(draft.target)
-	case len(edited.data) > 0 && !bytes.Equal(edited.data, doc.Plaintext):
+	case len(edited.data) > 0 && !bytes.Equal(edited.data, current):
 		if draftErr := saveDraft(a, draft, edited.data); draftErr != nil {
 			return fmt.Errorf("%w\nsave a draft: %w\nyour changes remain in plaintext in %s", err, draftErr, temp)
 		}

@@ -21,6 +21,7 @@ type encryptFlags struct {
 	environment, regex string
 	recipients         []string
 	offline, binary    bool
+	replace            bool
 }
 
 func (f *encryptFlags) add(cmd *cobra.Command) {
@@ -30,13 +31,13 @@ func (f *encryptFlags) add(cmd *cobra.Command) {
 	flags.BoolVar(&f.offline, "offline", false, "do not ask the cluster for its public key; pass that with --recipient")
 	flags.BoolVar(&f.binary, "binary", false, "encrypt the file as a whole and keep every byte, instead of value by value")
 	flags.StringVar(&f.regex, "encrypted-regex", "", "encrypt only the values under keys that match this regular expression")
+	flags.BoolVar(&f.replace, "replace", false, "drop the recipients of an encrypted file, and encrypt it with a new data key")
 	cmd.MarkFlagsMutuallyExclusive("offline", "environment")
 	cmd.MarkFlagsMutuallyExclusive("binary", "encrypted-regex")
 }
 
 func encryptCommand(a *cli.App) *cobra.Command {
 	var flags encryptFlags
-	var replace bool
 	cmd := &cobra.Command{
 		Use: "encrypt FILE…", Short: "Encrypt files in place, so that you can commit them", Args: cobra.MinimumNArgs(1),
 		Long: "Encrypt files in place, in the format of sops, or of age if the name ends in .age. The content never\n" +
@@ -50,17 +51,16 @@ func encryptCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var errs []error
 			for _, name := range args {
-				errs = append(errs, encryptFile(cmd.Context(), a, name, flags, replace))
+				errs = append(errs, encryptFile(cmd.Context(), a, name, flags))
 			}
 			return errors.Join(errs...)
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().BoolVar(&replace, "replace", false, "drop the recipients of an encrypted file, and encrypt it with a new data key")
 	return cmd
 }
 
-func encryptFile(ctx context.Context, a *cli.App, name string, flags encryptFlags, replace bool) error {
+func encryptFile(ctx context.Context, a *cli.App, name string, flags encryptFlags) error {
 	file, err := readSecretFile(name)
 	switch {
 	case err != nil:
@@ -68,7 +68,7 @@ func encryptFile(ctx context.Context, a *cli.App, name string, flags encryptFlag
 	case !file.exists:
 		return fmt.Errorf("%s does not exist; create it with `gitswarm secret edit %s`", name, name)
 	case sops.Recognise(file.data):
-		return changeRecipients(ctx, a, file, flags, replace)
+		return changeRecipients(ctx, a, file, flags)
 	}
 	doc, err := flags.newDocument(ctx, a, name, sops.Options{})
 	if err != nil {
@@ -87,39 +87,37 @@ func encryptFile(ctx context.Context, a *cli.App, name string, flags encryptFlag
 	return nil
 }
 
-func changeRecipients(ctx context.Context, a *cli.App, file secretFile, flags encryptFlags, replace bool) error {
-	if !replace {
-		doc, err := flags.openDocument(file)
-		if err != nil {
-			return err
-		}
-		return file.save(a.Stdout, doc, doc.Plaintext)
-	}
-	old, err := file.open()
+func changeRecipients(ctx context.Context, a *cli.App, file secretFile, flags encryptFlags) error {
+	doc, content, err := flags.documentFor(ctx, a, file)
 	if err != nil {
 		return err
 	}
-	doc, err := flags.newDocument(ctx, a, file.name, old.Options())
-	if err != nil {
-		return err
-	}
-	return file.save(a.Stdout, doc, old.Plaintext)
+	return file.save(a.Stdout, doc, content)
 }
 
-// openDocument opens an encrypted file. It adds only recipients that the user named: adding the
-// cluster's key would expose one environment's file to all others.
-func (f encryptFlags) openDocument(file secretFile) (*sops.Document, error) {
-	doc, err := file.open()
+// documentFor returns the content of an encrypted file, and the document that encrypts its next version.
+func (f encryptFlags) documentFor(ctx context.Context, a *cli.App, file secretFile) (*sops.Document, []byte, error) {
+	old, err := file.open()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	if !f.replace {
+		return old, old.Plaintext, f.addRecipients(file.name, old)
+	}
+	doc, err := f.newDocument(ctx, a, file.name, old.Options())
+	return doc, old.Plaintext, err
+}
+
+// addRecipients adds only recipients that the user named: adding the cluster's key would expose one
+// environment's file to all others.
+func (f encryptFlags) addRecipients(name string, doc *sops.Document) error {
 	if f.environment != "" || f.binary || f.regex != "" {
-		return nil, fmt.Errorf("%s is already encrypted and keeps its keys and format; omit --environment, --binary and --encrypted-regex", file.name)
+		return fmt.Errorf("%s is already encrypted and keeps its keys and format; omit --environment, --binary and --encrypted-regex, or pass --replace", name)
 	}
 	if err := doc.AddRecipients(f.recipients); err != nil {
-		return nil, fmt.Errorf("%s %w", file.name, err)
+		return fmt.Errorf("%s %w", name, err)
 	}
-	return doc, nil
+	return nil
 }
 
 // newDocument chooses a file's recipients and lists them. The format defaults to the previous one.
