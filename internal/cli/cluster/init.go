@@ -29,6 +29,7 @@ type sourceFlags struct {
 	wait                                cli.WaitFlags
 
 	fetchHint string // added to the error if the first sync fails
+	undo      bool   // remove the source if its first sync fails
 }
 
 func (f *sourceFlags) add(cmd *cobra.Command) {
@@ -55,7 +56,7 @@ func (f *sourceFlags) addReach(cmd *cobra.Command) {
 }
 
 func initCommand(a *cli.App) *cobra.Command {
-	var flags sourceFlags
+	flags := sourceFlags{undo: true}
 	var beginning beginFlags
 	cmd := &cobra.Command{
 		Use:   "init [--repo URL]",
@@ -130,13 +131,17 @@ func addSource(ctx context.Context, a *cli.App, flags sourceFlags, request api.S
 		return err
 	}
 	source, err := watchSource(ctx, a, client, request)
-	if err != nil && source.ID != "" {
+	if err != nil && source.ID != "" && flags.undo {
 		undoSource(ctx, a, client, source.ID)
 	}
 	if begun != nil && (err == nil || !fresh || !undoCluster(ctx, a, client)) {
 		writeBegun(a, noticesTo(a), *begun) // also after an error: the unlock key must not be lost
 	}
 	if err != nil {
+		if source.Problem != "" && !flags.undo {
+			err = fmt.Errorf("source %s was added, but its first sync failed: %s (it is retried automatically; to remove it, run `gitswarm source rm %[1]s`)",
+				source.ID, source.Problem)
+		}
 		if source.Problem != "" && flags.fetchHint != "" {
 			return fmt.Errorf("%w\n%s", err, flags.fetchHint)
 		}
