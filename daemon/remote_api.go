@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"time"
 
@@ -17,7 +18,8 @@ import (
 const listenRetryInterval = 2 * time.Second
 
 // serveUsers serves the remote API until ctx is done, and follows changes of its address. A port
-// that cannot be opened is reported and retried: a cluster-wide setting must not stop all managers.
+// that cannot be opened is an error if the daemon's configuration names it. Otherwise it is reported
+// and retried: a cluster-wide setting must not stop all managers.
 func (m *runningManager) serveUsers(ctx context.Context) error {
 	defer m.reportAPI(swarm.APIStatus{})
 	for ctx.Err() == nil {
@@ -26,6 +28,9 @@ func (m *runningManager) serveUsers(ctx context.Context) error {
 			m.reportAPI(status)
 			m.awaitAPIChange(ctx, "")
 		} else if err := m.serveUsersOn(ctx, status); err != nil {
+			if status.Local {
+				return fmt.Errorf("listen for the remote API: %w (set --api-listen to another address)", err)
+			}
 			status.Error = cmp.Or(errors.Unwrap(err), err).Error() // without the address
 			m.reportAPI(status)
 			retry, cancel := context.WithTimeout(ctx, listenRetryInterval)
