@@ -43,7 +43,9 @@ func (a *App) Client() (*Client, error) {
 		}
 		notePin(a, pin, target.CA)
 	}
-	target.Host = ResolveHost(context.Background(), target)
+	if target.Name == "" { // a context's address was resolved when it was added
+		target.Host = ResolveHost(context.Background(), target)
+	}
 	client, err := NewClient(a, target)
 	if err != nil {
 		return nil, err
@@ -53,7 +55,7 @@ func (a *App) Client() (*Client, error) {
 	} else if target.Token == "" && target.CA != "" {
 		client.job = &jobToken{audience: audienceFromCA(target.CA)}
 	} else if target.Token == "" && client.base.Scheme == "https" {
-		if authority := publicAuthority(context.Background(), client.base); authority != "" {
+		if authority := publicAuthority(context.Background(), client.base, nil); authority != "" {
 			client.job = &jobToken{audience: audienceFromCA(authority)}
 		}
 	}

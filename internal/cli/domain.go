@@ -3,36 +3,54 @@ package cli
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"net"
+	"net/http"
 	"net/url"
 
 	"github.com/gitswarm/gitswarm/internal/contexts"
 	"github.com/gitswarm/gitswarm/manager/api"
 )
 
-// ResolveHost returns the address to use for target. An HTTPS address with neither a port nor a
-// pinned CA means port 443 if the API is served there, as on its domain, and otherwise port 2380.
+// ResolveHost returns the address to use for target. An HTTPS address without a port means port 2380.
+// If no CA is pinned and no trusted server answers there, it can also mean the API's domain on port 443.
 func ResolveHost(ctx context.Context, target contexts.Context) string {
 	base, err := parseRemoteURL(target.Host)
 	if given, _ := url.Parse(target.Host); err != nil || target.CA != "" || given.Port() != "" {
 		return target.Host
 	}
 	domain := &url.URL{Scheme: base.Scheme, Host: net.JoinHostPort(base.Hostname(), "443")}
-	if publicAuthority(ctx, domain) == "" { // a stack may have that port, and must not get the token
-		return target.Host
+	if servesOnlyOnDomain(ctx, base, domain, nil) {
+		return domain.String()
 	}
-	return domain.String()
+	return target.Host
 }
 
-// publicAuthority returns the CA of the cluster at base, if the system's roots vouch for that
-// server, and otherwise "". It sends no token.
-func publicAuthority(ctx context.Context, base *url.URL) string {
+// servesOnlyOnDomain reports whether nothing answers at base and the API answers at domain. It sends
+// no token, because a stack may have the domain's port. Nil roots are those of the system.
+func servesOnlyOnDomain(ctx context.Context, base, domain *url.URL, roots *x509.CertPool) bool {
+	client := http.Client{
+		Transport: newTLSTransport(&tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots}), Timeout: 2 * dialTimeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	defer client.CloseIdleConnections()
+	request := &http.Request{Method: http.MethodHead, URL: base}
+	if response, err := client.Do(request.WithContext(ctx)); err == nil { // any status counts, such as that of an authenticating proxy
+		response.Body.Close()
+		return false
+	}
+	return publicAuthority(ctx, domain, roots) != ""
+}
+
+// publicAuthority returns the CA of the cluster at base, if roots vouch for that server, and
+// otherwise "". It sends no token.
+func publicAuthority(ctx context.Context, base *url.URL, roots *x509.CertPool) string {
 	ctx, cancel := context.WithTimeout(ctx, 2*dialTimeout)
 	defer cancel()
-	transport := newTLSTransport(&tls.Config{MinVersion: tls.VersionTLS13})
+	transport := newTLSTransport(&tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots})
 	defer transport.CloseIdleConnections()
-	roots, _, _ := askAuthority(ctx, transport, base)
-	return string(roots)
+	authority, _, _ := askAuthority(ctx, transport, base)
+	return string(authority)
 }
 
 // PublicHost returns the address of the remote API to give to users, CI jobs and git servers, and

@@ -68,6 +68,9 @@ func trustCommand(a *cli.App, forge ciProvider) *cobra.Command {
 			return a.Show(trusted, func(bool) {
 				fmt.Fprintf(a.Stderr, "%s is trusted with role %s. Add this to its CI configuration:\n", trusted.Name, trusted.Role)
 				host, isDomain := client.PublicHost(cmd.Context())
+				if isDomain {
+					host += ":443" // or each command would first wait for port 2380, which a firewall may drop
+				}
 				fmt.Fprintf(a.Stdout, "%s\n  GITSWARM_HOST: https://%s\n", strings.ReplaceAll(forge.snippet, "AUDIENCE", trusted.Audience), host)
 				if !isDomain {
 					fmt.Fprintf(a.Stdout, "  GITSWARM_CA_PIN: %s\n", trusted.Pin)
