@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 
 	"filippo.io/age"
 	"filippo.io/age/armor"
@@ -37,4 +38,12 @@ func armored(data []byte) ([]byte, error) {
 	_, err := w.Write(data)
 	err = errors.Join(err, w.Close())
 	return out.Bytes(), err
+}
+
+// ageReader returns the binary form of an age file.
+func ageReader(data []byte) io.Reader {
+	if bytes.HasPrefix(data, ageHeader) {
+		return bytes.NewReader(data)
+	}
+	return armor.NewReader(bytes.NewReader(bytes.TrimSpace(plainText(data))))
 }

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/libp2p/go-yamux/v5"
+
 	"github.com/gitswarm/gitswarm/internal/shorten"
 )
 
