@@ -47,8 +47,8 @@ func (s *Server) canSeeEvent(caller access.Caller, event swarm.Event) bool {
 	return ok && caller.Sees(record.Of())
 }
 
-// maxEvents is the number of events that the cluster retains.
-const maxEvents = 1000
+// maxEvents is the number of events that the cluster retains: 1,000 audit events and 1,000 others.
+const maxEvents = 2000
 
 func eventOf(event swarm.Event, names *strings.Replacer) Event {
 	return Event{

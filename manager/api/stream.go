@@ -24,7 +24,7 @@ type (
 	eventQuery struct {
 		Stack  string `query:"stack" maxLength:"255"`
 		Since  uint64 `query:"since" doc:"Raft index; defaults to the most recent events"`
-		Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
+		Limit  int    `query:"limit" minimum:"1" maximum:"2000" default:"100"`
 		Follow bool   `query:"follow" doc:"keep streaming new events"`
 	}
 	waitQuery struct {

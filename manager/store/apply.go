@@ -158,7 +158,7 @@ func (ch *change) command(c Command) error {
 	case c.PutImageUpdates != nil:
 		return ch.putImageUpdates(*c.PutImageUpdates)
 	case c.Audit != nil:
-		ch.event(*c.Audit)
+		ch.audit(*c.Audit)
 		return nil
 	case c.SetIdle != nil:
 		ch.setIdle(*c.SetIdle)
@@ -296,13 +296,16 @@ func (ch *change) record(record swarm.StackRecord) {
 }
 
 // event puts an event into the ring.
-func (ch *change) event(e swarm.Event) {
+func (ch *change) event(e swarm.Event) { ch.appendEvent(tableEvents, &ch.meta.Events, e) }
+
+// appendEvent adds an event to a ring that has had count events, and evicts the oldest if it is full.
+func (ch *change) appendEvent(ring string, count *uint64, e swarm.Event) {
 	e.Index, e.At = ch.index, ch.now
-	ch.meta.Events++
-	put(ch.txn, tableEvents, numbered{Number: ch.meta.Events, Event: e})
-	if ch.meta.Events > eventLimit {
-		if old, ok := get[numbered](ch.txn, tableEvents, eventKey(ch.meta.Events-eventLimit)); ok {
-			remove(ch.txn, tableEvents, old)
+	*count++
+	put(ch.txn, ring, numbered{Number: *count, Event: e})
+	if *count > eventLimit {
+		if old, ok := get[numbered](ch.txn, ring, eventKey(*count-eventLimit)); ok {
+			remove(ch.txn, ring, old)
 		}
 	}
 }

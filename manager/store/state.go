@@ -42,6 +42,7 @@ type row struct {
 	Restore  *swarm.Restore          `cbor:"131,keyasint,omitempty"`
 
 	Variables *Variables `cbor:"255,keyasint,omitempty"`
+	Audit     *numbered  `cbor:"285,keyasint,omitempty"`
 
 	BackupTarget *swarm.BackupTarget `cbor:"135,keyasint,omitempty"`
 	StateBackup  *swarm.StateBackup  `cbor:"137,keyasint,omitempty"`
@@ -80,6 +81,7 @@ func writeState(to io.Writer, txn *memdb.Txn) error {
 	writeTable(w, txn, tableVolumes, func(v *swarm.KeptVolume) row { return row{Volume: v} })
 	writeTable(w, txn, tableGrants, func(v *grants) row { return row{Grants: v} })
 	writeTable(w, txn, tableEvents, func(v *numbered) row { return row{Event: v} })
+	writeTable(w, txn, tableAudit, func(v *numbered) row { return row{Audit: v} })
 	writeTable(w, txn, tableCluster, func(v *swarm.Cluster) row { return row{Cluster: v} })
 	writeTable(w, txn, tableTokens, func(v *swarm.UserToken) row { return row{Token: v} })
 	writeTable(w, txn, tableRemoved, func(v *removed) row { return row{Removed: v} })
@@ -299,6 +301,8 @@ func (r row) put(txn *memdb.Txn, tasks *tasks) error {
 		return txn.Insert(tableGrants, r.Grants)
 	case r.Event != nil:
 		return txn.Insert(tableEvents, r.Event)
+	case r.Audit != nil:
+		return txn.Insert(tableAudit, r.Audit)
 	case r.Cluster != nil:
 		return txn.Insert(tableCluster, r.Cluster)
 	case r.Token != nil:

@@ -56,15 +56,16 @@ const (
 	byPreview    = "preview" // of stacks: likewise, those of previews
 )
 
-// eventLimit is how many events are kept.
+// eventLimit is how many events are kept, and also how many audit events.
 const eventLimit = 1000
 
 // meta is what the state knows of itself.
 type meta struct {
-	Index   uint64    `cbor:"1,keyasint,omitempty"` // of the last command that was applied
-	Now     time.Time `cbor:"2,keyasint,omitzero"`  // the cluster's time: the latest that any command carried
-	Cluster string    `cbor:"3,keyasint,omitempty"` // random; the first Lead gives it
-	Events  uint64    `cbor:"4,keyasint,omitempty"` // how many there have ever been
+	Index   uint64    `cbor:"1,keyasint,omitempty"`   // of the last command that was applied
+	Now     time.Time `cbor:"2,keyasint,omitzero"`    // the cluster's time: the latest that any command carried
+	Cluster string    `cbor:"3,keyasint,omitempty"`   // random; the first Lead gives it
+	Events  uint64    `cbor:"4,keyasint,omitempty"`   // how many there have ever been
+	Audits  uint64    `cbor:"285,keyasint,omitempty"` // likewise
 }
 
 // grants is the row of all grants.
@@ -117,6 +118,7 @@ func schema() *memdb.DBSchema {
 	table(s, tableIssuers, key[Issuer]{func(v *Issuer) string { return v.Name }})
 	table(s, tableReceivers, key[swarm.Receiver]{func(v *swarm.Receiver) string { return v.Name }})
 	table(s, tableTold, key[swarm.Told]{func(*swarm.Told) string { return tableTold }})
+	table(s, tableAudit, key[numbered]{func(v *numbered) string { return eventKey(v.Number) }})
 	table(s, tableEvents, key[numbered]{func(v *numbered) string { return eventKey(v.Number) }})
 
 	stacks := table(s, tableStacks, key[swarm.StackRecord]{func(v *swarm.StackRecord) string { return string(v.Name) }})

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"time"
@@ -223,7 +224,16 @@ func (v *View) Registry(host string) (swarm.Registry, bool) {
 // Events returns, oldest first, the events whose Index is greater than since;
 // at most the last limit of them, or all that are kept if limit is 0.
 func (v *View) Events(since uint64, limit int) []swarm.Event {
-	found, err := v.txn.GetReverse(tableEvents, byID)
+	events := append(v.eventsIn(tableEvents, since, limit), v.eventsIn(tableAudit, since, limit)...)
+	slices.SortStableFunc(events, func(a, b swarm.Event) int { return cmp.Compare(a.Index, b.Index) })
+	if limit > 0 && len(events) > limit {
+		return events[len(events)-limit:]
+	}
+	return events
+}
+
+func (v *View) eventsIn(ring string, since uint64, limit int) []swarm.Event {
+	found, err := v.txn.GetReverse(ring, byID)
 	if err != nil {
 		panic("store: " + err.Error()) // no such table
 	}

@@ -42,7 +42,7 @@ func eventsCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "stream new events")
-	cmd.Flags().IntVarP(&limit, "limit", "n", 100, "number of past events to show (maximum 1000)")
+	cmd.Flags().IntVarP(&limit, "limit", "n", 100, "number of past events to show (maximum 2000)")
 	return a.ListFlags(cmd)
 }
 

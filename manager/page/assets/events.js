@@ -4,7 +4,7 @@ import { ago, formatTime, formatDateTime, now } from "./time.js";
 import { follow } from "./follow.js";
 import { byName, linkTo, ListPage, Select, Table } from "./list-page.js";
 
-const maxEvents = 1000, pageSize = 200;
+const maxEvents = 2000, pageSize = 200;
 const keyOf = (event) => event.index + event.kind + event.text;
 const when = (at) => (new Date(at).toDateString() === new Date(now()).toDateString() ? formatTime(at) : ago(at));
 
@@ -13,7 +13,7 @@ function useEvents(stack) {
   const [problem, setProblem] = useState(null);
   useEffect(() => {
     let last = 0;
-    const query = () => ({ stack, follow: true, limit: 1000, since: Math.max(0, last - 1) }); // the last index may have been received only in part
+    const query = () => ({ stack, follow: true, limit: maxEvents, since: Math.max(0, last - 1) }); // the last index may have been received only in part
     const onBatch = (batch) => {
       last = batch.at(-1)?.index ?? last;
       setEvents((previous) => {
@@ -57,7 +57,7 @@ export function EventsPage() {
     && event.text.toLowerCase().includes(filter.search.toLowerCase()));
   const select = (label, field, ...extra) => html`<${Select} label=${label} value=${filter[field]} onChange=${(value) => setFilter({ ...filter, [field]: value })}
     options=${[["", "all"], ...extra, ...[...new Set(events.map((event) => event[field]).filter(Boolean))].sort(byName)]} />`;
-  return html`<${ListPage} title="Events" intro="What happened in the cluster and who did what, newest first. The last 1,000 events are kept.">
+  return html`<${ListPage} title="Events" intro="What happened in the cluster and who did what, newest first. The last 1,000 user actions and 1,000 other events are kept.">
     <div class="line tools">
       ${select("User", "by", [anyUser, "any user"])}${select("Kind", "kind")}${select("Stack", "stack")}
       <input type="search" placeholder="Search events" aria-label="Search events" onInput=${(event) => setFilter({ ...filter, search: event.target.value })} />

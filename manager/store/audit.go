@@ -1,0 +1,10 @@
+package store
+
+import "github.com/gitswarm/gitswarm/swarm"
+
+// Audit events have a ring of their own, so that neither they nor routine events evict the others.
+// Only Command.Audit writes to it, so logs from before that command give the same state as ever.
+const tableAudit = "audit"
+
+// audit puts an event into the audit ring.
+func (ch *change) audit(e swarm.Event) { ch.appendEvent(tableAudit, &ch.meta.Audits, e) }
