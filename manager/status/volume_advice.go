@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -42,12 +43,7 @@ func (s Snapshot) lostVolumeProblems() []Problem {
 		if name := s.Hostname(v.Node); s.node(v.Node).ID != "" {
 			wait = []Option{{"wait", "Wait for " + name + " if it can come back: no data is lost", "gitswarm node inspect " + name}}
 		}
-		options := slices.Concat(wait, s.adoptOptions(v), s.copyOptions(v), []Option{s.releaseOption(v)})
-		backup, restorable := newestWhere(s.backupsOf(v.ID), s.usable)
-		if old, ok := v.Former(s.Volumes); ok && restorable && s.there(old.Node) && old.Move.Ended.After(backup.Began) {
-			slices.Reverse(options[len(options)-2:]) // going back loses less than the restore
-		}
-		problem.Advice = &Advice{options}
+		problem.Advice = &Advice{slices.Concat(wait, s.adoptOptions(v), s.copyOptions(v, s.releaseOption(v)))}
 		found = append(found, problem)
 	}
 	return found
@@ -82,12 +78,28 @@ func (s Snapshot) adoptOptions(v swarm.KeptVolume) (options []Option) {
 	return options
 }
 
-// copyOptions returns the options that recover a volume from a copy: failover, then restore.
-func (s Snapshot) copyOptions(v swarm.KeptVolume) (options []Option) {
+// copyOptions returns the options that recover a volume from a copy, the newest data first. They
+// are followed by doubtful copies, by options that are not possible, and by the last resort.
+func (s Snapshot) copyOptions(v swarm.KeptVolume, lastResort Option) []Option {
+	var options []Option
+	taken := map[string]time.Time{} // by kind, of the copies that can be trusted
 	if v.Standby.Node != "" || v.Standby.Policy.Interval != 0 {
 		options = append(options, s.failoverOption(v))
+		if options[0].Command != "" && !v.StandbyOutdated() {
+			taken["failover"] = v.Standby.Taken
+		}
 	}
-	return append(options, s.restoreOption(v.ID))
+	options = append(options, s.restoreOption(v.ID))
+	if backup, ok := newestWhere(s.backupsOf(v.ID), s.usable); ok {
+		taken["restore"] = backup.Began
+	}
+	if old, ok := v.Former(s.Volumes); ok && s.there(old.Node) {
+		taken["release"] = old.Move.Ended
+	}
+	slices.SortStableFunc(options, func(a, b Option) int { return number(a.Command == "") - number(b.Command == "") })
+	options = append(options, lastResort)
+	slices.SortStableFunc(options, func(a, b Option) int { return taken[b.Kind].Compare(taken[a.Kind]) })
+	return options
 }
 
 func (s Snapshot) failoverOption(v swarm.KeptVolume) Option {

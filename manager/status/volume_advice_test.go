@@ -22,7 +22,15 @@ func TestAdviceLosesTheLeastDataFirst(t *testing.T) {
 		"failing over":      {func(e *estate) { e.down(1); e.Volumes[0].Standby.Promotion.Began = noon }, "", "failing over to the standby copy on w3"},
 		"being restored":    {func(e *estate) { e.down(1); e.restore(swarm.RestoreLoading, 0) }, "", "being restored"},
 		"directory missing": {func(e *estate) { e.Volumes[0].Fault = swarm.VolumeMissing }, "volume failover,volume restore,volume release", "Put its directory back"},
-		"node is up":        {func(*estate) {}, "", ""},
+		"backup is newer":   {func(e *estate) { e.down(1); e.backup(time.Minute) }, "node inspect,volume restore,volume failover,volume release", "60s old"},
+		"standby predates a restore": {func(e *estate) {
+			e.down(1)
+			e.Volumes[0].Stamp, e.Volumes[0].Standby.Stamp = swarm.VolumeStamp{UID: "a", Generation: 2}, swarm.VolumeStamp{UID: "a", Generation: 1}
+		}, "node inspect,volume restore,volume failover,volume release", "predates"},
+		"directory missing, backup is newer": {
+			func(e *estate) { e.Volumes[0].Fault = swarm.VolumeMissing; e.backup(time.Minute) }, "volume restore,volume failover,volume release", "or restore a backup",
+		},
+		"node is up": {func(*estate) {}, "", ""},
 	} {
 		e := newEstate()
 		e.backup(9 * time.Hour)

@@ -38,15 +38,15 @@ func (s Snapshot) volumeRemedy(volume swarm.KeptVolume) (text, command string, a
 	if exists {
 		last = Option{"adopt", "As a last resort, use these files as they are", fmt.Sprintf("gitswarm volume adopt %s --node %s", name, s.Hostname(volume.Node))}
 	}
-	copies := s.copyOptions(volume)
-	possible := slices.IndexFunc(copies, func(o Option) bool { return o.Command != "" })
+	copies := s.copyOptions(volume, last)
+	possible := slices.IndexFunc(copies, func(o Option) bool { return o.Command != "" && o != last })
 	if to := s.node(disk.MovedTo); to.ID != "" && to.State != swarm.NodeReady {
 		newer := s.Hostname(to.ID)
 		wait := Option{"wait", "Start " + newer + ", which has the newer data", "gitswarm node inspect " + newer}
 		if possible < 0 {
 			return wait.Text + ". If it is permanently lost, " + lastResort, wait.Command, nil
 		}
-		return "The volume was moved to " + newer, wait.Command, &Advice{slices.Concat([]Option{wait}, copies, []Option{last})}
+		return "The volume was moved to " + newer, wait.Command, &Advice{slices.Concat([]Option{wait}, copies)}
 	}
 	if others := swarm.UnrecordedCopies(volume.ID, s.Nodes, s.Volumes); len(others) > 0 {
 		other := s.Hostname(others[0].Node)
@@ -60,7 +60,7 @@ func (s Snapshot) volumeRemedy(volume swarm.KeptVolume) (text, command string, a
 	if copies[possible].Kind == "failover" {
 		text = "Put its directory back or fail over"
 	}
-	return text, copies[possible].Command, &Advice{slices.Concat([]Option{wait}, copies, []Option{last})}
+	return text, copies[possible].Command, &Advice{slices.Concat([]Option{wait}, copies)}
 }
 
 func (s Snapshot) volumeReport(id swarm.NodeID) *swarm.VolumeReport {
