@@ -94,7 +94,7 @@ func (p *protected) checkSchedule(of series) DataCheck {
 		return stuck
 	}
 	neverRan := p.stack.Healthy.Content == "" || p.volume.ID == "" && !of.policy.Dumps()
-	if of.policy.Schedule == "" || p.NextRun == nil || neverRan || p.stack.IsStopped() {
+	if of.policy.Schedule == "" || p.NextRun == nil || neverRan || exists && isFinalBackup(p.stack, of.policy, good) {
 		return DataCheck{Event: swarm.NewsHealthy, Silent: true}
 	}
 	if exists && !p.overdue(of, good.Began, good.Ended.Sub(good.Began), false) {
@@ -110,6 +110,12 @@ func (p *protected) checkSchedule(of series) DataCheck {
 	}
 	if isRunning && p.Now.Sub(running.Began) > minBackupGrace/2 {
 		return stuck
+	}
+	if p.stack.IsStopped() && of.policy.Dumps() {
+		return DataCheck{
+			Event: swarm.NewsBackupOverdue, Command: "gitswarm start " + string(p.stack.Name),
+			Text: fmt.Sprintf("backup is overdue: dumps do not run while the stack is stopped (%s)", p.describeNewest(of.backups)),
+		}
 	}
 	return DataCheck{
 		Event: swarm.NewsBackupOverdue, Command: "gitswarm volume backup " + p.id.Shown(),

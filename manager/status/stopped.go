@@ -32,6 +32,15 @@ func awaitsStart(r swarm.StackRecord) bool {
 	return r.IsStopped() && !r.Removing && (rolling || r.Rollout.To.Key() != r.Accepted.Key() && !quarantined(r, r.Accepted))
 }
 
+// finalDumpWindow is how long before a stop a dump still counts as having the final data. A dump
+// cannot be taken afterwards.
+const finalDumpWindow = 15 * time.Minute
+
+// isFinalBackup reports whether the stack is stopped and needs no backup after b.
+func isFinalBackup(r swarm.StackRecord, policy swarm.BackupPolicy, b swarm.Backup) bool {
+	return r.IsStopped() && (b.Began.After(r.Stop.At) || policy.Dumps() && r.Stop.At.Sub(b.Ended) < finalDumpWindow)
+}
+
 func (s Snapshot) stoppedProblem(r swarm.StackRecord) Problem {
 	text := "stopped " + s.age(r.Stop.At) + " ago"
 	if r.Stop.By != "" {

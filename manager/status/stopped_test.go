@@ -1,6 +1,7 @@
 package status
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -52,5 +53,34 @@ func TestStoppedCronRunIsNotOverdueAfterTheStart(t *testing.T) {
 	}}}
 	if job := s.CronJobs(r)[0]; job.State == CronLate {
 		t.Errorf("got %+v", job)
+	}
+}
+
+func TestStoppedStackIsOverdueUntilItsFinalDataIsBackedUp(t *testing.T) {
+	const day = 24 * time.Hour
+	for name, tt := range map[string]struct {
+		files  bool
+		backup time.Duration // before the stop
+		want   string
+	}{
+		"dump hours before the stop": {false, 9 * time.Hour, "dumps do not run while the stack is stopped"},
+		"dump just before the stop":  {false, time.Minute, ""},
+		"files before the stop":      {true, time.Minute, "backup is overdue (schedule"},
+		"files after the stop":       {true, -time.Hour, ""},
+	} {
+		e := newEstate()
+		if e.Stacks[0].Stop.At = noon.Add(-3 * day); tt.files {
+			e.db().Backup.Type = ""
+		}
+		e.backup(3*day + tt.backup)
+		var got string
+		for _, p := range New(e.Snapshot).Problems {
+			if p.Subject == "shop/data" {
+				got += p.Text
+			}
+		}
+		if !strings.Contains(got, tt.want) || tt.want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+		}
 	}
 }

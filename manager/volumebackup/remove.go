@@ -48,7 +48,11 @@ func (t *term) applyRetention(ctx context.Context, s target, volumeOf map[swarm.
 	backups := ownBackups(view, s, volumeOf)
 	var errs []error
 	leftovers := 0
-	for _, expired := range expiredBySeries(s.policy, backups, recordsOf(view, s.volume), t.Store.Now()) {
+	now := t.Store.Now()
+	if record, _ := view.Stack(s.service.Stack()); record.IsStopped() {
+		now = record.Stop.At // no new backups replace those that would age out
+	}
+	for _, expired := range expiredBySeries(s.policy, backups, recordsOf(view, s.volume), now) {
 		view = t.Store.View() // deleting takes time, during which a restore may start or a node may fail
 		b, err := findBackup(view, s.volume, expired.ID)
 		if err != nil || inUse(view, b) || irreplaceable(view, b) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/cron"
@@ -59,7 +60,9 @@ func (t *term) beginIfDue(ctx context.Context, s target, volumeOf map[swarm.Serv
 	}
 	backups := ownBackups(view, s, volumeOf)
 	record, _ := view.Stack(s.service.Stack())
-	if record.IsStopped() { // a dump would fail, and identical file backups would evict the older ones
+	final := func(b swarm.Backup) bool { return b.Good() && b.Began.After(record.Stop.At) }
+	if record.IsStopped() && (s.policy.Dumps() || slices.ContainsFunc(backups, final)) {
+		// A dump needs its server, and further identical file backups would evict the older ones.
 		return nil, nil
 	}
 	plan := schedule{s.policy, cron.NextBehind(t.Store.Behind())}

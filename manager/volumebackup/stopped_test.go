@@ -20,3 +20,20 @@ func TestStoppedStackIsBackedUpAfterItsStart(t *testing.T) {
 		c.want("made up", c.lastBackup().Good(), true)
 	})
 }
+
+func TestStoppedStackGetsOneFileBackupAndKeepsTheOthers(t *testing.T) {
+	policy := withSchedule(archives(), "@hourly", 0)
+	policy.KeepFor = 3 * time.Hour
+	inCluster(t, policy, func(c *cluster) {
+		c.stopTasks()
+		c.skip(time.Hour)
+		before := c.lastBackup()
+		c.do(store.Command{Operate: &store.Operate{Stack: "shop", Stop: true}})
+		c.skip(time.Hour)
+		final := c.lastBackup()
+		for range 5 {
+			c.skip(time.Hour)
+		}
+		c.wantBackups(before.ID, final.ID)
+	})
+}
