@@ -74,8 +74,8 @@ func dockerAPIWarning(stack swarm.StackName, service, socket string, place Place
 	read := swarm.Grant{Stack: stack, Service: swarm.DeclaredService(service), Rule: DockerAPI}
 	host := swarm.Grant{Stack: stack, Service: read.Service, Rule: runtimeSocket, Value: socket}
 	return swarm.Finding{Rule: DockerAPI, Class: swarm.Warned, Service: service, File: file, Line: line, Text: fmt.Sprintf(
-		"service %s: %s is gitswarm's read-only Docker API, which lists this stack's Swarm services and no containers. "+
-			"To show it all stacks, run `%s`. For the node's own Docker socket, run `%s`", service, socket, read.Command(), host.Command())}
+		"service %s: %s is gitswarm's read-only Docker API, which shows this stack's services and containers, "+
+			"without logs, variables, statistics, images or volumes. To show it all stacks and this stack's logs, run `%s`. For the node's own Docker socket, run `%s`", service, socket, read.Command(), host.Command())}
 }
 
 func isDockerSocket(mount swarm.Mount) bool {

@@ -43,7 +43,8 @@ type cachedStack struct {
 	services []*entry[docker.Service]
 	tasks    []*entry[translate.TaskRow]
 	files    map[swarm.FileKind][]file
-	redacted func() *cachedStack // version for containers of other stacks
+	routing  map[string]map[string]string // container labels, by service name
+	redacted func() *cachedStack          // version for containers of other stacks
 }
 
 // entry is a value with its JSON encoding.
@@ -120,6 +121,7 @@ func (p *stackCache) refresh(ctx context.Context, view View, stacks []swarm.Stac
 		}
 		loader := contentLoader{ctx: ctx, blobs: p.manager.Blobs}
 		p.byName[name] = newCachedStack(translateInput(view, record, networks, &loader))
+		p.byName[name].routing = loader.routingLabels(p.byName[name].content)
 		if loader.failed {
 			p.retry[name] = true
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types"
@@ -71,7 +72,11 @@ func (s *Server) streamEvents(r *request, changes Changes, before snapshot, unti
 	for {
 		_, _, changed := changes.Take()
 		after := s.takeSnapshot(r)
-		if send(diffEvents(before, after, time.Now())) != nil {
+		list := diffEvents(before, after, time.Now())
+		if r.seesContainers() {
+			list = append(list, containerEvents(before, after, time.Now())...)
+		}
+		if send(list) != nil {
 			return
 		}
 		before = after
@@ -151,7 +156,8 @@ func pastEvents(list []swarm.Event, now snapshot, since, until time.Time) []even
 
 // matchEvent reports whether e passes the filters.
 func (f filters) matchEvent(e events.Message) bool {
-	if !f.exact("type", string(e.Type)) || !f.exact("event", string(e.Action)) || !f.exact("scope", e.Scope) || !f.labels("label", e.Actor.Attributes) {
+	action, _, _ := strings.Cut(string(e.Action), ":") // "health_status: healthy"
+	if !f.exact("type", string(e.Type)) || !f.exact("event", string(e.Action)) && !f.exact("event", action) || !f.exact("scope", e.Scope) || !f.labels("label", e.Actor.Attributes) {
 		return false
 	}
 	for _, kind := range []events.Type{

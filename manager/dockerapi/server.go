@@ -52,6 +52,7 @@ func New(config Config) *Server {
 	s := &Server{Config: config, mux: http.NewServeMux()}
 	s.systemRoutes()
 	s.swarmRoutes()
+	s.containerRoutes()
 	s.stubRoutes()
 	s.logRoutes()
 	s.writeRoutes()

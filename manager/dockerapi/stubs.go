@@ -8,10 +8,9 @@ import (
 )
 
 // stubRoutes registers endpoints that tools expect from every Docker daemon. They return empty
-// results, because node-local containers, images and volumes are managed by the node agents.
+// results, because node-local images and volumes are managed by the node agents.
 func (s *Server) stubRoutes() {
 	none := func(*request) (any, error) { return []any{}, nil }
-	s.get("/containers/json", minVersion, none)
 	s.get("/images/json", minVersion, none)
 	s.get("/images/search", minVersion, none)
 	s.get("/plugins", 25, none)
@@ -20,7 +19,7 @@ func (s *Server) stubRoutes() {
 	})
 	s.get("/system/df", 25, diskUsage)
 	for path, kind := range map[string]string{
-		"/containers/{name}/{rest...}": "container", "/images/{name...}": "image", "/volumes/{name}": "volume", "/plugins/{name...}": "plugin",
+		"/images/{name...}": "image", "/volumes/{name}": "volume", "/plugins/{name...}": "plugin",
 	} {
 		s.get(path, minVersion, func(r *request) (any, error) {
 			return nil, httpErrorf(http.StatusNotFound, "No such %s: %s", kind, strings.TrimSuffix(r.PathValue("name"), "/json"))
