@@ -31,7 +31,7 @@ func (r *renderer) project(ctx context.Context, c *candidate) (project compose.P
 		return project, nil
 	}
 	newest, err := r.content(ctx, c.record.Head.Content)
-	project.Stored = map[string]compose.StoredVariable{}
+	project.Stored, project.Unreviewed = map[string]compose.StoredVariable{}, c.unmerged
 	for name, value := range c.variables.Values {
 		reviewed := !c.unmerged || exposes(c.before, name) || exposes(newest, name)
 		project.Stored[name] = compose.StoredVariable{Value: value.Text, Public: c.variables.Public(name, reviewed)}

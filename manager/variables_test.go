@@ -129,6 +129,20 @@ func TestUnmergedPlanCannotExposeVariables(t *testing.T) {
 	}
 }
 
+func TestUnmergedPlanCannotPrintShortValues(t *testing.T) {
+	s := siteWithVariables(t)
+	s.setVariable("DOOR_CODE", "48213")
+	for i, keys := range []string{`ports: ["$DOOR_CODE:80"]`, `command: ["${UNSET:?$DOOR_CODE}"]`} {
+		branch := fmt.Sprint("feature", i)
+		s.pullRequest(branch, map[string]string{"shop/compose.yaml": web("1", "    "+keys+"\n")})
+		plan, err := s.manager.Plan(t.Context(), control.PlanRequest{Ref: branch})
+		must(t, err)
+		if problem := plan.Stacks[0].Problem; problem == nil || strings.Contains(fmt.Sprint(problem), "48213") {
+			t.Errorf("%s: problem = %v", keys, problem)
+		}
+	}
+}
+
 func TestEncryptedValueHidesNoOtherVariables(t *testing.T) {
 	s := newSite(t)
 	keys, err := s.withSecrets().Recipients(t.Context(), "")

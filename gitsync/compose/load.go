@@ -25,6 +25,8 @@ type Project struct {
 
 	Stored  map[string]StoredVariable `cbor:"255,keyasint,omitempty"` // override those of files, but not Variables
 	EnvLint EnvLint                   `cbor:"256,keyasint,omitempty"`
+
+	Unreviewed bool `cbor:"-"` // the files are not from the deployed branch; see loadGuarded
 }
 
 // Loaded is a project, rendered. Service.Spec and TaskSpec.Manifest are empty,

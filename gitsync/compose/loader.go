@@ -35,7 +35,7 @@ func (l *Loader) LoadAll(ctx context.Context, tree Tree, projects []Project) []R
 		workers.Go(func() {
 			defer l.dismiss(&worker)
 			for i := range next {
-				results[i].Loaded, results[i].Err = worker.load(ctx, tree, projects[i])
+				results[i].Loaded, results[i].Err = worker.loadGuarded(ctx, tree, projects[i])
 			}
 		})
 	}

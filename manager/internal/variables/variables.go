@@ -129,5 +129,5 @@ func listNames(names []string) string {
 // use is reviewed if the deployed branch has it, and not just a pull request.
 func (s Set) Public(name string, reviewed bool) bool {
 	value := s.Values[name]
-	return value.Exposed || envfile.Trivial(name, value.Text) || reviewed && !envfile.Sensitive(name, value.Text)
+	return value.Exposed || value.Text == "" || reviewed && !envfile.Sensitive(name, value.Text)
 }
