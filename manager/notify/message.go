@@ -105,5 +105,8 @@ var mentionPattern = regexp.MustCompile(`(^|[^\pL\pN_])@(\pL)`)
 func escapeForChat(text string) string {
 	text = mentionPattern.ReplaceAllString(text, "$1@\u200b$2")
 	text = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(text)
-	return shorten.Runes(text, maxChatLen)
+	if runes := []rune(text); len(runes) > maxChatLen {
+		text = shorten.Bytes(string(runes), len(string(runes[:maxChatLen])))
+	}
+	return text
 }
