@@ -203,7 +203,7 @@ func (s settingsCluster) dockerSocketWorksOnWorker() {
 	s.deployed("viewer")
 	docker := s.dockerOf("viewer")
 	everything := func() string {
-		return docker("GET", "/services") + docker("GET", "/tasks") + docker("GET", "/networks")
+		return docker("GET", "/services") + docker("GET", "/tasks") + docker("GET", "/networks") + docker("GET", "/containers/json")
 	}
 	confined := func() bool {
 		all := everything()
@@ -219,6 +219,9 @@ func (s settingsCluster) dockerSocketWorksOnWorker() {
 		s.t.Errorf("want all stacks without their variables, got %s", all)
 	}
 	expect(s.t, "its own logs", docker("GET", "/services/viewer_web/logs?stdout=1"), "200 OK")
+	name := regexp.MustCompile(`/viewer_web\.1\.\w+`).FindString(docker("GET", "/containers/json"))
+	expect(s.t, "its own container", docker("GET", "/containers"+name+"/json"), `"Running":true`)
+	expect(s.t, "its container's logs", docker("GET", "/containers"+name+"/logs?stdout=1"), "200 OK")
 	s.shell(strings.Replace(command, "grant", "revoke", 1))
 	s.worker.Stop()
 	must(s.t, s.worker.StartDaemon(s.t.Context()))
