@@ -70,6 +70,7 @@ const digestInterval = 5 * time.Second
 func digestOf(view *store.View) swarm.Digest {
 	cluster, _ := view.Cluster()
 	parts := []any{cluster.Version, view.Secrets(), view.AgeKeys(), view.Registries(), view.Tokens(), view.BackupTargets(), view.Receivers()}
+	parts = append(parts, view.AllVariables())
 	for _, source := range view.Sources() {
 		parts = append(parts, source.ID, source.URL, source.Branch, source.Path, source.Credential, source.Approved, source.Suspended)
 	}

@@ -1,10 +1,13 @@
 package site
 
 import (
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -68,5 +71,18 @@ func TestRetentionKeepsAMonthAndIgnoresForeignObjects(t *testing.T) {
 				t.Errorf("no backup is kept for the %s from %s", c.period, start)
 			}
 		}
+	}
+}
+
+func TestStoringVariablesCountsAsAChangeOfTheState(t *testing.T) {
+	dir := t.TempDir()
+	keyring, err := seal.Create(filepath.Join(dir, "keys"))
+	must(t, err)
+	state := openManager(t, dir, keyring, "m1").Store
+	before := digestOf(state.View())
+	_, err = state.Propose(t.Context(), store.Command{PutVariables: &store.PutVariables{Stack: "shop", Content: "sha256:a"}})
+	must(t, err)
+	if digestOf(state.View()) == before {
+		t.Error("no backup would be due")
 	}
 }
