@@ -5,20 +5,21 @@ package shorten
 
 import (
 	"regexp"
-	"sync"
+	"strings"
 	"unicode/utf8"
 )
 
 const ellipsis = "…"
 
-// commandPatterns match the ways in which messages present a command, as their first group.
-var commandPatterns = sync.OnceValue(func() []*regexp.Regexp {
+// commandPatterns match the ways in which messages present a command, as their first group. They
+// are compiled on demand, because few texts need them and every start of the CLI would pay.
+func commandPatterns() []*regexp.Regexp {
 	return []*regexp.Regexp{
 		regexp.MustCompile("(`gitswarm (?:'[^']*'|\\\\.|[^`])*`?)"),          // shell-quoted arguments may contain backticks
 		regexp.MustCompile("(?:^|[\\s(])(`[^`\\s][^`]*`)"),                   // any other program
 		regexp.MustCompile(`(?:[:→]|\brun|\bwith|\bor) +(gitswarm [a-z].*)`), // unquoted, so it may last until the end of the line
 	}
-})
+}
 
 // Prefix returns the longest prefix of text, of at most limit bytes, that ends neither within a
 // character nor within a command.
@@ -29,6 +30,9 @@ func Prefix(text string, limit int) string {
 	end := limit
 	for end > 0 && !utf8.RuneStart(text[end]) {
 		end--
+	}
+	if !strings.Contains(text, "`") && !strings.Contains(text, "gitswarm ") {
+		return text[:end]
 	}
 	for _, pattern := range commandPatterns() {
 		for _, match := range pattern.FindAllStringSubmatchIndex(text, -1) {
