@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/shorten"
 	"github.com/gitswarm/gitswarm/manager/news"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -105,7 +106,7 @@ func escapeForChat(text string) string {
 	text = mentionPattern.ReplaceAllString(text, "$1@\u200b$2")
 	text = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(text)
 	if runes := []rune(text); len(runes) > maxChatLen {
-		text = string(runes[:maxChatLen]) + "…"
+		text = shorten.Bytes(string(runes), len(string(runes[:maxChatLen])))
 	}
 	return text
 }
