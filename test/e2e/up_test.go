@@ -55,7 +55,9 @@ func (w *workstation) save(files map[string]string) {
 	}
 }
 
-const hostState = `ip -br link; nft list tables; cut -d' ' -f2 /proc/mounts; readlink /proc/[0-9]*/exe | grep -E '/(gitswarm[a-z-]*|app)$'; true`
+// hostState leaves out the mounts that a host inherits from other labs, which end at any time.
+const hostState = `ip -br link; nft list tables; cut -d' ' -f2 /proc/mounts | grep -v ^/run/gitswarm-lab-
+readlink /proc/[0-9]*/exe | grep -E '/(gitswarm[a-z-]*|app)$'; true`
 
 func TestUpRunsProjectsAndDownLeavesOnlyVolumes(t *testing.T) {
 	w := newWorkstation(t, 1)
