@@ -15,7 +15,7 @@ const ellipsis = "…"
 // are compiled on demand, because few texts need them and every start of the CLI would pay.
 func commandPatterns() []*regexp.Regexp {
 	return []*regexp.Regexp{
-		regexp.MustCompile("(`gitswarm (?:'[^']*'|\\\\.|[^`])*`?)"),          // shell-quoted arguments may contain backticks
+		regexp.MustCompile("(`gitswarm\\s(?:'[^']*'|\\\\.|[^`])*`?)"),        // shell-quoted arguments may contain backticks
 		regexp.MustCompile("(?:^|[\\s(])(`[^`\\s][^`]*`)"),                   // any other program
 		regexp.MustCompile(`(?:[:→]|\brun|\bwith|\bor) +(gitswarm [a-z].*)`), // unquoted, so it may last until the end of the line
 	}
