@@ -42,6 +42,8 @@ type fakeDisks struct {
 	lastSync swarm.VolumeSync
 	leaseAge time.Duration                                // added to the last write that Fence reports
 	hook     func(ctx context.Context, step string) error // called before a sync, and after a fence or promotion
+
+	failRemovals int // how many more calls of RemoveStandby fail
 }
 
 const standbyStack = `services:
@@ -280,11 +282,16 @@ func (d *fakeDisks) PromoteStandby(ctx context.Context, node swarm.NodeID, ids [
 	return nil, cmp.Or(err, d.step(ctx, "promoted"))
 }
 
-func (d *fakeDisks) RemoveStandby(_ context.Context, node swarm.NodeID, ids []swarm.VolumeID) error {
+func (d *fakeDisks) RemoveStandby(_ context.Context, node swarm.NodeID, ids []swarm.VolumeID) (err error) {
 	d.locked(func() {
+		if d.failRemovals > 0 {
+			d.failRemovals--
+			err = fmt.Errorf("node %s is not connected", node)
+			return
+		}
 		maps.DeleteFunc(d.copies, func(at onNode, _ fakeFiles) bool { return at.node == node && slices.Contains(ids, at.id) })
 	})
-	return nil
+	return err
 }
 
 func (d *fakeDisks) RetireStandby(ctx context.Context, node swarm.NodeID, ids []swarm.VolumeID) error {

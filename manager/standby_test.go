@@ -242,6 +242,14 @@ func TestCopiesGoWithThePolicy(t *testing.T) {
 	s.untilVolume("the record is clean", func(v swarm.KeptVolume) bool { return v.Standby == swarm.StandbyCopy{} })
 }
 
+func TestFailedRemovalOfACopyIsRetried(t *testing.T) {
+	s, d := siteWithDisks(t, manualPolicy)
+	s.standbyOn("w2")
+	d.locked(func() { d.failRemovals = 2 })
+	s.pushPolicy("")
+	d.await("the copies are deleted", func() bool { return len(d.copies) == 0 })
+}
+
 func TestStrayFilesCanBeRemoved(t *testing.T) {
 	s, d := siteWithDisks(t, "")
 	d.locked(func() { d.volumes[onNode{"w3", "shop/store"}] = fakeFiles{} })

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/backoff"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -18,6 +19,7 @@ const (
 	sweepInterval     = 2 * time.Second
 	firstFullSweep    = time.Minute // finds what an earlier leader left behind
 	fullSweepInterval = time.Hour
+	maxSweepBackoff   = time.Minute
 	removeTimeout     = 10 * time.Minute
 )
 
@@ -99,21 +101,33 @@ func (s *sweeper) isWanted(id swarm.VolumeID) bool {
 	return s.wanted[id]
 }
 
-// sweepNodes removes copies that are no longer needed, until ctx is done. What it fails to remove is
-// found again by the next full sweep.
+// sweepNodes removes copies that are no longer needed, until ctx is done. It retries a node with backoff.
 func (c *Controller) sweepNodes(ctx context.Context) {
 	full := time.Now().Add(firstFullSweep)
 	if wasRestored(c.Store.View()) { // a lost volume may need a copy that the records lack
 		full = time.Now()
 	}
+	type retry struct {
+		failures int
+		at       time.Time
+	}
+	retries := map[swarm.NodeID]retry{}
 	for sleep.For(ctx, sweepInterval) == nil {
 		all := time.Now().After(full)
 		if all {
 			full = time.Now().Add(fullSweepInterval)
 		}
 		for _, node := range c.sweeper.take(c.Store.View(), all) {
+			last := retries[node]
+			if time.Now().Before(last.at) {
+				c.sweeper.markDirty(node)
+				continue
+			}
+			delete(retries, node)
 			if err := c.sweep(ctx, node); err != nil && ctx.Err() == nil {
-				c.Log.Warn("failed to remove unused standby copies", "node", node, "err", err)
+				c.Log.Warn("failed to remove unused standby copies; retrying", "node", node, "err", err)
+				retries[node] = retry{last.failures + 1, time.Now().Add(backoff.Delay(sweepInterval, maxSweepBackoff, last.failures))}
+				c.sweeper.markDirty(node)
 			}
 		}
 	}
