@@ -1,6 +1,7 @@
 package secret
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"io"
@@ -9,6 +10,12 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/sops"
 	"github.com/gitswarm/gitswarm/internal/cli"
+)
+
+// These lines enclose a draft and its file if both have changed.
+const (
+	conflictStart = "<<<<<<< your draft"
+	conflictEnd   = ">>>>>>> the current file"
 )
 
 // openDraft returns the file that holds the changes of a failed edit, and the content to edit now.
@@ -35,11 +42,23 @@ func openDraft(file secretFile, current []byte, resume bool) (draft secretFile, 
 	if err != nil {
 		return draft, nil, err
 	}
-	return draft, doc.Plaintext, nil
+	base, content, _ := bytes.Cut(doc.Plaintext, []byte("\n"))
+	if string(base) != digest(current) {
+		content = fmt.Appendf(nil, "%s\n%s\n=======\n%s\n%s\n", conflictStart,
+			bytes.TrimSuffix(content, []byte("\n")), bytes.TrimSuffix(current, []byte("\n")), conflictEnd)
+	}
+	return draft, content, nil
 }
 
-// saveDraft encrypts content for the user alone.
-func saveDraft(a *cli.App, draft secretFile, content []byte) error {
+func digest(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(content)) }
+
+func hasConflict(content []byte) bool {
+	return bytes.Contains(content, []byte(conflictStart)) || bytes.Contains(content, []byte(conflictEnd))
+}
+
+// saveDraft encrypts content for the user alone. Its first line is the digest of base, the content
+// from which the edit started.
+func saveDraft(a *cli.App, draft secretFile, base, content []byte) error {
 	keys, err := ensurePersonalKeys(a)
 	if err != nil {
 		return err
@@ -51,5 +70,5 @@ func saveDraft(a *cli.App, draft secretFile, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(draft.target), 0o700); err != nil {
 		return err
 	}
-	return draft.save(io.Discard, doc, content)
+	return draft.save(io.Discard, doc, append([]byte(digest(base)+"\n"), content...))
 }

@@ -73,6 +73,9 @@ func saveEdit(a *cli.App, file secretFile, doc *sops.Document, current, content 
 	if len(content) == 0 && (!file.exists || len(current) > 0) { // what a failed pipeline or a full disk leaves
 		return fmt.Errorf("%s was not saved, because the new content is empty", file.name)
 	}
+	if hasConflict(content) {
+		return fmt.Errorf("%s was not saved, because it has changed since your draft: merge both versions and remove the conflict markers", file.name)
+	}
 	return file.save(a.Stdout, doc, content)
 }
 
@@ -97,7 +100,7 @@ func editFile(a *cli.App, file secretFile, doc *sops.Document, current []byte, r
 	case err == nil:
 		os.Remove(draft.target)
 	case len(edited.data) > 0 && !bytes.Equal(edited.data, current):
-		if draftErr := saveDraft(a, draft, edited.data); draftErr != nil {
+		if draftErr := saveDraft(a, draft, current, edited.data); draftErr != nil {
 			return fmt.Errorf("%w\nsave a draft: %w\nyour changes remain in plaintext in %s", err, draftErr, temp)
 		}
 		err = fmt.Errorf("%w\nyour changes are in an encrypted draft; to continue, repeat the command with --recover", err)
