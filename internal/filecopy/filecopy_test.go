@@ -3,6 +3,7 @@ package filecopy
 import (
 	"archive/tar"
 	"bytes"
+	"errors"
 	"io"
 	"io/fs"
 	"os"
@@ -141,5 +142,14 @@ func TestInterruptedCopyKeepsTheOldFile(t *testing.T) {
 	err := Local.Unpack(io.LimitReader(&archive, 512), "dst/old", "file", false)
 	if left, _ := filepath.Glob("dst/.*"); err == nil || content("dst/old") != "O" || len(left) > 0 {
 		t.Errorf("got %v, content %q, temporary files %v", err, content("dst/old"), left)
+	}
+}
+
+func TestInputThatIsNotATarArchiveIsRefused(t *testing.T) {
+	enter(t)
+	for _, input := range []string{"", "\x1f\x8b", strings.Repeat("text", 1000)} {
+		if err := Local.Unpack(strings.NewReader(input), "dst", "", false); !errors.Is(err, errNotTar) {
+			t.Errorf("%d bytes: got %v, want %v", len(input), err, errNotTar)
+		}
 	}
 }

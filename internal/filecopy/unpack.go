@@ -15,6 +15,7 @@ import (
 )
 
 var (
+	errNotTar      = errors.New("the input is empty or is not an uncompressed tar archive")
 	errOutside     = errors.New("the archive entry is outside the copied directory")
 	errDirOverFile = errors.New("cannot replace a file or symbolic link with a directory")
 	errFileOverDir = errors.New("cannot replace a directory with a file")
@@ -92,8 +93,11 @@ func (u *unpacker) extractTree(parent *os.Root, name string, h *tar.Header) erro
 }
 
 func (u *unpacker) extractAll(root *os.Root) error {
-	for {
+	for first := u.top == ""; ; first = false {
 		h, err := u.archive.Next()
+		if first && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, tar.ErrHeader)) {
+			return errNotTar
+		}
 		if errors.Is(err, io.EOF) {
 			return u.finishDirs(root, "")
 		}
