@@ -245,7 +245,7 @@ func TestCopiesGoWithThePolicy(t *testing.T) {
 func TestFailedRemovalOfACopyIsRetried(t *testing.T) {
 	s, d := siteWithDisks(t, manualPolicy)
 	s.standbyOn("w2")
-	d.locked(func() { d.failRemovals = 2 })
+	d.locked(func() { d.failRemovals = 3 }) // outlasts the full sweep of a new leader
 	s.pushPolicy("")
 	d.await("the copies are deleted", func() bool { return len(d.copies) == 0 })
 }
