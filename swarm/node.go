@@ -54,6 +54,9 @@ type NodeCopy struct {
 // tell each other by NodeDescription.Level.
 const Level = 19
 
+// PeerPort is the TCP port on which nodes send each other volumes and images.
+const PeerPort = 23772
+
 // VariablesLevel is the first data level that supports stored variables, stopped stacks, roles per
 // environment, and cluster settings for policy grants and the API.
 const VariablesLevel = 19

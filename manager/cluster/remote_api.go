@@ -42,6 +42,9 @@ func portUser(view *store.View, port string) string {
 	if port == "80" || port == "443" {
 		return "the reverse proxy"
 	}
+	if port == strconv.Itoa(swarm.PeerPort) {
+		return "transfers between nodes"
+	}
 	for _, node := range view.Nodes() {
 		if _, own, _ := net.SplitHostPort(node.Description.Address); own == port {
 			return "connections between nodes"

@@ -26,7 +26,7 @@ func (s settingsCluster) managersFollowListenAddress() {
 			return strings.Contains(s.send(client, "GET", "https://"+h.Address+port+"/v1/version", "", headers...), want)
 		})
 	}
-	for _, address := range []string{"2380", ":0", ":443", ":2377", "m1:2380"} {
+	for _, address := range []string{"2380", ":0", ":443", ":2377", ":23772", "m1:2380"} {
 		s.on(s.manager, 1, "cluster", "set", "--api-listen", address)
 	}
 	var other net.Listener

@@ -16,10 +16,11 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/security/identity"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // DefaultPort is the TCP port to open in firewalls. If it is in use, a random one is used.
-const DefaultPort = 23772
+const DefaultPort = swarm.PeerPort
 
 const (
 	handshakeTimeout = 10 * time.Second
