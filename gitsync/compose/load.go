@@ -43,6 +43,8 @@ type Loaded struct {
 	Encrypted map[string]bool // keys of Contents that come from encrypted files
 	Secret    bool            // so does a part of what services say: variables, env files, or the Compose file itself
 
+	SecretFiles []string // files of the tree that secrets name, sorted
+
 	keys     []swarm.Finding // every key that was read, for Place
 	redactor *redactor       // for Hide
 	secrecy  secrecy
@@ -131,6 +133,7 @@ func (w *worker) load(ctx context.Context, tree Tree, project Project) (Loaded, 
 			loaded.Findings = append(loaded.Findings, warning)
 		}
 	}
+	loaded.SecretFiles = result.secretFiles()
 	loaded.Reads = slices.Sorted(maps.Keys(from.Reads))
 	redactor.findings(loaded.Findings)
 	redactor.findings(unusable)

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/sirupsen/logrus"
 
@@ -27,7 +28,7 @@ type Probe struct {
 	known  *keys.Known
 }
 
-// Load is like the function Load, but sets only the Stack and Reads fields of the result.
+// Load is like the function Load, but sets only the Stack, Reads and SecretFiles fields of the result.
 func (p *Probe) Load(ctx context.Context, tree Tree, project Project) (Loaded, error) {
 	from := files.Confine(tree)
 	result, err := p.render(ctx, from, project)
@@ -39,7 +40,17 @@ func (p *Probe) Load(ctx context.Context, tree Tree, project Project) (Loaded, e
 	if result.refused() {
 		return Loaded{}, &Error{Findings: visible(result.Findings), Reads: reads}
 	}
-	return Loaded{Stack: result.Stack, Reads: reads, keys: result.Findings, redactor: redactor}, nil
+	return Loaded{Stack: result.Stack, Reads: reads, SecretFiles: result.secretFiles(), keys: result.Findings, redactor: redactor}, nil
+}
+
+func (r rendered) secretFiles() (names []string) {
+	for key, name := range r.Paths {
+		if strings.HasPrefix(key, "secret:") {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 func (p *Probe) render(ctx context.Context, from *files.Confined, project Project) (rendered, error) {

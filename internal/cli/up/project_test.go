@@ -130,3 +130,19 @@ func TestEditorFilesAndOwnOutputDoNotChangeTheSnapshot(t *testing.T) {
 		}
 	}
 }
+
+func TestPlaintextSecretsAreKeptFromGitAndImages(t *testing.T) {
+	enter(t, files{
+		"compose.yaml": "services: {web: {build: ., secrets: [a, b, c, d]}}\nsecrets: {a: {file: open}, b: {file: local}, c: {file: safe}, d: {file: sealed}}",
+		".git/HEAD":    "", ".gitignore": "local\nsafe\n", ".dockerignore": "open\nsafe\n", "Dockerfile": "FROM scratch",
+		"open": "x", "local": "x", "safe": "x", "sealed": "age-encryption.org/v1\n-> X25519 ",
+	})
+	s, err := takeSnapshot(t.Context(), projectFlags{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if w := s.warnings; len(w) != 2 || !strings.Contains(w[1], "`gitswarm secret encrypt open`") ||
+		!strings.HasPrefix(w[0], "local is a secret in a build context") {
+		t.Errorf("got %q", w)
+	}
+}

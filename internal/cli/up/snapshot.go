@@ -20,6 +20,7 @@ import (
 	"github.com/moby/patternmatcher/ignorefile"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/gitsync/sops"
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/envfile"
 	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
@@ -41,6 +42,8 @@ type snapshot struct {
 	archive   []byte
 	loaded    bool // the Compose files are valid without the cluster's keys and variables
 	unchecked bool // a service has no health check in the Compose files
+
+	warnings []string // about what only this host can see
 
 	paths    map[string]fs.FileInfo // nil for a path that was looked for but is absent
 	dataDirs []string               // bind mounts that become volumes
@@ -114,6 +117,7 @@ func (s *snapshot) addStack(loaded compose.Loaded) error {
 			contexts[dir], errs = true, append(errs, s.addContext(dir, ignoreFiles))
 		}
 	}
+	s.checkSecrets(loaded.SecretFiles)
 	for _, name := range loaded.Reads {
 		s.add(name)
 		// The loader does not descend into directories that git ignores, such as a mounted ./dist.
@@ -122,6 +126,26 @@ func (s *snapshot) addStack(loaded compose.Loaded) error {
 		}
 	}
 	return cmp.Or(errs...)
+}
+
+// checkSecrets warns about plaintext secrets that may end up in git or in an image. The snapshot must
+// hold only the build contexts so far.
+func (s *snapshot) checkSecrets(files []string) {
+	for _, name := range files {
+		shown := s.abs(name)
+		if data, err := os.ReadFile(shown); err != nil || sops.Recognise(data) { // the loader has checked its size
+			continue
+		}
+		if cwd, err := realPath("."); err == nil {
+			shown, _ = filepath.Rel(cwd, shown) // both are absolute
+		}
+		if !s.ignored(name, false) {
+			s.warnings = append(s.warnings, fmt.Sprintf("%s is a secret in plaintext; before you commit it, run `gitswarm secret encrypt %[1]s`", shown))
+		}
+		if s.paths[name] != nil {
+			s.warnings = append(s.warnings, shown+" is a secret in a build context, so COPY can put it into an image; add it to .dockerignore")
+		}
+	}
 }
 
 // contextsOf maps a build's local contexts to their ignore files, in order of precedence.
