@@ -25,7 +25,7 @@ func (l *loading) lintEnvFile(name string, variables map[string]string) {
 	}
 	remedy := "encrypt it with `gitswarm secret encrypt " + name + "` and commit the result"
 	if name == inside(l.project.Dir, ".env") {
-		remedy = "store its variables with " + l.importCommand(name)
+		remedy = "store its variables with " + l.importCommand(name) + " (use a separate file for each environment)"
 	}
 	if l.project.EnvLint == LintWorkTree && l.gitIgnores(name) {
 		l.warn(place{name, 1}, "", "", "git ignores this file, so the cluster does not get it; %s", remedy)
