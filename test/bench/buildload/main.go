@@ -22,8 +22,14 @@ import (
 	"github.com/gitswarm/gitswarm/internal/testutil/stats"
 )
 
-// cooldown keeps the aftermath of a build out of the period that it is compared with.
-const cooldown = 4 * time.Second
+const (
+	// warmup keeps a service's first connections out of the first round.
+	warmup = 3 * time.Second
+
+	// cooldown keeps the aftermath of a build out of the period that it is compared with. A virtual
+	// machine can stall seconds later, when it returns the build's memory to its host.
+	cooldown = 8 * time.Second
+)
 
 type scenario struct{ name, step, timeout, limit string }
 
@@ -68,6 +74,9 @@ func run(ctx context.Context, out io.Writer, rounds int, binary string) (err err
 		fmt.Fprintf(out, "\n%s, %d requests per second:\n\n", w.name, time.Second/w.interval)
 		fmt.Fprintln(out, stats.Row("the build", "requests", "p99 with it", "p99 without", "ratio (goal: at most 1.5)"))
 		fmt.Fprintln(out, "|---|---|---|---|---|")
+		if _, err := s.measure(ctx, w, func() error { return sleep.For(ctx, warmup) }); err != nil {
+			return fmt.Errorf("warm up: %w", err)
+		}
 		for _, c := range scenarios {
 			if err := compare(ctx, out, s, w, c, rounds); err != nil {
 				return fmt.Errorf("measure a build that %s: %w", c.name, err)
