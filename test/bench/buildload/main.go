@@ -11,6 +11,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"os/exec"
 	"runtime"
 	"slices"
 	"strings"
@@ -82,6 +83,9 @@ func run(ctx context.Context, out io.Writer, rounds int, binary string) (err err
 				return fmt.Errorf("measure a build that %s: %w", c.name, err)
 			}
 		}
+		if err := compareBareLoop(ctx, out, s, w, rounds); err != nil {
+			return fmt.Errorf("measure a bare loop: %w", err)
+		}
 	}
 	return nil
 }
@@ -107,6 +111,35 @@ func compare(ctx context.Context, out io.Writer, s *site, w workload, c scenario
 		with, without, requests = append(with, p99(loaded)), append(without, p99(quiet)), requests+len(loaded)
 	}
 	fmt.Fprintln(out, stats.Row(c.name, fmt.Sprint(requests), with.Text("ms"), without.Text("ms"), with.Over(without).Text("×")))
+	return nil
+}
+
+// compareBareLoop measures what the machine itself adds when one CPU is busy at the lowest priority.
+// No build that uses a CPU can do better.
+func compareBareLoop(ctx context.Context, out io.Writer, s *site, w workload, rounds int) error {
+	var p99s [2]stats.Samples // with the loop and without
+	requests := 0
+	for i := range 2 * rounds {
+		period, cancel := context.WithTimeout(ctx, 5*time.Second)
+		latencies, err := s.measure(ctx, w, func() error {
+			if i%2 == 0 {
+				loop := exec.CommandContext(period, "chrt", "--idle", "0",
+					"taskset", "-c", fmt.Sprint(runtime.NumCPU()-1), "sh", "-c", "while :; do :; done")
+				if err := loop.Run(); period.Err() == nil {
+					return fmt.Errorf("the loop ended early: %w", err)
+				}
+			}
+			<-period.Done()
+			return ctx.Err()
+		})
+		if cancel(); err != nil {
+			return err
+		}
+		p99s[i%2], requests = append(p99s[i%2], p99(latencies)), requests+len(latencies)
+	}
+	with, without := p99s[0], p99s[1]
+	fmt.Fprintln(out, stats.Row("none; a bare loop at idle priority", fmt.Sprint(requests/2),
+		with.Text("ms"), without.Text("ms"), with.Over(without).Text("×")))
 	return nil
 }
 
