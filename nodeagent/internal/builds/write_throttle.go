@@ -43,6 +43,7 @@ type writeThrottle struct {
 
 // run follows the disks until ctx ends, and then lifts the limit.
 func (t *writeThrottle) run(ctx context.Context) {
+	resetDevice(t.cgroup, t.device) // in case a crashed daemon's marker was deleted with its data
 	defer t.lift()
 	for ctx.Err() == nil {
 		t.update(time.Now(), countFlushes())
@@ -99,12 +100,16 @@ func clearThrottle(c *cgroup, marker string) error {
 	if err != nil {
 		return err
 	}
+	resetDevice(c, device)
+	return os.Remove(marker)
+}
+
+func resetDevice(c *cgroup, device string) {
 	for _, file := range c.writeLimitFiles() {
 		setWriteLimit(file, device, 0)
 	}
 	_ = writeValue(deviceFile(device, "bdi/strict_limit"), 0)
 	_ = writeValue(deviceFile(device, "bdi/max_ratio"), 100)
-	return os.Remove(marker)
 }
 
 // writeLimitFiles lists the files that must hold a limit for it to cover the build. In version 1,

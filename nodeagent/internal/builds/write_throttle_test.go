@@ -27,6 +27,7 @@ func newTestThrottle(t *testing.T) (*writeThrottle, *disk) {
 	if _, err := os.Stat(c.writeLimitFiles()[0]); err != nil {
 		t.Skip("the kernel cannot throttle I/O:", err)
 	}
+	resetDevice(c, d.device)
 	return throttle, d
 }
 
