@@ -44,7 +44,7 @@ func TestHostAccessChecksResolvedPaths(t *testing.T) {
 		}
 		c.Spec.HostAccess = swarm.HostAccess{Checked: true, Grants: []swarm.Grant{{Rule: rule, Value: "/another"}}}
 		err := node.checkHostAccess(c)
-		if (err == nil) != (rule == "") || err != nil && !strings.Contains(err.Error(), "service: web, rule: "+rule) {
+		if (err == nil) != (rule == "") || err != nil && !strings.Contains(err.Error(), "`gitswarm policy grant shop/web "+rule+" ") {
 			t.Errorf("%s: got %v, want rule %q", source, err, rule)
 		}
 		for _, value := range []string{"", filepath.Clean(source)} {
