@@ -26,8 +26,9 @@ func TestCheckoutWithEncryptedFilesIsDeployedAfterAFailedInit(t *testing.T) {
 
 	must(t, w.repo.Write(map[string]string{"shop/app.env": "TOKEN=first-token\n", "shop/key.age": "first-key"}))
 	inCheckout("secret", "encrypt", "app.env", "key.age")
+	inCheckout("secret", "edit", "app.env")
+	inCheckout("secret", "edit", "key.age", "--replace")
 	for _, name := range []string{"app.env", "key.age"} {
-		inCheckout("secret", "edit", name)
 		if data, err := os.ReadFile(filepath.Join(w.repo.Work, "shop", name)); err != nil || strings.Contains(string(data), "second-") {
 			t.Fatalf("%s is not encrypted: %v", name, err)
 		}
