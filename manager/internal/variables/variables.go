@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/gitswarm/gitswarm/internal/envfile"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
@@ -17,10 +18,13 @@ import (
 
 const (
 	maxVariables  = 1000
+	maxNameLength = 255
 	maxValueBytes = 64 << 10 // Linux limits one environment entry to 128 KiB
 )
 
-var validName = regexp.MustCompile(`^[\pL\pN_.\[\]-]{1,255}$`) // as in Compose's .env files
+// validName follows Compose's .env files. A bounded repetition of Unicode classes would compile to
+// megabytes, so the length is checked separately.
+var validName = regexp.MustCompile(`^[\pL\pN_.\[\]-]+$`)
 
 // A Set is one version of a stack's variables. Like a commit, it is immutable and describes the
 // change that produced it.
@@ -55,7 +59,7 @@ func (s Set) Apply(request control.VariablesRequest, by string, now time.Time) (
 	}
 	named := slices.Concat(request.Remove, request.Expose)
 	for _, name := range slices.AppendSeq(named, maps.Keys(request.Set)) {
-		if !validName.MatchString(name) {
+		if utf8.RuneCountInString(name) > maxNameLength || !validName.MatchString(name) {
 			return Set{}, errors.New("a variable has an invalid name; use up to 255 letters, digits and underscores")
 		}
 		if _, exists := values[name]; !exists {
