@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -37,8 +38,12 @@ func TestMemoryCountsAsExhaustedBeforeTheOOMKillerActs(t *testing.T) {
 		if err := leak.Run(); err != nil {
 			t.Fatal(err)
 		}
-		if got := c.nearlyOutOfMemory(limit); got != step.want {
-			t.Errorf("after another %s: nearlyOutOfMemory = %t, want %t", step.more, got, step.want)
+		// memory.stat can lag by the kernel's flush interval of 2 s, so poll as the monitor does.
+		for deadline := time.Now().Add(10 * time.Second); c.nearlyOutOfMemory(limit) != step.want; time.Sleep(monitorInterval) {
+			if time.Now().After(deadline) {
+				stat, _ := os.ReadFile(c.file("memory.stat"))
+				t.Fatalf("after another %s: nearlyOutOfMemory is not %t:\n%s", step.more, step.want, stat)
+			}
 		}
 	}
 }
