@@ -115,7 +115,6 @@ func compare(ctx context.Context, out io.Writer, s *site, w workload, c scenario
 }
 
 // compareBareLoop measures what the machine itself adds when one CPU is busy at the lowest priority.
-// No build that uses a CPU can do better.
 func compareBareLoop(ctx context.Context, out io.Writer, s *site, w workload, rounds int) error {
 	var p99s [2]stats.Samples // with the loop and without
 	requests := 0
