@@ -13,7 +13,7 @@ import (
 )
 
 // ResolveHost returns the address to use for target. An HTTPS address without a port means port 2380.
-// If no CA is pinned and no trusted server answers there, it can also mean the API's domain on port 443.
+// If no CA is pinned and no trusted server responds there, it can also mean the API's domain on port 443.
 func ResolveHost(ctx context.Context, target contexts.Context) string {
 	base, err := parseRemoteURL(target.Host)
 	if given, _ := url.Parse(target.Host); err != nil || target.CA != "" || given.Port() != "" {
@@ -26,7 +26,7 @@ func ResolveHost(ctx context.Context, target contexts.Context) string {
 	return target.Host
 }
 
-// servesOnlyOnDomain reports whether nothing answers at base and the API answers at domain. It sends
+// servesOnlyOnDomain reports whether the API responds at domain but not at base. It sends
 // no token, because a stack may have the domain's port. Nil roots are those of the system.
 func servesOnlyOnDomain(ctx context.Context, base, domain *url.URL, roots *x509.CertPool) bool {
 	client := http.Client{

@@ -3,7 +3,7 @@ package store
 import "github.com/gitswarm/gitswarm/swarm"
 
 // Audit events have a ring of their own, so that neither they nor routine events evict the others.
-// Only Command.Audit writes to it, so logs from before that command give the same state as ever.
+// Only Command.Audit writes to it, so replaying a log without that command leaves it empty.
 const tableAudit = "audit"
 
 // audit puts an event into the audit ring.
