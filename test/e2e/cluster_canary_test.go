@@ -26,9 +26,12 @@ func TestRolloutsAreJudgedByRequests(t *testing.T) {
 			t.Fatalf("%d of 50 responses are from version %s", n, version)
 		}
 	}
+	findCounts := func(pattern, text string) string {
+		return regexp.MustCompile(pattern + `web: \d+ of [1-9]\d* requests failed, against \d+ of [1-9]\d*`).FindString(text)
+	}
 	expectCounts := func(pattern, text string) {
 		t.Helper()
-		found := regexp.MustCompile(pattern + `web: \d+ of [1-9]\d* requests failed, against \d+ of [1-9]\d*`).FindString(text)
+		found := findCounts(pattern, text)
 		if t.Log(found); found == "" {
 			t.Errorf("no request counts after %q in:\n%s", pattern, text)
 		}
@@ -48,11 +51,10 @@ func TestRolloutsAreJudgedByRequests(t *testing.T) {
 
 	// Without a health check, only the proxies may use the canary.
 	c.pushRelease("canary", 0, "order: start-first, monitor: 0s", "{disable: true}", "{weight: 10, duration: 1h}")
-	c.until("status offers to promote the canary", func() bool {
+	c.until("status counts the requests of both versions and offers to promote the canary", func() bool {
 		status, _ = c.leader().Run(t.Context(), "status")
-		return strings.Contains(status, "gitswarm promote shop") && strings.Contains(status, "requests failed")
+		return findCounts("canary of web at 10%.*", status) != "" && strings.Contains(status, "gitswarm promote shop")
 	})
-	expectCounts("canary of web at 10%.*", status)
 	n := c.responsesFrom("canary", 1000)
 	if t.Logf("the canary served %d of 1000 requests", n); n < 50 || n > 150 { // five standard deviations
 		t.Error("want about 100")
