@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -34,6 +35,7 @@ type Client struct {
 	http  *http.Client
 	saved contexts.Context // the context that it is of, if any
 	stale bool             // it was said that answers are
+	hung  atomic.Bool      // a warning that the daemon hangs has been printed
 }
 
 // Limits on what is read from a daemon.
@@ -94,7 +96,7 @@ func (c *Client) Send(ctx context.Context, method, path string, query url.Values
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
-	answer, err := c.http.Do(request)
+	answer, err := c.do(request)
 	if err != nil {
 		return nil, c.unreachable(err)
 	}
