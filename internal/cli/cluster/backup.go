@@ -100,7 +100,9 @@ func backupCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("encode request: %w", err)
 			}
-			answer, err := client.Send(cmd.Context(), http.MethodPost, "/v1/cluster/backup", nil, bytes.NewReader(data),
+			ctx, stop := cli.CancelOnHangup(cmd.Context())
+			defer stop()
+			answer, err := client.Send(ctx, http.MethodPost, "/v1/cluster/backup", nil, bytes.NewReader(data),
 				http.Header{"Content-Type": {"application/json"}})
 			if err != nil {
 				return err

@@ -80,6 +80,8 @@ func copyFromContainer(ctx context.Context, a *cli.App, client *cli.Client, requ
 	if info, err := os.Stat(dest); err == nil && dest != "-" && cli.IsOutput(info) { // a redirect's file would be replaced
 		return errors.New("the destination is this command's own output; to print a file, copy it to - and pipe that to `tar -xO`")
 	}
+	ctx, stop := cli.CancelOnHangup(ctx)
+	defer stop()
 	stream, err := openExecStream(ctx, client, "/v1/copy", request, a.Stderr)
 	if err != nil {
 		return err

@@ -35,8 +35,10 @@ func downloadCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			ctx, stop := cli.CancelOnHangup(cmd.Context())
+			defer stop()
 			query := url.Values{"volume": args[:1], "backup": args[1:]}
-			response, err := client.Send(cmd.Context(), http.MethodGet, "/v1/volumes/backups/download", query, nil, nil)
+			response, err := client.Send(ctx, http.MethodGet, "/v1/volumes/backups/download", query, nil, nil)
 			if err != nil {
 				return err
 			}
