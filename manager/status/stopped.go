@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -12,6 +13,8 @@ type Stopped struct {
 	By       string    `json:"by,omitempty"`
 	At       time.Time `json:"at"`
 	Stopping int       `json:"stopping" doc:"containers on reachable nodes that have not exited yet"`
+
+	Unreachable []string `json:"unreachable,omitempty" doc:"hostnames of nodes that are down and may still run containers of the stack"`
 }
 
 // markStopped overrides the runtime of a stopped stack.
@@ -22,8 +25,16 @@ func (s Snapshot) markStopped(r swarm.StackRecord, stack *Stack) {
 	stack.Runtime, stack.Stopped = RuntimeStopped, &Stopped{By: r.Stop.By, At: r.Stop.At}
 	for _, task := range s.Tasks[r.Name] {
 		affected := task.Run == nil || !task.ForRestore() && !task.Created.After(r.Stop.At)
-		stack.Stopped.Stopping += number(affected && task.Status.State.Live() && s.there(task.Node))
+		switch {
+		case !affected || !task.Status.State.Live():
+		case s.there(task.Node):
+			stack.Stopped.Stopping++
+		case s.node(task.Node).ID != "":
+			stack.Stopped.Unreachable = append(stack.Stopped.Unreachable, s.Hostname(task.Node))
+		}
 	}
+	slices.Sort(stack.Stopped.Unreachable)
+	stack.Stopped.Unreachable = slices.Compact(stack.Stopped.Unreachable)
 }
 
 // awaitsStart reports whether a stopped stack will roll something out when it is started.

@@ -43,6 +43,23 @@ func TestStoppedStackHoldsOnlyTheWaitsThatConcernIt(t *testing.T) {
 	expect(Goal{}, CodeRefused)
 }
 
+func TestStoppedStackNamesTheNodesThatMayStillRunIt(t *testing.T) {
+	e := newEstate()
+	e.Stacks[0].Stop.At = noon
+	e.down(2)
+	e.down(3)
+	running := e.Tasks["shop"][0]
+	for _, node := range []swarm.NodeID{"w2", "w2", "removed"} {
+		running.Node = node
+		e.Tasks["shop"] = append(e.Tasks["shop"], running)
+	}
+	running.Node, running.Status.State = "w3", swarm.TaskStopped
+	e.Tasks["shop"] = append(e.Tasks["shop"], running)
+	if got := New(e.Snapshot).Stacks[0].Stopped; got.Stopping != 1 || strings.Join(got.Unreachable, " ") != "w2" {
+		t.Errorf("got %+v, want one container on w1, and w2 as unreachable", got)
+	}
+}
+
 func TestStoppedCronRunIsNotOverdueAfterTheStart(t *testing.T) {
 	s, r := stoppedShop()
 	began := r.Stop.At.Add(-time.Minute)

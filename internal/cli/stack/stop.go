@@ -82,6 +82,10 @@ func awaitStopped(ctx context.Context, a *cli.App, name string, timeout time.Dur
 		case stack.Stopped == nil:
 			return fmt.Errorf("%s was started again; run `gitswarm events` to see by whom", name)
 		case stack.Stopped.Stopping == 0:
+			for _, node := range stack.Stopped.Unreachable {
+				fmt.Fprintf(a.Stderr, "%s %s is down, so its containers may run until it reconnects → gitswarm node inspect %[2]s\n",
+					a.Paint.Yellow("warning:"), node)
+			}
 			return a.ShowDone(api.Done{Text: name + " is stopped", Stacks: []string{name}})
 		case timeout > 0 && time.Since(began) > timeout:
 			left := cli.Plural(stack.Stopped.Stopping, "container")
