@@ -113,6 +113,9 @@ func (m *Manager) Variables(ctx context.Context, include func(swarm.StackName, s
 		var running swarm.Rendered
 		if record, _ := view.Stack(stored.Stack); !stored.Preview {
 			running = status.Target(record)
+			if record.Frozen() && running.Content != record.Healthy.Content { // waits for `start` or `resume`
+				running = record.Healthy
+			}
 		}
 		set, setErr := m.variableSet(ctx, stored.Content)
 		deployed, deployedErr := m.variableSet(ctx, running.Variables)

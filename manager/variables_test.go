@@ -104,6 +104,24 @@ func TestNewLeaderDeploysPendingVariables(t *testing.T) {
 	s.runsWithPassword("second")
 }
 
+func TestVariableOfAStoppedStackIsDeployedOnlyOnceItStarts(t *testing.T) {
+	s := siteWithVariables(t)
+	expect := func(when string, want bool) {
+		t.Helper()
+		list, err := s.manager.Variables(t.Context(), func(swarm.StackName, swarm.SourceID) bool { return true })
+		if must(t, err); len(list) != 1 || list[0].Deployed != want {
+			t.Errorf("%s: got %+v, want deployed: %t", when, list, want)
+		}
+	}
+	must(t, s.manager.SetStopped(t.Context(), "shop", true, "ana"))
+	expect("after the stop", true)
+	s.setVariable("PASSWORD", "second")
+	expect("after the change", false)
+	must(t, s.manager.SetStopped(t.Context(), "shop", false, "ana"))
+	s.runsWithPassword("second")
+	expect("after the start", true)
+}
+
 func TestVariablesStayWithTheirSource(t *testing.T) {
 	s := siteWithVariables(t)
 	if view := s.config.Store.View(); view.Variables("other", "shop", false) != "" || view.Variables(s.source, "shop", true) != "" {
