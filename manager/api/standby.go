@@ -73,6 +73,13 @@ func (s *Server) failOverVolume(ctx context.Context, in *struct{ Body failoverBo
 	if err != nil {
 		return nil, err
 	}
+	if !plan.Switchover {
+		var ids []swarm.VolumeID
+		for _, name := range plan.Volumes {
+			ids = append(ids, swarm.NewExternalVolumeID(name))
+		}
+		plan.Warnings = append(plan.Warnings, s.snapshot(ctx).FailoverWarnings(ids, plan.Taken)...)
+	}
 	return answer(plan)
 }
 

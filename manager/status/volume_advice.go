@@ -151,6 +151,18 @@ func (s Snapshot) restoreOption(id swarm.VolumeID) Option {
 	return Option{"restore", text, command}
 }
 
+// FailoverWarnings names the volumes for which a restore would lose less than a failover to standby
+// copies that have every write up to taken.
+func (s Snapshot) FailoverWarnings(volumes []swarm.VolumeID, taken time.Time) (warnings []string) {
+	for _, id := range volumes {
+		if b, ok := newestWhere(s.backupsOf(id), s.usable); ok && b.Began.After(taken) {
+			warnings = append(warnings, fmt.Sprintf("a backup of volume %s is %s newer than the standby copy; to lose fewer writes, run `%s` instead",
+				id.Shown(), Ago(b.Began.Sub(taken)), s.restoreOption(id).Command))
+		}
+	}
+	return warnings
+}
+
 func (s Snapshot) releaseOption(v swarm.KeptVolume) Option {
 	text := "As a last resort, start with an EMPTY volume"
 	if old, ok := v.Former(s.Volumes); ok {

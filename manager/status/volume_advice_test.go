@@ -53,6 +53,22 @@ func TestAdviceLosesTheLeastDataFirst(t *testing.T) {
 	}
 }
 
+func TestFailoverWarnsOfANewerUsableBackup(t *testing.T) {
+	e := newEstate()
+	warnings := func() string {
+		return strings.Join(e.FailoverWarnings([]swarm.VolumeID{"shop/data"}, noon.Add(-time.Hour)), "\n")
+	}
+	if e.backup(2 * time.Hour); warnings() != "" {
+		t.Errorf("with an older backup: got %q", warnings())
+	}
+	if e.backup(10 * time.Minute); !strings.Contains(warnings(), "50m newer") || !strings.Contains(warnings(), "`gitswarm volume restore shop/data`") {
+		t.Errorf("with a newer backup: got %q", warnings())
+	}
+	if e.down(2); warnings() != "" {
+		t.Errorf("with the backup's node down: got %q", warnings())
+	}
+}
+
 func TestRemovalWarningsNameTheDataOnTheNode(t *testing.T) {
 	e := newEstate()
 	e.backup(time.Hour)
