@@ -131,6 +131,25 @@ func TestEditorFilesAndOwnOutputDoNotChangeTheSnapshot(t *testing.T) {
 	}
 }
 
+func TestLinkedEnvFileInABuildContextIsReported(t *testing.T) {
+	for ignored, want := range map[string]int{"": 1, "config/dev.env": 0} {
+		enter(t, files{
+			"compose.yaml": "services: {web: {build: ., env_file: .env}}",
+			".git/HEAD":    "", ".dockerignore": ignored, "Dockerfile": "FROM scratch", "config/dev.env": "A=b\n",
+		})
+		if err := os.Symlink("config/dev.env", ".env"); err != nil {
+			t.Fatal(err)
+		}
+		s, err := takeSnapshot(t.Context(), projectFlags{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Count(strings.Join(s.warnings, "\n"), "config/dev.env in a build context") != want {
+			t.Errorf("with .dockerignore %q: got %q, want %d warnings", ignored, s.warnings, want)
+		}
+	}
+}
+
 func TestPlaintextSecretsAreKeptFromGitAndImages(t *testing.T) {
 	enter(t, files{
 		"compose.yaml": "services: {web: {build: ., secrets: [a, b, c, d]}}\nsecrets: {a: {file: open}, b: {file: local}, c: {file: safe}, d: {file: sealed}}",

@@ -118,6 +118,7 @@ func (s *snapshot) addStack(loaded compose.Loaded) error {
 		}
 	}
 	s.checkSecrets(loaded.SecretFiles)
+	s.checkLinkedEnv()
 	for _, name := range loaded.Reads {
 		s.add(name)
 		// The loader does not descend into directories that git ignores, such as a mounted ./dist.
@@ -145,6 +146,19 @@ func (s *snapshot) checkSecrets(files []string) {
 		if s.paths[name] != nil {
 			s.warnings = append(s.warnings, shown+" is a secret in a build context, so COPY can put it into an image; add it to .dockerignore")
 		}
+	}
+}
+
+// checkLinkedEnv warns if an uncommitted .env links to a file in a build context. Unlike .env itself,
+// that file is uploaded, because the Compose files may refer to it. The snapshot must hold only the
+// build contexts so far.
+func (s *snapshot) checkLinkedEnv() {
+	target, err := realPath(s.abs(s.envFile()))
+	if err != nil || s.variables == nil {
+		return
+	}
+	if name, _ := filepath.Rel(s.root, target); name != s.envFile() && s.paths[name] != nil && !s.committed(name) {
+		s.warnings = append(s.warnings, fmt.Sprintf(".env links to %s in a build context, so COPY can put its values into an image; add it to .dockerignore", target))
 	}
 }
 
