@@ -22,7 +22,7 @@ func DownCommand(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 			"is left in the local cluster, the command removes the cluster too.\n\n" +
 			"Volumes are kept unless you pass --volumes, and the next `gitswarm up` uses them again.",
 		Example: "  gitswarm down\n  gitswarm down --volumes\n  gitswarm down -p shop-dev",
-		Args:    cobra.NoArgs,
+		Args:    noServices,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			h, err := newHost(a, daemon)
 			if err != nil {

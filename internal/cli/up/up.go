@@ -41,7 +41,7 @@ func Command(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 			"The command needs root. It refuses remote clusters, clusters that it did not create, and clusters that\n" +
 			"follow git. Its exit codes are those of `gitswarm status --wait`.",
 		Example: "  gitswarm up\n  gitswarm up --watch\n  gitswarm up -f compose.yaml -f compose.dev.yaml -p shop-dev",
-		Args:    cobra.NoArgs,
+		Args:    noServices,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if d.host, err = newHost(a, daemon); err != nil {
 				return err
@@ -60,6 +60,14 @@ func Command(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 		f.Lookup(name).Hidden = true
 	}
 	return cmd
+}
+
+// noServices explains why the service names that Docker Compose accepts are refused.
+func noServices(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return fmt.Errorf("%s applies to the whole project, not to %q; to leave a service out, give it a Compose profile", cmd.Name(), args[0])
+	}
+	return nil
 }
 
 func (d *deployer) run(ctx context.Context) error {
