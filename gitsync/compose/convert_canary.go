@@ -42,9 +42,10 @@ func (c *conversion) rollbackOnErrors(service *swarm.Service, text string) {
 	case !enabled:
 		c.refuseKey(service.Name, key, "must be true or false")
 	case len(service.Routes) == 0:
+		service.RollbackOnErrors = nil
 		c.warnKey(service.Name, key, "has no effect: only requests through an HTTP route are counted; add x-gitswarm.http")
 	case allAtOnce && service.OrderOf(update) == swarm.StopFirst:
-		c.warnKey(service.Name, key, "has no effect: old and new replicas never serve together; "+
+		c.warnKey(service.Name, key, "cannot detect errors at this scale: old and new replicas never serve together; "+
 			"set deploy.update_config.order: start-first, or run more replicas than parallelism")
 	}
 }
