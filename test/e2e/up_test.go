@@ -55,8 +55,8 @@ func (w *workstation) save(files map[string]string) {
 	}
 }
 
-// hostState leaves out the mounts that a host inherits from other labs, which end at any time.
-const hostState = `ip -br link; nft list tables; cut -d' ' -f2 /proc/mounts | grep -v ^/run/gitswarm-lab-
+// hostState leaves out the mounts that a host inherits from other labs and tests, which end at any time.
+const hostState = `ip -br link; nft list tables; cut -d' ' -f2 /proc/mounts | grep -v -e ^/run/gitswarm-lab- -e ^/run/netns/gitswarm-e2e-
 readlink /proc/[0-9]*/exe | grep -E '/(gitswarm[a-z-]*|app)$'; true`
 
 func TestUpRunsProjectsAndDownLeavesOnlyVolumes(t *testing.T) {
