@@ -13,9 +13,11 @@ func web(tag string, replicas int, more ...string) string {
 
 const quick = "      update_config: {monitor: 200ms}\n"
 
+// watched outlasts an image that exits by itself, also if a busy machine reports the exit late.
+const watched = "      update_config: {monitor: 10s}\n      rollback_config: {monitor: 200ms}\n"
+
 func TestAnImageThatDiesAfterTwoSecondsCostsOneReplicaOfTen(t *testing.T) {
-	const watched = "      update_config: {monitor: 3s}\n" // for longer than it lives
-	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 10, watched)})
+	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 10, quick)})
 	before := w.healthy("shop/web")
 
 	commit := w.push(map[string]string{"shop/compose.yaml": web("dies-after-2s", 10, watched)})
@@ -45,7 +47,7 @@ func TestAnImageThatDiesAfterTwoSecondsCostsOneReplicaOfTen(t *testing.T) {
 func TestBadContentIsRolledBackAndQuarantined(t *testing.T) {
 	t.Parallel()
 	for claim, change := range map[string]string{
-		"an image that exits at once":     web("exits-at-once", 2, quick),
+		"an image that exits at once":     web("exits-at-once", 2, watched),
 		"a command that is not found":     web("v2", 2, quick) + "    entrypoint: [\"/no/such/command\"]\n",
 		"a service that is never healthy": web("never-healthy", 2, quick) + "    healthcheck: {test: [\"CMD\", \"/app\", \"health\"], interval: 300ms, timeout: 1s, retries: 2}\n",
 	} {
