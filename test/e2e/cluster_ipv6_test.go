@@ -38,7 +38,17 @@ networks:
 	addresses := func(name string) []string {
 		return slices.DeleteFunc(strings.Fields(in("lookup", name)), func(a string) bool { return !strings.Contains(a, ":") })
 	}
-	ask := func(address string) string { return in("get", "http://"+net.JoinHostPort(address, "8080")+"/") }
+	ask := func(address string) string {
+		var exit int
+		response := onceItListens(t, func() (output string) {
+			output, exit = leader.Run(t.Context(), "exec", "shop/caller", "--", "/app", "get", "http://"+net.JoinHostPort(address, "8080")+"/")
+			return output
+		})
+		if exit != 0 {
+			t.Fatalf("request to %s: exit %d\n%s", address, exit, response)
+		}
+		return response
+	}
 	replicas, virtual := addresses("tasks.web"), addresses("web")
 	if len(replicas) != 3 || len(virtual) != 1 {
 		t.Fatalf("tasks.web has the IPv6 addresses %v, web %v", replicas, virtual)

@@ -25,13 +25,13 @@ networks: {shared: {external: true}, shop_default: {external: true}}
 	w.run(0, apply...)
 	for name, from := range map[string]string{"store": "shop/web", "data_store": "shop/web", "web.shop": "data/sync"} {
 		url := "http://" + name + ":8080/"
-		expect(t, name+" in the preview", w.run(0, "exec", "pr-42-"+from, "--", "/app", "get", url), "v2")
-		expect(t, name+" in production", w.run(0, "exec", from, "--", "/app", "get", url), "v1")
+		expect(t, name+" in the preview", w.in("pr-42-"+from, "get", url), "v2")
+		expect(t, name+" in production", w.in(from, "get", url), "v1")
 	}
 	w.run(0, "preview", "rm", "pr-42")
 	w.waitPreviewGone("pr-42")
 
 	expect(t, "a preview of one stack", w.run(0, append(apply, "--stack", "shop")...), "cannot reach data")
 	w.run(0, append(apply, "--stack", "data")...)
-	expect(t, "a stack added later", w.run(0, "exec", "pr-42-shop/web", "--", "/app", "get", "http://store:8080/"), "v2")
+	expect(t, "a stack added later", w.in("pr-42-shop/web", "get", "http://store:8080/"), "v2")
 }
