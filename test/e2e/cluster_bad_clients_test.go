@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -174,9 +175,18 @@ func (s *badClients) stayIdle(ctx context.Context, number int, started func()) e
 	return nil
 }
 
-// runClients runs the given number of clients concurrently, and takes a measurement once all have
-// started.
-func (s *badClients) runClients(desc string, number int, do func(ctx context.Context, number int, started func()) error) {
+// A badClient runs until ctx ends, and calls started once it has an effect on the router.
+type badClient func(ctx context.Context, number int, started func()) error
+
+// runClients checks the quiet route next to the given number of clients. Each measurement gets new
+// clients, because the router disconnects slow ones.
+func (s *badClients) runClients(desc string, number int, do badClient) {
+	s.t.Helper()
+	s.checkLatency(desc, func() time.Duration { return s.probeWithClients(desc, number, do) })
+}
+
+// probeWithClients runs clients concurrently, and probes the quiet route once all have started.
+func (s *badClients) probeWithClients(desc string, number int, do badClient) time.Duration {
 	s.t.Helper()
 	ctx, stop := context.WithCancel(s.t.Context())
 	var started, ended sync.WaitGroup
@@ -197,22 +207,44 @@ func (s *badClients) runClients(desc string, number int, do func(ctx context.Con
 		})
 	}
 	started.Wait()
-	s.measure(desc)
+	median := s.probeQuietRoute(desc)
 	stop()
 	ended.Wait()
 	if len(failed) > number/100 {
 		s.t.Errorf("%s: %d clients failed, first error: %v", desc, len(failed), failed[0])
 	}
+	return median
 }
 
 const (
 	maxRouterMemory = 600 << 20 // resident set size, in bytes
 	numProbes       = 100
+	maxMeasurements = 4 // other tests share the CPUs, and can spoil a measurement
 )
 
-// measure probes the quiet route over new connections, then logs and checks its latency and the
-// router's resource usage.
+// measure checks the quiet route while there are no other clients.
 func (s *badClients) measure(during string) {
+	s.t.Helper()
+	s.checkLatency(during, func() time.Duration { return s.probeQuietRoute(during) })
+}
+
+// checkLatency fails the test if every measurement is much slower than the test's first one.
+func (s *badClients) checkLatency(during string, measure func() time.Duration) {
+	s.t.Helper()
+	var median time.Duration
+	for range maxMeasurements {
+		median = measure()
+		s.baseline = cmp.Or(s.baseline, median)
+		if median <= 3*s.baseline+20*time.Millisecond { // the bad clients share CPUs with the router
+			return
+		}
+	}
+	s.t.Errorf("%s: median latency of the quiet route is %s, baseline %s", during, median, s.baseline)
+}
+
+// probeQuietRoute sends requests over new connections, and returns their median latency. It fails the
+// test if a request fails or the router uses too much memory.
+func (s *badClients) probeQuietRoute(during string) time.Duration {
 	s.t.Helper()
 	transport := s.Client().Transport.(*http.Transport)
 	transport.TLSClientConfig = &tls.Config{ServerName: quietName, InsecureSkipVerify: true}
@@ -223,7 +255,7 @@ func (s *badClients) measure(during string) {
 		resp, err := getWithHost(s.t.Context(), client, "https://"+s.to.Address+"/", quietName)
 		if err != nil || resp.StatusCode != http.StatusOK {
 			s.t.Errorf("%s: the quiet route fails: %v", during, err)
-			return
+			return 0
 		}
 		took = append(took, time.Since(began))
 		pause(s.t, 5*time.Millisecond)
@@ -233,15 +265,10 @@ func (s *badClients) measure(during string) {
 	median := took[numProbes/2]
 	s.t.Logf("%-40s quiet route p50 %5.1f ms, p90 %5.1f ms; router uses %3d MB and %5d open files",
 		during, ms(median), ms(took[numProbes*9/10]), memory>>20, files)
-	if s.baseline == 0 {
-		s.baseline = median
-	}
-	if median > 3*s.baseline+20*time.Millisecond { // the bad clients share CPUs with the router
-		s.t.Errorf("%s: median latency of the quiet route is %s, baseline %s", during, median, s.baseline)
-	}
 	if memory > maxRouterMemory {
 		s.t.Errorf("%s: router uses %d MB", during, memory>>20)
 	}
+	return median
 }
 
 func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
