@@ -285,7 +285,9 @@ func TestRolloutShowsReplicaProgress(t *testing.T) {
 	go cluster.Push(t.Context(), "shop", fakecluster.Commit{ID: "b81e004", Author: "Ana", Subject: "faster search", Services: []fakecluster.Service{
 		{Name: "web", Image: "registry.example.org/shop/web:4.2", Replicas: 5},
 	}})
-	for _, text := range []string{"Rolling out main@b81e004", "pulling 60%", "is still serving", "monitoring, ", "1 of 5 replicas are healthy and up to date"} {
+	v.waitText("Rolling out main@b81e004")
+	v.wait(20*time.Second, `/pulling [2468]0%/.test(document.body.innerText)`) // each step lasts only a second
+	for _, text := range []string{"is still serving", "monitoring, ", "1 of 5 replicas are healthy and up to date"} {
 		v.waitText(text)
 	}
 	v.do(chromedp.Poll[chromedp.Void](`document.querySelectorAll(".replica.preparing progress").length === 1 && document.querySelectorAll(".replica.healthy").length === 4`))
