@@ -91,8 +91,27 @@ func (s *Server) talk(w http.ResponseWriter, r *http.Request, request swarm.Exec
 	_ = conn.SetDeadline(time.Time{}) // a conversation may be silent for hours
 	fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", frames.Protocol)
 	framed := frames.New(buffered, conn)
+	inputEnded := forwardInput(framed, process)
 	if err := converse(ctx, conn, framed, process); err != nil {
 		_ = framed.Fail(s.withHostnames(err)) // the client may be gone, too
+	}
+	process.Close()
+	linger(ctx, conn, inputEnded)
+}
+
+// lingerTimeout is how long a client may take to read its result and disconnect.
+const lingerTimeout = 30 * time.Second
+
+// linger ends the output and waits for the client to disconnect. Closing a connection with unread
+// input resets it, and a client that is still sending would then lose the process's result.
+func linger(ctx context.Context, conn net.Conn, inputEnded <-chan struct{}) {
+	if half, ok := conn.(halfCloser); !ok || half.CloseWrite() != nil {
+		return
+	}
+	select {
+	case <-inputEnded:
+	case <-ctx.Done():
+	case <-time.After(lingerTimeout):
 	}
 }
 
@@ -185,20 +204,29 @@ func runningServices(tasks []swarm.Task) []string {
 	return slices.Compact(names)
 }
 
-// converse carries frames both ways until the process has exited or the client
-// is gone. An error is the process's.
+// forwardInput sends the client's frames to the process until the client disconnects. It then ends the
+// process and closes the returned channel.
+func forwardInput(framed *frames.Frames, process Conversation) <-chan struct{} {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		defer process.Close()
+		for {
+			frame, err := framed.Read()
+			if err != nil {
+				return
+			}
+			_ = process.Send(frame) // fails once the process has ended, but its result may still be unread
+		}
+	}()
+	return ended
+}
+
+// converse sends the process's frames to the client until the process has exited
+// or the client is gone. An error is the process's.
 func converse(ctx context.Context, conn net.Conn, framed *frames.Frames, process Conversation) error {
 	gone := context.AfterFunc(ctx, func() { conn.Close() })
 	defer gone()
-	go func() {
-		defer process.Close() // no client, no process
-		for {
-			frame, err := framed.Read()
-			if err != nil || process.Send(frame) != nil {
-				return
-			}
-		}
-	}()
 
 	for {
 		frame, err := process.Recv()

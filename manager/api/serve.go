@@ -144,7 +144,7 @@ func (l managersOnly) Accept() (net.Conn, error) {
 		}
 		if secure, ok := conn.(*tls.Conn); ok {
 			if peer, err := identity.PeerOf(secure.ConnectionState()); err == nil && peer.Role == swarm.RoleManager {
-				return plainConn{conn}, nil
+				return plainConn{secure}, nil
 			}
 		}
 		conn.Close()
@@ -153,7 +153,13 @@ func (l managersOnly) Accept() (net.Conn, error) {
 
 // plainConn wraps a *tls.Conn so that net/http treats it as a plain connection. Otherwise net/http
 // would close the connection because it does not know the negotiated ALPN protocol.
-type plainConn struct{ net.Conn }
+type plainConn struct{ halfCloser }
+
+// A halfCloser can end its output and keep reading.
+type halfCloser interface {
+	net.Conn
+	CloseWrite() error
+}
 
 // serve runs an HTTP server on listener until ctx is canceled.
 func serve(ctx context.Context, listener net.Listener, handler http.Handler, log *slog.Logger) error {

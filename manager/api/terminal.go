@@ -89,6 +89,7 @@ func (s *Server) runTerminal(ctx context.Context, query url.Values, conn net.Con
 		return err
 	}
 	defer process.Close()
+	forwardInput(framed, process)
 	return converse(ctx, conn, framed, process)
 }
 

@@ -94,8 +94,8 @@ func (s *streams) Relay(stream wire.Stream[wire.UpFrame, wire.RelayFrame]) error
 			if err != nil {
 				return
 			}
-			if frame.Down != nil && a.stream.Send(frame.Down) != nil {
-				return
+			if frame.Down != nil {
+				_ = a.stream.Send(frame.Down) // fails once the node is done, but its last frames may still be unread
 			}
 		}
 	}()

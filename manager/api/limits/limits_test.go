@@ -2,6 +2,7 @@ package limits
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"testing"
@@ -90,4 +91,30 @@ func TestListenerLimitsConnectionsPerAddress(t *testing.T) {
 	for conn := range accepted {
 		conn.Close()
 	}
+}
+
+func TestLimitedConnectionCanBeHalfClosed(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	check(err)
+	defer listener.Close()
+	client, err := net.Dial("tcp", listener.Addr().String())
+	check(err)
+	defer client.Close()
+	server, err := Listen(listener).Accept()
+	check(err)
+	defer server.Close()
+
+	check(server.(interface{ CloseWrite() error }).CloseWrite())
+	_, err = io.ReadAll(client)
+	check(err)
+	_, err = client.Write([]byte("x"))
+	check(err)
+	_, err = server.Read(make([]byte, 1))
+	check(err)
 }

@@ -3,6 +3,7 @@
 package limits
 
 import (
+	"errors"
 	"net"
 	"sync"
 
@@ -90,6 +91,14 @@ func hostOf(remote string) string {
 type limitedConn struct {
 	net.Conn
 	release func()
+}
+
+// CloseWrite half-closes the connection, if it supports that.
+func (c *limitedConn) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
 }
 
 func (c *limitedConn) Close() error {
