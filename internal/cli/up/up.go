@@ -3,6 +3,7 @@
 package up
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -138,10 +139,8 @@ func (d *deployer) await(ctx context.Context, s *snapshot, result api.UpResult) 
 		err = cli.AwaitGoal(ctx, &app, goal, d.timeout)
 	}
 	var local api.LocalCluster
-	if err == nil { // a wait also succeeds if its stack is removed
-		err = d.client.Get(ctx, "/v1/local", nil, &local)
-	}
-	if errors.Is(err, errClusterRemoved) || err == nil && !slices.Contains(local.Stacks, string(s.Name)) {
+	localErr := d.client.Get(ctx, "/v1/local", nil, &local) // a wait for a removed stack can succeed or fail
+	if ctx.Err() == nil && (errors.Is(localErr, errClusterRemoved) || localErr == nil && !slices.Contains(local.Stacks, string(s.Name))) {
 		return &cli.ExitError{Code: api.CodeSuperseded, Err: fmt.Errorf("%s was removed by `gitswarm down` before it became healthy", s.Name)}
 	}
 	fmt.Fprint(d.app.Stdout, outcome.String())
@@ -150,7 +149,7 @@ func (d *deployer) await(ctx context.Context, s *snapshot, result api.UpResult) 
 		stack.Rollout != nil && stack.Rollout.ID > result.After && stack.Rollout.FailedBy != "" {
 		fmt.Fprintf(d.app.Stdout, "for the containers' output, run: gitswarm logs %s --revision %.7s\n", s.Name, swarm.Revision(stack.Rollout.Revision).Commit())
 	}
-	if err != nil {
+	if err := cmp.Or(err, localErr); err != nil {
 		return err
 	}
 	writeURLs(d.app.Stdout, local, s.Name)

@@ -1,0 +1,55 @@
+package up
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/manager/api"
+)
+
+// The outcome of a wait depends on how far a concurrent `gitswarm down` has got.
+func TestRemovalIsReportedWhateverTheWaitSaw(t *testing.T) {
+	for _, tt := range []struct {
+		wait   int
+		stacks []string
+		want   int
+	}{
+		{api.CodeHealthy, nil, api.CodeSuperseded},
+		{1, nil, api.CodeSuperseded}, // stack not found
+		{api.CodeTimeout, []string{"shop"}, api.CodeTimeout},
+	} {
+		responses := map[string]any{
+			"/v1/wait":  api.WaitLine{Outcome: &api.Outcome{Code: tt.wait}},
+			"/v1/local": api.LocalCluster{Stacks: tt.stacks},
+		}
+		socket := filepath.Join(t.TempDir(), "s")
+		listener, err := net.Listen("unix", socket)
+		if err != nil {
+			t.Fatal(err)
+		}
+		handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { json.NewEncoder(w).Encode(responses[r.URL.Path]) })
+		server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: handler}}
+		server.Start()
+		t.Cleanup(server.Close)
+		app := &cli.App{Host: "unix://" + socket, Stdout: io.Discard, Stderr: io.Discard}
+		daemon, err := app.Client()
+		if err != nil {
+			t.Fatal(err)
+		}
+		d := deployer{host: &host{app: app, client: client{daemon, func(context.Context) bool { return true }}}}
+
+		err = d.await(t.Context(), &snapshot{project: &project{Found: gitsync.Found{Name: "shop"}}}, api.UpResult{})
+		if exit, ok := errors.AsType[*cli.ExitError](err); !ok || exit.Code != tt.want {
+			t.Errorf("wait ended with %d, stacks %v: got %#v, want exit code %d", tt.wait, tt.stacks, err, tt.want)
+		}
+	}
+}
