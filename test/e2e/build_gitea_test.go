@@ -36,6 +36,11 @@ func TestBuildOfPullRequestAtGitea(t *testing.T) {
 		"shop/Dockerfile":   serving("released"),
 	})
 	w.propose("feature", map[string]string{"shop/Dockerfile": serving("proposed")})
+	w.until("Gitea has processed the first push", func() bool { // an empty repository has no pull requests
+		var repo struct{ Empty bool }
+		must(t, forge.Call(t.Context(), http.MethodGet, forge.RepoPath(""), nil, &repo))
+		return !repo.Empty
+	})
 	must(t, forge.Call(t.Context(), http.MethodPost, forge.RepoPath("/pulls"), map[string]string{"title": "A change", "head": "feature", "base": "main"}, nil))
 	token := filepath.Join(w.Dir, "token")
 	must(t, os.WriteFile(token, []byte(forge.BotToken), 0o600))
