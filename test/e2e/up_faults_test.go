@@ -18,7 +18,7 @@ func TestWorkflowUpSurvivesACrashAndReportsADown(t *testing.T) {
 	// The change is saved during an outage of two seconds.
 	w.sh(0, "p=$(cat /run/gitswarm/up.pid); kill -9 $p; while [ -e /proc/$p/exe ]; do sleep 0.1; done; echo APP_VERSION=two >site/.env")
 	w.sh(0, "sleep 2; cd slow; (gitswarm up; echo exit $?) >../slow.log 2>&1 &") // restarts the daemon
-	w.waitForOutput(w.host, "curl -sS localhost:8080; cat log", "two")
+	w.waitForOutput(w.host, "curl -sS localhost:8080; cat log slow.log", "hello from two")
 	w.sh(0, "kill $(cat pid)")
 
 	w.waitForOutput(w.host, "cat slow.log", "web 0/1")
