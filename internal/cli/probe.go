@@ -18,7 +18,7 @@ const (
 )
 
 // do sends a request, and warns if the daemon hangs. There is no timeout, because some requests, such
-// as a backup, rightly take hours, and because a daemon that resumes still carries out the request.
+// as a backup, can take hours, and because a daemon that resumes still executes the request.
 func (c *Client) do(request *http.Request) (*http.Response, error) {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
@@ -50,7 +50,7 @@ func (c *Client) warnIfHung(ctx context.Context, authorization []string) {
 	}
 }
 
-// probe sends a request that a working daemon answers at once.
+// probe sends a request that a working daemon responds to immediately.
 func (c *Client) probe(ctx context.Context, authorization []string) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

@@ -13,7 +13,7 @@ func web(tag string, replicas int, more ...string) string {
 
 const quick = "      update_config: {monitor: 200ms}\n"
 
-// watched outlasts an image that exits by itself, also if a busy machine reports the exit late.
+// watched is a monitor period that covers a crashing image's exit, even if it is reported late.
 const watched = "      update_config: {monitor: 10s}\n      rollback_config: {monitor: 200ms}\n"
 
 func TestAnImageThatDiesAfterTwoSecondsCostsOneReplicaOfTen(t *testing.T) {
