@@ -81,13 +81,46 @@ func (s *Store) readIndex() (uint64, error) {
 		s.settled.Store(term)
 	}
 	committed := s.raft.CommitIndex()
-	if err := s.raft.VerifyLeader().Error(); err != nil {
-		return 0, s.reason(err)
-	}
-	if s.raft.CurrentTerm() != term {
-		return 0, ErrNotLeader
+	if err := s.verifyLeader(term); err != nil {
+		return 0, err
 	}
 	return s.lastCommand(committed)
+}
+
+// verifyLeader returns once a quorum has accepted a request of the term that was sent after the call.
+// Raft's VerifyLeader also counts responses to earlier requests, and those may have waited in a socket
+// while this manager was paused and another one was elected.
+func (s *Store) verifyLeader(term uint64) error {
+	var sent uint64
+	if s.transport != nil {
+		sent = s.transport.requests.Load()
+	}
+	for {
+		if err := s.raft.VerifyLeader().Error(); err != nil {
+			return s.reason(err)
+		}
+		if s.raft.CurrentTerm() != term {
+			return ErrNotLeader
+		}
+		if s.transport == nil || s.quorumAccepted(term, sent) {
+			return nil
+		}
+	}
+}
+
+// quorumAccepted reports whether a quorum has accepted requests that are newer than the given one.
+func (s *Store) quorumAccepted(term, after uint64) bool {
+	voters, accepted := 0, 0
+	for _, server := range s.servers() {
+		if server.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		if last, _ := s.transport.answered(server.Address); server.ID == raft.ServerID(s.node) || last.term == term && last.request > after {
+			accepted++
+		}
+	}
+	return accepted > voters/2
 }
 
 // lastCommand is the index of the last command up to that entry. Raft's own

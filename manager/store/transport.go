@@ -2,6 +2,7 @@ package store
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -28,6 +29,8 @@ type transport struct {
 
 	mu      sync.Mutex
 	answers map[raft.ServerAddress]answer
+
+	requests atomic.Uint64 // numbers the AppendEntries requests in the order in which they are sent
 }
 
 // answer is what another manager said last.
@@ -35,6 +38,8 @@ type answer struct {
 	at   time.Time
 	term uint64 // of this manager's, in which it asked
 	has  uint64 // up to here the other's log is this one's
+
+	request uint64 // number of the newest request of that term that the other accepted as its leader's
 }
 
 func newTransport(peers Peers, address, incarnation string, logger hclog.Logger) *transport {
@@ -50,6 +55,7 @@ func newTransport(peers Peers, address, incarnation string, logger hclog.Logger)
 
 // AppendEntries implements raft.Transport; heartbeats come this way.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
+	number := t.requests.Add(1)
 	if err := t.NetworkTransport.AppendEntries(id, target, request, response); err != nil {
 		return err
 	}
@@ -60,6 +66,9 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r
 		a = answer{term: request.Term} // entries may have been taken back since
 	}
 	a.at = time.Now()
+	if response.Term <= request.Term {
+		a.request = max(a.request, number)
+	}
 	if response.Success {
 		a.has = max(a.has, request.PrevLogEntry+uint64(len(request.Entries))) // a heartbeat has neither
 	}
