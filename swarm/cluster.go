@@ -57,6 +57,8 @@ type ClusterSettings struct {
 	API    APISettings    `cbor:"266,keyasint,omitzero"`
 
 	FloatingIP FloatingIPSettings `cbor:"230,keyasint,omitzero"`
+
+	KV KVLimits `cbor:"300,keyasint,omitzero"`
 }
 
 // LoginSettings name the OpenID provider at which people log in.

@@ -52,7 +52,7 @@ type NodeCopy struct {
 // Level is what this build knows of the log's commands and of assignments. It grows
 // by one with each release that adds a command or a field of one of them; managers
 // tell each other by NodeDescription.Level.
-const Level = 19
+const Level = 20
 
 // PeerPort is the TCP port on which nodes send each other volumes and images.
 const PeerPort = 23772

@@ -77,6 +77,9 @@ type TaskSpec struct {
 	Leased bool `cbor:"131,keyasint,omitempty"`
 
 	HostAccess HostAccess `cbor:"200,keyasint,omitzero"`
+
+	// KV is set if the container's network namespace serves the key-value store; see KVHost.
+	KV bool `cbor:"300,keyasint,omitempty" json:",omitempty"`
 }
 
 // HostAccess is how a node judges the bind mounts and devices of a spec, by the paths that

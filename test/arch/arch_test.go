@@ -30,7 +30,7 @@ var homes = map[string][]string{
 	"github.com/hashicorp/raft":              {"manager/store"},
 	"github.com/hashicorp/raft-wal":          {"manager/store"},
 	"github.com/hashicorp/go-memdb":          {"manager/store"},
-	"github.com/tidwall/btree":               {"manager/store"},
+	"github.com/tidwall/btree":               {"manager/store", "internal/kv"},
 	"github.com/google/go-containerregistry": {"manager/registry", "internal/testutil/lab", "packaging/image"},
 	"github.com/containerd/containerd":       {"nodeagent/runtime", "nodeagent/runtime/shim"},
 	"github.com/vishvananda/netlink":         {"internal/floatingip", "nodeagent/network", "nodeagent/network/addresses", "nodeagent/network/balancing", "nodeagent/network/connections", "nodeagent/network/doctor", "nodeagent/network/notifications"},
