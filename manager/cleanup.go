@@ -16,7 +16,7 @@ import (
 const cleanupInterval = time.Hour
 
 // cleanUpHourly runs periodic garbage collection. It:
-//   - deletes orphaned volumes, and the old copies of moved volumes, after their retention period
+//   - deletes orphaned volumes and keyspaces, and the old copies of moved volumes, after their retention period
 //   - deletes the git objects of removed sources
 //   - rotates old keys
 //
@@ -41,6 +41,13 @@ func (l *leader) cleanUp(ctx context.Context) error {
 	if expired := expiredVolumes(view, l.store.Now()); len(expired) > 0 {
 		if err := l.propose(ctx, store.Command{DropVolumes: expired}); err != nil {
 			return fmt.Errorf("drop expired volumes: %w", err)
+		}
+	}
+	for _, keyspace := range view.Keyspaces() {
+		if !keyspace.Orphan.IsZero() && l.store.Now().Sub(keyspace.Orphan) >= swarm.VolumeKept {
+			if err := l.propose(ctx, store.Command{DropKeyspace: &keyspace.Stack}); err != nil {
+				return fmt.Errorf("drop expired keyspace: %w", err)
+			}
 		}
 	}
 	if err := cluster.RotateOldKeys(ctx, l.store); err != nil {

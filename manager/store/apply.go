@@ -160,6 +160,12 @@ func (ch *change) command(c Command) error {
 	case c.Audit != nil:
 		ch.audit(*c.Audit)
 		return nil
+	case c.WriteKV != nil:
+		ch.writeKV(*c.WriteKV)
+		return nil
+	case c.DropKeyspace != nil:
+		ch.dropKeyspace(*c.DropKeyspace)
+		return nil
 	case c.SetIdle != nil:
 		ch.setIdle(*c.SetIdle)
 		return nil
@@ -252,6 +258,9 @@ func (ch *change) dropVolumes(volumes []swarm.KeptVolume) error {
 				remove(ch.txn, tableVolumes, kept)
 			}
 			ch.event(swarm.Event{Kind: "volume", Node: v.Node, Text: "volume " + v.ID.Shown() + " was released" + ch.byWhom()})
+			if !kept.Moved() {
+				ch.dropKeyspaceWithVolumes(swarm.ServiceID(v.ID).Stack())
+			}
 		default:
 			remove(ch.txn, tableVolumes, kept)
 			ch.removeFromReport(kept)

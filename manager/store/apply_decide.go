@@ -266,6 +266,7 @@ func (ch *change) gone(record swarm.StackRecord) {
 		}
 	}
 	remove(ch.txn, tableStacks, record)
+	ch.orphanKeyspace(record)
 }
 
 // reportStatus writes what agents said. States only grow and an ended task

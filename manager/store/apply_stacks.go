@@ -90,6 +90,7 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
 	if source != "" || s.Applied != nil {
 		ch.noteVariables(&record, s)
 	}
+	ch.adoptKeyspace(record)
 	ch.record(record)
 	return nil
 }
@@ -145,6 +146,7 @@ func (ch *change) rename(from, to swarm.StackName) (swarm.StackRecord, bool) {
 	remove(ch.txn, tableStacks, record)
 	ch.marks.stack(from)
 	record.Name = to
+	ch.renameKeyspace(from, to)
 
 	for _, t := range values(ch.tasks.of(from)) {
 		t.Service = swarm.NewServiceID(to, t.Service.Name())

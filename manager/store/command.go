@@ -83,6 +83,9 @@ type Command struct {
 	PutStateBackup   *swarm.StateBackup  `cbor:"137,keyasint,omitempty"` // the leader
 	ImportBackups    *ImportBackups      `cbor:"139,keyasint,omitempty"` // the leader
 	UpdateStandby    *UpdateStandby      `cbor:"138,keyasint,omitempty"` // the leader
+
+	WriteKV      *writeKV         `cbor:"300,keyasint,omitempty"` // the leader, through Store.WriteKV
+	DropKeyspace *swarm.StackName `cbor:"301,keyasint,omitempty"` // operator, or time; ignored while the stack exists
 }
 
 // SawSource records that a source answered, or why it did not.

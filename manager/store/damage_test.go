@@ -308,7 +308,7 @@ func TestAnUnknownCommandStopsTheManager(t *testing.T) {
 			p := newPlace(t)
 			s := p.open(t)
 			propose(t, s, putSource("main"))
-			if _, err := s.append(entry); !errors.Is(err, ErrFailed) {
+			if err := s.append(entry).err; !errors.Is(err, ErrFailed) {
 				t.Errorf("got %v", err)
 			}
 			if _, err := s.Propose(t.Context(), putSource("late")); !errors.Is(err, ErrFailed) {

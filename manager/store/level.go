@@ -209,6 +209,10 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.UserToken]("Jobs"):                JobsLevel,
 		fieldOf[swarm.UserToken]("People"):              LoginLevel,
 
+		fieldOf[Command]("WriteKV"):          swarm.KVLevel,
+		fieldOf[Command]("DropKeyspace"):     swarm.KVLevel,
+		fieldOf[swarm.ClusterSettings]("KV"): swarm.KVLevel,
+
 		fieldOf[Command]("PutVariables"):     swarm.VariablesLevel,
 		fieldOf[swarm.Rendered]("Variables"): swarm.VariablesLevel,
 

@@ -20,6 +20,8 @@ type machine struct {
 	read  readEntries
 	latch *latch
 
+	kvBytes atomic.Int64 // of key-value writes since the last compaction by size
+
 	agreed   *mark  // optional: follows what is applied
 	replayed uint64 // entries up to here are in the state already, and raft has yet to bring them; else 0
 }
@@ -53,6 +55,10 @@ func (m *machine) Apply(entry *raft.Log) any {
 	}
 	if err != nil {
 		return err
+	}
+	if c.WriteKV != nil {
+		m.kvBytes.Add(int64(len(entry.Data)))
+		return touched.kvResponses
 	}
 	return nil
 }

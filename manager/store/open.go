@@ -69,7 +69,7 @@ func open(cfg Config) (_ *Store, err error) {
 		return nil, err
 	}
 	s := &Store{node: cfg.Node, peers: cfg.Peers, latch: newLatch(), machine: &machine{clock: clock{wall: cfg.Clock}}, lock: locked, closed: make(chan struct{})}
-	s.machine.latch = s.latch
+	s.machine.latch, s.trailingLogs = s.latch, cfg.TrailingLogs
 	s.endWaits = sync.OnceFunc(func() { close(s.closed) })
 	if s.log, err = openLog(filepath.Join(cfg.Dir, logDir), cfg.Dir, cfg.Keyring, cfg.files(), s.latch); err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -145,44 +146,54 @@ func (s *Store) Accept(ctx context.Context, entry []byte) (uint64, error) {
 // appendFor appends one entry here, which c was read from, and waits for it as
 // long as ctx lasts.
 func (s *Store) appendFor(ctx context.Context, c Command, entry []byte) (index uint64, err error) {
+	result := s.appendEntry(ctx, c, entry)
+	return result.index, result.err
+}
+
+// appendResult is the outcome of one log entry.
+type appendResult struct {
+	index uint64
+	kv    []kv.Response // of a WriteKV command
+	err   error
+}
+
+// appendEntry is appendFor with the complete result.
+func (s *Store) appendEntry(ctx context.Context, c Command, entry []byte) appendResult {
 	if err := s.understood(c); err != nil {
-		return 0, err
+		return appendResult{err: err}
 	}
-	type outcome struct {
-		index uint64
-		err   error
-	}
-	done := make(chan outcome, 1)
+	done := make(chan appendResult, 1)
 	go func() { // ends when raft answers
 		if c.Term != 0 && c.Term != s.raft.CurrentTerm() {
-			done <- outcome{0, fmt.Errorf("%w: term %d has ended", ErrStale, c.Term)}
+			done <- appendResult{err: fmt.Errorf("%w: term %d has ended", ErrStale, c.Term)}
 			return
 		}
 		defer s.machine.read.keep(entry, c)()
-		index, err := s.append(entry)
-		done <- outcome{index, err}
+		done <- s.append(entry)
 	}()
 	select {
-	case o := <-done:
-		return o.index, o.err
+	case result := <-done:
+		return result
 	case <-ctx.Done():
-		return 0, fmt.Errorf("%w: %w", ErrUncertain, ctx.Err())
+		return appendResult{err: fmt.Errorf("%w: %w", ErrUncertain, ctx.Err())}
 	case <-s.closed:
-		return 0, s.over()
+		return appendResult{err: s.over()}
 	}
 }
 
 // append waits for one entry.
-func (s *Store) append(entry []byte) (uint64, error) {
+func (s *Store) append(entry []byte) appendResult {
 	if s.leaving.Load() {
-		return 0, ErrNotLeader
+		return appendResult{err: ErrNotLeader}
 	}
 	future := s.raft.Apply(entry, 0)
 	if err := future.Error(); err != nil {
-		return 0, s.reason(err)
+		return appendResult{err: s.reason(err)}
 	}
-	err, _ := future.Response().(error)
-	return future.Index(), err
+	result := appendResult{index: future.Index()}
+	result.err, _ = future.Response().(error)
+	result.kv, _ = future.Response().([]kv.Response)
+	return result
 }
 
 // pause waits a moment, or returns why there is nothing to wait for.

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-memdb"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
+	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -52,6 +53,8 @@ type row struct {
 
 	Receiver *swarm.Receiver `cbor:"170,keyasint,omitempty"`
 	Told     *swarm.Told     `cbor:"172,keyasint,omitempty"`
+
+	KV *kv.Record `cbor:"300,keyasint,omitempty"`
 }
 
 // stateWriter writes rows, each with its length before it.
@@ -98,6 +101,11 @@ func writeState(to io.Writer, txn *memdb.Txn) error {
 	writeTable(w, txn, tableTold, func(v *swarm.Told) row { return row{Told: v} })
 	writeTable(w, txn, tableBackupTargets, func(v *swarm.BackupTarget) row { return row{BackupTarget: v} })
 	writeTable(w, txn, tableStateBackups, func(v *swarm.StateBackup) row { return row{StateBackup: v} })
+	for keyspace := range each[kv.Keyspace](txn, tableKeyspaces, byID) {
+		for record := range keyspace.Records() {
+			w.row(row{KV: &record})
+		}
+	}
 	rows := w.rows
 	w.row(row{Rows: &rows})
 
@@ -335,6 +343,8 @@ func (r row) put(txn *memdb.Txn, tasks *tasks) error {
 		return txn.Insert(tableReceivers, r.Receiver)
 	case r.Told != nil:
 		return txn.Insert(tableTold, r.Told)
+	case r.KV != nil:
+		return loadKV(txn, *r.KV)
 	}
 	return errors.New("empty row")
 }

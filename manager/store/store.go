@@ -77,6 +77,9 @@ type Store struct {
 	closed    chan struct{} // closed by Close or after a failure; every wait for Raft also selects on it
 	endWaits  func()        // closes closed, once
 	err       error         // of Close
+
+	trailingLogs uint64      // as configured
+	compacting   atomic.Bool // see compactLargeLog
 }
 
 // reason turns raft's errors into the store's.

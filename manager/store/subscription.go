@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -34,6 +35,10 @@ type marks struct {
 	hosts      bool
 	index      uint64 // of the command that was applied last
 	changed    uint64 // of the last one that touched anything
+
+	// These are set for a single command, and subscriptions do not see them.
+	kv          []kvChange
+	kvResponses []kv.Response
 }
 
 func newMarks() marks {
@@ -130,6 +135,7 @@ func (s *Subscription) touch(m marks) {
 type hub struct {
 	mu            sync.Mutex
 	subscriptions map[*Subscription]bool
+	kvWatches     map[swarm.StackName]map[*kvWatch]bool
 	index         uint64 // of the command that was applied last
 	changed       uint64 // of the last one that touched anything
 }
@@ -162,4 +168,5 @@ func (h *hub) publish(index uint64, m marks, commit func()) {
 	for s := range h.subscriptions {
 		s.touch(m)
 	}
+	h.wakeKVWatches(m)
 }

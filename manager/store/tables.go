@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-memdb"
 
+	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -118,6 +119,7 @@ func schema() *memdb.DBSchema {
 	table(s, tableIssuers, key[Issuer]{func(v *Issuer) string { return v.Name }})
 	table(s, tableReceivers, key[swarm.Receiver]{func(v *swarm.Receiver) string { return v.Name }})
 	table(s, tableTold, key[swarm.Told]{func(*swarm.Told) string { return tableTold }})
+	table(s, tableKeyspaces, key[kv.Keyspace]{func(v *kv.Keyspace) string { return string(v.Stack) }})
 	table(s, tableAudit, key[numbered]{func(v *numbered) string { return eventKey(v.Number) }})
 	table(s, tableEvents, key[numbered]{func(v *numbered) string { return eventKey(v.Number) }})
 

@@ -13,6 +13,7 @@ import (
 func (s *Store) watchLeader() {
 	for {
 		s.setSnapshotInterval()
+		s.compactLargeLog()
 		_, leader := s.raft.LeaderWithID()
 		limit := silenceLimit(s.servers(), raft.ServerID(s.node), leader)
 		moment := patience
