@@ -18,7 +18,7 @@ func Remedy(grant swarm.Grant) string {
 
 // CheckGrant rejects a grant that can never match.
 func CheckGrant(grant swarm.Grant) error {
-	rules := []string{DockerAPI, hostName}
+	rules := []string{DockerAPI, hostName, swarm.GrantKVRead, swarm.GrantKVWrite}
 	for _, rule := range Builtin() {
 		rules = append(rules, rule.Name)
 	}
@@ -28,6 +28,8 @@ func CheckGrant(grant swarm.Grant) error {
 		return fmt.Errorf("rule %q is unknown: use one of %s", grant.Rule, strings.Join(slices.Compact(rules), ", "))
 	case !isStackName(string(grant.Stack)):
 		return fmt.Errorf("invalid stack name %q: names are lower case, and wildcards are not supported; add one grant per stack", grant.Stack)
+	case (grant.Rule == swarm.GrantKVRead || grant.Rule == swarm.GrantKVWrite) && !isStackName(grant.Value):
+		return fmt.Errorf("%s needs the name of the stack whose keys to share, for example `gitswarm policy grant %s %[1]s config`", grant.Rule, grant.Stack)
 	case strings.ContainsAny(grant.Service, "*?/, "):
 		return fmt.Errorf("invalid service name %q: add one grant per service, or omit the service to allow all services", grant.Service)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	kvserver "github.com/gitswarm/gitswarm/internal/kv/server"
 	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager"
@@ -61,6 +62,7 @@ type Parts struct {
 	Hosts      *certificates.Renewer
 	News       *notify.Notifier
 	Previews   *pullrequests.Runner
+	KV         *kvserver.Server
 
 	log *slog.Logger
 }
@@ -78,6 +80,7 @@ func Manager(c Config) (_ *Parts, err error) {
 	if p.Store, err = store.Open(c.Store); err != nil {
 		return nil, err
 	}
+	p.KV = kvserver.New(p.Store, p.log)
 	p.Blobs, err = blobs.New(blobs.Config{
 		Dir: c.BlobsDir, Keyring: c.Store.Keyring, Log: c.Log,
 		Peers: func() []blobs.Peer { return p.Peers.Blobs(node, p.Store) },
@@ -168,6 +171,7 @@ func (p *Parts) Run(ctx context.Context, s ServeConfig) error {
 	group.Go(func() error { return p.waitForStoreFailure(ctx) })
 	group.Go(func() error { p.Leader.Run(ctx); return nil })
 	group.Go(func() error { return p.Dispatcher.Run(ctx) })
+	group.Go(func() error { return p.KV.Run(ctx) })
 	group.Go(func() error { p.Peers.Seek(ctx, p.Store, s.Seek); return nil })
 	group.Go(func() error { return wire.Serve(ctx, s.Nodes, s.Services) })
 	if s.Agents != nil {
