@@ -136,13 +136,34 @@ func live(ctx context.Context, config Config, next *successor, restart func()) e
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return d.answer(ctx, listener) })
 	group.Go(func() error { return d.serveDocker(ctx) })
-	group.Go(func() error { return d.keepManager(ctx) })
-	group.Go(func() error { return d.keepAgent(ctx) })
+	d.runNode(ctx, group)
 	group.Go(func() error { return d.watchAddress(ctx) })
 	group.Go(func() error { return d.serveMetrics(ctx) })
 	group.Go(func() error { return releaseWhenIdle(ctx, readHeap, supervisor.ReleaseMemory) })
 	config.Log.Info("daemon started", "build", build.Version().Build, "socket", config.Socket())
 	return group.Wait()
+}
+
+// managerLinger is how long the manager may outlive the agent's context. It is too short for the
+// manager to mark its own node as down.
+const managerLinger = time.Second
+
+// runNode starts the agent, the key-value API and the manager, which stop in that order. Containers
+// that are stopped with the host can therefore release their locks, and the manager commits the
+// writes that are in progress.
+func (d *daemon) runNode(ctx context.Context, group *errgroup.Group) {
+	kvCtx, stopKV := context.WithCancel(context.WithoutCancel(ctx))
+	managerCtx, stopManager := context.WithCancel(context.WithoutCancel(ctx))
+	context.AfterFunc(ctx, func() { time.AfterFunc(managerLinger, stopManager) })
+	group.Go(func() error {
+		defer stopKV()
+		return d.keepAgent(ctx)
+	})
+	group.Go(func() error {
+		defer stopManager()
+		return d.serveKV(kvCtx)
+	})
+	group.Go(func() error { return d.keepManager(managerCtx) })
 }
 
 // startPatience is how long a machine whose manager starts lets people wait for

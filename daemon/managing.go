@@ -92,7 +92,7 @@ func (d *daemon) openManager(ctx context.Context, now membership) (_ *runningMan
 	}
 	m.address = now.place.Advertise
 	m.port = identity.Listen(m.bound, func() *tls.Config {
-		return now.self.Server(identity.ProtocolRaft, identity.ProtocolWire, identity.ProtocolAPI, identity.ProtocolDomain, identity.ProtocolDocker)
+		return now.self.Server(identity.ProtocolRaft, identity.ProtocolWire, identity.ProtocolAPI, identity.ProtocolDomain, identity.ProtocolDocker, identity.ProtocolKV)
 	}, d.config.Log)
 	if m.Parts, err = m.assemble(); err != nil {
 		return nil, err
@@ -186,7 +186,7 @@ func (m *runningManager) run(ctx context.Context, seek func(context.Context) []s
 		Services: wire.Services{Join: control, Admit: control.Admit, Enter: control.Enter, Refusals: m.port.Refusals()},
 	}
 	forwarded := m.port.For(identity.ProtocolAPI) // before Serve, which closes connections that have no listener
-	domain, workers := m.port.For(identity.ProtocolDomain), m.port.For(identity.ProtocolDocker)
+	domain, workers, kvNodes := m.port.For(identity.ProtocolDomain), m.port.For(identity.ProtocolDocker), m.port.For(identity.ProtocolKV)
 
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return m.port.Serve(ctx) })
@@ -197,6 +197,7 @@ func (m *runningManager) run(ctx context.Context, seek func(context.Context) []s
 	group.Go(func() error { return m.serveUsers(ctx) })
 	group.Go(func() error { return m.api.ServeDomain(ctx, domain) })
 	group.Go(func() error { return m.serveWorkers(ctx, workers) })
+	group.Go(func() error { return m.serveKVNodes(ctx, kvNodes) })
 	return group.Wait()
 }
 

@@ -241,7 +241,7 @@ func (w *worker) endpointConfig() (network.Endpoint, bool) {
 		Task: w.id, Service: w.task.Service, Slot: w.task.Slot, Addresses: w.task.Addresses, Replica: !w.task.Run,
 	}
 	if w.spec != nil {
-		endpoint.Hostname, endpoint.Hosts, endpoint.DNS = w.spec.Hostname, w.spec.ExtraHosts, w.spec.DNS
+		endpoint.Hostname, endpoint.Hosts, endpoint.DNS = w.spec.Hostname, w.spec.Hosts(), w.spec.DNS
 		endpoint.TakesPorts = w.task.TakesPorts
 	}
 	if inputs.hostPorts {

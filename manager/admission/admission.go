@@ -243,10 +243,11 @@ func (c Control) Admit(peer identity.Peer, protocol string) error {
 		return identity.ErrCluster
 	}
 	node, known := view.Node(peer.Node)
+	forWorkers := protocol == identity.ProtocolWire || protocol == identity.ProtocolDocker || protocol == identity.ProtocolKV
 	switch {
 	case view.Removed(peer.Node):
 		return wire.ErrRemoved
-	case protocol != identity.ProtocolWire && protocol != identity.ProtocolDocker && known && node.Role == swarm.RoleWorker && !c.keepsLog(node.ID) && c.hearsLeader():
+	case !forWorkers && known && node.Role == swarm.RoleWorker && !c.keepsLog(node.ID) && c.hearsLeader():
 		return identity.ErrRole
 	}
 	return nil

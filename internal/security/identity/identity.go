@@ -28,6 +28,7 @@ const (
 
 	ProtocolDomain = "gitswarm-domain" // HTTP/1.1 from reverse proxies: the users' API on its domain
 	ProtocolDocker = "gitswarm-docker" // HTTP/1.1 from workers: their containers' Docker API requests
+	ProtocolKV     = "gitswarm-kv"     // internal/kv/rpc from any node: its containers' key-value requests
 )
 
 // Peer is what a verified certificate says of its holder.

@@ -63,6 +63,9 @@ func (s *service) create(r *task.CreateTaskRequest) (_ *container, err error) {
 	if err := work.Relay.open(); err != nil {
 		return nil, err
 	}
+	if err := work.KV.open(); err != nil {
+		return nil, err
+	}
 	complainInto(filepath.Join(r.Bundle, "log"))
 	c := &container{
 		runner: runner{s.children, work.Runner, work.Root, r.Bundle}, id: r.ID, socket: s.socket, work: work, tty: r.Terminal,

@@ -24,6 +24,7 @@ type Work struct {
 	Root    string // folder of that runtime's records
 	Process string // optional: file in memory with a Process
 	Relay   Relay  // optional
+	KV      KV     // optional
 	Lease   string // optional: file with the lease without which the container must not run
 }
 
@@ -49,6 +50,9 @@ func (w Work) URL() *url.URL {
 	if w.Relay != (Relay{}) {
 		query["relay"] = []string{w.Relay.Socket, w.Relay.Daemon, w.Relay.Name}
 	}
+	if w.KV != (KV{}) {
+		query["kv"] = []string{w.KV.NetNS, w.KV.Address, w.KV.Daemon, w.KV.Task}
+	}
 	return &url.URL{Scheme: scheme, Path: w.Dir, RawQuery: query.Encode()}
 }
 
@@ -73,9 +77,13 @@ func parseWork(text string) (Work, error) {
 	if told := query["relay"]; len(told) == 3 {
 		relay = Relay{told[0], told[1], told[2]}
 	}
+	var kv KV
+	if fields := query["kv"]; len(fields) == 4 {
+		kv = KV{fields[0], fields[1], fields[2], fields[3]}
+	}
 	return Work{
 		Dir: u.Path, Relay: relay, Log: tasklog.Options{Size: size, Files: files}, Stdin: stdin, Cgroup: query.Get("cgroup"),
 		HostPID: hostPID, Runner: query.Get("runner"), Root: query.Get("root"), Process: query.Get("process"),
-		Lease: query.Get("lease"),
+		Lease: query.Get("lease"), KV: kv,
 	}, nil
 }
