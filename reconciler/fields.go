@@ -44,6 +44,7 @@ var composeKeys = map[string]string{
 	"Share":       "resource shares",
 	"PostStart":   "post_start",
 	"PreStop":     "pre_stop",
+	"KV":          "x-gitswarm.kv",
 
 	"Endpoint":      "endpoint_mode",
 	"Reservations":  "resources.reservations",

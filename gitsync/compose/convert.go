@@ -62,6 +62,7 @@ func (c *conversion) stack() (rendered, error) {
 		return rendered{}, err
 	}
 	c.analysis(stack)
+	c.keyValueStore(stack)
 	c.imageUpdates(stack)
 	c.leftOut()
 	stack.Networks = c.networks()

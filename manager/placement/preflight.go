@@ -47,6 +47,7 @@ func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared
 	found = append(found, unsupportedCgroupParents(view, stackView)...)
 	found = append(found, unsupportedPreStart(view, stackView)...)
 	found = append(found, unsupportedSockets(view, stackView)...)
+	found = append(found, unsupportedKV(view, stackView)...)
 	found = append(found, unsupportedPortTakeover(view, stackView)...)
 	found = append(found, unsupportedAnalysis(view, stackView)...)
 	found = append(found, unsupportedImageUpdates(view, stackView)...)

@@ -27,6 +27,7 @@ func RestoreSpec(id swarm.TaskID, service swarm.Service, r swarm.Restore, idle b
 		spec.StopGrace = max(spec.StopGrace, databaseStopGrace)
 	}
 	spec.HostNet, spec.NetworkOf, spec.Leased = false, "", false // clients could reach it in either network
+	spec.KV = false                                              // a staged copy must not join the cluster that the real service is part of
 	spec.ExtraHosts = slices.Concat(ownNames(service, r.Service.Stack()), spec.ExtraHosts)
 	if r.Staging.Drill { // it runs next to the real service, and must not compete with it
 		spec.Networks, spec.Devices, spec.GPUs, spec.HostPID, spec.HostIPC, spec.OOMScoreAdj = nil, nil, swarm.GPUs{}, false, false, 1000

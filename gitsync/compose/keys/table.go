@@ -62,6 +62,9 @@ func topKeys() []Row {
 		honoured("x-gitswarm.http", "default for services that do not set http: their Traefik labels create no routes").of("false"),
 		honoured("x-gitswarm.http", "").of("true"),
 		refused("x-gitswarm.http", "must be true or false; define routes under a service's x-gitswarm"),
+		honoured("x-gitswarm.kv", "default for services that do not set kv: their containers reach the stack's [key-value store](../guides/key-value-store.md) at `consul:8500`").of("true"),
+		honoured("x-gitswarm.kv", "").of("false"),
+		refused("x-gitswarm.kv", "must be true or false"),
 		refused("models.**", "models are not supported; run the model as a service"),
 		refused("jobs.**", "not supported; use a service with deploy.mode: replicated-job"),
 	}
