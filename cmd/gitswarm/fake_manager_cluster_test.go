@@ -101,6 +101,7 @@ func (c *fakeManager) Configure(_ context.Context, change api.Change, by string)
 		key = "GSKEY-1-made"
 		cluster.UnlockKey = []byte(key)
 	}
+	cluster.Settings.KV = change.KV.Apply(cluster.Settings.KV)
 	if change.CertExpiry != nil {
 		cluster.Settings.CertExpiry = *change.CertExpiry
 	}

@@ -63,19 +63,19 @@ func (r BuildSettingsChange) parse() (control.BuildChange, error) {
 	}
 	integer := func(text string) (int64, error) { return strconv.ParseInt(text, 10, 64) }
 	var errs [8]error
-	c.NanoCPUs, errs[0] = parseBuildLimit("cpus", r.BuildCPUs, nanoCPUs, 1e8, 1024e9, "a number from 0.1 to 1024")
-	c.Memory, errs[1] = parseBuildLimit("memory", r.BuildMemory, units.RAMInBytes, minBuildBytes, maxBuildBytes, sizes)
-	c.Pids, errs[2] = parseBuildLimit("pids", r.BuildPids, integer, 64, 1e6, "a number from 64 to 1000000")
-	c.Disk, errs[3] = parseBuildLimit("disk", r.BuildDisk, units.RAMInBytes, minBuildBytes, maxBuildBytes, sizes)
-	c.Timeout, errs[4] = parseBuildLimit("timeout", r.BuildTimeout, time.ParseDuration, time.Second, 24*time.Hour, "a duration from 1s to 24h")
-	c.Cache, errs[5] = parseBuildLimit("cache", r.BuildCache, units.RAMInBytes, minBuildBytes, maxBuildBytes, sizes)
+	c.NanoCPUs, errs[0] = parseLimit("build-cpus", r.BuildCPUs, nanoCPUs, 1e8, 1024e9, "a number from 0.1 to 1024")
+	c.Memory, errs[1] = parseLimit("build-memory", r.BuildMemory, units.RAMInBytes, minBuildBytes, maxBuildBytes, sizes)
+	c.Pids, errs[2] = parseLimit("build-pids", r.BuildPids, integer, 64, 1e6, "a number from 64 to 1000000")
+	c.Disk, errs[3] = parseLimit("build-disk", r.BuildDisk, units.RAMInBytes, minBuildBytes, maxBuildBytes, sizes)
+	c.Timeout, errs[4] = parseLimit("build-timeout", r.BuildTimeout, time.ParseDuration, time.Second, 24*time.Hour, "a duration from 1s to 24h")
+	c.Cache, errs[5] = parseLimit("build-cache", r.BuildCache, units.RAMInBytes, minBuildBytes, maxBuildBytes, sizes)
 	c.Allow, errs[6] = parseBuildAllow(r.BuildAllow)
-	c.WriteRate, errs[7] = parseBuildLimit("write-rate", r.BuildWriteRate, units.RAMInBytes, 1<<20, 100<<30,
+	c.WriteRate, errs[7] = parseLimit("build-write-rate", r.BuildWriteRate, units.RAMInBytes, 1<<20, 100<<30,
 		"a size per second from 1m to 100g, such as 50m")
 	return c, cmp.Or(errs[:]...)
 }
 
-func parseBuildLimit[T ~int64](name string, text *string, parse func(string) (T, error), least, most T, want string) (*T, error) {
+func parseLimit[T ~int | ~int64](name string, text *string, parse func(string) (T, error), least, most T, want string) (*T, error) {
 	if text == nil {
 		return nil, nil
 	}
@@ -84,7 +84,7 @@ func parseBuildLimit[T ~int64](name string, text *string, parse func(string) (T,
 	}
 	value, err := parse(*text)
 	if err != nil || value < least || value > most {
-		return nil, Invalid(fmt.Sprintf("invalid --build-%s %q", name, *text), "must be "+want+", or '' for the default")
+		return nil, Invalid(fmt.Sprintf("invalid --%s %q", name, *text), "must be "+want+", or '' for the default")
 	}
 	return &value, nil
 }

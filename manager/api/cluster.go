@@ -52,6 +52,7 @@ type Cluster struct {
 	HTTPNodes     string   `json:"httpNodes,omitempty" doc:"label that selects the nodes serving HTTP routes; defaults to all nodes"`
 	login.ProviderSettings
 	BuildSettings
+	KVLimits
 	RemoteSettings
 
 	FloatingIP       string `json:"floatingIp,omitempty" doc:"address that one healthy ingress node holds at a time"`
@@ -85,6 +86,7 @@ type (
 		HTTPNodes     *string   `json:"httpNodes,omitempty" maxLength:"255" doc:"label (NAME or NAME=VALUE) that selects the nodes serving HTTP routes; empty selects all nodes"`
 		login.ProviderChange
 		BuildSettingsChange
+		KVLimitsChange
 		RemoteSettingsChange
 
 		FloatingIP       *string `json:"floatingIp,omitempty" maxLength:"64" doc:"IPv4 or IPv6 address that one healthy ingress node holds at a time; empty removes it"`
@@ -158,6 +160,7 @@ func (s *Server) getCluster(context.Context, *none) (*body[Cluster], error) {
 		FloatingIP:   settings.FloatingIP.Address, FloatingIPNodes: settings.FloatingIP.Nodes, FloatingIPQuorum: !settings.FloatingIP.NoQuorum,
 	}
 	view.BuildSettings = buildSettingsOf(settings.Builds)
+	view.KVLimits = kvLimitsOf(settings.KV)
 	if signers, _ := signature.Parse(settings.CommitSigners); signers != nil { // invalid lines are skipped
 		view.CommitSigners = signers.Names()
 	}
@@ -236,6 +239,9 @@ func (s *Server) configure(ctx context.Context, in *struct{ Body configureBody }
 		return nil, err
 	}
 	if change.Builds, err = r.BuildSettingsChange.parse(); err != nil {
+		return nil, err
+	}
+	if change.KV, err = r.KVLimitsChange.parse(); err != nil {
 		return nil, err
 	}
 	if change.API, err = r.RemoteSettingsChange.parse(); err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/certificates"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/policy/rulefile"
@@ -24,6 +25,9 @@ const (
 // Configure changes the cluster's settings. If the change enables autolock, it returns the new
 // unlock key.
 func (s *Controller) Configure(ctx context.Context, change control.Change, by string) (unlockKey string, err error) {
+	if change.KV != (control.KVChange{}) && !s.store.Speaks(swarm.KVLevel) {
+		return "", failure.Conflict("cannot set the limits of the key-value store: a manager runs an older version", "run `gitswarm upgrade` first")
+	}
 	err = s.update(ctx, by, func(c *swarm.Cluster) error {
 		settings, err := applyChange(c.Settings, change)
 		if err == nil {
@@ -88,6 +92,7 @@ func applyChange(s swarm.ClusterSettings, change control.Change) (swarm.ClusterS
 		s.HTTPNodes = *v
 	}
 	s.Builds = change.Builds.Apply(s.Builds)
+	s.KV = change.KV.Apply(s.KV)
 	if v := change.Login; v != nil {
 		s.Login = *v
 	}

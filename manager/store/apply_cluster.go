@@ -25,6 +25,7 @@ func (ch *change) putCluster(next swarm.Cluster) error {
 	ch.marks.everything = true
 	if known {
 		ch.recordAccessChanges(old.Settings, next.Settings)
+		ch.recordKVLimits(old.Settings.KV, next.Settings.KV)
 		old.Settings.Grants, old.Settings.API = next.Settings.Grants, next.Settings.API // recorded above
 		for _, text := range clusterChanges(old, next) {
 			ch.event(swarm.Event{Kind: "cluster", Text: text + ch.byWhom()})

@@ -2,6 +2,7 @@ package store
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -20,6 +21,25 @@ func (ch *change) recordAccessChanges(old, next swarm.ClusterSettings) {
 	record(was.Listen != is.Listen, "listen address", is.Listen)
 	record(was.Domain != is.Domain, "domain", is.Domain)
 	record(was.LoginHeader != is.LoginHeader || !slices.Equal(was.LoginProxies, is.LoginProxies), "login proxy header", is.LoginHeader)
+}
+
+// recordKVLimits adds an event if the limits of the key-value store changed. It does not name the
+// defaults, which may differ between the builds that apply the log.
+func (ch *change) recordKVLimits(old, next swarm.KVLimits) {
+	record := func(was, is int64, limit, unit string) {
+		value := fmt.Sprint(is, unit)
+		if is == 0 {
+			value = "its default"
+		}
+		if was != is {
+			ch.event(swarm.Event{Kind: "cluster", Text: "the key-value store's " + limit + " limit was set to " + value + ch.byWhom()})
+		}
+	}
+	record(old.ValueSize, next.ValueSize, "value size", " bytes")
+	record(old.TotalSize, next.TotalSize, "total size", " bytes")
+	record(int64(old.WriteRate), int64(next.WriteRate), "write rate", " per second")
+	record(int64(old.Sessions), int64(next.Sessions), "session", "")
+	record(int64(old.Watches), int64(next.Watches), "watch", "")
 }
 
 // recordGrants adds an event for each of grants that is not in except.

@@ -67,6 +67,7 @@ func writeCluster(a *cli.App, cluster api.Cluster) {
 		{"build nodes", cmp.Or(cluster.BuildNodes, "all nodes")},
 		{"build limits", buildLimitsOf(cluster.BuildSettings)},
 		{"build network", buildAccessOf(cluster.BuildSettings)},
+		{"key-value limits", kvLimitsOf(cluster.KVLimits)},
 		{"OIDC issuer", cli.OrDash(cluster.OIDCIssuer)},
 		{"API address", apiListenOf(cluster.RemoteSettings)},
 		{"API domain", cli.OrDash(cluster.APIDomain)},

@@ -49,6 +49,7 @@ func clusterSetCommand(a *cli.App) *cobra.Command {
 	}
 	addSettingFlags(cmd.Flags())
 	addBuildFlags(cmd.Flags())
+	addKVFlags(cmd.Flags())
 	addRemoteAPIFlags(cmd.Flags())
 	cmd.Args = acceptOnOff(cmd.Flags()).parseArgs
 	return a.ListFlags(cmd)
@@ -96,6 +97,8 @@ func changedSettings(a *cli.App, f *pflag.FlagSet) (map[string]any, error) {
 		"build-cpus": "buildCpus", "build-memory": "buildMemory", "build-pids": "buildPids", "build-disk": "buildDisk",
 		"build-timeout": "buildTimeout", "build-cache": "buildCache", "build-write-rate": "buildWriteRate",
 		"build-nodes": "buildNodes", "build-allow": "buildAllow",
+		"kv-value-size": "kvValueSize", "kv-total-size": "kvTotalSize", "kv-write-rate": "kvWriteRate",
+		"kv-sessions": "kvSessions", "kv-watches": "kvWatches",
 		"oidc-issuer": "oidcIssuer", "oidc-client-id": "oidcClientId", "oidc-groups": "oidcGroups", "oidc-scopes": "oidcScopes",
 		"api-listen": "apiListen", "api-domain": "apiDomain", "login-proxies": "loginProxies", "login-header": "loginHeader",
 	} {

@@ -119,6 +119,7 @@ type Change struct {
 	ConduitPort      *uint16
 	RollbackOnErrors *bool
 	Builds           BuildChange
+	KV               KVChange
 	API              APIChange
 	Grant, Revoke    *swarm.Grant
 	TraefikLabels    *bool
