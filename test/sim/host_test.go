@@ -12,6 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/internal/assemble"
+	"github.com/gitswarm/gitswarm/internal/kv"
+	"github.com/gitswarm/gitswarm/internal/kv/rpc"
+	kvserver "github.com/gitswarm/gitswarm/internal/kv/server"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/manager"
 	"github.com/gitswarm/gitswarm/manager/dispatcher"
@@ -25,6 +28,7 @@ import (
 const (
 	serviceRaft = "raft"
 	serviceWire = "wire"
+	serviceKV   = "kv"
 )
 
 // Folders of a manager.
@@ -45,6 +49,8 @@ type host struct {
 	running *process     // nil while it is down
 	hurt    bool         // its disk was made to fail
 	skew    atomic.Int64 // of its wall clock, in nanoseconds
+
+	kv atomic.Pointer[kvserver.Server] // of the last process, for the clients on this machine
 }
 
 // process is a manager that runs.
@@ -105,6 +111,9 @@ func (h *host) run(p *process) {
 	nodes := h.sim.network.listen(h.name, serviceWire)
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return p.Run(ctx, assemble.ServeConfig{Nodes: nodes}) })
+	h.kv.Store(p.KV)
+	kvNodes := h.sim.network.listen(h.name, serviceKV)
+	group.Go(func() error { return rpc.Serve(ctx, kvNodes, func(net.Conn) kv.Backend { return p.KV.ForOperator() }) })
 	group.Go(func() error {
 		h.sim.rules.follow(ctx, h.name, p.Store)
 		return nil

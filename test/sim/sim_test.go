@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/testutil/kvhistory"
 	"github.com/gitswarm/gitswarm/manager/registry"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -42,10 +43,18 @@ func TestSeeds(t *testing.T) {
 	for seed := first; seed < first+uint64(n); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
+			var history kvhistory.History
 			play(t, seed, *seedFlag != 0, func(s *sim) {
-				s.disturb()
+				if seed%kvEvery == 0 {
+					history = s.disturbWithKVClients()
+				} else {
+					s.disturb()
+				}
 				s.settle()
 			})
+			if seed%kvEvery == 0 {
+				verifyHistory(t, history)
+			}
 		})
 	}
 }
