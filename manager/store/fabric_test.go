@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,6 +26,22 @@ type fabric struct {
 	cut       map[[2]string]bool
 	still     map[string]bool // these answer no question
 	conns     map[[2]string][]net.Conn
+
+	afterRead atomic.Pointer[func()] // if set, called before a response is passed to the manager that dialed
+}
+
+// delayedConn is the dialing end of a connection.
+type delayedConn struct {
+	net.Conn
+	fabric *fabric
+}
+
+func (c delayedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if delay := c.fabric.afterRead.Load(); delay != nil && n > 0 {
+		(*delay)()
+	}
+	return n, err
 }
 
 func newFabric() *fabric {
@@ -127,7 +144,7 @@ func (p *peer) Dial(ctx context.Context, address string) (net.Conn, error) {
 
 	select {
 	case l.conns <- far:
-		return near, nil
+		return delayedConn{near, f}, nil
 	case <-l.closed:
 		return nil, net.ErrClosed
 	case <-ctx.Done():

@@ -26,3 +26,18 @@ func TestWhileLeaderEndsWithLeadership(t *testing.T) {
 		}
 	})
 }
+
+func TestResponsesToEarlierHeartbeatsDoNotConfirmALeader(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, m *managers) {
+		leader := m.leader()
+		deliver := make(chan struct{})
+		m.fabric.afterRead.Store(new(func() { <-deliver }))
+		time.Sleep(200 * time.Millisecond) // both followers respond to a heartbeat
+		m.sever(leader, true)
+
+		time.AfterFunc(10*time.Millisecond, func() { close(deliver) })
+		if _, err := m.stores[leader].ReadIndex(t.Context()); !errors.Is(err, ErrNotLeader) {
+			t.Errorf("ReadIndex after a partition = %v, want ErrNotLeader", err)
+		}
+	})
+}
