@@ -11,11 +11,8 @@ import (
 	"github.com/gitswarm/gitswarm/internal/testutil/stats"
 )
 
-const (
-	// writerHeadStart lets the writer use up its burst, so that the rollout sees the sustained limit.
-	writerHeadStart = time.Second
-	writerDuration  = 5 * time.Second
-)
+// writerHeadStart lets the writer use up its burst, so that the rollout sees the sustained limit.
+const writerHeadStart = time.Second
 
 // compareRollouts measures a rolling update with and without another stack's writes. The update has no
 // monitoring period, which would hide a slowdown.
@@ -27,18 +24,21 @@ func (s *site) compareRollouts(ctx context.Context, out io.Writer, rounds int) e
 			"services:\n  web: {image: '%s/app:v1', environment: {N: '%d'}, deploy: {replicas: 6, update_config: {monitor: 0s}}}\n", s.Registry, version))
 		return took.Seconds(), err
 	}
-	if _, err := rollOut(); err != nil {
+	_, err := rollOut() // creates the stack
+	warmUp, warmUpErr := rollOut()
+	if err := errors.Join(err, warmUpErr); err != nil {
 		return err
 	}
+	writerDuration := writerHeadStart + time.Duration(2*warmUp*float64(time.Second))
 	var rates stats.Samples
 	with, without, err := paired(rounds, func(writing bool) (float64, error) {
-		written := make(chan error, 1)
+		written, node := make(chan error, 1), len(rates)%nodes
 		go func() {
 			if !writing {
 				written <- nil
 				return
 			}
-			rate, err := s.inContainer(ctx, version%nodes, "write", "8", writerDuration.String())
+			rate, err := s.inContainer(ctx, node, "write", "8", writerDuration.String())
 			rates = append(rates, rate)
 			written <- err
 		}()
