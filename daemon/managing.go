@@ -188,7 +188,13 @@ func (m *runningManager) run(ctx context.Context, seek func(context.Context) []s
 	forwarded := m.port.For(identity.ProtocolAPI) // before Serve, which closes connections that have no listener
 	domain, workers, kvNodes := m.port.For(identity.ProtocolDomain), m.port.For(identity.ProtocolDocker), m.port.For(identity.ProtocolKV)
 
-	group, ctx := errgroup.WithContext(ctx)
+	// The rest stops only after other nodes' key-value writes have been drained, which needs a quorum.
+	group, kvCtx := errgroup.WithContext(ctx)
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	group.Go(func() error {
+		defer stop()
+		return m.serveKVNodes(kvCtx, kvNodes)
+	})
 	group.Go(func() error { return m.port.Serve(ctx) })
 	group.Go(func() error { return m.Run(ctx, serving) })
 	group.Go(func() error { return m.api.ServeManagers(ctx, forwarded) })
@@ -197,7 +203,6 @@ func (m *runningManager) run(ctx context.Context, seek func(context.Context) []s
 	group.Go(func() error { return m.serveUsers(ctx) })
 	group.Go(func() error { return m.api.ServeDomain(ctx, domain) })
 	group.Go(func() error { return m.serveWorkers(ctx, workers) })
-	group.Go(func() error { return m.serveKVNodes(ctx, kvNodes) })
 	return group.Wait()
 }
 

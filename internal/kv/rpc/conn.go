@@ -29,9 +29,11 @@ type conn struct {
 	missedPings atomic.Int32
 	idlePings   atomic.Int32
 
-	mu      sync.Mutex
-	lastID  uint64
-	pending map[uint64]chan message
+	mu       sync.Mutex
+	lastID   uint64
+	pending  map[uint64]chan message
+	writes   int // in progress
+	draining bool
 }
 
 func newConn(raw net.Conn) *conn {
@@ -76,16 +78,42 @@ func (c *conn) closeIfIdle() bool {
 func (c *conn) deliver(m message) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if m.Draining {
+		c.draining = true
+		c.closeIfDrained()
+	}
 	if waiting, ok := c.pending[m.ID]; ok {
 		delete(c.pending, m.ID)
 		waiting <- m
 	}
 }
 
+// closeIfDrained must be called with mu held. The reads that it interrupts are retried.
+func (c *conn) closeIfDrained() {
+	if c.draining && c.writes == 0 {
+		c.close()
+	}
+}
+
+func (c *conn) finishWrite() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.writes--
+	c.closeIfDrained()
+}
+
 // Do implements kv.Backend.
 func (c *conn) Do(ctx context.Context, r kv.Request) (kv.Response, error) {
 	replied := make(chan message, 1)
 	c.mu.Lock()
+	if c.draining {
+		c.mu.Unlock()
+		return kv.Response{}, errNotSent
+	}
+	if r.Writes() {
+		c.writes++
+		defer c.finishWrite()
+	}
 	c.lastID++
 	id := c.lastID
 	c.pending[id] = replied

@@ -14,8 +14,11 @@ import (
 // clientTimeout is how long a node can stay silent before its blocking queries are dropped.
 const clientTimeout = 15 * time.Second
 
-// Serve serves the connections of nodes until ctx is done. backendFor returns the store as a
-// connection's node may use it.
+// drainTimeout is how long a server that stops waits for nodes to finish their writes.
+const drainTimeout = time.Second
+
+// Serve serves the connections of nodes until ctx is done and they are drained. backendFor returns
+// the store as a connection's node may use it.
 func Serve(ctx context.Context, listener net.Listener, backendFor func(net.Conn) kv.Backend) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -37,10 +40,13 @@ func Serve(ctx context.Context, listener net.Listener, backendFor func(net.Conn)
 func serveConn(ctx context.Context, conn net.Conn, backend kv.Backend) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	s := newStream(conn)
-	context.AfterFunc(ctx, s.close)
+	defer context.AfterFunc(ctx, func() {
+		time.AfterFunc(drainTimeout, s.close)
+		s.send(message{Draining: true}, nil)
+	})()
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
 	silence := time.AfterFunc(clientTimeout, s.close)
 	defer silence.Stop()
 
