@@ -88,6 +88,9 @@ func (c *client) mixed() {
 		}
 	case n < 7:
 		c.write(Op{Kind: Acquire, Session: session}, "PUT", path+"?acquire="+session)
+		if c.random.IntN(2) == 0 { // otherwise, few releases would succeed
+			c.write(Op{Kind: Release, Session: session}, "PUT", path+"?release="+session)
+		}
 	case n < 9:
 		c.write(Op{Kind: Release, Session: session}, "PUT", path+"?release="+session)
 	default:
