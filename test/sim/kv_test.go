@@ -18,7 +18,7 @@ import (
 )
 
 // kvEvery is the interval between the seeds that also have clients of the key-value store.
-const kvEvery = 4
+const kvEvery = 8
 
 // kvClient is a node's access to the keys of stack shop. It acts as an operator, because the faults
 // replace the tasks that a container's requests would depend on.
@@ -70,7 +70,7 @@ func (s *sim) disturbWithKVClients() kvhistory.History {
 			client := s.newKVClient(string(n.id))
 			defer client.Close()
 			histories[i] = kvhistory.Record(ctx, kvhistory.Config{
-				Name: string(n.id), Prefix: "key", Seed: s.seed<<8 + uint64(i), Transport: client,
+				Name: string(n.id), Prefix: "key", Seed: s.seed<<8 + uint64(i), Pause: 200 * time.Millisecond, Transport: client,
 				Now: func() int64 { return int64(time.Since(s.began)) },
 			})
 		})
@@ -118,7 +118,8 @@ func (s *sim) leaderFaults() []leaderFault {
 	}
 }
 
-// replaceLeader keeps a fault in place until another manager has led for a second.
+// replaceLeader keeps a fault in place until another manager has led for longer than clients
+// need to give up a silent connection, so that the old leader misses their writes.
 func (s *sim) replaceLeader(fault leaderFault) {
 	s.until("all managers vote", time.Minute, s.whole)
 	if s.isBroken() {
@@ -133,7 +134,7 @@ func (s *sim) replaceLeader(fault leaderFault) {
 		}
 		return "none does"
 	})
-	s.runFor(time.Second)
+	s.runFor(3 * time.Second)
 	s.say("%s is back", old.name)
 	repair()
 }

@@ -19,7 +19,6 @@ import (
 
 const (
 	keyCount       = 3
-	meanPause      = 50 * time.Millisecond // between a client's requests; five nodes stay near the default write rate
 	requestTimeout = 30 * time.Second
 )
 
@@ -28,6 +27,7 @@ type Config struct {
 	Name      string // unique among the nodes
 	Prefix    string // of the keys, which must not exist yet
 	Seed      uint64
+	Pause     time.Duration     // the mean time between a client's actions
 	Transport http.RoundTripper // reaches consul:8500
 	Now       func() int64
 }
@@ -46,7 +46,7 @@ func Record(ctx context.Context, config Config) History {
 	for i, act := range roles {
 		wg.Go(func() {
 			c := &client{Config: config, id: i, random: rand.New(rand.NewPCG(config.Seed, uint64(i)))} //nolint:gosec // reproducible
-			for sleep.For(ctx, time.Duration(c.random.Int64N(int64(2*meanPause)))) == nil {
+			for sleep.For(ctx, time.Duration(c.random.Int64N(int64(2*c.Pause)))) == nil {
 				c.key = c.random.IntN(keyCount)
 				act(c)
 			}

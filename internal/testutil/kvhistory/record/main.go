@@ -9,6 +9,7 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -23,6 +24,7 @@ func main() {
 	}()
 	history := kvhistory.Record(ctx, kvhistory.Config{
 		Name: os.Args[1], Prefix: os.Args[2], Seed: uint64(now()), Transport: &http.Transport{MaxIdleConnsPerHost: 4}, Now: now,
+		Pause: 100 * time.Millisecond, // four nodes stay near the default write rate
 	})
 	if err := json.NewEncoder(os.Stdout).Encode(history); err != nil {
 		log.Fatal(err)
