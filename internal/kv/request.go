@@ -13,7 +13,7 @@ import (
 // Bounds of a request. Except for MaxKeySize and maxNameSize, they are Consul's.
 const (
 	MaxKeySize   = 2048 // bytes
-	MaxOps       = 64
+	MaxOps       = 128
 	MinTTL       = 10 * time.Second
 	MaxTTL       = 24 * time.Hour
 	MaxLockDelay = time.Minute
@@ -134,7 +134,7 @@ func (r Request) Validate() error {
 			return err
 		}
 		if size += len(op.Value); size > swarm.MaxKVValueSize {
-			return Errorf(TooLarge, "the values of one request exceed the limit of %d bytes", swarm.MaxKVValueSize)
+			return Errorf(TooLarge, "the request is too large: its values exceed the limit of %d bytes", swarm.MaxKVValueSize) // Terraform matches "too large"
 		}
 	}
 	if ttl := r.Session.TTL; ttl != 0 && (ttl < MinTTL || ttl > MaxTTL) {

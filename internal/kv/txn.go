@@ -79,7 +79,7 @@ type txn struct {
 
 // run executes all operations. If any fails, the caller must discard the keyspace.
 func (t *txn) run(ops []Op) Response {
-	maxResult := t.Size() + 2*swarm.MaxKVValueSize // otherwise 64 operations could each return everything
+	maxResult := t.Size() + 2*swarm.MaxKVValueSize // otherwise each operation could return everything
 	var failed []*Error
 	for i, op := range ops {
 		err := t.execute(op)
@@ -142,8 +142,9 @@ func (t *txn) check(op Op, old *Entry) *Error {
 	switch {
 	case op.Verb == OpLock:
 		return t.checkLock(op, current)
-	case old == nil && slices.Contains([]Verb{OpGet, OpCheckIndex, OpCheckSession, OpUnlock, OpDeleteCAS}, op.Verb):
+	case old == nil && slices.Contains([]Verb{OpGet, OpCheckIndex, OpCheckSession, OpUnlock}, op.Verb):
 		return Errorf(Conflict, "key %q doesn't exist", op.Key)
+	case old == nil && op.Verb == OpDeleteCAS: // succeeds, as in Consul
 	case old != nil && op.Verb == OpCheckNotExists:
 		return Errorf(Conflict, "key %q exists", op.Key)
 	case (op.Verb == OpCAS || op.Verb == OpDeleteCAS || op.Verb == OpCheckIndex) && op.Index != current.ModifyIndex:

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -65,12 +66,12 @@ func (cat *catalog) read(c *call) kv.Response {
 }
 
 // visibleInstances returns the replicas that share a network with the caller, sorted by service. An
-// empty name selects all services.
+// empty name selects all services. As in Consul, names are case-insensitive.
 func visibleInstances(view *store.View, caller swarm.Task, name string) (instances []kv.Instance) {
 	for _, stack := range candidateStacks(view, caller, name) {
 		for task := range view.EachTask(stack) {
 			if task.Run == nil && task.Status.State.Running() && sharedAddress(caller, task.Addresses) != "" &&
-				(name == "" || name == serviceName(caller, task.Service) || name == qualifiedName(task.Service)) {
+				(name == "" || strings.EqualFold(name, serviceName(caller, task.Service)) || strings.EqualFold(name, qualifiedName(task.Service))) {
 				instances = append(instances, describe(view, caller, *task))
 			}
 		}
@@ -84,7 +85,7 @@ func candidateStacks(view *store.View, caller swarm.Task, name string) []swarm.S
 	stacks := []swarm.StackName{caller.Service.Stack()}
 	for i := range name {
 		if name[i] == '_' && i > 0 {
-			stacks = append(stacks, swarm.StackName(name[:i]))
+			stacks = append(stacks, swarm.StackName(strings.ToLower(name[:i])))
 		}
 	}
 	if name == "" {

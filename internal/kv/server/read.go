@@ -7,6 +7,11 @@ import (
 	"github.com/gitswarm/gitswarm/internal/kv"
 )
 
+// lostIndexWait bounds a blocking query for an index that the log has passed but the result never
+// had. After a restore, such a client holds data that no longer exists. The query still waits a
+// moment, because some clients never reset their index and would spin.
+const lostIndexWait = time.Second
+
 // read executes a read in its consistency mode.
 func (s *Server) read(ctx context.Context, c *call) (kv.Response, error) {
 	if c.Consistency == kv.Consistent {
@@ -60,7 +65,11 @@ func (s *Server) block(ctx context.Context, c *call, index uint64) (kv.Response,
 	if c.term != nil {
 		termEnded = c.term.ended
 	}
-	timeout := time.NewTimer(min(c.Wait, kv.MaxWait))
+	wait := min(c.Wait, kv.MaxWait)
+	if index < c.Index && c.Index <= c.view.Index() {
+		wait = min(wait, lostIndexWait)
+	}
+	timeout := time.NewTimer(wait)
 	defer timeout.Stop()
 
 	for stack := c.stack; ; {
