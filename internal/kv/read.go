@@ -1,9 +1,9 @@
 package kv
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
+
+// omittedKeySize is the size of a response that takes about as much work as visiting one key.
+const omittedKeySize = 8
 
 // Scope is a part of a keyspace: what a read depends on, or what a write changed.
 type Scope struct {
@@ -39,13 +39,15 @@ func (k *Keyspace) Read(r Request) Response {
 	case List, ListKeys:
 		for entry := range k.Entries(r.Key) {
 			response.Index = max(response.Index, entry.ModifyIndex)
-			if r.Method == List {
+			switch key := upToSeparator(entry.Key, r.Key, r.Separator); {
+			case r.Method == List:
 				response.Entries = append(response.Entries, entry)
-			} else {
-				response.Keys = append(response.Keys, upToSeparator(entry.Key, r.Key, r.Separator))
+			case len(response.Keys) > 0 && response.Keys[len(response.Keys)-1] == key:
+				response.omitted++
+			default:
+				response.Keys = append(response.Keys, key)
 			}
 		}
-		response.Keys = slices.Compact(response.Keys)
 	case ListSessions:
 		response.Index = max(k.SessionIndex, 1)
 		for session := range k.sessions.values(r.Session.ID) {
@@ -54,8 +56,9 @@ func (k *Keyspace) Read(r Request) Response {
 			}
 		}
 	case Txn:
-		response = (&txn{Keyspace: k}).run(r.Ops)
-		response.Index = max(k.Index, 1)
+		t := &txn{Keyspace: k}
+		response = t.run(r.Ops)
+		response.Index, response.omitted = max(k.Index, 1), len(t.results)-len(response.Entries)
 	}
 	return response
 }
@@ -68,9 +71,30 @@ func upToSeparator(key, prefix, separator string) string {
 	return key
 }
 
-// Size returns the approximate size of the response in bytes.
+// Estimate returns about how many keys a transaction would visit under prefixes, and how many bytes
+// it would read. To bound its own work, it skips further prefixes once it has visited as many keys
+// as there are. A transaction's result is limited in a similar way.
+func (k *Keyspace) Estimate(ops []Op) (visited int, read int64) {
+	for _, op := range ops {
+		if entry := k.Get(op.Key); entry != nil && (op.Verb == OpGet || op.Verb == OpGetOrEmpty) {
+			read += entry.Size()
+		}
+		if !op.Verb.OnPrefix() || visited >= k.KeyCount() {
+			continue
+		}
+		for entry := range k.Entries(op.Key) {
+			if visited++; op.Verb == OpGetTree {
+				read += entry.Size()
+			}
+		}
+	}
+	return visited, read
+}
+
+// Size returns the approximate size of the response in bytes, plus a charge for the keys that the
+// read visited but did not return.
 func (r Response) Size() int64 {
-	size := int64(len(r.Sessions)+len(r.Instances)) * entryOverhead
+	size := int64(len(r.Sessions)+len(r.Instances))*entryOverhead + int64(r.omitted)*omittedKeySize
 	for _, entry := range r.Entries {
 		size += entry.Size()
 	}

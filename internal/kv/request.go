@@ -85,6 +85,8 @@ type Response struct {
 	// Of a stale read: how long ago the manager heard from a leader, and whether it knows none.
 	LastContact time.Duration `cbor:"8,keyasint,omitempty"`
 	NoLeader    bool          `cbor:"9,keyasint,omitempty"`
+
+	omitted int // keys that a read visited but did not return
 }
 
 // Cluster is what one manager knows about the others.

@@ -15,7 +15,7 @@ import (
 
 const (
 	// A request counts as one write per operation, per writeUnit bytes, and per scanUnit keys that an
-	// operation on a prefix may have to visit.
+	// operation on a prefix visits.
 	writeUnit = 4 << 10
 	scanUnit  = 1000
 
@@ -116,12 +116,14 @@ func (qs *quotas) startWatch(c *call) (release func(), err error) {
 	return func() { qs.update(stack, func(q *quota) { q.Watches-- }) }, err
 }
 
-// throttleWrite delays a write until its keyspace's rate limit allows it.
+// throttleWrite delays a write until its keyspace's rate limit allows it. What a transaction reads is
+// charged in advance, because its response cannot be rejected after the commit.
 func (s *Server) throttleWrite(ctx context.Context, c *call) error {
-	cost := max(len(c.Ops), 1) + sizeOf(c.Ops)/writeUnit
-	if slices.ContainsFunc(c.Ops, func(op kv.Op) bool { return op.Verb.OnPrefix() }) {
-		cost += len(c.Ops) * c.view.Keyspace(c.stack).KeyCount() / scanUnit
+	visited, read := c.view.Keyspace(c.stack).Estimate(c.Ops)
+	if err := s.throttleRead(ctx, c, read); err != nil {
+		return err
 	}
+	cost := max(len(c.Ops), 1) + sizeOf(c.Ops)/writeUnit + visited/scanUnit
 	return s.throttle(ctx, c, c.stack, float64(cost), func(q *quota) *rateLimiter { return &q.writes }, "writes")
 }
 

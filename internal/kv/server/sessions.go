@@ -79,12 +79,12 @@ func (s *Server) expireSessions(ctx context.Context) {
 		if last = now; stalled < stallThreshold {
 			stalled = 0
 		}
+		s.quotas.forgetRemoved(s.store.View()) // followers count stale reads
 		if s.term.Load() == nil && len(s.store.View().Keyspaces()) == 0 {
 			continue // the cluster does not use the store
 		}
 		if t, err := s.currentTerm(ctx); err == nil {
 			s.expire(ctx, t, t.overdue(s.store, now, stalled))
-			s.quotas.forgetRemoved(s.store.View())
 		}
 	}
 }
