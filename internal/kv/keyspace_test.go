@@ -99,6 +99,18 @@ func TestTheEndOfASessionFreesItsKeysAfterTheLockDelay(t *testing.T) {
 	}
 }
 
+func TestEndingASessionWithManyLocksReportsFewChanges(t *testing.T) {
+	h := newHistory()
+	h.apply(Write{Create: &Session{ID: "s"}})
+	for i := range 1000 {
+		h.want(t, 0, lock(fmt.Sprint(i), "s"))
+	}
+	_, changed := h.apply(Write{Destroy: []string{"s"}})
+	if len(changed) > MaxOps || !slices.ContainsFunc(changed, Scope{Key: "999"}.Overlaps) || !slices.ContainsFunc(changed, Scope{Sessions: true}.Overlaps) {
+		t.Errorf("%d changes, beginning with %+v", len(changed), changed[0])
+	}
+}
+
 func TestAFailedTransactionChangesNothingAndNamesEachFailure(t *testing.T) {
 	h := newHistory()
 	h.want(t, 0, set("a", "1"))

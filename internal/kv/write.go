@@ -37,6 +37,9 @@ func (k *Keyspace) Apply(w Write, logIndex uint64, now time.Time, limits swarm.K
 	if len(response.Failed) > 0 || len(t.changed) == 0 {
 		return k, response, nil
 	}
+	if len(t.changed) > MaxOps { // each scope is compared with each watch while the log is being applied
+		t.changed = []Scope{{Prefix: true}, {Sessions: true}}
+	}
 	return t.Keyspace, response, t.changed
 }
 
