@@ -109,9 +109,12 @@ func (s *session) run() {
 		if err != nil {
 			continue
 		}
-		go s.attach(daemon, s.preamble) // ends at the latest when daemon is closed
+		var attaching sync.WaitGroup
+		preamble := s.preamble
+		attaching.Go(func() { s.attach(daemon, preamble) }) // ends at the latest when daemon is closed
 		frame, err := s.forwardResponses(daemon, &lastFrame)
 		_ = daemon.Close()
+		attaching.Wait() // or it could replace the next connection with this one
 		pending, clientDone := s.state()
 		if frame == Last || clientDone && !pending {
 			return
