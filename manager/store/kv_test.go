@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"errors"
 	"testing"
 	"time"
 
@@ -126,5 +127,30 @@ func TestLargeValuesDoNotPileUpInTheLog(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatalf("the log still has entries %d to %d", first, last)
 		}
+	}
+}
+
+// https://github.com/etcd-io/etcd/issues/12528
+func TestAWriteFromAnotherTermIsRejected(t *testing.T) {
+	s := newPlace(t).open(t)
+	defer shut(t, s)
+	propose(t, s, putSource("main"))
+	propose(t, s, accept("shop", "v1"))
+	_, err := s.WriteKV(t.Context(), s.LeaderTerm()-1, []kv.Write{putKey("shop", "a", nil)})
+	if !errors.Is(err, ErrStale) || s.View().Keyspace("shop").Get("a") != nil {
+		t.Errorf("the write returned %v", err)
+	}
+}
+
+// A follower that has fallen behind receives a snapshot instead of the writes.
+func TestInstallingASnapshotWakesWatches(t *testing.T) {
+	s := newPlace(t).open(t)
+	defer shut(t, s)
+	propose(t, s, putSource("main"))
+	changed, stop := s.WatchKV("shop", kv.Scope{Key: "leader"})
+	defer stop()
+	s.machine.hold(withLockedKey(withShop(t)).db)
+	if len(changed) == 0 {
+		t.Error("the watch was not woken")
 	}
 }
