@@ -54,11 +54,11 @@ type Header struct {
 	// exist. The keyspace is deleted swarm.VolumeKept later.
 	Orphan time.Time `cbor:"2,keyasint,omitzero"`
 
-	// Indexes of the last write, the last deletion of a key, and the last change to the sessions.
-	// DeleteIndex <= Index and SessionIndex <= Index.
-	Index        uint64 `cbor:"3,keyasint,omitempty"`
-	DeleteIndex  uint64 `cbor:"4,keyasint,omitempty"`
-	SessionIndex uint64 `cbor:"5,keyasint,omitempty"`
+	Index        uint64 `cbor:"3,keyasint,omitempty"` // of the last write
+	SessionIndex uint64 `cbor:"5,keyasint,omitempty"` // of the last change to the sessions
+
+	Tombstones   []Tombstone `cbor:"6,keyasint,omitempty"` // oldest first; never modified in place
+	EvictedIndex uint64      `cbor:"4,keyasint,omitempty"` // of the newest tombstone that is no longer kept
 }
 
 // Keyspace is one stack's keys and sessions. It is immutable: Apply returns a new Keyspace that

@@ -217,3 +217,24 @@ func checkReload(t *rapid.T, k *Keyspace) {
 		t.Fatalf("a snapshot of %+v loads as %+v", k, loaded)
 	}
 }
+
+func TestADeletionRaisesOnlyTheIndexOfItsPrefixUntilItIsEvicted(t *testing.T) {
+	h := newHistory()
+	index := func(prefix string) uint64 { return h.Read(Request{Method: List, Key: prefix}).Index }
+	h.want(t, 0, set("config/a", ""), set("old/a", ""))
+	h.want(t, 0, Op{Verb: OpDeleteTree, Key: "old"})
+	config, old := index("config/"), index("old/")
+	for range 2 * maxTombstones {
+		h.want(t, 0, set("locks/a", ""), Op{Verb: OpDelete, Key: "locks/a"})
+	}
+	if index("config/") != config || old <= config {
+		t.Errorf("the index of config/ went from %d to %d; that of old/ is %d", config, index("config/"), old)
+	}
+	for i := range 2 * maxTombstones {
+		key := fmt.Sprint("jobs/", i)
+		h.want(t, 0, set(key, ""), Op{Verb: OpDelete, Key: key})
+	}
+	if index("old/") < old || len(h.Tombstones) != maxTombstones {
+		t.Errorf("the index of old/ went from %d to %d with %d tombstones", old, index("old/"), len(h.Tombstones))
+	}
+}

@@ -28,9 +28,9 @@ func (r Request) Scope() Scope {
 // Read executes a Get, List, ListKeys, ListSessions or read-only Txn request without blocking.
 //
 // The index of the response grows whenever the result changes. For a prefix or a missing key, it
-// also grows when any other key is deleted, because deleted keys leave no tombstones.
+// also grows when a tombstone is evicted.
 func (k *Keyspace) Read(r Request) Response {
-	response := Response{Index: max(k.DeleteIndex, 1)}
+	response := Response{Index: max(k.deleteIndex(r.Scope()), 1)}
 	switch r.Method {
 	case Get:
 		if entry := k.Get(r.Key); entry != nil {

@@ -108,7 +108,7 @@ func (t *txn) execute(op Op) *Error {
 	case OpDelete, OpDeleteCAS:
 		if old != nil {
 			t.replace(old, nil)
-			t.changed = append(t.changed, Scope{Key: op.Key})
+			t.recordDeletion(Scope{Key: op.Key})
 		}
 	case OpDeleteTree:
 		doomed := slices.Collect(t.Entries(op.Key))
@@ -116,7 +116,7 @@ func (t *txn) execute(op Op) *Error {
 			t.replace(entry, nil)
 		}
 		if len(doomed) > 0 {
-			t.changed = append(t.changed, Scope{Key: op.Key, Prefix: true})
+			t.recordDeletion(Scope{Key: op.Key, Prefix: true})
 		}
 	case OpGet, OpGetOrEmpty:
 		if old == nil {

@@ -60,7 +60,6 @@ func (k *Keyspace) replace(old, entry *Entry) {
 	}
 	if entry == nil {
 		k.entries.m.Delete(old.Key)
-		k.DeleteIndex = k.Index
 		return
 	}
 	k.size += entry.Size()
@@ -95,15 +94,16 @@ func (t *txn) destroySessions(ids []string) {
 			old := t.Get(key)
 			if session.DeleteKeys {
 				t.replace(old, nil)
+				t.recordDeletion(Scope{Key: key})
 			} else {
 				released := *old
 				released.Session, released.ModifyIndex = "", t.Index
 				t.replace(old, &released)
+				t.changed = append(t.changed, Scope{Key: key})
 			}
 			if session.LockDelay > 0 {
 				t.delays.m.Set(key, t.now.Add(session.LockDelay))
 			}
-			t.changed = append(t.changed, Scope{Key: key})
 		}
 	}
 }
