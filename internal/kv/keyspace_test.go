@@ -238,3 +238,13 @@ func TestADeletionRaisesOnlyTheIndexOfItsPrefixUntilItIsEvicted(t *testing.T) {
 		t.Errorf("the index of old/ went from %d to %d with %d tombstones", old, index("old/"), len(h.Tombstones))
 	}
 }
+
+func TestRewritingAValueKeepsItsIndex(t *testing.T) {
+	h := newHistory()
+	index := func(op Op) uint64 { return h.want(t, 0, op).Entries[0].ModifyIndex }
+	flagged := set("a", "1")
+	flagged.Flags = 1
+	if first, same, changed := index(set("a", "1")), index(set("a", "1")), index(flagged); same != first || changed <= first {
+		t.Errorf("indexes: %d, then %d for the same value, then %d with other flags", first, same, changed)
+	}
+}

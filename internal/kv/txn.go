@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"time"
@@ -174,6 +175,10 @@ func (t *txn) set(op Op, old *Entry) *Error {
 	entry, oldSize := Entry{Key: op.Key, CreateIndex: t.Index}, int64(0)
 	if old != nil {
 		entry, oldSize = *old, old.Size()
+	}
+	if op.Verb == OpSet && old != nil && op.Flags == old.Flags && bytes.Equal(op.Value, old.Value) {
+		t.report(withoutValue(entry)) // as in Consul, rewriting a value wakes no watch
+		return nil
 	}
 	entry.Value, entry.Flags, entry.ModifyIndex = op.Value, op.Flags, t.Index
 	switch {

@@ -17,7 +17,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -78,11 +77,12 @@ func run(product, mode, first, second string) error {
 
 func write(s store, workers int, duration time.Duration) error {
 	var done atomic.Int64
-	value, start := strings.Repeat("x", valueSize), time.Now()
+	start := time.Now()
 	group, ctx := errgroup.WithContext(context.Background())
 	for range workers {
 		group.Go(func() error {
 			for time.Since(start) < duration {
+				value := fmt.Sprintf("%0*d", valueSize, rand.Uint64())
 				if err := s.put(ctx, fmt.Sprint("load/", rand.N(keys)), value); err != nil {
 					return err
 				}
