@@ -26,6 +26,9 @@ const (
 
 	burst    = 5 * time.Second // how much of the rate a stack that was idle can use immediately
 	maxDelay = 2 * time.Second // a request that would have to wait longer is rejected
+
+	// releaseInterval aligns the ends of delays, so that delayed writes share a log entry and an fsync.
+	releaseInterval = 100 * time.Millisecond
 )
 
 // Stats counts how a stack has used the store on this manager since the daemon started.
@@ -153,7 +156,7 @@ func (s *Server) throttle(ctx context.Context, c *call, stack swarm.StackName, c
 	if err != nil || delay <= 0 {
 		return err
 	}
-	return sleep.For(ctx, delay)
+	return sleep.For(ctx, time.Until(time.Now().Add(delay+releaseInterval-1).Truncate(releaseInterval)))
 }
 
 // rateLimiter is a token bucket that can go into debt, so that a request of any cost gets through.
