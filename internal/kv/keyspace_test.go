@@ -99,6 +99,18 @@ func TestTheEndOfASessionFreesItsKeysAfterTheLockDelay(t *testing.T) {
 	}
 }
 
+func TestEndingASessionWithManyLocksReportsFewChanges(t *testing.T) {
+	h := newHistory()
+	h.apply(Write{Create: &Session{ID: "s"}})
+	for i := range 1000 {
+		h.want(t, 0, lock(fmt.Sprint(i), "s"))
+	}
+	_, changed := h.apply(Write{Destroy: []string{"s"}})
+	if len(changed) > MaxOps || !slices.ContainsFunc(changed, Scope{Key: "999"}.Overlaps) || !slices.ContainsFunc(changed, Scope{Sessions: true}.Overlaps) {
+		t.Errorf("%d changes, beginning with %+v", len(changed), changed[0])
+	}
+}
+
 func TestAFailedTransactionChangesNothingAndNamesEachFailure(t *testing.T) {
 	h := newHistory()
 	h.want(t, 0, set("a", "1"))
@@ -203,5 +215,36 @@ func checkReload(t *rapid.T, k *Keyspace) {
 	if loaded.Size() != k.Size() || !slices.Equal(slices.Collect(loaded.locks.values("")), slices.Collect(k.locks.values(""))) ||
 		!reflect.DeepEqual(slices.Collect(loaded.Records()), slices.Collect(k.Records())) {
 		t.Fatalf("a snapshot of %+v loads as %+v", k, loaded)
+	}
+}
+
+func TestADeletionRaisesOnlyTheIndexOfItsPrefixUntilItIsEvicted(t *testing.T) {
+	h := newHistory()
+	index := func(prefix string) uint64 { return h.Read(Request{Method: List, Key: prefix}).Index }
+	h.want(t, 0, set("config/a", ""), set("old/a", ""))
+	h.want(t, 0, Op{Verb: OpDeleteTree, Key: "old"})
+	config, old := index("config/"), index("old/")
+	for range 2 * maxTombstones {
+		h.want(t, 0, set("locks/a", ""), Op{Verb: OpDelete, Key: "locks/a"})
+	}
+	if index("config/") != config || old <= config {
+		t.Errorf("the index of config/ went from %d to %d; that of old/ is %d", config, index("config/"), old)
+	}
+	for i := range 2 * maxTombstones {
+		key := fmt.Sprint("jobs/", i)
+		h.want(t, 0, set(key, ""), Op{Verb: OpDelete, Key: key})
+	}
+	if index("old/") < old || len(h.Tombstones) != maxTombstones {
+		t.Errorf("the index of old/ went from %d to %d with %d tombstones", old, index("old/"), len(h.Tombstones))
+	}
+}
+
+func TestRewritingAValueKeepsItsIndex(t *testing.T) {
+	h := newHistory()
+	index := func(op Op) uint64 { return h.want(t, 0, op).Entries[0].ModifyIndex }
+	flagged := set("a", "1")
+	flagged.Flags = 1
+	if first, same, changed := index(set("a", "1")), index(set("a", "1")), index(flagged); same != first || changed <= first {
+		t.Errorf("indexes: %d, then %d for the same value, then %d with other flags", first, same, changed)
 	}
 }

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"time"
@@ -79,7 +80,7 @@ type txn struct {
 
 // run executes all operations. If any fails, the caller must discard the keyspace.
 func (t *txn) run(ops []Op) Response {
-	maxResult := t.Size() + 2*swarm.MaxKVValueSize // otherwise 64 operations could each return everything
+	maxResult := t.Size() + 2*swarm.MaxKVValueSize // otherwise each operation could return everything
 	var failed []*Error
 	for i, op := range ops {
 		err := t.execute(op)
@@ -108,7 +109,7 @@ func (t *txn) execute(op Op) *Error {
 	case OpDelete, OpDeleteCAS:
 		if old != nil {
 			t.replace(old, nil)
-			t.changed = append(t.changed, Scope{Key: op.Key})
+			t.recordDeletion(Scope{Key: op.Key})
 		}
 	case OpDeleteTree:
 		doomed := slices.Collect(t.Entries(op.Key))
@@ -116,7 +117,7 @@ func (t *txn) execute(op Op) *Error {
 			t.replace(entry, nil)
 		}
 		if len(doomed) > 0 {
-			t.changed = append(t.changed, Scope{Key: op.Key, Prefix: true})
+			t.recordDeletion(Scope{Key: op.Key, Prefix: true})
 		}
 	case OpGet, OpGetOrEmpty:
 		if old == nil {
@@ -142,8 +143,9 @@ func (t *txn) check(op Op, old *Entry) *Error {
 	switch {
 	case op.Verb == OpLock:
 		return t.checkLock(op, current)
-	case old == nil && slices.Contains([]Verb{OpGet, OpCheckIndex, OpCheckSession, OpUnlock, OpDeleteCAS}, op.Verb):
+	case old == nil && slices.Contains([]Verb{OpGet, OpCheckIndex, OpCheckSession, OpUnlock}, op.Verb):
 		return Errorf(Conflict, "key %q doesn't exist", op.Key)
+	case old == nil && op.Verb == OpDeleteCAS: // succeeds, as in Consul
 	case old != nil && op.Verb == OpCheckNotExists:
 		return Errorf(Conflict, "key %q exists", op.Key)
 	case (op.Verb == OpCAS || op.Verb == OpDeleteCAS || op.Verb == OpCheckIndex) && op.Index != current.ModifyIndex:
@@ -173,6 +175,10 @@ func (t *txn) set(op Op, old *Entry) *Error {
 	entry, oldSize := Entry{Key: op.Key, CreateIndex: t.Index}, int64(0)
 	if old != nil {
 		entry, oldSize = *old, old.Size()
+	}
+	if op.Verb == OpSet && old != nil && op.Flags == old.Flags && bytes.Equal(op.Value, old.Value) {
+		t.report(withoutValue(entry)) // as in Consul, rewriting a value wakes no watch
+		return nil
 	}
 	entry.Value, entry.Flags, entry.ModifyIndex = op.Value, op.Flags, t.Index
 	switch {

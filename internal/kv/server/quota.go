@@ -15,7 +15,7 @@ import (
 
 const (
 	// A request counts as one write per operation, per writeUnit bytes, and per scanUnit keys that an
-	// operation on a prefix may have to visit.
+	// operation on a prefix visits.
 	writeUnit = 4 << 10
 	scanUnit  = 1000
 
@@ -26,6 +26,9 @@ const (
 
 	burst    = 5 * time.Second // how much of the rate a stack that was idle can use immediately
 	maxDelay = 2 * time.Second // a request that would have to wait longer is rejected
+
+	// releaseInterval aligns the ends of delays, so that delayed writes share a log entry and an fsync.
+	releaseInterval = 100 * time.Millisecond
 )
 
 // Stats counts how a stack has used the store on this manager since the daemon started.
@@ -116,12 +119,14 @@ func (qs *quotas) startWatch(c *call) (release func(), err error) {
 	return func() { qs.update(stack, func(q *quota) { q.Watches-- }) }, err
 }
 
-// throttleWrite delays a write until its keyspace's rate limit allows it.
+// throttleWrite delays a write until its keyspace's rate limit allows it. What a transaction reads is
+// charged in advance, because its response cannot be rejected after the commit.
 func (s *Server) throttleWrite(ctx context.Context, c *call) error {
-	cost := max(len(c.Ops), 1) + sizeOf(c.Ops)/writeUnit
-	if slices.ContainsFunc(c.Ops, func(op kv.Op) bool { return op.Verb.OnPrefix() }) {
-		cost += len(c.Ops) * c.view.Keyspace(c.stack).KeyCount() / scanUnit
+	visited, read := c.view.Keyspace(c.stack).Estimate(c.Ops)
+	if err := s.throttleRead(ctx, c, read); err != nil {
+		return err
 	}
+	cost := max(len(c.Ops), 1) + sizeOf(c.Ops)/writeUnit + visited/scanUnit
 	return s.throttle(ctx, c, c.stack, float64(cost), func(q *quota) *rateLimiter { return &q.writes }, "writes")
 }
 
@@ -151,7 +156,7 @@ func (s *Server) throttle(ctx context.Context, c *call, stack swarm.StackName, c
 	if err != nil || delay <= 0 {
 		return err
 	}
-	return sleep.For(ctx, delay)
+	return sleep.For(ctx, time.Until(time.Now().Add(delay+releaseInterval-1).Truncate(releaseInterval)))
 }
 
 // rateLimiter is a token bucket that can go into debt, so that a request of any cost gets through.
