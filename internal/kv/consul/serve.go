@@ -136,6 +136,7 @@ type relayConn struct {
 
 func (c *relayConn) Read(p []byte) (n int, err error) {
 	if !c.greeted {
+		c.sendHeartbeat()
 		if c.preamble, err = relay.ReadPreamble(c.reader); err != nil {
 			return 0, err
 		}

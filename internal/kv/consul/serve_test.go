@@ -129,8 +129,14 @@ func TestEveryWriteIsExecutedOnceAcrossARestart(t *testing.T) {
 		n.results <- kv.Response{}
 		n.want(200, "true")
 
-		n.send("PUT /v1/kv/b") // while no daemon runs
+		n.send("PUT /v1/kv/b")         // while no daemon runs
+		backlog := agenttest.NewPipe() // of a daemon that stops before it has accepted the connection
+		n.mu.Lock()
+		n.socket = backlog
+		n.mu.Unlock()
+		conn, _ := backlog.Accept()
 		n.startDaemon()
+		_ = conn.Close()
 		n.results <- kv.Response{}
 		if n.want(200, "true"); len(n.requests) != 2 {
 			t.Errorf("2 writes were executed %d times", len(n.requests))

@@ -35,7 +35,8 @@ func (f Frame) Header(size int) []byte {
 	return binary.BigEndian.AppendUint32([]byte{byte(f)}, uint32(size))
 }
 
-// HeartbeatInterval is how often the daemon sends a frame on an otherwise silent connection.
+// HeartbeatInterval is how often the daemon sends a frame on an otherwise silent connection. It
+// sends the first before it reads anything, so without one it has certainly executed nothing.
 const HeartbeatInterval = 3 * time.Second
 
 const (
@@ -122,7 +123,7 @@ func (s *session) run() {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			break
 		}
-		s.preamble.Replayed = s.preamble.Replayed || frame != Restart && pending
+		s.preamble.Replayed = s.preamble.Replayed || pending && (frame == Response || frame == Interim)
 	}
 	if pending, _ := s.state(); pending {
 		const text = "the gitswarm daemon on this node is not responding\n"
@@ -178,23 +179,23 @@ func send(daemon net.Conn, data []byte, last bool) {
 	}
 }
 
-// forwardResponses copies responses to the client until the daemon's connection ends. It returns Last
-// if the client's connection must end too, and Restart if the daemon stopped cleanly.
-func (s *session) forwardResponses(daemon net.Conn, lastFrame *time.Time) (Frame, error) {
+// forwardResponses copies responses to the client until the daemon's connection ends. It returns the
+// last frame, or 0 if the daemon never took the connection. After Last, the client's must end too.
+func (s *session) forwardResponses(daemon net.Conn, lastFrame *time.Time) (frame Frame, _ error) {
 	from := bufio.NewReader(daemon)
 	for header := make([]byte, 5); ; {
 		_ = daemon.SetReadDeadline(lastFrame.Add(daemonTimeout)) // on a closed connection, the read fails too
 		if _, err := io.ReadFull(from, header); err != nil {
-			return 0, err
+			return frame, err
 		}
 		*lastFrame = time.Now()
-		frame, size := Frame(header[0]), int(binary.BigEndian.Uint32(header[1:]))
+		frame = Frame(header[0])
 		if frame == Response {
 			s.mu.Lock()
 			s.pending, s.preamble.Replayed = nil, false
 			s.mu.Unlock()
 		}
-		if err := copyPayload(s.client, from, size); err != nil {
+		if err := copyPayload(s.client, from, int(binary.BigEndian.Uint32(header[1:]))); err != nil {
 			return Last, err
 		}
 		if frame == Last || frame == Restart {
