@@ -64,6 +64,8 @@ const (
 	NewsFailover      NotificationEvent = "failover"       // a service started from its standby copy
 
 	NewsUpdateFailed NotificationEvent = "update-failed" // image updates cannot be checked or proposed
+
+	NewsKVLimit NotificationEvent = "kv-limit" // a stack is near a limit of the key-value store, or has exceeded one
 )
 
 // NewsEvents returns all events in the order in which they are documented.
@@ -72,7 +74,7 @@ func NewsEvents() []NotificationEvent {
 		NewsRolledBack, NewsFailed, NewsRefused, NewsApproval, NewsWaiting, NewsHealthy, NewsDegraded, NewsDown,
 		NewsNodeLost, NewsUnreadable, NewsCronFailed, NewsCronOverdue,
 		NewsBackupFailed, NewsBackupOverdue, NewsBackupAtRisk, NewsDrillFailed, NewsRestoring, NewsRestoreFailed,
-		NewsStandbyStale, NewsImageAtRisk, NewsFailover, NewsUpdateFailed,
+		NewsStandbyStale, NewsImageAtRisk, NewsFailover, NewsUpdateFailed, NewsKVLimit,
 	}
 }
 

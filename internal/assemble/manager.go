@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/gitswarm/gitswarm/internal/kv/operator"
 	kvserver "github.com/gitswarm/gitswarm/internal/kv/server"
 	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/internal/wire"
@@ -116,7 +117,7 @@ func Manager(c Config) (_ *Parts, err error) {
 		},
 	})
 	c.Leader.Secrets, c.Leader.Backups, c.Leader.Hosts = p.Secrets, p.Backups, routeCertificates{p.Hosts}
-	p.News = notify.New(notify.Config{Store: p.Store, Log: p.log})
+	p.News = notify.New(notify.Config{Store: p.Store, Log: p.log, Keyspaces: operator.New(p.Store, p.KV).Usage})
 	forges := feedback.Config{Store: p.Store, Blobs: p.Blobs, Commits: c.Leader.Syncer, Secrets: p.Secrets, Log: p.log}
 	forges.Client = &retryafter.Transport{Inner: http.DefaultTransport} // shared, so that all sources back off from a rate-limited forge
 	c.Leader.Feedback = reporters{feedback.New(forges), p.News}

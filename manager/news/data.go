@@ -40,6 +40,9 @@ var dataRecoveries = map[status.DataKind]string{
 	status.CheckStandby:        "the standby copy of %s is up to date again",
 	status.CheckImage:          "the cluster has enough copies of %s again",
 	status.CheckStateBackup:    "backups of the cluster's state to %s succeed again",
+	status.CheckKVSize:         "the keys of %s are well below the size limit again",
+	status.CheckKVSessions:     "the sessions of %s are well below the limit again",
+	status.CheckKVRequests:     "key-value requests of %s are no longer rejected",
 }
 
 // dataSentence describes a group of notifications about data safety. The subjects argument names

@@ -1,6 +1,7 @@
 package news
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -81,7 +82,7 @@ func groupNotifications(all []swarm.Notification) []*group {
 			name += "/" + n.CronJob
 		}
 		if n.Data.Kind != "" {
-			name = n.Data.Volume + n.Data.Target + n.Data.Image
+			name = cmp.Or(n.Data.Volume+n.Data.Target+n.Data.Image, name)
 		}
 		kind := kindOf(n) + n.Data.Kind
 		key := swarm.Notification{Event: n.Event, Revision: n.Revision, Plan: n.Plan, Again: n.Again, Node: kind, Environment: n.Environment}
@@ -201,6 +202,7 @@ func phrase(event swarm.NotificationEvent, plural bool) string {
 		swarm.NewsCronOverdue: {"is overdue", "are overdue"},
 
 		swarm.NewsUpdateFailed: {"cannot get image updates", "cannot get image updates"},
+		swarm.NewsKVLimit:      {"is near or over a key-value limit", "are near or over a key-value limit"},
 
 		swarm.NewsBackupFailed:  {"backup failed", "backups failed"},
 		swarm.NewsBackupOverdue: {"backup or drill is overdue", "backups or drills are overdue"},

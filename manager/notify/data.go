@@ -34,6 +34,9 @@ func (n *Notifier) addDataChecks(ctx context.Context, view *store.View, contents
 			return stack, err == nil
 		},
 	}
+	if n.Keyspaces != nil {
+		snap.Keyspaces = n.Keyspaces()
+	}
 	if to.Data = snap.DataChecks(); len(to.Data) == 0 && !to.DataIncomplete {
 		return time.Time{}
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/news"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -41,6 +42,8 @@ type Config struct {
 	Client http.RoundTripper // optional
 	Roots  *x509.CertPool    // optional: CAs for mail servers; defaults to the system roots
 	Log    *slog.Logger      // required
+
+	Keyspaces func() []status.Keyspace // optional: usage of the key-value store, sorted by stack
 }
 
 // A Notifier sends notifications while its manager is the leader.

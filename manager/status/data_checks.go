@@ -47,8 +47,8 @@ var passed = DataCheck{Event: swarm.NewsHealthy}
 
 func (c DataCheck) failing() bool { return c.Event != "" && c.Event != swarm.NewsHealthy }
 
-// DataChecks evaluates the volumes and images of all stacks except previews, and the backups of the cluster's
-// state.
+// DataChecks evaluates the volumes, keyspaces and images of all stacks except previews, and the backups of
+// the cluster's state.
 func (s Snapshot) DataChecks() []DataCheck {
 	var all []DataCheck
 	for _, r := range s.Stacks {
@@ -58,6 +58,7 @@ func (s Snapshot) DataChecks() []DataCheck {
 		for _, p := range s.protectedVolumes(r) {
 			all = append(all, p.checks()...)
 		}
+		all = append(all, s.keyspaceChecks(r)...)
 	}
 	return slices.Concat(all, s.stateChecks(), s.imageChecks())
 }
@@ -93,11 +94,11 @@ func (s Snapshot) dataProblems() []Problem {
 		if !c.failing() || c.Kind == CheckBackupSchedule && checks[i-1].failing() {
 			continue
 		}
-		problem := Problem{Kind: "FAIL", Subject: cmp.Or(c.Image, c.Volume.Shown()), Text: c.Text, Command: c.Command}
+		problem := Problem{Kind: "FAIL", Subject: cmp.Or(c.Image, c.Volume.Shown(), string(c.Stack)), Text: c.Text, Command: c.Command}
 		switch c.Event {
 		case swarm.NewsRestoring:
 			problem.Kind = "WAIT"
-		case swarm.NewsBackupAtRisk, swarm.NewsStandbyStale, swarm.NewsFailover, swarm.NewsImageAtRisk:
+		case swarm.NewsBackupAtRisk, swarm.NewsStandbyStale, swarm.NewsFailover, swarm.NewsImageAtRisk, swarm.NewsKVLimit:
 			problem.Kind = "WARN"
 		}
 		if c.Kind == CheckStateBackup {

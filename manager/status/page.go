@@ -62,6 +62,7 @@ func (s Snapshot) StackOf(r swarm.StackRecord) Stack {
 	stack.Environment = s.EnvironmentOf(r.Of())
 	stack.Volumes = s.ProtectionOf(r)
 	stack.Builds = s.BuildsOf(r)
+	stack.KV = s.usesKV(r)
 	if stack.Runtime == RuntimeHealthy && slices.ContainsFunc(stack.Volumes, func(v Protection) bool { return v.Restore != nil }) {
 		stack.Runtime = RuntimeDegraded // its containers are healthy, but do not have the data that the operator asked for
 	}

@@ -134,6 +134,8 @@ type Stack struct {
 	Preview *PreviewMark `json:"preview,omitempty" doc:"present only for preview stacks"`
 
 	Volumes []Protection `json:"volumes,omitempty" doc:"volumes with backups, a standby copy or a restore"`
+
+	KV bool `json:"kv,omitempty" doc:"the stack has keys or can use the key-value store"`
 }
 
 // Service is a service as users see it.

@@ -47,6 +47,7 @@ type Snapshot struct {
 	steady bool // omit percentages and countdowns, so that a text changes only when the state does
 
 	FloatingIP swarm.FloatingIP
+	Keyspaces  []Keyspace // by stack
 }
 
 // Member is a manager as another one knows it.

@@ -14,6 +14,7 @@ type Volume struct {
 	Hostname string     `json:"hostname,omitempty"`
 	Created  time.Time  `json:"created"`
 	Orphan   *time.Time `json:"orphan,omitempty" doc:"when its stack was removed"`
+	Keys     int        `json:"keys,omitempty" doc:"keys of the removed stack, which are deleted with its last volume"`
 	Removal  *time.Time `json:"removal,omitempty" doc:"when it will be removed"`
 	Dropped  *time.Time `json:"dropped,omitempty" doc:"when it was released or deleted; its node is removing it"`
 	Pins     []string   `json:"pins,omitempty" doc:"replicas that the volume pins to its node"`
@@ -94,6 +95,9 @@ func (s Snapshot) VolumeOf(volume swarm.KeptVolume) Volume {
 	}
 	if !volume.Orphan.IsZero() {
 		view.Removal = optionalTime(volume.Orphan.Add(swarm.VolumeKept))
+		if kept := s.keyspace(swarm.ServiceID(volume.ID).Stack()); !kept.Deployed {
+			view.Keys = kept.Keys
+		}
 	}
 	if move := volume.Move; move != nil {
 		view.Move = &VolumeMove{
