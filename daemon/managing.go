@@ -17,6 +17,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/assemble"
+	"github.com/gitswarm/gitswarm/internal/kv/operator"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/wire"
@@ -149,6 +150,7 @@ func (m *runningManager) openAPI(d *daemon) *api.Server {
 		Nodes: m.Leader, Keys: m.Leader, Upkeep: m.Leader, Users: m.Leader, Registries: m.Leader, Secrets: m.Secrets, Backups: m.Backups, Hosts: m.Hosts, Previews: m.Previews, Webhooks: m.Leader, Notifications: m.News,
 		Machine: d, Node: m.now.node(), Managers: managers{m.Store},
 		Runs:    m.Leader,
+		KV:      operator.New(m.Store, m.KV),
 		Unheard: m.Dispatcher.Unheard,
 		Behind:  m.Store.Behind,
 		Proxy:   m.config.LoginProxy,

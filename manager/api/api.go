@@ -7,7 +7,7 @@
 // It decides nothing and writes nothing itself: changes of the cluster go through the
 // interfaces of Config. It reads no body without a limit, allows only the operations
 // that package access lists, and never answers with a credential; the keys and tokens that
-// an admin asks for are its only secrets.
+// an admin asks for, and the values of the key-value store, are its only secrets.
 package api
 
 import (
@@ -57,6 +57,7 @@ type Config struct {
 	Previews   Previews // optional: without it there are none
 
 	Notifications Notifications // optional: without it there is no news
+	KV            KV            // optional: without it there is no key-value store
 
 	Machine  Machine           // optional: without it this machine neither begins nor joins
 	Node     swarm.NodeID      // this manager; required with Managers
@@ -125,7 +126,7 @@ func New(config Config) *Server {
 
 	for _, register := range []func(router){
 		s.stackRoutes, s.stackChangeRoutes, s.sourceRoutes, s.volumeRoutes, s.backupRoutes, s.restoreRoutes, s.drillRoutes,
-		s.backupTargetRoutes,
+		s.backupTargetRoutes, s.kvRoutes,
 		s.networkRoutes, s.nodeRoutes, s.clusterRoutes, s.machineRoutes, s.registryRoutes, s.certificateRoutes,
 		s.secretRoutes, s.receiverRoutes, s.tokenRoutes, s.planRoutes, s.previewRoutes, s.streamRoutes,
 	} {

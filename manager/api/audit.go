@@ -35,6 +35,10 @@ var errNoAudit = errors.New("this daemon cannot record audit events")
 // unaudited lists the POST operations that only read, or that are one step of an audited operation.
 var unaudited = []string{"plan", "plan-tree", "plan-volume-restore", "trace-path", "upload-image-blob"}
 
+// auditedByHandler lists the POST operations that record their own event, with details that
+// auditedFields cannot include: in other requests, a field named key is a secret.
+var auditedByHandler = []string{"put-keys", "remove-keys", "end-kv-session"}
+
 // auditedReads lists the GET operations that return data or a credential.
 var auditedReads = []string{"download-volume-backup", "get-webhook"}
 
@@ -52,7 +56,7 @@ func isAudited(op huma.Operation) bool {
 		return slices.Contains(auditedReads, op.OperationID)
 	}
 	terms, _ := access.RequirementsFor(op.OperationID)
-	return terms.Role != "" && !terms.Here && !slices.Contains(unaudited, op.OperationID)
+	return terms.Role != "" && !terms.Here && !slices.Contains(unaudited, op.OperationID) && !slices.Contains(auditedByHandler, op.OperationID)
 }
 
 // requestSummary is the part of a request that an audit event may show.

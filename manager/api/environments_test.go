@@ -46,6 +46,7 @@ func TestEveryRouteHidesOtherEnvironments(t *testing.T) {
 		"exec": `{"target":"dns/web","args":["sh"]}`, "run": `{"service":"dns/web"}`, "start-run": `{"service":"dns/web"}`,
 		"scale": `{"replicas":{"web":0}}`, "rollback": `{"to":"abcdef"}`, "expedite": `{"reason":"x"}`, "approve": `{"plan":"p-both"}`,
 		"port-forward": `{"target":"dns/web","port":80}`, "copy-files": `{"target":"dns/web","path":"/"}`,
+		"get-key": "?key=a", "put-keys": `{"keys":[{"key":"a"}]}`, "remove-keys": `{"key":"a"}`,
 		"apply-preview": `{"name":"x","ref":"x","source":"infra"}`, "extend-preview": "?source=infra", "remove-preview": "?source=infra",
 	}
 	for pattern, operation := range server.operations {

@@ -15,7 +15,7 @@ type grantBody struct {
 	Stack   string `json:"stack" maxLength:"255"`
 	Service string `json:"service,omitempty" maxLength:"255" doc:"defaults to all services of the stack"`
 	Rule    string `json:"rule" maxLength:"64"`
-	Value   string `json:"value,omitempty" maxLength:"1024" doc:"path, capability or domain; defaults to any"`
+	Value   string `json:"value,omitempty" maxLength:"1024" doc:"path, capability or domain, which defaults to any; or the stack for kv-read and kv-write"`
 }
 
 func (b grantBody) grant() swarm.Grant {
@@ -44,6 +44,10 @@ func (s *Server) listGrants(context.Context, *none) (*body[[]Grant], error) {
 	return answer(grants)
 }
 
+func isKVGrant(g swarm.Grant) bool {
+	return g.Rule == swarm.GrantKVRead || g.Rule == swarm.GrantKVWrite
+}
+
 func (s *Server) addGrant(ctx context.Context, in *struct{ Body grantBody }) (*body[Done], error) {
 	grant := in.Body.grant()
 	if strings.ContainsFunc(grant.Service+grant.Value, unicode.IsControl) {
@@ -56,6 +60,7 @@ func (s *Server) addGrant(ctx context.Context, in *struct{ Body grantBody }) (*b
 	switch record, known := s.View().Stack(grant.Stack); {
 	case !known:
 		done.Warnings = []string{fmt.Sprintf("there is no stack %s yet; the grant applies to the first stack with that name", grant.Stack)}
+	case isKVGrant(grant): // it applies without a deployment
 	case record.Applied != nil:
 		done.Warnings = []string{fmt.Sprintf("%s does not follow git; run `gitswarm up` or `gitswarm apply` again to deploy it with the grant", grant.Stack)}
 	}
@@ -69,7 +74,7 @@ func (s *Server) revokeGrant(ctx context.Context, in *struct{ Body grantBody }) 
 	}
 	done := Done{Text: "revoked " + grant.Arguments() + "; running containers are not stopped", Stacks: []string{in.Body.Stack}}
 	covers := func(g swarm.Grant) bool {
-		return g.Stack == grant.Stack && g.Rule == grant.Rule &&
+		return g.Stack == grant.Stack && (g.Rule == grant.Rule || g.Rule == swarm.GrantKVWrite && isKVGrant(grant)) &&
 			(g.Service == "" || g.Service == grant.Service) && (g.Value == "" || g.Value == grant.Value)
 	}
 	if slices.ContainsFunc(s.View().Grants(), covers) {

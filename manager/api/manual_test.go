@@ -49,6 +49,8 @@ func commandsByOperation() map[string][]string {
 		"set-registry": {"registry login", "registry set"}, "remove-registry": {"registry logout"},
 		"list-secrets": {"secret ls"}, "set-secret": {"secret set"}, "remove-secret": {"secret rm"}, "refresh-secrets": {"secret refresh"}, "list-recipients": {"secret recipient"}, "rotate-recipient": {"secret rotate-key"},
 		"list-variables": {"env ls"}, "change-variables": {"env import", "env set", "env rm", "env expose", "env revert"},
+		"list-keyspaces": nil, "list-keys": {"kv ls"}, "get-key": {"kv get"}, "export-keys": {"kv export"}, "put-keys": {"kv put", "kv import"},
+		"remove-keys": {"kv rm"}, "list-kv-sessions": {"kv session ls"}, "end-kv-session": {"kv session rm"},
 		"backup":     {"backup"},
 		"push-image": {"image push"}, "upload-image-blob": {"image push"}, "remove-image": {"image rm"},
 		"list-outdated-images": {"image outdated"}, "get-signing-key": {"image signing-key"},

@@ -41,6 +41,7 @@ func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 	snap.Volumes, snap.Rehearsal = view.Volumes(), s.cluster().Rehearsal
 	snap.FloatingIP = s.cluster().FloatingIP
 	snap.Images = clusterImages(view)
+	snap.Keyspaces = s.keyspaces(ctx)
 	if offsite, ok := view.(offsiteRecords); ok {
 		snap.BackupTargets, snap.StateBackups = offsite.BackupTargets(), offsite.StateBackups()
 	}

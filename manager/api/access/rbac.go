@@ -50,6 +50,11 @@ func RequirementsFor(operation string) (Requirements, bool) {
 	case "change-variables":
 		return Requirements{Role: swarm.UserOperator, Bound: true}, true
 
+	case "list-keyspaces", "list-keys", "list-kv-sessions":
+		return Requirements{Role: swarm.UserViewer, Bound: true, Stale: true}, true
+	case "get-key", "export-keys", "put-keys", "remove-keys", "end-kv-session": // an operator could also do this with exec
+		return Requirements{Role: swarm.UserOperator, Bound: true}, true
+
 	case "list-recipients": // the first call generates a key, so it must run on the leader
 		return Requirements{Role: swarm.UserViewer}, true
 
