@@ -22,6 +22,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/daemon"
 	"github.com/gitswarm/gitswarm/internal/codec"
+	"github.com/gitswarm/gitswarm/internal/kv/operator"
+	kvserver "github.com/gitswarm/gitswarm/internal/kv/server"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/manager/api"
@@ -39,6 +41,7 @@ type world struct {
 	t     testing.TB
 	store *store.Store
 	blobs *blobs.Blobs
+	kv    *kvserver.Server
 	host  string
 	users string // https://host:port, where users with tokens are answered
 	place fakeMachine
@@ -85,21 +88,23 @@ func (w *world) serve(t testing.TB) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	view, changes := daemon.StoreView(w.store)
 	fakeManager := &fakeManager{world: w}
+	w.kv = kvserver.New(w.store, slog.New(slog.DiscardHandler))
 	server := api.New(api.Config{
 		View: view, Changes: changes, Blobs: w.blobs, Explain: daemon.ExplainStore, Scratch: t.TempDir(),
 		Sources: fakeManager, Rollouts: fakeManager, Stacks: fakeManager, Volumes: fakeManager, Networks: fakeManager, Planner: fakeManager, Streams: fakeManager,
 		Nodes: fakeManager, Keys: fakeManager, Upkeep: fakeManager, Users: fakeManager, Forges: w.forge.issuer.Client().Transport, Hosts: fakeHosts{}, Previews: fakeManager, Webhooks: fakeManager, Notifications: notify.New(notify.Config{Store: w.store, Log: slog.New(slog.DiscardHandler)}), Machine: &w.place, Node: worldNode,
-		Version: api.Version{Version: "v0.0.0-test", Go: "go1"},
+		Version: api.Version{Version: "v0.0.0-test", Go: "go1"}, KV: operator.New(w.store, w.kv),
 	})
 	listener, err := unixsocket.Listen(strings.TrimPrefix(w.host, "unix://"))
 	must(t, err)
-	ended := make(chan error, 2)
+	ended := make(chan error, 3)
+	go func() { ended <- w.kv.Run(ctx) }()
 	go func() { ended <- server.Serve(ctx, listener) }()
 	users, config := w.listenForUsers(t)
 	go func() { ended <- server.ServeUsers(ctx, users, config) }()
 	return func() {
 		cancel()
-		must(t, errors.Join(<-ended, <-ended))
+		must(t, errors.Join(<-ended, <-ended, <-ended))
 	}
 }
 
@@ -274,6 +279,21 @@ func (w *world) command(ts *testscript.TestScript, neg bool, args []string) {
 		w.renew()
 	case "rotated": // no node needs the old authority any more
 		w.alterAuthority(func(a swarm.Authority) (swarm.Authority, error) { return identity.Finish(a), nil })
+	case "environment": // NAME: of the world's source; a second source is staging
+		source, _ := w.store.View().Source(worldSource)
+		source.Environment = args[0]
+		w.do(store.Command{PutSource: &source})
+		w.do(store.Command{PutSource: &swarm.Source{ID: "staging", URL: source.URL, Branch: "next", Environment: "staging", Approved: true}})
+	case "preview": // STACK: of the world's source
+		w.do(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{
+			Name: swarm.StackName(args[0]), Head: w.render(args[0], "3f2c91a2", "Ana", "try", []string{"web=1@web:1"}),
+			Preview: &swarm.Preview{Name: "pr-1", Source: worldSource, Until: time.Now().Add(time.Hour)},
+		}}}})
+	case "remove": // STACK
+		w.do(store.Command{AcceptStacks: &store.AcceptStacks{Source: worldSource, Stacks: []store.AcceptStack{{Name: swarm.StackName(args[0]), Removed: true}}}})
+		w.decide(swarm.StackName(args[0]), swarm.Decision{Gone: true}, nil)
+	case "lock": // STACK KEY; sets $SESSION
+		ts.Setenv("SESSION", w.lock(swarm.StackName(args[0]), args[1]))
 	case "log": // TASK TEXT
 		w.log(args[0], args[1])
 	case "request": // SERVICE URL

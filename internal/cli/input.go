@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -53,6 +54,26 @@ func ReadSecret(a *App, name string) ([]byte, error) {
 		return nil, fmt.Errorf("read %s from standard input: %w", name, err)
 	}
 	return content, nil
+}
+
+// ReadFile returns the exact bytes of a file of at most limit bytes, or of standard input if name is "-".
+func (a *App) ReadFile(name string, limit int) ([]byte, error) {
+	from := a.Stdin
+	if name != "-" {
+		file, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		from = file
+	} else if IsTerminal(from) {
+		return nil, errors.New("standard input is a terminal; pipe the file in, or name it")
+	}
+	data, err := a.readInput(func() ([]byte, error) { return readAtMost(from, limit) })
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", Pick(name == "-", "standard input", name), err)
+	}
+	return data, nil
 }
 
 // PromptHidden prompts for one line on a terminal, without echo.

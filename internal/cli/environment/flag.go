@@ -47,7 +47,7 @@ func AddFlags(a *cli.App, parent *cobra.Command) {
 // isFilteredList reports whether the API can limit the command's output to an environment.
 func isFilteredList(cmd *cobra.Command) bool {
 	_, name, _ := strings.Cut(cmd.CommandPath(), " ")
-	return slices.Contains([]string{"status", "ps", "stats", "events", "source ls", "preview ls", "env ls"}, name)
+	return slices.Contains([]string{"status", "ps", "stats", "events", "source ls", "preview ls", "env ls", "kv ls"}, name)
 }
 
 // Flag is the value of --env. It rejects an empty name, so that an unset shell variable does not

@@ -32,8 +32,10 @@ func grantCommand(a *cli.App) *cobra.Command {
 		Long: "Exempt a stack from a built-in policy rule, such as privileged or sensitive-bind. A refusal prints the\n" +
 			"command that you need. The grant is stored in the cluster, and a refused commit then deploys by itself.\n\n" +
 			"Without SERVICE, the grant covers all services of the stack. Without VALUE, it covers every path,\n" +
-			"capability or domain. Previews never get grants.",
-		Example: "  gitswarm policy grant shop/web capability NET_ADMIN\n  gitswarm policy grant traefik docker-api",
+			"capability or domain. Previews never get grants.\n\n" +
+			"The rules kv-read and kv-write give access to another stack's keys in the key-value store. Their VALUE is\n" +
+			"that stack's name, and is required.",
+		Example: "  gitswarm policy grant shop/web capability NET_ADMIN\n  gitswarm policy grant traefik docker-api\n  gitswarm policy grant shop kv-read config",
 		RunE:    func(cmd *cobra.Command, args []string) error { return post(a, cmd, "/v1/grants", args) },
 	})
 }

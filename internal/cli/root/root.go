@@ -22,6 +22,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli/backuptarget"
 	"github.com/gitswarm/gitswarm/internal/cli/environment"
 	"github.com/gitswarm/gitswarm/internal/cli/image"
+	"github.com/gitswarm/gitswarm/internal/cli/kv"
 	"github.com/gitswarm/gitswarm/internal/cli/machine"
 	"github.com/gitswarm/gitswarm/internal/cli/network"
 	"github.com/gitswarm/gitswarm/internal/cli/notify"
@@ -81,7 +82,7 @@ func Command(a *cli.App) *cobra.Command {
 	Add(root, GroupStart, stack.StartCommands(a)...)
 	Add(root, GroupDaily, stack.InspectCommands(a)...)
 	Add(root, GroupDaily, ui.Command(a))
-	Add(root, GroupOperate, env.Command(a))
+	Add(root, GroupOperate, env.Command(a), kv.Command(a))
 	Add(root, GroupOperate, stack.OperateCommands(a)...)
 	Add(root, GroupMachine, cluster.Commands(a)...)
 	Add(root, GroupMachine, dialStdioCommand(a))
