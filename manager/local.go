@@ -138,9 +138,15 @@ func (m *Manager) Down(ctx context.Context, request control.DownRequest, by stri
 	for _, volume := range volumes {
 		result.Volumes = append(result.Volumes, volume.ID.Shown())
 	}
+	result.Keys = m.store.View().Keyspace(name).KeyCount()
 	if request.Volumes && len(volumes) > 0 {
 		if err := m.deleteVolumes(ctx, name, volumes, by); err != nil {
 			return result, fmt.Errorf("delete the volumes of %s: %w", name, err)
+		}
+	}
+	if request.Volumes && m.store.View().Keyspace(name).Index > 0 {
+		if err := m.propose(ctx, store.Command{By: by, DropKeyspace: &name}); err != nil {
+			return result, fmt.Errorf("delete the keys of %s: %w", name, err)
 		}
 	}
 	return result, m.replaceVariables(ctx, name, map[string]string{}, by)
@@ -232,8 +238,13 @@ func (m *Manager) LocalCluster(ctx context.Context) (control.LocalCluster, error
 			local.URLs[string(id)] = localURLs(cluster.Settings.Routes(service.Routes), slices.Concat(endpoint.Ports, service.Task.HostPorts))
 		}
 	}
+	keys := 0 // unlike volumes, they are lost with the cluster
+	for _, keyspace := range view.Keyspaces() {
+		keys += keyspace.KeyCount()
+	}
 	for kind, n := range map[string]int{
 		"secrets": len(view.Secrets()), "encryption keys": len(view.AgeKeys()), "backup targets": len(view.BackupTargets()),
+		"key-value data": keys,
 	} {
 		if n > 0 {
 			local.Stored = append(local.Stored, kind)

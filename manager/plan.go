@@ -303,6 +303,9 @@ func (p *planner) removals(ctx context.Context, found []gitsync.Found, needed ne
 		}
 		stackView.Record.Removing, stackView.Accepted = true, nil
 		plan := control.StackPlan{Name: record.Name, Plan: reconciler.Diff(stackView)}
+		if p.view.Keyspace(record.Name).KeyCount() > 0 {
+			plan.Plan.Steps[0].Why += "; its keys in the key-value store are kept for 7 days"
+		}
 		if why, err := needed.blockReason(record.Name, nil); err == nil && why != "" {
 			plan.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: why}
 		}

@@ -76,6 +76,9 @@ func (a *accepter) collectRemoved(ctx context.Context, view *store.View, c *comm
 		if ownsVolumes(view, record.Name, stack) {
 			d.Owning = append(d.Owning, record.Name)
 		}
+		if view.Keyspace(record.Name).KeyCount() > 0 {
+			d.WithKeys = append(d.WithKeys, record.Name)
+		}
 	}
 	return nil
 }

@@ -21,6 +21,7 @@ type Deletions struct {
 	Stacks   []swarm.StackName // that the commit removes, sorted
 	Services []swarm.ServiceID // that the commit removes, those of Stacks included, sorted
 	Owning   []swarm.StackName // of Stacks: those that own volumes
+	WithKeys []swarm.StackName // of Stacks: those that have keys in the key-value store
 	Keeping  bool              // the commit removes a service with volumes from a stack that stays
 	Left     int               // stacks of the source that stay
 	Unread   []swarm.StackName // new stacks that could not be read, sorted
@@ -43,7 +44,7 @@ func JudgeDeletions(d Deletions) swarm.Verdict {
 
 // OfStaying is what remains to be judged if only these services go, of stacks that stay.
 func (d Deletions) OfStaying(services []swarm.ServiceID) Deletions {
-	d.Stacks, d.Owning, d.Services = nil, nil, services
+	d.Stacks, d.Owning, d.WithKeys, d.Services = nil, nil, nil, services
 	return d
 }
 
@@ -63,6 +64,8 @@ func (d Deletions) why() string {
 			own = "own"
 		}
 		return fmt.Sprintf("this change removes %s, which %s volumes", stacks(d.Owning), own)
+	case len(d.WithKeys) > 0:
+		return "this change removes " + stacks(d.WithKeys) + ", whose keys in the key-value store would be deleted after 7 days"
 	case len(d.Stacks) > 0 && len(d.Unread) > 0:
 		return "stack " + join(d.Unread) + " cannot be loaded, and may be the new name of " + join(d.Stacks)
 	case len(d.Stacks) > 0 && d.Left == 0:

@@ -20,7 +20,8 @@ func DownCommand(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 		Short: "Remove what gitswarm up started",
 		Long: "Remove the containers, networks and variables of the Compose project in this directory. If nothing else\n" +
 			"is left in the local cluster, the command removes the cluster too.\n\n" +
-			"Volumes are kept unless you pass --volumes, and the next `gitswarm up` uses them again.",
+			"Volumes, and keys in the key-value store, are kept unless you pass --volumes. The next `gitswarm up` uses\n" +
+			"them again.",
 		Example: "  gitswarm down\n  gitswarm down --volumes\n  gitswarm down -p shop-dev",
 		Args:    noServices,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -42,7 +43,7 @@ func DownCommand(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().BoolVarP(&request.Volumes, "volumes", "v", false, "also delete the project's volumes and their data")
+	cmd.Flags().BoolVarP(&request.Volumes, "volumes", "v", false, "also delete the project's volumes and keys, with their data")
 	return cmd
 }
 
@@ -74,6 +75,11 @@ func (h *host) down(ctx context.Context, request api.DownRequest) error {
 		fmt.Fprintf(out, "deleted volumes: %s\n", names)
 	} else if names != "" {
 		fmt.Fprintf(out, "kept volumes: %s (to delete them, run `gitswarm down -v -p %s`)\n", names, request.Stack)
+	}
+	if keys := cli.Plural(result.Keys, "key"); result.Keys > 0 && request.Volumes {
+		fmt.Fprintf(out, "deleted %s from the key-value store\n", keys)
+	} else if result.Keys > 0 {
+		fmt.Fprintf(out, "kept %s in the key-value store (to delete them, run `gitswarm down -v -p %s`)\n", keys, request.Stack)
 	}
 
 	local, removed, err := h.removeClusterIfEmpty(ctx)

@@ -23,13 +23,14 @@ type UpResult struct {
 type DownRequest struct {
 	Stack   string `json:"stack" pattern:"^[a-z0-9][a-z0-9_-]{0,62}$"`
 	HostDir string `json:"hostDir,omitempty" maxLength:"4096" doc:"if set, the stack must have been deployed from this directory"`
-	Volumes bool   `json:"volumes,omitempty" doc:"also delete the stack's volumes"`
+	Volumes bool   `json:"volumes,omitempty" doc:"also delete the stack's volumes and keys"`
 }
 
 // DownResult describes a completed DownRequest.
 type DownResult struct {
 	Removed bool     `json:"removed" doc:"false if the stack did not exist"`
 	Volumes []string `json:"volumes,omitempty" doc:"the stack's volumes, which were kept or deleted as requested"`
+	Keys    int      `json:"keys,omitempty" doc:"number of its keys in the key-value store, which were likewise kept or deleted"`
 }
 
 // LocalCluster describes a cluster that `gitswarm up` created.
