@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/gitswarm/gitswarm/internal/kv/operator"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
@@ -98,6 +99,7 @@ func (m meters) Describe(to chan<- *prometheus.Desc) {
 	describeImageUpdates(to)
 	describeSwarm(to)
 	describeVolumes(to)
+	describeKV(to)
 }
 
 // Collect implements prometheus.Collector.
@@ -149,6 +151,7 @@ func (m meters) ofCluster(to chan<- prometheus.Metric) {
 	}
 	to <- prometheus.MustNewConstMetric(leads, prometheus.GaugeValue, leading)
 	collectImageUpdates(to, view)
+	collectKV(to, operator.New(manager.Store, manager.KV).Usage(), view.KVLimits())
 
 	nodes, tasks, stacks, offending := map[string]int{}, map[string]int{}, map[string]int{}, map[string]int{}
 	up := map[swarm.NodeID]bool{}
