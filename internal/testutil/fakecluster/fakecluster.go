@@ -31,6 +31,7 @@ type Cluster struct {
 	Forges http.RoundTripper   // transport for requests to the provider
 
 	Resources Resources
+	KV        api.KV // optional
 
 	mu         sync.Mutex
 	current    state
@@ -81,7 +82,7 @@ func (c *Cluster) Server(log *slog.Logger) *api.Server {
 	return api.New(api.Config{
 		View: func() api.View { return c.view() }, Changes: func() api.Changes { return changes{c} }, Blobs: m,
 		Rollouts: m, Stacks: m, Streams: m, Nodes: m, Users: m, Sources: m, Planner: m, Previews: m, Hosts: hosts{}, Node: "node-0001", Forges: c.Forges, Log: log,
-		Backups: lists{resources: c.Resources}, Secrets: lists{resources: c.Resources},
+		Backups: lists{resources: c.Resources}, Secrets: lists{resources: c.Resources}, KV: c.KV,
 		Version: api.Version{Version: "v0.0.0-test", Go: "go1"},
 	})
 }

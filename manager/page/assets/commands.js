@@ -34,6 +34,7 @@ const links = [
   [/^volume /, () => ["volumes", "View volumes"]],
   [/^source /, () => ["sources", "View sources"]],
   [/^env \w+ ([^\s/]+)/, (name) => [`variables/${name}`, "View variables"]],
+  [/^kv ls (\S+)/, (name) => [`stacks/${name}/keys`, "View keys"]],
   [/^preview ls/, () => ["previews", "View previews"]],
 ];
 

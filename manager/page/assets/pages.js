@@ -29,6 +29,7 @@ export const stackTabs = [
   { at: "logs", name: "Logs", load: () => import("./logs.js"), component: "Logs" },
   { at: "usage", name: "Metrics", load: () => import("./usage.js"), component: "Usage" },
   { at: "builds", name: "Builds", load: () => import("./builds.js"), component: "Builds", style, shown: (stack) => stack.builds },
+  { at: "keys", name: "Keys", load: () => import("./keys.js"), component: "Keys", style, shown: (stack) => stack.kv },
   { at: "history", name: "History", load: () => import("./history.js"), component: "History" },
   { at: "changes", name: "Changes", load: () => import("./plan.js"), component: "Changes", shown: (stack) => stack.head !== stack.running },
 ];
