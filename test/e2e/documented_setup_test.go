@@ -76,6 +76,10 @@ var commandSetups = []commandSetup{
 		"printf 'LOG_LEVEL=info\\nDOMAIN=example.org\\n' | tee .env.preview > .env", "gitswarm env import shop .env",
 	}, after: []string{"rm .env .env.preview"}},
 
+	{prefix: "gitswarm kv", before: []string{
+		"gitswarm kv put shop config/color blue", "gitswarm kv export shop | tee logo.png > keys.json",
+	}, overrides: map[string]string{"--cas 42": "--cas $(gitswarm kv ls shop config/color | awk 'NR == 2 {print $4}')"}},
+
 	{prefix: "gitswarm rollback", after: []string{"gitswarm retry shop --wait"}},
 	{prefix: "gitswarm restart", after: []string{"gitswarm status shop --wait"}},
 	{prefix: "gitswarm promote", anyExit: true}, // shop has no canary; see TestRolloutsAreJudgedByRequests
@@ -177,6 +181,7 @@ var skippedCommands = []struct {
 	{prefix: "gitswarm volume backup --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
 	{prefix: "gitswarm volume backup shop/data --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
 	{prefix: "gitswarm volume restore staging/", reason: "needs a second stack with the same service"},
+	{prefix: "gitswarm kv session rm", reason: "needs an application's session; covered by kv.txtar"},
 	{prefix: "gitswarm volume failover", reason: "needs a standby copy; covered by standby_test.go"},
 	{prefix: "gitswarm volume sync", reason: "needs a standby copy; covered by standby_test.go"},
 	{prefix: "gitswarm volume adopt", reason: "needs a volume that was lost; covered by volume_identity_test.go"},
