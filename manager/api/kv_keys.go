@@ -134,12 +134,20 @@ func (s *Server) exportKeys(ctx context.Context, in *struct {
 	if err != nil {
 		return nil, err
 	}
-	s.auditKV(ctx, "export-keys", keyspace, "prefix="+in.Prefix)
+	s.auditKV(ctx, "export-keys", keyspace, prefixDetail(in.Prefix))
 	return &huma.StreamResponse{Body: func(response huma.Context) {
 		response.SetHeader("Content-Type", "application/json")
 		response.SetHeader("Cache-Control", "no-store")
 		_ = writeExport(response.BodyWriter(), keyspace, in.Prefix) // fails only if the client has disconnected
 	}}, nil
+}
+
+// prefixDetail names the keys with a prefix in an audit event.
+func prefixDetail(prefix string) string {
+	if prefix == "" {
+		return "all"
+	}
+	return "prefix=" + prefix
 }
 
 func writeExport(to io.Writer, keyspace *kv.Keyspace, prefix string) error {
@@ -230,9 +238,9 @@ func (s *Server) removeKeys(ctx context.Context, in *struct {
 	detail, text := "key="+op.Key, fmt.Sprintf("deleted %q from %s", op.Key, in.Stack)
 	switch {
 	case in.Body.Recurse && op.Key == "":
-		op.Verb, detail, text = kv.OpDeleteTree, "all", "deleted all keys of "+in.Stack
+		op.Verb, detail, text = kv.OpDeleteTree, prefixDetail(""), "deleted all keys of "+in.Stack
 	case in.Body.Recurse:
-		op.Verb, detail, text = kv.OpDeleteTree, "prefix="+op.Key, fmt.Sprintf("deleted the keys of %s that begin with %q", in.Stack, op.Key)
+		op.Verb, detail, text = kv.OpDeleteTree, prefixDetail(op.Key), fmt.Sprintf("deleted the keys of %s that begin with %q", in.Stack, op.Key)
 	case keyspace.Get(op.Key) == nil:
 		return nil, noKey(in.Stack, op.Key)
 	}
