@@ -69,6 +69,7 @@ func TestKVValuesAreExactInPipesAndEscapedOnTerminals(t *testing.T) {
 	keyboard, terminal := pty(t)
 	must(t, runKV(t.Context(), w, value[:14], io.Discard, "put", "shop", "blob"))
 	must(t, runKV(t.Context(), w, nil, terminal, "get", "shop", "blob"))
+	fmt.Fprintln(terminal, "end") // so that the read returns even if the output has no newline
 	const want = `\x1b[2J\r\x00\xff\u009b\u202eé` + "\r\n"
 	if got, err := bufio.NewReader(keyboard).ReadString('\n'); got != want {
 		t.Errorf("the terminal got %q, %v; want %q", got, err, want)
