@@ -13,7 +13,7 @@ import (
 // Bounds of a request. Except for MaxKeySize and maxNameSize, they are Consul's.
 const (
 	MaxKeySize   = 2048 // bytes
-	MaxOps       = 64
+	MaxOps       = 128
 	MinTTL       = 10 * time.Second
 	MaxTTL       = 24 * time.Hour
 	MaxLockDelay = time.Minute
@@ -85,6 +85,8 @@ type Response struct {
 	// Of a stale read: how long ago the manager heard from a leader, and whether it knows none.
 	LastContact time.Duration `cbor:"8,keyasint,omitempty"`
 	NoLeader    bool          `cbor:"9,keyasint,omitempty"`
+
+	omitted int // keys that a read visited but did not return
 }
 
 // Cluster is what one manager knows about the others.
@@ -134,7 +136,7 @@ func (r Request) Validate() error {
 			return err
 		}
 		if size += len(op.Value); size > swarm.MaxKVValueSize {
-			return Errorf(TooLarge, "the values of one request exceed the limit of %d bytes", swarm.MaxKVValueSize)
+			return Errorf(TooLarge, "the request is too large: its values exceed the limit of %d bytes", swarm.MaxKVValueSize) // Terraform matches "too large"
 		}
 	}
 	if ttl := r.Session.TTL; ttl != 0 && (ttl < MinTTL || ttl > MaxTTL) {
