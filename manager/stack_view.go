@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -36,6 +37,7 @@ func (s *clusterState) viewStack(ctx context.Context, view *store.View, name swa
 		Tasks: replicas, Nodes: s.placer.Nodes(), Chance: randomSeed(),
 		PreStart: slices.DeleteFunc(runs, func(t swarm.Task) bool { return !t.IsPreStart() }),
 		History:  cluster.Settings.TaskHistory, Precopying: s.precopyingTasks(view), Settings: cluster.Settings,
+		LockHolders: lockHolders(view.Keyspace(name), accepted, healthy),
 	}
 	if stackView.Specs, err = s.supersededSpecs(ctx, stackView); err != nil {
 		return reconciler.View{}, false, fmt.Errorf("read stack %s: %w", name, err)
@@ -44,6 +46,24 @@ func (s *clusterState) viewStack(ctx context.Context, view *store.View, name swa
 		stackView.Load = s.placer.Load()
 	}
 	return stackView, true, nil
+}
+
+// lockHolders returns the tasks that hold the leader locks of the stacks' services, by key.
+func lockHolders(keyspace *kv.Keyspace, stacks ...*swarm.Stack) map[string]swarm.TaskID {
+	holders := make(map[string]swarm.TaskID)
+	for _, stack := range stacks {
+		if stack == nil {
+			continue
+		}
+		for i := range stack.Services {
+			if key := stack.Services[i].LeaderLock; key != "" {
+				if session := keyspace.LockHolder(key); session != nil {
+					holders[key] = session.Task
+				}
+			}
+		}
+	}
+	return holders
 }
 
 // rebalances reports whether the stack has a service with automatic rebalancing enabled.

@@ -44,6 +44,8 @@ type cluster struct {
 	observe   func(*cluster)                 // called after each change
 	problem   string                         // the first broken rule
 
+	lockHolders map[string]swarm.TaskID
+
 	traffic  map[string]swarm.TrafficReport
 	silent   map[swarm.NodeID]bool
 	upgraded bool // rollback on errors is not the default
@@ -99,7 +101,7 @@ func (c *cluster) view() View {
 	view := View{
 		Record: c.record, Accepted: c.contents[c.record.Accepted.Content], Healthy: c.contents[c.record.Healthy.Content],
 		Obstacles: c.obstacles, Lent: c.lent, Chance: uint64(c.steps), Load: maps.Clone(c.others), History: c.history,
-		Crowded: c.crowded(), Specs: c.specs,
+		Crowded: c.crowded(), Specs: c.specs, LockHolders: c.lockHolders,
 		Traffic: c.traffic, Unreachable: c.silent, Settings: swarm.ClusterSettings{RollbackOnErrors: !c.upgraded},
 	}
 	if c.record.Removing {

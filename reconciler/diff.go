@@ -53,11 +53,19 @@ func (s *comparison) diff(sv *service, heeds func(*comparison, *replica) bool) [
 	}
 
 	var steps []swarm.Step
+	var last []swarm.Step
+	leader := s.leader(sv, sv.replicas)
 	for _, st := range sv.replicas {
-		if step, ok := s.diffReplica(st); ok && heeds(s, st) {
+		switch step, ok := s.diffReplica(st); {
+		case !ok || !heeds(s, st):
+		case st == leader:
+			step.Why += "; last, because it holds the leader lock"
+			last = append(last, step)
+		default:
 			steps = append(steps, step)
 		}
 	}
+	steps = append(steps, last...)
 	for _, st := range sv.extra {
 		if t := st.newest(func(t *task) bool { return t.live() && t.Desired < swarm.DesiredRemove }); t != nil {
 			steps = append(steps, swarm.Step{

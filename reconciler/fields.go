@@ -65,6 +65,7 @@ var composeKeys = map[string]string{
 	"HostAccess":    "host path grants",
 
 	"RollbackOnErrors": "rollback_on_errors",
+	"LeaderLock":       "x-gitswarm.leader_lock",
 	"ImageUpdate":      "x-gitswarm.update",
 
 	"KnownAs": "name",

@@ -100,6 +100,8 @@ func set(t *testing.T, service *swarm.Service, key, value string) error {
 		service.Deadline = duration(t, value)
 	case "group":
 		service.RollbackGroup = value
+	case "leader_lock":
+		service.LeaderLock = value
 	case "reversible":
 		service.Reversible = value == "true"
 	case "route":

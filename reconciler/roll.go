@@ -136,7 +136,7 @@ func (s *step) roll(sv *service, blocked string) string {
 		s.tend(st, s.own(st), false)
 	}
 	if waits {
-		return blocked
+		return cmp.Or(blocked, s.leaderWait(sv))
 	}
 	return ""
 }
@@ -165,7 +165,8 @@ func (s *comparison) begun(st *replica) bool {
 
 // turns picks the replicas that may be replaced now: never more than parallelism
 // are between their first touch and the end of their monitor and delay, empty
-// ones that start included. Replicas that do not serve come first.
+// ones that start included. Replicas that do not serve come first, and the holder
+// of the leader lock comes last.
 func (s *judgement) turns(sv *service) map[*replica]bool {
 	picked := make(map[*replica]bool)
 	if sv.want == nil {
@@ -189,6 +190,7 @@ func (s *judgement) turns(sv *service) map[*replica]bool {
 		}
 	}
 
+	due = s.deferLeader(sv, due, busy)
 	free := len(due)
 	parallelism := sv.policy().Parallelism
 	if s.awaitsPromotion(sv) {

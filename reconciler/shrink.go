@@ -9,7 +9,8 @@ import (
 
 // shrink orders replicas by how long a smaller service keeps them. The first to go
 // are those that go already, then those without a node, then those of the
-// busiest node, of these the ones that do not run, then the highest slots.
+// busiest node, of these the ones that do not run, then the highest slots. The holder
+// of the leader lock goes last.
 //
 // A single writer keeps its lowest slot whatever its state: that replica has the data, and those
 // that were added may have started on empty volumes.
@@ -30,8 +31,11 @@ func (s *situation) shrink(sv *service, replicas []*replica) []*replica {
 	slices.SortStableFunc(replicas, func(a, b *replica) int {
 		return cmp.Or(cmp.Compare(s.standing(sv, a), s.standing(sv, b)), cmp.Compare(turn[a], turn[b]))
 	})
+	first := s.leader(sv, replicas)
 	if _, alone := sv.want.WritesAlone(); alone {
-		first := slices.MinFunc(replicas, byReplica)
+		first = slices.MinFunc(replicas, byReplica)
+	}
+	if first != nil {
 		at := slices.Index(replicas, first)
 		copy(replicas[1:], replicas[:at])
 		replicas[0] = first

@@ -178,6 +178,8 @@ func (s *story) do(t *testing.T, verb, rest string) {
 		c.acts = append(c.acts, parseAct(t, rest))
 	case "kill":
 		s.kill(t, rest)
+	case "lock":
+		s.lock(t, rest)
 	case "plan":
 		for step := range strings.Lines(Diff(c.view()).String()) {
 			c.say("  %s", strings.TrimSuffix(step, "\n"))
@@ -231,6 +233,17 @@ func (s *story) kill(t *testing.T, replica string) {
 		if task := s.cluster.tasks[id]; replicaName(*task) == replica && task.Status.State.Running() {
 			s.cluster.end(task, life{exit: 137})
 			s.cluster.settle()
+			return
+		}
+	}
+	t.Fatalf("nothing runs in %s", replica)
+}
+
+// lock gives the lock on the key "leader" to the running task of a replica.
+func (s *story) lock(t *testing.T, replica string) {
+	for id, task := range s.cluster.tasks {
+		if replicaName(*task) == replica && task.Status.State.Running() {
+			s.cluster.lockHolders = map[string]swarm.TaskID{"leader": id}
 			return
 		}
 	}

@@ -41,6 +41,9 @@ type View struct {
 	// A drain leaves them alone, because the move stops them.
 	Precopying map[swarm.TaskID]bool
 
+	// LockHolders maps each x-gitswarm.leader_lock that is held to the task that holds it.
+	LockHolders map[string]swarm.TaskID
+
 	History int // ended tasks kept for a slot; 5 unless set
 
 	Settings swarm.ClusterSettings

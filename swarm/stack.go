@@ -125,6 +125,8 @@ type Service struct {
 
 	Canary           Canary `cbor:"170,keyasint,omitzero"`  // x-gitswarm.canary
 	RollbackOnErrors *bool  `cbor:"171,keyasint,omitempty"` // x-gitswarm.rollback_on_errors; nil selects the default
+
+	LeaderLock string `cbor:"301,keyasint,omitempty" json:",omitempty"` // x-gitswarm.leader_lock: the replica that locks this key is replaced last
 }
 
 // Callers say who may connect to a service. The zero Callers are all that share

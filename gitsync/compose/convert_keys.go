@@ -121,7 +121,7 @@ func (c *conversion) extension(rule string, from types.Extensions) extensionKeys
 	if !ok {
 		c.refuse(c.classes.at(rule), rule, "", "x-gitswarm must be a mapping")
 	}
-	for _, key := range []string{"was", "rollback_group", "progress_deadline", "reversible", "schedule", "time_zone", "concurrency"} {
+	for _, key := range []string{"was", "rollback_group", "leader_lock", "progress_deadline", "reversible", "schedule", "time_zone", "concurrency"} {
 		if value, given := keys[key]; given && value != nil && scalar(value) == "" && value != "" {
 			c.warn(c.classes.at(rule+"."+key), rule+"."+key, "", "has no effect: must be a string, not a list or mapping")
 		}

@@ -42,6 +42,7 @@ func (c *conversion) keyValueStore(stack *swarm.Stack) {
 		if task.KV {
 			c.checkKVPort(service)
 		}
+		c.leaderLock(service)
 	}
 	if !used {
 		return
@@ -53,6 +54,25 @@ func (c *conversion) keyValueStore(stack *swarm.Stack) {
 				"with x-gitswarm.kv, the name consul belongs to the built-in key-value store; remove or rename this service")
 		}
 		c.nameExposedPort(service)
+	}
+}
+
+// leaderLock reads x-gitswarm.leader_lock.
+func (c *conversion) leaderLock(service *swarm.Service) {
+	const name = "x-gitswarm.leader_lock"
+	own, _ := c.model.Services[service.Name].Extensions["x-gitswarm"].(map[string]any)
+	switch key := scalar(own["leader_lock"]); {
+	case key == "":
+	case service.Task.NetworkOf != "":
+		c.refuseKey(service.Name, name, "locks belong to %s, whose network the service shares; set leader_lock on that service", service.Task.NetworkOf)
+	case !service.Task.KV:
+		c.refuseKey(service.Name, name, "the service cannot hold a lock without the key-value store; set x-gitswarm.kv to true")
+	case service.Mode.Job() || service.Schedule.Line != "":
+		c.refuseKey(service.Name, name, "a job has no rolling update; remove the key")
+	case strings.HasPrefix(key, "/"):
+		c.refuseKey(service.Name, name, "keys do not begin with a slash; use %q", strings.TrimLeft(key, "/"))
+	default:
+		service.LeaderLock = key
 	}
 }
 

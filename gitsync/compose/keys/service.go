@@ -253,6 +253,7 @@ func lifecycleKeys() []Row {
 		honoured("services.*.x-gitswarm.kv", "the containers reach the stack's [key-value store](../guides/key-value-store.md) at `consul:8500`").of("true"),
 		honoured("services.*.x-gitswarm.kv", "").of("false"),
 		refused("services.*.x-gitswarm.kv", "must be true or false"),
+		honoured("services.*.x-gitswarm.leader_lock", "a key in the key-value store; the replica that holds its lock is [replaced last](../concepts/rolling-updates.md#replace-the-leader-last)"),
 		honoured("services.*.x-gitswarm.progress_deadline", "time limit for a new task to become healthy; default: 10 min"),
 		honoured("services.*.x-gitswarm.rollback_group", "services in a group are rolled back together, independently of other services"),
 		honoured("services.*.x-gitswarm.rollback_on_errors", "if true, a rollout fails when new replicas fail significantly more HTTP requests than old ones; default: true with a canary, otherwise the cluster's setting"),

@@ -1,0 +1,53 @@
+package reconciler
+
+import "slices"
+
+// leader returns the replica that holds the service's x-gitswarm.leader_lock, or nil. A holder that
+// does not serve gets no protection: replacing it may be the fix.
+func (s *situation) leader(sv *service, replicas []*replica) *replica {
+	key := sv.want.LeaderLock
+	if key == "" && sv.to != nil { // a rollback of the commit that added the key
+		key = sv.to.LeaderLock
+	}
+	holder, locked := s.view.LockHolders[key]
+	if !locked || sv.ends {
+		return nil
+	}
+	for _, st := range replicas {
+		if st.any(func(t *task) bool { return t.ID == holder && t.staying() && t.healthy() }) {
+			return st
+		}
+	}
+	return nil
+}
+
+// deferLeader removes the leader from the replicas that are due, unless it is the last one, no other
+// replica is being replaced, and all of them could take over.
+func (s *comparison) deferLeader(sv *service, due []*replica, busy int) []*replica {
+	leader := s.leader(sv, sv.replicas)
+	if leader == nil || len(due) == 1 && busy == 0 && s.unhealthyFollower(sv) == nil {
+		return due
+	}
+	return slices.DeleteFunc(due, func(st *replica) bool { return st == leader })
+}
+
+func (s *comparison) unhealthyFollower(sv *service) *replica {
+	for _, st := range sv.replicas {
+		if !s.serves(st) {
+			return st
+		}
+	}
+	return nil
+}
+
+// leaderWait says which unhealthy replica keeps the leader from being replaced, or returns "".
+func (s *comparison) leaderWait(sv *service) string {
+	if sv.want == nil {
+		return ""
+	}
+	leader, follower := s.leader(sv, sv.replicas), s.unhealthyFollower(sv)
+	if leader == nil || follower == nil || s.begun(leader) || s.keeper(leader, sv.goal()) != nil {
+		return ""
+	}
+	return leader.name() + " holds the leader lock, and is replaced once " + follower.name() + " is healthy"
+}
