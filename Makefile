@@ -65,6 +65,12 @@ demo-build: setup ## build from source on three nodes: a code change, a rollback
 demo-recovery: setup-data ## fail over PostgreSQL under writes, then restore the whole cluster from an S3 bucket (needs root; under 3 minutes)
 	@go run ./test/demo/recovery
 
+.PHONY: demo-postgres-ha
+demo-postgres-ha: ROUNDS = 10
+demo-postgres-ha: setup ## kill, partition and reboot the primary of examples/postgres-ha under pgbench (needs root; about 25 minutes; ROUNDS=10, SEED)
+	@scripts/setup --pgbench
+	@go run ./test/chaos -v -scenario postgres-ha -rounds $(ROUNDS) $(if $(SEED),-seed $(SEED))
+
 .PHONY: demo-preview
 demo-preview: setup ## pull request previews with a real Gitea and CI runner (needs root; under 2 minutes; SCREENSHOTS=docs/images updates the screenshots)
 	@scripts/setup --docker
@@ -141,7 +147,8 @@ test-demos: setup-data
 
 .PHONY: test-chaos
 test-chaos: setup
-	@$(TEST) -timeout 10m ./test/chaos
+	@scripts/setup --pgbench
+	@$(TEST) -timeout 20m ./test/chaos
 
 .PHONY: test-page-short
 test-page-short:
@@ -239,8 +246,8 @@ soak: setup ## long loops of everything that can fail by chance (needs root; und
 .PHONY: chaos
 chaos: SEEDS = 1
 chaos: ROUNDS = 2
-chaos: setup-data ## real clusters under random operations and faults (needs root; 1 to 2 minutes per run; SEED, SEEDS, NODES, DURATION, BINARY, UPGRADE_FROM, SCENARIO, JOBS, ROUNDS)
-	@$(if $(filter cluster floating-ip builds,$(SCENARIO)),:,scripts/setup --databases)
+chaos: setup-data ## real clusters under random operations and faults (needs root; 1 to 2 minutes per run, 10 for postgres-ha; SEED, SEEDS, NODES, DURATION, BINARY, UPGRADE_FROM, SCENARIO, JOBS, ROUNDS)
+	@$(if $(filter cluster floating-ip builds,$(SCENARIO)),:,scripts/setup $(if $(filter postgres-ha,$(SCENARIO)),--pgbench,--databases))
 	go run ./test/chaos -seeds $(SEEDS) $(if $(SEED),-seed $(SEED)) $(if $(NODES),-nodes $(NODES)) $(if $(DURATION),-duration $(DURATION)) \
 		$(if $(BINARY),-binary '$(BINARY)') $(if $(UPGRADE_FROM),-upgrade-from '$(UPGRADE_FROM)') \
 		$(if $(SCENARIO),-scenario $(SCENARIO)) $(if $(JOBS),-jobs $(JOBS)) $(if $(ROUNDS),-rounds $(ROUNDS))
@@ -304,6 +311,11 @@ bin/peers/traefik: test/bench/router/traefik/go.mod
 .PHONY: bench-data
 bench-data: setup-data ## backups paired with tar, zstd and age, standby syncs paired with rsync, pauses and moves (needs root and 40 GB of disk; DATA_MB=1024)
 	go run ./test/bench/data -size $(DATA_MB) -rounds $(DATA_ROUNDS) $(if $(ONLY),-only $(ONLY))
+
+.PHONY: bench-kv
+bench-kv: setup ## the key-value store, paired with a three-node etcd (needs root)
+	@scripts/conda-tools etcd=etcd
+	go run ./test/bench/kv -rounds $(ROUNDS)
 
 .PHONY: bench-build-isolation
 bench-build-isolation: setup ## a service's p99 with and without builds that exhaust memory, disk or CPU, or hang (needs root; about 6 minutes)

@@ -30,6 +30,7 @@ func (s *suite) stageBinaries(ctx context.Context) error {
 	s.failover = supports("volume", "failover") && supports("backup-target", "add")
 	settings, _ := exec.CommandContext(ctx, first, "cluster", "set", "--help").Output()
 	s.floating = strings.Contains(string(settings), "--floating-ip")
+	s.kv = strings.Contains(string(settings), "--kv-write-rate")
 	_, err := os.Stat(filepath.Join(filepath.Dir(first), "gitswarm-builder"))
 	s.builds = err == nil || s.binary == ""
 	if slices.ContainsFunc(s.plan(), func(j job) bool { return j.scenario == buildScenario }) {

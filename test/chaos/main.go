@@ -38,6 +38,7 @@ const (
 	dataScenario     = "data"
 	floatingScenario = "floating-ip"
 	buildScenario    = "builds"
+	postgresScenario = "postgres-ha"
 )
 
 type options struct {
@@ -54,6 +55,8 @@ type options struct {
 	logs        string
 	verbose     bool
 
+	failoverMargin time.Duration // how long writes may pause beyond Patroni's TTL
+
 	sabotage       func(context.Context, *dataRun)           // set by tests to show that the checks can fail
 	floatingScript func(context.Context, *floatingRun) error // set by tests, in place of the rounds
 	buildScript    func(context.Context, *buildRun) error    // likewise
@@ -62,9 +65,9 @@ type options struct {
 // A suite holds what the runs of all seeds share.
 type suite struct {
 	options
-	lab                                         *lab.Lab
-	s3                                          *seaweed.Server
-	routes, backups, failover, floating, builds bool // whether the initial binary supports these features
+	lab                                             *lab.Lab
+	s3                                              *seaweed.Server
+	routes, backups, failover, floating, builds, kv bool // whether the initial binary supports these features
 }
 
 func main() {
@@ -81,15 +84,15 @@ func main() {
 }
 
 func parseOptions(args []string, usage io.Writer) (options, error) {
-	o := options{duration: 30 * time.Second, recovery: time.Minute}
+	o := options{duration: 30 * time.Second, recovery: time.Minute, failoverMargin: 10 * time.Second}
 	flags := flag.NewFlagSet("chaos", flag.ContinueOnError)
 	flags.SetOutput(usage)
 	flags.Uint64Var(&o.seed, "seed", rand.Uint64N(1e6), "first seed (random unless set)")
 	flags.Uint64Var(&o.seeds, "seeds", 1, "number of consecutive seeds")
 	flags.IntVar(&o.jobs, "jobs", 1, "number of runs at a time")
-	flags.StringVar(&o.scenario, "scenario", "", "cluster, data, floating-ip or builds (default all)")
-	flags.IntVar(&o.rounds, "rounds", 2, "rounds of three faults each in floating-ip and builds")
-	flags.Func("nodes", "cluster `sizes` that each seed runs on (default 1,5 for cluster; 3 or 4 for data; 5 for floating-ip; 4 for builds)", func(list string) error {
+	flags.StringVar(&o.scenario, "scenario", "", "cluster, data, floating-ip, builds or postgres-ha (default all)")
+	flags.IntVar(&o.rounds, "rounds", 2, "rounds of three faults each in floating-ip, builds and postgres-ha")
+	flags.Func("nodes", "cluster `sizes` that each seed runs on (default 1,5 for cluster; 3 or 4 for data; 5 for floating-ip; 4 for builds; 3 for postgres-ha)", func(list string) error {
 		o.nodes = nil
 		for text := range strings.SplitSeq(list, ",") {
 			n, err := strconv.Atoi(text)
@@ -106,7 +109,7 @@ func parseOptions(args []string, usage io.Writer) (options, error) {
 	flags.Func("recovery", "`time` allowed for the cluster to recover (default 1m)", durationFlag(&o.recovery))
 	flags.Func("without", "comma-separated `kinds` of operations and faults to skip", func(list string) error {
 		for name := range strings.SplitSeq(list, ",") {
-			all := slices.Concat(operations, faults, dataOperations, dataFaults, nodeLosses, buildOperations, buildFaults)
+			all := slices.Concat(operations, faults, dataOperations, dataFaults, nodeLosses, buildOperations, buildFaults, postgresSteps)
 			if all = slices.Compact(slices.Sorted(slices.Values(all))); !slices.Contains(all, kind(name)) {
 				return fmt.Errorf("kinds must be among %v", all)
 			}
@@ -125,8 +128,8 @@ func parseOptions(args []string, usage io.Writer) (options, error) {
 		err = fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	case o.jobs < 1 || o.rounds < 1:
 		err = errors.New("-jobs and -rounds must be at least 1")
-	case !slices.Contains([]string{"", clusterScenario, dataScenario, floatingScenario, buildScenario}, o.scenario):
-		err = errors.New("-scenario must be cluster, data, floating-ip or builds")
+	case !slices.Contains([]string{"", clusterScenario, dataScenario, floatingScenario, buildScenario, postgresScenario}, o.scenario):
+		err = errors.New("-scenario must be cluster, data, floating-ip, builds or postgres-ha")
 	case !o.includes(clusterScenario) && len(o.nodes) > 0 && slices.Min(o.nodes) < maxManagers:
 		err = fmt.Errorf("the %s scenario needs at least %d nodes", o.scenario, maxManagers)
 	default:
@@ -225,6 +228,11 @@ func (s *suite) plan() (plan []job) {
 				plan = append(plan, job{buildScenario, seed, nodes})
 			}
 		}
+		for _, nodes := range sizes(postgresReplicas) {
+			if s.includes(postgresScenario) && nodes >= postgresReplicas && s.kv && s.upgradeFrom == "" {
+				plan = append(plan, job{postgresScenario, seed, nodes})
+			}
+		}
 	}
 	return plan
 }
@@ -282,6 +290,8 @@ func (s *suite) runJob(ctx context.Context, j job, out io.Writer) (*timeline, st
 		runSeed = s.runFloatingSeed
 	case buildScenario:
 		runSeed = s.runBuildSeed
+	case postgresScenario:
+		runSeed = s.runPostgresSeed
 	}
 	began := time.Now()
 	result, logs := runSeed(ctx, j.seed, j.nodes, live)
@@ -303,7 +313,7 @@ func (s *suite) runJob(ctx context.Context, j job, out io.Writer) (*timeline, st
 
 func (o options) repeatCommand(j job) string {
 	line := fmt.Sprintf("go run ./test/chaos -v -scenario %s -seed %d -nodes %d -duration %s -recovery %s", j.scenario, j.seed, j.nodes, o.duration, o.recovery)
-	if j.scenario == floatingScenario || j.scenario == buildScenario {
+	if j.scenario != clusterScenario && j.scenario != dataScenario {
 		line += " -rounds " + strconv.Itoa(o.rounds)
 	}
 	if o.binary != "" {
