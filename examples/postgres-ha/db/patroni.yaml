@@ -23,7 +23,6 @@ bootstrap:
     synchronous_mode_strict: true # without a standby, commits wait
     postgresql:
       use_pg_rewind: true
-      remove_data_directory_on_rewind_failure: true
       parameters:
         wal_keep_size: 512MB # how far a standby can fall behind while its node is down
   initdb: [data-checksums, encoding: UTF8]

@@ -16,6 +16,7 @@ func patroniImage() image {
 		name:     "patroni",
 		packages: []string{"patroni", "curl", "libc-bin", "postgresql", "python3-consul", "python3-psycopg2"},
 		setup: "ln -s /usr/lib/postgresql/*/bin/* /usr/local/bin/; rm -rf /usr/lib/postgresql/*/lib/bitcode; " +
+			"rm /usr/lib/postgresql/*/lib/llvmjit.so; " + // the layer has no LLVM, so the queries of pg_rewind would fail
 			"python3 -m compileall -q --invalidation-mode unchecked-hash /usr/lib/python3*; " +
 			"install -d -o 999 -g 999 /var/lib/postgresql /run/postgresql",
 		user:   "postgres",
