@@ -46,7 +46,14 @@ INSERT INTO notes (note) VALUES (concat_ws('-', 'pgbench', :run, :client_id, :se
 END;
 `
 
-const timelineColumn = "('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int"
+// serverQuery returns a server's start time and, if it is a primary, its timeline.
+const serverQuery = instanceQuery +
+	", CASE WHEN pg_is_in_recovery() THEN 0 ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int END"
+
+func serverOn(n *node, rows [][]string) server {
+	timeline, _ := strconv.Atoi(rows[0][1]) // the column is an int
+	return server{n.Name, instanceOf(rows), timeline}
+}
 
 // A commitLog is the clients' record of what was acknowledged. It is safe for concurrent use.
 type commitLog struct {
@@ -119,7 +126,7 @@ func (r *postgresRun) rows(ctx context.Context, n *node, sql string) ([][]string
 // failover, and partitions do not cut it off, so two primaries would both get writes.
 func (r *postgresRun) writeOn(ctx context.Context, n *node) {
 	var conn *pgconn.PgConn
-	for i := 0; sleep.For(ctx, noteInterval/2) == nil; i++ {
+	for i := 0; sleep.For(ctx, noteInterval) == nil; i++ {
 		attempt, cancel := context.WithTimeout(ctx, batchTimeout)
 		var err error
 		if conn == nil {
@@ -139,16 +146,22 @@ func (r *postgresRun) writeOn(ctx context.Context, n *node) {
 }
 
 func (r *postgresRun) writeIfPrimary(ctx context.Context, conn *pgconn.PgConn, n *node, note string) error {
-	tables, err := query(ctx, conn, "SELECT pg_is_in_recovery()")
-	if err != nil || tables[0][0][0] == "t" {
+	tables, err := query(ctx, conn, serverQuery)
+	if err != nil {
 		return err
 	}
-	if tables, err = query(ctx, conn, "INSERT INTO notes (note) VALUES ('"+note+"') RETURNING "+timelineColumn); err != nil {
+	s := serverOn(n, tables[0])
+	if s.timeline == 0 {
+		return nil
+	}
+	if newest := r.newestPrimary.Load(); newest == nil || s.timeline > newest.timeline {
+		r.newestPrimary.Store(&s)
+	}
+	if _, err := query(ctx, conn, "INSERT INTO notes (note) VALUES ('"+note+"')"); err != nil {
 		return err
 	}
-	timeline, err := strconv.Atoi(tables[0][0][0])
-	r.log.add(commit{note: note, client: attachedClient, acked: time.Now(), node: n.Name, timeline: timeline})
-	return err
+	r.log.add(commit{note: note, client: attachedClient, acked: time.Now(), node: n.Name, timeline: s.timeline})
+	return nil
 }
 
 // postNotes sends requests to the example's application through each node in turn. It does not wait
@@ -196,11 +209,10 @@ func (r *postgresRun) pgbench(ctx context.Context, n *node, args ...string) erro
 }
 
 // runPgbench runs pgbench for a few seconds at a time, because it never reconnects and writes its
-// log only when it exits. Each run uses the node that acknowledged the latest write.
+// log only when it exits. Each run uses the primary that was promoted last.
 func (r *postgresRun) runPgbench(ctx context.Context) {
 	for run := 1; ctx.Err() == nil; run++ {
-		n := r.node(r.log.last(attachedClient).node)
-		if n == nil || time.Since(r.log.last(attachedClient).acked) > batchTimeout || r.benchmark(ctx, n, run) != nil {
+		if s := r.newestPrimary.Load(); s == nil || r.benchmark(ctx, r.node(s.node), run) != nil {
 			_ = sleep.For(ctx, noteInterval) // errors are expected during faults
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
@@ -36,7 +36,9 @@ type postgresRun struct {
 	http      *http.Client
 	maxOutage time.Duration
 
-	log     commitLog
+	log           commitLog
+	newestPrimary atomic.Pointer[server]
+
 	servers []server                 // when the database was last complete
 	members []member                 // likewise
 	pauses  map[kind][]time.Duration // the longest pause of writes in each step
@@ -158,13 +160,12 @@ func (r *postgresRun) inspect(ctx context.Context) error {
 	r.servers = nil
 	var failures []error
 	for _, n := range r.nodes {
-		rows, err := r.rows(ctx, n, instanceQuery+", CASE WHEN pg_is_in_recovery() THEN 0 ELSE "+timelineColumn+" END")
+		rows, err := r.rows(ctx, n, serverQuery)
 		if err != nil {
 			failures = append(failures, err)
 			continue
 		}
-		timeline, _ := strconv.Atoi(rows[0][1]) // the column is an int
-		r.servers = append(r.servers, server{n.Name, instanceOf(rows), timeline})
+		r.servers = append(r.servers, serverOn(n, rows))
 	}
 	if len(r.servers) != postgresReplicas || r.primary() == nil {
 		return errors.Join(append(failures, fmt.Errorf("the servers are %v", r.servers))...)

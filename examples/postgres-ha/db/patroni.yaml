@@ -16,7 +16,7 @@ bootstrap:
     # Patroni requires loop_wait + 2 * retry_timeout <= ttl. The primary tolerates an outage of the
     # key-value store of up to retry_timeout, which covers the election of a gitswarm leader.
     ttl: 20
-    loop_wait: 2
+    loop_wait: 1 # after a promotion, it takes two loops until a standby follows and commits return
     retry_timeout: 9
     primary_start_timeout: 0 # after a crash, fail over instead of waiting for crash recovery
     synchronous_mode: true
