@@ -30,8 +30,6 @@ func TestPostgresHASurvivesAPartitionAndAnUpdate(t *testing.T) {
 	}
 }
 
-func second(n int) time.Time { return time.Unix(int64(n), 0) }
-
 func TestLostCommitIsFound(t *testing.T) {
 	commits := []commit{{note: "a"}, {note: "b"}}
 	if err := lostCommits(commits, map[string]bool{"a": true, "b": true, "unacknowledged": true}); err != nil {
@@ -79,9 +77,9 @@ func TestNeedlessFailoverIsFound(t *testing.T) {
 		t.Error(err)
 	}
 	for name, after := range map[string][]server{
-		"another primary":   {{"n1", second(1), 0}, {"n2", second(2), 5}},
-		"a restart":         {{"n1", second(50), 4}, {"n2", second(2), 0}},
-		"a newer timeline ": {{"n1", second(1), 5}, {"n2", second(2), 0}},
+		"another primary":  {{"n1", second(1), 0}, {"n2", second(2), 5}},
+		"a restart":        {{"n1", second(50), 4}, {"n2", second(2), 0}},
+		"a newer timeline": {{"n1", second(1), 5}, {"n2", second(2), 0}},
 	} {
 		if failedOver(before, after) == nil {
 			t.Errorf("%s was accepted", name)
@@ -106,7 +104,7 @@ func TestMisorderedUpdateIsFound(t *testing.T) {
 }
 
 func TestPgbenchLogNamesEachClientsTransactions(t *testing.T) {
-	got, err := parsePgbenchLog("0 1 900 0 10 5 40\n1 1 800 0 11 0 35\n0 2 700 0 12 0 50\n", 7)
+	got, err := parsePgbenchLog("0 1 900 0 1010 5 40\n1 1 800 0 1011 0 35\n0 2 700 0 1012 0 50\n", 7)
 	want := []commit{
 		{note: "pgbench-7-0-1", client: pgbenchClient, acked: second(10).Add(5 * time.Microsecond)},
 		{note: "pgbench-7-1-1", client: pgbenchClient, acked: second(11)},
