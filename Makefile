@@ -314,7 +314,6 @@ bench-data: setup-data ## backups paired with tar, zstd and age, standby syncs p
 
 .PHONY: bench-kv
 bench-kv: setup ## the key-value store, paired with a three-node etcd (needs root)
-	@scripts/conda-tools etcd=etcd
 	go run ./test/bench/kv -rounds $(ROUNDS)
 
 .PHONY: bench-build-isolation
@@ -338,6 +337,8 @@ bpf: ## compile the eBPF programs (needs clang, llvm and libbpf-dev; go build do
 lint: ## run golangci-lint, also on tests behind build tags
 	$(GOLANGCI) run --build-tags $(TAGS) ./...
 	cd builder && $(GOLANGCI) run --build-tags $(TAGS) ./...
+	cd test/conformance && $(GOLANGCI) run ./consulclient
+	cd test/bench/kv/load && $(GOLANGCI) run .
 
 .PHONY: lint-scripts
 lint-scripts: ## run shellcheck on the shell scripts and oxlint on the web UI
