@@ -55,3 +55,18 @@ func TestDownDeletesKeysOnlyWithVolumes(t *testing.T) {
 		}
 	}
 }
+
+func TestARenameDoesNotReplaceKeysUnderTheNewName(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	s.push(map[string]string{"shop/compose.yaml": web("1", "")})
+	s.healthy("shop")
+	s.putKey("shop")
+	s.putKey("store")
+
+	s.push(map[string]string{"shop/compose.yaml": "", "store/compose.yaml": web("1", "x-gitswarm: {was: shop}\n")})
+	s.synced()
+	if problem := s.record("store").Problem; problem == nil || !strings.Contains(problem.Text, "gitswarm kv export store") || s.record("shop").Removing {
+		t.Errorf("store has the problem %+v, and shop is %+v", problem, s.record("shop"))
+	}
+}

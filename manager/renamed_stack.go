@@ -46,3 +46,16 @@ func (r *renderer) findOrphanedVolume(view *store.View, c *candidate, name strin
 	}
 	return "", ""
 }
+
+// refuseRenameOverKeys rejects a rename that would replace keys that are kept or were imported under
+// the new name, and reports whether it did.
+func (c *candidate) refuseRenameOverKeys(view *store.View) bool {
+	was, name := c.stack.Was, c.found.Name
+	_, exists := view.Stack(was)
+	if !exists || c.record.Accepted.Content != "" || view.Keyspace(was).Index == 0 || view.Keyspace(name).KeyCount() == 0 {
+		return false
+	}
+	c.refuse(swarm.ProblemLoad, fmt.Sprintf("the keys of stack %s would replace those that are stored for %s; "+
+		"save them with `gitswarm kv export %[2]s`, delete them with `gitswarm kv rm %[2]s --all`, and push again", was, name))
+	return true
+}

@@ -209,6 +209,9 @@ func (r *renderer) checkHolds(ctx context.Context, view *store.View, c *candidat
 		c.refuse(swarm.ProblemLoad, fmt.Sprintf("stack %s owns volumes, which are not carried over by a rename; keep the name, or remove the volumes in a separate commit first", was))
 		return
 	}
+	if c.refuseRenameOverKeys(view) {
+		return
+	}
 	r.matchRebuilt(ctx, c)
 	for _, q := range c.record.Quarantine {
 		if q.Content == c.head.Content {
