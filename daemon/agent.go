@@ -160,7 +160,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 			description.API = d.apiStatus()
 			return description
 		},
-		Boot:       filepath.Join(d.config.RunDir, "instance"),
+		Boot:       filepath.Join(d.config.RunDir, instanceFile),
 		Builder:    builder,
 		History:    history,
 		Rebooted:   rebooted,
@@ -219,6 +219,9 @@ func (d *daemon) followTrust(ctx context.Context, now membership) error {
 		}
 	}
 }
+
+// instanceFile, in the run directory, holds the random ID of this boot.
+const instanceFile = "instance"
 
 // rebooted reports whether this is the first agent since the machine started:
 // what is in the run folder does not outlive that.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -23,7 +24,22 @@ func (d *daemon) serveKV(ctx context.Context) error {
 	}
 	client := rpc.NewClient(rpc.Config{Managers: d.otherManagers, Dial: d.dialKV, Local: d.localKV})
 	defer client.Close()
-	return consul.Serve(ctx, listener, client, d.config.Log)
+	return consul.Serve(ctx, listener, withBoot{client, filepath.Join(d.config.RunDir, instanceFile)}, d.config.Log)
+}
+
+// withBoot records in each new session which boot of this node it belongs to. The managers cannot do
+// that, because they may learn of a reboot only after the first containers have started again.
+type withBoot struct {
+	kv.Backend
+	instanceFile string
+}
+
+func (b withBoot) Do(ctx context.Context, r kv.Request) (kv.Response, error) {
+	if r.Method == kv.CreateSession {
+		instance, _ := os.ReadFile(b.instanceFile) // missing only while the host shuts down
+		r.Session.Boot = string(instance)
+	}
+	return b.Backend.Do(ctx, r)
 }
 
 func (d *daemon) otherManagers() []string {

@@ -43,8 +43,10 @@ func (d *daemon) stopContainersOnShutdown(ctx context.Context, agent *nodeagent.
 	}
 	d.config.Log.Info("the host is shutting down; stopping containers")
 	// The next agent must restart the containers, even after a soft reboot, which preserves /run.
-	if err := os.Remove(filepath.Join(d.config.RunDir, agentRanFile)); err != nil {
-		d.config.Log.Warn("failed to record shutdown", "err", err)
+	for _, file := range []string{agentRanFile, instanceFile} {
+		if err := os.Remove(filepath.Join(d.config.RunDir, file)); err != nil {
+			d.config.Log.Warn("failed to record shutdown", "err", err)
+		}
 	}
 
 	var extending sync.WaitGroup

@@ -44,6 +44,10 @@ type Session struct {
 	DeleteKeys  bool          `cbor:"7,keyasint,omitempty"` // its end deletes locked keys instead of releasing them
 	NodeCheck   bool          `cbor:"8,keyasint,omitempty"` // without a TTL, it ends after Task does
 	CreateIndex uint64        `cbor:"9,keyasint,omitempty"`
+
+	// Boot is the node's swarm.NodeDescription.Instance when the session was created, if known. A task
+	// keeps its ID when its node reboots, but the new container knows nothing of the session.
+	Boot string `cbor:"10,keyasint,omitempty"`
 }
 
 // Header is the part of a Keyspace other than its keys and sessions.

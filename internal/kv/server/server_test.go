@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/internal/kv/consul"
 	"github.com/gitswarm/gitswarm/internal/kv/server"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
@@ -238,6 +239,30 @@ func TestASessionWithoutTTLEndsAfterItsContainer(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		c.want(web, "PUT /v1/session/renew/"+checked, 404, "")
 		c.want(web, "GET /v1/session/info/"+unchecked, 200, unchecked)
+	})
+}
+
+func TestASessionWithoutTTLEndsAfterItsNodeReboots(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		create := func(boot string) string {
+			response, err := c.server.ForNode("n1").Do(t.Context(), kv.Request{Method: kv.CreateSession, Task: web, Session: kv.Session{NodeCheck: true, Boot: boot}})
+			must(t, err)
+			return response.Sessions[0].ID
+		}
+		boot := func(instance string) {
+			c.propose(store.Command{PutNode: &swarm.Node{ID: "n1", State: swarm.NodeReady, Description: swarm.NodeDescription{Instance: instance}}})
+		}
+		boot("first")
+		before := create("first")
+		time.Sleep(5 * time.Minute)
+		after := create("second") // the container is faster than the node's report
+		time.Sleep(10 * time.Second)
+		boot("second")
+		time.Sleep(59 * time.Second)
+		c.want(web, "GET /v1/session/info/"+before, 200, before)
+		time.Sleep(2 * time.Second)
+		c.want(web, "PUT /v1/session/renew/"+before, 404, "")
+		c.want(web, "GET /v1/session/info/"+after, 200, after)
 	})
 }
 

@@ -102,7 +102,7 @@ func (t *term) overdue(st *store.Store, now time.Time, stalled time.Duration) (w
 			deadline, tracked := t.deadlines[session.ID]
 			switch {
 			case lifetime(session) == 0:
-			case !tracked, session.TTL == 0 && containerRuns(view, session.Task):
+			case !tracked, session.TTL == 0 && containerRuns(view, session):
 				deadlines[session.ID] = time.Now().Add(lifetime(session))
 			case now.Before(deadline.Add(stalled)):
 				deadlines[session.ID] = deadline.Add(stalled)
@@ -118,9 +118,12 @@ func (t *term) overdue(st *store.Store, now time.Time, stalled time.Duration) (w
 	return writes
 }
 
-func containerRuns(view *store.View, id swarm.TaskID) bool {
-	task, known := view.Task(id)
-	return known && task.Status.State.Live() && nodeIsUp(view, task.Node)
+// containerRuns reports whether the container that created a session still runs.
+func containerRuns(view *store.View, session *kv.Session) bool {
+	task, known := view.Task(session.Task)
+	node, _ := view.Node(task.Node)
+	rebooted := session.Boot != "" && session.Boot != node.Description.Instance
+	return known && task.Status.State.Live() && nodeIsUp(view, task.Node) && !rebooted
 }
 
 func nodeIsUp(view *store.View, id swarm.NodeID) bool {
