@@ -40,7 +40,7 @@ func (c *conversion) keyValueStore(stack *swarm.Stack) {
 		}
 		used = used || task.KV
 		if task.KV {
-			c.checkKVPort(service)
+			c.checkKVAddress(service)
 		}
 		c.leaderLock(service)
 	}
@@ -76,11 +76,19 @@ func (c *conversion) leaderLock(service *swarm.Service) {
 	}
 }
 
-// checkKVPort rejects a service that could not listen on one of its ports.
-func (c *conversion) checkKVPort(service *swarm.Service) {
+// checkKVAddress rejects a service that has another use for the store's host name or port.
+func (c *conversion) checkKVAddress(service *swarm.Service) {
+	const portTaken = "the key-value store uses port %d in the container; listen on another port, or set x-gitswarm.kv to false for %s"
 	taken := func(p swarm.Port) bool { return p.Target == swarm.KVPort && cmp.Or(p.Protocol, swarm.TCP) == swarm.TCP }
 	if slices.ContainsFunc(slices.Concat(service.Ports, service.Task.HostPorts), taken) {
-		c.refuseKey(service.Name, "ports", "the key-value store uses port %d in the container; listen on another port, or set x-gitswarm.kv to false for %s", swarm.KVPort, service.Name)
+		c.refuseKey(service.Name, "ports", portTaken, swarm.KVPort, service.Name)
+	}
+	exposed := func(port string) bool { return strings.TrimSuffix(port, "/tcp") == strconv.Itoa(swarm.KVPort) }
+	if slices.ContainsFunc(c.model.Services[service.Name].Expose, exposed) {
+		c.refuseKey(service.Name, "expose", portTaken, swarm.KVPort, service.Name)
+	}
+	if service.PreStart == nil && slices.ContainsFunc(service.Task.ExtraHosts, func(h swarm.Host) bool { return strings.EqualFold(h.Name, swarm.KVHost) }) {
+		c.refuseKey(service.Name, "extra_hosts", "with x-gitswarm.kv, the name consul belongs to the built-in key-value store; remove this host, or set x-gitswarm.kv to false for %s", service.Name)
 	}
 }
 
