@@ -117,7 +117,7 @@ func (c *Client) noteStale(answer *http.Response) {
 	}
 	c.stale = true
 	when := ""
-	if at, err := time.Parse(time.RFC3339, since); err == nil {
+	if at, err := time.Parse(time.RFC3339, since); err == nil && !at.IsZero() {
 		when = ", as of " + Ago(time.Now(), at)
 	}
 	hint := " → gitswarm status"

@@ -33,7 +33,11 @@ func Command(a *cli.App) *cobra.Command {
 
 // stackAnd accepts a stack name followed by further arguments.
 func stackAnd(least, most int) cobra.PositionalArgs {
-	return cobra.MatchAll(cobra.RangeArgs(1+least, 1+most), func(cmd *cobra.Command, args []string) error {
+	count := cobra.RangeArgs(1+least, 1+most)
+	if least == most {
+		count = cobra.ExactArgs(1 + least)
+	}
+	return cobra.MatchAll(count, func(cmd *cobra.Command, args []string) error {
 		if args[0] == "" || strings.ContainsAny(args[0], "/.") {
 			return fmt.Errorf("the first argument must be a stack (usage: %s)", cmd.UseLine())
 		}
