@@ -266,6 +266,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 		stackView = reconciler.View{Record: swarm.StackRecord{Name: c.found.Name}, Nodes: p.view.Nodes()}
 	}
 	stackView.Previous, stackView.Accepted, stackView.Record.Accepted = c.before, c.assumingSameMetadata(), c.head
+	stackView.LockHolders = lockHolders(p.view.Keyspace(c.found.Name), stackView.Accepted)
 	stackView.Record.Removing = false
 	plan.Plan, plan.Interrupted = reconciler.Diff(stackView), reconciler.Interrupted(stackView)
 

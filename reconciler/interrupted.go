@@ -32,6 +32,9 @@ func (s *comparison) replacesAllAtOnce(sv *service) bool {
 			}
 		}
 	}
+	if held > 1 && s.leader(sv, sv.replicas) != nil {
+		return false
+	}
 	parallelism := sv.policy().Parallelism
 	return held > 0 && replaced == held && (parallelism == 0 || parallelism >= held)
 }
