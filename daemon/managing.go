@@ -17,6 +17,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/assemble"
+	"github.com/gitswarm/gitswarm/internal/kv/operator"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/wire"
@@ -149,6 +150,7 @@ func (m *runningManager) openAPI(d *daemon) *api.Server {
 		Nodes: m.Leader, Keys: m.Leader, Upkeep: m.Leader, Users: m.Leader, Registries: m.Leader, Secrets: m.Secrets, Backups: m.Backups, Hosts: m.Hosts, Previews: m.Previews, Webhooks: m.Leader, Notifications: m.News,
 		Machine: d, Node: m.now.node(), Managers: managers{m.Store},
 		Runs:    m.Leader,
+		KV:      operator.New(m.Store, m.KV),
 		Unheard: m.Dispatcher.Unheard,
 		Behind:  m.Store.Behind,
 		Proxy:   m.config.LoginProxy,
@@ -188,7 +190,13 @@ func (m *runningManager) run(ctx context.Context, seek func(context.Context) []s
 	forwarded := m.port.For(identity.ProtocolAPI) // before Serve, which closes connections that have no listener
 	domain, workers, kvNodes := m.port.For(identity.ProtocolDomain), m.port.For(identity.ProtocolDocker), m.port.For(identity.ProtocolKV)
 
-	group, ctx := errgroup.WithContext(ctx)
+	// The rest stops only after other nodes' key-value writes have been drained, which needs a quorum.
+	group, kvCtx := errgroup.WithContext(ctx)
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	group.Go(func() error {
+		defer stop()
+		return m.serveKVNodes(kvCtx, kvNodes)
+	})
 	group.Go(func() error { return m.port.Serve(ctx) })
 	group.Go(func() error { return m.Run(ctx, serving) })
 	group.Go(func() error { return m.api.ServeManagers(ctx, forwarded) })
@@ -197,7 +205,6 @@ func (m *runningManager) run(ctx context.Context, seek func(context.Context) []s
 	group.Go(func() error { return m.serveUsers(ctx) })
 	group.Go(func() error { return m.api.ServeDomain(ctx, domain) })
 	group.Go(func() error { return m.serveWorkers(ctx, workers) })
-	group.Go(func() error { return m.serveKVNodes(ctx, kvNodes) })
 	return group.Wait()
 }
 
