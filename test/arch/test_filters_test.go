@@ -32,7 +32,8 @@ func TestFiltersInScriptsMatchTests(t *testing.T) {
 			}
 			for _, dir := range testPackage.FindAllStringSubmatch(line, -1) {
 				tests := testNames(t, dir[1])
-				for pattern := range strings.SplitSeq(filter[1], "|") {
+				topLevel, _, _ := strings.Cut(filter[1], "/") // the rest selects subtests
+				for pattern := range strings.SplitSeq(topLevel, "|") {
 					if !slices.ContainsFunc(tests, regexp.MustCompile(pattern).MatchString) {
 						t.Errorf("%s: %s matches no test in %s", name, pattern, dir[1])
 					}
