@@ -12,6 +12,7 @@ import (
 	"io"
 	"runtime"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -31,11 +32,12 @@ const (
 func main() {
 	rounds := flag.Int("rounds", 5, "rounds of each measurement")
 	binary := flag.String("binary", "", "absolute path of the gitswarm binary to measure (default: build it)")
+	only := flag.String("only", "", "measure only the rows that contain this text")
 	flag.Parse()
-	narrator.Main("benchkv", func(ctx context.Context, out io.Writer) error { return run(ctx, out, *binary, *rounds) })
+	narrator.Main("benchkv", func(ctx context.Context, out io.Writer) error { return run(ctx, out, *binary, *only, *rounds) })
 }
 
-func run(ctx context.Context, out io.Writer, binary string, rounds int) (err error) {
+func run(ctx context.Context, out io.Writer, binary, only string, rounds int) (err error) {
 	l, err := lab.NewWithBinary(ctx, io.Discard, binary)
 	if err != nil {
 		return err
@@ -52,8 +54,10 @@ func run(ctx context.Context, out io.Writer, binary string, rounds int) (err err
 
 	fmt.Fprintf(out, "%d nodes on %d cores, load %s at the start\n\n", nodes, runtime.NumCPU(), stats.Load())
 	fmt.Fprintln(out, "| what | gitswarm | reference | ratio | goal |\n|---|---|---|---|---|")
-	if err := s.compareRollouts(ctx, out, rounds*rolloutPairs); err != nil {
-		return err
+	if strings.Contains("rollout", only) {
+		if err := s.compareRollouts(ctx, out, rounds*rolloutPairs); err != nil {
+			return err
+		}
 	}
 	if err := s.startEtcd(ctx); err != nil {
 		return err
@@ -69,6 +73,9 @@ func run(ctx context.Context, out io.Writer, binary string, rounds int) (err err
 		{"writes, 1 client per node; etcd", "/s", "≥ 0.7", throughput(1)},
 		{"write to watcher on another node; etcd", "ms", "≤ 1.5", watchLatency},
 	} {
+		if !strings.Contains(m.what, only) {
+			continue
+		}
 		ours, theirs, err := paired(rounds, func(first bool) (float64, error) {
 			if first {
 				return m.measure(ctx, s.inContainer)
