@@ -110,13 +110,16 @@ func (k *Keyspace) LockHolder(key string) *Session {
 	return nil
 }
 
+// treeDegree is small, because every write copies the nodes on the path to its key.
+const treeDegree = 8
+
 // tree is a sorted copy-on-write map. The zero value is empty, and can be modified only after clone.
 type tree[V any] struct{ m *btree.Map[string, V] }
 
 // clone must not be called concurrently on the same tree. Reads may run at the same time.
 func (t tree[V]) clone() tree[V] {
 	if t.m == nil {
-		return tree[V]{new(btree.Map[string, V])}
+		return tree[V]{btree.NewMap[string, V](treeDegree)}
 	}
 	return tree[V]{t.m.Copy()}
 }

@@ -46,28 +46,39 @@ func keyspaceIn(txn *memdb.Txn, stack swarm.StackName) (_ *kv.Keyspace, exists b
 
 // writeKV applies each write. It marks no stack, so no control loop wakes up for an application's writes.
 func (ch *change) writeKV(batch writeKV) {
+	written := map[swarm.StackName]*kv.Keyspace{} // each row is stored once, however many writes it gets
 	for _, w := range batch.Writes {
-		ch.marks.kvResponses = append(ch.marks.kvResponses, ch.writeKeyspace(w, batch.Limits))
+		keyspace := written[w.Stack]
+		if keyspace == nil {
+			keyspace = ch.keyspaceFor(w)
+		}
+		if keyspace == nil {
+			ch.marks.kvResponses = append(ch.marks.kvResponses, kv.Response{Failed: []*kv.Error{kv.Errorf(kv.NotFound, "stack %s does not exist", w.Stack)}})
+			continue
+		}
+		keyspace, response, changed := keyspace.Apply(w, ch.index, ch.now, batch.Limits)
+		ch.marks.kvResponses = append(ch.marks.kvResponses, response)
+		if len(changed) > 0 {
+			written[w.Stack] = keyspace
+			ch.marks.kv = append(ch.marks.kv, kvChange{w.Stack, changed})
+		}
+	}
+	for _, keyspace := range written {
+		put(ch.txn, tableKeyspaces, *keyspace)
 	}
 }
 
-func (ch *change) writeKeyspace(w kv.Write, limits swarm.KVLimits) kv.Response {
+// keyspaceFor returns the keyspace that a write applies to, or nil if the write may not create it.
+func (ch *change) keyspaceFor(w kv.Write) *kv.Keyspace {
 	keyspace, exists := keyspaceIn(ch.txn, w.Stack)
-	if !exists {
-		switch _, deployed := get[swarm.StackRecord](ch.txn, tableStacks, string(w.Stack)); {
-		case deployed:
-		case w.Operator && w.Stack != "":
-			keyspace.Orphan = ch.now
-		default:
-			return kv.Response{Failed: []*kv.Error{kv.Errorf(kv.NotFound, "stack %s does not exist", w.Stack)}}
-		}
+	if _, deployed := get[swarm.StackRecord](ch.txn, tableStacks, string(w.Stack)); exists || deployed {
+		return keyspace
 	}
-	keyspace, response, changed := keyspace.Apply(w, ch.index, ch.now, limits)
-	if len(changed) > 0 {
-		put(ch.txn, tableKeyspaces, *keyspace)
-		ch.marks.kv = append(ch.marks.kv, kvChange{w.Stack, changed})
+	if !w.Operator || w.Stack == "" {
+		return nil
 	}
-	return response
+	keyspace.Orphan = ch.now
+	return keyspace
 }
 
 // dropKeyspace deletes the keys of a stack that no longer exists.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime"
 	"sync"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
@@ -104,7 +105,7 @@ func (s *stream) writeAll() error {
 				return err
 			}
 			_, _ = to.Write(binary.BigEndian.AppendUint32(to.AvailableBuffer(), uint32(len(data)))) // the next call returns the error
-			if _, err = to.Write(data); err == nil && len(s.outgoing) == 0 {
+			if _, err = to.Write(data); err == nil && s.isIdle() {
 				err = to.Flush()
 			}
 			if err != nil {
@@ -114,6 +115,15 @@ func (s *stream) writeAll() error {
 			return nil
 		}
 	}
+}
+
+// isIdle reports whether no message follows. It first yields, because the scheduler runs the writer
+// right after the first sender, ahead of others that are ready to send.
+func (s *stream) isIdle() bool {
+	if len(s.outgoing) == 0 {
+		runtime.Gosched()
+	}
+	return len(s.outgoing) == 0
 }
 
 func readAll(from io.Reader, maxSize uint32, handle func(message)) error {

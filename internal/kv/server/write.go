@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"runtime"
 
 	"github.com/google/uuid"
 
@@ -71,6 +72,7 @@ func (s *Server) commitWrites(ctx context.Context) {
 	for {
 		select {
 		case first := <-s.writes:
+			runtime.Gosched() // lets the requests that arrived with this one join its batch
 			s.commit(ctx, s.fillBatch(first))
 		case <-ctx.Done():
 			return
