@@ -175,7 +175,7 @@ func (c kvCluster) testBackup() {
 		value, _ := first.Run(t.Context(), "exec", "apps/on-worker", "--", "curl", "-sS", "consul:8500/v1/kv/"+secret+"?raw")
 		return value == secret
 	})
-	c.curl("on-worker", "-X", "PUT", "-d", secret, "consul:8500/v1/kv/"+secret)
+	c.curl("on-worker", "-X", "PUT", "-d", secret+" again", "consul:8500/v1/kv/"+secret)
 	if index := modifyIndex(); index <= lastIndex {
 		t.Errorf("a write after the restore got index %d, and clients had already seen %d", index, lastIndex)
 	}
