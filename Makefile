@@ -100,7 +100,7 @@ SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/c
 # One test for each core promise: rollback, zero downtime, failover, HTTPS, volumes and secrets.
 CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|TasksOfADeadWorker|FirstRouteServesHTTPS|VolumesKeepTheirData|SecretReachesOnly
 # The packages in which goroutines share the most state.
-CONCURRENT := ./internal/h2 ./internal/supervisor ./internal/wire ./manager/dispatcher ./manager/store ./manager/volumebackup ./nodeagent ./nodeagent/router
+CONCURRENT := ./internal/h2 ./internal/kv/... ./internal/supervisor ./internal/wire ./manager/dispatcher ./manager/store ./manager/volumebackup ./nodeagent ./nodeagent/router
 TAGS := browser,builds,data,docker,h2spec,packages,upgrades,vm,workflows
 
 .PHONY: test-short
