@@ -40,7 +40,7 @@ func (s *comparison) unhealthyFollower(sv *service) *replica {
 	return nil
 }
 
-// leaderWait says which unhealthy replica keeps the leader from being replaced, or returns "".
+// leaderWait reports which unhealthy replica keeps the leader from being replaced, or returns "".
 func (s *comparison) leaderWait(sv *service) string {
 	if sv.want == nil {
 		return ""

@@ -26,7 +26,7 @@ type Backend interface {
 	Do(ctx context.Context, r Request) (Response, error)
 }
 
-// Method says what a Request does.
+// Method is the kind of a Request.
 type Method int
 
 // The methods, with the fields of Request that they read and the fields of Response that they set.

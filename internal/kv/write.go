@@ -17,7 +17,7 @@ type Write struct {
 	Operator bool            `cbor:"5,keyasint,omitempty"` // allowed even if the stack does not exist
 }
 
-// Apply returns the keyspace after a write, and what changed. If the write fails, the response says
+// Apply returns the keyspace after a write, and what changed. If the write fails, the response reports
 // why and the keyspace is k. Apply must not be called concurrently on the same keyspace.
 //
 // Each write gets its own index, which is at least that of its log entry. Indexes therefore keep

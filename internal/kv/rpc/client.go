@@ -26,7 +26,7 @@ const (
 
 var errNoLeader = &kv.Error{Code: kv.Unavailable, Message: "No cluster leader: this node cannot reach a quorum of the managers; see `gitswarm status`"}
 
-// Config tells a Client how to reach the managers.
+// Config configures how a Client reaches the managers.
 type Config struct {
 	Managers func() []string // returns the addresses of the other known managers
 	Dial     func(ctx context.Context, address string) (net.Conn, error)

@@ -32,7 +32,7 @@ type message struct {
 	Response *kv.Response `cbor:"3,keyasint,omitempty"`
 	Error    *kv.Error    `cbor:"4,keyasint,omitempty"`
 
-	// Draining says that the server is stopping. The client sends no more requests, and closes the
+	// Draining signals that the server is stopping. The client sends no more requests, and closes the
 	// connection once its writes have responses, so that no write has an unknown outcome.
 	Draining bool `cbor:"5,keyasint,omitempty"`
 }
