@@ -32,8 +32,12 @@ help: ## list the targets
 setup: ## install the Debian packages that the demo and the tests need
 	@scripts/setup
 
+.PHONY: compile
+compile:
+	@scripts/compile ./cmd/... ./examples/app ./test/demo/...
+
 .PHONY: build
-build: ## build bin/gitswarm, bin/gitswarm-shim, bin/gitswarm-client and bin/gitswarm-builder
+build: compile ## build bin/gitswarm, bin/gitswarm-shim, bin/gitswarm-client and bin/gitswarm-builder
 	@BUILDER=1 scripts/build bin '$(LDFLAGS)'
 
 .PHONY: packages
@@ -42,37 +46,37 @@ packages: ## build a deb, an rpm, a tarball, the CLI image, macOS and Windows cl
 	@scripts/clients
 
 .PHONY: demo
-demo: setup ## push four versions of a web service: rolling update, failure, rollback, fix (needs root; under 3 minutes)
+demo: setup compile ## push four versions of a web service: rolling update, failure, rollback, fix (needs root; under 3 minutes)
 	@go run ./test/demo/rollout
 
 .PHONY: demo-cluster
-demo-cluster: setup ## form a five-node cluster, then kill its leader during a rollout, and a worker (needs root; under 3 minutes)
+demo-cluster: setup compile ## form a five-node cluster, then kill its leader during a rollout, and a worker (needs root; under 3 minutes)
 	@go run ./test/demo/cluster
 
 .PHONY: demo-network
-demo-network: setup ## service discovery and the routing mesh on five nodes, one of them partitioned (needs root; under 3 minutes)
+demo-network: setup compile ## service discovery and the routing mesh on five nodes, one of them partitioned (needs root; under 3 minutes)
 	@go run ./test/demo/network
 
 .PHONY: demo-https
-demo-https: setup ## HTTPS on five nodes under load, through a crash, a partition, a rollout and an upgrade (needs root; under 3 minutes)
+demo-https: setup compile ## HTTPS on five nodes under load, through a crash, a partition, a rollout and an upgrade (needs root; under 3 minutes)
 	@go run ./test/demo/https
 
 .PHONY: demo-build
-demo-build: setup ## build from source on three nodes: a code change, a rollback, a broken Dockerfile, a lost node (needs root; under 2 minutes)
+demo-build: setup compile ## build from source on three nodes: a code change, a rollback, a broken Dockerfile, a lost node (needs root; under 2 minutes)
 	@go run ./test/demo/build
 
 .PHONY: demo-recovery
-demo-recovery: setup-data ## fail over PostgreSQL under writes, then restore the whole cluster from an S3 bucket (needs root; under 3 minutes)
+demo-recovery: setup-data compile ## fail over PostgreSQL under writes, then restore the whole cluster from an S3 bucket (needs root; under 3 minutes)
 	@go run ./test/demo/recovery
 
 .PHONY: demo-postgres-ha
 demo-postgres-ha: ROUNDS = 10
-demo-postgres-ha: setup ## kill, partition and reboot the primary of examples/postgres-ha under pgbench (needs root; about 25 minutes; ROUNDS=10, SEED)
+demo-postgres-ha: setup compile ## kill, partition and reboot the primary of examples/postgres-ha under pgbench (needs root; about 25 minutes; ROUNDS=10, SEED)
 	@scripts/setup --pgbench
 	@go run ./test/chaos -v -scenario postgres-ha -rounds $(ROUNDS) $(if $(SEED),-seed $(SEED))
 
 .PHONY: demo-preview
-demo-preview: setup ## pull request previews with a real Gitea and CI runner (needs root; under 2 minutes; SCREENSHOTS=docs/images updates the screenshots)
+demo-preview: setup compile ## pull request previews with a real Gitea and CI runner (needs root; under 2 minutes; SCREENSHOTS=docs/images updates the screenshots)
 	@scripts/setup --docker
 	@gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" go run ./test/demo/preview -screenshots '$(SCREENSHOTS)'
 
@@ -89,7 +93,7 @@ docs: ## the manual as a static site with search, in site/
 # Stages run one after another: on a starved machine, end-to-end tests rightly lose their nodes.
 # Random tests use a fixed seed, so that only a change can break them; `make soak` varies it.
 # The linter runs vet, so go test need not.
-TEST := RAPID_SEED=$(or $(RAPID_SEED),1) scripts/test -vet=off
+TEST := RAPID_SEED=$(or $(RAPID_SEED),1) scripts/test -vet=off $(TESTFLAGS)
 # These two packages are mostly tested against the real kernel, with namespaces and containers.
 KERNEL := ./nodeagent/network ./nodeagent/runtime
 UNIT = $$(go list ./... | grep -vxF "$$(go list $(KERNEL) ./test/e2e ./test/demo/... ./test/chaos)")
@@ -101,6 +105,10 @@ SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/c
 CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|TasksOfADeadWorker|FirstRouteServesHTTPS|VolumesKeepTheirData|SecretReachesOnly
 # The packages in which goroutines share the most state.
 CONCURRENT := ./internal/h2 ./internal/kv/... ./internal/supervisor ./internal/wire ./manager/dispatcher ./manager/store ./manager/volumebackup ./nodeagent ./nodeagent/router
+# The leader's controllers. The tests of ./manager also run the standby controller.
+CONTROLLERS := ./manager ./manager/certificates ./manager/internal/builds ./manager/internal/standby ./internal/site
+# The tests that make ci runs after make test.
+CI_TESTS := test-differential test-kernel test-builder test-e2e-rest test-demos test-chaos test-page-short race-short
 TAGS := browser,builds,data,docker,h2spec,packages,upgrades,vm,workflows
 
 .PHONY: test-short
@@ -108,13 +116,19 @@ test-short: ## the fast unit tests (no root; under 2 minutes)
 	@$(TEST) -short $$(go list ./... | grep -vxF "$$(go list $(SLOW))")
 
 .PHONY: test
-test: setup ## linter, unit tests and the core end-to-end tests (under 10 minutes on 2 cores; skips what needs root without it)
-	@scripts/stages lint test-unit test-e2e-core
+test: setup ## unit tests and the core end-to-end tests (under 10 minutes on 2 cores; skips what needs root without it)
+	@scripts/stages test-unit test-e2e-core
 
 .PHONY: ci
 ci: ## what .ci/run runs: make test, then all other checks that every change must pass (needs root; under 45 minutes)
 	@unshare --net --mount mount -t tmpfs probe /tmp || { echo "make ci needs root with namespaces and mounts; tests would be skipped otherwise" >&2; exit 1; }
-	@scripts/stages setup-data lint-scripts verify docs vet cross test test-differential test-kernel test-builder test-e2e-rest test-demos test-chaos test-page-short race-short
+	@scripts/stages setup-data lint-scripts verify docs vet cross lint test $(CI_TESTS)
+
+.PHONY: test-flaky
+test-flaky: FLAKY = go run ./test/flaky -loops $(or $(LOOPS),4) $(if $(SEED),-seed $(SEED)) -packages '$(PACKAGES)' -run '$(RUN)'
+test-flaky: setup-data ## repeat the tests of make ci in random order next to busy loops (needs root; hours; UNIT_RUNS=10, E2E_RUNS=3, LOOPS=4, PACKAGES=REGEXP, RUN=REGEXP, SEED)
+	@$(FLAKY) -runs $(or $(UNIT_RUNS),10) -jobs 4 test-unit; unit=$$?; \
+	$(FLAKY) -runs $(or $(E2E_RUNS),3) test-e2e-core $(CI_TESTS) && exit $$unit
 
 .PHONY: nightly
 nightly: setup-data ## everything that make ci leaves out (needs root; several hours)
@@ -123,6 +137,7 @@ nightly: setup-data ## everything that make ci leaves out (needs root; several h
 
 .PHONY: test-unit
 test-unit: setup
+	@scripts/compile -test $(UNIT)
 	@$(TEST) -timeout 20m -p 3 $(UNIT)
 
 .PHONY: test-kernel
@@ -131,7 +146,7 @@ test-kernel: setup
 
 .PHONY: test-builder
 test-builder: setup
-	@scripts/test -C builder -vet=off .
+	@scripts/test -C builder -vet=off $(TESTFLAGS) .
 
 .PHONY: test-e2e-core
 test-e2e-core: setup
@@ -156,8 +171,9 @@ test-page-short:
 	@AXE="$$(scripts/axe)" $(TEST) -tags browser ./test/browser -skip 'OIDCLogin|ProviderIsDown|ManagerFailover|OnRealCluster|PerformanceBudget'
 
 .PHONY: race-short
-race-short:
+race-short: setup-data
 	@CGO_ENABLED=1 $(TEST) -race -short $(CONCURRENT)
+	@CGO_ENABLED=1 $(TEST) -race $(CONTROLLERS)
 
 .PHONY: test-shares
 test-shares: setup ## NFS and SMB volumes against real servers, in a kernel that supports both (needs root; about 2 minutes)
@@ -196,7 +212,7 @@ test-import: setup ## migrate a Compose project and ten Docker Swarm stacks with
 .PHONY: test-differential
 test-differential: ## compare the reverse proxy with nginx and httputil.ReverseProxy (installs nginx; EXCHANGES=4000, SEED=1)
 	@scripts/setup --nginx
-	go test -vet=off -count=1 -v -timeout 2h ./test/differential -exchanges $(EXCHANGES) -seed $(or $(SEED),1)
+	@$(TEST) -count=1 -v -timeout 2h ./test/differential -exchanges $(EXCHANGES) -seed $(or $(SEED),1)
 
 .PHONY: test-differential-long
 test-differential-long:
