@@ -36,7 +36,6 @@ func TestHTTPPortStaysWithCurrentOwner(t *testing.T) {
 	}
 	wait := func(id string) { c.on(c.leader(), 0, "status", "--wait", "--revision", id, "--timeout", "90s") }
 
-	wait(commit("")) // removes the routes of the previous test
 	route = "    x-gitswarm: {http: {host: named.example.org, port: 8080, redirect: false}}\n"
 	published := "    ports: [\"80:8080\"]\n"
 	wait(commit(published))
@@ -51,7 +50,6 @@ func TestHTTPPortStaysWithCurrentOwner(t *testing.T) {
 	expectStatus("shop/compose.yaml:11: service proxy: nodes serve HTTP routes on port 80")
 	expectResponse("named.example.org", http.StatusOK)
 	wait(commit(""))
-	c.letGo("shop/proxy")
 }
 
 func TestForwardedForIsTrustedOnlyFromLoadBalancers(t *testing.T) {

@@ -29,7 +29,6 @@ networks:
 `, c.Registry, last.Name)}))
 	commit, err := c.repo.Push("shop: begin")
 	must(t, err)
-	defer c.letGo("shop/caller")
 	c.on(leader, 0, "status", "--wait", "--revision", commit, "--timeout", "90s")
 
 	in := func(args ...string) string {

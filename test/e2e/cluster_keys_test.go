@@ -44,7 +44,15 @@ func TestALockedManagerServesNothingUntilUnlockedAndTheKeyRotates(t *testing.T) 
 	if n := survivors(before, running(t, c.others(restarted)...)); n != len(before) {
 		t.Errorf("%d of %d containers of other nodes lived through it, want all", n, len(before))
 	}
+
+	locked := make(map[*lab.Host]string)
+	for _, h := range c.Hosts[:managers] {
+		locked[h] = c.keyring(h)
+	}
 	c.on(c.leader(), 0, "cluster", "set", "--autolock=false")
+	for h, keys := range locked { // the next test may restart a manager
+		c.until(h.Name+" no longer needs the unlock key", func() bool { return c.keyring(h) != keys })
+	}
 }
 
 // key finds an unlock key in what a command said.

@@ -20,8 +20,6 @@ import (
 func TestNoRequestFailsWhileAServiceRollsOverManyNodes(t *testing.T) {
 	r := rolling{cluster: calm(t), linger: "0s"}
 	r.push("v1", "stop-first")
-	defer r.letGo("shop/caller")
-
 	for i := range times(t, "GITSWARM_SOAK_ROLLOUTS", 4) {
 		r.linger = []string{"0s", "200ms"}[i/2%2] // most servers end at once; one that lingers notices who connects late
 		r.underLoad([]string{"v2", "v1"}[i%2], []string{"stop-first", "start-first"}[i%2])
@@ -125,8 +123,6 @@ func TestACheckOfANetworkNamesThePortThatAFirewallDrops(t *testing.T) {
 	commit, err := c.repo.Push("shop: begin")
 	must(t, err)
 	c.on(asked, 0, "status", "--wait", "--revision", commit, "--timeout", "60s")
-	defer c.letGo("shop/db")
-
 	t.Log("\n" + c.on(asked, 0, "network", "check", "shop/web", "shop/db", "--port", "8080"))
 	must(t, to.Silence(4789))
 	defer func() { must(t, to.Heal()) }()
@@ -156,8 +152,6 @@ func TestANameAnswersWithWhatIsHealthyNow(t *testing.T) {
 	commit, err := c.repo.Push("shop: web turns unhealthy")
 	must(t, err)
 	c.on(c.leader(), 0, "status", "--wait", "--revision", commit, "--timeout", "60s")
-	defer c.letGo("shop/caller")
-
 	asking, came, left := time.Now(), map[string]time.Time{}, map[string]time.Time{}
 	c.until("two replicas have come and gone", func() bool {
 		said, exit := c.leader().Run(t.Context(), "exec", "shop/caller", "--", "/app", "lookup", "tasks.web.") // with a dot at its end no other domain is tried while nobody is healthy

@@ -52,7 +52,7 @@ func TestSecretReachesOnlyNodeThatUsesIt(t *testing.T) {
 	if len(values.filesContaining(t, hostRunDir(user))) == 0 {
 		t.Fatal("no value is in /run on the node that runs the container, so their removal cannot be checked")
 	}
-	c.letGo("shop/api")
+	c.emptyShop()
 	must(t, lab.Poll(t.Context(), 30*time.Second, "the values are gone from the node that had them", func() bool {
 		return len(values.filesContaining(t, hostRunDir(user))) == 0
 	}))

@@ -144,13 +144,12 @@ func (w *writer) check(c *cluster, at *lab.Host) {
 	w.mu.Lock()
 	acked := w.acked
 	w.mu.Unlock()
-	nodes, err := at.Nodes(c.t.Context())
-	must(c.t, err)
+	labels := c.node(at, c.Hosts[4]).Labels
 	w.mu.Lock()
 	tried := w.tried
 	w.mu.Unlock()
 	for key := range keysWritten {
-		value, _ := strconv.Atoi(nodes["n5"].Labels[fmt.Sprintf("w%d", key)])
+		value, _ := strconv.Atoi(labels[fmt.Sprintf("w%d", key)])
 		if value < acked[key] || value > tried[key] {
 			c.t.Errorf("%s reads w%d=%d, want %d, which was acknowledged, to %d, which was tried", at.Name, key, value, acked[key], tried[key])
 		}

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,6 +19,9 @@ const managers = 3
 // managers, n4 and n5 as workers. They are set up by the first test that wants
 // them.
 var five hosts
+
+// ranOnFive holds the names of the tests that have used five since it was formed.
+var ranOnFive = map[string]bool{}
 
 type hosts struct {
 	*lab.Cluster
@@ -39,23 +43,31 @@ type cluster struct {
 	t *testing.T
 }
 
-// calm returns the shared cluster with every host on, connected, and in the
-// role that it began with.
+// calm returns the shared cluster with every host on, connected, in the role that it began with,
+// and without containers, ports or routes. Events, logs, labels and failed revisions of other tests
+// remain. A test never meets its own: with -count, each round gets a new cluster.
 func calm(t *testing.T) *cluster {
 	t.Helper()
 	onFive.take(t)
 	c := &cluster{hosts: &five, t: t}
-	if five.Cluster != nil && c.settle() != nil {
-		must(t, five.close()) // an earlier test broke it, and said so
-	}
-	if five.Cluster == nil {
-		must(t, c.form())
-	}
 	t.Cleanup(func() {
 		if t.Failed() {
 			c.explain()
+			must(t, five.close()) // its state is unknown
 		}
 	})
+	if ranOnFive[t.Name()] {
+		must(t, five.close())
+	}
+	if five.Cluster == nil {
+		clear(ranOnFive)
+		must(t, c.form())
+	} else {
+		must(t, c.settle())
+		c.emptyShop()
+	}
+	ranOnFive[t.Name()] = true
+	c.untilPrints(c.Hosts[0], "3/3 managers", "status")
 	return c
 }
 
@@ -167,6 +179,19 @@ func (c *cluster) until(claim string, what func() bool) {
 	must(c.t, lab.Poll(c.t.Context(), time.Minute, claim, what))
 }
 
+// untilPrints repeats a command on a host until its output contains want, and returns that output.
+func (c *cluster) untilPrints(h *lab.Host, want string, args ...string) (output string) {
+	c.t.Helper()
+	err := lab.Poll(c.t.Context(), time.Minute, fmt.Sprintf("%s on %s prints %q", args, h.Name, want), func() bool {
+		output, _ = h.Run(c.t.Context(), args...)
+		return strings.Contains(output, want)
+	})
+	if err != nil {
+		c.t.Fatalf("%v; last output:\n%s", err, output)
+	}
+	return output
+}
+
 // deploy pushes a stack "shop" with a service "web" of so many replicas, and
 // waits until it is healthy. Lines are added to the service and to its deploy.
 func (c *cluster) deploy(replicas int, service, deploy string) {
@@ -180,22 +205,24 @@ func (c *cluster) deploy(replicas int, service, deploy string) {
 	c.expectExactly(replicas, "every replica runs once", c.Hosts...)
 }
 
-// letGo removes a service by a commit. Where tests before have removed some, that
-// takes an approval, which the next test's commit would wait for.
-func (c *cluster) letGo(service string) {
+// emptyShop reduces the stack "shop" to one service without replicas, and waits until no container
+// runs. The deletion guard may ask for an approval, depending on what earlier tests removed.
+func (c *cluster) emptyShop() {
 	c.t.Helper()
-	stack, name, _ := strings.Cut(service, "/")
-	must(c.t, c.repo.Write(map[string]string{stack + "/compose.yaml": fmt.Sprintf("services:\n  web: {image: \"%s/app:v1\", stop_grace_period: 2s}\n", c.Registry)}))
-	commit, err := c.repo.Push(stack + ": without " + name)
+	text := fmt.Sprintf("services:\n  web: {image: \"%s/app:v1\", deploy: {replicas: 0}}\n", c.Registry)
+	must(c.t, c.repo.Write(map[string]string{"shop/compose.yaml": text}))
+	commit, err := c.repo.Push("shop: remove all replicas")
 	must(c.t, err)
-	said, exit := c.leader().Run(context.Background(), "status", "--wait", "--revision", commit, "--timeout", "90s")
-	if plan := planID.FindStringSubmatch(said); exit == 6 && plan != nil {
+	wait := []string{"status", "--wait", "--revision", commit, "--timeout", "90s"}
+	output, exit := c.leader().Run(c.t.Context(), wait...)
+	if plan := planID.FindStringSubmatch(output); exit == 6 && plan != nil {
 		c.on(c.leader(), 0, "approve", plan[1])
-		said, exit = c.leader().Run(context.Background(), "status", "--wait", "--revision", commit, "--timeout", "90s")
+		output, exit = c.leader().Run(c.t.Context(), wait...)
 	}
 	if exit != 0 {
-		c.t.Fatalf("%s is not removed: exit %d\n%s", service, exit, said)
+		c.t.Fatalf("empty the stack: exit %d\n%s", exit, output)
 	}
+	c.expectExactly(0, "no container runs", c.Hosts...)
 }
 
 // leader waits until there is one.
@@ -213,11 +240,16 @@ func (c *cluster) others(but ...*lab.Host) []*lab.Host {
 	return slices.DeleteFunc(slices.Clone(c.Hosts), func(h *lab.Host) bool { return slices.Contains(but, h) })
 }
 
-// node asks a manager for a node.
+// node asks a manager for a node. It waits if the manager is starting or an election is in progress.
 func (c *cluster) node(at, h *lab.Host) lab.Node {
 	c.t.Helper()
-	nodes, err := at.Nodes(c.t.Context())
-	must(c.t, err)
+	var nodes map[string]lab.Node
+	var err error
+	timeout := lab.Poll(c.t.Context(), time.Minute, at.Name+" lists the nodes", func() bool {
+		nodes, err = at.Nodes(c.t.Context())
+		return err == nil
+	})
+	must(c.t, errors.Join(timeout, err))
 	return nodes[h.Name]
 }
 

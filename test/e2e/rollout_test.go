@@ -72,20 +72,21 @@ func TestWhatTheEnvironmentLacksIsWaitedForAndTouchesNothing(t *testing.T) {
 	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 2, quick)})
 	before := w.healthy("shop/web")
 
-	w.push(map[string]string{"shop/compose.yaml": web("not-pushed-yet", 2, quick)})
+	tag := "not-pushed-yet-" + random()[:8] // the registry outlives the test
+	w.push(map[string]string{"shop/compose.yaml": web(tag, 2, quick)})
 	w.until("status names the image that is missing", func() bool {
 		said := w.run(0, "status", "-a")
-		return strings.Contains(said, "waiting") && strings.Contains(said, "not-pushed-yet")
+		return strings.Contains(said, "waiting") && strings.Contains(said, tag)
 	})
 	if n := kept(before, w.healthy("shop/web")); n != 2 {
 		t.Fatalf("%d of 2 containers were left alone, want all", n)
 	}
-	must(t, shared.PushApp("not-pushed-yet"))
+	must(t, shared.PushApp(tag))
 	w.until("it went on by itself", func() bool {
 		images := w.healthy("shop/web")
 		n := 0
 		for _, image := range images {
-			if strings.HasSuffix(image, "not-pushed-yet") {
+			if strings.HasSuffix(image, tag) {
 				n++
 			}
 		}
