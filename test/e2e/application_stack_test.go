@@ -61,7 +61,7 @@ services:
 {{- end}}
     depends_on: {migrate: {condition: service_completed_successfully}}
     healthcheck: {<<: *probe, interval: 2s, retries: 3, start_period: 20s, test: [CMD, busybox, wget, -qO-, "http://127.0.0.1:8000/ready"]}
-    deploy: {replicas: 2, update_config: {order: start-first, monitor: 1s}}
+    deploy: {replicas: 2, update_config: {order: start-first, monitor: {{if .Broken}}` + untilItFails + `{{else}}1s{{end -}} }, rollback_config: {monitor: 1s}}
   worker:
     <<: *guestbook
     command: worker

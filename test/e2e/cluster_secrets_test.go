@@ -73,7 +73,7 @@ func (c *cluster) useSecrets(on *lab.Host, values secretValues) {
 		"shop/api.env":      encryptSOPS(c.t, key, "PASSWORD", values["an env_file"]),
 		"shop/settings.age": encryptAge(c.t, key, values["a config"]),
 		"shop/compose.yaml": fmt.Sprintf(`services:
-  web: {image: "%[1]s/app:v1", stop_grace_period: 2s}
+  web: {image: "%[1]s/app:v1", stop_grace_period: 2s, deploy: {update_config: {monitor: 0s}}}
   api:
     image: %[1]s/app:v1
     stop_grace_period: 1s

@@ -99,7 +99,7 @@ func TestLogsAreFollowedThroughADaemonsRestart(t *testing.T) {
 func TestExecPassesInputAndExitCodes(t *testing.T) {
 	w := settled(t, map[string]string{
 		"shop/compose.yaml": web("v1", 1, quick),
-		"two/compose.yaml":  "services: {api: {image: 'REGISTRY/app:v1'}, web: {image: 'REGISTRY/app:v1'}}\n",
+		"two/compose.yaml":  "services: {api: {image: 'REGISTRY/app:v1', " + instant + "}, web: {image: 'REGISTRY/app:v1', " + instant + "}}\n",
 	})
 	w.run(7, "exec", "shop/web", "--", "/app", "exit", "7")
 	w.run(0, "exec", "shop", "--", "/app", "exit", "0")

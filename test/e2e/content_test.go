@@ -11,7 +11,7 @@ import (
 )
 
 // instant lets a rollout go on as soon as a replica is healthy.
-const instant = "deploy: {update_config: {monitor: 0s}}"
+const instant = "deploy: {update_config: {monitor: 0s}, rollback_config: {monitor: 0s}}"
 
 func TestConfigsSecretsAndFilesAreSeenAsWritten(t *testing.T) {
 	const secret = "a-secret-that-nobody-else-may-read"

@@ -16,14 +16,14 @@ import (
 // versions is what the killed rollouts go to, and how each must end.
 var versions = []struct {
 	tag  string
-	exit int // of `status --wait`
-	more string
+	exit int    // of `status --wait`
+	more string // begins inside deploy
 }{
-	{"v2", 0, ""},
-	{"exits-at-once", 2, ""},
-	{"v3", 0, ""},
-	{"never-healthy", 2, "    healthcheck: {test: [\"CMD\", \"/app\", \"health\"], interval: 300ms, timeout: 1s, retries: 2}\n"},
-	{"v1", 0, ""},
+	{"v2", 0, quick},
+	{"exits-at-once", 2, watched},
+	{"v3", 0, quick},
+	{"never-healthy", 2, quick + "    healthcheck: {test: [\"CMD\", \"/app\", \"health\"], interval: 300ms, timeout: 1s, retries: 2}\n"},
+	{"v1", 0, quick},
 }
 
 func TestRolloutsEndAsTheyWouldHaveThoughTheDaemonIsKilled(t *testing.T) {
@@ -36,7 +36,7 @@ func TestRolloutsEndAsTheyWouldHaveThoughTheDaemonIsKilled(t *testing.T) {
 		if version.exit == 0 {
 			running = version.tag
 		}
-		commit := w.push(map[string]string{"shop/compose.yaml": web(version.tag, 3, quick) + version.more + fmt.Sprintf("    labels: {round: \"%d\"}\n", round)})
+		commit := w.push(map[string]string{"shop/compose.yaml": web(version.tag, 3, version.more) + fmt.Sprintf("    labels: {round: \"%d\"}\n", round)})
 		moment := time.Duration(rand.IntN(2500)) * time.Millisecond
 		pause(t, moment)
 		w.killed(moment)

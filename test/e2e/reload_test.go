@@ -29,15 +29,15 @@ func TestNginxReloadsWithoutRestart(t *testing.T) {
     configs: [{source: site, target: /etc/nginx/conf.d/default.conf}]
     volumes: ["./page:/srv:ro"]
     healthcheck: {test: [CMD, busybox, wget, -qO-, "http://127.0.0.1/"], interval: 1s}
-    deploy: {replicas: 2, update_config: {monitor: 500ms}}
+    deploy: {replicas: 2, update_config: {monitor: 500ms}, rollback_config: {monitor: 500ms}}
     x-gitswarm: {on_change: {signal: HUP}}
   other:
     image: %s/app:%s
     stop_grace_period: 1s
     depends_on: {web: {condition: service_healthy}}
-    deploy: {update_config: {monitor: 1s}}
+    deploy: {%s}
 configs: {site: {file: site.conf}}
-`, shared.Registry, port, shared.Registry, other),
+`, shared.Registry, port, shared.Registry, other, monitored(other)),
 		}
 	}
 	w := settled(t, stack("hello", "first", "v1"))

@@ -11,10 +11,23 @@ func web(tag string, replicas int, more ...string) string {
 	return fmt.Sprintf("services:\n  web:\n    image: REGISTRY/app:%s\n    stop_grace_period: 2s\n    deploy:\n      replicas: %d\n%s", tag, replicas, strings.Join(more, ""))
 }
 
-const quick = "      update_config: {monitor: 200ms}\n"
+const quick = "      update_config: {monitor: 200ms}\n      rollback_config: {monitor: 200ms}\n"
 
-// watched is a monitor period that covers a crashing image's exit, even if it is reported late.
-const watched = "      update_config: {monitor: 10s}\n      rollback_config: {monitor: 200ms}\n"
+// untilItFails is the monitor period of a revision that crashes. It covers the exit however late
+// that is reported, and costs no time, because the failure ends it.
+const untilItFails = "1m"
+
+// watched is quick for a revision that crashes.
+const watched = "      update_config: {monitor: " + untilItFails + "}\n      rollback_config: {monitor: 200ms}\n"
+
+// monitored returns the deploy keys for an image of pushImages, in flow style.
+func monitored(tag string) string {
+	period := "0s"
+	if tag == "exits-at-once" {
+		period = untilItFails
+	}
+	return "update_config: {monitor: " + period + "}, rollback_config: {monitor: 0s}"
+}
 
 func TestAnImageThatDiesAfterTwoSecondsCostsOneReplicaOfTen(t *testing.T) {
 	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 10, quick)})
@@ -61,7 +74,7 @@ func TestBadContentIsRolledBackAndQuarantined(t *testing.T) {
 			}
 
 			again := w.push(map[string]string{"shop/compose.yaml": change + "# the same content under another commit\n"})
-			if said, _ := w.Run(t.Context(), "status", "--wait", "--revision", again, "--timeout", "20s"); !strings.Contains(said, "retry") {
+			if said, _ := w.Run(t.Context(), "status", "--wait", "--revision", again, "--timeout", "90s"); !strings.Contains(said, "retry") {
 				t.Errorf("content that failed before is not held back:\n%s", said)
 			}
 		})
@@ -110,13 +123,13 @@ func TestAStackGoesBackAsAWhole(t *testing.T) {
   web:
     image: REGISTRY/app:%s
     configs: [{source: greeting, target: /greeting}]
-    deploy: {replicas: 2, update_config: {monitor: 200ms}}
+    deploy: {replicas: 2, %s}
   api:
     image: REGISTRY/app:%s
     depends_on: [web]
-    deploy: {replicas: 2, update_config: {monitor: 3s}}
+    deploy: {replicas: 2, %s}
 %sconfigs: {greeting: {file: ./greeting.txt}}
-`, web, api, more),
+`, web, monitored(web), api, monitored(api), more),
 		}
 	}
 	extra := ""
@@ -127,9 +140,13 @@ func TestAStackGoesBackAsAWhole(t *testing.T) {
 	kept := w.healthy("shop/extra")
 
 	without := extra[strings.Index(extra, "  a:"):]
-	w.wait(w.push(two("v2", "dies-after-2s", "second", without)), 2)
+	w.wait(w.push(two("v2", "exits-at-once", "second", without)), 2)
 
-	for id, image := range w.healthy("shop/web") {
+	replicas := w.healthy("shop/web")
+	if len(replicas) != 2 {
+		t.Errorf("%d replicas of web are healthy after the rollback, want 2", len(replicas))
+	}
+	for id, image := range replicas {
 		if !strings.HasSuffix(image, "app:v1") {
 			t.Errorf("%s is on %s, want v1: the first service must go back when the second fails", id, image)
 		}

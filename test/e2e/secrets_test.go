@@ -12,15 +12,15 @@ import (
 // TestSecretRotationReplacesTasksAndRollsBack checks that a changed secret replaces only the tasks
 // that use it, and that a rollback restores the previous value.
 func TestSecretRotationReplacesTasksAndRollsBack(t *testing.T) {
-	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 1)})
+	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 1, quick)})
 	key := recipient(t, w.run(0, "secret", "recipient"))
 	first, second, third := random(), random(), random()
 	compose := func(tag string) string {
 		return fmt.Sprintf(`services:
   api: {image: "REGISTRY/app:v1", stop_grace_period: 1s, secrets: [token], %[2]s}
-  web: {image: "REGISTRY/app:%[1]s", stop_grace_period: 1s, depends_on: [api], deploy: {update_config: {monitor: 2s}}}
+  web: {image: "REGISTRY/app:%[1]s", stop_grace_period: 1s, depends_on: [api], deploy: {%[3]s}}
 secrets: {token: {file: token.age}}
-`, tag, instant)
+`, tag, instant, monitored(tag))
 	}
 	w.wait(w.push(map[string]string{"shop/compose.yaml": compose("v1"), "shop/token.age": encryptAge(t, key, first)}), 0)
 	api, other := w.healthy("shop/api"), w.healthy("shop/web")
@@ -48,7 +48,7 @@ secrets: {token: {file: token.age}}
 
 // TestSecretErrorsIncludeRemedy deploys one stack per kind of mistake.
 func TestSecretErrorsIncludeRemedy(t *testing.T) {
-	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 1)})
+	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 1, quick)})
 	key := recipient(t, w.run(0, "secret", "recipient"))
 	otherIdentity, err := age.GenerateX25519Identity()
 	must(t, err)
@@ -95,7 +95,7 @@ func TestSecretErrorsIncludeRemedy(t *testing.T) {
 }
 
 func TestKeyRotationKeepsContainersAndListsOldFiles(t *testing.T) {
-	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 1)})
+	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 1, quick)})
 	oldKey := recipient(t, w.run(0, "secret", "recipient"))
 	w.wait(w.push(map[string]string{
 		"shop/compose.yaml": "services: {web: {image: \"REGISTRY/app:v1\", stop_grace_period: 1s, env_file: app.env, " + instant + "}}\n",

@@ -91,15 +91,15 @@ func TestParallelismFailureActionsAndGroupsAreHeeded(t *testing.T) {
 		t.Errorf("parallelism 2: there were %d to %d of 6 containers, want 4 to 6", fewest, most)
 	}
 
-	const pausing = "      update_config: {monitor: 1s, failure_action: pause}\n" // on busy cores a program takes a while to exit at once
-	w.wait(w.push(map[string]string{"two/compose.yaml": web("v2", 2, pausing)}), 0)
+	const pausing = "      update_config: {monitor: " + untilItFails + ", failure_action: pause}\n"
+	w.wait(w.push(map[string]string{"two/compose.yaml": web("v2", 2, quick)}), 0)
 	before := w.healthy("two/web")
 	bad := w.push(map[string]string{"two/compose.yaml": web("exits-at-once", 2, pausing)})
 	expect(t, "the paused rollout", w.wait(bad, 2), "paused", "exited 7")
 	if kept(before, w.healthy("two/web")) != 1 {
 		t.Errorf("a paused rollout left %d of 2 replicas alone, want 1", kept(before, w.healthy("two/web")))
 	}
-	w.wait(w.push(map[string]string{"two/compose.yaml": web("v3", 2, pausing)}), 0)
+	w.wait(w.push(map[string]string{"two/compose.yaml": web("v3", 2, quick)}), 0)
 
 	w.push(map[string]string{"two/compose.yaml": web("exits-at-once", 2, "      update_config: {monitor: 200ms, failure_action: continue}\n      restart_policy: {delay: 1s}\n")})
 	w.until("a rollout that continues replaces all", func() bool {
@@ -115,9 +115,9 @@ func TestParallelismFailureActionsAndGroupsAreHeeded(t *testing.T) {
 	groups := func(tag, bad string) map[string]string {
 		return map[string]string{"two/compose.yaml": fmt.Sprintf(`services:
   web: {image: "REGISTRY/app:%s", stop_grace_period: 1s, x-gitswarm: {rollback_group: front}, %s}
-  api: {image: "REGISTRY/app:%s", stop_grace_period: 1s, depends_on: [web], deploy: {update_config: {monitor: 200ms}}}
-  job: {image: "REGISTRY/app:%s", stop_grace_period: 1s, depends_on: [web], deploy: {update_config: {monitor: 1s}}}
-`, tag, instant, tag, bad)}
+  api: {image: "REGISTRY/app:%s", stop_grace_period: 1s, depends_on: [web], %s}
+  job: {image: "REGISTRY/app:%s", stop_grace_period: 1s, depends_on: [web], deploy: {%s}}
+`, tag, instant, tag, instant, bad, monitored(bad))}
 	}
 	w.wait(w.push(groups("v1", "v1")), 0)
 	w.wait(w.push(groups("v2", "exits-at-once")), 2)

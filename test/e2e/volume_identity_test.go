@@ -13,7 +13,7 @@ import (
 // moved away. The node must refuse to start it even before the managers learn of the loss.
 func TestServiceDoesNotStartOnMissingVolume(t *testing.T) {
 	c := newSoftwareCluster(t)
-	const file = "services:\n  notes: {image: %s/postgres:debian, entrypoint: [sleep, 1d], init: true, volumes: [\"notes:/notes\"]}\nvolumes: {notes: {}}\n"
+	const file = "services:\n  notes: {image: %s/postgres:debian, entrypoint: [sleep, 1d], init: true, volumes: [\"notes:/notes\"], " + instant + "}\nvolumes: {notes: {}}\n"
 	must(t, c.repo.Write(map[string]string{"desk/compose.yaml": fmt.Sprintf(file, c.Registry)}))
 	commit, err := c.repo.Push("desk: begin")
 	must(t, err)

@@ -146,7 +146,8 @@ func (p serviceModel) compose() jsonObject {
 		service["healthcheck"] = jsonObject{"test": []string{"CMD", "/app", "health"}, "interval": "5s", "start_period": "20s", "start_interval": "300ms"}
 	}
 	if p.fails && !p.isJob() {
-		update["monitor"], restart["max_attempts"] = "1s", 1 // otherwise a new service is restarted for almost a minute
+		update["monitor"] = untilItFails
+		restart["max_attempts"] = 1 // otherwise a new service is restarted for almost a minute
 		service["image"] = "REGISTRY/app:exits-at-once"
 	}
 
