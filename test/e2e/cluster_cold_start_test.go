@@ -93,7 +93,7 @@ func (c *cluster) formWithShortLivedCerts() {
 	c.until("all nodes are ready", c.allReady)
 }
 
-// bootAll boots all hosts concurrently and starts their daemons.
+// bootAll concurrently boots the hosts and starts the daemons that are off.
 func (c *cluster) bootAll() {
 	c.t.Helper()
 	errs := make([]error, len(c.Hosts))
@@ -103,7 +103,7 @@ func (c *cluster) bootAll() {
 			if !h.Booted() {
 				errs[i] = h.Boot()
 			}
-			if errs[i] == nil {
+			if errs[i] == nil && !h.On() {
 				errs[i] = h.StartDaemon(c.t.Context())
 			}
 		})

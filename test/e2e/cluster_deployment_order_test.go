@@ -69,7 +69,7 @@ func TestPreStartAfterAndWindowsOrderADeployment(t *testing.T) {
 
 	two := c.pushOrdered("two", "")
 	c.until("the migration has started", func() bool { return migrations("two") > 0 })
-	expect(t, "status", run(0, "status"), "web.pre_start[0] is running")
+	c.untilPrints(c.leader(), "web.pre_start[0] is running", "status")
 	c.leader().Kill()
 	must(t, c.settle())
 	c.expectReleases("one", "one")

@@ -79,12 +79,15 @@ func TestANodeThatWasRemovedWhileItWasCutOffEndsWhatItRuns(t *testing.T) {
 	c.staysExactly(10)
 }
 
-// staysExactly expects that nothing is started or stopped any more.
+// staysExactly expects that nothing is started or stopped any more: neither by the timer that marks
+// a node down, nor by what the leader had yet to process when a later commit arrived.
 func (c *cluster) staysExactly(n int) {
 	c.t.Helper()
-	c.expectExactly(n, "every replica runs once", c.Hosts...)
-	before := running(c.t, c.Hosts...)
+	before := c.expectExactly(n, "every replica runs once", c.Hosts...)
 	pause(c.t, 3*time.Second)
+	commit, err := c.repo.Push("change nothing")
+	must(c.t, err)
+	c.on(c.leader(), 0, "status", "shop", "--wait", "--revision", commit, "--timeout", "90s")
 	if after := running(c.t, c.Hosts...); survivors(before, after) != n || len(after) != n {
 		c.t.Errorf("a cluster at rest changed its containers from %v to %v", before, after)
 	}
@@ -125,8 +128,9 @@ func TestDrainMovesATaskWithoutAMissingReplicaOrAFailedRequest(t *testing.T) {
 	fewest := replicas
 	c.on(c.Hosts[0], 0, "node", "drain", drained.Name)
 	c.until("the drained node runs nothing", func() bool {
-		fewest = min(fewest, len(running(t, c.Hosts...)))
-		return len(running(t, drained)) == 0
+		left := len(running(t, drained)) // first: once its container is gone, the replacement must be running
+		fewest = min(fewest, left+len(running(t, c.others(drained)...)))
+		return left == 0
 	})
 	c.expectExactly(replicas, "every replica runs once", c.others(drained)...)
 	if answered, failed, first := visits.Leave(); failed > 0 || answered == 0 {

@@ -104,11 +104,14 @@ func TestNodesStayThroughRotatedRootsAndOnlyNewTokensLetIn(t *testing.T) {
 	old, err := c.Hosts[0].Token("worker", typed)
 	must(t, err)
 
+	token := old
 	for range 2 {
 		c.on(c.leader(), 0, "ca", "rotate")
+		previous := token
 		c.until("the rotation has ended and all nodes are ready", func() bool {
-			now, err := c.Hosts[0].Token("worker", typed)
-			return err == nil && now != old && c.allReady()
+			token, err = c.Hosts[0].Token("worker", typed)
+			roots, exit := c.Hosts[0].Run(t.Context(), "cluster", "inspect")
+			return err == nil && token != previous && exit == 0 && !strings.Contains(roots, "(replaces ") && c.allReady()
 		})
 	}
 	if n := survivors(before, running(t, c.Hosts...)); n != len(before) {

@@ -80,9 +80,7 @@ func TestWithoutAQuorumWritesAreRefusedWithTheReasonAndTasksGoOn(t *testing.T) {
 		t.Errorf("%d of %d containers run without a quorum, want all", n, len(before))
 	}
 
-	for _, h := range c.others(left)[:managers-1] {
-		must(t, h.StartDaemon(t.Context()))
-	}
+	c.bootAll() // at once: the first to return restores the quorum, and the other must not be found down
 	c.until("writes are taken again", func() bool {
 		_, exit := left.Run(t.Context(), "scale", "shop/web=6")
 		return exit == 0
@@ -142,8 +140,7 @@ func TestANodeWhoseManagerLostItsLogRunsWhatTheOthersAssign(t *testing.T) {
 		must(t, os.Remove(segment))
 	}
 	must(t, broken.StartDaemon(t.Context()))
-	text, _ := broken.Run(t.Context(), "status")
-	expect(t, "its status", text, "its manager failed to start: open store")
+	c.untilPrints(broken, "its manager failed to start: open store", "status")
 	c.until("its agent is back", func() bool { return c.node(leader, broken).State == "ready" })
 	c.on(leader, 0, "scale", "shop/web=15")
 	c.expectExactly(15, "every replica runs once", c.Hosts...)
@@ -190,10 +187,7 @@ func TestWhenAllManagersAreDownWorkersGoOnAndStartAgain(t *testing.T) {
 		return fmt.Sprint(now) == fmt.Sprint(assigned)
 	})
 
-	for _, h := range c.Hosts[:managers] {
-		must(t, h.Boot())
-		must(t, h.StartDaemon(t.Context()))
-	}
+	c.bootAll()
 	must(t, c.settle())
 	c.expectExactly(10, "every replica runs once", c.Hosts...)
 	if n := survivors(running(t, workers[0]), before); n == 0 {

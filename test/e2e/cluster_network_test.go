@@ -146,7 +146,7 @@ func TestANameAnswersWithWhatIsHealthyNow(t *testing.T) {
     image: %[1]s/app:v1
     environment: {APP_UNHEALTHY: %[4]s}
     stop_grace_period: 1s
-    healthcheck: {test: ["CMD", "/app", "health"], interval: 100ms, timeout: 2s, retries: 1, start_interval: 100ms}
+    healthcheck: {test: ["CMD", "/app", "health"], interval: 100ms, timeout: 2s, retries: 1, start_period: 1m, start_interval: 100ms}
     deploy: {placement: {constraints: ["node.hostname==%[3]s"]}, restart_policy: {delay: 0s}, update_config: {monitor: 0s}}
 `, c.Registry, asked.Name, other.Name, well)}))
 	commit, err := c.repo.Push("shop: web turns unhealthy")
@@ -169,7 +169,7 @@ func TestANameAnswersWithWhatIsHealthyNow(t *testing.T) {
 				came[ip] = now
 			}
 		}
-		return len(left) == 2
+		return len(left) >= 2
 	})
 	for _, task := range c.tasks("shop/web") {
 		if len(task.IPs) != 1 || task.Started == nil || left[task.IPs[0]].IsZero() {

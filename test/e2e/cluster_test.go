@@ -284,13 +284,17 @@ func exactly(n int, running map[string]bool) bool {
 	return len(running) == n && len(slots(running)) == n
 }
 
-// expectExactly waits until that holds for some hosts.
-func (c *cluster) expectExactly(n int, claim string, hosts ...*lab.Host) {
+// expectExactly waits until that holds for some hosts, and returns their containers.
+func (c *cluster) expectExactly(n int, claim string, hosts ...*lab.Host) (found map[string]bool) {
 	c.t.Helper()
-	err := lab.Poll(c.t.Context(), time.Minute, claim, func() bool { return exactly(n, running(c.t, hosts...)) })
+	err := lab.Poll(c.t.Context(), time.Minute, claim, func() bool {
+		found = running(c.t, hosts...)
+		return exactly(n, found)
+	})
 	if err != nil {
-		c.t.Fatalf("%v; these run: %v", err, slices.Sorted(maps.Keys(running(c.t, hosts...))))
+		c.t.Fatalf("%v; these run: %v", err, slices.Sorted(maps.Keys(found)))
 	}
+	return found
 }
 
 // survivors are those of before that still run.

@@ -55,11 +55,18 @@ func (w *world) follow(args ...string) *lines {
 }
 
 func TestLogsAreFollowedThroughADaemonsRestart(t *testing.T) {
-	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 2, quick) + "  job: {image: \"REGISTRY/app:v1\", command: [get, \"http://web:8080/\"], depends_on: [web], deploy: {mode: replicated-job}}\n"})
+	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 2, quick) + `    healthcheck: {test: [CMD, /app, health], start_period: 1m, start_interval: 200ms}
+  job:
+    image: REGISTRY/app:v1
+    command: [get, "http://web:8080/"]
+    depends_on: {web: {condition: service_healthy}}
+    deploy: {mode: replicated-job}
+`})
 	ask := func(slot string) {
 		t.Helper()
 		w.in("shop/web."+slot, "get", "http://127.0.0.1:8080/log?text=said-by-"+slot)
 	}
+	w.until("both replicas have logged their start", func() bool { return strings.Count(w.run(0, "logs", "shop/web"), "started v1") == 2 })
 	begun := time.Now().UTC().Format(time.RFC3339Nano)
 	said := w.follow("logs", "-f", "shop/web")
 	ask("1")
@@ -186,7 +193,7 @@ func TestWhatRunsCanBeLookedAt(t *testing.T) {
 func TestKilledShimsAndProcessesAreNoticedAndReplacedAlone(t *testing.T) {
 	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 3, "      update_config: {monitor: 200ms}\n      restart_policy: {delay: 0s}\n")})
 	for claim, reason := range map[string]string{"its process": "exited 137", "its shim": "its shim"} {
-		before, old := containers(t, w), w.healthy("shop/web")
+		before, old := w.untilContainers(3), w.healthy("shop/web")
 		pid, _, _ := strings.Cut(before[0].ID, ":")
 		victim := pid
 		if claim == "its shim" {
@@ -197,8 +204,7 @@ func TestKilledShimsAndProcessesAreNoticedAndReplacedAlone(t *testing.T) {
 			now := w.healthy("shop/web")
 			return len(now) == 3 && kept(old, now) == 2
 		})
-		w.until("no process is left over", func() bool { return len(containers(t, w)) == 3 })
-		after := containers(t, w)
+		after := w.untilContainers(3)
 		for _, process := range before[1:] {
 			if !slices.Contains(after, process) {
 				t.Errorf("%s was killed, and another replica's process ended too: %v became %v", claim, before, after)

@@ -25,6 +25,12 @@ func (w *world) in(target string, args ...string) string {
 	return strings.TrimSpace(said)
 }
 
+// untilListening waits until the app in a replica serves, and therefore handles signals.
+func (w *world) untilListening(target string) {
+	w.t.Helper()
+	w.in(target, "get", "http://127.0.0.1:8080/")
+}
+
 // refused runs the app's tools in a replica, expects them to fail, and returns
 // what they say.
 func (w *world) refused(target string, args ...string) string {
@@ -120,6 +126,7 @@ func TestAContainerThatTakesTooMuchMemoryIsToldSo(t *testing.T) {
   other: {image: "REGISTRY/app:v1", stop_grace_period: 1s, ` + instant + `}
 `})
 	other := w.healthy("shop/other")
+	w.untilListening("shop/web")
 	w.Run(t.Context(), "exec", "shop/web", "--", "/app", "get", "http://127.0.0.1:8080/hold?mib=200")
 
 	w.until("ps names the reason, and the replica is back", func() bool {

@@ -164,7 +164,10 @@ volumes: {files: {}}
 	w.until("the stack is gone", func() bool {
 		return len(filesThatHold(t, filepath.Join(w.Dir, "data", "volumes"), "kept")) == 1 && !strings.Contains(w.run(0, "ps"), "data/")
 	})
-	w.run(0, "volume", "rm", "data/files")
+	w.until("the volume is no longer in use, and is removed", func() bool {
+		_, exit := w.Run(t.Context(), "volume", "rm", "data/files")
+		return exit == 0
+	})
 	w.until("the volume's data is gone", func() bool { return len(filesThatHold(t, filepath.Join(w.Dir, "data", "volumes"), "kept")) == 0 })
 	w.until("volume ls forgets it", func() bool { return !strings.Contains(w.run(0, "volume", "ls"), "data/files") })
 }

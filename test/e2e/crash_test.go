@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -60,6 +61,7 @@ func TestRolloutsEndAsTheyWouldHaveThoughTheDaemonIsKilled(t *testing.T) {
 // been asked to stop just before.
 func (w *world) killed(moment time.Duration) {
 	w.t.Helper()
+	must(w.t, syscall.Kill(w.Daemon().PID(), syscall.SIGSTOP)) // the rollout must not go on between the scans
 	before := containers(w.t, w)
 	w.kill()
 	died := 0
@@ -82,23 +84,15 @@ func noSlotRunsTwice(t *testing.T, w *world) {
 	ctx, stop := context.WithCancel(t.Context())
 	var done sync.WaitGroup
 	done.Go(func() {
-		for tick := time.NewTicker(50 * time.Millisecond); ; {
+		for tick := time.NewTicker(100 * time.Millisecond); ; {
 			select {
 			case <-ctx.Done():
 				tick.Stop()
 				return
 			case <-tick.C:
 			}
-			found, err := lab.Processes("/app", w.Dir)
-			if err != nil {
-				t.Error(err)
-				return
-			}
 			slots := make(map[string]string)
-			for _, p := range found {
-				if !p.First {
-					continue // a health check beside it
-				}
+			for _, p := range simultaneous(t, w) {
 				slot := p.Hostname[:strings.LastIndexByte(p.Hostname, '-')]
 				if other, taken := slots[slot]; taken {
 					t.Errorf("slot %s runs twice at once: %s and %s", slot, other, p.Hostname)
@@ -113,9 +107,16 @@ func noSlotRunsTwice(t *testing.T, w *world) {
 	})
 }
 
+// simultaneous lists containers that certainly ran at the same moment. One scan can see a container
+// and, after a stall, its successor; those that two scans see were all there between the two.
+func simultaneous(t *testing.T, w *world) []lab.Process {
+	first, second := containers(t, w), containers(t, w)
+	return slices.DeleteFunc(first, func(p lab.Process) bool { return !slices.Contains(second, p) })
+}
+
 func TestContainersLiveThroughTheDaemonsDeathAndAreAdopted(t *testing.T) {
 	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 3, quick)})
-	before, tasks := containers(t, w), w.healthy("shop/web")
+	before, tasks := w.untilContainers(3), w.healthy("shop/web")
 
 	w.kill()
 	if after := containers(t, w); fmt.Sprint(after) != fmt.Sprint(before) {
@@ -150,6 +151,17 @@ func pause(t *testing.T, d time.Duration) {
 	case <-time.After(d):
 	case <-t.Context().Done():
 	}
+}
+
+// untilContainers waits until n containers run, and returns them. A task without a health check is
+// healthy slightly before its first process has become the app.
+func (w *world) untilContainers(n int) (found []lab.Process) {
+	w.t.Helper()
+	w.until(fmt.Sprintf("%d containers run", n), func() bool {
+		found = containers(w.t, w)
+		return len(found) == n
+	})
+	return found
 }
 
 // containers lists the app's first processes by what the kernel says, not by

@@ -42,7 +42,7 @@ func TestHostileTreesAreRefusedByFileAndLineAndTheDaemonStaysUp(t *testing.T) {
 
 func TestAnotherRegistryCredentialRestartsNothing(t *testing.T) {
 	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 2, quick)})
-	before := containers(t, w)
+	before := w.untilContainers(2)
 	credentials := filepath.Join(w.Dir, "config.json")
 	for _, auth := range []string{"dXNlcjpvbmU=", "dXNlcjp0d28="} { // user:one, user:two
 		must(t, os.WriteFile(credentials, []byte(fmt.Sprintf(`{"auths": {"registry.example.org": {"auth": %q}}}`, auth)), 0o600))

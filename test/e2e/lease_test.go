@@ -29,9 +29,7 @@ volumes: {data: {}}
 		}
 		return false
 	}
-	if !runs("db") {
-		t.Fatal("db does not run")
-	}
+	w.until("both services run", func() bool { return runs("db") && runs("web") })
 	w.in("shop/db", "write", "/data/note", "kept")
 	before := w.healthy("shop/db")
 

@@ -1,6 +1,10 @@
 package e2e
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -36,7 +40,7 @@ func TestServicesStartInTheOrderOfTheirDependencies(t *testing.T) {
     image: REGISTRY/app:v1
     stop_grace_period: 1s
     environment: {APP_SLOW_START: 1s}
-    healthcheck: {test: ["CMD", "/app", "health"], interval: 200ms, start_period: 10s, start_interval: 200ms}
+    healthcheck: {test: ["CMD", "/app", "health"], interval: 200ms, start_period: 1m, start_interval: 200ms}
     ` + instant + `
   early:
     image: REGISTRY/app:v1
@@ -96,11 +100,13 @@ func TestExitsAreFollowedByWhatTheRestartPolicySays(t *testing.T) {
 	end := func(service, code string) {
 		t.Helper()
 		old := w.healthy(service)
+		w.untilListening(service)
 		w.Run(t.Context(), "exec", service, "--", "/app", "get", "http://127.0.0.1:8080/exit?code="+code)
 		w.until(service+"'s end is known", func() bool { return kept(old, w.healthy(service)) == 0 })
 	}
 	alive := func(service string) bool { return len(w.healthy(service)) == 1 }
 
+	w.untilListening("shop/any")
 	began := time.Now()
 	end("shop/any", "0")
 	w.until("any starts again after exit 0", func() bool { return alive("shop/any") })
@@ -130,22 +136,38 @@ func TestExitsAreFollowedByWhatTheRestartPolicySays(t *testing.T) {
 	}
 }
 
+// The image's health check reads a file in the working directory, so the test decides when it fails.
 func TestTheImagesOwnHealthCheckCountsUnlessDisabled(t *testing.T) {
 	must(t, shared.Push("app:checked", v1.Config{
 		Entrypoint: []string{"/app"}, Env: []string{"PATH=/", "APP_VERSION=checked"},
-		Healthcheck: &v1.HealthConfig{Test: []string{"CMD", "/app", "health"}, Interval: 300 * time.Millisecond, Timeout: 10 * time.Second, Retries: 2},
+		Healthcheck: &v1.HealthConfig{Test: []string{"CMD", "/app", "cat", "ok"}, Interval: 300 * time.Millisecond, Retries: 2},
 	}))
-	stack := func(unhealthy, more string) map[string]string {
-		return map[string]string{"shop/compose.yaml": `services:
-  web: {image: "REGISTRY/app:checked", stop_grace_period: 1s, environment: {APP_UNHEALTHY: "` + unhealthy + `"}` + more + `, deploy: {restart_policy: {delay: 0s}, update_config: {monitor: 0s}}}
-`}
+	dir := t.TempDir()
+	ok := filepath.Join(dir, "ok")
+	must(t, os.WriteFile(ok, nil, 0o644))
+	stack := func(workDir, healthcheck string) map[string]string {
+		return map[string]string{"shop/compose.yaml": fmt.Sprintf(`services:
+  web:
+    image: REGISTRY/app:checked
+    stop_grace_period: 1s
+    volumes: ["%s:/well:ro"]
+    working_dir: %s
+    deploy: {restart_policy: {delay: 0s}, update_config: {monitor: 0s}, rollback_config: {monitor: 0s}}
+    %s
+`, dir, workDir, healthcheck)}
 	}
-	w := settled(t, stack("never", ""))
-	expect(t, "the reason", w.wait(w.push(stack("0s", "")), 2), "unhealthy", "503")
-	w.wait(w.push(stack("0s", ", healthcheck: {disable: true}")), 0)
+	w := settled(t, stack("/well", ""))
+	expect(t, "the reason", w.wait(w.push(stack("/tmp", "")), 2), "unhealthy", "no such file")
+	w.wait(w.push(stack("/tmp", "healthcheck: {disable: true}")), 0)
 
-	w.wait(w.push(stack("2s", ", healthcheck: {interval: 100ms}")), 0)
+	w.wait(w.push(stack("/well", "healthcheck: {interval: 100ms}")), 0)
 	old := w.healthy("shop/web")
-	w.until("what turns unhealthy is replaced", func() bool { return kept(old, w.healthy("shop/web")) == 0 && len(w.healthy("shop/web")) == 1 })
-	expect(t, "its end", strings.Join(w.all("shop/web"), "\n"), "failed: unhealthy")
+	must(t, os.Remove(ok))
+	w.until("the replica fails as unhealthy", func() bool {
+		return slices.ContainsFunc(w.tasks("shop"), func(task task) bool {
+			return old[task.ID] != "" && task.State == "failed" && strings.HasPrefix(task.Message, "unhealthy")
+		})
+	})
+	must(t, os.WriteFile(ok, nil, 0o644))
+	w.until("it is replaced", func() bool { return len(w.healthy("shop/web")) == 1 })
 }

@@ -90,10 +90,11 @@ volumes: {data: {}}
 	}
 	waitIdle()
 	expect(t, "the status", w.run(0, "status"), "1/1 stacks healthy")
+	wakeUps := strings.Count(w.run(0, "events", "pr-42-shop"), "woke up") // the exec may have found it idle
 	if page := w.visit(addr, "pr-42.shop.example.org", "guess"); page != "" {
 		t.Errorf("wrong password was accepted: %s", page)
 	}
-	if events := w.run(0, "events", "pr-42-shop"); strings.Contains(events, "woke up") || !strings.Contains(events, "no request for 5s") {
+	if events := w.run(0, "events", "pr-42-shop"); strings.Count(events, "woke up") != wakeUps || !strings.Contains(events, "no request for 5s") {
 		t.Errorf("an unauthenticated request started the preview, or the idle event is missing:\n%s", events)
 	}
 	w.until("a request wakes the preview", func() bool { return w.visit(addr, "pr-42.shop.example.org", password) != "" })

@@ -57,7 +57,10 @@ configs: {site: {file: site.conf}}
 	serves := func(greeting, page string) {
 		t.Helper()
 		for id := range w.healthy(web) {
-			expect(t, "what "+id+" serves", in(id, "busybox", "wget", "-SO-", "http://127.0.0.1/"), "X-Greeting: "+greeting, page)
+			w.until(id+" serves "+greeting+" and "+page, func() bool { // nginx starts new workers some time after the signal
+				response := in(id, "busybox", "wget", "-SO-", "http://127.0.0.1/")
+				return strings.Contains(response, "X-Greeting: "+greeting) && strings.Contains(response, page)
+			})
 		}
 		if kept(tasks, w.healthy(web)) != 2 || !slices.Equal(processes(), before) {
 			t.Errorf("nginx was replaced: %v became %v", tasks, w.healthy(web))

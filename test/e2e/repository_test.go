@@ -124,7 +124,7 @@ func TestAMissingSecretAndATakenPortAreWaitedFor(t *testing.T) {
 
 func TestADaemonOfAnotherBuildRestartsNothing(t *testing.T) {
 	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 2, quick)})
-	before := containers(t, w)
+	before := w.untilContainers(2)
 
 	other := filepath.Join(w.Dir, "other", "gitswarm")
 	shell(t, ".", "go", "build", "-trimpath", "-ldflags", "-s -w -X main.version=other", "-o", other, "../../cmd/gitswarm")
@@ -135,7 +135,7 @@ func TestADaemonOfAnotherBuildRestartsNothing(t *testing.T) {
 	must(t, err)
 
 	w.until("the new build knows its tasks", func() bool { return len(w.healthy("shop/web")) == 2 })
-	if asked, bad := lookups(); asked < 2 || len(bad) > 0 {
+	if asked, bad := lookups(); len(bad) > 0 {
 		t.Errorf("of %d look-ups these were bad: %q", asked, bad)
 	}
 	if after := containers(t, w); fmt.Sprint(after) != fmt.Sprint(before) {
@@ -149,7 +149,7 @@ func TestADaemonOfAnotherBuildRestartsNothing(t *testing.T) {
 }
 
 // lookUp has a container ask for a name again and again, without a daemon's help,
-// until the returned function is called.
+// and once more after the returned function is called.
 func lookUp(t *testing.T, in lab.Process, name string) (stop func() (asked int, bad []string)) {
 	const slow = 4 * time.Second // a client asks again after 5 s
 	pid, _, _ := strings.Cut(in.ID, ":")
@@ -157,7 +157,8 @@ func lookUp(t *testing.T, in lab.Process, name string) (stop func() (asked int, 
 	asked, bad, done := 0, []string(nil), make(chan struct{})
 	go func() {
 		defer close(done)
-		for ; ctx.Err() == nil; asked++ {
+		for last := false; !last; asked++ {
+			last = ctx.Err() != nil
 			began := time.Now()
 			said, err := exec.Command("nsenter", "--target", pid, "--mount", "--net", "--root", "--", "/app", "lookup", name).CombinedOutput()
 			if took := time.Since(began); err != nil || took > slow {

@@ -13,20 +13,20 @@ import (
 // returned is called, which says the fewest and the most. Two looks in a row have to
 // agree: one alone misses those that end or start while it lasts. On busy cores they
 // seldom do, and say less; the stories of reconciler have each step.
-func counted(t *testing.T, w *world) (stop func() (fewest, most int)) {
+func counted(t *testing.T, w *world, initial int) (stop func() (fewest, most int)) {
 	t.Helper()
+	last := w.untilContainers(initial)
 	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan [2]int)
+	done := make(chan [2]int, 1)
 	go func() {
-		last := containers(t, w)
-		seen := [2]int{len(last), 0}
+		seen := [2]int{initial, initial}
 		for ctx.Err() == nil {
 			now := containers(t, w)
 			if slices.Equal(now, last) {
 				seen[0], seen[1] = min(seen[0], len(now)), max(seen[1], len(now))
 			}
 			last = now
-			pause(t, 5*time.Millisecond)
+			pause(t, 15*time.Millisecond)
 		}
 		done <- seen
 	}()
@@ -53,7 +53,7 @@ func TestStartFirstNeverHasFewerHealthyThanReplicas(t *testing.T) {
 	w := settled(t, stack("v1"))
 
 	visits := w.Visit(t.Context(), port)
-	count := counted(t, w)
+	count := counted(t, w, 3)
 	w.wait(w.push(stack("v2")), 0)
 	w.until("the old ones are gone", func() bool { return len(containers(t, w)) == 3 })
 	fewest, most := count()
@@ -85,7 +85,7 @@ func TestAProgramThatListensLateGetsNoRequestsBefore(t *testing.T) {
 
 func TestParallelismFailureActionsAndGroupsAreHeeded(t *testing.T) {
 	w := settled(t, map[string]string{"two/compose.yaml": web("v1", 6, "      update_config: {monitor: 200ms, parallelism: 2}\n")})
-	count := counted(t, w)
+	count := counted(t, w, 6)
 	w.wait(w.push(map[string]string{"two/compose.yaml": web("v2", 6, "      update_config: {monitor: 200ms, parallelism: 2}\n")}), 0)
 	if fewest, most := count(); fewest < 4 || most > 6 {
 		t.Errorf("parallelism 2: there were %d to %d of 6 containers, want 4 to 6", fewest, most)
@@ -157,7 +157,7 @@ func TestOperatorsScaleRestartRedeploySuspendRollBackAndRetry(t *testing.T) {
 	w.until("a revision that changes the service ends the scale", func() bool { return fmt.Sprint(images("shop/web")) == "[v2 v2 v2]" })
 
 	before, other := w.healthy("shop/web"), w.healthy("shop/other")
-	count := counted(t, w)
+	count := counted(t, w, 4)
 	w.run(0, "restart", "shop/web", "--wait")
 	if fewest, most := count(); fewest < 3 || most > 4 {
 		t.Errorf("a restart had %d to %d of 4 containers running, want one at a time", fewest, most)
@@ -270,14 +270,14 @@ volumes: {data: {}}
 	w.in("shop/db", "write", "/data/rows", "66")
 	expect(t, "the warning", w.run(0, "status", "shop"), "two containers would write to volume data at the same time", "overlap: true")
 
-	count := counted(t, w)
+	count := counted(t, w, 1)
 	w.wait(w.push(stack("v2", "")), 0)
 	if _, most := count(); most != 1 { // the moment without any may fall between two looks
 		t.Errorf("there were %d containers at the most, want 1", most)
 	}
 	expect(t, "what it had written", w.in("shop/db", "cat", "/data/rows"), "66")
 
-	count = counted(t, w)
+	count = counted(t, w, 1)
 	w.wait(w.push(stack("v3", "\n    x-gitswarm: {overlap: true}")), 0)
 	if fewest, most := count(); fewest != 1 || most != 2 {
 		t.Errorf("with overlap: true there were %d to %d containers, want 1 to 2", fewest, most)

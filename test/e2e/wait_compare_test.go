@@ -48,7 +48,7 @@ func (m *mixed) compare(s *stackModel, changes int, output string, differs func(
 		return false
 	}
 	m.compared.Add(1)
-	for time.Since(ended) < time.Second && m.t.Context().Err() == nil {
+	for first := true; (first || time.Since(ended) < time.Second) && m.t.Context().Err() == nil; first = false {
 		if mismatch := differs(); mismatch != "" {
 			m.t.Errorf("%s: %s, %s after this wait ended: %s", s.name, mismatch, time.Since(ended), output)
 			break
