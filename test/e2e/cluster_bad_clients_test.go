@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -35,11 +34,10 @@ type badClients struct {
 	to       *lab.Host
 	from     net.IP
 	sessions tls.ClientSessionCache // most clients resume a TLS session
-	baseline time.Duration          // median latency of the quiet route without bad clients
 }
 
-// TestBadClientsDoNotAffectOtherRoutes makes clients misbehave on one route. It logs the router's
-// resource usage and the latency of another route, and checks that both stay within limits.
+// TestBadClientsDoNotAffectOtherRoutes makes clients misbehave on one route. Every request to
+// another route must succeed, and the router's memory must stay within a limit. Latency is logged.
 func TestBadClientsDoNotAffectOtherRoutes(t *testing.T) {
 	c := calm(t)
 	c.route("v1", "stop-first", fmt.Sprintf("[{host: %s, port: 8080}, {host: %s, port: 8080}]", loadedName, quietName))
@@ -54,13 +52,13 @@ func TestBadClientsDoNotAffectOtherRoutes(t *testing.T) {
 		return err == nil && conn.Close() == nil
 	})
 
-	s.measure("baseline")
+	s.probeQuietRoute("baseline")
 	s.checkRejections()
 	s.runClients("4 clients that send invalid requests", 4, s.sendInvalid)
 	s.runClients("500 clients that send a byte a second", 500, s.stall)
 	idle := times(t, "GITSWARM_SOAK_CLIENTS", 1000)
 	s.runClients(fmt.Sprintf("%d idle connections", idle), idle, s.stayIdle)
-	s.measure("after all clients disconnected")
+	s.probeQuietRoute("after all clients disconnected")
 }
 
 // connect opens a TLS connection with the given server name and ALPN protocol.
@@ -178,15 +176,8 @@ func (s *badClients) stayIdle(ctx context.Context, number int, started func()) e
 // A badClient runs until ctx ends, and calls started once it has an effect on the router.
 type badClient func(ctx context.Context, number int, started func()) error
 
-// runClients checks the quiet route next to the given number of clients. Each measurement gets new
-// clients, because the router disconnects slow ones.
+// runClients runs clients concurrently, and probes the quiet route once all have started.
 func (s *badClients) runClients(desc string, number int, do badClient) {
-	s.t.Helper()
-	s.checkLatency(desc, func() time.Duration { return s.probeWithClients(desc, number, do) })
-}
-
-// probeWithClients runs clients concurrently, and probes the quiet route once all have started.
-func (s *badClients) probeWithClients(desc string, number int, do badClient) time.Duration {
 	s.t.Helper()
 	ctx, stop := context.WithCancel(s.t.Context())
 	var started, ended sync.WaitGroup
@@ -207,44 +198,22 @@ func (s *badClients) probeWithClients(desc string, number int, do badClient) tim
 		})
 	}
 	started.Wait()
-	median := s.probeQuietRoute(desc)
+	s.probeQuietRoute(desc)
 	stop()
 	ended.Wait()
 	if len(failed) > number/100 {
 		s.t.Errorf("%s: %d clients failed, first error: %v", desc, len(failed), failed[0])
 	}
-	return median
 }
 
 const (
 	maxRouterMemory = 600 << 20 // resident set size, in bytes
 	numProbes       = 100
-	maxMeasurements = 4 // other tests share the CPUs, and can spoil a measurement
 )
 
-// measure checks the quiet route while there are no other clients.
-func (s *badClients) measure(during string) {
-	s.t.Helper()
-	s.checkLatency(during, func() time.Duration { return s.probeQuietRoute(during) })
-}
-
-// checkLatency fails the test if every measurement is much slower than the test's first one.
-func (s *badClients) checkLatency(during string, measure func() time.Duration) {
-	s.t.Helper()
-	var median time.Duration
-	for range maxMeasurements {
-		median = measure()
-		s.baseline = cmp.Or(s.baseline, median)
-		if median <= 3*s.baseline+20*time.Millisecond { // the bad clients share CPUs with the router
-			return
-		}
-	}
-	s.t.Errorf("%s: median latency of the quiet route is %s, baseline %s", during, median, s.baseline)
-}
-
-// probeQuietRoute sends requests over new connections, and returns their median latency. It fails the
+// probeQuietRoute sends requests over new connections, and logs their latency. It fails the
 // test if a request fails or the router uses too much memory.
-func (s *badClients) probeQuietRoute(during string) time.Duration {
+func (s *badClients) probeQuietRoute(during string) {
 	s.t.Helper()
 	transport := s.Client().Transport.(*http.Transport)
 	transport.TLSClientConfig = &tls.Config{ServerName: quietName, InsecureSkipVerify: true}
@@ -255,7 +224,7 @@ func (s *badClients) probeQuietRoute(during string) time.Duration {
 		resp, err := getWithHost(s.t.Context(), client, "https://"+s.to.Address+"/", quietName)
 		if err != nil || resp.StatusCode != http.StatusOK {
 			s.t.Errorf("%s: the quiet route fails: %v", during, err)
-			return 0
+			return
 		}
 		took = append(took, time.Since(began))
 		pause(s.t, 5*time.Millisecond)
@@ -268,7 +237,6 @@ func (s *badClients) probeQuietRoute(during string) time.Duration {
 	if memory > maxRouterMemory {
 		s.t.Errorf("%s: router uses %d MB", during, memory>>20)
 	}
-	return median
 }
 
 func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

@@ -39,8 +39,9 @@ func TestSoakNoElectionAndNoNodeDownThoughCoresAreBusyAndDaemonsPause(t *testing
 	over := time.Now().Add(calmFor(t))
 	for time.Now().Before(over) {
 		paused := c.others(leader)[rand.IntN(len(c.Hosts)-1)]
+		resume := time.Now().Add(2 * time.Second) // Pause returns some time after the daemon has stopped
 		must(t, paused.Pause(t.Context()))
-		pause(t, 2*time.Second)
+		pause(t, time.Until(resume))
 		paused.Resume()
 		pause(t, time.Second)
 	}

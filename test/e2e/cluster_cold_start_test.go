@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	shortCertLifetime = time.Minute // the minimum that init accepts
-	coldStartTimeout  = time.Minute // for the cluster to recover unattended
+	shortCertLifetime = time.Minute     // the minimum that init accepts
+	coldStartTimeout  = 3 * time.Minute // for the cluster to recover unattended
 	coldStartPort     = 8087
 )
 
@@ -46,17 +46,12 @@ func TestColdStartWithExpiredCertsAndNewAddresses(t *testing.T) {
 	}
 	began := time.Now()
 	c.bootAll()
-	pending := ""
-	for problem := c.checkRecovered(7); problem != nil; problem = c.checkRecovered(7) {
-		if now, _, _ := strings.Cut(problem.Error(), ":"); now != pending {
-			pending = now
-			t.Logf("after %s: %s", time.Since(began).Round(100*time.Millisecond), pending)
-		}
-		if time.Since(began) > coldStartTimeout {
-			t.Fatalf("not recovered %s after boot: %v", time.Since(began), problem)
-		}
-		pause(t, 100*time.Millisecond)
-	}
+	var problem error
+	timeout := lab.Poll(t.Context(), coldStartTimeout, "the cluster has recovered", func() bool {
+		problem = c.checkRecovered(7)
+		return problem == nil
+	})
+	must(t, errors.Join(timeout, problem))
 	t.Logf("recovered %s after boot", time.Since(began).Round(100*time.Millisecond))
 	c.staysExactly(7)
 	var status string

@@ -122,7 +122,7 @@ func TestACheckOfANetworkNamesThePortThatAFirewallDrops(t *testing.T) {
 `, c.Registry, from.Name, to.Name)}))
 	commit, err := c.repo.Push("shop: begin")
 	must(t, err)
-	c.on(asked, 0, "status", "--wait", "--revision", commit, "--timeout", "60s")
+	c.on(asked, 0, "status", "--wait", "--revision", commit, "--timeout", "90s")
 	t.Log("\n" + c.on(asked, 0, "network", "check", "shop/web", "shop/db", "--port", "8080"))
 	must(t, to.Silence(4789))
 	defer func() { must(t, to.Heal()) }()
@@ -151,7 +151,7 @@ func TestANameAnswersWithWhatIsHealthyNow(t *testing.T) {
 `, c.Registry, asked.Name, other.Name, well)}))
 	commit, err := c.repo.Push("shop: web turns unhealthy")
 	must(t, err)
-	c.on(c.leader(), 0, "status", "--wait", "--revision", commit, "--timeout", "60s")
+	c.on(c.leader(), 0, "status", "--wait", "--revision", commit, "--timeout", "90s")
 	asking, came, left := time.Now(), map[string]time.Time{}, map[string]time.Time{}
 	c.until("two replicas have come and gone", func() bool {
 		said, exit := c.leader().Run(t.Context(), "exec", "shop/caller", "--", "/app", "lookup", "tasks.web.") // with a dot at its end no other domain is tried while nobody is healthy

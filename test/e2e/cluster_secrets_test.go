@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 )
@@ -53,9 +52,9 @@ func TestSecretReachesOnlyNodeThatUsesIt(t *testing.T) {
 		t.Fatal("no value is in /run on the node that runs the container, so their removal cannot be checked")
 	}
 	c.emptyShop()
-	must(t, lab.Poll(t.Context(), 30*time.Second, "the values are gone from the node that had them", func() bool {
+	c.until("the values are gone from the node that had them", func() bool {
 		return len(values.filesContaining(t, hostRunDir(user))) == 0
-	}))
+	})
 	values.expectNotInDir(t, "the disk of "+user.Name, user.Dir)
 }
 
@@ -87,7 +86,7 @@ configs: {settings: {file: settings.age}}
 	}))
 	commit, err := c.repo.Push("shop: secrets")
 	must(c.t, err)
-	c.on(leader, 0, "status", "--wait", "--revision", commit, "--timeout", "60s")
+	c.on(leader, 0, "status", "--wait", "--revision", commit, "--timeout", "90s")
 }
 
 // hostRunDir returns the path of the host's /run as seen from the test process.

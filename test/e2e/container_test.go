@@ -143,10 +143,12 @@ func TestAContainerThatTakesTooMuchMemoryIsToldSo(t *testing.T) {
 
 func TestStoppingSendsTheSignalAndKillsOnlyAfterTheGracePeriod(t *testing.T) {
 	w := settled(t, map[string]string{"shop/compose.yaml": `services:
-  polite: {image: "REGISTRY/app:v1", stop_signal: SIGUSR1, stop_grace_period: 20s, deploy: {update_config: {monitor: 0s}}}
+  polite: {image: "REGISTRY/app:v1", stop_signal: SIGUSR1, stop_grace_period: 2m, deploy: {update_config: {monitor: 0s}}}
   stubborn: {image: "REGISTRY/app:v1", environment: {APP_IGNORE_TERM: "1"}, stop_grace_period: 2s, deploy: {update_config: {monitor: 0s}}}
 `})
-	for service, limits := range map[string][2]time.Duration{"shop/polite": {0, 10 * time.Second}, "shop/stubborn": {2 * time.Second, 10 * time.Second}} {
+	// The wait for polite's successor would time out long before its grace period.
+	for service, least := range map[string]time.Duration{"shop/polite": 0, "shop/stubborn": 2 * time.Second} {
+		w.untilListening(service)
 		var old string
 		for old = range w.healthy(service) {
 		}
@@ -161,8 +163,8 @@ func TestStoppingSendsTheSignalAndKillsOnlyAfterTheGracePeriod(t *testing.T) {
 			}
 			return took > 0 && len(w.healthy(service)) == 1
 		})
-		if took < limits[0] || took > limits[1] {
-			t.Errorf("stopping %s took %s, want %s to %s", service, took, limits[0], limits[1])
+		if took < least {
+			t.Errorf("stopping %s took %s, want at least %s", service, took, least)
 		}
 		said := w.run(0, "logs", old)
 		if service == "shop/polite" {

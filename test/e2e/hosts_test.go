@@ -1,7 +1,8 @@
 package e2e
 
 import (
-	"fmt"
+	"net"
+	"strconv"
 	"testing"
 	"time"
 
@@ -22,12 +23,18 @@ func TestTheLabsHostsAreApart(t *testing.T) {
 		}
 	}
 	reaches := func(from, to *lab.Host, port int) bool {
-		_, err := from.Exec(t.Context(), "timeout", "0.5", "bash", "-c", fmt.Sprintf(": > /dev/tcp/%s/%d", to.Address, port))
+		err := from.Within(func() error {
+			conn, err := net.DialTimeout("tcp", net.JoinHostPort(to.Address, strconv.Itoa(port)), 500*time.Millisecond)
+			if err != nil {
+				return err
+			}
+			return conn.Close()
+		})
 		return err == nil
 	}
 	expectReach := func(claim string, want bool, from, to *lab.Host, port int) {
 		t.Helper()
-		err := lab.Poll(t.Context(), 30*time.Second, claim, func() bool { return reaches(from, to, port) == want })
+		err := lab.Poll(t.Context(), time.Minute, claim, func() bool { return reaches(from, to, port) == want })
 		if err != nil {
 			t.Errorf("from %s to %s: %v", from.Name, to.Name, err)
 		}

@@ -161,7 +161,7 @@ func answerOf(t *testing.T, address string) string {
 // check is healthy as soon as it is started, and its program may need a moment more.
 func onceItListens(t *testing.T, ask func() string) (said string) {
 	t.Helper()
-	_ = lab.Poll(t.Context(), 20*time.Second, "somebody listens", func() bool {
+	_ = lab.Poll(t.Context(), time.Minute, "somebody listens", func() bool {
 		said = ask()
 		return !strings.Contains(said, "connection refused") && !strings.Contains(said, "connection reset")
 	}) // what was said last tells

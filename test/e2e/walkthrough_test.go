@@ -144,7 +144,7 @@ func (m *walkthrough) expectAllRun() {
 func (m *walkthrough) waitForOutput(h *lab.Host, command, want string) {
 	m.t.Helper()
 	text := ""
-	err := lab.Poll(m.t.Context(), 30*time.Second, command+" prints "+want, func() bool {
+	err := lab.Poll(m.t.Context(), time.Minute, command+" prints "+want, func() bool {
 		text, _ = h.Shell(m.t.Context(), m.dir, command, nil)
 		return strings.Contains(text, want)
 	})

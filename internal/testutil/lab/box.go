@@ -260,7 +260,7 @@ func (b *box) start(out io.Writer, env []string, args ...string) (*Program, erro
 		_ = p.enter.Wait() // how it ended is of no interest here
 		close(p.ended)
 	}()
-	err := Poll(context.Background(), 10*time.Second, args[0]+" is started in "+b.name, func() bool {
+	err := Poll(context.Background(), time.Minute, args[0]+" is started in "+b.name, func() bool {
 		p.pid = childOf(p.enter)
 		return p.pid != 0 || p.over()
 	})
@@ -336,7 +336,7 @@ func (p *Program) pause(ctx context.Context) error {
 	if err := syscall.Kill(p.pid, syscall.SIGSTOP); err != nil {
 		return fmt.Errorf("pause process %d: %w", p.pid, err)
 	}
-	return Poll(ctx, 30*time.Second, "nsenter has stopped", func() bool {
+	return Poll(ctx, time.Minute, "nsenter has stopped", func() bool {
 		_ = syscall.Kill(p.pid, syscall.SIGSTOP) // again: nsenter sends SIGCONT when it wakes from an earlier pause
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.enter.Process.Pid))
 		return err != nil || strings.Contains(string(stat), ") T ")

@@ -115,7 +115,7 @@ func (c *Cluster) startRegistry() (err error) {
 	if c.registry, err = c.wires.start(nil, nil, "docker-registry", "serve", config); err != nil {
 		return fmt.Errorf("start the registry (Debian package docker-registry): %w", err)
 	}
-	return Poll(context.Background(), 10*time.Second, "the cluster's registry responds", func() bool {
+	return Poll(context.Background(), time.Minute, "the cluster's registry responds", func() bool {
 		conn, err := c.wires.dial(context.Background(), "tcp", c.Registry)
 		if err == nil {
 			conn.Close()

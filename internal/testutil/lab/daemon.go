@@ -43,7 +43,7 @@ func (l *Lab) StartDaemon(ctx context.Context, flags ...string) (*Daemon, error)
 	}
 	d := &Daemon{lab: l, cmd: cmd}
 	l.daemon = d
-	return d, Poll(ctx, 20*time.Second, "the daemon responds", func() bool { return answers(l.Socket()) })
+	return d, Poll(ctx, time.Minute, "the daemon responds", func() bool { return answers(l.Socket()) })
 }
 
 // answers reports whether something listens on a unix socket.

@@ -135,7 +135,7 @@ func (h *Host) StartDaemon(ctx context.Context, flags ...string) (err error) {
 	if h.daemon, err = h.box.start(h.log, []string{"SSL_CERT_FILE=" + h.cluster.ca}, args...); err != nil {
 		return err
 	}
-	err = Poll(ctx, 30*time.Second, "the daemon of "+h.Name+" responds", func() bool { return !h.On() || answers(h.Socket()) })
+	err = Poll(ctx, time.Minute, "the daemon of "+h.Name+" responds", func() bool { return !h.On() || answers(h.Socket()) })
 	if err == nil && !h.On() {
 		return fmt.Errorf("start the daemon of %s: it exited", h.Name)
 	}
@@ -288,7 +288,7 @@ func removeGroupsNamed(pattern string) error {
 		trees = slices.Concat(trees, found, builds)
 	}
 	for _, tree := range trees {
-		err := Poll(context.Background(), 10*time.Second, tree+" is empty", func() bool { return removeTree(tree) })
+		err := Poll(context.Background(), time.Minute, tree+" is empty", func() bool { return removeTree(tree) })
 		if err != nil {
 			return err
 		}

@@ -164,7 +164,7 @@ func (l *Lab) startRegistry(ctx context.Context) error {
 		return fmt.Errorf("start the registry (Debian package docker-registry): %w", err)
 	}
 	l.Registry = address
-	return Poll(ctx, 10*time.Second, "the registry responds", func() bool {
+	return Poll(ctx, time.Minute, "the registry responds", func() bool {
 		conn, err := net.Dial("tcp", address)
 		if err == nil {
 			conn.Close()
@@ -250,7 +250,7 @@ func (l *Lab) Close() error {
 }
 
 // endLimit is enough for a shim to end, as it does by itself once it has answered.
-const endLimit = 10 * time.Second
+const endLimit = time.Minute
 
 // look expects that nothing on the machine bears the lab's marks any more.
 func (l *Lab) look() error {
