@@ -2,11 +2,12 @@ package e2e
 
 import (
 	"io"
-	"net"
 	"net/http"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 )
 
 // TestPreviewRunsAlongsideProduction follows the preview of a pull request from its first commit to
@@ -146,8 +147,7 @@ func (w *world) visit(addr, host, password string) string {
 // freeAddress returns a loopback address with an unused port.
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	address, err := lab.FreeAddress()
 	must(t, err)
-	defer listener.Close()
-	return listener.Addr().String()
+	return address
 }

@@ -176,10 +176,11 @@ func lookUp(t *testing.T, in lab.Process, name string) (stop func() (asked int, 
 // occupy listens on a free port of every address.
 func occupy(t *testing.T) (net.Listener, int) {
 	t.Helper()
-	listener, err := net.Listen("tcp", ":0")
+	port := freePorts(t, 1)[0] // a connection could take an ephemeral port once it is released
+	listener, err := net.Listen("tcp", fmt.Sprintf(":%d", port))
 	must(t, err)
 	t.Cleanup(func() { listener.Close() })
-	return listener, listener.Addr().(*net.TCPAddr).Port
+	return listener, port
 }
 
 func shell(t *testing.T, dir, name string, args ...string) {

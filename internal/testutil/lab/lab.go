@@ -17,6 +17,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
@@ -195,14 +196,20 @@ func FreePort() (int, error) {
 	return net.LookupPort("tcp", port)
 }
 
+// returnedAddresses holds the results of FreeAddress, whose callers may not listen yet.
+var returnedAddresses sync.Map
+
 // FreeAddress is a loopback address with a port that nobody listens on. It is below
 // those that the kernel gives to connections: another program would soon get one of
-// these.
+// these. It is above those that gitswarm uses, and is never returned twice.
 func FreeAddress() (string, error) {
-	const lowest, highest = 20000, 32000
-	var err error
+	const lowest, highest = 24000, 32000
+	err := errors.New("all ports were returned before")
 	for range 100 {
 		address := fmt.Sprintf("127.0.0.1:%d", lowest+rand.IntN(highest-lowest))
+		if _, taken := returnedAddresses.LoadOrStore(address, true); taken {
+			continue
+		}
 		var listener net.Listener
 		if listener, err = net.Listen("tcp", address); err == nil {
 			return address, listener.Close()
