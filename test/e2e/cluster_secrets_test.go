@@ -93,16 +93,13 @@ configs: {settings: {file: settings.age}}
 func hostRunDir(h *lab.Host) string { return fmt.Sprintf("/proc/%d/root/run", h.PID()) }
 
 // filesContaining returns the files under dir that contain a value, in plaintext or base64.
-func (v secretValues) filesContaining(t *testing.T, dir string) (found []string) {
+func (v secretValues) filesContaining(t *testing.T, dir string) []string {
 	t.Helper()
-	for kind, value := range v {
-		for _, text := range []string{value, base64.StdEncoding.EncodeToString([]byte(value))} {
-			for _, file := range filesThatHold(t, dir, text) {
-				found = append(found, kind+" in "+file)
-			}
-		}
+	var texts []string
+	for _, value := range v {
+		texts = append(texts, value, base64.StdEncoding.EncodeToString([]byte(value)))
 	}
-	return found
+	return filesThatHold(t, dir, texts...)
 }
 
 func (v secretValues) expectNotInDir(t *testing.T, where, dir string) {

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -86,15 +87,15 @@ func inMemory(t *testing.T, w *world, target, path string) {
 	t.Errorf("%s lies on no tmpfs:\n%s", path, w.in(target, "cat", "/proc/self/mounts"))
 }
 
-// filesThatHold lists the files below a folder that have a text in them.
-func filesThatHold(t *testing.T, dir, text string) (found []string) {
+// filesThatHold lists the files below a folder that have one of the texts in them.
+func filesThatHold(t *testing.T, dir string, texts ...string) (found []string) {
 	t.Helper()
 	must(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
 			return nil // it went away meanwhile, or is no file
 		}
 		data, err := os.ReadFile(path)
-		if err == nil && bytes.Contains(data, []byte(text)) {
+		if err == nil && slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(data, []byte(text)) }) {
 			found = append(found, path)
 		}
 		return nil

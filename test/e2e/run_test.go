@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 )
 
 // TestOneOffRunIsNotAReplica checks that `gitswarm run` gives a command the service's environment,
@@ -75,16 +73,21 @@ func TestCronJobRunsOnSchedule(t *testing.T) {
     command: [exit, "3"]
     x-gitswarm: {schedule: "* * * * *", time_zone: Europe/Berlin}
 `})
+	due := time.Now().Truncate(time.Minute).Add(time.Minute)
 	expect(t, "the next scheduled run", w.run(0, "status", "shop"), "* * * * * Europe/Berlin", "in ")
-	must(t, lab.Poll(t.Context(), 90*time.Second, "the scheduled run has failed", func() bool {
-		return strings.Contains(w.run(0, "status", "shop"), "exited 3")
-	}))
-	expect(t, "the status", w.run(0, "status"), "cron job tidy failed: exited 3", "gitswarm logs shop/tidy", "1/1 stacks healthy")
-	expect(t, "ps", w.run(0, "ps", "shop/tidy"), "shop/tidy.run.", "failed", "next run in")
-	expect(t, "events", w.run(0, "events"), "failed: exited 3")
-	w.run(4, "run", "shop/tidy", "--", "exit", "4") // early in the minute, so it cannot overlap a scheduled run
-	if status := w.run(0, "status", "shop"); strings.Contains(status, "exited 4") {
-		t.Errorf("a manual run was reported as a scheduled run:\n%s", status)
-	}
-	w.wait(w.first, 0)
+
+	// The slot is not taken back in between, because the manual run must be early in the minute.
+	onMachine.releaseWhile(func() {
+		pause(t, time.Until(due))
+		w.until("the scheduled run has failed", func() bool { return strings.Contains(w.run(0, "status", "shop"), "exited 3") })
+		expect(t, "the status", w.run(0, "status"), "cron job tidy failed: exited 3", "gitswarm logs shop/tidy", "1/1 stacks healthy")
+		expect(t, "ps", w.run(0, "ps", "shop/tidy"), "shop/tidy.run.", "failed", "next run in")
+		expect(t, "events", w.run(0, "events"), "failed: exited 3")
+
+		w.run(4, "run", "shop/tidy", "--", "exit", "4") // early in the minute, so it cannot overlap a scheduled run
+		if status := w.run(0, "status", "shop"); strings.Contains(status, "exited 4") {
+			t.Errorf("a manual run was reported as a scheduled run:\n%s", status)
+		}
+		w.wait(w.first, 0)
+	})
 }
