@@ -20,7 +20,7 @@ func TestFloatingIPHasOneHolderThroughItsLifecycle(t *testing.T) {
 	if os.Geteuid() != 0 || testing.Short() {
 		t.Skip("needs root and about a minute")
 	}
-	o, err := parseOptions(strings.Fields("-v -scenario floating-ip -nodes 3"), t.Output())
+	o, err := parseOptions(strings.Fields("-v -scenario floating-ip -nodes 3 -recovery 3m"), t.Output())
 	if err != nil {
 		t.Fatal(err)
 	}

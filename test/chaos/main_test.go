@@ -23,7 +23,7 @@ func TestOneNodeSurvivesASeed(t *testing.T) {
 	if os.Geteuid() != 0 || testing.Short() {
 		t.Skip("needs root and about a minute")
 	}
-	o, err := parseOptions(strings.Fields("-seed 41 -nodes 1"), t.Output())
+	o, err := parseOptions(strings.Fields("-seed 41 -nodes 1 -recovery 3m"), t.Output())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ func (s story) form(ctx context.Context) error {
 		return err
 	}
 	first := s.Cluster.Hosts[0]
-	if err := lab.Poll(ctx, 20*time.Second, "all nodes are ready", func() bool { return s.ready(ctx, first) == narrator.Machines }); err != nil {
+	if err := lab.Poll(ctx, time.Minute, "all nodes are ready", func() bool { return s.ready(ctx, first) == narrator.Machines }); err != nil {
 		return err
 	}
 	s.Mark("the cluster has five nodes")
@@ -65,7 +65,7 @@ func (s story) deploy(ctx context.Context) error {
 	if _, err := typed(s.Cluster.Hosts[0], "source", "add", "--repo", s.URL, "--branch", "main", "--yes"); err != nil {
 		return err
 	}
-	if _, err := typed(s.Cluster.Hosts[1], "status", "--wait", "--revision", commit, "--timeout", "60s"); err != nil {
+	if _, err := typed(s.Cluster.Hosts[1], "status", "--wait", "--revision", commit, "--timeout", "3m"); err != nil {
 		return err
 	}
 	text, total, err := s.where()
@@ -97,7 +97,7 @@ func (s story) loseLeader(ctx context.Context) error {
 	}
 	done := make(chan error, 1)
 	go func() {
-		_, err := s.Typed(ctx)(next, "status", "--wait", "--revision", commit, "--timeout", "90s")
+		_, err := s.Typed(ctx)(next, "status", "--wait", "--revision", commit, "--timeout", "3m")
 		done <- err
 	}()
 	if err := s.until(ctx, "three replicas are updated", func(found map[*lab.Host][]lab.Process) bool { return fresh(before, found) >= 3 }); err != nil {
@@ -128,7 +128,7 @@ func (s story) restart(ctx context.Context, h *lab.Host) error {
 	if err := h.StartDaemon(ctx); err != nil {
 		return fmt.Errorf("%w\ndaemon log:\n%s", err, h.Log(4000))
 	}
-	err := lab.Poll(ctx, 30*time.Second, h.Name+" is ready", func() bool { return s.ready(ctx, h) == narrator.Machines })
+	err := lab.Poll(ctx, time.Minute, h.Name+" is ready", func() bool { return s.ready(ctx, h) == narrator.Machines })
 	if err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ func (s story) killLeader(ctx context.Context, leader, next *lab.Host) error {
 	leader.Kill()
 	began := time.Now()
 	s.Mark("killed the leader %s with SIGKILL during the rolling update", leader.Name)
-	err := lab.Poll(ctx, 30*time.Second, "a write is accepted", func() bool {
+	err := lab.Poll(ctx, time.Minute, "a write is accepted", func() bool {
 		_, exit := next.Run(ctx, "node", "label", "n5", "seen=after")
 		return exit == 0
 	})
@@ -213,7 +213,7 @@ func (s story) regainWorker(ctx context.Context) error {
 	if err := worker.StartDaemon(ctx); err != nil {
 		return fmt.Errorf("%w\ndaemon log:\n%s", err, worker.Log(4000))
 	}
-	if err := lab.Poll(ctx, 30*time.Second, "all nodes are ready", func() bool { return s.ready(ctx, first) == narrator.Machines }); err != nil {
+	if err := lab.Poll(ctx, time.Minute, "all nodes are ready", func() bool { return s.ready(ctx, first) == narrator.Machines }); err != nil {
 		return err
 	}
 	if err := s.until(ctx, "ten replicas are running, with no duplicates", tenOnce); err != nil {

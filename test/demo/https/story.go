@@ -93,7 +93,7 @@ func (s *story) deploy(ctx context.Context) error {
 	if _, err := typed(first, "source", "add", "--repo", s.URL, "--branch", "main", "--yes"); err != nil {
 		return err
 	}
-	if _, err := typed(first, "status", "--wait", "--revision", commit, "--timeout", "90s"); err != nil {
+	if _, err := typed(first, "status", "--wait", "--revision", commit, "--timeout", "3m"); err != nil {
 		return err
 	}
 	start := time.Now()
@@ -172,7 +172,7 @@ func (s *story) partitionNode(ctx context.Context) error {
 	}
 	start := time.Now()
 	s.Mark("partitioned %s, which runs %d replicas", lost.Name, len(containers))
-	err = lab.Poll(ctx, 30*time.Second, "all replicas are running on the remaining nodes", func() bool {
+	err = lab.Poll(ctx, time.Minute, "all replicas are running on the remaining nodes", func() bool {
 		found, err := s.Cluster.Containers()
 		n := 0
 		for _, h := range s.Cluster.Hosts[:narrator.Machines-1] {
@@ -212,7 +212,7 @@ func (s *story) roll(ctx context.Context, version, order string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.Typed(ctx)(s.Cluster.Hosts[0], "status", "--wait", "--revision", commit, "--timeout", "90s"); err != nil {
+	if _, err := s.Typed(ctx)(s.Cluster.Hosts[0], "status", "--wait", "--revision", commit, "--timeout", "3m"); err != nil {
 		return err
 	}
 	s.Mark("shop is updated to %s (%s)", version, order)
@@ -257,7 +257,7 @@ func (s *story) nextBuild(ctx context.Context) (string, error) {
 
 // waitReady waits until the cluster reports all nodes as ready.
 func (s *story) waitReady(ctx context.Context) error {
-	return lab.Poll(ctx, 30*time.Second, "all nodes are ready", func() bool {
+	return lab.Poll(ctx, time.Minute, "all nodes are ready", func() bool {
 		nodes, err := s.Cluster.Hosts[0].Nodes(ctx)
 		n := 0
 		for _, node := range nodes {

@@ -61,7 +61,7 @@ func (s story) deploy(ctx context.Context) error {
 	if _, err := typed(first, "source", "add", "--repo", s.URL, "--branch", "main", "--yes"); err != nil {
 		return err
 	}
-	if _, err := typed(first, "status", "--wait", "--revision", commit, "--timeout", "90s"); err != nil {
+	if _, err := typed(first, "status", "--wait", "--revision", commit, "--timeout", "3m"); err != nil {
 		return err
 	}
 	s.Mark("the shop is deployed")

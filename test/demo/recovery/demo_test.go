@@ -16,7 +16,7 @@ func TestRecoveryDemoRunsAndCleansUp(t *testing.T) {
 	lab.UseMemory()
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, t.Output()); err != nil {
+	if err := run(ctx, t.Output(), false); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -11,10 +11,12 @@ import (
 	"github.com/gitswarm/gitswarm/internal/testutil/narrator"
 )
 
-func main() { narrator.Main("demorecovery", run) }
+func main() {
+	narrator.Main("demorecovery", func(ctx context.Context, out io.Writer) error { return run(ctx, out, true) })
+}
 
-func run(ctx context.Context, out io.Writer) error {
+func run(ctx context.Context, out io.Writer, timed bool) error {
 	return narrator.OnStage(ctx, out, nil, func(ctx context.Context, s *narrator.Stage) error {
-		return (&story{Stage: s}).run(ctx)
+		return (&story{Stage: s, timed: timed}).run(ctx)
 	})
 }

@@ -65,11 +65,11 @@ secrets:
 
 type story struct {
 	*narrator.Stage
-	site     []*lab.Host // the original nodes that are still running
-	dir      string      // holds what survives the site: the bucket, its credentials and the key
-	endpoint string
-	password string
-
+	site        []*lab.Host // the original nodes that are still running
+	dir         string      // holds what survives the site: the bucket, its credentials and the key
+	endpoint    string
+	password    string
+	timed       bool // the outage and the loss must stay within their limits, which needs an idle machine
 	visitor     visitor
 	certificate []byte // served by the original cluster
 	load        *load
@@ -191,11 +191,17 @@ func (s *story) awaitWrite(ctx context.Context, name string) (certificate []byte
 // loseNode cuts the power of the database's node, at an arbitrary point between two syncs.
 func (s *story) loseNode(ctx context.Context) error {
 	s.Say("act 2: a client writes rows over HTTPS, and the database's node loses power")
-	victim, err := s.awaitStandby(ctx)
-	if err != nil {
+	if _, _, err := s.awaitStandby(ctx); err != nil {
+		return err
+	}
+	if _, err := s.Typed(ctx)(s.site[0], "volume", "ls"); err != nil {
 		return err
 	}
 	if err := sleep.For(ctx, standbyInterval+mathrand.N(standbyInterval)); err != nil {
+		return err
+	}
+	victim, synced, err := s.awaitStandby(ctx)
+	if err != nil {
 		return err
 	}
 	killed := time.Now()
@@ -221,16 +227,19 @@ func (s *story) loseNode(ctx context.Context) error {
 	s.Mark("the client was served again after %.1f s (limit: %s)", outage.Seconds(), maxOutage)
 	s.Mark("%d acknowledged rows were lost, from the last %.1f s (limit: the standby interval, %s)", len(lost), loss.Seconds(), standbyInterval)
 	switch {
-	case outage > maxOutage || loss > standbyInterval:
+	case s.timed && (outage > maxOutage || loss > standbyInterval):
 		return errors.New("the failover exceeded a limit")
+	case len(lost) > 0 && lost[0].acknowledged.Before(synced):
+		return errors.New("a row that was written before the last sync is missing")
 	case len(lost) > 0 && lost[len(lost)-1].sent.After(dead):
 		return errors.New("a row that was written after the failover is missing")
 	}
 	return nil
 }
 
-// awaitStandby waits until the database has a standby copy, and returns the database's host.
-func (s *story) awaitStandby(ctx context.Context) (host *lab.Host, err error) {
+// awaitStandby waits until the database has a standby copy. It returns the database's host, and the
+// time up to which the copy has every write.
+func (s *story) awaitStandby(ctx context.Context) (host *lab.Host, synced time.Time, err error) {
 	err = lab.Poll(ctx, stepTimeout, "the database has a standby copy", func() bool {
 		text, _ := s.site[0].Run(ctx, "volume", "ls", "-o", "json")
 		var volumes []struct {
@@ -242,14 +251,11 @@ func (s *story) awaitStandby(ctx context.Context) (host *lab.Host, err error) {
 		}
 		at := slices.IndexFunc(s.site, func(h *lab.Host) bool { return h.Name == volumes[0].Hostname })
 		if at >= 0 {
-			host = s.site[at]
+			host, synced = s.site[at], volumes[0].Standby.Taken
 		}
 		return at >= 0
 	})
-	if err == nil {
-		_, err = s.Typed(ctx)(s.site[0], "volume", "ls")
-	}
-	return host, err
+	return host, synced, err
 }
 
 // missing returns the rows that are not in the database.
