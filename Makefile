@@ -378,7 +378,7 @@ cross: ## check that everything builds for ARM, and gitswarm-client for macOS an
 
 .PHONY: released
 released: ## freeze what this version offers in api/ (see RELEASING.md)
-	go test -vet=off ./test/arch ./manager/api ./cmd/gitswarm ./gitsync ./gitsync/compose ./daemon -run TestReleased -update
+	go test -vet=off ./test/arch ./manager/api ./cmd/gitswarm ./gitsync ./gitsync/compose ./daemon ./manager/dockerapi ./internal/kv/consul -run TestReleased -update
 
 .PHONY: verify
 verify: ## format, tidy and regenerate; fails if that changes anything

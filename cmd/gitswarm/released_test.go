@@ -32,12 +32,9 @@ func TestReleasedCommandsStay(t *testing.T) {
 	released.Check(t, "commands.txt", lines, nil, *update)
 }
 
-// describeCommand returns the api/commands.txt lines for a command and its subcommands. The
-// compatibility promise covers deprecated names, but no other hidden commands or flags.
+// describeCommand returns the api/commands.txt lines for a command and its subcommands. Hidden
+// ones count too: scripts pass `up -d`, and clients of earlier releases run `dial-stdio` over SSH.
 func describeCommand(command *cobra.Command) (lines []string) {
-	if command.Hidden && command.Deprecated == "" {
-		return nil
-	}
 	path := command.CommandPath()
 	for _, name := range append([]string{command.Name()}, command.Aliases...) {
 		lines = append(lines, strings.TrimSuffix(path, command.Name())+name)
@@ -48,9 +45,6 @@ func describeCommand(command *cobra.Command) (lines []string) {
 		}
 	}
 	command.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Hidden && f.Deprecated == "" {
-			return
-		}
 		kind := strings.TrimSuffix(f.Value.Type(), "Array") // making a flag repeatable is a compatible change
 		if f.Shorthand != "" {
 			lines = append(lines, path+" takes -"+f.Shorthand+" "+kind)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,7 +21,20 @@ import (
 func TestReleasedRoutesStay(t *testing.T) {
 	server, _ := newSmall(t, nil)
 	routes := surface{schemas: server.document.Components.Schemas}
+	served := func(pattern string) bool {
+		method, path, _ := strings.Cut(pattern, " ")
+		_, matched := server.mux.Handler(httptest.NewRequest(method, path, nil))
+		return matched == pattern
+	}
+	for _, pattern := range []string{"GET /openapi.json", "GET /openapi.yaml"} {
+		if served(pattern) {
+			routes.lines = append(routes.lines, pattern)
+		}
+	}
 	for pattern := range server.operations {
+		if !served(pattern) {
+			t.Errorf("%s is in the OpenAPI document, but has no handler", pattern)
+		}
 		method, path, _ := strings.Cut(pattern, " ")
 		item := server.document.Paths[path]
 		routes.add(pattern, map[string]*huma.Operation{

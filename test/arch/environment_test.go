@@ -5,8 +5,9 @@ import (
 	"go/parser"
 	"go/token"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/released"
@@ -25,34 +26,47 @@ func TestReleasedVariablesStay(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			ast.Inspect(parsed, func(node ast.Node) bool {
-				lines = append(lines, envVarsOf(node)...)
-				return true
-			})
+			lines = append(lines, envVarsOf(parsed)...)
 		}
 	}
 	slices.Sort(lines)
 	released.Check(t, "environment.txt", slices.Compact(lines), nil, *update)
 }
 
-// envVarsOf returns the environment variables that a syntax node reads, directly or through a
-// standard library helper. It ignores variables whose name is a Go constant, because those are
-// internal to gitswarm's own processes.
-func envVarsOf(node ast.Node) []string {
-	if call, ok := node.(*ast.CallExpr); ok && len(call.Args) == 1 {
-		name, literal := call.Args[0].(*ast.BasicLit)
-		if function := selectorName(call.Fun); literal && (function == "os.Getenv" || function == "os.LookupEnv") {
-			text, _ := strconv.Unquote(name.Value)
-			return []string{text}
+// envVarName matches string literals that look like the name of an environment variable.
+var envVarName = regexp.MustCompile(`^"[A-Z][A-Z0-9]*(_[A-Z0-9]+)+"$`)
+
+// envVarsOf returns the environment variables that a file reads, directly or through a standard
+// library helper. Names also reach os.Getenv through constants and lists, so every literal that
+// looks like one counts in a file that uses it. The project's own variables count in any file.
+func envVarsOf(file *ast.File) (names []string) {
+	isGetenv := func(node ast.Node) bool {
+		return selectorName(node) == "os.Getenv" || selectorName(node) == "os.LookupEnv"
+	}
+	nodes := slices.Collect(ast.Preorder(file))
+	readsEnv := slices.ContainsFunc(nodes, isGetenv)
+	for _, node := range nodes {
+		switch node := node.(type) {
+		case *ast.CallExpr:
+			if !isGetenv(node.Fun) {
+				continue
+			}
+			if name, ok := node.Args[0].(*ast.BasicLit); ok {
+				names = append(names, strings.Trim(name.Value, `"`))
+			}
+		case *ast.BasicLit:
+			if envVarName.MatchString(node.Value) && (readsEnv || strings.HasPrefix(node.Value, `"GITSWARM_`)) {
+				names = append(names, strings.Trim(node.Value, `"`))
+			}
+		}
+		switch selectorName(node) {
+		case "http.ProxyFromEnvironment":
+			names = append(names, "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
+		case "os.UserConfigDir":
+			names = append(names, "XDG_CONFIG_HOME", "HOME")
 		}
 	}
-	switch selectorName(node) {
-	case "http.ProxyFromEnvironment":
-		return []string{"HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY"}
-	case "os.UserConfigDir":
-		return []string{"XDG_CONFIG_HOME", "HOME"}
-	}
-	return nil
+	return names
 }
 
 // selectorName returns the name of a selector expression, such as "os.Getenv", or "" for any other
