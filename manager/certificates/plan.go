@@ -82,8 +82,11 @@ type planner struct {
 func newPlanner(s snapshot) *planner {
 	p := &planner{
 		snapshot: s, plan: plan{nextRun: s.now.Add(maxReconcileInterval)},
-		index: swarm.IndexCertificates(s.without(s.isDue).certs), served: swarm.IndexCertificates(s.certs),
-		singleName: make(map[string]swarm.HostCertificate), reserved: make(map[string]bool),
+		served: swarm.IndexCertificates(s.certs), singleName: make(map[string]swarm.HostCertificate), reserved: make(map[string]bool),
+	}
+	p.index = p.served
+	if slices.ContainsFunc(s.certs, s.isDue) {
+		p.index = swarm.IndexCertificates(s.without(s.isDue).certs)
 	}
 	for _, c := range s.certs {
 		if c.ID == c.Names[0] {
@@ -118,11 +121,13 @@ func (p *planner) isHost(name string) bool {
 // servedHosts returns the hosts that nodes need certificates for. It adds swarm.Unnamed for clients
 // that send no SNI, unless the catch-all certificate already serves those clients.
 func (p *planner) servedHosts() []string {
-	if len(p.hosts) == 0 || p.isHost(swarm.AnyHost) {
+	if !p.servesUnnamed() {
 		return p.hosts
 	}
 	return append(slices.Clone(p.hosts), swarm.Unnamed)
 }
+
+func (p *planner) servesUnnamed() bool { return len(p.hosts) > 0 && !p.isHost(swarm.AnyHost) }
 
 // usedNames returns the names in c that are used by a route.
 func (p *planner) usedNames(c swarm.HostCertificate) []string {
@@ -131,14 +136,16 @@ func (p *planner) usedNames(c swarm.HostCertificate) []string {
 		index = p.served
 	}
 	return slices.DeleteFunc(slices.Clone(c.Names), func(name string) bool {
-		parent, wildcard := strings.CutPrefix(name, "*.")
-		if p.isHost(name) || !wildcard {
-			return !slices.Contains(p.servedHosts(), name)
+		if p.isHost(name) || name == swarm.Unnamed && p.servesUnnamed() {
+			return false
 		}
-		return !slices.ContainsFunc(p.hosts, func(host string) bool {
-			_, hostParent, _ := strings.Cut(host, ".")
+		parent, wildcard := strings.CutPrefix(name, "*.")
+		return !wildcard || !slices.ContainsFunc(p.hosts, func(host string) bool {
+			if _, hostParent, _ := strings.Cut(host, "."); hostParent != parent {
+				return false
+			}
 			best, _ := index.For(host, p.now)
-			return hostParent == parent && best.ID == c.ID
+			return best.ID == c.ID
 		})
 	})
 }
@@ -272,11 +279,7 @@ func (p *planner) isCovered(host string) bool {
 // share certificates to stay within its rate limit. A name that was rejected, or is likely to be,
 // is ordered alone so that it cannot fail a shared order.
 func (p *planner) firstOrders() (due []request) {
-	domains, known := make(map[string][]string), make(map[string][]swarm.HostCertificate)
-	for _, c := range p.certs {
-		domain := registeredDomain(c.Names[0])
-		known[domain] = append(known[domain], c)
-	}
+	domains := make(map[string][]string)
 	for _, host := range p.hosts {
 		if p.isCovered(host) || p.reserved[host] || p.blockReason(host) != "" || p.awaitsWildcard(host) {
 			continue
@@ -285,7 +288,16 @@ func (p *planner) firstOrders() (due []request) {
 			p.wakeAt(problem.Retry)
 			continue
 		}
-		domains[registeredDomain(host)] = append(domains[registeredDomain(host)], host)
+		domain := registeredDomain(host)
+		domains[domain] = append(domains[domain], host)
+	}
+	if len(domains) == 0 {
+		return nil
+	}
+	known := make(map[string][]swarm.HostCertificate)
+	for _, c := range p.certs {
+		domain := registeredDomain(c.Names[0])
+		known[domain] = append(known[domain], c)
 	}
 	for domain, names := range domains {
 		tokens, next := p.domainTokens(domain, known[domain])
