@@ -18,6 +18,7 @@ import (
 	"math/big"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,8 +26,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 )
 
 // Build builds Pebble and returns the path of the binary. The go command caches the result.
@@ -52,7 +51,7 @@ const certLifetime = 90 * 24 * time.Hour
 type Config struct {
 	Program   string   // required: path returned by Build
 	Dir       string   // required: directory for Pebble's files
-	Address   string   // required: host:port of the ACME directory
+	Address   string   // required: IPv4 host:port of the ACME directory; port 0 selects a free port
 	HTTPPort  int      // required: port for HTTP-01 validation
 	DNSServer string   // required: host:port of the DNS server
 	Blocked   []string // optional: domains to reject orders for; Pebble fails if a parent of one of them is ordered
@@ -79,7 +78,7 @@ type Authority struct {
 
 // Start starts Pebble and waits until it responds. It runs until Close is called.
 func Start(ctx context.Context, c Config) (*Authority, error) {
-	a := &Authority{Directory: "https://" + c.Address + "/dir", within: c.Within, exited: make(chan struct{})}
+	a := &Authority{within: c.Within, exited: make(chan struct{})}
 	if a.within == nil {
 		a.within = func(fn func() error) error { return fn() }
 	}
@@ -89,14 +88,19 @@ func Start(ctx context.Context, c Config) (*Authority, error) {
 	}
 	a.Roots = certificate
 	host, _, _ := net.SplitHostPort(c.Address)
-	err = a.within(func() error {
-		port, err := lab.FreePort()
-		a.management = net.JoinHostPort(host, strconv.Itoa(port))
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("start Pebble: %w", err)
+	a.management = net.JoinHostPort(host, "0")
+	for _, address := range []*string{&c.Address, &a.management} {
+		var release func()
+		err := a.within(func() (err error) {
+			*address, release, err = Reserve(*address)
+			return err
+		})
+		if err != nil {
+			return nil, fmt.Errorf("start Pebble: %w", err)
+		}
+		defer release()
 	}
+	a.Directory = "https://" + c.Address + "/dir"
 	certificateFile, keyFile, configFile := filepath.Join(c.Dir, "pebble.crt"), filepath.Join(c.Dir, "pebble.key"), filepath.Join(c.Dir, "pebble.json")
 	config, err := json.Marshal(map[string]any{"pebble": map[string]any{
 		"listenAddress": c.Address, "managementListenAddress": a.management, "certificate": certificateFile, "privateKey": keyFile,
@@ -118,11 +122,41 @@ func Start(ctx context.Context, c Config) (*Authority, error) {
 		_ = a.command.Wait() // get reports an early exit
 		close(a.exited)
 	}()
-	if _, err := a.get(ctx, a.Directory); err != nil {
+	_, err = a.get(ctx, a.Directory)
+	if err == nil {
+		_, err = a.Root(ctx) // both ports must be in use before their reservations end
+	}
+	if err != nil {
 		_ = a.Close() // it may have exited
 		return nil, fmt.Errorf("start Pebble: %w\n%s", err, &a.output)
 	}
 	return a, nil
+}
+
+// Reserve binds a TCP socket to an IPv4 host:port without listening, and returns its address. Until
+// release is called, the kernel gives the port to no other socket that asks for a free one. A server
+// that names the port can still listen on it; connections are refused until one does.
+func Reserve(address string) (reserved string, release func(), err error) {
+	want, err := netip.ParseAddrPort(address)
+	if err != nil || !want.Addr().Is4() {
+		return "", nil, fmt.Errorf("reserve %s: not an IPv4 address and port", address)
+	}
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return "", nil, fmt.Errorf("reserve %s: %w", address, err)
+	}
+	release = func() { _ = syscall.Close(fd) } // nothing was written
+	err = errors.Join(
+		syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1),
+		syscall.Bind(fd, &syscall.SockaddrInet4{Addr: want.Addr().As4(), Port: int(want.Port())}),
+	)
+	name, nameErr := syscall.Getsockname(fd)
+	bound, ok := name.(*syscall.SockaddrInet4)
+	if err = errors.Join(err, nameErr); err != nil || !ok {
+		release()
+		return "", nil, fmt.Errorf("reserve %s: %w", address, err)
+	}
+	return net.JoinHostPort(want.Addr().String(), strconv.Itoa(bound.Port)), release, nil
 }
 
 // Root returns the PEM root of the certificates that the CA issues.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/miekg/dns"
@@ -37,15 +38,11 @@ func Serve(host string, addresses ...string) (*DNSServer, error) {
 // ServeAt is like Serve but listens on a given host:port.
 func ServeAt(address string, addresses ...string) (*DNSServer, error) {
 	n := &DNSServer{addrs: map[string][]string{"": addresses}, txt: make(map[string][]string)}
-	listener, err := net.Listen("tcp", address)
+	listener, packets, err := listenTCPAndUDP(address)
 	if err != nil {
 		return nil, err
 	}
 	n.Address = listener.Addr().String()
-	packets, err := net.ListenPacket("udp", n.Address)
-	if err != nil {
-		return nil, errors.Join(err, listener.Close())
-	}
 	for _, server := range []*dns.Server{{Listener: listener}, {PacketConn: packets}} {
 		ready := make(chan struct{})
 		server.Handler, server.TsigSecret = n, map[string]string{UpdateKey: UpdateSecret}
@@ -56,6 +53,24 @@ func ServeAt(address string, addresses ...string) (*DNSServer, error) {
 		n.servers = append(n.servers, server)
 	}
 	return n, nil
+}
+
+// listenTCPAndUDP listens on the same port with both protocols.
+func listenTCPAndUDP(address string) (net.Listener, net.PacketConn, error) {
+	for {
+		listener, err := net.Listen("tcp", address)
+		if err != nil {
+			return nil, nil, err
+		}
+		packets, err := net.ListenPacket("udp", listener.Addr().String())
+		if err == nil {
+			return listener, packets, nil
+		}
+		err = errors.Join(err, listener.Close())
+		if !strings.HasSuffix(address, ":0") || !errors.Is(err, syscall.EADDRINUSE) { // a free TCP port may be in use for UDP
+			return nil, nil, err
+		}
+	}
 }
 
 // Close stops the server.
