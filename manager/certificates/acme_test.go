@@ -13,11 +13,11 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/acme"
-	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -26,22 +26,20 @@ func insecure() http.RoundTripper {
 	return &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}} // local Pebble server
 }
 
+var buildPebble = sync.OnceValues(func() (string, error) { return acme.Build(context.Background()) })
+
 // withPebble starts Pebble as the cluster's CA, behind one proxy for production and one for
 // staging. Pebble rejects orders for the blocked names.
 func (c *cluster) withPebble(blocked ...string) (production, staging *caProxy, root *x509.CertPool) {
 	c.Helper()
-	binary, err := acme.Build(c.Context())
-	if err != nil {
-		c.Fatal(err)
-	}
-	address, err := lab.FreeAddress()
+	binary, err := buildPebble()
 	if err != nil {
 		c.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), time.Minute)
 	defer cancel()
 	pebble, err := acme.Start(ctx, acme.Config{
-		Program: binary, Dir: c.TempDir(), Address: address, HTTPPort: c.port, DNSServer: c.names.Address, Blocked: blocked,
+		Program: binary, Dir: c.TempDir(), Address: "127.0.0.1:0", HTTPPort: c.port, DNSServer: c.names.Address, Blocked: blocked,
 		EABKeys: c.eabKeys,
 	})
 	if err != nil {
@@ -70,28 +68,41 @@ func pemOf(f *caProxy) []byte {
 func (c *cluster) served(host string) (pair tls.Certificate, issuer string) {
 	c.Helper()
 	m := c.leader()
-	view := m.store.View()
-	best, found := swarm.IndexCertificates(view.Certificates()).For(host, view.Now())
-	if !found {
+	best := m.best(host)
+	if best.Content == "" {
 		return pair, ""
 	}
-	content, err := m.blobs.Get(c.Context(), best.Content)
+	return c.keyPair(m, best), best.Issuer
+}
+
+func (m *manager) best(host string) swarm.HostCertificate {
+	view := m.store.View()
+	best, _ := swarm.IndexCertificates(view.Certificates()).For(host, view.Now())
+	return best
+}
+
+func (c *cluster) keyPair(m *manager, certificate swarm.HostCertificate) (pair tls.Certificate) {
+	c.Helper()
+	content, err := m.blobs.Get(c.Context(), certificate.Content)
 	if err == nil {
 		pair, err = tls.X509KeyPair(content, content)
 	}
 	if err != nil {
 		c.Fatal(err)
 	}
-	return pair, best.Issuer
+	return pair
 }
 
 func (c *cluster) awaitSigned(host string, root *x509.CertPool) tls.Certificate {
 	c.Helper()
 	var pair tls.Certificate
-	c.waitFor(host+" has a certificate from the CA", func() (is bool) {
-		var issuer string
-		pair, issuer = c.served(host)
-		return issuer == c.authority.directory
+	c.waitFor(host+" has a certificate from the CA", func() bool {
+		m := c.leader()
+		best := m.best(host)
+		if best.Issuer == c.authority.directory { // until then, the test may kill m
+			pair = c.keyPair(m, best)
+		}
+		return pair.Leaf != nil
 	})
 	intermediates := x509.NewCertPool()
 	for _, der := range pair.Certificate[1:] {
@@ -109,6 +120,7 @@ func (c *cluster) awaitSigned(host string, root *x509.CertPool) tls.Certificate 
 
 // The next leader must resume the same order, whatever stage it had reached.
 func TestOrderSurvivesLeaderFailover(t *testing.T) {
+	t.Parallel()
 	for when, part := range map[string]string{"validation has started": "chalZ", "the CA has issued": "finalize-order"} {
 		t.Run("when "+when, func(t *testing.T) {
 			c := newCluster(t, 3, "shop.example.org")
@@ -118,8 +130,9 @@ func TestOrderSurvivesLeaderFailover(t *testing.T) {
 			c.startAll(3)
 
 			c.awaitSigned("shop.example.org", root)
-			if orders, signed := production.count("order-plz"), production.count("finalize-order"); orders != 1 || signed != 1 {
-				t.Errorf("got %d orders and %d finalizations, want 1 each", orders, signed)
+			orders, signed, extra := production.count("order-plz"), production.count("finalize-order"), c.unplannedFailovers(1)
+			if orders > 1+extra || signed != 1 {
+				t.Errorf("got %d orders and %d finalizations after %d unplanned failovers, want 1 each", orders, signed, extra)
 			}
 			checkNoPlaintextKeys(t, (<-killed).dir)
 			for _, m := range c.managers {
@@ -194,25 +207,27 @@ func TestNewLeaderRenewsCertificates(t *testing.T) {
 	c.startAll(3)
 	first := c.awaitSigned("shop.example.org", root)
 	killed := c.killLeader()
-	m := c.leader()
-	if killed == m {
+	if killed == c.leader() {
 		t.Fatal("the killed manager is still the leader")
 	}
 	c.waitFor("the certificate is renewed", func() bool {
-		now, issuer := c.served("shop.example.org")
-		if issuer == c.authority.directory && now.Leaf.SerialNumber.Cmp(first.Leaf.SerialNumber) != 0 {
+		m := c.leader()
+		due := m.best("shop.example.org")
+		if due.Issuer != c.authority.directory { // the new leader has not applied the whole log yet
+			return false
+		}
+		if !c.keyPair(m, due).Leaf.Equal(first.Leaf) {
 			return true
 		}
 		// The leader may have just overwritten the renewal time with the CA's suggestion.
-		due, _ := m.store.View().Certificate("shop.example.org")
 		if due.Order == nil && due.Renew.After(wallClock()) {
 			due.Renew = wallClock()
 			_, _ = m.store.Propose(t.Context(), store.Command{PutCertificate: &due}) // retried on the next poll
 		}
 		return false
 	})
-	if orders := production.count("order-plz"); orders != 2 {
-		t.Errorf("got %d orders, want 2", orders)
+	if orders, extra := production.count("order-plz"), c.unplannedFailovers(1); orders < 2 || orders > 2+extra {
+		t.Errorf("got %d orders after %d unplanned failovers, want 2", orders, extra)
 	}
 }
 
@@ -275,18 +290,19 @@ func TestOrderHonorsRetryAfter(t *testing.T) {
 	c := newCluster(t, 1, "shop.example.org")
 	production, _, root := c.withPebble()
 	c.authority.staging = ""
-	refused := 0
+	orders := make(chan time.Time, 100)
 	production.rateLimit = func(part string) (http.Header, string) {
-		if part != "order-plz" || refused > 0 {
+		if part != "order-plz" {
 			return nil, ""
 		}
-		refused++
+		if orders <- time.Now(); len(orders) > 1 {
+			return nil, ""
+		}
 		return http.Header{"Retry-After": {"5"}}, "too many new orders (300) from this account in the last 3h0m0s, retry after soon"
 	}
-	began := time.Now()
 	c.startAll(1)
 	c.awaitSigned("shop.example.org", root)
-	if took := time.Since(began); refused != 1 || took < 5*time.Second {
-		t.Errorf("rate limited %d times and issued after %s, want once and at least 5s", refused, took)
+	if refused, retried := <-orders, <-orders; retried.Sub(refused) < 5*time.Second {
+		t.Errorf("ordered again after %s, want at least 5s", retried.Sub(refused))
 	}
 }

@@ -37,6 +37,7 @@ type cluster struct {
 	authority authority
 	records   Records
 	eabKeys   map[string]string // see acme.Config
+	terms     atomic.Int64      // how often a Renewer began to lead
 
 	mu         sync.Mutex
 	hosts      []string
@@ -146,9 +147,10 @@ func (c *cluster) startAll(managers int) {
 	}
 	for i := range managers {
 		node := &swarm.Node{ID: nodeName(i), State: swarm.NodeReady, Role: swarm.RoleManager, Description: swarm.NodeDescription{Level: store.Level}}
-		if _, err := c.managers[0].store.Propose(c.Context(), store.Command{PutNode: node}); err != nil {
-			c.Fatal(err)
-		}
+		c.onLeader("the node is added", func(m *manager) error {
+			_, err := m.store.Propose(c.Context(), store.Command{PutNode: node})
+			return err
+		})
 	}
 	for _, m := range c.managers {
 		c.lead(m)
@@ -206,11 +208,28 @@ func (c *cluster) start(i int) {
 	c.managers = append(c.managers, m)
 	c.mu.Unlock()
 	if i > 0 {
-		if err := c.leader().store.Add(c.Context(), store.Member{Node: id, Address: string(id)}, nil); err != nil {
-			c.Fatal(err)
-		}
+		c.onLeader("the manager is a voter", func(leader *manager) error {
+			return leader.store.Add(c.Context(), store.Member{Node: id, Address: string(id)}, nil)
+		})
 	}
 }
+
+// onLeader makes an idempotent change on the leader. If leadership changes meanwhile, the next
+// leader makes it.
+func (c *cluster) onLeader(what string, change func(*manager) error) {
+	c.Helper()
+	c.waitFor(what, func() bool {
+		err := change(c.leader())
+		if err != nil && !errors.Is(err, store.ErrNotLeader) && !errors.Is(err, store.ErrUncertain) {
+			c.Fatal(err)
+		}
+		return err == nil
+	})
+}
+
+// unplannedFailovers returns how many failovers the test did not cause. Raft holds an election
+// whenever the process stalls, and the deposed leader may have placed an order that it could not store.
+func (c *cluster) unplannedFailovers(planned int) int { return int(c.terms.Load()) - 1 - planned }
 
 // lead runs m's Renewer whenever m is the leader.
 func (c *cluster) lead(m *manager) {
@@ -230,6 +249,7 @@ func (c *cluster) lead(m *manager) {
 		defer close(ended)
 		for ctx.Err() == nil {
 			if c.isLeader(m) {
+				c.terms.Add(1)
 				term, stop := context.WithCancel(ctx)
 				go func() {
 					for term.Err() == nil && c.isLeader(m) {
@@ -286,11 +306,11 @@ func (c *cluster) killLeader() (killed *manager) {
 
 func (c *cluster) waitFor(what string, cond func() bool) {
 	c.Helper()
-	for range 6000 {
+	// The timeout exceeds the backoff of an order that an unplanned failover interrupted.
+	for deadline := time.Now().Add(3 * retryBackoff[0]); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		if cond() {
 			return
 		}
-		time.Sleep(10 * time.Millisecond)
 	}
 	c.Fatalf("timed out waiting until %s", what)
 }

@@ -226,6 +226,7 @@ func names(n int, pattern string) (names []string) {
 }
 
 func TestManyHostsStayWithinRateLimits(t *testing.T) {
+	t.Parallel()
 	one := newSimulation(names(500, "h%d.example.org")...)
 	if took := one.runUntilIssued(t, time.Hour); took > 5*time.Minute || one.signed != 10 {
 		t.Errorf("500 names in one domain took %s and %d certificates", took, one.signed)
@@ -238,6 +239,7 @@ func TestManyHostsStayWithinRateLimits(t *testing.T) {
 
 // With one certificate each, 20 new names a day would exceed the per-domain rate limit.
 func TestDailyPreviewsGetCertificates(t *testing.T) {
+	t.Parallel()
 	w := newSimulation()
 	for day := range 60 {
 		w.want(names(20, fmt.Sprintf("pr-%d-%%d.example.org", day))...)
@@ -282,6 +284,7 @@ func TestRedeployedStackReusesCertificate(t *testing.T) {
 // TestHostsAlwaysHaveCertificate simulates years in which routes are added and removed, and names
 // temporarily fail validation.
 func TestHostsAlwaysHaveCertificate(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		w := newSimulation()
 		w.canUseDNS = rapid.Bool().Draw(t, "records")
@@ -321,6 +324,7 @@ func TestHostsAlwaysHaveCertificate(t *testing.T) {
 
 // The outage lasts until the certificates have expired.
 func TestSharedCertificatesSurviveCAOutage(t *testing.T) {
+	t.Parallel()
 	w := newSimulation(names(30, "h%d.example.org")...)
 	w.runUntilIssued(t, time.Hour)
 	w.caDown = true
