@@ -3,6 +3,7 @@ package store
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -77,6 +78,11 @@ const togetherLevel = 2
 // since lists what was added to commands and to the nouns in them after level 1,
 // with the level of the first build that knows it. What is only reached by way
 // of one of these need not be named.
+//
+// Every field that a stored type gains needs an entry, but only those of commands are refused
+// while an older manager votes. Apply may set a field of a snapshot's row only for a command of
+// the field's level. Older builds ignore a field of a blob or an assignment, so manager/placement
+// must hold back the stacks that depend on it.
 var since = sync.OnceValue(func() map[string]int {
 	return map[string]int{
 		fieldOf[Command]("PutCluster"):                  2,
@@ -296,6 +302,37 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Route]("ErrorPage"):      swarm.IngressLevel,
 		fieldOf[swarm.Route]("Maintenance"):    swarm.IngressLevel,
 		fieldOf[swarm.Route]("ServerName"):     swarm.IngressLevel,
+
+		fieldOf[swarm.GenericResource]("Numbered"): 11,
+
+		// These are only in snapshots.
+		fieldOf[meta]("Audits"):                        swarm.VariablesLevel,
+		fieldOf[row]("Registry"):                       8,
+		fieldOf[row]("AgeKey"):                         9,
+		fieldOf[row]("Secret"):                         9,
+		fieldOf[row]("Backup"):                         10,
+		fieldOf[row]("Restore"):                        10,
+		fieldOf[row]("Certificate"):                    CertificatesLevel,
+		fieldOf[row]("Issuer"):                         CertificatesLevel,
+		fieldOf[row]("Receiver"):                       NewsLevel,
+		fieldOf[row]("Told"):                           NewsLevel,
+		fieldOf[row]("BackupTarget"):                   swarm.RecoveryLevel,
+		fieldOf[row]("StateBackup"):                    swarm.RecoveryLevel,
+		fieldOf[row]("Build"):                          swarm.BuildLevel,
+		fieldOf[row]("Image"):                          swarm.BuildLevel,
+		fieldOf[row]("Audit"):                          swarm.VariablesLevel,
+		fieldOf[row]("Variables"):                      swarm.VariablesLevel,
+		fieldOf[row]("KV"):                             swarm.KVLevel,
+		fieldOf[swarm.StackRecord]("Inputs"):           InputsLevel,
+		fieldOf[swarm.StackRecord]("Reread"):           InputsLevel,
+		fieldOf[swarm.StackRecord]("Told"):             ToldLevel,
+		fieldOf[swarm.StackRecord]("Applied"):          ApplyLevel,
+		fieldOf[swarm.StackRecord]("Due"):              10,
+		fieldOf[swarm.StackRecord]("Preview"):          PreviewLevel,
+		fieldOf[swarm.StackRecord]("Gate"):             swarm.BuildLevel,
+		fieldOf[swarm.StackRecord]("Updates"):          swarm.BuildLevel,
+		fieldOf[swarm.StackRecord]("Stop"):             swarm.VariablesLevel,
+		fieldOf[swarm.StackRecord]("VariablesPending"): swarm.VariablesLevel,
 	}
 })
 
@@ -356,7 +393,7 @@ func (s *Store) understood(c Command) error {
 // of theirs must not keep a node out while the managers are upgraded.
 func (s *Store) fitting(c Command) (Command, error) {
 	level, _ := s.spoken()
-	if level >= Level || !c.harmless() && c.Decide == nil && c.AcceptStacks == nil {
+	if level >= Level || !c.harmless() && c.Decide == nil && c.AcceptStacks == nil && c.Tell == nil {
 		return c, nil
 	}
 	entry, err := encodeEntry(c)
@@ -380,13 +417,38 @@ func tooNew(v reflect.Value, level int, drop func(field string) bool) string {
 	return newerThan(v, since(), level, drop)
 }
 
+// newerThan is tooNew with a table of levels. It changes v only if drop is set.
 func newerThan(v reflect.Value, since map[string]int, level int, drop func(field string) bool) string {
+	// Values in maps and interfaces cannot be changed in place, so fields are dropped from a copy.
+	inCopy := func(value reflect.Value, replace func(reflect.Value)) string {
+		if drop == nil {
+			return newerThan(value, since, level, nil)
+		}
+		own := reflect.New(value.Type()).Elem()
+		own.Set(value)
+		defer replace(own)
+		return newerThan(own, since, level, drop)
+	}
 	switch v.Kind() {
 	case reflect.Pointer:
 		if !v.IsNil() {
 			return newerThan(v.Elem(), since, level, drop)
 		}
-	case reflect.Slice:
+	case reflect.Interface:
+		if !v.IsNil() {
+			return inCopy(v.Elem(), v.Set)
+		}
+	case reflect.Map:
+		var found []string
+		for key, value := range v.Seq2() {
+			if field := inCopy(value, func(own reflect.Value) { v.SetMapIndex(key, own) }); field != "" {
+				found = append(found, field)
+			}
+		}
+		if len(found) > 0 {
+			return slices.Min(found) // the same one in any order of the map
+		}
+	case reflect.Slice, reflect.Array:
 		for i := range v.Len() {
 			if v.Type().Elem().Kind() == reflect.Uint8 {
 				return ""

@@ -1,77 +1,12 @@
 package store
 
 import (
-	"maps"
-	"os"
-	"path/filepath"
+	"errors"
 	"reflect"
-	"slices"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// TestEveryFieldThatCameLaterSaysSince: testdata/golden/v1/fields lists what
-// the first build knew of commands. A field that is not in it stops that build,
-// so it must be named in since; a new one belongs to the level after the last
-// that was released.
-func TestEveryFieldThatCameLaterSaysSince(t *testing.T) {
-	data, err := os.ReadFile(filepath.Join("testdata", "golden", "v1", "fields"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	old := strings.Fields(string(data))
-	types := map[string]bool{}
-	for _, field := range old {
-		types[field[:strings.LastIndex(field, ".")]] = true
-	}
-
-	known := maps.Clone(since())
-	now := commandFields()
-	for _, field := range now {
-		_, said := known[field]
-		was := slices.Contains(old, field)
-		if types[field[:strings.LastIndex(field, ".")]] && was == said {
-			t.Errorf("%s: known to the first build %v, named in since (level.go) %v: new fields belong there, with Level", field, was, said)
-		}
-		delete(known, field)
-	}
-	for field := range known {
-		t.Errorf("since names %s, which no command has", field)
-	}
-	for _, field := range old {
-		if !slices.Contains(now, field) {
-			t.Errorf("%s is gone: logs of the first build hold it", field)
-		}
-	}
-}
-
-// commandFields are all fields that a command can have, sorted.
-func commandFields() []string {
-	var fields []string
-	seen := map[reflect.Type]bool{}
-	var walk func(reflect.Type)
-	walk = func(of reflect.Type) {
-		for of.Kind() == reflect.Pointer || of.Kind() == reflect.Slice || of.Kind() == reflect.Map {
-			of = of.Elem()
-		}
-		if of.Kind() != reflect.Struct || of == reflect.TypeFor[time.Time]() || seen[of] {
-			return
-		}
-		seen[of] = true
-		for i := range of.NumField() {
-			if field := of.Field(i); field.Tag.Get("cbor") != "-" {
-				fields = append(fields, of.String()+"."+field.Name)
-				walk(field.Type)
-			}
-		}
-	}
-	walk(reflect.TypeFor[Command]())
-	slices.Sort(fields)
-	return fields
-}
 
 func TestACommandThatAnOlderBuildDoesNotKnowIsNamed(t *testing.T) {
 	removed := swarm.NodeID("n1")
@@ -120,6 +55,63 @@ func TestAnOlderBuildIsToldOfACommitWithoutItsInputs(t *testing.T) {
 	if got := tooNew(reflect.ValueOf(&note).Elem(), InputsLevel-1, note.spares); got != "store.Command.NoteInputs" {
 		t.Errorf("an older build is told to note inputs: %q", got)
 	}
+}
+
+func TestNewerFieldsAreFoundInEveryKindOfValue(t *testing.T) {
+	type item struct{ Old, New, Spared int }
+	levels := map[string]int{fieldOf[item]("New"): 2, fieldOf[item]("Spared"): 2}
+	spares := func(field string) bool { return field == fieldOf[item]("Spared") }
+	for name, wrap := range map[string]func(item) any{
+		"pointer":   func(i item) any { return &i },
+		"slice":     func(i item) any { return []item{{}, i} },
+		"array":     func(i item) any { return [2]item{{}, i} },
+		"map":       func(i item) any { return map[string]item{"a": {}, "b": i} },
+		"nested":    func(i item) any { return map[int]map[int][]*item{1: {2: {&i}}} },
+		"interface": func(i item) any { return []any{nil, i} },
+	} {
+		for _, c := range []struct {
+			have, left item
+			level      int
+			drop       func(string) bool
+			found      string
+		}{
+			{item{Old: 1}, item{Old: 1}, 1, nil, ""},
+			{item{New: 1}, item{New: 1}, 2, nil, ""},
+			{item{Spared: 1}, item{Spared: 1}, 1, nil, "store.item.Spared"},
+			{item{New: 1}, item{New: 1}, 1, spares, "store.item.New"},
+			{item{Old: 1, Spared: 1}, item{Old: 1}, 1, spares, ""},
+		} {
+			value := wrap(c.have)
+			found := newerThan(reflect.ValueOf(&value).Elem(), levels, c.level, c.drop)
+			if found != c.found || !reflect.DeepEqual(value, wrap(c.left)) {
+				t.Errorf("%s with %+v at level %d: found %q and left %+v, want %q and %+v", name, c.have, c.level, found, value, c.found, c.left)
+			}
+		}
+	}
+}
+
+// Outboxes are in a map. Alerts must not stop an older manager, nor wait for its upgrade needlessly.
+func TestOutboxesAreCheckedAgainstTheOldestManager(t *testing.T) {
+	inCluster(t, 3, func(t *testing.T, m *managers) {
+		for i := range 3 {
+			m.propose(m.leader(), Command{At: noon, PutNode: &swarm.Node{ID: nodeName(i), Description: swarm.NodeDescription{Level: NewsLevel}}})
+		}
+		m.propose(m.leader(), Command{At: noon, PutReceiver: &swarm.Receiver{Name: "ops"}})
+		leader := m.stores[m.leader()]
+		tell := func(n swarm.Notification) error {
+			box := swarm.Outbox{News: []swarm.Notification{n}, Leaving: 1}
+			told := swarm.Told{Boxes: map[string]swarm.Outbox{"ops": box}, Version: leader.View().Told().Version}
+			_, err := leader.Propose(t.Context(), Command{At: noon, Tell: &told})
+			return err
+		}
+		if err := tell(swarm.Notification{Stack: "shop", Environment: "staging"}); !errors.Is(err, ErrLevel) {
+			t.Errorf("a notification with an environment: got %v, want ErrLevel", err)
+		}
+		err := tell(swarm.Notification{Stack: "shop"})
+		if box := leader.View().Told().Boxes["ops"]; err != nil || len(box.News) != 1 || box.Leaving != 0 {
+			t.Errorf("got %+v and %v, want the notification without Leaving", box, err)
+		}
+	})
 }
 
 // TestTheOldestManagerSaysWhatMayBeProposed: its own level counts from this

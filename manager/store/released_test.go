@@ -6,6 +6,7 @@ import (
 	"compress/gzip"
 	"errors"
 	"flag"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -17,14 +18,14 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-var keepAs = flag.String("keep", "", "write testdata/golden/NAME with what this build writes: once for each release")
+var keepLevel = flag.Bool("keep", false, "write testdata/golden/vLEVEL with what this build writes: once for each release")
 
 // TestEveryReleasedFormatStillOpens: testdata/golden keeps, for each format
 // that was ever released, a manager's folder with its keyring and the state
 // that was in it. Each opens, shows that state, and takes commands.
 func TestEveryReleasedFormatStillOpens(t *testing.T) {
-	if *keepAs != "" {
-		keepRelease(t, filepath.Join("testdata", "golden", *keepAs))
+	if *keepLevel {
+		keepRelease(t, filepath.Join("testdata", "golden", fmt.Sprint("v", Level)))
 	}
 	archives, err := filepath.Glob(filepath.Join("testdata", "golden", "*", "manager.tar.gz"))
 	if err != nil || len(archives) == 0 {
@@ -52,8 +53,12 @@ func TestEveryReleasedFormatStillOpens(t *testing.T) {
 }
 
 // keepRelease writes a folder with a snapshot, entries behind it and two data
-// keys, and what its state is.
+// keys, and what its state is. It also lists the commands and the stored fields.
+// A level that was released before keeps its files.
 func keepRelease(t *testing.T, folder string) {
+	if _, err := os.Stat(folder); err == nil {
+		return
+	}
 	root := t.TempDir()
 	keyring, err := seal.Create(filepath.Join(root, "keyring"))
 	if err != nil {
@@ -75,8 +80,10 @@ func keepRelease(t *testing.T, folder string) {
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(folder, "state"), state(t, s), 0o644); err != nil {
-		t.Fatal(err)
+	for name, data := range map[string][]byte{"state": state(t, s), "fields": listFields(), "commands": []byte(writtenCommands(t))} {
+		if err := os.WriteFile(filepath.Join(folder, name), data, 0o644); err != nil {
+			t.Fatal(err)
+		}
 	}
 	shut(t, s)
 	pack(t, root, filepath.Join(folder, "manager.tar.gz"))
@@ -96,13 +103,13 @@ func proposeAll(t *testing.T, s *Store, now time.Time) {
 	for _, c := range commands {
 		c.At = now
 		if c.PutToken != nil {
-			c.PutToken.Role = swarm.UserCI
+			c.PutToken.Role, c.PutToken.Jobs, c.PutToken.People = swarm.UserCI, nil, nil
 		}
 		if c.PutCluster != nil {
 			row, _ := s.View().Cluster()
 			c.PutCluster.Version = row.Version
 		}
-		if _, err := s.Propose(t.Context(), c); err != nil && !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrStale) {
+		if index, err := s.Propose(t.Context(), c); index == 0 { // a refused command is in the log too
 			t.Fatal(err)
 		}
 	}
