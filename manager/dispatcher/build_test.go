@@ -28,18 +28,20 @@ func TestBuildEndsWhileTheNodeDoesNotReadItsFiles(t *testing.T) {
 		"object not found": {func(io.Writer) error { return errors.New("object not found") }, wire.UpFrame{Build: &wire.BuildOutput{}}},
 	} {
 		t.Run(want, func(t *testing.T) {
-			m := newManager(t)
-			p := m.join("n1", wire.Held{})
-			go func() {
-				_, up := p.attach()
-				_ = up.Send(&c.frame)
-			}()
-			ctx, cancel := context.WithCancel(t.Context())
-			defer cancel()
-			_, err := m.dispatcher.Build(ctx, "n1", wire.BuildRequest{}, BuildHandler{Files: c.files, Log: func(buildproto.Log) { cancel() }})
-			if err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("got %v", err)
-			}
+			inBubble(t, func(t *testing.T) {
+				m := newManager(t)
+				p := m.join("n1", wire.Held{})
+				go func() {
+					_, up := p.attach()
+					_ = up.Send(&c.frame)
+				}()
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				_, err := m.dispatcher.Build(ctx, "n1", wire.BuildRequest{}, BuildHandler{Files: c.files, Log: func(buildproto.Log) { cancel() }})
+				if err == nil || !strings.Contains(err.Error(), want) {
+					t.Errorf("got %v", err)
+				}
+			})
 		})
 	}
 }

@@ -12,7 +12,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
@@ -25,32 +28,29 @@ import (
 // beat is the heartbeat of tests: a silent node is down after some three.
 const beat = 400 * time.Millisecond
 
-// calm is that of tests in which no node falls silent, on however busy a
-// machine.
-const calm = 10 * beat
+// socketBuffer is the number of bytes that a connection buffers in each direction.
+const socketBuffer = 64 << 10
 
-// manager is a dispatcher over a real store, real blobs and a unix socket.
+// inBubble runs a test in virtual time, and in parallel with others because it mostly waits for the disk.
+func inBubble(t *testing.T, test func(*testing.T)) {
+	t.Parallel()
+	synctest.Test(t, test)
+}
+
+// manager is a dispatcher over a real store, real blobs and gRPC. Its connections are in memory,
+// because it runs in a synctest bubble.
 type manager struct {
 	t          *testing.T
 	store      *store.Store
 	blobs      *blobs.Blobs
 	dispatcher *Dispatcher
 	dial       func(context.Context) (net.Conn, error) // as an agent does
-	socket     string
-	heartbeat  time.Duration
-	strict     atomic.Bool // nodes prove who they are
+	strict     atomic.Bool                             // nodes prove who they are
 	spec       swarm.Digest
 }
 
 func newManager(t *testing.T) *manager {
 	t.Helper()
-	return newManagerThatHears(t, calm)
-}
-
-// newManagerThatHears has a heartbeat of its own.
-func newManagerThatHears(t *testing.T, heartbeat time.Duration) *manager {
-	t.Helper()
-	t.Parallel() // it waits most of the time
 	dir := t.TempDir()
 	keyring, err := seal.Create(filepath.Join(dir, "keyring"))
 	if err != nil {
@@ -66,11 +66,7 @@ func newManagerThatHears(t *testing.T, heartbeat time.Duration) *manager {
 	}
 	t.Cleanup(func() { _ = state.Close() })
 
-	m := &manager{t: t, heartbeat: heartbeat, store: state, blobs: content, socket: filepath.Join(dir, "agents.sock")}
-	m.dial = func(ctx context.Context) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, "unix", m.socket)
-	}
+	m := &manager{t: t, store: state, blobs: content}
 	m.serve()
 	m.begin()
 	return m
@@ -84,12 +80,10 @@ func (m *manager) begin() {
 }
 
 func (m *manager) serve() {
-	listener, err := net.Listen("unix", m.socket)
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	listener := bufconn.Listen(socketBuffer)
+	m.dial = listener.DialContext
 	m.dispatcher = New(Config{
-		Local: "m1", Store: m.store, Blobs: m.blobs, Heartbeat: m.heartbeat, Log: slog.New(slog.DiscardHandler),
+		Local: "m1", Store: m.store, Blobs: m.blobs, Heartbeat: beat, Log: slog.New(slog.DiscardHandler),
 		Plain: func(node swarm.NodeID) bool { return node == "m1" || !m.strict.Load() },
 	})
 	ctx, cancel := context.WithCancel(m.t.Context())
@@ -162,6 +156,10 @@ func (m *manager) status(task swarm.TaskID) swarm.TaskStatus {
 	return found.Status
 }
 
+// settle returns once every other goroutine is blocked, because only then does virtual time advance.
+// Unlike synctest.Wait, several goroutines may call it at once.
+func settle() { time.Sleep(time.Microsecond) }
+
 // within polls until the claim holds.
 func within(t *testing.T, claim string, holds func() bool) {
 	t.Helper()
@@ -218,6 +216,7 @@ func (m *manager) tryJoin(node swarm.NodeID, held wire.Held) (*puppet, error) {
 }
 
 func (m *manager) greet(held wire.Held, hello wire.Hello) (*puppet, error) {
+	settle() // the dispatcher follows the store asynchronously
 	client, err := wire.Dial(m.dial)
 	if err != nil {
 		return nil, err
@@ -240,6 +239,7 @@ func (m *manager) greet(held wire.Held, hello wire.Hello) (*puppet, error) {
 	p.mute = mute
 	go p.live(ctx)
 	go p.hear()
+	settle() // the session is registered after the welcome
 	return p, nil
 }
 

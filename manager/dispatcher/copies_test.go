@@ -26,68 +26,74 @@ func isCopy(t *testing.T, m *manager, instance string) {
 }
 
 func TestACopyOfANodeIsRefusedAndNamedWhileTheFirstIsThere(t *testing.T) {
-	m := newManagerThatHears(t, beat)
-	first, err := machine(m, "first")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for range 3 {
-		isCopy(t, m, "second")
-	}
-	if err := first.ended(); err != nil {
-		t.Errorf("the first one's session ended: %v", err)
-	}
-	node, _ := m.store.View().Node("n1")
-	if node.Copy.Instance != "second" || node.Copy.Address != "second:2377" || node.Description.Instance != "first" {
-		t.Errorf("the state has node %+v", node)
-	}
+	inBubble(t, func(t *testing.T) {
+		m := newManager(t)
+		first, err := machine(m, "first")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 3 {
+			isCopy(t, m, "second")
+		}
+		if err := first.ended(); err != nil {
+			t.Errorf("the first one's session ended: %v", err)
+		}
+		node, _ := m.store.View().Node("n1")
+		if node.Copy.Instance != "second" || node.Copy.Address != "second:2377" || node.Description.Instance != "first" {
+			t.Errorf("the state has node %+v", node)
+		}
 
-	first.mute() // its power fails, and it starts again: no session was closed
-	if _, err := machine(m, "first, started again"); err != nil {
-		t.Errorf("the first one comes back and is told %v", err)
-	}
+		first.mute() // its power fails, and it starts again: no session was closed
+		if _, err := machine(m, "first, started again"); err != nil {
+			t.Errorf("the first one comes back and is told %v", err)
+		}
+	})
 }
 
 // TestOneOfTwoMachinesThatStartAtOnceStaysTheNode: the power failed, and a copy of the disk
 // starts together with the machine.
 func TestOneOfTwoMachinesThatStartAtOnceStaysTheNode(t *testing.T) {
-	m := newManagerThatHears(t, beat)
-	before, err := machine(m, "before")
-	if err != nil {
-		t.Fatal(err)
-	}
-	before.mute()
-	type answer struct {
-		node *puppet
-		err  error
-	}
-	answers := make(chan answer, 2)
-	for _, instance := range []string{"one", "other"} {
-		go func() {
-			node, err := machine(m, instance)
-			answers <- answer{node, err}
-		}()
-	}
-	first, second := <-answers, <-answers
-	if first.err != nil || second.err == nil || !strings.Contains(second.err.Error(), wire.ErrCopy.Error()) {
-		t.Fatalf("they are told %v and %v, want one to be the node and then the other to be a copy", first.err, second.err)
-	}
-	if err := first.node.ended(); err != nil {
-		t.Errorf("the node's session ended: %v", err)
-	}
+	inBubble(t, func(t *testing.T) {
+		m := newManager(t)
+		before, err := machine(m, "before")
+		if err != nil {
+			t.Fatal(err)
+		}
+		before.mute()
+		type answer struct {
+			node *puppet
+			err  error
+		}
+		answers := make(chan answer, 2)
+		for _, instance := range []string{"one", "other"} {
+			go func() {
+				node, err := machine(m, instance)
+				answers <- answer{node, err}
+			}()
+		}
+		first, second := <-answers, <-answers
+		if first.err != nil || second.err == nil || !strings.Contains(second.err.Error(), wire.ErrCopy.Error()) {
+			t.Fatalf("they are told %v and %v, want one to be the node and then the other to be a copy", first.err, second.err)
+		}
+		if err := first.node.ended(); err != nil {
+			t.Errorf("the node's session ended: %v", err)
+		}
+	})
 }
 
 func TestAMachineThatTookOverIsTheNodeAtEachReconnect(t *testing.T) {
-	m := newManagerThatHears(t, beat)
-	restored := swarm.NodeDescription{Instance: "restored", Address: "restored:2377", Level: store.Level}
-	m.propose(store.Command{PutNode: &swarm.Node{ // it was refused at first
-		ID: "n1", State: swarm.NodeReady, Description: restored, Copy: swarm.NodeCopy{Instance: "restored", Seen: time.Now()},
-	}})
-	for range 2 {
-		if _, err := machine(m, "restored"); err != nil {
-			t.Fatalf("it is told %v", err)
+	inBubble(t, func(t *testing.T) {
+		m := newManager(t)
+		restored := swarm.NodeDescription{Instance: "restored", Address: "restored:2377", Level: store.Level}
+		m.propose(store.Command{PutNode: &swarm.Node{ // it was refused at first
+			ID: "n1", State: swarm.NodeReady, Description: restored, Copy: swarm.NodeCopy{Instance: "restored", Seen: time.Now()},
+		}})
+		for range 2 {
+			if _, err := machine(m, "restored"); err != nil {
+				t.Fatalf("it is told %v", err)
+			}
 		}
-	}
+	})
 }
 
 // ofThisBuild has the state say that all managers are of this build.
@@ -99,17 +105,19 @@ func (c *trio) ofThisBuild() {
 }
 
 func TestACopyIsRefusedByAManagerThatDoesNotHaveTheNodesSession(t *testing.T) {
-	c := newTrio(t)
-	c.ofThisBuild()
-	first, err := machine(c.managers[1], "first")
-	if err != nil {
-		t.Fatal(err)
-	}
-	isCopy(t, c.managers[2], "second")
-	isCopy(t, c.managers[0], "second")
-	if err := first.ended(); err != nil {
-		t.Errorf("the first one's session ended: %v", err)
-	}
+	inBubble(t, func(t *testing.T) {
+		c := newTrio(t)
+		c.ofThisBuild()
+		first, err := machine(c.managers[1], "first")
+		if err != nil {
+			t.Fatal(err)
+		}
+		isCopy(t, c.managers[2], "second")
+		isCopy(t, c.managers[0], "second")
+		if err := first.ended(); err != nil {
+			t.Errorf("the first one's session ended: %v", err)
+		}
+	})
 }
 
 // TestACopyThatAsksFirstAfterAManagersEndDoesNotGetTheNode: the copy starts just when the
@@ -120,40 +128,42 @@ func TestACopyThatAsksFirstAfterAManagersEndDoesNotGetTheNode(t *testing.T) {
 		"a follower": func(c *trio) *manager { return c.followers()[0] },
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newTrio(t)
-			c.ofThisBuild()
-			m := ends(c)
-			if _, err := machine(m, "first"); err != nil {
-				t.Fatal(err)
-			}
-			c.kill(m)
-
-			told := make(chan error, 1)
-			go func() {
-				for {
-					_, err := machine(c.leader(), "second")
-					if err == nil || strings.Contains(err.Error(), wire.ErrCopy.Error()) {
-						told <- err
-						return
-					}
+			inBubble(t, func(t *testing.T) {
+				c := newTrio(t)
+				c.ofThisBuild()
+				m := ends(c)
+				if _, err := machine(m, "first"); err != nil {
+					t.Fatal(err)
 				}
-			}()
-			time.Sleep(beat) // that much earlier the copy asks
-			var first *puppet
-			within(t, "the node has a session again", func() (open bool) {
-				var err error
-				first, err = machine(c.followers()[0], "first")
-				return err == nil
+				c.kill(m)
+
+				told := make(chan error, 1)
+				go func() {
+					for ; ; time.Sleep(time.Millisecond) {
+						_, err := machine(c.leader(), "second")
+						if err == nil || strings.Contains(err.Error(), wire.ErrCopy.Error()) {
+							told <- err
+							return
+						}
+					}
+				}()
+				time.Sleep(beat) // that much earlier the copy asks
+				var first *puppet
+				within(t, "the node has a session again", func() (open bool) {
+					var err error
+					first, err = machine(c.followers()[0], "first")
+					return err == nil
+				})
+				if err := <-told; err == nil {
+					t.Error("the copy became the node")
+				}
+				if err := first.ended(); err != nil {
+					t.Errorf("the node's session ended: %v", err)
+				}
+				if node, _ := c.leader().store.View().Node("n1"); node.Description.Instance != "first" || node.Copy.Instance != "second" {
+					t.Errorf("the state has node %+v", node)
+				}
 			})
-			if err := <-told; err == nil {
-				t.Error("the copy became the node")
-			}
-			if err := first.ended(); err != nil {
-				t.Errorf("the node's session ended: %v", err)
-			}
-			if node, _ := c.leader().store.View().Node("n1"); node.Description.Instance != "first" || node.Copy.Instance != "second" {
-				t.Errorf("the state has node %+v", node)
-			}
 		})
 	}
 }

@@ -28,33 +28,37 @@ func (m *manager) acceptServices(services ...swarm.Service) {
 }
 
 func TestDependencyDepthIsSentToCurrentAgents(t *testing.T) {
-	m := newManager(t)
-	m.acceptServices(
-		swarm.Service{Name: "api", DependsOn: []swarm.Dependency{{Service: "db"}}},
-		swarm.Service{Name: "db"},
-		swarm.Service{Name: "web", DependsOn: []swarm.Dependency{{Service: "api"}, {Service: "db"}}})
-	m.shop(m.task(web1, "n1"), m.task(web2, "n2"))
-	for agent, want := range map[*puppet]int{m.joinAs("n1", swarm.Level): 2, m.joinAs("n2", 14): 0} {
-		within(t, "the task arrives with its depth", func() bool {
-			tasks := agent.now().Assignment.Tasks
-			return len(tasks) == 1 && tasks[0].Depth == want && len(tasks[0].DependsOn) == want
-		})
-	}
+	inBubble(t, func(t *testing.T) {
+		m := newManager(t)
+		m.acceptServices(
+			swarm.Service{Name: "api", DependsOn: []swarm.Dependency{{Service: "db"}}},
+			swarm.Service{Name: "db"},
+			swarm.Service{Name: "web", DependsOn: []swarm.Dependency{{Service: "api"}, {Service: "db"}}})
+		m.shop(m.task(web1, "n1"), m.task(web2, "n2"))
+		for agent, want := range map[*puppet]int{m.joinAs("n1", swarm.Level): 2, m.joinAs("n2", 14): 0} {
+			within(t, "the task arrives with its depth", func() bool {
+				tasks := agent.now().Assignment.Tasks
+				return len(tasks) == 1 && tasks[0].Depth == want && len(tasks[0].DependsOn) == want
+			})
+		}
+	})
 }
 
 func TestNeededImagesCoverOnlyNodesStacks(t *testing.T) {
-	m := newManager(t)
-	m.shop(m.task(web1, "n1"))
-	busy, idle := m.join("n1", wire.Held{}), m.join("n2", wire.Held{})
-	if needed, err := busy.client.NeededImages(t.Context(), busy.welcome.Session); err == nil {
-		t.Errorf("got %v for an unreadable revision, want an error", needed)
-	}
-	m.acceptServices(swarm.Service{Name: "job", Task: swarm.TaskSpec{Manifest: "sha256:a"}})
-	for agent, want := range map[*puppet][]swarm.NeededImage{busy: {{Manifest: "sha256:a", Service: "shop/job"}}, idle: nil} {
-		if needed, err := agent.client.NeededImages(t.Context(), agent.welcome.Session); err != nil || !slices.Equal(needed, want) {
-			t.Errorf("got %v, %v; want %v", needed, err, want)
+	inBubble(t, func(t *testing.T) {
+		m := newManager(t)
+		m.shop(m.task(web1, "n1"))
+		busy, idle := m.join("n1", wire.Held{}), m.join("n2", wire.Held{})
+		if needed, err := busy.client.NeededImages(t.Context(), busy.welcome.Session); err == nil {
+			t.Errorf("got %v for an unreadable revision, want an error", needed)
 		}
-	}
+		m.acceptServices(swarm.Service{Name: "job", Task: swarm.TaskSpec{Manifest: "sha256:a"}})
+		for agent, want := range map[*puppet][]swarm.NeededImage{busy: {{Manifest: "sha256:a", Service: "shop/job"}}, idle: nil} {
+			if needed, err := agent.client.NeededImages(t.Context(), agent.welcome.Session); err != nil || !slices.Equal(needed, want) {
+				t.Errorf("got %v, %v; want %v", needed, err, want)
+			}
+		}
+	})
 }
 
 func TestRollbackNeedsPreviousHealthyRevision(t *testing.T) {
@@ -74,15 +78,17 @@ func TestRollbackNeedsPreviousHealthyRevision(t *testing.T) {
 }
 
 func TestOOMKillEventsAreThrottled(t *testing.T) {
-	m := newManager(t)
-	m.shop(m.task(web1, "n1"))
-	agent := m.join("n1", wire.Held{})
-	for kills := 1; kills <= 5; kills++ {
-		agent.send(wire.FromAgent{Reports: []wire.Report{{Task: web1, Status: swarm.TaskStatus{State: swarm.TaskHealthy, OOMKills: kills}}}})
-		within(t, "the count is stored", func() bool { return m.status(web1).OOMKills == kills })
-	}
-	events := slices.DeleteFunc(m.store.View().Events(0, 100), func(e swarm.Event) bool { return !strings.Contains(e.Text, "out of memory") })
-	if len(events) != 3 || events[0].Task != web1 {
-		t.Errorf("got %+v, want events for 1, 2 and 4 kills", events)
-	}
+	inBubble(t, func(t *testing.T) {
+		m := newManager(t)
+		m.shop(m.task(web1, "n1"))
+		agent := m.join("n1", wire.Held{})
+		for kills := 1; kills <= 5; kills++ {
+			agent.send(wire.FromAgent{Reports: []wire.Report{{Task: web1, Status: swarm.TaskStatus{State: swarm.TaskHealthy, OOMKills: kills}}}})
+			within(t, "the count is stored", func() bool { return m.status(web1).OOMKills == kills })
+		}
+		events := slices.DeleteFunc(m.store.View().Events(0, 100), func(e swarm.Event) bool { return !strings.Contains(e.Text, "out of memory") })
+		if len(events) != 3 || events[0].Task != web1 {
+			t.Errorf("got %+v, want events for 1, 2 and 4 kills", events)
+		}
+	})
 }

@@ -40,28 +40,30 @@ func TestServiceNamesAreAliasedOnEveryNetwork(t *testing.T) {
 }
 
 func TestNodeFetchesOnlyItsExpandedSpec(t *testing.T) {
-	m := newManager(t)
-	m.spec = m.put(swarm.TaskSpec{Image: "hello:1", Templates: true, Env: map[string]string{"NODE": "{{.Node.ID}}"}})
-	m.shop(m.task(web1, "n1"), m.task(web2, "n2"))
-	one, two := m.join("n1", wire.Held{}), m.join("n2", wire.Held{})
+	inBubble(t, func(t *testing.T) {
+		m := newManager(t)
+		m.spec = m.put(swarm.TaskSpec{Image: "hello:1", Templates: true, Env: map[string]string{"NODE": "{{.Node.ID}}"}})
+		m.shop(m.task(web1, "n1"), m.task(web2, "n2"))
+		one, two := m.join("n1", wire.Held{}), m.join("n2", wire.Held{})
 
-	var digest swarm.Digest
-	within(t, "the node receives its task", func() bool {
-		tasks := one.now().Assignment.Tasks
-		if len(tasks) == 1 {
-			digest = tasks[0].Spec
+		var digest swarm.Digest
+		within(t, "the node receives its task", func() bool {
+			tasks := one.now().Assignment.Tasks
+			if len(tasks) == 1 {
+				digest = tasks[0].Spec
+			}
+			return len(tasks) == 1
+		})
+		data, err := one.client.Blob(t.Context(), one.welcome.Session, digest)
+		if err != nil {
+			t.Fatal(err)
 		}
-		return len(tasks) == 1
+		var spec swarm.TaskSpec
+		if err := codec.Decode(data, &spec); err != nil || spec.Env["NODE"] != "n1" || spec.Templates || codec.DigestBytes(data) != digest {
+			t.Errorf("got spec %+v, err = %v", spec, err)
+		}
+		if _, err := two.client.Blob(t.Context(), two.welcome.Session, digest); err == nil {
+			t.Error("another node could fetch the spec")
+		}
 	})
-	data, err := one.client.Blob(t.Context(), one.welcome.Session, digest)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var spec swarm.TaskSpec
-	if err := codec.Decode(data, &spec); err != nil || spec.Env["NODE"] != "n1" || spec.Templates || codec.DigestBytes(data) != digest {
-		t.Errorf("got spec %+v, err = %v", spec, err)
-	}
-	if _, err := two.client.Blob(t.Context(), two.welcome.Session, digest); err == nil {
-		t.Error("another node could fetch the spec")
-	}
 }
