@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
@@ -22,8 +21,8 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// managerGroup is three managers on loopback, over real TLS with real certificates.
-// Scripts say who leads.
+// managerGroup is three managers over real TLS with real certificates. Their connections are in
+// memory, so that tests run in virtual time. Scripts say who leads.
 type managerGroup struct {
 	t         *testing.T
 	authority swarm.Authority
@@ -32,6 +31,8 @@ type managerGroup struct {
 	contact   time.Time
 	members   []Member
 	managers  map[swarm.NodeID]*testManager
+	network   pipeNetwork
+	client    *http.Client // of a user
 }
 
 // testManager is one manager of a managerGroup, as its API sees it.
@@ -55,7 +56,9 @@ func newManagerGroup(t *testing.T) *managerGroup {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &managerGroup{t: t, authority: a, managers: map[swarm.NodeID]*testManager{}}
+	c := &managerGroup{t: t, authority: a, managers: map[swarm.NodeID]*testManager{}, network: pipeNetwork{}}
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // virtual; servers close their connections after they return
+	c.client = &http.Client{Transport: &http.Transport{DialContext: c.network.dial}}
 	for _, id := range []swarm.NodeID{"m1", "m2", "m3"} {
 		c.open(id)
 	}
@@ -80,10 +83,8 @@ func (c *managerGroup) papers(id swarm.NodeID, role string) *identity.Node {
 
 func (c *managerGroup) open(id swarm.NodeID) {
 	node := c.papers(id, swarm.RoleManager)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	address := string(id) + ":2377"
+	listener, front := c.network.listen(address), c.network.listen(string(id)+":80")
 	m := &testManager{managerGroup: c, id: id, emitted: make(chan swarm.LogLine), asked: make(chan struct{})}
 	m.nodes = []swarm.Node{
 		{ID: "m1", Role: swarm.RoleManager, State: swarm.NodeReady, Description: swarm.NodeDescription{Hostname: "alpha"}},
@@ -95,7 +96,7 @@ func (c *managerGroup) open(id swarm.NodeID) {
 		View: func() View { return m }, Changes: func() Changes { return still{} }, Nodes: m, Streams: m, Upkeep: m,
 		Node: id, Managers: m, Version: Version{Version: string(id)}, Scratch: c.t.TempDir(),
 		Pass: forward.NewTransport(func(ctx context.Context, address string) (net.Conn, error) {
-			return node.Dial(ctx, address, identity.ProtocolAPI)
+			return c.dialAs(ctx, node, address, identity.ProtocolAPI)
 		}),
 	})
 	port := identity.Listen(listener, func() *tls.Config { return node.Server(identity.ProtocolAPI, identity.ProtocolWire) }, slog.New(slog.DiscardHandler))
@@ -105,10 +106,21 @@ func (c *managerGroup) open(id swarm.NodeID) {
 	running.Go(func() { _ = port.Serve(ctx) })
 	running.Go(func() { _ = m.server.ServeManagers(ctx, managers) })
 	running.Go(func() { _ = m.server.ServeManagers(ctx, agents) }) // wired wrongly, on purpose
+	running.Go(func() { _ = serve(ctx, front, m.server.Handler(), slog.New(slog.DiscardHandler)) })
 	m.stop = sync.OnceFunc(func() { cancel(); running.Wait() })
 	c.t.Cleanup(m.stop)
-	c.members = append(c.members, Member{Node: id, Address: listener.Addr().String(), Voter: true, Reachable: true})
+	c.members = append(c.members, Member{Node: id, Address: address, Voter: true, Reachable: true})
 	c.managers[id] = m
+}
+
+// dialAs connects to a manager with the certificate of node.
+func (c *managerGroup) dialAs(ctx context.Context, node *identity.Node, address, protocol string) (net.Conn, error) {
+	raw, err := c.network.dial(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	conn := tls.Client(raw, node.Client(protocol, swarm.RoleManager))
+	return conn, conn.HandshakeContext(ctx)
 }
 
 func (c *managerGroup) lead(id swarm.NodeID) {
@@ -235,16 +247,12 @@ func (e *echo) Send(frame swarm.ExecFrame) error {
 func (e *echo) Recv() (swarm.ExecFrame, error) { return <-e.frames, nil }
 func (e *echo) Close() error                   { return nil }
 
-// at serves a manager's socket's API and returns where.
-func (m *testManager) at(t *testing.T) string {
-	front := httptest.NewServer(m.server.Handler())
-	t.Cleanup(front.Close)
-	return front.URL
-}
+// url is where the manager serves the API of its socket.
+func (m *testManager) url() string { return "http://" + string(m.id) }
 
-func post(t *testing.T, url, body string) (int, string, http.Header) {
+func (c *managerGroup) post(t *testing.T, url, body string) (int, string, http.Header) {
 	t.Helper()
-	answer, err := http.Post(url, "application/json", strings.NewReader(body))
+	answer, err := c.client.Post(url, "application/json", strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -256,9 +264,9 @@ func post(t *testing.T, url, body string) (int, string, http.Header) {
 	return answer.StatusCode, string(text), answer.Header
 }
 
-func get(t *testing.T, url string, into any) (int, http.Header) {
+func (c *managerGroup) get(t *testing.T, url string, into any) (int, http.Header) {
 	t.Helper()
-	answer, err := http.Get(url)
+	answer, err := c.client.Get(url)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -268,3 +276,43 @@ func get(t *testing.T, url string, into any) (int, http.Header) {
 	}
 	return answer.StatusCode, answer.Header
 }
+
+// pipeNetwork holds in-memory listeners by address.
+type pipeNetwork map[string]*pipeListener
+
+func (n pipeNetwork) listen(address string) net.Listener {
+	n[address] = &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
+	return n[address]
+}
+
+func (n pipeNetwork) dial(_ context.Context, _, address string) (net.Conn, error) {
+	near, far := net.Pipe()
+	select {
+	case n[address].conns <- far:
+		return near, nil
+	case <-n[address].closed:
+		return nil, net.ErrClosed
+	}
+}
+
+type pipeListener struct {
+	conns  chan net.Conn
+	closed chan struct{}
+	once   sync.Once
+}
+
+func (l *pipeListener) Accept() (net.Conn, error) {
+	select {
+	case conn := <-l.conns:
+		return conn, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *pipeListener) Close() error {
+	l.once.Do(func() { close(l.closed) })
+	return nil
+}
+
+func (l *pipeListener) Addr() net.Addr { return &net.UnixAddr{Net: "pipe"} }
