@@ -133,59 +133,61 @@ func (g *group) here(digest swarm.Digest) string {
 
 func TestAPutReturnsOnceAMajorityHasItAndTheRestFollows(t *testing.T) {
 	t.Parallel() // most of it waits for the disk
-	g := newGroup(t, 3)
-	open := make(chan struct{})
-	g.links[2].hold.Store(&open)
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 3)
+		open := make(chan struct{})
+		g.links[2].hold.Store(&open)
 
-	data := []byte("content")
-	digest, err := g.members[0].Put(t.Context(), data)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if have := g.here(digest); have != "m0 m1" {
-		t.Errorf("%s have it", have)
-	}
-	copy(data, "CHANGED") // its owner's again
-	close(open)
-	for deadline := time.Now().Add(time.Minute); g.here(digest) != "m0 m1 m2"; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("only %s have it", g.here(digest))
+		data := []byte("content")
+		digest, err := g.members[0].Put(t.Context(), data)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		if have := g.here(digest); have != "m0 m1" {
+			t.Errorf("%s have it", have)
+		}
+		copy(data, "CHANGED") // its owner's again
+		close(open)
+		synctest.Wait()
+		if have := g.here(digest); have != "m0 m1 m2" {
+			t.Errorf("only %s have it", have)
+		}
+	})
 }
 
 func TestTooFewManagersAreNoSuccess(t *testing.T) {
 	t.Parallel() // most of it waits for the disk
-	g := newGroup(t, 5)
-	for _, i := range []int{2, 3, 4} {
-		g.links[i].cut.Store(true)
-	}
-	_, err := g.members[0].Put(t.Context(), []byte("content"))
-	if !errors.Is(err, blobs.ErrQuorum) || !errors.Is(err, errCut) {
-		t.Errorf("two of five: %v", err)
-	}
-	g.links[2].cut.Store(false)
-	put(t, g.members[0], "content")
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 5)
+		for _, i := range []int{2, 3, 4} {
+			g.links[i].cut.Store(true)
+		}
+		_, err := g.members[0].Put(t.Context(), []byte("content"))
+		if !errors.Is(err, blobs.ErrQuorum) || !errors.Is(err, errCut) {
+			t.Errorf("two of five: %v", err)
+		}
+		g.links[2].cut.Store(false)
+		put(t, g.members[0], "content")
 
-	never := make(chan struct{})
-	for _, l := range g.links {
-		l.hold.Store(&never)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	time.AfterFunc(10*time.Millisecond, cancel)
-	if _, err := g.members[0].Put(ctx, []byte("other")); !errors.Is(err, blobs.ErrQuorum) || !errors.Is(err, context.Canceled) {
-		t.Errorf("nobody answers: %v", err)
-	}
+		never := make(chan struct{})
+		for _, l := range g.links {
+			l.hold.Store(&never)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(10*time.Millisecond, cancel)
+		if _, err := g.members[0].Put(ctx, []byte("other")); !errors.Is(err, blobs.ErrQuorum) || !errors.Is(err, context.Canceled) {
+			t.Errorf("nobody answers: %v", err)
+		}
+	})
 }
 
 // TestWhatIsPutAgainGoesToOthersOnlyBeforeTheyCouldSweepIt: unchanged content
 // is put at every commit.
 func TestWhatIsPutAgainGoesToOthersOnlyBeforeTheyCouldSweepIt(t *testing.T) {
 	t.Parallel() // most of it waits for the disk
-	g := newGroup(t, 3)
-	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		b, err := blobs.New(blobs.Config{Dir: dir, Keyring: g.keys[0], Peers: func() []blobs.Peer { return []blobs.Peer{g.links[1], g.links[2]} }})
+		g := newGroup(t, 3)
+		b, err := blobs.New(blobs.Config{Dir: t.TempDir(), Keyring: g.keys[0], Peers: func() []blobs.Peer { return []blobs.Peer{g.links[1], g.links[2]} }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -210,88 +212,93 @@ func TestWhatIsPutAgainGoesToOthersOnlyBeforeTheyCouldSweepIt(t *testing.T) {
 
 func TestWhatIsPutAgainGoesToManagersThatTookTheOthersPlaces(t *testing.T) {
 	t.Parallel()
-	g := newGroup(t, 5)
-	var voters []blobs.Peer
-	b, err := blobs.New(blobs.Config{Dir: t.TempDir(), Keyring: g.keys[0], Peers: func() []blobs.Peer { return voters }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer b.Close()
-	put := func() swarm.Digest {
-		digest, err := b.Put(t.Context(), []byte("hello"))
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 5)
+		var voters []blobs.Peer
+		b, err := blobs.New(blobs.Config{Dir: t.TempDir(), Keyring: g.keys[0], Peers: func() []blobs.Peer { return voters }})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return digest
-	}
-	voters = []blobs.Peer{g.links[1], g.links[2]}
-	put()
-	voters = []blobs.Peer{g.links[3], g.links[4]} // nothing was put while there were fewer
-	digest := put()
-	if here := g.here(digest); !strings.Contains(here, "m3") && !strings.Contains(here, "m4") {
-		t.Errorf("of the managers that there are, this one alone has it: others are %q", here)
-	}
+		defer b.Close()
+		put := func() swarm.Digest {
+			digest, err := b.Put(t.Context(), []byte("hello"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return digest
+		}
+		voters = []blobs.Peer{g.links[1], g.links[2]}
+		put()
+		voters = []blobs.Peer{g.links[3], g.links[4]} // nothing was put while there were fewer
+		digest := put()
+		if here := g.here(digest); !strings.Contains(here, "m3") && !strings.Contains(here, "m4") {
+			t.Errorf("of the managers that there are, this one alone has it: others are %q", here)
+		}
+	})
 }
 
 func TestSlowManagersHoldBoundedMemory(t *testing.T) {
 	t.Parallel() // most of it waits for the disk
-	g := newGroup(t, 3)
-	never := make(chan struct{})
-	g.links[2].hold.Store(&never)
-	for i := range 10 {
-		put(t, g.members[0], fmt.Sprint(i)+strings.Repeat("x", 8<<20))
-	}
-	for deadline := time.Now().Add(time.Minute); g.links[2].stuck.Load() != 7; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d times 8 MiB wait for a slow manager, want 7: what fits into 64 MiB", g.links[2].stuck.Load())
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 3)
+		never := make(chan struct{})
+		g.links[2].hold.Store(&never)
+		for i := range 10 {
+			put(t, g.members[0], fmt.Sprint(i)+strings.Repeat("x", 8<<20))
 		}
-	}
-	g.members[0].Close()
-	if n := g.links[2].stuck.Load(); n != 0 {
-		t.Errorf("%d wait after Close", n)
-	}
-	if _, err := g.members[0].Put(t.Context(), []byte("late")); !errors.Is(err, blobs.ErrQuorum) {
-		t.Errorf("after Close: %v", err)
-	}
+		synctest.Wait()
+		if n := g.links[2].stuck.Load(); n != 7 {
+			t.Errorf("%d times 8 MiB wait for a slow manager, want 7: what fits into 64 MiB", n)
+		}
+		g.members[0].Close()
+		if n := g.links[2].stuck.Load(); n != 0 {
+			t.Errorf("%d wait after Close", n)
+		}
+		if _, err := g.members[0].Put(t.Context(), []byte("late")); !errors.Is(err, blobs.ErrQuorum) {
+			t.Errorf("after Close: %v", err)
+		}
+	})
 }
 
 func TestADamagedBlobIsFetchedAnewAndNeverServed(t *testing.T) {
 	t.Parallel() // most of it waits for the disk
-	g := newGroup(t, 3)
-	content := strings.Repeat("content ", 20_000)
-	digest := put(t, g.members[0], content)
-	secret, err := g.members[0].PutSecret(t.Context(), []byte("hunter2"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	g.members[1].Fill(t.Context(), []swarm.Digest{digest, secret})
-	for _, damage := range []func(path string){
-		func(path string) { flip(t, path, 100) },
-		func(path string) { os.Truncate(path, 70_000) },
-		func(path string) { os.Truncate(path, 0) },
-		func(path string) { os.Remove(path) },
-	} {
-		for _, path := range files(t, g.dirs[0]) {
-			damage(path)
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 3)
+		content := strings.Repeat("content ", 20_000)
+		digest := put(t, g.members[0], content)
+		secret, err := g.members[0].PutSecret(t.Context(), []byte("hunter2"))
+		if err != nil {
+			t.Fatal(err)
 		}
-		g.links[2].lie.Store(true) // and is not believed
-		if got, err := g.members[0].Get(t.Context(), digest); err != nil || string(got) != content {
-			t.Errorf("got %d bytes, %v", len(got), err)
+		synctest.Wait() // every manager has both
+		for _, damage := range []func(path string){
+			func(path string) { flip(t, path, 100) },
+			func(path string) { os.Truncate(path, 70_000) },
+			func(path string) { os.Truncate(path, 0) },
+			func(path string) { os.Remove(path) },
+		} {
+			for _, path := range files(t, g.dirs[0]) {
+				damage(path)
+			}
+			g.links[2].lie.Store(true) // and is not believed
+			if got, err := g.members[0].Get(t.Context(), digest); err != nil || string(got) != content {
+				t.Errorf("got %d bytes, %v", len(got), err)
+			}
+			if got, err := g.members[0].Get(t.Context(), secret); err != nil || string(got) != "hunter2" {
+				t.Errorf("the secret is %q, %v", got, err)
+			}
+			if _, err := g.members[0].GetBlob(t.Context(), digest); err != nil {
+				t.Errorf("the disk was not healed: %v", err)
+			}
 		}
-		if got, err := g.members[0].Get(t.Context(), secret); err != nil || string(got) != "hunter2" {
-			t.Errorf("the secret is %q, %v", got, err)
-		}
-		if _, err := g.members[0].GetBlob(t.Context(), digest); err != nil {
-			t.Errorf("the disk was not healed: %v", err)
-		}
-	}
 
-	flip(t, files(t, g.dirs[0])[0], 100)
-	flip(t, files(t, g.dirs[0])[1], 100)
-	g.links[1].cut.Store(true)
-	if got, err := g.members[0].Get(t.Context(), digest); !errors.Is(err, blobs.ErrDamaged) || !errors.Is(err, errCut) || got != nil {
-		t.Errorf("damaged here, a liar there: %d bytes, %v", len(got), err)
-	}
+		flip(t, files(t, g.dirs[0])[0], 100)
+		flip(t, files(t, g.dirs[0])[1], 100)
+		g.links[1].cut.Store(true)
+		if got, err := g.members[0].Get(t.Context(), digest); !errors.Is(err, blobs.ErrDamaged) || !errors.Is(err, errCut) || got != nil {
+			t.Errorf("damaged here, a liar there: %d bytes, %v", len(got), err)
+		}
+	})
 }
 
 func flip(t testing.TB, path string, at int) {
@@ -308,116 +315,116 @@ func flip(t testing.TB, path string, at int) {
 
 func TestAWipedManagerFillsItself(t *testing.T) {
 	t.Parallel() // most of it waits for the disk
-	g := newGroup(t, 3)
-	digests := []swarm.Digest{""} // as what is not set in the state
-	for i := range 50 {
-		digests = append(digests, put(t, g.members[i%2], fmt.Sprint("blob ", i)))
-	}
-	if err := errors.Join(g.members[2].Close(), os.RemoveAll(g.dirs[2])); err != nil {
-		t.Fatal(err)
-	}
-	g.members[2] = g.open(2)
-	if n, err := g.members[2].Fill(t.Context(), digests); err != nil || n != 50 {
-		t.Fatalf("%d came, %v", n, err)
-	}
-	if all, err := g.members[2].All(); err != nil || len(all) != 50 {
-		t.Errorf("it has %d, %v", len(all), err)
-	}
-	if n, err := g.members[2].Fill(t.Context(), digests); err != nil || n != 0 {
-		t.Errorf("again: %d came, %v", n, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 3)
+		digests := []swarm.Digest{""} // as what is not set in the state
+		for i := range 50 {
+			digests = append(digests, put(t, g.members[i%2], fmt.Sprint("blob ", i)))
+		}
+		g.wipe(2, nil)
+		if n, err := g.members[2].Fill(t.Context(), digests); err != nil || n != 50 {
+			t.Fatalf("%d came, %v", n, err)
+		}
+		if all, err := g.members[2].All(); err != nil || len(all) != 50 {
+			t.Errorf("it has %d, %v", len(all), err)
+		}
+		if n, err := g.members[2].Fill(t.Context(), digests); err != nil || n != 0 {
+			t.Errorf("again: %d came, %v", n, err)
+		}
 
-	nowhere := codec.DigestBytes([]byte("nowhere"))
-	digests = append(digests, nowhere, put(t, g.members[0], "one more"))
-	os.RemoveAll(filepath.Join(g.dirs[2]))
-	g.members[2] = g.open(2)
-	n, err := g.members[2].Fill(t.Context(), digests)
-	if n != 51 || !errors.Is(err, blobs.ErrMissing) || !strings.Contains(err.Error(), string(nowhere)) {
-		t.Errorf("one is nowhere: %d came, %v", n, err)
-	}
+		nowhere := codec.DigestBytes([]byte("nowhere"))
+		digests = append(digests, nowhere, put(t, g.members[0], "one more"))
+		g.wipe(2, nil)
+		n, err := g.members[2].Fill(t.Context(), digests)
+		if n != 51 || !errors.Is(err, blobs.ErrMissing) || !strings.Contains(err.Error(), string(nowhere)) {
+			t.Errorf("one is nowhere: %d came, %v", n, err)
+		}
+	})
 }
 
 func TestAManagerTakesOnlyWhatItCanVerify(t *testing.T) {
 	t.Parallel() // most of it waits for the disk
-	g := newGroup(t, 2)
-	ctx, member := t.Context(), g.members[1]
-	stranger, err := seal.Create(filepath.Join(t.TempDir(), "keys"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for digest, data := range map[swarm.Digest]string{
-		codec.DigestBytes([]byte("a")):          "b",
-		stranger.SecretDigest([]byte("hunter")): "hunter",
-		"sha256:../../../etc/passwd":            "root",
-		"":                                      "",
-	} {
-		if err := member.PutBlob(ctx, digest, []byte(data)); err == nil {
-			t.Errorf("%q was kept as %q", data, digest)
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 2)
+		ctx, member := t.Context(), g.members[1]
+		stranger, err := seal.Create(filepath.Join(t.TempDir(), "keys"))
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if all, _ := member.All(); len(all) != 0 {
-		t.Errorf("it keeps %v", all)
-	}
-	secret := g.keys[0].SecretDigest([]byte("hunter"))
-	if err := member.PutBlob(ctx, secret, []byte("hunter")); err != nil {
-		t.Errorf("its own cluster's: %v", err)
-	}
+		for digest, data := range map[swarm.Digest]string{
+			codec.DigestBytes([]byte("a")):          "b",
+			stranger.SecretDigest([]byte("hunter")): "hunter",
+			"sha256:../../../etc/passwd":            "root",
+			"":                                      "",
+		} {
+			if err := member.PutBlob(ctx, digest, []byte(data)); err == nil {
+				t.Errorf("%q was kept as %q", data, digest)
+			}
+		}
+		if all, _ := member.All(); len(all) != 0 {
+			t.Errorf("it keeps %v", all)
+		}
+		secret := g.keys[0].SecretDigest([]byte("hunter"))
+		if err := member.PutBlob(ctx, secret, []byte("hunter")); err != nil {
+			t.Errorf("its own cluster's: %v", err)
+		}
+	})
 }
 
 func TestHoweverManyAskABlobComesOnce(t *testing.T) {
 	t.Parallel() // most of it waits for the disk
-	g := newGroup(t, 2)
-	digest := put(t, g.members[1], "content")
-	os.RemoveAll(g.dirs[0])
-	open := make(chan struct{})
-	g.members[0] = g.open(0)
-	g.links[1].hold.Store(&open)
-	before := g.links[1].calls.Load()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 2)
+		digest := put(t, g.members[1], "content")
+		os.RemoveAll(g.dirs[0])
+		open := make(chan struct{})
+		g.members[0] = g.open(0)
+		g.links[1].hold.Store(&open)
+		before := g.links[1].calls.Load()
 
-	gave, cancel := context.WithCancel(t.Context())
-	results := make(chan error, 101)
-	go func() {
-		_, err := g.members[0].Get(gave, digest)
-		results <- err
-	}()
-	for g.links[1].stuck.Load() == 0 {
-		time.Sleep(time.Millisecond)
-	}
-	cancel() // the first that asked gives up
-	if err := <-results; !errors.Is(err, context.Canceled) {
-		t.Errorf("the first: %v", err)
-	}
-	for range 100 {
+		gave, cancel := context.WithCancel(t.Context())
+		results := make(chan error, 101)
 		go func() {
-			data, err := g.members[0].Get(t.Context(), digest)
-			if err == nil && string(data) != "content" {
-				err = fmt.Errorf("got %q", data)
-			}
+			_, err := g.members[0].Get(gave, digest)
 			results <- err
 		}()
-	}
-	close(open)
-	for range 100 {
-		if err := <-results; err != nil {
-			t.Error(err)
+		synctest.Wait()
+		cancel() // the first that asked gives up
+		if err := <-results; !errors.Is(err, context.Canceled) {
+			t.Errorf("the first: %v", err)
 		}
-	}
-	if n := g.links[1].calls.Load() - before; n != 1 {
-		t.Errorf("it came %d times", n)
-	}
+		for range 100 {
+			go func() {
+				data, err := g.members[0].Get(t.Context(), digest)
+				if err == nil && string(data) != "content" {
+					err = fmt.Errorf("got %q", data)
+				}
+				results <- err
+			}()
+		}
+		synctest.Wait()
+		close(open)
+		for range 100 {
+			if err := <-results; err != nil {
+				t.Error(err)
+			}
+		}
+		if n := g.links[1].calls.Load() - before; n != 1 {
+			t.Errorf("it came %d times", n)
+		}
+	})
 }
 
 func TestADeadManagerDelaysNoAnswerForLong(t *testing.T) {
 	t.Parallel() // most of it waits for the disk
-	g := newGroup(t, 3)
-	digest := put(t, g.members[1], "content")
-	g.members[2].Fill(t.Context(), []swarm.Digest{digest})
-	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 3)
+		digest := put(t, g.members[1], "content")
+		g.members[2].Fill(t.Context(), []swarm.Digest{digest})
 		never := make(chan struct{})
 		dead := &link{to: g.members[1]}
 		dead.hold.Store(&never)
-		b, err := blobs.New(blobs.Config{Dir: dir, Keyring: g.keys[0], Peers: func() []blobs.Peer { return []blobs.Peer{dead, &link{to: g.members[2]}, dead} }})
+		b, err := blobs.New(blobs.Config{Dir: t.TempDir(), Keyring: g.keys[0], Peers: func() []blobs.Peer { return []blobs.Peer{dead, &link{to: g.members[2]}, dead} }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -504,38 +511,41 @@ func TestResealedBlobsNeedNoOldKey(t *testing.T) {
 // random; disks are wiped one at a time and filled again.
 func TestWhatWasAcknowledgedIsReadableFromEveryMajority(t *testing.T) {
 	t.Parallel() // most of it waits for the disk
-	chance := rand.New(rand.NewPCG(3, 3))
-	g := newGroup(t, 3)
-	acknowledged := make(map[swarm.Digest][]byte)
-	for step := range 40 {
-		down, at := chance.IntN(4), chance.IntN(3) // 3: nobody
-		for i, l := range g.links {
-			l.cut.Store(i == down)
-		}
-		if at == down {
-			g.wipe(at, slices.Collect(maps.Keys(acknowledged)))
-			continue
-		}
-		data := fmt.Appendf(nil, "blob %d", chance.IntN(40))
-		digest, err := g.members[at].Put(t.Context(), data)
-		if err != nil {
-			t.Fatalf("step %d: two managers are a majority: %v", step, err)
-		}
-		acknowledged[digest] = data
-		for digest, data := range acknowledged {
-			if got, err := g.members[at].Get(t.Context(), digest); err != nil || !bytes.Equal(got, data) {
-				t.Fatalf("step %d: m%d, with m%d down, reads %q, %v", step, at, down, got, err)
+	synctest.Test(t, func(t *testing.T) {
+		chance := rand.New(rand.NewPCG(3, 3))
+		g := newGroup(t, 3)
+		acknowledged := make(map[swarm.Digest][]byte)
+		for step := range 40 {
+			down, at := chance.IntN(4), chance.IntN(3) // 3: nobody
+			for i, l := range g.links {
+				l.cut.Store(i == down)
+			}
+			if at == down {
+				g.wipe(at, slices.Collect(maps.Keys(acknowledged)))
+				continue
+			}
+			data := fmt.Appendf(nil, "blob %d", chance.IntN(40))
+			digest, err := g.members[at].Put(t.Context(), data)
+			if err != nil {
+				t.Fatalf("step %d: two managers are a majority: %v", step, err)
+			}
+			acknowledged[digest] = data
+			for digest, data := range acknowledged {
+				if got, err := g.members[at].Get(t.Context(), digest); err != nil || !bytes.Equal(got, data) {
+					t.Fatalf("step %d: m%d, with m%d down, reads %q, %v", step, at, down, got, err)
+				}
 			}
 		}
-	}
-	if len(acknowledged) < 10 {
-		t.Errorf("only %d blobs: the test shows little", len(acknowledged))
-	}
+		if len(acknowledged) < 10 {
+			t.Errorf("only %d blobs: the test shows little", len(acknowledged))
+		}
+	})
 }
 
 // wipe empties a manager's disk, and fills it again from the others.
 func (g *group) wipe(i int, digests []swarm.Digest) {
 	g.t.Helper()
+	synctest.Wait() // deliveries in the background would write to the disk again
 	if err := errors.Join(g.members[i].Close(), os.RemoveAll(g.dirs[i])); err != nil {
 		g.t.Fatal(err)
 	}
