@@ -10,9 +10,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
@@ -72,19 +74,12 @@ func (echo) Attach(s Stream[DownFrame, UpFrame]) error {
 
 func serveEcho(t *testing.T) *Client {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "agents.sock")
-	listener, err := net.Listen("unix", path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := bufconn.Listen(64 << 10)
 	ctx, cancel := context.WithCancel(t.Context())
 	served := make(chan error, 1)
 	go func() { served <- Serve(ctx, listener, Services{Agents: echo{}}) }()
 
-	client, err := Dial(func(ctx context.Context) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, "unix", path)
-	})
+	client, err := Dial(listener.DialContext)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,39 +185,40 @@ func TestBlobArrivesWholeAndIsChecked(t *testing.T) {
 }
 
 func TestAttachedStreamWaitsForItsReader(t *testing.T) {
-	stream, err := serveEcho(t).Attach(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	sent := make(chan error, 1)
-	go func() {
-		for i := range 2000 {
-			line := swarm.LogLine{Text: fmt.Append(nil, i, strings.Repeat(".", 1000))}
-			if err := stream.Send(&UpFrame{Lines: []swarm.LogLine{line}}); err != nil {
-				sent <- err
-				return
-			}
-		}
-		sent <- stream.CloseSend()
-	}()
-
-	select {
-	case err := <-sent:
-		t.Fatalf("2 MB were taken though nobody reads: %v", err)
-	case <-time.After(50 * time.Millisecond): // flow control holds the sender
-	}
-	for i := range 2000 {
-		m, err := stream.Recv()
+	synctest.Test(t, func(t *testing.T) {
+		stream, err := serveEcho(t).Attach(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !strings.HasPrefix(string(m.Exec.Stdin), fmt.Sprint(i, ".")) {
-			t.Fatalf("frame %d is %.20q", i, m.Exec.Stdin)
+		sent := make(chan error, 1)
+		go func() {
+			for i := range 2000 {
+				line := swarm.LogLine{Text: fmt.Append(nil, i, strings.Repeat(".", 1000))}
+				if err := stream.Send(&UpFrame{Lines: []swarm.LogLine{line}}); err != nil {
+					sent <- err
+					return
+				}
+			}
+			sent <- stream.CloseSend()
+		}()
+
+		synctest.Wait() // until flow control holds the sender
+		if len(sent) > 0 {
+			t.Fatalf("2 MB were taken though nobody reads: %v", <-sent)
 		}
-	}
-	if err := <-sent; err != nil {
-		t.Fatal(err)
-	}
+		for i := range 2000 {
+			m, err := stream.Recv()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !strings.HasPrefix(string(m.Exec.Stdin), fmt.Sprint(i, ".")) {
+				t.Fatalf("frame %d is %.20q", i, m.Exec.Stdin)
+			}
+		}
+		if err := <-sent; err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 func FuzzApply(f *testing.F) {
