@@ -116,20 +116,13 @@ func waitFor(t testing.TB, claim string, holds func() bool) {
 }
 
 func TestALookWhetherThePortIsOpenIsNotLogged(t *testing.T) {
-	a := newAuthority(t, "c1")
-	address, port, log := openPort(t, newNode(t, a, manager("m1")))
-	dialFrom(t, "127.0.0.2", address).Close()
-	waitFor(t, "it was seen and forgotten", func() bool {
-		port.mu.Lock()
-		defer port.mu.Unlock()
-		return len(port.sources) == 0
+	inBubble(t, func(t *testing.T, p *pipes, _ *Port, log *journal) {
+		p.dial().Close()
+		synctest.Wait()
+		if log.String() != "" {
+			t.Errorf("the log says %s", log)
+		}
 	})
-	if err := reach(t, address, newNode(t, a, worker("w1")).Client(ProtocolWire, swarm.RoleManager)); err != nil {
-		t.Fatal(err)
-	}
-	if log.String() != "" {
-		t.Errorf("the log says %s", log)
-	}
 }
 
 func TestTheUsersPortServesClientsThatNameNoProtocol(t *testing.T) {

@@ -114,7 +114,7 @@ func TestWhoeverIsNotAManagerOfThisClusterIsRefusedAndLoggedOnce(t *testing.T) {
 		}, errTooMuch.Error()},
 	} {
 		t.Run(claim, func(t *testing.T) {
-			address, _, log := openPort(t, newNode(t, a, manager("m1")))
+			address, port, log := openPort(t, newNode(t, a, manager("m1")))
 			config := shown(t, test.papers.key, test.papers.chain, test.protocol)
 			if test.change != nil {
 				test.change(config)
@@ -125,6 +125,11 @@ func TestWhoeverIsNotAManagerOfThisClusterIsRefusedAndLoggedOnce(t *testing.T) {
 				}
 			}
 			logged(t, log, test.cause)
+			waitFor(t, "every refusal is noted", func() bool { // which happens after the connection is closed
+				port.mu.Lock()
+				defer port.mu.Unlock()
+				return len(port.sources) == 0
+			})
 			if n := strings.Count(log.String(), "\n"); n != 1 {
 				t.Errorf("it is logged %d times:\n%s", n, log)
 			}
