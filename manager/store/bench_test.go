@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"os/exec"
 	"runtime"
+	"runtime/debug"
 	"syscall"
 	"testing"
 	"time"
@@ -110,9 +112,20 @@ func TestIdlesNearlyForNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes 3 s")
 	}
+	// A process of its own: after other tests, the runtime spends more than that on returning their memory.
+	if os.Getenv("GITSWARM_TEST_IDLE") == "" {
+		t.Parallel()
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
+		child.Env = append(os.Environ(), "GITSWARM_TEST_IDLE=1")
+		output, err := child.CombinedOutput()
+		if t.Logf("%s", output); err != nil {
+			t.Error(err)
+		}
+		return
+	}
 	s := newPlace(t).open(t)
 	propose(t, s, putSource("main"))
-	runtime.GC()
+	debug.FreeOSMemory()
 	before, began := cpu(t), time.Now()
 	time.Sleep(3 * time.Second)
 	share := float64(cpu(t)-before) / float64(time.Since(began))

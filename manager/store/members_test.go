@@ -118,14 +118,18 @@ func TestAnAdditionThatWasCutOffIsTakenUpAgain(t *testing.T) {
 		m.propose(leader, accept("shop", "v1"))
 		ctx, cancel := context.WithCancel(t.Context())
 		cut := make(chan error)
-		go func() { cut <- s.Add(ctx, Member{Node: nodeName(gone), Address: string(nodeName(gone))}, nil) }()
+		prepare := func(ctx context.Context) error { // in case it catches up before the cut
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		go func() { cut <- s.Add(ctx, Member{Node: nodeName(gone), Address: string(nodeName(gone))}, prepare) }()
 		for len(s.Members()) < 3 {
 			time.Sleep(time.Millisecond)
 		}
 		m.sever(gone, true)
 		cancel()
 		if err := <-cut; !errors.Is(err, context.Canceled) {
-			t.Skipf("it was faster than the cut: %v", err)
+			t.Fatalf("the addition that was cut off: %v", err)
 		}
 		m.propose(leader, accept("blog", "v1"))
 		m.sever(gone, false)
