@@ -205,6 +205,9 @@ func (uc *upstreamConn) Write(p []byte) (int, error) {
 func (uc *upstreamConn) handleReadTimeout() error {
 	now := time.Now()
 	uploading := uc.upload != nil && !uc.upload.finished()
+	if uc.awaitingHead && uc.upload != nil && !uploading {
+		uc.headDeadline = uc.x.responseDeadline(uc.upload.ended)
+	}
 	switch {
 	case uc.aborted.Load():
 		return errClientGone
@@ -238,8 +241,9 @@ func (uc *upstreamConn) abort() {
 
 // bodyUpload tracks the goroutine that streams a request body to a replica.
 type bodyUpload struct {
-	done chan struct{} // closed when the upload ends; err is valid afterwards
-	err  error
+	done  chan struct{} // closed when the upload ends; the other fields are valid afterwards
+	ended time.Time
+	err   error
 }
 
 func (s *bodyUpload) finished() bool {
@@ -271,6 +275,7 @@ func (uc *upstreamConn) startUpload() {
 		if s.err != nil && !errors.Is(s.err, errUpstreamWrite) {
 			defer uc.abort() // a truncated request will get no response
 		}
+		s.ended = time.Now()
 		close(s.done)
 	}()
 }
