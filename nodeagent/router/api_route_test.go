@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -23,6 +24,7 @@ func TestAPIRequestsReachOnlyManagers(t *testing.T) {
 	h := newHarness(t)
 	h.table.Certificates = []Certificate{selfSignedCert(t, host)}
 	h.table.AddAPI(swarm.APIRoute{Domain: host, Managers: []string{other.Listener.Addr().String()}, Roots: selfSignedCert(t, "root").Chain})
+	h.table.Routes[0].Route.QueueTimeout = time.Millisecond // no real manager will appear
 	h.addRoute(host, func(r *swarm.Route) { r.Priority, r.Shared = math.MaxInt, true }, startUpstream(t, respondWith("a stack")))
 	resp, err := h.client(false).Get("https://" + host)
 	if err != nil {

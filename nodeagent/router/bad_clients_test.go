@@ -7,9 +7,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -207,79 +207,93 @@ func TestSlowUpstreamTimesOut(t *testing.T) {
 }
 
 // TestResponseTimeoutExcludesUpload checks, for each upstream scheme, that the route's timeout
-// starts after the request body has been sent.
+// starts after the request body has been sent. The replica never responds, so a slow machine can
+// only make the timeout come later.
 func TestResponseTimeoutExcludesUpload(t *testing.T) {
-	const timeout = 300 * time.Millisecond
-	for _, scheme := range []swarm.RouteScheme{"", swarm.SchemeHTTPS} {
-		start := httptest.NewServer
-		if scheme == swarm.SchemeHTTPS {
-			start = httptest.NewTLSServer
-		}
-		replica := start(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+	t.Parallel()
+	const timeout, parts = 200 * time.Millisecond, 6
+	for _, scheme := range []swarm.RouteScheme{swarm.SchemeHTTP, swarm.SchemeHTTPS} {
+		h, received := newHarness(t), make(chan int64, 1)
+		replica := startTrackedUpstream(t, scheme, func(_ http.ResponseWriter, req *http.Request) {
 			n, _ := io.Copy(io.Discard, req.Body)
-			fmt.Fprint(w, n)
-		}))
-		t.Cleanup(replica.Close)
-		h := newHarness(t)
-		h.addRoute(host, func(r *swarm.Route) { r.Scheme, r.Timeout = scheme, timeout }, replica.Listener.Addr().String())
+			received <- n
+			<-req.Context().Done()
+		})
+		h.addRoute(host, func(r *swarm.Route) { r.Scheme, r.Timeout = scheme, timeout }, replica.address)
 		body, slow := io.Pipe()
+		ended := make(chan time.Time, 1)
 		go func() {
-			for range 8 {
+			for range parts {
 				_, _ = slow.Write(testPayload(maxBufferedBody))
 				time.Sleep(timeout / 4)
 			}
+			ended <- time.Now()
 			slow.Close()
 		}()
 		resp, err := h.client(false).Post("http://"+host, "text/plain", body)
 		if err != nil {
 			t.Fatal(err)
 		}
-		text, _ := io.ReadAll(resp.Body)
+		answered := time.Now()
 		resp.Body.Close()
-		if string(text) != fmt.Sprint(8*maxBufferedBody) {
-			t.Errorf("scheme %q: got %d %q, want the upload size", scheme, resp.StatusCode, text)
+		if waited := answered.Sub(<-ended); resp.StatusCode != http.StatusGatewayTimeout || waited < timeout {
+			t.Errorf("scheme %q: got %d %s after the upload, want 504 after %s", scheme, resp.StatusCode, waited, timeout)
 		}
+		if n := receive(t, received, "the upload"); n != parts*maxBufferedBody {
+			t.Errorf("scheme %q: the replica got %d bytes, want the whole upload", scheme, n)
+		}
+	}
+}
+
+// startUploadSink starts an upstream that discards request bodies. It reports the Content-Length of
+// each request, or -1 for a chunked one.
+func startUploadSink(t *testing.T) (address string, lengths <-chan int64) {
+	arrived := make(chan int64, 10)
+	return startUpstream(t, func(_ http.ResponseWriter, req *http.Request) {
+		arrived <- req.ContentLength
+		_, _ = io.Copy(io.Discard, req.Body)
+	}), arrived
+}
+
+// wantLengths checks that the upstream got exactly these requests, in any order.
+func wantLengths(t *testing.T, lengths <-chan int64, want ...int64) {
+	t.Helper()
+	var got []int64
+	for len(got) < len(want) || len(lengths) > 0 {
+		got = append(got, receive(t, lengths, "a request to reach the upstream"))
+	}
+	if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+		t.Errorf("the upstream got requests of lengths %v, want %v", got, want)
 	}
 }
 
 // TestSlowRequestsTimeOut checks that a client that sends its request very slowly is disconnected.
 // The request must reach a replica only if its body is too large to buffer.
 func TestSlowRequestsTimeOut(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t, func(f *frontend) { f.headerTimeout = 50 * time.Millisecond })
-	var calls atomic.Int64
-	h.addRoute(host, func(r *swarm.Route) { r.IdleTimeout, r.MinUploadRate = 100*time.Millisecond, 500 }, startUpstream(t, func(w http.ResponseWriter, req *http.Request) {
-		calls.Add(1)
-		_, _ = io.Copy(io.Discard, req.Body)
-	}))
-	for request, wantCalls := range map[string]int64{
-		"GET / HTTP/1.1\r\nHost: a": 0,
-		"POST / HTTP/1.1\r\nHost: " + host + "\r\nContent-Length: 1000\r\n\r\n":               0,
-		"POST / HTTP/1.1\r\nHost: " + host + "\r\nContent-Length: 100000\r\n\r\n":             1,
-		"POST / HTTP/1.1\r\nHost: " + host + "\r\nTransfer-Encoding: chunked\r\n\r\nffff\r\n": 1,
+	upstream, lengths := startUploadSink(t)
+	h.addRoute(host, func(r *swarm.Route) { r.IdleTimeout, r.MinUploadRate = 100*time.Millisecond, 500 }, upstream)
+	for _, request := range []string{
+		"GET / HTTP/1.1\r\nHost: a",
+		"POST / HTTP/1.1\r\nHost: " + host + "\r\nContent-Length: 1000\r\n\r\n",
+		"POST / HTTP/1.1\r\nHost: " + host + "\r\nContent-Length: 100000\r\n\r\n",
+		"POST / HTTP/1.1\r\nHost: " + host + "\r\nTransfer-Encoding: chunked\r\n\r\nffff\r\n",
 	} {
-		calls.Store(0)
-		c, err := net.Dial("tcp", h.plain)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, _ = io.WriteString(c, request)
-		done := make(chan bool)
-		go func() {
-			defer close(done)
-			for start := time.Now(); time.Since(start) < 10*time.Second; time.Sleep(10 * time.Millisecond) {
-				if _, err := io.WriteString(c, "x"); err != nil {
-					return
-				}
+		c := dialRouter(t, h.plain)
+		var trickle sync.WaitGroup
+		trickle.Go(func() {
+			for _, err := io.WriteString(c, request); err == nil; _, err = io.WriteString(c, "x") {
+				time.Sleep(10 * time.Millisecond)
 			}
-			t.Errorf("%q: connection was not closed", request)
-		}()
-		resp, _ := bufio.NewReader(c).ReadString('\n')
-		if !strings.HasPrefix(resp, "HTTP/1.1 408 ") || calls.Load() != wantCalls {
-			t.Errorf("%q: got %q with %d upstream requests, want 408", request, resp, calls.Load())
+		})
+		if resp, err := io.ReadAll(c); !strings.HasPrefix(string(resp), "HTTP/1.1 408 ") || err != nil {
+			t.Errorf("%q: got %q, %v; want 408 and the connection closed", request, resp, err)
 		}
 		c.Close()
-		<-done
+		trickle.Wait()
 	}
+	wantLengths(t, lengths, 100_000, -1)
 }
 
 // TestIdleConnectionsUseLittleMemory checks that idle connections hold no read buffer and do not
@@ -329,9 +343,16 @@ func TestIdleConnectionsUseLittleMemory(t *testing.T) {
 	if perConn > 12_000 {
 		t.Errorf("an idle connection uses %d bytes, want at most 12000", perConn)
 	}
-	start := time.Now()
-	if status, _ := h.get(c, "http://"+host); status != http.StatusOK || time.Since(start) > time.Second {
-		t.Errorf("with idle connections open: got %d after %v, want 200 within 1s", status, time.Since(start))
+	fastest := time.Hour
+	for range 10 { // idle connections would delay every request, a busy machine only some
+		start := time.Now()
+		if status, _ := h.get(c, "http://"+host); status != http.StatusOK {
+			t.Errorf("with idle connections open: got %d, want 200", status)
+		}
+		fastest = min(fastest, time.Since(start))
+	}
+	if fastest > time.Second {
+		t.Errorf("with idle connections open, a request takes %v; want at most 1s", fastest)
 	}
 	h.evictIdle()
 	if status, _ := h.get(c, "http://"+host); status != http.StatusOK {

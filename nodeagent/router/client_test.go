@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -51,10 +52,11 @@ func TestClientQueriesRouterProcess(t *testing.T) {
 	serve(Target{Idling: swarm.IsIdle})
 	response := make(chan string, 1)
 	go func() { response <- d.getAndRelease() }()
-	for deadline := time.Now().Add(10 * time.Second); len(d.Waiting()) == 0 && time.Now().Before(deadline); {
+	testutil.Await(t, "a wake-up request", func() bool {
 		_, _, _ = d.Access() // polls, as the daemon does
-	}
-	if got := receive(t, d.Waiting(), "a wake-up request"); !slices.Equal(got, []swarm.StackName{"pr-1"}) {
+		return len(d.Waiting()) > 0
+	})
+	if got := <-d.Waiting(); !slices.Equal(got, []swarm.StackName{"pr-1"}) {
 		t.Errorf("Waiting = %v, want pr-1", got)
 	}
 	serve(Target{Replicas: tasks(address), Idling: swarm.MayIdle})

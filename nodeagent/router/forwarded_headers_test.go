@@ -9,6 +9,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 )
 
 // echoForwardingHeaders responds with the forwarding headers and Host that it received.
@@ -65,6 +69,21 @@ func dechunk(body string) string {
 	return body
 }
 
+// bytesRead returns how much the router has read from its open client connections.
+func (h *harness) bytesRead() (n int) {
+	h.frontend.mu.Lock()
+	defer h.frontend.mu.Unlock()
+	for c := range h.clients {
+		if info := tcpInfo(c.tcp); info != nil {
+			_ = rawConn(c.tcp).Control(func(fd uintptr) {
+				unread, _ := unix.IoctlGetInt(int(fd), unix.SIOCINQ)
+				n += int(info.Bytes_received) - unread
+			})
+		}
+	}
+	return n
+}
+
 func TestProxyProtocolHeaderCanBeFragmented(t *testing.T) {
 	h := newHarness(t)
 	h.table.Settings = &Settings{Trusted: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}}
@@ -75,10 +94,13 @@ func TestProxyProtocolHeaderCanBeFragmented(t *testing.T) {
 	}
 	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(time.Minute))
-	for _, part := range []string{"PRO", "XY TCP6 2001:db8::1 2001:db8::2 ", "4711 443\r", "\nGET / HTTP/1.0\r\nHost: " + host + "\r\n\r\n"} {
+	sent := 0
+	for _, part := range []string{"PRO", "XY TCP6 2001:db8::1 2001:db8::2 ", "4711 443\r"} {
 		_, _ = io.WriteString(c, part)
-		time.Sleep(5 * time.Millisecond) // send each part in its own segment
+		sent += len(part)
+		testutil.Await(t, "the router to read "+part, func() bool { return h.bytesRead() == sent })
 	}
+	_, _ = io.WriteString(c, "\nGET / HTTP/1.0\r\nHost: "+host+"\r\n\r\n")
 	if resp, _ := io.ReadAll(c); !strings.Contains(string(resp), "\r\n\r\n2001:db8::1 ") {
 		t.Errorf("got %q", resp)
 	}

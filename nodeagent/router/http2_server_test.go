@@ -5,10 +5,10 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -25,17 +25,14 @@ func TestConnectionLimitAppliesToHTTP2(t *testing.T) {
 		return len(h.clients)
 	}
 	for range 3 * limit {
-		served := false
-		for start := time.Now(); !served && time.Since(start) < 5*time.Second; time.Sleep(5 * time.Millisecond) {
+		testutil.Await(t, "a new client to be served", func() bool { // the one that triggers an eviction is refused
 			resp, err := h.client(true).Get("https://" + host)
-			if served = err == nil; served {
+			if err == nil {
 				_, _ = io.Copy(io.Discard, resp.Body)
 				resp.Body.Close()
 			}
-		}
-		if !served {
-			t.Fatalf("new client was not served; %d connections are open", open())
-		}
+			return err == nil
+		})
 	}
 	if n := open(); n == 0 || n > limit {
 		t.Errorf("got %d tracked connections, want between 1 and the limit", n)
@@ -43,32 +40,28 @@ func TestConnectionLimitAppliesToHTTP2(t *testing.T) {
 }
 
 func TestStalledHTTP2BodyTimesOut(t *testing.T) {
+	t.Parallel()
 	h := newHarness(t)
 	h.table.Certificates = []Certificate{selfSignedCert(t, host)}
-	var calls atomic.Int64
-	h.addRoute(host, func(r *swarm.Route) { r.IdleTimeout = 100 * time.Millisecond }, startUpstream(t, func(_ http.ResponseWriter, req *http.Request) {
-		calls.Add(1)
-		_, _ = io.Copy(io.Discard, req.Body)
-	}))
-	for length, wantCalls := range map[int64]int64{1000: 0, 100_000: 1, -1: 1} {
-		calls.Store(0)
+	upstream, lengths := startUploadSink(t)
+	h.addRoute(host, func(r *swarm.Route) { r.IdleTimeout = 100 * time.Millisecond }, upstream)
+	for _, length := range []int64{1000, 100_000, -1} {
 		body, pw := io.Pipe()
 		req, _ := http.NewRequest(http.MethodPost, "https://"+host, body)
 		req.ContentLength = length
 		go func() { _, _ = io.WriteString(pw, "x") }()
-		c := h.client(true)
-		c.Timeout = 5 * time.Second
-		resp, err := c.Do(req)
+		resp, err := h.client(true).Do(req)
 		if err != nil {
 			t.Errorf("%d bytes: %v", length, err)
 			continue
 		}
 		resp.Body.Close()
 		pw.Close()
-		if resp.StatusCode != http.StatusRequestTimeout || calls.Load() != wantCalls {
-			t.Errorf("%d bytes: got status %d with %d upstream requests, want 408", length, resp.StatusCode, calls.Load())
+		if resp.StatusCode != http.StatusRequestTimeout {
+			t.Errorf("%d bytes: got status %d, want 408", length, resp.StatusCode)
 		}
 	}
+	wantLengths(t, lengths, 100_000, -1)
 }
 
 func TestHTTP2ConnectionWithActiveCallIsNotEvicted(t *testing.T) {
@@ -147,7 +140,7 @@ func TestWaitingUploadsDoNotBlockTheOneBeingRead(t *testing.T) {
 		}
 		defer resp.Body.Close()
 	}
-	client.Timeout = 20 * time.Second
+	client.Timeout = time.Minute
 	resp, err := client.Post("https://"+host, "text/plain", strings.NewReader(body))
 	if err != nil || resp.StatusCode != http.StatusOK {
 		t.Fatalf("got %v, %v; want status 200", resp, err)

@@ -7,10 +7,12 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 )
 
 func TestListenReportsPortOwner(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", testutil.ReservePort(t).String())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -106,7 +106,7 @@ func TestAuthServiceInClusterIsReachedOverHTTPS(t *testing.T) {
 func TestConnectionToAuthServiceIsReused(t *testing.T) {
 	describe := func(w http.ResponseWriter, req *http.Request) { http.Error(w, req.RemoteAddr, http.StatusForbidden) }
 	forEachAuthLocation(t, swarm.ForwardAuth{}, describe, func(t *testing.T, h *harness) {
-		_, first := h.get(h.client(false), "http://"+host)
+		_, first, _ := strings.Cut(h.getAndRelease(), "\r\n\r\n")
 		if status, second := h.get(h.client(false), "http://"+host); status != 403 || first != second {
 			t.Errorf("got %d; requests came from %q and %q, want 403 and one connection", status, first, second)
 		}

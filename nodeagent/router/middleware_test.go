@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 	"golang.org/x/net/dns/dnsmessage"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -429,13 +430,9 @@ func TestUnhealthyReplicaGetsNoRequests(t *testing.T) {
 }
 
 func TestDialFailureFailsOver(t *testing.T) {
-	closedListener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	closedListener.Close()
 	h := newHarness(t)
-	h.addRoute(host, nil, closedListener.Addr().String(), startUpstream(t, respondWith("there")))
+	refusing, start := testutil.ReservePort(t).String(), time.Now()
+	h.addRoute(host, nil, refusing, startUpstream(t, respondWith("there")))
 	for range 10 {
 		resp, err := h.client(false).Post("http://"+host, "text/plain", strings.NewReader("x"))
 		if err != nil {
@@ -446,9 +443,10 @@ func TestDialFailureFailsOver(t *testing.T) {
 		}
 		resp.Body.Close()
 	}
+	limit := 1 + int(time.Since(start)/minEjection) // it is tried again after each ejection
 	for _, r := range h.current.Load().routes[0].pool.current.Load().all {
-		if r.address == closedListener.Addr().String() && r.dialFailures.Load() > 2 {
-			t.Errorf("unreachable replica was dialed %d times, want at most 2", r.dialFailures.Load())
+		if r.address == refusing && int(r.dialFailures.Load()) > limit {
+			t.Errorf("unreachable replica was dialed %d times, want at most %d", r.dialFailures.Load(), limit)
 		}
 	}
 }

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/supervisor"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -48,15 +49,7 @@ func newFakeDaemon(t *testing.T) *fakeDaemon {
 	d := &fakeDaemon{harness: &harness{t: t}, dir: t.TempDir()}
 	d.start("one")
 	t.Cleanup(func() { d.End() })
-	free := func() netip.AddrPort {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		return l.Addr().(*net.TCPAddr).AddrPort()
-	}
-	plain, secure := free(), free()
+	plain, secure := testutil.ReservePort(t), testutil.ReservePort(t)
 	if unavailable := d.Listen([]netip.AddrPort{plain}, []netip.AddrPort{secure}); len(unavailable) > 0 {
 		t.Fatal(unavailable)
 	}
@@ -111,6 +104,8 @@ func TestUpgradeDropsNoRequests(t *testing.T) {
 
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
 	for i := range 6 {
 		clients.Go(func() {
 			c := d.client(i%3 == 0)
@@ -135,8 +130,8 @@ func TestUpgradeDropsNoRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	idle, err := net.Dial("tcp", d.plain)
-	if err != nil {
+	idle := dialRouter(t, d.plain)
+	if _, err := requestOn(idle); err != nil { //nolint:bodyclose // closed by requestOn
 		t.Fatal(err)
 	}
 	for i, build := range []string{"two", "three"} {
@@ -145,7 +140,7 @@ func TestUpgradeDropsNoRequests(t *testing.T) {
 		second := startUpstream(t, resp)
 		d.serve(first, second)
 		d.serve(second)
-		if i == 0 { // this connection was opened before the first upgrade
+		if i == 0 { // the first process accepted this connection
 			fmt.Fprintf(idle, "GET / HTTP/1.1\r\nHost: %s\r\n\r\n", host)
 			resp, err := http.ReadResponse(bufio.NewReader(idle), nil)
 			if err != nil || resp.StatusCode != http.StatusOK || !resp.Close {
@@ -153,11 +148,7 @@ func TestUpgradeDropsNoRequests(t *testing.T) {
 			}
 		}
 	}
-	for start := time.Now(); inFlight.Load() != 1; time.Sleep(time.Millisecond) {
-		if time.Since(start) > time.Minute {
-			t.Fatalf("first replica has %d requests in flight, want only the tunnel", inFlight.Load())
-		}
-	}
+	testutil.Await(t, "the tunnel to be the first replica's only request", func() bool { return inFlight.Load() == 1 })
 	for range 3 {
 		if _, err := io.WriteString(tunnel, "still there?\n"); err != nil {
 			t.Error(err)
@@ -167,13 +158,7 @@ func TestUpgradeDropsNoRequests(t *testing.T) {
 		}
 	}
 	tunnel.Close()
-	for start := time.Now(); inFlight.Load() > 0 && !t.Failed(); time.Sleep(time.Millisecond) {
-		if time.Since(start) > time.Minute {
-			t.Error("first replica still has requests in flight")
-		}
-	}
-	stop()
-	clients.Wait()
+	testutil.Await(t, "the tunnel to close", func() bool { return inFlight.Load() == 0 })
 }
 
 // TestProcessDropsPrivileges checks that a compromised router would have an unprivileged UID, no
@@ -182,6 +167,7 @@ func TestProcessDropsPrivileges(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("dropping privileges requires root")
 	}
+	earlier := children(t) // routers of other tests may still be exiting
 	d := newFakeDaemon(t)
 	d.serve(startUpstream(t, respondWith("hello")))
 	if status, text := d.get(d.client(false), "http://"+host); status != 200 || text != "hello" {
@@ -191,7 +177,11 @@ func TestProcessDropsPrivileges(t *testing.T) {
 	if err != nil || len(replies) != 1 {
 		t.Fatal(len(replies), err)
 	}
-	for _, pid := range children(t) {
+	pids := slices.DeleteFunc(children(t), func(pid string) bool { return slices.Contains(earlier, pid) })
+	if len(pids) == 0 {
+		t.Fatal("the router is not a child of this process")
+	}
+	for _, pid := range pids {
 		status, err := os.ReadFile("/proc/" + pid + "/status")
 		if err != nil {
 			t.Fatal(err)

@@ -9,8 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -61,29 +60,10 @@ func TestUpstreamFailuresMapToStatusCodes(t *testing.T) {
 	}
 }
 
-// refusingAddress returns the address of a socket that is bound but not listening. It refuses
-// connections, and no other process can take its port during the test.
-func refusingAddress(t *testing.T) string {
-	t.Helper()
-	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = unix.Close(fd) })
-	if err := unix.Bind(fd, &unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
-		t.Fatal(err)
-	}
-	bound, err := unix.Getsockname(fd)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return fmt.Sprint("127.0.0.1:", bound.(*unix.SockaddrInet4).Port)
-}
-
 func TestUnreachableReplicaFailsFastOnceOutageIsOld(t *testing.T) {
 	for _, scheme := range []swarm.RouteScheme{swarm.SchemeHTTP, swarm.SchemeH2C} {
 		h := newHarness(t)
-		h.addRoute(host, func(r *swarm.Route) { r.Scheme = scheme }, refusingAddress(t))
+		h.addRoute(host, func(r *swarm.Route) { r.Scheme = scheme }, testutil.ReservePort(t).String())
 		h.current.Load().routes[0].pool.current.Load().emptySince = time.Now().Add(-replicaWaitTimeout)
 		h.onlyReplica().failingSince.Store(time.Now().Add(-replicaWaitTimeout).UnixNano())
 		if got := h.getAndRelease(); !strings.HasPrefix(got, "HTTP/1.1 502") || !strings.Contains(got, "not accepting connections") || h.onlyReplica().dialFailures.Load() != 1 {

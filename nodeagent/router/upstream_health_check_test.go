@@ -1,13 +1,16 @@
 package router
 
 import (
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -18,12 +21,7 @@ func withHealthCheck(r *swarm.Route) { r.Check = &swarm.RouteCheck{Path: "/healt
 // function starts serving the handler on that address.
 func delayedUpstream(t *testing.T, handler http.HandlerFunc) (address string, start func()) {
 	t.Helper()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address = free.Addr().String()
-	free.Close()
+	address = testutil.ReservePort(t).String()
 	return address, func() {
 		listener, err := net.Listen("tcp", address)
 		if err != nil {
@@ -33,6 +31,23 @@ func delayedUpstream(t *testing.T, handler http.HandlerFunc) (address string, st
 		s.Start()
 		t.Cleanup(s.Close)
 	}
+}
+
+// queue sends n requests and returns once all of them wait for a replica. Each response arrives on
+// the channel as its status code and body.
+func (h *harness) queue(n int) <-chan string {
+	h.t.Helper()
+	responses := make(chan string, n)
+	for range n {
+		go func() {
+			head, body, _ := strings.Cut(h.getAndRelease(), "\r\n\r\n")
+			responses <- fmt.Sprintf("%.3s %s", strings.TrimPrefix(head, "HTTP/1.1 "), body)
+		}()
+	}
+	testutil.Await(h.t, "requests to be queued", func() bool {
+		return testutil.Blocked("router.(*exchange).waitFor")+len(responses) >= n
+	})
+	return responses
 }
 
 // waitForUnhealthy blocks until n replicas of the first route are failing their health check.
@@ -60,9 +75,10 @@ func TestRequestsWaitForHealthCheckToPass(t *testing.T) {
 		address, start := delayedUpstream(t, respondWith("there"))
 		h.addRoute(host, withHealthCheck, address)
 		h.waitForUnhealthy(1)
-		time.AfterFunc(500*time.Millisecond, start)
-		if status, body := h.get(h.client(false), "http://"+host); status != 200 || body != "there" {
-			t.Errorf("got %d %q, want 200 there", status, body)
+		response := h.queue(1)
+		start()
+		if got := <-response; got != "200 there" {
+			t.Errorf("got %q, want 200 there", got)
 		}
 	})
 	t.Run("not ready", func(t *testing.T) {
@@ -74,9 +90,10 @@ func TestRequestsWaitForHealthCheckToPass(t *testing.T) {
 			}
 		}))
 		h.waitForUnhealthy(1)
-		time.AfterFunc(500*time.Millisecond, func() { ready.Store(true) })
-		if status, body := h.get(h.client(false), "http://"+host); status != 200 {
-			t.Errorf("got %d %q, want 200", status, body)
+		response := h.queue(1)
+		ready.Store(true)
+		if got := <-response; got != "200 " {
+			t.Errorf("got %q, want 200", got)
 		}
 	})
 }
@@ -94,11 +111,11 @@ func TestRollingUpdateWithHealthCheckDropsNoRequests(t *testing.T) {
 	h.waitForUnhealthy(1)
 	h.table.Targets[0].Replicas = tasks(next)
 	h.apply()
-	time.AfterFunc(500*time.Millisecond, start)
-	c := h.client(false)
+	responses := h.queue(10)
+	start()
 	for range 10 {
-		if status, body := h.get(c, "http://"+host); status != 200 || body != "next" {
-			t.Errorf("got %d %q, want 200 next", status, body)
+		if got := <-responses; got != "200 next" {
+			t.Errorf("got %q, want 200 next", got)
 		}
 	}
 }

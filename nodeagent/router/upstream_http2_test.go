@@ -170,7 +170,7 @@ func TestGRPCErrorsKeepTheirCodeBeyondStreamLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for range calls {
 		done.Go(func() {

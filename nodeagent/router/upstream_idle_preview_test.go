@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -63,11 +64,9 @@ func TestRequestWakesIdlePreview(t *testing.T) {
 		code, _, _ := h.getPreview("secret", "")
 		status <- code
 	}()
-	for start := time.Now(); !slices.Equal(h.previewsToWake(), []swarm.StackName{"pr-42-shop"}); time.Sleep(time.Millisecond) {
-		if time.Since(start) > 20*time.Second {
-			t.Fatal("request did not wake the preview")
-		}
-	}
+	testutil.Await(t, "the request to wake the preview", func() bool {
+		return slices.Equal(h.previewsToWake(), []swarm.StackName{"pr-42-shop"})
+	})
 	set(swarm.MayIdle)
 	if got := h.previewsToWake(); len(got) > 0 {
 		t.Errorf("%v still reported as waiting after it started", got)

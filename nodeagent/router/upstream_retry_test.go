@@ -15,12 +15,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // TestPostRacingIdleCloseIsNotDuplicated races requests against the upstream closing idle
 // connections. A POST that arrives just before the close fails, and every other is handled once.
 func TestPostRacingIdleCloseIsNotDuplicated(t *testing.T) {
+	t.Parallel()
 	var handled, sent atomic.Int64
 	replica := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		handled.Add(1)
@@ -57,6 +59,17 @@ func TestPostRacingIdleCloseIsNotDuplicated(t *testing.T) {
 	}
 }
 
+// ageIdleConns adds d to the idle time of the only replica's pooled connections. A negative d keeps
+// them fresh however slow the machine is.
+func (h *harness) ageIdleConns(d time.Duration) {
+	pool := &h.onlyReplica().conns
+	pool.mu.Lock()
+	defer pool.mu.Unlock()
+	for _, uc := range pool.idle {
+		uc.lastUsed -= int64(d)
+	}
+}
+
 // TestPostAvoidsStaleTLSConnection checks that the router does not reuse a connection that the
 // upstream may be about to close. Many servers have idle timeouts as short as two seconds.
 func TestPostAvoidsStaleTLSConnection(t *testing.T) {
@@ -72,13 +85,13 @@ func TestPostAvoidsStaleTLSConnection(t *testing.T) {
 	h := newHarness(t)
 	h.addRoute(host, func(r *swarm.Route) { r.Scheme = swarm.SchemeHTTPS }, replica.Listener.Addr().String())
 	for _, tt := range []struct {
-		pause time.Duration
-		want  int64
-	}{{0, 2}, {0, 2}, {maxIdleNonReplayable + maxIdleNonReplayable/2, 3}} { // the first connection only offers HTTP/2
-		time.Sleep(tt.pause)
+		idle time.Duration
+		want int64
+	}{{0, 2}, {-time.Hour, 2}, {maxIdleNonReplayable, 3}} { // the first connection only offers HTTP/2
+		h.ageIdleConns(tt.idle)
 		h.sendRaw("POST / HTTP/1.0\r\nHost: " + host + "\r\n\r\n") // returns once the connection is back in the pool
 		if n := connections.Load(); n != tt.want {
-			t.Errorf("after %s: upstream saw %d connections, want %d", tt.pause, n, tt.want)
+			t.Errorf("after %s: upstream saw %d connections, want %d", tt.idle, n, tt.want)
 		}
 	}
 }
@@ -140,34 +153,15 @@ func TestReceivedPostIsNotRetried(t *testing.T) {
 func TestRequestsWaitForReplacementReplica(t *testing.T) {
 	h := newHarness(t)
 	h.addRoute(host, nil)
-	got := make(chan string)
-	fetch := func() {
-		status, body := h.get(h.client(false), "http://"+host)
-		got <- fmt.Sprint(status, body)
-	}
-	for range 3 {
-		go fetch()
-	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := free.Addr().String()
-	free.Close()
-	time.Sleep(20 * time.Millisecond) // not needed to pass, but lets the requests start waiting
+	responses := h.queue(3)
+	address, start := delayedUpstream(t, respondWith("there"))
 	h.table.Targets[0].Replicas = tasks(address)
 	h.apply()
-	time.Sleep(20 * time.Millisecond) // likewise
-	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Skip(err) // another process took the port
-	}
-	replica := &http.Server{Handler: respondWith("there")}
-	defer replica.Close()
-	go replica.Serve(listener)
+	testutil.Await(t, "a refused connection", func() bool { return h.onlyReplica().dialFailures.Load() > 0 })
+	start()
 	for range 3 {
-		if body := <-got; body != "200there" {
-			t.Errorf("got %q, want 200there", body)
+		if got := <-responses; got != "200 there" {
+			t.Errorf("got %q, want 200 there", got)
 		}
 	}
 
@@ -245,10 +239,9 @@ func TestStreamedBodyAvoidsIdleConnection(t *testing.T) {
 		_, _ = io.Copy(io.Discard, req.Body)
 		_, _ = io.WriteString(w, req.RemoteAddr)
 	}))
-	c := h.client(false)
-	_, before := h.get(c, "http://"+host)
-	time.Sleep(2 * maxIdleStreaming)
-	resp, err := c.Post("http://"+host, "text/plain", strings.NewReader(string(testPayload(100_000))))
+	_, before, _ := strings.Cut(h.getAndRelease(), "\r\n\r\n")
+	h.ageIdleConns(maxIdleStreaming)
+	resp, err := h.client(false).Post("http://"+host, "text/plain", strings.NewReader(string(testPayload(100_000))))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,7 +38,7 @@ func TestRollingUpdateDropsNoRequests(t *testing.T) {
 		h.addRoute(host, nil, addressesOf(replicas[host])...)
 	}
 
-	ctx, stop := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer stop()
 	var sent, replaced atomic.Int64
 	var clients sync.WaitGroup

@@ -2,10 +2,10 @@ package router
 
 import (
 	"io"
-	"net"
 	"net/http"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -96,12 +96,7 @@ func TestSplitCountsOnlyFaultsOfTheReplica(t *testing.T) {
 
 func TestRefusedConnectionsCountOnlyAfterHealthCheck(t *testing.T) {
 	for checked, want := range map[bool]uint64{true: 3, false: 0} {
-		closed, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		h := newSplitHarness(t, swarm.TrafficSplit{Weight: 100, Checked: checked}, nil, startUpstream(t, respondWith("old")), closed.Addr().String())
-		closed.Close()
+		h := newSplitHarness(t, swarm.TrafficSplit{Weight: 100, Checked: checked}, nil, startUpstream(t, respondWith("old")), testutil.ReservePort(t).String())
 		for range 3 {
 			if _, body := h.get(h.client(false), "http://shop.test/"); body != "old" {
 				t.Errorf("got %q, want a retry on the old replica", body)
