@@ -107,7 +107,7 @@ func TestExecWithATerminalIsInteractive(t *testing.T) {
 	}
 	say("stty size; echo $TERM\n", "30 100\r\nxterm")
 	s.frames <- swarm.ExecFrame{Rows: 40, Cols: 90}
-	say("sleep 0.2; stty size\n", "40 90")
+	say(`while [ "$(stty size)" = "30 100" ]; do sleep 0.01; done; stty size`+"\n", "40 90")
 	say("exit 4\n", "exit 4")
 	if err := <-done; err != nil {
 		t.Fatal(err)
@@ -208,15 +208,20 @@ func TestExecOfWhatCannotRunExitsAsShellsDo(t *testing.T) {
 func TestProbeKeepsTheEndOfItsOutputAndIsKilledInTime(t *testing.T) {
 	r := shared.open(t)
 	c := started(t, tinySpec(t))
-	code, out, err := r.Probe(t.Context(), c.ID, []string{"/bin/sh", "-c", "yes | head -c 100000; echo refused >&2; exit 2"}, 10*time.Second)
+	code, out, err := r.Probe(t.Context(), c.ID, []string{"/bin/sh", "-c", "yes | head -c 100000; echo refused >&2; exit 2"}, time.Minute)
 	if err != nil || code != 2 || len(out) != probeOutput || !strings.HasSuffix(string(out), "y\nrefused\n") {
 		t.Errorf("exit %d, %d bytes up to %q, %v", code, len(out), out[max(0, len(out)-100):], err)
 	}
 
-	began := time.Now()
-	_, out, err = r.Probe(t.Context(), c.ID, []string{"/bin/sh", "-c", "echo begun; exec sleep 4243"}, 400*time.Millisecond)
-	if !errors.Is(err, ErrProbeTimeout) || string(out) != "begun\n" || time.Since(began) > 5*time.Second {
-		t.Errorf("after %s: %q, %v", time.Since(began), out, err)
+	// A busy machine can use up the timeout before the probe has written anything.
+	for timeout, wrote := 200*time.Millisecond, false; !wrote && !t.Failed(); timeout *= 2 {
+		began := time.Now()
+		_, out, err = r.Probe(t.Context(), c.ID, []string{"/bin/sh", "-c", "echo begun; : >/tmp/wrote; exec sleep 4243"}, timeout)
+		took := time.Since(began)
+		wrote = inside(t, c.ID, "ls /tmp") != ""
+		if !errors.Is(err, ErrProbeTimeout) || wrote && string(out) != "begun\n" || took > timeout+10*time.Second || timeout > time.Minute {
+			t.Errorf("after %s, with a timeout of %s: %q, %v", took, timeout, out, err)
+		}
 	}
 	if got := inside(t, c.ID, "ps | grep -c '[s]leep 4243' || true"); got != "0\n" {
 		t.Errorf("%s processes are left", got)

@@ -1,15 +1,15 @@
 package runtime
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -26,12 +26,7 @@ func TestExitIsReportedBeforeCleanup(t *testing.T) {
 	d.do(order{Do: "start", Task: "shop/web"})
 	d.awaitExit(3)
 
-	if err := json.NewEncoder(d.in).Encode(order{Do: "start", Task: "shop/next"}); err != nil {
-		t.Fatal(err)
-	}
-	time.Sleep(300 * time.Millisecond) // long enough for it to start if it were not blocked
-	letGo(t, dir)
-	if d.read().Pid == 0 {
+	if d.do(order{Do: "start-blocked", Task: "shop/next", Script: dir + "/go"}).Pid == 0 {
 		t.Error("the next container is not running")
 	}
 	calls := read(t, dir+"/calls")
@@ -53,13 +48,23 @@ func TestExitIsReportedOnceAcrossDaemonCrash(t *testing.T) {
 	d.do(order{Do: "create", Task: "shop/web", Spec: spec})
 	d.do(order{Do: "start", Task: "shop/web"})
 	d.awaitExit(3)
+	testutil.Await(t, "the exit to be marked as reported", func() bool {
+		_, err := os.Stat(filepath.Join(paths{config}.dir(containerID("shop/web")), reportedFile))
+		return err == nil
+	})
 	d.kill()
 
-	time.AfterFunc(500*time.Millisecond, func() { letGo(t, dir) })
+	var release sync.WaitGroup
+	defer release.Wait()
+	release.Go(func() {
+		time.Sleep(500 * time.Millisecond) // the cleanup may end before or during the adoption
+		letGo(t, dir)
+	})
 	d = launch(t, config)
-	if duplicates := d.do(order{Do: "exits"}).Exits; len(duplicates) > 0 {
-		t.Errorf("exits reported twice: %+v", duplicates)
-	}
+	d.do(order{Do: "create", Task: "shop/next", Spec: shell(t, "exit 4")})
+	d.do(order{Do: "start", Task: "shop/next"})
+	d.awaitExit(4) // a duplicate would come first
+	d.do(order{Do: "remove", Task: "shop/next"})
 	if o := observed(t, d.do(order{Do: "list"}).All, "shop/web"); o.State != StateExited || o.Exit.Code != 3 {
 		t.Errorf("adopted container: got %+v, want exit code 3", o)
 	}
@@ -73,15 +78,19 @@ func TestExitIsReportedOnceAcrossDaemonCrash(t *testing.T) {
 // awaitExit waits until the daemon reports a container exit with the given code.
 func (d *remoteDaemon) awaitExit(code int) {
 	d.t.Helper()
-	err := eventually(func() error {
-		if exits := d.do(order{Do: "exits"}).Exits; len(exits) != 1 || exits[0].Code != code {
-			return fmt.Errorf("got exits %+v", exits)
-		}
-		return nil
-	})
-	if err != nil {
-		d.t.Fatal(err)
+	if exits := d.awaitExits(); len(exits) != 1 || exits[0].Code != code {
+		d.t.Fatalf("got exits %+v, want one with code %d", exits, code)
 	}
+}
+
+// awaitExits returns the exits that the daemon reported since the last call, once there is one.
+func (d *remoteDaemon) awaitExits() (exits []Exit) {
+	d.t.Helper()
+	testutil.Await(d.t, "an exit", func() bool {
+		exits = d.do(order{Do: "exits"}).Exits
+		return len(exits) > 0
+	})
+	return exits
 }
 
 // TestNoProcessOutlivesReportedExit includes shared PID namespaces, where the kernel does not kill

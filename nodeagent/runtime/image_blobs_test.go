@@ -33,7 +33,8 @@ func TestImportedImageIsVerifiedAndServesOnlyItsOwnBlobs(t *testing.T) {
 	blobs, err := r.ImageBlobs(ctx, manifest)
 	check(err)
 
-	const name, extra = swarm.ClusterRegistry + "/shop/web", "an attachment"
+	const name = swarm.ClusterRegistry + "/shop/web"
+	extra := "an attachment of " + string(manifest) // blobs stay in the shared runtime
 	index := fmt.Sprintf(`{"schemaVersion":2,"manifests":[{"mediaType":%q,"digest":%q,"size":%d,"platform":{"os":"linux","architecture":%q}},
 		{"mediaType":"text/plain","digest":%q,"size":%d,"platform":{"os":"unknown","architecture":"unknown"}}]}`,
 		ocispec.MediaTypeImageManifest, manifest, blobs[0].Size, runtime.GOARCH, blobOf(extra).Digest, len(extra))

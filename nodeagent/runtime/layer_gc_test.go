@@ -30,8 +30,10 @@ func TestLayerRemovedDuringGCIsFreed(t *testing.T) {
 		return mounts[0].Source
 	}
 	large, small := layerOf("gc/large.1.a"), layerOf("gc/small.1.a")
-	for i := range 30_000 { // keeps the collection busy
-		must(os.Mkdir(filepath.Join(large, strconv.Itoa(i)), 0o700))
+	file := filepath.Join(large, "file")
+	must(os.WriteFile(file, nil, 0o600))
+	for i := range 30_000 { // keeps the collection busy; unlike directories, links need no disk blocks
+		must(os.Link(file, filepath.Join(large, strconv.Itoa(i))))
 	}
 	full, err := os.Stat(large)
 	must(err)

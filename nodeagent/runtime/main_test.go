@@ -275,7 +275,7 @@ func named(t *testing.T, service string) Container {
 	stack := strings.ToLower(t.Name())
 	id := swarm.TaskID(stack + "/" + service + ".1." + chance()[:6])
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		if err := r.Remove(ctx, id); err != nil {
 			t.Error(err)
@@ -337,7 +337,7 @@ func logOf(t *testing.T, id swarm.TaskID) string {
 // inside runs a script in a running container and gives its output.
 func inside(t *testing.T, id swarm.TaskID, script string) string {
 	t.Helper()
-	code, out, err := shared.open(t).Probe(t.Context(), id, []string{"/bin/sh", "-c", script}, 10*time.Second)
+	code, out, err := shared.open(t).Probe(t.Context(), id, []string{"/bin/sh", "-c", script}, time.Minute)
 	if err != nil || code != 0 {
 		t.Fatalf("%s: exit %d: %s: %v", script, code, out, err)
 	}

@@ -17,6 +17,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -83,7 +84,7 @@ func TestCallersOfOneImageShareOneTransfer(t *testing.T) {
 			}
 		})
 	}
-	time.Sleep(100 * time.Millisecond) // let all of them ask
+	testutil.Await(t, "all callers to wait for a transfer", func() bool { return testutil.Blocked("runtime.(*pull).wait") >= 8 })
 	close(f.gate)
 	all.Wait()
 	if n := f.blobs.Load(); n != 2 { // one config, one layer

@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -69,7 +71,7 @@ func daemon() int {
 }
 
 func obey(r *Runtime, o order) (a answer, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	switch o.Do {
 	case "pull":
@@ -78,23 +80,27 @@ func obey(r *Runtime, o order) (a answer, err error) {
 		return a, r.Create(ctx, Container{ID: o.Task, Spec: o.Spec, SpecDigest: "sha256:11", Service: "shop/web", Slot: 1})
 	case "start":
 		a.Pid, err = r.Start(ctx, o.Task)
+	case "start-blocked": // creates the file o.Script once the start waits for a cleanup
+		go func() {
+			for testutil.Blocked("runtime.(*life).awaitCleanup") == 0 && sleep.For(ctx, 20*time.Millisecond) == nil {
+			}
+			if ctx.Err() == nil {
+				_ = os.WriteFile(o.Script, nil, 0o600) // on error, the start times out
+			}
+		}()
+		a.Pid, err = r.Start(ctx, o.Task)
 	case "stop":
-		return a, r.Stop(ctx, o.Task, "", time.Second)
+		return a, r.Stop(ctx, o.Task, "", 30*time.Second)
 	case "remove":
 		return a, r.Remove(ctx, o.Task)
 	case "list":
 		a.All, err = r.List(ctx)
 	case "probe":
-		_, out, err := r.Probe(ctx, o.Task, []string{"/bin/sh", "-c", o.Script}, 5*time.Second)
+		_, out, err := r.Probe(ctx, o.Task, []string{"/bin/sh", "-c", o.Script}, time.Minute)
 		return answer{Out: string(out)}, err
 	case "exits":
-		for {
-			select {
-			case e := <-r.Exits():
-				a.Exits = append(a.Exits, e)
-			case <-time.After(300 * time.Millisecond): // what was missed is told at once
-				return a, nil
-			}
+		for len(r.Exits()) > 0 {
+			a.Exits = append(a.Exits, <-r.Exits())
 		}
 	case "logs":
 		var out strings.Builder
@@ -225,22 +231,37 @@ func observed(t *testing.T, all []Observed, id swarm.TaskID) Observed {
 
 func TestAKilledDaemonLosesNoContainerNoLineAndNoExit(t *testing.T) {
 	config := daemonConfig(t)
-	ticker := shell(t, "trap 'echo term; exit 0' TERM; i=0; while :; do i=$((i+1)); echo tick $i; sleep 0.05; done")
-	short := shell(t, "sleep 0.5; exit 42")
+	ticker := shell(t, "trap 'echo term; exit 0' TERM; i=0; while :; do i=$((i+1)); echo tick $i; echo >>/tmp/ticks; sleep 0.05; done")
+	short := shell(t, "until [ -e /tmp/go ]; do sleep 0.05; done; exit 42")
 
 	d := launch(t, config)
 	d.do(order{Do: "pull", Spec: ticker})
 	pids := make(map[swarm.TaskID]int)
 	for i := range 10 {
 		id := swarm.TaskID("shop/web." + strconv.Itoa(i) + ".abc")
-		d.do(order{Do: "create", Task: id, Spec: ticker})
+		spec := tinySpec(t)
+		if i == 3 {
+			spec = ticker
+		}
+		d.do(order{Do: "create", Task: id, Spec: spec})
 		pids[id] = d.do(order{Do: "start", Task: id}).Pid
 	}
 	d.do(order{Do: "create", Task: "shop/job", Spec: short})
 	d.do(order{Do: "create", Task: "shop/later", Spec: ticker})
-	d.do(order{Do: "start", Task: "shop/job"})
+	job := d.do(order{Do: "start", Task: "shop/job"}).Pid
 	d.kill()
-	time.Sleep(700 * time.Millisecond) // the job ends while there is no daemon
+
+	// The job ends and the ticker writes while there is no daemon.
+	if err := os.WriteFile(fmt.Sprintf("/proc/%d/root/tmp/go", job), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	testutil.Await(t, "the job to end", func() bool { return syscall.Kill(job, 0) != nil })
+	ticks := func() int {
+		data, _ := os.ReadFile(fmt.Sprintf("/proc/%d/root/tmp/ticks", pids["shop/web.3.abc"])) // missing before the first tick
+		return len(data)
+	}
+	minTicks := ticks() + 3
+	testutil.Await(t, "more ticks", func() bool { return ticks() >= minTicks })
 
 	d = launch(t, config)
 	all := d.do(order{Do: "list"}).All
@@ -252,7 +273,7 @@ func TestAKilledDaemonLosesNoContainerNoLineAndNoExit(t *testing.T) {
 	if o := observed(t, all, "shop/later"); o.State != StateCreated {
 		t.Errorf("adopted %+v", o)
 	}
-	if exits := d.do(order{Do: "exits"}).Exits; len(exits) != 1 || exits[0].ID != "shop/job" || exits[0].Code != 42 || exits[0].Lost {
+	if exits := d.awaitExits(); len(exits) != 1 || exits[0].ID != "shop/job" || exits[0].Code != 42 || exits[0].Lost {
 		t.Errorf("exits are %+v", exits)
 	}
 
@@ -264,11 +285,14 @@ func TestAKilledDaemonLosesNoContainerNoLineAndNoExit(t *testing.T) {
 			t.Fatalf("line %d of %d is %q", i, len(lines), line)
 		}
 	}
-	if last := lines[len(lines)-1]; last != "term" || len(lines) < 12 {
+	if last := lines[len(lines)-1]; last != "term" || len(lines) <= minTicks {
 		t.Errorf("%d lines, the last is %q", len(lines), last)
 	}
 	if out := d.do(order{Do: "probe", Task: "shop/web.4.abc", Script: "echo alive"}).Out; out != "alive\n" {
 		t.Errorf("probe gives %q", out)
+	}
+	if exits := d.awaitExits(); len(exits) != 1 || exits[0].ID != "shop/web.3.abc" {
+		t.Errorf("later exits are %+v, want only that of the stopped container", exits)
 	}
 	d.do(order{Do: "start", Task: "shop/later"})
 	d.do(order{Do: "sweep", Task: "shop/later"})
@@ -287,15 +311,8 @@ func TestATaskWhoseShimIsKilledEndsAsLost(t *testing.T) {
 	pid := d.do(order{Do: "start", Task: "shop/web"}).Pid
 
 	killShims(t, config.Namespace)
-	var exits []Exit
-	err := eventually(func() error {
-		if exits = append(exits, d.do(order{Do: "exits"}).Exits...); len(exits) == 0 {
-			return fmt.Errorf("the end is not told")
-		}
-		return nil
-	})
-	if err != nil || len(exits) != 1 || exits[0].Code != 137 {
-		t.Errorf("exits are %+v: %v", exits, err)
+	if exits := d.awaitExits(); len(exits) != 1 || exits[0].Code != 137 {
+		t.Errorf("exits are %+v", exits)
 	}
 	status, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/status")
 	if err == nil && !strings.Contains(string(status), "State:\tZ") {

@@ -13,6 +13,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -325,11 +326,13 @@ func TestATaskWithATerminalHasOne(t *testing.T) {
 }
 
 func TestStdinStaysOpenOnlyIfAskedTo(t *testing.T) {
-	spec := shell(t, "cat; echo over")
+	spec := shell(t, "/bin/cat; echo over")
 	want(t, output(t, spec), "over")
 	spec.StdinOpen = true
 	c := started(t, spec)
-	time.Sleep(200 * time.Millisecond) // nothing is to happen
+	testutil.Await(t, "cat to wait for input", func() bool {
+		return strings.Contains(inside(t, c.ID, "cat /proc/[0-9]*/stat; true"), "(cat) S 1 ")
+	})
 	if state(t, c.ID) != StateRunning {
 		t.Errorf("log is %q", logOf(t, c.ID))
 	}

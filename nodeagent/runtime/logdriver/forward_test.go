@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/tasklog"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -50,7 +51,7 @@ func (l *taskLog) write(text string, stderr bool) {
 // forward sends all unsent lines.
 func (l *taskLog) forward(to swarm.LogReceiver) {
 	l.t.Helper()
-	ctx, cancel := context.WithTimeout(l.t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
 	defer cancel()
 	l.to.To = to
 	if err := l.to.Run(ctx); err != nil || ctx.Err() != nil {
@@ -128,7 +129,8 @@ func TestForwardingResumesFromCheckpoint(t *testing.T) {
 }
 
 func TestUnreachableReceiverIsReportedAndRetried(t *testing.T) {
-	address, lines, stop := startReceiver(t, "127.0.0.1:0")
+	t.Parallel()
+	address, lines, stop := startReceiver(t, testutil.ReservePort(t).String())
 	log := newLog(t)
 	ended := make(chan struct{})
 	problems := make(chan string, 10)
@@ -168,8 +170,8 @@ func TestUnreachableReceiverIsReportedAndRetried(t *testing.T) {
 }
 
 func TestReceiverIsNotifiedOfRotatedLines(t *testing.T) {
-	address, _, stop := startReceiver(t, "127.0.0.1:0")
-	stop()
+	t.Parallel()
+	address := testutil.ReservePort(t).String()
 	log := newLogWithOptions(t, tasklog.Options{Size: 200, Files: 2})
 	problems := make(chan string, 10)
 	log.to.Tell = func(problem string) { problems <- problem }

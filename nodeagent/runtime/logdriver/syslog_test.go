@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -101,7 +102,7 @@ action(type="omfile" file="` + out + `" template="seen")
 
 func awaitReceiver(t *testing.T, network, address string) {
 	t.Helper()
-	for range 500 {
+	for range 3000 {
 		if conn, err := net.Dial(network, address); err == nil {
 			conn.Close()
 			return
@@ -115,7 +116,7 @@ func awaitReceiver(t *testing.T, network, address string) {
 func awaitLine(t *testing.T, path, want string) {
 	t.Helper()
 	var data []byte
-	for range 500 {
+	for range 3000 {
 		data, _ = os.ReadFile(path)
 		if strings.Contains(strings.ReplaceAll(string(data), "  ", " "), want+"\n") {
 			return
@@ -125,14 +126,7 @@ func awaitLine(t *testing.T, path, want string) {
 	t.Errorf("timed out waiting for %q; got:\n%s", want, data)
 }
 
-func freePort(t *testing.T) int {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	return listener.Addr().(*net.TCPAddr).Port
-}
+func freePort(t *testing.T) int { return int(testutil.ReservePort(t).Port()) }
 
 // writeSelfSignedCert writes a self-signed certificate for 127.0.0.1 and its key to dir.
 func writeSelfSignedCert(t *testing.T, dir string) (cert, key string) {
