@@ -77,7 +77,7 @@ func TestKeysTabShowsLocksAndOnlyOperatorsSeeValues(t *testing.T) {
 	v.screenshot("keys")
 
 	v.do(chromedp.SendKeys("[name=prefix]", "config/"))
-	v.wait(20*time.Second, `document.querySelectorAll("tbody tr").length === 3`)
+	v.wait(stepTimeout, `document.querySelectorAll("tbody tr").length === 3`)
 	v.checkAccessibility("keys")
 	for key, text := range map[string]string{
 		"banner": "hunter2 " + hostileText + `\u{1b}`, "logo": "The value is binary.", "terms": "Showing the first 20,000 characters.",
@@ -90,7 +90,7 @@ func TestKeysTabShowsLocksAndOnlyOperatorsSeeValues(t *testing.T) {
 			v.screenshot("keys-value")
 		}
 		v.click("Close")
-		v.wait(20*time.Second, `!document.querySelector(".keys dialog")`)
+		v.wait(stepTimeout, `!document.querySelector(".keys dialog")`)
 	}
 	v.show("events", "get-key key=config/banner by ana")
 

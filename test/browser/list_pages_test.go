@@ -69,7 +69,7 @@ func TestListPagesAreAccessibleAndEscaped(t *testing.T) {
 		"events", "terminal/wiki/<img src=x>",
 	} {
 		v.show(page, "<img src=x")
-		v.wait(20*time.Second, `!/Loading…|No log lines/.test(document.body.innerText)`)
+		v.wait(stepTimeout, `!/Loading…|No log lines/.test(document.body.innerText)`)
 		v.expectNone(page, "main img, a[href^=javascript], [role=alert]")
 		v.checkAccessibility(page)
 	}

@@ -27,6 +27,10 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
+// stepTimeout limits each wait for the browser. It only ends a test that has failed, so it allows for
+// a busy machine.
+const stepTimeout = time.Minute
+
 // visitor drives a browser that has the web UI open.
 type visitor struct {
 	*testing.T
@@ -111,7 +115,7 @@ func (v *visitor) watchConsole() {
 
 func (v *visitor) do(steps ...chromedp.Action[chromedp.Void]) {
 	v.Helper()
-	ctx, cancel := context.WithTimeout(v.ctx, 20*time.Second)
+	ctx, cancel := context.WithTimeout(v.ctx, stepTimeout)
 	defer cancel()
 	if err := chromedp.Do(ctx, steps...); err != nil {
 		text, _ := chromedp.Run(v.ctx, chromedp.Evaluate[string]("document.body.innerText"))
@@ -137,7 +141,7 @@ func (v *visitor) wait(timeout time.Duration, condition string) {
 func (v *visitor) waitText(text string) {
 	v.Helper()
 	quoted, _ := json.Marshal(text)
-	v.wait(20*time.Second, "document.body.innerText.includes("+string(quoted)+")")
+	v.wait(stepTimeout, "document.body.innerText.includes("+string(quoted)+")")
 }
 
 // click clicks the link, button or tab with the given accessible name.
@@ -148,7 +152,7 @@ func (v *visitor) click(name string) {
 		const found = [...document.querySelectorAll("a, button")].find((each) => (each.ariaLabel ?? each.innerText).trim() === `+string(quoted)+`);
 		found?.click();
 		return Boolean(found);
-	})()`, chromedp.WithPollingTimeout(10*time.Second)))
+	})()`, chromedp.WithPollingTimeout(stepTimeout)))
 }
 
 // login creates a token with the given role and logs in with it.
@@ -164,7 +168,7 @@ func (v *visitor) login(role string) {
 	}
 	v.do(chromedp.SetValue("#token", created.Secret))
 	v.click("Log in")
-	v.wait(20*time.Second, `document.querySelector("#main h1") !== null`)
+	v.wait(stepTimeout, `document.querySelector("#main h1") !== null`)
 }
 
 // checkAccessibility runs axe-core on the current page in light mode, in dark mode and at phone
@@ -190,7 +194,7 @@ func (v *visitor) checkAccessibility(page string) {
 		for _, each := range found {
 			v.Errorf("%s, %+v: %s", page, screen, each)
 		}
-		v.do(chromedp.Poll[chromedp.Void]("document.documentElement.scrollWidth <= innerWidth", chromedp.WithPollingTimeout(10*time.Second)))
+		v.do(chromedp.Poll[chromedp.Void]("document.documentElement.scrollWidth <= innerWidth", chromedp.WithPollingTimeout(stepTimeout)))
 	}
 	v.do(setViewport(1440, 900, false))
 }
@@ -222,7 +226,7 @@ func TestDiagnoseFailedStack(t *testing.T) {
 
 func TestApprovePlanAndWatchRollout(t *testing.T) {
 	cluster := fakecluster.Example(t.Context())
-	cluster.Pull, cluster.Monitor = 2*time.Second, 3*time.Second
+	cluster.Pull, cluster.Monitor = time.Millisecond, time.Hour // the rollout stays at its first replica
 	v := visit(t, cluster)
 	v.do(chromedp.WaitVisible("#token"))
 	v.login("operator")
@@ -235,10 +239,8 @@ func TestApprovePlanAndWatchRollout(t *testing.T) {
 	v.do(chromedp.Click(chromedp.CSS("dialog button.main")))
 	v.waitText("Rolling out main@9c1b2aa")
 	v.click("Resources")
-	v.waitText("pulling ")
 	v.waitText("monitoring, ")
 	v.checkAccessibility("rollout")
-	v.waitText("running main@9c1b2aa")
 	if len(cluster.Operations) != 1 || cluster.Operations[0] != "approve plan-8d21 by ana" {
 		t.Errorf("operations = %q, want one approval", cluster.Operations)
 	}
@@ -263,7 +265,9 @@ func (v *visitor) activateByKeyboard(name string) {
 }
 
 func TestApprovePlanWithKeyboard(t *testing.T) {
-	v := visit(t, fakecluster.Example(t.Context()))
+	cluster := fakecluster.Example(t.Context())
+	cluster.Pull, cluster.Monitor = time.Millisecond, time.Millisecond
+	v := visit(t, cluster)
 	v.do(chromedp.WaitVisible("#token"))
 	v.login("operator")
 	v.activateByKeyboard("Review")
@@ -271,25 +275,37 @@ func TestApprovePlanWithKeyboard(t *testing.T) {
 	v.activateByKeyboard("Approve")
 	v.waitText("Containers that the plan replaces or removes will be stopped.")
 	v.activateByKeyboard("Approve")
-	v.waitText("Rolling out main@9c1b2aa")
+	v.waitText("running main@9c1b2aa")
 }
+
+// stepper is a context for a simulated rollout, which sleeps between its steps. Each value sent on
+// steps ends one such sleep.
+type stepper struct {
+	context.Context
+	steps chan struct{}
+}
+
+func (s stepper) Done() <-chan struct{} { return s.steps }
 
 func TestRolloutShowsReplicaProgress(t *testing.T) {
 	cluster := fakecluster.Example(t.Context())
-	cluster.Pull, cluster.Monitor = 4*time.Second, 4*time.Second
+	cluster.Pull, cluster.Monitor = time.Hour, time.Millisecond
 	v := visit(t, cluster)
 	v.do(chromedp.WaitVisible("#token"))
 	v.login("operator")
 	v.click("shop")
 	v.waitText("web.5 on")
-	go cluster.Push(t.Context(), "shop", fakecluster.Commit{ID: "b81e004", Author: "Ana", Subject: "faster search", Services: []fakecluster.Service{
+	rollout := stepper{t.Context(), make(chan struct{})}
+	t.Cleanup(func() { close(rollout.steps) })
+	go cluster.Push(rollout, "shop", fakecluster.Commit{ID: "b81e004", Author: "Ana", Subject: "faster search", Services: []fakecluster.Service{
 		{Name: "web", Image: "registry.example.org/shop/web:4.2", Replicas: 5},
 	}})
 	v.waitText("Rolling out main@b81e004")
-	v.wait(20*time.Second, `/pulling [2468]0%/.test(document.body.innerText)`) // each step lasts only a second
-	for _, text := range []string{"is still serving", "monitoring, ", "1 of 5 replicas are healthy and up to date"} {
+	for _, text := range []string{"pulling 20%", "pulling 40%", "pulling 60%", "pulling 80%", "is still serving"} {
 		v.waitText(text)
+		rollout.steps <- struct{}{}
 	}
+	v.waitText("1 of 5 replicas are healthy and up to date")
 	v.do(chromedp.Poll[chromedp.Void](`document.querySelectorAll(".replica.preparing progress").length === 1 && document.querySelectorAll(".replica.healthy").length === 4`))
 	v.screenshot("page-rollout")
 }

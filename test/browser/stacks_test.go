@@ -23,7 +23,7 @@ func (v *visitor) waitFor(selector, text string) {
 // choose selects the last option whose text starts with prefix.
 func (v *visitor) choose(prefix string) {
 	v.Helper()
-	v.wait(20*time.Second, fmt.Sprintf(`(() => {
+	v.wait(stepTimeout, fmt.Sprintf(`(() => {
 		const option = [...document.querySelectorAll("option")].findLast((each) => each.text.startsWith(%q));
 		option.selected = true;
 		return option.parentNode.dispatchEvent(new Event("change"));
