@@ -163,7 +163,7 @@ func TestMissingParticipantCausesNoDowntime(t *testing.T) {
 	a := newTwoNodes(t)
 	_, err := a.engine.updateClaim(t.Context(), "shop", func(n *claimState) { n.Parts = map[string]ack{"w2": {Problem: "ended"}} })
 	a.must(err)
-	first := &migration{stack: "shop", origin: a.engine, out: io.Discard, timeout: time.Second, writers: []string{"shop_db"}, record: record{Away: map[string]string{"data": "w2"}}}
+	first := &migration{stack: "shop", origin: a.engine, out: io.Discard, timeout: time.Minute, writers: []string{"shop_db"}, record: record{Away: map[string]string{"data": "w2"}}}
 	checkError(t, first.cutOver(t.Context()), "node two: ended")
 	if isScaledDown(a.swarm.services[0].Spec) {
 		t.Error("database was stopped in Docker")

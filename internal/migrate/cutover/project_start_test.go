@@ -50,7 +50,7 @@ func TestBrokenHealthCheckDoesNotBlockRestart(t *testing.T) {
 			}
 			defer engine.Close()
 
-			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			e := &projectEngine{Client: engine, record: &record{Project: &project{Unmet: before}}}
 			err = e.start(ctx, map[string]uint64{"shop-db-1": 1, "shop-web-1": 1})

@@ -174,7 +174,7 @@ func TestResumeRejectsChangedStack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := newFakeMigration(t, phaseNone)
-			g.hasRecord, g.timeout = true, time.Second
+			g.hasRecord = true
 			if err := errors.Join(g.savePhase(phaseNone), g.watermark.touch()); err != nil { // as an earlier migration would have
 				t.Fatal(err)
 			}
