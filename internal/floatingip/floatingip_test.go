@@ -14,7 +14,6 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/gitswarm/gitswarm/internal/floatingip/election"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -57,9 +56,15 @@ func TestHealthCheckTellsAHungProxyFromARunningOne(t *testing.T) {
 	server := httptest.NewUnstartedServer(nil)
 	defer server.Close()
 	address := server.Listener.Addr().(*net.TCPAddr).AddrPort()
-	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	if accepts(short, address) {
+	probing, cancel := context.WithCancel(t.Context())
+	go func() { // like a hung process, it keeps the connection open, until the probe has ended its side
+		defer cancel()
+		if conn, err := server.Listener.Accept(); err == nil {
+			t.Cleanup(func() { conn.Close() })
+			_, _ = io.Copy(io.Discard, conn)
+		}
+	}()
+	if accepts(probing, address) {
 		t.Error("a socket that nobody serves passed")
 	}
 	if server.Start(); !accepts(t.Context(), address) {
