@@ -185,12 +185,13 @@ func TestTellsApartWhatIsWrong(t *testing.T) {
 	s := newServer(t)
 	push(t, s.host()+"/web:1", image(t, "amd64", `{}`))
 	c := newClient(t, Config{})
-	free, err := net.Listen("tcp", "127.0.0.1:0")
+	conn, err := net.Dial("tcp", s.host())
 	if err != nil {
 		t.Fatal(err)
 	}
-	nobody := free.Addr().String()
-	free.Close()
+	defer conn.Close()
+	nobody := conn.LocalAddr().String()             // nothing can listen there while the connection is open
+	unknown := strings.Repeat("a", 64) + ".invalid" // a label that is too long for DNS, so no server is queried
 
 	for ref, c2 := range map[string]struct {
 		want error
@@ -200,7 +201,7 @@ func TestTellsApartWhatIsWrong(t *testing.T) {
 		s.host() + "/no:1":  {ErrNotFound, "has no 1"},
 		s.host() + "/web@sha256:" + strings.Repeat("ab", 32): {ErrNotFound, "push it"},
 		nobody + "/web:1":         {ErrUnreachable, "check that the registry is running"},
-		"registry.invalid/web:1":  {ErrUnreachable, "DNS"},
+		unknown + "/web:1":        {ErrUnreachable, "DNS"},
 		"UPPER/Case":              {nil, "lower case"},
 		"a b":                     {nil, "invalid image name"},
 		"":                        {nil, "invalid image name"},
@@ -234,15 +235,17 @@ func TestTellsApartWhatIsWrong(t *testing.T) {
 func TestGivesUpWhenItsCallerDoes(t *testing.T) {
 	s := newServer(t)
 	release := make(chan struct{})
-	answer := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release })
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	answer := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		cancel()
+		<-release
+	})
 	s.wrap.Store(&answer)
 	defer close(release)
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	began := time.Now()
 	_, err := newClient(t, Config{}).Resolve(ctx, s.host()+"/web:1", "linux/amd64")
-	if !errors.Is(err, context.DeadlineExceeded) || time.Since(began) > 5*time.Second {
-		t.Errorf("%v after %s", err, time.Since(began))
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want the error of the caller's context", err)
 	}
 }
 
