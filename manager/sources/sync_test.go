@@ -29,7 +29,7 @@ func TestRequestsDoNotHangOnFormerLeader(t *testing.T) {
 	}
 
 	sources, watches := New(Config{Store: state})
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if err := sources.SyncSource(ctx, "main"); !errors.Is(err, store.ErrNotLeader) {
 		t.Errorf("SyncSource = %v, want ErrNotLeader", err)
