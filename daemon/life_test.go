@@ -18,15 +18,25 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/security/identity"
+	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
+// newTestDaemon returns a daemon in no cluster. A daemon releases its port before its manager
+// listens, so the port is not one that the kernel could assign to another socket meanwhile.
+func newTestDaemon(t *testing.T) *daemon {
+	t.Helper()
+	address, err := lab.FreeAddress()
+	must(t, err)
+	return &daemon{config: Config{DataDir: t.TempDir(), RunDir: t.TempDir(), Listen: address, Log: slog.New(slog.DiscardHandler)}}
+}
+
 // beginner is a daemon that has begun a cluster on the disk and runs nothing.
 func beginner(t *testing.T) (*daemon, membership, swarm.Cluster) {
 	t.Helper()
-	d := &daemon{config: Config{DataDir: t.TempDir(), RunDir: t.TempDir(), Listen: "127.0.0.1:0", Log: slog.New(slog.DiscardHandler)}}
+	d := newTestDaemon(t)
 	place, err := d.config.place().settle("")
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +84,7 @@ func TestALeaveThatWasCutShortIsCarriedThrough(t *testing.T) {
 }
 
 func TestAJoinThatWasCutShortAsksAgainAsTheSameNode(t *testing.T) {
-	d := &daemon{config: Config{DataDir: t.TempDir(), RunDir: t.TempDir(), Listen: "127.0.0.1:0", Log: slog.New(slog.DiscardHandler)}}
+	d := newTestDaemon(t)
 	ask := func() swarm.NodeID {
 		_, csr, err := d.config.request()
 		if err != nil {
@@ -162,6 +172,7 @@ func TestAManagerThatIsDemotedAndPromotedAtOnceStartsAgain(t *testing.T) {
 }
 
 func TestAManagerThatDoesNotStartIsTriedAgainAndEndsNothing(t *testing.T) {
+	t.Parallel() // it waits for the next attempt
 	d, now, _ := beginner(t)
 	taken, err := net.Listen("tcp", now.place.Listen)
 	must(t, err)
@@ -196,9 +207,10 @@ func manage(t *testing.T, d *daemon) (stop func()) {
 }
 
 func TestNoManagerGoesOnAloneWhileTheOthersStillAgree(t *testing.T) {
+	t.Parallel() // it waits for quorumPatience
 	first, now, cluster := beginner(t)
 	first.now = now
-	second := &daemon{config: Config{DataDir: t.TempDir(), RunDir: t.TempDir(), Listen: "127.0.0.1:0", Log: slog.New(slog.DiscardHandler)}}
+	second := newTestDaemon(t)
 	stopFirst, stopSecond := manage(t, first), manage(t, second)
 	defer stopSecond()
 	defer stopFirst()
