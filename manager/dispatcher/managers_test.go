@@ -63,6 +63,12 @@ func TestOnlyTheLeaderCallsASilentNodeDownWhoeverHasItsSession(t *testing.T) {
 }
 
 func TestADrainWaitsForNodesAtEveryManager(t *testing.T) {
+	for last, where := range []string{"the leader", "a follower"} {
+		t.Run("the last node is at "+where, func(t *testing.T) { testDrainWaitsFor(t, last) })
+	}
+}
+
+func testDrainWaitsFor(t *testing.T, last int) {
 	inBubble(t, func(t *testing.T) {
 		c := newTrio(t)
 		leader, followers := c.leader(), c.followers()
@@ -81,7 +87,7 @@ func TestADrainWaitsForNodesAtEveryManager(t *testing.T) {
 		all[0].sees("task shop/web.1.a drain\nnetwork shop/default\nservice shop/web www@shop/default")
 		all[1].sees("task shop/web.2.b run\nnetwork shop/default\nservice shop/web www@shop/default")
 		all[2].sees("task shop/web.3.c run\nnetwork shop/default\nservice shop/web www@shop/default")
-		for _, p := range all {
+		for _, p := range slices.Concat(all[last+1:], all[:last+1]) {
 			time.Sleep(2 * beat) // the managers exchange what they know
 			if leader.status(web1).Drained {
 				t.Fatal("the task is called drained while a node still sends to it")
