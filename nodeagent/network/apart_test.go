@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -174,13 +173,13 @@ func newSeparateStacks(t *testing.T, six bool) *separateStacks {
 // asks connects. Who may not must not be kept waiting.
 func (d *separateStacks) asks(from, to string) func() bool {
 	return func() bool {
-		began := time.Now()
-		c, err := d.home(from).dial(from, "tcp", to)
-		if err == nil {
-			_ = c.Close()
-		} else if time.Since(began) > time.Second {
-			d.t.Errorf("%s was kept waiting for %s: %v", from, to, err)
-		}
+		err := d.home(from).withoutWaiting(from, to, func() error {
+			c, err := d.home(from).dial(from, "tcp", to)
+			if err == nil {
+				_ = c.Close()
+			}
+			return err
+		})
 		return err == nil
 	}
 }

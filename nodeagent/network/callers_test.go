@@ -3,7 +3,6 @@ package network
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -43,13 +42,9 @@ const (
 func (l *lab) reaches(want bool, from, to string) {
 	l.t.Helper()
 	for _, network := range []string{"tcp", "udp"} {
-		began := time.Now()
-		name, _, err := l.ask(from, network, to)
+		name, _, err := l.askAtOnce(from, network, to)
 		if (err == nil) != want {
 			l.t.Errorf("%s from %s to %s: %q, %v", network, from, to, name, err)
-		}
-		if time.Since(began) > time.Second {
-			l.t.Errorf("%s from %s to %s took %v", network, from, to, time.Since(began))
 		}
 	}
 }

@@ -198,21 +198,18 @@ func TestKeysAreRenewedWithoutLoss(t *testing.T) {
 	streams := []func() (int, int, time.Duration){m.stream(client, "10.20.0.12:80", patience), m.home(web(2)).stream(web(2), "10.20.0.100:80", patience)}
 
 	m.edition++
-	renewed := false
-	for round := 0; !renewed && round < 20; round++ {
+	m.eventually(func() (wrong string) {
 		m.settle()                         // the managers tell all of them what each one says
 		time.Sleep(100 * time.Millisecond) // it takes them a moment; what is under way arrives
-		renewed = true
 		for _, l := range m.hosts {
 			_, err := l.network.Check(t.Context())
 			check(t, err)
-			links := l.run("host", "ip", "-br", "link")
-			renewed = renewed && strings.Contains(links, "gsw1") && !strings.Contains(links, "gsw0")
+			if links := l.run("host", "ip", "-br", "link"); !strings.Contains(links, "gsw1") || strings.Contains(links, "gsw0") {
+				wrong = "the old conduit is still there:\n" + links
+			}
 		}
-	}
-	if !renewed {
-		t.Errorf("the old conduit is still there:\n%s", m.run("host", "ip", "-br", "link"))
-	}
+		return wrong
+	})
 	if now := m.network.Keys(); len(old) != 1 || len(now) != 1 || now[0].Public == old[0].Public || now[0].Edition != 1 {
 		t.Errorf("the keys %v became %v", old, now)
 	}
@@ -234,7 +231,11 @@ func TestARestartInterruptsEncryptedNetworksForAMoment(t *testing.T) {
 	check(t, err)
 	defer conn.Close()
 	before, own := m.picture("host"), strings.Contains(m.run("host", "ip", "-d", "link", "show", "gsw0"), "wireguard ")
-	stream := m.stream(client, "10.20.0.12:80", 50*time.Millisecond)
+	patience := 50 * time.Millisecond
+	if own {
+		patience = slow // none may be lost, so a late answer must not count as lost
+	}
+	stream := m.stream(client, "10.20.0.12:80", patience)
 
 	m.network.Close()
 	began := time.Now()

@@ -21,8 +21,10 @@ import (
 // newForwardedShop is a cluster with a shop whose port 8080 is forwarded. Its replicas take connections
 // at port 81, where they want the header.
 func newForwardedShop(t *testing.T, encrypted bool) *cluster {
-	m := newShopCluster(t, encrypted)
-	if !encrypted {
+	var m *cluster
+	if encrypted {
+		m = newShopCluster(t, true)
+	} else {
 		m = newDualStackShop(t)
 	}
 	for i := 1; i <= 3; i++ {
@@ -212,11 +214,12 @@ func TestClientsWaitForADaemonThatStartsAgain(t *testing.T) {
 			return err
 		})
 	}()
-	select {
-	case err := <-answer:
-		t.Errorf("a client was answered while nobody was there: %v", err)
-	case <-time.After(300 * time.Millisecond):
-	}
+	m.eventually(func() string {
+		if waiting := m.run("outside", "ss", "-tnH", "state", "syn-sent"); !strings.Contains(waiting, hostAt(0)+":8080") {
+			return "no client is waiting for the daemon: " + waiting
+		}
+		return ""
+	})
 	m.open()
 	m.settle()
 	if err := <-answer; err != nil {

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -90,6 +91,8 @@ type lab struct {
 	config  Config
 	ports   atomic.Int32 // that UDP sockets were given, from 10,000 on
 	build   string       // of the proxy; empty means that there is none apart from the Network
+
+	slowAnswer sync.WaitGroup // holds back upstreamServer's answer for slow.example.com
 }
 
 const (
@@ -233,6 +236,43 @@ func (l *lab) ask(where, network, address string) (name, seen string, err error)
 	}
 	defer c.Close()
 	return converse(c)
+}
+
+// withoutWaiting runs a client that must not be kept waiting, whether it is served or refused, and returns
+// its error. It fails the test if a packet got no reply. The kernel's count of repeated SYNs tells
+// that, which unlike the elapsed time does not depend on the machine's load.
+func (l *lab) withoutWaiting(where, address string, connect func() error) error {
+	l.t.Helper()
+	before := l.synRetransmits(where)
+	err := connect()
+	if repeated := l.synRetransmits(where) - before; repeated > 0 || os.IsTimeout(err) {
+		l.t.Errorf("%s was kept waiting for %s: %d repeated SYNs, %v", where, address, repeated, err)
+	}
+	return err
+}
+
+// askAtOnce is ask for a client that must not be kept waiting.
+func (l *lab) askAtOnce(where, network, address string) (name, seen string, err error) {
+	l.t.Helper()
+	err = l.withoutWaiting(where, address, func() (err error) {
+		name, seen, err = l.ask(where, network, address)
+		return err
+	})
+	return name, seen, err
+}
+
+// synRetransmits returns how many SYNs a namespace has retransmitted.
+func (l *lab) synRetransmits(where string) int {
+	l.t.Helper()
+	var text []byte
+	check(l.t, namespace.Enter(l.path(where), func() (err error) {
+		text, err = os.ReadFile("/proc/thread-self/net/netstat")
+		return err
+	}))
+	lines := strings.Split(string(text), "\n") // the names of the TCP counters, then their values
+	n, err := strconv.Atoi(strings.Fields(lines[1])[slices.Index(strings.Fields(lines[0]), "TCPSynRetrans")])
+	check(l.t, err)
+	return n
 }
 
 // converse asks the server at the other end for its name.

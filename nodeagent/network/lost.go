@@ -32,7 +32,7 @@ func (n *Network) EndLost(ctx context.Context) error {
 	absent := n.absentNodes()
 	host := n.kernel.path("")
 	_ = each(ctx, absent, func(a *absentNode) error {
-		a.answers = time.Since(a.since) < n.silenceLimit && answers(ctx, host, a.node) // later he is not called until he is up
+		a.answers = time.Since(a.since) < silenceLimit && answers(ctx, host, a.node) // later he is not called until he is up
 		return nil
 	})
 	if ctx.Err() != nil {
@@ -45,7 +45,7 @@ func (n *Network) EndLost(ctx context.Context) error {
 	down := map[swarm.NodeID]bool{}
 	for _, a := range absent {
 		if !a.answers {
-			n.silent[a.node.ID], down[a.node.ID] = a.since, time.Since(a.since) >= n.silenceLimit
+			n.silent[a.node.ID], down[a.node.ID] = a.since, time.Since(a.since) >= silenceLimit
 		}
 	}
 	return errors.Join(n.endLost(ctx, lost(n.last, down)), n.abortConnectsToRemoved(ctx))

@@ -3,6 +3,7 @@ package network
 import (
 	"errors"
 	"net"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -63,14 +64,22 @@ func loseANode(t *testing.T, m *cluster) {
 // endLost has every host call nodes that are down, for longer than one may be silent.
 func (t *cluster) endLost() {
 	t.t.Helper()
-	const limit = time.Second
-	for range 3 {
-		for _, l := range t.hosts {
-			l.network.silenceLimit = limit
-			check(t.t, l.network.EndLost(t.t.Context()))
-		}
-		time.Sleep(limit / 2)
+	var hosts sync.WaitGroup
+	for _, l := range t.hosts {
+		hosts.Go(func() {
+			for range 3 {
+				if err := l.network.EndLost(t.t.Context()); err != nil {
+					t.t.Error(err)
+				}
+				l.network.mu.Lock()
+				for node, since := range l.network.silent {
+					l.network.silent[node] = since.Add(-silenceLimit / 2)
+				}
+				l.network.mu.Unlock()
+			}
+		})
 	}
+	hosts.Wait()
 }
 
 func hasEnded(err error) bool {

@@ -72,18 +72,17 @@ type Network struct {
 	byTables  error              // why containers' tables lead to replicas, and not their sockets; nil if these do
 	frameless bool               // the kernel can't check what containers send
 
-	mu           sync.Mutex // held by Set, Check, Close and Destroy
-	last         Config
-	want         layout
-	around       *neighborhood // of the last Config
-	memory       memory
-	lost         []netip.Addr                   // whose connections were ended, see endLost
-	ended        map[netip.Addr]swarm.NetworkID // where containers were, see abortConnectsToRemoved
-	silent       map[swarm.NodeID]time.Time     // nodes that are down, and since when they answer nobody
-	silenceLimit time.Duration
-	keys         []ownKey // of this node, by edition
-	taken        int      // published ports that another program had at the last Set
-	undone       bool     // the last Set failed in part: what differs is nobody else's doing
+	mu     sync.Mutex // held by Set, Check, Close and Destroy
+	last   Config
+	want   layout
+	around *neighborhood // of the last Config
+	memory memory
+	lost   []netip.Addr                   // whose connections were ended, see endLost
+	ended  map[netip.Addr]swarm.NetworkID // where containers were, see abortConnectsToRemoved
+	silent map[swarm.NodeID]time.Time     // nodes that are down, and since when they answer nobody
+	keys   []ownKey                       // of this node, by edition
+	taken  int                            // published ports that another program had at the last Set
+	undone bool                           // the last Set failed in part: what differs is nobody else's doing
 
 	underlay        underlay                   // of the last Set
 	relays          map[swarm.NodeID]relayMode // as the probes want them
@@ -147,7 +146,7 @@ func Open(ctx context.Context, o Options) (_ *Network, err error) {
 			return nil, fmt.Errorf("open network: %w", err)
 		}
 	}
-	n := &Network{home: home, options: o, names: names{o.Prefix}, log: o.Log, ledger: newLedger(), silenceLimit: silenceLimit}
+	n := &Network{home: home, options: o, names: names{o.Prefix}, log: o.Log, ledger: newLedger()}
 	n.peersChanged = make(chan struct{}, 1)
 	n.loadPaths()
 	if n.log == nil {

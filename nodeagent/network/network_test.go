@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -127,18 +128,17 @@ func (l *lab) hammer(where, address string) (stop func() (answers, failures int6
 	for range 2 {
 		running.Go(func() {
 			for {
-				select {
-				case <-done:
-					return
-				default:
-				}
 				if _, _, err := l.ask(where, "tcp", address); err != nil {
 					failures.Add(1)
 					first.CompareAndSwap(nil, &err)
-					continue
+				} else {
+					answers.Add(1)
 				}
-				answers.Add(1)
-				time.Sleep(time.Millisecond) // leave the processors to the kernel's own work
+				select {
+				case <-done:
+					return
+				case <-time.After(time.Millisecond): // leave the processors to the kernel's own work
+				}
 			}
 		})
 	}
@@ -243,11 +243,10 @@ func TestAServiceWithoutBackendsIsRefusedAtOnce(t *testing.T) {
 		{"outside", "tcp", hostAddress + ":8080"}, {"outside", "udp", hostAddress + ":8080"}, {"host", "tcp", "127.0.0.1:8080"},
 		{"outside", "tcp", "[fd99::1]:8080"}, {"outside", "udp", "[fd99::1]:8080"}, {"host", "tcp", "[::1]:8080"},
 	} {
-		began := time.Now()
-		_, _, err := l.ask(c.from, c.network, c.to)
+		_, _, err := l.askAtOnce(c.from, c.network, c.to)
 		refused := errors.Is(err, syscall.ECONNREFUSED) || c.network == "udp" && errors.Is(err, syscall.EPERM) // so the kernel tells a local sender
-		if !refused || time.Since(began) > time.Second {
-			t.Errorf("from %s to %s %s: %v after %v", c.from, c.network, c.to, err, time.Since(began))
+		if !refused {
+			t.Errorf("from %s to %s %s: %v", c.from, c.network, c.to, err)
 		}
 	}
 
@@ -359,6 +358,28 @@ func TestTwoDaemonsShareAHost(t *testing.T) {
 	}
 }
 
+// unloadedTime returns two lower bounds for how long do would take on an otherwise idle machine:
+// this process's CPU time, to which parallel tests add, and the elapsed time during which no task
+// waited for a CPU.
+func unloadedTime(t testing.TB, do func()) (cpu, uncontended time.Duration) {
+	read := func() (cpu, contended time.Duration) {
+		var usage syscall.Rusage
+		check(t, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+		pressure, _ := os.ReadFile("/proc/pressure/cpu")
+		_, total, _ := strings.Cut(string(pressure), "total=")
+		if _, err := fmt.Sscan(total, &contended); err != nil { // no pressure stall information: only CPU time counts
+			contended = time.Duration(time.Now().UnixMicro())
+		}
+		return time.Duration(usage.Utime.Nano() + usage.Stime.Nano()), contended * time.Microsecond
+	}
+	cpuBefore, contendedBefore := read()
+	start := time.Now()
+	do()
+	elapsed := time.Since(start)
+	cpu, contended := read()
+	return cpu - cpuBefore, elapsed - (contended - contendedBefore)
+}
+
 // TestAttachingIsQuick prints what it takes; it fails only at ten times the goal.
 func TestAttachingIsQuick(t *testing.T) {
 	l := newLab(t)
@@ -367,11 +388,12 @@ func TestAttachingIsQuick(t *testing.T) {
 	l.set()
 	t.Logf("first network and two endpoints: %v", time.Since(began))
 
-	one := shop(2)
-	began = time.Now()
-	l.config = one
-	l.set()
-	single := time.Since(began)
+	set := func() time.Duration {
+		cpu, uncontended := unloadedTime(t, func() { l.set() })
+		return max(cpu, uncontended)
+	}
+	l.config = shop(2)
+	single := set()
 
 	l.config = shop(0)
 	l.config.Networks[0].Subnet = "10.20.0.0/22"
@@ -386,14 +408,10 @@ func TestAttachingIsQuick(t *testing.T) {
 		}
 		l.config.Services = append(l.config.Services, s)
 	}
-	began = time.Now()
-	l.set()
-	hundred := time.Since(began)
+	hundred := set()
 
-	began = time.Now()
 	l.config.Services[1].Backends = l.config.Services[1].Backends[:2]
-	l.set()
-	change := time.Since(began)
+	change := set()
 	began = time.Now()
 	if found, err := l.network.Check(t.Context()); err != nil || len(found) > 0 {
 		t.Errorf("differences %v, %v", found, err)

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,7 +42,7 @@ func (l *lab) restart(build string, do func()) {
 const slow = 3 * time.Second
 
 // lookups asks without a pause, by both protocols, until the returned function is
-// called. That returns how many were slow or without an answer.
+// called and it has asked 20 times. That returns how many were slow or without an answer.
 func (l *lab) lookups(where, name, want string) (stop func() (asked int, bad []string)) {
 	over, done := make(chan struct{}), make(chan struct{})
 	asked, bad := 0, []string(nil)
@@ -51,7 +53,9 @@ func (l *lab) lookups(where, name, want string) (stop func() (asked int, bad []s
 		for ; ; asked++ {
 			select {
 			case <-over:
-				return
+				if asked >= 20 {
+					return
+				}
 			case <-time.After(2 * time.Millisecond):
 			}
 			began := time.Now()
@@ -80,10 +84,14 @@ func TestNamesAreAnsweredWhateverHappensToTheDaemon(t *testing.T) {
 	l.set()
 	own, others := l.lookups(client, "web", "10.20.0.2"), l.lookups(web(1), "example.com", "192.0.2.1")
 	for i := range 20 {
-		l.restart([]string{"one", "one", "two"}[i%3], func() { time.Sleep(10 * time.Millisecond) })
+		l.restart([]string{"one", "one", "two"}[i%3], func() {
+			if got := l.lookup(client, "web", dns.TypeA); got != "NOERROR 10.20.0.2" {
+				t.Errorf("without a daemon: %s", got)
+			}
+		})
 	}
 	for what, stop := range map[string]func() (int, []string){"of its own": own, "of the outside": others} {
-		if asked, bad := stop(); len(bad) > 0 || asked < 20 {
+		if asked, bad := stop(); len(bad) > 0 {
 			t.Errorf("%d of %d look-ups %s were bad, as: %.300q", len(bad), asked, what, bad)
 		}
 	}
@@ -133,22 +141,16 @@ func TestAForwardedConversationOutlivesDaemonsAndBuilds(t *testing.T) {
 	check(t, err)
 	defer busy.Close()
 	stop := l.hammer("outside", hostAddress+":8080")
-	over, done := make(chan struct{}), make(chan int)
-	go func() {
-		said := 0
-		for ; ; said++ {
-			select {
-			case <-over:
-				done <- said
-				return
-			default:
-			}
+	var over atomic.Bool
+	var talking sync.WaitGroup
+	talking.Go(func() {
+		for said := 0; said < 20 || !over.Load(); said++ {
 			if name, _, err := converse(busy); err != nil || name != web(1) {
 				t.Errorf("after %d answers it hears %q (%v)", said, name, err)
-				<-over
+				return
 			}
 		}
-	}()
+	})
 
 	for i := range 10 {
 		l.restart([]string{"one", "two"}[i%2], func() {
@@ -157,10 +159,8 @@ func TestAForwardedConversationOutlivesDaemonsAndBuilds(t *testing.T) {
 			}
 		})
 	}
-	close(over)
-	if said := <-done; said < 20 {
-		t.Errorf("the busy one was answered %d times", said)
-	}
+	over.Store(true)
+	talking.Wait()
 	if _, _, err := converse(quiet); err != nil {
 		t.Errorf("the quiet one: %v", err)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -77,7 +78,7 @@ func (l *lab) upstreamServer() *atomic.Int64 {
 		case "silent.example.com.":
 			return
 		case "slow.example.com.":
-			time.Sleep(200 * time.Millisecond) // as long as the way is
+			l.slowAnswer.Wait()
 			reply.Answer = append(reply.Answer, &dns.A{Hdr: recordOf(q, 0), A: net.IPv4(192, 0, 2, 2)})
 		default:
 			reply.Rcode = dns.RcodeNameError
@@ -259,21 +260,33 @@ func TestAsksTheUpstreamOnceAndKeepsTheAnswer(t *testing.T) {
 }
 
 func TestEqualQuestionsAtOnceAreAskedOnce(t *testing.T) {
-	t.Parallel()
 	l := newLab(t)
 	l.config = namedConfig(t)
 	asked := l.upstreamServer()
 	l.set()
-	var clients sync.WaitGroup
+	var clients []*dns.Conn
 	for i := range 20 {
-		clients.Go(func() {
-			said, err := l.query([]string{client, web(1)}[i%2], "udp", "slow.example.com", dns.TypeA)
-			if err != nil || len(said.Answer) != 1 {
-				t.Errorf("%v, %v", said, err)
-			}
-		})
+		conn, err := l.dial([]string{client, web(1)}[i%2], "udp", "127.0.0.11:53")
+		check(t, err)
+		defer conn.Close()
+		check(t, conn.SetDeadline(time.Now().Add(time.Minute)))
+		clients = append(clients, &dns.Conn{Conn: conn})
 	}
-	clients.Wait()
+	l.slowAnswer.Add(1)
+	release := sync.OnceFunc(l.slowAnswer.Done)
+	defer release()
+	for _, c := range clients {
+		check(t, c.WriteMsg(new(dns.Msg).SetQuestion("slow.example.com.", dns.TypeA)))
+	}
+	testutil.Await(t, "all queries to wait for the upstream", func() bool {
+		return testutil.Blocked("dns.(*Upstream).ask") >= len(clients)
+	})
+	release()
+	for _, c := range clients {
+		if said, err := c.ReadMsg(); err != nil || len(said.Answer) != 1 {
+			t.Errorf("%v, %v", said, err)
+		}
+	}
 	if asked.Load() != 1 {
 		t.Errorf("asked %d times, though the answer may not be kept", asked.Load())
 	}
@@ -285,7 +298,7 @@ func TestTheNextServerIsAskedWhenOneIsSilentAndFirstFromThenOn(t *testing.T) {
 	l.config = namedConfig(t)
 	l.upstreamServer()
 	l.run("outside", "ip", "addr", "add", "10.99.0.3/24", "dev", "eth0")
-	l.run("outside", "nft", "add table ip t; add chain ip t c { type filter hook input priority 0; }; add rule ip t c ip daddr 10.99.0.3 drop")
+	l.run("outside", "nft", "add table ip t; add chain ip t c { type filter hook input priority 0; }; add rule ip t c ip daddr 10.99.0.3 counter drop")
 	l.config.Upstream = []string{"10.99.0.3", outsideAddress}
 	l.set()
 	for _, c := range []struct {
@@ -294,8 +307,11 @@ func TestTheNextServerIsAskedWhenOneIsSilentAndFirstFromThenOn(t *testing.T) {
 	}{{"example.com", 1500 * time.Millisecond}, {"nowhere.example.com", 0}} {
 		began := time.Now()
 		got := l.lookup(client, c.name, dns.TypeA)
-		if took := time.Since(began); got == "SERVFAIL" || took < c.least || took > c.least+time.Second {
+		if took := time.Since(began); got == "SERVFAIL" || took < c.least {
 			t.Errorf("%s: %s after %v", c.name, got, took)
+		}
+		if rule := l.run("outside", "nft", "list chain ip t c"); !strings.Contains(rule, "counter packets 1 ") {
+			t.Errorf("%s: want one query to the silent server in all:\n%s", c.name, rule)
 		}
 	}
 }
@@ -319,13 +335,13 @@ func TestAnswersTooLongForADatagramComeByTCP(t *testing.T) {
 }
 
 func TestASilentUpstreamIsAFailureInTime(t *testing.T) {
+	t.Parallel()
 	l := newLab(t)
 	l.config = namedConfig(t)
 	l.upstreamServer()
 	l.set()
-	began := time.Now()
-	if got := l.lookup(client, "silent.example.com", dns.TypeA); got != "SERVFAIL" || time.Since(began) > 4*time.Second {
-		t.Errorf("%s after %v", got, time.Since(began))
+	if got := l.lookup(client, "silent.example.com", dns.TypeA); got != "SERVFAIL" { // within a client's 5 s, or lookup fails
+		t.Errorf("got %s, want SERVFAIL", got)
 	}
 }
 

@@ -20,10 +20,13 @@ func (t *cluster) trace(port uint16) swarm.Trace {
 		target := swarm.TraceTarget{IP: fmt.Sprintf("10.20.0.%d", 10+i), Node: swarm.NodeID(nodeAt(t.where[swarm.TaskID(web(i))]))}
 		request.Targets = append(request.Targets, target)
 	}
-	began := time.Now()
-	found, err := t.network.Trace(t.t.Context(), request)
-	check(t.t, err)
-	if took := time.Since(began); took > 4*time.Second {
+	var found swarm.Trace
+	_, took := unloadedTime(t.t, func() {
+		var err error
+		found, err = t.network.Trace(t.t.Context(), request)
+		check(t.t, err)
+	})
+	if took > 4*time.Second {
 		t.t.Errorf("it took %v", took)
 	}
 	return found

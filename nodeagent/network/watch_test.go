@@ -2,6 +2,7 @@ package network
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -56,12 +57,12 @@ func TestWhatOthersChangeIsPutRightAtOnce(t *testing.T) {
 			if _, _, err := l.ask("outside", "tcp", hostAddress+":8080"); err != nil || l.network.differs(t.Context(), "") {
 				return strings.Join(c.command, " ") + " was not put right"
 			}
+			if told := l.network.Repair().Text; !strings.Contains(told, c.tells) { // it is reported after it is made
+				return fmt.Sprintf("%s: told %q, want %q", strings.Join(c.command, " "), told, c.tells)
+			}
 			return ""
 		})
 		t.Logf("%s: put right after %v", strings.Join(c.command, " "), time.Since(began))
-		if told := l.network.Repair().Text; !strings.Contains(told, c.tells) {
-			t.Errorf("%s: told %q, want %q", strings.Join(c.command, " "), told, c.tells)
-		}
 	}
 	l.eventually(func() string { // its own changes lead to one look, and that to none
 		before := looks.times.Load()
