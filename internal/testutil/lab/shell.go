@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
@@ -65,11 +66,22 @@ func (h *Host) writeTools() (requestFile string, err error) {
 		"gitswarm":  fmt.Sprintf(gitswarmScript, h.cluster.Bin, strings.Join(h.Folders(), " ")),
 		"systemctl": fmt.Sprintf(systemctlScript, requestFile),
 	} {
-		if err := os.WriteFile(filepath.Join(h.tools(), name), []byte(text), 0o755); err != nil {
+		if err := installScript(filepath.Join(h.tools(), name), text); err != nil {
 			return "", err
 		}
 	}
 	return requestFile, nil
+}
+
+// installScript leaves a script alone if it is up to date, because an earlier line may be starting it
+// in the background: it would find the file empty or busy.
+func installScript(path, text string) error {
+	syscall.ForkLock.Lock() // also keeps children from inheriting the open file, which makes it busy
+	defer syscall.ForkLock.Unlock()
+	if old, _ := os.ReadFile(path); string(old) == text {
+		return nil
+	}
+	return os.WriteFile(path, []byte(text), 0o755)
 }
 
 // serveSystemctl handles systemctl requests until ctx is done.
