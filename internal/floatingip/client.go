@@ -39,7 +39,8 @@ type Config struct {
 	Options Options
 	Log     *slog.Logger
 
-	CloseKeepAlives func() error // makes the reverse proxy's clients reconnect, without failing a request
+	CloseKeepAlives func() error        // makes the reverse proxy's clients reconnect, without failing a request
+	Crashed         func(output []byte) // see supervisor.Config
 }
 
 // Client controls the process from the daemon. The process runs only on members of the election.
@@ -58,6 +59,7 @@ type Client struct {
 func Open(config Config) (*Client, error) {
 	keeper, err := supervisor.Open(supervisor.Config{
 		Dir: config.Dir, Arguments: []string{Argument}, Build: supervisor.Build(), Log: config.Log.With("process", Argument),
+		Crashed: config.Crashed,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open floating IP: %w", err)

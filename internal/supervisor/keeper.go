@@ -28,6 +28,10 @@ type Config struct {
 	Service   func() Service // required without Arguments: it does the work in this process, until Close
 	Build     string         // a process of another one is replaced, see Build
 	Log       *slog.Logger   // required
+
+	// Crashed is optional. It gets the stderr, which may be empty, of a process that has died or hung.
+	// It must not call the Keeper.
+	Crashed func(output []byte)
 }
 
 // Keeper is the daemon's part.
@@ -55,7 +59,7 @@ func Open(c Config) (*Keeper, error) {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create proxy directory: %w", err)
 	}
-	found, err := find(c.Dir)
+	found, err := find(c.Dir, k.reportStack)
 	if err != nil {
 		return nil, fmt.Errorf("find running proxy: %w", err)
 	}
@@ -75,6 +79,7 @@ func (k *Keeper) adopt(r *remote) {
 	}
 	if err != nil {
 		k.config.Log.Warn("killing unresponsive proxy", "socket", r.path, "err", err)
+		k.reportCrash(r)
 		r.kill()
 		return
 	}
@@ -168,6 +173,7 @@ func (k *Keeper) remove(names ...string) {
 	}
 	if _, err := k.now.ask(message{Do: serve, Closed: served}); err != nil {
 		k.config.Log.Warn("proxy failed to close sockets; restarting it", "err", err)
+		k.reportCrash(k.now)
 		k.now.kill()
 	}
 }
@@ -202,6 +208,7 @@ func (k *Keeper) serve() error {
 			return fmt.Errorf("configure proxy: %w", err)
 		}
 		if err != nil {
+			k.reportCrash(k.now)
 			k.now.kill()
 			k.now = nil
 		}
@@ -212,6 +219,7 @@ func (k *Keeper) serve() error {
 			return errors.Join(err, failed)
 		}
 		if err := started.serve(table, k.sockets); err != nil {
+			k.reportStack(started.path)
 			started.kill()
 			return fmt.Errorf("configure proxy: %w", err)
 		}
@@ -221,6 +229,7 @@ func (k *Keeper) serve() error {
 	for _, r := range k.former {
 		if err := k.succeed(r); err != nil {
 			k.config.Log.Warn("killing previous proxy and dropping its connections", "pid", r.pid(), "err", err)
+			k.reportStack(r.path)
 			r.kill()
 		}
 	}
@@ -242,6 +251,7 @@ func (k *Keeper) tellStaying(change []byte) {
 		}
 		if err != nil {
 			r.hangUp()
+			k.reportStack(r.path)
 			r.forgetEnded()
 			continue
 		}
@@ -334,6 +344,7 @@ func (k *Keeper) replace(died *remote) (again bool) {
 	defer k.mu.Unlock()
 	if k.now == died {
 		k.now = nil
+		k.reportCrash(died)
 		k.config.Log.Warn("proxy exited; restarting it", "pid", died.pid(), "said", died.lastWords())
 	}
 	if k.closed || k.now != nil || k.table == nil {

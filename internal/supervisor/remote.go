@@ -26,6 +26,7 @@ type remote struct {
 	over    chan struct{}   // closed once the process has ended
 	timeout time.Duration   // for a response; 0 means patience
 	hung    atomic.Bool     // it was killed by the watchdog
+	crashed bool            // Config.Crashed was called; guarded by Keeper.mu
 }
 
 const (
@@ -35,8 +36,8 @@ const (
 	endingTime = 3 * time.Second
 )
 
-// find connects to all processes that serve.
-func find(dir string) ([]*remote, error) {
+// find connects to all processes that serve, and calls ended with the socket of each other one.
+func find(dir string, ended func(path string)) ([]*remote, error) {
 	paths, err := filepath.Glob(filepath.Join(dir, "*"+suffix))
 	if err != nil {
 		return nil, err
@@ -45,6 +46,7 @@ func find(dir string) ([]*remote, error) {
 	for _, path := range paths {
 		r, err := call(path)
 		if errors.Is(err, unix.ECONNREFUSED) {
+			ended(path)
 			forget(path)
 			continue
 		}

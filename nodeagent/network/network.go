@@ -48,6 +48,8 @@ type Options struct {
 	Proxy     []string     // arguments that have this program call proxy.Run; none means that this process does its work, until Close
 	Log       *slog.Logger // optional
 
+	ProxyCrashed func(output []byte) // optional: called when the proxy process has ended unexpectedly
+
 	build string // that tests claim to be of
 }
 
@@ -130,6 +132,7 @@ func Open(ctx context.Context, o Options) (_ *Network, err error) {
 
 	keeper, err := supervisor.Open(supervisor.Config{
 		Dir: filepath.Join(o.RunDir, "proxy"), Arguments: o.Proxy, Service: proxy.NewServer, Build: cmp.Or(o.build, supervisor.Build()), Log: cmp.Or(o.Log, slog.New(slog.DiscardHandler)),
+		Crashed: o.ProxyCrashed,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open network: %w", err)

@@ -147,6 +147,7 @@ func (r *Runtime) await(t *task, l *life) (_ Exit, ok bool) {
 // finish records an end, tells it, and then cleans up, which may take seconds on a
 // busy machine. The shim may have recorded the end already, and then knows more.
 func (r *Runtime) finish(t *task, l *life, exit Exit) {
+	r.collectShimCrash(r.socket(t.cid) + shim.CrashSuffix)
 	if exit.Lost { // its shim is gone, and containerd is about to clean up
 		shim.KillGroup(r.cgroup(t.cid))
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/errdefs"
 
+	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -108,7 +109,9 @@ func (r *Runtime) clearDirs(cid string) error {
 	if err := unmountTask(r.runDir(cid)); err != nil {
 		return err
 	}
-	for _, path := range []string{r.socket(cid), r.relaySocket(cid), r.runDir(cid), r.dir(cid)} {
+	crashOutput := r.socket(cid) + shim.CrashSuffix
+	r.collectShimCrash(crashOutput)
+	for _, path := range []string{r.socket(cid), crashOutput, r.relaySocket(cid), r.runDir(cid), r.dir(cid)} {
 		if err := os.RemoveAll(filepath.Clean(path)); err != nil {
 			return fmt.Errorf("remove task files: %w", err)
 		}

@@ -54,6 +54,8 @@ type Config struct {
 	Runner          string          // optional: the OCI runtime for new containers, "crun", "runc" or a path; empty means crun if it works here, else runc
 	Shim            string          // optional: a binary whose main begins with Main; empty means gitswarm-shim beside this executable, or else this executable
 	TaskLog         tasklog.Options // optional: bounds of each task's log
+
+	ShimCrashed func(output []byte) // optional: gets the stack trace of a shim that has crashed
 }
 
 // Runtime is a node's containers. Its methods may be called from any
@@ -107,6 +109,7 @@ func Open(ctx context.Context, config Config) (_ *Runtime, err error) {
 	signal.Notify(ended, syscall.SIGCHLD)
 	r.work.Go(func() { r.childShims.reap(r.ctx, ended) })
 	r.childShims.find()
+	r.collectShimCrashes()
 	r.thawAll()
 	defer func() {
 		if err != nil {

@@ -48,6 +48,7 @@ func serve(arguments []string) error {
 	if err != nil {
 		return fmt.Errorf("open socket: %w", err)
 	}
+	keepCrashOutput(listener.Addr().String())
 
 	signals := make(chan os.Signal, 32)
 	signal.Notify(signals, unix.SIGCHLD, unix.SIGTERM, unix.SIGINT, unix.SIGPIPE)
@@ -94,6 +95,18 @@ func inherit() (net.Listener, error) {
 	file := os.NewFile(listenerFile, "socket")
 	defer file.Close()
 	return net.FileListener(file)
+}
+
+// CrashSuffix is appended to the path of a shim's socket to name the file that receives its crash
+// output. The daemon removes both.
+const CrashSuffix = ".crash"
+
+// keepCrashOutput ignores errors, because the container matters more than the report.
+func keepCrashOutput(socket string) {
+	if file, err := os.OpenFile(socket+CrashSuffix, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600); err == nil {
+		_ = debug.SetCrashOutput(file, debug.CrashOptions{})
+		file.Close()
+	}
 }
 
 // beQuick leaves the collector out while the container is created and started,

@@ -1,0 +1,31 @@
+package supervisor
+
+import (
+	"bytes"
+	"os"
+)
+
+// reportCrash reports, once, a process that should be serving. A process's stderr is a file that the
+// daemon opened, so even one in a sandbox, or without a daemon, leaves its crash output there.
+func (k *Keeper) reportCrash(r *remote) {
+	if k.config.Crashed == nil || r.crashed || r.path == "" {
+		return
+	}
+	r.crashed = true
+	output, _ := os.ReadFile(r.path + ".log") // gone if the watchdog has killed it
+	if r.hung.Load() {
+		output = []byte(errHung.Error() + "\n")
+	}
+	k.config.Crashed(output)
+}
+
+// reportStack reports a process that may also have exited normally, if it has left a stack trace.
+func (k *Keeper) reportStack(path string) {
+	if k.config.Crashed == nil || path == "" {
+		return
+	}
+	if output, _ := os.ReadFile(path + ".log"); bytes.Contains(output, []byte("\ngoroutine ")) {
+		forget(path)
+		k.config.Crashed(output)
+	}
+}
