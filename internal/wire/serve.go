@@ -70,6 +70,7 @@ type Services struct {
 	Agents   Server             // optional
 	Managers ManagerServer      // optional: other managers alone may call it
 	Join     JoinServer         // optional: anybody may call it
+	Crashes  CrashServer        // optional
 	Refusals *identity.Refusals // optional: who is turned away is noted there
 
 	// Admit judges the caller at each call, as Port.Admit does at each
@@ -122,6 +123,9 @@ func serveNodes(ctx context.Context, listener net.Listener, services Services) e
 	}
 	if services.Join != nil {
 		s.RegisterService(&joinDescription, joins{server: services.Join, refusals: services.Refusals})
+	}
+	if services.Crashes != nil {
+		s.RegisterService(&crashDescription, services.Crashes)
 	}
 
 	return answer(ctx, s, listener)
