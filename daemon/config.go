@@ -42,6 +42,8 @@ type Config struct {
 
 	FloatingIPCommand   string // routes the floating IP to this node at a cloud provider
 	FloatingIPInterface string // empty selects the interface by its subnet
+
+	crashed chan struct{} // signals a new crash report to the running daemon; nil without one
 }
 
 // ReadLoginProxy parses the authenticating proxy settings: the header that carries the user name on

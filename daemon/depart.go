@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/crash"
 	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/internal/security/tmpfs"
 	"github.com/gitswarm/gitswarm/internal/sleep"
@@ -66,7 +67,7 @@ func (c Config) forget() error {
 	if err := atomicfile.WriteFile(c.leavingFile(), nil); err != nil {
 		return fmt.Errorf("remove cluster state: %w", err)
 	}
-	errs := []error{c.removeManager()}
+	errs := []error{c.removeManager(), crash.In(c.DataDir).Clear()}
 	for _, path := range []string{c.identityDir(), c.placeFile(), filepath.Join(c.DataDir, "agent"), c.accessDir(), filepath.Join(c.DataDir, "node"), c.requestFile(), c.removedFile(), c.floatingIPKeyFile()} {
 		errs = append(errs, removeAll(path))
 	}

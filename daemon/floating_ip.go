@@ -25,7 +25,7 @@ func openFloatingIP(c Config, node swarm.NodeID, closeKeepAlives func() error) (
 	options, _ := c.floatingIPOptions() // the daemon does not start with invalid ones
 	return floatingip.Open(floatingip.Config{
 		Node: node, Dir: filepath.Join(c.RunDir, "vip"), KeyFile: c.floatingIPKeyFile(),
-		Options: options, Log: c.Log, CloseKeepAlives: closeKeepAlives,
+		Options: options, Log: c.Log, CloseKeepAlives: closeKeepAlives, Crashed: c.crashHandler("floating-ip"),
 	})
 }
 

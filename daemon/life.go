@@ -10,14 +10,17 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/internal/build"
+	"github.com/gitswarm/gitswarm/internal/crash"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/internal/supervisor"
@@ -90,6 +93,9 @@ func Run(ctx context.Context, config Config) error {
 	if err := disableCoreDumps(); err != nil {
 		return err
 	}
+	// By default, a write to a broken stderr ends a Go program without a message, as when its log reader
+	// has exited. Unlike signal.Ignore, this is not inherited by child processes.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	next, err := newSuccessor(config.Log)
 	if err != nil {
 		return err
@@ -103,7 +109,9 @@ func Run(ctx context.Context, config Config) error {
 	if err != nil {
 		config.Log.Warn("daemon stopped with an error", "err", err)
 	}
-	return next.takeOver()
+	err = next.takeOver()
+	config.crashHandler(crash.Daemon)(crash.ErrorOutput(err))
+	return err
 }
 
 // live is Run's one build. Manager and agent meet on sockets only.
@@ -122,8 +130,22 @@ func live(ctx context.Context, config Config, next *successor, restart func()) e
 		return err
 	}
 	defer unlock()
+	config.crashed = make(chan struct{}, 1)
 	d := &daemon{config: config, successor: next, restart: restart, receivedKey: receiveUnlockKey(), changed: make(chan struct{})}
-	next.key = d.unlockKey
+	next.key, next.session = d.unlockKey, config.beginSession()
+	err = d.run(ctx)
+	if ctx.Err() == nil {
+		next.session.End(err)
+		return err
+	}
+	config.Log.Info("daemon stopped", "cause", context.Cause(ctx))
+	next.session.End(nil) // a part that was interrupted has not failed
+	return err
+}
+
+// run runs the daemon's parts until ctx ends or one of them fails.
+func (d *daemon) run(ctx context.Context) (err error) {
+	config := d.config
 	if d.now, err = d.readMembership(); err != nil {
 		return err
 	}
@@ -138,6 +160,7 @@ func live(ctx context.Context, config Config, next *successor, restart func()) e
 	group.Go(func() error { return d.serveDocker(ctx) })
 	d.runNode(ctx, group)
 	group.Go(func() error { return d.watchAddress(ctx) })
+	group.Go(func() error { return d.reportCrashes(ctx) })
 	group.Go(func() error { return d.serveMetrics(ctx) })
 	group.Go(func() error { return releaseWhenIdle(ctx, readHeap, supervisor.ReleaseMemory) })
 	config.Log.Info("daemon started", "build", build.Version().Build, "socket", config.Socket())

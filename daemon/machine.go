@@ -44,6 +44,7 @@ func openNode(ctx context.Context, config Config, lacks func(context.Context, er
 	links, err := network.Open(ctx, network.Options{
 		Dir: filepath.Join(config.DataDir, "network"), RunDir: config.RunDir, Prefix: prefix, Log: config.Log,
 		Balancing: network.Balancing(config.Balancing), API: uint16(api), Proxy: []string{proxyArgument},
+		ProxyCrashed: config.crashHandler(proxyArgument),
 	})
 	if err != nil {
 		return nil, nil, errors.Join(err, containers.Close())
@@ -55,7 +56,7 @@ func openNode(ctx context.Context, config Config, lacks func(context.Context, er
 func (c Config) containers() runtime.Config {
 	return runtime.Config{
 		Dir: c.DataDir, RunDir: c.RunDir, Namespace: "gitswarm" + c.instance(), Log: c.Log,
-		Socket: c.Containerd, Runner: c.Runtime, CredentialsFile: c.RegistryConfig,
+		Socket: c.Containerd, Runner: c.Runtime, CredentialsFile: c.RegistryConfig, ShimCrashed: c.crashHandler("shim"),
 	}
 }
 

@@ -185,7 +185,7 @@ func (m *runningManager) run(ctx context.Context, seek func(context.Context) []s
 	}
 	serving := assemble.ServeConfig{
 		Agents: agents, Nodes: m.port.For(identity.ProtocolWire), Seek: seek,
-		Services: wire.Services{Join: control, Admit: control.Admit, Enter: control.Enter, Refusals: m.port.Refusals()},
+		Services: wire.Services{Join: control, Crashes: control.Crashes(), Admit: control.Admit, Enter: control.Enter, Refusals: m.port.Refusals()},
 	}
 	forwarded := m.port.For(identity.ProtocolAPI) // before Serve, which closes connections that have no listener
 	domain, workers, kvNodes := m.port.For(identity.ProtocolDomain), m.port.For(identity.ProtocolDocker), m.port.For(identity.ProtocolKV)

@@ -25,6 +25,7 @@ const (
 func openRouter(config Config) (*router.Client, error) {
 	keeper, err := supervisor.Open(supervisor.Config{
 		Dir: filepath.Join(config.RunDir, "router"), Arguments: []string{routerArgument}, Build: supervisor.Build(), Log: config.Log,
+		Crashed: config.crashHandler(routerArgument),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open router: %w", err)

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/build"
+	"github.com/gitswarm/gitswarm/internal/crash"
 	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -41,7 +42,8 @@ var errRestart = errors.New("restarting into the new version")
 type successor struct {
 	own     string // where this daemon was started from
 	running func() (swarm.Digest, error)
-	key     func() []byte // that opens this manager's keyring; nil where none is needed
+	key     func() []byte  // that opens this manager's keyring; nil where none is needed
+	session *crash.Session // of this build
 	log     *slog.Logger
 	turn    sync.Mutex // held by whoever replaces files
 
@@ -276,6 +278,7 @@ func (s *successor) stopWithin(grace time.Duration, stop context.CancelCauseFunc
 	s.log.Info("stopping daemon to start the new version")
 	time.AfterFunc(grace, func() {
 		s.log.Warn("daemon did not stop in time; starting the new version anyway", "after", grace)
+		s.session.End(nil)
 		s.log.Error("failed to start the new version; the current one keeps running", "err", s.takeOver())
 	})
 	stop(errRestart)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -22,12 +23,15 @@ func doctorCommand(a *cli.App) *cobra.Command {
 		Use:   "doctor",
 		Short: "Check system requirements and troubleshoot this host",
 		Long: "Check that this host can run gitswarm, and print a fix for each problem found. The checks cover the\n" +
-			"kernel, container runtime, cgroups, ports, clock, disk, firewall and daemon. You can run the checks even\n" +
-			"if the daemon is stopped.\n\n" +
+			"kernel, container runtime, cgroups, ports, clock, disk, firewall, daemon and recent crashes. You can run\n" +
+			"the checks even if the daemon is stopped.\n\n" +
 			"The exit code is 1 if a check fails. Warnings do not affect the exit code.",
 		Example: "  gitswarm doctor\n  sudo gitswarm doctor -o json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if file, err := readConfig(cli.DefaultConfigFile, false); err == nil && !cmd.Flags().Changed("data-dir") {
+				dataDir = cmp.Or(file.DataDir, dataDir)
+			}
 			findings := doctor.Examine(cmd.Context(), dataDir, func(ctx context.Context) doctor.Finding { return checkDaemon(ctx, a) })
 			failed := 0
 			for _, f := range findings {
@@ -59,6 +63,9 @@ func writeFindingsOf(a *cli.App, findings []doctor.Finding) {
 			line += "  → " + a.Paint.Cyan(f.Remedy)
 		}
 		fmt.Fprintln(a.Stdout, line)
+		for detail := range strings.Lines(f.Details) {
+			fmt.Fprintln(a.Stdout, strings.TrimRight("      "+detail, " \n"))
+		}
 	}
 }
 

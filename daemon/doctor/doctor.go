@@ -5,6 +5,8 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"slices"
+	"time"
 )
 
 // Finding is the result of one check.
@@ -13,6 +15,8 @@ type Finding struct {
 	Result string `json:"result"` // ok, warn or fail
 	Text   string `json:"text"`
 	Remedy string `json:"remedy,omitempty"`
+
+	Details string `json:"details,omitempty"` // several lines, such as a stack trace
 }
 
 // Pass returns the finding for a check that succeeded.
@@ -60,5 +64,5 @@ func Examine(ctx context.Context, dataDir string, daemon func(context.Context) F
 		f.Check = c.name
 		findings = append(findings, f)
 	}
-	return append(findings, examineNetwork(dataDir)...)
+	return slices.Concat(findings, examineNetwork(dataDir), examineCrashes(dataDir, time.Now()))
 }
