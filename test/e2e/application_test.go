@@ -148,11 +148,13 @@ func (a *application) interruptExecs() {
 // SIGKILL.
 func (a *application) restartDatabaseDaemon() {
 	a.t.Helper()
+	defer a.allowSlowRestarts()()
 	h := a.hostOf("db")
 	for how, end := range map[string]func(){"stopped": h.Stop, "killed": h.Kill} {
 		a.beginPhase("the database's daemon is "+how, noFailures)
 		end()
 		must(a.t, h.StartDaemon(a.t.Context()))
+		a.until(h.Name+" has reconnected", func() bool { return a.connected(h) })
 		a.waitHealthy()
 	}
 }

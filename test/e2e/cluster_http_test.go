@@ -33,10 +33,11 @@ func TestRoutesSurviveRolloutsAndDaemonCrash(t *testing.T) {
 		{"stop-first rollout", func() { c.route("v2", "stop-first", abrupt) }},
 		{"start-first rollout", func() { c.route("v1", "start-first", abrupt) }},
 		{"daemon crash", func() {
+			defer c.allowSlowRestarts()()
 			worker := c.Hosts[managers]
 			worker.Kill()
 			must(t, worker.StartDaemon(t.Context()))
-			c.until(worker.Name+" is ready", func() bool { return c.node(c.leader(), worker).State == "ready" })
+			c.until(worker.Name+" has reconnected", func() bool { return c.connected(worker) })
 		}},
 	} {
 		visits, endUploads := c.Visit(t.Context(), httpPort), c.uploadSlowly()

@@ -57,6 +57,7 @@ func TestAnotherManagerLeadsWhenTheLeaderDiesAndNoTaskNotices(t *testing.T) {
 
 func TestWithoutAQuorumWritesAreRefusedWithTheReasonAndTasksGoOn(t *testing.T) {
 	c := calm(t)
+	defer c.allowSlowRestarts()()
 	c.deploy(5, "", "")
 	before := running(t, c.Hosts...)
 	left := c.Hosts[1]
@@ -125,10 +126,9 @@ func TestADemotedLeaderHandsOverAndTheLastManagerStays(t *testing.T) {
 // once its folder is moved away.
 func TestANodeWhoseManagerLostItsLogRunsWhatTheOthersAssign(t *testing.T) {
 	c := calm(t)
+	defer c.allowSlowRestarts()()
 	c.deploy(5, "", "")
 	before := running(t, c.Hosts...)
-	lost := func() int { return strings.Count(c.on(c.leader(), 0, "events", "-n", "1000"), " became down") }
-	lostBefore := lost()
 	leader := c.leader()
 	broken := c.others(leader)[0]
 	had := len(running(t, broken))
@@ -144,7 +144,7 @@ func TestANodeWhoseManagerLostItsLogRunsWhatTheOthersAssign(t *testing.T) {
 	c.until("its agent is back", func() bool { return c.node(leader, broken).State == "ready" })
 	c.on(leader, 0, "scale", "shop/web=15")
 	c.expectExactly(15, "every replica runs once", c.Hosts...)
-	if now := len(running(t, broken)); now <= had && lost() == lostBefore { // where daemons start slowly, the node is rightly taken for lost
+	if now := len(running(t, broken)); now <= had {
 		t.Errorf("%s runs %d of 15 replicas, and ran %d of 5, want a share of the new ones", broken.Name, now, had)
 	}
 
@@ -155,7 +155,7 @@ func TestANodeWhoseManagerLostItsLogRunsWhatTheOthersAssign(t *testing.T) {
 		text, exit := broken.Run(t.Context(), "status")
 		return exit == 0 && strings.Contains(text, "3/3 managers")
 	})
-	if n := survivors(before, running(t, c.Hosts...)); n != len(before) && lost() == lostBefore {
+	if n := survivors(before, running(t, c.Hosts...)); n != len(before) {
 		t.Errorf("%d of %d containers lived through it, want all", n, len(before))
 	}
 }

@@ -225,6 +225,25 @@ func (c *cluster) emptyShop() {
 	c.expectExactly(0, "no container runs", c.Hosts...)
 }
 
+// allowSlowRestarts lengthens the heartbeat interval until reset is called. On a busy machine, a
+// daemon can take longer to restart than the default allows, and its node is then rightly marked down.
+func (c *cluster) allowSlowRestarts() (reset func()) {
+	c.t.Helper()
+	c.on(c.leader(), 0, "cluster", "set", "--heartbeat", "4s")
+	return func() {
+		if !c.t.Failed() { // the cluster may have no leader, and is not used again
+			c.on(c.leader(), 0, "cluster", "set", "--heartbeat", "800ms")
+		}
+	}
+}
+
+// connected reports whether a node answers the managers. Its state does not tell: a node stays
+// ready through a short restart.
+func (c *cluster) connected(h *lab.Host) bool {
+	_, exit := c.leader().Run(c.t.Context(), "image", "ls", "--node", h.Name)
+	return exit == 0
+}
+
 // leader waits until there is one.
 func (c *cluster) leader() (leader *lab.Host) {
 	c.t.Helper()
