@@ -15,8 +15,8 @@ import (
 type Report struct {
 	Source  swarm.SourceID
 	Commit  *Commit
-	Problem error // for people, with the way out; the source is asked again by itself
-	At      time.Time
+	Problem error     // for people, with the way out; the source is asked again by itself
+	At      time.Time // when the fetch began: the report reflects every push before that
 }
 
 // seenEvery is how often an unchanged source is reported.
@@ -52,11 +52,12 @@ type watch struct {
 func (w *watch) run(ctx context.Context) {
 	asked := false
 	for {
+		began := time.Now()
 		commit, err := w.origin.sync(ctx, w.head, asked)
 		if ctx.Err() != nil {
 			return
 		}
-		w.tell(commit, err, time.Now(), asked)
+		w.tell(commit, err, began, asked)
 
 		again := time.NewTimer(w.pause())
 		asked = false

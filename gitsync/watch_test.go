@@ -135,3 +135,17 @@ func TestAsksAsOftenAsEverAServerThatAnswers(t *testing.T) {
 		}
 	})
 }
+
+// `gitswarm source sync` waits for a report that is dated after its request. A fetch that was in
+// flight by then may have missed the push.
+func TestReportIsDatedWhenItsFetchBegan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &script{answer: func(n int, known swarm.Revision) (*Commit, error) {
+			time.Sleep(time.Second)
+			return onCommit("aa")(n, known)
+		}}
+		if at := watched(t, s, nil, 10*time.Second)[0].At; !at.Equal(s.asked[0]) {
+			t.Errorf("the report is dated %s after its fetch began", at.Sub(s.asked[0]))
+		}
+	})
+}
