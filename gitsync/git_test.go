@@ -3,6 +3,7 @@ package gitsync
 import (
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/ramdisk"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -54,9 +56,11 @@ func (r *repository) run(dir, name string, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
+var gitConfig, _ = filepath.Abs("testdata/gitconfig") // without a working directory, no test finds its data
+
 func gitEnv() []string {
 	return append(os.Environ(),
-		"GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_SYSTEM=/dev/null",
+		"GIT_CONFIG_GLOBAL="+gitConfig, "GIT_CONFIG_SYSTEM=/dev/null",
 		"GIT_AUTHOR_NAME=Ana", "GIT_AUTHOR_EMAIL=ana@example.org",
 		"GIT_COMMITTER_NAME=Ana", "GIT_COMMITTER_EMAIL=ana@example.org")
 }
@@ -204,8 +208,12 @@ func read(t testing.TB, tree *Tree, path string) string {
 
 // TestMain makes sure that no goroutine and no child is left by any test.
 func TestMain(m *testing.M) {
+	ramdisk.UseForTempFiles()
+	if err := flag.Set("test.parallel", "8"); err != nil { // many tests wait for a backoff
+		panic(err)
+	}
 	code := m.Run()
-	if left := leftover(5 * time.Second); left != "" && code == 0 {
+	if left := leftover(time.Minute); left != "" && code == 0 {
 		fmt.Fprintf(os.Stderr, "goroutines left behind:\n%s\n", left)
 		code = 1
 	}

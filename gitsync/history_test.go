@@ -10,6 +10,7 @@ import (
 // TestWentPastFindsAncestors also looks for an ancestor that is 61 commits behind the head. Only 50
 // commits are fetched from a server without partial clone filters.
 func TestWentPastFindsAncestors(t *testing.T) {
+	t.Parallel()
 	r := divergedRepository(t, 60)
 	server := newGitServer(t, r)
 	sent := countBytes(server)

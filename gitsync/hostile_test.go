@@ -17,6 +17,7 @@ import (
 )
 
 func TestNeverFollowsARedirectToAnotherHost(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	first := r.push("one", map[string]string{"a": "1"})
 	server := newGitServer(t, r)
@@ -59,6 +60,7 @@ func TestNeverFollowsARedirectToAnotherHost(t *testing.T) {
 }
 
 func TestRefusesAPackThatIsTooLargeAndDoesNotAskAgain(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	noise := make([]byte, 3<<20)
 	_, _ = rand.Read(noise)
@@ -83,6 +85,7 @@ func TestRefusesAPackThatIsTooLargeAndDoesNotAskAgain(t *testing.T) {
 }
 
 func TestRefusesPacksThatAreNotWhole(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	first := r.push("one", map[string]string{"a": strings.Repeat("text\n", 1000)})
 	server := newGitServer(t, r)
@@ -114,6 +117,7 @@ func TestRefusesPacksThatAreNotWhole(t *testing.T) {
 }
 
 func TestFetchesOverSSHFromAKnownHost(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	first := r.push("one", map[string]string{"a": "1"})
 	server := newSSHServer(t, filepath.Dir(r.bare))
@@ -142,6 +146,7 @@ func TestFetchesOverSSHFromAKnownHost(t *testing.T) {
 }
 
 func TestRefusesSSHHostsThatAreNotKnown(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	r.push("one", map[string]string{"a": "1"})
 	server := newSSHServer(t, filepath.Dir(r.bare))
@@ -169,6 +174,7 @@ func TestRefusesSSHHostsThatAreNotKnown(t *testing.T) {
 }
 
 func TestSweepsTheObjectsOfSourcesThatAreGone(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	first := r.push("one", map[string]string{"a": "1"})
 	server := newGitServer(t, r)

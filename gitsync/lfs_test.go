@@ -75,6 +75,7 @@ func newLargeStore(server *gitServer, contents ...string) *largeStore {
 }
 
 func TestFilesOfGitLFSAreFetchedOnceWhenTheyAreRead(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	id := r.push("one", map[string]string{"a.pem": pointerTo("certificate"), "unread": pointerTo("x"), "missing": pointerTo("y"), "wrong": pointerTo("wrong")})
 	server := newGitServer(t, r)
@@ -119,6 +120,7 @@ func TestFilesOfGitLFSAreFetchedOnceWhenTheyAreRead(t *testing.T) {
 }
 
 func TestAServerWithoutGitLFSIsNamed(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	id := r.push("one", map[string]string{"a": pointerTo("certificate")})
 	server := newGitServer(t, r)
@@ -129,6 +131,7 @@ func TestAServerWithoutGitLFSIsNamed(t *testing.T) {
 }
 
 func TestCredentialsForGitLFSStayWithTheRepositorysServer(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	server := newGitServer(t, r)
 	large := newLargeStore(server, "certificate")
@@ -149,6 +152,7 @@ func TestCredentialsForGitLFSStayWithTheRepositorysServer(t *testing.T) {
 }
 
 func TestAServerOfGitLFSCannotSendUsToThisMachine(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	server := newGitServer(t, r)
 	large := newLargeStore(server, "certificate")
@@ -164,6 +168,7 @@ func TestAServerOfGitLFSCannotSendUsToThisMachine(t *testing.T) {
 }
 
 func TestAnSSHServerSaysWhereItsFilesOfGitLFSAre(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	server := newSSHServer(t, filepath.Dir(r.bare))
 	web := newGitServer(t, r)
@@ -181,6 +186,7 @@ func TestAnSSHServerSaysWhereItsFilesOfGitLFSAre(t *testing.T) {
 }
 
 func TestARepositoryOfThisMachineHasItsFilesOfGitLFS(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	id := r.push("one", map[string]string{"a": pointerTo("certificate"), "missing": pointerTo("x"), "secret": "\x00GITCRYPT\x00abc"})
 	name := largeID("certificate")

@@ -18,6 +18,7 @@ func (r *repository) source() swarm.Source {
 }
 
 func TestSeesALocalPushAtOnce(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	first := r.push("hello\n\nmore", map[string]string{"web/compose.yaml": "one"})
 	f := follow(t, New(Config{Dir: t.TempDir()}), r.source(), swarm.Credential{})
@@ -48,6 +49,7 @@ func TestSeesALocalPushAtOnce(t *testing.T) {
 }
 
 func TestFollowsForcePushesAndPackedRepositories(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	first := r.push("one", map[string]string{"a": "1"})
 	f := follow(t, New(Config{Dir: t.TempDir()}), r.source(), swarm.Credential{})
@@ -67,6 +69,7 @@ func TestFollowsForcePushesAndPackedRepositories(t *testing.T) {
 }
 
 func TestReportsADeletedRepositoryAndItsReturn(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	first := r.push("one", map[string]string{"a": "1"})
 	f := follow(t, New(Config{Dir: t.TempDir()}), r.source(), swarm.Credential{})
@@ -95,6 +98,7 @@ func TestReportsADeletedRepositoryAndItsReturn(t *testing.T) {
 }
 
 func TestReportsADeletedBranchWithThoseThatAreThere(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	first := r.push("one", map[string]string{"a": "1"})
 	r.git("push", "-q", "origin", "HEAD:dev")
@@ -108,6 +112,7 @@ func TestReportsADeletedBranchWithThoseThatAreThere(t *testing.T) {
 }
 
 func TestWatchesTheBranchThatHEADNames(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	first := r.push("one", map[string]string{"a": "1"})
 	source := r.source()
@@ -125,6 +130,7 @@ func TestWatchesTheBranchThatHEADNames(t *testing.T) {
 }
 
 func TestReportsDamageAndNeverAnEmptyTree(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ name, object string }{
 		{"tree", "HEAD^{tree}"}, {"folder", "HEAD:web"}, {"file", "HEAD:web/compose.yaml"},
 	} {
@@ -163,6 +169,7 @@ func TestReportsDamageAndNeverAnEmptyTree(t *testing.T) {
 }
 
 func TestRefusesContentThatIsNotWhatItsNameSays(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	r.push("one", map[string]string{"a": "good\n", "b": "evil\n"})
 	good, evil := r.git("rev-parse", "HEAD:a"), r.git("rev-parse", "HEAD:b")
@@ -186,6 +193,7 @@ func TestRefusesContentThatIsNotWhatItsNameSays(t *testing.T) {
 }
 
 func TestRefusesRepositoriesOfAnotherFormat(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	r.push("one", map[string]string{"a": "1"})
 	alternates := filepath.Join(r.bare, "objects/info/alternates")
@@ -215,6 +223,7 @@ func TestRefusesRepositoriesOfAnotherFormat(t *testing.T) {
 }
 
 func TestOpensAnOlderCommitForALeaderThatBegins(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	first := r.push("one", map[string]string{"a": "1"})
 	r.push("two", map[string]string{"a": "2"})
@@ -234,6 +243,7 @@ func TestOpensAnOlderCommitForALeaderThatBegins(t *testing.T) {
 }
 
 func TestReadsAWorkTreesOwnRepository(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	first := r.push("one", map[string]string{"a": "1"})
 	source := r.source()

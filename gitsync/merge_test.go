@@ -53,6 +53,7 @@ func divergedRepository(t *testing.T, between int) *repository {
 
 // TestMergeOverEveryTransport covers servers with and without partial clone filters.
 func TestMergeOverEveryTransport(t *testing.T) {
+	t.Parallel()
 	r := divergedRepository(t, 60) // deeper than the first fetch
 	server, keys := newGitServer(t, r), newSSHServer(t, filepath.Dir(r.bare))
 	sent := countBytes(server)
@@ -139,6 +140,7 @@ func expectMerged(t *testing.T, merged *Merged) {
 }
 
 func TestMergeHistoryEdgeCases(t *testing.T) {
+	t.Parallel()
 	r := divergedRepository(t, 0)
 	r.git("checkout", "-q", "--orphan", "stranger")
 	r.push("stranger", nil)

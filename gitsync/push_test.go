@@ -103,6 +103,9 @@ func TestPushCreatesAndDeletesABranch(t *testing.T) {
 
 func TestRejectedPushQuotesTheHook(t *testing.T) {
 	overHTTPAndSSH(t, func(t *testing.T, p pusher) {
+		if err := os.MkdirAll(filepath.Join(p.bare, "hooks"), 0o755); err != nil {
+			t.Fatal(err)
+		}
 		if err := os.WriteFile(filepath.Join(p.bare, "hooks/pre-receive"), []byte("#!/bin/sh\necho main is protected\nexit 1\n"), 0o755); err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 func hasCommit(report Report) bool { return report.Commit != nil }
 
 func TestFollowsTagsAndFullNamesWhereverTheRepositoryIs(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	r.push("one", map[string]string{"a": "1"})
 	r.git("tag", "light")
@@ -46,6 +47,7 @@ func TestFollowsTagsAndFullNamesWhereverTheRepositoryIs(t *testing.T) {
 }
 
 func TestSeesATagThatMoves(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	r.push("one", map[string]string{"a": "1"})
 	r.git("tag", "-a", "live", "-m", "one")
@@ -64,6 +66,7 @@ func TestSeesATagThatMoves(t *testing.T) {
 
 // TestReadsACommitByItsID as the CI of a forge names it.
 func TestReadsACommitByItsID(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	old := r.push("one", map[string]string{"a": "1"})
 	tip := r.push("two", map[string]string{"a": "2"})

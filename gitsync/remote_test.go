@@ -20,6 +20,7 @@ import (
 var tokenCredential = swarm.Credential{Password: token}
 
 func TestFetchesOverHTTPOnlyWhatIsNew(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	noise := make([]byte, 300_000)
 	_, _ = rand.Read(noise)
@@ -53,6 +54,7 @@ func TestFetchesOverHTTPOnlyWhatIsNew(t *testing.T) {
 }
 
 func TestFetchesOneChangedLineOfALongFileAsADifference(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	noise := make([]byte, 200_000)
 	_, _ = rand.Read(noise)
@@ -98,6 +100,7 @@ func diskUse(t *testing.T, dir string) (size int64) {
 }
 
 func TestGoesOnAfterARestartWithoutFetching(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	first := r.push("one", map[string]string{"a": "1"})
 	server := newGitServer(t, r)
@@ -119,6 +122,7 @@ func TestGoesOnAfterARestartWithoutFetching(t *testing.T) {
 }
 
 func TestFetchesAnewWhatTheDiskSpoilt(t *testing.T) {
+	t.Parallel()
 	for name, spoil := range map[string]func(path string) error{
 		"bit rot": func(path string) error {
 			data, err := os.ReadFile(path)
@@ -159,6 +163,7 @@ func TestFetchesAnewWhatTheDiskSpoilt(t *testing.T) {
 }
 
 func TestFetchesAnewWhatIsFoundSpoiltWhileItRuns(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	first := r.push("one", map[string]string{"a": "1"})
 	server := newGitServer(t, r)
@@ -180,6 +185,7 @@ func TestFetchesAnewWhatIsFoundSpoiltWhileItRuns(t *testing.T) {
 }
 
 func TestStaysSmallOverManyCommits(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	server := newGitServer(t, r)
 	dir := t.TempDir()
@@ -209,6 +215,7 @@ func TestStaysSmallOverManyCommits(t *testing.T) {
 }
 
 func TestFollowsAForcePushToAnotherHistoryAndBack(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	first := r.push("one", map[string]string{"a": "1"})
 	second := r.push("two", map[string]string{"a": "2"})
@@ -236,6 +243,7 @@ func TestFollowsAForcePushToAnotherHistoryAndBack(t *testing.T) {
 }
 
 func TestSaysWhatIsWrongWithARemoteAndRecovers(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	server := newGitServer(t, r)
 	source := server.source()

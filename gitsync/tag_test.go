@@ -9,6 +9,7 @@ import (
 
 // The branch points to the same commit, so the server sends the tag only if it is requested.
 func TestTagIsFetchedWhenOnlyTheTagChanges(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	r.push("one", map[string]string{"a": "1"})
 	server := newGitServer(t, r)

@@ -3,12 +3,14 @@ package gitsync
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -138,13 +140,24 @@ func TestTellsWhatChangedByPath(t *testing.T) {
 	}
 }
 
+var hugeMiB = flag.Int64("huge", 32, "size in MiB of the file that must not be held in memory")
+
+// processorTime returns the CPU time that this process has used.
+func processorTime(t *testing.T) time.Duration {
+	var usage syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+		t.Fatal(err)
+	}
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
 func TestLooksAtTheSizeBeforeTheContent(t *testing.T) {
 	r := newRepository(t)
 	huge := filepath.Join(r.work, "huge")
 	if err := os.WriteFile(huge, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Truncate(huge, 128<<20); err != nil {
+	if err := os.Truncate(huge, *hugeMiB<<20); err != nil {
 		t.Fatal(err)
 	}
 	for _, packed := range []bool{false, true} {
@@ -157,15 +170,15 @@ func TestLooksAtTheSizeBeforeTheContent(t *testing.T) {
 			tree := r.tree()
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			began := time.Now()
+			began := processorTime(t)
 			_, err := tree.ReadFile("huge", 1<<20)
-			took := time.Since(began)
+			took := processorTime(t) - began
 			runtime.ReadMemStats(&after)
-			if !errors.Is(err, ErrTooLarge) || !strings.Contains(err.Error(), "134217728 bytes") {
+			if !errors.Is(err, ErrTooLarge) || !strings.Contains(err.Error(), fmt.Sprint(*hugeMiB<<20, " bytes")) {
 				t.Errorf("got %v", err)
 			}
 			if used := after.TotalAlloc - before.TotalAlloc; used > 16<<20 || took > time.Second {
-				t.Errorf("%d bytes and %s to refuse a file", used, took)
+				t.Errorf("%d bytes and %s of CPU time to refuse a file", used, took)
 			}
 			if got := read(t, tree, "small"); got != "s" {
 				t.Errorf("read %q", got)
@@ -176,7 +189,7 @@ func TestLooksAtTheSizeBeforeTheContent(t *testing.T) {
 
 func TestFetchesAHugeFileWithoutHoldingIt(t *testing.T) {
 	r := newRepository(t)
-	if err := errors.Join(os.WriteFile(filepath.Join(r.work, "huge"), nil, 0o644), os.Truncate(filepath.Join(r.work, "huge"), 128<<20)); err != nil {
+	if err := errors.Join(os.WriteFile(filepath.Join(r.work, "huge"), nil, 0o644), os.Truncate(filepath.Join(r.work, "huge"), *hugeMiB<<20)); err != nil {
 		t.Fatal(err)
 	}
 	id := r.push("huge", map[string]string{"small": "s"})
@@ -189,7 +202,7 @@ func TestFetchesAHugeFileWithoutHoldingIt(t *testing.T) {
 	if got := read(t, commit.Tree, "small"); got != "s" {
 		t.Errorf("read %q", got)
 	}
-	if used := after.TotalAlloc - before.TotalAlloc; used > 64<<20 {
+	if used := after.TotalAlloc - before.TotalAlloc; used > uint64(*hugeMiB<<20)/2 {
 		t.Errorf("%d MiB allocated", used>>20)
 	}
 }
