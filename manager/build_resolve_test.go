@@ -21,7 +21,6 @@ func TestUpgradeBuildsNothingUntilApproved(t *testing.T) {
 	s.push(map[string]string{"shop/compose.yaml": web("1", "") + "  built: {build: .}\n", "shop/Dockerfile": "FROM scratch\n"})
 	reaches(swarm.ProblemWaiting)
 	s.stop()
-	s.stop = nil
 	refused := replaceHead(s.record("shop"), s.record("shop").Head)
 	refused.Problem = &swarm.Problem{Kind: swarm.ProblemLoad, Text: "build is not supported"}
 	s.propose(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{refused}}})
@@ -47,7 +46,6 @@ func TestLostImageIsNotTakenForADifferentRendering(t *testing.T) {
 	s.pushAndSync(map[string]string{"blog/compose.yaml": web("1", "")})
 
 	s.stop()
-	s.stop = nil
 	lost.Nodes = nil
 	s.propose(store.Command{PutImage: &lost})
 	s.config.Build = "next"

@@ -16,7 +16,6 @@ func TestMustStopListsTaskKeptAfterToleratedFailure(t *testing.T) {
 	record := s.healthy("shop")
 	failed := s.config.Store.View().Tasks("shop")[0]
 	s.stop() // stop the leader's loops
-	s.stop = func() {}
 
 	old := failed
 	old.ID, old.Spec, old.Created = "shop/web.1.old", "sha256:old", failed.Created.Add(-time.Hour)

@@ -11,14 +11,12 @@ import (
 
 func (s *site) move(from, to swarm.NodeID) {
 	s.Helper()
-	s.until("the nodes have reported their level", func(v *store.View) bool { return s.manager.canSync(v, from, to) })
 	_, err := s.manager.MoveVolume(s.Context(), "shop/store", from, to, "ana")
 	must(s.T, err)
 }
 
 func (s *site) drain(node swarm.NodeID) []string {
 	s.Helper()
-	s.until("the nodes have reported their level", func(v *store.View) bool { return s.manager.canSync(v, "n1", "w2", "w3") })
 	lines := s.manager.MoveVolumesOff(s.Context(), node, "ana")
 	must(s.T, s.manager.SetAvailability(s.Context(), node, swarm.NodeDrained, "ana"))
 	return lines

@@ -1,7 +1,6 @@
 package manager
 
 import (
-	"context"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -45,26 +44,16 @@ func total(count map[swarm.NodeID]int) (sum int) {
 }
 
 // fewest watches a stack until stopped, and tells the fewest replicas that any
-// change left it with.
+// change left it with. The agent does the watching: only its reports add replicas, so it
+// sees a gap however short that is.
 func (s *site) fewest(stack swarm.StackName) (stop func() int) {
-	ctx, cancel := context.WithCancel(s.Context())
-	least := make(chan int)
-	touched := s.config.Store.Subscribe()
-	go func() {
-		defer touched.Close()
-		fewest := total(replicas(s.config.Store.View(), stack))
-		for {
-			_, changed := touched.Take()
-			fewest = min(fewest, total(replicas(s.config.Store.View(), stack)))
-			select {
-			case <-changed:
-			case <-ctx.Done():
-				least <- fewest
-				return
-			}
-		}
-	}()
-	return func() int { cancel(); return <-least }
+	serving := func(v *store.View) int { return total(replicas(v, stack)) }
+	least := serving(s.config.Store.View())
+	s.withAgentPaused(func() { s.observe = func(v *store.View) { least = min(least, serving(v)) } })
+	return func() int {
+		s.withAgentPaused(func() { s.observe = nil })
+		return min(least, serving(s.config.Store.View()))
+	}
 }
 
 // served is a service that web's image is of, deployed as given.

@@ -52,7 +52,7 @@ func (s *site) head() string {
 // waitForStatus waits until the last commit status of the head commit has the given state and text.
 func (s *site) waitForStatus(forge *forgetest.Forge, state, text string) {
 	s.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); ; time.Sleep(20 * time.Millisecond) {
 		statuses := forge.Statuses(s.head())
 		if len(statuses) > 0 && statuses[len(statuses)-1] == (forgetest.Said{Context: "gitswarm", State: state, Text: text}) {
 			return
@@ -73,7 +73,7 @@ func (noSecrets) External(context.Context, swarm.FileKind, string) (swarm.Digest
 func TestCommitStatusIsReportedToForge(t *testing.T) {
 	s := newSite(t)
 	forge, address := s.serveOnForge("gitea")
-	s.config.Feedback = feedback.New(feedback.Config{Store: s.config.Store, Blobs: s.config.Blobs, Commits: s.config.Syncer, Secrets: noSecrets{}, Log: s.manager.log})
+	s.config.Feedback = feedback.New(feedback.Config{Store: s.config.Store, Blobs: s.config.Blobs, Commits: s.config.Syncer, Secrets: noSecrets{}, Client: s.client, Log: s.manager.log})
 	s.lead()
 	s.image("1")
 
@@ -108,14 +108,16 @@ func TestCommitStatusIsReportedToForge(t *testing.T) {
 // crashingTransport kills the leader right after the forge accepts a POST, before the leader can
 // record it.
 type crashingTransport struct {
+	next  http.RoundTripper
 	armed atomic.Bool
 	kill  func()
 	dead  chan struct{}
 }
 
 func (l *crashingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	resp, err := http.DefaultTransport.RoundTrip(r)
-	if err != nil || r.Method != http.MethodPost || resp.StatusCode >= 300 || !l.armed.Load() {
+	armed := l.armed.Load() // the test sees a POST at the forge before its response arrives here
+	resp, err := l.next.RoundTrip(r)
+	if err != nil || r.Method != http.MethodPost || resp.StatusCode >= 300 || !armed {
 		return resp, err
 	}
 	body, err := io.ReadAll(resp.Body)
@@ -127,36 +129,52 @@ func (l *crashingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // The leader is killed each time it posts a status or comment, before it can record that in the
-// Raft log.
+// Raft log. The pull request is opened after the last status, so each kind has its own failover.
 func TestFailoverSendsNoDuplicateStatusOrComment(t *testing.T) {
 	s := newSite(t)
-	transport := &crashingTransport{kill: func() { s.kill() }, dead: make(chan struct{}, 10)}
+	transport := &crashingTransport{next: s.client, kill: func() { s.kill() }, dead: make(chan struct{}, 10)}
 	s.client = transport
 	forge := s.withForge("github", "commit_status: {forge: github}\npull_requests: {comment: true, forge: github}\n")
 	s.waitForStatus(forge, "success", "stack shop is healthy")
+	awaitCrash := func(after string) {
+		t.Helper()
+		select {
+		case <-transport.dead:
+			s.stop()
+		case <-time.After(waitTimeout):
+			t.Fatalf("the leader never posted %s", after)
+		}
+	}
+
 	transport.armed.Store(true)
 	s.push(map[string]string{"shop/compose.yaml": web("2", withData)})
 	s.manager.Announce(s.source)
-	head, killed := s.head(), 0
+	head := s.head()
+	var statuses []forgetest.Said
+	for len(statuses) == 0 || statuses[len(statuses)-1].State != "success" { // a pending status may come first
+		awaitCrash("a status")
+		if statuses = forge.Statuses(head); len(slices.Compact(slices.Clone(statuses))) != len(statuses) {
+			t.Fatalf("statuses = %q, want no duplicates", statuses)
+		}
+		s.lead()
+	}
+
 	s.openPull(forge, forgetest.Pull{Number: 7}, map[string]string{"shop/compose.yaml": web("1", withData)})
-	ended := func() bool {
-		source, _ := s.config.Store.View().Source(s.source)
-		statuses := forge.Statuses(head)
-		return len(statuses) > 0 && statuses[len(statuses)-1].State == "success" && len(source.Reviews) == 1 && source.Reviews[0].Comment != 0
+	awaitCrash("a comment")
+	if source, _ := s.config.Store.View().Source(s.source); len(forge.Comments(7)) != 1 || len(source.Reviews) > 0 && source.Reviews[0].Comment != 0 {
+		t.Fatalf("comments %+v, reviews %+v; want one comment that is not recorded", forge.Comments(7), source.Reviews)
 	}
-	for end := time.Now().Add(2 * time.Minute); !ended(); {
-		select {
-		case <-transport.dead:
-			killed++
-			s.lead()
-		case <-time.After(20 * time.Millisecond):
-		}
-		if time.Now().After(end) {
-			t.Fatalf("timed out after %d failovers: statuses %q, comments %+v", killed, forge.Statuses(head), forge.Comments(7))
-		}
-	}
-	statuses := forge.Statuses(head)
-	if len(slices.Compact(slices.Clone(statuses))) != len(statuses) || len(forge.Comments(7)) != 1 || killed < 2 {
-		t.Errorf("after %d failovers: statuses %q, comments %+v; want at least 2 failovers and no duplicates", killed, statuses, forge.Comments(7))
+	transport.armed.Store(false)
+	s.lead()
+	s.until("the comment is recorded", func(v *store.View) bool {
+		source, _ := v.Source(s.source)
+		return len(source.Reviews) == 1 && source.Reviews[0].Comment != 0
+	})
+
+	s.push(map[string]string{"README.md": "read me"}) // its status comes after any duplicate
+	s.synced()
+	s.waitForStatus(forge, "success", "no stacks changed")
+	if now := forge.Statuses(head); !slices.Equal(now, statuses) || len(forge.Comments(7)) != 1 {
+		t.Errorf("statuses %q, comments %+v; want %q and one comment", now, forge.Comments(7), statuses)
 	}
 }

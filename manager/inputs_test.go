@@ -38,7 +38,6 @@ func otherCommand(stack *swarm.Stack) { stack.Services[0].Task.Command = []strin
 func (s *site) commitMeanwhile(files map[string]string) {
 	s.Helper()
 	s.stop()
-	s.stop = nil
 	s.push(files)
 }
 

@@ -60,7 +60,7 @@ func TestCommitOutcomesAreNotified(t *testing.T) {
 	waitForMessage("stack shop was refused: main@")
 	waitForMessage("privileged")
 
-	broken := strings.Replace(web("1", "    environment: {BROKEN: \"1\"}\n"), "monitor: 0s", "monitor: 5s", 1)
+	broken := strings.Replace(web("1", "    environment: {BROKEN: \"1\"}\n"), "monitor: 0s", "monitor: 1h", 1)
 	s.push(map[string]string{"shop/compose.yaml": web("1", ""), "blog/compose.yaml": broken})
 	s.synced()
 	s.until("blog is rolled back", func(v *store.View) bool {

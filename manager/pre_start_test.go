@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -210,7 +211,12 @@ func TestNewerCommitWaitsForARunningPreStartStep(t *testing.T) {
 func TestHangingPreStartFailsTheRollout(t *testing.T) {
 	s := siteWithSteps(t, "")
 	old := s.runningReplicas()
-	s.pushWeb("2", oneStep+"    x-gitswarm: {progress_deadline: 1s}\n")
+	s.pushWeb("2", oneStep+"    x-gitswarm: {progress_deadline: 1h}\n")
+	s.runningStep(0)
+	node, _ := s.config.Store.View().Node("n1")
+	_, err := s.config.Store.Propose(t.Context(), store.Command{At: time.Now().Add(2 * time.Hour), PutNode: &node})
+	must(t, err) // cluster time is now past the deadline
+	must(t, newAdvancer(s.manager.clusterState).advanceAll(t.Context(), []swarm.StackName{"shop"}))
 	if r := s.rolloutEnds(2, swarm.PhaseRolledBack); !strings.Contains(r.Why, "progress_deadline") || !r.Again.IsZero() {
 		t.Errorf("reason %q, automatic retry at %v", r.Why, r.Again)
 	}

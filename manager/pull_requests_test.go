@@ -68,7 +68,7 @@ func (s *site) addPull(forge *forgetest.Forge, pull forgetest.Pull, files map[st
 // waitForComment waits until the pull request has exactly one comment and it contains all of texts.
 func (s *site) waitForComment(forge *forgetest.Forge, number int, texts ...string) forgetest.Note {
 	s.Helper()
-	for end := time.Now().Add(3 * time.Minute); ; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); ; time.Sleep(20 * time.Millisecond) {
 		comments, missing := forge.Comments(number), ""
 		for _, text := range texts {
 			if len(comments) != 1 || !strings.Contains(comments[0].Text, text) {

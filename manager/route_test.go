@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,6 +28,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/gitsync/compose/composetest"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/internal/testutil/ramdisk"
 	"github.com/gitswarm/gitswarm/manager/blobs"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/registry"
@@ -37,6 +39,7 @@ import (
 // TestMain lets this program be the child that loads compose files.
 func TestMain(m *testing.M) {
 	composetest.LoadIfAsked()
+	ramdisk.UseForTempFiles()
 	if err := flag.Set("test.parallel", sitesAtOnce); err != nil { // the command line may say otherwise
 		panic(err)
 	}
@@ -45,7 +48,11 @@ func TestMain(m *testing.M) {
 
 // sitesAtOnce is how many tests run side by side, whatever the number of processors:
 // most of their time passes while a rollout watches its new tasks.
-const sitesAtOnce = "12"
+const sitesAtOnce = "16"
+
+// waitTimeout ends a wait for something that never happens. All sites share the CPU, and a leader
+// may back off for a minute.
+const waitTimeout = 3 * time.Minute
 
 // A site is a whole manager in this process: a real log, real blobs, a real
 // repository and a real registry. Only the nodes' agents are played.
@@ -55,10 +62,14 @@ type site struct {
 	manager  *Manager
 	stop     func()
 	kill     func()            // ends the leader, and waits for nothing
-	client   http.RoundTripper // to forges; optional
+	client   http.RoundTripper // to forges
 	repo     string
 	registry string
 	source   swarm.SourceID
+
+	agentMu  sync.Mutex        // held while the agent reads the state; guards the fields below
+	crashing swarm.Digest      // tasks with this spec fail as soon as they run
+	observe  func(*store.View) // optional; sees each state that the agent acts on
 }
 
 func newSite(t *testing.T) *site {
@@ -80,9 +91,12 @@ func newSite(t *testing.T) *site {
 	must(t, err)
 
 	s := &site{T: t, repo: filepath.Join(dir, "repo"), registry: strings.TrimPrefix(images.URL, "http://")}
+	transport := new(http.Transport) // closing any httptest.Server closes connections of the default one
+	t.Cleanup(transport.CloseIdleConnections)
+	s.client = transport
 	s.config = Config{
 		Node: "n1", Store: state, Blobs: kept, Registry: client, Syncer: gitsync.New(gitsync.Config{Dir: filepath.Join(dir, "git")}),
-		Limits: compose.Limits{Wall: time.Minute}, // a busy machine is no fault of the files
+		Limits: compose.Limits{Wall: waitTimeout}, // a busy machine is no fault of the files
 	}
 	s.git(dir, "init", "-q", "-b", "main", s.repo)
 	s.lead()
@@ -90,9 +104,9 @@ func newSite(t *testing.T) *site {
 	s.propose(store.Command{PutNode: &swarm.Node{ID: "n1", State: swarm.NodeReady, Role: "manager", Description: swarm.NodeDescription{
 		Hostname: "one", OS: "linux", Arch: "amd64", Resources: swarm.Resources{NanoCPUs: 4e9, Memory: 8 << 30},
 	}}})
-	agents, stopAgents := context.WithCancel(context.Background())
-	t.Cleanup(stopAgents)
-	go s.playAgent(agents)
+	var agent sync.WaitGroup
+	agent.Go(func() { s.playAgent(t.Context(), state) })
+	t.Cleanup(agent.Wait)
 	return s
 }
 
@@ -114,18 +128,18 @@ func (s *site) lead() {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.kill = cancel
 	ended := make(chan error, 1)
-	if s.manager == nil {
+	first := s.manager == nil
+	if s.manager = m; first {
 		go func() { m.Run(ctx); ended <- nil }()
 	} else { // the store tells of its leader once
 		go func() { ended <- m.lead(ctx) }()
 	}
-	s.manager = m
-	s.stop = func() {
+	s.stop = sync.OnceFunc(func() {
 		cancel()
 		if err := <-ended; ofTerm(err) {
 			s.Error(err)
 		}
-	}
+	})
 	s.until("a leader", func(v *store.View) bool { return v.ClusterID() != "" })
 }
 
@@ -137,25 +151,13 @@ func (s *site) propose(c store.Command) {
 }
 
 // playAgent says of each task that it has become what it was asked to be.
-func (s *site) playAgent(ctx context.Context) {
-	touched := s.config.Store.Subscribe()
+func (s *site) playAgent(ctx context.Context, state *store.Store) {
+	touched := state.Subscribe()
 	defer touched.Close()
 	for {
 		_, changed := touched.Take()
-		var report store.ReportStatus
-		for _, task := range s.config.Store.View().AllTasks() {
-			reloads := uint64(0)
-			if task.Reload != nil {
-				reloads = task.Reload.Number
-			}
-			if state := obedient(task); task.Node != "" && task.Status.State.Live() && (state != task.Status.State || reloads != task.Status.Reloads) {
-				report.Tasks = append(report.Tasks, store.TaskReport{Task: task.ID, Status: swarm.TaskStatus{
-					State: state, Drained: state == swarm.TaskHealthy && task.Desired == swarm.DesiredDrain, Reloads: reloads,
-				}})
-			}
-		}
-		if len(report.Tasks) > 0 {
-			_, _ = s.config.Store.Propose(ctx, store.Command{At: time.Now(), ReportStatus: &report}) // the test may be over
+		if report := s.agentReport(state); len(report.Tasks) > 0 {
+			_, _ = state.Propose(ctx, store.Command{At: time.Now(), ReportStatus: &report}) // the test may be over
 		}
 		select {
 		case <-ctx.Done():
@@ -163,6 +165,36 @@ func (s *site) playAgent(ctx context.Context) {
 		case <-changed:
 		}
 	}
+}
+
+func (s *site) agentReport(state *store.Store) (report store.ReportStatus) {
+	s.agentMu.Lock()
+	defer s.agentMu.Unlock()
+	view := state.View()
+	if s.observe != nil {
+		s.observe(view)
+	}
+	for _, task := range view.AllTasks() {
+		status := swarm.TaskStatus{State: obedient(task)}
+		status.Drained = status.State == swarm.TaskHealthy && task.Desired == swarm.DesiredDrain
+		if task.Reload != nil {
+			status.Reloads = task.Reload.Number
+		}
+		if s.crashing != "" && task.Spec == s.crashing && status.State == swarm.TaskHealthy {
+			status = swarm.TaskStatus{State: swarm.TaskFailed, Exit: new(1), Cause: swarm.CauseContent}
+		}
+		if task.Node != "" && task.Status.State.Live() && (status.State != task.Status.State || status.Reloads != task.Status.Reloads) {
+			report.Tasks = append(report.Tasks, store.TaskReport{Task: task.ID, Status: status})
+		}
+	}
+	return report
+}
+
+// withAgentPaused calls do. Meanwhile no new task starts, so no rollout that do begins can end.
+func (s *site) withAgentPaused(do func()) {
+	s.agentMu.Lock()
+	defer s.agentMu.Unlock()
+	do()
 }
 
 func obedient(task swarm.Task) swarm.TaskState {
@@ -205,6 +237,9 @@ func (s *site) git(dir string, args ...string) {
 	s.Helper()
 	cmd := exec.Command("git", args...)
 	cmd.Dir = dir
+	config, err := filepath.Abs("../gitsync/testdata/gitconfig")
+	must(s.T, err)
+	cmd.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL="+config)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		s.Fatalf("git %v: %v: %s", args, err, out)
 	}
@@ -226,7 +261,7 @@ func (s *site) image(tag string, exposes ...string) {
 // until waits for the state that a claim is about.
 func (s *site) until(claim string, holds func(*store.View) bool) {
 	s.Helper()
-	deadline := time.Now().Add(time.Minute)
+	deadline := time.Now().Add(waitTimeout)
 	for !holds(s.config.Store.View()) {
 		if time.Now().After(deadline) {
 			view := s.config.Store.View()
@@ -253,7 +288,7 @@ func (s *site) healthy(name swarm.StackName) swarm.StackRecord {
 
 func (s *site) synced() {
 	s.Helper()
-	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(s.Context(), waitTimeout)
 	defer cancel()
 	must(s.T, s.manager.SyncSource(ctx, s.source))
 }
@@ -290,7 +325,9 @@ func TestAStackThatWaitsForItsImageGoesOnWhateverIsAnsweredMeanwhile(t *testing.
 	s.healthy("blog")
 	s.synced() // an answer without news
 	version := s.record("shop").Version
-	time.Sleep(2500 * time.Millisecond) // it is tried again, and that is no news either
+	for range 3 { // one retry can be queued, so the third call returns after the first retry has ended
+		must(t, s.manager.watches.Retry(t.Context(), s.source))
+	}
 	if now := s.record("shop").Version; now != version {
 		t.Errorf("trying again was written down: version %d became %d", version, now)
 	}

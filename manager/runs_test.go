@@ -34,7 +34,6 @@ func TestCronJobStartsOnceAcrossFailover(t *testing.T) {
 		return !record.Due["tidy"].At.IsZero()
 	})
 	s.stop()
-	s.stop = nil
 	record := s.record("shop")
 	due := record.Due["tidy"]
 	due.At = time.Now().Add(-10 * time.Minute).UTC() // due while there was no leader

@@ -14,7 +14,6 @@ func TestStackDownEventIsNotRepeatedAfterFailover(t *testing.T) {
 	s.push(map[string]string{"shop/compose.yaml": web("1", "    restart: \"no\"\n")})
 	s.healthy("shop")
 	s.stop() // from here on, the test runs the leader's steps itself with its own clock
-	s.stop = func() {}
 	task := s.config.Store.View().Tasks("shop")[0]
 	s.propose(store.Command{ReportStatus: &store.ReportStatus{Tasks: []store.TaskReport{{Task: task.ID, Status: swarm.TaskStatus{State: swarm.TaskFailed, Message: "exited 1"}}}}})
 

@@ -105,12 +105,15 @@ func TestRotationAppliesToRolledBackRevision(t *testing.T) {
 
 func TestRotationRecoversFromBadSecret(t *testing.T) {
 	s, set := siteWithSecret(t, web("1", withToken))
-	s.push(map[string]string{"shop/compose.yaml": strings.Replace(web("1", withToken), "monitor: 0s", "monitor: 5s", 1)})
-	s.synced()
-	good := s.healthy("shop")
+	good := s.record("shop")
 
-	set("wrong")
-	s.failNextTask("shop", swarm.PhaseRolledBack)
+	s.withAgentPaused(func() {
+		set("wrong")
+		stack, err := s.manager.content(t.Context(), s.record("shop").Accepted.Content)
+		must(t, err)
+		s.crashing = stack.Services[0].Spec
+	})
+	s.rolloutEnds(2, swarm.PhaseRolledBack)
 	set("right")
 	s.waitForSecret("shop", good.Accepted.Revision, "right")
 	if now := s.record("shop"); now.Problem != nil || now.Head != now.Accepted {
@@ -151,11 +154,14 @@ func TestRollbackKeepsRotatedSecret(t *testing.T) {
 }
 
 func TestRollbackUndoesRotationInProgress(t *testing.T) {
-	s, set := siteWithSecret(t, strings.Replace(web("1", withToken), "monitor: 0s", "monitor: 2s", 1))
+	s, set := siteWithSecret(t, web("1", withToken))
 	good := s.record("shop")
-	set("wrong")
-	_, err := s.manager.Rollback(t.Context(), "shop", "", "ana")
-	must(t, err)
+	s.withAgentPaused(func() {
+		set("wrong")
+		s.rolloutEnds(2, swarm.PhaseProgressing)
+		_, err := s.manager.Rollback(t.Context(), "shop", "", "ana")
+		must(t, err)
+	})
 	s.waitForSecret("shop", good.Accepted.Revision, "one")
 }
 

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -294,7 +296,7 @@ func TestEnvironmentKeyIsScopedToEnvironment(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "no source has environment production") {
 		t.Errorf("unknown environment: got %v, want an error", err)
 	}
-	s.propose(store.Command{PutSource: &swarm.Source{ID: "src-production", URL: "https://git.example.org/shop", Environment: "production"}})
+	s.propose(store.Command{PutSource: &swarm.Source{ID: "src-production", URL: s.repo, Environment: "production"}})
 	keys, err := keyholder.Recipients(t.Context(), "production")
 	must(t, err)
 	file := encryptFor(t, keys[0].Recipient, "only in production")
@@ -381,7 +383,9 @@ func TestPlanDoesNotLeakEncryptedValues(t *testing.T) {
 	variables := encryptFor(t, keys[0].Recipient, "PASSWORD=correct-horse\n")
 	s.push(map[string]string{"shop/compose.yaml": web("1", ""), "shop/.env": variables})
 	s.healthy("shop")
-	for _, image := range []string{"x.example.org/${PASSWORD}/web:1", s.registry + "/web:${PASSWORD}", s.registry + "/${PASSWORD}:1"} {
+	broken := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer broken.Close()
+	for _, image := range []string{broken.Listener.Addr().String() + "/${PASSWORD}/web:1", s.registry + "/web:${PASSWORD}", s.registry + "/${PASSWORD}:1"} {
 		dir := t.TempDir()
 		must(t, os.Mkdir(dir+"/shop", 0o755))
 		must(t, os.WriteFile(dir+"/shop/.env", []byte(variables), 0o600))

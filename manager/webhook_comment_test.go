@@ -34,7 +34,7 @@ func TestACommentFollowsTheWebhook(t *testing.T) {
 	}
 	s.push(files)
 	for began := time.Now(); s.unready() > 0; time.Sleep(100 * time.Millisecond) {
-		if time.Since(began) > time.Minute+time.Duration(*stacksFlag)*time.Second {
+		if time.Since(began) > waitTimeout+time.Duration(*stacksFlag)*time.Second {
 			t.Fatalf("%d stacks are not healthy", s.unready())
 		}
 	}
@@ -79,7 +79,7 @@ func (s *site) webhook(control string) {
 	must(s.T, err)
 	request.Header.Set("X-Hub-Signature-256", fmt.Sprintf("sha256=%x", sum.Sum(nil)))
 	request.Header.Set("X-GitHub-Event", "pull_request")
-	resp, err := http.DefaultClient.Do(request)
+	resp, err := s.client.RoundTrip(request)
 	must(s.T, err)
 	if resp.Body.Close(); resp.StatusCode != http.StatusOK {
 		s.Fatalf("webhook returned %s, want 200", resp.Status)
