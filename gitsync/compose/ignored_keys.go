@@ -95,6 +95,9 @@ func (d *document) dedupKey(key string, item *yaml.Node) string {
 	case "volumes", "devices":
 		return cmp.Or(target, parts[min(1, len(parts)-1)])
 	case "ports":
+		if container, _, _ := strings.Cut(parts[len(parts)-1], "/"); rangeLength(container) > 1 {
+			return "" // several ports; parsing would expand all of them
+		}
 		published := under(item, "published")
 		port := []string{d.text(under(item, "host_ip")), d.text(published), target, d.text(under(item, "protocol"))}
 		if ports, err := types.ParsePortConfig(text); text != "" && err == nil && len(ports) == 1 {
