@@ -6,6 +6,7 @@ import (
 )
 
 func TestEncryptedValuesReachABuildOnlyAsSecrets(t *testing.T) {
+	w := newWorker(t)
 	for services, refused := range map[string]bool{
 		`web: {build: {args: {A: "x${TOKEN}"}}}`:                                             true,
 		`web: {build: {args: [TOKEN]}}`:                                                      true,
@@ -21,7 +22,7 @@ func TestEncryptedValuesReachABuildOnlyAsSecrets(t *testing.T) {
 		tree := withKey(t, treeOf("services: {"+services+"}\nsecrets: {token: {environment: TOKEN}}\n"), "key.txt")
 		tree.add("shop/Dockerfile", []byte("FROM scratch\n"))
 		tree.add("shop/.env", ageEncrypt(t, tree.key, "TOKEN=hunter2\nPIN=42\nMODE=production\n"))
-		_, err := Load(t.Context(), Limits{}, tree, Project{Dir: "shop"})
+		_, err := w.load(t.Context(), tree, Project{Dir: "shop"})
 		if (err != nil) != refused || refused && (!strings.Contains(err.Error(), "build.secrets") || strings.Contains(err.Error(), "hunter2")) {
 			t.Errorf("%s: got %v, want refused = %t", services, err, refused)
 		}

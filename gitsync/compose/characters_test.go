@@ -60,6 +60,7 @@ func TestContentIsMountedByteForByte(t *testing.T) {
 }
 
 func TestCharactersThatLookLikeOthersAreNamed(t *testing.T) {
+	w := newWorker(t)
 	const web = "services:\n  web:\n    image: web\n"
 	for files, want := range map[string]string{
 		"services:\n\tweb:\n\t\timage: web\n":                   "shop/compose.yaml:2: column 1: a tab where YAML needs spaces",
@@ -73,7 +74,7 @@ func TestCharactersThatLookLikeOthersAreNamed(t *testing.T) {
 		web + "    env_file: x\n-- x --\nA=\xe9\n":              "shop/x:1: services.web.env_file: column 3: the file is not UTF-8",
 		web + "    user: \xe9\n":                                "shop/compose.yaml:4: column 11: the file is not UTF-8",
 	} {
-		_, err := Load(t.Context(), Limits{}, treeOf(files), Project{Dir: "shop"})
+		_, err := w.load(t.Context(), treeOf(files), Project{Dir: "shop"})
 		if err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%q\ngot  %v\nwant %s", files, err, want)
 		}

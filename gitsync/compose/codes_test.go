@@ -11,6 +11,7 @@ import (
 )
 
 func TestFindingCodesSurviveTheLoaderProcess(t *testing.T) {
+	w := newWorker(t)
 	const web = "-- shop/compose.yaml --\nservices:\n  web:\n    image: nginx\n"
 	for name, tc := range map[string]struct {
 		files string
@@ -26,7 +27,7 @@ func TestFindingCodesSurviveTheLoaderProcess(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			project, tree, _ := story(txtar.Parse([]byte(tc.files)))
-			_, err := Load(t.Context(), Limits{}, tree, project)
+			_, err := w.load(t.Context(), tree, project)
 			rejected, ok := errors.AsType[*Error](err)
 			if !ok {
 				t.Fatalf("got %v, want a rejection", err)

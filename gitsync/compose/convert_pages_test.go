@@ -7,6 +7,7 @@ import (
 )
 
 func TestUnusablePagesAreRefusedWithTheirPosition(t *testing.T) {
+	w := newWorker(t)
 	var many []string
 	for i := range maxPages + 1 {
 		many = append(many, fmt.Sprintf("error_page: %d.html", i))
@@ -27,7 +28,7 @@ func TestUnusablePagesAreRefusedWithTheirPosition(t *testing.T) {
 		for i := range many {
 			tree.add(fmt.Sprintf("shop/%d.html", i), []byte("page"))
 		}
-		_, err := Load(t.Context(), Limits{}, withKey(t, tree, "key.txt"), Project{Dir: "shop"})
+		_, err := w.load(t.Context(), withKey(t, tree, "key.txt"), Project{Dir: "shop"})
 		if got := fmt.Sprint(err); !strings.HasPrefix(got, "shop/compose.yaml:4: ") || !strings.Contains(got, want) {
 			t.Errorf("%.60s: got %v, want %q", options, err, want)
 		}

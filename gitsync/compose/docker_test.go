@@ -26,6 +26,7 @@ import (
 // `docker stack config`, which is stored in the same archive. The -update flag regenerates that
 // output with the docker CLI; no Docker daemon is needed.
 func TestMatchesDockerStackConfig(t *testing.T) {
+	w := newWorker(t)
 	names, err := filepath.Glob("testdata/docker/*.txtar")
 	if err != nil || len(names) == 0 {
 		t.Fatalf("no files: %v", err)
@@ -55,7 +56,7 @@ func TestMatchesDockerStackConfig(t *testing.T) {
 				}
 			}
 			project.Files = []string{"shop/docker-stack.yml"}
-			loaded, err := Load(t.Context(), Limits{}, tree, project)
+			loaded, err := w.load(t.Context(), tree, project)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -69,6 +70,8 @@ func TestMatchesDockerStackConfig(t *testing.T) {
 // TestCorpusMatchesDockerStackConfig runs the same comparison on the real-world files that both
 // tools accept. Every difference must be a documented one.
 func TestCorpusMatchesDockerStackConfig(t *testing.T) {
+	t.Parallel()
+	w := newWorker(t)
 	root := corpus(t)
 	if _, err := exec.LookPath("docker"); err != nil {
 		t.Skip("no docker client")
@@ -79,12 +82,15 @@ func TestCorpusMatchesDockerStackConfig(t *testing.T) {
 	}
 	files, services, differences := 0, 0, map[string]int{}
 	for _, file := range report.Files {
-		dir := path.Dir(file.File)
-		output, err := dockerStackConfig(t, filepath.Join(root, dir), filepath.Join(root, file.File))
-		if err != nil || file.Result == swarm.Refused {
+		if file.Result == swarm.Refused {
 			continue
 		}
-		loaded, err := Load(t.Context(), Limits{}, FromDir(root), Project{Name: "corpus", Dir: dir, Files: []string{file.File}})
+		dir := path.Dir(file.File)
+		output, err := dockerStackConfig(t, filepath.Join(root, dir), filepath.Join(root, file.File))
+		if err != nil {
+			continue
+		}
+		loaded, err := w.load(t.Context(), FromDir(root), Project{Name: "corpus", Dir: dir, Files: []string{file.File}})
 		if err != nil {
 			continue // its override file is missing
 		}

@@ -20,8 +20,8 @@ import (
 // is accepted. Every remaining key must then affect the stack or the findings, and a key reported
 // as having no effect must really have none. Use -rapid.checks=10000 to generate that many files.
 func TestNoKeyOfADrawnFileIsLost(t *testing.T) {
-	w := &worker{limits: Limits{Folder: t.TempDir()}.withDefaults()}
-	t.Cleanup(w.close)
+	t.Parallel()
+	w := newWorker(t)
 	table := buildSchema()
 	rapid.Check(t, func(t *rapid.T) {
 		top := drawFile(t, table)

@@ -173,6 +173,7 @@ func (b blob) ReadFile(name string, limit int64) ([]byte, error) {
 }
 
 func TestALargeBlobIsNotRead(t *testing.T) {
+	w := newWorker(t)
 	for _, compose := range []string{
 		"services: {web: {image: web, configs: [c]}}\nconfigs: {c: {file: blob}}\n",
 		"services: {web: {image: web, secrets: [c]}}\nsecrets: {c: {file: blob}}\n",
@@ -182,7 +183,7 @@ func TestALargeBlobIsNotRead(t *testing.T) {
 	} {
 		tree := blob{treeOf(compose)}
 		tree.put("shop/blob", Entry{Kind: KindFile, Size: 1 << 30})
-		_, err := Load(t.Context(), Limits{}, tree, Project{Dir: "shop"})
+		_, err := w.load(t.Context(), tree, Project{Dir: "shop"})
 		if _, ok := errors.AsType[*Error](err); !ok || !strings.Contains(err.Error(), "compose.yaml:") || !strings.Contains(err.Error(), "more than") && !strings.Contains(err.Error(), "is larger than") {
 			t.Errorf("%s: got %v", compose, err)
 		}
@@ -190,6 +191,8 @@ func TestALargeBlobIsNotRead(t *testing.T) {
 }
 
 func TestNothingOutsideOfTheFolderIsRead(t *testing.T) {
+	t.Parallel()
+	w := newWorker(t)
 	outside := t.TempDir()
 	canary := filepath.Join(outside, "canary")
 	if err := os.WriteFile(canary, []byte("CANARY=sings\n"), 0o644); err != nil {
@@ -221,7 +224,7 @@ func TestNothingOutsideOfTheFolderIsRead(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(inside, "compose.yaml"), []byte(text), 0o644); err != nil {
 				t.Fatal(err)
 			}
-			loaded, err := Load(t.Context(), Limits{}, FromDir(inside), Project{Name: "shop"})
+			loaded, err := w.load(t.Context(), FromDir(inside), Project{Name: "shop"})
 			if said := fmt.Sprint(loaded, err); strings.Contains(said, "sings") {
 				t.Errorf("%s: was read: %s", text, said)
 			}

@@ -10,6 +10,14 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 )
 
+// newWorker returns a worker whose child loads all projects of a test, as it would those of a
+// commit. Starting a child costs as much as ten loads.
+func newWorker(t *testing.T) *worker {
+	w := &worker{limits: Limits{Folder: t.TempDir()}.withDefaults()}
+	t.Cleanup(w.close)
+	return w
+}
+
 func TestAChildThatIsReadyServesOneCommit(t *testing.T) {
 	l := Loader{Limits: Limits{Folder: t.TempDir()}}
 	defer l.Close()

@@ -2,6 +2,7 @@ package compose_test
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"io/fs"
 	"os"
@@ -22,8 +23,11 @@ func TestMain(m *testing.M) {
 	}
 	if len(os.Args) > 1 && os.Args[1] == "busy" {
 		sandbox.ExitOnCPULimit()
-		for err := sandbox.LimitCPU(time.Second); err == nil; { // a loop without end, as harmful files might cause
+		for err := sandbox.LimitCPU(time.Millisecond); err == nil; { // a loop without end, as harmful files might cause
 		}
+	}
+	if err := flag.Set("rapid.checks", "15"); err != nil { // a file is loaded about 50 times; `make soak` draws more
+		panic(err)
 	}
 	os.Exit(m.Run())
 }

@@ -71,6 +71,7 @@ func TestAnAnswerThatComesAsTheTimeIsOverCounts(t *testing.T) {
 }
 
 func TestAProcessThatUsesUpItsProcessorTimeEnds(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	said, err := exec.CommandContext(ctx, "/proc/self/exe", "busy").CombinedOutput()

@@ -25,9 +25,11 @@ var update = flag.Bool("update", false, "write what the stories give into their 
 // first comment line is what it claims; lines "dir:", "file:", "env:",
 // "set:" and "profile:" say what is loaded.
 func TestStories(t *testing.T) {
+	t.Parallel()
+	w := newWorker(t)
 	golden.Run(t, "testdata", "want", *update, func(t *testing.T, archive *txtar.Archive) string {
 		project, tree, _ := story(archive)
-		return tell(Load(t.Context(), Limits{}, tree, project))
+		return tell(w.load(t.Context(), tree, project))
 	})
 }
 

@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"flag"
 	"fmt"
 	"regexp"
 	"strings"
@@ -13,6 +14,8 @@ var goWords = regexp.MustCompile(`interface ?\{|\bmap\[|float64|\bu?int(8|16|32|
 // Values that are wrong for most keys.
 var wrongValues = []string{`"abc"`, "-5", "[1, {a: b}]", "{a: {b: [c]}}", "true", "2024-01-01", ".inf", `""`}
 
+var valuesPerKey = flag.Int("wrong-values", 2, "how many of the wrong values to try with each key; keys take turns")
+
 func TestMessagesAboutWrongValuesAreForPeople(t *testing.T) {
 	tree := memory{}
 	var projects []Project
@@ -23,7 +26,8 @@ func TestMessagesAboutWrongValuesAreForPeople(t *testing.T) {
 			continue
 		}
 		seen[row.Key] = true
-		for i, value := range wrongValues {
+		for i := range min(*valuesPerKey, len(wrongValues)) {
+			value := wrongValues[(len(seen)+3*i)%len(wrongValues)] // 3 and the length are coprime
 			dir := fmt.Sprintf("p%d-%d", len(seen), i)
 			text := nested(strings.Split(strings.TrimSuffix(row.Key, ".**"), "."), value)
 			if !strings.HasPrefix(text, "{services: ") {
