@@ -26,7 +26,9 @@ import (
 // TestReleasedCommandsStay checks backward compatibility with the commands, argument counts,
 // flags and exit codes listed in api/commands.txt.
 func TestReleasedCommandsStay(t *testing.T) {
-	lines := describeCommand(rootCommand(&cli.App{Stdout: io.Discard, Stderr: io.Discard}))
+	command := rootCommand(&cli.App{Stdout: io.Discard, Stderr: io.Discard})
+	command.InitDefaultCompletionCmd() // cobra adds it only when it runs a command
+	lines := describeCommand(command)
 	lines = append(lines, exitCodes(t)...)
 	slices.Sort(lines)
 	released.Check(t, "commands.txt", lines, nil, *update)
