@@ -19,10 +19,10 @@ DATA_MB ?= 1024
 DATA_ROUNDS ?= 3
 SEEDS ?= 10000
 EXCHANGES ?= 4000
-# The releases that make test-upgrade starts from.
-RELEASES ?= a90fb87 b703e10
-# What make test-packages upgrades from: the latest tag, or a fixed commit until there is one.
-BEFORE ?= $(shell git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2>/dev/null || echo 70ee5c6e8053)
+# The releases that make test-upgrade starts from, oldest first.
+RELEASES ?= a90fb87 b703e10 414d4560
+# What make test-packages and make test-vm upgrade from: the latest tag, or the last release until there is one.
+BEFORE ?= $(shell git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2>/dev/null || echo $(lastword $(RELEASES)))
 
 .PHONY: help
 help: ## list the targets
@@ -237,12 +237,17 @@ test-packages: setup ## install, upgrade and purge the packages on fresh Debian 
 	go test -tags packages -count=1 -v -timeout 60m ./test/packages -run '$(RUN)' -before '$(BEFORE)'
 
 .PHONY: test-upgrade
-test-upgrade: setup ## upgrade three-node clusters of each release under load (needs root; about 5 minutes; RELEASE_DIRS="DIR…" for prebuilt releases)
+test-upgrade: setup ## upgrade three-node clusters of each release under load (needs root; about 8 minutes; RELEASE_DIRS="DIR…" for prebuilt releases)
 	dirs='$(abspath $(RELEASE_DIRS))'; [ -n "$$dirs" ] || for release in $(RELEASES); do dirs+=" $$(scripts/release-build $$release)" || exit; done; \
 	go test -tags upgrades -count=1 -v -timeout 60m ./test/upgrade -releases "$$dirs"
 
+.PHONY: test-upgrade-short
+test-upgrade-short: setup
+	@dir=$$(scripts/release-build $(lastword $(RELEASES))) && \
+	$(TEST) -tags upgrades -timeout 20m ./test/upgrade -run DocumentedSteps -releases "$$dir"
+
 .PHONY: test-vm
-test-vm: UPGRADE_FROM ?= $(shell git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2>/dev/null || echo b703e10)
+test-vm: UPGRADE_FROM ?= $(BEFORE)
 test-vm: setup ## the deb on two emulated Debian 13 VMs: install, join, deploy, upgrade, reboot, power cut, build (needs root; about 25 minutes; UPGRADE_FROM=COMMIT)
 	@scripts/setup --vm
 	go test -tags vm -count=1 -v -timeout 4h ./test/vm -before '$(UPGRADE_FROM)'

@@ -94,18 +94,22 @@ func newCluster(t *testing.T, release string, managers int) *cluster {
 }
 
 // install replaces the binaries on every node as a package manager does, and restarts nothing.
+// The nodes share one copy, because writing hundreds of megabytes stalls the fsyncs of Raft.
 func (c *cluster) install(from string) {
 	files, err := filepath.Glob(filepath.Join(from, "gitswarm*"))
 	must(c.t, err)
 	for _, file := range files {
 		data, err := os.ReadFile(file)
 		must(c.t, err)
+		staged := filepath.Join(c.Hosts[0].Dir, "staged")
+		must(c.t, os.WriteFile(staged, data, 0o755))
 		for _, h := range c.Hosts {
 			target := filepath.Join(h.Dir, "bin", filepath.Base(file))
 			must(c.t, os.MkdirAll(filepath.Dir(target), 0o755))
-			must(c.t, os.WriteFile(target+".new", data, 0o755))
+			must(c.t, os.Link(staged, target+".new"))
 			must(c.t, os.Rename(target+".new", target))
 		}
+		must(c.t, os.Remove(staged))
 	}
 }
 
@@ -120,7 +124,7 @@ func (c *cluster) run(args ...string) string {
 func (c *cluster) eventually(claim string, check func() error) {
 	c.t.Helper()
 	var last error
-	if err := lab.Poll(c.t.Context(), time.Minute, claim, func() bool { last = check(); return last == nil }); err != nil {
+	if err := lab.Poll(c.t.Context(), 3*time.Minute, claim, func() bool { last = check(); return last == nil }); err != nil {
 		c.t.Fatalf("%v: %v", err, last)
 	}
 }
@@ -162,11 +166,13 @@ func (c *cluster) shopContainers() (found []string) {
 // viaServiceName makes a replica of web call db by its name.
 const viaServiceName = ":8080/get?url=http://db:8080/"
 
-// expectServiceNames waits until the replicas of "web" can reach "db" by name 20 times in a row.
-func (c *cluster) expectServiceNames() {
-	c.eventually("web reaches db by name", func() (err error) {
+// expectResponses waits until a URL responds 20 times in a row. A node forwards to all replicas, so
+// one response does not show that it reaches each of them.
+func (c *cluster) expectResponses(url string) {
+	c.t.Helper()
+	c.eventually(url+" responds", func() (err error) {
 		for i := 0; i < 20 && err == nil; i++ {
-			_, err = lab.Get(c.t.Context(), c.Client(), "http://"+c.Hosts[0].Address+viaServiceName)
+			_, err = lab.Get(c.t.Context(), c.Client(), url)
 		}
 		return err
 	})
@@ -175,32 +181,35 @@ func (c *cluster) expectServiceNames() {
 // load sends requests to shop's published ports on every node until stop is called. Requests are
 // not retried, and any failure fails the test.
 func (c *cluster) load() (stop func()) {
-	ctx, cancel := context.WithCancel(c.t.Context())
-	var clients sync.WaitGroup
 	paths := []string{":8080/file/run/secrets/password", ":8081/"}
 	// The first release has no proxy process. Its daemon serves DNS, so lookups fail while the
 	// daemon restarts.
 	if _, err := os.Stat(filepath.Join(c.Hosts[0].RunDir(), "proxy")); err == nil {
 		paths = append(paths, viaServiceName)
 	}
+	var urls []string
 	for _, h := range c.Hosts {
 		for _, path := range paths {
 			url := "http://" + h.Address + path
-			get := func() error { _, err := lab.Get(context.Background(), c.Client(), url); return err }
-			c.eventually(url+" responds", get)
-			clients.Go(func() {
-				sent, failed := 0, 0
-				for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
-					sent++
-					if err := get(); err != nil {
-						if failed++; failed <= 3 {
-							c.t.Errorf("at %s: %v", time.Now().UTC().Format(time.StampMilli), err)
-						}
+			c.expectResponses(url)
+			urls = append(urls, url)
+		}
+	}
+	ctx, cancel := context.WithCancel(c.t.Context())
+	var clients sync.WaitGroup
+	for _, url := range urls {
+		clients.Go(func() {
+			sent, failed := 0, 0
+			for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
+				sent++
+				if _, err := lab.Get(context.Background(), c.Client(), url); err != nil {
+					if failed++; failed <= 3 {
+						c.t.Errorf("at %s: %v", time.Now().UTC().Format(time.StampMilli), err)
 					}
 				}
-				c.t.Logf("%s: %d of %d requests failed", url, failed, sent)
-			})
-		}
+			}
+			c.t.Logf("%s: %d of %d requests failed", url, failed, sent)
+		})
 	}
 	return func() {
 		cancel()

@@ -59,16 +59,19 @@ func eachRelease(t *testing.T, managers int, upgrade func(*cluster)) {
 	for release := range strings.FieldsSeq(*releases) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			c := newCluster(t, release, managers)
-			before := c.shopContainers()
-			if len(before) != 4 {
-				t.Fatalf("shop runs %v, want four containers", before)
-			}
+			var before []string
+			c.eventually("shop runs four containers", func() error { // the last node may have joined late
+				if before = c.shopContainers(); len(before) != 4 {
+					return fmt.Errorf("it runs %v", before)
+				}
+				return nil
+			})
 			func() {
 				defer c.load()()
 				c.install(filepath.Dir(shared.Bin))
 				upgrade(c)
 				c.expectThisBuild()
-				c.expectServiceNames()
+				c.expectResponses("http://" + c.Hosts[0].Address + viaServiceName)
 				c.deployCanary() // the new build reads the repository, shop included
 			}()
 			if after := c.shopContainers(); !slices.Equal(after, before) {
