@@ -1,12 +1,16 @@
 package e2e
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,8 +23,12 @@ type released struct {
 	*lab.Host
 	t    *testing.T
 	c    *lab.Cluster
-	want map[string]any // JSON output of that version, by command
+	want map[string]any    // JSON output of that version, by command
+	logs map[string]string // what the containers had written when the archive was made, by volume
 }
+
+// releasedTimeout limits each step. All archives start their containers at the same time.
+const releasedTimeout = 3 * time.Minute
 
 // TestReleasedDataDirectoriesOpen boots from the data directories of released versions. All cluster
 // state must be present, containers must restart, and deployments must work.
@@ -34,6 +42,7 @@ func TestReleasedDataDirectoriesOpen(t *testing.T) {
 		t.Fatal("no archives in testdata/released")
 	}
 	onHosts.take(t)
+	awaitClosedWindow()
 	c, err := shared.NewCluster(len(archives))
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Close()) })
@@ -47,11 +56,28 @@ func TestReleasedDataDirectoriesOpen(t *testing.T) {
 				}
 			})
 			r.open(archive)
-			r.expectState()
 			r.expectContainers()
+			r.expectState()
 			r.expectTokens()
+			if r.has("wiki.git") {
+				r.expectKeys()
+				r.expectHeldCommit()
+				r.expectRestore("wiki/index")
+			} else if r.has("mail.git") {
+				r.expectRestore("mail/data")
+			}
 			r.expectDeployments()
 		})
+	}
+}
+
+// awaitClosedWindow waits if the deployment window of the stack "wiki" is open or about to open,
+// because its held commit would be deployed. It opens for a minute each week.
+func awaitClosedWindow() {
+	const week = 7 * 24 * time.Hour
+	closes := time.Date(2026, 12, 26, 18, 1, 0, 0, time.UTC) // Sunday at 03:01 in Tokyo
+	if left := week - time.Since(closes)%week; left < time.Minute+releasedTimeout {
+		time.Sleep(left)
 	}
 }
 
@@ -64,6 +90,13 @@ func (r *released) open(archive string) {
 	archive, err = filepath.Abs(archive)
 	must(r.t, err)
 	shell(r.t, r.Dir, "tar", "--numeric-owner", "-xzf", archive)
+	r.relocate()
+	r.logs = make(map[string]string)
+	for volume := range startupOutput {
+		if text := r.log(volume); text != "" {
+			r.logs[volume] = text
+		}
+	}
 	must(r.t, os.WriteFile(r.srv("registry.yml"), []byte("version: 0.1\nlog: {level: error, accesslog: {disabled: true}}\nstorage: {filesystem: {rootdirectory: /srv/registry}}\nhttp: {addr: 127.0.0.1:5000}\n"), 0o600))
 	for _, command := range [][]string{{"hostname", "node1"}, {"mount", "--no-mtab", "--bind", r.srv(), "/srv"}} {
 		_, err := r.Exec(r.t.Context(), command...)
@@ -80,9 +113,51 @@ func (r *released) open(archive string) {
 	}
 }
 
+// relocate adapts containerd's store to the data directory's new path, from which the daemon
+// derives its containerd namespace. It would otherwise not find the release's images and containers.
+// Both names have the same length, so they can be replaced in the bbolt files.
+func (r *released) relocate() {
+	r.t.Helper()
+	data := filepath.Join(r.Dir, "data")
+	must(r.t, os.Symlink(data, r.srv("gitswarm"))) // the containers' mounts have the old path
+	bundles := filepath.Join(data, "containerd", "io.containerd.runtime.v2.task")
+	namespaces, err := os.ReadDir(bundles)
+	must(r.t, err)
+	from, to := namespaces[0].Name(), filepath.Base(r.GroupsOf(""))
+	must(r.t, os.Rename(filepath.Join(bundles, from), filepath.Join(bundles, to)))
+	for _, name := range []string{"io.containerd.metadata.v1.bolt/meta.db", "io.containerd.snapshotter.v1.overlayfs/metadata.db"} {
+		path := filepath.Join(data, "containerd", name)
+		db, err := os.ReadFile(path)
+		must(r.t, err)
+		must(r.t, os.WriteFile(path, bytes.ReplaceAll(db, []byte(from), []byte(to)), 0o600))
+	}
+}
+
 // srv returns the real path of a file under the host's /srv.
 func (r *released) srv(path ...string) string {
 	return filepath.Join(append([]string{r.Dir, "srv"}, path...)...)
+}
+
+// has reports whether the archive has a file under /srv. Later releases have more repositories.
+func (r *released) has(name string) bool {
+	_, err := os.Stat(r.srv(name))
+	return err == nil
+}
+
+// logPath returns the file in a volume to which each container appends when it starts.
+func (r *released) logPath(volume string) string {
+	return filepath.Join(r.Dir, "data", "volumes", volume, "_data", "log")
+}
+
+func (r *released) log(volume string) string {
+	text, _ := os.ReadFile(r.logPath(volume)) // callers report missing content
+	return string(text)
+}
+
+// wait runs a command with --wait.
+func (r *released) wait(args ...string) {
+	r.t.Helper()
+	r.run(append(args, "--wait", "--timeout", releasedTimeout.String())...)
 }
 
 func (r *released) run(args ...string) string {
@@ -98,16 +173,20 @@ func (r *released) run(args ...string) string {
 func (r *released) expectState() {
 	r.t.Helper()
 	var missing []string
-	err := lab.Poll(r.t.Context(), time.Minute, "all recorded state is present", func() bool {
+	pending := maps.Clone(r.want)
+	err := lab.Poll(r.t.Context(), releasedTimeout, "all recorded state is present", func() bool {
 		missing = nil
-		for command, want := range r.want {
+		for command, want := range pending {
 			output, exit := r.Run(r.t.Context(), append(strings.Fields(command), "-o", "json")...)
 			got, err := decodeJSON(output)
 			if exit > 2 || err != nil { // 1 and 2 report problems with stacks
 				missing = append(missing, fmt.Sprintf("%s: exit %d, %v: %s", command, exit, err, output))
 				continue
 			}
-			missing = append(missing, missingFrom(command, want, got)...)
+			lacks := missingFrom(command, want, got)
+			if missing = append(missing, lacks...); len(lacks) == 0 {
+				delete(pending, command)
+			}
 		}
 		return len(missing) == 0
 	})
@@ -171,33 +250,114 @@ func missingElement(at string, want any, list []any) []string {
 	return best
 }
 
-// expectContainers checks in /proc that the containers are running. It also checks that they
-// received their secrets and configs. Each container appends those to a file in its volume.
+// startupOutput has a pattern for what a container appends to its volume when it starts: its secrets
+// and configs, and in the stacks "wiki" and "wiki-staging" its environment and a file of its image.
+var startupOutput = map[string]string{
+	"shop/data":          `golden-password\n`,
+	"blog/posts":         `first title`,
+	"mail/data":          `golden-age\ngolden-external\n`,
+	"wiki/index":         `golden-built\n`,
+	"wiki/pages":         `.*EDITION=one\x00GREETING=Grüße, 世界\x00LEVEL=second\x00.*golden-\$variablegolden-pushed\n`,
+	"wiki-staging/pages": `.*EDITION=two\x00GREETING=hello\x00LEVEL=staging\x00.*golden-staginggolden-pushed\n`,
+}
+
+// containers returns the first process of each container, as the kernel reports it.
+func (r *released) containers() []lab.Process {
+	found, err := lab.Processes("/tiny", r.Dir)
+	must(r.t, err)
+	return slices.DeleteFunc(found, func(p lab.Process) bool { return !p.First })
+}
+
+// expectContainers checks that the containers run again, with their data, secrets and configs.
 func (r *released) expectContainers() {
 	r.t.Helper()
-	must(r.t, lab.Poll(r.t.Context(), time.Minute, "six containers run again", func() bool {
-		found, err := lab.Processes("/tiny", r.Dir)
-		n := 0
-		for _, p := range found {
-			if p.First {
-				n++
-			}
-		}
-		return err == nil && n == 6
+	containers, volumes := 6, 2
+	if r.has("wiki.git") {
+		containers, volumes = 11, 6
+	} else if r.has("mail.git") {
+		containers, volumes = 7, 3
+	}
+	if len(r.logs) != volumes {
+		r.t.Fatalf("the archive has data in %v, want %d volumes", slices.Sorted(maps.Keys(r.logs)), volumes)
+	}
+	must(r.t, lab.Poll(r.t.Context(), releasedTimeout, fmt.Sprint(containers, " containers run again"), func() bool {
+		return len(r.containers()) == containers
 	}))
-	for volume, want := range map[string]string{
-		"shop/data":  "golden-password\ngolden-password\n", // one line per start
-		"blog/posts": "first titlesecond titlefirst titlefirst title",
-	} {
-		path := filepath.Join(r.Dir, "data", "volumes", volume, "_data", "log")
-		var text []byte
-		err := lab.Poll(r.t.Context(), 10*time.Second, volume+" has its old content and the container's new output", func() (same bool) {
-			text, _ = os.ReadFile(path) // a mismatch is reported below
-			return string(text) == want
+	for volume, old := range r.logs {
+		r.expectAppended(volume, old, startupOutput[volume])
+	}
+}
+
+// expectAppended waits until a volume has its old content, followed by a match of the pattern.
+func (r *released) expectAppended(volume, old, pattern string) {
+	r.t.Helper()
+	want := regexp.MustCompile("^" + regexp.QuoteMeta(old) + pattern + "$")
+	err := lab.Poll(r.t.Context(), releasedTimeout, volume+" has its old content and the container's new output", func() bool {
+		return want.MatchString(r.log(volume))
+	})
+	if err != nil {
+		r.t.Fatalf("%v: got %q, want %q followed by %s", err, r.log(volume), old, pattern)
+	}
+}
+
+// expectKeys checks the values in the key-value store. It then reads from a container's network
+// namespace its stack's key, and that of another stack, which needs a stored grant.
+func (r *released) expectKeys() {
+	r.t.Helper()
+	want, err := os.ReadFile(r.srv("keys.json"))
+	must(r.t, err)
+	if got := r.run("kv", "export", "wiki"); strings.TrimSpace(got) != strings.TrimSpace(string(want)) {
+		r.t.Errorf("gitswarm kv export wiki printed\n%s\nwant\n%s", got, want)
+	}
+
+	containers := r.containers()
+	i := slices.IndexFunc(containers, func(p lab.Process) bool { return strings.HasPrefix(p.Hostname, "wiki-staging-db-") })
+	if i < 0 {
+		r.t.Fatalf("wiki-staging/db is not among %v", containers)
+	}
+	pid, _, _ := strings.Cut(containers[i].ID, ":")
+	const get = `exec 3<>/dev/tcp/127.0.0.1/8500 && printf 'GET /v1/kv/%s HTTP/1.0\r\n\r\n' "$0" >&3 && cat <&3`
+	for key, value := range map[string]string{"config/color?raw": "golden-green", "config/color?raw&dc=wiki": "golden-blue"} {
+		var response []byte
+		err := lab.Poll(r.t.Context(), releasedTimeout, "a container reads "+key, func() bool {
+			cmd := exec.CommandContext(r.t.Context(), "nsenter", "--target", pid, "--net", "bash", "-c", get, key)
+			response, _ = cmd.CombinedOutput() // the output has the error
+			return strings.HasSuffix(string(response), "\r\n\r\n"+value)
 		})
 		if err != nil {
-			r.t.Errorf("%v: got %q, want %q", err, text, want)
+			r.t.Fatalf("%v: got %q, want %q", err, response, value)
 		}
+	}
+}
+
+// expectHeldCommit deploys the commit that waits for its deployment window. It needs the stored
+// variables, the grant of a capability, and images that are in no registry.
+func (r *released) expectHeldCommit() {
+	r.t.Helper()
+	r.wait("expedite", "wiki", "--reason", "test")
+	first := startupOutput["wiki/pages"]
+	r.expectAppended("wiki/pages", r.logs["wiki/pages"], first+strings.Replace(first, "EDITION=one", "EDITION=two", 1))
+}
+
+// expectRestore restores the release's backup of a volume. A volume that had an identity keeps its
+// UID and gets the next generation.
+func (r *released) expectRestore(volume string) {
+	r.t.Helper()
+	type identity struct {
+		ID, UID    string
+		Generation int
+	}
+	identityOf := func() identity {
+		var all []identity
+		must(r.t, json.Unmarshal([]byte(r.run("volume", "ls", "-o", "json")), &all))
+		return all[slices.IndexFunc(all, func(v identity) bool { return v.ID == volume })] // expectState has found it
+	}
+	before := identityOf()
+	must(r.t, os.WriteFile(r.logPath(volume), []byte("written after the backup\n"), 0o644))
+	r.run("volume", "restore", volume)
+	r.expectAppended(volume, "", "("+startupOutput[volume]+")+")
+	if after := identityOf(); r.has("wiki.git") && after != (identity{volume, before.UID, before.Generation + 1}) {
+		r.t.Errorf("the restore changed %+v to %+v, want the same UID and the next generation", before, after)
 	}
 }
 
@@ -210,13 +370,20 @@ func (r *released) expectTokens() {
 		return
 	}
 	pin := regexp.MustCompile(`sha256:[0-9a-f]{64}`).FindString(r.run("cluster", "inspect", "-o", "json"))
-	for _, user := range []string{"ana", "pipeline", "guest", "root"} {
+	as := func(user string, args ...string) (string, error) {
 		token, err := os.ReadFile(r.srv("token." + user))
 		must(r.t, err)
-		_, err = r.Exec(r.t.Context(), "env", "GITSWARM_HOST=https://127.0.0.1:2380", "GITSWARM_CA_PIN="+pin,
-			"GITSWARM_TOKEN="+strings.TrimSpace(string(token)), r.c.Bin, "node", "ls")
-		if err != nil {
+		return r.Exec(r.t.Context(), append([]string{"env", "GITSWARM_HOST=https://127.0.0.1:2380", "GITSWARM_CA_PIN=" + pin,
+			"GITSWARM_TOKEN=" + strings.TrimSpace(string(token)), r.c.Bin}, args...)...)
+	}
+	for _, user := range []string{"ana", "pipeline", "guest", "root"} {
+		if _, err := as(user, "node", "ls"); err != nil {
 			r.t.Errorf("the token of %s: %v", user, err)
+		}
+	}
+	if r.has("token.dana") {
+		if tasks, err := as("dana", "ps"); err != nil || !strings.Contains(tasks, "wiki-staging/") || strings.Contains(tasks, "wiki/") {
+			r.t.Errorf("a token for the environment staging must see only its tasks: %v\n%s", err, tasks)
 		}
 	}
 }
@@ -226,10 +393,10 @@ func (r *released) expectTokens() {
 func (r *released) expectDeployments() {
 	r.t.Helper()
 	r.run("resume", "news")
-	r.run("status", "news", "--wait", "--timeout", "60s")
+	r.wait("status", "news")
 	output, _ := r.Run(r.t.Context(), "status") // exits with 1 because stacks have problems
-	r.run("approve", regexp.MustCompile(`p-[0-9a-f]+`).FindString(output))
-	r.run("status", "tools", "--wait", "--timeout", "60s")
+	r.run("approve", regexp.MustCompile(`\bp-[0-9a-f]{8}\b`).FindString(output))
+	r.wait("status", "tools")
 
 	repo := &lab.Repo{Bare: r.srv("stacks.git"), Work: filepath.Join(r.Dir, "work")}
 	shell(r.t, r.Dir, "git", "clone", "--quiet", repo.Bare, repo.Work)
@@ -239,10 +406,10 @@ func (r *released) expectDeployments() {
 	must(r.t, repo.Write(map[string]string{"shop/compose.yaml": fixed + "# mended\n"}))
 	commit, err := repo.Push("shop: mend it")
 	must(r.t, err)
-	r.run("status", "shop", "--wait", "--revision", commit, "--timeout", "60s")
+	r.wait("status", "shop", "--revision", commit)
 
 	var history []struct{ Revision string }
 	must(r.t, json.Unmarshal([]byte(r.run("history", "shop", "-o", "json")), &history))
 	_, first, _ := strings.Cut(history[len(history)-1].Revision, ":")
-	r.run("rollback", "shop", first, "--wait", "--timeout", "60s")
+	r.wait("rollback", "shop", first)
 }
