@@ -39,6 +39,7 @@ func TestCommandsInDocsAreValid(t *testing.T) {
 			switch {
 			case strings.HasPrefix(strings.TrimSpace(line), "```"):
 				block = !block
+			case !strings.Contains(line, "gitswarm"):
 			case block:
 				commands = shellCommands(line)
 			default:
@@ -72,6 +73,9 @@ func TestCommandsInMessagesAreValid(t *testing.T) {
 				return true
 			}
 			text, ok := stringValue(expression)
+			if !strings.Contains(text, "gitswarm") {
+				return !ok
+			}
 			for line := range strings.SplitSeq(text, "\n") {
 				commands, complete := slices.Concat(quotedCommands(line), unquotedCommands(line)), false
 				if strings.HasPrefix(line, "  gitswarm ") { // a line of a cobra Example
@@ -216,7 +220,7 @@ func takesValue(command *cobra.Command, word string) bool {
 	return flag != nil && flag.NoOptDefVal == ""
 }
 
-var tree = sync.OnceValue(commandTree) // shared, for name lookups only
+var tree = sync.OnceValue(commandTree) // shared, so no flag may be set in it
 
 func commandTree() *cobra.Command {
 	root := rootCommand(&cli.App{Stdout: io.Discard, Stderr: io.Discard})
@@ -240,7 +244,11 @@ func parse(args []string, complete bool) error {
 	if args[0] == "proxy" || args[0] == "router" || args[0] == "floating-ip" || args[0] == "COMMAND" { // daemon subprocesses, and the generic placeholder
 		return nil
 	}
-	command, rest, err := commandTree().Find(args)
+	root := tree()
+	if slices.ContainsFunc(args, func(word string) bool { return strings.HasPrefix(word, "-") }) {
+		root = commandTree()
+	}
+	command, rest, err := root.Find(args)
 	if err != nil {
 		return err
 	}
@@ -259,7 +267,11 @@ func parse(args []string, complete bool) error {
 	} else if err != nil {
 		return err
 	}
-	if given := command.Flags().Args(); complete || len(given) > 0 {
+	given := command.Flags().Args()
+	if len(rest) == 0 { // pflag keeps the arguments of the previous call
+		given = nil
+	}
+	if complete || len(given) > 0 {
 		return errors.Join(command.ValidateArgs(given), command.ValidateRequiredFlags())
 	}
 	return nil

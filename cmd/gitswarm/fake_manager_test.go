@@ -271,7 +271,7 @@ func (c *fakeManager) Stats(_ context.Context, tasks []swarm.TaskID) ([]swarm.Us
 // FarEnds has one that answers, and one that never did.
 func (c *fakeManager) FarEnds(context.Context, swarm.NodeID) ([]swarm.WireGuardPeer, error) {
 	return []swarm.WireGuardPeer{
-		{Node: "n2", Endpoint: "10.0.0.2:23770", Handshake: time.Now().Add(-40 * time.Second), Received: 3 << 20, Sent: 2 << 10},
+		{Node: "n2", Endpoint: "10.0.0.2:23770", Handshake: time.Now().Add(-40 * time.Minute), Received: 3 << 20, Sent: 2 << 10},
 		{Node: "n3", Endpoint: "10.0.0.3:23770"},
 	}, nil
 }

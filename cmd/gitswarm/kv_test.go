@@ -8,8 +8,13 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -110,21 +115,29 @@ func TestKVImportFillsAWholeKeyspace(t *testing.T) {
 func TestInterruptedKVImportSaysWhatWasWritten(t *testing.T) {
 	w, _ := liveWorld(t)
 	defer w.serve(t)()
-	file := exportOf(t, 100_000, 1)
+	file := exportOf(t, 20_000, 1)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	changed, stop := w.store.WatchKV("shop", kv.Scope{Key: "k/010000"}) // in the second request
-	defer stop()
-	go func() {
-		select {
-		case <-changed:
-			interrupt()
-		case <-ctx.Done():
+	socket := filepath.Join(t.TempDir(), "s")
+	listener, err := net.Listen("unix", socket)
+	must(t, err)
+	var writes atomic.Int64
+	proxy := w.proxy()
+	server := &http.Server{Handler: http.HandlerFunc(func(response http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodPost || writes.Add(1) == 1 {
+			proxy.ServeHTTP(response, r)
+			return
 		}
-	}()
-	err := runKV(ctx, w, file, io.Discard, "import", "shop", "-")
+		proxy.ServeHTTP(httptest.NewRecorder(), r) // the second batch is written, but never acknowledged
+		interrupt()
+		<-r.Context().Done()
+	})}
+	go func() { _ = server.Serve(listener) }() // until it is closed
+	defer server.Close()
+
+	err = runKV(ctx, w, file, io.Discard, "import", "shop", "-", "--host", "unix://"+socket)
 	var written, uncertain int
-	_, _ = fmt.Sscanf(fmt.Sprint(err), "import stopped: interrupted\n%d of 100000 keys were written, and up to %d more", &written, &uncertain)
+	_, _ = fmt.Sscanf(fmt.Sprint(err), "import stopped: interrupted\n%d of 20000 keys were written, and up to %d more", &written, &uncertain)
 	if have := w.store.View().Keyspace("shop").KeyCount(); written == 0 || have < written || have > written+uncertain {
 		t.Errorf("the stack has %d keys after the error %q", have, err)
 	}

@@ -113,6 +113,7 @@ func TestFollowedEventsComeAsTheyHappen(t *testing.T) {
 }
 
 func TestAWaitLivesThroughARestartOfTheDaemon(t *testing.T) {
+	t.Parallel()
 	w, a := liveWorld(t)
 	stop := w.serve(t)
 	a.Stdout = io.Discard
@@ -140,6 +141,7 @@ func TestAWaitLivesThroughARestartOfTheDaemon(t *testing.T) {
 }
 
 func TestAWaitThatFindsAKilledDaemonGoesOnWithTheNextOne(t *testing.T) {
+	t.Parallel()
 	w, a := liveWorld(t)
 	a.Stdout = io.Discard
 	out, in := io.Pipe()
@@ -164,6 +166,7 @@ func TestAWaitThatFindsAKilledDaemonGoesOnWithTheNextOne(t *testing.T) {
 }
 
 func TestAWaitGoesOnWhileTheManagerStarts(t *testing.T) {
+	t.Parallel()
 	w, a := liveWorld(t)
 	defer w.serve(t)()
 	a.Stdout = io.Discard

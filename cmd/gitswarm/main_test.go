@@ -1,6 +1,7 @@
 package main
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,18 +13,24 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/gitswarm/gitswarm/daemon"
+	"github.com/gitswarm/gitswarm/internal/testutil/ramdisk"
 )
 
 // TestMain makes the test binary gitswarm itself, so that scripts run the real
 // command line, and its children find themselves.
 func TestMain(m *testing.M) {
 	daemon.RunChild()
+	ramdisk.UseForTempFiles()
+	if err := flag.Set("test.parallel", "6"); err != nil { // some tests wait for a timeout or a reconnect
+		panic(err)
+	}
 	testscript.Main(m, map[string]func(){"gitswarm": main})
 }
 
 // TestScripts runs each command as a person does, against a real control API
 // on a real socket over a real store.
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		UpdateScripts:       os.Getenv("UPDATE") != "",
@@ -45,6 +52,7 @@ func TestScripts(t *testing.T) {
 			env.Setenv("ISSUER", w.forge.issuer.URL)
 			env.Setenv("JOBS", w.forge.jobs.URL+"/?version=1")
 			env.Setenv("XDG_CONFIG_HOME", env.WorkDir+"/.config")
+			env.Setenv("GOGC", "400") // most commands then exit before their first collection
 			env.Setenv("TZ", "UTC")
 			env.Setenv("NO_COLOR", "1")
 			env.Defer(func() {
@@ -94,13 +102,16 @@ func page(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// told waits until a command that goes on has written something to a file.
+// told waits until a command that goes on has written something to a file: `told FILE [TEXT]`.
 func told(ts *testscript.TestScript, neg bool, args []string) {
-	for {
-		if info, err := os.Stat(ts.MkAbs(args[0])); err == nil && info.Size() > 0 {
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		text, _ := os.ReadFile(ts.MkAbs(args[0])) // it may not exist yet
+		if len(text) > 0 && strings.Contains(string(text), strings.Join(args[1:], " ")) {
 			return
 		}
-		time.Sleep(10 * time.Millisecond)
+		if time.Now().After(deadline) {
+			ts.Fatalf("%s has %q, want %q", args[0], text, args[1:])
+		}
 	}
 }
 

@@ -19,10 +19,7 @@ func older(ts *testscript.TestScript, _ bool, _ []string) {
 	listener, err := net.Listen("unix", socket)
 	ts.Check(err)
 
-	behind := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: "gitswarm"})
-	behind.Transport = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", strings.TrimPrefix(world.host, "unix://"))
-	}}
+	behind := world.proxy()
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasSuffix(r.URL.Path, "/peers"):
@@ -36,4 +33,13 @@ func older(ts *testscript.TestScript, _ bool, _ []string) {
 	go func() { _ = server.Serve(listener) }() // until it is closed
 	ts.Defer(func() { server.Close() })
 	ts.Setenv("GITSWARM_HOST", "unix://"+socket)
+}
+
+// proxy returns a handler that forwards requests to the world's socket.
+func (w *world) proxy() http.Handler {
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: "gitswarm"})
+	proxy.Transport = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", strings.TrimPrefix(w.host, "unix://"))
+	}}
+	return proxy
 }

@@ -88,11 +88,11 @@ func TestCtrlCEndsAPrompt(t *testing.T) {
 			cmd.Stdin, cmd.Stdout, cmd.Stderr = terminal, terminal, terminal
 			cmd.SysProcAttr = &unix.SysProcAttr{Setsid: true, Setctty: true}
 			must(t, cmd.Start())
-			defer time.AfterFunc(20*time.Second, func() { _ = cmd.Process.Kill() }).Stop()
+			defer time.AfterFunc(2*time.Minute, func() { _ = cmd.Process.Kill() }).Stop()
 
 			_, err := bufio.NewReader(keyboard).ReadString(':')
 			must(t, err)
-			for deadline := time.Now().Add(10 * time.Second); echoes() && time.Now().Before(deadline); {
+			for deadline := time.Now().Add(time.Minute); echoes() && time.Now().Before(deadline); {
 				time.Sleep(5 * time.Millisecond)
 			}
 			_, err = keyboard.WriteString("\x03")

@@ -26,15 +26,31 @@ func buildBinaries(t testing.TB) string {
 	return filepath.Join(dir, "gitswarm")
 }
 
+// buildClient builds gitswarm-client. The gitswarm next to it is the test binary, which saves
+// linking another one.
+func buildClient(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	if text, err := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", dir, "../gitswarm-client").CombinedOutput(); err != nil {
+		t.Fatalf("build: %v\n%s", err, text)
+	}
+	self, err := os.Executable()
+	must(t, err)
+	must(t, os.Symlink(self, filepath.Join(dir, "gitswarm")))
+	return filepath.Join(dir, "gitswarm-client")
+}
+
 // commandWithoutDaemon returns a command whose GITSWARM_HOST has no daemon listening.
 func commandWithoutDaemon(program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(program, args...)
+	cmd.Args[0] = "gitswarm" // under this name, the test binary runs main
 	cmd.Env = append(os.Environ(), "GITSWARM_HOST=unix:///dev/null")
 	return cmd
 }
 
 func TestClientRunsEveryCommandWithoutDaemonCode(t *testing.T) {
-	client := buildBinaries(t) + "-client"
+	t.Parallel()
+	client := buildClient(t)
 	cmd := commandWithoutDaemon(client, "version")
 	cmd.Env = append(cmd.Env, "GODEBUG=inittrace=1")
 	trace, err := cmd.CombinedOutput()
