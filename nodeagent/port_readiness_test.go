@@ -1,11 +1,13 @@
 package nodeagent
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -55,16 +57,18 @@ func TestTaskWithoutHealthCheckIsHealthyOnceListening(t *testing.T) {
 		time.Sleep(time.Second)
 		n.is(web, "healthy")
 	})
+	closed := testutil.ReservePort(t).Port()
+	missed := fmt.Sprintf("healthy, did not listen on port %d within 10s", closed)
 	bubble(t, func(n *node) {
-		publishing(n, 1)
+		publishing(n, closed)
 		time.Sleep(listenTimeout / 2)
-		n.is(web, "starting, is not listening on port 1 yet")
+		n.is(web, fmt.Sprintf("starting, is not listening on port %d yet", closed))
 		time.Sleep(listenTimeout)
-		n.is(web, "healthy, did not listen on port 1 within 10s")
+		n.is(web, missed)
 		powerCycle(n)
 		time.Sleep(aloneAfter + time.Second)
-		n.is(web, "healthy, did not listen on port 1 within 10s") // no second wait after the reboot
-		late, err := net.Listen("tcp4", ":1")
+		n.is(web, missed) // no second wait after the reboot
+		late, err := net.Listen("tcp4", fmt.Sprint(":", closed))
 		if err != nil {
 			t.Fatal(err)
 		}
