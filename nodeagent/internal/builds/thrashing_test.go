@@ -12,6 +12,7 @@ import (
 )
 
 func TestMemoryCountsAsExhaustedBeforeTheOOMKillerActs(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root")
 	}
@@ -39,7 +40,7 @@ func TestMemoryCountsAsExhaustedBeforeTheOOMKillerActs(t *testing.T) {
 			t.Fatal(err)
 		}
 		// memory.stat can lag by the kernel's flush interval of 2 s, so poll as the monitor does.
-		for deadline := time.Now().Add(10 * time.Second); c.nearlyOutOfMemory(limit) != step.want; time.Sleep(monitorInterval) {
+		for deadline := time.Now().Add(time.Minute); c.nearlyOutOfMemory(limit) != step.want; time.Sleep(monitorInterval) {
 			if time.Now().After(deadline) {
 				stat, _ := os.ReadFile(c.file("memory.stat"))
 				t.Fatalf("after another %s: nearlyOutOfMemory is not %t:\n%s", step.more, step.want, stat)

@@ -73,6 +73,7 @@ func TestWritesAreThrottledOnlyWhileOthersFlush(t *testing.T) {
 
 // A slow machine can only make the writes take longer.
 func TestThrottleCoversWritebackAndDirectWrites(t *testing.T) {
+	t.Parallel()
 	throttle, d := newTestThrottle(t)
 	throttle.apply()
 	for _, mode := range []string{"oflag=direct of=direct", "of=buffered && sync -f ."} {
