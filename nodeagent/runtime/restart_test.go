@@ -82,10 +82,11 @@ func obey(r *Runtime, o order) (a answer, err error) {
 		a.Pid, err = r.Start(ctx, o.Task)
 	case "start-blocked": // creates the file o.Script once the start waits for a cleanup
 		go func() {
-			for testutil.Blocked("runtime.(*life).awaitCleanup") == 0 && sleep.For(ctx, 20*time.Millisecond) == nil {
-			}
-			if ctx.Err() == nil {
-				_ = os.WriteFile(o.Script, nil, 0o600) // on error, the start times out
+			for sleep.For(ctx, 20*time.Millisecond) == nil {
+				if testutil.Blocked("runtime.(*life).awaitCleanup") > 0 {
+					_ = os.WriteFile(o.Script, nil, 0o600) // on error, the start times out
+					return
+				}
 			}
 		}()
 		a.Pid, err = r.Start(ctx, o.Task)
