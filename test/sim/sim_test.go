@@ -30,12 +30,15 @@ var (
 	firstFlag = flag.Uint64("first", 1, "the first of them")
 )
 
-// TestSeeds plays clusters that are disturbed as each seed says. They live for
-// a moment and leave much behind: to collect it less often saves a fifth of the
-// time.
+// TestMain collects garbage less often, which saves a fifth of the time: clusters
+// live for a moment and leave much behind.
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400)
+	m.Run()
+}
+
+// TestSeeds plays clusters that are disturbed as each seed says.
 func TestSeeds(t *testing.T) {
-	before := debug.SetGCPercent(400)
-	t.Cleanup(func() { debug.SetGCPercent(before) }) // seeds go on after this function has returned
 	first, n := *firstFlag, *seedsFlag
 	if *seedFlag != 0 {
 		first, n = *seedFlag, 1
