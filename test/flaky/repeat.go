@@ -38,12 +38,19 @@ func repeat(ctx context.Context, out io.Writer, o options, suites []suite) ([]re
 	}
 	var mu sync.Mutex
 	var results []result
+	// Two runs of one package never overlap, because some tests need a fixed port.
+	running := make(map[string]*sync.Mutex)
+	for _, s := range suites {
+		running[s.Package] = new(sync.Mutex)
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(o.jobs)
 	for run := range o.runs {
 		seed := o.seed + int64(run)
 		for _, s := range suites {
 			group.Go(func() error {
+				running[s.Package].Lock()
+				defer running[s.Package].Unlock()
 				start := time.Now()
 				r, err := s.run(ctx, o, seed)
 				if err != nil {
