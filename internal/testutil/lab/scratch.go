@@ -1,10 +1,9 @@
 package lab
 
 import (
-	"os"
-
 	"github.com/prometheus/procfs"
-	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/ramdisk"
 )
 
 // parentDir is the directory in which labs are created. Empty means os.TempDir.
@@ -13,19 +12,10 @@ var parentDir string
 // UseMemory makes new labs store their data in /dev/shm if enough memory is free and TMPDIR is not
 // set. On a busy disk, database queries can take seconds, which makes tests flaky.
 func UseMemory() {
-	const dir, minFree = "/dev/shm", 8 << 30
-	if os.Getenv("TMPDIR") == "" && min(tmpfsFree(dir), availableMemory()) >= minFree {
-		parentDir = dir
+	const minFree = 8 << 30
+	if ramdisk.Usable(minFree) && availableMemory() >= minFree {
+		parentDir = ramdisk.Dir
 	}
-}
-
-// tmpfsFree returns the free bytes in dir, or 0 if it is not a tmpfs or is mounted noexec.
-func tmpfsFree(dir string) uint64 {
-	var stat unix.Statfs_t
-	if unix.Statfs(dir, &stat) != nil || stat.Type != unix.TMPFS_MAGIC || stat.Flags&unix.ST_NOEXEC != 0 {
-		return 0
-	}
-	return stat.Bavail * uint64(stat.Bsize)
 }
 
 func availableMemory() uint64 {

@@ -8,19 +8,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const (
-	dir     = "/dev/shm"
-	minFree = 1 << 30 // bytes; Docker's default is only 64 MiB
-)
+// Dir is the host's shared memory.
+const Dir = "/dev/shm"
 
-// UseForTempFiles sets TMPDIR, unless it is set already or the host's shared memory is small or
-// restricted. Call it in TestMain.
-func UseForTempFiles() {
+// Usable reports whether Dir is a tmpfs that can hold programs and has minFree bytes free. It is false
+// if the user has chosen a directory with TMPDIR.
+func Usable(minFree uint64) bool {
 	var fs unix.Statfs_t
-	if os.Getenv("TMPDIR") != "" || unix.Statfs(dir, &fs) != nil {
-		return
-	}
-	if fs.Flags&(unix.ST_NOEXEC|unix.ST_RDONLY) == 0 && fs.Bavail*uint64(fs.Bsize) >= minFree {
-		_ = os.Setenv("TMPDIR", dir) // fails only for an invalid name
+	return os.Getenv("TMPDIR") == "" && unix.Statfs(Dir, &fs) == nil && fs.Type == unix.TMPFS_MAGIC &&
+		fs.Flags&(unix.ST_NOEXEC|unix.ST_RDONLY) == 0 && fs.Bavail*uint64(fs.Bsize) >= minFree
+}
+
+// UseForTempFiles sets TMPDIR to Dir if that is usable. Call it in TestMain.
+func UseForTempFiles() {
+	if Usable(1 << 30) { // Docker's default size is only 64 MiB
+		_ = os.Setenv("TMPDIR", Dir) // fails only for an invalid name
 	}
 }
