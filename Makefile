@@ -4,11 +4,12 @@ SHELL := /bin/bash
 export CGO_ENABLED ?= 0
 # Tests then share compiled packages with the binaries that they build, and with other checkouts.
 export GOFLAGS += -trimpath
+# The binaries are stripped anyway, and compiling without debug information takes a sixth less time.
+export GOFLAGS += -gcflags=all=-dwarf=false
 export PATH := $(CURDIR)/bin/tools:$(PATH)
 
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X main.version=$(VERSION)
-GOLANGCI := go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 FUZZTIME ?= 1m
 ROUNDS ?= 5
 PEER_ROUNDS ?= 3
@@ -46,7 +47,7 @@ packages: ## build a deb, an rpm, a tarball, the CLI image, macOS and Windows cl
 	@scripts/clients
 
 .PHONY: demo
-demo: setup compile ## push four versions of a web service: rolling update, failure, rollback, fix (needs root; under 3 minutes)
+demo: setup compile ## push four versions of a web service: rolling update, failure, rollback, fix (needs root)
 	@go run ./test/demo/rollout
 
 .PHONY: demo-cluster
@@ -108,7 +109,7 @@ CONCURRENT := ./internal/h2 ./internal/kv/... ./internal/supervisor ./internal/w
 # The leader's controllers. The tests of ./manager also run the standby controller.
 CONTROLLERS := ./manager ./manager/certificates ./manager/internal/builds ./manager/internal/standby ./internal/site
 # The tests that make ci runs after make test.
-CI_TESTS := test-differential test-kernel test-builder test-e2e-rest test-demos test-chaos test-page-short race-short
+CI_TESTS := test-differential test-kernel test-builder test-e2e-rest test-demos test-chaos test-upgrade-short test-page-short race-short
 TAGS := browser,builds,data,docker,h2spec,packages,upgrades,vm,workflows
 
 .PHONY: test-short
@@ -116,11 +117,11 @@ test-short: ## the fast unit tests (no root; under 2 minutes)
 	@$(TEST) -short $$(go list ./... | grep -vxF "$$(go list $(SLOW))")
 
 .PHONY: test
-test: setup ## unit tests and the core end-to-end tests (under 10 minutes on 2 cores; skips what needs root without it)
+test: setup ## unit tests and the core end-to-end tests (skips what needs root without it)
 	@scripts/stages test-unit test-e2e-core
 
 .PHONY: ci
-ci: ## what .ci/run runs: make test, then all other checks that every change must pass (needs root; under 45 minutes)
+ci: ## what .ci/run runs: make lint, make test and all other checks that every change must pass (needs root; under 45 minutes)
 	@unshare --net --mount mount -t tmpfs probe /tmp || { echo "make ci needs root with namespaces and mounts; tests would be skipped otherwise" >&2; exit 1; }
 	@scripts/stages setup-data lint-scripts verify docs vet cross lint test $(CI_TESTS)
 
@@ -237,7 +238,7 @@ test-packages: setup ## install, upgrade and purge the packages on fresh Debian 
 	go test -tags packages -count=1 -v -timeout 60m ./test/packages -run '$(RUN)' -before '$(BEFORE)'
 
 .PHONY: test-upgrade
-test-upgrade: setup ## upgrade three-node clusters of each release under load (needs root; about 8 minutes; RELEASE_DIRS="DIR…" for prebuilt releases)
+test-upgrade: setup ## upgrade three-node clusters of each release under load (needs root; about 3 minutes each; RELEASE_DIRS="DIR…" for prebuilt releases)
 	dirs='$(abspath $(RELEASE_DIRS))'; [ -n "$$dirs" ] || for release in $(RELEASES); do dirs+=" $$(scripts/release-build $$release)" || exit; done; \
 	go test -tags upgrades -count=1 -v -timeout 60m ./test/upgrade -releases "$$dirs"
 
@@ -356,10 +357,11 @@ bpf: ## compile the eBPF programs (needs clang, llvm and libbpf-dev; go build do
 
 .PHONY: lint
 lint: ## run golangci-lint, also on tests behind build tags
-	$(GOLANGCI) run --build-tags $(TAGS) ./...
-	cd builder && $(GOLANGCI) run --build-tags $(TAGS) ./...
-	cd test/conformance && $(GOLANGCI) run ./consulclient
-	cd test/bench/kv/load && $(GOLANGCI) run .
+	@scripts/conda-tools golangci-lint=golangci-lint=2.12.2
+	golangci-lint run --build-tags $(TAGS) ./...
+	cd builder && golangci-lint run --build-tags $(TAGS) ./...
+	cd test/conformance && golangci-lint run ./consulclient
+	cd test/bench/kv/load && golangci-lint run .
 
 .PHONY: lint-scripts
 lint-scripts: ## run shellcheck on the shell scripts and oxlint on the web UI
