@@ -33,6 +33,7 @@ func TestACommentFollowsTheWebhook(t *testing.T) {
 		files[fmt.Sprintf("app-%d/compose.yaml", i)] = web("1", fmt.Sprintf("    environment: {NUMBER: \"%d\"}\n", i))
 	}
 	s.push(files)
+	s.manager.Announce(s.source)
 	for began := time.Now(); s.unready() > 0; time.Sleep(100 * time.Millisecond) {
 		if time.Since(began) > waitTimeout+time.Duration(*stacksFlag)*time.Second {
 			t.Fatalf("%d stacks are not healthy", s.unready())
