@@ -68,7 +68,10 @@ func newWorld(t testing.TB, dir string) *world {
 	must(t, err)
 	state, err := store.Open(store.Config{Dir: filepath.Join(dir, "raft"), Node: worldNode, Keyring: keyring})
 	must(t, err)
-	w := &world{t: t, store: state, blobs: kept, host: "unix://" + filepath.Join(dir, "run", "gitswarm.sock")}
+	runDir, err := os.MkdirTemp("", "gitswarm-") // dir contains the test's name, which may be too long for a socket
+	must(t, err)
+	t.Cleanup(func() { os.RemoveAll(runDir) })
+	w := &world{t: t, store: state, blobs: kept, host: "unix://" + filepath.Join(runDir, "run", "gitswarm.sock")}
 	w.forge = newFakeForge(t)
 	w.place.become(api.IsManager, "")
 	authority, err := identity.NewAuthority("c1", time.Now())
