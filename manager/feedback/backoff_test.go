@@ -32,7 +32,7 @@ func TestRateLimitCarriesOverToNextCommit(t *testing.T) {
 	r := New(Config{Client: rateLimitedForge{}, Secrets: rateLimitedForge{}, Blobs: rateLimitedForge{}, Log: slog.New(slog.DiscardHandler)})
 	rep := &report{config: &gitsync.CommitStatus{Forge: "gitea", Token: "forge-token"}, reported: forge.CommitState{State: forge.Pending}, synced: true}
 	source := swarm.Source{URL: "https://git.example.org/team/stacks"}
-	if r.supersede(t.Context(), source, rep); time.Until(r.newReport(source, rep).rateLimit.until) < 30*time.Second {
+	if r.supersede(t.Context(), source, rep); time.Until(newReport(source, rep).rateLimit.until) < 30*time.Second {
 		t.Error("next commit ignores the previous Retry-After of 60s")
 	}
 }

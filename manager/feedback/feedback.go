@@ -72,6 +72,8 @@ func New(config Config) *Reporter {
 // A report tracks the status reported for a source's head commit.
 type report struct {
 	head      swarm.Revision
+	unread    bool                  // config has not been read yet
+	warned    bool                  // a failure to read it was logged
 	config    *gitsync.CommitStatus // nil if the repository does not enable commit statuses
 	synced    bool                  // reported matches the status on the forge
 	reported  forge.CommitState
@@ -91,10 +93,15 @@ func (r *Reporter) Lead(ctx context.Context, contents func(context.Context, swar
 			rep := reports[source.ID]
 			if rep == nil || rep.head != source.Status.Head {
 				r.supersede(ctx, source, rep)
-				rep = r.newReport(source, rep)
+				rep = newReport(source, rep)
 				reports[source.ID] = rep
 			}
+			if rep.unread {
+				r.readConfig(source, rep)
+			}
 			switch {
+			case rep.unread:
+				inProgress = true
 			case rep.config == nil:
 				r.recordError(ctx, source, nil)
 			case rep.reported.State != forge.Success:
@@ -117,24 +124,28 @@ func (r *Reporter) Lead(ctx context.Context, contents func(context.Context, swar
 	}
 }
 
-// newReport starts a report for the source's head commit and reads the commit's commit_status
-// setting. The rate limit backoff carries over from the previous report.
-func (r *Reporter) newReport(source swarm.Source, previous *report) *report {
-	rep := &report{head: source.Status.Head}
+// newReport starts a report for the source's head commit. The rate limit backoff carries over from
+// the previous report.
+func newReport(source swarm.Source, previous *report) *report {
+	rep := &report{head: source.Status.Head, unread: source.Status.Head != ""}
 	if previous != nil {
 		rep.rateLimit = previous.rateLimit
 	}
-	if rep.head == "" {
-		return rep
-	}
+	return rep
+}
+
+// readConfig reads the head commit's commit_status setting. The commit stays unread if it cannot be
+// opened, which is normal on a new leader that has not fetched it yet.
+func (r *Reporter) readConfig(source swarm.Source, rep *report) {
 	commit, err := r.Commits.Commit(source, rep.head)
 	if err == nil {
+		rep.unread, rep.warned = false, false
 		rep.config, err = gitsync.FindCommitStatus(commit.Tree, gitsync.Search{Path: source.Path, Rule: source.Discovery})
 	}
-	if err != nil {
+	if err != nil && !rep.warned {
+		rep.warned = true
 		r.Log.Warn("cannot read commit_status setting", "source", source.ID, "revision", rep.head, "err", err)
 	}
-	return rep
 }
 
 // supersede updates the status of a commit that is still pending when a newer commit arrives. The

@@ -234,6 +234,23 @@ func TestUnreadableCommitIsLoggedOnceAndNotReported(t *testing.T) {
 	})
 }
 
+func TestNewLeaderReportsACommitOnceItHasFetchedIt(t *testing.T) {
+	run(t, func(t *testing.T, h *harness) {
+		head := h.push(withStatus, "shop")
+		h.finishRollout("shop", swarm.PhaseHealthy)
+		commit := h.commits[head]
+		delete(h.commits, head)
+		h.report()
+		advance(time.Minute)
+		h.wantStatuses(head)
+		h.wantLog("cannot read commit_status")
+
+		h.locked(func() { h.commits[head] = commit })
+		advance(statusInterval + settle)
+		h.wantStatuses(head, healthy)
+	})
+}
+
 func TestLosingLeadershipIsNotAFailure(t *testing.T) {
 	run(t, func(t *testing.T, h *harness) {
 		h.push(withStatus+withPreviews, "shop")
