@@ -21,6 +21,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/internal/testutil/ramdisk"
 	"github.com/gitswarm/gitswarm/manager/blobs"
 	"github.com/gitswarm/gitswarm/manager/forge/forgetest"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
@@ -52,7 +53,7 @@ type harness struct {
 func run(t *testing.T, test func(*testing.T, *harness)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		dir := tempDir(t)
+		dir := t.TempDir()
 		keyring, err := seal.Create(filepath.Join(dir, "keys"))
 		must(t, err)
 		state, err := store.Open(store.Config{Dir: filepath.Join(dir, "raft"), Node: "m", Keyring: keyring})
@@ -76,14 +77,9 @@ func run(t *testing.T, test func(*testing.T, *harness)) {
 	})
 }
 
-// tempDir is like t.TempDir but prefers tmpfs, because syncing to disk would dominate the run time.
-func tempDir(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "feedback-test-")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
+func TestMain(m *testing.M) {
+	ramdisk.UseForTempFiles() // syncing to disk would dominate the run time
+	m.Run()
 }
 
 func must(t *testing.T, err error) {
@@ -145,7 +141,7 @@ func (h *harness) editSource(edit func(*swarm.Source)) {
 func (h *harness) push(config string, stacks ...swarm.StackName) swarm.Revision {
 	h.t.Helper()
 	h.pushes++
-	dir, revision := tempDir(h.t), swarm.NewRevision("main", strings.Repeat(fmt.Sprint(h.pushes), 40))
+	dir, revision := h.t.TempDir(), swarm.NewRevision("main", strings.Repeat(fmt.Sprint(h.pushes), 40))
 	if config != "" {
 		must(h.t, os.WriteFile(filepath.Join(dir, "gitswarm.yaml"), []byte(config), 0o600))
 	}

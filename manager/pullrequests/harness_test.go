@@ -19,6 +19,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/internal/testutil/ramdisk"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/blobs"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
@@ -64,7 +65,7 @@ type renderedStack struct {
 func run(t *testing.T, test func(*testing.T, *harness)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		dir := tempDir(t)
+		dir := t.TempDir()
 		keyring, err := seal.Create(filepath.Join(dir, "keys"))
 		must(t, err)
 		state, err := store.Open(store.Config{Dir: filepath.Join(dir, "raft"), Node: "m", Keyring: keyring})
@@ -86,14 +87,9 @@ func run(t *testing.T, test func(*testing.T, *harness)) {
 	})
 }
 
-// tempDir is like t.TempDir but prefers tmpfs, because syncing to disk would dominate the run time.
-func tempDir(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "pullrequests-test-")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
+func TestMain(m *testing.M) {
+	ramdisk.UseForTempFiles() // syncing to disk would dominate the run time
+	m.Run()
 }
 
 func must(t *testing.T, err error) {
@@ -131,7 +127,7 @@ func wantError(t *testing.T, err error, parts ...string) {
 // file.
 func (h *harness) commit(ref string, changes files) swarm.Revision {
 	h.t.Helper()
-	dir, all := tempDir(h.t), files{"gitswarm.yaml": defaultRules, "shop/compose.yaml": webV1, "blog/compose.yaml": webV1}
+	dir, all := h.t.TempDir(), files{"gitswarm.yaml": defaultRules, "shop/compose.yaml": webV1, "blog/compose.yaml": webV1}
 	maps.Copy(all, changes)
 	for name, text := range all {
 		if text != "" {
