@@ -55,7 +55,7 @@ type Config struct {
 	Shim            string          // optional: a binary whose main begins with Main; empty means gitswarm-shim beside this executable, or else this executable
 	TaskLog         tasklog.Options // optional: bounds of each task's log
 
-	ShimCrashed func(output []byte) // optional: gets the stack trace of a shim that has crashed
+	ShimCrashed func(output []byte) `json:"-"` // optional: gets the stack trace of a shim that has crashed
 }
 
 // Runtime is a node's containers. Its methods may be called from any
