@@ -188,7 +188,8 @@ func (p PathCheck) checkVIP(trace swarm.Trace) []Hop {
 func (p PathCheck) checkReachability(trace swarm.Trace) []Hop {
 	var hops []Hop
 	for i, t := range trace.Targets {
-		r, hop := p.replicas[i], Hop{}
+		r := p.replicas[i]
+		var hop Hop
 		switch {
 		case t.Echo.OK || t.Connect.OK:
 			hop = okHop("replica", "%s responds at %s", r.name, r.IP)
