@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -211,9 +212,11 @@ func packageNamed(t *testing.T, name string) goPackage {
 	return goPackage{}
 }
 
+var listPackages = sync.OnceValues(exec.Command("go", "list", "-json=ImportPath,Name,Doc,GoFiles,Imports,Deps", module+"...").Output)
+
 func packages(t *testing.T) []goPackage {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-json=ImportPath,Name,Doc,GoFiles,Imports,Deps", module+"...").Output()
+	out, err := listPackages()
 	if err != nil {
 		t.Fatalf("list packages: %v", err)
 	}

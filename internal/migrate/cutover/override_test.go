@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/composetest"
+	"github.com/gitswarm/gitswarm/internal/testutil/ramdisk"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // TestMain also serves as the entry point of the subprocess that loads Compose files.
 func TestMain(m *testing.M) {
 	composetest.LoadIfAsked()
+	ramdisk.UseForTempFiles()
 	os.Exit(m.Run())
 }
 

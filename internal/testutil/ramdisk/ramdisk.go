@@ -4,6 +4,8 @@ package ramdisk
 
 import (
 	"os"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,9 +21,11 @@ func Usable(minFree uint64) bool {
 		fs.Flags&(unix.ST_NOEXEC|unix.ST_RDONLY) == 0 && fs.Bavail*uint64(fs.Bsize) >= minFree
 }
 
-// UseForTempFiles sets TMPDIR to Dir if that is usable. Call it in TestMain.
+// UseForTempFiles sets TMPDIR to Dir if that is usable. Call it in TestMain. Benchmarks keep the
+// disk, because syncing is part of what they measure.
 func UseForTempFiles() {
-	if Usable(1 << 30) { // Docker's default size is only 64 MiB
+	benchmarks := slices.ContainsFunc(os.Args, func(arg string) bool { return strings.HasPrefix(arg, "-test.bench=") })
+	if !benchmarks && Usable(1<<30) { // Docker's default size is only 64 MiB
 		_ = os.Setenv("TMPDIR", Dir) // fails only for an invalid name
 	}
 }

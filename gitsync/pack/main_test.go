@@ -1,0 +1,12 @@
+package pack
+
+import (
+	"testing"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/ramdisk"
+)
+
+func TestMain(m *testing.M) {
+	ramdisk.UseForTempFiles()
+	m.Run()
+}
