@@ -91,13 +91,14 @@ docs: ## the manual as a static site with search, in site/
 	@scripts/setup --docs
 	mkdocs build --strict
 
-# Stages run one after another: on a starved machine, end-to-end tests rightly lose their nodes.
 # Random tests use a fixed seed, so that only a change can break them; `make soak` varies it.
 # The linter runs vet, so go test need not.
 TEST := RAPID_SEED=$(or $(RAPID_SEED),1) scripts/test -vet=off $(TESTFLAGS)
 # These two packages are mostly tested against the real kernel, with namespaces and containers.
 KERNEL := ./nodeagent/network ./nodeagent/runtime
-UNIT = $$(go list ./... | grep -vxF "$$(go list $(KERNEL) ./test/e2e ./test/demo/... ./test/chaos)")
+# The simulation, and the tests of the test tools themselves.
+TOOLS := ./test/sim ./test/flaky ./test/bench/... ./internal/testutil/...
+UNIT = $$(go list ./... | grep -vxF "$$(go list $(KERNEL) $(TOOLS) ./test/...)") ./test/arch
 # The packages whose tests take more than about five seconds.
 SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/cutover ./internal/testutil/... ./manager \
 	./manager/api ./manager/blobs ./manager/certificates ./manager/dispatcher ./manager/peers ./manager/secrets \
@@ -109,7 +110,7 @@ CONCURRENT := ./internal/h2 ./internal/kv/... ./internal/supervisor ./internal/w
 # The leader's controllers. The tests of ./manager also run the standby controller.
 CONTROLLERS := ./manager ./manager/certificates ./manager/internal/builds ./manager/internal/standby ./internal/site
 # The tests that make ci runs after make test.
-CI_TESTS := test-differential test-kernel test-builder test-e2e-rest test-demos test-chaos test-upgrade-short test-page-short race-short
+CI_TESTS := test-tools test-differential test-kernel test-builder test-e2e-rest test-demos test-chaos test-upgrade-short test-page-short race-short
 TAGS := browser,builds,data,docker,h2spec,packages,upgrades,vm,workflows
 
 .PHONY: test-short
@@ -117,8 +118,8 @@ test-short: ## the fast unit tests (no root; under 2 minutes)
 	@$(TEST) -short $$(go list ./... | grep -vxF "$$(go list $(SLOW))")
 
 .PHONY: test
-test: setup ## unit tests and the core end-to-end tests (skips what needs root without it)
-	@scripts/stages test-unit test-e2e-core
+test: ## unit tests and the core end-to-end tests (skips what needs root without it)
+	@$(MAKE) --no-print-directory -j2 test-unit test-e2e-core
 
 .PHONY: ci
 ci: ## what .ci/run runs: make lint, make test and all other checks that every change must pass (needs root; under 45 minutes)
@@ -128,18 +129,26 @@ ci: ## what .ci/run runs: make lint, make test and all other checks that every c
 .PHONY: test-flaky
 test-flaky: FLAKY = go run ./test/flaky -loops $(or $(LOOPS),4) $(if $(SEED),-seed $(SEED)) -packages '$(PACKAGES)' -run '$(RUN)'
 test-flaky: setup-data ## repeat the tests of make ci in random order next to busy loops (needs root; hours; UNIT_RUNS=10, E2E_RUNS=3, LOOPS=4, PACKAGES=REGEXP, RUN=REGEXP, SEED)
-	@$(FLAKY) -runs $(or $(UNIT_RUNS),10) -jobs 4 test-unit; unit=$$?; \
-	$(FLAKY) -runs $(or $(E2E_RUNS),3) test-e2e-core $(CI_TESTS) && exit $$unit
+	@$(FLAKY) -runs $(or $(UNIT_RUNS),10) -jobs 4 test-unit test-tools; unit=$$?; \
+	$(FLAKY) -runs $(or $(E2E_RUNS),3) test-e2e-core $(filter-out test-tools,$(CI_TESTS)) && exit $$unit
 
 .PHONY: nightly
 nightly: setup-data ## everything that make ci leaves out (needs root; several hours)
 	@scripts/stages --keep-going race test-differential-long test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
 		test-shares test-data test-sops test-builds test-workflows test-vm demo-preview chaos soak
 
+.PHONY: compile-tests
+compile-tests: setup
+	@scripts/compile -test $(UNIT) ./test/e2e
+
+# Most of these programs are short-lived, and many tests only wait.
 .PHONY: test-unit
-test-unit: setup
-	@scripts/compile -test $(UNIT)
-	@$(TEST) -timeout 20m -p 3 $(UNIT)
+test-unit: compile-tests
+	@GOGC=400 $(TEST) -timeout 20m -p 6 $(UNIT)
+
+.PHONY: test-tools
+test-tools: setup
+	@$(TEST) $(TOOLS)
 
 .PHONY: test-kernel
 test-kernel: setup
@@ -150,7 +159,7 @@ test-builder: setup
 	@scripts/test -C builder -vet=off $(TESTFLAGS) .
 
 .PHONY: test-e2e-core
-test-e2e-core: setup
+test-e2e-core: compile-tests
 	@$(TEST) -timeout 20m ./test/e2e -run '$(CORE_E2E)'
 
 .PHONY: test-e2e-rest
