@@ -13,9 +13,10 @@ func TestReadMatchesGoTool(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.CommandContext(t.Context(), "go", "tool", "buildid", self).Output()
+	// Unlike `go tool buildid`, this reuses the standard library that was compiled for the tests.
+	out, err := exec.CommandContext(t.Context(), "go", "run", "cmd/buildid", self).Output()
 	if err != nil {
-		t.Skipf("go tool not available: %v", err)
+		t.Fatalf("run the buildid tool: %v", err)
 	}
 	if id, err := Read(self); err != nil || id == "" || id != strings.TrimSpace(string(out)) {
 		t.Errorf("Read = %q, %v; want %s", id, err, out)

@@ -26,7 +26,10 @@ func insecure() http.RoundTripper {
 	return &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}} // local Pebble server
 }
 
-var buildPebble = sync.OnceValues(func() (string, error) { return acme.Build(context.Background()) })
+var (
+	pebbleDir   string // created by TestMain
+	buildPebble = sync.OnceValues(func() (string, error) { return acme.Build(context.Background(), pebbleDir) })
+)
 
 // withPebble starts Pebble as the cluster's CA, behind one proxy for production and one for
 // staging. Pebble rejects orders for the blocked names.

@@ -13,8 +13,11 @@ import (
 // all run at once. A random case simulates about a year; `make soak` runs more of them.
 func TestMain(m *testing.M) {
 	ramdisk.UseForTempFiles()
-	if err := errors.Join(flag.Set("test.parallel", "32"), flag.Set("rapid.checks", "20")); err != nil {
+	var err error
+	pebbleDir, err = os.MkdirTemp("", "pebble-")
+	defer os.RemoveAll(pebbleDir)
+	if err := errors.Join(err, flag.Set("test.parallel", "32"), flag.Set("rapid.checks", "20")); err != nil {
 		panic(err)
 	}
-	os.Exit(m.Run())
+	m.Run()
 }

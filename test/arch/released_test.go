@@ -47,7 +47,12 @@ func resolve(line string, aliases map[string]string) string {
 // exported returns the module's public API and the target of each of its type aliases.
 func exported(t *testing.T) (lines []string, aliases map[string]string) {
 	t.Helper()
-	list := exec.Command("go", "list", "-export", "-deps", "-f", "{{if .Export}}{{.ImportPath}}={{.Export}}{{end}}", module+"...")
+	list := exec.Command("go", "list", "-export", "-deps", "-f", "{{if .Export}}{{.ImportPath}}={{.Export}}{{end}}")
+	for _, p := range packages(t) {
+		if name := p.name(); !under(name, "test") && !under(name, "internal/testutil") && p.Name != "main" {
+			list.Args = append(list.Args, p.ImportPath)
+		}
+	}
 	out, err := list.Output()
 	if err != nil {
 		t.Fatalf("compile packages: %v", err)

@@ -57,7 +57,7 @@ func (s settingsCluster) managersFollowListenAddress() {
 
 // useACME makes the cluster order certificates from a local CA, and returns that CA's root.
 func (s settingsCluster) useACME() []byte {
-	program, err := acme.Build(s.t.Context())
+	program, err := acme.Build(s.t.Context(), s.t.TempDir())
 	must(s.t, err)
 	var names *acme.DNSServer
 	must(s.t, s.Within(func() (err error) { names, err = acme.ServeAt(lab.Outside+":53", s.worker.Address); return err }))

@@ -28,21 +28,19 @@ import (
 	"time"
 )
 
-// Build builds Pebble and returns the path of the binary. The go command caches the result.
-func Build(ctx context.Context) (program string, err error) {
+// Build builds Pebble in an existing directory and returns the path of the binary.
+func Build(ctx context.Context, dir string) (program string, err error) {
 	root, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/gitswarm/gitswarm").Output()
 	if err != nil {
 		return "", fmt.Errorf("find the project: %w", err)
 	}
-	dir := filepath.Join(strings.TrimSpace(string(root)), "internal", "testutil", "acme", "pebble")
-	var stderr bytes.Buffer
-	build := exec.CommandContext(ctx, "go", "-C", dir, "tool", "-n", "pebble")
-	build.Stderr = &stderr
-	path, err := build.Output()
-	if err != nil {
-		return "", fmt.Errorf("build Pebble: %w: %s", err, stderr.String())
+	module := filepath.Join(strings.TrimSpace(string(root)), "internal", "testutil", "acme", "pebble")
+	// `go tool` would ignore the build flags in GOFLAGS, and compile the standard library again.
+	build := exec.CommandContext(ctx, "go", "-C", module, "build", "-ldflags=-s -w", "-o", dir, "tool")
+	if output, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build Pebble: %w: %s", err, output)
 	}
-	return strings.TrimSpace(string(path)), nil
+	return filepath.Join(dir, "pebble"), nil
 }
 
 const certLifetime = 90 * 24 * time.Hour

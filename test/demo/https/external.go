@@ -29,7 +29,7 @@ type external struct {
 
 // start starts the ACME CA and a DNS server that resolves every name to all nodes.
 func (o *external) start(ctx context.Context, c *lab.Cluster) error {
-	program, err := acme.Build(ctx)
+	program, err := acme.Build(ctx, c.Hosts[0].Dir)
 	if err != nil {
 		return err
 	}
