@@ -7,6 +7,25 @@ import (
 	"testing"
 )
 
+func TestSIGTERMIsNotACrashButSIGKILLIs(t *testing.T) {
+	for sig, want := range map[syscall.Signal]int{syscall.SIGTERM: 0, syscall.SIGKILL: 1} {
+		d := newDesk(t)
+		crashes := 0
+		d.mu.Lock()
+		d.config.Crashed = func([]byte) { crashes++ }
+		process := d.now
+		d.mu.Unlock()
+		if err := process.process.Signal(sig); err != nil {
+			t.Fatal(err)
+		}
+		<-process.over
+		d.serve("second")
+		if d.End(); crashes != want {
+			t.Errorf("%s: got %d reports, want %d", sig, crashes, want)
+		}
+	}
+}
+
 func TestACrashIsReportedOnceWithItsStack(t *testing.T) {
 	for name, withDaemon := range map[string]bool{"with a daemon": true, "without a daemon": false} {
 		t.Run(name, func(t *testing.T) {

@@ -77,6 +77,7 @@ func Run(build string, s Service, confine func() error) error {
 		return errors.New("this process is started by the daemon and cannot be run manually")
 	}
 	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP, syscall.SIGINT) // the daemon's terminal may go
+	exitOnSIGTERM()
 	path := calls.Addr().String()
 	place, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
