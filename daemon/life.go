@@ -96,6 +96,11 @@ func Run(ctx context.Context, config Config) error {
 	// By default, a write to a broken stderr ends a Go program without a message, as when its log reader
 	// has exited. Unlike signal.Ignore, this is not inherited by child processes.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	if !signal.Ignored(syscall.SIGHUP) { // closing the terminal is a clean stop, except under nohup
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
 	next, err := newSuccessor(config.Log)
 	if err != nil {
 		return err
