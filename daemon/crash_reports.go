@@ -80,11 +80,15 @@ func (d *daemon) sendCrashes(ctx context.Context, now membership) error {
 	if err != nil {
 		return err
 	}
+	doctor := "gitswarm doctor"
+	if d.config.DataDir != DefaultDataDir {
+		doctor += " --data-dir " + d.config.DataDir
+	}
 	for _, r := range reports {
 		if !r.Unsent {
 			continue
 		}
-		text := fmt.Sprintf("%s; for details, run `gitswarm doctor` on the node or read %s", r.Summary, r.Path)
+		text := fmt.Sprintf("%s; for details, run `%s` on the node or read %s", r.Summary, doctor, r.Path)
 		err := d.askManagers(now, func(address string) error {
 			ctx, cancel := context.WithTimeout(ctx, askTime)
 			defer cancel()

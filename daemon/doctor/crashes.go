@@ -27,7 +27,7 @@ func examineCrashes(dataDir string, now time.Time) []Finding {
 func crashFindings(dir crash.Dir, now time.Time) (findings []Finding) {
 	reports, err := dir.List()
 	if errors.Is(err, fs.ErrPermission) {
-		return []Finding{Warn("sudo gitswarm doctor", "only root can read the crash reports")}
+		return []Finding{Warn("sudo gitswarm doctor", "not checked: requires root")}
 	}
 	if err != nil {
 		return []Finding{Warn("", "%v", err)}
@@ -35,11 +35,11 @@ func crashFindings(dir crash.Dir, now time.Time) (findings []Finding) {
 	reports = slices.DeleteFunc(reports, func(r crash.Report) bool { return now.Sub(r.At) > crashWindow })
 	shown := map[string]bool{}
 	if r, ok := dir.Pending(); ok {
-		findings, shown[r.Process] = append(findings, crashFinding(r, "start the daemon again")), true
+		findings, shown[r.Process] = append(findings, crashFinding(r, "fix any error that it names, then start the daemon again")), true
 	}
 	for _, r := range slices.Backward(reports) {
 		if !shown[r.Process] {
-			remedy := "to dismiss it, run: rm " + string(dir) + "/*-" + r.Process + ".log*"
+			remedy := "to dismiss it, run as root: find " + string(dir) + " -name '*-" + r.Process + ".log*' -delete"
 			findings, shown[r.Process] = append(findings, crashFinding(r, remedy)), true
 		}
 	}

@@ -30,6 +30,12 @@ func plantPanic(*Session) { panic(secret + "\n\ngoroutine 1 [running]:\n" + secr
 func unlockTwice(*Session) { new(sync.Mutex).Unlock() }
 
 func TestMain(m *testing.M) {
+	if len(os.Args) == 3 && os.Args[1] == "recover without space" {
+		syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{})
+		Dir(os.Args[2]).Recover()
+		Dir(os.Args[2]).Begin("test")
+		return
+	}
 	if len(os.Args) == 3 && endings[os.Args[1]] != nil {
 		session, err := Dir(os.Args[2]).Begin("test")
 		if err != nil {
@@ -61,7 +67,7 @@ func TestTheNextStartSaysHowADaemonEnded(t *testing.T) {
 		t.Run(ending, func(t *testing.T) {
 			dir := In(t.TempDir())
 			exec.Command(os.Args[0], ending, string(dir)).Run()
-			if _, pending := dir.Pending(); pending != (want.summary != "" && want.details != "journalctl") {
+			if _, pending := dir.Pending(); pending != (want.summary != "") {
 				t.Errorf("pending before the next start: %t", pending)
 			}
 			_, err := dir.Recover()
@@ -94,9 +100,54 @@ func TestAnExitWithoutOutputIsExplainedByTheHost(t *testing.T) {
 		"OOM killer":        {boot: "first", oomKills: 3},
 		"lost power":        {boot: "second", oomKills: 3},
 	} {
-		if r, _, err := dir.readSession(now); err != nil || !strings.Contains(r.Summary, want) {
+		if r, err := dir.readSession(now); err != nil || !strings.Contains(r.Summary, want) {
 			t.Errorf("on %+v: got %q (error %v), want %q", now, r.Summary, err, want)
 		}
+	}
+}
+
+func TestARunningDaemonIsNotACrash(t *testing.T) {
+	dir := In(t.TempDir())
+	session, err := dir.Begin("test")
+	must(t, err)
+	defer session.End(nil)
+	if r, pending := dir.Pending(); pending {
+		t.Errorf("got %+v", r)
+	}
+}
+
+func TestTheStackSurvivesAStartWithoutDiskSpace(t *testing.T) {
+	dir := In(t.TempDir())
+	exec.Command(os.Args[0], "panic", string(dir)).Run()
+	must(t, exec.Command(os.Args[0], "recover without space", string(dir)).Run())
+	reports, err := dir.List()
+	must(t, err)
+	if len(reports) != 1 || reports[0].Summary != "the daemon panicked in crash.plantPanic" || !reports[0].Unsent ||
+		!strings.Contains(reports[0].Details, "crash_test.go:") {
+		t.Errorf("got %+v", reports)
+	}
+}
+
+func TestARestartLoopKeepsTheCrashThatStartedIt(t *testing.T) {
+	dir, start := Dir(t.TempDir()), time.Now()
+	_, err := dir.save(newReport(Daemon, start, "panic: first\n"))
+	must(t, err)
+	for i := range 3 * maxReports {
+		_, err := dir.save(newReport(Daemon, start.Add(time.Duration(i+1)*time.Second), string(ErrorOutput(errors.New("again")))))
+		must(t, err)
+	}
+	_, err = dir.save(newReport(Daemon, start.Add(time.Hour), string(ErrorOutput(errors.New("later")))))
+	must(t, err)
+	reports, err := dir.List()
+	must(t, err)
+	var unsent string
+	for _, r := range reports {
+		if r.Unsent {
+			unsent += r.Details
+		}
+	}
+	if want := "panic: first\nexit error: again\nexit error: later\n"; len(reports) != maxReports || unsent != want {
+		t.Errorf("got %d reports, with events for %q; want events for %q", len(reports), unsent, want)
 	}
 }
 
@@ -110,10 +161,10 @@ func TestACrashLoopIsBoundedAndKeepsOtherReports(t *testing.T) {
 	}
 	reports, err := dir.List()
 	must(t, err)
-	if files, _ := os.ReadDir(string(dir)); len(reports) != maxReports+1 || len(files) != 2*len(reports) {
+	if files, _ := os.ReadDir(string(dir)); len(reports) != maxReports+1 || len(files) != len(reports)+2 {
 		t.Fatalf("got %d reports in %d files", len(reports), len(files))
 	}
-	if r := reports[0]; r.Process != Daemon || len(r.Details) != maxOutput {
+	if r := reports[0]; r.Process != Daemon || len(r.Details) != maxOutput || !strings.HasSuffix(r.Details, truncated) {
 		t.Errorf("the first report is about the %s and has %d bytes", r.Process, len(r.Details))
 	}
 	if r := reports[maxReports]; r.Process != "floating-ip" || r.Details != fmt.Sprint(3*maxReports-1) {

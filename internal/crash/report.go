@@ -20,6 +20,10 @@ const (
 	maxReports = 10        // per process name, so that one crash loop does not evict the reports of others
 	maxOutput  = 256 << 10 // bytes; the Go runtime prints the failing goroutine first
 
+	loopInterval = time.Minute
+	summaryStart = "the "
+	truncated    = "\n[truncated]\n"
+
 	timeLayout   = "20060102T150405.000Z"
 	reportSuffix = ".log"
 	unsentSuffix = ".unsent" // an empty file next to a report that no manager has accepted yet
@@ -47,21 +51,36 @@ func (d Dir) Save(process string, output []byte) (Report, error) {
 }
 
 func newReport(process string, at time.Time, output string) Report {
-	return Report{
-		Process: process, At: at, Details: shorten.Prefix(output, maxOutput),
-		Summary: "the " + process + " " + cmp.Or(cause(output), "exited unexpectedly"),
+	name := process
+	if process == "proxy" {
+		name = "DNS proxy" // users know the router as the proxy
 	}
+	r := Report{Process: process, At: at, Details: output}
+	r.Summary = summaryStart + name + " " + cmp.Or(cause(output), "exited unexpectedly")
+	if len(output) > maxOutput {
+		r.Details = shorten.Prefix(output, maxOutput-len(truncated)) + truncated
+	}
+	return r
 }
 
-// save does not wait for the disk, because a supervisor calls it before it restarts a proxy.
+// save does not wait for the disk, because a supervisor calls it before it restarts a proxy. If the
+// report cannot be written, save falls back to renaming the file with the output, if there is one:
+// that needs no free space.
 func (d Dir) save(r Report) (Report, error) {
+	output := r.Path
 	r.Path = filepath.Join(string(d), r.At.UTC().Format(timeLayout)+"-"+r.Process+reportSuffix)
+	earlier, _ := d.List() // the write that follows reports the error
+	earlier = slices.DeleteFunc(earlier, func(e Report) bool { return e.Process != r.Process })
+	r.Unsent = len(earlier) == 0 || !r.repeats(earlier[len(earlier)-1])
+	prune(earlier)
 	err := os.MkdirAll(string(d), 0o700)
 	if err == nil {
-		d.prune(r.Process)
 		err = os.WriteFile(r.Path, []byte(r.Summary+"\n\n"+r.Details), 0o600)
 	}
-	if err == nil {
+	if err != nil && output != "" {
+		err = os.Rename(output, r.Path)
+	}
+	if err == nil && r.Unsent {
 		err = os.WriteFile(r.Path+unsentSuffix, nil, 0o600)
 	}
 	if err != nil {
@@ -70,16 +89,24 @@ func (d Dir) save(r Report) (Report, error) {
 	return r, nil
 }
 
-// prune makes room for one more report about a process.
-func (d Dir) prune(process string) {
-	entries, _ := os.ReadDir(string(d)) // the write that follows reports the error
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
-		return !strings.HasSuffix(e.Name(), "Z-"+process+reportSuffix)
-	})
-	for _, entry := range entries[:max(0, len(entries)-maxReports+1)] {
-		path := filepath.Join(string(d), entry.Name())
-		os.Remove(path + unsentSuffix)
-		os.Remove(path)
+// repeats reports whether r continues a restart loop, which needs only one event.
+func (r Report) repeats(previous Report) bool {
+	return r.Summary == previous.Summary && r.At.Sub(previous.At) < loopInterval
+}
+
+// prune makes room for one more report among those about a process. It deletes repetitions first, so
+// that a restart loop does not evict the crash that started it.
+func prune(reports []Report) {
+	for len(reports) >= maxReports {
+		seen := make(map[string]bool)
+		i := max(0, slices.IndexFunc(reports, func(r Report) bool {
+			repeated := seen[r.Summary]
+			seen[r.Summary] = true
+			return repeated
+		}))
+		os.Remove(reports[i].Path + unsentSuffix)
+		os.Remove(reports[i].Path)
+		reports = slices.Delete(reports, i, i+1)
 	}
 }
 
@@ -97,13 +124,18 @@ func (d Dir) List() ([]Report, error) {
 		if !isReport || err != nil {
 			continue
 		}
-		r := Report{Path: filepath.Join(string(d), entry.Name()), Process: process, At: at}
-		_, err = os.Stat(r.Path + unsentSuffix)
-		r.Unsent = err == nil
-		text, _ := os.ReadFile(r.Path) // empty if it was just pruned, or cut short by a power failure
-		if r.Summary, r.Details, _ = strings.Cut(string(text), "\n\n"); r.Summary != "" {
-			reports = append(reports, r)
+		path := filepath.Join(string(d), entry.Name())
+		text, err := os.ReadFile(path)
+		if err != nil { // just pruned
+			continue
 		}
+		r := Report{Process: process, At: at}
+		if r.Summary, r.Details, _ = strings.Cut(string(text), "\n\n"); !strings.HasPrefix(r.Summary, summaryStart) {
+			r = newReport(process, at, string(text)) // renamed output, or emptied by a power failure
+		}
+		_, err = os.Stat(path + unsentSuffix)
+		r.Path, r.Unsent = path, err == nil
+		reports = append(reports, r)
 	}
 	return reports, nil
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
@@ -52,6 +53,7 @@ func (d Dir) Begin(build string) (*Session, error) {
 		return nil, fmt.Errorf("open crash output: %w", err)
 	}
 	s := &Session{file}
+	_ = syscall.Flock(int(file.Fd()), syscall.LOCK_EX) // for Pending, which also cannot lock if this fails
 	if _, err = file.WriteString(currentHeader(build).String()); err == nil {
 		err = debug.SetCrashOutput(file, debug.CrashOptions{})
 	}
@@ -81,7 +83,7 @@ func (d Dir) sessionPath() string { return filepath.Join(string(d), sessionFile)
 
 // Recover saves a report if the previous daemon did not exit cleanly. Otherwise it returns the zero Report.
 func (d Dir) Recover() (Report, error) {
-	r, _, err := d.readSession(currentHeader(""))
+	r, err := d.readSession(currentHeader(""))
 	if errors.Is(err, os.ErrNotExist) {
 		return Report{}, nil
 	}
@@ -91,28 +93,35 @@ func (d Dir) Recover() (Report, error) {
 	return d.save(r)
 }
 
-// Pending returns the report about a daemon that has left crash output and has not started again.
+// Pending returns the report about a daemon that did not exit cleanly and has not started again.
 func (d Dir) Pending() (_ Report, ok bool) {
-	r, crashed, err := d.readSession(currentHeader(""))
-	return r, crashed && err == nil
-}
-
-// readSession explains the end of the last session. Unless it crashed, that is, left output, the
-// report is true only if the session is over.
-func (d Dir) readSession(now header) (r Report, crashed bool, err error) {
 	file, err := os.Open(d.sessionPath())
 	if err != nil {
-		return r, false, err
+		return Report{}, false
+	}
+	defer file.Close()
+	if syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB) != nil { // the daemon is running
+		return Report{}, false
+	}
+	r, err := d.readSession(currentHeader(""))
+	return r, err == nil
+}
+
+// readSession explains the end of the last session, which must be over.
+func (d Dir) readSession(now header) (r Report, err error) {
+	file, err := os.Open(d.sessionPath())
+	if err != nil {
+		return r, err
 	}
 	defer file.Close()
 	info, statErr := file.Stat()
-	data, err := io.ReadAll(io.LimitReader(file, maxOutput))
+	data, err := io.ReadAll(io.LimitReader(file, maxOutput+1))
 	if err := errors.Join(statErr, err); err != nil {
-		return r, false, err
+		return r, err
 	}
 	r = newReport(Daemon, info.ModTime(), string(data))
 	if r.Path = file.Name(); cause(r.Details) != "" {
-		return r, true, nil
+		return r, nil
 	}
 
 	var then header
@@ -129,5 +138,5 @@ func (d Dir) readSession(now header) (r Report, crashed bool, err error) {
 		r.Details += "For the signal or exit code, run: journalctl -u gitswarm\n"
 	}
 	r.At = time.Now()
-	return r, false, nil
+	return r, nil
 }

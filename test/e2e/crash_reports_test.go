@@ -186,11 +186,12 @@ func TestCrashesAreReportedWithTheirStack(t *testing.T) {
 	t.Log(c.doctor(worker))
 
 	manager.Kill()
+	expect(t, "doctor before the restart", c.doctor(manager), "the daemon was killed")
 	must(t, manager.StartDaemon(t.Context()))
 	c.unlock(manager, key, 0)
 	reported(manager, "the daemon was killed")
 
-	_, dismiss, _ := strings.Cut(c.doctor(manager), "to dismiss it, run: ")
+	_, dismiss, _ := strings.Cut(c.doctor(manager), "to dismiss it, run as root: ")
 	dismiss, _, _ = strings.Cut(dismiss, "\n")
 	_, err := manager.Exec(t.Context(), "sh", "-c", dismiss)
 	must(t, err)
