@@ -91,6 +91,7 @@ docs: ## the manual as a static site with search, in site/
 	@scripts/setup --docs
 	mkdocs build --strict
 
+# Stages run one after another: on a starved machine, end-to-end tests spend their time polling.
 # Random tests use a fixed seed, so that only a change can break them; `make soak` varies it.
 # The linter runs vet, so go test need not.
 TEST := RAPID_SEED=$(or $(RAPID_SEED),1) scripts/test -vet=off $(TESTFLAGS)
@@ -119,7 +120,7 @@ test-short: ## the fast unit tests (no root; under 2 minutes)
 
 .PHONY: test
 test: ## unit tests and the core end-to-end tests (skips what needs root without it)
-	@$(MAKE) --no-print-directory -j2 test-unit test-e2e-core
+	@scripts/stages test-unit test-e2e-core
 
 .PHONY: ci
 ci: ## what .ci/run runs: make lint, make test and all other checks that every change must pass (needs root; under 45 minutes)
@@ -137,14 +138,11 @@ nightly: setup-data ## everything that make ci leaves out (needs root; several h
 	@scripts/stages --keep-going race test-differential-long test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
 		test-shares test-data test-sops test-builds test-workflows test-vm demo-preview chaos soak
 
-.PHONY: compile-tests
-compile-tests: setup
-	@scripts/compile -test $(UNIT) ./test/e2e
-
 # Most of these programs are short-lived, and many tests only wait.
 .PHONY: test-unit
-test-unit: compile-tests
-	@GOGC=400 $(TEST) -timeout 20m -p 6 $(UNIT)
+test-unit: setup
+	@scripts/compile -test $(UNIT) ./test/e2e
+	@GOGC=400 $(TEST) -timeout 20m -p 4 $(UNIT)
 
 .PHONY: test-tools
 test-tools: setup
@@ -159,7 +157,7 @@ test-builder: setup
 	@scripts/test -C builder -vet=off $(TESTFLAGS) .
 
 .PHONY: test-e2e-core
-test-e2e-core: compile-tests
+test-e2e-core: setup
 	@$(TEST) -timeout 20m ./test/e2e -run '$(CORE_E2E)'
 
 .PHONY: test-e2e-rest
