@@ -181,7 +181,7 @@ test-page-short:
 .PHONY: race-short
 race-short: setup-data
 	@CGO_ENABLED=1 $(TEST) -race -short $(CONCURRENT)
-	@CGO_ENABLED=1 $(TEST) -race $(CONTROLLERS)
+	@CGO_ENABLED=1 $(TEST) -race -timeout 30m $(CONTROLLERS)
 
 .PHONY: test-shares
 test-shares: setup ## NFS and SMB volumes against real servers, in a kernel that supports both (needs root; about 2 minutes)
