@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,10 +18,10 @@ func TestARolloutHasItsTimeAnewWhenTheClockIsPutForward(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		keyring, err := seal.Create(filepath.Join(t.TempDir(), "keys"))
 		must(t, err)
-		var skew time.Duration
+		var skew atomic.Int64
 		state, err := store.Open(store.Config{
 			Dir: filepath.Join(t.TempDir(), "raft"), Node: "m1", Keyring: keyring,
-			Clock: func() time.Time { return time.Now().Add(skew) },
+			Clock: func() time.Time { return time.Now().Add(time.Duration(skew.Load())) },
 		})
 		must(t, err)
 		defer state.Close()
@@ -35,7 +36,7 @@ func TestARolloutHasItsTimeAnewWhenTheClockIsPutForward(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- m.keepTime(ctx) }()
-		skew = 3 * time.Hour
+		skew.Store(int64(3 * time.Hour))
 		time.Sleep(clockEvery + time.Second)
 		record, _ = state.View().Stack("shop")
 		if since := state.Now().Sub(record.Rollout.Opened); state.Behind() > clockApart || since > time.Minute {

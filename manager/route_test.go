@@ -96,7 +96,7 @@ func newSite(t *testing.T) *site {
 	s.client = transport
 	s.config = Config{
 		Node: "n1", Store: state, Blobs: kept, Registry: client, Syncer: gitsync.New(gitsync.Config{Dir: filepath.Join(dir, "git")}),
-		Limits: compose.Limits{Wall: waitTimeout}, // a busy machine is no fault of the files
+		Limits: compose.Limits{Wall: waitTimeout, Memory: 1 << 40}, // room for a busy machine and for the race detector
 	}
 	s.git(dir, "init", "-q", "-b", "main", s.repo)
 	s.lead()
