@@ -362,7 +362,9 @@ bench-crowd: setup ## three managers with CROWD simulated agents (default 5000),
 bpf: ## compile the eBPF programs (needs clang, llvm and libbpf-dev; go build does not)
 	nodeagent/network/balancing/bpf/build
 
+# The linter's cache holds file paths, so another checkout's results would miss their nolint comments.
 .PHONY: lint
+lint: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
 lint: ## run golangci-lint, also on tests behind build tags
 	@scripts/conda-tools golangci-lint=golangci-lint=2.12.2
 	golangci-lint run --build-tags $(TAGS) ./...
