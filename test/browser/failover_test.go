@@ -19,11 +19,6 @@ import (
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 )
 
-func TestMain(m *testing.M) {
-	lab.WipeIfAsked()
-	os.Exit(m.Run())
-}
-
 // balancer is a TCP load balancer in front of the managers. It uses one manager until a dial fails,
 // then moves to the next.
 type balancer struct {
