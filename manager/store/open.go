@@ -92,6 +92,9 @@ func open(cfg Config) (_ *Store, err error) {
 		s.stop()
 		s.endWaits() // Raft does not respond to entries that it had yet to apply
 	})
+	if s.transport != nil {
+		s.watching.Go(s.relayRequests)
+	}
 	if err := s.awaitLead(cfg, way.LocalAddr()); err != nil {
 		held = nil
 		return nil, errors.Join(err, s.Close())

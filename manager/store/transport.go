@@ -26,6 +26,7 @@ const (
 type transport struct {
 	*raft.NetworkTransport
 	streams *streams
+	relayed chan raft.RPC
 
 	mu      sync.Mutex
 	answers map[raft.ServerAddress]answer
@@ -49,6 +50,7 @@ func newTransport(peers Peers, address, incarnation string, logger hclog.Logger)
 			Stream: s, MaxPool: pooledStreams, Timeout: messageTimeout, Logger: logger, MaxRPCsInFlight: oneAtATime,
 		}),
 		streams: s,
+		relayed: make(chan raft.RPC),
 		answers: map[raft.ServerAddress]answer{},
 	}
 }
