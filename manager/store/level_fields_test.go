@@ -107,7 +107,7 @@ func (r *releasedTypes) compare(now reflect.Type, then string) {
 		delete(gone, keyOf(field))
 		switch level := since()[name]; {
 		case !known && level <= r.level:
-			r.problems[name] = fmt.Sprintf("is unknown to the release of level %d: give it a level in since (level.go) "+
+			r.problems[name] = fmt.Sprintf("is unknown to the release of level %d: give it a level in since (level_fields.go) "+
 				"that no release has, and raise swarm.Level if needed", r.level)
 		case known && level > r.level:
 			r.problems[name] = fmt.Sprintf("has level %d, but the release of level %d already writes its key", level, r.level)
