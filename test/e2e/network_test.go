@@ -6,10 +6,8 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"os/exec"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -184,12 +182,9 @@ type outside struct {
 	name, address, gateway, url string
 }
 
-// outsides counts them.
-var outsides atomic.Uint32
-
 func newOutside(t *testing.T) *outside {
 	t.Helper()
-	id := (uint32(os.Getpid()) + outsides.Add(1)) % 60 // tests run side by side
+	id := reserve(t, "outside subnet", 60)
 	name, cable := fmt.Sprintf("gitswarm-e2e-%d", id), fmt.Sprintf("gse2e%d", id)
 	o := &outside{name: name, gateway: fmt.Sprintf("198.51.100.%d", 4*id+1), address: fmt.Sprintf("198.51.100.%d", 4*id+2)}
 	o.url = "http://" + o.address + ":8080"

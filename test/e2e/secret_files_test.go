@@ -20,7 +20,7 @@ func TestCheckoutWithEncryptedFilesIsDeployedAfterAFailedInit(t *testing.T) {
 		}
 	}
 	w.run(0, "leave", "--force")
-	pool := "--address-pool=" + addressPool() // refused if a cluster exists
+	pool := "--address-pool=" + addressPool(t) // refused if a cluster exists
 	expect(t, "failed init", w.run(1, "init", pool, "--repo", home), "no cluster was created")
 	inCheckout("init", pool, "--repo", ".", "--yes")
 

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/signal"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -116,6 +115,7 @@ type world struct {
 func begin(t *testing.T, files map[string]string) *world {
 	t.Helper()
 	onMachine.take(t)
+	pool := addressPool(t)
 	l, err := shared.Fork(t.Output())
 	must(t, err)
 	w := &world{Lab: l, t: t}
@@ -132,18 +132,24 @@ func begin(t *testing.T, files map[string]string) *world {
 	_, err = l.StartDaemon(t.Context())
 	must(t, err)
 	w.first = w.push(files)
-	w.run(0, "init", "--repo", w.repo.Bare, "--branch", "main", "--yes", "--address-pool", addressPool())
+	w.run(0, "init", "--repo", w.repo.Bare, "--branch", "main", "--yes", "--address-pool", pool)
 	return w
 }
 
-// worlds counts those that began.
-var worlds atomic.Uint32
-
 // addressPool is a range that another daemon on this machine does not take subnets
 // from: a user's begins at 10.0.0.0, and every world has its own.
-func addressPool() string {
-	const ranges = 100
-	return fmt.Sprintf("10.%d.0.0/16", 150+(uint32(os.Getpid())+worlds.Add(1))%ranges)
+func addressPool(t *testing.T) string {
+	t.Helper()
+	return fmt.Sprintf("10.%d.0.0/16", 150+reserve(t, "address pool", 100))
+}
+
+// reserve holds one of n numbers until the cleanups that the test registers later have run.
+func reserve(t *testing.T, resource string, n int) int {
+	t.Helper()
+	number, release, err := lab.Reserve(resource, n)
+	must(t, err)
+	t.Cleanup(release)
+	return number
 }
 
 // settled is begin, and then waits until the first commit is healthy.

@@ -11,13 +11,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
@@ -181,41 +179,6 @@ func (l *Lab) StopRegistry() {
 	}
 	stopProcess(l.registry, 5*time.Second)
 	l.registry = nil
-}
-
-// FreePort returns a TCP port of the loopback address that nothing listens on.
-func FreePort() (int, error) {
-	address, err := FreeAddress()
-	if err != nil {
-		return 0, err
-	}
-	_, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return 0, err
-	}
-	return net.LookupPort("tcp", port)
-}
-
-// returnedAddresses holds the results of FreeAddress, whose callers may not listen yet.
-var returnedAddresses sync.Map
-
-// FreeAddress is a loopback address with a port that nobody listens on. It is below
-// those that the kernel gives to connections: another program would soon get one of
-// these. It is above those that gitswarm uses, and is never returned twice.
-func FreeAddress() (string, error) {
-	const lowest, highest = 24000, 32000
-	err := errors.New("all ports were returned before")
-	for range 100 {
-		address := fmt.Sprintf("127.0.0.1:%d", lowest+rand.IntN(highest-lowest))
-		if _, taken := returnedAddresses.LoadOrStore(address, true); taken {
-			continue
-		}
-		var listener net.Listener
-		if listener, err = net.Listen("tcp", address); err == nil {
-			return address, listener.Close()
-		}
-	}
-	return "", fmt.Errorf("find a free port: %w", err)
 }
 
 // Poll waits until what is true. It asks again after three times the time that
