@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -173,6 +174,12 @@ func TestCrashesAreReportedWithTheirStack(t *testing.T) {
 	manager.Stop()
 	must(t, manager.StartDaemon(t.Context()))
 	expect(t, "doctor after a clean stop", c.doctor(manager), "none in the last 7 days")
+	if !signal.Ignored(syscall.SIGHUP) { // under nohup, the daemon ignores it too
+		must(t, syscall.Kill(manager.PID(), syscall.SIGHUP))
+		c.until("the daemon has exited", func() bool { return !manager.On() })
+		must(t, manager.StartDaemon(t.Context()))
+		expect(t, "doctor after its terminal was closed", c.doctor(manager), "none in the last 7 days")
+	}
 
 	// The worker's daemon panics while no manager can record it.
 	must(t, syscall.Kill(worker.PID(), syscall.SIGUSR1))
