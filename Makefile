@@ -91,15 +91,15 @@ docs: ## the manual as a static site with search, in site/
 	@scripts/setup --docs
 	mkdocs build --strict
 
-# Stages run one after another: on a starved machine, end-to-end tests spend their time polling.
+# Results are not cached: the cache does not see the programs that tests build, so it would pass a broken daemon.
 # Random tests use a fixed seed, so that only a change can break them; `make soak` varies it.
 # The linter runs vet, so go test need not.
-TEST := RAPID_SEED=$(or $(RAPID_SEED),1) scripts/test -vet=off $(TESTFLAGS)
+TEST := RAPID_SEED=$(or $(RAPID_SEED),1) scripts/test -count=1 -vet=off $(TESTFLAGS)
 # These two packages are mostly tested against the real kernel, with namespaces and containers.
 KERNEL := ./nodeagent/network ./nodeagent/runtime
 # The simulation, and the tests of the test tools themselves.
 TOOLS := ./test/sim ./test/flaky ./test/bench/... ./internal/testutil/...
-UNIT = $$(go list ./... | grep -vxF "$$(go list $(KERNEL) $(TOOLS) ./test/...)") ./test/arch
+UNIT = $$(go list -find ./... | grep -vxF "$$(go list -find $(KERNEL) $(TOOLS) ./test/...)") ./test/arch
 # The packages whose tests take more than about five seconds.
 SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/cutover ./internal/testutil/... ./manager \
 	./manager/api ./manager/blobs ./manager/certificates ./manager/dispatcher ./manager/peers ./manager/secrets \
@@ -110,8 +110,8 @@ CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|Ta
 CONCURRENT := ./internal/h2 ./internal/kv/... ./internal/supervisor ./internal/wire ./manager/dispatcher ./manager/store ./manager/volumebackup ./nodeagent ./nodeagent/router
 # The leader's controllers. The tests of ./manager also run the standby controller.
 CONTROLLERS := ./manager ./manager/certificates ./manager/internal/builds ./manager/internal/standby ./internal/site
-# The tests that make ci runs after make test.
-CI_TESTS := test-tools test-differential test-kernel test-builder test-e2e-rest test-demos test-chaos test-upgrade-short test-page-short race-short
+# The tests that make ci runs after make test. The chaos runs mostly wait, so they share a stage.
+CI_TESTS := test-tools test-differential test-kernel test-builder test-e2e-rest test-demos test-upgrade-short test-page-short race-short+test-chaos
 TAGS := browser,builds,data,docker,h2spec,packages,upgrades,vm,workflows
 
 .PHONY: test-short
@@ -120,7 +120,7 @@ test-short: ## the fast unit tests (no root; under 2 minutes)
 
 .PHONY: test
 test: ## unit tests and the core end-to-end tests (skips what needs root without it)
-	@scripts/stages test-unit test-e2e-core
+	@scripts/stages test-unit+test-e2e-core
 
 .PHONY: ci
 ci: ## what .ci/run runs: make lint, make test and all other checks that every change must pass (needs root; under 45 minutes)
@@ -131,17 +131,20 @@ ci: ## what .ci/run runs: make lint, make test and all other checks that every c
 test-flaky: FLAKY = go run ./test/flaky -loops $(or $(LOOPS),4) $(if $(SEED),-seed $(SEED)) -packages '$(PACKAGES)' -run '$(RUN)'
 test-flaky: setup-data ## repeat the tests of make ci in random order next to busy loops (needs root; hours; UNIT_RUNS=10, E2E_RUNS=3, LOOPS=4, PACKAGES=REGEXP, RUN=REGEXP, SEED)
 	@$(FLAKY) -runs $(or $(UNIT_RUNS),10) -jobs 4 test-unit test-tools; unit=$$?; \
-	$(FLAKY) -runs $(or $(E2E_RUNS),3) test-e2e-core $(filter-out test-tools,$(CI_TESTS)) && exit $$unit
+	$(FLAKY) -runs $(or $(E2E_RUNS),3) test-e2e-core $(filter-out test-tools,$(subst +, ,$(CI_TESTS))) && exit $$unit
 
 .PHONY: nightly
 nightly: setup-data ## everything that make ci leaves out (needs root; several hours)
 	@scripts/stages --keep-going race test-differential-long test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
 		test-shares test-data test-sops test-builds test-workflows test-vm demo-preview chaos soak
 
+.PHONY: compile-tests
+compile-tests: setup
+	@scripts/compile -test $(UNIT) ./test/e2e
+
 # Most of these programs are short-lived, and many tests only wait.
 .PHONY: test-unit
-test-unit: setup
-	@scripts/compile -test $(UNIT) ./test/e2e
+test-unit: compile-tests
 	@GOGC=400 $(TEST) -timeout 20m -p 4 $(UNIT)
 
 .PHONY: test-tools
@@ -154,10 +157,10 @@ test-kernel: setup
 
 .PHONY: test-builder
 test-builder: setup
-	@scripts/test -C builder -vet=off $(TESTFLAGS) .
+	@scripts/test -C builder -count=1 -vet=off $(TESTFLAGS) .
 
 .PHONY: test-e2e-core
-test-e2e-core: setup
+test-e2e-core: compile-tests
 	@$(TEST) -timeout 20m ./test/e2e -run '$(CORE_E2E)'
 
 .PHONY: test-e2e-rest
@@ -220,7 +223,7 @@ test-import: setup ## migrate a Compose project and ten Docker Swarm stacks with
 .PHONY: test-differential
 test-differential: ## compare the reverse proxy with nginx and httputil.ReverseProxy (installs nginx; EXCHANGES=4000, SEED=1)
 	@scripts/setup --nginx
-	@$(TEST) -count=1 -v -timeout 2h ./test/differential -exchanges $(EXCHANGES) -seed $(or $(SEED),1)
+	@$(TEST) -v -timeout 2h ./test/differential -exchanges $(EXCHANGES) -seed $(or $(SEED),1)
 
 .PHONY: test-differential-long
 test-differential-long:

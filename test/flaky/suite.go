@@ -34,7 +34,7 @@ func collect(ctx context.Context, dir string, targets []string) ([]suite, error)
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(ctx, "make", append([]string{"--silent", "TESTFLAGS=-count=1 -exec '" + self + "'"}, targets...)...)
+	cmd := exec.CommandContext(ctx, "make", append([]string{"--silent", "TESTFLAGS=-exec '" + self + "'"}, targets...)...)
 	cmd.Env = append(os.Environ(), recordEnv+"="+dir)
 	cmd.Stderr = os.Stderr // progress
 	if output, err := cmd.Output(); err != nil {
