@@ -97,6 +97,9 @@ func (c *Client) Send(ctx context.Context, method, path string, query url.Values
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
 	answer, err := c.do(request)
+	if err != nil && ctx.Err() != nil { // err cannot tell: a dial timeout also matches context.DeadlineExceeded
+		return nil, err
+	}
 	if err != nil {
 		return nil, c.unreachable(err)
 	}
@@ -155,7 +158,7 @@ var ErrUnreachable = errors.New("daemon is not reachable")
 
 // unreachable says why a daemon cannot be asked, and what to do.
 func (c *Client) unreachable(err error) error {
-	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+	if errors.Is(err, context.Canceled) {
 		return err
 	}
 	if IsSSH(c.host) {
@@ -166,6 +169,8 @@ func (c *Client) unreachable(err error) error {
 	switch {
 	case errors.As(err, &unknown) && c.saved.CA != "":
 		remedy = fmt.Sprintf("the cluster's CA was rotated (`gitswarm ca rotate`) or the connection is being intercepted; get the new pin with `gitswarm cluster inspect` on a manager, then run `gitswarm context add %s --replace --ca-pin PIN`", c.saved.Name)
+	case strings.HasPrefix(c.host, "https:") && errors.Is(err, context.DeadlineExceeded):
+		remedy = "check that the manager is running, and that no firewall blocks its port"
 	case strings.HasPrefix(c.host, "https:"):
 		remedy = "check the address with `gitswarm context ls`, and pass the CA fingerprint with --ca-pin; `gitswarm cluster inspect` on a manager prints it. " +
 			"The API's domain needs no pin, but a trusted certificate on port 443: see `gitswarm cert ls`"

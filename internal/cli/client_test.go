@@ -1,0 +1,35 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/contexts"
+)
+
+// Commands that wait reconnect only after ErrUnreachable.
+func TestConnectionTimeoutMeansUnreachable(t *testing.T) {
+	client, err := NewClient(&App{}, contexts.Context{Host: "https://127.0.0.1:2380"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	client.http.Transport = &http.Transport{DialContext: (&net.Dialer{Deadline: time.Unix(1, 0)}).DialContext}
+
+	_, _, fetchErr := askAuthority(t.Context(), client.http.Transport, client.base)
+	for _, err := range []error{fetchErr, client.Get(t.Context(), "/v1/status", nil, new(any))} {
+		if !errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), "firewall") {
+			t.Errorf("got %v, want ErrUnreachable with a remedy", err)
+		}
+	}
+
+	expired, cancel := context.WithDeadline(t.Context(), time.Unix(1, 0))
+	defer cancel()
+	if err := client.Get(expired, "/v1/status", nil, new(any)); errors.Is(err, ErrUnreachable) {
+		t.Errorf("the caller's own deadline: got %v", err)
+	}
+}
