@@ -29,6 +29,7 @@ func times(t *testing.T, variable string, few int) int {
 func TestSoakKilledManagersLoseNoAcknowledgedWriteAndDoubleNoTask(t *testing.T) {
 	c := calm(t)
 	const replicas = 5
+	settledAt := time.Now() // a node that was down after this may lose the containers in before
 	c.deploy(replicas, "", "")
 	before := c.each()
 	w := write(c)
@@ -46,15 +47,16 @@ func TestSoakKilledManagersLoseNoAcknowledgedWriteAndDoubleNoTask(t *testing.T) 
 			return err == nil
 		})
 		w.check(c, c.Hosts[rand.IntN(managers)])
+		settling := time.Now()
 		c.expectExactly(replicas, "each replica runs once", c.Hosts...)
 		at := c.Hosts[rand.IntN(managers)]
 		now := c.each()
 		for h, was := range before {
-			if survivors(was, now[h]) < len(was) && time.Since(c.node(at, h).Since) > aftermath {
+			if survivors(was, now[h]) < len(was) && c.node(at, h).Since.Before(settledAt) {
 				t.Errorf("%s was not down, its containers are %v, want %v untouched", h.Name, now[h], was)
 			}
 		}
-		before = now
+		before, settledAt = now, settling
 		weights = append(weights, [2]weight{weigh(t, c.Hosts[3].PID()), weigh(t, c.Hosts[4].PID())})
 		if t.Failed() {
 			t.Fatalf("in cycle %d (%s off for %s)", cycle, killed.Name, off)
@@ -63,10 +65,6 @@ func TestSoakKilledManagersLoseNoAcknowledgedWriteAndDoubleNoTask(t *testing.T) 
 	w.end(t)
 	stayedFlat(t, weights)
 }
-
-// aftermath is how long after its return a node may still end what others have
-// by now: one that was off for long was down.
-const aftermath = 20 * time.Second
 
 // each lists the containers of each host.
 func (c *cluster) each() map[*lab.Host]map[string]bool {
