@@ -33,7 +33,7 @@ func (s *Store) relayRequests() {
 
 // knownVoterID returns an ID for a candidate that passes hashicorp/raft's membership check.
 //
-// The library refuses a candidate that is no voter in the local member list. A manager that has missed
+// The library rejects a candidate that the local member list lacks as a voter. A manager that has missed
 // a promotion would then block the only election that can succeed, so Raft requires it to vote
 // (Ongaro's dissertation, section 4.1). The library uses the ID for this check alone, and records the
 // vote by address. A removed manager still fails the pre-vote, because its log is behind.
