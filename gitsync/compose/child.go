@@ -106,6 +106,7 @@ func ServeChild(stdin io.Reader, stdout io.Writer) error {
 		return fmt.Errorf(sandboxFailure+"%w", err)
 	}
 
+	os.Clearenv()                // childEnv is for the Go runtime, not for stacks
 	logrus.SetOutput(io.Discard) // of compose-go: the parent takes what is said here for the reason of an end
 	sandbox.ExitOnCPULimit()
 	pipe := &remote{from: bufio.NewReader(stdin), to: stdout, table: keys.Of(Table()), secret: map[string]bool{}}

@@ -246,7 +246,7 @@ func TestNothingOutsideOfTheFolderIsRead(t *testing.T) {
 
 func TestNoVariableOfTheProcessReachesAStack(t *testing.T) {
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "leaks")
-	tree := treeOf("services: {web: {image: web, environment: [AWS_SECRET_ACCESS_KEY, HOME, PATH]}}\n")
+	tree := treeOf("services: {web: {image: web, environment: [AWS_SECRET_ACCESS_KEY, GOGC, HOME, PATH]}}\n")
 	loaded, err := Load(t.Context(), Limits{}, tree, Project{Dir: "shop"})
 	if err != nil {
 		t.Fatal(err)
@@ -254,7 +254,7 @@ func TestNoVariableOfTheProcessReachesAStack(t *testing.T) {
 	if env := loaded.Stack.Services[0].Task.Env; len(env) != 0 {
 		t.Errorf("the container gets %v", env)
 	}
-	if len(loaded.Findings) != 1 || !strings.Contains(loaded.Findings[0].Text, "AWS_SECRET_ACCESS_KEY, HOME, PATH") {
+	if len(loaded.Findings) != 1 || !strings.Contains(loaded.Findings[0].Text, "AWS_SECRET_ACCESS_KEY, GOGC, HOME, PATH") {
 		t.Errorf("what is left out is not warned about: %v", loaded.Findings)
 	}
 	if _, err := Load(t.Context(), Limits{}, treeOf("services: {web: {image: '${AWS_SECRET_ACCESS_KEY}'}}\n"), Project{Dir: "shop"}); err == nil {

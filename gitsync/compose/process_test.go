@@ -257,7 +257,7 @@ func TestTheChildSeesNoFileOfTheMachine(t *testing.T) {
 			t.Errorf("status has no %q", want)
 		}
 	}
-	if env, err := os.ReadFile(proc + "environ"); err != nil || len(env) != 0 {
+	if env, err := os.ReadFile(proc + "environ"); err != nil || string(env) != "GOGC=400\x00GOMAXPROCS=1\x00" {
 		t.Errorf("the child's environment is %q: %v", env, err)
 	}
 }
