@@ -161,7 +161,7 @@ test-builder: setup
 
 .PHONY: test-e2e-core
 test-e2e-core: compile-tests
-	@$(TEST) -timeout 20m ./test/e2e -run '$(CORE_E2E)'
+	@GOGC=400 $(TEST) -timeout 20m ./test/e2e -run '$(CORE_E2E)'
 
 .PHONY: test-e2e-rest
 test-e2e-rest: setup
