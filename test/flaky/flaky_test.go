@@ -1,11 +1,14 @@
 package main
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestMain(m *testing.M) {
@@ -75,5 +78,40 @@ $`).FindStringSubmatch(out.String())
 	}
 	if logs, err := os.ReadDir("logs"); err != nil || len(logs) != 2 {
 		t.Errorf("got %d logs (%v), want those of the 2 failed runs", len(logs), err)
+	}
+}
+
+func TestInterruptKeepsEarlierFailuresOfARunningBinary(t *testing.T) {
+	dir := t.TempDir()
+	binary, started := filepath.Join(dir, "sample.test"), filepath.Join(dir, "started")
+	script := `#!/bin/sh
+trap 'echo "--- FAIL: TestInterrupted (0s)"; exit 1' INT
+echo "--- FAIL: TestEarlier (0s)"
+: >started
+while :; do sleep 0.1; done
+`
+	if err := os.WriteFile(binary, []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := unix.Mkfifo(started, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	ctx, interrupt := context.WithCancel(t.Context())
+	go func() {
+		defer interrupt()
+		if _, err := os.ReadFile(started); err != nil {
+			t.Error(err)
+		}
+	}()
+	suites := []suite{{Package: "sample", Dir: dir, Binary: binary, Env: os.Environ()}}
+	results, err := repeat(ctx, t.Output(), options{runs: 1, seed: 1, jobs: 1, logDir: dir}, suites)
+	if err == nil {
+		t.Error("an interrupted search succeeded")
+	}
+	if len(results) != 1 || strings.Join(results[0].failed, " ") != "TestEarlier" {
+		t.Fatalf("got %+v, want one result with the failure of TestEarlier", results)
+	}
+	if _, err := os.Stat(results[0].log); err != nil {
+		t.Errorf("the log was not kept: %v", err)
 	}
 }

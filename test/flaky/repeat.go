@@ -53,7 +53,7 @@ func repeat(ctx context.Context, out io.Writer, o options, suites []suite) ([]re
 				defer running[s.Package].Unlock()
 				start := time.Now()
 				r, err := s.run(ctx, o, seed)
-				if err != nil {
+				if err != nil && len(r.failed) == 0 {
 					return err
 				}
 				outcome := "ok"
@@ -65,7 +65,7 @@ func repeat(ctx context.Context, out io.Writer, o options, suites []suite) ([]re
 				results = append(results, r)
 				fmt.Fprintf(out, "run %d of %d, seed %d, GOMAXPROCS=%d: %s (%.0fs) %s\n",
 					run+1, o.runs, seed, maxProcs(seed), s.Package, time.Since(start).Seconds(), outcome)
-				return nil
+				return err
 			})
 		}
 	}
@@ -85,14 +85,22 @@ func (s suite) run(ctx context.Context, o options, seed int64) (result, error) {
 	cmd.Args = append(cmd.Args, fmt.Sprint("-test.shuffle=", seed), fmt.Sprint("-test.timeout=", timeout))
 	cmd.Env = slices.Concat(s.Env, []string{fmt.Sprint("GOMAXPROCS=", maxProcs(seed)), fmt.Sprint("RAPID_SEED=", seed)})
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.Dir, log, log
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // lets a lab clean up
+	cmd.Cancel = func() error {
+		// Only earlier failures count, because the signal can cause more.
+		var err error
+		r.failed, err = failedTests(log.Name())
+		return errors.Join(cmd.Process.Signal(os.Interrupt), err) // lets a lab clean up
+	}
 	err = cmd.Run()
-	if _, failed := errors.AsType[*exec.ExitError](err); !failed || ctx.Err() != nil {
+	if _, failed := errors.AsType[*exec.ExitError](err); failed && ctx.Err() == nil {
+		if r.failed, err = failedTests(log.Name()); len(r.failed) == 0 {
+			r.failed = []string{noTest}
+		}
+	}
+	if len(r.failed) == 0 {
 		return r, errors.Join(err, os.Remove(log.Name()))
 	}
 	r.log = log.Name()
-	output, err := os.ReadFile(r.log)
-	r.failed = failedTests(string(output))
 	return r, err
 }
 
@@ -101,16 +109,14 @@ var failLine = regexp.MustCompile(`(?m)^--- FAIL: (\S+)`)
 // noTest stands for a failure that the output attributes to no test, such as a timeout.
 const noTest = "(no test)"
 
-// failedTests returns the top-level tests that failed, given the output of a binary that failed.
-func failedTests(output string) []string {
+// failedTests returns the top-level tests that a test binary's log reports as failed.
+func failedTests(log string) ([]string, error) {
+	output, err := os.ReadFile(log)
 	var names []string
-	for _, match := range failLine.FindAllStringSubmatch(output, -1) {
-		names = append(names, match[1])
+	for _, match := range failLine.FindAllSubmatch(output, -1) {
+		names = append(names, string(match[1]))
 	}
-	if len(names) == 0 {
-		return []string{noTest}
-	}
-	return names
+	return names, err
 }
 
 // report lists the failures by test, and reports whether there were none.
