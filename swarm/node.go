@@ -52,7 +52,11 @@ type NodeCopy struct {
 // Level is what this build knows of the log's commands and of assignments. It grows
 // by one with each release that adds a command or a field of one of them; managers
 // tell each other by NodeDescription.Level.
-const Level = 20
+const Level = 21
+
+// OwnershipLevel is the first data level at which volumes can be renamed and undeleted, and at which
+// nodes keep the writers of different stacks apart.
+const OwnershipLevel = 21
 
 // PeerPort is the TCP port on which nodes send each other volumes and images.
 const PeerPort = 23772
@@ -81,6 +85,8 @@ type NodeDescription struct {
 	Repair    Repair            `cbor:"12,keyasint,omitzero"`   // the last one since its daemon began
 	HostPorts []HostPort        `cbor:"13,keyasint,omitempty"`  // where it answers by host name while there are routes
 	Instance  string            `cbor:"120,keyasint,omitempty"` // random; of the machine, from its start to its end
+
+	Restarting bool `cbor:"122,keyasint,omitempty" json:",omitempty"` // its daemon has stopped cleanly, and its containers keep running
 
 	Lacks    string `cbor:"71,keyasint,omitempty"` // why it runs no containers: it has no session then
 	LowSpace string `cbor:"70,keyasint,omitempty"` // what is left on the disk of its data folder, once that is little; rounded, so that it seldom changes

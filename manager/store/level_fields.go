@@ -147,6 +147,12 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.UserToken]("Jobs"):                JobsLevel,
 		fieldOf[swarm.UserToken]("People"):              LoginLevel,
 
+		fieldOf[swarm.AssignedTask]("NeedsFiles"):    swarm.OwnershipLevel,
+		fieldOf[swarm.AssignedTask]("Unshared"):      swarm.OwnershipLevel,
+		fieldOf[swarm.NodeDescription]("Restarting"): swarm.OwnershipLevel,
+		fieldOf[swarm.Task]("DataNode"):              swarm.OwnershipLevel,
+		fieldOf[swarm.Task]("Unshared"):              swarm.OwnershipLevel,
+
 		fieldOf[Command]("WriteKV"):          swarm.KVLevel,
 		fieldOf[Command]("DropKeyspace"):     swarm.KVLevel,
 		fieldOf[swarm.ClusterSettings]("KV"): swarm.KVLevel,
