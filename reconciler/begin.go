@@ -17,6 +17,7 @@ func (s *step) begin() {
 	to, due := s.due()
 	if !due {
 		s.adopt()
+		s.resumeRollback()
 		return
 	}
 
@@ -52,10 +53,13 @@ func (s *situation) askedFor(to swarm.Rendered) string {
 			restarted = append(restarted, sv.name)
 		}
 	}
-	if len(restarted) == 0 {
-		return "repair of drift from the desired state"
+	switch {
+	case len(restarted) > 0:
+		return "restart of " + strings.Join(restarted, ", ")
+	case s.interrupted(swarm.PhasePaused):
+		return s.rollout.Operator
 	}
-	return "restart of " + strings.Join(restarted, ", ")
+	return "repair of drift from the desired state"
 }
 
 // due returns what to roll out now, if anything.
@@ -69,7 +73,7 @@ func (s *judgement) due() (swarm.Rendered, bool) {
 	switch r.Phase {
 	case swarm.PhasePaused:
 		if r.From.Content == r.To.Content {
-			return r.To, s.restartAsked()
+			return r.To, s.restartAsked() || s.interrupted(swarm.PhasePaused) && s.recovered()
 		}
 		return accepted, !refused && s.waited() // `retry` lifted the quarantine
 	case swarm.PhaseFailed, swarm.PhaseRolledBack:

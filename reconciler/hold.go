@@ -11,7 +11,7 @@ import (
 func (s *step) hold() {
 	for _, sv := range s.services {
 		for _, st := range sv.replicas {
-			if s.continuesStartup(st) {
+			if s.continuesStartup(st) || s.continuesRollback(st) {
 				s.giveUpMove(st)
 				s.tend(st, sv.goal(), s.startsAnew(st))
 				continue
@@ -63,15 +63,14 @@ func (s *comparison) abandoned(st *replica) bool {
 	return !st.any(func(t *task) bool { return !endedBefore(t, s.rollout.Began) })
 }
 
-// hopeless reports whether the replica's task was brought by the rollout that
-// failed and never proved itself, so that starting it again is no use.
+// hopeless reports whether the failed rollout brought the replica's task, and its node could not even
+// start it. As under Docker, restart policies apply only to containers that have run.
 func (s *comparison) hopeless(st *replica) bool {
 	t := s.current(st)
 	if t == nil || t.live() || t.lost || t.Excused != "" || t.asked() || t.Rollout != s.rollout.ID {
 		return false
 	}
-	proven := !t.Status.Healthy.IsZero() && !s.rollout.Over.Before(t.Status.Healthy.Add(st.service.policy().Monitor))
-	return !proven || t.Status.Since.Before(s.rollout.Over)
+	return t.Status.State == swarm.TaskRejected
 }
 
 // current returns the task that the replica stands by: the first that holds it and

@@ -18,7 +18,8 @@ func Retry(view View, now time.Time) swarm.Decision {
 	case !r.Again.IsZero():
 		r.Again = time.Time{}
 	case view.Record.Frozen(): // the rollout continues when the stack is resumed
-	case !r.Phase.Ended() && r.Phase != swarm.PhasePaused && s.refusal() != "":
+	case r.Phase == swarm.PhasePaused && r.From.Content == r.To.Content, // a restart, which has no quarantine to lift
+		!r.Phase.Ended() && r.Phase != swarm.PhasePaused && s.refusal() != "":
 		r.Phase = swarm.PhaseSuperseded // the next rollout takes over its progress
 		s.end(*r)
 	}

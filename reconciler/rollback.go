@@ -47,15 +47,16 @@ func (s *step) fail(f *failure) {
 	switch {
 	case sv.back:
 		r.Why = "rollback failed: " + f.why
-		f.environment = false // who goes back and cannot does not try again by himself
+		f.environment = false // the failed revision is not retried automatically
 		s.endAsFailed(f)
+		s.interrupt()
+	case r.From.Content == r.To.Content:
+		s.pause(f)
+		s.interrupt()
 	case sv.policy().OnFailure == swarm.FailurePause:
 		s.pause(f)
 	case s.view.Healthy == nil:
 		s.failFirstDeployment(f)
-	case r.From.Content == r.To.Content:
-		r.Why += "; there is no earlier revision to roll back to: run `gitswarm restart`, or push a commit"
-		s.pause(f)
 	default:
 		s.startRollback(f)
 	}
