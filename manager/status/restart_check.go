@@ -17,7 +17,7 @@ func RestartRefusal(r swarm.StackRecord) (why, remedy string) {
 	if r.Healthy.Content != "" {
 		remedy = fmt.Sprintf("run `gitswarm rollback %[1]s` to roll back or `gitswarm retry %[1]s` to retry", r.Name)
 	}
-	return fmt.Sprintf("the rollout of %s %s, so no more of its tasks are started: %s", shortCommit(r.Rollout.To.Revision), r.Rollout.Phase, r.Rollout.Why), remedy
+	return fmt.Sprintf("the rollout of %s %s, so its replicas are neither replaced nor added: %s", shortCommit(r.Rollout.To.Revision), r.Rollout.Phase, r.Rollout.Why), remedy
 }
 
 // ScaleRefusal says why more replicas would not be started, or "". Fewer are always

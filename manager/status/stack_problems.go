@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -73,8 +74,16 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 		return rolledBackProblem(r, stack), true
 	case Failed:
 		text := fmt.Sprintf("%s failed: %s", shortCommit(r.Rollout.To.Revision), r.Rollout.Why)
-		return Problem{Kind: "FAIL", Text: text, Command: logsCommand(r, r.Rollout.To.Revision)}, true
+		failing := r.Rollout.To
+		if !r.Rollout.Turned.IsZero() { // the rollback failed
+			failing = r.Rollout.From
+		}
+		return Problem{Kind: "FAIL", Text: text, Command: logsCommand(r, failing.Revision)}, true
 	case Paused:
+		if r.Rollout.From.Content == r.Rollout.To.Content { // a rollback would leave the revision that works
+			text := fmt.Sprintf("%s paused: %s", cmp.Or(r.Rollout.Operator, "restart"), r.Rollout.Why)
+			return Problem{Kind: "HOLD", Text: text, Command: "gitswarm retry " + name}, true
+		}
 		command := "gitswarm rollback " + name
 		if r.Healthy.Content == "" { // it would go back to nothing
 			command = logsCommand(r, r.Rollout.To.Revision)
