@@ -46,9 +46,9 @@ type AssignedTask struct {
 	TakesPorts bool `cbor:"61,keyasint,omitempty"` // see StackRecord.TakesPorts: it publishes ports in mode host once it is healthy
 	GivesPorts bool `cbor:"62,keyasint,omitempty"` // see StackRecord.GivesPorts
 
-	Exclusive  bool       `cbor:"150,keyasint,omitempty"` // see Task.Exclusive
-	Unshared   []VolumeID `cbor:"151,keyasint,omitempty"` // see Task.Unshared
-	NeedsFiles bool       `cbor:"152,keyasint,omitempty"` // Task.DataNode is another node
+	Exclusive  bool     `cbor:"150,keyasint,omitempty"` // see Task.Exclusive
+	DataPaths  []string `cbor:"151,keyasint,omitempty"` // see Task.DataPaths
+	NeedsFiles bool     `cbor:"152,keyasint,omitempty"` // Task.DataNode is another node
 
 	VolumesOf TaskID `cbor:"240,keyasint,omitempty"` // the task whose anonymous volumes it shares, see Run.Before
 

@@ -131,9 +131,9 @@ type Task struct {
 	// Exclusive marks a task that must be the only writer of its replica's data, see
 	// Service.WritesAlone. Its node does not start it while another writer runs.
 	Exclusive bool `cbor:"150,keyasint,omitempty"`
-	// Unshared lists the volumes that no other stack may write while the task runs. Its node does not
-	// start it next to such a writer.
-	Unshared []VolumeID `cbor:"151,keyasint,omitempty" json:",omitempty"`
+	// DataPaths is Service.DataPaths. The task's node does not start it while another stack runs the
+	// same application on that data.
+	DataPaths []string `cbor:"151,keyasint,omitempty" json:",omitempty"`
 	// DataNode has the host directories that the replica wrote. Any other node starts the task only if
 	// it has files there too, as it does on a shared mount.
 	DataNode NodeID `cbor:"152,keyasint,omitempty" json:",omitempty"`

@@ -83,7 +83,7 @@ func (c Command) spares(field string) bool {
 	case fieldOf[swarm.Rollout]("Restarts"), fieldOf[AcceptStack]("Inputs"), fieldOf[swarm.SourceStatus]("PassedOver"),
 		fieldOf[swarm.SourceStatus]("Overtaken"), fieldOf[swarm.Outbox]("Leaving"), fieldOf[swarm.Task]("Exclusive"):
 		return true
-	case fieldOf[swarm.Task]("Unshared"), fieldOf[swarm.Task]("DataNode"): // these checks begin once all managers are upgraded
+	case fieldOf[swarm.Task]("DataPaths"), fieldOf[swarm.Task]("DataNode"): // these checks begin once all managers are upgraded
 		return true
 	case fieldOf[swarm.SourceStatus]("Refused"), fieldOf[swarm.SourceStatus]("RefusedReason"): // a wait for such a commit times out instead
 		return true

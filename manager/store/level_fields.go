@@ -148,10 +148,10 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.UserToken]("People"):              LoginLevel,
 
 		fieldOf[swarm.AssignedTask]("NeedsFiles"):    swarm.OwnershipLevel,
-		fieldOf[swarm.AssignedTask]("Unshared"):      swarm.OwnershipLevel,
+		fieldOf[swarm.AssignedTask]("DataPaths"):     swarm.OwnershipLevel,
 		fieldOf[swarm.NodeDescription]("Restarting"): swarm.OwnershipLevel,
 		fieldOf[swarm.Task]("DataNode"):              swarm.OwnershipLevel,
-		fieldOf[swarm.Task]("Unshared"):              swarm.OwnershipLevel,
+		fieldOf[swarm.Task]("DataPaths"):             swarm.OwnershipLevel,
 
 		fieldOf[Command]("WriteKV"):          swarm.KVLevel,
 		fieldOf[Command]("DropKeyspace"):     swarm.KVLevel,

@@ -1,0 +1,106 @@
+package swarm
+
+import (
+	"path"
+	"slices"
+	"strings"
+)
+
+// WrittenData identifies across stacks what a mount writes: a volume by its ID, and a host directory
+// by its path. It returns "" if the mount writes no data.
+func (m Mount) WrittenData(stack StackName) string {
+	switch {
+	case !writesData(m):
+		return ""
+	case m.Kind == MountBind:
+		return path.Clean(m.Source)
+	}
+	return string(NewVolumeID(stack, m.Source))
+}
+
+// DataPaths returns the mount points that hold the data of a single-replica service according to its
+// image, which declares them with VOLUME. Database images do that for their data directory.
+func (s *Service) DataPaths() (paths []string) {
+	if !s.keepsOwnData() {
+		return nil
+	}
+	for _, mount := range s.Task.Mounts {
+		declares := func(dir string) bool { return containsPath(mount.Target, dir) || containsPath(dir, mount.Target) }
+		persists := mount.Kind == MountVolume && mount.Source != "" || mount.Kind == MountBind && path.Ext(mount.Target) == ""
+		if persists && !mount.ReadOnly && slices.ContainsFunc(s.Image.Volumes, declares) {
+			paths = append(paths, mount.Target)
+		}
+	}
+	return paths
+}
+
+// keepsOwnData reports whether the service is one long-running container that is alone with its data.
+func (s *Service) keepsOwnData() bool {
+	return !s.Overlap && s.Replicas <= 1 && !s.Mode.PerNode() && !s.Mode.Job() && s.Schedule.Line == "" && s.PreStart == nil
+}
+
+// DataDirectories returns the bind mounts that hold the data of a single-replica service.
+func (s *Service) DataDirectories() []Mount {
+	if !s.keepsOwnData() {
+		return nil
+	}
+	return s.Task.DataDirectories(s.DataPaths())
+}
+
+// DataDirectories returns the bind mounts that hold data: those at the given Service.DataPaths, or, if
+// the image declares none, all that may be a data directory.
+func (t *TaskSpec) DataDirectories(dataPaths []string) []Mount {
+	return slices.DeleteFunc(slices.Clone(t.Mounts), func(m Mount) bool {
+		return m.Kind != MountBind || !slices.Contains(dataPaths, m.Target) && (len(dataPaths) > 0 || !writesData(m))
+	})
+}
+
+// A Writer is a task spec together with the stack that its volume names belong to.
+type Writer struct {
+	Stack StackName
+	Spec  *TaskSpec
+}
+
+// Shared returns the mounts by which w writes data that the other writer writes too.
+func (w Writer) Shared(other Writer) (mounts []Mount) {
+	for _, mount := range w.Spec.Mounts {
+		data := mount.WrittenData(w.Stack)
+		dir := path.Join(data, mount.Subpath)
+		if data != "" && slices.ContainsFunc(other.Spec.Mounts, func(m Mount) bool {
+			otherDir := path.Join(data, m.Subpath)
+			return m.WrittenData(other.Stack) == data && (containsPath(dir, otherDir) || containsPath(otherDir, dir))
+		}) {
+			mounts = append(mounts, mount)
+		}
+	}
+	return mounts
+}
+
+// Conflict returns the mount by which w would be a second instance of the other writer's application
+// on the same data. Only the given mount points count, see Service.DataPaths. Different applications
+// may share a volume, as they can under Docker Compose.
+func (w Writer) Conflict(other Writer, dataPaths []string) (Mount, bool) {
+	if w.Stack == other.Stack || !w.SameApplication(other) {
+		return Mount{}, false
+	}
+	for _, mount := range w.Shared(other) {
+		if slices.Contains(dataPaths, mount.Target) {
+			return mount, true
+		}
+	}
+	return Mount{}, false
+}
+
+// SameApplication reports whether two writers run the same image, in any version, and either both or
+// neither replace its entrypoint.
+func (w Writer) SameApplication(other Writer) bool {
+	return w.imageName() == other.imageName() && (len(w.Spec.Entrypoint) == 0) == (len(other.Spec.Entrypoint) == 0)
+}
+
+// imageName returns the last element of the image's repository: "postgres". For a built image, that
+// is the name of its service.
+func (w Writer) imageName() string {
+	name, _, _ := strings.Cut(w.Spec.Image, "@")
+	name, _, _ = strings.Cut(path.Base(name), ":")
+	return name
+}
