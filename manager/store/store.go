@@ -8,6 +8,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -77,6 +78,8 @@ type Store struct {
 	closed    chan struct{} // closed by Close or after a failure; every wait for Raft also selects on it
 	endWaits  func()        // closes closed, once
 	err       error         // of Close
+
+	admission atomic.Pointer[func(context.Context, Command) error] // see Admit
 
 	trailingLogs uint64      // as configured
 	compacting   atomic.Bool // see compactLargeLog
