@@ -21,6 +21,7 @@ type Deletions struct {
 	Stacks   []swarm.StackName // that the commit removes, sorted
 	Services []swarm.ServiceID // that the commit removes, those of Stacks included, sorted
 	Owning   []swarm.StackName // of Stacks: those that own volumes
+	Data     []string          // the volumes and host directories that Stacks leave behind
 	WithKeys []swarm.StackName // of Stacks: those that have keys in the key-value store
 	Keeping  bool              // the commit removes a service with volumes from a stack that stays
 	Left     int               // stacks of the source that stay
@@ -39,12 +40,15 @@ func JudgeDeletions(d Deletions) swarm.Verdict {
 	if why == "" {
 		return swarm.Verdict{Answer: swarm.Allow}
 	}
+	if len(d.Data) > 0 {
+		why += "; no service would use the data in " + strings.Join(d.Data, ", ")
+	}
 	return swarm.Verdict{Answer: swarm.Ask, Why: why}
 }
 
 // OfStaying is what remains to be judged if only these services go, of stacks that stay.
 func (d Deletions) OfStaying(services []swarm.ServiceID) Deletions {
-	d.Stacks, d.Owning, d.WithKeys, d.Services = nil, nil, nil, services
+	d.Stacks, d.Owning, d.Data, d.WithKeys, d.Services = nil, nil, nil, nil, services
 	return d
 }
 
@@ -64,6 +68,8 @@ func (d Deletions) why() string {
 			own = "own"
 		}
 		return fmt.Sprintf("this change removes %s, which %s volumes", stacks(d.Owning), own)
+	case len(d.Data) > 0:
+		return "this change removes " + stacks(d.Stacks)
 	case len(d.WithKeys) > 0:
 		return "this change removes " + stacks(d.WithKeys) + ", whose keys in the key-value store would be deleted after 7 days"
 	case len(d.Stacks) > 0 && len(d.Unread) > 0:

@@ -14,19 +14,35 @@ import (
 // data is. Where names the node of a volume that holds data; it is "" for one
 // that holds nothing or is not there.
 func JudgeStorage(before, after *swarm.Stack, where func(swarm.VolumeID) string) swarm.Verdict {
-	if before == nil || after == nil {
+	why := HiddenData(before, after, Storage{Where: where, Continued: func(swarm.Mount) bool { return false }})
+	if len(why) == 0 {
 		return swarm.Verdict{Answer: swarm.Allow}
+	}
+	return swarm.Verdict{Answer: swarm.Ask, Why: strings.Join(why, "; ")}
+}
+
+// Storage is what HiddenData needs to know about the cluster.
+type Storage struct {
+	Where     func(swarm.VolumeID) string // names the node of a volume that holds data; "" if it holds none
+	Continued func(swarm.Mount) bool      // reports whether a mount of a removed service needs no approval
+	Deployed  bool                        // the stack has been healthy, so its host directories may hold data
+}
+
+// HiddenData returns the ways in which a change would cut services off from their data, sorted.
+func HiddenData(before, after *swarm.Stack, storage Storage) []string {
+	if before == nil || after == nil {
+		return nil
 	}
 	before, after = before.WithoutPreStart(), after.WithoutPreStart()
 	var why []string
 	for _, old := range before.Services {
 		now, stays := after.Service(old.Name)
 		for _, mount := range old.Task.Mounts {
-			if mount.Kind != swarm.MountVolume || mount.Source == "" || mount.ReadOnly || (stays && shows(now, mount) && !covers(now, mount)) || (!stays && kept(after, mount)) {
+			if mount.Kind != swarm.MountVolume || mount.Source == "" || mount.ReadOnly || (stays && shows(now, mount) && !covers(now, mount)) || (!stays && (kept(after, mount) || storage.Continued(mount))) {
 				continue
 			}
 			id := swarm.NewVolumeID(before.Name, mount.Source)
-			node := where(id)
+			node := storage.Where(id)
 			if node == "" {
 				continue
 			}
@@ -43,12 +59,49 @@ func JudgeStorage(before, after *swarm.Stack, where func(swarm.VolumeID) string)
 			why = append(why, replaced(before.Name, old, now)...)
 			why = append(why, joined(after, old, now)...)
 		}
-	}
-	if len(why) == 0 {
-		return swarm.Verdict{Answer: swarm.Allow}
+		switch {
+		case !storage.Deployed:
+		case stays:
+			why = append(why, hiddenDirectories(before.Name, old, now)...)
+		default:
+			for _, mount := range databaseDirectories(old) {
+				if !mountsDirectory(after, mount) && !storage.Continued(mount) {
+					why = append(why, fmt.Sprintf("service %s is removed, and no other service mounts its host directory %s", old.Name, mount.Source))
+				}
+			}
+		}
 	}
 	slices.Sort(why)
-	return swarm.Verdict{Answer: swarm.Ask, Why: strings.Join(slices.Compact(why), "; ")}
+	return slices.Compact(why)
+}
+
+// databaseDirectories returns the bind mounts in which a service's image says that it keeps data.
+func databaseDirectories(service swarm.Service) []swarm.Mount {
+	if len(service.DataPaths()) == 0 {
+		return nil
+	}
+	return service.DataDirectories()
+}
+
+func mountsDirectory(stack *swarm.Stack, mount swarm.Mount) bool {
+	return slices.ContainsFunc(stack.Services, func(s swarm.Service) bool {
+		return slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountBind && m.Source == mount.Source })
+	})
+}
+
+// hiddenDirectories says which host directories a single-writer service would no longer find. Merely
+// dropping a bind mount counts only where the image keeps data, because many hold source code or logs.
+func hiddenDirectories(stack swarm.StackName, old, now swarm.Service) (why []string) {
+	for _, mount := range old.DataDirectories() {
+		dir := path.Clean(mount.Source)
+		at := slices.IndexFunc(now.Task.Mounts, func(m swarm.Mount) bool { return path.Clean(m.Target) == path.Clean(mount.Target) })
+		switch {
+		case at >= 0 && now.Task.Mounts[at].Kind == swarm.MountBind && path.Clean(now.Task.Mounts[at].Source) == dir:
+		case at >= 0 || slices.Contains(old.DataPaths(), mount.Target):
+			why = append(why, fmt.Sprintf("%s would start without its data, which remains in the host directory %s: %s", old.Name, dir, instead(stack, now, mount.Target)))
+		}
+	}
+	return why
 }
 
 // Inherited lists the volumes of a service that begin with what its containers
