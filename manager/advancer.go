@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/internal/traffic"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -18,14 +19,14 @@ import (
 // An advancer runs the reconcile loop, which moves each stack's tasks toward its accepted revision
 // one step at a time. Like the accepter, it lives for one leader term.
 type advancer struct {
-	*clusterState
+	*renderer
 	queue      *turns.Queue
 	traffic    *traffic.Collector
 	unreported map[swarm.StackName]time.Time // when each stack went down or recovered; the entry is removed once an event reports it
 }
 
-func newAdvancer(state *clusterState) *advancer {
-	return &advancer{clusterState: state, queue: turns.New(), traffic: traffic.NewCollector(), unreported: make(map[swarm.StackName]time.Time)}
+func newAdvancer(renderer *renderer) *advancer {
+	return &advancer{renderer: renderer, queue: turns.New(), traffic: traffic.NewCollector(), unreported: make(map[swarm.StackName]time.Time)}
 }
 
 // follow reconciles every stack that a Raft log entry changed or whose deadline has passed. Stacks
@@ -102,6 +103,29 @@ func (a *advancer) advanceAll(ctx context.Context, batch []swarm.StackName) erro
 		}
 	}
 	return nil
+}
+
+// addObstacles keeps a rollout from beginning while another stack still writes its data, or if a grant
+// that it needs was revoked after it was admitted.
+func (a *advancer) addObstacles(ctx context.Context, view *store.View, stack *reconciler.View) error {
+	record := stack.Record
+	if stack.Accepted == nil || !placement.RolloutPending(record) {
+		return nil
+	}
+	reasons, err := a.formerWriters(ctx, view, *stack)
+	if err != nil {
+		return err
+	}
+	stack.Obstacles = append(reasons, stack.Obstacles...)
+	if record.Problem == nil || record.Problem.Kind != swarm.ProblemPolicy || revisions.Base(record).Content != record.Accepted.Content {
+		return nil
+	}
+	c := &candidate{record: record, head: record.Accepted, stack: stack.Accepted, accepted: stack.Accepted, healthy: stack.Healthy, changes: true}
+	violations, err := a.storedViolations(ctx, view, c)
+	for _, f := range violations {
+		stack.Obstacles = append(stack.Obstacles, f.Text)
+	}
+	return err
 }
 
 // assignResources turns a reconciler decision into a store command. It allocates the stack's

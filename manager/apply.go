@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"path"
 	"slices"
 	"strings"
@@ -26,8 +25,8 @@ func (m *Manager) Apply(ctx context.Context, request control.ApplyRequest, by st
 		return control.Applied{}, failure.Conflict("apply: a manager runs an older build that does not support apply", "gitswarm upgrade")
 	}
 	p := &applier{
-		planner:  planner{renderer: m.renderer, request: control.PlanRequest{Stack: request.Stack}, view: m.store.View()},
-		accepter: newAccepter(m.renderer, m.watches), req: request, by: by,
+		planner: planner{renderer: m.renderer, request: control.PlanRequest{Stack: request.Stack}, view: m.store.View()},
+		req:     request, by: by,
 	}
 	applied, err := p.apply(ctx)
 	if errors.Is(err, store.ErrStale) {
@@ -42,10 +41,9 @@ func (m *Manager) Apply(ctx context.Context, request control.ApplyRequest, by st
 // An applier handles one Apply request.
 type applier struct {
 	planner
-	accepter *accepter
-	req      control.ApplyRequest
-	by       string
-	hostDir  string // set by Up, which has neither a source nor an accepter
+	req     control.ApplyRequest
+	by      string
+	hostDir string // set by Up, which has no source
 }
 
 func (p *applier) apply(ctx context.Context) (applied control.Applied, err error) {
@@ -83,7 +81,7 @@ func (p *applier) accept(ctx context.Context, from *gitsync.Commit, found []gits
 		applied.Stacks = append(applied.Stacks, stack.Name)
 	}
 	applied.Revision = from.Revision
-	return applied, p.propose(ctx, store.Command{By: p.by, AcceptStacks: accept})
+	return applied, p.write(ctx, c, store.Command{By: p.by, AcceptStacks: accept})
 }
 
 // readDir builds a synthetic commit from the request's directory. The caller becomes the commit's
@@ -139,31 +137,28 @@ func (p *applier) find(tree *gitsync.Tree) ([]gitsync.Found, error) {
 	return found, nil
 }
 
-// evaluateAll runs the stacks through the same steps that accept runs for a commit.
-func (p *applier) evaluateAll(ctx context.Context, from *gitsync.Commit, found []gitsync.Found) (*commit, error) {
-	c := &commit{cache: newSourceCache(from.Tree), kept: len(p.view.Stacks())}
-	c.revision = swarm.NewRevision(p.source.Status.Head.Branch(), from.Revision.Commit()) // keep the source's branch, so that the apply does not look like a switch to another branch
+// evaluateAll runs the stacks through admission.
+func (p *applier) evaluateAll(ctx context.Context, from *gitsync.Commit, found []gitsync.Found) (*proposal, error) {
+	c := &proposal{view: p.view, source: p.source, revision: p.onSourceBranch(from), kept: len(p.view.Stacks())}
 	var others control.PlanResult
 	var err error
-	if c.candidates, err = p.candidates(ctx, from, found, c.cache, &others); err != nil {
+	if c.candidates, err = p.candidates(ctx, from, found, newSourceCache(from.Tree), &others); err != nil {
 		return nil, err
 	}
 	for _, other := range others.Stacks {
 		return nil, failure.Conflict(other.Problem.Text, "select that source with --source")
 	}
 
-	base, err := p.baseRules()
+	base, err := p.baseRules(p.source)
 	if err != nil { // the repository is unreachable, which is the usual reason for an apply
 		base, err = gitsync.FindRules(from.Tree)
 	}
 	if err != nil {
 		return nil, err
 	}
-	rules, err := p.customRules(p.view, base)
-	if err != nil {
+	if c.rules, err = p.customRules(p.view, base); err != nil {
 		return nil, err
 	}
-	needed := p.neededNetworks(ctx, p.view, nil)
 	for _, candidate := range c.candidates {
 		candidate.record.Applied = nil // an earlier apply does not block this one
 		candidate.fromDocker = p.req.FromDocker
@@ -171,71 +166,33 @@ func (p *applier) evaluateAll(ctx context.Context, from *gitsync.Commit, found [
 			candidate.record.Quarantine = nil // repeating a migration or `up` retries content that failed
 		}
 		candidate.origin.Upload = true
-		p.resolve(ctx, candidate)
-		p.checkPolicy(ctx, p.view, candidate, rules)
-		p.storeContent(ctx, candidate)
-		p.checkHolds(ctx, p.view, candidate)
-		if err := candidate.keepNeededNetworks(needed); err != nil {
-			return nil, err
-		}
 		if candidate.inputs, err = gitsync.InputsOf(from.Tree, candidate.found, candidate.reads); err != nil {
 			return nil, err
 		}
 		candidate.inputs.Build = p.config.Build
 	}
-	if p.hostDir != "" {
-		return c, p.requeueFailedBuilds(ctx, c.candidates[0].stack)
+	if err := p.judge(ctx, c); err != nil || p.hostDir == "" {
+		return c, err
 	}
-	return c, p.accepter.guardRemovals(ctx, p.view, p.source, c)
+	return c, p.requeueFailedBuilds(ctx, c.candidates[0].stack)
 }
 
 // rejection returns an error that explains why the stacks cannot be accepted, or nil if they can. A
 // stack that needs approval is accepted if the request includes the plan's ID.
-func (p *applier) rejection(c *commit) error {
-	plan := "p-" + c.revision.Commit()[:8]
-	var rejected, unapproved []string
-	for _, candidate := range c.candidates {
-		name, problem := string(candidate.found.Name), candidate.problem
-		if reason := candidate.record.Suspended; reason != "" {
-			rejected = append(rejected, fmt.Sprintf("%s is suspended (%s): run `gitswarm resume %s` first", name, reason, name))
-		}
+func (p *applier) rejection(change *proposal) error {
+	plan := "p-" + change.revision.Commit()[:8]
+	for _, c := range change.candidates {
 		switch {
-		case problem == nil:
-		case problem.Kind != swarm.ProblemApproval:
-			rejected = append(rejected, name+": "+formatProblem(problem))
-		case p.req.Approve != plan:
-			unapproved = append(unapproved, name+": "+strings.ReplaceAll(problem.Text, approveCommand(problem.Plan), "the same command with "+errtext.ApproveFlag+plan))
+		case c.record.Suspended != "":
+			c.refuse(swarm.ProblemWaiting, fmt.Sprintf("it is suspended (%s): run `gitswarm resume %s` first", c.record.Suspended, c.found.Name))
+		case c.problem == nil || c.problem.Kind != swarm.ProblemApproval:
+		case p.req.Approve == plan:
+			c.problem = nil
 		default:
-			candidate.problem = nil
+			c.problem.Text = strings.ReplaceAll(c.problem.Text, approveCommand(c.problem.Plan), "the same command with "+errtext.ApproveFlag+plan)
 		}
 	}
-	if len(rejected)+len(unapproved) == 0 {
-		return nil
-	}
-	code := control.CodeNotApplied
-	if len(rejected) == 0 {
-		code = control.CodeNotApproved
-	}
-	return &failure.Failure{
-		Title: http.StatusText(http.StatusConflict), Status: http.StatusConflict, Code: code,
-		Detail: "nothing was applied: " + strings.Join(append(rejected, unapproved...), "\n"),
-	}
-}
-
-// formatProblem formats a problem with one line per finding, including its file and line number.
-func formatProblem(problem *swarm.Problem) string {
-	if len(problem.Refuse) == 0 {
-		return problem.Text
-	}
-	var lines []string
-	for _, f := range problem.Refuse {
-		text := f.Text
-		if f.File != "" {
-			text = fmt.Sprintf("%s:%d: %s: %s", f.File, max(f.Line, 1), f.Rule, f.Text)
-		}
-		lines = append(lines, text)
-	}
-	return strings.Join(lines, "\n")
+	return change.rejected("nothing was applied")
 }
 
 // holdForApplied blocks a commit while the stack runs a definition that was deployed with `gitswarm

@@ -8,8 +8,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/manager/internal/builds"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/registry"
-	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -36,21 +36,17 @@ func (l *leader) acceptBuilt(ctx context.Context, record swarm.StackRecord) erro
 	if head, err = r.rotation().Renewed(ctx, record, head); err != nil { // secrets may have been rotated meanwhile
 		return err
 	}
-	accept := replaceHead(record, head)
-	if head.Revision != record.Accepted.Revision {
-		accept.Was, accept.Rescale = stack.Was, rescaled(before, stack)
+	accept, err := r.acceptanceOf(ctx, record, head)
+	if err == nil {
+		err = r.admitUpdate(ctx, "", accept)
 	}
-	if err := r.propose(ctx, store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{accept}}}); err != nil || record.Applied == nil {
+	if problem := problemOf(err, record.Name); problem != nil { // policy has changed during the build
+		err = r.admitUpdate(ctx, "", revisions.Update(record, withContent(head, swarm.Rendered{}), problem))
+	}
+	if err != nil || record.Applied == nil {
 		return err
 	}
 	return l.watches.Retry(ctx, record.Source) // so that the source reports how its commit differs
-}
-
-func replaceHead(record swarm.StackRecord, head swarm.Rendered) store.AcceptStack {
-	return store.AcceptStack{
-		Name: record.Name, Path: record.Path, Head: head, Warnings: record.Warnings, Version: record.Version,
-		Inputs: record.Inputs, Applied: record.Applied, Preview: record.Preview,
-	}
 }
 
 // withBuiltImages returns a copy of an unbuilt stack with the results of its builds.
@@ -76,16 +72,9 @@ func (r *renderer) withBuiltImages(ctx context.Context, content swarm.Digest) (*
 // setImage replaces the image of a stored service, including what the service inherited from it.
 func (r *renderer) setImage(ctx context.Context, service *swarm.Service, image swarm.ImageFacts) error {
 	spec := &service.Task
-	ref, sealed := secretspec.Ref(spec)
-	if sealed { // the health check is in the secret part
-		secret, err := r.blobs.Get(ctx, ref)
-		if err != nil {
-			return err
-		}
-		spec.Mounts, spec.Files = slices.Clone(spec.Mounts), slices.DeleteFunc(slices.Clone(spec.Files), secretspec.IsRef)
-		if err := secretspec.Join(spec, secret); err != nil {
-			return err
-		}
+	sealed, err := r.unseal(ctx, spec) // the health check is in the secret part
+	if err != nil {
+		return err
 	}
 	if reflect.DeepEqual(spec.Health, registry.Health(nil, service.Image.Health)) && spec.Health != nil {
 		spec.Health = nil
@@ -103,9 +92,10 @@ func (r *renderer) setImage(ctx context.Context, service *swarm.Service, image s
 		return err
 	}
 	public, secret, err := secretspec.Split(*spec)
-	if err == nil {
-		ref, err = r.blobs.PutSecret(ctx, secret)
+	if err != nil {
+		return err
 	}
+	ref, err := r.blobs.PutSecret(ctx, secret)
 	*spec = public
 	secretspec.AddRef(spec, ref)
 	return err
@@ -180,5 +170,5 @@ func (m *Manager) redeployUnbuilt(ctx context.Context, record swarm.StackRecord,
 		return fmt.Errorf("redeploy %s: cannot rebuild %s while the newer commit %s is not deployed; see `gitswarm status %[1]s`",
 			record.Name, head.Revision.Short(), record.Head.Revision.Short())
 	}
-	return m.propose(ctx, store.Command{By: by, AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{replaceHead(record, head)}}})
+	return m.admitUpdate(ctx, by, revisions.Update(record, head, nil))
 }

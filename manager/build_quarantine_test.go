@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -21,7 +22,7 @@ func (s *site) finishBuild(digit string) swarm.ClusterImage {
 	image := swarm.ClusterImage{Manifest: build.Image.Manifest, Facts: build.Image, Nodes: []swarm.NodeID{"n1"}}
 	s.propose(store.Command{PutImage: &image})
 	s.propose(store.Command{UpdateBuilds: &store.UpdateBuilds{Put: []swarm.Build{build}}})
-	update := replaceHead(record, record.Head)
+	update := revisions.Update(record, record.Head, nil)
 	update.Version, update.Problem = 0, &swarm.Problem{Kind: swarm.ProblemBuilding, Builds: []string{build.ID}}
 	s.propose(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{update}}})
 	must(s.T, s.manager.watches.Retry(s.Context(), record.Source))

@@ -101,7 +101,7 @@ func (r *renderer) checkBaseImage(ctx context.Context, build swarm.Build, image 
 
 func (r *renderer) buildRules(view *store.View, build swarm.Build) ([]*rulefile.Set, error) {
 	source, _ := view.Source(build.Source)
-	base, err := (&planner{renderer: r, source: source}).baseRules()
+	base, err := r.baseRules(source)
 	if err != nil && build.Upload != "" { // `apply` works while the repository is unreachable
 		base, err = &rulefile.Set{}, nil
 	}

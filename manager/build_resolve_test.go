@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -21,7 +22,7 @@ func TestUpgradeBuildsNothingUntilApproved(t *testing.T) {
 	s.push(map[string]string{"shop/compose.yaml": web("1", "") + "  built: {build: .}\n", "shop/Dockerfile": "FROM scratch\n"})
 	reaches(swarm.ProblemWaiting)
 	s.stop()
-	refused := replaceHead(s.record("shop"), s.record("shop").Head)
+	refused := revisions.Update(s.record("shop"), s.record("shop").Head, nil)
 	refused.Problem = &swarm.Problem{Kind: swarm.ProblemLoad, Text: "build is not supported"}
 	s.propose(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{refused}}})
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,30 +13,23 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/gitsync/signature"
 	"github.com/gitswarm/gitswarm/manager/internal/builds"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/internal/variables"
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/policy/rulefile"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // A commit is what one commit of a source gives: its stacks, as far as they
 // must be looked at.
 type commit struct {
-	revision   swarm.Revision
-	parents    []string     // commits that it followed
-	candidates []*candidate // by name; stacks that the commit did not touch are not in it
-	removed    []swarm.StackRecord
-	keptStacks []keptStack         // that the commit no longer has either, but that others need
-	notes      []store.StackInputs // of stacks that it did not touch, but that were read again
-	kept       int                 // stacks of the source that the commit has
-	moved      bool                // branch or path differ from what was last read
-	asked      *swarm.Problem
-	removals   swarm.Removal   // what goes without being asked
-	passedOver []swarm.Finding // files of the commit that look like stacks and are none
-	listed     bool            // a gitswarm.yaml says which stacks there are
-	problem    string          // what of the commit can't be read; the rest is accepted
-	cache      *sourceCache    // what to remember once the commit is accepted
+	proposal // stacks that the commit did not touch are no candidates
 
-	deploy *swarm.DeployRules
+	parents    []string            // commits that it followed
+	notes      []store.StackInputs // of stacks that it did not touch, but that were read again
+	passedOver []swarm.Finding     // files of the commit that look like stacks and are none
+	problem    string              // what of the commit can't be read; the rest is accepted
+	cache      *sourceCache        // what to remember once the commit is accepted
 
 	inferred string // the environment, if the source selects none
 }
@@ -45,7 +39,8 @@ type candidate struct {
 	found    gitsync.Found
 	origin   builds.Origin
 	record   swarm.StackRecord // as it is now; zero for a new stack
-	before   *swarm.Stack      // what is accepted now; nil for a new stack
+	before   *swarm.Stack      // what the change builds on, see revisions.Base; nil for a new stack
+	accepted *swarm.Stack      // what is accepted now, even if it was rolled back
 	healthy  *swarm.Stack      // what was healthy last; nil if nothing was
 	pins     []*swarm.Stack    // what its images may have been resolved to before, the newest first
 	loaded   compose.Loaded
@@ -66,6 +61,22 @@ type candidate struct {
 	unmerged   bool          // the plan's files are not those of the source's branch
 	fork       bool          // they are from a fork
 	fromDocker bool          // it is being migrated from Docker
+	preview    bool          // it is a preview, whose data is disposable
+	fresh      []string      // images whose tags must be resolved again
+
+	futureRules []*rulefile.Set // of a plan: the rules that count once it is merged
+	future      []swarm.Finding // its violations of them
+
+	endangers bool // it needs approval for what it removes or does to data
+	approved  bool // that was judged before
+
+	// These describe a revision that was rendered before and is deployed by a command.
+	stored    bool
+	changes   bool     // the command brings the revision; otherwise the stack has it already
+	switches  bool     // the command is a rollback or retry
+	starts    []string // services that get new containers even if they are unchanged
+	plan      string   // approves the command
+	confirmed string   // the message that the command approves
 }
 
 // load renders the stacks of a commit whose files differ from what was last
@@ -73,8 +84,10 @@ type candidate struct {
 // another build of gitswarm has read last.
 func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Source, from *gitsync.Commit, discovered gitsync.Discovered) (*commit, error) {
 	found := discovered.Stacks
-	c := &commit{revision: from.Revision, parents: from.Parents, kept: len(found), listed: discovered.Listed, passedOver: fewFindings(discovered.PassedOver), cache: newSourceCache(from.Tree)}
-	c.deploy = discovered.Deploy
+	c := &commit{
+		proposal: proposal{view: view, source: source, revision: from.Revision, kept: len(found), deploy: discovered.Deploy},
+		parents:  from.Parents, passedOver: fewFindings(discovered.PassedOver), cache: newSourceCache(from.Tree),
+	}
 	if source.Environment == "" && a.store.Speaks(swarm.VariablesLevel) {
 		c.inferred = discovered.Environment
 	}
@@ -85,6 +98,9 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 	if c.cache.rules, err = a.customRules(view, discovered.Rules); err != nil {
 		return nil, err
 	}
+	c.rules, c.reopened = c.cache.rules, reopenedPlans(view, source, found, func(f gitsync.Found, record swarm.StackRecord) bool {
+		return record.VariablesPending || progress.touch(f, record) == touchYes
+	})
 	compare, reruled := c.cache.compared && (old == nil || !old.compared), old != nil && old.rulesChanged(c.cache.rules)
 	for _, f := range found {
 		record, _ := view.Stack(f.Name)
@@ -94,7 +110,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		}
 		c.cache.found[f.Name] = f
 		touch := progress.touch(f, record)
-		if record.Source != source.ID {
+		if record.Source != source.ID || record.Problem != nil && c.reopened[record.Problem.Plan] {
 			touch = touchYes
 		}
 		switch waits := record.Problem != nil && (record.Problem.Kind == swarm.ProblemWaiting || reruled && record.Problem.Kind == swarm.ProblemPolicy); {
@@ -125,16 +141,29 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 			return nil, err
 		}
 		candidate.inputs.Grants = grantsDigest(view, candidate.found.Name)
+		if candidate.touch == touchNo && !candidate.record.VariablesPending && candidate.record.Problem == nil {
+			candidate.pins = slices.Insert(candidate.pins, 0, candidate.accepted) // it is compared with what was accepted
+		}
 		if err := a.recordOrigin(ctx, view, source.ID, candidate, c.cache); err != nil {
 			return nil, err
 		}
 	}
-	c.noteNewcomers(view, source)
-	c.removed = removedStacks(view, source.ID, c.cache)
-	for _, candidate := range c.candidates {
-		candidate.removed = c.removed
-	}
+	c.noteNewcomers(discovered.Listed)
+	c.removed, c.unread = removedStacks(view, source.ID, c.cache), slices.Sorted(maps.Keys(c.cache.unread))
 	return c, nil
+}
+
+// reopenedPlans returns the pending plans that hold several stacks, one of which has changed again.
+// All of them are judged anew, so that none is deployed without the others or waits in vain.
+func reopenedPlans(view *store.View, source swarm.Source, found []gitsync.Found, changed func(gitsync.Found, swarm.StackRecord) bool) map[string]bool {
+	reopened := make(map[string]bool)
+	for _, f := range found {
+		record, _ := view.Stack(f.Name)
+		if p := record.Problem; source.Approved && record.Source == source.ID && p != nil && p.Plan != "" && changed(f, record) {
+			reopened[p.Plan] = len(awaiting(view, p.Plan)) > 1
+		}
+	}
+	return reopened
 }
 
 func ownedText(name swarm.StackName, owner swarm.SourceID) string {
@@ -223,7 +252,7 @@ func refusals(findings []swarm.Finding) []swarm.Finding {
 
 // acceptance is the command that the commit comes down to, and whether it
 // says anything new.
-func (c *commit) acceptance(source swarm.Source, seen, now time.Time) (store.Command, bool) {
+func (c *commit) acceptance(source swarm.Source, seen, now time.Time) (*store.AcceptStacks, bool) {
 	accept := &store.AcceptStacks{Source: source.ID, Status: c.status(source, seen, now)}
 	for _, candidate := range c.candidates {
 		if stack, changed := candidate.acceptance(now); changed {
@@ -246,7 +275,7 @@ func (c *commit) acceptance(source swarm.Source, seen, now time.Time) (store.Com
 	changed := len(accept.Stacks) > 0 || old.Head != c.revision || old.Problem != accept.Status.Problem ||
 		old.Environment != accept.Status.Environment ||
 		old.Scope != accept.Status.Scope || !slices.Equal(old.PassedOver, accept.Status.PassedOver) || accept.Status.Seen.Sub(old.Seen) >= seenInterval
-	return store.Command{AcceptStacks: accept}, changed
+	return accept, changed
 }
 
 func (c *candidate) acceptance(now time.Time) (store.AcceptStack, bool) {
@@ -260,7 +289,7 @@ func (c *candidate) acceptance(now time.Time) (store.AcceptStack, bool) {
 	}
 	if c.stack != nil && !c.head.Unbuilt {
 		accept.Was = c.stack.Was
-		accept.Rescale = rescaled(c.before, c.stack)
+		accept.Rescale = c.rescaled()
 	}
 	return accept, c.adopted || c.regranted() || !sameAnswer(c.record, accept)
 }
@@ -276,13 +305,14 @@ func sameAnswer(record swarm.StackRecord, accept store.AcceptStack) bool {
 	return record.Problem.Kind == accept.Problem.Kind && record.Problem.Text == accept.Problem.Text && record.Problem.Plan == accept.Problem.Plan
 }
 
-// rescaled lists the services that a revision changes: an operator's scale of
-// them ends.
-func rescaled(before, after *swarm.Stack) []string {
+// rescaled lists the services for which the candidate ends an operator's scale: those that a commit
+// changes. New variables, secrets or images end it only if they change the number of replicas.
+func (c *candidate) rescaled() []string {
+	sameCommit := c.head.Revision == revisions.Base(c.record).Revision && !c.unmerged
 	var names []string
-	for _, service := range after.Services {
-		old, had := before.Service(service.Name)
-		if had && (old.Spec != service.Spec || old.Replicas != service.Replicas || old.Mode != service.Mode) {
+	for _, service := range c.stack.Services {
+		old, had := c.before.Service(service.Name)
+		if had && (old.Spec != service.Spec && !sameCommit || old.Replicas != service.Replicas || old.Mode != service.Mode) {
 			names = append(names, service.Name)
 		}
 	}

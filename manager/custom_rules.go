@@ -62,11 +62,11 @@ func (c *candidate) addFindings(findings []swarm.Finding) {
 
 // baseRules returns the rules at the head of the source's tracked branch, so that a proposed commit
 // cannot change the rules that it is checked against.
-func (p *planner) baseRules() (*rulefile.Set, error) {
-	if p.source.Status.Head == "" {
+func (r *renderer) baseRules(source swarm.Source) (*rulefile.Set, error) {
+	if source.Status.Head == "" {
 		return &rulefile.Set{}, nil
 	}
-	base, err := p.config.Syncer.Commit(p.source, p.source.Status.Head)
+	base, err := r.config.Syncer.Commit(source, source.Status.Head)
 	if err != nil {
 		return nil, err
 	}

@@ -52,15 +52,16 @@ func fewFindings(all []swarm.Finding) []swarm.Finding {
 // a source usually do, and need an approval: a Compose file that was committed
 // for something else must not run for that. What came with the source's first
 // commit needs none, whenever it can run.
-func (c *commit) noteNewcomers(view *store.View, source swarm.Source) {
+func (p *proposal) noteNewcomers(listed bool) {
+	view, source := p.view, p.source
 	approved := make(map[string]bool) // folders in which an accepted stack lies
 	for _, record := range view.Stacks() {
 		if record.Source == source.ID && record.Accepted.Content != "" {
 			approved[path.Dir(record.Path)] = true
 		}
 	}
-	expected := c.listed || source.Discovery == swarm.DiscoverFirstLevel
-	for _, candidate := range c.candidates {
+	expected := listed || source.Discovery == swarm.DiscoverFirstLevel
+	for _, candidate := range p.candidates {
 		if candidate.record.Accepted.Content != "" {
 			continue
 		}

@@ -34,7 +34,7 @@ func (c *candidate) regranted() bool { return c.inputs.Grants != c.record.Inputs
 func (c *candidate) applyDockerGrants(grants []swarm.Grant) {
 	policy.ServeDockerAPI(c.stack, grants)
 	if !c.fromDocker { // such a stack has the node's socket now, so an admin has to choose
-		c.addFindings(policy.OfferDockerAPI(c.stack, c.before, grants, c.place))
+		c.addFindings(policy.OfferDockerAPI(c.stack, c.accepted, grants, c.place))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/holds"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -92,40 +93,31 @@ func (r *renderer) checkHeld(ctx context.Context, held map[swarm.StackName]time.
 
 // updateHold records why a commit is held, or releases it if problem is nil.
 func (r *renderer) updateHold(ctx context.Context, record swarm.StackRecord, problem *swarm.Problem) (err error) {
-	update := store.AcceptStack{
-		Name: record.Name, Path: record.Path, Head: record.Head, Warnings: record.Warnings, Inputs: record.Inputs,
-		Version: record.Version, Problem: problem,
-	}
 	if problem == nil || record.Gate != nil && record.Gate.Expedited {
-		if update, err = r.released(ctx, record, update); err != nil {
-			update.Problem = &swarm.Problem{Kind: swarm.ProblemHeld, Text: err.Error()}
+		err = r.release(ctx, record)
+		if err == nil || errors.Is(err, store.ErrStale) || errors.Is(err, store.ErrNotLeader) {
+			return err
 		}
+		problem = &swarm.Problem{Kind: swarm.ProblemHeld, Text: err.Error()}
 	}
-	if update.Problem != nil && update.Problem.Text == record.Problem.Text {
+	if problem.Text == record.Problem.Text {
 		return err
 	}
-	return errors.Join(err, r.propose(ctx, store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{update}}}))
+	return errors.Join(err, r.admitUpdate(ctx, "", revisions.Update(record, record.Head, problem)))
 }
 
-// released turns an update into the acceptance of the held commit, with the secrets of now.
-func (r *renderer) released(ctx context.Context, record swarm.StackRecord, update store.AcceptStack) (store.AcceptStack, error) {
+// release accepts a held commit, with the secrets of now.
+func (r *renderer) release(ctx context.Context, record swarm.StackRecord) error {
 	head, err := r.rotation().Renewed(ctx, record, record.Head)
 	if err != nil {
-		return update, err
+		return err
 	}
-	before, err := r.content(ctx, record.Accepted.Content)
+	update, err := r.acceptanceOf(ctx, record, head)
 	if err != nil {
-		return update, err
+		return err
 	}
-	after, err := r.content(ctx, head.Content)
-	if err != nil {
-		return update, err
-	}
-	update.Head, update.Problem, update.Released, update.Removed = head, nil, true, head.Content == ""
-	if after != nil {
-		update.Was, update.Rescale = after.Was, rescaled(before, after)
-	}
-	return update, nil
+	update.Released, update.Removed, update.Applied = true, head.Content == "", nil
+	return r.admitUpdate(ctx, "", update)
 }
 
 // Expedite exempts a stack's newest commit from deployment windows and after:, and returns its

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/policy"
@@ -34,6 +35,22 @@ func (c *candidate) setHostAccess(service *swarm.Service, grants []swarm.Grant) 
 	if service.Task.HostAccess = access; regranted {
 		c.touch = touchYes
 	}
+}
+
+// revokedHostAccess reports the services of a stored revision that carry a grant for host paths which
+// has been revoked since. Only their nodes know whether a symlink makes them need it.
+func revokedHostAccess(stack *swarm.Stack, grants []swarm.Grant) (found []swarm.Finding) {
+	for _, service := range stack.Services {
+		now := policy.HostAccess(stack.Name, service, grants).Grants
+		for _, grant := range service.Task.HostAccess.Grants {
+			if !slices.Contains(now, grant) && !slices.Contains(now, swarm.Grant{Rule: grant.Rule}) {
+				grant.Stack, grant.Service = stack.Name, swarm.DeclaredService(service.Name)
+				text := fmt.Sprintf("service %s was deployed with a grant that has been revoked; change the service with a commit, or run `%s`", service.Name, grant.Command())
+				found = append(found, swarm.Finding{Rule: grant.Rule, Class: swarm.Refused, Service: service.Name, Text: text})
+			}
+		}
+	}
+	return found
 }
 
 // sameContainer reports whether two specs describe the same container, ignoring file contents.

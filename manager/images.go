@@ -20,7 +20,7 @@ const maxConcurrentResolves = 8
 // resolve pins each of the candidate's images to a digest. An unchanged image reference keeps its
 // previous digest, so editing a comment in a stack that uses `:latest` restarts nothing and does
 // not contact the registry.
-func (r *renderer) resolve(ctx context.Context, c *candidate) {
+func (r *renderer) resolve(ctx context.Context, _ *proposal, c *candidate) {
 	if r.resolveBuilds(ctx, c); c.stack == nil {
 		return
 	}
@@ -67,6 +67,9 @@ func (r *renderer) resolve(ctx context.Context, c *candidate) {
 }
 
 func (c *candidate) pinned(service swarm.Service) (swarm.ImageFacts, bool) {
+	if slices.Contains(c.fresh, service.Task.Image) {
+		return swarm.ImageFacts{}, false
+	}
 	for _, stack := range c.pins {
 		before, found := stack.Service(service.Name)
 		if found && before.Task.Image == service.Task.Image && before.Image.Manifest != "" {

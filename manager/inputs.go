@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -126,11 +127,11 @@ func (a *accepter) outdated(record swarm.StackRecord) bool {
 // keepUntouched takes those candidates out of the commit whose own files it did
 // not touch: what runs of them stays. Where this build would render them
 // otherwise, that is noted. Newcomers wait for an approval.
-func (a *accepter) keepUntouched(ctx context.Context, c *commit) error {
+func (a *accepter) keepUntouched(ctx context.Context, c *commit, running map[swarm.StackName]string) error {
 	var left []*candidate
 	for _, candidate := range c.candidates {
 		candidate.inputs.Build = a.config.Build
-		candidate.noteVariableChange()
+		candidate.noteVariableChange(running)
 		candidate.askForNewcomer()
 		candidate.holdUpgradedBuild()
 		if p := candidate.problem; p != nil && p.Kind == swarm.ProblemApproval && candidate.approvedBeforeBuild() {
@@ -231,8 +232,8 @@ func (a *accepter) reread(ctx context.Context, c *candidate) (*store.StackInputs
 // needsOnlyLostImages reports whether a candidate is unbuilt only because no node has the images of
 // the accepted revision, as after a site recovery.
 func (c *candidate) needsOnlyLostImages() bool {
-	return c.head.Unbuilt && c.before != nil && !slices.ContainsFunc(c.stack.Services, func(service swarm.Service) bool {
-		before, _ := c.before.Service(service.Name)
+	return c.head.Unbuilt && c.accepted != nil && !slices.ContainsFunc(c.stack.Services, func(service swarm.Service) bool {
+		before, _ := c.accepted.Service(service.Name)
 		return service.BuildID != before.BuildID
 	})
 }
@@ -247,10 +248,10 @@ func (a *accepter) difference(ctx context.Context, c *candidate) (string, error)
 		return "", nil
 	}
 	now, err := a.content(ctx, c.head.Content)
-	if err != nil || now == nil || c.before == nil {
+	if err != nil || now == nil || c.accepted == nil {
 		return "", err
 	}
-	differences := reconciler.Compare(c.before, now)
+	differences := reconciler.Compare(c.accepted, now)
 	if len(differences) == 0 {
 		return "", nil
 	}
@@ -267,7 +268,12 @@ func (a *accepter) noteInputs(ctx context.Context, c *commit) error {
 
 // untouched reports whether a tree has what a stack was accepted from.
 func untouched(tree *gitsync.Tree, f gitsync.Found, record swarm.StackRecord) bool {
-	if record.Inputs.Digest == "" || record.Problem != nil || record.Removing || record.VariablesPending {
+	return record.Problem == nil && sameInputs(tree, f, record)
+}
+
+// sameInputs reports whether a tree has what a stack's newest commit was rendered from.
+func sameInputs(tree *gitsync.Tree, f gitsync.Found, record swarm.StackRecord) bool {
+	if record.Inputs.Digest == "" || record.Removing || record.VariablesPending {
 		return false
 	}
 	now, err := gitsync.InputsOf(tree, f, record.Inputs.Paths)
@@ -276,15 +282,21 @@ func untouched(tree *gitsync.Tree, f gitsync.Found, record swarm.StackRecord) bo
 
 // planUntouched lets a plan tell the truth of a stack that the planned commit does
 // not touch: it stays as it was accepted. A plan of what the source says now shows
-// what an approval of this build's reading would change.
-func (c *candidate) planUntouched(tree *gitsync.Tree, current bool) {
+// what an approval of this build's reading would change. A stack that waits for
+// the pending plan, or that failed, stays that way.
+func (c *candidate) planUntouched(tree *gitsync.Tree, current bool, pending string) {
 	record := c.record
+	if blocked := record.Problem != nil && (pending != "" || record.Problem.Kind == swarm.ProblemQuarantine); blocked && c.stack != nil && sameInputs(tree, c.found, record) {
+		c.touch, c.problem, c.approved = touchNo, new(*record.Problem), true
+		return
+	}
 	if c.before == nil || !untouched(tree, c.found, record) {
 		return
 	}
+	c.touch = touchNo
 	if reread := record.Reread; current && reread != nil && reread.Plan != "" && c.problem == nil {
 		c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Text: reread.Why, Plan: reread.Plan}
 		return
 	}
-	c.stack, c.head, c.problem = c.before, record.Accepted, nil
+	c.stack, c.head, c.problem = c.before, revisions.Base(record), nil
 }

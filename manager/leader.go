@@ -35,7 +35,7 @@ type leader struct {
 func (m *Manager) lead(ctx context.Context) error {
 	l := &leader{
 		clusterState: m.clusterState, watches: m.watches, site: m.site.Lead,
-		commits: newAccepter(m.renderer, m.watches), stacks: newAdvancer(m.clusterState),
+		commits: newAccepter(m.renderer, m.watches), stacks: newAdvancer(m.renderer),
 	}
 	return l.lead(ctx)
 }
@@ -88,8 +88,7 @@ func (l *leader) controllers() []controller {
 // stacks that the cluster has agreed to run. It touches no task. An answer
 // whose At is zero is an earlier one that is looked at again.
 func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
-	view := a.store.View()
-	source, watched := view.Source(answer.Source)
+	source, watched := a.store.View().Source(answer.Source)
 	switch {
 	case !watched || source.Suspended != "": // its watch is ending
 		return nil
@@ -107,31 +106,24 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 	if err != nil {
 		return a.recordProblem(ctx, source, err.Error())
 	}
-	commit, err := a.load(ctx, view, source, answer.Commit, found) // the stacks that the commit touched, rendered
+	running, err := a.updateRunning(ctx, source) // new variables, for stacks that run an earlier commit
+	if err != nil {
+		return fmt.Errorf("deploy the variables of %s: %w", source.ID, err)
+	}
+	commit, err := a.load(ctx, a.store.View(), source, answer.Commit, found) // the stacks that the commit touched, rendered
 	if err != nil {
 		return fmt.Errorf("load %s: %w", answer.Commit.Revision, err)
 	}
-	for _, candidate := range commit.candidates {
-		a.resolve(ctx, candidate)                               // image strings to digests
-		a.checkPolicy(ctx, view, candidate, commit.cache.rules) // policy on the stack
-		a.storeContent(ctx, candidate)                          // contents and specs to blobs
-		a.checkHolds(ctx, view, candidate)                      // quarantine
-	}
-	if err := a.keepUntouched(ctx, commit); err != nil { // what no commit asks for
-		return fmt.Errorf("compare stacks unchanged by %s: %w", answer.Commit.Revision, err)
-	}
-	if err := a.keepNeededNetworks(ctx, view, commit); err != nil { // networks that other stacks use
-		return fmt.Errorf("check networks that %s would remove: %w", answer.Commit.Revision, err)
-	}
-	if err := a.guardRemovals(ctx, view, source, commit); err != nil { // policy on what the commit takes away
-		return fmt.Errorf("check removals in %s: %w", answer.Commit.Revision, err)
+	commit.setAside = func(ctx context.Context) error { return a.keepUntouched(ctx, commit, running) }
+	if err := a.judge(ctx, &commit.proposal); err != nil { // admission
+		return fmt.Errorf("check %s: %w", answer.Commit.Revision, err)
 	}
 	if err := a.declare(ctx, source, answer.Commit, commit); err != nil { // networks that stacks share
 		return fmt.Errorf("declare networks of %s: %w", answer.Commit.Revision, err)
 	}
 
-	if command, changed := commit.acceptance(source, answer.At, began); changed {
-		if err := a.propose(ctx, command); err != nil {
+	if accept, changed := commit.acceptance(source, answer.At, began); changed {
+		if err := a.write(ctx, &commit.proposal, store.Command{AcceptStacks: accept}); err != nil {
 			return fmt.Errorf("accept %s: %w", answer.Commit.Revision, err)
 		}
 		a.log.Info("commit accepted", "source", source.ID, "revision", commit.revision, "stacks", len(commit.candidates), "took", a.now().Sub(began))
@@ -159,6 +151,9 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	stack.Crowded = a.placer.NoRoomBeside(view, stack)                // what must stop first, whatever its order
 	stack.Traffic, stack.Unreachable = a.traffic.Totals(name)         // how its new replicas answer requests
 	stack.OlderManagers = !a.store.Speaks(swarm.IngressLevel)
+	if err := a.addObstacles(ctx, view, &stack); err != nil {
+		return time.Time{}, fmt.Errorf("advance %s: %w", name, err)
+	}
 	backingUp := a.awaitBackups(ctx, view, &stack, now) // before an image update
 
 	decision := reconciler.Advance(stack, now)

@@ -104,24 +104,6 @@ func (s *clusterState) requeueFailedBuilds(ctx context.Context, stack *swarm.Sta
 	return s.propose(ctx, store.Command{UpdateBuilds: &update})
 }
 
-// holdIfLocalRenamed requires approval if git gives a stack another name than `up` did, because it
-// would start with empty volumes.
-func (c *candidate) holdIfLocalRenamed(view *store.View) {
-	if c.problem != nil || c.record.Accepted.Content != "" || c.origin.Source == "" || len(c.stack.Volumes) == 0 {
-		return
-	}
-	for _, volume := range view.Volumes() {
-		local, _ := view.Stack(swarm.ServiceID(volume.ID).Stack())
-		if !local.Applied.Local() || local.Name == c.found.Name || local.Path != c.found.Dir {
-			continue
-		}
-		plan := planOf(c.head)
-		c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: fmt.Sprintf(
-			"this stack would not use the volumes of %s, which `gitswarm up` started; to keep the data, add `name: %[1]s` to the Compose file, otherwise run %s",
-			local.Name, approveCommand(plan))}
-	}
-}
-
 // Down removes a stack that Up deployed, and returns when its containers are gone.
 func (m *Manager) Down(ctx context.Context, request control.DownRequest, by string) (result control.DownResult, err error) {
 	name := swarm.StackName(request.Stack)
@@ -165,7 +147,7 @@ func (m *Manager) removeLocal(ctx context.Context, record swarm.StackRecord, by 
 		return err
 	}
 	removal := store.AcceptStack{Name: record.Name, Path: record.Path, Head: swarm.Rendered{Revision: record.Head.Revision}, Removed: true}
-	if err := m.propose(ctx, store.Command{By: by, AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{removal}}}); err != nil {
+	if err := m.admit(ctx, store.Command{By: by, AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{removal}}}); err != nil {
 		return err
 	}
 	return m.awaitView(ctx, func(view *store.View) bool { now, _ := view.Stack(record.Name); return !now.Removing })

@@ -139,6 +139,7 @@ func New(config Config) (*Manager, error) {
 		shared:   cluster.New(config.Store), nodes: members.NewNodes(config.Store),
 		repositories: repositories, watches: watches, upgrading: make(chan struct{}, 1),
 	}
+	config.Store.SetAdmission(m.admit)
 	m.pusher = &imagepush.Pusher{Store: config.Store, Images: state.images}
 	m.siteControl = m.newSiteControl()
 	m.setUpImageUpdates()

@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
-	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/manager/claims"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -25,7 +24,7 @@ func (r *renderer) contentsWith(ctx context.Context, candidates []*candidate) co
 	return sync.OnceValues(func() (all []claims.Claimant, err error) {
 		listed := make(map[swarm.StackName]bool)
 		for _, c := range candidates {
-			content := claims.Claimant{Next: c.before, Now: c.before}
+			content := claims.Claimant{Next: c.accepted, Now: c.accepted}
 			if loaded := &c.loaded.Stack; loaded.Name != "" { // includes a candidate that has since been put on hold
 				content.Next = loaded
 				listed[loaded.Was] = true
@@ -68,7 +67,7 @@ func (r *renderer) checkNames(view *store.View, c *candidate) {
 		return exists
 	}
 	var found []swarm.Finding
-	stack.Networks, stack.Volumes, found = claims.Names(claims.Claimant{Next: stack, Now: c.before}, all, shared, c.loaded.KeyPlace)
+	stack.Networks, stack.Volumes, found = claims.Names(claims.Claimant{Next: stack, Now: c.accepted}, all, shared, c.loaded.KeyPlace)
 	if rejected := refusals(found); len(rejected) > 0 {
 		c.refuse(swarm.ProblemWaiting, rejected[0].Text, rejected...)
 		return
@@ -81,11 +80,11 @@ func (r *renderer) checkNames(view *store.View, c *candidate) {
 // Such a change is accepted without a commit, because it affects no container and other stacks may
 // be waiting for the names.
 func (c *candidate) onlyNames() bool {
-	if c.problem != nil || c.record.Problem != nil || c.stack == nil || c.before == nil ||
+	if c.problem != nil || c.record.Problem != nil || c.stack == nil || c.accepted == nil ||
 		c.head.Content == c.record.Accepted.Content || c.record.Accepted.Content != c.record.Healthy.Content {
 		return false
 	}
-	prev, err := codec.Encode(withoutNames(*c.before))
+	prev, err := codec.Encode(withoutNames(*c.accepted))
 	if err != nil {
 		return false
 	}
@@ -151,15 +150,8 @@ func (r *renderer) sharedMount(ctx context.Context, stack *swarm.Stack, volume s
 			continue
 		}
 		spec := service.Task
-		spec.Mounts = slices.Clone(spec.Mounts)
-		if part, ok := secretspec.Ref(&spec); ok { // holds the share's passwords
-			secret, err := r.blobs.Get(ctx, part)
-			if err == nil {
-				err = secretspec.Join(&spec, secret)
-			}
-			if err != nil {
-				return nil, fmt.Errorf("read stack %s's mount of volume %s: %w", stack.Name, volume, err)
-			}
+		if _, err := r.unseal(ctx, &spec); err != nil { // the secret part holds the share's passwords
+			return nil, fmt.Errorf("read stack %s's mount of volume %s: %w", stack.Name, volume, err)
 		}
 		share := spec.Mounts[at]
 		share.Target, share.Volume, share.Subpath, share.NoCopy = "", "", "", false

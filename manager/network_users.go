@@ -146,31 +146,31 @@ func (n neededNetworks) volumeBlockReason(name swarm.StackName) string {
 
 // keepNeededNetworks holds back changes that would remove a network that other stacks use. They
 // proceed automatically once the network is unused.
-func (a *accepter) keepNeededNetworks(ctx context.Context, view *store.View, c *commit) error {
-	needed := a.neededNetworks(ctx, view, c.removed)
-	for _, candidate := range c.candidates {
+func (r *renderer) keepNeededNetworks(ctx context.Context, p *proposal) error {
+	needed := r.neededNetworks(ctx, p.view, p.removed)
+	for _, candidate := range p.candidates {
 		if err := candidate.keepNeededNetworks(needed); err != nil {
 			return err
 		}
 	}
 	var removed []swarm.StackRecord
-	for _, record := range c.removed {
+	for _, record := range p.removed {
 		why, err := needed.blockReason(record.Name, nil)
 		switch {
 		case err != nil:
 			return err
 		case why != "":
-			c.keptStacks = append(c.keptStacks, keptStack{record, why})
+			p.keptStacks = append(p.keptStacks, keptStack{record, why})
 		default:
 			removed = append(removed, record)
 		}
 	}
-	c.removed = removed
+	p.removed = removed
 	return nil
 }
 
 func (c *candidate) keepNeededNetworks(needed neededNetworks) error {
-	if c.stack == nil {
+	if c.stack == nil || c.stack == c.before || c.preview {
 		return nil
 	}
 	if was := c.stack.Was; was != "" && c.record.Accepted.Content == "" {

@@ -6,62 +6,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// Approve lets the stacks go on that wait under a plan, or all new ones of a commit, and
-// names them. What a commit would remove or hide is approved by its plan alone.
-func (m *Manager) Approve(ctx context.Context, plan, by string) (names []swarm.StackName, err error) {
-	plans := []string{plan}
-	for _, record := range m.store.View().Stacks() {
-		if problem := record.Problem; problem != nil && problem.Plan != "" && record.Accepted.Content == "" && status.Matches(record.Head.Revision, plan) && !slices.Contains(plans, problem.Plan) {
-			plans = append(plans, problem.Plan)
-		}
-	}
-	if len(plans) > 1 {
-		plans = plans[1:]
-	}
-	for _, each := range plans {
-		more, err := m.approvePlan(ctx, each, by)
-		names = append(names, more...)
-		if err != nil {
-			return names, err
-		}
-	}
-	return names, nil
-}
-
-func (m *Manager) approvePlan(ctx context.Context, plan, by string) ([]swarm.StackName, error) {
-	var names []swarm.StackName
-	for _, record := range m.store.View().Stacks() {
-		if record.Problem != nil && record.Problem.Plan == plan || record.Reread != nil && record.Reread.Plan == plan {
-			names = append(names, record.Name)
-		}
-	}
-	if len(names) == 0 {
-		return nil, fmt.Errorf("approve %s: no plan with this ID is waiting for approval; run `gitswarm status` to see pending plans", plan)
-	}
-	for _, name := range names {
-		if err := m.rotation().RenewWaiting(ctx, name, plan); err != nil {
-			return nil, fmt.Errorf("approve %s: stack %s: %w", plan, name, err)
-		}
-	}
-	view := m.store.View()
-	if err := m.operate(ctx, by, store.Operate{Approve: plan}); err != nil {
-		return names, err
-	}
-	for _, source := range view.Sources() { // its networks come with its first approval
-		if now, _ := m.store.View().Source(source.ID); now.Approved && !source.Approved {
-			if err := m.watches.Retry(ctx, source.ID); err != nil {
-				return names, err
-			}
-		}
-	}
-	return names, nil
-}
 
 // Retry forgets the quarantine of a stack's newest commit and tries it again, at once.
 func (m *Manager) Retry(ctx context.Context, name swarm.StackName, by string) error {
@@ -81,12 +30,31 @@ func (m *Manager) Retry(ctx context.Context, name swarm.StackName, by string) er
 	if err := m.rotation().RenewWaiting(ctx, name, ""); err != nil {
 		return fmt.Errorf("retry %s: %w", name, err)
 	}
+	record, _ = m.store.View().Stack(name)
+	_, err = m.switchRevision(ctx, record, revisions.Switch{Retry: true}, false, by)
+	return err
+}
 
+// switchRevision carries out a rollback or retry, and returns the revision that it leads to.
+func (m *Manager) switchRevision(ctx context.Context, record swarm.StackRecord, request revisions.Switch, approved bool, by string) (swarm.Revision, error) {
+	name, approval := record.Name, consent{plan: request.Plan(record), given: approved}
+	if !request.Retry {
+		target, err := m.renewedTarget(ctx, record, request.To)
+		if err != nil {
+			return "", fmt.Errorf("roll back %s: %w", name, err)
+		}
+		return target.Revision, m.admitAs(ctx, store.Command{By: by, Operate: &store.Operate{Stack: name, Rollback: &target}}, approval)
+	}
 	m.allocating.Lock() // else a step between the two would find that it has to wait
 	defer m.allocating.Unlock()
-	if err := m.operate(ctx, by, store.Operate{Stack: name, Retry: true}); err != nil {
-		return err
+	if err := m.admitAs(ctx, store.Command{By: by, Operate: &store.Operate{Stack: name, Retry: true}}, approval); err != nil {
+		return "", err
 	}
+	return record.Head.Revision, m.skipBackoff(ctx, name)
+}
+
+// skipBackoff ends the wait of a rollout that the environment made fail.
+func (m *Manager) skipBackoff(ctx context.Context, name swarm.StackName) error {
 	for {
 		stackView, _, err := m.viewStack(ctx, m.store.View(), name)
 		if err != nil {
@@ -118,11 +86,7 @@ func (m *Manager) Rollback(ctx context.Context, name swarm.StackName, to swarm.R
 	if err != nil {
 		return "", fmt.Errorf("roll back %s: %w", name, err)
 	}
-	target, err := m.renewedTarget(ctx, record, to)
-	if err != nil {
-		return "", fmt.Errorf("roll back %s: %w", name, err)
-	}
-	return target.Revision, m.operate(ctx, by, store.Operate{Stack: name, Rollback: &target})
+	return m.switchRevision(ctx, record, revisions.Switch{To: to}, false, by)
 }
 
 // renewedTarget is what to roll back to, with the secrets of now. A revision that differs
@@ -171,7 +135,7 @@ func (m *Manager) Redeploy(ctx context.Context, name swarm.StackName, services [
 	if !pull {
 		return m.Restart(ctx, name, services, by)
 	}
-	record, stack, err := m.accepted(ctx, name)
+	record, stack, err := m.revision(ctx, name, func(r swarm.StackRecord) swarm.Rendered { return r.Accepted })
 	if err != nil {
 		return fmt.Errorf("redeploy %s: %w", name, err)
 	}
@@ -233,7 +197,7 @@ func (m *Manager) resolveAnew(ctx context.Context, record swarm.StackRecord, sta
 // Restart replaces the tasks of services, and of those that follow them, one at
 // a time. No services means all of the stack's but its jobs.
 func (m *Manager) Restart(ctx context.Context, name swarm.StackName, services []string, by string) error {
-	_, stack, err := m.accepted(ctx, name)
+	_, stack, err := m.revision(ctx, name, revisions.Base)
 	if err != nil {
 		return fmt.Errorf("restart %s: %w", name, err)
 	}
@@ -251,7 +215,7 @@ func (m *Manager) Restart(ctx context.Context, name swarm.StackName, services []
 
 // Scale sets the replicas of services until a revision changes them.
 func (m *Manager) Scale(ctx context.Context, name swarm.StackName, replicas map[string]int, by string) error {
-	_, stack, err := m.accepted(ctx, name)
+	_, stack, err := m.revision(ctx, name, revisions.Base)
 	if err != nil {
 		return fmt.Errorf("scale %s: %w", name, err)
 	}
@@ -344,7 +308,7 @@ func (m *Manager) Resume(ctx context.Context, name swarm.StackName, by string) e
 }
 
 func (m *Manager) operate(ctx context.Context, by string, operate store.Operate) error {
-	return m.propose(ctx, store.Command{By: by, Operate: &operate})
+	return m.admit(ctx, store.Command{By: by, Operate: &operate})
 }
 
 func (m *Manager) record(name swarm.StackName) (swarm.StackRecord, error) {
@@ -355,12 +319,13 @@ func (m *Manager) record(name swarm.StackName) (swarm.StackRecord, error) {
 	return record, nil
 }
 
-func (m *Manager) accepted(ctx context.Context, name swarm.StackName) (swarm.StackRecord, *swarm.Stack, error) {
+// revision returns a stack's record and the content of one of its revisions.
+func (m *Manager) revision(ctx context.Context, name swarm.StackName, pick func(swarm.StackRecord) swarm.Rendered) (swarm.StackRecord, *swarm.Stack, error) {
 	record, err := m.record(name)
 	if err != nil {
 		return record, nil, err
 	}
-	stack, err := m.content(ctx, record.Accepted.Content)
+	stack, err := m.content(ctx, pick(record).Content)
 	if err == nil && stack == nil {
 		err = fmt.Errorf("no revision has been accepted yet: %s", problemText(record))
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/gitsync"
@@ -64,65 +65,72 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 	if err != nil {
 		return result, err
 	}
-	base, err := p.baseRules()
+	base, err := p.baseRules(p.source)
 	if err != nil {
 		return result, err
 	}
 	result.Rules = base.Changes(discovered.Rules)
-	cache := newSourceCache(commit.Tree)
-	candidates, err := p.candidates(ctx, commit, discovered.Stacks, cache, &result)
+	change, err := p.proposal(ctx, commit, discovered, base, &result)
 	if err != nil {
 		return result, err
 	}
-	p.recordMergeInputs(&result, candidates)
-	var removed []swarm.StackRecord // but for those that take another name
-	if p.request.Stack == "" {
-		removed = removedStacks(p.view, p.source.ID, cache)
-	}
-	rules, err := p.customRules(p.view, base)
-	if err != nil {
+	p.recordMergeInputs(&result, change.candidates)
+	if err := p.judge(ctx, change); err != nil {
 		return result, err
 	}
-	planned := append(slices.Clone(rules[:len(rules)-1]), discovered.Rules)
-	needed := p.neededNetworks(ctx, p.view, removed)
-	for _, c := range candidates {
-		c.removed = removed
-		later := p.consider(ctx, c, commit.Tree, rules, planned)
-		c.refuseConflicts(result.Merge)
-		c.addFindings(policy.AsWarnings(later, c.problem))
-		if err := c.keepNeededNetworks(needed); err != nil {
-			return result, err
-		}
+	for _, c := range change.candidates {
+		c.addFindings(policy.AsWarnings(c.future, c.problem))
 		result.Stacks = append(result.Stacks, p.stack(ctx, c, declared))
 	}
-	if p.request.Stack == "" {
-		result.Stacks = append(result.Stacks, p.removals(ctx, discovered.Stacks, needed)...)
-	}
+	result.Stacks = append(result.Stacks, p.removals(ctx, discovered.Stacks, change)...)
+	result.Stacks = slices.DeleteFunc(result.Stacks, func(s control.StackPlan) bool { return p.request.Stack != "" && s.Name != p.request.Stack })
 	p.planHolds(discovered.Deploy, result.Stacks)
 	slices.SortFunc(result.Stacks, func(a, b control.StackPlan) int { return cmp.Compare(a.Name, b.Name) })
 	return result, nil
 }
 
-// consider takes a candidate as far on the route of a commit as a plan goes. Rules are those
-// that count now. It returns the offences against planned, which would count once the source's
-// branch has the commit.
-func (p *planner) consider(ctx context.Context, c *candidate, tree *gitsync.Tree, rules, planned []*rulefile.Set) (later []swarm.Finding) {
-	if p.request.Dir != "" {
-		c.rejectSecretImages()
+// proposal returns what the planned commit would propose. The base rules are those that count now.
+func (p *planner) proposal(ctx context.Context, commit *gitsync.Commit, discovered gitsync.Discovered, base *rulefile.Set, result *control.PlanResult) (_ *proposal, err error) {
+	change := &proposal{view: p.view, source: p.source, revision: p.onSourceBranch(commit), kept: len(discovered.Stacks), deploy: discovered.Deploy}
+	change.reopened = reopenedPlans(p.view, p.source, discovered.Stacks, func(f gitsync.Found, record swarm.StackRecord) bool {
+		return !sameInputs(commit.Tree, f, record)
+	})
+	cache := newSourceCache(commit.Tree)
+	if change.candidates, err = p.candidates(ctx, commit, discovered.Stacks, cache, result); err != nil {
+		return nil, err
 	}
-	if p.request.Foreign {
-		p.keepFromRegistries(c)
+	change.removed, change.unread = removedStacks(p.view, p.source.ID, cache), slices.Sorted(maps.Keys(cache.unread))
+	if change.rules, err = p.customRules(p.view, base); err != nil {
+		return nil, err
 	}
-	p.resolve(ctx, c)
-	if c.loaded.Secret || c.loaded.HidesStored() {
-		planned = rules // a rule that the request brings could spell out a secret, letter by letter
+	change.noteNewcomers(discovered.Listed)
+	future := append(slices.Clone(change.rules[:len(change.rules)-1]), discovered.Rules)
+	for _, c := range change.candidates {
+		if c.futureRules = future; c.loaded.Secret || c.loaded.HidesStored() {
+			c.futureRules = change.rules // a rule that the request brings could spell out a secret, letter by letter
+		}
+		if p.request.Dir != "" {
+			c.rejectSecretImages()
+		}
+		if p.request.Foreign {
+			p.keepFromRegistries(c)
+		}
 	}
-	later = p.ruleViolations(c, planned)
-	p.checkPolicy(ctx, p.view, c, rules)
-	p.storeContent(ctx, c)
-	p.checkHolds(ctx, p.view, c)
-	c.planUntouched(tree, p.request.Ref == "" && p.request.Dir == "")
-	return later
+	change.setAside = func(context.Context) error {
+		for _, c := range change.candidates {
+			c.planUntouched(commit.Tree, p.request.Ref == "" && p.request.Dir == "", change.pendingPlan(c.record))
+			c.askForNewcomer()
+			c.refuseConflicts(result.Merge)
+		}
+		return nil
+	}
+	return change, nil
+}
+
+// onSourceBranch returns the revision that a commit would have on the source's branch. Under its own
+// branch, it would look like a switch of the source to that one.
+func (p *planner) onSourceBranch(commit *gitsync.Commit) swarm.Revision {
+	return swarm.NewRevision(p.source.Status.Head.Branch(), commit.Revision.Commit())
 }
 
 // keepFromRegistries refuses a stranger's stack with an image from a registry of their choice.
@@ -140,10 +148,11 @@ func (p *planner) keepFromRegistries(c *candidate) {
 func (p *planner) candidates(ctx context.Context, commit *gitsync.Commit, found []gitsync.Found, cache *sourceCache, result *control.PlanResult) ([]*candidate, error) {
 	var candidates []*candidate
 	for _, f := range found {
-		if p.request.Stack != "" && f.Name != p.request.Stack {
+		record, _ := p.view.Stack(f.Name)
+		if p.request.Stack != "" && f.Name != p.request.Stack && (!p.dryRun || untouched(commit.Tree, f, record)) {
+			cache.found[f.Name] = f // other stacks matter to a plan only if they change too
 			continue
 		}
-		record, _ := p.view.Stack(f.Name)
 		if owner, foreign := owner(p.view, record, p.source.ID); foreign {
 			result.Stacks = append(result.Stacks, control.StackPlan{Name: f.Name, Problem: &swarm.Problem{Kind: swarm.ProblemLoad, Text: ownedText(f.Name, owner)}})
 			continue
@@ -267,7 +276,10 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	}
 	stackView.Previous, stackView.Accepted, stackView.Record.Accepted = c.before, c.assumingSameMetadata(), c.head
 	stackView.LockHolders = lockHolders(p.view.Keyspace(c.found.Name), stackView.Accepted)
-	stackView.Record.Removing = false
+	stackView.Record.Removing, stackView.Record.Scale = false, maps.Clone(c.record.Scale)
+	for _, service := range c.rescaled() {
+		delete(stackView.Record.Scale, service)
+	}
 	plan.Plan, plan.Interrupted = reconciler.Diff(stackView), reconciler.Interrupted(stackView)
 
 	refusal := p.placer.PlacePlan(p.view, stackView, &plan.Plan)
@@ -291,11 +303,11 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 }
 
 // removals are the plans of stacks that the commit no longer has.
-func (p *planner) removals(ctx context.Context, found []gitsync.Found, needed neededNetworks) []control.StackPlan {
+func (p *planner) removals(ctx context.Context, found []gitsync.Found, change *proposal) []control.StackPlan {
 	var plans []control.StackPlan
 	for _, record := range p.view.Stacks() {
 		there := slices.ContainsFunc(found, func(f gitsync.Found) bool { return f.Name == record.Name })
-		if there || record.Source != p.source.ID || record.Removing {
+		if there || record.Source != p.source.ID || record.Removing || record.Applied != nil {
 			continue
 		}
 		stackView, _, err := p.viewStack(ctx, p.view, record.Name)
@@ -307,8 +319,13 @@ func (p *planner) removals(ctx context.Context, found []gitsync.Found, needed ne
 		if p.view.Keyspace(record.Name).KeyCount() > 0 {
 			plan.Plan.Steps[0].Why += "; its keys in the key-value store are kept for 7 days"
 		}
-		if why, err := needed.blockReason(record.Name, nil); err == nil && why != "" {
-			plan.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: why}
+		if record.Accepted.Content != "" && slices.ContainsFunc(change.removed, func(r swarm.StackRecord) bool { return r.Name == record.Name }) {
+			plan.Problem = change.asked
+		}
+		for _, kept := range change.keptStacks {
+			if kept.record.Name == record.Name {
+				plan.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: kept.reason}
+			}
 		}
 		plans = append(plans, plan)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // The plan must not revert changes made to the target branch since the pull request was opened.
@@ -29,7 +30,7 @@ func TestPlanAgainstBranchShowsMergeResult(t *testing.T) {
 		var names []string
 		for _, stack := range plan.Stacks {
 			switch {
-			case stack.Problem != nil:
+			case stack.Problem != nil && stack.Problem.Kind != swarm.ProblemApproval:
 				names = append(names, string(stack.Name)+": "+stack.Problem.Text)
 			case len(stack.Plan.Steps) > 0:
 				names = append(names, string(stack.Name))

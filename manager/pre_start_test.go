@@ -194,7 +194,7 @@ func (s *site) awaitPrepared(revision swarm.Revision) {
 		prepared := slices.DeleteFunc(v.Tasks("shop"), func(t swarm.Task) bool { return t.Status.State != swarm.TaskPrepared })
 		return len(prepared) == 1 && prepared[0].Revision == revision
 	})
-	must(s.T, newAdvancer(s.manager.clusterState).advanceAll(s.Context(), []swarm.StackName{"shop"}))
+	must(s.T, newAdvancer(s.manager.renderer).advanceAll(s.Context(), []swarm.StackName{"shop"}))
 }
 
 func TestNewerCommitWaitsForARunningPreStartStep(t *testing.T) {
@@ -216,7 +216,7 @@ func TestHangingPreStartFailsTheRollout(t *testing.T) {
 	node, _ := s.config.Store.View().Node("n1")
 	_, err := s.config.Store.Propose(t.Context(), store.Command{At: time.Now().Add(2 * time.Hour), PutNode: &node})
 	must(t, err) // cluster time is now past the deadline
-	must(t, newAdvancer(s.manager.clusterState).advanceAll(t.Context(), []swarm.StackName{"shop"}))
+	must(t, newAdvancer(s.manager.renderer).advanceAll(t.Context(), []swarm.StackName{"shop"}))
 	if r := s.rolloutEnds(2, swarm.PhaseRolledBack); !strings.Contains(r.Why, "progress_deadline") || !r.Again.IsZero() {
 		t.Errorf("reason %q, automatic retry at %v", r.Why, r.Again)
 	}

@@ -2,7 +2,6 @@ package manager
 
 import (
 	"context"
-	"slices"
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
@@ -23,7 +22,7 @@ func (r *renderer) SearchOf(source swarm.Source) gitsync.Search {
 func (r *renderer) Render(ctx context.Context, req pullrequests.Rendering) (store.AcceptStack, error) {
 	view := r.store.View()
 	record, _ := view.Stack(req.Found.Name)
-	base, err := (&planner{renderer: r, view: view, source: req.Source}).baseRules()
+	base, err := r.baseRules(req.Source)
 	if err != nil {
 		return store.AcceptStack{}, err
 	}
@@ -35,7 +34,7 @@ func (r *renderer) Render(ctx context.Context, req pullrequests.Rendering) (stor
 	if err != nil {
 		return store.AcceptStack{}, err
 	}
-	c.origin.Source, c.origin.Preview = req.Source.ID, req.Preview
+	c.origin.Source, c.origin.Preview, c.preview, c.fresh = req.Source.ID, req.Preview, true, req.Fresh
 	project, err := r.project(ctx, c)
 	if err != nil {
 		return store.AcceptStack{}, err
@@ -61,27 +60,12 @@ func (r *renderer) Render(ctx context.Context, req pullrequests.Rendering) (stor
 			c.refuse(swarm.ProblemPolicy, rejected[0].Text, rejected...)
 		}
 	}
-	pins := c.pins
-	c.pins = nil
-	for _, stack := range pins {
-		if stack != nil {
-			c.pins = append(c.pins, r.withoutImages(*stack, req.Fresh))
-		}
-	}
-	r.resolve(ctx, c)
-	c.pins = pins
-	r.checkPolicy(ctx, view, c, rules)
-	r.storeContent(ctx, c)
-	accept, _ := c.acceptance(r.now())
-	return accept, nil
-}
-
-// withoutImages forces the tags of the given images to be resolved again. It evicts the images from
-// the registry cache and returns a copy of the stack without the services that use them.
-func (r *renderer) withoutImages(stack swarm.Stack, images []string) *swarm.Stack {
-	for _, image := range images {
+	for _, image := range req.Fresh {
 		r.registry.Forget(image)
 	}
-	stack.Services = slices.DeleteFunc(slices.Clone(stack.Services), func(s swarm.Service) bool { return slices.Contains(images, s.Task.Image) })
-	return &stack
+	if err := r.judge(ctx, &proposal{view: view, candidates: []*candidate{c}, rules: rules}); err != nil {
+		return store.AcceptStack{}, err
+	}
+	accept, _ := c.acceptance(r.now())
+	return accept, nil
 }

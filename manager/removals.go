@@ -2,7 +2,6 @@ package manager
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 
@@ -14,15 +13,19 @@ import (
 
 // guardRemovals evaluates the deletion policy for the stacks and services that the commit removes,
 // and holds back the stacks that need approval.
-func (a *accepter) guardRemovals(ctx context.Context, view *store.View, source swarm.Source, c *commit) error {
-	c.moved = source.Status.Scope != "" && source.Status.Scope != scope(source, c.revision)
-	d := policy.Deletions{Source: source, Moved: c.moved, Left: c.kept, Unread: slices.Sorted(maps.Keys(c.cache.unread))}
-	if err := a.collectRemoved(ctx, view, c, &d); err != nil {
+func (r *renderer) guardRemovals(ctx context.Context, p *proposal) error {
+	view, source := p.view, p.source
+	if source.ID == "" {
+		return nil
+	}
+	p.moved = source.Status.Scope != "" && source.Status.Scope != scope(source, p.revision)
+	d := policy.Deletions{Source: source, Moved: p.moved, Left: p.kept, Unread: p.unread}
+	if err := r.collectRemoved(ctx, view, p, &d); err != nil {
 		return err
 	}
 	shrinking, shrunk := make(map[swarm.StackName]bool), []swarm.ServiceID(nil)
-	for _, candidate := range c.candidates {
-		if removed := candidate.removedServices(); len(removed) > 0 && candidate.problem == nil {
+	for _, candidate := range p.candidates {
+		if removed := candidate.removedServices(); len(removed) > 0 && candidate.proceeds() {
 			shrinking[candidate.found.Name] = true
 			shrunk = append(shrunk, removed...)
 			d.Keeping = d.Keeping || slices.ContainsFunc(removed, candidate.hadVolumes)
@@ -30,41 +33,59 @@ func (a *accepter) guardRemovals(ctx context.Context, view *store.View, source s
 	}
 	d.Services = append(d.Services, shrunk...)
 	if len(d.Services) > 0 { // counting loads every stack, which most commits do not need
-		existing, err := a.countServices(ctx, view, source.ID)
+		existing, err := r.countServices(ctx, view, source.ID)
 		if err != nil {
 			return err
 		}
 		d.Existing = existing
 	}
-	for _, r := range recent(source.Status.Removed, a.now()) {
-		d.RecentStacks += r.Stacks
-		d.RecentServices += r.Services
+	for _, removal := range recent(source.Status.Removed, r.now()) {
+		d.RecentStacks += removal.Stacks
+		d.RecentServices += removal.Services
 	}
 
 	verdict := policy.JudgeDeletions(d)
 	if verdict.Answer != swarm.Ask {
-		c.removals = swarm.Removal{At: a.now(), Stacks: len(d.Stacks), Services: len(d.Services)}
+		p.removals = swarm.Removal{At: r.now(), Stacks: len(d.Stacks), Services: len(d.Services)}
 		return nil
 	}
-	plan := "p-" + c.revision.Commit()[:min(8, len(c.revision.Commit()))]
-	c.asked = &swarm.Problem{Kind: swarm.ProblemApproval, Text: verdict.Why + "; run " + approveCommand(plan), Plan: plan}
-	if policy.JudgeDeletions(d.OfStaying(shrunk)).Answer != swarm.Ask { // the service removals need no approval on their own, so only the stack removals wait for it
-		c.removals, shrinking = swarm.Removal{At: a.now(), Services: len(shrunk)}, nil
+	if policy.JudgeDeletions(d.OfStaying(shrunk)).Answer != swarm.Ask { // the service removals need no approval on their own
+		p.removals, shrinking = swarm.Removal{At: r.now(), Services: len(shrunk)}, nil
 	}
-	for _, candidate := range c.candidates {
-		if candidate.problem == nil && (!source.Approved || shrinking[candidate.found.Name]) {
-			problem := *c.asked
-			candidate.problem = &problem
+	plan := p.removalPlan(len(shrinking) > 0)
+	p.asked = &swarm.Problem{Kind: swarm.ProblemApproval, Text: verdict.Why + "; run " + approveCommand(plan), Plan: plan}
+	for _, c := range p.candidates {
+		switch {
+		case c.problem == nil && (!source.Approved || shrinking[c.found.Name]):
+			c.problem, c.endangers = new(*p.asked), true
+		case shrinking[c.found.Name]:
+			c.ask(verdict.Why, "")
 		}
 	}
 	return nil
 }
 
+// removalPlan returns the ID of the plan for a proposal's removals. If it only repeats removals that are
+// pending, they keep their plan, which may hold other stacks too.
+func (p *proposal) removalPlan(removesServices bool) string {
+	var plans []string
+	for _, record := range p.removed {
+		if record.Accepted.Content != "" {
+			plans = append(plans, p.pendingPlan(record))
+		}
+	}
+	if plans = slices.Compact(plans); len(plans) == 1 && plans[0] != "" && !removesServices {
+		return plans[0]
+	}
+	commit := p.revision.Commit()
+	return "p-" + commit[:min(8, len(commit))]
+}
+
 // collectRemoved adds to d the stacks that the commit removes, except those that were never
 // accepted.
-func (a *accepter) collectRemoved(ctx context.Context, view *store.View, c *commit, d *policy.Deletions) error {
-	for _, record := range c.removed {
-		stack, err := a.content(ctx, record.Accepted.Content)
+func (r *renderer) collectRemoved(ctx context.Context, view *store.View, p *proposal, d *policy.Deletions) error {
+	for _, record := range p.removed {
+		stack, err := r.content(ctx, record.Accepted.Content)
 		if err != nil {
 			return err
 		}
@@ -76,6 +97,7 @@ func (a *accepter) collectRemoved(ctx context.Context, view *store.View, c *comm
 		if ownsVolumes(view, record.Name, stack) {
 			d.Owning = append(d.Owning, record.Name)
 		}
+		d.Data = append(d.Data, dataOf(stack)...)
 		if view.Keyspace(record.Name).KeyCount() > 0 {
 			d.WithKeys = append(d.WithKeys, record.Name)
 		}
@@ -83,8 +105,25 @@ func (a *accepter) collectRemoved(ctx context.Context, view *store.View, c *comm
 	return nil
 }
 
+// dataOf returns the stack's own volumes that its services mount, and its databases' other storage.
+func dataOf(stack *swarm.Stack) (names []string) {
+	for _, service := range stack.Services {
+		for _, mount := range service.Task.Mounts {
+			switch id := swarm.NewVolumeID(stack.Name, mount.Source); {
+			case mount.Kind == swarm.MountBind && slices.Contains(service.DataPaths(), mount.Target):
+				names = append(names, mount.Source)
+			case mount.Kind != swarm.MountVolume || mount.Source == "":
+			case swarm.ServiceID(id).Stack() == stack.Name || slices.Contains(service.DataPaths(), mount.Target):
+				names = append(names, id.Shown())
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 func (c *candidate) removedServices() []swarm.ServiceID {
-	if c.before == nil || c.stack == nil || c.approvedBeforeBuild() {
+	if c.before == nil || c.stack == nil || c.approved || c.approvedBeforeBuild() {
 		return nil
 	}
 	var removed []swarm.ServiceID
@@ -119,12 +158,12 @@ func ownsVolumes(view *store.View, name swarm.StackName, stack *swarm.Stack) boo
 	})
 }
 
-func (a *accepter) countServices(ctx context.Context, view *store.View, source swarm.SourceID) (n int, err error) {
+func (r *renderer) countServices(ctx context.Context, view *store.View, source swarm.SourceID) (n int, err error) {
 	for _, record := range view.Stacks() {
 		if record.Source != source || record.Removing {
 			continue
 		}
-		stack, err := a.content(ctx, record.Accepted.Content)
+		stack, err := r.content(ctx, record.Accepted.Content)
 		if err != nil {
 			return 0, err
 		}

@@ -8,13 +8,10 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// holdIfRenamed requires approval for a new stack that may be an existing stack under a new name.
+// askIfRenamed requires approval for a new stack that may be an existing stack under a new name.
 // After such a rename, the new stack's volumes would start empty and the old stack's volumes would
 // be deleted.
-func (r *renderer) holdIfRenamed(view *store.View, c *candidate) {
-	if c.problem != nil || c.record.Accepted.Content != "" {
-		return
-	}
+func (r *renderer) askIfRenamed(view *store.View, c *candidate) {
 	for _, volume := range c.stack.Volumes {
 		if volume.External {
 			continue
@@ -23,11 +20,26 @@ func (r *renderer) holdIfRenamed(view *store.View, c *candidate) {
 		if orphan == "" {
 			continue
 		}
-		was, plan := swarm.ServiceID(orphan).Stack(), planOf(c.head)
-		c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: fmt.Sprintf(
-			"this new stack would start with an empty volume %s, while removed stack %s leaves data in volume %s on %s; if this is a rename, add `name: %s` to the Compose file to keep the name and the data, otherwise run %s",
-			volume.Name, was, orphan, node, was, approveCommand(plan))}
+		was := swarm.ServiceID(orphan).Stack()
+		c.ask(fmt.Sprintf("this new stack would start with an empty volume %s, while removed stack %s leaves data in volume %s on %s", volume.Name, was, orphan, node),
+			fmt.Sprintf("if this is a rename, add `name: %s` to the Compose file to keep the name and the data", was))
 		return
+	}
+}
+
+// askIfLocalRenamed requires approval if git gives a stack another name than `up` did, because it
+// would start with empty volumes.
+func (c *candidate) askIfLocalRenamed(view *store.View) {
+	if c.endangers || c.origin.Source == "" || len(c.stack.Volumes) == 0 {
+		return
+	}
+	for _, volume := range view.Volumes() {
+		local, _ := view.Stack(swarm.ServiceID(volume.ID).Stack())
+		if local.Applied.Local() && local.Name != c.found.Name && local.Path == c.found.Dir {
+			c.ask(fmt.Sprintf("this stack would not use the volumes of %s, which `gitswarm up` started", local.Name),
+				fmt.Sprintf("to keep the data, add `name: %s` to the Compose file", local.Name))
+			return
+		}
 	}
 }
 
@@ -40,7 +52,7 @@ func (r *renderer) findOrphanedVolume(view *store.View, c *candidate, name strin
 		if !removed || stack == c.found.Name || volume.ID != swarm.NewVolumeID(stack, name) || !volume.Dropped.IsZero() || volume.Moved() || volume.Asked {
 			continue
 		}
-		if node := r.holdsData(view, volume.ID); node != "" {
+		if node := r.holdsData(view, volume.ID, false); node != "" {
 			return volume.ID, node
 		}
 	}

@@ -2,15 +2,16 @@ package manager
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/manager/claims"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy"
-	"github.com/gitswarm/gitswarm/policy/rulefile"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -33,20 +34,24 @@ func (r *renderer) candidate(ctx context.Context, from *gitsync.Commit, found gi
 	}}
 	c.origin.Commit = from
 	c.all = r.contentsWith(ctx, []*candidate{c})
-	var err error
-	if c.before, err = r.content(ctx, record.Accepted.Content); err != nil {
+	if err := r.loadRevisions(ctx, c); err != nil {
 		return nil, err
 	}
-	if c.healthy, err = r.content(ctx, record.Healthy.Content); err != nil {
-		return nil, err
-	}
-	c.pins = []*swarm.Stack{c.before, c.healthy}
-
 	if len(found.Findings) > 0 {
 		c.reads = append([]string{found.Dir + "/"}, found.Files...)
 		c.refuse(swarm.ProblemLoad, found.Findings[0].Text, found.Findings...)
 	}
 	return c, nil
+}
+
+// loadRevisions reads the revisions that a candidate is compared with.
+func (r *renderer) loadRevisions(ctx context.Context, c *candidate) error {
+	var errs [3]error
+	c.before, errs[0] = r.content(ctx, revisions.Base(c.record).Content)
+	c.accepted, errs[1] = r.content(ctx, c.record.Accepted.Content)
+	c.healthy, errs[2] = r.content(ctx, c.record.Healthy.Content)
+	c.pins = []*swarm.Stack{c.before, c.accepted, c.healthy}
+	return errors.Join(errs[:]...)
 }
 
 // render loads the candidates from the commit's files, skipping those that already have a problem.
@@ -115,10 +120,12 @@ func (r *renderer) recordOrigin(ctx context.Context, view *store.View, source sw
 
 // checkPolicy evaluates the built-in and custom policy rules, and checks for name and port
 // conflicts.
-func (r *renderer) checkPolicy(ctx context.Context, view *store.View, c *candidate, customRules []*rulefile.Set) {
+func (r *renderer) checkPolicy(ctx context.Context, p *proposal, c *candidate) {
 	if c.stack == nil {
 		return
 	}
+	view := p.view
+	c.future = r.ruleViolations(c, c.futureRules)
 	r.checkNames(view, c)
 	r.resolveExternalVolumes(ctx, view, c)
 	if c.stack == nil {
@@ -143,12 +150,12 @@ func (r *renderer) checkPolicy(ctx context.Context, view *store.View, c *candida
 			c.refuse(swarm.ProblemWaiting, taken[0].Text, taken...)
 		}
 	}
-	r.checkCustomRules(c, customRules)
+	r.checkCustomRules(c, p.rules)
 }
 
 // storeContent stores the blobs that tasks and future leaders read by digest: file contents, task
 // specs and the rendered stack.
-func (r *renderer) storeContent(ctx context.Context, c *candidate) {
+func (r *renderer) storeContent(ctx context.Context, _ *proposal, c *candidate) {
 	if c.stack == nil {
 		return
 	}
@@ -198,9 +205,12 @@ func (r *renderer) assignSpec(ctx context.Context, stack *swarm.Stack, service *
 }
 
 // checkHolds rejects a stack whose definition is quarantined because it failed before. It also
-// rejects a rename that would orphan volumes, and holds back a change that would cut a service off
-// from its data.
-func (r *renderer) checkHolds(ctx context.Context, view *store.View, c *candidate) {
+// rejects a rename that would orphan volumes.
+func (r *renderer) checkHolds(ctx context.Context, p *proposal, c *candidate) {
+	if c.preview {
+		return
+	}
+	view := p.view
 	r.checkRenamedVariables(ctx, view, c)
 	if c.stack == nil {
 		return
@@ -219,9 +229,8 @@ func (r *renderer) checkHolds(ctx context.Context, view *store.View, c *candidat
 				"%s has the same content that failed in %s: %s; change it, or run `gitswarm retry %s`", c.head.Revision.Short(), q.Revision.Short(), q.Why, c.found.Name)}
 		}
 	}
-	r.askIfDataHidden(view, c)
-	r.holdIfRenamed(view, c)
-	c.holdIfLocalRenamed(view)
+	c.warnOfLoss()
+	c.warnOfSplitData(view)
 	c.holdForApplied()
 }
 

@@ -85,6 +85,9 @@ func (m *Manager) startRun(ctx context.Context, order control.RunOrder, by strin
 		return "", err
 	}
 
+	if err := m.checkStart(ctx, view, stackView.Record, status.Target(stackView.Record), service.Name); err != nil {
+		return "", err
+	}
 	if err := m.checkConcurrency(view, name, service); err != nil {
 		return "", err
 	}

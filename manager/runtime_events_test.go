@@ -17,7 +17,7 @@ func TestStackDownEventIsNotRepeatedAfterFailover(t *testing.T) {
 	task := s.config.Store.View().Tasks("shop")[0]
 	s.propose(store.Command{ReportStatus: &store.ReportStatus{Tasks: []store.TaskReport{{Task: task.ID, Status: swarm.TaskStatus{State: swarm.TaskFailed, Message: "exited 1"}}}}})
 
-	begin, stacks := time.Now(), newAdvancer(s.manager.clusterState)
+	begin, stacks := time.Now(), newAdvancer(s.manager.renderer)
 	decideAt := func(after time.Duration) swarm.Decision {
 		stackView, _, err := s.manager.viewStack(t.Context(), s.config.Store.View(), "shop")
 		must(t, err)

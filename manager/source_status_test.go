@@ -15,7 +15,7 @@ import (
 func TestSourceRecordsOvertakenCommits(t *testing.T) {
 	var status swarm.SourceStatus
 	read := func(id string, parents ...string) {
-		c := &commit{revision: swarm.NewRevision("main", id), parents: parents}
+		c := &commit{proposal: proposal{revision: swarm.NewRevision("main", id)}, parents: parents}
 		status.Overtaken = c.overtaken(status)
 		status.Head = c.revision
 	}

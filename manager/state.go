@@ -41,6 +41,9 @@ type clusterState struct {
 	// from reading the current allocations until the new ones are committed.
 	allocating lock
 
+	// admitting is held while an admitted change is written.
+	admitting lock
+
 	attached attachedRuns
 	updates  imageUpdates
 
@@ -61,7 +64,7 @@ func newClusterState(config Config) (*clusterState, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create stack cache: %w", err)
 	}
-	s := &clusterState{allocating: make(lock, 1), config: config, store: config.Store, blobs: config.Blobs, registry: config.Registry, contents: contents, log: config.Log}
+	s := &clusterState{allocating: make(lock, 1), admitting: make(lock, 1), config: config, store: config.Store, blobs: config.Blobs, registry: config.Registry, contents: contents, log: config.Log}
 	s.placer = placement.New(placement.Config{Store: config.Store, Pool: config.Pool, Claims: s.claimsOf, Accepted: s.acceptedStacks})
 	s.images = s.newImageController()
 	return s, nil

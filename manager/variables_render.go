@@ -8,6 +8,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -33,7 +34,7 @@ func (r *renderer) project(ctx context.Context, c *candidate) (project compose.P
 	newest, err := r.content(ctx, c.record.Head.Content)
 	project.Stored, project.Unreviewed = map[string]compose.StoredVariable{}, c.unmerged
 	for name, value := range c.variables.Values {
-		reviewed := !c.unmerged || exposes(c.before, name) || exposes(newest, name)
+		reviewed := !c.unmerged || exposes(c.accepted, name) || exposes(newest, name)
 		project.Stored[name] = compose.StoredVariable{Value: value.Text, Public: c.variables.Public(name, reviewed)}
 	}
 	return project, err
@@ -44,9 +45,13 @@ func exposes(stack *swarm.Stack, variable string) bool {
 }
 
 // noteVariableChange makes a change of the stored variables count as a commit to the stack. It keeps
-// the revision that last changed the stack's files.
-func (c *candidate) noteVariableChange() {
+// the revision that last changed the stack's files. The argument is the result of updateRunning.
+func (c *candidate) noteVariableChange(running map[swarm.StackName]string) {
 	old := c.record
+	problem, used := running[old.Name]
+	if problem != "" {
+		c.addFindings([]swarm.Finding{{Rule: "variables", Class: swarm.Warned, Text: problem}})
+	}
 	if c.touch != touchNo || old.Applied != nil {
 		return
 	}
@@ -57,15 +62,19 @@ func (c *candidate) noteVariableChange() {
 		return
 	}
 	c.touch, c.head.Revision = touchYes, old.Head.Revision
-	if old.Head.Revision == old.Accepted.Revision {
+	if old.Head.Revision == revisions.Base(old).Revision {
 		c.head.Author, c.head.Subject, c.head.Committed = c.variables.By, c.variables.Summary, c.variables.At
 		return
 	}
 	c.head.Author, c.head.Subject, c.head.Committed = old.Head.Author, old.Head.Subject, old.Head.Committed
-	if old.Problem != nil && old.Problem.Kind == swarm.ProblemQuarantine && slices.ContainsFunc(old.Quarantine, func(q swarm.Quarantined) bool {
+
+	// A commit that failed is tried again only for variables that no other revision uses, and one that
+	// an operator rolled back never is.
+	manual := slices.ContainsFunc(old.Quarantine, func(q swarm.Quarantined) bool {
 		return q.Revision == old.Head.Revision && strings.HasPrefix(q.Why, swarm.ManualRollback)
-	}) {
-		c.problem = new(*old.Problem) // a variable must not bring back a commit that an operator rolled back
+	})
+	if failure := revisions.Failure(old); failure != nil && c.stack != nil && (used || manual || c.head.Content == old.Head.Content) {
+		c.problem = failure
 	}
 }
 

@@ -90,9 +90,9 @@ func TestVariablesDoNotUndoTheRollbackOfACommit(t *testing.T) {
 	_, err := s.manager.Rollback(t.Context(), "shop", "", "ana")
 	must(t, err)
 	s.setVariable("PASSWORD", "second")
-	s.runsWithPassword("first")
+	s.runsImageWithPassword("1", "second")
 	must(t, s.manager.Retry(t.Context(), "shop", "ana"))
-	s.runsWithPassword("second")
+	s.runsImageWithPassword("2", "second")
 }
 
 func TestNewLeaderDeploysPendingVariables(t *testing.T) {

@@ -87,6 +87,9 @@ func awaitGoalOnce(ctx context.Context, a *App, c *Client, goal api.Goal, remain
 	if goal.Accepted {
 		query.Set("accepted", "true")
 	}
+	if goal.Variables {
+		query.Set("variables", "true")
+	}
 	if goal.IgnoreBuilds {
 		query.Set("ignoreBuilds", "true")
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -21,6 +22,9 @@ type Done struct {
 	Revision string   `json:"revision,omitempty"`
 
 	Warnings []string `json:"warnings,omitempty" doc:"possible adverse effects of the change"`
+
+	Rollback bool   `json:"rollback,omitempty" doc:"the approved plan is a rollback"`
+	After    uint64 `json:"after,omitempty" doc:"the last rollout before an approved rollback or retry"`
 }
 
 type (
@@ -69,6 +73,12 @@ func (s *Server) approve(ctx context.Context, in *struct{ Body approveBody }) (*
 	if err := s.checkPlanScope(ctx, in.Body.Plan); err != nil {
 		return nil, err
 	}
+	var done Done
+	for _, record := range s.View().Stacks() {
+		if request, found := revisions.FindSwitch(record, in.Body.Plan); found {
+			done.Rollback, done.After = !request.Retry, record.Rollout.ID
+		}
+	}
 	stacks, err := s.Rollouts.Approve(ctx, in.Body.Plan, access.By(ctx))
 	if err != nil {
 		return nil, err
@@ -77,7 +87,8 @@ func (s *Server) approve(ctx context.Context, in *struct{ Body approveBody }) (*
 	for _, stack := range stacks {
 		names = append(names, string(stack))
 	}
-	return answer(Done{Text: fmt.Sprintf("plan %s approved: %s", in.Body.Plan, strings.Join(names, ", ")), Stacks: names})
+	done.Text, done.Stacks = fmt.Sprintf("plan %s approved: %s", in.Body.Plan, strings.Join(names, ", ")), names
+	return answer(done)
 }
 
 // applyToStack checks that the stack and its services exist, then runs the apply callback. On

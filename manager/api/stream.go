@@ -37,6 +37,7 @@ type (
 		Accepted bool     `query:"accepted" doc:"wait for the accepted revision, regardless of newer commits"`
 		Seconds  int      `query:"seconds" minimum:"1" maximum:"86400" default:"1800" doc:"timeout in seconds"`
 
+		Variables    bool `query:"variables" doc:"wait for the stored variables, even if the newest commit is not deployed"`
 		IgnoreBuilds bool `query:"ignoreBuilds" doc:"ignore running and failed builds; applies only if the accepted parameter is set"`
 	}
 )

@@ -27,7 +27,7 @@ const (
 
 func (s *Server) wait(ctx context.Context, in *waitQuery) (func(context.Context, emitter) error, error) {
 	goal := Goal{Stack: swarm.StackName(in.Stack), Services: in.Services, Revision: in.Revision, After: in.After, Accepted: in.Accepted}
-	goal.Source, goal.IgnoreBuilds = swarm.SourceID(in.Source), in.IgnoreBuilds
+	goal.Source, goal.IgnoreBuilds, goal.Variables = swarm.SourceID(in.Source), in.IgnoreBuilds, in.Variables
 	for _, stack := range in.Stacks {
 		goal.Stacks = append(goal.Stacks, swarm.StackName(stack))
 	}

@@ -19,7 +19,7 @@ const MaxRolling = 4
 // succeed never starts. The declared argument lists networks that are treated as if they had
 // already been created or updated.
 func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared []swarm.AllocatedNetwork) []string {
-	if stackView.Accepted == nil || !rolloutPending(stackView.Record) {
+	if stackView.Accepted == nil || !RolloutPending(stackView.Record) {
 		return nil
 	}
 	var found []string
@@ -81,8 +81,8 @@ func (p *Placer) missingNetworks(all pendingNetworks, stackView reconciler.View)
 	return found
 }
 
-// rolloutPending reports whether the rollout of the accepted revision has not started yet.
-func rolloutPending(record swarm.StackRecord) bool {
+// RolloutPending reports whether the rollout of the accepted revision has not started yet.
+func RolloutPending(record swarm.StackRecord) bool {
 	r := record.Rollout
 	return r.To != record.Accepted || r.Phase == swarm.PhaseWaiting || r.Phase == swarm.PhaseNone
 }

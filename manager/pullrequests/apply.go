@@ -85,7 +85,7 @@ func (a *applier) apply(ctx context.Context) (login control.PreviewLogin, err er
 // accept submits the stacks for rollout. A stack definition that failed before is retried, because
 // the preview was requested explicitly.
 func (a *applier) accept(ctx context.Context, accept *store.AcceptStacks, login *control.PreviewLogin) error {
-	if _, err := a.Store.Propose(ctx, store.Command{By: a.by, AcceptStacks: accept}); err != nil {
+	if err := a.Store.Admit(ctx, store.Command{By: a.by, AcceptStacks: accept}); err != nil {
 		return err
 	}
 	for _, stack := range accept.Stacks {

@@ -158,8 +158,7 @@ func (r *Runner) ExtendPreview(ctx context.Context, source swarm.SourceID, name 
 			Name: record.Name, Path: record.Path, Head: head, Warnings: record.Warnings, Version: record.Version, Preview: &extended,
 		})
 	}
-	_, err = r.Store.Propose(ctx, store.Command{By: by, AcceptStacks: accept})
-	return until, err
+	return until, r.Store.Admit(ctx, store.Command{By: by, AcceptStacks: accept})
 }
 
 // find returns the preview with the given name. If source is empty, the name must be unique across
@@ -188,8 +187,7 @@ func (r *Runner) removeStacks(ctx context.Context, records []swarm.StackRecord, 
 			Name: record.Name, Path: record.Path, Head: swarm.Rendered{Revision: record.Head.Revision}, Removed: true, Version: record.Version,
 		})
 	}
-	_, err = r.Store.Propose(ctx, store.Command{By: by, AcceptStacks: accept})
-	return names, err
+	return names, r.Store.Admit(ctx, store.Command{By: by, AcceptStacks: accept})
 }
 
 // rules returns the preview rules and the commit that they were read from. The rules always come

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
-	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -35,7 +35,7 @@ func (r Rotation) Used(ctx context.Context) ([]store.ExternalSecret, error) {
 		if record.Removing {
 			continue
 		}
-		for _, head := range []swarm.Rendered{record.Accepted, serving(record)} {
+		for _, head := range []swarm.Rendered{record.Accepted, revisions.Base(record)} {
 			stack, err := r.Content(ctx, head.Content)
 			if err != nil {
 				return nil, err
@@ -65,18 +65,9 @@ func externalOf(stack *swarm.Stack) (used []store.ExternalSecret) {
 	return used
 }
 
-// serving returns the revision whose containers are serving or about to serve. It never returns a
-// revision that failed.
-func serving(record swarm.StackRecord) swarm.Rendered {
-	if record.Rollout.Phase == swarm.PhaseWaiting && record.Rollout.To.Content == record.Accepted.Content {
-		return record.Accepted // it has not failed and will proceed automatically
-	}
-	return status.Target(record)
-}
-
 // Give starts a rollout with the new value of an external secret or config in each stack that uses
-// it.
-func (r Rotation) Give(ctx context.Context, secret store.ExternalSecret, by string) error {
+// it. A stack that admission refuses does not hold up the others.
+func (r Rotation) Give(ctx context.Context, secret store.ExternalSecret, by string) (failed error) {
 	changed := func(prev store.ExternalSecret) (swarm.Digest, error) {
 		if prev.Kind == secret.Kind && prev.Name == secret.Name {
 			return secret.Content, nil
@@ -85,10 +76,10 @@ func (r Rotation) Give(ctx context.Context, secret store.ExternalSecret, by stri
 	}
 	for _, record := range r.Store.View().Stacks() {
 		if err := r.updateRecord(record.Name, func(record swarm.StackRecord) error { return r.rollOut(ctx, record, changed, by) }); err != nil {
-			return fmt.Errorf("roll out new %s %s to stack %s: %w", secret.Kind, secret.Name, record.Name, err)
+			failed = errors.Join(failed, fmt.Errorf("roll out new %s %s to stack %s: %w", secret.Kind, secret.Name, record.Name, err))
 		}
 	}
-	return nil
+	return failed
 }
 
 // UpdateImages starts a rollout in each stack for which Images has a replacement. As with a new
@@ -117,11 +108,6 @@ func (r Rotation) updateRecord(name swarm.StackName, change func(swarm.StackReco
 	}
 }
 
-func (r Rotation) propose(ctx context.Context, command store.Command) error {
-	_, err := r.Store.Propose(ctx, command)
-	return err
-}
-
 // secretResolver returns the current digest of an external secret or config. Its argument is the
 // version that a stack uses now.
 type secretResolver func(prev store.ExternalSecret) (swarm.Digest, error)
@@ -136,7 +122,7 @@ func (r Rotation) rollOut(ctx context.Context, record swarm.StackRecord, resolve
 	if err != nil {
 		return err
 	}
-	current := serving(record)
+	current := revisions.Base(record)
 	next, err := r.refreshSecrets(ctx, current, resolve)
 	if err != nil {
 		return err
@@ -150,32 +136,12 @@ func (r Rotation) rollOut(ctx context.Context, record swarm.StackRecord, resolve
 	switch {
 	case next.Content == current.Content, next.Content == record.Accepted.Content:
 		return nil
-	case next.Content == accepted.Content:
-		return r.propose(ctx, store.Command{By: by, Operate: &store.Operate{Stack: record.Name, Accept: &accepted}})
+	case next.Content == accepted.Content && (record.Problem == nil || record.Problem.Kind != swarm.ProblemPolicy):
+		return r.Store.Admit(ctx, store.Command{By: by, Operate: &store.Operate{Stack: record.Name, Accept: &accepted}})
 	case record.Rollout.Phase == swarm.PhasePaused:
 		return nil // an operator decides whether to continue or roll back: a job may have changed data irreversibly
 	}
-	return r.propose(ctx, store.Command{By: by, AcceptStacks: &store.AcceptStacks{Stacks: acceptInstead(record, next, accepted)}})
-}
-
-// acceptInstead returns the record updates that deploy the given revision in place of a failed
-// commit. The failed commit stays blocked.
-func acceptInstead(record swarm.StackRecord, next, failed swarm.Rendered) []store.AcceptStack {
-	accept, held := headOf(record, next, nil), headOf(record, record.Head, record.Problem)
-	if held.Problem == nil {
-		held.Head, held.Problem = failed, &swarm.Problem{Kind: swarm.ProblemQuarantine, Text: fmt.Sprintf(
-			"%s failed: %s; change it, or run `gitswarm retry %s`", failed.Revision.Short(), record.Rollout.Why, record.Name)}
-	}
-	held.Version = 0 // the first update changes the version
-	return []store.AcceptStack{accept, held}
-}
-
-// headOf returns an update that sets the record's head and problem and keeps its other fields.
-func headOf(record swarm.StackRecord, head swarm.Rendered, problem *swarm.Problem) store.AcceptStack {
-	return store.AcceptStack{
-		Name: record.Name, Path: record.Path, Head: head, Problem: problem, Warnings: record.Warnings, Version: record.Version,
-		Inputs: record.Inputs, Applied: record.Applied, Preview: record.Preview,
-	}
+	return r.Store.Admit(ctx, store.Command{By: by, AcceptStacks: &store.AcceptStacks{Stacks: revisions.Instead(record, next, accepted)}})
 }
 
 // updateQuarantine keeps failed revisions quarantined after a secret changes. The quarantine list
@@ -204,7 +170,7 @@ func (r Rotation) updateQuarantine(ctx context.Context, record swarm.StackRecord
 	}
 	for _, q := range entries {
 		decision := swarm.Decision{Stack: record.Name, Version: record.Version, Quarantine: &q}
-		if err := r.propose(ctx, store.Command{Decide: &store.Decide{Decision: decision}}); err != nil {
+		if _, err := r.Store.Propose(ctx, store.Command{Decide: &store.Decide{Decision: decision}}); err != nil {
 			return err
 		}
 	}
@@ -215,7 +181,7 @@ func (r Rotation) updateQuarantine(ctx context.Context, record swarm.StackRecord
 // from.
 func quarantined(record swarm.StackRecord) []swarm.Quarantined {
 	accepted := record.Accepted
-	if serving(record).Content == accepted.Content || slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == accepted.Content }) {
+	if revisions.Base(record).Content == accepted.Content || slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == accepted.Content }) {
 		return record.Quarantine
 	}
 	rolledBack := swarm.Quarantined{Content: accepted.Content, Revision: accepted.Revision, Why: record.Rollout.Why, At: record.Rollout.Turned}
@@ -259,7 +225,7 @@ func (r Rotation) refreshSecrets(ctx context.Context, head swarm.Rendered, resol
 // current values. If a value is unavailable, for example during a provider outage, the value in the
 // serving revision is used.
 func (r Rotation) Renewed(ctx context.Context, record swarm.StackRecord, head swarm.Rendered) (swarm.Rendered, error) {
-	current, err := r.Content(ctx, serving(record).Content)
+	current, err := r.Content(ctx, revisions.Base(record).Content)
 	if err != nil {
 		return head, err
 	}
@@ -288,7 +254,7 @@ func (r Rotation) RenewWaiting(ctx context.Context, name swarm.StackName, plan s
 		if err != nil || head == record.Head {
 			return err
 		}
-		return r.propose(ctx, store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{headOf(record, head, record.Problem)}}})
+		return r.Store.Admit(ctx, store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{revisions.Update(record, head, record.Problem)}}})
 	})
 }
 
@@ -299,7 +265,7 @@ func (r Rotation) renewReread(ctx context.Context, record swarm.StackRecord, rer
 	}
 	reread.Head = head
 	note := store.StackInputs{Name: record.Name, Inputs: record.Inputs, Reread: &reread, Version: record.Version}
-	if err := r.propose(ctx, store.Command{NoteInputs: &store.NoteInputs{Stacks: []store.StackInputs{note}}}); err != nil {
+	if _, err := r.Store.Propose(ctx, store.Command{NoteInputs: &store.NoteInputs{Stacks: []store.StackInputs{note}}}); err != nil {
 		return err
 	}
 	return store.ErrStale // the store silently ignores the update if the record has changed, so retry to verify that it was applied

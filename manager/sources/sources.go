@@ -113,7 +113,7 @@ func (s *Sources) RemoveSource(ctx context.Context, id swarm.SourceID, by string
 		}
 	}
 	for pending := s.config.Store.View().Unaccepted(id); len(pending) > 0; pending = s.config.Store.View().Unaccepted(id) {
-		err := s.propose(ctx, store.Command{By: by, AcceptStacks: &store.AcceptStacks{Stacks: pending}})
+		err := s.config.Store.Admit(ctx, store.Command{By: by, AcceptStacks: &store.AcceptStacks{Stacks: pending}})
 		if err != nil && !errors.Is(err, store.ErrStale) { // on ErrStale the leader has just updated one of the stacks; retry
 			return err
 		}

@@ -17,6 +17,8 @@ type Goal struct {
 
 	Source swarm.SourceID // restricts the wait to the stacks of this source; empty means all sources
 
+	Variables bool // wait for new variables, which an earlier commit gets if the newest one stays blocked
+
 	IgnoreBuilds bool // used with Accepted: the command starts no build, so any build is that of another command
 }
 

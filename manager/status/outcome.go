@@ -73,7 +73,7 @@ func (w wait) judge(r swarm.StackRecord) (outcome Outcome, ok bool) {
 	if r.IsStopped() {
 		return w.judgeStopped(r), true
 	}
-	if w.goal.Accepted {
+	if w.goal.Accepted || w.goal.Variables && ranInstead(r, source) {
 		return w.judgeAsked(r, source)
 	}
 	return w.judgeNewest(r, source)

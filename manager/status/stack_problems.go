@@ -115,6 +115,10 @@ func headProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 		return refusedProblem(r), true
 	case swarm.ProblemHeld, swarm.ProblemApproval, swarm.ProblemWaiting:
 		return waitProblem(r), true
+	case swarm.ProblemApplied:
+		if r.Applied != nil {
+			return Problem{Kind: "HOLD", Text: heldBack(r), Command: r.EndHold()}, true
+		}
 	}
 	return Problem{}, false
 }

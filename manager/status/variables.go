@@ -19,6 +19,13 @@ func variablesProblem(r swarm.StackRecord, kind, outcome, why string) Problem {
 	return Problem{Kind: kind, Text: text, Command: "gitswarm env revert " + string(r.Name)}
 }
 
+// ranInstead reports whether an earlier commit was deployed with the current variables, because the
+// newest one is blocked.
+func ranInstead(r swarm.StackRecord, source swarm.Source) bool {
+	return r.Problem != nil && !awaitsVariables(r, source) && r.Accepted.Content != "" &&
+		r.Accepted.Revision != r.Head.Revision && r.Accepted.Variables == r.Head.Variables
+}
+
 // awaitsVariables reports whether the stack's source has yet to render it with new variables.
 func awaitsVariables(r swarm.StackRecord, source swarm.Source) bool {
 	return r.VariablesPending && source.ID != "" && r.Applied == nil

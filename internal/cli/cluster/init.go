@@ -196,8 +196,13 @@ func writeFound(a *cli.App, source api.Source, page api.Status, plan api.Plan, a
 		fmt.Fprintln(a.Stdout, "rollout started → gitswarm status --watch")
 		return
 	}
-	stack.WritePlan(a, plan)
 	plans := plansToApprove(page, source.ID)
+	for i, planned := range plan.Stacks {
+		if p := planned.Problem; p != nil && p.Plan != "" && strings.HasPrefix(swarm.Revision(source.Head).Commit(), strings.TrimPrefix(p.Plan, "p-")) {
+			plan.Stacks[i].Problem = nil // the approval of the first deployment, which is named below
+		}
+	}
+	stack.WritePlan(a, plan)
 	if len(plans) == 0 && !source.Approved {
 		fmt.Fprintln(a.Stdout, "\nnothing is deployed yet → gitswarm status shows the plan to approve once a stack is deployable")
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 // Run builds the command tree, executes it and returns the exit code. SIGINT and SIGTERM cancel the
@@ -42,6 +43,9 @@ func ExitCode(ctx context.Context, a *cli.App, err error) int {
 		return 0
 	}
 	code := 1
+	if failed, ok := errors.AsType[*api.Failure](err); ok && failed.Code == api.CodeNotApproved {
+		code = api.CodeHeld
+	}
 	var exit *cli.ExitError
 	if errors.As(err, &exit) {
 		code = exit.Code

@@ -18,6 +18,7 @@ func approveCommand(a *cli.App) *cobra.Command {
 			"Manual approval is required for:\n\n" +
 			"  - the first deployment from a source\n" +
 			"  - a commit that removes a large part of what is deployed, or detaches a service from its data\n" +
+			"  - a rollback, retry or change of variables that detaches a service from its data\n" +
 			"  - stacks that a new gitswarm release interprets differently",
 		Example: "  gitswarm approve 7f3a9c --wait",
 		Args:    cobra.ExactArgs(1),
@@ -29,7 +30,7 @@ func approveCommand(a *cli.App) *cobra.Command {
 			if err := a.ShowDone(done); err != nil || !wait.Wait {
 				return err
 			}
-			var goal api.Goal
+			goal := api.Goal{Accepted: done.Rollback, After: done.After}
 			for _, stack := range done.Stacks {
 				goal.Stacks = append(goal.Stacks, swarm.StackName(stack))
 			}

@@ -18,6 +18,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/buildproto"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/dispatcher"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -158,11 +159,8 @@ func (c *Controller) serve(ctx context.Context, record swarm.StackRecord, wanted
 	}
 	problem, built := problemOf(c.Store.View(), stack)
 	if old := record.Problem; old.Kind != problem.Kind || !built && old.Text != problem.Text || !slices.Equal(old.Builds, problem.Builds) {
-		_, err := c.Store.Propose(ctx, store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{
-			Name: record.Name, Head: record.Head, Problem: &problem, Version: record.Version,
-			Warnings: record.Warnings, Inputs: record.Inputs, Preview: record.Preview,
-		}}}})
-		return err
+		update := revisions.Update(record, record.Head, &problem)
+		return c.Store.Admit(ctx, store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{update}}})
 	}
 	if built && c.notified[record.Name] != record.Version {
 		if err := c.Built(ctx, record); err != nil {

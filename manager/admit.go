@@ -1,0 +1,185 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/policy/rulefile"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Every change of the desired state is a proposal that passes judge, and only write puts one into the
+// Raft log. A proposal comes from files (a commit, `apply`, `up`, a preview, new variables) or from a
+// command on stored revisions (admit_command.go). A plan is judged like a commit, and never written.
+
+// A proposal is a change to one or more stacks.
+type proposal struct {
+	view       *store.View
+	candidates []*candidate        // the stacks that it changes, by name
+	removed    []swarm.StackRecord // the stacks that it removes
+
+	// These describe a proposal from files.
+	source   swarm.Source // zero if removals need no approval
+	revision swarm.Revision
+	rules    []*rulefile.Set // custom policy rules
+	deploy   *swarm.DeployRules
+	kept     int               // stacks that the source has afterwards
+	unread   []swarm.StackName // new stacks that cannot be loaded
+	reopened map[string]bool   // pending plans that it replaces
+
+	// setAside is optional. It takes out the candidates that turn out to be unchanged.
+	setAside func(context.Context) error
+
+	// The checks fill these in, and the problems of the candidates.
+	moved      bool           // the source's branch or path differs from what was last read
+	keptStacks []keptStack    // taken out of removed, because other stacks need them
+	asked      *swarm.Problem // the approval that the removed stacks wait for
+	removals   swarm.Removal  // what is removed without approval
+}
+
+// A check is one step of admission. It records its verdict in the proposal, and returns an error only
+// if it cannot read the cluster's state.
+type check func(*renderer, context.Context, *proposal) error
+
+// checks returns the steps of admission in order.
+func checks() []check {
+	return []check{
+		// Resolve and policy.
+		each((*renderer).resolve),
+		each((*renderer).checkPolicy),
+		each((*renderer).storeContent),
+		each((*renderer).checkHolds),
+		(*renderer).setAsideUnchanged,
+		(*renderer).recheckPolicy,
+		// Data guard, across all stacks.
+		(*renderer).keepNeededNetworks,
+		(*renderer).guardWriters,
+		(*renderer).guardData,
+		(*renderer).guardRemovals,
+		// Approval.
+		(*renderer).holdTogether,
+	}
+}
+
+// each turns a step for one stack into a check. It skips stored revisions, which passed that step when
+// they were loaded.
+func each(step func(*renderer, context.Context, *proposal, *candidate)) check {
+	return func(r *renderer, ctx context.Context, p *proposal) error {
+		for _, c := range p.candidates {
+			if !c.stored {
+				step(r, ctx, p, c)
+			}
+		}
+		return nil
+	}
+}
+
+func (*renderer) setAsideUnchanged(ctx context.Context, p *proposal) error {
+	if p.setAside == nil {
+		return nil
+	}
+	return p.setAside(ctx)
+}
+
+// judge runs a proposal through admission.
+func (r *renderer) judge(ctx context.Context, p *proposal) error {
+	for _, c := range p.candidates {
+		c.removed = p.removed
+	}
+	for _, check := range checks() {
+		if err := check(r, ctx, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// errOvertaken means that a stack changed while a proposal for it was being judged.
+var errOvertaken = fmt.Errorf("the stack changed during admission: %w", store.ErrStale)
+
+// write commits the command that a judged proposal comes down to.
+func (r *renderer) write(ctx context.Context, p *proposal, command store.Command) error {
+	r.admitting.Lock()
+	defer r.admitting.Unlock()
+	view := r.store.View()
+	if slices.ContainsFunc(p.candidates, func(c *candidate) bool {
+		record, _ := view.Stack(c.found.Name)
+		return record.Version != c.record.Version
+	}) {
+		return errOvertaken
+	}
+	_, err := r.store.Propose(ctx, command)
+	return err
+}
+
+// A rejection is the error for a request that admission does not let through.
+type rejection struct {
+	*failure.Failure
+	candidates []*candidate
+}
+
+// Unwrap returns the failure that the API reports.
+func (r *rejection) Unwrap() error { return r.Failure }
+
+// rejected returns a *rejection if a judged proposal has problems. The summary says what did not happen.
+func (p *proposal) rejected(summary string) error {
+	var refused, unapproved []string
+	for _, kept := range p.keptStacks {
+		refused = append(refused, string(kept.record.Name)+": "+kept.reason)
+	}
+	for _, c := range p.candidates {
+		switch c.redact(); {
+		case c.problem == nil:
+		case c.problem.Kind == swarm.ProblemApproval:
+			unapproved = append(unapproved, string(c.found.Name)+": "+c.problem.Text)
+		default:
+			refused = append(refused, string(c.found.Name)+": "+formatProblem(c.problem))
+		}
+	}
+	if len(refused)+len(unapproved) == 0 {
+		return nil
+	}
+	code := control.CodeNotApplied
+	if len(refused) == 0 {
+		code = control.CodeNotApproved
+	}
+	return &rejection{candidates: p.candidates, Failure: &failure.Failure{
+		Title: http.StatusText(http.StatusConflict), Status: http.StatusConflict, Code: code,
+		Detail: summary + ": " + strings.Join(append(refused, unapproved...), "\n"),
+	}}
+}
+
+// problemOf returns the problem for which admission rejected a stack, or nil if err is no rejection.
+func problemOf(err error, name swarm.StackName) *swarm.Problem {
+	if rejected, ok := errors.AsType[*rejection](err); ok {
+		for _, c := range rejected.candidates {
+			if c.found.Name == name {
+				return c.problem
+			}
+		}
+	}
+	return nil
+}
+
+// formatProblem formats a problem with one line per finding, including its file and line number.
+func formatProblem(problem *swarm.Problem) string {
+	if len(problem.Refuse) == 0 {
+		return problem.Text
+	}
+	var lines []string
+	for _, f := range problem.Refuse {
+		text := f.Text
+		if f.File != "" {
+			text = fmt.Sprintf("%s:%d: %s: %s", f.File, max(f.Line, 1), f.Rule, f.Text)
+		}
+		lines = append(lines, text)
+	}
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,132 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/policy"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// measurer tells what running tasks use.
+type measurer interface {
+	Stats(context.Context, []swarm.TaskID) ([]swarm.Usage, error)
+}
+
+// lookTimeout bounds how long a node is asked whether a volume holds data. One
+// that does not answer may hold some.
+const lookTimeout = 3 * time.Second
+
+// guardData requires approval for each stack in which a service would lose sight of its data.
+func (r *renderer) guardData(_ context.Context, p *proposal) error {
+	for _, c := range p.candidates {
+		if !c.proceeds() || c.preview || c.approved || c.approvedBeforeBuild() || c.stored && !c.changes {
+			continue
+		}
+		// A volume that is empty now may be in use by the time that a postponed change is deployed.
+		postponed := c.head.Unbuilt || c.record.Frozen() || p.deploy.Restrict(c.found.Name)
+		reasons := policy.HiddenData(c.running(p.view), c.stack, policy.Storage{
+			Where:     func(id swarm.VolumeID) string { return r.holdsData(p.view, id, postponed) },
+			Continued: func(mount swarm.Mount) bool { return p.continues(c, mount) },
+			Deployed:  c.healthy != nil,
+		})
+		if slices.ContainsFunc(reasons, func(reason string) bool { return !strings.Contains(c.confirmed, reason) }) {
+			c.ask(strings.Join(reasons, "; "), "revert the change to keep using the data")
+		}
+		if !c.stored && c.record.Accepted.Content == "" {
+			r.askIfRenamed(p.view, c)
+			c.askIfLocalRenamed(p.view)
+		}
+	}
+	return nil
+}
+
+// running returns the services whose data is in use. A paused rollout has some of two revisions.
+func (c *candidate) running(view *store.View) *swarm.Stack {
+	if c.record.Rollout.Phase != swarm.PhasePaused || c.before == c.accepted {
+		return c.before
+	}
+	mixed, tasks := *c.before, view.Tasks(c.record.Name)
+	mixed.Services = slices.Clone(mixed.Services)
+	for _, service := range c.accepted.Services {
+		if slices.ContainsFunc(tasks, func(t swarm.Task) bool {
+			return t.Service.Name() == service.Name && t.Spec == service.Spec && !t.Status.Healthy.IsZero()
+		}) {
+			mixed.Services = append(slices.DeleteFunc(mixed.Services, func(s swarm.Service) bool { return s.Name == service.Name }), service)
+		}
+	}
+	return &mixed
+}
+
+// continues reports whether removing a service from a candidate leaves nobody looking for the data of
+// one of its mounts. That is so if another stack of the proposal takes the mount over. It is also so in
+// a rollback that adds no service in its place: the newest commit still has the service.
+func (p *proposal) continues(c *candidate, mount swarm.Mount) bool {
+	data := mount.WrittenData(c.found.Name)
+	mounts := func(w writer, same func(swarm.Mount) bool) bool {
+		return slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return m.Target == mount.Target && same(m) })
+	}
+	if c.switches && c.head.Revision != c.record.Head.Revision {
+		return !slices.ContainsFunc(newWriters(c.before, c.stack), func(w writer) bool { return mounts(w, func(swarm.Mount) bool { return true }) })
+	}
+	return slices.ContainsFunc(p.candidates, func(other *candidate) bool {
+		return other != c && other.proceeds() && slices.ContainsFunc(writersOf(other.stack), func(w writer) bool {
+			return mounts(w, func(m swarm.Mount) bool { return m.WrittenData(w.Stack) == data && m.Subpath == mount.Subpath })
+		})
+	})
+}
+
+// warnOfLoss says where an image keeps data and nothing is mounted: it ends with
+// the container, as under Docker Swarm.
+func (c *candidate) warnOfLoss() {
+	for _, service := range c.stack.Services {
+		for _, path := range policy.Unkept(service) {
+			file, line := c.place(service.Name, "image")
+			c.loaded.Findings = append(c.loaded.Findings, swarm.Finding{
+				Rule: "services." + service.Name + ".image", Class: swarm.Warned, Service: service.Name, File: file, Line: line,
+				Text: fmt.Sprintf("%s has no volume, so the data that the image stores there is lost when the container is replaced; mount a volume to keep it, or a tmpfs to discard it", path),
+			})
+		}
+	}
+}
+
+// holdsData names the node where a volume lies that holds data, or "". With evenEmpty, any volume counts.
+func (r *renderer) holdsData(view *store.View, id swarm.VolumeID, evenEmpty bool) string {
+	kept, _ := placement.VolumesNamed(view, id)
+	for _, volume := range kept {
+		if !evenEmpty && r.isEmpty(view, volume) {
+			continue
+		}
+		return hostname(view, volume.Node)
+	}
+	return ""
+}
+
+// isEmpty asks the node of a volume whether it holds nothing. Only a running
+// task that mounts it can tell.
+func (r *renderer) isEmpty(view *store.View, volume swarm.KeptVolume) bool {
+	user := r.userOf(view, volume)
+	agents, can := r.config.Agents.(measurer)
+	if user == "" || !can {
+		return false
+	}
+	ctx, stop := context.WithTimeout(context.Background(), lookTimeout)
+	defer stop()
+	usage, err := agents.Stats(ctx, []swarm.TaskID{user})
+	if err != nil {
+		return false
+	}
+	for _, u := range usage {
+		for _, id := range u.Empty {
+			if id == volume.ID {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,86 @@
+// Package revisions relates the revisions in a stack's record: which one the next change builds on,
+// and how to replace it without losing a newer commit. It proposes nothing.
+package revisions
+
+import (
+	"crypto/sha256"
+	"fmt"
+
+	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Base returns the revision that the next change builds on: the one whose containers are serving or
+// about to serve. It is never a revision that was rolled back.
+func Base(record swarm.StackRecord) swarm.Rendered {
+	if record.Rollout.Phase == swarm.PhaseWaiting && record.Rollout.To.Content == record.Accepted.Content {
+		return record.Accepted // it has not failed and will proceed automatically
+	}
+	return status.Target(record)
+}
+
+// Update returns an update that sets the record's head and problem and keeps its other fields.
+func Update(record swarm.StackRecord, head swarm.Rendered, problem *swarm.Problem) store.AcceptStack {
+	return store.AcceptStack{
+		Name: record.Name, Path: record.Path, Head: head, Problem: problem, Warnings: record.Warnings, Version: record.Version,
+		Inputs: record.Inputs, Applied: record.Applied, Preview: record.Preview,
+	}
+}
+
+// Instead returns the updates that deploy next while the stack's newest commit stays blocked. If that
+// commit was accepted and then failed, it is recorded as the given revision.
+func Instead(record swarm.StackRecord, next, failed swarm.Rendered) []store.AcceptStack {
+	blocked := Update(record, record.Head, record.Problem)
+	if blocked.Problem == nil {
+		blocked.Head, blocked.Problem = failed, Failure(record)
+	}
+	blocked.Version = 0 // the first update changes the version
+	return []store.AcceptStack{Update(record, next, nil), blocked}
+}
+
+// Failure returns the problem that keeps a stack's newest commit from being deployed again after it
+// failed or was rolled back, or nil if neither happened.
+func Failure(record swarm.StackRecord) *swarm.Problem {
+	switch {
+	case record.Problem != nil && record.Problem.Kind == swarm.ProblemQuarantine:
+		return new(*record.Problem)
+	case record.Problem != nil || Base(record).Content == record.Accepted.Content:
+		return nil
+	}
+	why := record.Rollout.Why
+	for _, q := range record.Quarantine {
+		if q.Content == record.Accepted.Content {
+			why = q.Why
+		}
+	}
+	return &swarm.Problem{Kind: swarm.ProblemQuarantine, Text: fmt.Sprintf(
+		"%s failed: %s; change it, or run `gitswarm retry %s`", record.Accepted.Revision.Short(), why, record.Name)}
+}
+
+// A Switch is a request to return to a revision that the stack has had before.
+type Switch struct {
+	Retry bool           // to the newest commit
+	To    swarm.Revision // of a rollback; empty means the previous healthy revision
+}
+
+// Plan returns the ID by which `gitswarm approve` confirms the switch. Nothing is stored for it: the
+// ID is derived from the stack's state, and therefore expires with the next commit or rollout.
+func (s Switch) Plan(record swarm.StackRecord) string {
+	sum := sha256.Sum256(fmt.Appendln(nil, record.Name, record.Head.Content, record.Accepted.Content, record.Rollout.ID, s.Retry, s.To))
+	return fmt.Sprintf("p-%x", sum[:5])
+}
+
+// FindSwitch returns the switch of a stack that has the given plan ID.
+func FindSwitch(record swarm.StackRecord, plan string) (Switch, bool) {
+	all := []Switch{{Retry: true}, {}}
+	for _, ended := range record.History {
+		all = append(all, Switch{To: ended.To.Revision})
+	}
+	for _, s := range all {
+		if s.Plan(record) == plan {
+			return s, true
+		}
+	}
+	return Switch{}, false
+}

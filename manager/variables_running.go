@@ -1,0 +1,118 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
+	"github.com/gitswarm/gitswarm/manager/sources"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// New variables are for the revision that runs. That is not the stack's newest commit if the commit
+// was rolled back, is refused, or waits. The commit that runs is then rendered again first.
+
+// updateRunning deploys changed variables to the stacks of a source that do not run their newest
+// commit. The result has an entry for each stack whose running revision uses the change: the reason
+// why it did not get it, or "".
+func (a *accepter) updateRunning(ctx context.Context, source swarm.Source) (map[swarm.StackName]string, error) {
+	results := make(map[swarm.StackName]string)
+	view := a.store.View()
+	for record := range view.EachStack() {
+		if record.Source != source.ID || !record.VariablesPending || !runsEarlierCommit(*record) {
+			continue
+		}
+		if revisions.Base(*record).Variables == view.Variables(source.ID, record.Name, false) {
+			results[record.Name] = ""
+			continue
+		}
+		used, err := a.deployVariables(ctx, view, source, *record)
+		switch {
+		case ctx.Err() != nil, errors.Is(err, store.ErrStale), errors.Is(err, store.ErrNotLeader):
+			return nil, err
+		case err != nil:
+			results[record.Name] = fmt.Sprintf("%s, which is running, did not get the new variables: %v", revisions.Base(*record).Revision.Short(), err)
+		case used:
+			results[record.Name] = ""
+		}
+	}
+	return results, nil
+}
+
+// runsEarlierCommit reports whether all of a stack's containers are from one commit before its newest.
+// They are from two in a paused rollout, and after only some rollback groups were rolled back.
+func runsEarlierCommit(record swarm.StackRecord) bool {
+	base := revisions.Base(record)
+	mixed := record.Rollout.Phase == swarm.PhasePaused || record.Rollout.Groups != nil
+	return base.Content != "" && base.Revision != record.Head.Revision && !mixed && record.Applied == nil && !record.Removing
+}
+
+// deployVariables renders the commit that a stack runs with its stored variables, and admits the
+// result. It reports whether they make a difference.
+func (a *accepter) deployVariables(ctx context.Context, view *store.View, source swarm.Source, record swarm.StackRecord) (used bool, err error) {
+	base := revisions.Base(record)
+	from, err := a.earlierCommit(ctx, source, base.Revision)
+	if err != nil {
+		return false, err
+	}
+	discovered, err := gitsync.Discover(from.Tree, search(view, source))
+	if err != nil {
+		return false, err
+	}
+	at := slices.IndexFunc(discovered.Stacks, func(f gitsync.Found) bool { return f.Name == record.Name })
+	if at < 0 {
+		return false, errors.New("that commit does not have the stack")
+	}
+	c, err := a.candidate(ctx, from, discovered.Stacks[at], record)
+	if err != nil {
+		return false, err
+	}
+	c.origin.Source = source.ID
+	p := &proposal{view: view, candidates: []*candidate{c}}
+	repository, err := a.baseRules(source)
+	if err == nil {
+		p.rules, err = a.customRules(view, repository)
+	}
+	if err == nil {
+		err = a.render(ctx, a.decryptingTree(ctx, source.Environment, from.Tree), p.candidates)
+	}
+	if err == nil {
+		err = a.judge(ctx, p)
+	}
+	switch c.redact(); {
+	case err != nil:
+		return false, err
+	case c.problem != nil && c.problem.Kind == swarm.ProblemApproval:
+		return false, errors.New("they change where it keeps its data, which needs a commit")
+	case c.problem != nil:
+		return false, errors.New(c.problem.Text)
+	case c.head.Unbuilt:
+		return false, errors.New("they change an image, which is built only for the newest commit")
+	case c.head.Content == base.Content:
+		return false, nil
+	}
+	next := swarm.Rendered{
+		Revision: base.Revision, Content: c.head.Content, Variables: c.head.Variables,
+		Author: c.variables.By, Subject: c.variables.Summary, Committed: c.variables.At,
+	}
+	updates := revisions.Instead(record, next, record.Accepted)
+	updates[0].Rescale = c.rescaled()
+	return true, a.write(ctx, p, store.Command{AcceptStacks: &store.AcceptStacks{Stacks: updates}})
+}
+
+// earlierCommit returns a commit of a source, and fetches it if it is no longer cached.
+func (a *accepter) earlierCommit(ctx context.Context, source swarm.Source, revision swarm.Revision) (*gitsync.Commit, error) {
+	if commit, err := a.config.Syncer.Commit(source, revision); err == nil {
+		return commit, nil
+	}
+	credential, err := sources.Credential(ctx, a.blobs, source.Credential)
+	if err != nil {
+		return nil, err
+	}
+	source.ID += "-running" // objects of its own, which the hourly cleanup removes
+	return a.config.Syncer.FetchRevision(ctx, source, credential, revision)
+}
