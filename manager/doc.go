@@ -3,6 +3,7 @@
 // reaches nodes only through the dispatcher.
 //
 // Start with leader.go, which lists the leader's controllers and shows the path of a commit.
+// Every change of what should run passes the checks in admit.go.
 // Package internal/assemble wires a [Manager] to the subpackages below.
 //
 // # State
