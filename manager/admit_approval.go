@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -106,7 +107,7 @@ func (p *proposal) pendingPlan(record swarm.StackRecord) string {
 func (m *Manager) Approve(ctx context.Context, plan, by string) (names []swarm.StackName, err error) {
 	var plans []string
 	for _, record := range m.store.View().Stacks() {
-		if request, found := revisions.FindSwitch(record, plan); found {
+		if request, found := control.FindSwitch(record, plan); found {
 			_, err := m.switchRevision(ctx, record, request, true, by)
 			return []swarm.StackName{record.Name}, err
 		}

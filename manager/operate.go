@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -31,12 +32,12 @@ func (m *Manager) Retry(ctx context.Context, name swarm.StackName, by string) er
 		return fmt.Errorf("retry %s: %w", name, err)
 	}
 	record, _ = m.store.View().Stack(name)
-	_, err = m.switchRevision(ctx, record, revisions.Switch{Retry: true}, false, by)
+	_, err = m.switchRevision(ctx, record, control.Switch{Retry: true}, false, by)
 	return err
 }
 
 // switchRevision carries out a rollback or retry, and returns the revision that it leads to.
-func (m *Manager) switchRevision(ctx context.Context, record swarm.StackRecord, request revisions.Switch, approved bool, by string) (swarm.Revision, error) {
+func (m *Manager) switchRevision(ctx context.Context, record swarm.StackRecord, request control.Switch, approved bool, by string) (swarm.Revision, error) {
 	name, approval := record.Name, consent{plan: request.Plan(record), given: approved}
 	if !request.Retry {
 		target, err := m.renewedTarget(ctx, record, request.To)
@@ -86,7 +87,7 @@ func (m *Manager) Rollback(ctx context.Context, name swarm.StackName, to swarm.R
 	if err != nil {
 		return "", fmt.Errorf("roll back %s: %w", name, err)
 	}
-	return m.switchRevision(ctx, record, revisions.Switch{To: to}, false, by)
+	return m.switchRevision(ctx, record, control.Switch{To: to}, false, by)
 }
 
 // renewedTarget is what to roll back to, with the secrets of now. A revision that differs

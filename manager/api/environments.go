@@ -11,7 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
-	"github.com/gitswarm/gitswarm/manager/internal/revisions"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -158,7 +158,7 @@ func (s *Server) checkPlanScope(ctx context.Context, plan string) error {
 	}
 	own, foreign := false, false
 	for _, r := range s.View().Stacks() {
-		if _, switches := revisions.FindSwitch(r, plan); switches || r.Problem != nil && r.Problem.Plan == plan || r.Reread != nil && r.Reread.Plan == plan {
+		if _, switches := control.FindSwitch(r, plan); switches || r.Problem != nil && r.Problem.Plan == plan || r.Reread != nil && r.Reread.Plan == plan {
 			own, foreign = own || caller.Sees(r.Of()), foreign || !caller.Sees(r.Of())
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
-	"github.com/gitswarm/gitswarm/manager/internal/revisions"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -75,7 +75,7 @@ func (s *Server) approve(ctx context.Context, in *struct{ Body approveBody }) (*
 	}
 	var done Done
 	for _, record := range s.View().Stacks() {
-		if request, found := revisions.FindSwitch(record, in.Body.Plan); found {
+		if request, found := control.FindSwitch(record, in.Body.Plan); found {
 			done.Rollback, done.After = !request.Retry, record.Rollout.ID
 		}
 	}

@@ -3,7 +3,6 @@
 package revisions
 
 import (
-	"crypto/sha256"
 	"fmt"
 
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -56,31 +55,4 @@ func Failure(record swarm.StackRecord) *swarm.Problem {
 	}
 	return &swarm.Problem{Kind: swarm.ProblemQuarantine, Text: fmt.Sprintf(
 		"%s failed: %s; change it, or run `gitswarm retry %s`", record.Accepted.Revision.Short(), why, record.Name)}
-}
-
-// A Switch is a request to return to a revision that the stack has had before.
-type Switch struct {
-	Retry bool           // to the newest commit
-	To    swarm.Revision // of a rollback; empty means the previous healthy revision
-}
-
-// Plan returns the ID by which `gitswarm approve` confirms the switch. Nothing is stored for it: the
-// ID is derived from the stack's state, and therefore expires with the next commit or rollout.
-func (s Switch) Plan(record swarm.StackRecord) string {
-	sum := sha256.Sum256(fmt.Appendln(nil, record.Name, record.Head.Content, record.Accepted.Content, record.Rollout.ID, s.Retry, s.To))
-	return fmt.Sprintf("p-%x", sum[:5])
-}
-
-// FindSwitch returns the switch of a stack that has the given plan ID.
-func FindSwitch(record swarm.StackRecord, plan string) (Switch, bool) {
-	all := []Switch{{Retry: true}, {}}
-	for _, ended := range record.History {
-		all = append(all, Switch{To: ended.To.Revision})
-	}
-	for _, s := range all {
-		if s.Plan(record) == plan {
-			return s, true
-		}
-	}
-	return Switch{}, false
 }
