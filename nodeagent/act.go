@@ -230,6 +230,9 @@ func (w *worker) create(ctx context.Context) error {
 		GPUs: namesOf(swarm.GPU, w.task.Generic), VolumesOf: w.task.VolumesOf,
 	}
 	_, c.Secret = secretspec.Ref(w.spec)
+	if w.task.NeedsFiles {
+		c.NeedsFiles = w.spec.DataDirectories(w.task.DataPaths)
+	}
 	w.mu.Unlock()
 	if c.Spec.Files, c.Files, err = renderFiles(c.Spec.Files, c.Files, c.Spec.Env, w.templateValues(&c.Spec)); err != nil {
 		return err

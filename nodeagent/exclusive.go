@@ -60,7 +60,7 @@ func (w *worker) setStarting(starting bool) {
 // conflictsWith reports whether w's container must exit before the given task can start. Some
 // containers are meant to write the same data concurrently: services that share a volume, replicas
 // added by an operator, and one-off commands. Such a container blocks only the task that replaces
-// it.
+// it, unless it is the same database in another stack.
 func (w *worker) conflictsWith(task swarm.AssignedTask, spec *swarm.TaskSpec) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -71,11 +71,13 @@ func (w *worker) conflictsWith(task swarm.AssignedTask, spec *swarm.TaskSpec) bo
 	if w.spec == nil { // the container's spec is unknown, so assume conflicts only within its service
 		return sameService && (w.task.Slot == task.Slot || w.want == nil)
 	}
-	if !w.spec.WritesSameData(spec) {
+	starting, running := swarm.Writer{Stack: task.Service.Stack(), Spec: spec}, swarm.Writer{Stack: w.task.Service.Stack(), Spec: w.spec}
+	if len(starting.Shared(running)) == 0 {
 		return false
 	}
 	if sameService {
 		return w.task.Slot == task.Slot || w.want == nil || w.want.Desired > swarm.DesiredRun
 	}
-	return w.task.Exclusive && (w.want == nil || w.want.Desired == swarm.DesiredRemove)
+	_, sameDatabase := starting.Conflict(running, task.DataPaths)
+	return w.task.Exclusive && (sameDatabase && !w.task.Job || w.want == nil || w.want.Desired == swarm.DesiredRemove)
 }

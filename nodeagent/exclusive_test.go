@@ -36,6 +36,10 @@ func TestSecondWriterWaitsRegardlessOfAssignment(t *testing.T) {
 		"a service that opted out":         {func(_ *node, _, next *swarm.AssignedTask) { next.Exclusive = false }, false},
 		"a replica that an operator added": {func(_ *node, _, next *swarm.AssignedTask) { next.Slot = 2 }, false},
 		"a service that shares the volume": {func(_ *node, _, next *swarm.AssignedTask) { next.Service = "shop/worker" }, false},
+		"the same database in another stack": {func(_ *node, _, next *swarm.AssignedTask) {
+			next.Service, next.DataPaths = "data/db", []string{"/data"}
+		}, true},
+		"a stack that shares the volume": {func(_ *node, _, next *swarm.AssignedTask) { next.Service = "data/db" }, false},
 		"another volume": {func(n *node, _, next *swarm.AssignedTask) {
 			*next = writer(n, second, "shop/db", 1, swarm.Mount{Kind: swarm.MountVolume, Source: "shop/other", Target: "/data"})
 		}, false},

@@ -17,7 +17,7 @@ import (
 func (s *changes) create(st *replica, g target, notBefore time.Time) {
 	t := swarm.Task{
 		Service: swarm.NewServiceID(s.view.Record.Name, st.service.name), Slot: st.slot, Node: st.node,
-		Spec: g.def.Spec, Generation: g.generation, Job: g.ends, Exclusive: exclusive(g.def),
+		Spec: g.def.Spec, Generation: g.generation, Job: g.ends, Exclusive: exclusive(g.def), DataPaths: g.def.DataPaths(),
 		NotBefore: notBefore, Created: s.now, DesiredAt: s.now, Desired: swarm.DesiredPrepare,
 		Status: swarm.TaskStatus{State: swarm.TaskNew, Since: s.now},
 	}

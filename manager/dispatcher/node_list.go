@@ -100,6 +100,9 @@ func (s *session) partOf(b *stackIndex, stack swarm.StackName) swarm.Assignment 
 	if s.level < swarm.IngressLevel {
 		part = withoutRouteOptions(part)
 	}
+	if s.level < swarm.OwnershipLevel {
+		part = withoutDataPaths(part)
+	}
 	if s.level < 15 {
 		part = withoutLevel15(part)
 	}
@@ -143,6 +146,15 @@ func withoutGivesPorts(part swarm.Assignment) swarm.Assignment {
 	}
 	for i := range part.Services {
 		part.Services[i].GivesPorts = false
+	}
+	return part
+}
+
+// withoutDataPaths returns an assignment without the fields of tasks that swarm.OwnershipLevel added.
+func withoutDataPaths(part swarm.Assignment) swarm.Assignment {
+	part.Tasks = slices.Clone(part.Tasks) // shared with other sessions
+	for i := range part.Tasks {
+		part.Tasks[i].DataPaths, part.Tasks[i].NeedsFiles = nil, false
 	}
 	return part
 }

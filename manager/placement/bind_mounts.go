@@ -4,14 +4,16 @@ import (
 	"cmp"
 
 	"github.com/gitswarm/gitswarm/manager/scheduler"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // preferBindMountNode makes a replica with writable bind mounts prefer the node where it last ran.
 // Unlike a volume, a bind mount does not pin the replica, because the directory may be a network
-// share that all nodes mount.
+// share that all nodes mount. Another node checks that before it starts the task, see dataNode.
 func preferBindMountNode(w *scheduler.Wanted, tasks []swarm.Task, service swarm.Service) {
-	if !service.WritesFolders() {
+	if !service.WritesFolders() && len(service.DataDirectories()) == 0 {
 		return
 	}
 	same := func(t *swarm.Task) bool { return t.Service == w.Service && t.Slot == w.Slot }
@@ -21,6 +23,20 @@ func preferBindMountNode(w *scheduler.Wanted, tasks []swarm.Task, service swarm.
 			w.Earlier = append(w.Earlier, t.ID)
 		}
 	}
+}
+
+// dataNode returns the value of Task.DataNode for a new task. It is empty if the replica is meant to
+// leave its node: that was drained or removed, or the service's constraints now exclude it.
+func dataNode(view *store.View, stackView reconciler.View, task swarm.Task) swarm.NodeID {
+	service, _ := ServiceOf(stackView, task)
+	if len(service.DataDirectories()) == 0 {
+		return ""
+	}
+	home, known := view.Node(lastRunNode(stackView.Tasks, func(t *swarm.Task) bool { return t.Replica() == task.Replica() }))
+	if !known || home.Availability == swarm.NodeDrained || !service.Fits(&home) {
+		return ""
+	}
+	return home.ID
 }
 
 // bindMountNode returns the node that has a service's bind mount data. That is the node where a
@@ -33,13 +49,17 @@ func bindMountNode(tasks []swarm.Task, service swarm.ServiceID) swarm.NodeID {
 }
 
 // lastRunNode returns the node of the newest matching task that became healthy. If none became
-// healthy, it uses the newest that started. If none started, it returns "".
+// healthy, it uses the newest that started. If none started, the history may be filled with tasks that
+// other nodes refused, and these remember the node. Otherwise it returns "".
 func lastRunNode(tasks []swarm.Task, match func(*swarm.Task) bool) swarm.NodeID {
-	var started, healthy swarm.Task
+	var started, healthy, refused swarm.Task
 	for i := range tasks {
 		t := &tasks[i]
-		if t.Node == "" || !match(t) {
+		if !match(t) {
 			continue
+		}
+		if t.DataNode != "" && !t.Created.Before(refused.Created) {
+			refused = *t
 		}
 		if !t.Status.Healthy.IsZero() && !t.Created.Before(healthy.Created) {
 			healthy = *t
@@ -48,5 +68,5 @@ func lastRunNode(tasks []swarm.Task, match func(*swarm.Task) bool) swarm.NodeID 
 			started = *t
 		}
 	}
-	return cmp.Or(healthy.Node, started.Node)
+	return cmp.Or(healthy.Node, started.Node, refused.DataNode)
 }

@@ -36,6 +36,9 @@ func number(b bool) int {
 // unscheduled.
 func (p *Placer) placeTasks(view *store.View, stackView reconciler.View, decide *store.Decide) {
 	created, steps := swarm.SplitRuns(decide.Decision.Create)
+	for i := range created {
+		created[i].DataNode = dataNode(view, stackView, created[i])
+	}
 	pending := slices.Clone(created)
 	for _, task := range stackView.Tasks {
 		if WaitsForNode(task) {

@@ -50,6 +50,7 @@ type Container struct {
 	VolumesOf  swarm.TaskID            // whose anonymous volumes it shares
 	GPUs       []string                // names of those that Spec.GPUs stands for
 	Secret     bool                    // the command and the environment of Spec may be on no disk
+	NeedsFiles []swarm.Mount           // bind mounts that were written on another node, and must not be empty here
 }
 
 // task is a container that is there, was, or is being made.

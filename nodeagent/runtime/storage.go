@@ -25,6 +25,9 @@ func (r *Runtime) prepareMounts(ctx context.Context, b *blueprint, im *image) ([
 	if err := r.checkHostAccess(b.Container); err != nil {
 		return nil, err
 	}
+	if err := requireFiles(b.NeedsFiles); err != nil {
+		return nil, err
+	}
 	mounts, err := r.etc(b)
 	if err != nil {
 		return nil, err
