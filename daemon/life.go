@@ -138,7 +138,9 @@ func live(ctx context.Context, config Config, next *successor, restart func()) e
 	config.crashed = make(chan struct{}, 1)
 	d := &daemon{config: config, successor: next, restart: restart, receivedKey: receiveUnlockKey(), changed: make(chan struct{})}
 	next.key, next.session = d.unlockKey, config.beginSession()
-	err = d.run(ctx)
+	running, stop := d.afterAnnouncing(ctx)
+	defer stop()
+	err = d.run(running)
 	if ctx.Err() == nil {
 		next.session.End(err)
 		return err

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -31,6 +32,29 @@ func hostIsShuttingDown(ctx context.Context) bool {
 	defer cancel()
 	state, _ := exec.CommandContext(ctx, "systemctl", "is-system-running").Output() // exits 1 in every state but "running"
 	return strings.TrimSpace(string(state)) == "stopping"
+}
+
+// announceTimeout limits how long the daemon tries to announce that it stops.
+const announceTimeout = time.Second
+
+// afterAnnouncing returns a context that ends with ctx, but only after the cluster has learned that this
+// node's containers keep running. A clean restart of the daemon then does not count as a failure. The
+// leader expects the restart of an upgrade already.
+func (d *daemon) afterAnnouncing(ctx context.Context) (context.Context, func()) {
+	detached := context.WithoutCancel(ctx)
+	running, cancel := context.WithCancelCause(detached)
+	unregister := context.AfterFunc(ctx, func() {
+		defer cancel(context.Cause(ctx))
+		d.mu.Lock()
+		agent := d.agent
+		d.mu.Unlock()
+		if agent != nil && !errors.Is(context.Cause(ctx), errRestart) && !hostIsShuttingDown(detached) {
+			limited, stop := context.WithTimeout(detached, announceTimeout)
+			defer stop()
+			nodeagent.AnnounceRestart(limited, agent)
+		}
+	})
+	return running, func() { unregister(); cancel(nil) }
 }
 
 // stopContainersOnShutdown stops this node's containers if the host is shutting down. The agent

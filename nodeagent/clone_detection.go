@@ -154,7 +154,7 @@ func (a *Agent) awaitRenewal(ctx context.Context, requested bool) error {
 func (a *Agent) describe() swarm.NodeDescription {
 	description := a.config.Describe()
 	description.HostPorts, description.Unserved = a.hostPorts.get(), a.served.get()
-	description.Volumes = a.volumeReport()
+	description.Volumes, description.Restarting = a.volumeReport(), a.restarting.Load()
 	a.identity.mu.Lock()
 	defer a.identity.mu.Unlock()
 	description.Instance = a.identity.instance

@@ -92,6 +92,8 @@ type Agent struct {
 	conflicts []network.Conflict // of the last Set
 
 	leaseWanted chan struct{} // a task waits for its first lease
+	stopping    chan struct{} // the daemon is about to stop, see AnnounceRestart
+	restarting  atomic.Bool   // likewise
 
 	routing   bool // the router has routes
 	hostPorts hostPorts
@@ -140,6 +142,7 @@ func New(config Config) *Agent {
 		workers:  make(map[swarm.TaskID]*worker),
 
 		leaseWanted: make(chan struct{}, 1),
+		stopping:    make(chan struct{}, 1),
 	}
 }
 

@@ -151,6 +151,8 @@ func (a *Agent) speak(ctx context.Context, stream wire.Stream[wire.FromAgent, wi
 			beat.Reset(max(heartbeat, leastHeartbeat))
 		case <-beat.C:
 			m = &wire.FromAgent{}
+		case <-a.stopping:
+			m = a.redescribe(&was)
 		case <-a.rekey:
 			describe.Reset(time.Until(described.Add(describeSpacing)))
 		case <-describe.C:

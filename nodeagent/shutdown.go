@@ -22,6 +22,24 @@ type shutdownStopper interface {
 
 var _ shutdownStopper = (*runtime.Runtime)(nil)
 
+// AnnounceRestart tells the leader that the daemon is about to stop while its containers keep running,
+// so that they are not replaced during a restart. It returns when the leader has recorded that, or when
+// ctx is done. It must be called before Run's context is canceled.
+func AnnounceRestart(ctx context.Context, a *Agent) {
+	a.link.mu.Lock()
+	connected, ended := a.link.client != nil, a.link.changed
+	a.link.mu.Unlock()
+	if !connected || a.link.leaderLevel.Load() < swarm.OwnershipLevel {
+		return
+	}
+	a.restarting.Store(true)
+	poke(a.stopping)
+	select {
+	case <-ended:
+	case <-ctx.Done():
+	}
+}
+
 // StopContainers gracefully stops the node's containers for a host shutdown. Stacks are stopped
 // concurrently; within a stack, dependents stop before their dependencies. Each container gets its
 // pre_stop hooks, stop signal and grace period.

@@ -18,11 +18,12 @@ type presence struct {
 
 // nodePresence is when a node was last heard, and whether the state has it as down.
 type nodePresence struct {
-	heard     time.Time
-	notBefore time.Time // earliest time to call it down, while it may not have found this manager yet
-	down      bool
-	unheard   bool         // it has sent no heartbeat since the term began
-	manager   swarm.NodeID // the manager that has its session, or none
+	heard      time.Time
+	notBefore  time.Time // earliest time to call it down, while it may not have found this manager yet
+	down       bool
+	restarting bool         // its daemon has announced a clean stop
+	unheard    bool         // it has sent no heartbeat since the term began
+	manager    swarm.NodeID // the manager that has its session, or none
 }
 
 // managerPresence is another manager, by its last Beat.
@@ -74,9 +75,16 @@ func (r *presence) noteState(node swarm.Node, now time.Time) {
 			p.heard = now
 		}
 		p.down = down
-		return
+	} else {
+		r.nodes[node.ID] = &nodePresence{heard: now.Add(silenceLimit(r.heartbeat)), down: down} // it has yet to connect
 	}
-	r.nodes[node.ID] = &nodePresence{heard: now.Add(silenceLimit(r.heartbeat)), down: down} // it has yet to connect
+	switch p, restarting := r.nodes[node.ID], node.Description.Restarting; {
+	case restarting && !p.restarting && !down:
+		r.allowSilence(node.ID, now.Add(restartGracePeriod))
+	case !restarting && p.restarting: // it is back, so silence counts again
+		p.heard = now
+	}
+	r.nodes[node.ID].restarting = node.Description.Restarting
 }
 
 // noteHeard notes a sign of life that a node gave a manager.

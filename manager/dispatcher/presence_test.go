@@ -93,6 +93,27 @@ func TestADaemonThatStandsStillForTwoSecondsIsNotDown(t *testing.T) {
 	}
 }
 
+func TestCleanStopOfADaemonDelaysItsFailureOnce(t *testing.T) {
+	for name, returns := range map[string]bool{"it stays away": false, "it returns and then fails": true} {
+		c := newRollCall()
+		note := func(restarting bool) {
+			c.roll.noteState(swarm.Node{ID: "n1", State: swarm.NodeReady, Description: swarm.NodeDescription{Restarting: restarting}}, time.Unix(0, 0).Add(c.at))
+		}
+		note(true)
+		c.silent["n1"] = from(c.at)
+		if down := c.run(restartGracePeriod - 10*time.Second); len(down) > 0 {
+			t.Errorf("%s: down during the restart: %v", name, down)
+		}
+		note(!returns)
+		if _, down := c.run(4 * time.Second)["n1"]; down != returns {
+			t.Errorf("%s: down = %v", name, down)
+		}
+		if _, down := c.run(10 * time.Second)["n1"]; down == returns {
+			t.Errorf("%s: down after the grace period = %v", name, down)
+		}
+	}
+}
+
 func TestAManagersLossGivesItsAgentsTimeButNotItsOwnNode(t *testing.T) {
 	c := newRollCall()
 	gone := c.at

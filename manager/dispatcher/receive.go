@@ -57,13 +57,16 @@ func (d *Dispatcher) receive(ctx context.Context, s *session, stream agentStream
 			if err := checkDescription(*m.Describe); err != nil {
 				return err
 			}
-			if time.Since(described) < describeSpacing {
+			if time.Since(described) < describeSpacing && !m.Describe.Restarting {
 				return fmt.Errorf("the agent sent two node descriptions within %s", describeSpacing)
 			}
 			described = time.Now()
 			node := swarm.Node{ID: s.node, Description: *m.Describe}
 			if err := d.admission.putNode(ctx, node); err != nil {
 				return err
+			}
+			if m.Describe.Restarting { // the end of the session tells the agent that this is recorded
+				return errors.New("the node's daemon is stopping")
 			}
 		}
 	}
