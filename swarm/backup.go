@@ -114,4 +114,5 @@ type BackupRequest struct {
 
 	Stamp    VolumeStamp `cbor:"20,keyasint,omitzero"`  // with SwitchToStaged: the new stamp of the volume
 	Manifest []byte      `cbor:"21,keyasint,omitempty"` // with StoreManifest: one line that only managers interpret
+	Undo     string      `cbor:"22,keyasint,omitempty"` // with SwitchToStaged: see Staging.Undo
 }

@@ -104,6 +104,8 @@ type Staging struct {
 	Failure    RestoreFailure `cbor:"6,keyasint,omitempty"` // the kind of Restore.Problem
 	Output     string         `cbor:"7,keyasint,omitempty"` // last line that the verify command wrote
 	Warning    string         `cbor:"8,keyasint,omitempty"` // why the service did not start after the switch
+
+	Undo string `cbor:"9,keyasint,omitempty" json:",omitempty"` // ID of the AsideCopy on Restore.To that takes the place of a backup
 }
 
 // RestoreFailure classifies a failed restore. It is empty for any other cause.
@@ -135,8 +137,9 @@ func (r Restore) StagedVolume() VolumeID {
 
 // The node operations of a staged restore. BackupRequest.ID is the ID of the restore.
 const (
-	SwitchToStaged BackupTask = "switch"  // make the staged copy the volume, and set the previous contents aside under ID
-	DiscardStaged  BackupTask = "discard" // delete the staged copy
+	SwitchToStaged BackupTask = "switch"     // make the staged copy the volume, and set the previous contents aside under ID
+	DiscardStaged  BackupTask = "discard"    // delete the staged copy
+	ListAside      BackupTask = "list aside" // stream the volume's AsideCopy list
 )
 
 // SetAsideFor is how long a node retains a volume's previous contents after the volume is restored

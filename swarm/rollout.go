@@ -28,6 +28,8 @@ type StackRecord struct {
 	Reread *Reread `cbor:"81,keyasint,omitempty"` // what this build makes of Inputs, where that differs from Accepted
 	Told   string  `cbor:"82,keyasint,omitempty"` // how events said last that it runs; empty is healthy
 
+	Transfer *Transfer `cbor:"161,keyasint,omitempty" json:",omitempty"` // carried out when Head is accepted
+
 	Gate *Gate `cbor:"240,keyasint,omitempty"` // nil if Head needs no release
 
 	Stop StackStop `cbor:"270,keyasint,omitzero"`
@@ -70,6 +72,8 @@ type Problem struct {
 	Plan   string      `cbor:"5,keyasint,omitempty"`  // what `approve` takes, for ProblemApproval
 
 	Builds []string `cbor:"215,keyasint,omitempty"` // IDs, for ProblemBuilding and ProblemBuildFailed
+
+	Volumes []VolumeID `cbor:"160,keyasint,omitempty" json:",omitempty"` // that a refused commit refers to, as far as it could be read
 }
 
 // ProblemKind sorts problems by who can solve them.

@@ -291,4 +291,7 @@ type Volume struct {
 	External bool              `cbor:"3,keyasint,omitempty"`
 	Folder   string            `cbor:"100,keyasint,omitempty"` // what the compose file mounts it as, relative to the stack's folder: "data"; empty if it is declared
 	KnownAs  string            `cbor:"101,keyasint,omitempty"` // of a stack's own: the name by which other stacks find it too
+
+	Was VolumeID `cbor:"102,keyasint,omitempty" json:",omitempty"` // its former name (x-gitswarm: {was: STACK/VOLUME})
+	ID  VolumeID `cbor:"103,keyasint,omitempty" json:",omitempty"` // set if it was created under another name; see VolumeName
 }

@@ -75,8 +75,28 @@ const (
 type VolumeCopy struct {
 	ID      VolumeID    `cbor:"1,keyasint,omitempty"`
 	Stamp   VolumeStamp `cbor:"2,keyasint,omitzero"`
-	MovedTo NodeID      `cbor:"3,keyasint,omitempty"` // node to which the volume was moved; if set, these files are stale
+	MovedTo NodeID      `cbor:"3,keyasint,omitempty"`                   // node to which the volume was moved; if set, these files are stale
+	Project string      `cbor:"4,keyasint,omitempty" json:",omitempty"` // see AssignedVolume
 }
+
+// AsideCopy is data of a volume that its node has set aside, and keeps for SetAsideFor.
+type AsideCopy struct {
+	Volume VolumeID    `cbor:"1,keyasint,omitempty"`
+	ID     string      `cbor:"2,keyasint,omitempty"` // unique among the volume's copies on the node
+	Reason AsideReason `cbor:"3,keyasint,omitempty"`
+	Since  time.Time   `cbor:"4,keyasint,omitzero"`
+	Stamp  VolumeStamp `cbor:"5,keyasint,omitzero"`
+}
+
+// AsideReason says why data was set aside.
+type AsideReason string
+
+// The reasons.
+const (
+	AsideDeleted  AsideReason = "deleted"  // or released, or given up for a copy on another node
+	AsideReplaced AsideReason = "replaced" // by a restore or an undo
+	AsideStandby  AsideReason = "standby"  // a standby copy that was no longer needed
+)
 
 // VolumeReport lists the volume directories on a node. A nil report means that they are unknown.
 type VolumeReport struct {
@@ -85,6 +105,8 @@ type VolumeReport struct {
 	// Awaited is set by a cluster restore and cleared by the node's next session. Until then, the
 	// node may hold volumes that are newer than the cluster state.
 	Awaited bool `cbor:"3,keyasint,omitempty"`
+
+	Aside []AsideCopy `cbor:"4,keyasint,omitempty" json:",omitempty"` // newest first; without empty ones
 }
 
 // Find returns the node's copy of the volume with the given ID.
@@ -105,6 +127,10 @@ type AssignedVolume struct {
 	Stamp   VolumeStamp `cbor:"2,keyasint,omitzero"`
 	State   StampState  `cbor:"3,keyasint,omitempty"`
 	MovedTo NodeID      `cbor:"4,keyasint,omitempty"` // if set, the node marks its files as stale
+
+	// Project is the directory from which `gitswarm up` started the volume's stack. The node stores the
+	// first one with the files, which outlive a local cluster.
+	Project string `cbor:"5,keyasint,omitempty" json:",omitempty"`
 }
 
 // Assigned returns the volume in the form that is sent to its node.
