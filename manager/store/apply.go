@@ -83,6 +83,9 @@ func (ch *change) command(c Command) error {
 		return ch.putGrants(*c.PutGrants)
 	case c.DropVolumes != nil:
 		return ch.dropVolumes(c.DropVolumes)
+	case c.KeepVolumes != nil:
+		ch.keepVolumes(c.KeepVolumes)
+		return nil
 	case c.PutVolume != nil:
 		return ch.putVolume(*c.PutVolume)
 	case c.AdoptVolume != nil:
@@ -257,9 +260,9 @@ func (ch *change) dropVolumes(volumes []swarm.KeptVolume) error {
 			if kept.Node == "" { // a share: no node has anything to remove
 				remove(ch.txn, tableVolumes, kept)
 			}
-			ch.event(swarm.Event{Kind: "volume", Node: v.Node, Text: "volume " + v.ID.Shown() + " was released" + ch.byWhom()})
+			ch.event(swarm.Event{Kind: "volume", Node: v.Node, Text: "volume " + ch.shown(v.ID) + " was released" + ch.byWhom()})
 			if !kept.Moved() {
-				ch.dropKeyspaceWithVolumes(swarm.ServiceID(v.ID).Stack())
+				ch.dropKeyspaceWithVolumes(ch.view().VolumeOwner(v.ID))
 			}
 		default:
 			remove(ch.txn, tableVolumes, kept)

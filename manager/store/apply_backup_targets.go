@@ -59,7 +59,7 @@ func (ch *change) forgetOffsiteCopies(target string) {
 			backup.Offsite = swarm.OffsiteCopy{}
 			put(ch.txn, tableBackups, backup)
 		}
-		ch.marks.stack(swarm.ServiceID(backup.Volume).Stack())
+		ch.markOwner(backup.Volume)
 	}
 }
 
@@ -85,7 +85,7 @@ func (ch *change) importBackups(found ImportBackups) error {
 			continue
 		}
 		put(ch.txn, tableBackups, backup)
-		ch.marks.stack(swarm.ServiceID(backup.Volume).Stack())
+		ch.markOwner(backup.Volume)
 		imported++
 	}
 	if imported > 0 {

@@ -33,13 +33,13 @@ func (ch *change) putBackup(next swarm.Backup) error {
 	if next.Files {
 		ch.setHeld(next.Volume, next.From, next.Ended.IsZero())
 	}
-	ch.marks.stack(swarm.ServiceID(next.Volume).Stack())
+	ch.markOwner(next.Volume)
 	if next.Ended.IsZero() {
 		return nil
 	}
-	text := fmt.Sprintf("volume %s was backed up", next.Volume.Shown())
+	text := fmt.Sprintf("volume %s was backed up", ch.shown(next.Volume))
 	if next.Problem != "" {
-		text = fmt.Sprintf("volume %s was not backed up: %s", next.Volume.Shown(), next.Problem)
+		text = fmt.Sprintf("volume %s was not backed up: %s", ch.shown(next.Volume), next.Problem)
 	}
 	ch.event(swarm.Event{Kind: "backup", Stack: next.Service.Stack(), Node: next.Node, Text: text})
 	return nil
@@ -67,16 +67,16 @@ func (ch *change) amendBackup(amend AmendBackup) error {
 	}
 	if amend.Drill != nil {
 		backup.Drill = *amend.Drill
-		text := fmt.Sprintf("backup %s of volume %s passed a restore drill", backup.ID, backup.Volume.Shown())
+		text := fmt.Sprintf("backup %s of volume %s passed a restore drill", backup.ID, ch.shown(backup.Volume))
 		if backup.Drill.Failed() {
-			text = fmt.Sprintf("backup %s of volume %s failed a restore drill: %s", backup.ID, backup.Volume.Shown(), backup.Drill.Problem)
+			text = fmt.Sprintf("backup %s of volume %s failed a restore drill: %s", backup.ID, ch.shown(backup.Volume), backup.Drill.Problem)
 		}
 		if !backup.Drill.Ended.IsZero() {
 			ch.event(swarm.Event{Kind: "backup", Stack: backup.Service.Stack(), Text: text})
 		}
 	}
 	put(ch.txn, tableBackups, backup)
-	ch.marks.stack(swarm.ServiceID(amend.Volume).Stack())
+	ch.markOwner(amend.Volume)
 	return nil
 }
 
@@ -88,8 +88,8 @@ func (ch *change) dropBackup(ref swarm.Backup) error {
 	}
 	remove(ch.txn, tableBackups, backup)
 	if ch.by != "" {
-		ch.event(swarm.Event{Kind: "backup", Node: backup.Node, Text: fmt.Sprintf("backup %s of volume %s was deleted%s", ref.ID, ref.Volume.Shown(), ch.byWhom())})
+		ch.event(swarm.Event{Kind: "backup", Node: backup.Node, Text: fmt.Sprintf("backup %s of volume %s was deleted%s", ref.ID, ch.shown(ref.Volume), ch.byWhom())})
 	}
-	ch.marks.stack(swarm.ServiceID(ref.Volume).Stack())
+	ch.markOwner(ref.Volume)
 	return nil
 }

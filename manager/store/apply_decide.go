@@ -255,7 +255,7 @@ func (ch *change) gone(record swarm.StackRecord) {
 	for _, n := range list[swarm.AllocatedNetwork](ch.txn, tableNetworks, byIDPrefix, prefix) {
 		remove(ch.txn, tableNetworks, n)
 	}
-	for _, v := range list[swarm.KeptVolume](ch.txn, tableVolumes, byIDPrefix, prefix) {
+	for _, v := range ch.view().VolumesOwnedBy(record.Name) {
 		if v.Orphan.IsZero() && !v.Asked && !record.Applied.Local() { // the volumes that `down` keeps never expire
 			v.Orphan = ch.now
 			if record.Preview != nil && v.Dropped.IsZero() {

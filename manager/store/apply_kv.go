@@ -95,8 +95,7 @@ func (ch *change) dropKeyspace(stack swarm.StackName) {
 // dropKeyspaceWithVolumes deletes a removed stack's keys once its last volume has been given up.
 // Keys that describe data, such as those of a database cluster, must not outlive it.
 func (ch *change) dropKeyspaceWithVolumes(stack swarm.StackName) {
-	volumes := list[swarm.KeptVolume](ch.txn, tableVolumes, byIDPrefix, string(stack)+"/")
-	if !slices.ContainsFunc(volumes, swarm.KeptVolume.Current) {
+	if !slices.ContainsFunc(ch.view().VolumesOwnedBy(stack), swarm.KeptVolume.Current) {
 		ch.dropKeyspace(stack)
 	}
 }

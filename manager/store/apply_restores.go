@@ -3,7 +3,6 @@ package store
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -62,20 +61,15 @@ func (ch *change) putRestore(next swarm.Restore) error {
 		}
 	}
 	ch.stampRestored(next)
-	ch.marks.stack(swarm.ServiceID(next.Volume).Stack())
+	ch.markOwner(next.Volume)
 	ch.restoreEvent(next)
 	return nil
 }
 
 // restoring reports whether a restore of the volume is in progress.
 func (ch *change) restoring(volume swarm.VolumeID) bool {
-	return len(ch.restoresInProgress(volume)) > 0
-}
-
-// restoresInProgress returns the unfinished restores of a volume, without drills.
-func (ch *change) restoresInProgress(volume swarm.VolumeID) []swarm.Restore {
-	all := list[swarm.Restore](ch.txn, tableRestores, byIDPrefix, backupKey(volume, ""))
-	return slices.DeleteFunc(all, func(r swarm.Restore) bool { return r.Phase.Ended() || r.Staging.Drill })
+	_, restoring := ch.view().Restoring(volume)
+	return restoring
 }
 
 // setHeld locks or unlocks a volume. Tasks cannot use a volume while it is locked (held).
@@ -106,21 +100,24 @@ func (ch *change) relocate(id swarm.VolumeID, from, to swarm.NodeID) {
 }
 
 func (ch *change) restoreEvent(r swarm.Restore) {
-	text, backup := "", r.Backup
+	text, backup := "", "backup "+r.Backup
+	if r.Staging.Undo != "" {
+		backup = "the data that " + ch.hostname(r.To) + " had set aside"
+	}
 	if r.Staging.Source != "" {
-		backup += " of " + r.Staging.Source.Shown()
+		backup += " of " + ch.shown(r.Staging.Source)
 	}
 	switch r.Phase {
 	case swarm.RestoreStopping, swarm.RestorePreparing:
-		text = "started restoring from backup " + backup + ch.byWhom()
+		text = "started restoring from " + backup + ch.byWhom()
 	case swarm.RestoreDone:
-		text = "was restored from backup " + backup
+		text = "was restored from " + backup
 	case swarm.RestoreFailed:
-		text = "was not restored from backup " + backup + ": " + r.Problem
+		text = "was not restored from " + backup + ": " + r.Problem
 	default:
 		return
 	}
-	ch.event(swarm.Event{Kind: "backup", Stack: r.Service.Stack(), Node: r.To, Text: "volume " + r.Volume.Shown() + " " + text})
+	ch.event(swarm.Event{Kind: "backup", Stack: r.Service.Stack(), Node: r.To, Text: "volume " + ch.shown(r.Volume) + " " + text})
 }
 
 // dropRestore removes the record of a finished restore, after the volume's previous data has been

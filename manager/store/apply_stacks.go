@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"strings"
-	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -40,7 +39,7 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
 		return fmt.Errorf("stack %q: a preview and a regular stack cannot share a name: %w", s.Name, ErrStale)
 	}
 	gate := ch.gateFor(source, record, s)
-	if s.Was != "" && s.Problem == nil && gate == nil && record.Accepted.Content == "" {
+	if s.Was != "" && s.Transfer == nil && s.Problem == nil && gate == nil && record.Accepted.Content == "" {
 		if former, there := ch.rename(s.Was, s.Name); there {
 			record, known = former, true
 		}
@@ -57,6 +56,9 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
 
 	record.Warnings, record.Gate = s.Warnings, gate
 	record.Inputs, record.Reread = s.Inputs, nil
+	if s.Transfer != nil || s.Head.Content != record.Head.Content {
+		record.Transfer = s.Transfer
+	}
 	if source != "" {
 		record.Source = source
 		ch.endLocal()
@@ -126,19 +128,30 @@ func (ch *change) accept(record *swarm.StackRecord, head swarm.Rendered) {
 	if ch.hold(record, head) {
 		return
 	}
+	ch.transfer(record)
 	record.Head, record.Accepted = head, head
 	record.Problem, record.Removing, record.Reread = nil, false, nil
-	for _, v := range list[swarm.KeptVolume](ch.txn, tableVolumes, byIDPrefix, string(record.Name)+"/") {
-		if !v.Orphan.IsZero() && v.Dropped.IsZero() {
-			v.Orphan = time.Time{}
-			put(ch.txn, tableVolumes, v)
-		}
-	}
+	ch.unorphan(ch.view().VolumesOwnedBy(record.Name))
 }
 
-// rename moves a stack's record, tasks, endpoints, networks and volumes to
-// another name, and returns the record. Task ids stay: containers bear them.
+// rename is renameStack for a command without a Transfer. Leaders propose that only for a stack
+// whose volumes have no data.
 func (ch *change) rename(from, to swarm.StackName) (swarm.StackRecord, bool) {
+	record, exists := ch.renameStack(from, to)
+	if !exists {
+		return record, false
+	}
+	for _, v := range list[swarm.KeptVolume](ch.txn, tableVolumes, byIDPrefix, string(from)+"/") {
+		remove(ch.txn, tableVolumes, v)
+		v.ID = swarm.VolumeID(movedID(string(v.ID), from, to))
+		put(ch.txn, tableVolumes, v)
+	}
+	return record, true
+}
+
+// renameStack moves a stack's record, keys, tasks, endpoints and networks to another name, and
+// returns the record. Task ids stay: containers bear them.
+func (ch *change) renameStack(from, to swarm.StackName) (swarm.StackRecord, bool) {
 	record, ok := get[swarm.StackRecord](ch.txn, tableStacks, string(from))
 	if !ok {
 		return record, false
@@ -165,11 +178,6 @@ func (ch *change) rename(from, to swarm.StackName) (swarm.StackRecord, bool) {
 		remove(ch.txn, tableNetworks, n)
 		n.ID = swarm.NetworkID(movedID(string(n.ID), from, to))
 		put(ch.txn, tableNetworks, n)
-	}
-	for _, v := range list[swarm.KeptVolume](ch.txn, tableVolumes, byIDPrefix, prefix) {
-		remove(ch.txn, tableVolumes, v)
-		v.ID = swarm.VolumeID(movedID(string(v.ID), from, to))
-		put(ch.txn, tableVolumes, v)
 	}
 	return record, true
 }

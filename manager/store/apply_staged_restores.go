@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -13,7 +14,7 @@ import (
 // beginStaged checks that a new restore still applies to the volume's records. A volume without a
 // record gets one, so that its service cannot start empty during the restore or after a failure.
 func (ch *change) beginStaged(r swarm.Restore) error {
-	current := ch.currentCopies(r.Volume)
+	current := ch.replacedBy(r)
 	_, taken := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(r.Volume, r.Node))
 	switch {
 	case slices.ContainsFunc(current, func(v swarm.KeptVolume) bool { return v.Node == r.Node }):
@@ -40,18 +41,18 @@ func (ch *change) putStaged(old, next swarm.Restore) error {
 	ch.marks.stack(next.Service.Stack())
 	if next.Staging.Drill {
 		if next.Phase == swarm.RestoreReturning && next.Staging.Failure != "" { // nothing else records this outcome
-			text := fmt.Sprintf("the restore drill of volume %s ended without a result: %s", next.Volume.Shown(), next.Problem)
+			text := fmt.Sprintf("the restore drill of volume %s ended without a result: %s", ch.shown(next.Volume), next.Problem)
 			ch.event(swarm.Event{Kind: "backup", Stack: next.Service.Stack(), Node: next.To, Text: text})
 		}
 		return nil
 	}
 	switch next.Phase {
 	case swarm.RestoreHolding:
-		ch.holdCopies(next.Volume, true)
+		ch.holdCopies(next, true)
 	case swarm.RestoreResuming:
 		ch.switchToStaged(next)
 	case swarm.RestoreReturning:
-		ch.holdCopies(next.Volume, false)
+		ch.holdCopies(next, false)
 	case swarm.RestoreFailed: // reports of newer copies were ignored during the restore
 		for _, node := range list[swarm.Node](ch.txn, tableNodes, byID) {
 			disk, _ := ch.reportOf(node.ID).Find(next.Volume)
@@ -95,13 +96,13 @@ func (ch *change) dataAvailable(id swarm.VolumeID) bool {
 	})
 }
 
-// holdCopies locks or unlocks every current copy of a volume.
-func (ch *change) holdCopies(id swarm.VolumeID, held bool) {
+// holdCopies locks or unlocks the copies that a restore replaces.
+func (ch *change) holdCopies(r swarm.Restore, held bool) {
 	archiving := func(b swarm.Backup) bool { return b.Files && b.Ended.IsZero() } // such a backup releases the volume itself
-	if !held && slices.ContainsFunc(list[swarm.Backup](ch.txn, tableBackups, byIDPrefix, backupKey(id, "")), archiving) {
+	if !held && slices.ContainsFunc(list[swarm.Backup](ch.txn, tableBackups, byIDPrefix, backupKey(r.Volume, "")), archiving) {
 		return
 	}
-	for _, v := range ch.currentCopies(id) {
+	for _, v := range ch.replacedBy(r) {
 		v.Held = held
 		ch.writeVolume(ch.reconcileWithReport(v))
 	}
@@ -112,7 +113,10 @@ func (ch *change) switchToStaged(r swarm.Restore) {
 	restored := swarm.KeptVolume{
 		ID: r.Volume, Node: r.To, Created: ch.now, Asked: ch.operatorCreated(r.Volume), Stamp: r.After, StampState: swarm.StampPending,
 	}
-	for _, v := range ch.currentCopies(r.Volume) {
+	if r.Staging.Undo != "" {
+		ch.reviveDeleted(&restored)
+	}
+	for _, v := range ch.replacedBy(r) {
 		_, known := get[swarm.Node](ch.txn, tableNodes, string(v.Node))
 		v.Standby.Promotion = swarm.Promotion{} // the restore has overtaken any failover
 		ch.redirectFormer(v.ID, v.Node, r.To)
@@ -132,10 +136,24 @@ func (ch *change) switchToStaged(r swarm.Restore) {
 	ch.writeVolume(ch.reconcileWithReport(restored))
 }
 
+// reviveDeleted gives a volume that an undo brings back the lifetime that it had before.
+func (ch *change) reviveDeleted(v *swarm.KeptVolume) {
+	_, deployed := get[swarm.StackRecord](ch.txn, tableStacks, string(ch.view().VolumeOwner(v.ID)))
+	cluster, _ := get[swarm.Cluster](ch.txn, tableCluster, tableCluster)
+	if v.Asked = v.Asked || v.ID.Shown() != string(v.ID); !deployed && !v.Asked && !cluster.Settings.Local {
+		v.Orphan = ch.now
+	}
+}
+
+func (ch *change) replacedBy(r swarm.Restore) []swarm.KeptVolume {
+	return ownership.ReplacedBy(r, ch.copiesOf(r.Volume))
+}
+
 // replacing reports whether a restore may be changing the volume's files, so that the reports of
 // nodes cannot be compared with its records.
 func (ch *change) replacing(id swarm.VolumeID) bool {
-	return slices.ContainsFunc(ch.restoresInProgress(id), func(r swarm.Restore) bool { return !r.Staged() || r.Phase <= swarm.RestoreSwitching })
+	r, restoring := ch.view().Restoring(id)
+	return restoring && (!r.Staged() || r.Phase <= swarm.RestoreSwitching)
 }
 
 func (ch *change) currentCopies(id swarm.VolumeID) []swarm.KeptVolume {

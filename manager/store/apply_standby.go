@@ -70,7 +70,7 @@ func (ch *change) putStandby(v swarm.KeptVolume, next swarm.StandbyCopy) {
 	old := v.Standby
 	v.Standby = next
 	put(ch.txn, tableVolumes, v)
-	ch.marks.stack(swarm.ServiceID(v.ID).Stack())
+	ch.markOwner(v.ID)
 
 	if next.Usable() && (!old.Usable() || old.Node != next.Node) {
 		ch.volumeEvent(v.ID, next.Node, "has a standby copy on "+ch.hostname(next.Node))
@@ -130,7 +130,7 @@ func (ch *change) discardFiles(update UpdateStandby) error {
 }
 
 func (ch *change) volumeEvent(id swarm.VolumeID, node swarm.NodeID, text string) {
-	ch.event(swarm.Event{Kind: "volume", Node: node, Text: "volume " + id.Shown() + " " + text})
+	ch.event(swarm.Event{Kind: "volume", Node: node, Text: "volume " + ch.shown(id) + " " + text})
 }
 
 // hostname returns a node's host name, or its ID if the node has left the cluster.

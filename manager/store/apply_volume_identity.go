@@ -17,9 +17,7 @@ import (
 // are created.
 
 // copiesOf returns the records of a volume on all nodes.
-func (ch *change) copiesOf(id swarm.VolumeID) []swarm.KeptVolume {
-	return list[swarm.KeptVolume](ch.txn, tableVolumes, byIDPrefix, volumeKey(id, ""))
-}
+func (ch *change) copiesOf(id swarm.VolumeID) []swarm.KeptVolume { return ch.view().CopiesOf(id) }
 
 // reportOf returns a node's volume report. It returns nil if the node has sent none, or if the
 // cluster is waiting for a fresh one.
@@ -34,7 +32,7 @@ func (ch *change) reportOf(id swarm.NodeID) *swarm.VolumeReport {
 // writeVolume writes a volume record and notifies the watchers of its stack and node.
 func (ch *change) writeVolume(v swarm.KeptVolume) {
 	put(ch.txn, tableVolumes, v)
-	ch.marks.stack(swarm.ServiceID(v.ID).Stack())
+	ch.markOwner(v.ID)
 	ch.marks.node(v.Node)
 }
 
@@ -54,7 +52,7 @@ func (ch *change) observeVolumes(node swarm.Node) {
 		}
 		ch.writeVolume(v)
 		if v.Fault != "" && v.Fault != old.Fault {
-			ch.event(swarm.Event{Kind: "volume", Node: node.ID, Text: fmt.Sprintf("volume %s on %s %s", v.ID.Shown(), nameOf(node), v.Fault.Describe())})
+			ch.event(swarm.Event{Kind: "volume", Node: node.ID, Text: fmt.Sprintf("volume %s on %s %s", ch.shown(v.ID), nameOf(node), v.Fault.Describe())})
 		}
 	}
 }
@@ -130,7 +128,7 @@ func (ch *change) followNewerCopy(node swarm.Node, disk swarm.VolumeCopy) {
 	}
 	ch.writeVolume(newer)
 	ch.event(swarm.Event{Kind: "volume", Node: node.ID, Text: fmt.Sprintf(
-		"volume %s is now on %s, which has its newest data (generation %d)", disk.ID.Shown(), nameOf(node), disk.Stamp.Generation)})
+		"volume %s is now on %s, which has its newest data (generation %d)", ch.shown(disk.ID), nameOf(node), disk.Stamp.Generation)})
 }
 
 // adoptVolume makes the copy on a node the newest generation of the volume.
@@ -138,7 +136,10 @@ func (ch *change) adoptVolume(adopt AdoptVolume) error {
 	disk, exists := ch.reportOf(adopt.Node).Find(adopt.Volume)
 	v, recorded := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(adopt.Volume, adopt.Node))
 	records := ch.copiesOf(adopt.Volume)
-	busy := slices.ContainsFunc(records, func(v swarm.KeptVolume) bool { return v.Held || v.Moving() })
+	busy := slices.ContainsFunc(records, func(v swarm.KeptVolume) bool {
+		v.Standby = swarm.StandbyCopy{} // an adoption overtakes a failover
+		return ch.view().HoldOn(v).Active()
+	})
 	if !exists || !v.Dropped.IsZero() || busy || ch.restoring(adopt.Volume) {
 		return fmt.Errorf("adopt volume %s: its files are missing or are being copied: %w", adopt.Volume, ErrStale)
 	}
@@ -168,7 +169,7 @@ func (ch *change) adoptVolume(adopt AdoptVolume) error {
 	ch.nextGeneration(&v, stamp)
 	ch.writeVolume(v)
 	node, _ := get[swarm.Node](ch.txn, tableNodes, string(v.Node))
-	ch.event(swarm.Event{Kind: "volume", Node: v.Node, Text: "volume " + v.ID.Shown() + " on " + nameOf(node) + " was adopted" + ch.byWhom()})
+	ch.event(swarm.Event{Kind: "volume", Node: v.Node, Text: "volume " + ch.shown(v.ID) + " on " + nameOf(node) + " was adopted" + ch.byWhom()})
 	return nil
 }
 

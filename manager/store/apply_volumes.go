@@ -26,7 +26,7 @@ func (ch *change) putVolume(volume swarm.KeptVolume) error {
 		}
 	}
 	ch.keep(volume)
-	ch.event(swarm.Event{Kind: "volume", Node: volume.Node, Text: "volume " + volume.ID.Shown() + " was made" + ch.byWhom()})
+	ch.event(swarm.Event{Kind: "volume", Node: volume.Node, Text: "volume " + ch.shown(volume.ID) + " was made" + ch.byWhom()})
 	return nil
 }
 
@@ -67,7 +67,7 @@ func (ch *change) moveVolumes(m MoveVolumes) error {
 			ch.dropFormer(v.ID, move.To, false)
 		}
 		if began || !move.Ended.IsZero() { // intermediate progress does not affect tasks
-			ch.marks.stack(swarm.ServiceID(v.ID).Stack())
+			ch.markOwner(v.ID)
 			ch.marks.node(v.Node)
 			ch.recordMove(v)
 		}
@@ -77,7 +77,7 @@ func (ch *change) moveVolumes(m MoveVolumes) error {
 
 // markUsers notifies the watchers of every stack that may have a task on a volume.
 func (ch *change) markUsers(v swarm.KeptVolume) {
-	ch.marks.stack(swarm.ServiceID(v.ID).Stack())
+	ch.markOwner(v.ID)
 	ch.marks.node(v.Node)
 	for task := range ch.tasks.on(v.Node) {
 		ch.marks.stack(task.Service.Stack())
@@ -107,21 +107,18 @@ func (ch *change) returnVolumes(m MoveVolumes) error {
 		ch.nextGeneration(&v, v.Stamp)
 		ch.writeVolume(v)
 		node, _ := get[swarm.Node](ch.txn, tableNodes, string(v.Node))
-		ch.event(swarm.Event{Kind: "volume", Node: v.Node, Text: "volume " + id.Shown() + " is back on " + nameOf(node) + " with its data from before the move"})
+		ch.event(swarm.Event{Kind: "volume", Node: v.Node, Text: "volume " + ch.shown(id) + " is back on " + nameOf(node) + " with its data from before the move"})
 	}
 	return nil
 }
 
 // moveBlocker returns the reason why a volume cannot start moving to a node, or "".
 func (ch *change) moveBlocker(volume swarm.KeptVolume, move swarm.VolumeMove) string {
-	if volume.FailingOver() {
-		return "it is failing over"
+	if hold := ch.view().HoldOn(volume); hold.Active() {
+		return "a " + string(hold.Operation) + " is in progress"
 	}
 	if volume.Fault != "" {
 		return "it " + volume.Fault.Describe()
-	}
-	if volume.Held || ch.restoring(volume.ID) {
-		return "it is being backed up or restored"
 	}
 	for _, other := range list[swarm.KeptVolume](ch.txn, tableVolumes, byIDPrefix, volumeKey(volume.ID, "")) {
 		switch {
@@ -143,7 +140,7 @@ func (ch *change) arrivalProblem(m MoveVolumes) string {
 	}
 	for _, id := range m.Volumes {
 		if _, taken := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(id, m.Move.To)); taken {
-			return "node " + nameOf(node) + " created its own volume " + id.Shown() + " during the move"
+			return "node " + nameOf(node) + " created its own volume " + ch.shown(id) + " during the move"
 		}
 	}
 	return ""
@@ -153,7 +150,7 @@ func (ch *change) arrivalProblem(m MoveVolumes) string {
 // record for the destination's copy, unless that node already has a volume with the same ID.
 func (ch *change) recordMove(v swarm.KeptVolume) {
 	node, exists := get[swarm.Node](ch.txn, tableNodes, string(v.Move.To))
-	text := "volume " + v.ID.Shown() + " "
+	text := "volume " + ch.shown(v.ID) + " "
 	switch {
 	case v.Moving():
 		text += "started moving to " + nameOf(node) + ch.byWhom()

@@ -77,6 +77,8 @@ type Command struct {
 
 	AdoptVolume *AdoptVolume `cbor:"160,keyasint,omitempty"` // operator
 
+	KeepVolumes []swarm.VolumeID `cbor:"161,keyasint,omitempty"` // the leader: orphans that are needed again, and no longer expire
+
 	AmendBackup      *AmendBackup        `cbor:"134,keyasint,omitempty"` // the leader
 	PutBackupTarget  *swarm.BackupTarget `cbor:"135,keyasint,omitempty"` // operator
 	DropBackupTarget *string             `cbor:"136,keyasint,omitempty"` // operator; its Name
@@ -119,6 +121,8 @@ type AcceptStack struct {
 	Inputs swarm.Inputs `cbor:"80,keyasint,omitzero"` // of Head
 
 	Released bool `cbor:"240,keyasint,omitempty"` // Head has passed its gate
+
+	Transfer *swarm.Transfer `cbor:"161,keyasint,omitempty"` // that Head needs
 
 	Applied *swarm.Applied `cbor:"140,keyasint,omitempty"` // by hand, and by whom; the command's Source is empty then
 	Preview *swarm.Preview `cbor:"160,keyasint,omitempty"` // it is one of a pull request; likewise

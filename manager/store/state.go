@@ -42,6 +42,8 @@ type row struct {
 	Backup   *swarm.Backup           `cbor:"130,keyasint,omitempty"`
 	Restore  *swarm.Restore          `cbor:"131,keyasint,omitempty"`
 
+	VolumeName *swarm.VolumeName `cbor:"161,keyasint,omitempty"`
+
 	Variables *Variables `cbor:"255,keyasint,omitempty"`
 	Audit     *numbered  `cbor:"285,keyasint,omitempty"`
 
@@ -82,6 +84,7 @@ func writeState(to io.Writer, txn *memdb.Txn) error {
 	writeTable(w, txn, tableNetworks, func(v *swarm.AllocatedNetwork) row { return row{Network: v} })
 	writeTable(w, txn, tableEndpoints, func(v *swarm.Endpoint) row { return row{Endpoint: v} })
 	writeTable(w, txn, tableVolumes, func(v *swarm.KeptVolume) row { return row{Volume: v} })
+	writeTable(w, txn, tableVolumeNames, func(v *swarm.VolumeName) row { return row{VolumeName: v} })
 	writeTable(w, txn, tableGrants, func(v *grants) row { return row{Grants: v} })
 	writeTable(w, txn, tableEvents, func(v *numbered) row { return row{Event: v} })
 	writeTable(w, txn, tableAudit, func(v *numbered) row { return row{Audit: v} })
@@ -305,6 +308,8 @@ func (r row) put(txn *memdb.Txn, tasks *tasks) error {
 		return txn.Insert(tableEndpoints, r.Endpoint)
 	case r.Volume != nil:
 		return txn.Insert(tableVolumes, r.Volume)
+	case r.VolumeName != nil:
+		return txn.Insert(tableVolumeNames, r.VolumeName)
 	case r.Grants != nil:
 		return txn.Insert(tableGrants, r.Grants)
 	case r.Event != nil:

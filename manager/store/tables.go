@@ -35,6 +35,7 @@ const (
 	tableBackups    = "backups"  // of volumes
 	tableRestores   = "restores" // likewise
 
+	tableVolumeNames   = "volume_names"
 	tableBackupTargets = "backup_targets"
 	tableStateBackups  = "state_backups"
 
@@ -102,6 +103,7 @@ func schema() *memdb.DBSchema {
 	table(s, tableTasks, key[tasks]{func(*tasks) string { return tableTasks }})
 	table(s, tableNodes, key[swarm.Node]{func(v *swarm.Node) string { return string(v.ID) }})
 	table(s, tableEndpoints, key[swarm.Endpoint]{func(v *swarm.Endpoint) string { return string(v.Service) }})
+	table(s, tableVolumeNames, key[swarm.VolumeName]{func(v *swarm.VolumeName) string { return string(v.ID) }})
 	table(s, tableGrants, key[grants]{func(*grants) string { return tableGrants }})
 	table(s, tableCluster, key[swarm.Cluster]{func(*swarm.Cluster) string { return tableCluster }})
 	table(s, tableTokens, key[swarm.UserToken]{func(v *swarm.UserToken) string { return v.ID }})

@@ -52,7 +52,7 @@ func (v *View) Variables(source swarm.SourceID, stack swarm.StackName, preview b
 }
 
 func (ch *change) variables(source swarm.SourceID, stack swarm.StackName, preview bool) swarm.Digest {
-	return (&View{txn: ch.txn}).Variables(source, stack, preview)
+	return ch.view().Variables(source, stack, preview)
 }
 
 func (ch *change) putVariables(p PutVariables) error {
