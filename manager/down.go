@@ -1,0 +1,93 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Down removes a stack that Up deployed, and returns when its containers are gone.
+func (m *Manager) Down(ctx context.Context, request control.DownRequest, by string) (result control.DownResult, err error) {
+	name := swarm.StackName(request.Stack)
+	record, err := localRecord(m.store.View(), name, request.HostDir)
+	if err != nil {
+		return result, err
+	}
+	if result.Removed = record.Name != ""; result.Removed {
+		if err := m.removeLocal(ctx, record, by); err != nil {
+			return result, fmt.Errorf("remove stack %s: %w", name, err)
+		}
+	}
+	volumes := volumesOnDisk(m.store.View(), name)
+	for _, volume := range volumes {
+		result.Volumes = append(result.Volumes, volume.ID.Shown())
+	}
+	result.Keys = m.store.View().Keyspace(name).KeyCount()
+	if request.Volumes && len(volumes) > 0 {
+		if err := m.deleteVolumes(ctx, name, volumes, by); err != nil {
+			return result, fmt.Errorf("delete the volumes of %s: %w", name, err)
+		}
+	}
+	if request.Volumes && m.store.View().Keyspace(name).Index > 0 {
+		if err := m.propose(ctx, store.Command{By: by, DropKeyspace: &name}); err != nil {
+			return result, fmt.Errorf("delete the keys of %s: %w", name, err)
+		}
+	}
+	return result, m.replaceVariables(ctx, name, map[string]string{}, by)
+}
+
+func (m *Manager) removeLocal(ctx context.Context, record swarm.StackRecord, by string) error {
+	view := m.store.View()
+	why, err := m.renderer.neededNetworks(ctx, view, []swarm.StackRecord{record}).blockReason(record.Name, nil)
+	if why != "" {
+		err = failure.Conflict(why, "run `gitswarm down` for that project first")
+	}
+	if err == nil && record.Suspended != "" {
+		err = m.Resume(ctx, record.Name, by)
+	}
+	if err != nil {
+		return err
+	}
+	removal := store.AcceptStack{Name: record.Name, Path: record.Path, Head: swarm.Rendered{Revision: record.Head.Revision}, Removed: true}
+	if err := m.admit(ctx, store.Command{By: by, AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{removal}}}); err != nil {
+		return err
+	}
+	return m.awaitView(ctx, func(view *store.View) bool { now, _ := view.Stack(record.Name); return !now.Removing })
+}
+
+// volumesOnDisk returns a stack's volumes, including those that an earlier local cluster left. These
+// have no creation time.
+func volumesOnDisk(view *store.View, stack swarm.StackName) []swarm.KeptVolume {
+	volumes := view.VolumesOf(stack)
+	for _, node := range view.Nodes() {
+		for _, disk := range cmp.Or(node.Description.Volumes, &swarm.VolumeReport{}).Copies {
+			recorded := slices.ContainsFunc(volumes, func(v swarm.KeptVolume) bool { return v.ID == disk.ID })
+			if !recorded && swarm.ServiceID(disk.ID).Stack() == stack {
+				volumes = append(volumes, swarm.KeptVolume{ID: disk.ID, Node: node.ID})
+			}
+		}
+	}
+	return slices.DeleteFunc(volumes, func(v swarm.KeptVolume) bool { return v.Asked })
+}
+
+func (m *Manager) deleteVolumes(ctx context.Context, stack swarm.StackName, volumes []swarm.KeptVolume, by string) error {
+	for _, volume := range volumes {
+		if volume.Created.IsZero() {
+			if _, err := m.AdoptVolume(ctx, volume.ID, volume.Node, by); err != nil {
+				return err
+			}
+		}
+		if volume.Dropped.IsZero() {
+			if err := m.RemoveVolume(ctx, volume.ID, volume.Node, by); err != nil {
+				return err
+			}
+		}
+	}
+	return m.awaitView(ctx, func(view *store.View) bool { return len(volumesOnDisk(view, stack)) == 0 })
+}
