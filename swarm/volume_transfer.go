@@ -1,5 +1,10 @@
 package swarm
 
+import (
+	"slices"
+	"strings"
+)
+
 // VolumeName is the name of a volume that was renamed or handed to another stack. A transfer changes
 // only the name: records, directories, backups and mounts keep the ID that the volume was created with.
 type VolumeName struct {
@@ -17,4 +22,24 @@ type Transfer struct {
 	// Revisions replaces the contents in that record by equivalents that mount their volumes by ID,
 	// because a plain name would refer to a volume of the new stack.
 	Revisions map[Digest]Digest `cbor:"3,keyasint,omitempty"`
+}
+
+// WithVolumeIDs returns the spec with the IDs of its volumes in place of their names within a stack.
+func (s TaskSpec) WithVolumeIDs(stack StackName) TaskSpec {
+	s.Mounts = slices.Clone(s.Mounts)
+	for i, mount := range s.Mounts {
+		if mount.Kind == MountVolume && mount.Source != "" {
+			s.Mounts[i].Source = string(NewVolumeID(stack, mount.Source))
+		}
+	}
+	return s
+}
+
+// VolumeStack returns the stack whose volumes the plain names in a task's spec refer to. That is
+// the stack in the task's ID, which differs from that of its service after a rename.
+func (id TaskID) VolumeStack(service ServiceID) StackName {
+	if stack, _, qualified := strings.Cut(string(id), "/"); qualified {
+		return StackName(stack)
+	}
+	return service.Stack()
 }
