@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -38,6 +39,14 @@ func (m *Manager) displacedBy(view *store.View, id swarm.VolumeID, node swarm.No
 	kept, former := placement.VolumesNamed(view, id)
 	if slices.ContainsFunc(former, func(v swarm.KeptVolume) bool { return v.Node == node && !v.Dropped.IsZero() }) {
 		return "", fmt.Errorf("node %s is deleting the volume's files", hostname(view, node))
+	}
+	for _, v := range kept {
+		if view.HoldOn(v).Operation == ownership.Failover { // an adoption overtakes it, and loses no writes
+			continue
+		}
+		if err := checkNotHeld(view, v); err != nil {
+			return "", err
+		}
 	}
 	if own := slices.IndexFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == node }); own >= 0 {
 		if kept[own].Fault == "" {

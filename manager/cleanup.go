@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/cluster"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -38,10 +38,8 @@ func (l *leader) cleanUpHourly(ctx context.Context) error {
 
 func (l *leader) cleanUp(ctx context.Context) error {
 	view := l.store.View()
-	if expired := expiredVolumes(view, l.store.Now()); len(expired) > 0 {
-		if err := l.propose(ctx, store.Command{DropVolumes: expired}); err != nil {
-			return fmt.Errorf("drop expired volumes: %w", err)
-		}
+	if err := l.expireVolumes(ctx, view); err != nil {
+		return fmt.Errorf("drop expired volumes: %w", err)
 	}
 	for _, keyspace := range view.Keyspaces() {
 		if !keyspace.Orphan.IsZero() && l.store.Now().Sub(keyspace.Orphan) >= swarm.VolumeKept {
@@ -68,36 +66,23 @@ func (l *leader) cleanUp(ctx context.Context) error {
 	return err
 }
 
-func expiredVolumes(view *store.View, now time.Time) []swarm.KeptVolume {
-	var expired []swarm.KeptVolume
-	for _, volume := range view.Volumes() {
-		orphaned := !volume.Orphan.IsZero() && now.Sub(volume.Orphan) >= swarm.VolumeKept
-		replaced := volume.Moved() && now.Sub(volume.Move.Ended) >= swarm.MovedKept && hasArrived(view, volume)
-		if node, _ := view.Node(volume.Node); node.AwaitsVolumeReport() {
-			continue // the state was restored from a backup, so the volume may be in use again
-		}
-		if volume.Dropped.IsZero() && !volume.Moving() && (orphaned || replaced) {
-			expired = append(expired, volume)
+// expireVolumes deletes the volumes whose retention period has ended, unless something refers to them.
+func (s *clusterState) expireVolumes(ctx context.Context, view *store.View) error {
+	expiry := s.volumeExpiry(ctx, view, s.store.Now())
+	if len(expiry.Keep) > 0 && s.store.Speaks(swarm.OwnershipLevel) {
+		if err := s.propose(ctx, store.Command{KeepVolumes: expiry.Keep}); err != nil {
+			return err
 		}
 	}
-	return expired
+	if len(expiry.Delete) == 0 {
+		return nil
+	}
+	return s.propose(ctx, store.Command{DropVolumes: expiry.Delete})
 }
 
-// hasArrived reports whether a moved volume is now on a ready node, even if it has moved again
-// since. If not, the old copy may be the only one left.
-func hasArrived(view *store.View, volume swarm.KeptVolume) bool {
-	all := view.VolumesOf(swarm.ServiceID(volume.ID).Stack())
-	for range all {
-		at := slices.IndexFunc(all, func(v swarm.KeptVolume) bool { return v.ID == volume.ID && v.Node == volume.Move.To })
-		if at < 0 || !all[at].Dropped.IsZero() {
-			return false
-		}
-		if volume = all[at]; !volume.Moved() {
-			node, _ := view.Node(volume.Node)
-			return node.State == swarm.NodeReady
-		}
-	}
-	return false
+func (s *clusterState) volumeExpiry(ctx context.Context, view *store.View, now time.Time) ownership.Expiry {
+	node := func(id swarm.NodeID) swarm.Node { node, _ := view.Node(id); return node }
+	return s.references(ctx, view).Expire(view.Volumes(), view.Restores(), node, now)
 }
 
 // liveBlobs returns the digest of every blob that a source, a retained revision or a task refers

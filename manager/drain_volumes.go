@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/manager/volumes"
@@ -93,7 +94,7 @@ func (m *Manager) planDrain(ctx context.Context, view *store.View, node swarm.No
 	}
 	for _, volume := range view.VolumesOn(node) {
 		planned := func(move drainMove) bool { return slices.Contains(move.volumes, volume.ID) }
-		if !volume.Current() || volume.Moving() || slices.ContainsFunc(moves, planned) {
+		if !volume.Current() || view.HoldOn(volume).Operation == ownership.Move || slices.ContainsFunc(moves, planned) {
 			continue
 		}
 		services, err := m.mountingServices(ctx, view, node, volume.ID)

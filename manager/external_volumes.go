@@ -164,22 +164,3 @@ func (c *candidate) resolveBackup(service *swarm.Service, name string, volume sw
 		Text: fmt.Sprintf("volume %s is a network share, so its files are not backed up; back them up on the file server, or set a command: that writes the backup", volume.ID.Shown()),
 	})
 }
-
-// referencingStacks returns the stacks that use the volume as an external volume. It checks each
-// stack's accepted revision and the revision that a rollback would restore.
-func (s *clusterState) referencingStacks(ctx context.Context, view *store.View, id swarm.VolumeID) ([]string, error) {
-	var names []string
-	for _, record := range view.Stacks() {
-		for _, content := range []swarm.Digest{record.Accepted.Content, record.Healthy.Content} {
-			stack, err := s.content(ctx, content)
-			if err != nil {
-				return nil, err
-			}
-			references := func(v swarm.Volume) bool { return v.External && swarm.NewVolumeID(record.Name, v.Name) == id }
-			if stack != nil && slices.ContainsFunc(stack.Volumes, references) && !slices.Contains(names, string(record.Name)) {
-				names = append(names, string(record.Name))
-			}
-		}
-	}
-	return names, nil
-}

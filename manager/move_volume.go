@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/errtext"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/revive"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -181,12 +182,10 @@ func (m *Manager) findMovable(ctx context.Context, view *store.View, id swarm.Vo
 		return external, fmt.Errorf("the volume is %s, which is not tied to a node: its services can run anywhere, so there is nothing to move", external.Mount.Source)
 	case len(kept) > 1:
 		return swarm.KeptVolume{}, fmt.Errorf("%d nodes have a volume with this name; select one with --from", len(kept))
-	case len(kept) == 1 && kept[0].Moving():
-		return kept[0], fmt.Errorf("the volume is already moving to node %s; to cancel, run `gitswarm volume move %s --cancel`", hostname(view, kept[0].Move.To), id.Shown())
 	case len(kept) == 1:
 		return kept[0], checkIdle(view, kept[0])
 	}
-	record, _ := view.Stack(swarm.ServiceID(id).Stack())
+	record, _ := view.Stack(view.VolumeOwner(id))
 	stack, err := m.content(ctx, record.Accepted.Content)
 	if err != nil {
 		return swarm.KeptVolume{}, err
@@ -203,16 +202,13 @@ func (m *Manager) findMovable(ctx context.Context, view *store.View, id swarm.Vo
 	return swarm.KeptVolume{}, errors.New("volume not found; see `gitswarm volume ls`")
 }
 
-// checkIdle returns an error if the volume is being backed up or restored, or if its directory does
-// not hold the expected data.
+// checkIdle returns an error if an operation holds the volume, or if its directory does not hold the
+// expected data.
 func checkIdle(view *store.View, volume swarm.KeptVolume) error {
 	if volume.Fault != "" {
 		return fmt.Errorf("volume %s on %s %s; run `gitswarm status` to see how to repair it", volume.ID.Shown(), hostname(view, volume.Node), volume.Fault.Describe())
 	}
-	if volume.Held || isRestoring(view, volume.ID) {
-		return fmt.Errorf("volume %s is being backed up or restored; `gitswarm events` shows when that has finished", volume.ID.Shown())
-	}
-	return nil
+	return checkNotHeld(view, volume)
 }
 
 // checkMoveNodes returns an error if the source or destination node cannot take part in a move.
@@ -243,11 +239,11 @@ func checkMoveNodes(view *store.View, from, to swarm.NodeID) error {
 // checkNameFree returns an error if node already has a volume with this ID or is about to receive
 // one.
 func checkNameFree(view *store.View, id swarm.VolumeID, node swarm.NodeID) error {
-	for _, volume := range view.VolumesOf(swarm.ServiceID(id).Stack()) {
-		switch {
-		case volume.ID == id && volume.Moving() && volume.Move.To == node:
+	for _, volume := range view.CopiesOf(id) {
+		switch hold := view.HoldOn(volume); {
+		case hold.Relocates() && hold.To == node:
 			return fmt.Errorf("volume %s on node %s is already moving to node %s; a node can hold only one volume with that name", id.Shown(), hostname(view, volume.Node), hostname(view, node))
-		case volume.ID != id || volume.Node != node:
+		case volume.Node != node:
 		case !volume.Dropped.IsZero():
 			return fmt.Errorf("node %s is %s %s; try again in a moment", hostname(view, node), errtext.StaleCopy, id.Shown())
 		case volume.Moved():
@@ -324,7 +320,7 @@ type stackService struct {
 // that node.
 func (s *clusterState) mountingServices(ctx context.Context, view *store.View, node swarm.NodeID, id swarm.VolumeID) ([]stackService, error) {
 	var all []stackService
-	name := swarm.ServiceID(id).Stack()
+	name := view.VolumeOwner(id)
 	if record, found := view.Stack(name); found {
 		for _, digest := range []swarm.Digest{record.Accepted.Content, record.Healthy.Content} {
 			stack, err := s.content(ctx, digest)
@@ -380,7 +376,7 @@ func (s *clusterState) mountedBy(view *store.View, task swarm.Task) []swarm.Volu
 			return nil
 		}
 	}
-	return placement.MountedVolumes(task.Service.Stack(), service)
+	return ownership.Mounted(task.ID.VolumeStack(task.Service), service.Task)
 }
 
 // pullImages pre-pulls the tasks' images on the destination node, so that the pull does not add to

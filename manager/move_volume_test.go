@@ -136,11 +136,11 @@ func TestOldCopyIsReusedIfDestinationIsLost(t *testing.T) {
 	s.waitForReplicaOn("spare")
 
 	tomorrow := time.Now().Add(25 * time.Hour)
-	if old := expiredVolumes(s.config.Store.View(), tomorrow); len(old) != 1 || old[0].Node != "n1" {
+	if old := s.manager.volumeExpiry(t.Context(), s.config.Store.View(), tomorrow).Delete; len(old) != 1 || old[0].Node != "n1" {
 		t.Errorf("expired a day after the move: %+v, want the copy on n1", old)
 	}
 	s.set("spare", "", func(n *swarm.Node) { n.State = swarm.NodeDown })
-	if old := expiredVolumes(s.config.Store.View(), tomorrow); len(old) != 0 {
+	if old := s.manager.volumeExpiry(t.Context(), s.config.Store.View(), tomorrow).Delete; len(old) != 0 {
 		t.Errorf("expired %+v, but it is the only copy left", old)
 	}
 

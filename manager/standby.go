@@ -9,6 +9,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/standby"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -75,6 +76,9 @@ func (m *Manager) standbyOf(id swarm.VolumeID, node swarm.NodeID) (*standby.Cont
 // SyncVolume updates a volume's standby copy now, and returns the copy's new state.
 func (m *Manager) SyncVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID) (swarm.StandbyCopy, error) {
 	controller, volume, err := m.standbyOf(id, node)
+	if err == nil && m.store.View().HoldOn(volume).Relocates() {
+		err = checkNotHeld(m.store.View(), volume)
+	}
 	if err == nil {
 		err = controller.SyncNow(ctx, volume)
 	}
@@ -99,14 +103,18 @@ func (m *Manager) FailOverVolume(ctx context.Context, id swarm.VolumeID, node sw
 
 func (m *Manager) failOver(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, options control.FailoverOptions, by string) (none control.FailoverPlan, err error) {
 	controller, volume, err := m.standbyOf(id, node)
-	if err != nil && !errors.Is(err, errFailingOver) { // the request joins a failover in progress
+	if err != nil {
 		return none, err
+	}
+	view := m.store.View()
+	held := view.HoldOn(volume).Operation
+	if held == ownership.Move {
+		return none, checkNotHeld(view, volume)
 	}
 	group, err := controller.GroupOf(ctx, volume)
 	if err != nil {
 		return none, err
 	}
-	view := m.store.View()
 	plan, err := controller.Plan(ctx, group)
 	switch {
 	case err != nil && plan.Switchover && checkIdle(view, volume) != nil:
@@ -121,7 +129,7 @@ func (m *Manager) failOver(ctx context.Context, id swarm.VolumeID, node swarm.No
 		_, _, err = m.checkMove(ctx, view, volume, plan.To)
 	case plan.Switchover:
 		_, err = m.beginMove(ctx, id, volume.Node, plan.To, by)
-	case !options.DryRun && !volume.FailingOver():
+	case !options.DryRun && held != ownership.Failover: // otherwise the request joins the one in progress
 		err = controller.Begin(ctx, group, plan, operator(by))
 	}
 	return m.describeFailover(view, group, plan), err
@@ -167,7 +175,7 @@ func (m *Manager) RemoveCopy(ctx context.Context, id swarm.VolumeID, node swarm.
 	_, stray := record.Description.Volumes.Find(id)
 	owner := slices.IndexFunc(kept, func(v swarm.KeptVolume) bool { return v.Standby.Node == node })
 	unavailable := func(v swarm.KeptVolume) bool {
-		return v.Fault != "" || v.Moving() || v.FailingOver() || isLost(view, v.Node)
+		return v.Fault != "" || view.HoldOn(v).Relocates() || isLost(view, v.Node)
 	}
 	var what string
 	var err error
@@ -188,10 +196,8 @@ func (m *Manager) RemoveCopy(ctx context.Context, id swarm.VolumeID, node swarm.
 }
 
 func (m *Manager) removeStray(ctx context.Context, view *store.View, id swarm.VolumeID, node swarm.NodeID, elsewhere bool, by string) error {
-	if !elsewhere { // a stack that refers to the volume would start on these files
-		if err := errors.Join(m.unnamed(ctx, view, id), m.uncalled(ctx, view, id)); err != nil {
-			return err
-		}
+	if references := m.references(ctx, view).To(id); !elsewhere && len(references) > 0 { // a stack would start on these files
+		return references[0].Err()
 	}
 	return m.propose(ctx, store.Command{By: by, UpdateStandby: &store.UpdateStandby{Node: node, Volumes: []swarm.VolumeID{id}, Discard: &store.DiscardFiles{}}})
 }

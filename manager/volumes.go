@@ -2,11 +2,10 @@ package manager
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -18,15 +17,12 @@ import (
 // are the volume again.
 func (m *Manager) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) error {
 	view := m.store.View()
-	volume, err := volumeOn(view, id, node)
+	volume, err := idleVolumeOn(view, id, node)
 	if err != nil {
 		return fmt.Errorf("release volume %s: %w", id.Shown(), err)
 	}
 	if user := m.userOf(view, volume); user != "" && !isLost(view, volume.Node) {
 		return fmt.Errorf("release volume %s: in use by %s on node %s; scale the service down first, or keep the data with `gitswarm volume move %[1]s NODE`", id.Shown(), user, hostname(view, volume.Node))
-	}
-	if isRestoring(view, id) {
-		return fmt.Errorf("release volume %s: it is being restored; to cancel that, run `gitswarm volume restore %[1]s --cancel`", id.Shown())
 	}
 	old, left := volume.Former(view.Volumes())
 	volume.Aside = true
@@ -35,11 +31,6 @@ func (m *Manager) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node swa
 	}
 	move := swarm.VolumeMove{Began: old.Move.Began, Problem: "released on that node by " + operator(by) + ", so the old copy on this node is in use again"}
 	return m.dropVolume(ctx, volume, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: old.Node, Volumes: []swarm.VolumeID{id}, Move: move, Return: true}})
-}
-
-// isRestoring reports whether a restore of the volume is in progress. Drills do not count.
-func isRestoring(view *store.View, id swarm.VolumeID) bool {
-	return slices.ContainsFunc(view.Restores(), func(r swarm.Restore) bool { return r.Volume == id && !r.Phase.Ended() && !r.Staging.Drill })
 }
 
 // dropVolume gives a volume up by a command. One on a node that has left the cluster is
@@ -84,25 +75,44 @@ func hostname(view *store.View, id swarm.NodeID) string {
 // node when it moved to another, before its time.
 func (m *Manager) RemoveVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) error {
 	view := m.store.View()
-	volume, err := volumeOn(view, id, node)
+	volume, err := idleVolumeOn(view, id, node)
+	if err == nil {
+		volume.Aside, err = m.checkUnused(ctx, view, volume, node != "")
+	}
 	if err != nil {
 		return fmt.Errorf("remove volume %s: %w", id.Shown(), err)
 	}
-	if user := m.userOf(view, volume); user != "" {
-		return fmt.Errorf("remove volume %s: in use by %s; remove it from the stack first", id.Shown(), user)
-	}
-	if volume.Asked {
-		err = m.uncalled(ctx, view, id)
-	} else {
-		err = m.unnamed(ctx, view, id)
-	}
-	if err != nil && node != "" && m.leftByScaleDown(view, volume) {
-		err, volume.Aside = nil, true
-	}
-	if err != nil && !volume.Moved() {
-		return fmt.Errorf("remove volume %s: %w", id.Shown(), err)
-	}
 	return m.dropVolume(ctx, volume, store.Command{By: by, DropVolumes: []swarm.KeptVolume{volume}})
+}
+
+// checkUnused returns an error if anything refers to a copy of a volume. If the user has selected
+// the copy, it may also be that of a replica which no longer exists.
+func (s *clusterState) checkUnused(ctx context.Context, view *store.View, volume swarm.KeptVolume, selected bool) (scaledDown bool, err error) {
+	references := s.references(ctx, view).ToCopy(volume)
+	if len(references) == 0 {
+		return false, nil
+	}
+	if selected && references[0].Kind != ownership.Container && s.leftByScaleDown(view, volume) {
+		return true, nil
+	}
+	return false, references[0].Err()
+}
+
+// references returns who refers to which volume.
+func (s *clusterState) references(ctx context.Context, view *store.View) *ownership.References {
+	return ownership.Index(ownership.Cluster{
+		Stacks: view.Stacks(), Names: view.VolumeNames(), Tasks: view.AllTasks(),
+		Mounts: func(task swarm.Task) []swarm.VolumeID { return s.mountedBy(view, task) },
+		Content: func(digest swarm.Digest) (*swarm.Stack, bool) {
+			stack, err := s.content(ctx, digest)
+			return stack, err == nil
+		},
+	})
+}
+
+// checkNotHeld returns an error if an operation holds a copy of a volume.
+func checkNotHeld(view *store.View, volume swarm.KeptVolume) error {
+	return view.HoldOn(volume).Err(view.VolumeName(volume.ID).Shown(), func(id swarm.NodeID) string { return hostname(view, id) })
 }
 
 // leftByScaleDown reports whether a volume belongs to a replica that no longer exists. The oldest
@@ -116,7 +126,14 @@ func (s *clusterState) leftByScaleDown(view *store.View, volume swarm.KeptVolume
 	return volume.Current() && slices.ContainsFunc(kept, older) && !slices.ContainsFunc(view.TasksOn(volume.Node), wants)
 }
 
-var errFailingOver = errors.New("the volume is failing over")
+// idleVolumeOn is volumeOn for a volume that no operation may hold.
+func idleVolumeOn(view *store.View, id swarm.VolumeID, node swarm.NodeID) (swarm.KeptVolume, error) {
+	volume, err := volumeOn(view, id, node)
+	if err != nil {
+		return volume, err
+	}
+	return volume, checkNotHeld(view, volume)
+}
 
 // volumeOn finds a volume; the node may be left out where only one has it.
 func volumeOn(view *store.View, id swarm.VolumeID, node swarm.NodeID) (swarm.KeptVolume, error) {
@@ -133,43 +150,9 @@ func volumeOn(view *store.View, id swarm.VolumeID, node swarm.NodeID) (swarm.Kep
 		if !found[0].Dropped.IsZero() {
 			return found[0], fmt.Errorf("the volume is being removed: node %s has not deleted it yet", hostname(view, found[0].Node))
 		}
-		if found[0].Moving() {
-			return found[0], fmt.Errorf("the volume is moving to node %s; to cancel, run `gitswarm volume move %s --cancel`", hostname(view, found[0].Move.To), id.Shown())
-		}
-		if found[0].FailingOver() {
-			return found[0], fmt.Errorf("%w to node %s; `gitswarm volume ls` shows when that has finished", errFailingOver, hostname(view, found[0].Standby.Node))
-		}
 		return found[0], nil
 	}
 	return swarm.KeptVolume{}, fmt.Errorf("%d nodes have a volume with this name; select one with --node", len(found))
-}
-
-// uncalled refuses a volume that stacks call external.
-func (s *clusterState) uncalled(ctx context.Context, view *store.View, id swarm.VolumeID) error {
-	stacks, err := s.referencingStacks(ctx, view, id)
-	if err == nil && len(stacks) > 0 {
-		err = fmt.Errorf("the Compose files of %s reference it, in the current revision or the rollback target; remove it there first", strings.Join(stacks, ", "))
-	}
-	return err
-}
-
-// unnamed refuses a volume that its stack has, whether a task runs or not.
-func (s *clusterState) unnamed(ctx context.Context, view *store.View, id swarm.VolumeID) error {
-	name := swarm.ServiceID(id).Stack()
-	record, found := view.Stack(name)
-	if !found {
-		return nil
-	}
-	for _, content := range []swarm.Digest{record.Accepted.Content, record.Healthy.Content} {
-		stack, err := s.content(ctx, content)
-		if err != nil {
-			return err
-		}
-		if stack != nil && slices.ContainsFunc(stack.Volumes, func(v swarm.Volume) bool { return swarm.NewVolumeID(name, v.Name) == id }) {
-			return fmt.Errorf("the Compose file of stack %s references it, in the current revision or the rollback target; remove it there first", name)
-		}
-	}
-	return nil
 }
 
 // userOf names a live task that mounts the volume, or "".

@@ -39,7 +39,7 @@ func (s *Server) downloadBackup(ctx context.Context, in *struct {
 	if !ok {
 		return nil, errNoBackups
 	}
-	backup, content, err := backups.OpenBackup(ctx, swarm.NewExternalVolumeID(in.Volume), in.Backup)
+	backup, content, err := backups.OpenBackup(ctx, s.volumeID(in.Volume), in.Backup)
 	if err != nil {
 		return nil, NotFound(err.Error(), "")
 	}

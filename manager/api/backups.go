@@ -54,7 +54,7 @@ func (s *Server) listBackups(ctx context.Context, in *struct {
 }) (*body[[]Backup], error) {
 	snap, backups := s.snapshot(ctx), []Backup{}
 	for _, backup := range snap.Backups {
-		if in.Volume == "" || swarm.NewExternalVolumeID(in.Volume) == backup.Volume {
+		if in.Volume == "" || s.volumeID(in.Volume) == backup.Volume {
 			backups = append(backups, status.BackupOf(snap.Snapshot, backup))
 		}
 	}
@@ -65,7 +65,7 @@ func (s *Server) backUpVolume(ctx context.Context, in *struct{ Body volumeBackup
 	if s.Backups == nil {
 		return nil, errNoBackups
 	}
-	backup, err := s.Backups.Begin(ctx, swarm.NewExternalVolumeID(in.Body.Volume), access.By(ctx))
+	backup, err := s.Backups.Begin(ctx, s.volumeID(in.Body.Volume), access.By(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func (s *Server) cancelBackup(ctx context.Context, in *struct{ Body volumeBackup
 	if !ok {
 		return nil, errNoBackups
 	}
-	backup, err := canceler.CancelBackup(ctx, swarm.NewExternalVolumeID(in.Body.Volume), access.By(ctx))
+	backup, err := canceler.CancelBackup(ctx, s.volumeID(in.Body.Volume), access.By(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func (s *Server) removeBackup(ctx context.Context, in *struct{ Body removeBackup
 	if s.Backups == nil {
 		return nil, errNoBackups
 	}
-	if err := s.Backups.RemoveBackup(ctx, swarm.NewExternalVolumeID(in.Body.Volume), in.Body.Backup, access.By(ctx)); err != nil {
+	if err := s.Backups.RemoveBackup(ctx, s.volumeID(in.Body.Volume), in.Body.Backup, access.By(ctx)); err != nil {
 		return nil, err
 	}
 	return answer(Done{Text: fmt.Sprintf("deleted backup %s of volume %s", in.Body.Backup, in.Body.Volume)})

@@ -27,7 +27,7 @@ func (s *Server) verifyBackup(ctx context.Context, in *struct{ Body verifyBackup
 	if !ok {
 		return nil, errNoBackups
 	}
-	drill, err := verifier.Verify(ctx, swarm.NewExternalVolumeID(in.Body.Volume), in.Body.Backup, access.By(ctx))
+	drill, err := verifier.Verify(ctx, s.volumeID(in.Body.Volume), in.Body.Backup, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}

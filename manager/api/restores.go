@@ -74,10 +74,10 @@ func (s *Server) listRestores(ctx context.Context, in *struct {
 
 func (s *Server) restoreRequest(in volumeRestoreBody) (control.RestoreRequest, error) {
 	request := control.RestoreRequest{
-		Volume: swarm.NewExternalVolumeID(in.Volume), Backup: in.Backup, SkipVerify: in.SkipVerify, AllowPreview: in.AllowPreview,
+		Volume: s.volumeID(in.Volume), Backup: in.Backup, SkipVerify: in.SkipVerify, AllowPreview: in.AllowPreview,
 	}
 	if in.From != "" {
-		request.From = swarm.NewExternalVolumeID(in.From)
+		request.From = s.volumeID(in.From)
 	}
 	if in.Node == "" {
 		return request, nil
@@ -141,7 +141,7 @@ func (s *Server) cancelRestore(ctx context.Context, in *struct{ Body volumeBacku
 	if !ok {
 		return nil, errNoBackups
 	}
-	if err := backups.CancelRestore(ctx, swarm.NewExternalVolumeID(in.Body.Volume), access.By(ctx)); err != nil {
+	if err := backups.CancelRestore(ctx, s.volumeID(in.Body.Volume), access.By(ctx)); err != nil {
 		return nil, err
 	}
 	return answer(Done{Text: "canceled the restore of volume " + in.Body.Volume})

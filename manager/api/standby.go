@@ -42,7 +42,7 @@ func (s *Server) syncVolume(ctx context.Context, in *struct{ Body volumeBody }) 
 		return nil, err
 	}
 	text := fmt.Sprintf("synced volume %s to %s: sent %s, paused for %s",
-		volume.ID.Shown(), s.hostname(standby.Node), bytesize.Text(standby.Sent), standby.Pause.Round(time.Millisecond))
+		s.volumeName(volume.ID), s.hostname(standby.Node), bytesize.Text(standby.Sent), standby.Pause.Round(time.Millisecond))
 	if standby.Relayed {
 		text += "\nthe data went through the managers, because neither node can reach the other on port 23772/tcp"
 	}
@@ -76,7 +76,7 @@ func (s *Server) failOverVolume(ctx context.Context, in *struct{ Body failoverBo
 	if !plan.Switchover {
 		var ids []swarm.VolumeID
 		for _, name := range plan.Volumes {
-			ids = append(ids, swarm.NewExternalVolumeID(name))
+			ids = append(ids, s.volumeID(name))
 		}
 		plan.Warnings = append(plan.Warnings, s.snapshot(ctx).FailoverWarnings(ids, plan.Taken)...)
 	}
@@ -93,12 +93,12 @@ func (s *Server) removeCopy(ctx context.Context, request volumeBody) (text strin
 	if err != nil {
 		return "", nil //nolint:nilerr // the caller reports that the volume was not found
 	}
-	id := swarm.NewExternalVolumeID(request.Volume)
+	id := s.volumeID(request.Volume)
 	what, err := keeper.RemoveCopy(ctx, id, node.ID, access.By(ctx))
 	if err != nil || what == "" {
 		return "", err
 	}
-	text = fmt.Sprintf("removed %s of volume %s from %s", what, id.Shown(), s.hostname(node.ID))
+	text = fmt.Sprintf("removed %s of volume %s from %s", what, s.volumeName(id), s.hostname(node.ID))
 	if _, stray := node.Description.Volumes.Find(id); !stray {
 		text += "; a new copy is made unless you remove the service's standby policy"
 	}

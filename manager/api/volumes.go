@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -68,9 +69,9 @@ func (s *Server) createVolume(ctx context.Context, in *struct{ Body newVolumeBod
 		return nil, err
 	}
 	if created.Mount != nil {
-		return answer(Done{Text: fmt.Sprintf("created volume %s, backed by %s on each node that mounts it", created.ID.Shown(), created.Mount.Source)})
+		return answer(Done{Text: fmt.Sprintf("created volume %s, backed by %s on each node that mounts it", s.volumeName(created.ID), created.Mount.Source)})
 	}
-	return answer(Done{Text: fmt.Sprintf("created volume %s on %s", created.ID.Shown(), s.hostname(created.Node))})
+	return answer(Done{Text: fmt.Sprintf("created volume %s on %s", s.volumeName(created.ID), s.hostname(created.Node))})
 }
 
 type moveBody struct {
@@ -96,13 +97,13 @@ func (s *Server) moveVolume(ctx context.Context, in *struct{ Body moveBody }) (*
 			return nil, err
 		}
 	}
-	moved, err := volumes.MoveVolume(ctx, swarm.NewExternalVolumeID(in.Body.Volume), from.ID, to.ID, access.By(ctx))
+	moved, err := volumes.MoveVolume(ctx, s.volumeID(in.Body.Volume), from.ID, to.ID, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}
 	names := make([]string, len(moved))
 	for i, id := range moved {
-		names[i] = id.Shown()
+		names[i] = s.volumeName(id)
 	}
 	text := "volume " + names[0] + " is"
 	if len(names) > 1 {
@@ -116,8 +117,11 @@ func (s *Server) stopMove(ctx context.Context, in *struct{ Body volumeBody }) (*
 	if !ok {
 		return nil, errCannotMove
 	}
-	id, services := swarm.NewExternalVolumeID(in.Body.Volume), "are restarting"
-	if slices.ContainsFunc(s.View().Volumes(), func(v swarm.KeptVolume) bool { return v.ID == id && v.Precopying() }) {
+	id, services := s.volumeID(in.Body.Volume), "are restarting"
+	if slices.ContainsFunc(s.View().Volumes(), func(v swarm.KeptVolume) bool {
+		hold := ownership.HoldOn(v, nil)
+		return v.ID == id && hold.Operation == ownership.Move && !hold.Exclusive
+	}) {
 		services = "keep running"
 	}
 	if err := volumes.StopMove(ctx, id, access.By(ctx)); err != nil {
@@ -128,11 +132,7 @@ func (s *Server) stopMove(ctx context.Context, in *struct{ Body volumeBody }) (*
 
 func (s *Server) listVolumes(ctx context.Context, _ *none) (*body[[]Volume], error) {
 	snap := s.snapshot(ctx)
-	volumes := []Volume{}
-	for _, volume := range s.View().Volumes() {
-		volumes = append(volumes, snap.VolumeOf(volume))
-	}
-	return answer(append(volumes, snap.UnrecordedVolumes()...))
+	return answer(append(snap.VolumesOf(), snap.UnrecordedVolumes()...))
 }
 
 // volumeAdopter is an optional extension of Volumes. It turns untracked files on a node into a
@@ -163,7 +163,7 @@ func (s *Server) adoptVolume(ctx context.Context, in *struct{ Body adoptBody }) 
 	if err != nil {
 		return nil, err
 	}
-	previous, err := volumes.AdoptVolume(ctx, swarm.NewExternalVolumeID(in.Body.Volume), node.ID, access.By(ctx))
+	previous, err := volumes.AdoptVolume(ctx, s.volumeID(in.Body.Volume), node.ID, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -186,9 +186,9 @@ func (s *Server) releaseVolume(ctx context.Context, in *struct{ Body volumeBody 
 	}
 	if hasOldCopy {
 		return answer(Done{Text: fmt.Sprintf("volume %s reverted to its old copy on %s, from %s ago when it moved to %s; release it again to start with an empty volume",
-			volume.ID.Shown(), s.hostname(old.Node), Ago(view.Now().Sub(old.Move.Ended)), s.hostname(volume.Node))})
+			s.volumeName(volume.ID), s.hostname(old.Node), Ago(view.Now().Sub(old.Move.Ended)), s.hostname(volume.Node))})
 	}
-	text := fmt.Sprintf("released volume %s: its replicas may start on another node with an EMPTY volume", volume.ID.Shown())
+	text := fmt.Sprintf("released volume %s: its replicas may start on another node with an EMPTY volume", s.volumeName(volume.ID))
 	if s.isMember(volume.Node) {
 		text += fmt.Sprintf("; %s keeps the old data for one day in volumes/.aside under its data directory", s.hostname(volume.Node))
 	}
@@ -207,8 +207,23 @@ func (s *Server) removeVolume(ctx context.Context, in *struct{ Body volumeBody }
 	if err := s.Volumes.RemoveVolume(ctx, volume.ID, volume.Node, access.By(ctx)); err != nil {
 		return nil, err
 	}
-	return answer(Done{Text: fmt.Sprintf("removed volume %s from %s", volume.ID.Shown(), s.hostname(volume.Node))})
+	return answer(Done{Text: fmt.Sprintf("removed volume %s from %s", s.volumeName(volume.ID), s.hostname(volume.Node))})
 }
+
+// volumeNames returns the names of transferred volumes. View, which is released, cannot gain a method.
+func volumeNames(view View) ownership.Names {
+	if records, ok := view.(interface{ VolumeNames() []swarm.VolumeName }); ok {
+		return records.VolumeNames()
+	}
+	return nil
+}
+
+// volumeID returns the volume that a request names. A former name works too.
+func (s *Server) volumeID(name string) swarm.VolumeID {
+	return volumeNames(s.View()).Resolve(swarm.NewExternalVolumeID(name))
+}
+
+func (s *Server) volumeName(id swarm.VolumeID) string { return volumeNames(s.View()).Of(id).Shown() }
 
 // isMember reports whether a node is still in the cluster.
 func (s *Server) isMember(id swarm.NodeID) bool {
@@ -219,11 +234,11 @@ func (s *Server) isMember(id swarm.NodeID) bool {
 // optional exclude function rules out copies.
 func (s *Server) volume(request volumeBody, exclude func(swarm.KeptVolume) bool) (swarm.KeptVolume, error) {
 	view := s.View()
-	snap := Snapshot{Nodes: view.Nodes()}
+	id, snap := s.volumeID(request.Volume), Snapshot{Nodes: view.Nodes()}
 	var found []swarm.KeptVolume
 	for _, volume := range view.Volumes() {
 		onNode := request.Node == "" || request.Node == string(volume.Node) || request.Node == snap.Hostname(volume.Node)
-		if (string(volume.ID) == request.Volume || volume.ID.Shown() == request.Volume) && onNode {
+		if volume.ID == id && onNode {
 			found = append(found, volume)
 		}
 	}

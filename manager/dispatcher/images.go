@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -79,10 +80,10 @@ func storedImages(view *store.View, node swarm.NodeID) (needed []swarm.NeededIma
 // stacksWithCopiesOn returns the stacks that may start on a node after a failover or a move.
 func stacksWithCopiesOn(view *store.View, node swarm.NodeID) (stacks []swarm.StackName) {
 	for _, v := range view.Volumes() {
-		if !v.Current() || v.Standby.Node != node && v.Standby.Next != node && (!v.Moving() || v.Move.To != node) {
+		if !v.Current() || !ownership.NeedsCopyOn(v, node) {
 			continue
 		}
-		stacks = append(stacks, swarm.ServiceID(v.ID).Stack())
+		stacks = append(stacks, view.VolumeOwner(v.ID))
 		if v.Asked { // any stack may mount an external volume
 			for _, task := range view.TasksOn(v.Node) {
 				stacks = append(stacks, task.Service.Stack())

@@ -82,8 +82,8 @@ func (d *Dispatcher) mayWrite(ctx context.Context, view *store.View, task swarm.
 	}
 	names := d.read(ctx, task.Spec).written
 	for _, name := range names {
-		id := swarm.NewVolumeID(task.Service.Stack(), name)
-		records := slices.DeleteFunc(view.VolumesOf(swarm.ServiceID(id).Stack()), func(v swarm.KeptVolume) bool { return v.ID != id })
+		id := swarm.NewVolumeID(task.ID.VolumeStack(task.Service), name)
+		records := view.CopiesOf(id)
 		live := slices.IndexFunc(records, func(v swarm.KeptVolume) bool { return v.Node == task.Node && v.Current() })
 		if live < 0 || slices.ContainsFunc(records, func(old swarm.KeptVolume) bool { return d.mayBeWritten(old, records[live]) }) {
 			return false

@@ -26,7 +26,7 @@ func (n *Notifier) addDataChecks(ctx context.Context, view *store.View, contents
 	}
 	snap := status.Snapshot{
 		Now: to.Now, Stacks: to.Stacks, Nodes: to.Nodes, NextRun: cron.NextBehind(n.Store.Behind()),
-		Volumes: view.Volumes(), Backups: view.Backups(), Restores: view.Restores(),
+		Volumes: view.Volumes(), VolumeNames: view.VolumeNames(), Backups: view.Backups(), Restores: view.Restores(),
 		BackupTargets: view.BackupTargets(), StateBackups: view.StateBackups(), Images: view.ClusterImages(),
 		Content: func(digest swarm.Digest) (*swarm.Stack, bool) {
 			stack, err := contents(ctx, digest)

@@ -89,11 +89,10 @@ func RolloutPending(record swarm.StackRecord) bool {
 
 // missingVolumes reports external volumes that services mount but that do not exist.
 func (p *Placer) missingVolumes(view *store.View, stackView reconciler.View) []string {
-	own := string(stackView.Record.Name) + "/"
 	var found []string
 	for _, service := range stackView.Accepted.Services {
 		for _, id := range MountedVolumes(stackView.Record.Name, service) {
-			if kept, _ := VolumesNamed(view, id); len(kept) > 0 || strings.HasPrefix(string(id), own) {
+			if kept, _ := VolumesNamed(view, id); len(kept) > 0 || ownsVolume(stackView, id) {
 				continue
 			}
 			if owner, _ := claims.Owner(p.accepted(view), claims.VolumeName, strings.Replace(string(id), "/", "_", 1)); owner != nil {

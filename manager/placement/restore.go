@@ -63,10 +63,8 @@ func withRestoredVolume(w *scheduler.Wanted, view *store.View, stackView reconci
 
 // restoringOn returns the node to which a restore in progress takes a volume, or "".
 func restoringOn(view *store.View, id swarm.VolumeID) swarm.NodeID {
-	for _, r := range view.Restores() {
-		if r.Volume == id && !r.Staging.Drill && r.Phase <= swarm.RestoreSwitching {
-			return r.To
-		}
+	if r, restoring := view.Restoring(id); restoring && r.Phase <= swarm.RestoreSwitching {
+		return r.To
 	}
 	return ""
 }

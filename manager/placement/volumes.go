@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -12,22 +13,16 @@ import (
 
 // MountedVolumes returns the named volumes that a service mounts.
 func MountedVolumes(stack swarm.StackName, service swarm.Service) []swarm.VolumeID {
-	var ids []swarm.VolumeID
-	for _, mount := range service.Task.Mounts {
-		if mount.Kind == swarm.MountVolume && mount.Source != "" {
-			ids = append(ids, swarm.NewVolumeID(stack, mount.Source))
-		}
-	}
-	return ids
+	return ownership.Mounted(stack, service.Task)
 }
 
 // VolumesNamed returns all copies of the volume with the given ID. The first result lists the
 // active copies. The second lists copies that were released or moved away but are still on their
 // node's disk.
 func VolumesNamed(view *store.View, id swarm.VolumeID) (kept, dropped []swarm.KeptVolume) {
-	for _, volume := range view.VolumesOf(swarm.ServiceID(id).Stack()) {
+	for _, volume := range view.CopiesOf(id) {
 		switch {
-		case volume.ID != id || volume.Mount != nil:
+		case volume.Mount != nil:
 		case volume.Dropped.IsZero() && !volume.Moved():
 			kept = append(kept, volume)
 		default:
@@ -114,7 +109,7 @@ func originals(stackView reconciler.View, id swarm.VolumeID, kept []swarm.KeptVo
 
 // isShared reports whether services other than service can mount the volume.
 func isShared(stackView reconciler.View, service swarm.Service, id swarm.VolumeID) bool {
-	if swarm.ServiceID(id).Stack() != stackView.Record.Name {
+	if !ownsVolume(stackView, id) {
 		return true
 	}
 	for _, stack := range stacksOf(stackView) {
@@ -125,6 +120,11 @@ func isShared(stackView reconciler.View, service swarm.Service, id swarm.VolumeI
 		}
 	}
 	return false
+}
+
+// ownsVolume reports whether a volume is the stack's own, and not an external one.
+func ownsVolume(stackView reconciler.View, id swarm.VolumeID) bool {
+	return swarm.ServiceID(id).Stack() == stackView.Record.Name || ownership.Owns(stackView.Accepted, id) || ownership.Owns(stackView.Healthy, id)
 }
 
 // seedNode returns the node on which a new volume must be created, or "" if any node will do. A

@@ -36,7 +36,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 		kept, dropped := VolumesNamed(view, id)
 		w.Dropped = append(w.Dropped, dropped...)
 		if service.Mode.PerNode() {
-			if slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == task.Node && v.Held }) {
+			if slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == task.Node && view.HoldOn(v).Exclusive }) {
 				w.Blocked = "volume " + id.Shown() + " is being backed up or restored"
 			}
 			blockUntilRecovered(&w, view, id)

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"slices"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -38,7 +39,7 @@ func (s *search) drained() string {
 		available := slices.ContainsFunc(s.wanted.Volumes, func(other swarm.KeptVolume) bool {
 			return other.ID == volume.ID && !s.isDrained(other.Node)
 		})
-		if !available && !volume.Moving() {
+		if !available && ownership.HoldOn(volume, nil).Operation != ownership.Move {
 			name := nodeName(s.cluster.usage[volume.Node].node)
 			return "volume " + string(volume.ID) + " is on " + name + ", which is drained. Run `gitswarm node activate " + name + "`, or move the volume"
 		}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -113,13 +114,13 @@ func (d demand) volumeElsewhere(r *nodeUsage) refusal {
 		return reason("an old copy of volume " + string(d.Dropped[at].ID) + " is still being removed")
 	}
 	for _, volume := range d.Volumes {
-		if volume.FailingOver() {
-			return reason("volume " + string(volume.ID) + " is failing over to node " + string(volume.Standby.Node) + ", so it is unavailable")
-		}
-		if volume.Moving() && !volume.Precopying() {
-			return reason("volume " + string(volume.ID) + " is moving to node " + string(volume.Move.To) + ", so it is unavailable")
-		}
-		if volume.Held {
+		switch hold := ownership.HoldOn(volume, nil); {
+		case !hold.Exclusive:
+		case hold.Operation == ownership.Failover:
+			return reason("volume " + string(volume.ID) + " is failing over to node " + string(hold.To) + ", so it is unavailable")
+		case hold.Operation == ownership.Move:
+			return reason("volume " + string(volume.ID) + " is moving to node " + string(hold.To) + ", so it is unavailable")
+		default:
 			return reason("volume " + string(volume.ID) + " is being backed up or restored, so it is unavailable")
 		}
 		same := func(v swarm.KeptVolume) bool { return v.ID == volume.ID && here(v) }

@@ -57,7 +57,7 @@ type Drill struct {
 // BackupOf returns the API view of a volume backup.
 func BackupOf(s Snapshot, b swarm.Backup) Backup {
 	view := Backup{
-		Volume: b.Volume.Shown(), ID: b.ID, Service: string(b.Service), Node: string(b.Node), Hostname: s.Hostname(b.Node),
+		Volume: s.shown(b.Volume), ID: b.ID, Service: string(b.Service), Node: string(b.Node), Hostname: s.Hostname(b.Node),
 		Began: b.Began, Ended: optionalTime(b.Ended), Size: b.Size, Digest: string(b.Digest), By: b.By, Problem: b.Problem,
 		UID: b.Stamp.UID, Generation: b.Stamp.Generation,
 		Type: string(b.Type), Files: b.Files, Failure: string(b.Failure),

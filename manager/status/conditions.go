@@ -34,8 +34,8 @@ func (s Snapshot) Conditions() []Condition {
 		if volume.Fault == "" || volume.Moved() {
 			continue
 		}
-		for _, id := range s.externalUsers(volume.ID) {
-			found = append(found, Condition{swarm.ServiceID(id), "volume_" + string(volume.Fault)})
+		for _, id := range s.references().Services(volume.ID) {
+			found = append(found, Condition{id, "volume_" + string(volume.Fault)})
 		}
 	}
 	production := make(map[swarm.StackName]bool, len(s.Stacks))

@@ -94,7 +94,7 @@ func (s Snapshot) dataProblems() []Problem {
 		if !c.failing() || c.Kind == CheckBackupSchedule && checks[i-1].failing() {
 			continue
 		}
-		problem := Problem{Kind: "FAIL", Subject: cmp.Or(c.Image, c.Volume.Shown(), string(c.Stack)), Text: c.Text, Command: c.Command}
+		problem := Problem{Kind: "FAIL", Subject: cmp.Or(c.Image, s.shown(c.Volume), string(c.Stack)), Text: c.Text, Command: c.Command}
 		switch c.Event {
 		case swarm.NewsRestoring:
 			problem.Kind = "WAIT"
@@ -145,17 +145,17 @@ func (p *protected) checkRestore() DataCheck {
 		return DataCheck{Event: swarm.NewsHealthy, Silent: r.Phase != swarm.RestoreDone}
 	case r.Phase == swarm.RestoreFailed:
 		return DataCheck{
-			Event: swarm.NewsRestoreFailed, Instance: r.ID, Cause: r.Problem, Command: "gitswarm volume backups " + p.id.Shown(),
+			Event: swarm.NewsRestoreFailed, Instance: r.ID, Cause: r.Problem, Command: "gitswarm volume backups " + p.shown(p.id),
 			Text: fmt.Sprintf("the restore of backup %s failed %s ago", r.Backup, p.age(r.Since)),
 		}
 	}
 	c := DataCheck{
-		Event: swarm.NewsRestoring, Instance: r.ID, Command: "gitswarm volume inspect " + p.id.Shown(),
+		Event: swarm.NewsRestoring, Instance: r.ID, Command: "gitswarm volume inspect " + p.shown(p.id),
 		Text: fmt.Sprintf("being restored from backup %s, for %s so far: %s", r.Backup, p.age(cmp.Or(r.Staging.Began, r.Since)), r.Phase.Describe()),
 	}
 	if r.Phase == swarm.RestoreSwitching && !p.there(r.To) { // this phase waits for its node without a limit
 		c.Cause = "waiting for " + p.describeLost(r.To) + "; to fail over or to restore on another node, cancel the restore"
-		c.Command = "gitswarm volume restore " + p.id.Shown() + " --cancel"
+		c.Command = "gitswarm volume restore " + p.shown(p.id) + " --cancel"
 	}
 	return c
 }

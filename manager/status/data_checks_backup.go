@@ -45,7 +45,7 @@ func (p *protected) checkPolicies(check func(series) DataCheck) (result DataChec
 		}
 		c := check(series{service.Name, *service.Backup, backups})
 		if c.failing() {
-			c.Command = cmp.Or(c.Command, "gitswarm volume backups "+p.id.Shown())
+			c.Command = cmp.Or(c.Command, "gitswarm volume backups "+p.shown(p.id))
 			return c
 		}
 		if result.Event == "" {
@@ -87,7 +87,7 @@ func (p *protected) checkSchedule(of series) DataCheck {
 	good, exists := newestWhere(of.backups, func(b swarm.Backup) bool { return b.Good() && !p.imported(b) })
 	running, isRunning := newestWhere(of.backups, func(b swarm.Backup) bool { return b.Ended.IsZero() })
 	stuck := DataCheck{
-		Event: swarm.NewsBackupOverdue, Command: "gitswarm volume backup " + p.id.Shown() + " --cancel",
+		Event: swarm.NewsBackupOverdue, Command: "gitswarm volume backup " + p.shown(p.id) + " --cancel",
 		Text: fmt.Sprintf("backup is overdue: %s has been running for %s (%s)", running.ID, p.age(running.Began), p.describeNewest(of.backups)),
 	}
 	if isRunning && exists && p.Now.Sub(running.Began) > max(slowBackup, 3*good.Ended.Sub(good.Began)) {
@@ -118,7 +118,7 @@ func (p *protected) checkSchedule(of series) DataCheck {
 		}
 	}
 	return DataCheck{
-		Event: swarm.NewsBackupOverdue, Command: "gitswarm volume backup " + p.id.Shown(),
+		Event: swarm.NewsBackupOverdue, Command: "gitswarm volume backup " + p.shown(p.id),
 		Text: fmt.Sprintf("backup is overdue (schedule %q; %s)", of.policy.Schedule, p.describeNewest(of.backups)),
 	}
 }
@@ -184,7 +184,7 @@ func (s Snapshot) hasTarget(name string) bool {
 func (p *protected) checkLocation(of series) DataCheck {
 	b, ok := newestWhere(of.backups, swarm.Backup.Good)
 	node := p.Hostname(b.Node)
-	c := DataCheck{Event: swarm.NewsBackupAtRisk, Command: "gitswarm volume backup " + p.id.Shown()}
+	c := DataCheck{Event: swarm.NewsBackupAtRisk, Command: "gitswarm volume backup " + p.shown(p.id)}
 	switch {
 	case !ok:
 		return DataCheck{}
@@ -228,7 +228,7 @@ func lastDrilled(backups []swarm.Backup, matches func(swarm.Drill) bool) (last s
 // does not take place.
 func (p *protected) checkDrill(of series) DataCheck {
 	last, drilled := lastDrilled(of.backups, func(swarm.Drill) bool { return true })
-	verify := "gitswarm volume backups verify " + p.id.Shown()
+	verify := "gitswarm volume backups verify " + p.shown(p.id)
 	if last.Drill.Failed() {
 		return DataCheck{
 			Event: swarm.NewsDrillFailed, Cause: last.Drill.Problem, Command: verify,

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -23,7 +24,7 @@ func (p *protected) checkStandby() DataCheck {
 	}
 	standby, service := v.Standby, p.standbyOf[0]
 	policy := cmp.Or(standby.Policy, *service.Standby)
-	c := DataCheck{Event: swarm.NewsStandbyStale, Cause: standby.Problem, Command: "gitswarm volume sync " + p.id.Shown()}
+	c := DataCheck{Event: swarm.NewsStandbyStale, Cause: standby.Problem, Command: "gitswarm volume sync " + p.shown(p.id)}
 	if !standby.Usable() {
 		since := latest(v.Created, v.Failover.At, p.configuredSince(service.Name, func(s swarm.Service) bool { return s.Standby != nil }))
 		if standby.Problem == "" && p.Now.Sub(since) < firstSyncGrace {
@@ -42,10 +43,10 @@ func (p *protected) checkStandby() DataCheck {
 	switch {
 	case !p.there(standby.Node):
 		c.Text, c.Command = "the standby copy is on "+p.describeLost(standby.Node), "gitswarm node ls"
-	case v.Moving() && age > policy.Interval+standbyGrace:
+	case p.holdOn(v).Operation == ownership.Move && age > policy.Interval+standbyGrace:
 		c.Text, c.Command = c.Text+"; syncs wait for the move to "+p.Hostname(v.Move.To), "gitswarm volume ls"
 		if slices.ContainsFunc(p.backups, func(b swarm.Backup) bool { return b.Ended.IsZero() }) {
-			c.Text, c.Command = c.Text+", which waits for a running backup", "gitswarm volume backup "+p.id.Shown()+" --cancel"
+			c.Text, c.Command = c.Text+", which waits for a running backup", "gitswarm volume backup "+p.shown(p.id)+" --cancel"
 		}
 	case policy.MaxDataLoss > 0 && age > max(policy.MaxDataLoss, policy.Interval+standbyGrace):
 		c.Text, c.NotBefore = c.Text+", too old for automatic failover", time.Time{}
@@ -70,7 +71,7 @@ func (p *protected) checkFailover() DataCheck {
 		how = "at the request of " + f.By
 	}
 	return DataCheck{
-		Event: swarm.NewsFailover, Instance: f.At.UTC().Format(time.RFC3339), Command: "gitswarm volume inspect " + p.id.Shown(),
+		Event: swarm.NewsFailover, Instance: f.At.UTC().Format(time.RFC3339), Command: "gitswarm volume inspect " + p.shown(p.id),
 		Text: fmt.Sprintf("failed over from %s to %s %s ago %s; up to %s of writes were lost",
 			p.Hostname(f.From), p.Hostname(f.To), p.age(f.At), how, atMost(f.Loss)),
 	}

@@ -104,11 +104,10 @@ func (s Snapshot) rejectionProblems() []Problem {
 // pinnedElsewhere reports whether a service has volumes and all of them are on nodes other than the
 // given one.
 func (s Snapshot) pinnedElsewhere(service swarm.ServiceID, node swarm.NodeID) (pinned bool) {
+	record, _ := s.Record(service.Stack())
+	references := Snapshot{Stacks: []swarm.StackRecord{record}, Content: s.Content}.references()
 	for _, volume := range s.Volumes {
-		if !volume.Current() || volume.Node == "" || swarm.ServiceID(volume.ID).Stack() != service.Stack() {
-			continue
-		}
-		if services, _ := s.mountedBy(volume.ID); slices.Contains(services, service.Name()) {
+		if volume.Current() && volume.Node != "" && slices.Contains(references.Services(volume.ID), service) {
 			if volume.Node == node {
 				return false
 			}

@@ -46,7 +46,7 @@ func (s Snapshot) onlyPlannedStops(r swarm.StackRecord, stack Stack) bool {
 func (s Snapshot) stoppedOnPurpose(r swarm.StackRecord, service swarm.Service) bool {
 	ids := namedVolumes(r.Name, service, false)
 	locked := slices.ContainsFunc(s.Volumes, func(v swarm.KeptVolume) bool {
-		return slices.Contains(ids, v.ID) && (v.Held || v.Moving() && !v.Precopying())
+		return slices.Contains(ids, v.ID) && s.holdOn(v).Exclusive
 	})
 	limit := maxPlannedStop
 	if service.Backup != nil {

@@ -114,7 +114,7 @@ func (s Snapshot) currentVolume(id swarm.VolumeID) (current swarm.KeptVolume) {
 
 // isPerNode reports whether a global service of the volume's stack mounts it.
 func (s Snapshot) isPerNode(id swarm.VolumeID) bool {
-	r, _ := s.Record(swarm.ServiceID(id).Stack())
+	r, _ := s.Record(s.owner(id))
 	content, _ := s.ContentOf(Target(r))
 	return content != nil && slices.ContainsFunc(content.Services, func(service swarm.Service) bool {
 		return service.Mode.PerNode() && slices.Contains(namedVolumes(r.Name, service, false), id)
@@ -151,7 +151,7 @@ func (s Snapshot) ProtectionOf(r swarm.StackRecord) []Protection {
 
 func (p *protected) view() Protection {
 	view := Protection{
-		Volume: p.id.Shown(), WantsBackup: len(p.backedUpBy) > 0, WantsStandby: len(p.standbyOf) > 0,
+		Volume: p.shown(p.id), WantsBackup: len(p.backedUpBy) > 0, WantsStandby: len(p.standbyOf) > 0,
 		Backup:  p.backupCopy(p.backups, p.usable),
 		Offsite: p.backupCopy(p.backups, func(b swarm.Backup) bool { return p.usable(b) && b.Offsite.Stored() }),
 		Standby: p.standbyCopy(p.volume),
@@ -197,11 +197,11 @@ func (s Snapshot) standbyCopy(v swarm.KeptVolume) *Copy {
 // it, or nil.
 func (s Snapshot) protectionOfVolume(id swarm.VolumeID, shared bool) *Protection {
 	for i := range s.Stacks {
-		if !shared && s.Stacks[i].Name != swarm.ServiceID(id).Stack() {
+		if !shared && s.Stacks[i].Name != s.owner(id) {
 			continue
 		}
 		for _, view := range s.ProtectionOf(s.Stacks[i]) {
-			if view.Volume == id.Shown() {
+			if view.Volume == s.shown(id) {
 				return &view
 			}
 		}

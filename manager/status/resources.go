@@ -81,7 +81,7 @@ func (s Snapshot) volumeResource(stack swarm.StackName, mount swarm.Mount, servi
 		return Resource{}, false
 	}
 	id := swarm.NewVolumeID(stack, mount.Source)
-	resource = Resource{ID: "volume:" + id.Shown(), Kind: "volume", Name: id.Shown(), Runtime: RuntimeUnknown}
+	resource = Resource{ID: "volume:" + s.shown(id), Kind: "volume", Name: s.shown(id), Runtime: RuntimeUnknown}
 	volume := s.currentVolume(id)
 	resource.Detail = "on " + s.Hostname(volume.Node)
 	switch {

@@ -38,7 +38,7 @@ func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 	}
 	view := Restore{
 		Note:   note,
-		Volume: r.Volume.Shown(), ID: r.ID, Backup: r.Backup, Phase: r.Phase.String(), Since: r.Since,
+		Volume: s.shown(r.Volume), ID: r.ID, Backup: r.Backup, Phase: r.Phase.String(), Since: r.Since,
 		Node: s.Hostname(r.To), Problem: r.Problem, By: r.By,
 		Began: optionalTime(r.Staging.Began), Drill: r.Staging.Drill, Warning: r.Staging.Warning, Failure: string(r.Staging.Failure),
 	}
@@ -46,7 +46,7 @@ func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 		view.Step = r.Phase.Describe()
 	}
 	if r.Staging.Source != r.Volume {
-		view.Source = r.Staging.Source.Shown()
+		view.Source = s.shown(r.Staging.Source)
 	}
 	return view
 }

@@ -35,6 +35,8 @@ type Snapshot struct {
 
 	NextWindow func(*swarm.DeployRules) time.Time // zero while a deployment window is open; optional
 
+	VolumeNames []swarm.VolumeName // of volumes that were renamed or handed over
+
 	Restores      []swarm.Restore      // by volume and age, including drills
 	BackupTargets []swarm.BackupTarget // by name
 	StateBackups  []swarm.StateBackup  // by target

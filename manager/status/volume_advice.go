@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -24,16 +25,19 @@ type Option struct {
 // lostVolumeProblems reports volumes that are in use but on a node that is down or gone.
 func (s Snapshot) lostVolumeProblems() []Problem {
 	var found []Problem
+	var references *ownership.References // usually not needed
 	for _, v := range s.Volumes {
 		if !v.Current() || v.Node == "" || s.there(v.Node) || s.currentVolume(v.ID).Node != v.Node {
 			continue
 		}
-		restore, restored := s.lastRestore(v.ID)
-		if restored && !restore.Phase.Ended() || len(s.externalUsers(v.ID)) == 0 {
+		if references == nil {
+			references = s.references()
+		}
+		if _, restoring := ownership.Restoring(s.Restores, v.ID); restoring || len(references.Services(v.ID)) == 0 {
 			continue
 		}
-		problem := Problem{Kind: "DOWN", Subject: v.ID.Shown(), Text: "is on " + s.describeLost(v.Node)}
-		if v.FailingOver() {
+		problem := Problem{Kind: "DOWN", Subject: s.shown(v.ID), Text: "is on " + s.describeLost(v.Node)}
+		if s.holdOn(v).Operation == ownership.Failover {
 			problem.Kind = "WAIT"
 			problem.Text += fmt.Sprintf("; failing over to the standby copy on %s, which is %s old", s.Hostname(v.Standby.Node), s.age(v.Standby.Taken))
 			found = append(found, problem)
@@ -71,7 +75,7 @@ func (s Snapshot) adoptOptions(v swarm.KeptVolume) (options []Option) {
 		// Since distinguishes generations that got the same number after a cluster restore.
 		if s.there(other.Node) && disk.MovedTo == "" && disk.Stamp.Satisfies(v.Stamp) && !disk.Stamp.Since.Before(v.Stamp.Since) {
 			name := s.Hostname(other.Node)
-			command := "gitswarm volume adopt " + v.ID.Shown() + " --node " + name
+			command := "gitswarm volume adopt " + s.shown(v.ID) + " --node " + name
 			options = append(options, Option{"adopt", "Use the volume's files that were found on " + name, command})
 		}
 	}
@@ -120,7 +124,7 @@ func (s Snapshot) failoverOption(v swarm.KeptVolume) Option {
 	case standby.Policy.MaxDataLoss > 0 && v.Fault == "":
 		text += " (this happens automatically)"
 	}
-	return Option{"failover", text, "gitswarm volume failover " + v.ID.Shown()}
+	return Option{"failover", text, "gitswarm volume failover " + s.shown(v.ID)}
 }
 
 // restoreOption offers the newest usable backup.
@@ -130,7 +134,7 @@ func (s Snapshot) restoreOption(id swarm.VolumeID) Option {
 	if !ok {
 		if b, ok := newestWhere(backups, s.readable); ok { // a failed restore changes nothing
 			text := fmt.Sprintf("Try the backup on %s, which is %s old but failed its restore drill", s.backupLocation(b), s.age(b.Began))
-			return Option{"restore", text, "gitswarm volume restore " + id.Shown() + " --backup " + b.ID}
+			return Option{"restore", text, "gitswarm volume restore " + s.shown(id) + " --backup " + b.ID}
 		}
 		text := "A restore is not possible: there is no backup"
 		if b, ok := newestWhere(backups, swarm.Backup.Good); ok {
@@ -138,7 +142,7 @@ func (s Snapshot) restoreOption(id swarm.VolumeID) Option {
 		}
 		return Option{Kind: "restore", Text: text}
 	}
-	command := "gitswarm volume restore " + id.Shown()
+	command := "gitswarm volume restore " + s.shown(id)
 	// By default, the command takes a newer backup that failed its drill, and prefers the data from
 	// before the volume started empty.
 	if newest, _ := newestWhere(backups, s.readable); newest.ID != b.ID || s.hasBackupBeforeReset(b) {
@@ -157,7 +161,7 @@ func (s Snapshot) FailoverWarnings(volumes []swarm.VolumeID, taken time.Time) (w
 	for _, id := range volumes {
 		if b, ok := newestWhere(s.backupsOf(id), s.usable); ok && b.Began.After(taken) {
 			warnings = append(warnings, fmt.Sprintf("a backup of volume %s is %s newer than the standby copy; to lose fewer writes, run `%s` instead",
-				id.Shown(), Ago(b.Began.Sub(taken)), s.restoreOption(id).Command))
+				s.shown(id), Ago(b.Began.Sub(taken)), s.restoreOption(id).Command))
 		}
 	}
 	return warnings
@@ -171,20 +175,20 @@ func (s Snapshot) releaseOption(v swarm.KeptVolume) Option {
 			text += ", once that node is back"
 		}
 	}
-	return Option{"release", text, "gitswarm volume release " + v.ID.Shown()}
+	return Option{"release", text, "gitswarm volume release " + s.shown(v.ID)}
 }
 
 // RemovalWarnings lists the data that the cluster loses access to when a node is removed.
 func (s Snapshot) RemovalWarnings(node swarm.NodeID) []string {
 	var warnings []string
-	name := s.Hostname(node)
+	name, references := s.Hostname(node), s.references()
 	for _, v := range s.Volumes {
 		switch {
 		case !v.Current():
-		case v.Node == node && v.Orphan.IsZero():
-			warnings = append(warnings, fmt.Sprintf("volume %s was on %s; run `gitswarm status` for the ways to recover it", v.ID.Shown(), name))
+		case v.Node == node && (v.Orphan.IsZero() || len(references.To(v.ID)) > 0):
+			warnings = append(warnings, fmt.Sprintf("volume %s was on %s; run `gitswarm status` for the ways to recover it", s.shown(v.ID), name))
 		case v.Standby.Node == node:
-			warnings = append(warnings, fmt.Sprintf("the standby copy of volume %s was on %s; the volume cannot fail over until another node has one", v.ID.Shown(), name))
+			warnings = append(warnings, fmt.Sprintf("the standby copy of volume %s was on %s; the volume cannot fail over until another node has one", s.shown(v.ID), name))
 		}
 	}
 	onlyThere := func(b swarm.Backup) bool { return b.Node == node && !b.Offsite.Stored() }
@@ -195,11 +199,11 @@ func (s Snapshot) RemovalWarnings(node swarm.NodeID) []string {
 		if b, ok := newestWhere(backups, swarm.Backup.Good); !ok || !onlyThere(b) {
 			continue
 		}
-		text := fmt.Sprintf("the only backups of volume %s were on %s", id.Shown(), name)
+		text := fmt.Sprintf("the only backups of volume %s were on %s", s.shown(id), name)
 		if b, ok := newestWhere(backups, func(b swarm.Backup) bool { return s.usable(b) && !onlyThere(b) }); ok {
-			text = fmt.Sprintf("the newest backup of volume %s was only on %s, and the next one is %s old", id.Shown(), name, s.age(b.Began))
+			text = fmt.Sprintf("the newest backup of volume %s was only on %s, and the next one is %s old", s.shown(id), name, s.age(b.Began))
 		}
-		warnings = append(warnings, fmt.Sprintf("%s; run `gitswarm volume backup %s`", text, id.Shown()))
+		warnings = append(warnings, fmt.Sprintf("%s; run `gitswarm volume backup %s`", text, s.shown(id)))
 	}
 	return warnings
 }

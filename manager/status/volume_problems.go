@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -28,7 +29,7 @@ func (s Snapshot) volumeProblems() []Problem {
 // volumeRemedy returns the recovery options for a faulty volume and a suggested command that
 // deletes no data.
 func (s Snapshot) volumeRemedy(volume swarm.KeptVolume) (text, command string, advice *Advice) {
-	name := volume.ID.Shown()
+	name := s.shown(volume.ID)
 	disk, exists := s.volumeReport(volume.Node).Find(volume.ID)
 	lastResort := fmt.Sprintf("run `gitswarm volume release %s` to start with an EMPTY volume", name)
 	if exists {
@@ -82,8 +83,8 @@ func (s Snapshot) UnrecordedVolumes() []Volume {
 	recorded := make(map[copyKey]bool, len(s.Volumes))
 	for _, v := range s.Volumes {
 		recorded[copyKey{v.ID, v.Node}] = true
-		if v.Moving() {
-			recorded[copyKey{v.ID, v.Move.To}] = true
+		if hold := s.holdOn(v); hold.Operation == ownership.Move {
+			recorded[copyKey{v.ID, hold.To}] = true
 		}
 	}
 	var found []Volume
@@ -94,7 +95,7 @@ func (s Snapshot) UnrecordedVolumes() []Volume {
 		for _, disk := range node.Description.Volumes.Copies {
 			if disk.Stamp.UID != "" && !recorded[copyKey{disk.ID, node.ID}] {
 				found = append(found, Volume{
-					ID: disk.ID.Shown(), Node: string(node.ID), Hostname: s.Hostname(node.ID), Created: disk.Stamp.Created,
+					ID: s.shown(disk.ID), Node: string(node.ID), Hostname: s.Hostname(node.ID), Created: disk.Stamp.Created,
 					UID: disk.Stamp.UID, Generation: disk.Stamp.Generation, Unrecorded: true,
 				})
 			}

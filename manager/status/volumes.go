@@ -1,9 +1,11 @@
 package status
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -18,8 +20,10 @@ type Volume struct {
 	Removal  *time.Time `json:"removal,omitempty" doc:"when it will be removed"`
 	Dropped  *time.Time `json:"dropped,omitempty" doc:"when it was released or deleted; its node is removing it"`
 	Pins     []string   `json:"pins,omitempty" doc:"replicas that the volume pins to its node"`
-	Services []string   `json:"services,omitempty" doc:"services that mount the volume; listed as STACK/SERVICE if an operator created the volume"`
-	Unused   bool       `json:"unused,omitempty" doc:"no Compose file of its stack declares it, or it has moved to another node"`
+	Services []string   `json:"services,omitempty" doc:"services that mount the volume; listed as STACK/SERVICE if they belong to another stack"`
+	Unused   bool       `json:"unused,omitempty" doc:"no Compose file or container refers to it, or it has moved to another node"`
+
+	StoredAs string `json:"storedAs,omitempty" doc:"its first name, under which its files and backups are stored; present after a rename"`
 
 	Mounts string `json:"mounts,omitempty" doc:"backing network share or host directory; such a volume is not tied to a node"`
 
@@ -79,23 +83,43 @@ type VolumeMove struct {
 }
 
 // VolumeOf returns the API view of a volume, including the replicas pinned to its node.
-func (s Snapshot) VolumeOf(volume swarm.KeptVolume) Volume {
+func (s Snapshot) VolumeOf(volume swarm.KeptVolume) Volume { return s.volumeOf(volume, s.references()) }
+
+// VolumesOf returns the API views of all recorded volumes, sorted by name.
+func (s Snapshot) VolumesOf() []Volume {
+	views, references := []Volume{}, s.references()
+	for _, volume := range s.Volumes {
+		views = append(views, s.volumeOf(volume, references))
+	}
+	slices.SortStableFunc(views, func(a, b Volume) int {
+		return cmp.Compare(swarm.NewExternalVolumeID(a.ID), swarm.NewExternalVolumeID(b.ID))
+	})
+	return views
+}
+
+func (s Snapshot) volumeOf(volume swarm.KeptVolume, references *ownership.References) Volume {
 	view := Volume{
-		ID: volume.ID.Shown(), Node: string(volume.Node), Hostname: s.Hostname(volume.Node),
+		ID: s.shown(volume.ID), Node: string(volume.Node), Hostname: s.Hostname(volume.Node),
 		Created: volume.Created, Orphan: optionalTime(volume.Orphan), Dropped: optionalTime(volume.Dropped), Pins: s.pins(volume),
 		UID: volume.Stamp.UID, Generation: volume.Stamp.Generation, Fault: string(volume.Fault),
+		Unused: !volume.Asked && len(references.ToCopy(volume)) == 0,
 	}
-	if volume.Asked {
-		view.Services = s.externalUsers(volume.ID)
-	} else {
-		view.Services, view.Unused = s.mountedBy(volume.ID)
+	if view.ID != volume.ID.Shown() {
+		view.StoredAs = volume.ID.Shown()
+	}
+	for _, service := range references.Services(volume.ID) {
+		if service.Stack() == s.owner(volume.ID) && !volume.Asked {
+			view.Services = append(view.Services, service.Name())
+		} else {
+			view.Services = append(view.Services, string(service))
+		}
 	}
 	if volume.Mount != nil {
 		view.Mounts = volume.Mount.Source
 	}
-	if !volume.Orphan.IsZero() {
+	if !volume.Orphan.IsZero() && view.Unused {
 		view.Removal = optionalTime(volume.Orphan.Add(swarm.VolumeKept))
-		if kept := s.keyspace(swarm.ServiceID(volume.ID).Stack()); !kept.Deployed {
+		if kept := s.keyspace(s.owner(volume.ID)); !kept.Deployed {
 			view.Keys = kept.Keys
 		}
 	}
@@ -126,7 +150,7 @@ func (s Snapshot) standbyOf(volume swarm.KeptVolume) *StandbyCopy {
 	return &StandbyCopy{
 		Node: string(c.Node), Hostname: s.Hostname(c.Node), Taken: optionalTime(c.Taken), Usable: c.Usable() && s.there(c.Node),
 		Sent: c.Sent, Pause: c.Pause.Seconds(), Attempted: optionalTime(c.Attempted), Problem: c.Problem,
-		Outdated: volume.StandbyOutdated(), Waiting: c.Waiting, FailingOver: volume.FailingOver(),
+		Outdated: volume.StandbyOutdated(), Waiting: c.Waiting, FailingOver: s.holdOn(volume).Operation == ownership.Failover,
 	}
 }
 
@@ -141,63 +165,58 @@ func (s Snapshot) failoverOf(f swarm.Failover) *Failover {
 	return view
 }
 
-// mountedBy returns the services that mount a volume, considering only the volume's own stack. It
-// also reports whether the volume is unused. A volume is unused if neither the accepted revision
-// nor the last healthy revision declares it.
-func (s Snapshot) mountedBy(volume swarm.VolumeID) (services []string, unused bool) {
-	id := swarm.ServiceID(volume)
-	record, ok := s.Record(id.Stack())
-	if !ok {
-		return nil, true
+// references returns who refers to which volume.
+func (s Snapshot) references() *ownership.References {
+	cluster := ownership.Cluster{
+		Stacks: s.Stacks, Names: s.VolumeNames,
+		Content: func(digest swarm.Digest) (*swarm.Stack, bool) {
+			return s.contentWithSteps(swarm.Rendered{Content: digest})
+		},
 	}
-	unused = true
-	for _, rendered := range []swarm.Rendered{record.Accepted, record.Healthy} {
-		content, known := s.contentWithSteps(rendered)
-		if content == nil {
-			unused = unused && (known || rendered.Content == "")
-			continue
-		}
-		unused = unused && !slices.ContainsFunc(content.Volumes, func(v swarm.Volume) bool { return v.Name == id.Name() })
-		for _, service := range content.Services {
-			if mounts(service, id.Name()) && !slices.Contains(services, service.Name) {
-				services = append(services, service.Name)
-			}
-		}
+	records := make(map[swarm.StackName]*swarm.StackRecord, len(s.Stacks))
+	for i, record := range s.Stacks {
+		records[record.Name], cluster.Tasks = &s.Stacks[i], append(cluster.Tasks, s.Tasks[record.Name]...)
 	}
-	slices.Sort(services)
-	return services, unused
+	cluster.Mounts = func(task swarm.Task) []swarm.VolumeID { return s.mountsOf(records[task.Service.Stack()], task) }
+	return ownership.Index(cluster)
 }
 
-// externalUsers returns the services, from any stack, that mount a volume. This matters for
-// external volumes, such as those that an operator creates.
-func (s Snapshot) externalUsers(volume swarm.VolumeID) (services []string) {
-	for _, record := range s.Stacks {
-		content, _ := s.contentWithSteps(Target(record))
-		if content == nil {
-			continue
-		}
-		for _, service := range content.Services {
-			uses := func(m swarm.Mount) bool {
-				return m.Source != "" && m.Kind == swarm.MountVolume && swarm.NewVolumeID(record.Name, m.Source) == volume || m.Volume != "" && m.Volume == volume.Shown()
-			}
-			if slices.ContainsFunc(service.Task.Mounts, uses) {
-				services = append(services, string(record.Name)+"/"+service.Name)
-			}
+// mountsOf returns the volumes of a task, which may still run an earlier revision.
+func (s Snapshot) mountsOf(record *swarm.StackRecord, task swarm.Task) []swarm.VolumeID {
+	if record == nil {
+		return nil
+	}
+	spec := task.Spec
+	if task.Run != nil {
+		spec = task.Run.Of
+	}
+	revisions := []swarm.Rendered{record.Accepted, record.Healthy}
+	for _, ended := range record.History {
+		revisions = append(revisions, ended.To)
+	}
+	for _, revision := range revisions {
+		content, _ := s.contentWithSteps(revision)
+		if service, found := content.Service(task.Service.Name()); found && service.Spec == spec {
+			return ownership.Mounted(record.Name, service.Task)
 		}
 	}
-	return services
+	return nil
 }
 
-func mounts(service swarm.Service, volume string) bool {
-	return slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool {
-		return m.Kind == swarm.MountVolume && m.Source == volume
-	})
+func (s Snapshot) holdOn(v swarm.KeptVolume) ownership.Hold { return ownership.HoldOn(v, s.Restores) }
+
+// shown returns the name under which users know a volume.
+func (s Snapshot) shown(id swarm.VolumeID) string {
+	return ownership.Names(s.VolumeNames).Of(id).Shown()
+}
+
+func (s Snapshot) owner(id swarm.VolumeID) swarm.StackName {
+	return ownership.Names(s.VolumeNames).Owner(id)
 }
 
 // pins returns the replicas that a volume pins to its node.
 func (s Snapshot) pins(volume swarm.KeptVolume) []string {
-	id := swarm.ServiceID(volume.ID) // both IDs have the form stack/name
-	record, ok := s.Record(id.Stack())
+	record, ok := s.Record(s.owner(volume.ID))
 	if !ok {
 		return nil
 	}
@@ -208,9 +227,12 @@ func (s Snapshot) pins(volume swarm.KeptVolume) []string {
 
 	var pinned []string
 	for _, service := range content.Services {
+		if !slices.Contains(ownership.Mounted(record.Name, service.Task), volume.ID) {
+			continue
+		}
 		for _, task := range s.Tasks[record.Name] {
 			onNode := task.Node == volume.Node && task.Service.Name() == service.Name && task.Status.State.Live() && !task.ForRestore()
-			if name := swarm.SlotName(service.Name, task.Slot); onNode && mounts(service, id.Name()) && !slices.Contains(pinned, name) {
+			if name := swarm.SlotName(service.Name, task.Slot); onNode && !slices.Contains(pinned, name) {
 				pinned = append(pinned, name)
 			}
 		}

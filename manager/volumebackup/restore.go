@@ -34,21 +34,15 @@ type restoreWorkers struct {
 	filling sync.Map // in-place restores whose copy or command this leader started
 }
 
-// inProgress returns the unfinished restores of a volume, or else its unfinished drills.
-func inProgress(view *store.View, volume swarm.VolumeID, drills bool) []swarm.Restore {
-	return slices.DeleteFunc(view.Restores(), func(r swarm.Restore) bool {
-		return r.Volume != volume || r.Phase.Ended() || r.Staging.Drill != drills
-	})
-}
-
 // isRestoring reports whether a restore of volume is in progress. Drills do not count.
 func isRestoring(view *store.View, volume swarm.VolumeID) bool {
-	return len(inProgress(view, volume, false)) > 0
+	_, restoring := view.Restoring(volume)
+	return restoring
 }
 
 // isDrilling reports whether a restore drill of volume is in progress.
 func isDrilling(view *store.View, volume swarm.VolumeID) bool {
-	return len(inProgress(view, volume, true)) > 0
+	return slices.ContainsFunc(view.RestoresOf(volume), func(r swarm.Restore) bool { return r.Staging.Drill && !r.Phase.Ended() })
 }
 
 // Restores returns all restores and drills, sorted by volume and then oldest first.
@@ -146,16 +140,17 @@ func (t *term) failureKind(job restoreJob, cause error) swarm.RestoreFailure {
 // CancelRestore cancels the restore of a volume. The volume keeps its data.
 func (m *Controller) CancelRestore(ctx context.Context, volume swarm.VolumeID, by string) error {
 	err := m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
-		running, cause := inProgress(t.Store.View(), volume, false), errors.New("canceled by "+cmp.Or(by, "an operator"))
+		running, restoring := t.Store.View().Restoring(volume)
+		cause := errors.New("canceled by " + cmp.Or(by, "an operator"))
 		switch {
-		case len(running) == 0:
+		case !restoring:
 			return errors.New("no restore is in progress; see `gitswarm events`")
-		case running[0].Phase == swarm.RestoreReturning:
+		case running.Phase == swarm.RestoreReturning:
 			return nil
-		case !running[0].Staged():
+		case !running.Staged():
 			return errors.New("an older build started the restore; wait for it to finish")
 		}
-		err := t.failRestore(ctx, running[0], swarm.RestoreCanceled, cause)
+		err := t.failRestore(ctx, running, swarm.RestoreCanceled, cause)
 		if errors.Is(err, store.ErrStale) {
 			return errors.New("the switch to the restored data has already begun; see `gitswarm status`")
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -140,7 +141,7 @@ func (t *term) restoreTarget(ctx context.Context, view *store.View, volume swarm
 	if unconfigured == nil {
 		return s, nil
 	}
-	name := swarm.ServiceID(volume).Stack()
+	name := view.VolumeOwner(volume)
 	users, err := t.mountingServices(ctx, view, name, volume)
 	at := slices.IndexFunc(users, func(s swarm.Service) bool { return len(users) == 1 || s.Name == backup.Service.Name() })
 	switch {
@@ -173,11 +174,11 @@ func (t *term) mountingServices(ctx context.Context, view *store.View, name swar
 
 // checkIdle returns an error if volume is being restored.
 func checkIdle(view *store.View, volume swarm.VolumeID) error {
-	running := inProgress(view, volume, false)
-	if len(running) == 0 {
+	r, restoring := view.Restoring(volume)
+	if !restoring {
 		return nil
 	}
-	if r := running[0]; !r.Staged() && r.Phase == swarm.RestoreReturning && !nodeReady(view, r.Node) {
+	if !r.Staged() && r.Phase == swarm.RestoreReturning && !nodeReady(view, r.Node) {
 		return fmt.Errorf("node %[1]s is unreachable and holds the volume's data from before a failed restore; start the node, or run `gitswarm node rm %[1]s` if it is permanently lost", hostname(view, r.Node))
 	}
 	return fmt.Errorf("a restore of the volume is in progress; wait for it, or run `gitswarm volume restore %s --cancel`", volume.Shown())
@@ -199,7 +200,7 @@ func (t *term) currentNode(view *store.View, r swarm.Restore) (swarm.NodeID, err
 	case len(kept) > 1 && reachable:
 		return "", fmt.Errorf("%d nodes have a volume with that name; scale its service to one replica, then delete each volume "+
 			"that `gitswarm volume ls` shows without replicas: gitswarm volume rm %s --node NODE", len(kept), r.Volume.Shown())
-	case slices.ContainsFunc(kept, swarm.KeptVolume.Moving):
+	case slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return view.HoldOn(v).Operation == ownership.Move }):
 		return "", errors.New("the volume is being moved to another node; run `gitswarm volume ls` to see the progress")
 	case reachable:
 		return kept[0].Node, t.checkNoJobs(view, r.Volume, kept[0].Node)

@@ -77,7 +77,7 @@ func checkVolume(view *store.View, id swarm.VolumeID, node swarm.NodeID) error {
 		return fmt.Errorf("node %s, which holds the volume, is unreachable; see `gitswarm status`", hostname(view, node))
 	case volume.Fault != "": // a backup of the faulty copy would be mistaken for the real data
 		return fmt.Errorf("the volume on %s %s", hostname(view, node), volume.Fault.Describe())
-	case volume.Moving() || volume.FailingOver():
+	case view.HoldOn(volume).Relocates():
 		return errors.New("the volume is being moved to another node; run `gitswarm volume ls` to see the progress")
 	}
 	return nil

@@ -136,7 +136,7 @@ func finishMove(ctx context.Context, a *cli.App, volume api.Volume, timeout time
 
 // awaitServices waits until the services of a volume are healthy.
 func awaitServices(ctx context.Context, a *cli.App, volume api.Volume, timeout time.Duration) error {
-	if len(volume.Services) == 0 || strings.Contains(volume.Services[0], "/") { // shared by several stacks
+	if len(volume.Services) == 0 || strings.Contains(strings.Join(volume.Services, ""), "/") { // shared by several stacks
 		return nil
 	}
 	return cli.AwaitGoal(ctx, a, api.Goal{Stack: swarm.ServiceID(volume.ID).Stack(), Services: volume.Services, Accepted: true}, timeout)

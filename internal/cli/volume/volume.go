@@ -136,6 +136,8 @@ func statusNote(volume api.Volume, now time.Time) string {
 		return fmt.Sprintf("moved to %s %s; this copy is removed once that node has the volume and is ready", move.Hostname, cli.Ago(now, *move.Ended))
 	case move != nil && move.Problem == "":
 		return fmt.Sprintf("moved to %s %s; this copy is removed in %s", move.Hostname, cli.Ago(now, *move.Ended), api.Ago(volume.Removal.Sub(now)))
+	case volume.Orphan != nil && volume.Removal == nil:
+		return "stack removed " + cli.Ago(now, *volume.Orphan) + "; kept because another stack refers to it"
 	case volume.Orphan != nil && volume.Removal != nil && volume.Keys > 0:
 		return fmt.Sprintf("stack removed %s; the volume and the stack's %s are removed in %s",
 			cli.Ago(now, *volume.Orphan), cli.Plural(volume.Keys, "key"), api.Ago(volume.Removal.Sub(now)))

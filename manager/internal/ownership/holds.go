@@ -64,6 +64,11 @@ func Restoring(restores []swarm.Restore, id swarm.VolumeID) (swarm.Restore, bool
 	return swarm.Restore{}, false
 }
 
+// NeedsCopyOn reports whether a volume has or is getting a copy on a node.
+func NeedsCopyOn(v swarm.KeptVolume, node swarm.NodeID) bool {
+	return v.Standby.Node == node || v.Standby.Next == node || v.Moving() && v.Move.To == node
+}
+
 // ReplacedBy selects the records whose data a restore replaces. An undo concerns one copy, and leaves
 // those of other replicas alone.
 func ReplacedBy(r swarm.Restore, records []swarm.KeptVolume) []swarm.KeptVolume {

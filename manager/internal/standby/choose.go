@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -139,7 +140,7 @@ func cannotHold(view *store.View, g Group, node swarm.Node) string {
 	for _, id := range g.IDs() {
 		kept, _ := placement.VolumesNamed(view, id)
 		for _, v := range kept {
-			if v.Node == node.ID || v.Node != g.Node && needsCopyOn(v, node.ID) {
+			if v.Node == node.ID || v.Node != g.Node && ownership.NeedsCopyOn(v, node.ID) {
 				return name + " has another volume named " + id.Shown()
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -46,6 +47,10 @@ func (g Group) IDs() []swarm.VolumeID {
 func (g Group) key() string { return fmt.Sprint(g.Node, g.IDs()) }
 
 func (g Group) any(is func(swarm.KeptVolume) bool) bool { return slices.ContainsFunc(g.Volumes, is) }
+
+func (g Group) heldBy(view *store.View, operation ownership.Operation) bool {
+	return g.any(func(v swarm.KeptVolume) bool { return view.HoldOn(v).Operation == operation })
+}
 
 func (g Group) faulty() bool { return g.any(func(v swarm.KeptVolume) bool { return v.Fault != "" }) }
 
@@ -208,8 +213,8 @@ func volumeOn(view *store.View, id swarm.VolumeID, node swarm.NodeID) (swarm.Kep
 
 // restoring returns the restore that is about to replace the data of one of the group's volumes.
 func (g Group) restoring(view *store.View) (swarm.Restore, bool) {
-	for _, r := range view.Restores() {
-		if !r.Phase.Ended() && !r.Staging.Drill && slices.Contains(g.IDs(), r.Volume) {
+	for _, v := range g.Volumes {
+		if r, restoring := view.Restoring(v.ID); restoring {
 			return r, true
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/backoff"
 	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -233,9 +234,9 @@ func hasState(v swarm.KeptVolume) bool { return v.Current() && v.Standby != swar
 func (c *Controller) actionFor(view *store.View, g Group) action {
 	node, _ := view.Node(g.Node)
 	switch {
-	case g.any(swarm.KeptVolume.FailingOver):
+	case g.heldBy(view, ownership.Failover):
 		return actionFailOver
-	case g.any(swarm.KeptVolume.Moving), !c.Store.Speaks(swarm.RecoveryLevel):
+	case g.heldBy(view, ownership.Move), !c.Store.Speaks(swarm.RecoveryLevel):
 		return actionNone
 	case isLost(view, g.Node) && g.Policy.MaxDataLoss != 0:
 		return actionDecide

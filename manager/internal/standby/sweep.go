@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/backoff"
 	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -34,11 +35,6 @@ type sweeper struct {
 type location struct {
 	volume swarm.VolumeID
 	node   swarm.NodeID
-}
-
-// needsCopyOn reports whether a volume has or is getting a copy on a node.
-func needsCopyOn(v swarm.KeptVolume, node swarm.NodeID) bool {
-	return v.Standby.Node == node || v.Standby.Next == node || v.Moving() && v.Move.To == node
 }
 
 // observe marks the nodes whose copies have stopped being needed since the last call.
@@ -179,7 +175,7 @@ func fateOf(view *store.View, node swarm.NodeID, found swarm.StandbyInfo, wanted
 			return fateUndecided // the volume may turn out to be lost
 		}
 	}
-	if slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return needsCopyOn(v, node) }) {
+	if slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return ownership.NeedsCopyOn(v, node) }) {
 		return fateKeep
 	}
 	if found.Taken.IsZero() || found.Promoted {
@@ -213,7 +209,7 @@ func recoverableFrom(view *store.View, node swarm.NodeID, found swarm.StandbyInf
 	for _, v := range kept {
 		lost := (v.Fault != "" || isLost(view, v.Node)) && (found.From == v.Node || isLost(view, found.From))
 		newer := found.Stamp.UID == v.Stamp.UID && found.Stamp.Satisfies(v.Stamp) && found.Taken.After(v.Standby.Taken)
-		if lost && newer && v.Node != node && !found.Promoted && !v.FailingOver() && !v.Moving() {
+		if lost && newer && v.Node != node && !found.Promoted && !view.HoldOn(v).Relocates() {
 			return v, true
 		}
 	}
