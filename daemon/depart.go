@@ -61,6 +61,16 @@ func (d *daemon) Leave(ctx context.Context, force bool, _ string) error {
 	return err
 }
 
+// Volumes returns the volumes that the cluster would lose if this node left.
+func (d *daemon) Volumes() ([]swarm.VolumeID, error) {
+	if now, _ := d.membership(); now.removed {
+		return nil, nil
+	}
+	return nodeagent.Volumes(d.currentAgent(), filepath.Join(d.config.DataDir, "agent"))
+}
+
+var _ api.VolumeHost = (*daemon)(nil)
+
 // forget removes all that this machine has of its cluster. Half of it would be
 // another machine than before: what is begun here the next start completes.
 func (c Config) forget() error {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -37,6 +38,26 @@ func (a *Agent) assignedStamps() []swarm.AssignedVolume {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.held.Assignment.Stamps
+}
+
+// Volumes returns the volumes whose current data is on the node with the given Config.Dir, according
+// to its last assignment. The agent may be nil, or not running.
+func Volumes(a *Agent, dir string) (ids []swarm.VolumeID, err error) {
+	var held wire.Held
+	if a != nil {
+		a.mu.Lock()
+		held = a.held
+		a.mu.Unlock()
+	}
+	if held.Index == 0 {
+		held, err = (&record{dir: dir}).read()
+	}
+	for _, volume := range held.Assignment.Stamps {
+		if volume.MovedTo == "" && !slices.Contains(held.Assignment.Volumes, volume.ID) {
+			ids = append(ids, volume.ID)
+		}
+	}
+	return ids, err
 }
 
 // keepVolumeStamps writes the assigned stamps and keeps the volume report current.

@@ -86,7 +86,7 @@ type JoinRequest struct {
 
 type (
 	leaveBody struct {
-		Force bool `json:"force,omitempty" doc:"leave even if this node is a manager"`
+		Force bool `json:"force,omitempty" doc:"leave even if this node is a manager or has volumes"`
 	}
 	unlockBody struct {
 		Key string `json:"key" minLength:"1" maxLength:"512"`
@@ -179,10 +179,40 @@ func (s *Server) leave(ctx context.Context, in *struct{ Body leaveBody }) (*body
 	if standing.Membership == InNone {
 		return nil, refusal(standing)
 	}
+	var volumes []swarm.VolumeID
+	if host, ok := machine.(VolumeHost); ok {
+		if volumes, err = host.Volumes(); err != nil && !in.Body.Force {
+			return nil, Conflict("cannot tell whether this node has volumes: "+err.Error(), "to leave anyway, run gitswarm leave --force")
+		}
+	}
+	if len(volumes) > 0 && !in.Body.Force && standing.Membership == IsWorker {
+		return nil, strandsVolumes("this node", standing.Node, volumes, "gitswarm leave --force")
+	}
 	if err := machine.Leave(ctx, in.Body.Force, access.By(ctx)); err != nil {
 		return nil, err
 	}
-	return answer(Done{Text: fmt.Sprintf("this node left the cluster; run `gitswarm node rm %s` on a manager to remove it from the node list", standing.Node)})
+	text := fmt.Sprintf("this node left the cluster; run `gitswarm node rm %s` on a manager to remove it from the node list", standing.Node)
+	for _, id := range volumes {
+		text += fmt.Sprintf("\nwarning: the cluster has lost volume %s; its files stay on this host", id.Shown())
+	}
+	return answer(Done{Text: text})
+}
+
+// VolumeHost is a Machine that stores volumes.
+type VolumeHost interface {
+	// Volumes returns the volumes that the cluster would lose if this node left.
+	Volumes() ([]swarm.VolumeID, error)
+}
+
+// strandsVolumes refuses to take a live node out of the cluster while it has volumes.
+func strandsVolumes(name string, node swarm.NodeID, volumes []swarm.VolumeID, force string) error {
+	var names []string
+	for _, id := range volumes {
+		names = append(names, id.Shown())
+	}
+	return Conflict(fmt.Sprintf("%s has the data of these volumes: %s", name, strings.Join(names, ", ")), fmt.Sprintf(
+		"to move them, run `gitswarm node drain %s --wait` on a manager, and `gitswarm volume move` or `gitswarm volume rm` for any that remain; "+
+			"to give the data up, run `%s`", node, force))
 }
 
 func (s *Server) unlock(ctx context.Context, in *struct{ Body unlockBody }) (*body[Done], error) {

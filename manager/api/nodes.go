@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -256,8 +258,13 @@ func (s *Server) removeNode(ctx context.Context, in *struct {
 }) (*body[Done], error) {
 	var warnings []string
 	done, err := s.onNode(in.Node, "removed %s from the cluster and revoked its certificate", func(node swarm.NodeID) error {
-		warnings = s.snapshot(ctx).RemovalWarnings(node)
-		return s.Nodes.RemoveNode(ctx, node, in.Force, access.By(ctx))
+		snap := s.snapshot(ctx)
+		warnings = snap.RemovalWarnings(node)
+		err := s.Nodes.RemoveNode(ctx, node, in.Force, access.By(ctx))
+		if volumes := snap.VolumesOn(node); errors.Is(err, control.ErrNodeIsUp) && len(volumes) > 0 {
+			return strandsVolumes("node "+snap.Hostname(node)+" is not down, and", node, volumes, "gitswarm node rm --force "+string(node))
+		}
+		return err
 	})
 	if err != nil {
 		return nil, err

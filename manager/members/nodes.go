@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -148,7 +149,7 @@ func (n *Nodes) RemoveNode(ctx context.Context, id swarm.NodeID, force bool, by 
 	case node.Role == swarm.RoleManager:
 		err = errors.New("the node is a manager: run `gitswarm node demote` first")
 	case node.State != swarm.NodeDown && !force:
-		err = fmt.Errorf("the node is %s, not down: run `gitswarm leave` on it, or use --force", node.State)
+		err = fmt.Errorf("the node is %s, %w: run `gitswarm leave` on it, or use --force", node.State, control.ErrNodeIsUp)
 	}
 	if err != nil {
 		return fmt.Errorf("remove node %s: %w", id, err)

@@ -178,6 +178,16 @@ func (s Snapshot) releaseOption(v swarm.KeptVolume) Option {
 	return Option{"release", text, "gitswarm volume release " + s.shown(v.ID)}
 }
 
+// VolumesOn returns the names of the volumes whose current data is on a node.
+func (s Snapshot) VolumesOn(node swarm.NodeID) (names []swarm.VolumeID) {
+	for _, v := range s.Volumes {
+		if v.Node == node && v.Current() {
+			names = append(names, ownership.Names(s.VolumeNames).Of(v.ID))
+		}
+	}
+	return names
+}
+
 // RemovalWarnings lists the data that the cluster loses access to when a node is removed.
 func (s Snapshot) RemovalWarnings(node swarm.NodeID) []string {
 	var warnings []string
@@ -187,6 +197,8 @@ func (s Snapshot) RemovalWarnings(node swarm.NodeID) []string {
 		case !v.Current():
 		case v.Node == node && (v.Orphan.IsZero() || len(references.To(v.ID)) > 0):
 			warnings = append(warnings, fmt.Sprintf("volume %s was on %s; run `gitswarm status` for the ways to recover it", s.shown(v.ID), name))
+		case v.Node == node:
+			warnings = append(warnings, fmt.Sprintf("volume %s of a removed stack was on %s", s.shown(v.ID), name))
 		case v.Standby.Node == node:
 			warnings = append(warnings, fmt.Sprintf("the standby copy of volume %s was on %s; the volume cannot fail over until another node has one", s.shown(v.ID), name))
 		}

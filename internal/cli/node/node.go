@@ -315,7 +315,8 @@ func nodeRemoveCommand(a *cli.App) *cobra.Command {
 		Long: "Permanently remove nodes from the cluster. The cluster then stops accepting their certificates. To\n" +
 			"remove a node that is not down, you must pass --force. To remove a manager, first demote it to a worker.\n\n" +
 			"If a removed node is still running or comes back, it stops its containers as soon as it reaches a\n" +
-			"manager. Its volumes stay on its disk.",
+			"manager. Its volumes stay on its disk, but the cluster loses them; move them with `gitswarm node drain`\n" +
+			"first.",
 		Example: "  gitswarm node rm w2\n  gitswarm node rm --force w3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := a.Client()
