@@ -24,17 +24,23 @@ func (m *Manager) Down(ctx context.Context, request control.DownRequest, by stri
 			return result, fmt.Errorf("remove stack %s: %w", name, err)
 		}
 	}
-	volumes := volumesOnDisk(m.store.View(), name)
-	for _, volume := range volumes {
-		result.Volumes = append(result.Volumes, volume.ID.Shown())
+	view := m.store.View()
+	volumes := volumesOnDisk(view, name)
+	if request.Volumes {
+		volumes, result.Kept = m.deletable(ctx, view, volumes, request)
 	}
-	result.Keys = m.store.View().Keyspace(name).KeyCount()
-	if request.Volumes && len(volumes) > 0 {
-		if err := m.deleteVolumes(ctx, name, volumes, by); err != nil {
+	for _, volume := range volumes {
+		result.Volumes = append(result.Volumes, view.VolumeName(volume.ID).Shown())
+	}
+	if len(result.Kept) == 0 { // otherwise the keys may describe data that stays
+		result.Keys = view.Keyspace(name).KeyCount()
+	}
+	if request.Volumes {
+		if err := m.deleteVolumes(ctx, volumes, by); err != nil {
 			return result, fmt.Errorf("delete the volumes of %s: %w", name, err)
 		}
 	}
-	if request.Volumes && m.store.View().Keyspace(name).Index > 0 {
+	if request.Volumes && len(result.Kept) == 0 && m.store.View().Keyspace(name).Index > 0 {
 		if err := m.propose(ctx, store.Command{By: by, DropKeyspace: &name}); err != nil {
 			return result, fmt.Errorf("delete the keys of %s: %w", name, err)
 		}
@@ -64,11 +70,11 @@ func (m *Manager) removeLocal(ctx context.Context, record swarm.StackRecord, by 
 // volumesOnDisk returns a stack's volumes, including those that an earlier local cluster left. These
 // have no creation time.
 func volumesOnDisk(view *store.View, stack swarm.StackName) []swarm.KeptVolume {
-	volumes := view.VolumesOf(stack)
+	volumes := view.VolumesOwnedBy(stack)
 	for _, node := range view.Nodes() {
 		for _, disk := range cmp.Or(node.Description.Volumes, &swarm.VolumeReport{}).Copies {
 			recorded := slices.ContainsFunc(volumes, func(v swarm.KeptVolume) bool { return v.ID == disk.ID })
-			if !recorded && swarm.ServiceID(disk.ID).Stack() == stack {
+			if !recorded && view.VolumeOwner(disk.ID) == stack {
 				volumes = append(volumes, swarm.KeptVolume{ID: disk.ID, Node: node.ID})
 			}
 		}
@@ -76,7 +82,27 @@ func volumesOnDisk(view *store.View, stack swarm.StackName) []swarm.KeptVolume {
 	return slices.DeleteFunc(volumes, func(v swarm.KeptVolume) bool { return v.Asked })
 }
 
-func (m *Manager) deleteVolumes(ctx context.Context, stack swarm.StackName, volumes []swarm.KeptVolume, by string) error {
+// deletable selects the volumes that `down --volumes` may delete, and says why the others stay.
+func (m *Manager) deletable(ctx context.Context, view *store.View, all []swarm.KeptVolume, request control.DownRequest) (volumes []swarm.KeptVolume, kept []string) {
+	references := m.references(ctx, view)
+	for _, volume := range all {
+		node, _ := view.Node(volume.Node)
+		disk, _ := node.Description.Volumes.Find(volume.ID)
+		switch name, users := view.VolumeName(volume.ID), references.To(volume.ID); {
+		case request.Declared != nil && !slices.Contains(request.Declared, swarm.ServiceID(name).Name()):
+			kept = append(kept, fmt.Sprintf("%s, which the project's files do not declare", name))
+		case request.HostDir != "" && disk.Project != "" && disk.Project != request.HostDir:
+			kept = append(kept, fmt.Sprintf("%s, which was created from %s", name, disk.Project))
+		case len(users) > 0:
+			kept = append(kept, fmt.Sprintf("%s, which project %s refers to", name, users[0].Stack))
+		default:
+			volumes = append(volumes, volume)
+		}
+	}
+	return volumes, kept
+}
+
+func (m *Manager) deleteVolumes(ctx context.Context, volumes []swarm.KeptVolume, by string) error {
 	for _, volume := range volumes {
 		if volume.Created.IsZero() {
 			if _, err := m.AdoptVolume(ctx, volume.ID, volume.Node, by); err != nil {
@@ -89,5 +115,7 @@ func (m *Manager) deleteVolumes(ctx context.Context, stack swarm.StackName, volu
 			}
 		}
 	}
-	return m.awaitView(ctx, func(view *store.View) bool { return len(volumesOnDisk(view, stack)) == 0 })
+	return m.awaitView(ctx, func(view *store.View) bool {
+		return !slices.ContainsFunc(volumes, func(v swarm.KeptVolume) bool { return len(view.CopiesOf(v.ID)) > 0 })
+	})
 }

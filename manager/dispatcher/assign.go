@@ -308,7 +308,11 @@ func volumesToRemoveOn(view cluster, node swarm.NodeID) (volumes volumesToRemove
 		// already, to keep other files out of backups and standby copies.
 		written := volume.Stamp.UID != "" && volume.StampState == swarm.StampWritten
 		if (!volume.Held || written) && (!volume.Moving() || volume.Move.Synced) {
-			volumes.stamps = append(volumes.stamps, volume.Assigned())
+			assigned := volume.Assigned()
+			if record, _ := view.Stack(swarm.ServiceID(volume.ID).Stack()); record.Applied.Local() {
+				assigned.Project = record.Applied.Dir
+			}
+			volumes.stamps = append(volumes.stamps, assigned)
 		}
 		if volume.Dropped.IsZero() {
 			continue

@@ -13,6 +13,8 @@ type oneVolume struct {
 
 func (c oneVolume) VolumesOn(swarm.NodeID) []swarm.KeptVolume { return []swarm.KeptVolume{c.volume} }
 
+func (oneVolume) Stack(swarm.StackName) (swarm.StackRecord, bool) { return swarm.StackRecord{}, false }
+
 func TestHeldVolumeIsAssignedOnlyAStampThatIsWritten(t *testing.T) {
 	for state, want := range map[swarm.StampState]int{swarm.StampWritten: 1, swarm.StampNew: 0, swarm.StampPending: 0} {
 		volume := swarm.KeptVolume{ID: "shop/data", Node: "w1", Held: true, Stamp: swarm.VolumeStamp{UID: "a", Generation: 1}, StampState: state}

@@ -37,6 +37,7 @@ type diskStamp struct {
 	Since      time.Time    `json:"since"`
 	Replaces   string       `json:"replaces,omitempty"`
 	MovedTo    swarm.NodeID `json:"moved_to,omitempty"`
+	Project    string       `json:"project,omitempty"`
 	// Filled is the creation time of the data directory. It is recorded only while the directory
 	// contains files. If the directory is later found empty, this time shows whether it was
 	// replaced or the application deleted the files.
@@ -66,7 +67,7 @@ func (d diskVolume) copy(id swarm.VolumeID) swarm.VolumeCopy {
 	if d.swapped() {
 		return swarm.VolumeCopy{ID: id}
 	}
-	return swarm.VolumeCopy{ID: id, Stamp: d.stamp(), MovedTo: d.MovedTo}
+	return swarm.VolumeCopy{ID: id, Stamp: d.stamp(), MovedTo: d.MovedTo, Project: d.Project}
 }
 
 func (d diskVolume) swapped() bool {
@@ -124,6 +125,7 @@ func (v *volumeStore) StampVolume(want swarm.AssignedVolume) (disk swarm.VolumeC
 	if want.MovedTo != "" && !next.stamp().Supersedes(want.Stamp) {
 		next.MovedTo = want.MovedTo
 	}
+	next.Project = cmp.Or(found.Project, want.Project)
 	if next.Filled = next.birth; next.empty {
 		next.Filled = 0
 	}
@@ -161,6 +163,7 @@ func (v *volumeStore) ReportVolumes() (swarm.VolumeReport, error) {
 		if err != nil && !errors.Is(err, unix.ENOTDIR) {
 			errs = append(errs, err)
 		} else if found.exists {
+			size += len(found.Project)
 			report.Copies = append(report.Copies, found.copy(swarm.VolumeID(name)))
 		}
 	}

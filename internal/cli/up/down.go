@@ -3,11 +3,16 @@ package up
 import (
 	"context"
 	"fmt"
+	"maps"
+	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
 	"github.com/gitswarm/gitswarm/manager/api"
 )
 
@@ -21,7 +26,8 @@ func DownCommand(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 		Long: "Remove the containers, networks and variables of the Compose project in this directory. If nothing else\n" +
 			"is left in the local cluster, the command removes the cluster too.\n\n" +
 			"Volumes, and keys in the key-value store, are kept unless you pass --volumes. The next `gitswarm up` uses\n" +
-			"them again.",
+			"them again. With --volumes, the command deletes the volumes that the Compose files declare and that were\n" +
+			"created from this directory. With --project-name and no --file, it deletes all volumes of that project.",
 		Example: "  gitswarm down\n  gitswarm down --volumes\n  gitswarm down -p shop-dev",
 		Args:    noServices,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -29,8 +35,12 @@ func DownCommand(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if request.Stack = flags.name; request.Stack == "" {
+			// With only a name, the command is about the whole project, wherever it came from.
+			if request.Stack = flags.name; request.Stack == "" || request.Volumes && len(flags.files) > 0 {
 				p, err := findProject(flags)
+				if err == nil && request.Volumes {
+					request.Declared, err = p.declaredVolumes(cmd.Context())
+				}
 				if err != nil {
 					return fmt.Errorf("%w\nto remove a project without its files, run `gitswarm down -p NAME`", err)
 				}
@@ -45,6 +55,40 @@ func DownCommand(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 	flags.add(cmd)
 	cmd.Flags().BoolVarP(&request.Volumes, "volumes", "v", false, "also delete the project's volumes and keys, with their data")
 	return cmd
+}
+
+// declaredVolumes returns the names of the project's own volumes. If the files do not load without
+// the cluster's keys or variables, it returns only those under the top-level volumes key.
+func (p *project) declaredVolumes(ctx context.Context) ([]string, error) {
+	names := []string{}
+	s := &snapshot{project: p, ignored: worktree.Ignored(p.root)}
+	s.Profiles = []string{"*"}
+	if loaded, err := s.load(ctx, nil); err == nil {
+		for _, volume := range loaded.Stack.Volumes {
+			if !volume.External {
+				names = append(names, volume.Name)
+			}
+		}
+		return names, nil
+	}
+	for _, file := range p.Files {
+		var document struct {
+			Volumes map[string]struct{ External any }
+		}
+		data, err := os.ReadFile(p.abs(file))
+		if err == nil {
+			err = yaml.Unmarshal(data, &document)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the volumes of %s: %w", file, err)
+		}
+		for _, name := range slices.Sorted(maps.Keys(document.Volumes)) {
+			if external := document.Volumes[name].External; external == nil || external == false {
+				names = append(names, name)
+			}
+		}
+	}
+	return names, nil
 }
 
 func (h *host) down(ctx context.Context, request api.DownRequest) error {
@@ -75,6 +119,9 @@ func (h *host) down(ctx context.Context, request api.DownRequest) error {
 		fmt.Fprintf(out, "deleted volumes: %s\n", names)
 	} else if names != "" {
 		fmt.Fprintf(out, "kept volumes: %s (to delete them, run `gitswarm down -v -p %s`)\n", names, request.Stack)
+	}
+	for _, kept := range result.Kept {
+		fmt.Fprintf(out, "kept volume %s\n", kept)
 	}
 	if keys := cli.Plural(result.Keys, "key"); result.Keys > 0 && request.Volumes {
 		fmt.Fprintf(out, "deleted %s from the key-value store\n", keys)

@@ -22,8 +22,10 @@ type UpResult struct {
 // DownRequest removes a stack from the local cluster.
 type DownRequest struct {
 	Stack   string `json:"stack" pattern:"^[a-z0-9][a-z0-9_-]{0,62}$"`
-	HostDir string `json:"hostDir,omitempty" maxLength:"4096" doc:"if set, the stack must have been deployed from this directory"`
+	HostDir string `json:"hostDir,omitempty" maxLength:"4096" doc:"if set, the stack must have been deployed from this directory, and volumes from another one are kept"`
 	Volumes bool   `json:"volumes,omitempty" doc:"also delete the stack's volumes and keys"`
+
+	Declared []string `json:"declared,omitzero" required:"false" maxItems:"10000" doc:"if present, only volumes with these names are deleted"`
 }
 
 // DownResult describes a completed DownRequest.
@@ -31,6 +33,8 @@ type DownResult struct {
 	Removed bool     `json:"removed" doc:"false if the stack did not exist"`
 	Volumes []string `json:"volumes,omitempty" doc:"the stack's volumes, which were kept or deleted as requested"`
 	Keys    int      `json:"keys,omitempty" doc:"number of its keys in the key-value store, which were likewise kept or deleted"`
+
+	Kept []string `json:"kept,omitempty" doc:"volumes that were not deleted although that was requested, each with the reason"`
 }
 
 // LocalCluster describes a cluster that `gitswarm up` created.
