@@ -21,6 +21,8 @@ func (a *Agent) serveBackup(ctx context.Context, up wire.Attached, request swarm
 		return sendContent(send, func(to io.Writer) (swarm.Digest, error) { return files.Read(request.Volume, request.ID, to) })
 	case swarm.ReadManifests:
 		return sendContent(send, files.ReadManifests)
+	case swarm.ListAside:
+		return sendContent(send, func(to io.Writer) (swarm.Digest, error) { return a.listAside(request.Volume, to) })
 	case swarm.StoreManifest:
 		err = files.WriteManifest(request.Volume, request.ID, request.Manifest)
 	case swarm.KeepBackup:

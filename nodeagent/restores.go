@@ -29,6 +29,11 @@ func (a *Agent) swapVolume(ctx context.Context, request swarm.BackupRequest) err
 	defer a.scanVolumes()
 	switch request.Task {
 	case swarm.SwitchToStaged:
+		if aside, can := volumes.(undoer); request.Undo != "" && can {
+			return aside.SwitchToAside(ctx, request.Volume, request.ID, request.Undo, request.Stamp)
+		} else if request.Undo != "" {
+			return errNoUndo
+		}
 		return volumes.SwitchToStaged(ctx, request.Volume, request.ID, request.Stamp)
 	case swarm.DiscardStaged:
 		return volumes.DiscardStaged(ctx, request.Volume, request.ID, request.Stamp)

@@ -2,7 +2,9 @@ package nodeagent
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/gitswarm/gitswarm/nodeagent/converge"
@@ -18,7 +20,7 @@ const (
 // that no task names, when there may be some, and once what an unclean end left
 // behind.
 func (a *Agent) keepTidy(ctx context.Context) error {
-	prune := time.NewTicker(pruneEvery)
+	prune := time.NewTicker(diskCheckInterval)
 	defer prune.Stop()
 	swept := false
 	for {
@@ -29,11 +31,7 @@ func (a *Agent) keepTidy(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-prune.C:
-			if containers, can := a.config.Runtime.(retirer); can {
-				if err := containers.ForgetRetired(time.Now().Add(-swarm.SetAsideFor)); err != nil {
-					a.log.Error("failed to remove the data of released volumes", "err", err)
-				}
-			}
+			a.expireAside()
 			continue
 		case <-a.tidy:
 		}
@@ -86,7 +84,11 @@ func (a *Agent) removeVolumes(ctx context.Context) {
 		if containers, can := a.config.Runtime.(retirer); keeps && can {
 			remove = containers.RetireVolume
 		}
-		if err := remove(ctx, volume); err != nil {
+		err := remove(ctx, volume)
+		if errors.Is(err, syscall.ENOSPC) && keeps { // the data would be deleted at once anyway
+			keeps, err = false, a.config.Runtime.RemoveVolume(ctx, volume)
+		}
+		if err != nil {
 			a.log.Error("failed to remove volume", "volume", volume, "err", err)
 			continue
 		}
@@ -94,6 +96,7 @@ func (a *Agent) removeVolumes(ctx context.Context) {
 		removed = append(removed, volume)
 	}
 	if len(removed) > 0 {
+		a.expireAside()
 		a.scanVolumes() // no later description may list them
 		a.outbox.gone(removed)
 	}

@@ -1,10 +1,12 @@
 package dispatcher
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
 
+	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -13,6 +15,15 @@ import (
 func (s *streams) BackupManifests(ctx context.Context, node swarm.NodeID, to io.Writer) error {
 	_, err := s.download(ctx, node, wire.Open{Backup: &swarm.BackupRequest{Task: swarm.ReadManifests}}, to)
 	return err
+}
+
+// AsideCopies returns the data of a volume that a node has set aside, newest first.
+func (s *streams) AsideCopies(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID) (copies []swarm.AsideCopy, err error) {
+	var list bytes.Buffer
+	if _, err = s.download(ctx, node, wire.Open{Backup: &swarm.BackupRequest{Volume: volume, Task: swarm.ListAside}}, &list); err == nil {
+		err = codec.Decode(list.Bytes(), &copies)
+	}
+	return copies, err
 }
 
 // BackupSpace returns how many bytes of backups a node can still store.

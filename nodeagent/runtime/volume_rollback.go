@@ -8,13 +8,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// asideDir is the subdirectory of the volumes directory that holds volume contents saved before a
-// restore. The name cannot collide with a stack name.
+// asideDir is the subdirectory of the volumes directory that holds the contents of deleted and
+// replaced volumes. The name cannot collide with a stack name.
 const asideDir = ".aside"
 
 // asidePaths returns the path of a volume and the path of the named saved copy. Both are relative
@@ -60,52 +59,6 @@ func (v *volumeStore) PutBack(ctx context.Context, id swarm.VolumeID, name strin
 		}
 		return root.Rename(aside, volume)
 	})
-}
-
-// ForgetAside deletes a copy saved by SetAside.
-func (v *volumeStore) ForgetAside(id swarm.VolumeID, name string) error {
-	_, aside, err := asidePaths(id, name)
-	if err != nil {
-		return err
-	}
-	if err := os.RemoveAll(filepath.Join(v.config.Dir, "volumes", aside)); err != nil {
-		return fmt.Errorf("remove saved copy of volume %s: %w", id, err)
-	}
-	return nil
-}
-
-// When a volume is retired, its saved copy is named retiredPrefix followed by a timestamp.
-const (
-	retiredPrefix     = "released-"
-	retiredTimeLayout = "20060102-150405.000000000"
-)
-
-// RetireVolume removes a volume but retains its contents until ForgetRetired deletes them. The
-// volume must not be mounted by a live container.
-func (v *volumeStore) RetireVolume(ctx context.Context, id swarm.VolumeID) error {
-	volume, err := volumeDir(id)
-	if err != nil {
-		return err
-	}
-	if _, err := os.Lstat(filepath.Join(v.config.Dir, "volumes", volume)); err == nil {
-		if err := v.SetAside(ctx, id, retiredPrefix+time.Now().UTC().Format(retiredTimeLayout)); err != nil {
-			return err
-		}
-	}
-	return v.RemoveVolume(ctx, id) // only empty directories remain
-}
-
-// ForgetRetired deletes the contents of volumes that were retired before the given time.
-func (v *volumeStore) ForgetRetired(before time.Time) error {
-	paths, err := filepath.Glob(filepath.Join(v.config.Dir, "volumes", asideDir, "*", "*", retiredPrefix+"*"))
-	errs := []error{err}
-	for _, path := range paths {
-		retiredAt, err := time.Parse(retiredPrefix+retiredTimeLayout, filepath.Base(path))
-		if err == nil && retiredAt.Before(before) {
-			errs = append(errs, os.RemoveAll(path))
-		}
-	}
-	return errors.Join(errs...)
 }
 
 // modifyUnused runs a function on a volume's directory and syncs the result to disk. It fails if a

@@ -29,7 +29,20 @@ type switchPaths struct{ volume, staged, aside string }
 // The stamp then tells which of them is the volume, whenever the node crashes. Without a stamp, the
 // cluster does not use this node's directory until the switch is complete.
 func (v *volumeStore) SwitchToStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error {
-	return v.modifyStaged(ctx, id, restore, func(p switchPaths) error {
+	return v.switchTo(ctx, id, restore, string(swarm.Restore{Volume: id, ID: restore}.StagedVolume()), stamp)
+}
+
+// SwitchToAside is like SwitchToStaged, with a copy that was set aside as the staged copy.
+func (v *volumeStore) SwitchToAside(ctx context.Context, id swarm.VolumeID, restore, from string, stamp swarm.VolumeStamp) error {
+	_, aside, err := asidePaths(id, from)
+	if err != nil {
+		return err
+	}
+	return v.switchTo(ctx, id, restore, aside, stamp)
+}
+
+func (v *volumeStore) switchTo(ctx context.Context, id swarm.VolumeID, restore, staged string, stamp swarm.VolumeStamp) error {
+	return v.modifyStaged(ctx, id, restore, staged, func(p switchPaths) error {
 		if err := v.checkUnused(ctx, id); err != nil {
 			return err
 		}
@@ -74,7 +87,7 @@ func (p switchPaths) exchange(atomic bool) error {
 // DiscardStaged deletes the staged copy of a restore. The stamp is the one for SwitchToStaged. If
 // a switch was interrupted, DiscardStaged keeps the volume's previous contents.
 func (v *volumeStore) DiscardStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error {
-	return v.modifyStaged(ctx, id, restore, func(p switchPaths) error {
+	return v.modifyStaged(ctx, id, restore, string(swarm.Restore{Volume: id, ID: restore}.StagedVolume()), func(p switchPaths) error {
 		if v.hasStamp(id, stamp) {
 			return renameIfExists(p.staged, p.aside)
 		}
@@ -88,16 +101,16 @@ func (v *volumeStore) DiscardStaged(ctx context.Context, id swarm.VolumeID, rest
 }
 
 // modifyStaged runs a function on the directories of a restore and syncs the result to disk. It
-// fails if a live container mounts the staged copy.
-func (v *volumeStore) modifyStaged(ctx context.Context, id swarm.VolumeID, restore string, modify func(switchPaths) error) error {
+// fails if a live container mounts the staged copy, whose path is relative to the volumes directory.
+func (v *volumeStore) modifyStaged(ctx context.Context, id swarm.VolumeID, restore, staged string, modify func(switchPaths) error) error {
 	volume, aside, err := asidePaths(id, restore)
 	if err != nil {
 		return err
 	}
-	staged, root := swarm.Restore{Volume: id, ID: restore}.StagedVolume(), filepath.Join(v.config.Dir, "volumes")
-	p := switchPaths{volume: filepath.Join(root, volume), staged: filepath.Join(root, string(staged)), aside: filepath.Join(root, aside)}
+	root := filepath.Join(v.config.Dir, "volumes")
+	p := switchPaths{volume: filepath.Join(root, volume), staged: filepath.Join(root, staged), aside: filepath.Join(root, aside)}
 	defer v.lockVolume(p.staged)()
-	if err = v.checkUnused(ctx, staged); err == nil {
+	if err = v.checkUnused(ctx, swarm.VolumeID(staged)); err == nil {
 		err = modify(p)
 	}
 	for _, dir := range []string{filepath.Dir(p.volume), filepath.Dir(p.staged), filepath.Dir(p.aside), root} {

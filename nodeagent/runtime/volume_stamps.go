@@ -27,6 +27,8 @@ const stampFile = "identity.json"
 const (
 	maxReportSize   = 160 << 10
 	reportEntrySize = 160
+
+	maxReportedAside = 100 // an undo asks the node, so it finds older copies too
 )
 
 // diskStamp is the content of stampFile.
@@ -79,7 +81,10 @@ func (p paths) readVolume(id swarm.VolumeID) (diskVolume, error) {
 	if err != nil {
 		return diskVolume{}, err
 	}
-	dir := filepath.Join(p.config.Dir, "volumes", name)
+	return readVolumeDir(id, filepath.Join(p.config.Dir, "volumes", name))
+}
+
+func readVolumeDir(id swarm.VolumeID, dir string) (diskVolume, error) {
 	data, err := os.Open(filepath.Join(dir, dataDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return diskVolume{}, nil
@@ -168,6 +173,8 @@ func (v *volumeStore) ReportVolumes() (swarm.VolumeReport, error) {
 		}
 	}
 	report.Partial = size > maxReportSize || len(errs) > 0
+	aside, err := v.AsideCopies()
+	report.Aside, errs = aside[:min(len(aside), maxReportedAside)], append(errs, err)
 	slices.SortFunc(report.Copies, func(a, b swarm.VolumeCopy) int { return cmp.Compare(a.ID, b.ID) })
 	return report, errors.Join(errs...)
 }

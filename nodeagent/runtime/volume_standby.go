@@ -5,7 +5,6 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -44,7 +43,7 @@ func (v *volumeStore) ReplaceVolume(ctx context.Context, id swarm.VolumeID, dir 
 
 // RetireCopy retains dir in the same way as the contents of a retired volume.
 func (v *volumeStore) RetireCopy(id swarm.VolumeID, dir string) error {
-	_, aside, err := asidePaths(id, retiredPrefix+time.Now().UTC().Format(retiredTimeLayout))
+	_, aside, err := asidePaths(id, asideName(standbyPrefix))
 	if err != nil {
 		return err
 	}

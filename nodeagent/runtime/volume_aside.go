@@ -1,0 +1,150 @@
+package runtime
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// The name of a copy in asideDir is one of these prefixes and a time, or else the ID of a restore.
+const (
+	retiredPrefix     = "released-"
+	standbyPrefix     = "standby-"
+	retiredTimeLayout = "20060102-150405.000000000"
+)
+
+func asideName(prefix string) string { return prefix + time.Now().UTC().Format(retiredTimeLayout) }
+
+// asideEntry is a directory in asideDir.
+type asideEntry struct {
+	swarm.AsideCopy
+	empty bool
+}
+
+// asideEntries returns what is set aside, newest first.
+func (v *volumeStore) asideEntries() ([]asideEntry, error) {
+	root := filepath.Join(v.config.Dir, "volumes", asideDir)
+	names, err := fs.Glob(os.DirFS(root), "*/*/*")
+	var entries []asideEntry
+	for _, name := range names {
+		dir := filepath.Join(root, name)
+		var stat unix.Stat_t
+		if unix.Stat(dir, &stat) != nil {
+			continue // it was deleted or brought back just now
+		}
+		id := swarm.VolumeID(filepath.Dir(name))
+		entry := asideEntry{AsideCopy: swarm.AsideCopy{
+			Volume: id, ID: filepath.Base(name), Reason: swarm.AsideReplaced, Since: time.Unix(stat.Ctim.Unix()).UTC(), // a rename sets ctime
+		}}
+		for prefix, reason := range map[string]swarm.AsideReason{retiredPrefix: swarm.AsideDeleted, standbyPrefix: swarm.AsideStandby} {
+			if at, err := time.Parse(prefix+retiredTimeLayout, entry.ID); err == nil {
+				entry.Reason, entry.Since = reason, at
+			}
+		}
+		found, readErr := readVolumeDir(id, dir)
+		entry.Stamp, entry.empty = found.stamp(), readErr == nil && (!found.exists || found.empty)
+		entries = append(entries, entry)
+	}
+	slices.SortStableFunc(entries, func(a, b asideEntry) int { return b.Since.Compare(a.Since) })
+	return entries, err
+}
+
+// AsideCopies returns the data that an undo can bring back, newest first.
+func (v *volumeStore) AsideCopies() (copies []swarm.AsideCopy, err error) {
+	entries, err := v.asideEntries()
+	for _, entry := range entries {
+		if !entry.empty {
+			copies = append(copies, entry.AsideCopy)
+		}
+	}
+	return copies, err
+}
+
+// RetireVolume removes a volume but retains its contents until ForgetRetired deletes them. The
+// volume must not be mounted by a live container.
+func (v *volumeStore) RetireVolume(ctx context.Context, id swarm.VolumeID) error {
+	volume, err := volumeDir(id)
+	if err != nil {
+		return err
+	}
+	if _, err := os.Lstat(filepath.Join(v.config.Dir, "volumes", volume)); err == nil {
+		if err := v.SetAside(ctx, id, asideName(retiredPrefix)); err != nil {
+			return err
+		}
+	}
+	return v.RemoveVolume(ctx, id) // only empty directories remain
+}
+
+// ForgetRetired deletes the contents of volumes that were retired before the given time. What a
+// restore has set aside is deleted on the managers' request instead, once the restore has ended.
+func (v *volumeStore) ForgetRetired(before time.Time) error {
+	entries, err := v.asideEntries()
+	for _, entry := range entries {
+		if entry.Reason != swarm.AsideReplaced && entry.Since.Before(before) {
+			err = errors.Join(err, v.ForgetAside(entry.Volume, entry.ID))
+		}
+	}
+	return err
+}
+
+// ForgetAside deletes a copy that was set aside.
+func (v *volumeStore) ForgetAside(id swarm.VolumeID, name string) error {
+	_, aside, err := asidePaths(id, name)
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(v.config.Dir, "volumes", aside)
+	defer v.lockVolume(path)() // see SwitchToAside
+	// The rename needs no free space. After it, a copy that is half deleted cannot be brought back.
+	err = renameIfExists(filepath.Join(path, dataDir), filepath.Join(path, "deleted"))
+	if err = cmp.Or(os.RemoveAll(path), err); err != nil && pathExists(path) {
+		return fmt.Errorf("remove saved copy of volume %s: %w", id, err)
+	}
+	return nil
+}
+
+// FreeAside deletes copies that were set aside, oldest first, for as long as the disk is short. It
+// returns them. The needed function protects copies that a restore may have to put back.
+func (v *volumeStore) FreeAside(needed func(swarm.AsideCopy) bool) (deleted []swarm.AsideCopy, err error) {
+	return v.freeAside(needed, func() bool {
+		var stat unix.Statfs_t
+		return unix.Statfs(filepath.Join(v.config.Dir, "volumes"), &stat) == nil && isShort(stat)
+	})
+}
+
+func (v *volumeStore) freeAside(needed func(swarm.AsideCopy) bool, short func() bool) (deleted []swarm.AsideCopy, err error) {
+	if !short() {
+		return nil, nil
+	}
+	copies, err := v.AsideCopies()
+	for _, c := range slices.Backward(copies) {
+		staged := filepath.Join(v.config.Dir, "volumes", string(swarm.Restore{Volume: c.Volume, ID: c.ID}.StagedVolume()))
+		if needed(c) || pathExists(staged) || !short() { // with a staged copy, its switch was interrupted
+			continue
+		}
+		if failed := v.ForgetAside(c.Volume, c.ID); failed != nil {
+			err = errors.Join(err, failed)
+		} else {
+			deleted = append(deleted, c)
+		}
+	}
+	return deleted, err
+}
+
+// isShort reports whether a disk is too full to keep deleted data. The limits are below those of
+// underPressure, so that unused images and the build cache go first.
+func isShort(stat unix.Statfs_t) bool {
+	free, used := int64(stat.Bavail)*stat.Bsize, int64(stat.Blocks-stat.Bfree)*stat.Bsize
+	percent := (free + used) / 100
+	return free < max(5*percent, min(minFreeBytes, 10*percent)) || stat.Ffree < stat.Files/100*2
+}
