@@ -36,7 +36,7 @@ func (m *Manager) Down(ctx context.Context, request control.DownRequest, by stri
 		result.Keys = view.Keyspace(name).KeyCount()
 	}
 	if request.Volumes {
-		if err := m.deleteVolumes(ctx, volumes, by); err != nil {
+		if err := m.deleteVolumes(ctx, volumes, request.Purge, by); err != nil {
 			return result, fmt.Errorf("delete the volumes of %s: %w", name, err)
 		}
 	}
@@ -102,7 +102,7 @@ func (m *Manager) deletable(ctx context.Context, view *store.View, all []swarm.K
 	return volumes, kept
 }
 
-func (m *Manager) deleteVolumes(ctx context.Context, volumes []swarm.KeptVolume, by string) error {
+func (m *Manager) deleteVolumes(ctx context.Context, volumes []swarm.KeptVolume, purge bool, by string) error {
 	for _, volume := range volumes {
 		if volume.Created.IsZero() {
 			if _, err := m.AdoptVolume(ctx, volume.ID, volume.Node, by); err != nil {
@@ -110,7 +110,7 @@ func (m *Manager) deleteVolumes(ctx context.Context, volumes []swarm.KeptVolume,
 			}
 		}
 		if volume.Dropped.IsZero() {
-			if err := m.RemoveVolume(ctx, volume.ID, volume.Node, by); err != nil {
+			if err := m.removeVolume(ctx, volume.ID, volume.Node, purge, by); err != nil {
 				return err
 			}
 		}

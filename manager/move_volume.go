@@ -438,7 +438,7 @@ func checkFreeSpace(ctx context.Context, view *store.View, agents volumeAgents, 
 		}
 	}
 	if need := total + total/20; free < need { // 5% headroom for directories and other writes on the node
-		return 0, fmt.Errorf("node %s has %s free, but %s is needed; see `gitswarm volume prune` and `gitswarm volume ls` for what can be deleted", hostname(view, to), bytesize.Text(free), bytesize.Text(need))
+		return 0, fmt.Errorf("node %s has %s free, but %s is needed; `gitswarm volume prune --purge` lists what can be deleted", hostname(view, to), bytesize.Text(free), bytesize.Text(need))
 	}
 	return total, nil
 }

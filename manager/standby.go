@@ -199,7 +199,7 @@ func (m *Manager) removeStray(ctx context.Context, view *store.View, id swarm.Vo
 	if references := m.references(ctx, view).To(id); !elsewhere && len(references) > 0 { // a stack would start on these files
 		return references[0].Err()
 	}
-	return m.propose(ctx, store.Command{By: by, UpdateStandby: &store.UpdateStandby{Node: node, Volumes: []swarm.VolumeID{id}, Discard: &store.DiscardFiles{}}})
+	return m.propose(ctx, store.Command{By: by, UpdateStandby: &store.UpdateStandby{Node: node, Volumes: []swarm.VolumeID{id}, Discard: &store.DiscardFiles{Aside: true}}})
 }
 
 // removeStandby forgets a volume's standby copy and deletes it. A node that is down deletes it when

@@ -71,31 +71,41 @@ func hostname(view *store.View, id swarm.NodeID) string {
 	return string(id)
 }
 
-// RemoveVolume removes a volume that no compose file names any more, or what stayed on a
-// node when it moved to another, before its time.
+// RemoveVolume removes a volume that nothing refers to, and its node sets the data aside. It also
+// removes what a move left on a node, before its time and for good.
 func (m *Manager) RemoveVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) error {
+	return m.removeVolume(ctx, id, node, false, by)
+}
+
+// PurgeVolume is like RemoveVolume, but deletes the data and its standby copy at once.
+func (m *Manager) PurgeVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) error {
+	return m.removeVolume(ctx, id, node, true, by)
+}
+
+func (m *Manager) removeVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, purge bool, by string) error {
 	view := m.store.View()
 	volume, err := idleVolumeOn(view, id, node)
 	if err == nil {
-		volume.Aside, err = m.checkUnused(ctx, view, volume, node != "")
+		err = m.checkUnused(ctx, view, volume, node != "")
+	}
+	if err == nil && purge && volume.Current() && volume.Standby.Node != "" {
+		err = m.removeStandby(ctx, volume, by)
 	}
 	if err != nil {
-		return fmt.Errorf("remove volume %s: %w", id.Shown(), err)
+		return fmt.Errorf("remove volume %s: %w", view.VolumeName(id).Shown(), err)
 	}
+	volume.Aside = !purge && !volume.Moved()
 	return m.dropVolume(ctx, volume, store.Command{By: by, DropVolumes: []swarm.KeptVolume{volume}})
 }
 
 // checkUnused returns an error if anything refers to a copy of a volume. If the user has selected
 // the copy, it may also be that of a replica which no longer exists.
-func (s *clusterState) checkUnused(ctx context.Context, view *store.View, volume swarm.KeptVolume, selected bool) (scaledDown bool, err error) {
+func (s *clusterState) checkUnused(ctx context.Context, view *store.View, volume swarm.KeptVolume, selected bool) error {
 	references := s.references(ctx, view).ToCopy(volume)
-	if len(references) == 0 {
-		return false, nil
+	if len(references) == 0 || selected && references[0].Kind != ownership.Container && s.leftByScaleDown(view, volume) {
+		return nil
 	}
-	if selected && references[0].Kind != ownership.Container && s.leftByScaleDown(view, volume) {
-		return true, nil
-	}
-	return false, references[0].Err()
+	return references[0].Err()
 }
 
 // references returns who refers to which volume.

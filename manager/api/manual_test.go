@@ -39,6 +39,7 @@ func commandsByOperation() map[string][]string {
 		"list-backup-targets": {"backup-target ls"}, "set-backup-target": {"backup-target add", "backup-target set"},
 		"remove-backup-target": {"backup-target rm"}, "get-backup-key": {"backup-target key"},
 		"sync-volume": {"volume sync"}, "fail-over-volume": {"volume failover"},
+		"list-aside": {"volume ls"}, "undo-volume": {"volume undo"}, "purge-aside": {"volume prune"},
 		"back-up-state": {"backup --offsite"}, "restore-from-bucket": {"restore"}, "list-bucket-states": {"restore --list"}, "get-recovery": {"restore --follow"},
 		"cancel-volume-backup": {"volume backup"}, "verify-volume-backup": {"volume backups verify"},
 		"release-volume": {"volume release"}, "adopt-volume": {"volume adopt"}, "remove-volume": {"volume rm"}, "create-volume": {"volume create"}, "move-volume": {"volume move"}, "stop-move": {"volume move --cancel"}, "create-network": {"network create"}, "remove-network": {"network rm"},

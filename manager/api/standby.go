@@ -101,6 +101,8 @@ func (s *Server) removeCopy(ctx context.Context, request volumeBody) (text strin
 	text = fmt.Sprintf("removed %s of volume %s from %s", what, s.volumeName(id), s.hostname(node.ID))
 	if _, stray := node.Description.Volumes.Find(id); !stray {
 		text += "; a new copy is made unless you remove the service's standby policy"
+	} else {
+		text += "; the node keeps them for one day"
 	}
 	return text, nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -28,6 +29,7 @@ func (s *Server) volumeRoutes(to router) {
 	add(to, acting("stop-move", "/v1/volumes/stop-move", "Cancel a volume move"), s.stopMove)
 	add(to, acting("sync-volume", "/v1/volumes/sync", "Update a volume's standby copy now"), s.syncVolume)
 	add(to, acting("fail-over-volume", "/v1/volumes/failover", "Start a volume's services from its standby copy; the volume list shows progress"), s.failOverVolume)
+	s.undoRoutes(to)
 }
 
 // volumeMover is an optional extension of Volumes. It moves volumes between nodes.
@@ -169,7 +171,7 @@ func (s *Server) adoptVolume(ctx context.Context, in *struct{ Body adoptBody }) 
 	}
 	text := fmt.Sprintf("volume %s now uses the files on %s", in.Body.Volume, s.hostname(node.ID))
 	if s.isMember(previous) {
-		text += fmt.Sprintf("; %s keeps its old copy for one day in volumes/.aside under its data directory", s.hostname(previous))
+		text += fmt.Sprintf("; %s keeps its old copy for one day", s.hostname(previous)) + s.undoHint(s.volumeID(in.Body.Volume), previous)
 	}
 	return answer(Done{Text: text})
 }
@@ -181,6 +183,7 @@ func (s *Server) releaseVolume(ctx context.Context, in *struct{ Body volumeBody 
 	}
 	view := s.View()
 	old, hasOldCopy := volume.Former(view.Volumes())
+	hint := s.undoHint(volume.ID, volume.Node)
 	if err := s.Volumes.ReleaseVolume(ctx, volume.ID, volume.Node, access.By(ctx)); err != nil {
 		return nil, err
 	}
@@ -190,24 +193,57 @@ func (s *Server) releaseVolume(ctx context.Context, in *struct{ Body volumeBody 
 	}
 	text := fmt.Sprintf("released volume %s: its replicas may start on another node with an EMPTY volume", s.volumeName(volume.ID))
 	if s.isMember(volume.Node) {
-		text += fmt.Sprintf("; %s keeps the old data for one day in volumes/.aside under its data directory", s.hostname(volume.Node))
+		text += fmt.Sprintf("; %s keeps the old data for one day", s.hostname(volume.Node)) + hint
 	}
 	return answer(Done{Text: text})
 }
 
-func (s *Server) removeVolume(ctx context.Context, in *struct{ Body volumeBody }) (*body[Done], error) {
-	volume, err := s.volume(in.Body, nil)
-	if err != nil {
-		text, copyErr := s.removeCopy(ctx, in.Body)
-		if text == "" {
-			return nil, cmp.Or(copyErr, err)
-		}
-		return answer(Done{Text: text})
+type removeVolumeBody struct {
+	Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
+	Node   string `json:"node,omitempty" maxLength:"255" doc:"node ID or hostname; optional if only one node has the volume"`
+	Purge  bool   `json:"purge,omitempty" doc:"delete the data at once, together with any that was set aside before"`
+}
+
+func (s *Server) removeVolume(ctx context.Context, in *struct{ Body removeVolumeBody }) (*body[Done], error) {
+	request := volumeBody{Volume: in.Body.Volume, Node: in.Body.Node}
+	text, hint, err := s.removeData(ctx, request, in.Body.Purge)
+	if !in.Body.Purge && err == nil {
+		return answer(Done{Text: text + hint})
 	}
-	if err := s.Volumes.RemoveVolume(ctx, volume.ID, volume.Node, access.By(ctx)); err != nil {
+	if failure, ok := errors.AsType[*Failure](err); !in.Body.Purge || err != nil && (!ok || failure.Status != http.StatusNotFound) {
 		return nil, err
 	}
-	return answer(Done{Text: fmt.Sprintf("removed volume %s from %s", s.volumeName(volume.ID), s.hostname(volume.Node))})
+	purged, purgeErr := s.purge(ctx, asideBody{Volume: request.Volume, Node: request.Node})
+	if purgeErr != nil || err != nil && purged == 0 {
+		return nil, cmp.Or(purgeErr, err)
+	}
+	return answer(Done{Text: cmp.Or(text, "purged the data of volume "+request.Volume+" that was set aside")})
+}
+
+// removeData deletes a volume, or a copy without a record. It also returns how to undo that.
+func (s *Server) removeData(ctx context.Context, request volumeBody, purge bool) (text, hint string, err error) {
+	volume, err := s.volume(request, nil)
+	if err != nil {
+		text, copyErr := s.removeCopy(ctx, request)
+		if text == "" {
+			return "", "", cmp.Or(copyErr, err)
+		}
+		return text, "", nil
+	}
+	if purge && !volume.Dropped.IsZero() { // it is being set aside
+		return "", "", nil
+	}
+	remove := s.Volumes.RemoveVolume
+	if purger, ok := s.Volumes.(volumePurger); purge && ok {
+		remove = purger.PurgeVolume
+	}
+	if !volume.Moved() {
+		hint = s.undoHint(volume.ID, volume.Node)
+	}
+	if err := remove(ctx, volume.ID, volume.Node, access.By(ctx)); err != nil {
+		return "", "", err
+	}
+	return fmt.Sprintf("removed volume %s from %s", s.volumeName(volume.ID), s.hostname(volume.Node)), hint, nil
 }
 
 // volumeNames returns the names of transferred volumes. View, which is released, cannot gain a method.

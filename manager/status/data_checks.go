@@ -146,12 +146,12 @@ func (p *protected) checkRestore() DataCheck {
 	case r.Phase == swarm.RestoreFailed:
 		return DataCheck{
 			Event: swarm.NewsRestoreFailed, Instance: r.ID, Cause: r.Problem, Command: "gitswarm volume backups " + p.shown(p.id),
-			Text: fmt.Sprintf("the restore of backup %s failed %s ago", r.Backup, p.age(r.Since)),
+			Text: fmt.Sprintf("the restore of %s failed %s ago", restoredFrom(r), p.age(r.Since)),
 		}
 	}
 	c := DataCheck{
 		Event: swarm.NewsRestoring, Instance: r.ID, Command: "gitswarm volume inspect " + p.shown(p.id),
-		Text: fmt.Sprintf("being restored from backup %s, for %s so far: %s", r.Backup, p.age(cmp.Or(r.Staging.Began, r.Since)), r.Phase.Describe()),
+		Text: fmt.Sprintf("being restored from %s, for %s so far: %s", restoredFrom(r), p.age(cmp.Or(r.Staging.Began, r.Since)), r.Phase.Describe()),
 	}
 	if r.Phase == swarm.RestoreSwitching && !p.there(r.To) { // this phase waits for its node without a limit
 		c.Cause = "waiting for " + p.describeLost(r.To) + "; to fail over or to restore on another node, cancel the restore"

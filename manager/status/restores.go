@@ -25,6 +25,8 @@ type Restore struct {
 	Source string     `json:"source,omitempty" doc:"volume that the backup belongs to, if it is another one"`
 	Drill  bool       `json:"drill,omitempty" doc:"a restore drill: the volume is not touched"`
 
+	Undo string `json:"undo,omitempty" doc:"ID of the data that was set aside and is brought back instead of a backup"`
+
 	Step    string `json:"step,omitempty" doc:"what the restore is doing; absent once it has ended"`
 	Warning string `json:"warning,omitempty" doc:"a problem after the data was restored"`
 	Failure string `json:"failure,omitempty" enum:"canceled,interrupted,not-needed" doc:"kind of problem; absent for other causes"`
@@ -33,11 +35,11 @@ type Restore struct {
 // RestoreOf returns the API view of a restore.
 func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 	note := ""
-	if newest, _ := newestWhere(s.backupsOf(cmp.Or(r.Staging.Source, r.Volume)), swarm.Backup.Good); newest.ID > r.Backup && s.hasBackupBeforeReset(newest) {
+	if newest, _ := newestWhere(s.backupsOf(cmp.Or(r.Staging.Source, r.Volume)), swarm.Backup.Good); r.Backup != "" && newest.ID > r.Backup && s.hasBackupBeforeReset(newest) {
 		note = fmt.Sprintf("skipped the newer backup %s, which was taken after the volume started empty; to restore it, pass --backup %[1]s", newest.ID)
 	}
 	view := Restore{
-		Note:   note,
+		Note: note, Undo: r.Staging.Undo,
 		Volume: s.shown(r.Volume), ID: r.ID, Backup: r.Backup, Phase: r.Phase.String(), Since: r.Since,
 		Node: s.Hostname(r.To), Problem: r.Problem, By: r.By,
 		Began: optionalTime(r.Staging.Began), Drill: r.Staging.Drill, Warning: r.Staging.Warning, Failure: string(r.Staging.Failure),
@@ -45,8 +47,19 @@ func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 	if !r.Phase.Ended() {
 		view.Step = r.Phase.Describe()
 	}
+	if r.Staging.Undo != "" && r.Phase == swarm.RestorePreparing {
+		view.Step = swarm.RestoreHolding.Describe() // there is no backup to read
+	}
 	if r.Staging.Source != r.Volume {
 		view.Source = s.shown(r.Staging.Source)
 	}
 	return view
+}
+
+// restoredFrom names what a restore reads.
+func restoredFrom(r swarm.Restore) string {
+	if r.Staging.Undo != "" {
+		return "data that was set aside"
+	}
+	return "backup " + r.Backup
 }

@@ -228,7 +228,7 @@ func (t *term) obstacle(view *store.View, r swarm.Restore) (swarm.RestoreFailure
 	case switching:
 	case !staging:
 		return swarm.RestoreInterrupted, errors.New("interrupted by a leader change")
-	case !stackKnown || stack.Removing:
+	case r.Staging.Undo == "" && (!stackKnown || stack.Removing):
 		return swarm.RestoreCanceled, fmt.Errorf("stack %s was removed or renamed", r.Service.Stack())
 	case r.Staging.Drill && isRestoring(view, r.Volume):
 		return swarm.RestoreCanceled, errors.New("canceled by a restore of the volume")

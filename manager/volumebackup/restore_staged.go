@@ -15,7 +15,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
-	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -35,6 +35,9 @@ const (
 func (t *term) stage(ctx context.Context, job *restoreJob) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, restoreTimeout, errRestoreTimeout)
 	defer cancel()
+	if job.Staging.Undo != "" {
+		return t.stageUndo(ctx, job)
+	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	free, err := t.checkSpace(ctx, job)
@@ -160,19 +163,18 @@ func (t *term) awaitIdle(ctx context.Context, volume swarm.VolumeID, node swarm.
 
 // stopVolume stops the tasks that use the volume on reachable nodes.
 func (t *term) stopVolume(ctx context.Context, job *restoreJob) error {
-	return retryFor(ctx, stopTimeout, func() error { return t.stopAllUsers(ctx, job.Volume) })
+	return retryFor(ctx, stopTimeout, func() error { return t.stopAllUsers(ctx, job.Restore) })
 }
 
-// stopAllUsers asks the tasks that use a volume to stop. It returns nil once none is left on a
+// stopAllUsers asks the tasks that use a restore's volume to stop. It returns nil once none is left on a
 // reachable node.
-func (t *term) stopAllUsers(ctx context.Context, volume swarm.VolumeID) error {
+func (t *term) stopAllUsers(ctx context.Context, r swarm.Restore) error {
 	view := t.Store.View()
-	kept, _ := placement.VolumesNamed(view, volume)
-	for _, v := range kept {
+	for _, v := range ownership.ReplacedBy(r, view.CopiesOf(r.Volume)) {
 		if !nodeReady(view, v.Node) {
 			continue
 		}
-		if free, err := t.stopUsers(ctx, view, volume, v.Node, restoreStopReason); !free || err != nil {
+		if free, err := t.stopUsers(ctx, view, r.Volume, v.Node, restoreStopReason); !free || err != nil {
 			return cmp.Or(err, fmt.Errorf("the tasks that use the volume on %s did not stop", hostname(view, v.Node)))
 		}
 	}

@@ -60,6 +60,9 @@ func (n *stagingNodes) ServeBackup(ctx context.Context, node swarm.NodeID, reque
 		return err
 	}
 	staged := n.get(stagedKey(node))
+	if request.Undo != "" {
+		staged = n.get(fileKey(node, request.Undo))
+	}
 	if request.Task == swarm.SwitchToStaged && staged != "" {
 		n.set(fileKey(node, request.ID), n.get(string(node)))
 		n.set(string(node), staged)

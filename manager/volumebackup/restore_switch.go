@@ -54,7 +54,7 @@ func (t *term) conclude(ctx context.Context, ref swarm.Restore) error {
 // Only the volume's own node gets the stamp. A copy with that stamp supersedes the volume, which
 // must not happen to another node's copy before the switch is recorded.
 func nodeRequest(r swarm.Restore, task swarm.BackupTask) swarm.BackupRequest {
-	request := swarm.BackupRequest{Volume: r.Volume, ID: r.ID, Task: task}
+	request := swarm.BackupRequest{Volume: r.Volume, ID: r.ID, Task: task, Undo: r.Staging.Undo}
 	if r.To == r.Node {
 		request.Stamp = r.After
 	}
@@ -69,7 +69,7 @@ func (t *term) switchVolume(ctx context.Context, r swarm.Restore) error {
 		if view := t.Store.View(); !nodeReady(view, r.To) || reload(view, r).Phase != swarm.RestoreSwitching {
 			return finalError{errNodeDown}
 		}
-		if err := t.stopAllUsers(ctx, r.Volume); err != nil { // the volume's lost node may have returned
+		if err := t.stopAllUsers(ctx, r); err != nil { // the volume's lost node may have returned
 			return err
 		}
 		return t.Nodes.ServeBackup(ctx, r.To, nodeRequest(r, swarm.SwitchToStaged))

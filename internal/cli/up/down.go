@@ -35,6 +35,7 @@ func DownCommand(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			request.Volumes = request.Volumes || request.Purge
 			// With only a name, the command is about the whole project, wherever it came from.
 			if request.Stack = flags.name; request.Stack == "" || request.Volumes && len(flags.files) > 0 {
 				p, err := findProject(flags)
@@ -54,6 +55,7 @@ func DownCommand(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 	}
 	flags.add(cmd)
 	cmd.Flags().BoolVarP(&request.Volumes, "volumes", "v", false, "also delete the project's volumes and keys, with their data")
+	cmd.Flags().BoolVar(&request.Purge, "purge", false, "like --volumes, but do not keep the data for an undo")
 	return cmd
 }
 
@@ -110,6 +112,14 @@ func (h *host) down(ctx context.Context, request api.DownRequest) error {
 	if err := h.client.Post(ctx, "/v1/local/down", request, &result); err != nil {
 		return err
 	}
+	for _, volume := range result.Volumes {
+		if !request.Purge {
+			break
+		}
+		if err := h.client.Post(ctx, "/v1/volumes/aside/purge", map[string]string{"volume": volume}, &api.Done{}); err != nil {
+			return err
+		}
+	}
 	if result.Removed {
 		fmt.Fprintf(out, "removed %s\n", request.Stack)
 	} else {
@@ -117,6 +127,9 @@ func (h *host) down(ctx context.Context, request api.DownRequest) error {
 	}
 	if names := strings.Join(result.Volumes, ", "); names != "" && request.Volumes {
 		fmt.Fprintf(out, "deleted volumes: %s\n", names)
+		if !request.Purge {
+			fmt.Fprintf(out, "to bring one back within a day, run `gitswarm up` and then `gitswarm volume undo %s`\n", result.Volumes[0])
+		}
 	} else if names != "" {
 		fmt.Fprintf(out, "kept volumes: %s (to delete them, run `gitswarm down -v -p %s`)\n", names, request.Stack)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -35,12 +36,14 @@ func inspectCommand(a *cli.App) *cobra.Command {
 }
 
 func pruneCommand(a *cli.App) *cobra.Command {
-	var yes bool
+	var yes, purge bool
 	cmd := &cobra.Command{
 		Use: "prune", Short: "Delete all unused volumes", Args: cobra.NoArgs,
-		Long: "Delete all volumes that no Compose file refers to, including their data. A volume becomes unused when\n" +
+		Long: "Delete all volumes that no Compose file or container refers to. A volume becomes unused when\n" +
 			"you remove its stack, or remove the volume from the stack's Compose file. Copies left behind by\n" +
 			"`gitswarm volume move` are not affected, and are still kept for one day.\n\n" +
+			"Nodes keep the data for one day, unless the disk gets full, and `gitswarm volume undo` brings it back. To\n" +
+			"free the space now, pass --purge. That also deletes all data that was set aside before.\n\n" +
 			"The command lists the volumes and prompts for confirmation. If you run it without a terminal, you must\n" +
 			"pass --yes.",
 		Example: "  gitswarm volume prune",
@@ -49,16 +52,23 @@ func pruneCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if len(unused) == 0 {
+			var aside []api.AsideCopy
+			if purge {
+				if aside, err = asideCopies(cmd.Context(), a); err != nil {
+					return err
+				}
+			}
+			if len(unused)+len(aside) == 0 {
 				fmt.Fprintln(a.Stdout, "no unused volumes: nothing to delete")
 				return nil
 			}
-			if err := confirmPrune(a, unused, yes); err != nil {
+			if err := confirmPrune(a, unused, aside, yes); err != nil {
 				return err
 			}
-			return pruneVolumes(cmd.Context(), a, unused)
+			return pruneVolumes(cmd.Context(), a, unused, aside, purge)
 		},
 	}
+	cmd.Flags().BoolVar(&purge, "purge", false, "delete the data at once, and all data that is set aside; this cannot be undone")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not prompt for confirmation")
 	return cmd
 }
@@ -78,17 +88,20 @@ func selectVolumes(ctx context.Context, a *cli.App, match func(api.Volume) bool)
 	return slices.DeleteFunc(volumes, func(v api.Volume) bool { return !match(v) }), nil
 }
 
-func confirmPrune(a *cli.App, volumes []api.Volume, yes bool) error {
+func confirmPrune(a *cli.App, volumes []api.Volume, aside []api.AsideCopy, yes bool) error {
 	if yes {
 		return nil
 	}
 	for _, volume := range volumes {
 		fmt.Fprintf(a.Stderr, "  %s on %s\n", volume.ID, nodeName(volume))
 	}
-	if !a.Interactive() {
-		return fmt.Errorf("deleting %s, including the data, requires confirmation; pass --yes when not on a terminal", cli.Plural(len(volumes), "volume"))
+	for _, c := range aside {
+		fmt.Fprintf(a.Stderr, "  %s on %s, set aside %s\n", c.Volume, c.Hostname, cli.Ago(time.Now(), c.Since))
 	}
-	if !a.Confirm("Delete " + cli.Plural(len(volumes), "volume") + ", including the data?") {
+	if !a.Interactive() {
+		return fmt.Errorf("deleting %s, including the data, requires confirmation; pass --yes when not on a terminal", cli.Plural(len(volumes)+len(aside), "volume"))
+	}
+	if !a.Confirm("Delete " + cli.Plural(len(volumes)+len(aside), "volume") + ", including the data?") {
 		return fmt.Errorf("nothing was deleted")
 	}
 	return nil
@@ -96,20 +109,30 @@ func confirmPrune(a *cli.App, volumes []api.Volume, yes bool) error {
 
 // pruneVolumes deletes the volumes one at a time. If one cannot be deleted, for example because
 // another stack uses it, pruneVolumes prints the error and continues.
-func pruneVolumes(ctx context.Context, a *cli.App, volumes []api.Volume) error {
+func pruneVolumes(ctx context.Context, a *cli.App, volumes []api.Volume, aside []api.AsideCopy, purge bool) error {
 	client, err := a.Client()
 	if err != nil {
 		return err
 	}
 	failed := 0
-	for _, volume := range volumes {
+	post := func(name, path string, request any) {
 		var done api.Done
-		if err := client.Post(ctx, "/v1/volumes/remove", map[string]string{"volume": volume.ID, "node": volume.Node}, &done); err != nil {
+		if err := client.Post(ctx, path, request, &done); err != nil {
 			failed++
-			fmt.Fprintf(a.Stderr, "cannot delete %s: %v\n", volume.ID, err)
-			continue
+			fmt.Fprintf(a.Stderr, "cannot delete %s: %v\n", name, err)
+			return
 		}
 		fmt.Fprintln(a.Stdout, done.Text)
+	}
+	for _, c := range aside {
+		post(c.Volume, "/v1/volumes/aside/purge", asideRequest{Volume: c.Volume, Node: c.Node, ID: c.ID})
+	}
+	for _, volume := range volumes {
+		request := map[string]any{"volume": volume.ID, "node": volume.Node}
+		if purge {
+			request["purge"] = true
+		}
+		post(volume.ID, "/v1/volumes/remove", request)
 	}
 	if failed > 0 {
 		return fmt.Errorf("%s could not be deleted", cli.Plural(failed, "volume"))

@@ -18,8 +18,8 @@ func releaseCommand(a *cli.App) *cobra.Command {
 		"A replica can run only on the node that holds its volume. If that node is lost, release the volume to\n"+
 			"let the replica start on another node with an EMPTY volume. This is the last resort, because\n"+
 			"`gitswarm volume failover` and `gitswarm volume restore` bring data back.\nOn a terminal, the command prompts for confirmation.\n\n"+
-			"If the original node is still in the cluster, it keeps the old data for one day, under\n"+
-			"/var/lib/gitswarm/volumes/.aside. If the volume was moved to the lost node and the copy from before the\n"+
+			"If the original node is still in the cluster, it keeps the old data for one day, and\n"+
+			"`gitswarm volume undo` brings it back. If the volume was moved to the lost node and the copy from before the\n"+
 			"move still exists, the replica starts with that copy instead.")
 	yes := cmd.Flags().BoolP("yes", "y", false, "do not prompt for confirmation")
 	release := cmd.RunE

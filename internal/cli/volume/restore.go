@@ -97,6 +97,9 @@ func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun 
 	}
 	return a.Show(restore, func(bool) {
 		fmt.Fprintf(a.Stdout, "volume %s restored from backup %s\n", restore.Volume, restore.Backup)
+		if slices.ContainsFunc(plan.Newer, func(c api.NewerCopy) bool { return c.Kind == "volume" && c.Reachable }) {
+			fmt.Fprintf(a.Stderr, "to bring the previous data back within a day, run `gitswarm volume undo %s`\n", restore.Volume)
+		}
 	})
 }
 

@@ -23,11 +23,8 @@ func Command(a *cli.App) *cobra.Command {
 	cmd.AddCommand(
 		listCommand(a),
 		inspectCommand(a),
-		actionCommand(a, "rm", "remove", "Delete an unused volume and its data",
-			"Delete a volume that no Compose file refers to, including its data. With --node, you can also delete the\n"+
-				"copy that a move left on that node, a standby copy, or files that are listed as not in use.\n\n"+
-				"If you do not delete them yourself, gitswarm deletes a copy left by a move after one day, and the\n"+
-				"volumes of a removed stack after 7 days."),
+		removeCommand(a),
+		undoCommand(a),
 		releaseCommand(a),
 		failoverCommand(a),
 		syncCommand(a),
@@ -39,6 +36,17 @@ func Command(a *cli.App) *cobra.Command {
 		backupsCommand(a),
 		restoreCommand(a),
 	)
+	return cmd
+}
+
+func removeCommand(a *cli.App) *cobra.Command {
+	cmd := actionCommand(a, "rm", "remove", "Delete an unused volume",
+		"Delete a volume that no Compose file or container refers to. Its node keeps the data for one day, unless the\n"+
+			"disk gets full, and `gitswarm volume undo` brings it back. With --node, you can also delete the copy that a\n"+
+			"move left on that node, a standby copy, or files that are listed as not in use.\n\n"+
+			"If you do not delete them yourself, gitswarm deletes a copy left by a move after one day, and the\n"+
+			"volumes of a removed stack after 7 days.")
+	cmd.Flags().Bool("purge", false, "delete the data at once, also if the volume was deleted before; this cannot be undone")
 	return cmd
 }
 
@@ -76,6 +84,7 @@ func listCommand(a *cli.App) *cobra.Command {
 						cli.OrDash(formatIdentity(volume.UID, volume.Generation)), newestCopy(volume, now), cli.OrDash(statusNote(volume, now)))
 				}
 				list.Write(a.Stdout)
+				showAside(cmd.Context(), a, now)
 			})
 		},
 	})
@@ -101,7 +110,7 @@ func protectionNote(volume api.Volume, now time.Time) string {
 	}
 	if p := volume.Protection; p != nil {
 		if r := p.Restore; r != nil && r.Phase != swarm.RestoreFailed.String() {
-			return fmt.Sprintf("restoring backup %s: %s", r.Backup, r.Step)
+			return fmt.Sprintf("restoring %s: %s", cli.Pick(r.Undo == "", "backup "+r.Backup, "data that was set aside"), r.Step)
 		}
 		if len(p.Problems) > 0 {
 			notes = append(notes, strings.Join(p.Problems, ", ")+"; see gitswarm status")
@@ -157,7 +166,10 @@ func actionCommand(a *cli.App, name, verb, summary, long string) *cobra.Command 
 		Use: name + " STACK/VOLUME", Short: summary, Long: long, Args: cobra.ExactArgs(1),
 		Example: "  gitswarm volume " + name + " shop/data --node w2",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body := map[string]string{"volume": args[0]}
+			body := map[string]any{"volume": args[0]}
+			if purge, _ := cmd.Flags().GetBool("purge"); purge { // only some commands have the flag
+				body["purge"] = true
+			}
 			if node != "" {
 				body["node"] = node
 			}

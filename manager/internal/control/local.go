@@ -25,6 +25,7 @@ type DownRequest struct {
 	HostDir string `json:"hostDir,omitempty" maxLength:"4096" doc:"if set, the stack must have been deployed from this directory, and volumes from another one are kept"`
 	Volumes bool   `json:"volumes,omitempty" doc:"also delete the stack's volumes and keys"`
 
+	Purge    bool     `json:"purge,omitempty" doc:"delete the data of the volumes at once, instead of setting it aside for a day"`
 	Declared []string `json:"declared,omitzero" required:"false" maxItems:"10000" doc:"if present, only volumes with these names are deleted"`
 }
 

@@ -18,6 +18,13 @@ type RestoreRequest struct {
 	AllowPreview bool // Volume may belong to a preview while From is another volume
 }
 
+// AsideRequest selects data of a volume that nodes have set aside.
+type AsideRequest struct {
+	Volume swarm.VolumeID
+	Node   swarm.NodeID // optional
+	ID     string       // optional: see swarm.AsideCopy
+}
+
 // RestorePlan is what a RestoreRequest would do.
 type RestorePlan struct {
 	Restore swarm.Restore

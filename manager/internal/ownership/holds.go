@@ -5,6 +5,7 @@
 package ownership
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -67,6 +68,27 @@ func Restoring(restores []swarm.Restore, id swarm.VolumeID) (swarm.Restore, bool
 // NeedsCopyOn reports whether a volume has or is getting a copy on a node.
 func NeedsCopyOn(v swarm.KeptVolume, node swarm.NodeID) bool {
 	return v.Standby.Node == node || v.Standby.Next == node || v.Moving() && v.Move.To == node
+}
+
+// Successor returns the record of the copy that has taken the place of data that a node set aside,
+// or the zero value. The copy of another replica is no successor.
+func Successor(aside swarm.AsideCopy, node swarm.NodeID, records []swarm.KeptVolume) swarm.KeptVolume {
+	current := slices.DeleteFunc(slices.Clone(records), func(v swarm.KeptVolume) bool { return !v.Current() })
+	for _, succeeds := range []func(swarm.KeptVolume) bool{
+		func(v swarm.KeptVolume) bool { return v.Node == node },
+		func(v swarm.KeptVolume) bool {
+			uid := aside.Stamp.UID
+			return uid != "" && (v.Stamp.UID == uid || v.Stamp.Replaces == uid)
+		},
+		func(v swarm.KeptVolume) bool { // it started empty afterwards
+			return len(current) == 1 && cmp.Or(v.Stamp.Created, v.Created).After(aside.Since)
+		},
+	} {
+		if at := slices.IndexFunc(current, succeeds); at >= 0 {
+			return current[at]
+		}
+	}
+	return swarm.KeptVolume{}
 }
 
 // ReplacedBy selects the records whose data a restore replaces. An undo concerns one copy, and leaves

@@ -59,5 +59,13 @@ export function Restore({ volume, backup }) {
     run=${({ id }) => post("restores", { volume: volume.id, backup: id }).then(silent)} />`;
 }
 
+export function Undo({ copy: { volume, node, hostname, id } }) {
+  const plan = async () => ({
+    text: `The data that ${hostname} set aside becomes ${volume}. Its services will restart, and any current data is set aside for a day.`,
+    losses: [], warnings: [], command: `gitswarm volume undo ${volume} ${id}`,
+  });
+  return html`<${Operation} name="Bring back" subject=${volume} danger plan=${plan} run=${() => post("undo", { volume, node, id }).then(silent)} />`;
+}
+
 export const CancelRestore = ({ volume }) => html`<${Operation} name="Cancel restore" subject=${volume.id}
   run=${() => post("restores/cancel", { volume: volume.id }).then(textOf)} />`;

@@ -4,7 +4,7 @@ import { live } from "./live.js";
 import { bytes } from "./bytes.js";
 import { canOperate, OperatorsOnly } from "./operation.js";
 import { age, byName, detail, Facts, linkTo, Notice, ListPage, Table, useResource } from "./list-page.js";
-import { BackUp, CancelBackup, CancelRestore, FailOver, Restore, SyncStandby, Verify } from "./volume-operations.js";
+import { BackUp, CancelBackup, CancelRestore, FailOver, Restore, SyncStandby, Undo, Verify } from "./volume-operations.js";
 
 const keyOf = (volume) => `${volume.id} ${volume.node}`;
 const isCurrent = ({ dropped, failedOver, unrecorded, move }) => !dropped && !failedOver && !unrecorded && !(move?.ended && !move.problem);
@@ -44,6 +44,7 @@ function VolumeList() {
     <${Table} rows=${volumes?.toSorted((a, b) => urgency(b) - urgency(a) || byName(a.id, b.id))} problem=${problem} keyOf=${keyOf}
       empty="No volumes. A named volume appears here when a service that mounts it starts."
       columns=${{ Volume: ({ id }) => html`<a href=${linkTo("volumes", id)}>${id}</a>`, ...columns }} />
+    <${SetAside} />
     <section aria-labelledby="state"><h2 id="state">Backups of the cluster's state</h2>
       <${Table} rows=${live.cluster.stateBackups ?? []} keyOf=${(backup) => backup.target}
         empty=${html`The cluster's state has no off-site backup. An admin can add a bucket with <code>gitswarm backup-target add</code>.`}
@@ -64,6 +65,7 @@ function Volume({ id }) {
     ${problems.map((item) => (item.advice
       ? html`<${Recovery} key="recovery" volume=${volume} problem=${item} />` : html`<p class="wait tools">${id} ${item.text}</p>`))}
     <${OperatorsOnly} what="Backing up, restoring or failing over" />
+    <${SetAside} id=${id} />
     <${Restores} volume=${volume} />
     <${Backups} volume=${volume} />`;
 }
@@ -96,13 +98,25 @@ function Recovery({ volume, problem }) {
   </section>`;
 }
 
+// SetAside lists the data that an undo can bring back, of one volume or of all.
+function SetAside({ id }) {
+  const [all] = useResource("v1/volumes/aside");
+  const copies = all?.filter((copy) => !id || copy.volume === id);
+  return copies?.length > 0 && html`<section aria-labelledby="aside"><h2 id="aside">Set aside for a day</h2>
+    <${Table} rows=${copies} keyOf=${(copy) => `${copy.volume} ${copy.node} ${copy.id}`} columns=${{
+      Volume: (copy) => copy.volume, Node: (copy) => copy.hostname, Reason: (copy) => copy.reason, Since: (copy) => age(copy.since),
+      Actions: canOperate() && ((copy) => html`<${Undo} copy=${copy} />`),
+    }} />
+  </section>`;
+}
+
 function Restores({ volume }) {
   const [all, problem] = useResource("v1/volumes/restores");
   const restores = all?.filter((restore) => restore.volume === volume.id).reverse();
   const stateOf = ({ phase }) => ({ done: "complete", failed: "failed" })[phase] ?? "restoring";
   return (problem || restores?.length > 0) && html`<section aria-labelledby="restores"><h2 id="restores">Restores in the last day</h2>
     <${Table} rows=${restores} problem=${problem} columns=${{
-      Backup: (restore) => restore.backup,
+      Backup: (restore) => restore.backup || "undo",
       State: (restore) => html`<${StatusBadge} word=${stateOf(restore)} />${detail(restore.problem ?? restore.step ?? restore.warning)}`,
       Started: (restore) => age(restore.began), Node: (restore) => restore.node, "Started by": (restore) => restore.by,
       Actions: canOperate() && ((restore) => restore.step && html`<${CancelRestore} volume=${volume} />`),

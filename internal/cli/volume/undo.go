@@ -1,0 +1,89 @@
+package volume
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/manager/api"
+)
+
+// asideRequest selects data that was set aside.
+type asideRequest struct {
+	Volume string `json:"volume"`
+	Node   string `json:"node,omitempty"`
+	ID     string `json:"id,omitempty"`
+}
+
+func undoCommand(a *cli.App) *cobra.Command {
+	var request asideRequest
+	cmd := &cobra.Command{
+		Use: "undo STACK/VOLUME [ID]", Short: "Bring back a deleted volume, or the data from before a restore", Args: cobra.RangeArgs(1, 2),
+		Long: "Bring back data that was set aside within the last day: a volume that was deleted, pruned, released or has\n" +
+			"expired, or the data that a restore or failover replaced. `gitswarm volume ls` lists such data. Without an\n" +
+			"ID, the command takes the data that was set aside last.\n\n" +
+			"If the volume has data now, its services stop briefly and that data is set aside in turn, so another undo\n" +
+			"brings it back. The command returns when the data is in place and its service has started.",
+		Example: "  gitswarm volume undo shop/data\n  gitswarm volume undo shop/data 20261221-031500",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if request.Volume = args[0]; len(args) > 1 {
+				request.ID = args[1]
+			}
+			return runUndo(cmd.Context(), a, request)
+		},
+	}
+	cmd.Flags().StringVar(&request.Node, "node", "", "node that has the data, if several nodes have some")
+	return a.ListFlags(cmd)
+}
+
+func runUndo(ctx context.Context, a *cli.App, request asideRequest) error {
+	client, err := a.Client()
+	if err != nil {
+		return err
+	}
+	var restore api.Restore
+	if err := client.Post(ctx, "/v1/volumes/undo", request, &restore); err != nil {
+		return err
+	}
+	if restore, err = awaitRestore(ctx, a, client, restore); err != nil {
+		return err
+	}
+	if restore.Phase == "failed" {
+		return fmt.Errorf("undo volume %s: %s", restore.Volume, restore.Problem)
+	}
+	if restore.Warning != "" {
+		fmt.Fprintln(a.Stderr, "warning:", restore.Warning)
+	}
+	return a.Show(restore, func(bool) { fmt.Fprintf(a.Stdout, "volume %s is back on %s\n", restore.Volume, restore.Node) })
+}
+
+// asideCopies returns the data that can be brought back. An older daemon has none.
+func asideCopies(ctx context.Context, a *cli.App) (copies []api.AsideCopy, err error) {
+	err = a.Get(ctx, "/v1/volumes/aside", nil, &copies)
+	if failure, ok := errors.AsType[*api.Failure](err); ok && failure.Status == http.StatusNotFound {
+		return nil, nil
+	}
+	return copies, err
+}
+
+// showAside writes to stderr, so that a script that reads the list of volumes sees only those.
+func showAside(ctx context.Context, a *cli.App, now time.Time) {
+	copies, err := asideCopies(ctx, a)
+	if err != nil {
+		fmt.Fprintln(a.Stderr, "warning: cannot list the data that is set aside:", err)
+	}
+	if len(copies) == 0 {
+		return
+	}
+	fmt.Fprintln(a.Stderr, "\nSet aside; `gitswarm volume undo VOLUME [ID]` brings it back:")
+	list := a.Table("VOLUME", "NODE", "REASON", "IDENTITY", "KEPT FOR", "ID")
+	for _, c := range copies {
+		list.Add(c.Volume, c.Hostname, c.Reason+" "+cli.Ago(now, c.Since), cli.OrDash(formatIdentity(c.UID, c.Generation)), api.Ago(max(c.Until.Sub(now), 0)), c.ID)
+	}
+	list.Write(a.Stderr)
+}

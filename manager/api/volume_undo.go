@@ -1,0 +1,101 @@
+package api
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// AsideCopy is data of a volume that can be brought back.
+type AsideCopy = status.AsideCopy
+
+// undoer is a Backups that can bring back or delete data that was set aside.
+type undoer interface {
+	BeginUndo(ctx context.Context, request control.AsideRequest, by string) (swarm.Restore, error)
+	PurgeAside(ctx context.Context, request control.AsideRequest) (purged int, err error)
+}
+
+// volumePurger is a Volumes that can delete a volume without setting its data aside.
+type volumePurger interface {
+	PurgeVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) error
+}
+
+type asideBody struct {
+	Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
+	Node   string `json:"node,omitempty" maxLength:"255" doc:"ID or hostname of the node that has the data"`
+	ID     string `json:"id,omitempty" maxLength:"64" doc:"selects one of several copies"`
+}
+
+var errNoUndo = Conflict("this manager cannot bring back or purge volumes", "try another manager")
+
+func (s *Server) undoRoutes(to router) {
+	add(to, reading("list-aside", "/v1/volumes/aside", "List the data of volumes that is set aside, newest first"), s.listAside)
+	add(to, acting("undo-volume", "/v1/volumes/undo", "Bring back data that was set aside; the list of restores shows progress"), s.undoVolume)
+	add(to, acting("purge-aside", "/v1/volumes/aside/purge", "Delete data that was set aside"), s.purgeAside)
+}
+
+func (s *Server) listAside(ctx context.Context, _ *none) (*body[[]AsideCopy], error) {
+	return answer(s.snapshot(ctx).AsideCopies())
+}
+
+func (s *Server) asideRequest(in asideBody) (undoer, control.AsideRequest, error) {
+	request := control.AsideRequest{Volume: s.volumeID(in.Volume), ID: in.ID}
+	backups, ok := s.Backups.(undoer)
+	if !ok {
+		return nil, request, errNoUndo
+	}
+	if in.Node == "" {
+		return backups, request, nil
+	}
+	node, err := s.node(in.Node)
+	request.Node = node.ID
+	return backups, request, err
+}
+
+func (s *Server) undoVolume(ctx context.Context, in *struct{ Body asideBody }) (*body[Restore], error) {
+	backups, request, err := s.asideRequest(in.Body)
+	if err != nil {
+		return nil, err
+	}
+	restore, err := backups.BeginUndo(ctx, request, access.By(ctx))
+	if err != nil {
+		return nil, err
+	}
+	return answer(status.RestoreOf(s.snapshot(ctx).Snapshot, restore))
+}
+
+func (s *Server) purgeAside(ctx context.Context, in *struct{ Body asideBody }) (*body[Done], error) {
+	if _, err := s.purge(ctx, in.Body); err != nil {
+		return nil, err
+	}
+	return answer(Done{Text: fmt.Sprintf("purged the data of volume %s that was set aside", in.Body.Volume)})
+}
+
+func (s *Server) purge(ctx context.Context, in asideBody) (purged int, err error) {
+	backups, request, err := s.asideRequest(in)
+	if err != nil {
+		return 0, err
+	}
+	return backups.PurgeAside(ctx, request)
+}
+
+// undoHint says how to bring back the data that a node is about to set aside. It must be called
+// before the volume is deleted, and returns "" if there will be nothing to bring back.
+func (s *Server) undoHint(id swarm.VolumeID, node swarm.NodeID) string {
+	home, err := s.node(string(node))
+	if err != nil || home.Description.Level < swarm.OwnershipLevel {
+		return ""
+	}
+	command, elsewhere := "gitswarm volume undo "+s.volumeName(id), false
+	for _, v := range s.View().Volumes() {
+		elsewhere = elsewhere || v.ID == id && v.Node != node
+	}
+	if elsewhere {
+		command += " --node " + s.hostname(node)
+	}
+	return "\nto bring the data back within a day, run `" + command + "`"
+}

@@ -1,0 +1,40 @@
+package status
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// AsideCopy is the API view of data that `gitswarm volume undo` can bring back.
+type AsideCopy struct {
+	Volume   string    `json:"volume"`
+	ID       string    `json:"id"`
+	Node     string    `json:"node"`
+	Hostname string    `json:"hostname,omitempty"`
+	Reason   string    `json:"reason" enum:"deleted,replaced,standby" doc:"the volume was deleted or released, a restore or undo replaced the data, or it was a standby copy"`
+	Since    time.Time `json:"since"`
+	Until    time.Time `json:"until" doc:"when its node deletes it, unless the disk gets full earlier"`
+
+	UID        string `json:"uid,omitempty"`
+	Generation uint64 `json:"generation,omitempty"`
+}
+
+// AsideCopies returns what the nodes have set aside, newest first.
+func (s Snapshot) AsideCopies() []AsideCopy {
+	copies := []AsideCopy{}
+	for _, node := range s.Nodes {
+		if node.Description.Volumes == nil {
+			continue
+		}
+		for _, c := range node.Description.Volumes.Aside {
+			copies = append(copies, AsideCopy{
+				Volume: s.shown(c.Volume), ID: c.ID, Node: string(node.ID), Hostname: node.Description.Hostname, Reason: string(c.Reason),
+				Since: c.Since, Until: c.Since.Add(swarm.SetAsideFor), UID: c.Stamp.UID, Generation: c.Stamp.Generation,
+			})
+		}
+	}
+	slices.SortStableFunc(copies, func(a, b AsideCopy) int { return b.Since.Compare(a.Since) })
+	return copies
+}
