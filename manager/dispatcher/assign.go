@@ -336,4 +336,10 @@ func (v volumesToRemove) tell(s *session, a *swarm.Assignment) {
 	if s.level >= swarm.VolumeIdentityLevel {
 		a.Stamps = v.stamps
 	}
+	if s.level < swarm.OwnershipLevel {
+		a.Stamps = slices.Clone(a.Stamps)
+		for i := range a.Stamps {
+			a.Stamps[i].Project = ""
+		}
+	}
 }
