@@ -32,6 +32,7 @@ const (
 	Stale      Sync = "stale" // the repository does not answer
 	Failed     Sync = "failed"
 	Paused     Sync = "paused"
+	Detached   Sync = "detached" // its source was removed
 
 	Building    Sync = "building"     // the images of the newest commit are being built
 	BuildFailed Sync = "build-failed" // they could not be built, so nothing was changed
@@ -121,6 +122,7 @@ type Stack struct {
 	Problem   *StackProblem `json:"problem,omitempty" doc:"why the newest commit is not rolled out"`
 	Suspended string        `json:"suspended,omitempty"`
 	Removing  bool          `json:"removing,omitempty"`
+	Detached  bool          `json:"detached,omitempty" doc:"its source was removed, so no commit is deployed"`
 	Warnings  []Finding     `json:"warnings,omitempty"`
 
 	Environment string `json:"environment,omitempty" doc:"environment of the stack's source"`
@@ -151,6 +153,8 @@ type Service struct {
 	Scaled   bool     `json:"scaled,omitempty" doc:"an operator set the number of replicas"`
 	Message  string   `json:"message,omitempty" doc:"why replicas are missing or have not been replaced"`
 	Starts   *Starts  `json:"starts,omitempty" doc:"schedule and last result; present only for cron jobs"`
+
+	Published []PublishedPort `json:"published,omitempty" doc:"the ports with the addresses that they listen on"`
 
 	Unreachable string `json:"unreachable,omitempty" doc:"why some clients cannot reach its healthy replicas"`
 

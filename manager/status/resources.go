@@ -33,7 +33,9 @@ func (s Snapshot) ResourcesOf(r swarm.StackRecord) []Resource {
 		}
 		for _, port := range view.Ports {
 			id := "port:" + service.Name + ":" + port
-			resources = append(resources, Resource{ID: id, Kind: "port", Name: port, Runtime: own.Runtime, Uses: []string{own.ID}})
+			same := slices.DeleteFunc(s.portsOf(swarm.ServiceID(view.ID), service), func(p swarm.Port) bool { return portNumbers(p)[0] != port })
+			detail := strings.Join(Service{Published: publishedPorts(same)}.PortsText(), ", ")
+			resources = append(resources, Resource{ID: id, Kind: "port", Name: port, Detail: detail, Runtime: own.Runtime, Uses: []string{own.ID}})
 		}
 		for _, dependency := range service.DependsOn {
 			if _, ok := content.Service(dependency.Service); ok {

@@ -1,8 +1,6 @@
 package status
 
 import (
-	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -42,7 +40,8 @@ func (s Snapshot) ServiceOf(r swarm.StackRecord, service swarm.Service, tasks []
 		Runtime:  count.runtime(),
 		Replicas: Count{count.healthy, count.wanted},
 		Current:  Count{count.current, count.wanted},
-		Ports:    s.portsOf(id, service), Scaled: scaled, Message: count.message, Unreachable: count.unreachable,
+		Ports:    portNumbers(s.portsOf(id, service)...), Published: publishedPorts(s.portsOf(id, service)),
+		Scaled: scaled, Message: count.message, Unreachable: count.unreachable,
 		Starts: startsOf(r, service, tasks), Updates: s.imageUpdates(r, service),
 	}
 }
@@ -144,27 +143,6 @@ func runtimeOf(services []Service, known bool) Runtime {
 		return RuntimeDown
 	}
 	return RuntimeDegraded
-}
-
-// portsOf lists a service's published ports: "8080->80/tcp".
-func (s Snapshot) portsOf(id swarm.ServiceID, service swarm.Service) []string {
-	published, ok := s.Ports[id]
-	if !ok {
-		published = service.Ports
-	}
-
-	texts := map[string]bool{}
-	for _, port := range slices.Concat(published, service.Task.HostPorts) {
-		text := fmt.Sprintf("%d->%d/%s", port.Published, port.Target, port.Protocol)
-		if port.Published == 0 {
-			text = fmt.Sprintf("?->%d/%s", port.Target, port.Protocol)
-		}
-		if port.Host {
-			text += " (host)"
-		}
-		texts[text] = true
-	}
-	return slices.Sorted(maps.Keys(texts))
 }
 
 // graceOf is how long the containers of a service may take to stop.

@@ -287,7 +287,7 @@ func writeStack(a *cli.App, w io.Writer, page api.Status, stack api.Stack, tasks
 	services := a.Table("SERVICE", "RUNTIME", "REPLICAS", "CURRENT", "IMAGE", "PORTS")
 	for _, service := range stack.Services {
 		services.Add(swarm.ServiceID(service.ID).Name(), string(service.Runtime), count(service.Replicas), count(service.Current),
-			cli.OrDash(service.Image), cli.OrDash(strings.Join(service.Ports, ", ")))
+			cli.OrDash(service.Image), cli.OrDash(strings.Join(service.PortsText(), ", ")))
 	}
 	services.Write(w)
 	writeBuilds(a, w, page.Now, stack.Builds)

@@ -145,7 +145,7 @@ func (d *deployer) await(ctx context.Context, s *snapshot, result api.UpResult) 
 	}
 	fmt.Fprint(d.app.Stdout, outcome.String())
 	var stack api.Stack
-	if err != nil && d.client.Get(ctx, "/v1/stacks/"+string(s.Name), nil, &stack) == nil &&
+	if d.client.Get(ctx, "/v1/stacks/"+string(s.Name), nil, &stack) == nil && err != nil &&
 		stack.Rollout != nil && stack.Rollout.ID > result.After && stack.Rollout.FailedBy != "" {
 		fmt.Fprintf(d.app.Stdout, "for the containers' output, run: gitswarm logs %s --revision %.7s\n", s.Name, swarm.Revision(stack.Rollout.Revision).Commit())
 	}
@@ -153,6 +153,11 @@ func (d *deployer) await(ctx context.Context, s *snapshot, result api.UpResult) 
 		return err
 	}
 	writeURLs(d.app.Stdout, local, s.Name)
+	for _, service := range stack.Services {
+		if ports := service.PortsText(); len(ports) > 0 {
+			fmt.Fprintf(d.app.Stdout, "%s listens on %s\n", swarm.ServiceID(service.ID).Name(), strings.Join(ports, ", "))
+		}
+	}
 	return nil
 }
 

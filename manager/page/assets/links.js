@@ -38,7 +38,7 @@ export function PullRequest({ stack, subject = "" }) {
 
 // portURLs guesses the sites of a stack without routes from published ports that usually serve HTTP.
 function portURLs(stack) {
-  const ports = stack.services.flatMap((service) => service.ports ?? []).flatMap((port) => /^(\d+)->(?:80|[3458]000|8080)\/tcp$/.exec(port)?.[1] ?? []);
+  const ports = stack.services.flatMap((service) => service.published ?? []).flatMap(({ text }) => /^0\.0\.0\.0:(\d+)->(?:80|[3458]000|8080)\/tcp \(public\)$/.exec(text)?.[1] ?? []);
   const node = ports.length && [...live.nodes.values()].find((item) => item.state === "ready" && item.address);
   return node ? ports.map((port) => `http://${node.address.replace(/:\d+$/, "")}:${port}`) : [];
 }

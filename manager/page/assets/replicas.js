@@ -25,7 +25,7 @@ function Service({ service, revision, tasks = [] }) {
       <h2 id="service-${name}">${name}</h2><${StatusBadge} word=${service.runtime} />
       ${!service.starts && html`<span>${service.replicas.well}<span class="muted">/${service.replicas.of} replicas</span></span>`}
       <span class="image muted">${service.image}</span>
-      ${service.ports && html`<span class="muted">${service.ports.join(", ")}</span>`}
+      ${service.published && html`<span class="muted">${service.published.map((port) => port.text).join(", ")}</span>`}
       <span class="help actions">
         ${!service.starts && html`<a href="#/stacks/${stack}/usage/${name}" aria-label="Metrics of ${name}">Metrics</a>`}
         ${service.starts && html`<a href="#/cron/${service.id}" aria-label="Runs of ${name}">Runs</a>`}
