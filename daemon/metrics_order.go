@@ -8,17 +8,22 @@ import (
 
 var (
 	stackHeld      = figure("stack_held", "1 while the stack's newest commit is held, by reason: window, after or blocked.", "stack", "reason")
+	stackDetached  = figure("stack_detached", "1 while the stack runs without a source, because that was removed.", "stack")
 	preStartFailed = figure("pre_start_failed", "1 if the step's last run in the current or last rollout failed, otherwise 0.", "stack", "step")
 )
 
 func describeOrder(to chan<- *prometheus.Desc) {
 	to <- stackHeld
+	to <- stackDetached
 	to <- preStartFailed
 }
 
 func collectOrder(to chan<- prometheus.Metric, stack status.Stack) {
 	if reason := holdReason(stack.Problem); reason != "" {
 		to <- prometheus.MustNewConstMetric(stackHeld, prometheus.GaugeValue, 1, stack.Name, reason)
+	}
+	if stack.Detached {
+		to <- prometheus.MustNewConstMetric(stackDetached, prometheus.GaugeValue, 1, stack.Name)
 	}
 	if stack.Rollout == nil {
 		return

@@ -52,7 +52,7 @@ func (p Palette) State(text string) string {
 		return p.Green(text)
 	case "down", "failed", "rolled-back", "refused", "rejected", "fail", "lost", "build-failed":
 		return p.Red(text)
-	case "degraded", "rolling", "waiting", "paused", "suspended", "stale", "unknown", "warn", "starting", "preparing",
+	case "degraded", "rolling", "waiting", "paused", "suspended", "stale", "detached", "unknown", "warn", "starting", "preparing",
 		"progressing", "rolling-back", "superseded", "drained", "building", "queued", "copying":
 		return p.Yellow(text)
 	}

@@ -106,7 +106,12 @@ func (s *Server) applyToStack(ctx context.Context, name string, services []strin
 
 func (s *Server) retry(ctx context.Context, in *stackParam) (*body[Done], error) {
 	done, err := s.applyToStack(ctx, in.Stack, nil, fmt.Sprintf("retrying the latest revision of %s", in.Stack),
-		func(stack swarm.StackName) error { return s.Rollouts.Retry(ctx, stack, access.By(ctx)) })
+		func(stack swarm.StackName) error {
+			if err := s.checkRetry(stack); err != nil {
+				return err
+			}
+			return s.Rollouts.Retry(ctx, stack, access.By(ctx))
+		})
 	if err == nil {
 		done.Body.Text += s.newerImagesHint(ctx, swarm.StackName(in.Stack))
 	}
@@ -253,9 +258,4 @@ func (s *Server) suspend(ctx context.Context, in *onStack[suspendBody]) (*body[D
 	reason := cmp.Or(in.Body.Why, "by "+access.By(ctx))
 	return s.applyToStack(ctx, in.Stack, nil, fmt.Sprintf("suspended %s: new revisions are not deployed until you run `gitswarm resume %s`", in.Stack, in.Stack),
 		func(stack swarm.StackName) error { return s.Stacks.Suspend(ctx, stack, reason, access.By(ctx)) })
-}
-
-func (s *Server) resume(ctx context.Context, in *stackParam) (*body[Done], error) {
-	return s.applyToStack(ctx, in.Stack, nil, in.Stack+" is syncing from its repository again",
-		func(stack swarm.StackName) error { return s.Stacks.Resume(ctx, stack, access.By(ctx)) })
 }

@@ -59,6 +59,9 @@ func (w wait) judge(r swarm.StackRecord) (outcome Outcome, ok bool) {
 		if ended, ok := w.judgeRevision(r); ok {
 			return ended, true
 		}
+		if !w.seen.sources[r.Source] && detached(r, source) {
+			return Outcome{CodeHeld, "detached", string(r.Name) + ": " + detachedProblem(r).Text}, true
+		}
 		if !w.seen.sources[r.Source] {
 			return Outcome{Text: unseenText(source, w.goal)}, false
 		}
@@ -122,6 +125,9 @@ func (w wait) endedOutcome(r swarm.StackRecord, ended swarm.Ended) (Outcome, boo
 func (w wait) judgeNewest(r swarm.StackRecord, source swarm.Source) (Outcome, bool) {
 	if outcome, ok := heldOutcome(r, source); ok {
 		return outcome, true
+	}
+	if why, command := UndeployedVariables(r, source); why != "" {
+		return Outcome{CodeHeld, "held", fmt.Sprintf("%s: %s → %s", r.Name, why, command)}, true
 	}
 	if awaitsVariables(r, source) {
 		return Outcome{Text: pendingVariablesText(r, source)}, false

@@ -78,7 +78,7 @@ func (s Snapshot) stackOf(r swarm.StackRecord) Stack {
 		Sync: syncOf(r, source), Revision: string(goal.Revision),
 		Head: string(r.Head.Revision), Accepted: string(r.Accepted.Revision), Running: string(r.Healthy.Revision),
 		Why: whyDifferent(r), Services: []Service{},
-		Problem: ProblemOf(r.Problem), Suspended: suspended(r), Removing: r.Removing,
+		Problem: ProblemOf(r.Problem), Suspended: suspended(r), Removing: r.Removing, Detached: detached(r, source),
 		Warnings: FindingsOf(s.withStorageWarnings(r, warnings(r))),
 	}
 

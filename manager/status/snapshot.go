@@ -151,6 +151,8 @@ func syncOf(r swarm.StackRecord, source swarm.Source) Sync {
 		return Failed
 	case r.Removing, r.Rollout.Phase == swarm.PhaseProgressing, r.Rollout.Phase == swarm.PhaseRollingBack:
 		return Rolling
+	case detached(r, source):
+		return Detached
 	case problem == swarm.ProblemBuilding:
 		return Building
 	case problem == swarm.ProblemBuildFailed:

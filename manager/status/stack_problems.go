@@ -38,6 +38,12 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 	if r.AwaitsBuild() {
 		found = append(found, s.buildProblem(r))
 	}
+	source, _ := s.source(r.Source)
+	if why, command := UndeployedVariables(r, source); stack.Detached && !r.Removing {
+		found = append(found, detachedProblem(r))
+	} else if why != "" && r.Applied.Local() { // an applied stack has its own line
+		found = append(found, Problem{Kind: "HOLD", Subject: stack.Name, Text: why, Command: command})
+	}
 
 	settled := stack.Sync != Rolling && stack.Sync != Failed && stack.Sync != Paused
 	first := slices.IndexFunc(stack.Services, lacksReplicas)

@@ -31,6 +31,22 @@ func awaitsVariables(r swarm.StackRecord, source swarm.Source) bool {
 	return r.VariablesPending && source.ID != "" && r.Applied == nil
 }
 
+// UndeployedVariables says why a change of a stack's variables is not deployed by itself, and which
+// command deploys it. Both are empty if there is no such change.
+func UndeployedVariables(r swarm.StackRecord, source swarm.Source) (why, command string) {
+	switch {
+	case !r.VariablesPending && (r.Applied == nil || r.Head.Variables == r.Accepted.Variables):
+		return "", ""
+	case r.Applied.Local():
+		return "the new variables are not deployed until the next `gitswarm up` in " + r.Applied.Dir, "gitswarm up"
+	case detached(r, source):
+		return "the new variables are not deployed, because the stack's source was removed", "gitswarm status " + string(r.Name)
+	case r.Applied != nil:
+		return "the new variables are not deployed until the stack is applied again or follows git", r.EndHold()
+	}
+	return "", ""
+}
+
 func pendingVariablesText(r swarm.StackRecord, source swarm.Source) string {
 	return fmt.Sprintf("%s: new variables are waiting: %s", r.Name, cmp.Or(source.Status.Problem, "loading the stack"))
 }

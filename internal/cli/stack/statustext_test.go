@@ -133,7 +133,7 @@ func TestStatusPageIsTheOneThatTheDesignDraws(t *testing.T) {
 	}
 }
 
-// A manager is down, a worker is being emptied, and then the quorum goes.
+// The source was removed, a manager is down, a worker is being emptied, and then the quorum goes.
 func TestStatusPageSaysWhatManagersAndDrainedNodesNeed(t *testing.T) {
 	now := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
 	d := newDrawing(now)

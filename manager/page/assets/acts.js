@@ -20,7 +20,7 @@ export function StackActions({ stack }) {
   if (stack.stopped) return html`<div class="help actions"><${ActionButton} key="start" main command=${command("start")} /></div>`;
   const failed = ["rolled-back", "failed", "paused", "build-failed"].includes(stack.sync);
   const commands = [
-    command("restart"), `${command("redeploy")} --pull`, command(stack.suspended ? "resume" : "suspend"),
+    command("restart"), `${command("redeploy")} --pull`, stack.suspended ? command("resume") : !stack.detached && command("suspend"),
     stack.sync !== "rolled-back" && stack.running && command("rollback"),
   ];
   return html`<div class="help actions">
