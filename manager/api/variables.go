@@ -3,10 +3,11 @@ package api
 import (
 	"cmp"
 	"context"
-	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/envfile"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -22,6 +23,7 @@ type (
 // variableStore is an optional extension of Stacks.
 type variableStore interface {
 	Variables(ctx context.Context, include func(swarm.StackName, swarm.SourceID) bool) ([]Variable, error)
+	ExposedVariables(ctx context.Context, stack swarm.StackName) (map[string]string, error)
 	ChangeVariables(ctx context.Context, stack swarm.StackName, request VariablesRequest, by string) (VariablesResult, error)
 }
 
@@ -33,7 +35,8 @@ func (s *Server) variableRoutes(to router) {
 }
 
 func (s *Server) listVariables(ctx context.Context, in *struct {
-	Stack string `query:"stack" maxLength:"255" doc:"defaults to all stacks"`
+	Stack  string `query:"stack" maxLength:"255" doc:"defaults to all stacks"`
+	Public bool   `query:"public" doc:"include the values that a stack uses in public keys, such as image"`
 }) (*body[[]Variable], error) {
 	store, ok := s.Stacks.(variableStore)
 	if !ok {
@@ -42,13 +45,32 @@ func (s *Server) listVariables(ctx context.Context, in *struct {
 	list, err := store.Variables(ctx, func(stack swarm.StackName, source swarm.SourceID) bool {
 		return (in.Stack == "" || in.Stack == string(stack)) && access.CallerOf(ctx).Sees(source)
 	})
+	if err == nil && in.Public {
+		err = addPublicValues(ctx, store, list)
+	}
 	if err != nil {
 		return nil, err
 	}
 	return answer(list)
 }
 
-// changeVariables lists the stack in its response only if there is a rollout to wait for.
+// addPublicValues completes a list that is sorted by stack.
+func addPublicValues(ctx context.Context, store variableStore, list []Variable) (err error) {
+	var values map[string]string
+	for i, v := range list {
+		if i == 0 || v.Stack != list[i-1].Stack {
+			if values, err = store.ExposedVariables(ctx, swarm.StackName(v.Stack)); err != nil {
+				return err
+			}
+		}
+		if value, stored := values[v.Name]; stored && !v.Preview && value != envfile.StandIn(v.Name) {
+			list[i].Public = &value
+		}
+	}
+	return nil
+}
+
+// changeVariables lists the stack in its response only if there is a stack to wait for.
 func (s *Server) changeVariables(ctx context.Context, in *struct {
 	Stack string `path:"stack" maxLength:"255" pattern:"^[a-z0-9][a-z0-9_-]*$" patternDescription:"a stack name"`
 	Body  VariablesRequest
@@ -68,22 +90,24 @@ func (s *Server) changeVariables(ctx context.Context, in *struct {
 	}
 	done := Done{Text: in.Stack + ": " + cmp.Or(result.Summary, "no variables changed")}
 	record, exists := s.View().Stack(swarm.StackName(in.Stack))
-	sources := s.View().Sources()
-	source := slices.IndexFunc(sources, func(source swarm.Source) bool { return source.ID == record.Source })
-	switch {
+	if !in.Body.Preview && exists {
+		done.Stacks = []string{in.Stack}
+	}
+	var source swarm.Source
+	for _, other := range s.View().Sources() {
+		if other.ID == record.Source {
+			source = other
+		}
+	}
+	switch why, command := status.UndeployedVariables(record, source); {
 	case in.Body.Preview:
 		done.Text += "\nrunning previews keep their values until their next update"
 	case !exists:
 		done.Text += "\nthere is no stack " + in.Stack + " yet; it gets the variables when it is first deployed"
-	case record.Applied.Local():
-		done.Text += "\nrun `gitswarm up` to deploy them"
-	case record.Applied != nil || source < 0:
-		done.Text += "\nthe stack does not follow git; it gets the variables with its next deployment"
-	case record.Suspended != "" || sources[source].Suspended != "":
+	case why != "":
+		done.Text += "\n" + why + " → " + command
+	case record.Suspended != "" || source.Suspended != "":
 		done.Text += "\nthe stack is suspended; it gets the variables when it is resumed"
-		fallthrough
-	default:
-		done.Stacks = []string{in.Stack}
 	}
 	return answer(done)
 }

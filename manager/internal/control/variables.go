@@ -10,6 +10,8 @@ type VariablesRequest struct {
 	Replace bool              `json:"replace,omitempty" doc:"remove the variables that are not in set"`
 	Revert  bool              `json:"revert,omitempty" doc:"return to the variables of the last healthy revision; excludes the other fields"`
 	Preview bool              `json:"preview,omitempty" doc:"change the variables of the stack's previews instead"`
+
+	DotEnv bool `json:"-"` // Set is the .env file of `gitswarm up`, or nil if there is none; it replaces the previous file's variables
 }
 
 // VariablesResult is the result of a VariablesRequest.
@@ -26,4 +28,6 @@ type Variable struct {
 	Deployed bool      `json:"deployed" doc:"the current revision has this value; always false for previews"`
 	Changed  time.Time `json:"changed"`
 	By       string    `json:"by,omitempty"`
+
+	Public *string `json:"public,omitempty" doc:"only on request: the value, if the stack shows it anyway in a public key"`
 }

@@ -1,0 +1,34 @@
+package env
+
+import (
+	"context"
+	"net/url"
+
+	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/envfile"
+	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Stored returns the stored variables of the stacks that the caller may see, for loading their
+// Compose files as the cluster does. A value that is not public is replaced by envfile.StandIn.
+func Stored(ctx context.Context, client *cli.Client) (map[swarm.StackName]map[string]string, error) {
+	var list []api.Variable
+	if err := client.Get(ctx, "/v1/variables", url.Values{"public": {"true"}}, &list); err != nil {
+		return nil, err
+	}
+	stored := map[swarm.StackName]map[string]string{}
+	for _, v := range list {
+		stack := swarm.StackName(v.Stack)
+		if v.Preview {
+			continue
+		}
+		if stored[stack] == nil {
+			stored[stack] = map[string]string{}
+		}
+		if stored[stack][v.Name] = envfile.StandIn(v.Name); v.Public != nil {
+			stored[stack][v.Name] = *v.Public
+		}
+	}
+	return stored, nil
+}
