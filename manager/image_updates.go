@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -113,18 +114,29 @@ func (u updateSources) Edit(
 		Search: search(u.m.store.View(), source), Limits: u.m.config.Limits,
 	}
 	editor.Search.Environment = source.EnvironmentName()
+	var storedErr error
+	editor.Stored = func(environment string, stack swarm.StackName) map[string]string {
+		view := u.m.store.View()
+		record, _ := view.Stack(stack)
+		if owner, _ := view.Source(record.Source); owner.EnvironmentName() != environment {
+			return nil // the environment's stack of this name runs on another cluster
+		}
+		values, err := u.m.ExposedVariables(ctx, stack)
+		storedErr = cmp.Or(storedErr, err)
+		return values
+	}
 	defer editor.Close()
 	var targets []imageedit.Target
 	for _, c := range changes {
 		targets = append(targets, imageedit.Target{Stack: stack, Service: c.Service, Image: c.To})
 	}
 	result, err := editor.Set(ctx, targets)
-	edit := imageupdate.Edit{Files: result.Files}
+	edit := imageupdate.Edit{Files: result.Files, Overridden: errors.Is(err, imageedit.ErrStored)}
 	for _, other := range result.Others {
 		name := string(swarm.NewServiceID(other.Stack, other.Service))
 		edit.Others = append(edit.Others, strings.TrimSuffix(name+" in "+other.Environment, " in "))
 	}
-	return edit, err
+	return edit, cmp.Or(storedErr, err)
 }
 
 func (u updateSources) Plan(ctx context.Context, source swarm.SourceID, stack swarm.StackName, branch string) (string, error) {

@@ -25,6 +25,7 @@ import (
 var (
 	ErrEncrypted   = errors.New("encrypted files cannot be edited")
 	ErrNotEditable = errors.New("the image cannot be edited")
+	ErrStored      = errors.New("the image comes from the stored variable")
 	ErrConflict    = errors.New("conflicting images")
 )
 
@@ -60,6 +61,10 @@ type Editor struct {
 	Search    gitsync.Search // selects the targets' stacks
 	Limits    compose.Limits // optional
 	InProcess bool           // see compose.Probe
+
+	// Stored returns the variables that the cluster stores for a stack, with envfile.StandIn in place
+	// of each secret value. Optional.
+	Stored func(environment string, stack swarm.StackName) map[string]string
 
 	probe    compose.Probe
 	found    map[string][]gitsync.Found // before any edit, by environment
@@ -107,6 +112,9 @@ func (e *Editor) set(ctx context.Context, result *Result, target Target) error {
 	if err != nil {
 		return err
 	}
+	if err := original.checkKnown(target.Service); err != nil {
+		return err
+	}
 	change := Change{
 		Environment: e.Search.Environment, Stack: target.Stack, Service: target.Service,
 		Old: original.image(target.Service), New: target.Image,
@@ -129,6 +137,9 @@ func (e *Editor) set(ctx context.Context, result *Result, target Target) error {
 		change.File, change.Line = at.file, at.line
 		result.Files, result.Changes = edited.tree.edits, append(result.Changes, change)
 		return nil
+	}
+	if err := e.explainOverride(ctx, current, target); err != nil {
+		return err
 	}
 	return original.explainFailure(target.Service)
 }

@@ -140,6 +140,56 @@ func TestOnlyTheBytesOfTheImageChange(t *testing.T) {
 	}
 }
 
+func TestStoredVariablesCountAsInTheCluster(t *testing.T) {
+	digest := "@sha256:" + strings.Repeat("ab", 32)
+	const db = "  db: {image: 'db:${DB:?}@$SUM', ports: [$PORT]}"
+	for name, c := range map[string]struct {
+		image  string
+		files  repository
+		stored map[string]string
+		want   string // the error, or the other services that change
+	}{
+		"of another service": {"app:2", repository{mainFile: web("app:«1|2»") + "  db: {image: db:$DB}"}, map[string]string{"DB": "1"}, ""},
+		"secret":             {"app:2", repository{mainFile: web("app:«1|2»") + db}, map[string]string{"DB": "<DB>", "PORT": "<PORT>"}, ""},
+		"without a cluster":  {"app:2", repository{mainFile: web("app:${TAG:-«1|2»}") + db}, nil, ""},
+		"registry":           {"a.org/app:2", repository{mainFile: web("$HOST/app:«1|2»")}, map[string]string{"HOST": "a.org"}, ""},
+		"profile":            {"app:2", repository{mainFile: web("app:«1|2»") + "    profiles: [a]"}, map[string]string{"COMPOSE_PROFILES": "a"}, ""},
+		"below gitswarm.yaml": {"app:2", repository{
+			mainFile: web("app:$TAG"), "gitswarm.yaml": environments("variables: {TAG: «1|2»}", "variables: {TAG: 1}"),
+		}, map[string]string{"TAG": "0"}, ""},
+		"shared with a hidden environment": {"a.org/app:2", repository{
+			mainFile: web("$HOST/app:«1|2»"), "gitswarm.yaml": environments("", ""),
+		}, map[string]string{"HOST": "a.org"}, "staging shop/web"},
+
+		"over a default": {"app:2", repository{mainFile: web("app:${TAG:-1}")}, map[string]string{"TAG": "1", "N": "1"}, "`gitswarm env set shop TAG=2`"},
+		"over .env": {"a.org/app:1" + digest, repository{mainFile: web("$NAME:$V"), envFile: "TAG=1\nV=$TAG"},
+			map[string]string{"TAG": "1", "NAME": "a.org/app"}, "`gitswarm env set shop TAG=1" + digest + "`"},
+		"not yet public":   {"app:2", repository{mainFile: web("app:${TAG:-1}")}, map[string]string{"TAG": "<TAG>"}, "stored variable TAG, which no"},
+		"unknown registry": {"a.org/app:2", repository{mainFile: web("$HOST/app:1")}, nil, "variable HOST, which is not set in git"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := c.files.editor(t)
+			e.Stored = func(environment string, _ swarm.StackName) map[string]string {
+				if environment == "staging" {
+					return nil
+				}
+				return c.stored
+			}
+			result, err := e.Set(t.Context(), []Target{{"shop", "web", c.image}})
+			got := ""
+			for _, o := range result.Others {
+				got += fmt.Sprintf("%s %s/%s;", o.Environment, o.Stack, o.Service)
+			}
+			if err != nil {
+				got = err.Error()
+			}
+			if c.files.check(t, result); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
 func TestTargetsThatShareATagMustAgree(t *testing.T) {
 	files := repository{mainFile: web("app:$TAG") + "  job: {image: job:$TAG}", envFile: "\nTAG=«1|2»"}
 	e := files.editor(t)

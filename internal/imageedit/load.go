@@ -21,6 +21,7 @@ type stackKey struct {
 // stack is a stack as it loads with some edits applied.
 type stack struct {
 	found   gitsync.Found
+	project compose.Project
 	tree    *overlay
 	loaded  compose.Loaded
 	problem error // why the files are refused
@@ -71,13 +72,17 @@ func (e *Editor) load(ctx context.Context, edits map[string][]byte, key stackKey
 	s := &stack{tree: newOverlay(e.Tree, edits)}
 	if s.found, s.problem = e.find(s.tree, key); s.problem == nil {
 		f := s.found
-		project := compose.Project{
+		s.project = compose.Project{
 			Name: string(f.Name), Dir: f.Dir, Files: f.Files, EnvFiles: f.EnvFiles, Variables: f.Variables, Profiles: f.Profiles,
+			Stored: e.storedVariables(key),
 		}
-		s.loaded, s.problem = e.probe.Load(ctx, s.tree.withOpener(), project)
-		if s.problem != nil && len(s.tree.encrypted) > 0 && s.tree.opener == nil || lacksVariables(s.problem) {
-			s.tree.imagesOnly = true // without the key or the cluster's variables, a valid stack can have unset variables and invalid values
-			s.loaded, s.problem = e.probe.Load(ctx, s.tree, project)
+		original := e.original[key]
+		s.tree.imagesOnly = original != nil && original.tree.imagesOnly // so that both can be compared
+		e.render(ctx, s)
+		incomplete := len(s.tree.encrypted) > 0 && s.tree.opener == nil || lacksVariables(s.problem) || hasStandIns(s.project.Stored)
+		if s.problem != nil && original == nil && incomplete {
+			s.tree.imagesOnly = true // without the key or the cluster's values, a valid stack can have unset variables and invalid values
+			e.render(ctx, s)
 		}
 		if _, refused := errors.AsType[*compose.Error](s.problem); s.problem != nil && !refused {
 			return nil, s.problem
@@ -87,6 +92,17 @@ func (e *Editor) load(ctx context.Context, edits map[string][]byte, key stackKey
 		e.original[key] = s
 	}
 	return s, nil
+}
+
+// render runs the Compose loader on a stack's tree.
+func (e *Editor) render(ctx context.Context, s *stack) {
+	s.loaded, s.problem = e.probe.Load(ctx, s.tree.withOpener(), s.project)
+	for i := range s.loaded.Stack.Services {
+		task := &s.loaded.Stack.Services[i].Task
+		if image, moved := task.Env[imageKey]; moved && s.tree.imagesOnly {
+			task.Image = image
+		}
+	}
 }
 
 // lacksVariables reports whether a stack was refused for a variable or an env file, which the cluster may store.

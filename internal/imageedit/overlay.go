@@ -105,6 +105,10 @@ func (f editedFiles) ReadFile(path string, limit int64) ([]byte, error) {
 	return f.Files.ReadFile(path, limit)
 }
 
+// imageKey is the environment variable to which reduceToImages moves a service's image. Unlike the
+// image key, it accepts the stand-ins of unknown variables.
+const imageKey = "IMAGE"
+
 // reduceToImages drops the keys of a Compose file that have no influence on images. It returns any
 // other file unchanged.
 func reduceToImages(data []byte) []byte {
@@ -119,6 +123,9 @@ func reduceToImages(data []byte) []byte {
 		maps.DeleteFunc(service, func(key string, _ any) bool {
 			return !slices.Contains([]string{"image", "extends", "profiles", "build", "pull_policy"}, key)
 		})
+		if image, ok := service["image"].(string); ok {
+			service["image"], service["environment"] = "unknown", map[string]string{imageKey: withStandIns(image)}
+		}
 		if build, ok := service["build"].(map[string]any); ok {
 			delete(build, "args")
 			delete(build, "secrets")

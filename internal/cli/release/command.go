@@ -1,5 +1,6 @@
 // Package release implements `gitswarm release`, which commits new images to the repository that a
-// cluster deploys from. It changes only git, and needs the cluster only for --wait.
+// cluster deploys from. It changes only git. It asks the cluster for stored variables if it can,
+// and needs it for --wait.
 package release
 
 import (
@@ -34,7 +35,9 @@ func Command(a *cli.App) *cobra.Command {
 			"It runs git with your credentials and signing key, on top of the remote branch. Your files, index and\n" +
 			"local branches stay as they are. If someone else pushes first, it tries again. If the branch already has\n" +
 			"the images, it commits nothing.\n\n" +
-			"With --wait, the exit code is the rollout's result, as for `gitswarm status --wait`.",
+			"If it can reach the cluster, it takes stored variables into account, and fails if one overrides the image.\n" +
+			"With --wait, the exit code is the rollout's result, as for `gitswarm status --wait`; 0 means that the\n" +
+			"images run.",
 		Example: "  gitswarm release shop/web=registry.example.com/web:1.5 --wait\n" +
 			"  gitswarm release shop/web=registry.example.com/web:1.5 --environment production --pull-request",
 		RunE: func(cmd *cobra.Command, args []string) error {

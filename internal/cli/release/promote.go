@@ -126,13 +126,6 @@ func (p *promotion) review(e edit, err error) (edit, error) {
 	}
 	e.subject = fmt.Sprintf("Promote %s from %s to %s", p.to.Name, p.from.env.Name, p.to.env.Name)
 	e.Others = slices.DeleteFunc(e.Others, func(c imageedit.Change) bool { return p.onAnotherBranch(c.Environment) })
-	deployed := p.to.Sync == api.Synced && swarm.Revision(p.to.source.Head).Commit() == e.parent.Revision.Commit()
-	for _, change := range e.Changes {
-		if running, _ := p.to.service(change.Service); deployed && running.Image != change.Old {
-			return e, fmt.Errorf("a commit would not change %s: it runs %s, although git has %s\n"+
-				"Remove the stored variable that overrides the image; see `gitswarm env ls %s`", running.ID, running.Image, change.Old, p.to.Name)
-		}
-	}
 	return e, nil
 }
 

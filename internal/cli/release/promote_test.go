@@ -21,7 +21,7 @@ import (
 // setUpEnvironments gives web a tag per environment, and db one image for both. Only the cluster has .env.
 func setUpEnvironments(t *testing.T) {
 	setUp(t)
-	sh(t, `cd other; echo 'services: {web: {image: "app:${TAG}", env_file: .env}, db: {image: "db:1"}}' >shop/compose.yaml
+	sh(t, `cd other; echo 'services: {web: {image: "app:${TAG}", env_file: .env}, db: {image: "db:${DB:-1}"}}' >shop/compose.yaml
 		echo 'environments: {production: {stacks: [{path: shop, variables: {TAG: v1}}]},
 		staging: {stacks: [{path: shop, name: shop-staging, variables: {TAG: v2}}]}}' >gitswarm.yaml
 		git add .; git commit -qm environments; git push -q`)
@@ -41,7 +41,10 @@ func TestPromotionDependsOnWhatRuns(t *testing.T) {
 	setUpEnvironments(t)
 	var cluster api.Status
 	var from, to *api.Stack
-	daemon := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(cluster) }))
+	var stored []api.Variable
+	daemon := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		json.NewEncoder(w).Encode(map[string]any{"/v1/status": cluster, "/v1/variables": stored}[r.URL.Path])
+	}))
 	daemon.Listener.Close()
 	var err error
 	if daemon.Listener, err = net.Listen("unix", os.ExpandEnv("$ROOT/s")); err != nil {
@@ -65,7 +68,9 @@ func TestPromotionDependsOnWhatRuns(t *testing.T) {
 		{"shop", func() { to.Services[0].Manifest = digest("2") }, "nothing to promote"},
 		{"shop", func() { from.Services[0].Replicas.Of = 0 }, "no replicas in staging"},
 		{"shop", func() { from.Services[0].Image = "mock:1" }, "mock:1 is not a version of app:v1"},
-		{"shop", func() { to.Services[0].Image = "app:v0" }, "stored variable"},
+		{"shop/db", func() {
+			from.Services[1].Manifest, stored = digest("e"), []api.Variable{{Stack: "shop", Name: "DB", Public: new("1")}}
+		}, "gitswarm env set shop DB=1@" + digest("e")},
 		{"shop", built, "give each environment a branch"},
 		{"shop", func() { built(); ownBranch() }, "into main instead"},
 		{"shop", func() { from.Services[1].Manifest = digest("e") }, "also change:\n  shop-staging/db in staging"},
@@ -77,7 +82,7 @@ func TestPromotionDependsOnWhatRuns(t *testing.T) {
 	} {
 		cluster.Sources = []api.Source{{ID: "s", Environment: "staging", URL: url, Head: head}, {ID: "p", Environment: "production", URL: url, Head: head}}
 		cluster.Stacks = []api.Stack{healthyStack("shop-staging", "s", "2"), healthyStack("shop", "p", "1")}
-		from, to = &cluster.Stacks[0], &cluster.Stacks[1]
+		from, to, stored = &cluster.Stacks[0], &cluster.Stacks[1], nil
 		test.arrange()
 		var out bytes.Buffer
 		app := &cli.App{Stdout: &out, Stderr: &out}

@@ -34,6 +34,7 @@ type release struct {
 	targets []imageedit.Target
 
 	promotion *promotion // nil for `gitswarm release`
+	cluster   cluster
 
 	repo    *gitrepo.Repository
 	objects *gitrepo.Objects
@@ -76,7 +77,10 @@ func (r *release) run(ctx context.Context) (err error) {
 	if err := r.app.Show(done, func(bool) { done.write(r.app.Stdout) }); err != nil || !r.wait.Wait {
 		return err
 	}
-	return r.await(ctx, done)
+	if err := r.await(ctx, done); err != nil {
+		return err
+	}
+	return r.checkRunning(ctx)
 }
 
 func (r *release) chooseBranch(ctx context.Context) (err error) {
@@ -128,7 +132,11 @@ func (r *release) fetch(ctx context.Context, branch string) (*gitsync.Commit, er
 
 func (r *release) edit(ctx context.Context, commit *gitsync.Commit) (edit, error) {
 	r.resolveTargets(commit)
-	editor := imageedit.Editor{Files: commit.Tree, Tree: commitfiles.Of(commit.Tree), Search: r.search(), InProcess: true}
+	r.readCluster(ctx)
+	if err := r.checkSources(); err != nil && r.wait.Wait {
+		return edit{}, err
+	}
+	editor := imageedit.Editor{Files: commit.Tree, Tree: commitfiles.Of(commit.Tree), Search: r.search(), InProcess: true, Stored: r.storedVariables}
 	defer editor.Close()
 	edited, err := editor.Set(ctx, r.targets)
 	e := edit{Result: edited, parent: commit}

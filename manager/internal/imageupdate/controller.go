@@ -53,6 +53,8 @@ type Sources interface {
 type Edit struct {
 	Files  map[string][]byte
 	Others []string // services that change too, because they share a line or a variable
+
+	Overridden bool // the edit failed, because a stored variable decides the image
 }
 
 // Controller checks registries and proposes updates.

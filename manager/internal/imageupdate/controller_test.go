@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -38,13 +39,14 @@ func digestOf(text string) swarm.Digest {
 // harness has a store and a git server. The repository's only file, "image", holds an image reference.
 type harness struct {
 	Config
-	t        *testing.T
-	repo     string
-	source   swarm.Source
-	forge    *forgetest.Forge
-	contents map[swarm.Digest]*swarm.Stack
-	others   []string
-	loseEdit atomic.Bool // the next edit of a pull request succeeds, but its response is lost
+	t          *testing.T
+	repo       string
+	source     swarm.Source
+	forge      *forgetest.Forge
+	contents   map[swarm.Digest]*swarm.Stack
+	others     []string
+	overridden string      // the service whose tag is a stored variable
+	loseEdit   atomic.Bool // the next edit of a pull request succeeds, but its response is lost
 }
 
 func newHarness(t *testing.T) *harness {
@@ -114,8 +116,12 @@ func (h *harness) Forge(context.Context, swarm.Source, string, string) (*forge.R
 }
 
 func (h *harness) Edit(_ context.Context, _ swarm.Source, commit *gitsync.Commit, _ swarm.StackName, changes []swarm.ImageChange) (Edit, error) {
+	if slices.ContainsFunc(changes, func(c swarm.ImageChange) bool { return c.Service == h.overridden }) {
+		return Edit{Overridden: true}, fmt.Errorf("%s comes from the stored variable TAG", h.overridden)
+	}
 	data, err := commit.Tree.ReadFile("image", 100)
-	return Edit{map[string][]byte{"image": bytes.ReplaceAll(data, []byte(changes[0].From), []byte(changes[0].To))}, h.others}, err
+	data = bytes.ReplaceAll(data, []byte(changes[0].From), []byte(changes[0].To))
+	return Edit{Files: map[string][]byte{"image": data}, Others: h.others}, err
 }
 
 func (h *harness) Plan(context.Context, swarm.SourceID, swarm.StackName, string) (string, error) {
@@ -132,7 +138,7 @@ func (h *harness) Sync(ctx context.Context, _ swarm.SourceID) error {
 
 // deploy records a healthy stack with one service for each image.
 func (h *harness) deploy(name swarm.StackName, policy swarm.UpdatePolicy, images ...string) {
-	stack, head := &swarm.Stack{Name: name}, swarm.Rendered{Revision: h.source.Status.Head, Content: digestOf(fmt.Sprint(name, policy, images))}
+	stack, head := &swarm.Stack{Name: name, Exposed: []string{"TAG"}}, swarm.Rendered{Revision: h.source.Status.Head, Content: digestOf(fmt.Sprint(name, policy, images))}
 	for i, image := range images {
 		stack.Services = append(stack.Services, swarm.Service{Name: fmt.Sprint("s", i), Task: swarm.TaskSpec{Image: image}, ImageUpdate: policy})
 		stack.Services[i].Image.Manifest = digestOf(image)
@@ -269,6 +275,15 @@ func TestDirectCommitNeedsAVerifiedParentAndATrustedKey(t *testing.T) {
 	expect(both, "would also change shop/web in production", "app:1.0")
 	h.others = nil
 	expect(both, "", "app:1.1")
+}
+
+func TestOverriddenImageIsAProblemAndBlocksNoOtherUpdate(t *testing.T) {
+	h := newHarness(t)
+	h.overridden = "s0"
+	h.deploy("shop", direct, "db:1.0", "app:1.0")
+	if problem := h.check("1.1"); !strings.Contains(problem, "stored variable TAG") || h.sh("cat image") != "app:1.1" {
+		t.Errorf("got %s and problem %q", h.sh("cat image"), problem)
+	}
 }
 
 func TestOperatorsKeyReplacesTheDerivedOne(t *testing.T) {

@@ -27,9 +27,11 @@ type pass struct {
 	name     swarm.StackName
 	stack    *versions.Stack // without services if the source no longer has the stack
 
-	proposal swarm.UpdateProposal
-	problem  string
-	stored   store.PutImageUpdates
+	proposal   swarm.UpdateProposal
+	problem    string
+	overridden error // about the first service whose image a stored variable decides
+	exposes    bool  // the stack uses stored variables in public keys
+	stored     store.PutImageUpdates
 }
 
 func (c *Controller) reconcile(ctx context.Context, view *store.View, t target, s *schedule) error {
@@ -58,7 +60,7 @@ func (c *Controller) reconcile(ctx context.Context, view *store.View, t target, 
 	if errors.Is(err, gitsync.ErrBranchMoved) {
 		s.next, err = time.Time{}, c.Sources.Sync(limited, t.source)
 	}
-	if p.problem, err = "", cmp.Or(err, observeErr); err != nil {
+	if p.problem, err = "", cmp.Or(err, observeErr, p.overridden); err != nil {
 		p.problem = err.Error()
 	}
 	return errors.Join(err, p.save(ctx, ""))
@@ -74,7 +76,7 @@ func (p *pass) load(ctx context.Context, record swarm.StackRecord) (err error) {
 	if err != nil {
 		return err
 	}
-	p.stack = versions.NewStack(record, head, running)
+	p.stack, p.exposes = versions.NewStack(record, head, running), head != nil && len(head.Exposed) > 0
 	for _, pair := range versions.Rollbacks(record) {
 		p.stack.NoteRollback(content(pair[0]), content(pair[1]))
 	}
@@ -137,7 +139,25 @@ func (p *pass) choose(ctx context.Context) (direct, reviewed []swarm.ImageChange
 		}
 	}
 	direct, reviewed = p.stack.Changes(chosen)
-	return direct, reviewed, nil
+	overridden := func(change swarm.ImageChange) bool { return p.isOverridden(ctx, change) }
+	return slices.DeleteFunc(direct, overridden), slices.DeleteFunc(reviewed, overridden), nil
+}
+
+// isOverridden reports whether a stored variable would keep a committed change from taking effect.
+// Such a service does not block the updates of others. Other errors recur when the commit is made.
+func (p *pass) isOverridden(ctx context.Context, change swarm.ImageChange) bool {
+	if !p.exposes {
+		return false
+	}
+	commit, _, err := p.head()
+	if err != nil {
+		return false
+	}
+	edit, err := p.Sources.Edit(ctx, p.source, commit, p.name, []swarm.ImageChange{change})
+	if edit.Overridden {
+		p.overridden = cmp.Or(p.overridden, err)
+	}
+	return edit.Overridden
 }
 
 // usable inspects a version and reports whether it can replace the service's image.
