@@ -16,6 +16,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/env"
 	"github.com/gitswarm/gitswarm/internal/errtext"
 	"github.com/gitswarm/gitswarm/internal/migrate/docker"
 	"github.com/gitswarm/gitswarm/internal/migrate/translate"
@@ -46,6 +47,7 @@ func (m *migration) open(ctx context.Context, a *cli.App, back bool) error {
 		return err
 	}
 	m.node = local.Node
+	m.readStoredVariables(ctx, apiClient)
 	if m.hasRecord, err = m.loadRecord(); err != nil {
 		return err
 	}
@@ -67,6 +69,16 @@ func (m *migration) open(ctx context.Context, a *cli.App, back bool) error {
 		return nil
 	}
 	return m.inspect(ctx)
+}
+
+// readStoredVariables ignores errors: a worker cannot list variables, and the loader names any that
+// are missing.
+func (m *migration) readStoredVariables(ctx context.Context, client *cli.Client) {
+	stored, _ := env.Stored(ctx, client)
+	m.stored = map[string]compose.StoredVariable{}
+	for name, value := range stored[swarm.StackName(m.stack)] {
+		m.stored[name] = compose.StoredVariable{Value: value, Public: true}
+	}
 }
 
 // inspect records the services and volumes that the stack has in Docker.
@@ -194,7 +206,12 @@ func (m *migration) load(ctx context.Context, dir string, profiles []string) (co
 	if _, err := os.Stat(filepath.Join(dir, translate.StackDir(m.stack), translate.ComposeFile)); err != nil {
 		return compose.Loaded{}, fmt.Errorf("stack not found in %s; generate it with `gitswarm import swarm FOLDER` or `gitswarm import compose FOLDER`: %w", dir, err)
 	}
-	loaded, err := compose.Load(ctx, compose.Limits{}, compose.FromDir(dir), compose.Project{Name: m.stack, Dir: translate.StackDir(m.stack), Profiles: profiles})
+	project := compose.Project{Name: m.stack, Dir: translate.StackDir(m.stack), Profiles: profiles}
+	loaded, err := compose.Load(ctx, compose.Limits{}, compose.FromDir(dir), project)
+	if err != nil && len(m.stored) > 0 { // not at first, because a default is closer to a secret value than its stand-in
+		project.Stored = m.stored
+		loaded, err = compose.Load(ctx, compose.Limits{}, compose.FromDir(dir), project)
+	}
 	if err != nil {
 		return compose.Loaded{}, fmt.Errorf("load the stack from %s: %w", dir, err)
 	}

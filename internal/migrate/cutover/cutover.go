@@ -9,6 +9,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"github.com/gitswarm/gitswarm/gitsync/compose"
 )
 
 // An origin is the system that a stack is migrated from: Docker Swarm (swarm.go) or Docker Compose
@@ -64,6 +66,7 @@ type migration struct {
 	watermark    watermark
 	participant  *participant // set if another node coordinates the migration
 	steps        timings
+	stored       map[string]compose.StoredVariable // the stack's variables in the cluster
 }
 
 // printf prints a line of progress. Write errors are ignored because the terminal may be gone.
