@@ -54,7 +54,7 @@ func (m *Manager) Up(ctx context.Context, request control.UpRequest, dir, by str
 	if err != nil {
 		return result, err
 	}
-	if err := m.replaceVariables(ctx, name, request.Variables, by); err != nil {
+	if result.Warnings, err = m.storeDotEnv(ctx, name, request.Variables, by); err != nil {
 		return result, err
 	}
 	p := &applier{
@@ -199,4 +199,17 @@ func (m *Manager) replaceVariables(ctx context.Context, stack swarm.StackName, v
 	}
 	_, err := m.ChangeVariables(ctx, stack, control.VariablesRequest{Set: variables, Replace: true}, by)
 	return err
+}
+
+// storeDotEnv stores the variables of a project's .env file, which is nil if there is none. Variables
+// from `gitswarm env` stay; it returns a warning for each one that overrides the file.
+func (m *Manager) storeDotEnv(ctx context.Context, stack swarm.StackName, file map[string]string, by string) (warnings []string, err error) {
+	if _, err := m.ChangeVariables(ctx, stack, control.VariablesRequest{Set: file, DotEnv: true}, by); err != nil {
+		return nil, err
+	}
+	stored, err := m.variableSet(ctx, m.store.View().Variables("", stack, false))
+	for _, name := range stored.Overridden(file) {
+		warnings = append(warnings, fmt.Sprintf("%s in .env is overridden by a stored variable; to use the file's value, run `gitswarm env rm %s %[1]s`", name, stack))
+	}
+	return warnings, err
 }

@@ -10,7 +10,7 @@ type UpRequest struct {
 	Approve  string   `json:"approve,omitempty" maxLength:"255" doc:"ID of the plan to approve, from an earlier response"`
 	Archive  []byte   `json:"archive" doc:"uncompressed tar archive"`
 
-	Variables map[string]string `json:"variables,omitzero" required:"false" doc:"if present, replaces the stack's stored variables"`
+	Variables map[string]string `json:"variables,omitzero" required:"false" doc:"the project's uncommitted .env file; replaces the variables of the previous one"`
 }
 
 // UpResult describes an accepted UpRequest.

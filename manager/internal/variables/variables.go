@@ -41,7 +41,17 @@ type Value struct {
 	Exposed bool      `cbor:"2,keyasint,omitempty"` // by `env expose`
 	By      string    `cbor:"3,keyasint,omitempty"`
 	At      time.Time `cbor:"4,keyasint,omitzero"`
+	Origin  Origin    `cbor:"5,keyasint,omitempty"`
 }
+
+// Origin says how a variable was stored. It is zero for one that an earlier version stored.
+type Origin uint8
+
+// The origins of a variable.
+const (
+	FromDotEnv  Origin = iota + 1 // by `gitswarm up`, which removes it when the file no longer has it
+	FromCommand                   // by `gitswarm env`; it overrides the file
+)
 
 // Apply returns the set after a request. Its Summary is empty if nothing changed. Errors never quote
 // a value or an invalid name, which may be a misplaced value.
@@ -50,11 +60,20 @@ func (s Set) Apply(request control.VariablesRequest, by string, now time.Time) (
 	if !request.Replace {
 		maps.Copy(values, s.Values)
 	}
+	origin := FromCommand
+	if request.DotEnv {
+		origin = FromDotEnv
+		maps.DeleteFunc(values, func(_ string, v Value) bool { return v.Origin == FromDotEnv || v.Origin == 0 && request.Set != nil })
+	}
 	for name, text := range request.Set {
 		value, exists := s.Values[name]
+		if request.DotEnv && value.Origin == FromCommand {
+			continue
+		}
 		if !exists || value.Text != text {
 			value.Text, value.By, value.At = text, by, now
 		}
+		value.Origin = origin
 		values[name] = value
 	}
 	named := slices.Concat(request.Remove, request.Expose)
@@ -97,7 +116,7 @@ func (s Set) With(values map[string]Value, by string, now time.Time) Set {
 	changes := map[string][]string{}
 	for name, value := range values {
 		switch old, existed := s.Values[name]; {
-		case !existed, old.Text != value.Text, old.Exposed && !value.Exposed:
+		case !existed, old.Text != value.Text, old.Exposed && !value.Exposed, old.Origin == FromDotEnv && value.Origin == FromCommand:
 			changes["set"] = append(changes["set"], name)
 		case old.Exposed != value.Exposed:
 			changes["exposed"] = append(changes["exposed"], name)
@@ -127,6 +146,14 @@ func listNames(names []string) string {
 		return fmt.Sprintf("variables %s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
 	}
 	return "variables " + strings.Join(names, ", ")
+}
+
+// Overridden returns the variables of a .env file that have another value in the set, sorted.
+func (s Set) Overridden(file map[string]string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(file)), func(name string) bool {
+		value, stored := s.Values[name]
+		return !stored || value.Text == file[name]
+	})
 }
 
 // Public reports whether a variable may be used in keys that the cluster shows, such as image. The
