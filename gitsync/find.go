@@ -22,6 +22,8 @@ type Found struct {
 	Profiles  []string          // from gitswarm.yaml; empty: those of the variable COMPOSE_PROFILES
 	Findings  []swarm.Finding   // refusals: the stack is there but cannot be loaded, and what runs of it stays
 
+	Override string // the one of Files that is merged only because of its name, or ""
+
 	Depth int // of its folder below the source's path
 
 	called string // its name unless its file or folder gives one
@@ -215,7 +217,7 @@ func folderStack(tree Files, dir, called string) (Found, bool, error) {
 		stack.refuse(overrides[1], 1, "compose", fmt.Sprintf("%s conflicts with %s: keep only one of them", overrides[1], overrides[0]))
 	}
 	if len(overrides) > 0 {
-		stack.Files = append(stack.Files, overrides[0])
+		stack.Files, stack.Override = append(stack.Files, overrides[0]), overrides[0]
 	}
 	stack.named(tree)
 	return stack, true, nil

@@ -231,7 +231,7 @@ func (l listed) discover(tree Files, file string, f *Found, rule swarm.Discovery
 	case !ok:
 		f.refuse(file, l.line, "path", fmt.Sprintf("directory %s has no compose file: add compose.yaml, or list other files in `files:`", shown(f.Dir)))
 	default:
-		f.Files = stack.Files
+		f.Files, f.Override = stack.Files, stack.Override
 		if l.name != "" { // what is wrong with the file's own name does not matter
 			stack.Findings = slices.DeleteFunc(stack.Findings, func(x swarm.Finding) bool { return x.Rule == "name" })
 		} else {

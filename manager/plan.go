@@ -258,7 +258,7 @@ func (p *planner) fetchBranch(ctx context.Context, credential swarm.Credential, 
 // start.
 func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.AllocatedNetwork) control.StackPlan {
 	c.redact()
-	plan := control.StackPlan{Name: c.found.Name, Problem: c.problem, Findings: c.loaded.Findings}
+	plan := control.StackPlan{Name: c.found.Name, Problem: c.problem, Findings: c.loaded.Findings, Files: c.loaded.Files}
 	if c.stack == nil {
 		return plan
 	}
@@ -291,6 +291,9 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 		plan.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: obstacles[0]}
 	}
 	c.planImageUpdates(&plan)
+	if len(plan.Plan.Steps) > 0 {
+		plan.Ports = c.plannedPorts()
+	}
 	plan.Plan.Steps = append(c.buildSteps(p.view), plan.Plan.Steps...)
 	if stackView.Record.IsStopped() && len(plan.Plan.Steps) > 0 {
 		plan.Interrupted = nil
@@ -315,7 +318,7 @@ func (p *planner) removals(ctx context.Context, found []gitsync.Found, change *p
 			continue
 		}
 		stackView.Record.Removing, stackView.Accepted = true, nil
-		plan := control.StackPlan{Name: record.Name, Plan: reconciler.Diff(stackView)}
+		plan := control.StackPlan{Name: record.Name, Plan: reconciler.Diff(stackView), Ports: status.PortChanges(stackView.Healthy, nil)}
 		if p.view.Keyspace(record.Name).KeyCount() > 0 {
 			plan.Plan.Steps[0].Why += "; its keys in the key-value store are kept for 7 days"
 		}

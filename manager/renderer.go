@@ -80,7 +80,9 @@ func (r *renderer) render(ctx context.Context, from compose.Tree, candidates []*
 }
 
 func projectOf(f gitsync.Found) compose.Project {
-	return compose.Project{Name: string(f.Name), Dir: f.Dir, Files: f.Files, EnvFiles: f.EnvFiles, Variables: f.Variables, Profiles: f.Profiles}
+	return compose.Project{
+		Name: string(f.Name), Dir: f.Dir, Files: f.Files, Override: f.Override, EnvFiles: f.EnvFiles, Variables: f.Variables, Profiles: f.Profiles,
+	}
 }
 
 // recordOrigin caches the paths of the files that a candidate was loaded from, and the stack's

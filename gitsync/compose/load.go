@@ -21,6 +21,8 @@ type Project struct {
 	Variables map[string]string `cbor:"5,keyasint,omitempty"` // override those of files
 	Profiles  []string          `cbor:"6,keyasint,omitempty"` // services of other profiles are left out
 
+	Override string `cbor:"7,keyasint,omitempty"` // the one of Files that nobody listed; it gets a warning
+
 	SkipBuilds bool `cbor:"220,keyasint,omitempty"` // build sections are not converted, so Reads omits their files
 
 	Stored  map[string]StoredVariable `cbor:"255,keyasint,omitempty"` // override those of files, but not Variables
@@ -43,6 +45,7 @@ type Loaded struct {
 	Encrypted map[string]bool // keys of Contents that come from encrypted files
 	Secret    bool            // so does a part of what services say: variables, env files, or the Compose file itself
 
+	Files       []string // Compose files, in the order in which they were read
 	SecretFiles []string // files of the tree that secrets name, sorted
 
 	keys     []swarm.Finding // every key that was read, for Place
@@ -134,6 +137,9 @@ func (w *worker) load(ctx context.Context, tree Tree, project Project) (Loaded, 
 		}
 	}
 	loaded.SecretFiles = result.secretFiles()
+	for _, name := range result.Files {
+		loaded.Files = append(loaded.Files, loaded.Hide(name)) // a variable may be part of a name
+	}
 	loaded.Reads = slices.Sorted(maps.Keys(from.Reads))
 	redactor.findings(loaded.Findings)
 	redactor.findings(unusable)

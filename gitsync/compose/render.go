@@ -28,6 +28,7 @@ type rendered struct {
 	Paths    map[string]string `cbor:"4,keyasint,omitempty"` // the file of the tree of all others, by key
 	Secrets  []string          `cbor:"5,keyasint,omitempty"` // values of encrypted env files; the parent redacts Findings
 	Locked   []string          `cbor:"6,keyasint,omitempty"` // see Loaded
+	Files    []string          `cbor:"7,keyasint,omitempty"` // see Loaded
 
 	SecretUses []secretUse `cbor:"200,keyasint,omitempty"`
 	Secrecy    secrecy     `cbor:"255,keyasint,omitempty"`
@@ -73,6 +74,7 @@ func (l *loading) stack(ctx context.Context, scratch string) (rendered, error) {
 	if err := l.openAll(env); err != nil {
 		return rendered{}, err
 	}
+	l.warnOfOverride()
 	if l.traceSecrets(env); len(l.secrecy.exposures) > 0 {
 		return rendered{}, nil
 	}
@@ -124,7 +126,7 @@ func (l *loading) end(result rendered, err error) (rendered, error) {
 	}
 	slices.Sort(l.secrets)
 	l.secrets = slices.Compact(l.secrets)
-	result.Secrets, result.SecretUses = l.secrets, l.secretUses()
+	result.Secrets, result.SecretUses, result.Files = l.secrets, l.secretUses(), l.mergedFiles()
 	l.problems = append(l.problems, result.Findings...)
 	l.hideStored(&result)
 	slices.SortStableFunc(l.problems, func(a, b swarm.Finding) int {

@@ -126,7 +126,11 @@ func (l *loading) openAll(env map[string]string) error {
 			if !l.named(doc, []*yaml.Node{node}, "x-gitswarm.files", "") {
 				continue
 			}
-			if further := path.Clean(inside(l.project.Dir, doc.text(node))); !slices.Contains(l.project.Files, further) {
+			further := path.Clean(inside(l.project.Dir, doc.text(node)))
+			if further == l.project.Override {
+				l.project.Override = ""
+			}
+			if !slices.Contains(l.project.Files, further) {
 				l.project.Files = append(l.project.Files, further)
 				namedAt[further] = place{doc.name, node.Line}
 			}

@@ -121,6 +121,7 @@ func (f sourceFlags) request() (api.SourceRequest, error) {
 type began struct {
 	Cluster *api.Beginner `json:"cluster,omitempty"`
 	api.Source
+	Plan *api.Plan `json:"plan,omitempty"` // absent with --yes
 }
 
 // addSource adds a source and shows what it holds. If that fails, it removes the cluster in begun,
@@ -153,12 +154,14 @@ func addSource(ctx context.Context, a *cli.App, flags sourceFlags, request api.S
 		return err
 	}
 	var plan api.Plan
+	result := began{Cluster: begun, Source: source}
 	if !flags.yes {
+		result.Plan = &plan
 		if err := client.Call(ctx, http.MethodPost, "/v1/plan", url.Values{"source": {source.ID}}, nil, "", &plan); err != nil {
 			return err
 		}
 	}
-	if err := a.Show(began{begun, source}, func(bool) { writeFound(a, source, page, plan, flags.yes) }); err != nil || !flags.wait.Wait {
+	if err := a.Show(result, func(bool) { writeFound(a, source, page, plan, flags.yes) }); err != nil || !flags.wait.Wait {
 		return err
 	}
 	return cli.AwaitGoal(ctx, a, api.Goal{Source: swarm.SourceID(source.ID)}, flags.wait.Timeout)
@@ -193,6 +196,11 @@ func writeFound(a *cli.App, source api.Source, page api.Status, plan api.Plan, a
 		return
 	}
 	if approved {
+		for _, found := range page.Stacks {
+			if found.Source == source.ID {
+				stack.WriteExposure(a, found)
+			}
+		}
 		fmt.Fprintln(a.Stdout, "rollout started → gitswarm status --watch")
 		return
 	}

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -53,6 +55,9 @@ func WritePlan(a *cli.App, plan api.Plan) {
 			continue
 		}
 		fmt.Fprintf(a.Stdout, "\n%s\n", a.Paint.Bold(stack.Name))
+		if len(stack.Files) > 0 {
+			fmt.Fprintf(a.Stdout, "  from %s\n", strings.Join(stack.Files, ", "))
+		}
 		if stack.Problem != nil {
 			if !stack.Problem.InFindings() {
 				fmt.Fprintf(a.Stdout, "  %s %s\n", a.Paint.Red(stack.Problem.Kind+":"), stack.Problem.Text)
@@ -61,12 +66,34 @@ func WritePlan(a *cli.App, plan api.Plan) {
 		}
 		writeFindings(a.Stdout, a.Paint, stack.Findings)
 		writeSteps(a, stack.Steps)
+		writePorts(a, stack.Ports)
 		for _, wait := range stack.Waits {
 			fmt.Fprintf(a.Stdout, "  %s\n", wait)
 		}
 		for _, service := range stack.Interrupted {
 			fmt.Fprintf(a.Stdout, "  %s will be unavailable while it is replaced\n", service)
 		}
+	}
+}
+
+// WriteExposure prints what a deployment without a plan must not hide: a stack's warnings, such as
+// that of an override file, and its ports.
+func WriteExposure(a *cli.App, stack api.Stack) {
+	writeFindings(a.Stdout, a.Paint, stack.Warnings)
+	for _, service := range stack.Services {
+		for _, port := range service.Published {
+			writePorts(a, []status.PortChange{{Verb: "open", Service: service.ID, PublishedPort: port}})
+		}
+	}
+}
+
+func writePorts(a *cli.App, changes []status.PortChange) {
+	for _, change := range changes {
+		text := change.String()
+		if change.Verb == "open" && change.Public {
+			text = a.Paint.Yellow(text)
+		}
+		fmt.Fprintf(a.Stdout, "  %s\n", text)
 	}
 }
 

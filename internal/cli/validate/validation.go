@@ -167,7 +167,7 @@ func (v *validation) judge(ctx context.Context, root string, found gitsync.Disco
 		}
 		projects = append(projects, compose.Project{
 			Name: string(stack.Name), Dir: stack.Dir, Files: stack.Files, EnvFiles: stack.EnvFiles, Variables: stack.Variables, Profiles: stack.Profiles,
-			Stored: v.stored, EnvLint: compose.LintWorkTree,
+			Override: stack.Override, Stored: v.stored, EnvLint: compose.LintWorkTree,
 		})
 	}
 	builtin, err := policy.Compile(policy.Builtin())

@@ -103,6 +103,9 @@ func section(stack control.PlannedStack) string {
 		return ""
 	}
 	text := "**" + inlineCode(stack.Name) + "**\n\n"
+	if len(stack.Files) > 0 {
+		text += "From " + inlineCode(strings.Join(stack.Files, ", ")) + "\n\n"
+	}
 	if stack.Problem != nil {
 		reasons := findings(stack.Problem.Findings)
 		if !stack.Problem.InFindings() {
@@ -114,7 +117,7 @@ func section(stack control.PlannedStack) string {
 		text += codeBlock("", findings(stack.Findings)) + "\n"
 	}
 	if len(stack.Steps) > 0 {
-		text += codeBlock("diff", changes(stack.Steps))
+		text += codeBlock("diff", append(ports(stack.Ports), changes(stack.Steps)...))
 	}
 	if len(stack.Waits) > 0 {
 		text += "\n" + codeBlock("", stack.Waits)
@@ -140,9 +143,17 @@ func findings(all []status.Finding) []string {
 // diffMarkers maps the verb of a plan step to a diff line prefix, which determines the line's color
 // on the forge.
 var diffMarkers = map[string]string{
-	"start": "+", "create": "+", "build": "+",
-	"stop": "-", "remove": "-",
+	"start": "+", "create": "+", "build": "+", "open": "+",
+	"stop": "-", "remove": "-", "close": "-",
 	"replace": "!", "reload": "!", "adjust": "!", "change": "!",
+}
+
+// ports formats port changes as diff lines. They come first, so that a long block never cuts them off.
+func ports(all []status.PortChange) (lines []string) {
+	for _, change := range all {
+		lines = append(lines, diffMarkers[change.Verb]+" "+change.String())
+	}
+	return lines
 }
 
 // changes formats plan steps as diff lines. Replicas of a service that change in the same way share

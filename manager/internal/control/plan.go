@@ -53,6 +53,9 @@ type StackPlan struct {
 	Problem  *swarm.Problem  // why the stack would not be rolled out
 	Findings []swarm.Finding // warnings
 
+	Files []string // Compose files, in the order in which they were read
+	Ports []status.PortChange
+
 	Interrupted []string // services that are unavailable while they are replaced
 	Waits       []string // deployment windows and stacks that the commit would wait for
 }
@@ -93,6 +96,9 @@ type PlannedStack struct {
 	Problem  *status.StackProblem `json:"problem,omitempty" doc:"why the stack would not be rolled out"`
 	Findings []status.Finding     `json:"findings,omitempty"`
 
+	Files []string            `json:"files,omitempty" doc:"Compose files that were merged"`
+	Ports []status.PortChange `json:"ports,omitempty" doc:"published ports that would be opened or closed"`
+
 	Interrupted []string `json:"interrupted,omitempty" doc:"services that are unavailable while they are replaced"`
 	Waits       []string `json:"waits,omitempty" doc:"deployment windows and stacks that the commit would wait for"`
 }
@@ -117,7 +123,7 @@ func PlanOf(result PlanResult, of []swarm.Node) Plan {
 		view := PlannedStack{
 			Name: string(stack.Name), Steps: []Step{},
 			Problem: status.ProblemOf(stack.Problem), Findings: status.FindingsOf(stack.Findings),
-			Interrupted: stack.Interrupted, Waits: stack.Waits,
+			Interrupted: stack.Interrupted, Waits: stack.Waits, Files: stack.Files, Ports: stack.Ports,
 		}
 		for _, step := range stack.Plan.Steps {
 			view.Steps = append(view.Steps, Step{

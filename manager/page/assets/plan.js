@@ -57,10 +57,12 @@ function PlanResult({ params }) {
     ${plan.networks?.map((network) => html`<p>${network.refused ? `refused: ${network.refused}` : `${network.verb} network ${network.id} ${network.why ?? ""}`}</p>`)}
     ${stacks.map((stack) => html`<section class="planned" key=${stack.name} aria-label=${stack.name}>
       <h2>${stack.name}</h2>
+      ${stack.files && html`<p class="muted">From ${stack.files.join(", ")}</p>`}
       ${stack.problem && html`<p class="bad">${stack.problem.kind}: ${stack.problem.text}</p>`}
       ${stack.findings?.map((found) => html`<p class="wait">${found.file}${found.line > 0 && `:${found.line}`} ${found.text}</p>`)}
       ${stack.steps.length > 0 && html`<table><thead><tr><th>Step</th><th>Target</th><th>Node</th><th>Reason</th></tr></thead>
         <tbody>${stack.steps.map((step) => html`<tr key=${step.target + step.verb}><td>${step.verb}</td><th scope="row">${step.target}</th><td>${step.hostname || step.node || "–"}</td><td class="message">${step.why}</td></tr>`)}</tbody></table>`}
+      ${stack.ports?.map((port) => html`<p class=${port.verb === "open" && port.public ? "wait" : ""}>${port.verb}s ${port.text} for ${port.service}</p>`)}
       ${stack.waits?.map((text) => html`<p class="wait">${text}</p>`)}
       ${stack.interrupted?.map((service) => html`<p class="wait">${service} will be unavailable while it is replaced</p>`)}
     </section>`)}`;
