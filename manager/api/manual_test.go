@@ -33,7 +33,7 @@ func commandsByOperation() map[string][]string {
 		"approve": {"approve"}, "retry": {"retry"}, "rollback": {"rollback"}, "promote": {"promote"}, "expedite": {"expedite"}, "redeploy": {"redeploy"}, "restart": {"restart"}, "scale": {"scale"},
 		"stop": {"stop"}, "start": {"start"}, "port-forward": {"port-forward"}, "copy-files": {"cp"},
 		"suspend": {"suspend"}, "resume": {"resume"}, "rebalance": {"rebalance"}, "exec": {"exec"}, "run": {"run"}, "start-run": nil, "trace-path": {"network check"},
-		"add-source": {"source add"}, "set-source": {"source set"}, "remove-source": {"source rm"}, "get-webhook": {"source webhook"},
+		"add-source": {"source add"}, "set-source": {"source set"}, "remove-source": {"source rm"}, "purge-source": {"source rm --purge"}, "get-webhook": {"source webhook"},
 		"list-volume-backups": {"volume backups"}, "back-up-volume": {"volume backup"}, "remove-volume-backup": {"volume backups rm"}, "list-volume-restores": nil, "restore-volume": {"volume restore"},
 		"plan-volume-restore": {"volume restore"}, "cancel-volume-restore": {"volume restore"}, "download-volume-backup": {"volume backups download"},
 		"list-backup-targets": {"backup-target ls"}, "set-backup-target": {"backup-target add", "backup-target set"},

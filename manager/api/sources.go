@@ -9,7 +9,9 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/gitswarm/gitswarm/internal/shellwords"
 	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -63,6 +65,7 @@ func (s *Server) sourceRoutes(to router) {
 		OperationID: "remove-source", Method: http.MethodDelete, Path: "/v1/sources/{source}",
 		Summary: "Stop watching a repository; its stacks keep running", DefaultStatus: http.StatusOK,
 	}, s.removeSource)
+	add(to, acting("purge-source", "/v1/sources/{source}/purge", "Remove a source with its stacks, variables, keys and tokens"), s.purgeSource)
 	s.webhookRoutes(to)
 }
 
@@ -111,13 +114,57 @@ func (s *Server) syncSource(ctx context.Context, in *sourceParam) (*body[Source]
 }
 
 func (s *Server) removeSource(ctx context.Context, in *sourceParam) (*body[Done], error) {
-	if _, err := s.getSource(ctx, in); err != nil {
+	source, err := s.source(ctx, in.Source)
+	if err != nil {
 		return nil, err
 	}
 	if err := s.Sources.RemoveSource(ctx, swarm.SourceID(in.Source), access.By(ctx)); err != nil {
 		return nil, err
 	}
-	return answer(Done{Text: fmt.Sprintf("source %s is no longer watched; its stacks keep running", in.Source)})
+	text := fmt.Sprintf("source %s is no longer watched; its stacks keep running", in.Source)
+	if len(source.Stacks) > 0 {
+		text += fmt.Sprintf("\nto deploy them from git again: %s\nto remove them: gitswarm source rm %s --purge", addCommand(source), in.Source)
+	}
+	return answer(Done{Text: text})
+}
+
+// addCommand returns the command that adds a source again. A stored credential is gone by then.
+func addCommand(source Source) string {
+	words := []string{"gitswarm", "source", "add"}
+	for _, flag := range [][2]string{{"--repo", source.URL}, {"--branch", source.Branch}, {"--path", source.Path}, {"--env", source.Environment}} {
+		if flag[1] != "" {
+			words = append(words, flag[0], shellwords.Quote(flag[1]))
+		}
+	}
+	if source.Credential {
+		words = append(words, "(with the flags for its credentials)")
+	}
+	return strings.Join(words, " ")
+}
+
+// SourcePurge lists what is removed along with a source.
+type SourcePurge = control.SourcePurge
+
+// sourcePurger is an optional extension of Sources.
+type sourcePurger interface {
+	PurgeSource(ctx context.Context, source swarm.SourceID, dryRun bool, by string) (SourcePurge, error)
+}
+
+func (s *Server) purgeSource(ctx context.Context, in *struct {
+	Source string `path:"source" maxLength:"255" doc:"may have been removed already"`
+	Body   struct {
+		DryRun bool `json:"dryRun,omitempty" doc:"list what would be removed, and change nothing"`
+	}
+}) (*body[SourcePurge], error) {
+	purger, ok := s.Sources.(sourcePurger)
+	if !ok {
+		return nil, Conflict("this manager does not purge sources", "")
+	}
+	purge, err := purger.PurgeSource(ctx, swarm.SourceID(in.Source), in.Body.DryRun, access.By(ctx))
+	if err != nil {
+		return nil, err
+	}
+	return answer(purge)
 }
 
 func (s *Server) setSource(ctx context.Context, in *struct {

@@ -27,7 +27,7 @@ func (s Snapshot) WithoutSource(r swarm.StackRecord) (why, remedy string) {
 	case detached(r, source):
 		return "its source was removed", attachRemedy(r)
 	case r.Applied.Local() && len(s.Sources) == 0:
-		return "it was deployed with `gitswarm up`, and the cluster has no source", "run `gitswarm up` again, or follow git with `gitswarm init --repo .`"
+		return "it was deployed with `gitswarm up`, and the cluster has no source", "follow git with `gitswarm init --repo .`"
 	}
 	return "", ""
 }

@@ -132,13 +132,3 @@ func showAnswer(a *cli.App, source api.Source, asked bool) error {
 	}
 	return nil
 }
-
-func sourceRemoveCommand(a *cli.App) *cobra.Command {
-	return a.ListFlags(&cobra.Command{
-		Use: "rm SOURCE", Short: "Remove a source; its stacks keep running", Args: cobra.ExactArgs(1),
-		Example: "  gitswarm source rm src-5c1d2e3f",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return cli.CallAndShow(a, cmd, http.MethodDelete, "/v1/sources/"+url.PathEscape(args[0]), nil)
-		},
-	})
-}

@@ -87,6 +87,8 @@ func RequirementsFor(operation string) (Requirements, bool) {
 		"list-tokens", "add-token", "trust-jobs", "trust-people", "remove-token", "apply", "set-registry", "remove-registry", "rotate-recipient", "set-certificate", "remove-certificate",
 		"replace-certificate", "set-receiver", "remove-receiver", "test-receiver":
 		return Requirements{Role: swarm.UserAdmin}, true
+	case "purge-source": // it revokes tokens and deletes keys
+		return Requirements{Role: swarm.UserAdmin}, true
 	case "add-grant", "revoke-grant":
 		return Requirements{Role: swarm.UserAdmin}, true
 	case "backup": // must work without quorum, so that an admin can save the state before forcing a new cluster
