@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -33,6 +34,9 @@ type App struct {
 	interrupted    bool            // a read from Stdin was interrupted
 	yamlWritten    bool            // the next YAML document needs a separator
 	pinNoted       bool            // the warning about an outdated GITSWARM_CA_PIN was printed
+
+	// Dial, if set, replaces the connection to a daemon's Unix socket.
+	Dial func(context.Context) (net.Conn, error)
 }
 
 // New returns an App that uses the standard streams of the process.

@@ -90,6 +90,9 @@ func NewClient(a *App, target contexts.Context) (*Client, error) {
 func newSocketClient(a *App, path string) *Client {
 	transport := &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			if a.Dial != nil {
+				return a.Dial(ctx)
+			}
 			dialer := net.Dialer{Timeout: dialTimeout}
 			return dialer.DialContext(ctx, "unix", path)
 		},
