@@ -48,6 +48,8 @@ type Config struct {
 	Insecure        []string     // optional: "host[:port]" of registries without TLS; those on loopback need no mention
 	Known           Access       // optional: what the cluster knows of registries
 	Log             *slog.Logger // optional
+
+	Transport http.RoundTripper // optional: replaces the network for registries without a CA of their own
 }
 
 // Client asks registries. It is safe for use by several goroutines.
@@ -99,11 +101,14 @@ func New(c Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create tag cache: %w", err)
 	}
+	if c.Transport == nil {
+		c.Transport = newTransport()
+	}
 	return &Client{
 		insecure:    c.Insecure,
 		credentials: known,
 		known:       c.Known,
-		inner:       &retryafter.Transport{Inner: newTransport()},
+		inner:       &retryafter.Transport{Inner: c.Transport},
 		images:      images,
 		tags:        tags,
 		connections: map[string]*connection{},
@@ -117,7 +122,7 @@ func (c *Client) Close() {
 	for _, connection := range c.connections {
 		connection.close()
 	}
-	c.inner.Inner.(*http.Transport).CloseIdleConnections()
+	(&http.Client{Transport: c.inner.Inner}).CloseIdleConnections()
 }
 
 // Resolve finds an image as a compose file names it. The platform, "linux/amd64",
