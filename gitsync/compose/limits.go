@@ -35,6 +35,9 @@ type Limits struct {
 	Memory     int64         // optional; bytes of the child, 512 MiB unless set, at least 128 MiB
 	Executable string        // optional; a program whose main calls ServeChild, this program unless set
 	Folder     string        // optional; where each child gets an empty folder, the system's for temporary files unless set
+
+	// InProcess loads without a child, and so without these limits. It is for trusted files only.
+	InProcess bool
 }
 
 // maxCPU is how much processor time loading a project may take. It is no time by

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/sirupsen/logrus"
 
@@ -25,7 +26,6 @@ type Probe struct {
 	InProcess bool
 
 	worker worker
-	known  *keys.Known
 }
 
 // Load is like the function Load, but sets only the Stack, Reads and SecretFiles fields of the result.
@@ -54,24 +54,25 @@ func (r rendered) secretFiles() (names []string) {
 }
 
 func (p *Probe) render(ctx context.Context, from *files.Confined, project Project) (rendered, error) {
-	if !p.InProcess {
-		p.worker.limits = p.Limits.withDefaults()
-		return p.worker.render(ctx, from, project)
-	}
-	if err := ctx.Err(); err != nil {
-		return rendered{}, err
-	}
-	if p.known == nil {
-		p.known = keys.Of(Table())
-		logrus.SetOutput(io.Discard) // compose-go's warnings repeat the findings
-	}
-	scratch, err := os.MkdirTemp(p.Limits.Folder, "gitswarm-compose-")
+	p.worker.limits = p.Limits.withDefaults()
+	p.worker.limits.InProcess = p.InProcess || p.Limits.InProcess
+	return p.worker.render(ctx, from, project)
+}
+
+// knownKeys indexes the key table for loads in this process.
+var knownKeys = sync.OnceValue(func() *keys.Known {
+	logrus.SetOutput(io.Discard) // compose-go's warnings repeat the findings
+	return keys.Of(Table())
+})
+
+func renderInProcess(ctx context.Context, folder string, from *files.Confined, project Project) (rendered, error) {
+	scratch, err := os.MkdirTemp(folder, "gitswarm-compose-")
 	if err != nil {
 		return rendered{}, err
 	}
 	defer os.RemoveAll(scratch)
 	project.Files = slices.Clone(project.Files)
-	return render(ctx, p.known, from, project, scratch)
+	return render(ctx, knownKeys(), from, project, scratch)
 }
 
 // Close ends the child process, if there is one.

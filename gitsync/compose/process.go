@@ -99,6 +99,9 @@ func (w *worker) render(ctx context.Context, from *files.Confined, project Proje
 	if err := ctx.Err(); err != nil {
 		return rendered{}, err
 	}
+	if w.limits.InProcess {
+		return renderInProcess(ctx, w.limits.Folder, from, project)
+	}
 	used := w.child != nil
 	if !used {
 		var err error
