@@ -40,6 +40,7 @@ type Config struct {
 	Log       *slog.Logger  // optional
 	PollEvery time.Duration // optional: for sources that do not say; 30 s
 	MaxPack   int64         // optional: bytes that one fetch may send; 512 MiB
+	PollLocal bool          // optional: poll local repositories without inotify, which blocks virtual time
 }
 
 // Syncer follows sources. It is safe for use by several goroutines.
@@ -50,6 +51,8 @@ type Syncer struct {
 	poll    time.Duration
 	maxPack int64
 	facts   *objectCache // of all stores: several may be of one repository
+
+	pollLocal bool
 
 	mu     sync.Mutex
 	stores map[string]*store       // by folder
@@ -71,6 +74,7 @@ type Commit struct {
 // New returns a Syncer that keeps its objects below c.Dir.
 func New(c Config) *Syncer {
 	s := &Syncer{dir: c.Dir, keyring: c.Keyring, log: c.Log, poll: c.PollEvery, maxPack: c.MaxPack, stores: map[string]*store{}, large: map[string]*largeServer{}, facts: newObjectCache()}
+	s.pollLocal = c.PollLocal
 	if s.keyring == nil {
 		s.keyring = seal.Once()
 	}
@@ -203,7 +207,9 @@ func (s *Syncer) open(source swarm.Source, credential swarm.Credential) (origin,
 		return nil, err
 	}
 	if where.scheme == schemeLocal {
-		return withLargeFiles{newLocal(where.path, source.Branch, s.log), localLarge{where.path}}, nil
+		from := newLocal(where.path, source.Branch, s.log)
+		from.pollOnly = s.pollLocal
+		return withLargeFiles{from, localLarge{where.path}}, nil
 	}
 	from, err := newRemote(s, source, where, credential)
 	if err != nil {

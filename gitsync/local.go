@@ -35,6 +35,8 @@ type local struct {
 	log     *slog.Logger
 	watcher *refWatcher // once it is followed
 
+	pollOnly bool
+
 	folder  string      // that holds HEAD and objects; empty until it was found
 	found   os.FileInfo // of folder: another one is another repository
 	objects *objects
@@ -48,7 +50,7 @@ func newLocal(path, branch string, log *slog.Logger) *local {
 
 func (l *local) listen() {
 	if l.watcher == nil {
-		l.watcher = newRefWatcher(l.log)
+		l.watcher = newRefWatcher(l.log, l.pollOnly)
 	}
 }
 

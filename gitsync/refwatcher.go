@@ -22,13 +22,14 @@ type refWatcher struct {
 	stop   chan struct{}
 }
 
-func newRefWatcher(log *slog.Logger) *refWatcher {
+func newRefWatcher(log *slog.Logger, pollOnly bool) *refWatcher {
 	w := &refWatcher{moved: make(chan struct{}, 1), done: make(chan struct{}), stop: make(chan struct{})}
-	events, err := fsnotify.NewWatcher()
-	if err != nil {
-		log.Warn("cannot create file watcher", "err", err)
+	if !pollOnly {
+		var err error
+		if w.events, err = fsnotify.NewWatcher(); err != nil {
+			log.Warn("cannot create file watcher", "err", err)
+		}
 	}
-	w.events = events
 	go w.run()
 	return w
 }
