@@ -88,6 +88,13 @@ func (s *buildStream) receive(heard <-chan wire.DownFrame, upload *io.PipeWriter
 }
 
 func (s *buildStream) run(request wire.BuildRequest, files io.ReadCloser) error {
+	if s.custom != nil {
+		result, err := s.custom(request, files)
+		if err == nil {
+			s.send(wire.BuildOutput{Result: result})
+		}
+		return err
+	}
 	host, err := s.images.BuilderHost(s.ctx)
 	if err != nil {
 		return err

@@ -1,9 +1,12 @@
 package nodeagent
 
 import (
+	"io"
 	"log/slog"
 
+	"github.com/gitswarm/gitswarm/internal/buildproto"
 	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/builds"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
@@ -15,7 +18,14 @@ type Builder struct {
 	runner *builds.Runner
 	images *runtime.Runtime
 	log    *slog.Logger
+	custom BuildFunc // replaces runner and images
 }
+
+// BuildFunc builds an image from a tar archive of files, and stores it in the node's runtime.
+type BuildFunc func(request wire.BuildRequest, files io.Reader) (*buildproto.Result, error)
+
+// NewBuilderFunc returns a Builder that calls build instead of BuildKit, for a simulated node.
+func NewBuilderFunc(build BuildFunc) *Builder { return &Builder{custom: build} }
 
 // BuilderMain must be called at the start of every program that uses a Builder. It does not return
 // in the first process of a build.
@@ -32,7 +42,12 @@ func NewBuilder(containers *runtime.Runtime, links *network.Network, log *slog.L
 }
 
 // Status reports whether the node can build.
-func (b *Builder) Status() swarm.BuilderStatus { return b.runner.Status() }
+func (b *Builder) Status() swarm.BuilderStatus {
+	if b.custom != nil {
+		return swarm.BuilderStatus{Ready: true}
+	}
+	return b.runner.Status()
+}
 
 // ClearCache removes the build cache, except for the part that a running build uses.
 func (b *Builder) ClearCache() { b.freeCache(func() bool { return true }) }
@@ -40,7 +55,7 @@ func (b *Builder) ClearCache() { b.freeCache(func() bool { return true }) }
 // freeCache removes build caches while needed returns true, and reports whether it removed any. The
 // Builder may be nil.
 func (b *Builder) freeCache(needed func() bool) bool {
-	if b == nil {
+	if b == nil || b.custom != nil {
 		return false
 	}
 	freed, err := b.runner.FreeCache(needed)

@@ -1,0 +1,42 @@
+package runtime
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// VolumeStore is the part of a Runtime that keeps volumes. It needs neither containerd nor root, so
+// that a simulated node can move, back up and restore real directories.
+type VolumeStore struct{ *volumeStore }
+
+// OpenVolumeStore returns the volumes below dir. List returns the containers that may mount them.
+func OpenVolumeStore(dir string, list func(context.Context) ([]Observed, error)) (VolumeStore, error) {
+	store := &volumeStore{paths: paths{Config{Dir: dir}}, log: slog.New(slog.DiscardHandler), list: list}
+	return VolumeStore{store}, os.MkdirAll(filepath.Join(dir, "volumes"), 0o711)
+}
+
+// MountVolumes creates a container's named volumes, records the container as their user, and returns
+// their directories by mount target.
+func (v VolumeStore) MountVolumes(c Container) (dirs map[string]string, err error) {
+	dirs = make(map[string]string)
+	var record []byte
+	for _, mount := range c.Spec.Mounts {
+		if mount.Kind != swarm.MountVolume || mount.Source == "" {
+			continue
+		}
+		id := swarm.NewVolumeID(c.Service.Stack(), mount.Source)
+		if dirs[mount.Target], err = v.CreateVolume(id); err != nil {
+			return nil, err
+		}
+		record = append(record, id+"\n"...)
+	}
+	dir := v.dir(containerID(c.ID))
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	return dirs, writeRecord(filepath.Join(dir, volumesFile), record)
+}
