@@ -184,6 +184,14 @@ func (h *Host) RunWith(ctx context.Context, input io.Reader, args ...string) (ou
 	})
 }
 
+// Command returns a command that runs a program on the host.
+func (h *Host) Command(ctx context.Context, args ...string) *exec.Cmd {
+	inside := h.box.command(args...)
+	cmd := ending(exec.CommandContext(ctx, inside.Path, inside.Args[1:]...))
+	cmd.Env = inside.Env
+	return cmd
+}
+
 // Spawn starts another program on the host. It logs to the file NAME.log
 // beside the host's own.
 func (h *Host) Spawn(name string, env []string, args ...string) (*Program, error) {
@@ -197,10 +205,7 @@ func (h *Host) Spawn(name string, env []string, args ...string) (*Program, error
 
 // Exec runs any program on the host to its end, and returns what it printed.
 func (h *Host) Exec(ctx context.Context, args ...string) (string, error) {
-	inside := h.box.command(args...)
-	cmd := ending(exec.CommandContext(ctx, inside.Path, inside.Args[1:]...))
-	cmd.Env = inside.Env
-	text, err := cmd.CombinedOutput()
+	text, err := h.Command(ctx, args...).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%s on %s: %w: %s", strings.Join(args, " "), h.Name, err, bytes.TrimSpace(text))
 	}
