@@ -1,0 +1,280 @@
+package operations
+
+import (
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gitswarm/gitswarm/manager/api"
+)
+
+// check runs the checks that hold after every step. The command is nil for other steps.
+func (w *world) check(c *command) {
+	for _, s := range w.cluster.starts() {
+		w.checkWriters(s)
+		w.checkPolicy(s, c)
+	}
+	w.checkData()
+	for _, st := range w.status.Stacks {
+		w.checkStatus(st)
+		w.checkPassword(st.Name)
+	}
+	current := map[string][]string{}
+	for _, c := range w.running {
+		current[c.service()] = append(current[c.service()], c.spec())
+		w.specs[c.service()] = current[c.service()]
+	}
+}
+
+// checkWriters verifies that a database did not start on the files of another one. Other services may
+// share a volume.
+func (w *world) checkWriters(s start) {
+	isServer := func(c container) bool { return c.env["ROLE"] == "db" && c.dir != "" && !c.oneOff }
+	for _, other := range s.others {
+		sameFiles := other.node == s.node && other.inode == s.inode
+		sameVolume := other.volume == s.volume && !strings.HasPrefix(s.volume, "/")
+		if isServer(s.container) && isServer(other) && (sameFiles || sameVolume) {
+			w.fail("writers", "%s started on %s while %s was writing to it", s.id, s.volume, other.id)
+		}
+	}
+}
+
+// checkPolicy verifies that a privileged container had a grant. A replica that already ran may be
+// replaced without one, as after a crash or in an automatic rollback, but not at a user's request.
+func (w *world) checkPolicy(s start, c *command) {
+	if !s.privileged || w.grants[s.stack()] || c.is("policy revoke") {
+		return
+	}
+	requested := c.is("restart", "redeploy", "scale", "start", "run") && stackOf(c.target()) == s.stack() && !w.outage
+	replica := s.oneOff || slices.Contains(w.specs[s.service()], s.spec()) || !w.before.atRest(s.stack()) && len(w.before.of(s.service())) == 0 && w.isUnchanged(s.stack())
+	if requested || !replica {
+		w.fail("policy", "%s started privileged, and %s has no grant", s.id, s.stack())
+	}
+}
+
+// isUnchanged reports whether the step began no rollout of a stack.
+func (w *world) isUnchanged(stack string) bool {
+	before, now := w.before.stack(stack).Rollout, w.stack(stack).Rollout
+	return before != nil && now != nil && before.ID == now.ID
+}
+
+// checkStatus verifies that a stack runs the commit that status names.
+func (w *world) checkStatus(st api.Stack) {
+	if w.local || !w.atRest(st.Name) {
+		return
+	}
+	for _, successor := range w.git.stacks {
+		if successor.was == strings.TrimSuffix(st.Name, stagingSuffix) {
+			return // status describes the rename under the new name
+		}
+	}
+	if st.Sync == "synced" {
+		if !w.hasSource(st.Name) {
+			w.fail("status", "%s is shown as synced, but has no source", st.Name)
+		} else if difference := w.difference(w.git, st.Name); difference != "" {
+			w.fail("status", "%s is shown as synced, but %s", st.Name, difference)
+		}
+		w.proven[st.Name] = w.inputs(w.git, st.Name)
+		return
+	}
+	delete(w.proven, st.Name)
+	for id, commit := range w.commits {
+		if difference := w.difference(commit, st.Name); strings.Contains(st.Revision, id) && difference != "" {
+			w.fail("status", "%s is shown to run %.7s, but %s", st.Name, id, difference)
+		}
+	}
+}
+
+// difference says how a stack's containers differ from a repository.
+func (w *world) difference(r repository, stack string) string {
+	services := r.deployed()[stack].services
+	for _, c := range w.of(stack) {
+		s, exists := services[strings.TrimPrefix(c.service(), stack+"/")]
+		switch {
+		case !exists:
+			return c.service() + " still runs"
+		case c.env["LEVEL"] != s["level"]:
+			return c.service() + " has level " + c.env["LEVEL"] + " instead of " + s["level"]
+		case c.env["VERSION"] != s["tag"] && s["tag"] != "moving" && !s.has("tagvar"):
+			return c.service() + " runs version " + c.env["VERSION"] + " instead of " + s["tag"]
+		}
+	}
+	for _, name := range sortedKeys(services) {
+		scaled := func(s api.Service) bool { return s.ID == stack+"/"+name && s.Scaled }
+		if len(w.of(stack+"/"+name)) == 0 && !slices.ContainsFunc(w.stack(stack).Services, scaled) {
+			return name + " does not run"
+		}
+	}
+	return ""
+}
+
+// checkPassword verifies that a stored variable stays in the containers once it has arrived.
+func (w *world) checkPassword(stack string) {
+	for _, c := range w.of(stack) {
+		if want, expected := w.passwords[stack]; expected && c.env["PASSWORD"] != want {
+			w.fail("variable", "%s has PASSWORD=%s, but %s is stored", c.service(), c.env["PASSWORD"], want)
+			delete(w.passwords, stack)
+		}
+	}
+}
+
+const (
+	secretPrefix   = "hunter2-"      // of stored passwords and secrets, which no role may see
+	encryptedValue = "correct-horse" // in an encrypted file, which an admin may see
+)
+
+// checkSecrecy verifies that output shows no stored value.
+func (w *world) checkSecrecy(args []string, output string) {
+	if at := strings.Index(output, secretPrefix); at >= 0 {
+		w.fail("secrecy", "gitswarm %s shows a stored value: %s", strings.Join(args, " "), output[max(0, at-200):min(len(output), at+50)])
+	}
+}
+
+// checkStillRunning verifies that a step cost no service its containers.
+func (w *world) checkStillRunning() {
+	missing := func(c container) bool { return w.before.atRest(c.stack()) && len(w.of(c.service())) == 0 }
+	if !w.outage && w.canPlace() && !w.eventually(func() bool { return !slices.ContainsFunc(w.before.running, missing) }) {
+		w.fail("availability", "%s no longer runs", w.before.running[slices.IndexFunc(w.before.running, missing)].service())
+	}
+}
+
+// canPlace reports whether all nodes accept containers.
+func (w *world) canPlace() bool {
+	var nodes []api.Node
+	w.get("/v1/nodes", &nodes)
+	return !slices.ContainsFunc(nodes, func(n api.Node) bool { return n.Availability != "active" && slices.Contains(w.nodes, n.Hostname) })
+}
+
+// eventually observes the cluster until a condition holds, for longer than any backoff.
+func (w *world) eventually(holds func() bool) bool {
+	before := w.before
+	for began := time.Now(); !holds(); w.before = before {
+		if time.Since(began) > 3*w.pace.busy {
+			return false
+		}
+		time.Sleep(w.pace.degraded)
+		w.settle()
+	}
+	return true
+}
+
+// outageStep starts or ends an outage of what needy services depend on. Afterwards, the services of
+// the revision that was healthy come back by themselves.
+func (w *world) outageStep(on bool) {
+	if on == w.outage {
+		return
+	}
+	if w.setOutage(on); on {
+		return
+	}
+	w.settle()
+	down := ""
+	isBack := func() bool {
+		for _, st := range w.status.Stacks {
+			for _, s := range st.Services {
+				if down = s.ID; st.Running != "" && st.Stopped == nil && s.Replicas.Of > 0 && len(w.specs[s.ID]) > 0 && len(w.of(s.ID)) == 0 {
+					return false
+				}
+			}
+		}
+		return true
+	}
+	if w.canPlace() && !w.eventually(isBack) {
+		w.fail("availability", "%s has restart: always, and stays down although the outage is over", down)
+	}
+	w.check(nil)
+}
+
+// checkHarmlessCommit verifies that a change to one variable of a healthy stack does not fail.
+func (w *world) checkHarmlessCommit(stack string) {
+	alone := w.previous.clone()
+	for name, s := range alone.stacks[stack].services {
+		s["level"] = w.git.stacks[stack].services[name]["level"]
+	}
+	harmless := w.inputs(alone, stack) == w.inputs(w.git, stack) && w.proven[stack] == w.inputs(w.previous, stack)
+	if sync := w.stack(stack).Sync; harmless && !w.outage && w.before.atRest(stack) && (sync == "rolled-back" || sync == "failed") {
+		w.fail("base", "a commit that only changes a variable of the healthy stack %s is %s", stack, sync)
+	}
+}
+
+// plan is what `gitswarm plan` said for one source.
+type plan struct {
+	api.Plan
+	source, text string
+}
+
+func (w *world) plans(ref string) (plans []plan) {
+	for _, source := range w.status.Sources {
+		p, r := plan{source: source.ID}, w.quietly("plan", ref, "--source", source.ID, "-o", "json")
+		if json.Unmarshal([]byte(r.stdout), &p.Plan) != nil {
+			w.logf("    plan: %s", r.text())
+			continue
+		}
+		if strings.Contains(w.inputsOfAll(), "override") || *verboseFlag {
+			p.text = w.quietly("plan", ref, "--source", source.ID).text()
+			w.logf("%s", indent(p.text))
+		}
+		plans = append(plans, p)
+	}
+	return plans
+}
+
+func (w *world) inputsOfAll() (text string) {
+	for name := range w.tree.stacks {
+		text += w.inputs(w.tree, name)
+	}
+	return text
+}
+
+func indent(text string) string {
+	return "    | " + strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n    | ")
+}
+
+// checkPlans verifies that a push did what its plan said.
+func (w *world) checkPlans(plans []plan) {
+	for _, p := range plans {
+		for _, st := range w.status.Stacks {
+			var planned api.PlannedStack
+			if i := slices.IndexFunc(p.Stacks, func(s api.PlannedStack) bool { return s.Name == st.Name }); i >= 0 {
+				planned = p.Stacks[i]
+			}
+			if st.Source == p.source && st.Sync != "suspended" {
+				w.checkPlan(st, planned, p.text)
+			}
+		}
+	}
+}
+
+var publishedPort = regexp.MustCompile(`\b[12]\d{4}\b`)
+
+func (w *world) checkPlan(st api.Stack, planned api.PlannedStack, text string) {
+	said, is := problemKind(api.Stack{Problem: planned.Problem}), problemKind(st)
+	if said == "load" && len(w.variables[st.Name]) > 0 {
+		return // the plan of a branch may not use stored variables in public keys
+	}
+	for _, kind := range []string{"approval", "policy", "load"} {
+		if (said == kind) != (is == kind) && is != "building" && is != "build-failed" {
+			w.fail("plan of "+kind, "for %s, the plan had the problem %q, and the push has %q", st.Name, said, is)
+			return
+		}
+	}
+	if !w.atRest(st.Name) || st.Sync != "synced" {
+		return
+	}
+	for _, s := range st.Services {
+		for _, port := range publishedPort.FindAllString(strings.Join(s.Ports, " "), -1) {
+			was := func(old api.Service) bool { return strings.Contains(strings.Join(old.Ports, " "), port) }
+			if !slices.ContainsFunc(w.before.stack(st.Name).Services, was) && !strings.Contains(text, port) {
+				w.fail("plan of ports", "%s now publishes port %s, which the plan did not name", s.ID, port)
+			}
+		}
+		announced := slices.ContainsFunc(planned.Steps, func(step api.Step) bool {
+			return step.Verb != "adjust" && (step.Target == s.ID || strings.HasPrefix(step.Target, s.ID+"."))
+		})
+		if replaced := !slices.Equal(w.before.ids(s.ID), w.ids(s.ID)); w.before.atRest(st.Name) && !w.outage && replaced != announced {
+			w.fail("plan", "the containers of %s changed: %v, but the plan was %v", s.ID, replaced, planned.Steps)
+		}
+	}
+}

@@ -1,0 +1,159 @@
+package operations
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// cluster is the system under test. Its nodes are called n1, n2 and so on, and n1 is the manager.
+type cluster interface {
+	// gitswarm runs the CLI.
+	gitswarm(invocation) result
+	// dial connects to the manager's control socket.
+	dial(context.Context) (net.Conn, error)
+	// containers lists what runs, without asking gitswarm.
+	containers() []container
+	// starts returns what ran at the moment of each container's start since the last call.
+	starts() []start
+	// registry returns the host of the registry, and push makes a tag in it refer to a version.
+	registry() string
+	push(image, tag, version string)
+	// hostDirs returns the directories that the nodes see as hostDir.
+	hostDirs() []string
+	// restartDaemon stops a node's daemon cleanly, and starts it again after a pause.
+	restartDaemon(node string, pause time.Duration)
+	// powerOff ends a machine that is no longer in the cluster.
+	powerOff(node string)
+	// supports reports whether a command or a feature can be generated.
+	supports(name string) bool
+	close()
+}
+
+type invocation struct {
+	node, dir, stdin string
+	token            string // of a remote user; without it, the command uses the socket
+	args             []string
+}
+
+type result struct {
+	stdout, stderr string
+	exit           int
+}
+
+func (r result) text() string { return r.stdout + r.stderr }
+
+// versions are what the images come in. The tag "moving" refers to one of them.
+var versions = []string{"1", "2", "3", "bad"}
+
+func pushImages(c cluster) {
+	for _, image := range []string{"app", "db"} {
+		for _, version := range versions {
+			c.push(image, version, version)
+		}
+		c.push(image, "moving", "1")
+	}
+}
+
+// oneOffCommand is what `run` and pre_start execute.
+var oneOffCommand = []string{"/busybox", "true"}
+
+// container is a running container, as its process sees itself.
+type container struct {
+	id, node   string
+	env        map[string]string
+	secret     string // the content of the secret api_key
+	privileged bool
+	oneOff     bool
+
+	volume string // what is mounted at /data: STACK/NAME, or a path on the host
+	dir    string // where the test reaches it
+	inode  uint64
+}
+
+func (c container) service() string  { return c.env["SERVICE"] }
+func (c container) identity() string { return c.env["IDENTITY"] }
+func (c container) stack() string    { return stackOf(c.service()) }
+
+// spec summarizes what a container was created from.
+func (c container) spec() string {
+	return fmt.Sprint(c.env, c.secret, c.privileged, c.volume)
+}
+
+// mount records that dir is the container's /data, and that the node calls it source.
+func (c *container) mount(source, dir string) {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return // the container has ended
+	}
+	c.dir, c.inode = dir, info.Sys().(*syscall.Stat_t).Ino
+	if _, name, named := strings.Cut(source, "/volumes/"); named {
+		c.volume = swarm.VolumeID(strings.TrimSuffix(name, "/_data")).Shown()
+	} else {
+		c.volume = source[strings.LastIndex(source, hostDir+"/"):]
+	}
+}
+
+// rows lists what is in the container's /data.
+func (c container) rows() (names []string) {
+	entries, _ := os.ReadDir(c.dir)
+	for _, entry := range entries {
+		names = append(names, entry.Name())
+	}
+	return names
+}
+
+func parseEnv(list []string) map[string]string {
+	env := map[string]string{}
+	for _, entry := range list {
+		name, value, _ := strings.Cut(entry, "=")
+		env[name] = value
+	}
+	delete(env, "HOSTNAME")
+	return env
+}
+
+func stackOf(target string) string { stack, _, _ := strings.Cut(target, "/"); return stack }
+
+// start is a new container and the others that ran at that moment.
+type start struct {
+	container
+	others []container
+}
+
+// startLog implements cluster.starts.
+type startLog struct {
+	mu   sync.Mutex
+	seen map[string]bool
+	list []start
+}
+
+func (l *startLog) record(running []container) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.seen == nil {
+		l.seen = map[string]bool{}
+	}
+	for i, c := range running {
+		if !l.seen[c.id] {
+			l.seen[c.id] = true
+			l.list = append(l.list, start{c, slices.Concat(running[:i], running[i+1:])})
+		}
+	}
+}
+
+func (l *startLog) starts() []start {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	list := l.list
+	l.list = nil
+	return list
+}

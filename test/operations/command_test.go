@@ -1,0 +1,226 @@
+package operations
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// command is a gitswarm command that the user ran.
+type command struct {
+	invocation
+	result
+	name     string   // such as "volume move"
+	operands []string // what follows the name
+	volumes  []string // that existed before it
+}
+
+func (c *command) is(names ...string) bool { return c != nil && slices.Contains(names, c.name) }
+func (c *command) has(flag string) bool    { return slices.Contains(c.operands, flag) }
+func (c *command) stack() string           { return stackOf(c.target()) }
+
+// target returns the first operand, without a value that is assigned to it.
+func (c *command) target() string {
+	target, _, _ := strings.Cut(c.operand(0), "=")
+	return target
+}
+
+func (c *command) operand(i int) string {
+	if i < len(c.operands) {
+		return c.operands[i]
+	}
+	return ""
+}
+
+// splitCommand separates a command's name from its operands.
+func splitCommand(args []string) (name string, operands []string) {
+	for n := min(3, len(args)); n > 0; n-- {
+		if name := strings.Join(args[:n], " "); slices.Contains(allCommands(), name) {
+			return name, args[n:]
+		}
+	}
+	return "", args
+}
+
+// run runs a command and checks its effect. In a script, upper-case words stand for values that differ
+// between runs, and "<TEXT" is standard input. It returns nil if a value is not available.
+func (w *world) run(in invocation) *command {
+	c := &command{invocation: in}
+	if c.args = w.expand(c); c.args == nil || c.node != "" && !slices.Contains(w.nodes, c.node) {
+		return nil
+	}
+	if c.name, c.operands = splitCommand(c.args); c.name == "" {
+		return nil
+	}
+	if c.has("--wait") || c.is("up") {
+		c.args = append(slices.Clone(c.args), "--timeout", w.waitTimeout())
+	}
+	if c.is("volume prune", "volume rm", "down") {
+		c.volumes = w.volumes()
+	}
+	w.label = c.name
+	c.result = w.cluster.gitswarm(c.invocation)
+	w.logf("  gitswarm %s: exit %d\n%s", strings.Join(c.args, " "), c.exit, indent(c.text()))
+	w.checkSecrecy(c.args, c.text())
+	if slices.Contains(readOnly, c.name) {
+		return c
+	}
+	w.last = c
+	w.noteConfirmation(c)
+	if after := followUps[c.name]; after != nil {
+		after(w, c)
+	}
+	w.settle()
+	if effect := effects[c.name]; effect != nil && c.exit == 0 {
+		if problem := effect(w, c); problem != "" {
+			w.fail("effect", "gitswarm %s exited with 0, but %s", strings.Join(c.args, " "), problem)
+		}
+	}
+	if c.is("env set", "env import", "secret set") {
+		w.checkDelivery(c)
+	}
+	w.check(c)
+	return c
+}
+
+// waitTimeout is short if a canary may make the wait last for an hour.
+func (w *world) waitTimeout() string {
+	if strings.Contains(w.inputsOfAll(), "canary") {
+		return w.pace.degraded.String()
+	}
+	return w.pace.busy.String()
+}
+
+func (w *world) expand(c *command) (args []string) {
+	for _, word := range c.args {
+		switch {
+		case strings.HasPrefix(word, "<"):
+			c.stdin = word[1:]
+			continue
+		case word == "REPO":
+			word = string(w.repo)
+		case word == "TREE":
+			word = w.checkout()
+		case word == "PLAN":
+			word = w.pendingPlan()
+		case word == "SOURCE":
+			word = w.production()
+		case word == "BACKUP":
+			word = backupID.FindString(w.quietly("volume", "backups", args[len(args)-1]).stdout)
+		}
+		if word == "" {
+			return nil
+		}
+		args = append(args, strings.Replace(word, "REGISTRY", w.cluster.registry(), 1))
+	}
+	return args
+}
+
+var (
+	planID   = regexp.MustCompile(`\bp-[0-9a-f]{4,}\b`)
+	backupID = regexp.MustCompile(`\b\d{8}-\d{6}\S*`)
+)
+
+func (w *world) pendingPlan() (id string) {
+	if w.last != nil && w.last.exit == 6 {
+		id = planID.FindString(w.last.text())
+	}
+	for _, p := range w.status.Problems {
+		id = cmp.Or(id, planID.FindString(p.Command))
+	}
+	return id
+}
+
+// production returns the ID of the source that does not deploy staging.
+func (w *world) production() string {
+	for _, source := range w.status.Sources {
+		if source.Environment != "staging" {
+			return source.ID
+		}
+	}
+	return ""
+}
+
+func (w *world) noteMessage(text string) {
+	for _, id := range planID.FindAllString(text, -1) {
+		if !strings.Contains(w.messages[id], text) {
+			w.messages[id] += text + "\n"
+		}
+	}
+}
+
+// noteConfirmation records what the user agreed to by approving a plan or by passing --yes.
+func (w *world) noteConfirmation(c *command) {
+	if id := planID.FindString(strings.Join(c.operands, " ")); id != "" && c.exit != 1 {
+		w.data.confirm(w.messages[id])
+	}
+	if (c.has("--yes") || c.has("--force")) && c.exit == 0 {
+		w.data.confirm(c.text())
+	}
+	w.noteMessage(c.text())
+}
+
+var (
+	suggested   = regexp.MustCompile("`gitswarm ([^`]+)`|(?:→|run:) gitswarm ([^\n;,(`]+)")
+	placeholder = regexp.MustCompile(`\b[A-Z]{3,}\b|…|['"]`)
+)
+
+// suggestion returns the first complete command that a message suggests.
+func suggestion(text string) []string {
+	for _, match := range suggested.FindAllStringSubmatch(text, -1) {
+		args := strings.Fields(match[1] + match[2])
+		if _, operands := splitCommand(args); len(operands) > 0 && !placeholder.MatchString(match[0]) {
+			return args
+		}
+	}
+	return nil
+}
+
+// follow runs what status suggests for a subject or, without one, what the last command suggested.
+func (w *world) follow(subject string) {
+	if subject == "" && w.last != nil {
+		w.runSuggested(w.last.invocation, suggestion(w.last.text()))
+	}
+	for _, p := range w.status.Problems {
+		if subject == "" || p.Subject != subject && subject != "all" {
+			continue
+		}
+		line := p.Command
+		if p.Advice != nil {
+			for _, option := range slices.Backward(p.Advice.Options) {
+				line = cmp.Or(option.Command, line)
+			}
+		}
+		for part := range strings.SplitSeq(line, "; ") {
+			rest, ok := strings.CutPrefix(strings.NewReplacer(`"…"`, "urgent", "TEXT", "urgent").Replace(part), "gitswarm ")
+			if !ok {
+				continue
+			}
+			if c := w.runSuggested(invocation{}, strings.Fields(rest)); c != nil && c == w.last {
+				return // the other problems are out of date
+			}
+		}
+	}
+}
+
+// runSuggested verifies that a suggested command works, or else names the command that must come first.
+func (w *world) runSuggested(where invocation, args []string) *command {
+	if len(args) == 0 || slices.Contains(args, "-f") || slices.Contains(args, "--follow") {
+		return nil
+	}
+	if name, _ := splitCommand(args); name == "" {
+		w.fail("suggestion", "gitswarm %s is not a command", strings.Join(args, " "))
+		return nil
+	} else if !w.cluster.supports(name) || name == "init" {
+		return nil
+	}
+	if !slices.Contains([]string{"up", "down", "leave"}, args[0]) {
+		where = invocation{}
+	}
+	c := w.run(invocation{node: where.node, dir: where.dir, args: args})
+	if c != nil && c.exit == 1 && suggestion(c.text()) == nil {
+		w.fail("suggestion", "the suggested command gitswarm %s fails: %s", strings.Join(args, " "), c.text())
+	}
+	return c
+}

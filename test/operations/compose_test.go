@@ -1,0 +1,187 @@
+package operations
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// hostDir is where each node has its own directory for bind mounts.
+const hostDir = "/mnt"
+
+// suffix is empty in production. Names that must differ between environments contain it.
+const suffix = "${SUFFIX:-}"
+
+// files renders a repository.
+func (w *world) files(r repository) map[string]string {
+	files := map[string]string{}
+	for name, st := range r.stacks {
+		files[name+"/compose.yaml"] = w.compose(name, st)
+		override := ""
+		for _, serviceName := range sortedKeys(st.services) {
+			s := st.services[serviceName]
+			w.names[s["id"]] = append(w.names[s["id"]], name+"/"+serviceName)
+			if s.has("override") {
+				override += fmt.Sprintf("  %s: {ports: [\"${PORTS:-2}%s:80\"]}\n", serviceName, s["override"])
+			}
+			if s.has("build") {
+				files[name+"/"+serviceName+"/Dockerfile"] = "FROM " + w.image(s["image"], s["tag"]) + "\nENV BUILT=" + s["build"] + "\n"
+			}
+			if s.has("encrypted") {
+				files[name+"/secret.env"] = w.encryptedFile()
+			}
+		}
+		if override != "" {
+			files[name+"/compose.override.yaml"] = "services:\n" + override
+		}
+		if r.invalid == name {
+			files[name+"/compose.yaml"] += "}\n"
+		}
+		if w.local { // a second project file, and a .env, as developers have them
+			files[name+"/.env"] = "EDITOR=vi\n"
+			files[name+"/compose.test.yaml"] = fmt.Sprintf("services: {test: {image: %q, volumes: [\"scratch:/s\"]}}\nvolumes: {scratch: {}}\n",
+				w.image("app", "1"))
+		}
+	}
+	if r.listed {
+		files["gitswarm.yaml"] = environments(r)
+	}
+	return files
+}
+
+func (w *world) image(name, tag string) string { return w.cluster.registry() + "/" + name + ":" + tag }
+
+func environments(r repository) string {
+	text := "environments:\n  production:\n"
+	if r.closed {
+		text += fmt.Sprintf("    windows: [{days: %s}]\n", strings.ToLower(time.Now().UTC().AddDate(0, 0, 3).Format("Mon")))
+	}
+	text += "    stacks:\n"
+	for _, name := range sortedKeys(r.stacks) {
+		text += fmt.Sprintf("      - {path: %s}\n", name)
+	}
+	if r.staging {
+		text += "  staging:\n    stacks:\n"
+		for _, name := range sortedKeys(r.stacks) {
+			text += fmt.Sprintf("      - {path: %s, name: %[1]s%s, variables: {SUFFIX: %[2]q, PORTS: \"1\"}}\n", name, stagingSuffix)
+		}
+	}
+	return text
+}
+
+type object = map[string]any
+
+// compose renders a stack. Each service tells its containers who they are, in SERVICE and IDENTITY.
+func (w *world) compose(name string, st stack) string {
+	top := map[string]object{"volumes": {}, "secrets": {}, "x-gitswarm": {}}
+	if st.was != "" {
+		top["x-gitswarm"]["was"] = st.was + suffix
+	}
+	text := "services:\n"
+	for _, serviceName := range sortedKeys(st.services) {
+		s := st.services[serviceName]
+		keys := serviceKeys(name, serviceName, s, top)
+		keys["volumes"] = mounts(st, s, top["volumes"])
+		switch {
+		case s.has("build"):
+			keys["build"] = serviceName
+		case s.has("tagvar"):
+			keys["image"] = w.image(s["image"], "${TAG:-"+s["tag"]+"}")
+		default:
+			keys["image"] = w.image(s["image"], s["tag"])
+		}
+		text += "  " + serviceName + ":\n" + yaml("    ", keys)
+	}
+	for _, section := range sortedKeys(top) {
+		if len(top[section]) > 0 {
+			text += section + ":\n" + yaml("  ", top[section])
+		}
+	}
+	return text
+}
+
+func yaml(indent string, keys object) (text string) {
+	for _, key := range sortedKeys(keys) {
+		value, _ := json.Marshal(keys[key])
+		text += fmt.Sprintf("%s%s: %s\n", indent, key, value)
+	}
+	return text
+}
+
+func serviceKeys(stackName, name string, s service, top map[string]object) object {
+	env := object{
+		"SERVICE": stackName + suffix + "/" + name, "IDENTITY": s["id"] + suffix, "ROLE": s["image"], "LEVEL": s["level"],
+		"PASSWORD": "${PASSWORD:-none}",
+	}
+	own, brief := object{}, object{"monitor": "100ms"}
+	deploy := object{"update_config": brief, "rollback_config": brief}
+	keys := object{
+		"environment": env, "deploy": deploy, "x-gitswarm": own, "stop_grace_period": "100ms", "restart": "always",
+		"healthcheck": object{
+			"test":     []string{"CMD", "/busybox", "test", "-e", "/tmp/up"},
+			"interval": "1h", "start_period": "5m", "start_interval": "300ms",
+		},
+	}
+	for attribute := range s {
+		switch attribute {
+		case "mode": // the container exits if this is "crash"
+			env["MODE"] = "${MODE:-ok}"
+		case "privileged":
+			keys["privileged"] = true
+		case "encrypted":
+			keys["env_file"] = "secret.env"
+		case "secret":
+			keys["secrets"], top["secrets"]["api_key"] = []string{"api_key"}, object{"external": true}
+		case "pre_start":
+			keys["pre_start"] = []object{{"command": oneOffCommand}}
+		case "canary":
+			deploy["replicas"], own["canary"] = 2, object{"duration": "1h"}
+		case "start-first":
+			deploy["update_config"] = object{"monitor": "100ms", "order": "start-first"}
+		case "kv":
+			top["x-gitswarm"]["kv"] = true
+		}
+	}
+	if s.ownsVolume() && s.has("backup") {
+		own["backup"] = object{"keep": 20}
+	}
+	if s.ownsVolume() && (s.has("standby") || s.has("failover")) {
+		own["standby"] = object{"interval": "20s"}
+	}
+	if s.ownsVolume() && s.has("failover") {
+		own["failover"] = object{"max_data_loss": "5m"}
+	}
+	return keys
+}
+
+// mounts returns a service's mounts, and declares their volumes.
+func mounts(st stack, s service, declared object) []string {
+	list, volume := []string{}, s["volume"]
+	inEnvironment := strings.NewReplacer("/", suffix+"/").Replace
+	switch {
+	case s.onHost():
+		list = append(list, volume+suffix+":/data")
+	case s.ownsVolume():
+		if declared[volume] = (object{}); s.has("was") {
+			declared[volume] = object{"x-gitswarm": object{"was": inEnvironment(s["was"])}}
+		}
+		if s.has("location") {
+			declared[s["id"]+"-spare"] = object{}
+			volume = fmt.Sprintf("${LOCATION_%s:-%s}", s["id"], volume)
+		}
+		list = append(list, volume+":/data")
+	case s.has("volume"):
+		declared[s["id"]+"-external"] = object{"external": true, "name": inEnvironment(volume)}
+		list = append(list, s["id"]+"-external:/data")
+	}
+	if s.has("needy") { // the container exits at its start during an outage of what it depends on
+		list = append(list, hostDir+"/flags:/flags:ro")
+	}
+	for _, name := range sortedKeys(st.services) {
+		if other := st.services[name]; s.has("shares") && other.ownsVolume() {
+			return append(list, other["volume"]+":/shared")
+		}
+	}
+	return list
+}

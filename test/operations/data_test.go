@@ -1,0 +1,137 @@
+package operations
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// data is the model of what databases have written. After each step, each of them writes a row, which
+// is an empty file.
+type data struct {
+	ledgers  map[string]*ledger  // by identity
+	contents map[string][]string // rows by named volume
+	backups  [][]string          // the rows of each backup
+	written  int
+}
+
+// ledger is what one database must see.
+type ledger struct {
+	rows            []string
+	service, volume string
+	confirmed       bool // the user accepted a message that named the volume
+}
+
+func newData() data { return data{ledgers: map[string]*ledger{}, contents: map[string][]string{}} }
+
+// names reports whether text mentions a volume, and not just one with a longer name.
+func names(text, volume string) bool {
+	return regexp.MustCompile(`(^|[^\w-])` + regexp.QuoteMeta(volume) + `($|[^\w-])`).MatchString(text)
+}
+
+// confirm allows databases to lose sight of the volumes that a message names.
+func (d *data) confirm(message string) {
+	for _, l := range d.ledgers {
+		l.confirmed = l.confirmed || names(message, l.volume)
+	}
+}
+
+// destroy allows a volume to lose its contents.
+func (d *data) destroy(volume string) {
+	d.confirm(volume)
+	delete(d.contents, volume)
+}
+
+func containsAll(have, want []string) bool {
+	return !slices.ContainsFunc(want, func(row string) bool { return !slices.Contains(have, row) })
+}
+
+// checkData verifies that no database has lost sight of its rows and no volume has lost any.
+func (w *world) checkData() {
+	holders := map[string][]container{}
+	for _, c := range w.running {
+		if c.dir != "" {
+			holders[c.identity()] = append(holders[c.identity()], c)
+		}
+	}
+	for _, identity := range sortedKeys(w.data.ledgers) {
+		w.checkLedger(identity, holders[identity])
+	}
+	for _, identity := range sortedKeys(holders) {
+		c := holders[identity][0]
+		if want := w.data.contents[c.volume]; !containsAll(c.rows(), want) {
+			w.fail("data", "volume %s has %v, but %v were written to it", c.volume, c.rows(), want)
+			delete(w.data.contents, c.volume)
+		}
+		// A rollout in progress may still be rolled back automatically, which never waits.
+		if rollout := w.stack(c.stack()).Rollout; len(holders[identity]) == 1 && rollout != nil && rollout.Over != nil {
+			w.writeRow(c)
+		}
+	}
+}
+
+func (w *world) checkLedger(identity string, holders []container) {
+	l := w.data.ledgers[identity]
+	sees := slices.IndexFunc(holders, func(c container) bool { return containsAll(c.rows(), l.rows) })
+	switch {
+	case sees >= 0:
+		if c := holders[sees]; c.volume != l.volume {
+			delete(w.data.contents, l.volume) // it was renamed
+		}
+		l.service, l.volume = holders[sees].service(), holders[sees].volume
+		l.confirmed = l.confirmed && w.stack(stackOf(l.service)).Sync != "synced" // or else the change is still to come
+		return
+	case len(holders) == 0 && w.isDeployed(identity):
+		return
+	case l.confirmed:
+	case len(holders) > 0:
+		c := holders[0]
+		w.fail("data", "%s wrote %v to %s, and now sees %v in %s on %s", l.service, l.rows, l.volume, c.rows(), c.volume, c.node)
+	case !strings.HasPrefix(l.volume, "/") && !w.isShared(l.volume):
+		w.fail("data", "%s was removed, and nobody confirmed a message that names its volume %s", l.service, l.volume)
+	}
+	delete(w.data.ledgers, identity)
+}
+
+// isDeployed reports whether status lists a service under any of its names.
+func (w *world) isDeployed(identity string) bool {
+	for _, st := range w.status.Stacks {
+		for _, s := range st.Services {
+			id, staging := strings.CutSuffix(identity, stagingSuffix)
+			if staging == strings.HasSuffix(st.Name, stagingSuffix) && slices.Contains(w.names[id], strings.Replace(s.ID, stagingSuffix, "", 1)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isShared reports whether another service still mounts a volume.
+func (w *world) isShared(volume string) bool {
+	for _, v := range w.volumeList() {
+		if v.ID == volume && len(v.Services) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func (w *world) writeRow(c container) {
+	w.data.written++
+	row := fmt.Sprint("r", w.data.written)
+	if os.WriteFile(filepath.Join(c.dir, row), nil, 0o644) != nil {
+		return // the container has just ended, so the row was not acknowledged
+	}
+	l := w.data.ledgers[c.identity()]
+	if l == nil {
+		l = &ledger{service: c.service(), volume: c.volume}
+		w.data.ledgers[c.identity()] = l
+	}
+	l.rows = append(l.rows, row)
+	if !strings.HasPrefix(c.volume, "/") {
+		w.data.contents[c.volume] = c.rows()
+	}
+}

@@ -1,0 +1,290 @@
+package operations
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/manager/api"
+)
+
+// followUps update the model as soon as a command returns, whatever its exit code.
+var followUps = map[string]func(*world, *command){
+	"policy grant":  func(w *world, c *command) { w.grants[c.stack()] = w.grants[c.stack()] || c.exit == 0 },
+	"policy revoke": func(w *world, c *command) { w.grants[c.stack()] = w.grants[c.stack()] && c.exit != 0 },
+	"env set":       storeVariables, "env import": storeVariables, "env rm": storeVariables, "env revert": storeVariables,
+	"rollback": storeVariables, "down": storeVariables,
+	"release": func(w *world, c *command) {
+		if _, known := w.commits[w.repo.head()]; !known && w.repo.head() != "" {
+			w.tree = w.git.clone()
+			w.tree.edit("set", c.target(), []string{"tag=" + releasedTag(c)})
+			w.pushed()
+		}
+	},
+	"volume restore": func(w *world, c *command) {
+		if c.exit == 0 {
+			w.data.destroy(c.target())
+		}
+	},
+	"volume release": func(w *world, c *command) {
+		if c.exit == 0 {
+			w.data.destroy(c.target())
+		}
+	},
+	"leave":   func(w *world, c *command) { w.retire(c, c.node) },
+	"node rm": func(w *world, c *command) { w.retire(c, c.target()) },
+}
+
+// storeVariables records that a stack's variables may have changed.
+func storeVariables(w *world, c *command) {
+	stack := c.stack()
+	if c.is("down") {
+		stack = c.dir[strings.LastIndex(c.dir, "/")+1:]
+	}
+	if w.variables[stack] == nil {
+		w.variables[stack] = map[string]string{}
+	}
+	if !c.is("rollback") || len(w.variables[stack]) > 0 {
+		maps.Copy(w.variables[stack], assignments(c))
+		w.variables[stack]["changed in step"] = strconv.Itoa(len(w.script))
+	}
+	if _, sets := assignments(c)["PASSWORD"]; sets || !c.is("env set") {
+		delete(w.passwords, stack)
+	}
+}
+
+func assignments(c *command) map[string]string {
+	all := parseEnv(append([]string{c.stdin}, c.operands...))
+	maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
+	return all
+}
+
+func releasedTag(c *command) string { return c.operand(0)[strings.LastIndex(c.operand(0), ":")+1:] }
+
+// retire switches a machine off once it has been removed from the cluster.
+func (w *world) retire(c *command, node string) {
+	if c.exit != 0 || !slices.Contains(w.nodes[1:], node) {
+		return
+	}
+	w.nodes = slices.DeleteFunc(w.nodes, func(name string) bool { return name == node })
+	w.cluster.powerOff(node)
+	for volume := range w.data.contents {
+		if c.has("--force") && names(c.text(), volume) {
+			w.data.destroy(volume)
+		}
+	}
+}
+
+// effects say what is missing although a command exited with 0.
+var effects = map[string]func(*world, *command) string{
+	"restart": func(w *world, c *command) string {
+		return each(w.of(c.target()), "was not replaced", func(k container) bool { return !slices.Contains(w.before.ids(c.target()), k.id) })
+	},
+	"redeploy": func(w *world, c *command) string {
+		return each(w.of(c.target()), "does not run the tag's new image", func(k container) bool {
+			follows := func(s api.Service) bool { return s.ID == k.service() && strings.HasSuffix(s.Image, ":moving") }
+			return !c.has("--pull") || !c.has("--wait") || !slices.ContainsFunc(w.stack(k.stack()).Services, follows) || k.env["VERSION"] == w.moving
+		})
+	},
+	"scale": func(w *world, c *command) string {
+		got := len(w.of(c.target()))
+		return unless(c.operand(0) == fmt.Sprint(c.target(), "=", got), "%d containers run", got)
+	},
+	"stop": func(w *world, c *command) string { return unless(len(w.of(c.stack())) == 0, "containers still run") },
+	"start": func(w *world, c *command) string {
+		return unless(w.stack(c.stack()).Stopped == nil, "it is still stopped")
+	},
+	"suspend": func(w *world, c *command) string {
+		return unless(w.stack(c.stack()).Suspended != "", "it is not suspended")
+	},
+	"resume": func(w *world, c *command) string {
+		st := w.stack(c.stack())
+		return unless(st.Name == "" || st.Suspended == "" && (w.local || w.hasSource(st.Name)), "no source deploys it")
+	},
+	"rollback": func(w *world, c *command) string {
+		before, now := w.before.stack(c.stack()), w.stack(c.stack())
+		return unless(!w.isUnchanged(c.stack()) || before.Rollout.Phase != now.Rollout.Phase || before.Stopped != nil, "nothing happened")
+	},
+	"retry": awaitedSync, "expedite": awaitedSync,
+	"promote": func(w *world, c *command) string {
+		return unless(!w.inCanary(c.stack()) || !slices.Equal(w.ids(c.stack()), w.before.ids(c.stack())), "the canary goes on")
+	},
+	"approve": func(w *world, c *command) string {
+		asks := func(p api.Problem) bool {
+			return p.Command == "gitswarm approve "+c.target() && slices.Contains(w.before.status.Problems, p)
+		}
+		return unless(!slices.ContainsFunc(w.status.Problems, asks), "status asks for the same approval")
+	},
+	"apply": func(w *world, c *command) (problem string) {
+		for name := range w.tree.stacks {
+			if w.atRest(name) && c.has("--wait") {
+				problem += w.difference(w.tree, name)
+			}
+		}
+		return problem
+	},
+	"up": func(w *world, c *command) string {
+		stack := c.dir[strings.LastIndex(c.dir, "/")+1:]
+		if password, stored := w.variables[stack]["PASSWORD"]; stored && w.variables[stack]["pending"] != "" && !strings.Contains(c.text(), "PASSWORD") {
+			w.passwords[stack] = password
+		}
+		return w.difference(w.tree, stack)
+	},
+	"down": func(w *world, c *command) string {
+		stack := c.dir[strings.LastIndex(c.dir, "/")+1:]
+		delete(w.variables, stack)
+		maps.DeleteFunc(w.data.ledgers, func(_ string, l *ledger) bool { return stackOf(l.service) == stack })
+		w.checkDeletions(c, func(volume string) bool { return !c.has("--volumes") || c.has("-f") && volume != stack+"/scratch" })
+		return unless(c.has("-f") || len(w.of(stack)) == 0, "containers still run")
+	},
+	"release": func(w *world, c *command) string {
+		return each(w.of(c.target()), "runs another version", func(k container) bool { return k.env["VERSION"] == releasedTag(c) })
+	},
+	"env rm": func(w *world, c *command) string {
+		delete(w.variables[c.stack()], c.operand(1))
+		return each(w.of(c.stack()), "still has the variable", func(k container) bool {
+			return !c.has("PASSWORD") || k.env["PASSWORD"] == "none" || !w.isResponsive(c.stack())
+		})
+	},
+	"volume prune": deletesUnusedVolumes, "volume rm": deletesUnusedVolumes,
+	"volume move": func(w *world, c *command) string {
+		w.checkStillRunning()
+		return each(w.running, "is on another node", func(k container) bool { return k.volume != c.target() || k.node == c.operand(1) })
+	},
+	"volume backup": func(w *world, c *command) string {
+		w.checkStillRunning()
+		w.data.backups = append(w.data.backups, w.data.contents[c.target()])
+		return unless(backupID.MatchString(w.quietly("volume", "backups", c.target()).stdout), "no backup is listed")
+	},
+	"volume restore": func(w *world, c *command) string {
+		w.checkStillRunning()
+		return each(w.running, "does not have the rows of a backup", func(k container) bool {
+			return k.volume != c.target() || slices.ContainsFunc(w.data.backups, func(rows []string) bool { return rows == nil || slices.Equal(rows, k.rows()) })
+		})
+	},
+	"volume failover": keepsServices, "volume sync": keepsServices, "volume adopt": keepsServices, "rebalance": keepsServices,
+	"leave": keepsServices, "node rm": keepsServices, "ca rotate": keepsServices, "cluster set": keepsServices,
+	"cluster rotate-keys": keepsServices, "secret rotate-key": keepsServices, "image prune": keepsServices,
+	"node drain": func(w *world, c *command) string { return lists(w, "drain", true, "node", "inspect", c.target()) },
+	"node pause": func(w *world, c *command) string { return lists(w, "pause", true, "node", "inspect", c.target()) },
+	"node activate": func(w *world, c *command) string {
+		return lists(w, "active", true, "node", "inspect", c.target())
+	},
+	"node label":     func(w *world, c *command) string { return lists(w, "zone", true, "node", "inspect", c.target()) },
+	"volume create":  func(w *world, c *command) string { return lists(w, c.target(), true, "volume", "ls") },
+	"network create": func(w *world, c *command) string { return lists(w, c.target(), true, "network", "ls") },
+	"network rm":     func(w *world, c *command) string { return lists(w, c.target(), false, "network", "ls") },
+	"token user":     func(w *world, c *command) string { return lists(w, c.target(), true, "token", "ls") },
+	"token rm":       func(w *world, c *command) string { return lists(w, c.target(), false, "token", "ls") },
+	"kv put": func(w *world, c *command) string {
+		return lists(w, c.operand(2), true, "kv", "get", c.stack(), c.operand(1))
+	},
+	"kv rm": func(w *world, c *command) string { return lists(w, c.operand(1), false, "kv", "ls", c.stack()) },
+	"source add": func(w *world, _ *command) string {
+		return unless(len(w.status.Sources) > 0, "there is no source")
+	},
+	"source rm": func(w *world, _ *command) string {
+		return unless(len(w.status.Sources) < len(w.before.status.Sources), "the source is still there")
+	},
+}
+
+func unless(ok bool, format string, args ...any) string {
+	if ok {
+		return ""
+	}
+	return fmt.Sprintf(format, args...)
+}
+
+// each describes the first container that is not as it should be.
+func each(containers []container, otherwise string, ok func(container) bool) string {
+	for _, c := range containers {
+		if !ok(c) {
+			return c.service() + " " + otherwise
+		}
+	}
+	return ""
+}
+
+func lists(w *world, text string, want bool, args ...string) string {
+	output := w.quietly(args...).stdout
+	return unless(strings.Contains(output, text) == want, "gitswarm %s shows:\n%s", strings.Join(args, " "), output)
+}
+
+func awaitedSync(w *world, c *command) string {
+	st := w.stack(c.stack())
+	return unless(!c.has("--wait") || st.Name == "" || st.Sync != "rolled-back" && st.Sync != "failed", "the stack is %s", st.Sync)
+}
+
+func keepsServices(w *world, c *command) string {
+	if !c.has("--force") {
+		w.checkStillRunning()
+	}
+	return ""
+}
+
+func deletesUnusedVolumes(w *world, c *command) string {
+	w.checkDeletions(c, func(volume string) bool {
+		stack := stackOf(volume)
+		inGit := !w.local && w.before.hasSource(stack) && w.git.invalid == "" && problemKind(w.before.stack(stack)) != "load" && w.git.mounts(volume)
+		mounted := slices.ContainsFunc(w.before.running, func(k container) bool { return k.volume == volume })
+		return inGit || mounted || !names(c.target()+" "+c.text(), volume)
+	})
+	return ""
+}
+
+// checkDeletions verifies that a command deleted no volume that had to stay.
+func (w *world) checkDeletions(c *command, mustStay func(volume string) bool) {
+	remaining := w.volumes()
+	for _, volume := range c.volumes {
+		if slices.Contains(remaining, volume) {
+			continue
+		}
+		if mustStay(volume) {
+			w.fail("deletion", "volume %s was deleted, although it is in use or was not named", volume)
+		}
+		w.data.destroy(volume)
+	}
+}
+
+// isResponsive reports whether nothing that the user did keeps a change from reaching a stack's containers.
+func (w *world) isResponsive(stack string) bool {
+	st := w.before.stack(stack)
+	ungranted := !w.grants[stack] && slices.ContainsFunc(w.before.of(stack), func(c container) bool { return c.privileged })
+	harmless := w.variables[stack]["MODE"] != "crash" && w.variables[stack]["TAG"] != "bad"
+	return w.before.atRest(stack) && (st.Sync == "synced" || st.Sync == "rolled-back") && (problemKind(st) == "" || problemKind(st) == "quarantine") &&
+		w.before.hasSource(stack) && !ungranted && harmless && !w.outage && !w.inCanary(stack) && w.canPlace()
+}
+
+// checkDelivery verifies that a new password or secret reaches the revision that runs, and changes nothing else.
+func (w *world) checkDelivery(c *command) {
+	if c.is("secret set") {
+		for _, k := range w.running {
+			if k.secret != "" && k.secret != c.stdin && c.exit == 0 && w.isResponsive(k.stack()) {
+				w.fail("secret", "%s still has the old secret", k.service())
+			}
+		}
+		return
+	}
+	stack, values := c.stack(), assignments(c)
+	password, sets := values["PASSWORD"]
+	if w.local && sets && c.exit == 0 {
+		w.variables[stack]["pending"] = "until up"
+	}
+	// Other variables, even those of an earlier change that failed, may legitimately change more.
+	others := slices.ContainsFunc(sortedKeys(w.variables[stack]), func(name string) bool { return name == "TAG" || strings.HasPrefix(name, "LOCATION") })
+	if !sets || others || !w.isResponsive(stack) {
+		return
+	}
+	w.passwords[stack] = password
+	shape := func(o observation) (all []string) {
+		for _, k := range o.of(stack) {
+			all = append(all, fmt.Sprintf("%s version %s level %s", k.service(), k.env["VERSION"], k.env["LEVEL"]))
+		}
+		return slices.Sorted(slices.Values(all))
+	}
+	if before, now := shape(w.before), shape(w.observation); !slices.Equal(before, now) {
+		w.fail("base", "a new password changed %q to %q", before, now)
+	}
+}

@@ -1,0 +1,381 @@
+package operations
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// operation is a kind of step. Words in braces are replaced at random; see generator.value.
+type operation struct {
+	weight   int
+	where    scope
+	template string
+}
+
+type scope int
+
+const (
+	anywhere scope = iota
+	withGit
+	multiNode
+	localOnly
+)
+
+// operations lists what users do. In a local project, a commit becomes an edit and `up`.
+var operations = []operation{
+	{6, anywhere, "commit bump {service}"},
+	{4, anywhere, "commit set {service} tag={version}"},
+	{4, anywhere, "commit set {service} tag=bad"},
+	{4, anywhere, "commit set {service} {toggle}"},
+	{4, anywhere, "commit add {new-service}"},
+	{3, anywhere, "commit remove {service}"},
+	{3, anywhere, "commit rename {service} renamed{n}"},
+	{3, anywhere, "commit set {db} volume=other{n} was-"},
+	{1, anywhere, "commit set {db} volume=/mnt/other{n} was-"},
+	{3, anywhere, "commit set {renamed-volume}"},
+	{4, withGit, "commit move {db} {other-stack} external"},
+	{3, withGit, "commit move {db} {other-stack} {was}"},
+	{1, withGit, "commit move {service} {other-stack}"},
+	{2, withGit, "commit remove {git-stack}"},
+	{2, withGit, "commit rename {git-stack} stack{n}"},
+	{2, withGit, "commit rename {git-stack} stack{n} was"},
+	{3, anywhere, "commit revert"},
+	{1, anywhere, "commit typo {git-stack|none}"},
+	{2, withGit, "commit window {closed|open}"},
+	{2, withGit, "commit staging {on|off}"},
+	{2, withGit, "edit bump {service}\ngitswarm apply TREE --source SOURCE --reason urgent --wait"},
+	{2, withGit, "edit set {service} {toggle}\ngitswarm apply TREE --source SOURCE --reason urgent --wait"},
+	{2, withGit, "edit set {db} volume=other{n} was-\ngitswarm apply TREE --source SOURCE --reason urgent --wait"},
+	{3, anywhere, "tag {version|bad}\ngitswarm redeploy {stack} --pull --wait"},
+	{3, anywhere, "outage on"},
+	{3, anywhere, "restart-daemon {node} {1s|8s}"},
+
+	{6, anywhere, "gitswarm rollback {stack} --wait"},
+	{2, anywhere, "gitswarm retry {stack} --wait"},
+	{2, anywhere, "gitswarm restart {stack|running} --wait"},
+	{1, anywhere, "gitswarm redeploy {stack} --wait"},
+	{4, anywhere, "gitswarm scale {app}={0|2|3} --wait"},
+	{1, anywhere, "gitswarm scale {running}={0|1} --wait"},
+	{2, anywhere, "gitswarm stop {stack} --wait"},
+	{1, anywhere, "gitswarm start {stack} --wait"},
+	{2, withGit, "gitswarm suspend {stack} --reason freeze"},
+	{1, withGit, "gitswarm resume {stack}"},
+	{1, withGit, "gitswarm expedite {stack} --reason urgent --wait"},
+	{1, withGit, "gitswarm promote {stack}"},
+	{1, withGit, "gitswarm approve PLAN"},
+	{2, anywhere, "gitswarm run {running} -- /busybox true"},
+	{4, withGit, "gitswarm release {released}:{version} --repo REPO --wait"},
+	{6, anywhere, "gitswarm env set {stack} PASSWORD={password} --wait"},
+	{2, anywhere, "gitswarm env set {stack} MODE={crash|ok} --wait"},
+	{3, anywhere, "gitswarm env set {tagged-stack} TAG={version} --wait"},
+	{3, anywhere, "gitswarm env set {location} --wait"},
+	{2, anywhere, "gitswarm env import {stack} - --replace --wait <PASSWORD={password}"},
+	{1, anywhere, "gitswarm env rm {stack} {PASSWORD|MODE|TAG} --wait"},
+	{1, anywhere, "gitswarm env revert {stack}"},
+	{1, anywhere, "gitswarm env expose {stack} TAG"},
+	{2, anywhere, "gitswarm secret set api_key <{password}"},
+	{1, anywhere, "gitswarm secret rm api_key"},
+	{1, withGit, "gitswarm secret rotate-key"},
+	{1, withGit, "gitswarm secret refresh"},
+	{2, anywhere, "gitswarm policy grant {stack} privileged"},
+	{6, anywhere, "gitswarm policy revoke {granted} privileged"},
+	{1, withGit, "gitswarm source rm SOURCE"},
+	{1, withGit, "gitswarm source rm --env staging"},
+	{1, withGit, "gitswarm source add --env staging --yes"},
+	{1, withGit, "gitswarm source set SOURCE --poll 1m"},
+	{1, withGit, "gitswarm source sync SOURCE"},
+	{1, anywhere, "gitswarm kv put {stack} color blue{n}"},
+	{1, anywhere, "gitswarm kv rm {stack} color"},
+
+	{5, anywhere, "gitswarm volume prune --yes"},
+	{2, anywhere, "gitswarm volume rm {volume}"},
+	{1, anywhere, "gitswarm volume create media{n}\ncommit set {db} volume=media{n} external was-"},
+	{3, multiNode, "gitswarm volume move {volume} {node}"},
+	{4, multiNode, "gitswarm volume backup {volume}"},
+	{4, multiNode, "gitswarm volume restore {backed-up}"},
+	{1, multiNode, "gitswarm volume backups rm {backed-up} BACKUP"},
+	{1, multiNode, "gitswarm volume backups verify {backed-up}"},
+	{1, multiNode, "gitswarm volume sync {volume}"},
+	{2, multiNode, "gitswarm volume failover {volume} --yes"},
+	{1, multiNode, "gitswarm volume release {volume} --yes"},
+	{1, multiNode, "gitswarm volume adopt {volume} --node {node}"},
+	{3, multiNode, "gitswarm node drain {node} --yes"},
+	{1, multiNode, "gitswarm node drain {node} --keep-volumes --yes"},
+	{1, multiNode, "gitswarm node pause {node}"},
+	{2, multiNode, "gitswarm node activate {node}"},
+	{1, multiNode, "gitswarm node label {node} zone=z{n}"},
+	{2, multiNode, "gitswarm node rm {worker}"},
+	{3, multiNode, "on {worker} gitswarm leave"},
+	{1, multiNode, "gitswarm rebalance"},
+
+	{1, withGit, "gitswarm network create edge"},
+	{1, withGit, "gitswarm network rm edge"},
+	{1, withGit, "gitswarm token user ana --role viewer"},
+	{1, withGit, "gitswarm token rm ana"},
+	{1, withGit, "gitswarm cluster set --task-history {1|5}"},
+	{1, withGit, "gitswarm cluster rotate-keys"},
+	{1, withGit, "gitswarm ca rotate"},
+	{1, withGit, "gitswarm image prune"},
+
+	{8, localOnly, "in {git-stack} gitswarm up"},
+	{4, localOnly, "in {git-stack} gitswarm down"},
+	{2, localOnly, "in {git-stack} gitswarm down --volumes"},
+	{4, localOnly, "in {git-stack} gitswarm down -f compose.test.yaml --volumes"},
+}
+
+// features are the attributes that services combine at random, by image.
+var features = map[string][]string{
+	"":    {"mode", "tagvar", "tag=moving", "privileged", "encrypted", "secret", "pre_start", "build", "needy", "kv", "start-first", "override"},
+	"app": {"canary", "shares"},
+	"db":  {"location", "backup", "standby", "failover", "host"},
+}
+
+// generator chooses each step from what the user sees. A seed uses a random subset of the operations and
+// features, so that those meet often: see Groce et al., "Swarm Testing", ISSTA 2012.
+type generator struct {
+	*world
+	rand     *rand.Rand
+	enabled  []operation // repeated by weight
+	features []string
+	n        int // makes names unique
+}
+
+// header chooses the cluster for a seed.
+func header(seed uint64, withLocal bool) string {
+	if withLocal && seed%8 == 0 {
+		return "local"
+	}
+	return []string{"nodes 1", "nodes 3"}[seed%2]
+}
+
+// generate plays a random sequence, until a check fails.
+func generate(w *world, seed uint64, steps int) {
+	g := &generator{world: w, rand: rand.New(rand.NewPCG(seed, 0))}
+	g.chooseSubset()
+	g.begin()
+	for tries := 0; steps > 0 && tries < 1000 && !w.done(); tries++ {
+		if g.react() || g.play(g.enabled[g.rand.IntN(len(g.enabled))].template) {
+			steps--
+		}
+	}
+	if !w.done() {
+		w.step("recover")
+	}
+}
+
+func (g *generator) chance(percent int) bool { return g.rand.IntN(100) < percent }
+
+func (g *generator) pick(list []string) string {
+	if len(list) == 0 {
+		return ""
+	}
+	return list[g.rand.IntN(len(list))]
+}
+
+func (g *generator) chooseSubset() {
+	fits := map[scope]bool{anywhere: true, withGit: !g.local, multiNode: len(g.nodes) > 1, localOnly: g.local}
+	for i, op := range operations {
+		unsupported := func(name string) bool { return !g.cluster.supports(name) }
+		if wanted := g.chance(15+5*op.weight) || i == 0 || op.where == localOnly; wanted && fits[op.where] && !slices.ContainsFunc(op.commands(), unsupported) {
+			g.enabled = append(g.enabled, slices.Repeat([]operation{op}, op.weight)...)
+		}
+	}
+	for _, feature := range slices.Concat(features[""], features["app"], features["db"]) {
+		needsNodes := slices.Contains([]string{"backup", "standby", "failover"}, feature) && len(g.nodes) == 1
+		needsGit := slices.Contains([]string{"encrypted", "secret", "privileged", "canary"}, feature) && g.local
+		if g.chance(30) && g.cluster.supports(feature) && !needsNodes && !needsGit {
+			g.features = append(g.features, feature)
+		}
+	}
+}
+
+// commands returns the names of the commands that an operation runs.
+func (op operation) commands() (names []string) {
+	for line := range strings.Lines(op.template) {
+		if _, args, ok := strings.Cut(line, "gitswarm "); ok {
+			name, _ := splitCommand(strings.Fields(args))
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// begin deploys the first stacks.
+func (g *generator) begin() {
+	g.step("edit add " + g.newService("shop", "db"))
+	g.step("edit add " + g.newService("shop", "app"))
+	if g.local {
+		g.step("in shop gitswarm up")
+		return
+	}
+	if g.chance(50) {
+		g.step("edit add " + g.newService("blog", g.pick([]string{"app", "db"})))
+	}
+	for _, name := range sortedKeys(g.tree.stacks) {
+		if slices.Contains(g.features, "privileged") {
+			g.step("gitswarm policy grant " + name + " privileged")
+		}
+	}
+	if slices.Contains(g.features, "secret") {
+		g.play("gitswarm secret set api_key <{password}")
+	}
+	g.step("commit")
+	g.step(g.addSource())
+}
+
+// react takes the step that a user is likely to take next, if there is one.
+func (g *generator) react() bool {
+	var subjects []string
+	for _, p := range g.status.Problems {
+		if p.Kind != "WARN" && p.Kind != "FAIL" {
+			subjects = append(subjects, p.Subject)
+		}
+	}
+	justRan := g.last != nil && strings.Contains(g.script[len(g.script)-1], "gitswarm ")
+	switch {
+	case justRan && g.last.is("apply") && g.last.exit == 6 && g.chance(70):
+		g.step("gitswarm apply TREE --source SOURCE --reason urgent --wait --approve PLAN")
+	case justRan && suggestion(g.last.text()) != nil && g.chance(map[bool]int{true: 10, false: 50}[g.last.exit == 0]):
+		g.step("follow")
+	case !g.local && g.pendingPlan() != "" && g.chance(55):
+		g.step("gitswarm approve PLAN")
+	case g.outage && g.chance(30):
+		g.step("outage off")
+	case !g.local && g.production() == "" && g.chance(30):
+		g.step(g.addSource())
+	case !g.local && g.git.staging && len(g.status.Sources) == 1 && g.chance(50):
+		g.step("gitswarm source add --env staging --yes")
+	case len(subjects) > 0 && g.chance(20):
+		g.step("follow " + g.pick(subjects))
+	default:
+		return false
+	}
+	return true
+}
+
+var variable = regexp.MustCompile(`\{[^}]+\}`)
+
+// play runs the steps of a template, unless the world lacks something that they need.
+func (g *generator) play(template string) bool {
+	g.n++
+	possible := true
+	text := variable.ReplaceAllStringFunc(template, func(choices string) string {
+		value := g.value(g.pick(strings.Split(strings.Trim(choices, "{}"), "|")))
+		possible = possible && value != ""
+		return value
+	})
+	for line := range strings.SplitSeq(text, "\n") {
+		if !possible || g.done() {
+			break
+		}
+		edit, isCommit := strings.CutPrefix(line, "commit ")
+		switch {
+		case isCommit && g.local:
+			g.step("edit " + edit)
+			g.step("in " + g.value("git-stack") + " gitswarm up")
+		case isCommit && g.chance(10): // the next commit has several changes
+			g.step("edit " + edit)
+		default:
+			g.step(line)
+		}
+	}
+	return possible
+}
+
+// value returns a random value of a kind, or "" if there is none. Any other word stands for itself.
+func (g *generator) value(kind string) string {
+	var list []string
+	switch kind {
+	case "n":
+		return fmt.Sprint(g.n)
+	case "password":
+		return fmt.Sprint(secretPrefix, g.n)
+	case "version":
+		list = versions[:3]
+	case "node":
+		list = g.nodes
+	case "worker":
+		list = g.nodes[1:]
+	case "git-stack":
+		list = sortedKeys(g.tree.stacks)
+	case "other-stack":
+		list = append(sortedKeys(g.tree.stacks), "store")
+	case "new-service":
+		return g.newService(g.value("other-stack"), g.pick([]string{"app", "db"}))
+	case "toggle":
+		feature, _, _ := strings.Cut(g.pick(g.features), "=")
+		if slices.Contains([]string{"", "host", "tag", "canary", "shares", "location"}, feature) {
+			return ""
+		}
+		list = []string{g.attribute(feature, ""), feature + "-"}
+	case "was":
+		if g.cluster.supports("volume was") {
+			return kind
+		}
+	case "stack", "granted":
+		for _, st := range g.status.Stacks {
+			if kind == "stack" || g.grants[st.Name] {
+				list = append(list, st.Name)
+			}
+		}
+	case "running", "app":
+		for _, c := range g.running {
+			if kind == "running" || c.env["ROLE"] == "app" {
+				list = append(list, c.service())
+			}
+		}
+	case "volume", "backed-up":
+		list = slices.DeleteFunc(g.volumes(), func(string) bool { return kind == "backed-up" && len(g.data.backups) == 0 })
+	case "service", "db", "released", "tagged-stack", "location", "renamed-volume":
+		list = g.fromServices(kind)
+	default:
+		return kind
+	}
+	return g.pick(list)
+}
+
+func (g *generator) fromServices(kind string) (list []string) {
+	services := g.tree.services()
+	for _, name := range sortedKeys(services) {
+		switch s := services[name]; {
+		case kind == "service", kind == "db" && s["image"] == "db":
+			list = append(list, name)
+		case kind == "released" && !g.tree.listed && g.inputs(g.tree, stackOf(name)) == g.inputs(g.git, stackOf(name)):
+			list = append(list, name+"=REGISTRY/"+s["image"])
+		case kind == "tagged-stack" && s.has("tagvar"):
+			list = append(list, stackOf(name))
+		case kind == "location" && s.has("location"):
+			list = append(list, fmt.Sprintf("%s LOCATION_%s=%[2]s-spare", stackOf(name), s["id"]))
+		case kind == "renamed-volume" && s.ownsVolume() && !s.has("location") && g.cluster.supports("volume was"):
+			list = append(list, fmt.Sprintf("%s volume=renamed%d was=%s", name, g.n, s["volume"]))
+		}
+	}
+	return list
+}
+
+func (g *generator) newService(stack, image string) string {
+	g.n++
+	name := fmt.Sprint(image, g.n)
+	text := stack + "/" + name
+	for _, feature := range slices.Concat(features[""], features[image]) {
+		if slices.Contains(g.features, feature) && g.chance(60) {
+			text += " " + g.attribute(feature, name)
+		}
+	}
+	return text
+}
+
+func (g *generator) attribute(feature, service string) string {
+	switch feature {
+	case "host":
+		return "volume=" + hostDir + "/" + service
+	case "override":
+		return fmt.Sprintf("override=%04d", g.n)
+	case "build":
+		return fmt.Sprint("build=", g.n)
+	}
+	return feature
+}

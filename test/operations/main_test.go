@@ -1,0 +1,166 @@
+package operations
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+)
+
+var (
+	firstFlag     = flag.Uint64("first", 1, "the first seed")
+	seedsFlag     = flag.Uint64("seeds", 0, "how many seeds to run (default: a few)")
+	stepsFlag     = flag.Int("steps", 14, "operations in a sequence")
+	scriptFlag    = flag.String("script", "", "run the scripts that match this pattern instead of seeds")
+	shrinkFlag    = flag.Duration("shrink", time.Minute, "how long to shrink each kind of failure")
+	jobsFlag      = flag.Int("jobs", 2, "sequences that run at once")
+	binaryFlag    = flag.String("binary", "", "the gitswarm binary for TestReal (default: built from this module)")
+	verboseFlag   = flag.Bool("transcript", false, "print each step, its output and the state after it")
+	keepGoingFlag = flag.Bool("keep-going", false, "continue a sequence after a failed check")
+	logsFlag      = flag.Bool("logs", false, "print the logs of the simulated manager and agents")
+)
+
+func TestMain(m *testing.M) {
+	lab.WipeIfAsked()
+	debug.SetGCPercent(400)
+	home, err := os.MkdirTemp("", "gitswarm-operations-")
+	must(err)
+	defer os.RemoveAll(home)
+	isolateCLI(home)
+	m.Run()
+}
+
+// A tier creates a world for a script's header, passes it to play, and removes it.
+type tier func(t *testing.T, header string, play func(*world))
+
+// explore runs the seeds or scripts that the flags select, and reports each failure.
+func explore(t *testing.T, run tier, seeds uint64, withLocal bool) {
+	jobs := map[string]func() *world{}
+	var order []string
+	add := func(name string, job func() *world) { jobs[name], order = job, append(order, name) }
+	if *seedsFlag > 0 {
+		seeds = *seedsFlag
+	}
+	for seed := *firstFlag; seed < *firstFlag+seeds && *scriptFlag == ""; seed++ {
+		add(fmt.Sprint("seed ", seed), func() (played *world) {
+			run(t, header(seed, withLocal), func(w *world) { played = w; generate(w, seed, *stepsFlag) })
+			return played
+		})
+	}
+	paths, err := filepath.Glob(*scriptFlag)
+	must(err)
+	for _, path := range paths {
+		add(path, func() *world { return replay(t, run, readScript(path)) })
+	}
+	if len(order) == 0 {
+		t.Fatal("no script matches ", *scriptFlag)
+	}
+
+	var shrunk sync.Map
+	var running sync.WaitGroup
+	slots := make(chan struct{}, *jobsFlag)
+	for _, name := range order {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			w := jobs[name]()
+			for i, f := range w.findings {
+				if i > 0 && (!*keepGoingFlag || w.find(f.kind) != f) {
+					continue
+				}
+				t.Fail()
+				fmt.Printf("%s: FAILED %s: %s\n", name, f.kind, f.text)
+				if _, known := shrunk.LoadOrStore(f.kind, true); !known {
+					report(name, f.kind, shrink(w, f.kind, func(script []string) *world { return replay(t, run, script) }))
+				}
+			}
+			if *verboseFlag {
+				fmt.Printf("%s:\n%s", name, &w.log)
+			}
+		})
+	}
+	running.Wait()
+	fmt.Printf("%s: ran %d sequences, from %s\n", t.Name(), len(order), order[0])
+}
+
+// find returns the first finding of a kind, or the zero value.
+func (w *world) find(kind string) (f finding) {
+	if i := slices.IndexFunc(w.findings, func(f finding) bool { return f.kind == kind }); i >= 0 {
+		return w.findings[i]
+	}
+	return f
+}
+
+func report(name, kind string, w *world) {
+	f := w.find(kind)
+	fmt.Printf("\n# %s: %s: %s\n%s\n\n%s\n", name, f.kind, strings.ReplaceAll(strings.TrimSpace(f.text), "\n", "\n# "),
+		strings.Join(w.script[:f.step], "\n"), w.log.String()[:f.logged])
+}
+
+func readScript(path string) (script []string) {
+	text, err := os.ReadFile(path)
+	must(err)
+	for line := range strings.Lines(string(text)) {
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			script = append(script, line)
+		}
+	}
+	return script
+}
+
+func replay(t *testing.T, run tier, script []string) (played *world) {
+	run(t, script[0], func(w *world) {
+		played = w
+		for _, line := range script[1:] {
+			if !w.done() {
+				w.step(line)
+			}
+		}
+	})
+	return played
+}
+
+// shrink removes lines and features from a failed script while it fails in the same way.
+func shrink(failed *world, kind string, replay func([]string) *world) *world {
+	deadline := time.Now().Add(*shrinkFlag)
+	script := failed.script[:failed.find(kind).step]
+	try := func(shorter []string) bool {
+		if time.Now().After(deadline) {
+			return false
+		}
+		w := replay(shorter)
+		if w.find(kind).step == 0 {
+			return false
+		}
+		failed, script = w, w.script[:w.find(kind).step]
+		return true
+	}
+	for size := max(1, len(script)/3); size > 0; size /= 2 {
+		for end := len(script) - 1; end-size >= 1; {
+			if try(slices.Concat(script[:end-size], script[end:])) || size == 1 {
+				end = min(end-size, len(script)-1)
+			} else {
+				end -= size
+			}
+		}
+	}
+	if script[0] == "nodes 3" {
+		try(slices.Concat([]string{"nodes 1"}, script[1:]))
+	}
+	for i := 1; i < len(script); i++ {
+		for word := len(strings.Fields(script[i])) - 1; word >= 3 && i < len(script) && strings.Contains(script[i], " add ") && !strings.Contains(script[i], "gitswarm"); word-- {
+			shorter := slices.Clone(script)
+			shorter[i] = strings.Join(slices.Delete(strings.Fields(script[i]), word, word+1), " ")
+			try(shorter)
+		}
+	}
+	return failed
+}

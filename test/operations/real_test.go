@@ -1,0 +1,212 @@
+package operations
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+)
+
+// TestReal runs sequences against real daemons and containers.
+func TestReal(t *testing.T) {
+	if os.Geteuid() != 0 || testing.Short() {
+		t.Skip("needs root and a few minutes")
+	}
+	l, err := lab.NewWithBinary(t.Context(), io.Discard, *binaryFlag)
+	if err != nil {
+		t.Fatal(err)
+	}
+	interrupted, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // canceling it would exit the process
+	l.WipeWhen(interrupted)
+	defer func() {
+		if err := l.Close(); err != nil {
+			t.Error(err)
+		}
+	}()
+	explore(t, func(t *testing.T, header string, play func(*world)) {
+		dir, err := os.MkdirTemp(l.Dir, "user-")
+		must(err)
+		c := newRealCluster(l, header)
+		defer c.close()
+		play(newWorld(c, dir, header, pace{poll: 250 * time.Millisecond, calm: time.Second, degraded: 6 * time.Second, busy: 30 * time.Second}))
+	}, 2, true)
+}
+
+// realCluster has a daemon in the namespaces of each of its hosts.
+type realCluster struct {
+	*lab.Cluster
+	startLog
+	stop    context.CancelFunc
+	watcher sync.WaitGroup
+}
+
+func newRealCluster(l *lab.Lab, header string) *realCluster {
+	nodes, local := parseHeader(header)
+	hosts, err := l.NewCluster(len(nodes))
+	must(err)
+	ctx, stop := context.WithCancel(context.Background())
+	c := &realCluster{Cluster: hosts, stop: stop}
+	pushImages(c)
+	for i, h := range c.Hosts {
+		must(os.MkdirAll(c.hostDirs()[i], 0o755))
+		_, err := h.Exec(ctx, "mount", "--no-mtab", "--bind", c.hostDirs()[i], hostDir)
+		must(err)
+		must(h.StartDaemon(ctx))
+	}
+	if !local {
+		must(c.Form(1, lab.Typed(ctx)))
+		_, err = lab.Typed(ctx)(c.Hosts[0], "cluster", "set", "--heartbeat", "2s", "--api-listen", "127.0.0.1:2380")
+		must(err)
+	}
+	c.watcher.Go(func() {
+		for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+			c.containers()
+		}
+	})
+	return c
+}
+
+func (c *realCluster) close() {
+	c.stop()
+	c.watcher.Wait()
+	must(c.Close())
+}
+
+func (c *realCluster) host(node string) *lab.Host {
+	return c.Hosts[slices.IndexFunc(c.Hosts, func(h *lab.Host) bool { return h.Name == cmp.Or(node, "n1") })]
+}
+
+var caPin = regexp.MustCompile(`sha256:[0-9a-f]{64}`)
+
+func (c *realCluster) gitswarm(in invocation) result {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	defer cancel()
+	cmd := c.host(in.node).Command(ctx, append([]string{"env", "--chdir", cmp.Or(in.dir, "/"), c.Bin}, in.args...)...)
+	if in.token != "" {
+		pin := caPin.FindString(c.gitswarm(invocation{args: []string{"cluster", "inspect"}}).stdout)
+		cmd.Env = append(cmd.Env, "GITSWARM_HOST=https://127.0.0.1:2380", "GITSWARM_TOKEN="+in.token, "GITSWARM_CA_PIN="+pin)
+	}
+	var stdout, stderr strings.Builder
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(in.stdin), &stdout, &stderr
+	if err := cmd.Run(); !errors.As(err, new(*exec.ExitError)) {
+		must(err)
+	}
+	return result{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
+}
+
+func (c *realCluster) dial(ctx context.Context) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "unix", c.Hosts[0].Socket())
+}
+
+func (c *realCluster) registry() string { return c.Registry }
+
+// mainScript is the program of all images. The simulation imitates it in simulatedNode.behave.
+const mainScript = `[ "$VERSION" != bad ] && [ "$MODE" != crash ] && [ ! -e /flags/outage ] && : >/tmp/up && exec /busybox sleep 1d`
+
+func imageConfig(image, version string) lab.ImageConfig {
+	config := lab.ImageConfig{Cmd: []string{"/busybox", "sh", "-c", mainScript}, Env: []string{"VERSION=" + version}}
+	if image == "db" {
+		config.Volumes = map[string]struct{}{"/data": {}}
+	}
+	return config
+}
+
+func (c *realCluster) push(image, tag, version string) {
+	must(c.PushProgram("/bin/busybox", image+":"+tag, imageConfig(image, version)))
+}
+
+func (c *realCluster) hostDirs() (dirs []string) {
+	for _, h := range c.Hosts {
+		dirs = append(dirs, h.Dir+hostDir)
+	}
+	return dirs
+}
+
+func (c *realCluster) restartDaemon(node string, pause time.Duration) {
+	c.host(node).Stop()
+	time.Sleep(pause)
+	must(c.host(node).StartDaemon(context.Background()))
+}
+
+func (c *realCluster) powerOff(node string) { must(c.host(node).Crash()) }
+
+// supported caches what the binary under test has.
+var supported sync.Map
+
+func (c *realCluster) supports(name string) bool {
+	probe, _ := supported.LoadOrStore(name, sync.OnceValue(func() bool {
+		switch {
+		case name == "build":
+			_, err := os.Stat(c.Bin + "-builder")
+			return err == nil
+		case name == "volume was":
+			dir := filepath.Join(c.Hosts[0].Dir, "probe")
+			writeFile(dir+"/compose.yaml", `{services: {db: {image: db, volumes: ["new:/data"]}}, volumes: {new: {x-gitswarm: {was: old}}}}`)
+			return c.gitswarm(invocation{args: []string{"validate", dir}}).exit == 0
+		case slices.Contains(allCommands(), name) && name != "backup" && name != "secret" && name != "kv": // those are features
+			return strings.Contains(c.gitswarm(invocation{args: append(strings.Fields(name), "--help")}).stdout, "Usage:\n  gitswarm "+name)
+		}
+		return true
+	}))
+	return probe.(func() bool)()
+}
+
+// containers asks the kernel for the main processes of the hosts' containers.
+func (c *realCluster) containers() (running []container) {
+	for _, h := range c.Hosts {
+		v1, _ := filepath.Glob(h.GroupsOf("pids") + "/*/cgroup.procs")
+		v2, _ := filepath.Glob(h.GroupsOf("") + "/*/cgroup.procs")
+		for _, group := range append(v1, v2...) {
+			pids, _ := os.ReadFile(group)
+			for pid := range strings.FieldsSeq(string(pids)) {
+				if k, ok := readProcess("/proc/" + pid); ok {
+					k.id, k.node = filepath.Base(filepath.Dir(group))+"-"+pid, h.Name
+					running = append(running, k)
+				}
+			}
+		}
+	}
+	// The list is no snapshot. Only processes that outlasted the whole scan ran at the same moment.
+	running = slices.DeleteFunc(running, func(k container) bool { return !isMain("/proc/" + k.id[strings.LastIndex(k.id, "-")+1:]) })
+	c.record(running)
+	return running
+}
+
+func isMain(proc string) bool {
+	command, _ := os.ReadFile(proc + "/cmdline")
+	return bytes.HasPrefix(command, []byte("/busybox\x00sleep\x00"))
+}
+
+func readProcess(proc string) (c container, ok bool) {
+	if !isMain(proc) {
+		return c, false
+	}
+	read := func(name string) string { text, _ := os.ReadFile(proc + name); return string(text) }
+	c.env, c.secret = parseEnv(strings.Split(read("/environ"), "\x00")), read("/root/run/secrets/api_key")
+	_, capabilities, _ := strings.Cut(read("/status"), "CapEff:\t")
+	capabilities, _, _ = strings.Cut(capabilities, "\n")
+	mask, _ := strconv.ParseUint(capabilities, 16, 64)
+	c.privileged = mask&(1<<21) != 0 // CAP_SYS_ADMIN
+	for line := range strings.Lines(read("/mountinfo")) {
+		if fields := strings.Fields(line); fields[4] == "/data" {
+			c.mount(fields[3], proc+"/root/data")
+		}
+	}
+	return c, c.service() != ""
+}

@@ -1,0 +1,119 @@
+package operations
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// recover verifies that a good commit and the suggested commands lead back to healthy. Beyond those,
+// the user only undoes what status has no reason to question: a drained node and a removed source.
+func (w *world) recover() {
+	w.lookAround()
+	w.outageStep(false)
+	if w.moving == "bad" {
+		w.cluster.push("app", "moving", "1")
+		w.cluster.push("db", "moving", "1")
+	}
+	if !w.local && !w.canPlace() {
+		w.run(invocation{args: append([]string{"node", "activate"}, w.nodes...)})
+	}
+	w.label = "commit"
+	w.edit([]string{"repair"})
+	if len(w.tree.stacks) == 0 {
+		return
+	}
+	if w.local {
+		w.recoverLocally()
+		return
+	}
+	w.commit(nil)
+	if w.production() == "" {
+		w.run(invocation{args: strings.Fields(w.addSource())[1:]})
+	}
+	if w.git.staging && len(w.status.Sources) == 1 {
+		w.run(invocation{args: strings.Fields("source add --env staging --yes")})
+	}
+	for range 12 {
+		last := w.last
+		if w.unhealthy() == "" {
+			return
+		}
+		if w.follow("all"); w.last == last {
+			break
+		} else if w.last.exit != 0 {
+			w.follow("")
+		}
+	}
+	if !w.eventually(func() bool { return w.unhealthy() == "" }) {
+		w.label = "recover"
+		w.fail("dead end", "%s", w.unhealthy())
+	}
+}
+
+func (w *world) recoverLocally() {
+	for _, name := range sortedKeys(w.tree.stacks) {
+		w.run(invocation{dir: filepath.Join(w.checkout(), name), args: []string{"up"}})
+		up := w.last.invocation
+		for i := 0; i < 4 && (w.last.exit != 0 || !w.last.is("up")); i++ {
+			if w.last.exit != 0 {
+				w.follow("")
+			} else {
+				w.run(invocation{dir: up.dir, args: []string{"up"}})
+			}
+		}
+		if w.last.exit != 0 {
+			w.label = "recover"
+			w.fail("dead end", "%s does not start: %s", name, w.last.text())
+		}
+	}
+}
+
+func (w *world) addSource() string {
+	if w.git.listed {
+		return "gitswarm source add --repo REPO --environment production --yes"
+	}
+	return "gitswarm source add --repo REPO --yes"
+}
+
+// unhealthy says why the cluster does not yet run git.
+func (w *world) unhealthy() string {
+	for _, p := range w.status.Problems {
+		if p.Kind != "WARN" {
+			return fmt.Sprintf("%s %s: %s → %s", p.Kind, p.Subject, p.Text, p.Command)
+		}
+	}
+	wanted := sortedKeys(w.git.deployed())
+	for _, name := range wanted {
+		if st := w.stack(name); st.Sync != "synced" || !w.atRest(name) {
+			return fmt.Sprintf("%s is %q and %q, and status suggests nothing", name, st.Runtime, st.Sync)
+		}
+	}
+	for _, c := range w.running {
+		if !slices.Contains(wanted, c.stack()) && w.hasSource(c.stack()) {
+			return c.service() + " is not in git and still runs"
+		}
+	}
+	return ""
+}
+
+// lookAround verifies that a viewer sees neither a stored value nor an encrypted one.
+func (w *world) lookAround() {
+	if w.local || len(w.variables) == 0 && w.ciphertext == "" {
+		return
+	}
+	token := strings.TrimSpace(w.quietly("token", "user", "onlooker", "--role", "viewer", "--quiet").stdout)
+	commands := []string{"status", "events", "ps --all", "env ls"}
+	for _, st := range w.status.Stacks {
+		commands = append(commands, "inspect "+st.Name, "history "+st.Name)
+	}
+	for _, line := range commands {
+		r := w.cluster.gitswarm(invocation{token: token, args: strings.Fields(line + " -o json")})
+		if w.checkSecrecy([]string{line}, r.text()); strings.Contains(r.text(), encryptedValue) {
+			w.fail("secrecy", "gitswarm %s shows an encrypted value to a viewer", line)
+		} else if r.exit != 0 && line == "status" {
+			w.fail("secrecy", "a viewer cannot see the status: %s", r.text())
+		}
+	}
+}

@@ -1,0 +1,207 @@
+package operations
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A service is a set of attributes. Those without a value switch a feature on; see compose.
+//
+//	id      the name that it was created with, which identifies it across renames and moves
+//	image   app or db; a db writes to its volume
+//	tag     a version, "bad" (exits at once) or "moving"
+//	level   an environment variable that harmless commits change
+//	volume  NAME, STACK/NAME for another stack's volume, or /PATH for a host directory
+//	was     the volume's previous name
+type service map[string]string
+
+func (s service) has(attribute string) bool { _, ok := s[attribute]; return ok }
+func (s service) onHost() bool              { return strings.HasPrefix(s["volume"], "/") }
+
+func (s service) ownsVolume() bool {
+	return s.has("volume") && !s.has("external") && !strings.Contains(s["volume"], "/")
+}
+
+// set applies words of the form NAME, NAME=VALUE and NAME-.
+func (s service) set(words []string) {
+	for _, word := range words {
+		if name, remove := strings.CutSuffix(word, "-"); remove {
+			delete(s, name)
+		} else {
+			name, value, _ := strings.Cut(word, "=")
+			s[name] = value
+		}
+	}
+}
+
+func (s service) bump() {
+	level, _ := strconv.Atoi(s["level"])
+	s["level"] = strconv.Itoa(level + 1)
+}
+
+type stack struct {
+	services map[string]service
+	was      string
+}
+
+// repository is the model of the user's files.
+type repository struct {
+	stacks  map[string]stack
+	listed  bool   // it has a gitswarm.yaml
+	staging bool   // each stack also runs in a second environment, with stagingSuffix
+	closed  bool   // the deployment window
+	invalid string // a stack whose Compose file does not parse
+}
+
+const stagingSuffix = "-staging"
+
+func (r repository) clone() repository {
+	stacks := map[string]stack{}
+	for name, st := range r.stacks {
+		services := map[string]service{}
+		for name, s := range st.services {
+			services[name] = maps.Clone(s)
+		}
+		stacks[name] = stack{services, st.was}
+	}
+	r.stacks = stacks
+	return r
+}
+
+// deployed returns the stacks of all environments, by their names in the cluster.
+func (r repository) deployed() map[string]stack {
+	all := map[string]stack{}
+	for name, st := range r.stacks {
+		if all[name] = st; r.staging {
+			all[name+stagingSuffix] = st
+		}
+	}
+	return all
+}
+
+// services returns all services by STACK/NAME.
+func (r repository) services() map[string]service {
+	all := map[string]service{}
+	for stackName, st := range r.stacks {
+		for name, s := range st.services {
+			all[stackName+"/"+name] = s
+		}
+	}
+	return all
+}
+
+// mounts reports whether a service mounts the named volume, given as STACK/NAME.
+func (r repository) mounts(volume string) bool {
+	for name, st := range r.deployed() {
+		for _, s := range st.services {
+			if name+"/"+s["volume"] == volume || s["volume"] == volume {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// edit applies one change. It ignores a change that does not fit, as shrinking produces many.
+func (r *repository) edit(verb, target string, words []string) {
+	stackName, name, isService := strings.Cut(target, "/")
+	st, stackExists := r.stacks[stackName]
+	s, exists := st.services[name]
+	switch {
+	case verb == "window":
+		r.listed, r.closed = true, target == "closed"
+	case verb == "staging":
+		r.listed, r.staging = true, target == "on"
+	case verb == "typo":
+		r.invalid = target
+	case verb == "add" && !exists:
+		s = service{"id": name, "image": strings.TrimRight(name, "0123456789"), "tag": "1", "level": "1"}
+		if s["image"] == "db" {
+			s["volume"] = name + "-data"
+		}
+		s.set(words)
+		r.put(stackName, name, s)
+	case verb == "remove" && !isService && len(r.stacks) > 1:
+		delete(r.stacks, stackName)
+	case verb == "rename" && !isService && stackExists && len(words) > 0:
+		r.renameStack(stackName, words[0], slices.Contains(words, "was"))
+	case !exists:
+	case verb == "set":
+		s.set(words)
+	case verb == "bump":
+		s.bump()
+	case verb == "remove" && len(r.services()) > 1:
+		r.remove(stackName, name)
+	case verb == "rename" && len(words) > 0:
+		r.put(stackName, words[0], s)
+		r.remove(stackName, name)
+	case verb == "move" && len(words) > 0 && words[0] != stackName:
+		r.move(stackName, name, words[0], words[len(words)-1])
+	}
+}
+
+func (r *repository) put(stackName, name string, s service) {
+	if r.stacks[stackName].services == nil {
+		r.stacks[stackName] = stack{services: map[string]service{}}
+	}
+	r.stacks[stackName].services[name] = s
+}
+
+func (r *repository) remove(stackName, name string) {
+	if delete(r.stacks[stackName].services, name); len(r.stacks[stackName].services) == 0 {
+		delete(r.stacks, stackName)
+	}
+}
+
+func (r *repository) renameStack(from, to string, declared bool) {
+	if _, taken := r.stacks[to]; taken {
+		return
+	}
+	renamed := stack{services: r.stacks[from].services}
+	if declared {
+		renamed.was = from
+	}
+	delete(r.stacks, from)
+	r.stacks[to] = renamed
+}
+
+// move takes a service to another stack, which mounts its volume as "external", takes it over
+// ("was"), or starts with an empty one.
+func (r *repository) move(from, name, to, how string) {
+	s := r.stacks[from].services[name]
+	delete(s, "location")
+	delete(s, "was")
+	switch {
+	case !s.ownsVolume():
+	case how == "external":
+		s["volume"] = from + "/" + s["volume"]
+		s.set([]string{"backup-", "standby-", "failover-"})
+	case how == "was":
+		s["was"] = from + "/" + s["volume"]
+	default:
+		s["id"] += "x" // nothing connects it to the old service
+	}
+	r.put(to, name, s)
+	r.remove(from, name)
+}
+
+// repair makes a good commit of the files: it removes whatever may keep a stack from running, and
+// changes every service.
+func (r *repository) repair(volumeExists func(string) bool) {
+	r.closed, r.invalid = false, ""
+	for name, st := range r.stacks {
+		r.stacks[name] = stack{services: st.services}
+		for _, s := range st.services {
+			s.bump()
+			s.set([]string{"tag=1", "privileged-", "tagvar-", "mode-", "secret-", "was-"})
+			owner, volume, foreign := strings.Cut(s["volume"], "/")
+			if _, stays := r.stacks[owner]; foreign && !s.onHost() && (!stays || r.staging || !volumeExists(s["volume"])) {
+				s["volume"] = volume
+			}
+		}
+	}
+}
+
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

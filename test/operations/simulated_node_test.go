@@ -1,0 +1,171 @@
+package operations
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/nodeagent"
+	"github.com/gitswarm/gitswarm/nodeagent/agenttest"
+	"github.com/gitswarm/gitswarm/nodeagent/runtime"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// simulatedNode is the runtime of one agent: fake containers on the real volume store, which keeps
+// its volumes in real directories.
+type simulatedNode struct {
+	runtime.VolumeStore
+	fallback
+	*images
+
+	cluster   *simulatedCluster
+	name, dir string
+	booted    time.Time
+	stop      func()
+
+	mu      sync.Mutex
+	created map[swarm.TaskID]container
+	leases  map[swarm.TaskID]*time.Timer
+}
+
+// fallback embeds the fake runtime deeply enough that the volume store's methods hide its own.
+type fallback struct{ fake }
+type fake struct{ *agenttest.Runtime }
+
+func newSimulatedNode(c *simulatedCluster, name string) *simulatedNode {
+	n := &simulatedNode{
+		cluster: c, images: c.images, name: name, dir: filepath.Join(c.dir, name), booted: time.Now(),
+		created: map[swarm.TaskID]container{}, leases: map[swarm.TaskID]*time.Timer{},
+	}
+	n.Runtime = agenttest.NewRuntimeFor(100)
+	n.Behave = n.behave
+	var err error
+	n.VolumeStore, err = runtime.OpenVolumeStore(n.dir, n.List)
+	must(err)
+	must(os.MkdirAll(filepath.Join(n.dir, "agent"), 0o700))
+	return n
+}
+
+func (n *simulatedNode) start() {
+	ctx, cancel := context.WithCancel(context.Background())
+	builder := nodeagent.NewBuilderFunc(n.build)
+	agent := nodeagent.New(nodeagent.Config{
+		Node: swarm.NodeID(n.name), Dir: filepath.Join(n.dir, "agent"), Backups: filepath.Join(n.dir, "backups"), Boot: filepath.Join(n.dir, "boot"),
+		Runtime: n, Network: &agenttest.Network{}, Builder: builder, Managers: []string{"n1:2377"}, Upstream: []string{"192.0.2.1"}, Log: logger(n.name),
+		Dial:   func(ctx context.Context, _ string) (net.Conn, error) { return n.cluster.agents.Load().Dial(ctx) },
+		Nearby: func(context.Context, string, *wire.Discovered) error { return nil },
+		Describe: func() swarm.NodeDescription {
+			return swarm.NodeDescription{
+				Hostname: n.name, OS: "linux", Arch: "amd64", Level: store.Level, DataPath: "192.0.2.1" + n.name[1:], Builder: builder.Status(),
+				Resources: swarm.Resources{NanoCPUs: 4e9, Memory: 8 << 30},
+			}
+		},
+	})
+	var running sync.WaitGroup
+	running.Go(func() { must(agent.Run(ctx)) })
+	n.stop = func() { cancel(); running.Wait() }
+}
+
+func (n *simulatedNode) powerOff() {
+	n.stop()
+	for _, id := range n.Running() {
+		n.End(id, runtime.Exit{Lost: true})
+	}
+}
+
+// behave mounts a container's volumes, and does what mainScript would.
+func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
+	k := container{
+		id: string(c.ID), node: n.name, env: parseEnv(n.config(c.Spec.Manifest).Env), privileged: c.Spec.Privileged,
+		oneOff: slices.Equal(c.Spec.Command, oneOffCommand),
+	}
+	for name, value := range c.Spec.Env {
+		k.env[name] = value
+	}
+	for _, file := range c.Spec.Files {
+		if file.Name == "api_key" {
+			k.secret = string(c.Files[file.Content])
+		}
+	}
+	dirs, err := n.MountVolumes(c)
+	for _, m := range c.Spec.Mounts {
+		if m.Kind == swarm.MountBind && err == nil {
+			dirs[m.Target], err = n.bind(m)
+		}
+	}
+	if err != nil {
+		return agenttest.Behaviour{Create: err}
+	}
+	if dir := dirs["/data"]; dir != "" {
+		k.mount(dir, dir)
+	}
+	_, noOutage := os.Stat(dirs["/flags"] + "/outage")
+	if !k.oneOff && (k.env["VERSION"] == "bad" || k.env["MODE"] == "crash" || dirs["/flags"] != "" && noOutage == nil) {
+		return agenttest.Behaviour{Exits: true, After: 10 * time.Millisecond, Code: 1, Probe: func(int) (int, string) { return 1, "" }}
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.created[c.ID] = k
+	return agenttest.Behaviour{Exits: k.oneOff, After: 50 * time.Millisecond, Term: time.Second}
+}
+
+func (n *simulatedNode) bind(m swarm.Mount) (dir string, err error) {
+	if dir = n.dir + m.Source; m.CreateHost {
+		return dir, os.MkdirAll(dir, 0o755)
+	}
+	_, err = os.Stat(dir)
+	return dir, err
+}
+
+func (n *simulatedNode) Start(ctx context.Context, id swarm.TaskID) (int, error) {
+	pid, err := n.Runtime.Start(ctx, id)
+	n.Told() // nobody reads it
+	n.cluster.record(n.cluster.containers())
+	return pid, err
+}
+
+func (n *simulatedNode) containers() (running []container) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, id := range n.Running() {
+		if c, ok := n.created[id]; ok {
+			running = append(running, c)
+		}
+	}
+	return running
+}
+
+// Exec attaches to a one-off command, which ends by itself.
+func (n *simulatedNode) Exec(_ context.Context, request swarm.ExecRequest, stream runtime.ExecStream) error {
+	if !slices.Contains(n.Running(), request.Task) {
+		return fmt.Errorf("%s does not run", request.Task)
+	}
+	return stream.Send(swarm.ExecFrame{Exit: new(0)})
+}
+
+// WhileFrozen has nothing to freeze: the test writes only between steps.
+func (n *simulatedNode) WhileFrozen(ctx context.Context, _ []swarm.VolumeID, _ func(swarm.TaskID) bool, _ time.Duration,
+	capture func(context.Context) error,
+) (time.Duration, error) {
+	return 0, capture(ctx)
+}
+
+func (n *simulatedNode) LeaseClock() time.Duration { return time.Since(n.booted) }
+
+// ExtendLease kills the container when its lease expires, as the shim does.
+func (n *simulatedNode) ExtendLease(id swarm.TaskID, expiry time.Duration) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if timer := n.leases[id]; timer != nil {
+		timer.Stop()
+	}
+	n.leases[id] = time.AfterFunc(expiry-n.LeaseClock(), func() { n.End(id, runtime.Exit{Code: 137, Fenced: true}) })
+	return nil
+}

@@ -1,0 +1,261 @@
+package operations
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"filippo.io/age"
+
+	"github.com/gitswarm/gitswarm/daemon"
+	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/assemble"
+	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/environment"
+	"github.com/gitswarm/gitswarm/internal/cli/policy"
+	"github.com/gitswarm/gitswarm/internal/cli/release"
+	"github.com/gitswarm/gitswarm/internal/cli/root"
+	"github.com/gitswarm/gitswarm/internal/kv/operator"
+	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/manager"
+	"github.com/gitswarm/gitswarm/manager/api"
+	clustersettings "github.com/gitswarm/gitswarm/manager/cluster"
+	"github.com/gitswarm/gitswarm/manager/dispatcher"
+	"github.com/gitswarm/gitswarm/manager/peers"
+	"github.com/gitswarm/gitswarm/manager/registry"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/nodeagent/agenttest"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// TestSimulated runs sequences in virtual time, with the real CLI, manager and agents.
+func TestSimulated(t *testing.T) {
+	explore(t, simulate, 8, false)
+}
+
+func simulate(t *testing.T, header string, play func(*world)) {
+	dir, err := os.MkdirTemp("/dev/shm", "gitswarm-operations-") // fsync is free there
+	if err != nil {
+		dir, err = os.MkdirTemp("", "gitswarm-operations-")
+	}
+	must(err)
+	defer os.RemoveAll(dir)
+	var current atomic.Pointer[world]
+	defer time.AfterFunc(10*time.Minute, func() { panic("the simulation hangs in:\n" + strings.Join(current.Load().script, "\n")) }).Stop()
+	synctest.Test(t, func(*testing.T) {
+		c := newSimulatedCluster(dir, header)
+		defer c.close()
+		current.Store(newWorld(c, dir, header, pace{poll: 500 * time.Millisecond, calm: time.Second, degraded: 8 * time.Second, busy: 30 * time.Second}))
+		play(current.Load())
+	})
+}
+
+// isolateCLI keeps the CLI and git away from the configuration of whoever runs the test.
+func isolateCLI(home string) {
+	key, err := age.GenerateX25519Identity()
+	must(err)
+	for name, value := range map[string]string{
+		"XDG_CONFIG_HOME": home, "SOPS_AGE_KEY": key.String(), "GITSWARM_HOST": "", "GITSWARM_CONTEXT": "", "GITSWARM_TOKEN": "",
+		"GIT_CONFIG_GLOBAL": os.DevNull, "GIT_CONFIG_SYSTEM": os.DevNull, "GIT_AUTHOR_NAME": "Example", "GIT_COMMITTER_NAME": "Example",
+		"GIT_AUTHOR_EMAIL": "example@example.org", "GIT_COMMITTER_EMAIL": "example@example.org",
+	} {
+		must(os.Setenv(name, value))
+	}
+}
+
+// simulatedCluster has one manager. Its connections are in memory, and its containers are records.
+type simulatedCluster struct {
+	startLog
+	*images
+	dir      string
+	keyring  *seal.Keyring
+	founding swarm.Cluster
+	nodes    []*simulatedNode
+
+	agents, control atomic.Pointer[agenttest.Pipe]
+	users           http.Handler
+	stopManager     func()
+}
+
+func newSimulatedCluster(dir, header string) *simulatedCluster {
+	c := &simulatedCluster{dir: dir, images: newImages()}
+	var err error
+	c.keyring, err = seal.Create(filepath.Join(dir, "keys"))
+	must(err)
+	settings := swarm.ClusterSettings{Heartbeat: 2 * time.Second, RollbackOnErrors: true}
+	c.founding, err = clustersettings.Bootstrap("", settings, c.keyring.ClusterKey(), time.Now())
+	must(err)
+	pushImages(c)
+	c.startManager()
+	names, _ := parseHeader(header)
+	for _, name := range names {
+		c.nodes = append(c.nodes, newSimulatedNode(c, name))
+	}
+	for _, n := range c.nodes {
+		n.start()
+	}
+	time.Sleep(5 * time.Second) // for the election and the agents' sessions
+	return c
+}
+
+func logger(who string) *slog.Logger {
+	if !*logsFlag {
+		return slog.New(slog.DiscardHandler)
+	}
+	return slog.New(slog.NewTextHandler(os.Stdout, nil)).With("who", who)
+}
+
+// startManager does what daemon/managing.go does.
+func (c *simulatedCluster) startManager() {
+	const node = "n1"
+	agents, control, log := agenttest.NewPipe(), agenttest.NewPipe(), logger("manager")
+	noPeer := func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
+	p, err := assemble.Manager(assemble.Config{
+		Store:    store.Config{Dir: filepath.Join(c.dir, "raft"), Node: node, Keyring: c.keyring, Address: node + ":2377"},
+		Peers:    peers.Config{Raft: agenttest.NewPipe(), DialRaft: noPeer, DialWire: noPeer},
+		BlobsDir: filepath.Join(c.dir, "blobs"),
+		Registry: func(known assemble.RegistryLookup) (*registry.Client, error) {
+			return registry.New(registry.Config{Known: known, Transport: c.images})
+		},
+		Dispatcher: dispatcher.Config{Plain: func(swarm.NodeID) bool { return true }, Role: swarm.RoleWorker},
+		Leader: manager.Config{
+			Founding: &c.founding, Syncer: gitsync.New(gitsync.Config{Dir: filepath.Join(c.dir, "git"), PollLocal: true}),
+			Limits: compose.Limits{Folder: c.dir, InProcess: true},
+		},
+		Log: log,
+	})
+	must(err)
+	view, changes := daemon.StoreView(p.Store)
+	server := api.New(api.Config{
+		View: view, Changes: changes, Blobs: p.Blobs, Explain: daemon.ExplainStore,
+		Sources: p.Leader, Rollouts: p.Leader, Stacks: p.Leader, Volumes: p.Leader, Networks: p.Leader, Planner: p.Leader,
+		Nodes: p.Leader, Keys: p.Leader, Upkeep: p.Leader, Users: p.Leader, Registries: p.Leader, Runs: p.Leader, Webhooks: p.Leader,
+		Streams: streams{p.Dispatcher}, Secrets: p.Secrets, Backups: p.Backups, Hosts: p.Hosts, Previews: p.Previews, Notifications: p.News,
+		KV: operator.New(p.Store, p.KV), Unheard: p.Dispatcher.Unheard, Behind: p.Store.Behind,
+		Node: node, Scratch: filepath.Join(c.dir, "scratch"), Spool: c.dir, Log: log,
+	})
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { must(p.Run(ctx, assemble.ServeConfig{Nodes: agents})) })
+	running.Go(func() { server.Serve(ctx, control) })
+	c.users = server.UsersHandler()
+	c.agents.Store(agents)
+	c.control.Store(control)
+	c.stopManager = func() {
+		cancel()
+		agents.Close()
+		control.Close()
+		agents.Cut(net.ErrClosed)
+		control.Cut(net.ErrClosed)
+		running.Wait()
+		p.Close()
+	}
+}
+
+type streams struct{ *dispatcher.Dispatcher }
+
+func (s streams) Exec(ctx context.Context, request swarm.ExecRequest) (api.Conversation, error) {
+	process, err := s.Dispatcher.Exec(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	return process, nil
+}
+
+func (c *simulatedCluster) close() {
+	for _, n := range c.nodes {
+		n.stop()
+	}
+	c.stopManager()
+	time.Sleep(time.Hour) // a bubble must outlast the timeouts that its goroutines still wait for
+}
+
+// gitswarm runs the commands of cmd/gitswarm that need no daemon on this machine.
+func (c *simulatedCluster) gitswarm(in invocation) result {
+	var stdout, stderr lockedBuffer
+	app := &cli.App{Stdin: strings.NewReader(in.stdin), Stdout: &stdout, Stderr: &stderr, Dial: c.dial}
+	if in.token != "" {
+		remote := agenttest.NewPipe()
+		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			r.Header.Set("Authorization", "Bearer "+in.token)
+			c.users.ServeHTTP(w, r)
+		})}
+		go server.Serve(remote)
+		defer server.Close()
+		app.Dial = remote.Dial
+	}
+	cmd := root.Command(app)
+	root.Add(cmd, root.GroupDaily, release.Command(app), policy.Command(app))
+	release.ExtendPromote(app, cmd)
+	environment.AddFlags(app, cmd)
+	cmd.SetArgs(in.args)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	defer cancel()
+	exit := root.ExitCode(ctx, app, cmd.ExecuteContext(ctx))
+	return result{stdout.String(), stderr.String(), exit}
+}
+
+type lockedBuffer struct {
+	mu sync.Mutex
+	strings.Builder
+}
+
+func (b *lockedBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.Builder.Write(p)
+}
+
+func (c *simulatedCluster) dial(ctx context.Context) (net.Conn, error) {
+	return c.control.Load().Dial(ctx)
+}
+
+func (c *simulatedCluster) supports(name string) bool {
+	// These need a daemon's own state or certificates.
+	return !slices.Contains([]string{"up", "down", "leave", "doctor", "ca rotate", "volume was"}, name)
+}
+
+func (c *simulatedCluster) containers() (running []container) {
+	for _, n := range c.nodes {
+		running = append(running, n.containers()...)
+	}
+	return running
+}
+
+func (c *simulatedCluster) hostDirs() (dirs []string) {
+	for _, n := range c.nodes {
+		dirs = append(dirs, n.dir+hostDir)
+	}
+	return dirs
+}
+
+func (c *simulatedCluster) node(name string) *simulatedNode {
+	var i int
+	fmt.Sscanf(name, "n%d", &i)
+	return c.nodes[i-1]
+}
+
+func (c *simulatedCluster) restartDaemon(name string, pause time.Duration) {
+	n := c.node(name)
+	if n.stop(); n == c.nodes[0] {
+		c.stopManager()
+	}
+	if time.Sleep(pause); n == c.nodes[0] {
+		c.startManager()
+	}
+	n.start()
+}
+
+func (c *simulatedCluster) powerOff(name string) { c.node(name).powerOff() }

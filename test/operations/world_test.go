@@ -1,0 +1,365 @@
+package operations
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gitswarm/gitswarm/manager/api"
+)
+
+// world plays one script: it holds the cluster, the user's files, and what the user knows and expects.
+type world struct {
+	cluster cluster
+	client  *http.Client
+	dir     string
+	local   bool // the user works with up and down instead of git
+	nodes   []string
+	pace    pace
+
+	repo       bareRepo
+	tree, git  repository            // the working tree, and what was pushed
+	previous   repository            // the commit before git
+	commits    map[string]repository // by ID
+	names      map[string][]string   // all STACK/NAMEs that a service has had, by its id
+	ciphertext string
+
+	observation             // after the last step
+	before      observation // after the one before it
+	last        *command    // the last command that the user typed
+
+	outage    bool
+	moving    string                       // the version that the tag "moving" refers to
+	grants    map[string]bool              // stacks that may run privileged containers
+	variables map[string]map[string]string // that the user stored, by stack
+	passwords map[string]string            // that must stay in the containers of a stack
+	proven    map[string]string            // the inputs with which a stack was last seen healthy
+	specs     map[string][]string          // of the containers that a service was last seen with
+	messages  map[string]string            // shown with each plan ID
+	data      data
+
+	script   []string
+	label    string // what the current step is, without its arguments
+	findings []finding
+	log      strings.Builder
+}
+
+// pace says how long a cluster must be unchanged before the checks run.
+type pace struct {
+	poll, calm time.Duration
+	degraded   time.Duration // if replicas are missing
+	busy       time.Duration // if status reports work in progress; also the timeout of --wait
+}
+
+// observation is the state of a cluster at rest.
+type observation struct {
+	status  api.Status
+	running []container
+}
+
+// finding is a check that failed.
+type finding struct {
+	kind   string // the check and the operation; shrinking preserves it
+	text   string
+	step   int // how many lines of the script had run
+	logged int // bytes of the log
+}
+
+func newWorld(c cluster, dir, header string, p pace) *world {
+	w := &world{
+		cluster: c, dir: dir, pace: p, script: []string{header}, repo: newBareRepo(filepath.Join(dir, "stacks.git")), moving: "1",
+		commits: map[string]repository{}, names: map[string][]string{}, grants: map[string]bool{},
+		variables: map[string]map[string]string{}, passwords: map[string]string{}, proven: map[string]string{},
+		specs: map[string][]string{}, messages: map[string]string{}, data: newData(),
+	}
+	w.nodes, w.local = parseHeader(header)
+	w.tree, w.git, w.previous = w.tree.clone(), w.tree.clone(), w.tree.clone()
+	w.client = &http.Client{Transport: &http.Transport{
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return c.dial(ctx) },
+	}}
+	w.setOutage(false)
+	return w
+}
+
+// parseHeader reads the first line of a script: "nodes N" or "local".
+func parseHeader(header string) (nodes []string, local bool) {
+	n := 1
+	fmt.Sscanf(header, "nodes %d", &n)
+	for i := range n {
+		nodes = append(nodes, fmt.Sprint("n", i+1))
+	}
+	return nodes, header == "local"
+}
+
+func (w *world) logf(format string, args ...any) { fmt.Fprintf(&w.log, format+"\n", args...) }
+
+func (w *world) fail(check, format string, args ...any) {
+	kind, text := check+" after "+w.label, fmt.Sprintf(format, args...)
+	w.logf("FAILED %s: %s", kind, text)
+	w.findings = append(w.findings, finding{kind, text, len(w.script), w.log.Len()})
+}
+
+// done reports whether the sequence should end.
+func (w *world) done() bool { return len(w.findings) > 0 && !*keepGoingFlag }
+
+// step runs one line of a script, waits for the cluster to come to rest, and runs the checks.
+func (w *world) step(line string) {
+	w.script = append(w.script, line)
+	w.logf("%s > %s", time.Now().Format("04:05.0"), line)
+	words := append(strings.Fields(line), "", "")
+	verb, first, second := words[0], words[1], words[2]
+	words = words[:len(words)-2]
+	w.label = verb
+	switch verb {
+	case "edit":
+		w.edit(words[1:])
+	case "commit":
+		w.edit(words[1:])
+		w.commit(words[1:])
+	case "gitswarm":
+		w.run(invocation{args: words[1:]})
+	case "on":
+		w.run(invocation{node: first, args: words[min(3, len(words)):]})
+	case "in":
+		w.run(invocation{dir: filepath.Join(w.checkout(), first), args: words[min(3, len(words)):]})
+	case "follow":
+		w.follow(first)
+	case "tag":
+		w.moving = first
+		w.cluster.push("app", "moving", first)
+		w.cluster.push("db", "moving", first)
+		time.Sleep(6 * time.Second) // managers cache a tag for 5 s
+	case "outage":
+		w.outageStep(first == "on")
+	case "restart-daemon":
+		if pause, err := time.ParseDuration(second); err == nil && slices.Contains(w.nodes, first) {
+			w.cluster.restartDaemon(first, pause)
+			w.settle()
+			w.checkStillRunning()
+			w.check(nil)
+		}
+	case "recover":
+		w.recover()
+	default:
+		panic("unknown step: " + line)
+	}
+}
+
+func (w *world) edit(words []string) {
+	switch {
+	case len(words) == 1 && words[0] == "revert":
+		listed := w.tree.listed
+		w.tree = w.previous.clone()
+		w.tree.listed = listed
+	case len(words) == 1 && words[0] == "repair":
+		volumes := w.volumes()
+		w.tree.repair(func(name string) bool { return slices.Contains(volumes, name) })
+	case len(words) >= 2:
+		w.tree.edit(words[0], words[1], words[2:])
+	}
+}
+
+// commit plans the working tree on a branch, pushes it to main, and compares.
+func (w *world) commit(edit []string) {
+	if w.local || len(w.tree.stacks) == 0 {
+		return
+	}
+	id := w.repo.commit(w.files(w.tree), fmt.Sprint("step ", len(w.script)))
+	w.repo.setBranch("try", id)
+	plans := w.plans("try")
+	w.repo.setBranch("main", id)
+	w.pushed()
+	w.settle()
+	w.checkPlans(plans)
+	if len(edit) == 2 && edit[0] == "bump" {
+		w.checkHarmlessCommit(stackOf(edit[1]))
+	}
+	w.check(nil)
+}
+
+// pushed records that main now has the working tree, and has the cluster fetch it.
+func (w *world) pushed() {
+	w.previous, w.git = w.git, w.tree.clone()
+	w.commits[w.repo.head()] = w.git
+	for _, source := range w.status.Sources {
+		w.quietly("source", "sync", source.ID)
+	}
+}
+
+// checkout writes the working tree to disk, and returns its directory.
+func (w *world) checkout() string {
+	dir := filepath.Join(w.dir, "work")
+	must(os.RemoveAll(dir))
+	for path, content := range w.files(w.tree) {
+		writeFile(filepath.Join(dir, path), content)
+	}
+	return dir
+}
+
+func (w *world) encryptedFile() string {
+	if path := filepath.Join(w.dir, "secret.env"); w.ciphertext == "" {
+		writeFile(path, "TOKEN="+encryptedValue+"\n")
+		if r := w.quietly("secret", "encrypt", path); r.exit != 0 {
+			w.fail("effect", "secret encrypt: %s", r.text())
+		}
+		content, err := os.ReadFile(path)
+		must(err)
+		w.ciphertext = string(content)
+	}
+	return w.ciphertext
+}
+
+func (w *world) setOutage(on bool) {
+	w.outage = on
+	for _, dir := range w.cluster.hostDirs() {
+		if writeFile(filepath.Join(dir, "flags", "outage"), ""); !on {
+			must(os.Remove(filepath.Join(dir, "flags", "outage")))
+		}
+	}
+}
+
+// quietly runs a command that is not a step.
+func (w *world) quietly(args ...string) result {
+	r := w.cluster.gitswarm(invocation{args: args})
+	w.checkSecrecy(args, r.text())
+	return r
+}
+
+// get reads from the API, which is cheaper than the CLI for polling.
+func (w *world) get(path string, into any) error {
+	response, err := w.client.Get("http://gitswarm" + path)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("GET %s: %s", path, response.Status)
+	}
+	return json.NewDecoder(response.Body).Decode(into)
+}
+
+func (w *world) volumeList() (list []api.Volume) {
+	w.get("/v1/volumes", &list) // fails if there is no cluster
+	return list
+}
+
+// volumes lists the volumes that exist, as STACK/NAME.
+func (w *world) volumes() (names []string) {
+	for _, v := range w.volumeList() {
+		if v.Dropped == nil && !v.Unrecorded {
+			names = append(names, v.ID)
+		}
+	}
+	return slices.Compact(names)
+}
+
+// settle waits until the cluster has stopped changing.
+func (w *world) settle() {
+	w.before = w.observation
+	state, began, since := "", time.Now(), time.Now()
+	for ; ; time.Sleep(w.pace.poll) {
+		w.observation = observation{running: slices.DeleteFunc(w.cluster.containers(), func(c container) bool { return c.oneOff })}
+		err := w.get("/v1/status", &w.status)
+		if now := w.summary(); now != state {
+			state, since = now, time.Now()
+		}
+		wait := w.quietPeriod(state == w.before.summary())
+		if err != nil {
+			wait = w.pace.busy
+		}
+		if time.Since(since) >= wait || time.Since(began) > 4*w.pace.busy {
+			break
+		}
+	}
+	w.log.WriteString(state)
+	for _, p := range w.status.Problems {
+		w.logf("    %s %s: %s → %s", p.Kind, p.Subject, p.Text, p.Command)
+		w.checkSecrecy([]string{"status"}, p.Text)
+		w.noteMessage(p.Text + " " + p.Command)
+	}
+}
+
+func (w *world) quietPeriod(asBefore bool) time.Duration {
+	wait := w.pace.calm
+	for _, st := range w.status.Stacks {
+		switch {
+		case (st.Sync == "rolling" || st.Sync == "building" || st.Removing) && !w.inCanary(st.Name) && !asBefore:
+			return w.pace.busy
+		case st.Sync == "failed" || asBefore:
+		case st.Runtime == "degraded" || st.Runtime == "down" || st.Runtime == "unknown" && len(st.Services) > 0,
+			st.Rollout != nil && st.Rollout.Over == nil && !w.inCanary(st.Name):
+			wait = w.pace.degraded
+		}
+	}
+	return wait
+}
+
+func (o observation) summary() string {
+	var text strings.Builder
+	for _, st := range o.status.Stacks {
+		fmt.Fprintf(&text, "    %s is %s, %s", st.Name, st.Runtime, st.Sync)
+		if st.Rollout != nil {
+			fmt.Fprintf(&text, ", rollout %d %s", st.Rollout.ID, st.Rollout.Phase)
+		}
+		text.WriteString("\n")
+	}
+	for _, c := range o.running {
+		fmt.Fprintf(&text, "    %s on %s: version %s, level %s, %s (%s)\n", c.service(), c.node, c.env["VERSION"], c.env["LEVEL"], c.volume, c.id)
+	}
+	return text.String()
+}
+
+func (o observation) stack(name string) (st api.Stack) {
+	if i := slices.IndexFunc(o.status.Stacks, func(st api.Stack) bool { return st.Name == name }); i >= 0 {
+		return o.status.Stacks[i]
+	}
+	return st
+}
+
+// of returns the containers of a stack or a service.
+func (o observation) of(target string) []container {
+	return slices.DeleteFunc(slices.Clone(o.running), func(c container) bool { return c.service() != target && c.stack() != target })
+}
+
+func (o observation) ids(target string) (ids []string) {
+	for _, c := range o.of(target) {
+		ids = append(ids, c.id)
+	}
+	return ids
+}
+
+func (o observation) inCanary(stack string) bool {
+	return slices.ContainsFunc(o.status.Problems, func(p api.Problem) bool {
+		return p.Subject == stack && strings.HasPrefix(p.Command, "gitswarm promote")
+	})
+}
+
+// atRest reports whether a stack is healthy and its last rollout is over.
+func (o observation) atRest(stack string) bool {
+	st := o.stack(stack)
+	return st.Runtime == "healthy" && st.Rollout != nil && (st.Rollout.Phase == "healthy" || st.Rollout.Phase == "rolled-back") && !st.Removing
+}
+
+func (o observation) hasSource(stack string) bool {
+	return slices.ContainsFunc(o.status.Sources, func(s api.Source) bool { return s.ID == o.stack(stack).Source })
+}
+
+func problemKind(st api.Stack) string {
+	if st.Problem == nil {
+		return ""
+	}
+	return st.Problem.Kind
+}
+
+// inputs summarizes everything that the user has given a stack.
+func (w *world) inputs(r repository, stack string) string {
+	return fmt.Sprint(r.deployed()[stack], r.invalid, maps.Clone(w.variables[stack]))
+}
