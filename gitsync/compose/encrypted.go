@@ -22,6 +22,9 @@ const SigningKeySecret = "gitswarm-signing-key"
 
 // wasEncrypted reports whether the named file was encrypted, which makes its content secret.
 func wasEncrypted(from source, name string) bool {
+	if tree, inProcess := from.(*files.Confined); inProcess {
+		return tree.Encrypted[name]
+	}
 	parent, ok := from.(*remote)
 	return ok && parent.secret[name]
 }
