@@ -19,20 +19,29 @@ func OpenVolumeStore(dir string, list func(context.Context) ([]Observed, error))
 	return VolumeStore{store}, os.MkdirAll(filepath.Join(dir, "volumes"), 0o711)
 }
 
-// MountVolumes creates a container's named volumes, records the container as their user, and returns
-// their directories by mount target.
-func (v VolumeStore) MountVolumes(c Container) (dirs map[string]string, err error) {
+// Mount prepares a container's named volumes and bind mounts, records the container as their user, and
+// returns their directories by mount target. The paths of bind mounts are taken to be below root.
+func (v VolumeStore) Mount(c Container, root string) (dirs map[string]string, err error) {
+	for _, mount := range c.NeedsFiles {
+		mount.Source = filepath.Join(root, mount.Source)
+		if err := requireFiles([]swarm.Mount{mount}); err != nil {
+			return nil, err
+		}
+	}
 	dirs = make(map[string]string)
 	var record []byte
 	for _, mount := range c.Spec.Mounts {
-		if mount.Kind != swarm.MountVolume || mount.Source == "" {
-			continue
+		switch id := swarm.NewVolumeID(c.Service.Stack(), mount.Source); {
+		case mount.Kind == swarm.MountBind:
+			mount.Source = filepath.Join(root, mount.Source)
+			dirs[mount.Target], err = bindSource(mount)
+		case mount.Kind == swarm.MountVolume && mount.Source != "":
+			dirs[mount.Target], err = v.CreateVolume(id)
+			record = append(record, id+"\n"...)
 		}
-		id := swarm.NewVolumeID(c.Service.Stack(), mount.Source)
-		if dirs[mount.Target], err = v.CreateVolume(id); err != nil {
+		if err != nil {
 			return nil, err
 		}
-		record = append(record, id+"\n"...)
 	}
 	dir := v.dir(containerID(c.ID))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
