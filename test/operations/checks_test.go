@@ -16,7 +16,13 @@ func (w *world) check(c *command) {
 		w.checkWriters(s)
 		w.checkPolicy(s, c)
 	}
+	w.checkProgress()
 	w.checkData()
+	for _, k := range w.running {
+		if owner := k.env["NETWORK_OF"]; len(w.before.of(owner)) > 0 && slices.Contains(w.before.ids(k.stack()), k.id) && w.stack(owner).Name == "" {
+			w.fail("removal", "%s was removed while %s uses its network", owner, k.service())
+		}
+	}
 	for _, st := range w.status.Stacks {
 		w.checkStatus(st)
 		w.checkPassword(st.Name)
@@ -35,7 +41,8 @@ func (w *world) checkWriters(s start) {
 	for _, other := range s.others {
 		sameFiles := other.node == s.node && other.inode == s.inode
 		sameVolume := other.volume == s.volume && !strings.HasPrefix(s.volume, "/")
-		if isServer(s.container) && isServer(other) && (sameFiles || sameVolume) {
+		sameApplication := other.identity() == s.identity() || other.env["BUILT"]+s.env["BUILT"] == ""
+		if isServer(s.container) && isServer(other) && sameApplication && (sameFiles || sameVolume) {
 			w.fail("writers", "%s started on %s while %s was writing to it", s.id, s.volume, other.id)
 		}
 	}
@@ -60,6 +67,35 @@ func (w *world) isUnchanged(stack string) bool {
 	return before != nil && now != nil && before.ID == now.ID
 }
 
+// checkProgress verifies that a rollout that has begun also ends: nothing is changed until the change can work.
+func (w *world) checkProgress() {
+	stuck := func(st api.Stack) bool {
+		return st.Rollout != nil && st.Rollout.Phase == "progressing" && st.Stopped == nil && st.Suspended == "" && !w.inCanary(st.Name)
+	}
+	moves := func() bool { return !slices.ContainsFunc(w.status.Stacks, stuck) }
+	if !moves() && !w.outage && w.canPlace() && !w.eventually(moves) {
+		w.fail("progress", "the rollout of %s does not end", w.status.Stacks[slices.IndexFunc(w.status.Stacks, stuck)].Name)
+	}
+}
+
+// checkHeld verifies that a commit changes nothing while the deployment window is closed, or while
+// what it does to one of its stacks waits for approval.
+func (w *world) checkHeld() {
+	for _, st := range w.status.Stacks {
+		changed := w.before.atRest(st.Name) && !w.outage && !slices.Equal(w.before.ids(st.Name), w.ids(st.Name))
+		if changed && w.git.closed && w.previous.closed && !strings.HasSuffix(st.Name, stagingSuffix) {
+			w.fail("window", "%s changed outside its deployment window", st.Name)
+		}
+		for _, other := range w.status.Stacks {
+			_, stays := w.git.deployed()[other.Name]
+			asks := problemKind(other) == "approval" && problemKind(w.before.stack(other.Name)) == "" && len(w.of(other.Name)) > 0
+			if changed && stays && asks && other.Source == st.Source {
+				w.fail("approval", "%s changed although the commit waits for approval because of %s", st.Name, other.Name)
+			}
+		}
+	}
+}
+
 // checkStatus verifies that a stack runs the commit that status names.
 func (w *world) checkStatus(st api.Stack) {
 	if w.local || !w.atRest(st.Name) {
@@ -81,7 +117,7 @@ func (w *world) checkStatus(st api.Stack) {
 	}
 	delete(w.proven, st.Name)
 	for id, commit := range w.commits {
-		if difference := w.difference(commit, st.Name); strings.Contains(st.Revision, id) && difference != "" {
+		if difference := w.difference(commit, st.Name); strings.Contains(st.Running, id) && difference != "" {
 			w.fail("status", "%s is shown to run %.7s, but %s", st.Name, id, difference)
 		}
 	}
@@ -235,31 +271,42 @@ func indent(text string) string {
 // checkPlans verifies that a push did what its plan said.
 func (w *world) checkPlans(plans []plan) {
 	for _, p := range plans {
+		var announced, asked []string
+		judged := true
 		for _, st := range w.status.Stacks {
 			var planned api.PlannedStack
 			if i := slices.IndexFunc(p.Stacks, func(s api.PlannedStack) bool { return s.Name == st.Name }); i >= 0 {
 				planned = p.Stacks[i]
 			}
-			if st.Source == p.source && st.Sync != "suspended" {
-				w.checkPlan(st, planned, p.text)
+			said, is := problemKind(api.Stack{Problem: planned.Problem}), problemKind(st)
+			_, inGit := w.git.deployed()[st.Name]
+			switch {
+			case st.Source != p.source:
+				continue
+			case st.Sync == "suspended" || st.Suspended != "" || is == "applied" || is == "building" || is == "build-failed",
+				said == "load" && len(w.variables[st.Name]) > 0: // the plan of a branch may not use stored variables in public keys
+				judged = false
+			case inGit && (said == "policy") != (is == "policy"), inGit && (said == "load") != (is == "load"):
+				w.fail("plan of refusals", "for %s, the plan had the problem %q, and the push has %q", st.Name, said, is)
+			default:
+				w.checkSteps(st, planned, p.text)
 			}
+			if said == "approval" {
+				announced = append(announced, st.Name)
+			}
+			if is == "approval" {
+				asked = append(asked, st.Name)
+			}
+		}
+		if judged && (len(announced) > 0) != (len(asked) > 0) {
+			w.fail("plan of approvals", "the plan named an approval for %v, and the push waits for one for %v", announced, asked)
 		}
 	}
 }
 
 var publishedPort = regexp.MustCompile(`\b[12]\d{4}\b`)
 
-func (w *world) checkPlan(st api.Stack, planned api.PlannedStack, text string) {
-	said, is := problemKind(api.Stack{Problem: planned.Problem}), problemKind(st)
-	if said == "load" && len(w.variables[st.Name]) > 0 {
-		return // the plan of a branch may not use stored variables in public keys
-	}
-	for _, kind := range []string{"approval", "policy", "load"} {
-		if (said == kind) != (is == kind) && is != "building" && is != "build-failed" {
-			w.fail("plan of "+kind, "for %s, the plan had the problem %q, and the push has %q", st.Name, said, is)
-			return
-		}
-	}
+func (w *world) checkSteps(st api.Stack, planned api.PlannedStack, text string) {
 	if !w.atRest(st.Name) || st.Sync != "synced" {
 		return
 	}
@@ -274,7 +321,7 @@ func (w *world) checkPlan(st api.Stack, planned api.PlannedStack, text string) {
 			return step.Verb != "adjust" && (step.Target == s.ID || strings.HasPrefix(step.Target, s.ID+"."))
 		})
 		if replaced := !slices.Equal(w.before.ids(s.ID), w.ids(s.ID)); w.before.atRest(st.Name) && !w.outage && replaced != announced {
-			w.fail("plan", "the containers of %s changed: %v, but the plan was %v", s.ID, replaced, planned.Steps)
+			w.fail("plan of steps", "the containers of %s changed: %v, but the plan was %v", s.ID, replaced, planned.Steps)
 		}
 	}
 }

@@ -33,8 +33,9 @@ type cluster interface {
 	restartDaemon(node string, pause time.Duration)
 	// powerOff ends a machine that is no longer in the cluster.
 	powerOff(node string)
-	// supports reports whether a command or a feature can be generated.
-	supports(name string) bool
+	// hasCommand and hasFeature report what can be generated.
+	hasCommand(args []string) bool
+	hasFeature(name string) bool
 	close()
 }
 

@@ -192,6 +192,9 @@ func (w *world) follow(subject string) {
 				line = cmp.Or(option.Command, line)
 			}
 		}
+		if args := suggestion(p.Text); args != nil {
+			line += "; gitswarm " + strings.Join(args, " ")
+		}
 		for part := range strings.SplitSeq(line, "; ") {
 			rest, ok := strings.CutPrefix(strings.NewReplacer(`"…"`, "urgent", "TEXT", "urgent").Replace(part), "gitswarm ")
 			if !ok {
@@ -209,10 +212,13 @@ func (w *world) runSuggested(where invocation, args []string) *command {
 	if len(args) == 0 || slices.Contains(args, "-f") || slices.Contains(args, "--follow") {
 		return nil
 	}
+	if slices.Contains(args, "--purge") && !slices.Contains(args, "--yes") {
+		args = append(args, "--yes") // there is no terminal on which to answer its question
+	}
 	if name, _ := splitCommand(args); name == "" {
 		w.fail("suggestion", "gitswarm %s is not a command", strings.Join(args, " "))
 		return nil
-	} else if !w.cluster.supports(name) || name == "init" {
+	} else if !w.cluster.hasCommand(args) || name == "init" {
 		return nil
 	}
 	if !slices.Contains([]string{"up", "down", "leave"}, args[0]) {

@@ -74,7 +74,7 @@ type object = map[string]any
 
 // compose renders a stack. Each service tells its containers who they are, in SERVICE and IDENTITY.
 func (w *world) compose(name string, st stack) string {
-	top := map[string]object{"volumes": {}, "secrets": {}, "x-gitswarm": {}}
+	top := map[string]object{"volumes": {}, "secrets": {}, "networks": {}, "x-gitswarm": {}}
 	if st.was != "" {
 		top["x-gitswarm"]["was"] = st.was + suffix
 	}
@@ -139,6 +139,11 @@ func serviceKeys(stackName, name string, s service, top map[string]object) objec
 			deploy["replicas"], own["canary"] = 2, object{"duration": "1h"}
 		case "start-first":
 			deploy["update_config"] = object{"monitor": "100ms", "order": "start-first"}
+		case "network": // of another stack
+			if other := s["network"]; other != stackName {
+				env["NETWORK_OF"], keys["networks"] = other+suffix, []string{"default", other}
+				top["networks"][other] = object{"external": true, "name": other + suffix + "_default"}
+			}
 		case "kv":
 			top["x-gitswarm"]["kv"] = true
 		}

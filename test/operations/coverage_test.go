@@ -57,7 +57,10 @@ func TestEveryCommandIsGeneratedOrExcluded(t *testing.T) {
 	}
 	var generated []string
 	for _, op := range operations {
-		generated = append(generated, op.commands()...)
+		for _, args := range op.commands() {
+			name, _ := splitCommand(args)
+			generated = append(generated, name)
+		}
 	}
 	for _, name := range allCommands() {
 		if slices.Contains(generated, name) == slices.Contains(classified, name) {

@@ -15,6 +15,7 @@ type data struct {
 	ledgers  map[string]*ledger  // by identity
 	contents map[string][]string // rows by named volume
 	backups  [][]string          // the rows of each backup
+	aside    map[string][]string // what undo brings back
 	written  int
 }
 
@@ -25,7 +26,9 @@ type ledger struct {
 	confirmed       bool // the user accepted a message that named the volume
 }
 
-func newData() data { return data{ledgers: map[string]*ledger{}, contents: map[string][]string{}} }
+func newData() data {
+	return data{ledgers: map[string]*ledger{}, contents: map[string][]string{}, aside: map[string][]string{}}
+}
 
 // names reports whether text mentions a volume, and not just one with a longer name.
 func names(text, volume string) bool {
@@ -42,7 +45,15 @@ func (d *data) confirm(message string) {
 // destroy allows a volume to lose its contents.
 func (d *data) destroy(volume string) {
 	d.confirm(volume)
+	d.aside[volume] = d.contents[volume]
 	delete(d.contents, volume)
+}
+
+// undo exchanges a volume's contents for those that were set aside last.
+func (d *data) undo(volume string) {
+	back := d.aside[volume]
+	d.destroy(volume)
+	d.contents[volume] = back
 }
 
 func containsAll(have, want []string) bool {
@@ -86,6 +97,7 @@ func (w *world) checkLedger(identity string, holders []container) {
 		return
 	case len(holders) == 0 && w.isDeployed(identity):
 		return
+	case len(holders) == 0 && w.label == "rollback": // git still has the service, and contents guards its volume
 	case l.confirmed:
 	case len(holders) > 0:
 		c := holders[0]

@@ -33,6 +33,11 @@ var followUps = map[string]func(*world, *command){
 			w.data.destroy(c.target())
 		}
 	},
+	"volume undo": func(w *world, c *command) {
+		if c.exit == 0 {
+			w.data.undo(c.target())
+		}
+	},
 	"leave":   func(w *world, c *command) { w.retire(c, c.node) },
 	"node rm": func(w *world, c *command) { w.retire(c, c.target()) },
 }
@@ -164,7 +169,7 @@ var effects = map[string]func(*world, *command) string{
 			return k.volume != c.target() || slices.ContainsFunc(w.data.backups, func(rows []string) bool { return rows == nil || slices.Equal(rows, k.rows()) })
 		})
 	},
-	"volume failover": keepsServices, "volume sync": keepsServices, "volume adopt": keepsServices, "rebalance": keepsServices,
+	"volume failover": keepsServices, "volume undo": keepsServices, "volume sync": keepsServices, "volume adopt": keepsServices, "rebalance": keepsServices,
 	"leave": keepsServices, "node rm": keepsServices, "ca rotate": keepsServices, "cluster set": keepsServices,
 	"cluster rotate-keys": keepsServices, "secret rotate-key": keepsServices, "image prune": keepsServices,
 	"node drain": func(w *world, c *command) string { return lists(w, "drain", true, "node", "inspect", c.target()) },
@@ -185,7 +190,11 @@ var effects = map[string]func(*world, *command) string{
 	"source add": func(w *world, _ *command) string {
 		return unless(len(w.status.Sources) > 0, "there is no source")
 	},
-	"source rm": func(w *world, _ *command) string {
+	"source rm": func(w *world, c *command) string {
+		if c.has("--purge") {
+			maps.DeleteFunc(w.passwords, func(stack, _ string) bool { return w.stack(stack).Name == "" })
+			return unless(len(w.status.Stacks) < len(w.before.status.Stacks) || len(w.status.Sources) < len(w.before.status.Sources), "nothing was removed")
+		}
 		return unless(len(w.status.Sources) < len(w.before.status.Sources), "the source is still there")
 	},
 }
@@ -253,7 +262,8 @@ func (w *world) isResponsive(stack string) bool {
 	st := w.before.stack(stack)
 	ungranted := !w.grants[stack] && slices.ContainsFunc(w.before.of(stack), func(c container) bool { return c.privileged })
 	harmless := w.variables[stack]["MODE"] != "crash" && w.variables[stack]["TAG"] != "bad"
-	return w.before.atRest(stack) && (st.Sync == "synced" || st.Sync == "rolled-back") && (problemKind(st) == "" || problemKind(st) == "quarantine") &&
+	// The cluster cannot load the files of `apply` again, so those get new values with the next apply.
+	return w.before.atRest(stack) && !strings.HasPrefix(st.Running, "applied@") && (st.Sync == "synced" || st.Sync == "rolled-back") && (problemKind(st) == "" || problemKind(st) == "quarantine") &&
 		w.before.hasSource(stack) && !ungranted && harmless && !w.outage && !w.inCanary(stack) && w.canPlace()
 }
 

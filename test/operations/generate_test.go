@@ -40,6 +40,8 @@ var operations = []operation{
 	{3, withGit, "commit move {db} {other-stack} {was}"},
 	{1, withGit, "commit move {service} {other-stack}"},
 	{2, withGit, "commit remove {git-stack}"},
+	{2, withGit, "commit add rivals/db{n} rival volume={owned-volume}"},
+	{2, withGit, "commit add store/app{n} network={git-stack}"},
 	{2, withGit, "commit rename {git-stack} stack{n}"},
 	{2, withGit, "commit rename {git-stack} stack{n} was"},
 	{3, anywhere, "commit revert"},
@@ -82,8 +84,9 @@ var operations = []operation{
 	{1, withGit, "gitswarm secret refresh"},
 	{2, anywhere, "gitswarm policy grant {stack} privileged"},
 	{6, anywhere, "gitswarm policy revoke {granted} privileged"},
-	{1, withGit, "gitswarm source rm SOURCE"},
+	{2, withGit, "gitswarm source rm SOURCE"},
 	{1, withGit, "gitswarm source rm --env staging"},
+	{1, withGit, "gitswarm source rm --env staging --purge --yes"},
 	{1, withGit, "gitswarm source add --env staging --yes"},
 	{1, withGit, "gitswarm source set SOURCE --poll 1m"},
 	{1, withGit, "gitswarm source sync SOURCE"},
@@ -92,6 +95,8 @@ var operations = []operation{
 
 	{5, anywhere, "gitswarm volume prune --yes"},
 	{2, anywhere, "gitswarm volume rm {volume}"},
+	{1, anywhere, "gitswarm volume prune --purge --yes"},
+	{5, anywhere, "gitswarm volume undo {set-aside}"},
 	{1, anywhere, "gitswarm volume create media{n}\ncommit set {db} volume=media{n} external was-"},
 	{3, multiNode, "gitswarm volume move {volume} {node}"},
 	{4, multiNode, "gitswarm volume backup {volume}"},
@@ -178,29 +183,29 @@ func (g *generator) pick(list []string) string {
 func (g *generator) chooseSubset() {
 	fits := map[scope]bool{anywhere: true, withGit: !g.local, multiNode: len(g.nodes) > 1, localOnly: g.local}
 	for i, op := range operations {
-		unsupported := func(name string) bool { return !g.cluster.supports(name) }
-		if wanted := g.chance(15+5*op.weight) || i == 0 || op.where == localOnly; wanted && fits[op.where] && !slices.ContainsFunc(op.commands(), unsupported) {
+		unsupported := func(args []string) bool { return !g.cluster.hasCommand(args) }
+		wanted := g.chance(15+5*op.weight) || i == 0 || op.where == localOnly
+		if wanted && fits[op.where] && !slices.ContainsFunc(op.commands(), unsupported) {
 			g.enabled = append(g.enabled, slices.Repeat([]operation{op}, op.weight)...)
 		}
 	}
 	for _, feature := range slices.Concat(features[""], features["app"], features["db"]) {
 		needsNodes := slices.Contains([]string{"backup", "standby", "failover"}, feature) && len(g.nodes) == 1
 		needsGit := slices.Contains([]string{"encrypted", "secret", "privileged", "canary"}, feature) && g.local
-		if g.chance(30) && g.cluster.supports(feature) && !needsNodes && !needsGit {
+		if g.chance(30) && g.cluster.hasFeature(feature) && !needsNodes && !needsGit {
 			g.features = append(g.features, feature)
 		}
 	}
 }
 
-// commands returns the names of the commands that an operation runs.
-func (op operation) commands() (names []string) {
+// commands returns the arguments of the commands that an operation runs.
+func (op operation) commands() (all [][]string) {
 	for line := range strings.Lines(op.template) {
 		if _, args, ok := strings.Cut(line, "gitswarm "); ok {
-			name, _ := splitCommand(strings.Fields(args))
-			names = append(names, name)
+			all = append(all, strings.Fields(args))
 		}
 	}
-	return names
+	return all
 }
 
 // begin deploys the first stacks.
@@ -211,10 +216,7 @@ func (g *generator) begin() {
 		g.step("in shop gitswarm up")
 		return
 	}
-	if g.chance(50) {
-		g.step("edit add " + g.newService("blog", g.pick([]string{"app", "db"})))
-	}
-	for _, name := range sortedKeys(g.tree.stacks) {
+	for _, name := range []string{"shop", "blog"} {
 		if slices.Contains(g.features, "privileged") {
 			g.step("gitswarm policy grant " + name + " privileged")
 		}
@@ -224,6 +226,9 @@ func (g *generator) begin() {
 	}
 	g.step("commit")
 	g.step(g.addSource())
+	if g.chance(50) && !g.done() {
+		g.step("commit add " + g.newService("blog", g.pick([]string{"app", "db"})))
+	}
 }
 
 // react takes the step that a user is likely to take next, if there is one.
@@ -312,7 +317,7 @@ func (g *generator) value(kind string) string {
 		}
 		list = []string{g.attribute(feature, ""), feature + "-"}
 	case "was":
-		if g.cluster.supports("volume was") {
+		if g.cluster.hasFeature("volume was") {
 			return kind
 		}
 	case "stack", "granted":
@@ -327,9 +332,11 @@ func (g *generator) value(kind string) string {
 				list = append(list, c.service())
 			}
 		}
+	case "set-aside":
+		list = sortedKeys(g.data.aside)
 	case "volume", "backed-up":
 		list = slices.DeleteFunc(g.volumes(), func(string) bool { return kind == "backed-up" && len(g.data.backups) == 0 })
-	case "service", "db", "released", "tagged-stack", "location", "renamed-volume":
+	case "service", "db", "released", "tagged-stack", "location", "renamed-volume", "owned-volume":
 		list = g.fromServices(kind)
 	default:
 		return kind
@@ -345,11 +352,13 @@ func (g *generator) fromServices(kind string) (list []string) {
 			list = append(list, name)
 		case kind == "released" && !g.tree.listed && g.inputs(g.tree, stackOf(name)) == g.inputs(g.git, stackOf(name)):
 			list = append(list, name+"=REGISTRY/"+s["image"])
+		case kind == "owned-volume" && s.ownsVolume():
+			list = append(list, stackOf(name)+"/"+s["volume"])
 		case kind == "tagged-stack" && s.has("tagvar"):
 			list = append(list, stackOf(name))
 		case kind == "location" && s.has("location"):
 			list = append(list, fmt.Sprintf("%s LOCATION_%s=%[2]s-spare", stackOf(name), s["id"]))
-		case kind == "renamed-volume" && s.ownsVolume() && !s.has("location") && g.cluster.supports("volume was"):
+		case kind == "renamed-volume" && s.ownsVolume() && !s.has("location") && g.cluster.hasFeature("volume was"):
 			list = append(list, fmt.Sprintf("%s volume=renamed%d was=%s", name, g.n, s["volume"]))
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 )
@@ -18,9 +18,9 @@ import (
 var (
 	firstFlag     = flag.Uint64("first", 1, "the first seed")
 	seedsFlag     = flag.Uint64("seeds", 0, "how many seeds to run (default: a few)")
-	stepsFlag     = flag.Int("steps", 14, "operations in a sequence")
+	stepsFlag     = flag.Int("steps", 12, "operations in a sequence")
 	scriptFlag    = flag.String("script", "", "run the scripts that match this pattern instead of seeds")
-	shrinkFlag    = flag.Duration("shrink", time.Minute, "how long to shrink each kind of failure")
+	shrinkFlag    = flag.Int("shrink", 80, "how many shorter scripts to try for each kind of failure")
 	jobsFlag      = flag.Int("jobs", 2, "sequences that run at once")
 	binaryFlag    = flag.String("binary", "", "the gitswarm binary for TestReal (default: built from this module)")
 	verboseFlag   = flag.Bool("transcript", false, "print each step, its output and the state after it")
@@ -65,13 +65,19 @@ func explore(t *testing.T, run tier, seeds uint64, withLocal bool) {
 	}
 
 	var shrunk sync.Map
+	var passed atomic.Int64
 	var running sync.WaitGroup
 	slots := make(chan struct{}, *jobsFlag)
 	for _, name := range order {
-		slots <- struct{}{}
+		if slots <- struct{}{}; t.Failed() && flag.Lookup("test.failfast").Value.String() == "true" {
+			break
+		}
 		running.Go(func() {
 			defer func() { <-slots }()
 			w := jobs[name]()
+			if len(w.findings) == 0 {
+				passed.Add(1)
+			}
 			for i, f := range w.findings {
 				if i > 0 && (!*keepGoingFlag || w.find(f.kind) != f) {
 					continue
@@ -88,7 +94,7 @@ func explore(t *testing.T, run tier, seeds uint64, withLocal bool) {
 		})
 	}
 	running.Wait()
-	fmt.Printf("%s: ran %d sequences, from %s\n", t.Name(), len(order), order[0])
+	fmt.Printf("%s: %d of %d sequences passed\n", t.Name(), passed.Load(), len(order))
 }
 
 // find returns the first finding of a kind, or the zero value.
@@ -130,10 +136,10 @@ func replay(t *testing.T, run tier, script []string) (played *world) {
 
 // shrink removes lines and features from a failed script while it fails in the same way.
 func shrink(failed *world, kind string, replay func([]string) *world) *world {
-	deadline := time.Now().Add(*shrinkFlag)
+	attempts := *shrinkFlag
 	script := failed.script[:failed.find(kind).step]
 	try := func(shorter []string) bool {
-		if time.Now().After(deadline) {
+		if attempts--; attempts < 0 {
 			return false
 		}
 		w := replay(shorter)

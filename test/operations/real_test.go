@@ -146,25 +146,33 @@ func (c *realCluster) restartDaemon(node string, pause time.Duration) {
 
 func (c *realCluster) powerOff(node string) { must(c.host(node).Crash()) }
 
-// supported caches what the binary under test has.
-var supported sync.Map
+// probes caches the output of commands that tell what the binary under test has.
+var probes sync.Map
 
-func (c *realCluster) supports(name string) bool {
-	probe, _ := supported.LoadOrStore(name, sync.OnceValue(func() bool {
-		switch {
-		case name == "build":
-			_, err := os.Stat(c.Bin + "-builder")
-			return err == nil
-		case name == "volume was":
-			dir := filepath.Join(c.Hosts[0].Dir, "probe")
-			writeFile(dir+"/compose.yaml", `{services: {db: {image: db, volumes: ["new:/data"]}}, volumes: {new: {x-gitswarm: {was: old}}}}`)
-			return c.gitswarm(invocation{args: []string{"validate", dir}}).exit == 0
-		case slices.Contains(allCommands(), name) && name != "backup" && name != "secret" && name != "kv": // those are features
-			return strings.Contains(c.gitswarm(invocation{args: append(strings.Fields(name), "--help")}).stdout, "Usage:\n  gitswarm "+name)
-		}
-		return true
-	}))
-	return probe.(func() bool)()
+func (c *realCluster) probe(key string, args ...string) result {
+	once, _ := probes.LoadOrStore(key, sync.OnceValue(func() result { return c.gitswarm(invocation{args: args}) }))
+	return once.(func() result)()
+}
+
+func (c *realCluster) hasCommand(args []string) bool {
+	name, operands := splitCommand(args)
+	help := c.probe(name, append(strings.Fields(name), "--help")...).stdout
+	unknownFlag := func(word string) bool { return strings.HasPrefix(word, "--") && !strings.Contains(help, word) }
+	return strings.Contains(help, "Usage:\n  gitswarm "+name) && !slices.ContainsFunc(operands, unknownFlag)
+}
+
+func (c *realCluster) hasFeature(name string) bool {
+	switch name {
+	case "build":
+		_, err := os.Stat(c.Bin + "-builder")
+		return err == nil
+	case "volume was":
+		dir := filepath.Join(c.Hosts[0].Dir, "probe")
+		writeFile(dir+"/compose.yaml", `{services: {db: {image: db, volumes: ["new:/data"]}}, volumes: {new: {x-gitswarm: {was: old}}}}`)
+		r := c.probe(name, "validate", dir)
+		return r.exit == 0 && !strings.Contains(r.text(), "x-gitswarm")
+	}
+	return true
 }
 
 // containers asks the kernel for the main processes of the hosts' containers.

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 // recover verifies that a good commit and the suggested commands lead back to healthy. Beyond those,
@@ -31,6 +33,9 @@ func (w *world) recover() {
 	w.commit(nil)
 	if w.production() == "" {
 		w.run(invocation{args: strings.Fields(w.addSource())[1:]})
+	}
+	if w.git.listed && slices.ContainsFunc(w.status.Sources, func(s api.Source) bool { return s.Environment == "" && s.Problem != "" }) {
+		w.run(invocation{args: strings.Fields("source set SOURCE --environment production")}) // status cannot know which one is meant
 	}
 	if w.git.staging && len(w.status.Sources) == 1 {
 		w.run(invocation{args: strings.Fields("source add --env staging --yes")})

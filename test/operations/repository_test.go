@@ -14,6 +14,7 @@ import (
 //	tag     a version, "bad" (exits at once) or "moving"
 //	level   an environment variable that harmless commits change
 //	volume  NAME, STACK/NAME for another stack's volume, or /PATH for a host directory
+//	rival   another database has the volume
 //	was     the volume's previous name
 type service map[string]string
 
@@ -195,10 +196,11 @@ func (r *repository) repair(volumeExists func(string) bool) {
 		r.stacks[name] = stack{services: st.services}
 		for _, s := range st.services {
 			s.bump()
-			s.set([]string{"tag=1", "privileged-", "tagvar-", "mode-", "secret-", "was-"})
-			owner, volume, foreign := strings.Cut(s["volume"], "/")
-			if _, stays := r.stacks[owner]; foreign && !s.onHost() && (!stays || r.staging || !volumeExists(s["volume"])) {
-				s["volume"] = volume
+			s.set([]string{"tag=1", "privileged-", "tagvar-", "mode-", "secret-", "network-", "was-"})
+			owner, _, foreign := strings.Cut(s["volume"], "/")
+			_, stays := r.stacks[owner]
+			if s.has("rival") || foreign && !s.onHost() && (!stays || r.staging || !volumeExists(s["volume"])) {
+				s.set([]string{"volume=" + s["id"] + "-own", "rival-", "external-"})
 			}
 		}
 	}

@@ -28,6 +28,7 @@ type simulatedNode struct {
 	cluster   *simulatedCluster
 	name, dir string
 	booted    time.Time
+	agent     *nodeagent.Agent
 	stop      func()
 
 	mu      sync.Mutex
@@ -68,6 +69,7 @@ func (n *simulatedNode) start() {
 			}
 		},
 	})
+	n.agent = agent
 	var running sync.WaitGroup
 	running.Go(func() { must(agent.Run(ctx)) })
 	n.stop = func() { cancel(); running.Wait() }
@@ -94,12 +96,7 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 			k.secret = string(c.Files[file.Content])
 		}
 	}
-	dirs, err := n.MountVolumes(c)
-	for _, m := range c.Spec.Mounts {
-		if m.Kind == swarm.MountBind && err == nil {
-			dirs[m.Target], err = n.bind(m)
-		}
-	}
+	dirs, err := n.Mount(c, n.dir)
 	if err != nil {
 		return agenttest.Behaviour{Create: err}
 	}
@@ -114,14 +111,6 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 	defer n.mu.Unlock()
 	n.created[c.ID] = k
 	return agenttest.Behaviour{Exits: k.oneOff, After: 50 * time.Millisecond, Term: time.Second}
-}
-
-func (n *simulatedNode) bind(m swarm.Mount) (dir string, err error) {
-	if dir = n.dir + m.Source; m.CreateHost {
-		return dir, os.MkdirAll(dir, 0o755)
-	}
-	_, err = os.Stat(dir)
-	return dir, err
 }
 
 func (n *simulatedNode) Start(ctx context.Context, id swarm.TaskID) (int, error) {

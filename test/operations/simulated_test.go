@@ -2,6 +2,7 @@ package operations
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,13 +38,26 @@ import (
 	"github.com/gitswarm/gitswarm/manager/peers"
 	"github.com/gitswarm/gitswarm/manager/registry"
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/nodeagent"
 	"github.com/gitswarm/gitswarm/nodeagent/agenttest"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // TestSimulated runs sequences in virtual time, with the real CLI, manager and agents.
 func TestSimulated(t *testing.T) {
-	explore(t, simulate, 8, false)
+	explore(t, simulate, 12, false)
+}
+
+// TestFixedFaultsStayFixed replays scripts that once failed.
+func TestFixedFaultsStayFixed(t *testing.T) {
+	paths, _ := filepath.Glob("testdata/*.txt")
+	for _, path := range paths {
+		t.Run(filepath.Base(path), func(t *testing.T) {
+			if w := replay(t, simulate, readScript(path)); len(w.findings) > 0 {
+				t.Errorf("%s\n%s", w.findings[0].text, &w.log)
+			}
+		})
+	}
 }
 
 func simulate(t *testing.T, header string, play func(*world)) {
@@ -122,7 +137,7 @@ func (c *simulatedCluster) startManager() {
 	const node = "n1"
 	agents, control, log := agenttest.NewPipe(), agenttest.NewPipe(), logger("manager")
 	noPeer := func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
-	p, err := assemble.Manager(assemble.Config{
+	config := assemble.Config{
 		Store:    store.Config{Dir: filepath.Join(c.dir, "raft"), Node: node, Keyring: c.keyring, Address: node + ":2377"},
 		Peers:    peers.Config{Raft: agenttest.NewPipe(), DialRaft: noPeer, DialWire: noPeer},
 		BlobsDir: filepath.Join(c.dir, "blobs"),
@@ -135,7 +150,11 @@ func (c *simulatedCluster) startManager() {
 			Limits: compose.Limits{Folder: c.dir, InProcess: true},
 		},
 		Log: log,
-	})
+	}
+	p, err := assemble.Manager(config)
+	for errors.Is(err, syscall.EWOULDBLOCK) { // a git that another sequence is just starting has inherited the store's lock
+		p, err = assemble.Manager(config)
+	}
 	must(err)
 	view, changes := daemon.StoreView(p.Store)
 	server := api.New(api.Config{
@@ -222,10 +241,13 @@ func (c *simulatedCluster) dial(ctx context.Context) (net.Conn, error) {
 	return c.control.Load().Dial(ctx)
 }
 
-func (c *simulatedCluster) supports(name string) bool {
-	// These need a daemon's own state or certificates.
-	return !slices.Contains([]string{"up", "down", "leave", "doctor", "ca rotate", "volume was"}, name)
+// hasCommand leaves out what needs a daemon's own state or certificates.
+func (c *simulatedCluster) hasCommand(args []string) bool {
+	name, _ := splitCommand(args)
+	return !slices.Contains([]string{"", "up", "down", "leave", "doctor", "ca rotate"}, name)
 }
+
+func (c *simulatedCluster) hasFeature(name string) bool { return name != "volume was" }
 
 func (c *simulatedCluster) containers() (running []container) {
 	for _, n := range c.nodes {
@@ -249,6 +271,9 @@ func (c *simulatedCluster) node(name string) *simulatedNode {
 
 func (c *simulatedCluster) restartDaemon(name string, pause time.Duration) {
 	n := c.node(name)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	nodeagent.AnnounceRestart(ctx, n.agent)
 	if n.stop(); n == c.nodes[0] {
 		c.stopManager()
 	}

@@ -155,7 +155,7 @@ func (w *world) step(line string) {
 
 func (w *world) edit(words []string) {
 	switch {
-	case len(words) == 1 && words[0] == "revert":
+	case len(words) == 1 && words[0] == "revert" && len(w.previous.stacks) > 0:
 		listed := w.tree.listed
 		w.tree = w.previous.clone()
 		w.tree.listed = listed
@@ -179,6 +179,7 @@ func (w *world) commit(edit []string) {
 	w.pushed()
 	w.settle()
 	w.checkPlans(plans)
+	w.checkHeld()
 	if len(edit) == 2 && edit[0] == "bump" {
 		w.checkHarmlessCommit(stackOf(edit[1]))
 	}
@@ -278,6 +279,9 @@ func (w *world) settle() {
 		if time.Since(since) >= wait || time.Since(began) > 4*w.pace.busy {
 			break
 		}
+	}
+	if state == w.before.summary() {
+		state = ""
 	}
 	w.log.WriteString(state)
 	for _, p := range w.status.Problems {
