@@ -95,6 +95,7 @@ docs: ## the manual as a static site with search, in site/
 # Random tests use a fixed seed, so that only a change can break them; `make soak` varies it.
 # The linter runs vet, so go test need not.
 TEST := RAPID_SEED=$(or $(RAPID_SEED),1) scripts/test -count=1 -vet=off $(TESTFLAGS)
+OPERATIONS = go test -C test/operations -count=1 -vet=off -timeout 0 -first=$(or $(SEED),1) $(if $(SCRIPT),-script='$(abspath $(SCRIPT))' -transcript)
 # These two packages are mostly tested against the real kernel, with namespaces and containers.
 KERNEL := ./nodeagent/network ./nodeagent/runtime
 # The simulation, and the tests of the test tools themselves.
@@ -136,7 +137,7 @@ test-flaky: setup-data ## repeat the tests of make ci in random order next to bu
 .PHONY: nightly
 nightly: setup-data ## everything that make ci leaves out (needs root; several hours)
 	@scripts/stages --keep-going race test-differential-long test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
-		test-shares test-data test-sops test-builds test-workflows test-vm demo-preview chaos soak
+		test-shares test-data test-sops test-builds test-workflows test-vm demo-preview test-admission chaos soak
 
 .PHONY: compile-tests
 compile-tests: setup
@@ -269,7 +270,7 @@ test-docker: setup ## the Docker API against the docker CLI, Traefik 2 and 3, an
 
 .PHONY: race
 race: setup ## all unit tests under the race detector (needs gcc)
-	CGO_ENABLED=1 go test -race -timeout 30m $$(go list ./... | grep -v 'test/e2e\|test/demo\|test/chaos')
+	CGO_ENABLED=1 go test -race -timeout 30m $$(go list ./... | grep -v 'test/e2e\|test/demo\|test/chaos\|test/operations')
 
 .PHONY: soak
 soak: setup ## long loops of everything that can fail by chance (needs root; under 2 hours; SOAK_ONLY=PART runs one part of scripts/soak)
@@ -287,6 +288,19 @@ chaos: setup-data ## real clusters under random operations and faults (needs roo
 .PHONY: simulate
 simulate: ## simulate SEEDS clusters with faults in virtual time (default 10000)
 	@scripts/simulate $(SEEDS)
+
+.PHONY: test-operations
+test-operations: setup ## random sequences of commits and commands, SEEDS simulated ones and REAL=100 on real daemons (needs root; hours; SEED, BINARY, JOBS, SCRIPT)
+	@$(if $(filter 0,$(SEEDS))$(BINARY),:,$(OPERATIONS) -run TestSimulated -seeds $(SEEDS) -jobs $(or $(JOBS),$$(nproc)))
+	@$(if $(filter 0,$(REAL)),:,$(OPERATIONS) -run TestReal -seeds $(or $(REAL),100) -jobs $(or $(JOBS),4) -shrink 20 -binary '$(abspath $(BINARY))')
+
+.PHONY: test-operations-short
+test-operations-short: setup
+	@$(TEST) -timeout 20m ./test/operations
+
+.PHONY: test-admission
+test-admission: ## remove each check from admission in turn, and expect the simulated sequences to notice (about 10 minutes)
+	@scripts/mutate-admission
 
 .PHONY: fuzz
 fuzz: ## run every fuzz target for FUZZTIME (default 1m)
