@@ -62,7 +62,7 @@ func (r *renderer) admitAs(ctx context.Context, command store.Command, approval 
 
 // proposalOf returns what a command would change.
 func (r *renderer) proposalOf(ctx context.Context, command store.Command, approval consent) (*proposal, error) {
-	before, after, names, err := r.store.DryRun(command)
+	before, records, err := r.store.DryRun(command)
 	if err != nil {
 		return nil, err
 	}
@@ -70,17 +70,16 @@ func (r *renderer) proposalOf(ctx context.Context, command store.Command, approv
 	if command.Operate != nil {
 		operate = *command.Operate
 	}
-	for _, name := range names {
-		old, _ := before.Stack(name)
-		now, exists := after.Stack(name)
+	for _, now := range records {
+		old, _ := before.Stack(now.Name)
 		if now.Removing && !old.Removing && old.Accepted.Content != "" && old.Preview == nil {
 			p.removed = append(p.removed, old)
 		}
-		if !exists || now.Removing {
+		if now.Removing {
 			continue
 		}
 		next, changes := deployedBy(operate, old, now)
-		c, err := r.storedCandidate(ctx, name, old, next)
+		c, err := r.storedCandidate(ctx, now.Name, old, next)
 		if err != nil {
 			return nil, err
 		}

@@ -21,11 +21,20 @@ func (s *Store) Admit(ctx context.Context, c Command) error {
 	return err
 }
 
-// DryRun applies a command to a copy of the state. It returns the state before and after, and the
-// stacks that the command touched, or the error that proposing it now would return.
-func (s *Store) DryRun(c Command) (before, after *View, stacks []swarm.StackName, err error) {
+// DryRun applies a command to a copy of the state. It returns the current state and the records of the
+// stacks that the command touches as they would be, or the error that proposing it now would return.
+func (s *Store) DryRun(c Command) (now *View, records []swarm.StackRecord, err error) {
 	db := s.machine.db.Load().Snapshot()
-	before = newView(db)
-	touched, err := apply(db, before.Index()+1, c)
-	return before, newView(db), slices.Sorted(maps.Keys(touched.stacks)), err
+	now = newView(db)
+	txn := db.Txn(true)
+	put(txn, tableTasks, *newTasks()) // only the state machine may copy the tasks of a state
+	txn.Commit()
+	touched, err := apply(db, now.Index()+1, c)
+	after := newView(db)
+	for _, name := range slices.Sorted(maps.Keys(touched.stacks)) {
+		if record, exists := after.Stack(name); exists {
+			records = append(records, record)
+		}
+	}
+	return now, records, err
 }
