@@ -181,6 +181,9 @@ func (a *accepter) find(source swarm.Source, from *gitsync.Commit) (gitsync.Disc
 	if err == nil {
 		found, err = gitsync.Discover(from.Tree, search(a.store.View(), source))
 	}
+	if err != nil && lacksEnvironment(source, from.Tree) {
+		err = fmt.Errorf("%w; to remove the environment and its stacks, run `gitswarm source rm --env %s --purge`", err, source.Environment)
+	}
 	if err == nil && refusedForItsEnvironments(source, from) {
 		_, err = gitsync.Discover(from.Tree, gitsync.Search{Path: source.Path, Rule: source.Discovery})
 	}

@@ -87,3 +87,13 @@ func refusedForItsEnvironments(source swarm.Source, commit *gitsync.Commit) bool
 	return source.EnvironmentName() == "" && slices.Contains(source.Status.Refused, commit.Revision) &&
 		len(gitsync.Environments(commit.Tree, source.Path)) > 1
 }
+
+// lacksEnvironment reports whether a tree is readable but no longer defines the source's environment.
+func lacksEnvironment(source swarm.Source, tree *gitsync.Tree) bool {
+	defined := gitsync.Environments(tree, source.Path)
+	if source.Environment == "" || len(defined) > 0 {
+		return source.Environment != "" && !slices.Contains(defined, source.Environment)
+	}
+	_, err := gitsync.Discover(tree, gitsync.Search{Path: source.Path, Rule: source.Discovery})
+	return err == nil
+}
