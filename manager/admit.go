@@ -25,6 +25,8 @@ type proposal struct {
 	candidates []*candidate        // the stacks that it changes, by name
 	removed    []swarm.StackRecord // the stacks that it removes
 
+	removedContents []*swarm.Stack // of those stacks; nil for one that was never accepted
+
 	// These describe a proposal from files.
 	source   swarm.Source // zero if removals need no approval
 	revision swarm.Revision
@@ -92,6 +94,13 @@ func (*renderer) setAsideUnchanged(ctx context.Context, p *proposal) error {
 func (r *renderer) judge(ctx context.Context, p *proposal) error {
 	for _, c := range p.candidates {
 		c.removed = p.removed
+	}
+	for _, record := range p.removed {
+		stack, err := r.content(ctx, record.Accepted.Content)
+		if err != nil {
+			return err
+		}
+		p.removedContents = append(p.removedContents, stack)
 	}
 	for _, check := range checks() {
 		if err := check(r, ctx, p); err != nil {

@@ -39,7 +39,7 @@ func (c *candidate) proceeds() bool {
 // holdTogether makes all stacks that a proposal changes wait under one plan if any of them endangers
 // data or removes too much. One stack's part of a change may depend on another's, as when a database
 // moves. The removal of a whole stack holds only those that take something over from it.
-func (r *renderer) holdTogether(ctx context.Context, p *proposal) error {
+func (*renderer) holdTogether(_ context.Context, p *proposal) error {
 	if !p.source.Approved {
 		return nil
 	}
@@ -48,20 +48,12 @@ func (r *renderer) holdTogether(ctx context.Context, p *proposal) error {
 		return nil
 	}
 	all := slices.ContainsFunc(p.candidates, func(c *candidate) bool { return c.endangers && c.proceeds() })
-	var removed []*swarm.Stack
-	for _, record := range p.removed {
-		stack, err := r.content(ctx, record.Accepted.Content)
-		if err != nil {
-			return err
-		}
-		removed = append(removed, stack)
-	}
 	for _, c := range p.candidates {
 		switch {
 		case c.endangers && c.proceeds():
 			c.problem.Text = strings.ReplaceAll(c.problem.Text, approveCommand(c.problem.Plan), approveCommand(plan))
 			c.problem.Plan = plan
-		case c.problem == nil && c.touch == touchYes && c.head.Content != c.record.Accepted.Content && (all || slices.ContainsFunc(removed, c.takesOver)):
+		case c.problem == nil && c.touch == touchYes && c.head.Content != c.record.Accepted.Content && (all || slices.ContainsFunc(p.removedContents, c.takesOver)):
 			c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: fmt.Sprintf(
 				"the same change needs approval for stack %s; review that, then run %s", cause, approveCommand(plan))}
 		}

@@ -38,12 +38,53 @@ func (r *renderer) guardData(_ context.Context, p *proposal) error {
 		if slices.ContainsFunc(reasons, func(reason string) bool { return !strings.Contains(c.confirmed, reason) }) {
 			c.ask(strings.Join(reasons, "; "), "revert the change to keep using the data")
 		}
+		if reason, node := p.strandedDirectory(c); !strings.Contains(c.confirmed, reason) {
+			c.ask(reason, "add the constraint node.hostname == "+node)
+		}
 		if !c.stored && c.record.Accepted.Content == "" {
 			r.askIfRenamed(p.view, c)
 			c.askIfLocalRenamed(p.view)
 		}
 	}
 	return nil
+}
+
+// strandedDirectory says why a service that takes over a host directory from another stack may not find
+// its data, and names the node that has it. Within a stack, the scheduler follows the former service.
+func (p *proposal) strandedDirectory(c *candidate) (reason, node string) {
+	for _, w := range newWriters(c.before, c.stack) {
+		for _, mount := range w.service.DataDirectories() {
+			same := func(m swarm.Mount) bool { return m.Source == mount.Source }
+			for _, former := range p.formerWriters(c) {
+				tasks := p.view.Tasks(former.Stack)
+				at := slices.IndexFunc(tasks, func(t swarm.Task) bool { return t.Service == former.id() && !t.Status.Healthy.IsZero() })
+				if at < 0 || !slices.ContainsFunc(former.service.DataDirectories(), same) {
+					continue
+				}
+				if slices.ContainsFunc(p.view.Nodes(), func(n swarm.Node) bool { return n.ID != tasks[at].Node && w.service.Fits(&n) }) {
+					node = hostname(p.view, tasks[at].Node)
+					return fmt.Sprintf("%s may start on another node than %s, which has the data of %s in the host directory %s", w.service.Name, node, former.id(), mount.Source), node
+				}
+			}
+		}
+	}
+	return "", ""
+}
+
+// formerWriters returns the writers that a proposal removes from its other stacks.
+func (p *proposal) formerWriters(c *candidate) (former []writer) {
+	for _, other := range p.candidates {
+		if other != c && other.proceeds() {
+			former = append(former, slices.DeleteFunc(writersOf(other.before), func(w writer) bool {
+				_, stays := other.stack.Service(w.service.Name)
+				return stays
+			})...)
+		}
+	}
+	for _, stack := range p.removedContents {
+		former = append(former, writersOf(stack)...)
+	}
+	return former
 }
 
 // running returns the services whose data is in use. A paused rollout has some of two revisions.

@@ -3,6 +3,7 @@ package manager
 import (
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -178,6 +179,47 @@ func TestVariableReachesTheRevisionThatRuns(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestVariableReachesAStackThatGitNoLongerHas(t *testing.T) {
+	for name, files := range map[string]map[string]string{
+		"removal waits":  {"shop/compose.yaml": ""},
+		"rename refused": {"shop/compose.yaml": "", "store/compose.yaml": web("1", "    privileged: true\nx-gitswarm: {was: shop}\n")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := siteWithVariables(t)
+			s.pushAndSync(files)
+			before := s.record("shop").Problem
+			s.setVariable("PASSWORD", "second")
+			if r := s.runsWithPassword("second"); before != nil && (r.Problem == nil || r.Problem.Plan != before.Plan) {
+				t.Errorf("the problem %+v became %+v", before, r.Problem)
+			}
+		})
+	}
+}
+
+func TestHostDirectoryStaysWithARenamedService(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	s.join("n2", "n3")
+	service := func(name string) string {
+		return strings.Replace(web("1", "    volumes: [/srv/db:/data]\n"), "  web:", "  "+name+":", 1)
+	}
+	nodeOf := func(id swarm.ServiceID) swarm.NodeID {
+		tasks := s.config.Store.View().Tasks(id.Stack())
+		return tasks[slices.IndexFunc(tasks, func(t swarm.Task) bool { return t.Service == id })].Node
+	}
+	s.push(map[string]string{"shop/compose.yaml": service("db"), "data/compose.yaml": web("1", "")})
+	s.healthy("shop")
+	s.healthy("data")
+	home := nodeOf("shop/db")
+	s.pushAndSync(map[string]string{"shop/compose.yaml": service("postgres")})
+	if s.healthy("shop"); nodeOf("shop/postgres") != home {
+		t.Errorf("the service left its directory on %s for %s", home, nodeOf("shop/postgres"))
+	}
+
+	s.push(map[string]string{"shop/compose.yaml": web("1", ""), "data/compose.yaml": service("postgres")})
+	s.asks("data", "which has the data of shop/postgres in the host directory /srv/db")
 }
 
 func TestFailedCommitIsRetriedForAVariableThatOnlyItUses(t *testing.T) {

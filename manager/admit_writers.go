@@ -84,11 +84,13 @@ func (r *renderer) guardWriters(ctx context.Context, p *proposal) error {
 }
 
 func (c *candidate) checkWriter(w, other writer) {
-	if !c.proceeds() || other.Stack == w.Stack || other.Stack == c.stack.Was || !w.SameApplication(other.Writer) {
+	if !c.proceeds() || other.Stack == w.Stack || other.Stack == c.stack.Was {
 		return
 	}
 	for _, mount := range w.Shared(other.Writer) {
-		if mount.Kind != swarm.MountVolume { // whether two host directories are one depends on the nodes
+		derived := (isBuilt(*w.service) || isBuilt(*other.service)) && slices.Contains(other.service.DataPaths(), mount.Target)
+		// Whether two host directories are one depends on the nodes, which check that themselves.
+		if mount.Kind != swarm.MountVolume || !derived && !w.SameApplication(other.Writer) {
 			continue
 		}
 		volume := swarm.NewVolumeID(w.Stack, mount.Source).Shown()

@@ -106,7 +106,7 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 	if err != nil {
 		return a.recordProblem(ctx, source, err.Error())
 	}
-	running, err := a.updateRunning(ctx, source) // new variables, for stacks that run an earlier commit
+	running, err := a.updateRunning(ctx, source, found.Stacks) // new variables, for stacks that run an earlier commit
 	if err != nil {
 		return fmt.Errorf("deploy the variables of %s: %w", source.ID, err)
 	}

@@ -19,18 +19,22 @@ import (
 // updateRunning deploys changed variables to the stacks of a source that do not run their newest
 // commit. The result has an entry for each stack whose running revision uses the change: the reason
 // why it did not get it, or "".
-func (a *accepter) updateRunning(ctx context.Context, source swarm.Source) (map[swarm.StackName]string, error) {
+func (a *accepter) updateRunning(ctx context.Context, source swarm.Source, found []gitsync.Found) (map[swarm.StackName]string, error) {
 	results := make(map[swarm.StackName]string)
 	view := a.store.View()
 	for record := range view.EachStack() {
-		if record.Source != source.ID || !record.VariablesPending || !runsEarlierCommit(*record) {
+		if record.Source != source.ID || !record.VariablesPending {
 			continue
 		}
-		if revisions.Base(*record).Variables == view.Variables(source.ID, record.Name, false) {
+		absent := !slices.ContainsFunc(found, func(f gitsync.Found) bool { return f.Name == record.Name }) // its removal or rename waits
+		if !runsEarlierCommit(*record, absent) {
+			continue
+		}
+		if !absent && revisions.Base(*record).Variables == view.Variables(source.ID, record.Name, false) {
 			results[record.Name] = ""
 			continue
 		}
-		used, err := a.deployVariables(ctx, view, source, *record)
+		used, err := a.deployVariables(ctx, view, source, *record, absent)
 		switch {
 		case ctx.Err() != nil, errors.Is(err, store.ErrStale), errors.Is(err, store.ErrNotLeader):
 			return nil, err
@@ -45,15 +49,15 @@ func (a *accepter) updateRunning(ctx context.Context, source swarm.Source) (map[
 
 // runsEarlierCommit reports whether all of a stack's containers are from one commit before its newest.
 // They are from two in a paused rollout, and after only some rollback groups were rolled back.
-func runsEarlierCommit(record swarm.StackRecord) bool {
+func runsEarlierCommit(record swarm.StackRecord, absent bool) bool {
 	base := revisions.Base(record)
 	mixed := record.Rollout.Phase == swarm.PhasePaused || record.Rollout.Groups != nil
-	return base.Content != "" && base.Revision != record.Head.Revision && !mixed && record.Applied == nil && !record.Removing
+	return base.Content != "" && (absent || base.Revision != record.Head.Revision) && !mixed && record.Applied == nil && !record.Removing
 }
 
 // deployVariables renders the commit that a stack runs with its stored variables, and admits the
 // result. It reports whether they make a difference.
-func (a *accepter) deployVariables(ctx context.Context, view *store.View, source swarm.Source, record swarm.StackRecord) (used bool, err error) {
+func (a *accepter) deployVariables(ctx context.Context, view *store.View, source swarm.Source, record swarm.StackRecord, absent bool) (used bool, err error) {
 	base := revisions.Base(record)
 	from, err := a.earlierCommit(ctx, source, base.Revision)
 	if err != nil {
@@ -92,16 +96,23 @@ func (a *accepter) deployVariables(ctx context.Context, view *store.View, source
 		return false, errors.New(c.problem.Text)
 	case c.head.Unbuilt:
 		return false, errors.New("they change an image, which is built only for the newest commit")
-	case c.head.Content == base.Content:
+	case c.head.Content == base.Content && !absent:
 		return false, nil
 	}
 	next := swarm.Rendered{
 		Revision: base.Revision, Content: c.head.Content, Variables: c.head.Variables,
 		Author: c.variables.By, Subject: c.variables.Summary, Committed: c.variables.At,
 	}
-	updates := revisions.Instead(record, next, record.Accepted)
-	updates[0].Rescale = c.rescaled()
-	return true, a.write(ctx, p, store.Command{AcceptStacks: &store.AcceptStacks{Stacks: updates}})
+	accept := &store.AcceptStacks{Stacks: revisions.Instead(record, next, record.Accepted)}
+	accept.Stacks[0].Rescale = c.rescaled()
+	if absent { // no commit follows that would mark the variables as rendered, so this speaks for the source
+		accept.Source, accept.Status, accept.Stacks[0].Released = source.ID, source.Status, true
+		accept.Stacks[1].Head.Variables = next.Variables
+		if accept.Stacks[1].Problem == nil {
+			accept.Stacks = accept.Stacks[:1]
+		}
+	}
+	return true, a.write(ctx, p, store.Command{AcceptStacks: accept})
 }
 
 // earlierCommit returns a commit of a source, and fetches it if it is no longer cached.

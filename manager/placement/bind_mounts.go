@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -12,17 +13,34 @@ import (
 // preferBindMountNode makes a replica with writable bind mounts prefer the node where it last ran.
 // Unlike a volume, a bind mount does not pin the replica, because the directory may be a network
 // share that all nodes mount. Another node checks that before it starts the task, see dataNode.
-func preferBindMountNode(w *scheduler.Wanted, tasks []swarm.Task, service swarm.Service) {
+func preferBindMountNode(w *scheduler.Wanted, stackView reconciler.View, service swarm.Service) {
 	if !service.WritesFolders() && len(service.DataDirectories()) == 0 {
 		return
 	}
+	tasks := stackView.Tasks
 	same := func(t *swarm.Task) bool { return t.Service == w.Service && t.Slot == w.Slot }
-	w.Home = lastRunNode(tasks, same)
+	w.Home = homeNode(stackView, service, w.Slot)
 	for i := range tasks {
 		if t := &tasks[i]; same(t) && t.Node == w.Home && holds(t) {
 			w.Earlier = append(w.Earlier, t.ID)
 		}
 	}
+}
+
+// homeNode returns the node where a replica last ran. One that has never run takes the node of the
+// service that wrote its data directory, which it may be the new name of.
+func homeNode(stackView reconciler.View, service swarm.Service, slot int) swarm.NodeID {
+	own := lastRunNode(stackView.Tasks, func(t *swarm.Task) bool { return t.Service.Name() == service.Name && t.Slot == slot })
+	directories := service.DataDirectories()
+	if own != "" || len(directories) == 0 {
+		return own
+	}
+	return lastRunNode(stackView.Tasks, func(t *swarm.Task) bool {
+		former, _ := ServiceOf(stackView, *t)
+		return slices.ContainsFunc(former.DataDirectories(), func(m swarm.Mount) bool {
+			return slices.ContainsFunc(directories, func(own swarm.Mount) bool { return own.Source == m.Source })
+		})
+	})
 }
 
 // dataNode returns the value of Task.DataNode for a new task. It is empty if the replica is meant to
@@ -32,7 +50,7 @@ func dataNode(view *store.View, stackView reconciler.View, task swarm.Task) swar
 	if len(service.DataDirectories()) == 0 {
 		return ""
 	}
-	home, known := view.Node(lastRunNode(stackView.Tasks, func(t *swarm.Task) bool { return t.Replica() == task.Replica() }))
+	home, known := view.Node(homeNode(stackView, service, task.Slot))
 	if !known || home.Availability == swarm.NodeDrained || !service.Fits(&home) {
 		return ""
 	}

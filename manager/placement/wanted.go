@@ -56,7 +56,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 	colocateWithOwner(&w, stackView, service, task)
 	if !service.Mode.PerNode() {
 		w.Volumes = append(w.Volumes, inheritedVolumes(view, stackView, service, task)...)
-		preferBindMountNode(&w, stackView.Tasks, service)
+		preferBindMountNode(&w, stackView, service)
 		withVolumeGroup(&w, view, stackView, service)
 		nearSharedPaths(&w, stackView, service)
 	}
