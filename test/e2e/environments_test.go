@@ -36,4 +36,18 @@ volumes: {data: {}}
 	w.run(0, promote...)
 	expect(t, "ps", w.run(0, "ps", "--env", "production", "-o", "json"), "app:v2@sha256:")
 	expect(t, "second promotion", w.run(0, promote...), "nothing to promote")
+
+	w.run(0, "source", "rm", "--env", "staging")
+	expect(t, "status", w.run(0, "status", "shop-staging"), "detached")
+	for _, verb := range []string{"resume", "retry"} {
+		expect(t, verb, w.run(1, verb, "shop-staging"), "its source was removed")
+	}
+	expect(t, "env set", w.run(6, "env", "set", "shop-staging", "PASSWORD=new", "--wait"), "not deployed")
+	w.run(0, "source", "add", "--env", "staging", "--yes", "--wait")
+	expect(t, "env ls", w.run(0, "env", "ls", "-o", "json"), `"deployed": true`)
+	expect(t, "purge", w.run(1, "source", "rm", "--env", "staging", "--purge"), "shop-staging/data")
+	w.run(0, "source", "rm", "--env", "staging", "--purge", "--yes")
+	if left := w.run(0, "status") + w.run(0, "env", "ls"); strings.Contains(left, "shop-staging") {
+		t.Errorf("staging is left:\n%s", left)
+	}
 }
