@@ -26,13 +26,17 @@ func WritePlan(a *cli.App, plan api.Plan) {
 		subject += ", merged into " + cli.ShortRevision(plan.Against) + ","
 	}
 	subject += inEnvironment(plan.Environment)
-	blocked := 0
+	blocked, unapproved := 0, 0
 	for _, stack := range plan.Stacks {
-		if stack.Problem != nil {
+		if p := stack.Problem; p != nil && p.Kind == string(swarm.ProblemApproval) {
+			unapproved++
+		} else if p != nil {
 			blocked++
 		}
 	}
 	switch {
+	case blocked == 0 && unapproved > 0:
+		fmt.Fprintf(a.Stdout, "%s makes %s, and needs approval for %s\n", subject, cli.Plural(plan.Changes, "change"), cli.Plural(unapproved, "stack"))
 	case blocked > 0:
 		fmt.Fprintf(a.Stdout, "%s makes %s; %s cannot be rolled out now\n", subject, cli.Plural(plan.Changes, "change"), cli.Plural(blocked, "stack"))
 	case plan.Changes == 0:

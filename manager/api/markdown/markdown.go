@@ -46,7 +46,7 @@ func Plan(plan control.Plan) string {
 }
 
 func summary(plan control.Plan) string {
-	subject, changed, blocked := "This directory", 0, 0
+	subject, changed, blocked, unapproved := "This directory", 0, 0, 0
 	if plan.Revision != "" {
 		subject = inlineCode(swarm.Revision(plan.Revision).Short())
 	}
@@ -60,7 +60,9 @@ func summary(plan control.Plan) string {
 		if len(stack.Steps) > 0 {
 			changed++
 		}
-		if stack.Problem != nil {
+		if needsApproval(stack) {
+			unapproved++
+		} else if stack.Problem != nil {
 			blocked++
 		}
 	}
@@ -72,7 +74,14 @@ func summary(plan control.Plan) string {
 	if blocked > 0 {
 		text += fmt.Sprintf(" **%s cannot be rolled out.**", pluralize(blocked, "stack"))
 	}
+	if unapproved > 0 {
+		text += fmt.Sprintf(" **It needs approval for %s.**", pluralize(unapproved, "stack"))
+	}
 	return text + "\n"
+}
+
+func needsApproval(stack control.PlannedStack) bool {
+	return stack.Problem != nil && stack.Problem.Kind == string(swarm.ProblemApproval)
 }
 
 func conflicts(all []status.Finding) string {
@@ -111,7 +120,11 @@ func section(stack control.PlannedStack) string {
 		if !stack.Problem.InFindings() {
 			reasons = append([]string{stack.Problem.Kind + ": " + stack.Problem.Text}, reasons...)
 		}
-		text += "This stack cannot be rolled out:\n\n" + codeBlock("", reasons) + "\n"
+		heading := "This stack cannot be rolled out"
+		if needsApproval(stack) {
+			heading = "This stack will wait for approval"
+		}
+		text += heading + ":\n\n" + codeBlock("", reasons) + "\n"
 	}
 	if len(stack.Findings) > 0 {
 		text += codeBlock("", findings(stack.Findings)) + "\n"
