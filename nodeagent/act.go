@@ -238,7 +238,7 @@ func (w *worker) create(ctx context.Context) error {
 		return err
 	}
 
-	if err := w.agent.checkVolumes(c.Service, c.Spec.Mounts); err != nil {
+	if err := w.agent.checkVolumes(c.ID.VolumeStack(c.Service), c.Spec.Mounts); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(c.Spec.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume }) {

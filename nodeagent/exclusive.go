@@ -71,7 +71,7 @@ func (w *worker) conflictsWith(task swarm.AssignedTask, spec *swarm.TaskSpec) bo
 	if w.spec == nil { // the container's spec is unknown, so assume conflicts only within its service
 		return sameService && (w.task.Slot == task.Slot || w.want == nil)
 	}
-	starting, running := swarm.Writer{Stack: task.Service.Stack(), Spec: spec}, swarm.Writer{Stack: w.task.Service.Stack(), Spec: w.spec}
+	starting, running := writerOf(task, spec), writerOf(w.task, w.spec)
 	if len(starting.Shared(running)) == 0 {
 		return false
 	}
@@ -80,4 +80,8 @@ func (w *worker) conflictsWith(task swarm.AssignedTask, spec *swarm.TaskSpec) bo
 	}
 	_, sameDatabase := starting.Conflict(running, task.DataPaths)
 	return w.task.Exclusive && (sameDatabase && !w.task.Job || w.want == nil || w.want.Desired == swarm.DesiredRemove)
+}
+
+func writerOf(task swarm.AssignedTask, spec *swarm.TaskSpec) swarm.Writer {
+	return swarm.Writer{Stack: task.Service.Stack(), Spec: new(spec.WithVolumeIDs(task.ID.VolumeStack(task.Service)))}
 }

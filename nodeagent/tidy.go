@@ -110,7 +110,7 @@ func (a *Agent) volumesInUse() map[swarm.VolumeID]bool {
 		if w.spec != nil && w.seen.Traces && !ended { // one that ended keeps its log alone
 			for _, mount := range w.spec.Mounts {
 				if mount.Kind == swarm.MountVolume {
-					used[swarm.NewVolumeID(w.task.Service.Stack(), mount.Source)] = true
+					used[swarm.NewVolumeID(w.id.VolumeStack(w.task.Service), mount.Source)] = true
 				}
 			}
 		}

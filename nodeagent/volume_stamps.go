@@ -134,12 +134,12 @@ func (a *Agent) inspectVolume(id swarm.VolumeID) (want swarm.AssignedVolume, dis
 // checkVolumes returns an error if a container's volumes are missing or hold different data than
 // the cluster expects. The node checks this itself because the managers may not have noticed the
 // problem yet, or may be unreachable after a reboot.
-func (a *Agent) checkVolumes(service swarm.ServiceID, mounts []swarm.Mount) error {
+func (a *Agent) checkVolumes(stack swarm.StackName, mounts []swarm.Mount) error {
 	for _, mount := range mounts {
 		if mount.Kind != swarm.MountVolume || mount.Source == "" {
 			continue
 		}
-		if err := a.checkVolume(swarm.NewVolumeID(service.Stack(), mount.Source)); err != nil {
+		if err := a.checkVolume(swarm.NewVolumeID(stack, mount.Source)); err != nil {
 			return err
 		}
 	}

@@ -212,7 +212,7 @@ func (a *Agent) readersOf(volumes []swarm.VolumeID) map[swarm.TaskID]bool {
 	for _, w := range a.everyone() {
 		w.mu.Lock()
 		readers[w.id] = w.spec != nil && !slices.ContainsFunc(w.spec.Mounts, func(m swarm.Mount) bool {
-			return m.Kind == swarm.MountVolume && !m.ReadOnly && slices.Contains(volumes, swarm.NewVolumeID(w.task.Service.Stack(), m.Source))
+			return m.Kind == swarm.MountVolume && !m.ReadOnly && slices.Contains(volumes, swarm.NewVolumeID(w.id.VolumeStack(w.task.Service), m.Source))
 		})
 		w.mu.Unlock()
 	}

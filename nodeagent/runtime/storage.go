@@ -45,7 +45,7 @@ func (r *Runtime) prepareMounts(ctx context.Context, b *blueprint, im *image) ([
 		case swarm.MountVolume:
 			source, err = r.volumeFor(ctx, b, im, m, i)
 			if m.Source != "" {
-				volumes = append(volumes, string(swarm.NewVolumeID(b.Service.Stack(), m.Source)))
+				volumes = append(volumes, string(swarm.NewVolumeID(b.ID.VolumeStack(b.Service), m.Source)))
 			}
 		case swarm.MountBind:
 			if missingTimeZone(m) {

@@ -196,7 +196,7 @@ func (v *volumeStore) volumeFor(ctx context.Context, b *blueprint, im *image, m 
 	path := filepath.Join(v.dir(b.id), "volumes", strconv.Itoa(index), dataDir)
 	var err error
 	if m.Source != "" {
-		path, err = v.CreateVolume(swarm.NewVolumeID(b.Service.Stack(), m.Source))
+		path, err = v.CreateVolume(swarm.NewVolumeID(b.ID.VolumeStack(b.Service), m.Source))
 	} else if err = os.MkdirAll(path, 0o755); err != nil {
 		err = environmentError("create volume: %w", err)
 	}
