@@ -10,6 +10,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
 	"github.com/gitswarm/gitswarm/internal/yamlnode"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // outline is what a YAML file is, seen from outside.
@@ -17,6 +18,7 @@ type outline struct {
 	compose bool     // it has services that are containers
 	parts   []string // files that it includes, extends or is merged with, as it writes them
 	further []string // those that it is merged with, by x-gitswarm.files
+	was     string   // x-gitswarm.was
 }
 
 var (
@@ -51,6 +53,9 @@ func readOutline(data []byte) (o outline) {
 	if files := yamlnode.Lookup(yamlnode.Lookup(document, "x-gitswarm"), "files"); files != nil {
 		o.further = includedNames(*files)
 		o.parts = append(o.parts, o.further...)
+	}
+	if was := yamlnode.Lookup(yamlnode.Lookup(document, "x-gitswarm"), "was"); was != nil && validName.MatchString(was.Value) {
+		o.was = was.Value
 	}
 	services := yamlnode.Lookup(document, "services")
 	if services == nil || services.Kind != yaml.MappingNode {
@@ -97,6 +102,17 @@ func (t *Tree) outline(file string) (outline, error) {
 	o := readOutline(data)
 	cachePut(facts, facts.outlines, entry.hash, o)
 	return o, nil
+}
+
+// FormerName returns a stack's x-gitswarm.was without loading the stack, or "" if its files do not
+// have that key as a literal.
+func (t *Tree) FormerName(f Found) (was swarm.StackName) {
+	for _, file := range f.Files {
+		if o, err := t.outline(file); err == nil && o.was != "" { // loading reports the error
+			was = swarm.StackName(o.was)
+		}
+	}
+	return was
 }
 
 // within are the parts of a file as paths of the tree.

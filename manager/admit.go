@@ -56,6 +56,7 @@ func checks() []check {
 		// Resolve and policy.
 		each((*renderer).resolve),
 		each((*renderer).checkPolicy),
+		(*renderer).resolveVolumes,
 		each((*renderer).storeContent),
 		each((*renderer).checkHolds),
 		(*renderer).setAsideUnchanged,

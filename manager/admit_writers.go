@@ -84,7 +84,7 @@ func (r *renderer) guardWriters(ctx context.Context, p *proposal) error {
 }
 
 func (c *candidate) checkWriter(w, other writer) {
-	if !c.proceeds() || other.Stack == w.Stack || other.Stack == c.stack.Was {
+	if !c.proceeds() || other.Stack == w.Stack || other.Stack == c.stack.Was || other.Stack == c.formerName() {
 		return
 	}
 	for _, mount := range w.Shared(other.Writer) {

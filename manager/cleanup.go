@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/cluster"
@@ -136,6 +138,9 @@ func contentsOf(record swarm.StackRecord) []swarm.Digest {
 	contents := []swarm.Digest{record.Head.Content, record.Accepted.Content, record.Healthy.Content, record.Rollout.From.Content, record.Rollout.To.Content}
 	if record.Reread != nil {
 		contents = append(contents, record.Reread.Head.Content)
+	}
+	if record.Transfer != nil {
+		contents = slices.AppendSeq(contents, maps.Values(record.Transfer.Revisions))
 	}
 	for _, ended := range record.History {
 		contents = append(contents, ended.To.Content)

@@ -56,6 +56,9 @@ type candidate struct {
 	problem  *swarm.Problem
 	all      contents // of the stacks beside it, and of itself
 
+	former   swarm.StackName // the stack that a new one continues
+	transfer *swarm.Transfer // what it takes over; nil if nothing
+
 	variables  variables.Set // the stored ones that it is rendered with
 	planned    bool          // it is rendered for a plan
 	unmerged   bool          // the plan's files are not those of the source's branch
@@ -132,6 +135,9 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		candidate.origin.Source, candidate.built = source.ID, buildsDone(view, record)
 		candidate.touch, candidate.adopted = touch, record.Source != source.ID
 		c.candidates = append(c.candidates, candidate)
+	}
+	if err := a.findFormerNames(ctx, view, c.candidates, c.cache, true); err != nil {
+		return nil, err
 	}
 	if err := a.render(ctx, a.decryptingTree(ctx, source.Environment, from.Tree), c.candidates); err != nil {
 		return nil, err
@@ -243,7 +249,7 @@ func loadProblem(refused *compose.Error) swarm.ProblemKind {
 }
 
 func (c *candidate) refuse(kind swarm.ProblemKind, text string, findings ...swarm.Finding) {
-	c.problem = &swarm.Problem{Kind: kind, Text: text, Refuse: findings}
+	c.problem = &swarm.Problem{Kind: kind, Text: text, Refuse: findings, Volumes: declaredVolumes(c.stack)}
 	c.redact()
 	c.stack, c.head.Content, c.head.Unbuilt = nil, "", false
 }
@@ -289,6 +295,9 @@ func (c *candidate) acceptance(now time.Time) (store.AcceptStack, bool) {
 		if old := c.record.Problem; old != nil && old.Kind == c.problem.Kind {
 			c.problem.Since = old.Since
 		}
+	}
+	if c.stack != nil {
+		accept.Transfer = c.transfer
 	}
 	if c.stack != nil && !c.head.Unbuilt {
 		accept.Was = c.stack.Was

@@ -144,9 +144,15 @@ func (m *Manager) LocalCluster(ctx context.Context) (control.LocalCluster, error
 	for _, keyspace := range view.Keyspaces() {
 		keys += keyspace.KeyCount()
 	}
+	renamed := 0 // the next cluster would not find their files
+	for _, name := range view.VolumeNames() {
+		if name.Name != name.ID {
+			renamed += len(view.CopiesOf(name.ID))
+		}
+	}
 	for kind, n := range map[string]int{
 		"secrets": len(view.Secrets()), "encryption keys": len(view.AgeKeys()), "backup targets": len(view.BackupTargets()),
-		"key-value data": keys,
+		"key-value data": keys, "the names of renamed volumes": renamed,
 	} {
 		if n > 0 {
 			local.Stored = append(local.Stored, kind)

@@ -27,7 +27,7 @@ func (r *renderer) contentsWith(ctx context.Context, candidates []*candidate) co
 			content := claims.Claimant{Next: c.accepted, Now: c.accepted}
 			if loaded := &c.loaded.Stack; loaded.Name != "" { // includes a candidate that has since been put on hold
 				content.Next = loaded
-				listed[loaded.Was] = true
+				listed[loaded.Was], listed[c.former] = true, true
 			}
 			listed[c.found.Name] = true
 			all = append(all, content)

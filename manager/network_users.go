@@ -173,7 +173,7 @@ func (c *candidate) keepNeededNetworks(needed neededNetworks) error {
 	if c.stack == nil || c.stack == c.before || c.preview {
 		return nil
 	}
-	if was := c.stack.Was; was != "" && c.record.Accepted.Content == "" {
+	if was := c.formerName(); was != "" {
 		why, err := needed.blockReason(was, nil)
 		if why != "" {
 			c.refuse(swarm.ProblemLoad, fmt.Sprintf("stack %s cannot be renamed: %s, or keep the name", was, why))

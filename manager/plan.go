@@ -176,6 +176,9 @@ func (p *planner) candidates(ctx context.Context, commit *gitsync.Commit, found 
 	if p.request.Foreign {
 		tree = pullrequests.UntrustedTree{Tree: commitfiles.Of(commit.Tree)}
 	}
+	if err := p.findFormerNames(ctx, p.view, candidates, cache, p.dryRun); err != nil {
+		return nil, err
+	}
 	if err := p.render(ctx, tree, candidates); err != nil {
 		return nil, err
 	}
@@ -266,7 +269,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 		f.File, f.Line = c.place(f.Service, "x-gitswarm")
 		plan.Findings = append(slices.Clip(plan.Findings), f)
 	}
-	stackView, found, err := p.viewStack(ctx, p.view, c.found.Name)
+	stackView, found, err := p.viewBefore(ctx, c)
 	if err != nil {
 		plan.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: err.Error()}
 		return plan
@@ -294,7 +297,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	if len(plan.Plan.Steps) > 0 {
 		plan.Ports = c.plannedPorts()
 	}
-	plan.Plan.Steps = append(c.buildSteps(p.view), plan.Plan.Steps...)
+	plan.Plan.Steps = slices.Concat(c.buildSteps(p.view), c.transferSteps(p.view), plan.Plan.Steps)
 	if stackView.Record.IsStopped() && len(plan.Plan.Steps) > 0 {
 		plan.Interrupted = nil
 		f := swarm.Finding{Rule: "services", Class: swarm.Warned, Text: "the stack is stopped: changes wait for `gitswarm start " + string(plan.Name) + "`"}
@@ -310,7 +313,8 @@ func (p *planner) removals(ctx context.Context, found []gitsync.Found, change *p
 	var plans []control.StackPlan
 	for _, record := range p.view.Stacks() {
 		there := slices.ContainsFunc(found, func(f gitsync.Found) bool { return f.Name == record.Name })
-		if there || record.Source != p.source.ID || record.Removing || record.Applied != nil {
+		renamed := slices.ContainsFunc(change.candidates, func(c *candidate) bool { return c.former == record.Name })
+		if there || renamed || record.Source != p.source.ID || record.Removing || record.Applied != nil {
 			continue
 		}
 		stackView, _, err := p.viewStack(ctx, p.view, record.Name)

@@ -3,7 +3,6 @@ package manager
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -153,9 +152,7 @@ func ownsVolumes(view *store.View, name swarm.StackName, stack *swarm.Stack) boo
 	if stack != nil && slices.ContainsFunc(stack.Volumes, func(v swarm.Volume) bool { return !v.External }) {
 		return true
 	}
-	return slices.ContainsFunc(view.Volumes(), func(v swarm.KeptVolume) bool {
-		return strings.HasPrefix(string(v.ID), string(name)+"/") && v.Orphan.IsZero() && v.Dropped.IsZero() && !v.Moved()
-	})
+	return slices.ContainsFunc(view.VolumesOwnedBy(name), func(v swarm.KeptVolume) bool { return v.Orphan.IsZero() && v.Current() })
 }
 
 func (r *renderer) countServices(ctx context.Context, view *store.View, source swarm.SourceID) (n int, err error) {

@@ -1,10 +1,17 @@
 package manager
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -13,7 +20,7 @@ import (
 // be deleted.
 func (r *renderer) askIfRenamed(view *store.View, c *candidate) {
 	for _, volume := range c.stack.Volumes {
-		if volume.External {
+		if volume.External || volume.ID != "" || volume.Was != "" {
 			continue
 		}
 		orphan, node := r.findOrphanedVolume(view, c, volume.Name)
@@ -22,7 +29,7 @@ func (r *renderer) askIfRenamed(view *store.View, c *candidate) {
 		}
 		was := swarm.ServiceID(orphan).Stack()
 		c.ask(fmt.Sprintf("this new stack would start with an empty volume %s, while removed stack %s leaves data in volume %s on %s", volume.Name, was, orphan, node),
-			fmt.Sprintf("if this is a rename, add `name: %s` to the Compose file to keep the name and the data", was))
+			fmt.Sprintf("if this is a rename, add `x-gitswarm: {was: %s}` to the Compose file to keep the data, or `name: %[1]s` to keep the name too", was))
 		return
 	}
 }
@@ -34,8 +41,8 @@ func (c *candidate) askIfLocalRenamed(view *store.View) {
 		return
 	}
 	for _, volume := range view.Volumes() {
-		local, _ := view.Stack(swarm.ServiceID(volume.ID).Stack())
-		if local.Applied.Local() && local.Name != c.found.Name && local.Path == c.found.Dir {
+		local, _ := view.Stack(view.VolumeOwner(volume.ID))
+		if local.Applied.Local() && local.Name != c.found.Name && local.Path == c.found.Dir && !ownership.Owns(c.stack, volume.ID) {
 			c.ask(fmt.Sprintf("this stack would not use the volumes of %s, which `gitswarm up` started", local.Name),
 				fmt.Sprintf("to keep the data, add `name: %s` to the Compose file", local.Name))
 			return
@@ -47,27 +54,174 @@ func (c *candidate) askIfLocalRenamed(view *store.View) {
 // earlier commit. It returns the volume and its node.
 func (r *renderer) findOrphanedVolume(view *store.View, c *candidate, name string) (swarm.VolumeID, string) {
 	for _, volume := range view.Volumes() {
-		stack := swarm.ServiceID(volume.ID).Stack()
+		known, stack := view.VolumeName(volume.ID), view.VolumeOwner(volume.ID)
 		removed := !volume.Orphan.IsZero() || slices.ContainsFunc(c.removed, func(s swarm.StackRecord) bool { return s.Name == stack })
-		if !removed || stack == c.found.Name || volume.ID != swarm.NewVolumeID(stack, name) || !volume.Dropped.IsZero() || volume.Moved() || volume.Asked {
+		if !removed || stack == c.found.Name || known != swarm.NewVolumeID(stack, name) || ownership.Owns(c.stack, volume.ID) || !volume.Dropped.IsZero() || volume.Moved() || volume.Asked {
 			continue
 		}
 		if node := r.holdsData(view, volume.ID, false); node != "" {
-			return volume.ID, node
+			return known, node
 		}
 	}
 	return "", ""
 }
 
-// refuseRenameOverKeys rejects a rename that would replace keys that are kept or were imported under
-// the new name, and reports whether it did.
-func (c *candidate) refuseRenameOverKeys(view *store.View) bool {
-	was, name := c.stack.Was, c.found.Name
-	_, exists := view.Stack(was)
-	if !exists || c.record.Accepted.Content != "" || view.Keyspace(was).Index == 0 || view.Keyspace(name).KeyCount() == 0 {
-		return false
+// findFormerNames notes which stack each new one continues. That must be known before it is loaded,
+// because it is loaded with that stack's variables. If the cache has all stacks of the source, a
+// stack that disappears while its former name comes back counts too: its rename was reverted.
+func (r *renderer) findFormerNames(ctx context.Context, view *store.View, candidates []*candidate, cache *sourceCache, complete bool) error {
+	for _, c := range candidates {
+		if c.record.Accepted.Content != "" || c.problem != nil {
+			continue
+		}
+		if c.former = c.origin.Commit.Tree.FormerName(c.found); c.former == "" && complete {
+			for _, record := range removedStacks(view, c.origin.Source, cache) {
+				stack, err := r.content(ctx, record.Accepted.Content)
+				if err != nil {
+					return err
+				}
+				if stack != nil && stack.Was == c.found.Name {
+					c.former = record.Name
+				}
+			}
+		}
+		former, _ := view.Stack(c.former)
+		var err error
+		if c.accepted, err = r.content(ctx, former.Accepted.Content); err != nil { // says which variables were reviewed
+			return err
+		}
 	}
-	c.refuse(swarm.ProblemLoad, fmt.Sprintf("the keys of stack %s would replace those that are stored for %s; "+
-		"save them with `gitswarm kv export %[2]s`, delete them with `gitswarm kv rm %[2]s --all`, and push again", was, name))
-	return true
+	return nil
+}
+
+// formerName returns the stack that a new one continues, or "".
+func (c *candidate) formerName() swarm.StackName {
+	switch {
+	case c.record.Accepted.Content != "":
+		return ""
+	case c.stored && c.record.Transfer != nil:
+		return c.record.Transfer.From
+	}
+	return cmp.Or(c.former, c.stack.Was)
+}
+
+// continueFormer makes a renamed stack a change of its former one, which it is compared with from then
+// on. It refuses a rename that would lose something.
+func (r *renderer) continueFormer(ctx context.Context, view *store.View, source swarm.SourceID, c *candidate, inCommit bool) error {
+	former, exists := view.Stack(c.former)
+	if kind, problem := r.renameProblem(view, source, c, inCommit); problem != "" {
+		c.refuse(kind, problem)
+		return nil
+	}
+	if !r.store.Speaks(swarm.OwnershipLevel) {
+		stack, err := r.content(ctx, former.Accepted.Content)
+		c.pins = append(c.pins, stack)
+		return err
+	}
+	if !exists && view.Variables(source, c.former, false) == "" && view.Keyspace(c.former).KeyCount() == 0 {
+		return nil
+	}
+	c.transfer = &swarm.Transfer{From: c.former, Revisions: make(map[swarm.Digest]swarm.Digest)}
+	for _, digest := range contentsOf(former) {
+		if digest == "" || c.transfer.Revisions[digest] != "" {
+			continue
+		}
+		renamed, err := r.storeRenamed(ctx, digest, c.former, c.found.Name)
+		if err == nil {
+			c.transfer.Revisions[digest] = renamed
+		} else if digest == former.Accepted.Content || digest == former.Healthy.Content {
+			return err // an older revision that is lost only leaves the history
+		}
+	}
+	var errs [3]error
+	c.before, errs[0] = r.content(ctx, c.transfer.Revisions[revisions.Base(former).Content])
+	c.accepted, errs[1] = r.content(ctx, c.transfer.Revisions[former.Accepted.Content])
+	c.healthy, errs[2] = r.content(ctx, c.transfer.Revisions[former.Healthy.Content])
+	c.pins = []*swarm.Stack{c.before, c.accepted, c.healthy}
+	return errors.Join(errs[:]...)
+}
+
+// renameProblem returns why a stack cannot continue its former one, or "".
+func (r *renderer) renameProblem(view *store.View, source swarm.SourceID, c *candidate, inCommit bool) (swarm.ProblemKind, string) {
+	was, name := c.former, c.found.Name
+	former, exists := view.Stack(was)
+	other, foreign := owner(view, former, source)
+	volumes, variables := view.VolumesOwnedBy(was), view.Variables(source, was, false)
+	outdated := func(v swarm.KeptVolume) bool {
+		node, known := view.Node(v.Node)
+		return known && v.Current() && node.Description.Level < swarm.OwnershipLevel
+	}
+	switch {
+	case inCommit:
+		return swarm.ProblemLoad, fmt.Sprintf("x-gitswarm.was refers to stack %q, which still exists in this commit; remove one of the two", was)
+	case foreign:
+		return swarm.ProblemLoad, fmt.Sprintf("x-gitswarm.was refers to stack %q, which belongs to source %s; rename it there", was, other)
+	case exists && view.Keyspace(was).Index > 0 && view.Keyspace(name).KeyCount() > 0:
+		return swarm.ProblemLoad, fmt.Sprintf("the keys of stack %s would replace those that are stored for %s; "+
+			"save them with `gitswarm kv export %[2]s`, delete them with `gitswarm kv rm %[2]s --all`, and push again", was, name)
+	case variables != "" && c.head.Variables == "":
+		return swarm.ProblemLoad, fmt.Sprintf("the stored variables of %s cannot be carried over; write `x-gitswarm: {was: %[1]s}` without variables, in the file that has the services", was)
+	case !r.store.Speaks(swarm.OwnershipLevel) && (len(volumes) > 0 || variables != "" || c.stack.Was == ""), exists && slices.ContainsFunc(volumes, outdated):
+		return swarm.ProblemWaiting, fmt.Sprintf("a node runs an older version that cannot rename stack %s with its volumes and variables; run `gitswarm upgrade`", was)
+	}
+	return "", ""
+}
+
+// storeRenamed stores a revision under another stack's name. It still mounts the same volumes.
+func (r *renderer) storeRenamed(ctx context.Context, digest swarm.Digest, from, to swarm.StackName) (swarm.Digest, error) {
+	stored, err := r.content(ctx, digest)
+	if err != nil {
+		return "", err
+	}
+	stack := *stored
+	stack.Name = from // an older build has left the name from before an earlier rename
+	stack = ownership.Bind(stack, to, func(id swarm.VolumeID) swarm.VolumeID { return id })
+	for i := range stack.Services {
+		if service := &stack.Services[i]; !reflect.DeepEqual(service.Task.Mounts, stored.Services[i].Task.Mounts) {
+			if service.Spec, err = r.put(ctx, service.Task); err != nil {
+				return "", err
+			}
+		}
+	}
+	return r.put(ctx, &stack)
+}
+
+// formerVolumes returns the volumes of the stack that a new one continues, sorted.
+func (c *candidate) formerVolumes(view *store.View) (ids []swarm.VolumeID) {
+	if c.former == "" {
+		return nil
+	}
+	for _, volume := range view.VolumesOwnedBy(c.former) {
+		if !volume.Asked {
+			ids = append(ids, volume.ID)
+		}
+	}
+	for _, backup := range view.Backups() {
+		ids = append(ids, backup.Volume)
+	}
+	for _, node := range view.Nodes() {
+		for _, disk := range cmp.Or(node.Description.Volumes, &swarm.VolumeReport{}).Copies {
+			ids = append(ids, disk.ID)
+		}
+	}
+	for _, service := range cmp.Or(c.accepted, &swarm.Stack{}).Services { // they may not have been created yet
+		ids = append(ids, ownership.Mounted(c.found.Name, service.Task)...)
+	}
+	slices.Sort(ids)
+	return slices.DeleteFunc(slices.Compact(ids), func(id swarm.VolumeID) bool { return view.VolumeOwner(id) != c.former })
+}
+
+// viewBefore returns the stack that a candidate changes. After a rename, that is the former stack
+// under the new name.
+func (p *planner) viewBefore(ctx context.Context, c *candidate) (reconciler.View, bool, error) {
+	if c.transfer == nil || c.transfer.From == "" {
+		return p.viewStack(ctx, p.view, c.found.Name)
+	}
+	view, found, err := p.viewStack(ctx, p.view, c.transfer.From)
+	view.Record.Name, view.Healthy, view.Tasks = c.found.Name, c.healthy, slices.Clone(view.Tasks)
+	view.Record.Healthy.Content = c.transfer.Revisions[view.Record.Healthy.Content]
+	for i, task := range view.Tasks {
+		view.Tasks[i].Service = swarm.NewServiceID(c.found.Name, task.Service.Name())
+	}
+	return view, found, err
 }

@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,8 +87,7 @@ func projectOf(f gitsync.Found) compose.Project {
 }
 
 // recordOrigin caches the paths of the files that a candidate was loaded from, and the stack's
-// former name if it was renamed. A renamed stack keeps the image digests that were pinned under its
-// former name.
+// former name if it was renamed.
 func (r *renderer) recordOrigin(ctx context.Context, view *store.View, source swarm.SourceID, c *candidate, cache *sourceCache) error {
 	cache.reads[c.found.Name] = c.reads
 	if c.record.Accepted.Content != "" {
@@ -97,27 +97,12 @@ func (r *renderer) recordOrigin(ctx context.Context, view *store.View, source sw
 		cache.unread[c.found.Name] = true
 		return nil
 	}
-	was := c.stack.Was
-	cache.was[c.found.Name] = was
-	if was == "" {
+	c.former = cmp.Or(c.stack.Was, c.former)
+	if cache.was[c.found.Name] = c.former; c.former == "" {
 		return nil
 	}
-
-	former, _ := view.Stack(was)
-	stack, err := r.content(ctx, former.Accepted.Content)
-	if err != nil {
-		return err
-	}
-	c.pins = append(c.pins, stack)
-	_, inCommit := cache.found[was]
-	other, foreign := owner(view, former, source)
-	switch {
-	case inCommit:
-		c.refuse(swarm.ProblemLoad, fmt.Sprintf("x-gitswarm.was refers to stack %q, which still exists in this commit; remove one of the two", was))
-	case foreign:
-		c.refuse(swarm.ProblemLoad, fmt.Sprintf("x-gitswarm.was refers to stack %q, which belongs to source %s; rename it there", was, other))
-	}
-	return nil
+	_, inCommit := cache.found[c.former]
+	return r.continueFormer(ctx, view, source, c, inCommit)
 }
 
 // checkPolicy evaluates the built-in and custom policy rules, and checks for name and port
@@ -206,22 +191,13 @@ func (r *renderer) assignSpec(ctx context.Context, stack *swarm.Stack, service *
 	return err
 }
 
-// checkHolds rejects a stack whose definition is quarantined because it failed before. It also
-// rejects a rename that would orphan volumes.
+// checkHolds rejects a stack whose definition is quarantined because it failed before.
 func (r *renderer) checkHolds(ctx context.Context, p *proposal, c *candidate) {
 	if c.preview {
 		return
 	}
 	view := p.view
-	r.checkRenamedVariables(ctx, view, c)
 	if c.stack == nil {
-		return
-	}
-	if was := c.stack.Was; was != "" && c.record.Accepted.Content == "" && ownsVolumes(view, was, nil) {
-		c.refuse(swarm.ProblemLoad, fmt.Sprintf("stack %s owns volumes, which are not carried over by a rename; keep the name, or remove the volumes in a separate commit first", was))
-		return
-	}
-	if c.refuseRenameOverKeys(view) {
 		return
 	}
 	r.matchRebuilt(ctx, c)

@@ -68,7 +68,9 @@ func (a *accepter) restoreCache(ctx context.Context, cache *sourceCache, record 
 		cache.unread[record.Name] = true
 		return nil
 	}
-	cache.was[record.Name] = stack.Was
+	if cache.was[record.Name] = stack.Was; record.Transfer != nil && record.Transfer.From != "" {
+		cache.was[record.Name] = record.Transfer.From
+	}
 	return nil
 }
 

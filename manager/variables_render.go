@@ -2,14 +2,12 @@ package manager
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
-	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -24,6 +22,9 @@ func (r *renderer) project(ctx context.Context, c *candidate) (project compose.P
 		project.EnvLint = compose.LintCommit
 	}
 	c.head.Variables = r.store.View().Variables(c.origin.Source, name, preview)
+	if c.head.Variables == "" && c.former != "" {
+		c.head.Variables = r.store.View().Variables(c.origin.Source, c.former, false)
+	}
 	if c.variables, err = r.variableSet(ctx, c.head.Variables); err != nil || len(c.variables.Values) == 0 {
 		return project, err
 	}
@@ -75,19 +76,6 @@ func (c *candidate) noteVariableChange(running map[swarm.StackName]string) {
 	})
 	if failure := revisions.Failure(old); failure != nil && c.stack != nil && (used || manual || c.head.Content == old.Head.Content) {
 		c.problem = failure
-	}
-}
-
-// checkRenamedVariables refuses a rename that would silently replace stored values with defaults.
-func (r *renderer) checkRenamedVariables(ctx context.Context, view *store.View, c *candidate) {
-	if c.stack == nil || c.stack.Was == "" || c.record.Accepted.Content != "" || c.head.Variables != "" {
-		return
-	}
-	former, err := r.variableSet(ctx, view.Variables(c.origin.Source, c.stack.Was, false))
-	if err != nil {
-		c.refuse(swarm.ProblemWaiting, err.Error())
-	} else if len(former.Values) > 0 {
-		c.refuse(swarm.ProblemLoad, fmt.Sprintf("a rename does not carry over the stored variables of %s; run `gitswarm env import %s FILE`", c.stack.Was, c.found.Name))
 	}
 }
 

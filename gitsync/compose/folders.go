@@ -260,6 +260,7 @@ func (c *conversion) volumes() []swarm.Volume {
 		if c.taskSubpath(key) == "" {
 			volume.KnownAs = c.sharedName("volumes", key, from.Name, volume.External)
 		}
+		volume.Was = c.formerVolume(key)
 		c.checkExternalName("volumes."+key, volume.Name, volume.External)
 		if slices.ContainsFunc(list, func(v swarm.Volume) bool { return v.Name == volume.Name }) {
 			c.refuse(c.classes.at("volumes."+key), "volumes."+key, "", "two volumes are named %s; rename the one this stack defines", volume.Name)
@@ -268,6 +269,22 @@ func (c *conversion) volumes() []swarm.Volume {
 	}
 	slices.SortFunc(list, func(a, b swarm.Volume) int { return cmp.Compare(a.Name, b.Name) })
 	return list
+}
+
+// formerVolume reads x-gitswarm.was of a volume.
+func (c *conversion) formerVolume(key string) swarm.VolumeID {
+	from, rule := c.model.Volumes[key], "volumes."+key+".x-gitswarm"
+	was := c.extension(rule, from.Extensions).text("was")
+	switch rule += ".was"; {
+	case was == "":
+	case !externalNames.MatchString(was):
+		c.refuse(c.classes.at(rule), rule, "", "invalid volume name %q; use VOLUME or STACK/VOLUME", was)
+	case bool(from.External) || from.DriverOpts["device"] != "":
+		c.refuse(c.classes.at(rule), rule, "", "only a volume that the stack stores on a node can take over another; remove was, or external and driver_opts")
+	default:
+		return swarm.NewVolumeID(swarm.StackName(c.project.Name), was)
+	}
+	return ""
 }
 
 func (c *conversion) volumeName(key string) string {

@@ -31,6 +31,7 @@ func extensions() node {
 	service["ports"] = node{"items": node{"properties": at(services.Key("ports"))}}
 	top["services"] = node{"additionalProperties": node{"properties": service}}
 	top["networks"] = node{"additionalProperties": node{"properties": at(root.Key("networks").Key("*"))}}
+	top["volumes"] = node{"additionalProperties": node{"properties": at(root.Key("volumes").Key("*"))}}
 	return node{"properties": top}
 }
 

@@ -70,6 +70,10 @@ func Render(req Request) Result {
 	b.rejectExternalSecrets()
 	b.Stack.Services = slices.Clone(b.Stack.Services)
 	b.Stack.Was = "" // otherwise the preview would take over the stack with that name
+	b.Stack.Volumes = slices.Clone(b.Stack.Volumes)
+	for i := range b.Stack.Volumes {
+		b.Stack.Volumes[i].Was = "" // or the volume
+	}
 	b.applyImages()
 	b.isolateNetworks()
 	b.rewriteRoutes()

@@ -39,7 +39,7 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
 		return fmt.Errorf("stack %q: a preview and a regular stack cannot share a name: %w", s.Name, ErrStale)
 	}
 	gate := ch.gateFor(source, record, s)
-	if s.Was != "" && s.Transfer == nil && s.Problem == nil && gate == nil && record.Accepted.Content == "" {
+	if s.Was != "" && s.Transfer == nil && record.Transfer == nil && s.Problem == nil && gate == nil && record.Accepted.Content == "" {
 		if former, there := ch.rename(s.Was, s.Name); there {
 			record, known = former, true
 		}
@@ -56,7 +56,7 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
 
 	record.Warnings, record.Gate = s.Warnings, gate
 	record.Inputs, record.Reread = s.Inputs, nil
-	if s.Transfer != nil || s.Head.Content != record.Head.Content {
+	if s.Transfer != nil || s.Head.Revision != record.Head.Revision || s.Head.Content == "" { // it outlasts holds and builds
 		record.Transfer = s.Transfer
 	}
 	if source != "" {

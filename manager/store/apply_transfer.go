@@ -104,9 +104,9 @@ func (ch *change) renameVolume(id, to swarm.VolumeID) {
 		return
 	}
 	ch.markOwner(id)
-	name, _ := get[swarm.VolumeName](ch.txn, tableVolumeNames, string(id))
-	former := slices.DeleteFunc(append(slices.Clone(name.Former), from), func(old swarm.VolumeID) bool { return old == id || old == to })
-	put(ch.txn, tableVolumeNames, swarm.VolumeName{ID: id, Name: to, Former: former})
+	for _, name := range ownership.Names(ch.view().VolumeNames()).Rename(id, to) {
+		put(ch.txn, tableVolumeNames, name)
+	}
 	ch.markOwner(id)
 	if len(ch.copiesOf(id)) > 0 {
 		ch.event(swarm.Event{Kind: "volume", Stack: swarm.ServiceID(to).Stack(), Text: "volume " + from.Shown() + " is now " + to.Shown()})
@@ -115,8 +115,19 @@ func (ch *change) renameVolume(id, to swarm.VolumeID) {
 
 // takeOver continues the record of a renamed stack under its new name.
 func (ch *change) takeOver(record *swarm.StackRecord, t swarm.Transfer) {
+	for _, preview := range []bool{false, true} {
+		content := ch.variables(record.Source, t.From, preview)
+		if content != "" && ch.variables(record.Source, record.Name, preview) == "" {
+			ch.writeVariables(Variables{Stack: record.Name, Preview: preview, Content: content, Source: record.Source})
+			ch.writeVariables(Variables{Stack: t.From, Preview: preview})
+		}
+	}
 	former, exists := ch.renameStack(t.From, record.Name)
-	if !exists {
+	if !exists { // it was removed earlier
+		if ch.view().Keyspace(record.Name).KeyCount() == 0 {
+			ch.renameKeyspace(t.From, record.Name)
+			ch.adoptKeyspace(*record)
+		}
 		return
 	}
 	former.Source, former.Path, former.Warnings, former.Inputs = record.Source, record.Path, record.Warnings, record.Inputs
@@ -127,15 +138,10 @@ func (ch *change) takeOver(record *swarm.StackRecord, t swarm.Transfer) {
 		revisions = append(revisions, &former.History[i].To)
 	}
 	for _, revision := range revisions {
-		revision.Content = t.Revisions[revision.Content] // one that is newer than the transfer is forgotten
-	}
-	former.History = slices.DeleteFunc(former.History, func(e swarm.Ended) bool { return e.To.Content == "" })
-	for _, preview := range []bool{false, true} {
-		content := ch.variables(record.Source, t.From, preview)
-		if content != "" && ch.variables(record.Source, record.Name, preview) == "" {
-			ch.writeVariables(Variables{Stack: record.Name, Preview: preview, Content: content, Source: record.Source})
-			ch.writeVariables(Variables{Stack: t.From, Preview: preview})
+		if revision.Content = t.Revisions[revision.Content]; revision.Content == "" { // it is newer than the transfer
+			*revision = swarm.Rendered{}
 		}
 	}
+	former.History = slices.DeleteFunc(former.History, func(e swarm.Ended) bool { return e.To.Content == "" })
 	*record = former
 }

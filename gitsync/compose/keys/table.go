@@ -54,7 +54,7 @@ func topKeys() []Row {
 		honoured("secrets", ""),
 		honoured("secrets.*", ""),
 		honoured("x-gitswarm", "gitswarm extensions for a stack"),
-		honoured("x-gitswarm.was", "the previous name of a renamed stack; a stack with volumes cannot be renamed"),
+		honoured("x-gitswarm.was", "the previous name of a renamed stack, whose volumes, stored variables and keys it takes over"),
 		honoured("x-gitswarm.files", "additional Compose files, relative to the stack's directory; each is merged over the previous ones"),
 		honoured("x-gitswarm.rebalance", "default for services that do not set rebalance: replicas move, one at a time, to a node that joins or recovers").of("auto"),
 		honoured("x-gitswarm.rebalance", "").of("never"),
@@ -129,6 +129,8 @@ func volumeKeys() []Row {
 		honoured("volumes.*.external", "a volume created with `gitswarm volume create NAME`, or another stack's volume as STACK_VOLUME or STACK/VOLUME"),
 		honoured("volumes.*.external.name", ""),
 		honoured("volumes.*.labels.**", ""),
+		honoured("volumes.*.x-gitswarm", "gitswarm extensions for a volume"),
+		honoured("volumes.*.x-gitswarm.was", "the previous name of a volume that was [renamed or handed over](../guides/volumes.md#renaming-a-volume-or-moving-it-to-another-stack): VOLUME, or STACK/VOLUME"),
 	}
 }
 

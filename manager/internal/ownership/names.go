@@ -38,6 +38,65 @@ func (n Names) Resolve(name swarm.VolumeID) swarm.VolumeID {
 	return id
 }
 
+// Rename returns the names after a volume has been given one. No other volume keeps that name.
+func (n Names) Rename(id, to swarm.VolumeID) Names {
+	from := n.Of(id)
+	if from == to {
+		return n
+	}
+	next := slices.Clone(n)
+	if !slices.ContainsFunc(next, func(entry swarm.VolumeName) bool { return entry.ID == id }) {
+		next = append(next, swarm.VolumeName{ID: id})
+	}
+	for i := range next {
+		entry := &next[i]
+		if entry.ID == id {
+			entry.Name, entry.Former = to, append(slices.Clip(entry.Former), from)
+		} else if entry.Name == to {
+			entry.Name = entry.ID
+		}
+		entry.Former = slices.DeleteFunc(slices.Clone(entry.Former), func(old swarm.VolumeID) bool { return old == to || old == entry.ID })
+	}
+	return next
+}
+
+// Bind returns a stack under the given name, with every reference to a volume replaced by the ID that
+// resolve returns for it. A reference that has the right meaning already stays as it is, so a stack
+// without transferred volumes keeps its digest. The caller must update the digests of the specs.
+func Bind(stack swarm.Stack, name swarm.StackName, resolve func(swarm.VolumeID) swarm.VolumeID) swarm.Stack {
+	bind := func(source string) string {
+		switch id := resolve(swarm.NewVolumeID(stack.Name, source)); {
+		case id == swarm.NewVolumeID(name, source) && stack.Name == name:
+			return source
+		case swarm.ServiceID(id).Stack() == name:
+			return swarm.ServiceID(id).Name()
+		default:
+			return string(id)
+		}
+	}
+	bound := stack
+	bound.Name, bound.Volumes, bound.Services = name, slices.Clone(stack.Volumes), slices.Clone(stack.Services)
+	for i, volume := range bound.Volumes {
+		if bound.Volumes[i].ID = resolve(Declared(stack.Name, volume)); bound.Volumes[i].ID == swarm.NewVolumeID(name, volume.Name) {
+			bound.Volumes[i].ID = ""
+		}
+	}
+	for i := range bound.Services {
+		service := &bound.Services[i]
+		service.Task.Mounts = slices.Clone(service.Task.Mounts)
+		for j, mount := range service.Task.Mounts {
+			if mount.Kind == swarm.MountVolume && mount.Source != "" {
+				service.Task.Mounts[j].Source = bind(mount.Source)
+			}
+		}
+		if service.Backup != nil {
+			service.Backup = new(*service.Backup)
+			service.Backup.Volume = bind(service.Backup.Volume)
+		}
+	}
+	return bound
+}
+
 // Declared returns the ID of a volume that a stack declares.
 func Declared(stack swarm.StackName, volume swarm.Volume) swarm.VolumeID {
 	return cmp.Or(volume.ID, swarm.NewVolumeID(stack, volume.Name))

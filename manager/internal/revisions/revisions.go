@@ -21,10 +21,14 @@ func Base(record swarm.StackRecord) swarm.Rendered {
 
 // Update returns an update that sets the record's head and problem and keeps its other fields.
 func Update(record swarm.StackRecord, head swarm.Rendered, problem *swarm.Problem) store.AcceptStack {
-	return store.AcceptStack{
+	update := store.AcceptStack{
 		Name: record.Name, Path: record.Path, Head: head, Problem: problem, Warnings: record.Warnings, Version: record.Version,
 		Inputs: record.Inputs, Applied: record.Applied, Preview: record.Preview,
 	}
+	if head.Revision == record.Head.Revision && head.Content != "" {
+		update.Transfer = record.Transfer
+	}
+	return update
 }
 
 // Instead returns the updates that deploy next while the stack's newest commit stays blocked. If that
