@@ -166,7 +166,7 @@ volumes: {files: {}}
 		return len(filesThatHold(t, filepath.Join(w.Dir, "data", "volumes"), "kept")) == 1 && !strings.Contains(w.run(0, "ps"), "data/")
 	})
 	w.until("the volume is no longer in use, and is removed", func() bool {
-		_, exit := w.Run(t.Context(), "volume", "rm", "data/files")
+		_, exit := w.Run(t.Context(), "volume", "rm", "data/files", "--purge")
 		return exit == 0
 	})
 	w.until("the volume's data is gone", func() bool { return len(filesThatHold(t, filepath.Join(w.Dir, "data", "volumes"), "kept")) == 0 })

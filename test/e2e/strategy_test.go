@@ -233,7 +233,7 @@ func TestANewerCommitFreesAStuckRolloutAndRemovalsComeLast(t *testing.T) {
 	w.wait(removing, 0)
 }
 
-func TestARenamedStackAsksNobodyUnlessItOwnsVolumes(t *testing.T) {
+func TestARenamedStackAsksNobodyAndKeepsItsVolumes(t *testing.T) {
 	text := func(more, volumes string) string {
 		return more + "services:\n  db: {image: \"REGISTRY/app:v1\", stop_grace_period: 1s, " + instant + "}\n" + volumes
 	}
@@ -245,12 +245,9 @@ func TestARenamedStackAsksNobodyUnlessItOwnsVolumes(t *testing.T) {
 		return len(w.healthy("new/db")) == 1 && !strings.Contains(w.run(0, "status", "-a"), "old ")
 	})
 
-	before := w.healthy("data/keeper")
-	refused := w.push(map[string]string{"data/compose.yaml": "", "moved/compose.yaml": text("x-gitswarm: {was: data}\n", volumes)})
-	expect(t, "a rename of a stack with volumes", w.wait(refused, 4), "owns volumes", "keep the name")
-	if kept(before, w.healthy("data/keeper")) != 1 {
-		t.Error("a stack with volumes was touched by a rename that was refused")
-	}
+	w.in("data/keeper", "write", "/files/rows", "66")
+	w.wait(w.push(map[string]string{"data/compose.yaml": "", "moved/compose.yaml": text("x-gitswarm: {was: data}\n", volumes)}), 0)
+	expect(t, "the volume of the renamed stack", w.in("moved/keeper", "cat", "/files/rows"), "66")
 }
 
 // TestTwoContainersNeverWriteOneVolume replaces a service that keeps files, and whose
