@@ -2,6 +2,8 @@ package api
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -31,5 +33,39 @@ func TestAdoptAcceptsHostnameOfRejoinedNode(t *testing.T) {
 	_, err := s.adoptVolume(t.Context(), &struct{ Body adoptBody }{adoptBody{Volume: "shop/data", Node: "w1"}})
 	if err != nil || volumes.node != "new" {
 		t.Errorf("adopted the files on %q with error %v, want those on the node that is up", volumes.node, err)
+	}
+}
+
+// fakeWorker is a worker that has the data of some volumes.
+type fakeWorker struct {
+	Machine
+	volumes []swarm.VolumeID
+	left    bool
+}
+
+func (*fakeWorker) Standing() Standing                   { return Standing{Membership: IsWorker, Node: "w1"} }
+func (f *fakeWorker) Volumes() ([]swarm.VolumeID, error) { return f.volumes, nil }
+
+func (f *fakeWorker) Leave(context.Context, bool, string) error {
+	f.left = true
+	return nil
+}
+
+func TestANodeWithVolumesLeavesOnlyByForce(t *testing.T) {
+	for _, test := range []struct {
+		volumes     []swarm.VolumeID
+		force, left bool
+		says        string
+	}{
+		{nil, false, true, "this node left the cluster"},
+		{[]swarm.VolumeID{"shop/pg"}, false, false, "has the data of these volumes: shop/pg"},
+		{[]swarm.VolumeID{"shop/pg"}, true, true, "the cluster has lost volume shop/pg"},
+	} {
+		worker := &fakeWorker{volumes: test.volumes}
+		s := &Server{Config: Config{Machine: worker}}
+		done, err := s.leave(t.Context(), &struct{ Body leaveBody }{leaveBody{Force: test.force}})
+		if said := fmt.Sprint(done, err); worker.left != test.left || !strings.Contains(said, test.says) {
+			t.Errorf("%+v: left = %t, answer = %s", test, worker.left, said)
+		}
 	}
 }
