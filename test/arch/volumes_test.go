@@ -30,13 +30,16 @@ func TestOnlyTheOwnershipPackageSaysWhatHoldsAVolume(t *testing.T) {
 
 func TestWhoeverDeletesAVolumeAsksWhoRefersToIt(t *testing.T) {
 	asking := filesMatching(t, regexp.MustCompile(`\.references\(ctx, `))
-	confirms := []string{"manager/dispatcher/reports.go"} // that a node has carried out a deletion
+	exempt := []string{
+		"manager/dispatcher/reports.go",    // confirms that a node has carried out a deletion
+		"manager/internal/standby/sync.go", // sets aside what an abandoned failover left on the standby node
+	}
 	deleting := filesMatching(t, deletesVolumes)
 	if len(deleting) == 0 {
 		t.Fatal("no file deletes volumes; update deletesVolumes")
 	}
 	for _, file := range deleting {
-		if !slices.Contains(asking, file) && !slices.Contains(confirms, file) && !strings.HasPrefix(file, "manager/store/") {
+		if !slices.Contains(asking, file) && !slices.Contains(exempt, file) && !strings.HasPrefix(file, "manager/store/") {
 			t.Errorf("%s deletes volumes without asking ownership.References who refers to them", file)
 		}
 	}
