@@ -258,6 +258,18 @@ func TestCommitAfterFailedPullKeepsTheImageThatRuns(t *testing.T) {
 	}
 }
 
+func TestPullAfterARollbackReachesTheRevisionThatRuns(t *testing.T) {
+	s := siteWithVariables(t)
+	old := s.spec(s.record("shop")).Manifest
+	s.pushFailing("shop", monitored("2", withPassword))
+	s.imageWith("web:1", v1.Config{Cmd: []string{"patched"}})
+	must(t, s.manager.Redeploy(t.Context(), "shop", nil, true, "ana"))
+	s.runsImageWithPassword("1", "first")
+	if r := s.record("shop"); s.spec(r).Manifest == old || r.Problem == nil {
+		t.Errorf("the old image runs, or the failed commit is no longer blocked: %+v", r)
+	}
+}
+
 // withDatabase returns a stack with a web server, and with a database if its volume is given.
 func withDatabase(volume string) string {
 	if volume == "" {

@@ -150,10 +150,35 @@ func (m *Manager) Redeploy(ctx context.Context, name swarm.StackName, services [
 	if err != nil {
 		return fmt.Errorf("redeploy %s: %w", name, err)
 	}
-	if head.Unbuilt {
+	failedBefore := slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == head.Content })
+	switch {
+	case head.Unbuilt:
 		return m.redeployUnbuilt(ctx, record, head, by)
+	case failedBefore && revisions.Base(record).Revision != head.Revision && record.Rollout.Phase != swarm.PhasePaused:
+		return m.redeployBase(ctx, record, services, by)
 	}
 	return m.operate(ctx, by, store.Operate{Stack: name, Accept: &head})
+}
+
+// redeployBase gives new images to the revision that runs in place of a commit that failed, and that
+// no new image would repair.
+func (m *Manager) redeployBase(ctx context.Context, record swarm.StackRecord, services []string, by string) error {
+	running := record
+	running.Accepted = revisions.Base(record)
+	stack, err := m.content(ctx, running.Accepted.Content)
+	if err != nil {
+		return err
+	}
+	next, err := m.resolveAnew(ctx, running, stack, services)
+	switch {
+	case err != nil:
+		return fmt.Errorf("redeploy %s: %w", record.Name, err)
+	case next.Unbuilt:
+		return m.redeployUnbuilt(ctx, record, next, by)
+	case next.Content == running.Accepted.Content:
+		return nil
+	}
+	return m.admitUpdate(ctx, by, revisions.Instead(record, next, record.Accepted)...)
 }
 
 // resolveAnew renders the accepted stack again with fresh digests.
