@@ -98,13 +98,8 @@ func (w *world) checkHeld() {
 
 // checkStatus verifies that a stack runs the commit that status names.
 func (w *world) checkStatus(st api.Stack) {
-	if w.local || !w.atRest(st.Name) {
+	if w.local || !w.atRest(st.Name) || w.git.renames(st.Name) { // status describes a rename under the new name
 		return
-	}
-	for _, successor := range w.git.stacks {
-		if successor.was == strings.TrimSuffix(st.Name, stagingSuffix) {
-			return // status describes the rename under the new name
-		}
 	}
 	if st.Sync == "synced" {
 		if !w.hasSource(st.Name) {
@@ -294,7 +289,7 @@ func (w *world) checkPlans(plans []plan) {
 			if said == "approval" {
 				announced = append(announced, st.Name)
 			}
-			if is == "approval" {
+			if earlier := w.before.stack(st.Name).Problem; is == "approval" && (inGit || said == is || earlier == nil || earlier.Plan != st.Problem.Plan) {
 				asked = append(asked, st.Name)
 			}
 		}
@@ -320,7 +315,9 @@ func (w *world) checkSteps(st api.Stack, planned api.PlannedStack, text string) 
 		announced := slices.ContainsFunc(planned.Steps, func(step api.Step) bool {
 			return step.Verb != "adjust" && (step.Target == s.ID || strings.HasPrefix(step.Target, s.ID+"."))
 		})
-		if replaced := !slices.Equal(w.before.ids(s.ID), w.ids(s.ID)); w.before.atRest(st.Name) && !w.outage && replaced != announced {
+		replaced := !slices.Equal(w.before.ids(s.ID), w.ids(s.ID))
+		builds := slices.ContainsFunc(planned.Steps, func(step api.Step) bool { return step.Verb == "build" }) // perhaps the same image again
+		if w.before.atRest(st.Name) && !w.outage && replaced != announced && (replaced || !builds) {
 			w.fail("plan of steps", "the containers of %s changed: %v, but the plan was %v", s.ID, replaced, planned.Steps)
 		}
 	}

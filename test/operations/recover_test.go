@@ -45,16 +45,25 @@ func (w *world) recover() {
 		if w.unhealthy() == "" {
 			return
 		}
-		if w.follow("all"); w.last == last {
-			break
-		} else if w.last.exit != 0 {
+		w.follow("all")
+		suggested := w.suggestions()
+		if w.last != last && w.last.exit != 0 {
 			w.follow("")
+		} else if w.last == last && !w.eventually(func() bool { return w.unhealthy() == "" || w.suggestions() != suggested }) {
+			break
 		}
 	}
-	if !w.eventually(func() bool { return w.unhealthy() == "" }) {
+	if problem := w.unhealthy(); problem != "" {
 		w.label = "recover"
-		w.fail("dead end", "%s", w.unhealthy())
+		w.fail("dead end", "%s", problem)
 	}
+}
+
+func (w *world) suggestions() (text string) {
+	for _, p := range w.status.Problems {
+		text += p.Command + "\n"
+	}
+	return text
 }
 
 func (w *world) recoverLocally() {

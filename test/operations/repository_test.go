@@ -105,6 +105,11 @@ func (r repository) mounts(volume string) bool {
 	return false
 }
 
+// renames reports whether a stack declares that it had the given name.
+func (r repository) renames(name string) bool {
+	return slices.ContainsFunc(sortedKeys(r.stacks), func(other string) bool { return r.stacks[other].was == strings.TrimSuffix(name, stagingSuffix) })
+}
+
 // edit applies one change. It ignores a change that does not fit, as shrinking produces many.
 func (r *repository) edit(verb, target string, words []string) {
 	stackName, name, isService := strings.Cut(target, "/")
