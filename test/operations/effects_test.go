@@ -3,6 +3,7 @@ package operations
 import (
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -46,7 +47,7 @@ var followUps = map[string]func(*world, *command){
 func storeVariables(w *world, c *command) {
 	stack := c.stack()
 	if c.is("down") {
-		stack = c.dir[strings.LastIndex(c.dir, "/")+1:]
+		stack = filepath.Base(c.dir)
 	}
 	if w.variables[stack] == nil {
 		w.variables[stack] = map[string]string{}
@@ -131,17 +132,21 @@ var effects = map[string]func(*world, *command) string{
 		return problem
 	},
 	"up": func(w *world, c *command) string {
-		stack := c.dir[strings.LastIndex(c.dir, "/")+1:]
+		stack := filepath.Base(c.dir)
 		if password, stored := w.variables[stack]["PASSWORD"]; stored && w.variables[stack]["pending"] != "" && !strings.Contains(c.text(), "PASSWORD") {
 			w.passwords[stack] = password
 		}
 		return w.difference(w.tree, stack)
 	},
 	"down": func(w *world, c *command) string {
-		stack := c.dir[strings.LastIndex(c.dir, "/")+1:]
+		stack := filepath.Base(c.dir)
 		delete(w.variables, stack)
 		maps.DeleteFunc(w.data.ledgers, func(_ string, l *ledger) bool { return stackOf(l.service) == stack })
-		w.checkDeletions(c, func(volume string) bool { return !c.has("--volumes") || c.has("-f") && volume != stack+"/scratch" })
+		for _, volume := range c.volumes { // the cluster may be gone, so the next `up` shows whether the others were kept
+			if (c.has("--volumes") || c.has("-v")) && !c.has("-f") && stackOf(volume) == stack {
+				w.data.destroy(volume)
+			}
+		}
 		return unless(c.has("-f") || len(w.of(stack)) == 0, "containers still run")
 	},
 	"release": func(w *world, c *command) string {
@@ -233,28 +238,22 @@ func keepsServices(w *world, c *command) string {
 	return ""
 }
 
+// deletesUnusedVolumes verifies that a command deleted no volume that had to stay.
 func deletesUnusedVolumes(w *world, c *command) string {
-	w.checkDeletions(c, func(volume string) bool {
-		stack := stackOf(volume)
-		inGit := !w.local && w.before.hasSource(stack) && w.git.invalid == "" && problemKind(w.before.stack(stack)) != "load" && w.git.mounts(volume)
-		mounted := slices.ContainsFunc(w.before.running, func(k container) bool { return k.volume == volume })
-		return inGit || mounted || !names(c.target()+" "+c.text(), volume)
-	})
-	return ""
-}
-
-// checkDeletions verifies that a command deleted no volume that had to stay.
-func (w *world) checkDeletions(c *command, mustStay func(volume string) bool) {
 	remaining := w.volumes()
 	for _, volume := range c.volumes {
 		if slices.Contains(remaining, volume) {
 			continue
 		}
-		if mustStay(volume) {
+		stack := stackOf(volume)
+		inGit := w.before.hasSource(stack) && w.git.invalid == "" && problemKind(w.before.stack(stack)) != "load" && w.git.mounts(volume)
+		mounted := slices.ContainsFunc(w.before.running, func(k container) bool { return k.volume == volume })
+		if inGit || mounted || !names(c.target()+" "+c.text(), volume) {
 			w.fail("deletion", "volume %s was deleted, although it is in use or was not named", volume)
 		}
 		w.data.destroy(volume)
 	}
+	return ""
 }
 
 // isResponsive reports whether nothing that the user did keeps a change from reaching a stack's containers.

@@ -84,6 +84,9 @@ func (n *simulatedNode) powerOff() {
 
 // behave mounts a container's volumes, and does what mainScript would.
 func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
+	if n.blob(string(c.Spec.Manifest)) == nil {
+		return agenttest.Behaviour{Create: fmt.Errorf("image %s was not pulled", c.Spec.Image)}
+	}
 	k := container{
 		id: string(c.ID), node: n.name, env: parseEnv(n.config(c.Spec.Manifest).Env), privileged: c.Spec.Privileged,
 		oneOff: slices.Equal(c.Spec.Command, oneOffCommand),
