@@ -31,7 +31,7 @@ func (v VolumeStore) Mount(c Container, root string) (dirs map[string]string, er
 	dirs = make(map[string]string)
 	var record []byte
 	for _, mount := range c.Spec.Mounts {
-		switch id := swarm.NewVolumeID(c.Service.Stack(), mount.Source); {
+		switch id := swarm.NewVolumeID(c.ID.VolumeStack(c.Service), mount.Source); {
 		case mount.Kind == swarm.MountBind:
 			mount.Source = filepath.Join(root, mount.Source)
 			dirs[mount.Target], err = bindSource(mount)
