@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -16,6 +17,7 @@ type data struct {
 	contents map[string][]string // rows by named volume
 	backups  [][]string          // the rows of each backup
 	aside    map[string][]string // what undo brings back
+	shown    map[string]string   // the current names of renamed volumes; all else here uses their names on disk
 	written  int
 }
 
@@ -27,7 +29,7 @@ type ledger struct {
 }
 
 func newData() data {
-	return data{ledgers: map[string]*ledger{}, contents: map[string][]string{}, aside: map[string][]string{}}
+	return data{ledgers: map[string]*ledger{}, contents: map[string][]string{}, aside: map[string][]string{}, shown: map[string]string{}}
 }
 
 // names reports whether text mentions a volume, and not just one with a longer name.
@@ -35,15 +37,26 @@ func names(text, volume string) bool {
 	return regexp.MustCompile(`(^|[^\w-])` + regexp.QuoteMeta(volume) + `($|[^\w-])`).MatchString(text)
 }
 
+// onDisk returns the name under which the nodes keep a volume.
+func (d *data) onDisk(volume string) string {
+	for stored, shown := range d.shown {
+		if shown == volume {
+			return stored
+		}
+	}
+	return volume
+}
+
 // confirm allows databases to lose sight of the volumes that a message names.
 func (d *data) confirm(message string) {
 	for _, l := range d.ledgers {
-		l.confirmed = l.confirmed || names(message, l.volume)
+		l.confirmed = l.confirmed || names(message, l.volume) || names(message, cmp.Or(d.shown[l.volume], l.volume))
 	}
 }
 
 // destroy allows a volume to lose its contents.
 func (d *data) destroy(volume string) {
+	volume = d.onDisk(volume)
 	d.confirm(volume)
 	d.aside[volume] = d.contents[volume]
 	delete(d.contents, volume)
@@ -51,6 +64,7 @@ func (d *data) destroy(volume string) {
 
 // undo exchanges a volume's contents for those that were set aside last.
 func (d *data) undo(volume string) {
+	volume = d.onDisk(volume)
 	back := d.aside[volume]
 	d.destroy(volume)
 	d.contents[volume] = back
@@ -89,9 +103,6 @@ func (w *world) checkLedger(identity string, holders []container) {
 	sees := slices.IndexFunc(holders, func(c container) bool { return containsAll(c.rows(), l.rows) })
 	switch {
 	case sees >= 0:
-		if c := holders[sees]; c.volume != l.volume {
-			delete(w.data.contents, l.volume) // it was renamed
-		}
 		l.service, l.volume = holders[sees].service(), holders[sees].volume
 		l.confirmed = l.confirmed && w.stack(stackOf(l.service)).Sync != "synced" // or else the change is still to come
 		return
@@ -124,7 +135,7 @@ func (w *world) isDeployed(identity string) bool {
 // isShared reports whether another service still mounts a volume.
 func (w *world) isShared(volume string) bool {
 	for _, v := range w.volumeList() {
-		if v.ID == volume && len(v.Services) > 0 {
+		if w.data.onDisk(v.ID) == volume && len(v.Services) > 0 {
 			return true
 		}
 	}

@@ -49,11 +49,8 @@ func storeVariables(w *world, c *command) {
 	if c.is("down") {
 		stack = filepath.Base(c.dir)
 	}
-	if w.variables[stack] == nil {
-		w.variables[stack] = map[string]string{}
-	}
 	if !c.is("rollback") || len(w.variables[stack]) > 0 {
-		maps.Copy(w.variables[stack], assignments(c))
+		maps.Copy(w.variablesOf(stack), assignments(c))
 		w.variables[stack]["changed in step"] = strconv.Itoa(len(w.script))
 	}
 	if _, sets := assignments(c)["PASSWORD"]; sets || !c.is("env set") {
@@ -161,17 +158,17 @@ var effects = map[string]func(*world, *command) string{
 	"volume prune": deletesUnusedVolumes, "volume rm": deletesUnusedVolumes,
 	"volume move": func(w *world, c *command) string {
 		w.checkStillRunning()
-		return each(w.running, "is on another node", func(k container) bool { return k.volume != c.target() || k.node == c.operand(1) })
+		return each(w.running, "is on another node", func(k container) bool { return k.volume != w.data.onDisk(c.target()) || k.node == c.operand(1) })
 	},
 	"volume backup": func(w *world, c *command) string {
 		w.checkStillRunning()
-		w.data.backups = append(w.data.backups, w.data.contents[c.target()])
+		w.data.backups = append(w.data.backups, w.data.contents[w.data.onDisk(c.target())])
 		return unless(backupID.MatchString(w.quietly("volume", "backups", c.target()).stdout), "no backup is listed")
 	},
 	"volume restore": func(w *world, c *command) string {
 		w.checkStillRunning()
 		return each(w.running, "does not have the rows of a backup", func(k container) bool {
-			return k.volume != c.target() || slices.ContainsFunc(w.data.backups, func(rows []string) bool { return rows == nil || slices.Equal(rows, k.rows()) })
+			return k.volume != w.data.onDisk(c.target()) || slices.ContainsFunc(w.data.backups, func(rows []string) bool { return rows == nil || slices.Equal(rows, k.rows()) })
 		})
 	},
 	"volume failover": keepsServices, "volume undo": keepsServices, "volume sync": keepsServices, "volume adopt": keepsServices, "rebalance": keepsServices,
@@ -247,7 +244,7 @@ func deletesUnusedVolumes(w *world, c *command) string {
 		}
 		stack := stackOf(volume)
 		inGit := w.before.hasSource(stack) && w.git.invalid == "" && problemKind(w.before.stack(stack)) != "load" && w.git.mounts(volume)
-		mounted := slices.ContainsFunc(w.before.running, func(k container) bool { return k.volume == volume })
+		mounted := slices.ContainsFunc(w.before.running, func(k container) bool { return k.volume == w.data.onDisk(volume) })
 		if inGit || mounted || !names(c.target()+" "+c.text(), volume) {
 			w.fail("deletion", "volume %s was deleted, although it is in use or was not named", volume)
 		}

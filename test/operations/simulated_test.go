@@ -247,7 +247,7 @@ func (c *simulatedCluster) hasCommand(args []string) bool {
 	return !slices.Contains([]string{"", "up", "down", "leave", "doctor", "ca rotate"}, name)
 }
 
-func (c *simulatedCluster) hasFeature(name string) bool { return name != "volume was" }
+func (c *simulatedCluster) hasFeature(string) bool { return true }
 
 func (c *simulatedCluster) containers() (running []container) {
 	for _, n := range c.nodes {

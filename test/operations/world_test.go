@@ -1,10 +1,10 @@
 package operations
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -190,9 +190,21 @@ func (w *world) commit(edit []string) {
 func (w *world) pushed() {
 	w.previous, w.git = w.git, w.tree.clone()
 	w.commits[w.repo.head()] = w.git
+	for name, st := range w.git.stacks {
+		if st.was != "" && w.variables[name] == nil { // both names share the variables, as the rename may be reverted
+			w.variables[name] = w.variablesOf(st.was)
+		}
+	}
 	for _, source := range w.status.Sources {
 		w.quietly("source", "sync", source.ID)
 	}
+}
+
+func (w *world) variablesOf(stack string) map[string]string {
+	if w.variables[stack] == nil {
+		w.variables[stack] = map[string]string{}
+	}
+	return w.variables[stack]
 }
 
 // checkout writes the working tree to disk, and returns its directory.
@@ -280,6 +292,11 @@ func (w *world) settle() {
 			break
 		}
 	}
+	for _, v := range w.volumeList() {
+		if v.StoredAs != "" || w.data.shown[v.ID] != "" {
+			w.data.shown[cmp.Or(v.StoredAs, v.ID)] = v.ID
+		}
+	}
 	if state == w.before.summary() {
 		state = ""
 	}
@@ -365,5 +382,5 @@ func problemKind(st api.Stack) string {
 
 // inputs summarizes everything that the user has given a stack.
 func (w *world) inputs(r repository, stack string) string {
-	return fmt.Sprint(r.deployed()[stack], r.invalid, maps.Clone(w.variables[stack]))
+	return fmt.Sprint(r.deployed()[stack], r.invalid, w.variables[stack])
 }
