@@ -41,7 +41,7 @@ var operations = []operation{
 	{1, withGit, "commit move {service} {other-stack}"},
 	{2, withGit, "commit remove {git-stack}"},
 	{2, withGit, "commit add rivals/db{n} rival volume={owned-volume}"},
-	{2, withGit, "commit add store/app{n} network={git-stack}"},
+	{2, withGit, "commit add store/app{n} network=shop\ncommit remove shop"},
 	{2, withGit, "commit rename {git-stack} stack{n}"},
 	{2, withGit, "commit rename {git-stack} stack{n} was"},
 	{3, anywhere, "commit revert"},
