@@ -163,6 +163,8 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.VolumeCopy]("Project"):     swarm.OwnershipLevel,
 		fieldOf[swarm.VolumeReport]("Aside"):     swarm.OwnershipLevel,
 
+		"variables.Value.Origin": swarm.OwnershipLevel, // of a blob; this package cannot import its type
+
 		fieldOf[Command]("WriteKV"):          swarm.KVLevel,
 		fieldOf[Command]("DropKeyspace"):     swarm.KVLevel,
 		fieldOf[swarm.ClusterSettings]("KV"): swarm.KVLevel,
