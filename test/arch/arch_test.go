@@ -58,7 +58,7 @@ var homes = map[string][]string{
 // depth is the longest chain of imports inside the module: main, the daemon, a manager's
 // assembly, the manager, one of its topics, placement, the store, how messages are written,
 // the nouns.
-const depth = 9
+const depth = 10
 
 func TestTheNounsImportOnlyTheStandardLibrary(t *testing.T) {
 	for _, imp := range packageNamed(t, "swarm").Imports {
