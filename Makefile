@@ -112,7 +112,7 @@ CONCURRENT := ./internal/h2 ./internal/kv/... ./internal/supervisor ./internal/w
 # The leader's controllers. The tests of ./manager also run the standby controller.
 CONTROLLERS := ./manager ./manager/certificates ./manager/internal/builds ./manager/internal/standby ./internal/site
 # The tests that make ci runs after make test. The chaos runs mostly wait, so they share a stage.
-CI_TESTS := test-tools test-differential test-kernel test-builder test-e2e-rest test-demos test-upgrade-short test-page-short race-short+test-chaos
+CI_TESTS := test-tools test-operations-short test-differential test-kernel test-builder test-e2e-rest test-demos test-upgrade-short test-page-short race-short+test-chaos
 TAGS := browser,builds,data,docker,h2spec,packages,upgrades,vm,workflows
 
 .PHONY: test-short
@@ -299,7 +299,7 @@ test-operations-short: setup
 	@$(TEST) -timeout 20m ./test/operations
 
 .PHONY: test-admission
-test-admission: ## remove each check from admission in turn, and expect the simulated sequences to notice (about 10 minutes)
+test-admission: ## remove each check from admission in turn, and expect the simulated sequences to notice (a few minutes)
 	@scripts/mutate-admission
 
 .PHONY: fuzz
