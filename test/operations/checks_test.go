@@ -308,7 +308,8 @@ func (w *world) checkSteps(st api.Stack, planned api.PlannedStack, text string) 
 	for _, s := range st.Services {
 		for _, port := range publishedPort.FindAllString(strings.Join(s.Ports, " "), -1) {
 			was := func(old api.Service) bool { return strings.Contains(strings.Join(old.Ports, " "), port) }
-			if !slices.ContainsFunc(w.before.stack(st.Name).Services, was) && !strings.Contains(text, port) {
+			wasOpen := func(old api.Stack) bool { return slices.ContainsFunc(old.Services, was) }
+			if !slices.ContainsFunc(w.before.status.Stacks, wasOpen) && !strings.Contains(text, port) {
 				w.fail("plan of ports", "%s now publishes port %s, which the plan did not name", s.ID, port)
 			}
 		}

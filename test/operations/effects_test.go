@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/api"
 )
@@ -73,6 +74,12 @@ func (w *world) retire(c *command, node string) {
 	}
 	w.nodes = slices.DeleteFunc(w.nodes, func(name string) bool { return name == node })
 	w.cluster.powerOff(node)
+	for began := time.Now(); c.is("leave") && w.quietly("node", "rm", node).exit != 0; time.Sleep(time.Second) { // as leave suggests
+		if time.Since(began) > w.pace.busy {
+			w.fail("suggestion", "%s has left, and cannot be removed: %s", node, w.quietly("node", "rm", node).text())
+			break
+		}
+	}
 	for volume := range w.data.contents {
 		if c.has("--force") && names(c.text(), volume) {
 			w.data.destroy(volume)
