@@ -56,8 +56,8 @@ var homes = map[string][]string{
 }
 
 // depth is the longest chain of imports inside the module: main, the daemon, a manager's
-// assembly, the manager, one of its topics, placement, the store, how messages are written,
-// the nouns.
+// assembly, the manager, one of its topics, a part of that, the API's types, status, volume
+// ownership, the nouns.
 const depth = 10
 
 func TestTheNounsImportOnlyTheStandardLibrary(t *testing.T) {
