@@ -67,14 +67,15 @@ func (w *world) isUnchanged(stack string) bool {
 	return before != nil && now != nil && before.ID == now.ID
 }
 
-// checkProgress verifies that a rollout that has begun also ends: nothing is changed until the change can work.
+// checkProgress verifies that a rollout or removal that has begun also ends: nothing is changed until the change can work.
 func (w *world) checkProgress() {
 	stuck := func(st api.Stack) bool {
-		return st.Rollout != nil && st.Rollout.Phase == "progressing" && st.Stopped == nil && st.Suspended == "" && !w.inCanary(st.Name)
+		begun := st.Removing || st.Rollout != nil && st.Rollout.Phase == "progressing"
+		return begun && st.Stopped == nil && st.Suspended == "" && !w.inCanary(st.Name)
 	}
 	moves := func() bool { return !slices.ContainsFunc(w.status.Stacks, stuck) }
 	if !moves() && !w.outage && w.canPlace() && !w.eventually(moves) {
-		w.fail("progress", "the rollout of %s does not end", w.status.Stacks[slices.IndexFunc(w.status.Stacks, stuck)].Name)
+		w.fail("progress", "the rollout or removal of %s does not end", w.status.Stacks[slices.IndexFunc(w.status.Stacks, stuck)].Name)
 	}
 }
 
