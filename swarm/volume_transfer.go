@@ -25,14 +25,14 @@ type Transfer struct {
 }
 
 // WithVolumeIDs returns the spec with the IDs of its volumes in place of their names within a stack.
-func (s TaskSpec) WithVolumeIDs(stack StackName) TaskSpec {
-	s.Mounts = slices.Clone(s.Mounts)
-	for i, mount := range s.Mounts {
+func (t TaskSpec) WithVolumeIDs(stack StackName) TaskSpec {
+	t.Mounts = slices.Clone(t.Mounts)
+	for i, mount := range t.Mounts {
 		if mount.Kind == MountVolume && mount.Source != "" {
-			s.Mounts[i].Source = string(NewVolumeID(stack, mount.Source))
+			t.Mounts[i].Source = string(NewVolumeID(stack, mount.Source))
 		}
 	}
-	return s
+	return t
 }
 
 // VolumeStack returns the stack whose volumes the plain names in a task's spec refer to. That is
