@@ -22,7 +22,8 @@ func (m *Manager) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node swa
 		return fmt.Errorf("release volume %s: %w", id.Shown(), err)
 	}
 	if user := m.userOf(view, volume); user != "" && !isLost(view, volume.Node) {
-		return fmt.Errorf("release volume %s: in use by %s on node %s; scale the service down first, or keep the data with `gitswarm volume move %[1]s NODE`", id.Shown(), user, hostname(view, volume.Node))
+		return fmt.Errorf("release volume %s: in use by %s on node %s; run `gitswarm stop %s` first, or keep the data with `gitswarm volume move %[1]s NODE`",
+			view.VolumeName(id).Shown(), user, hostname(view, volume.Node), stackOf(view, user))
 	}
 	old, left := volume.Former(view.Volumes())
 	volume.Aside = true
@@ -61,6 +62,12 @@ func (m *Manager) forgetOnRemovedNode(ctx context.Context, volume swarm.KeptVolu
 func isLost(view *store.View, id swarm.NodeID) bool {
 	node, known := view.Node(id)
 	return !known || node.State == swarm.NodeDown
+}
+
+// stackOf returns the current name of a task's stack. The task's ID keeps the name that it started with.
+func stackOf(view *store.View, id swarm.TaskID) swarm.StackName {
+	task, _ := view.Task(id)
+	return task.Service.Stack()
 }
 
 // hostname is what people call a node.
