@@ -109,7 +109,7 @@ func (w *world) checkLedger(identity string, holders []container) {
 	case len(holders) == 0 && w.isDeployed(identity):
 		return
 	case len(holders) == 0 && w.label == "rollback": // git still has the service, and contents guards its volume
-	case l.confirmed:
+	case l.confirmed && !slices.ContainsFunc(holders, func(c container) bool { return w.isSuccessor(c, l.volume) }):
 	case len(holders) > 0:
 		c := holders[0]
 		w.fail("data", "%s wrote %v to %s, and now sees %v in %s on %s", l.service, l.rows, l.volume, c.rows(), c.volume, c.node)
@@ -117,6 +117,13 @@ func (w *world) checkLedger(identity string, holders []container) {
 		w.fail("data", "%s was removed, and nobody confirmed a message that names its volume %s", l.service, l.volume)
 	}
 	delete(w.data.ledgers, identity)
+}
+
+// isSuccessor reports whether git declares that a container's volume is the given one under a new name.
+// No confirmation lets such a volume start empty.
+func (w *world) isSuccessor(c container, volume string) bool {
+	s := w.git.services()[c.service()]
+	return s.has("was") && c.volume == c.stack()+"/"+s["volume"] && (volume == s["was"] || volume == c.stack()+"/"+s["was"])
 }
 
 // isDeployed reports whether status lists a service under any of its names.
