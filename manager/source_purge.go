@@ -48,9 +48,9 @@ func (m *Manager) PurgeSource(ctx context.Context, id swarm.SourceID, dryRun boo
 func purgeOf(view *store.View, id swarm.SourceID) (purge control.SourcePurge) {
 	for _, record := range stacksOf(view, id) {
 		purge.Stacks = append(purge.Stacks, string(record.Name))
-		for _, volume := range view.VolumesOf(record.Name) {
+		for _, volume := range view.VolumesOwnedBy(record.Name) {
 			if volume.Dropped.IsZero() {
-				purge.Volumes = append(purge.Volumes, volume.ID.Shown())
+				purge.Volumes = append(purge.Volumes, view.VolumeName(volume.ID).Shown())
 			}
 		}
 		if view.Keyspace(record.Name).KeyCount() > 0 {
