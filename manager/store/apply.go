@@ -253,7 +253,8 @@ func (ch *change) dropVolumes(volumes []swarm.KeptVolume) error {
 			continue
 		case kept.Dropped.IsZero():
 			kept.Dropped, kept.Aside, kept.Fault = ch.now, v.Aside, ""
-			if disk, _ := ch.reportOf(v.Node).Find(v.ID); disk.Stamp.NewerThan(kept.Stamp) {
+			// Right after an undo or restore, the node's report still has the files that were replaced.
+			if disk, _ := ch.reportOf(v.Node).Find(v.ID); disk.Stamp.NewerThan(kept.Stamp) && !kept.Stamp.Supersedes(disk.Stamp) {
 				kept.Stamp = disk.Stamp // these files are given up: a node keeps any that are newer
 			}
 			put(ch.txn, tableVolumes, kept)

@@ -92,7 +92,10 @@ func TestUpRunsProjectsAndDownLeavesOnlyVolumes(t *testing.T) {
 	expectClean()
 
 	w.sh(0, "cd My* && gitswarm up && gitswarm exec myblog/web -- cat /data/row", "17 letters")
-	w.sh(0, "cd My* && gitswarm down && gitswarm down -v && ! find "+w.host.Dir+"/data/volumes | grep row", "deleted volumes: myblog/data")
+	w.sh(0, "cd My* && gitswarm down && gitswarm down -v", "deleted volumes: myblog/data", "gitswarm volume undo myblog/data")
+	w.sh(0, "cd My* && gitswarm up && ! gitswarm exec myblog/web -- cat /data/row")
+	w.sh(0, "cd My* && gitswarm volume undo myblog/data && gitswarm exec myblog/web -- cat /data/row", "17 letters")
+	w.sh(0, "cd My* && gitswarm down -v --purge && ! find "+w.host.Dir+"/data/volumes | grep row", "deleted volumes: myblog/data")
 	expectClean()
 
 	w.sh(1, "cd My* && gitswarm up --host https://127.0.0.1:1", "only on this host")
