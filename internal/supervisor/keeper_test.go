@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -30,8 +31,9 @@ func TestMain(m *testing.M) {
 
 // echo answers each datagram with its table.
 type echo struct {
-	table atomic.Pointer[string]
-	socks map[string]*net.UDPConn
+	table   atomic.Pointer[string]
+	socks   map[string]*net.UDPConn
+	readers sync.WaitGroup
 }
 
 func (e *echo) Serve(table []byte, sockets map[string]*os.File, closed []string) error {
@@ -56,7 +58,7 @@ func (e *echo) Serve(table []byte, sockets map[string]*os.File, closed []string)
 		}
 		socket := c.(*net.UDPConn)
 		e.socks[name] = socket
-		go func() {
+		e.readers.Go(func() {
 			for b := make([]byte, 10); ; {
 				_, from, err := socket.ReadFromUDPAddrPort(b)
 				if err != nil {
@@ -64,7 +66,7 @@ func (e *echo) Serve(table []byte, sockets map[string]*os.File, closed []string)
 				}
 				_, _ = socket.WriteToUDPAddrPort([]byte(*e.table.Load()), from)
 			}
-		}()
+		})
 	}
 	return nil
 }
@@ -83,6 +85,7 @@ func (e *echo) Leave() map[string]Socket {
 	for _, c := range e.socks {
 		_ = c.SetReadDeadline(time.Unix(1, 0))
 	}
+	e.readers.Wait() // a read that has passed its deadline check still takes a datagram
 	return nil
 }
 
