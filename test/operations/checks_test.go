@@ -119,7 +119,7 @@ func (w *world) checkStatus(st api.Stack) {
 	}
 }
 
-// difference says how a stack's containers differ from a repository.
+// difference describes how a stack's containers differ from a repository.
 func (w *world) difference(r repository, stack string) string {
 	services := r.deployed()[stack].services
 	for _, c := range w.of(stack) {

@@ -31,7 +31,7 @@ type cluster interface {
 	hostDirs() []string
 	// restartDaemon stops a node's daemon cleanly, and starts it again after a pause.
 	restartDaemon(node string, pause time.Duration)
-	// powerOff ends a machine that is no longer in the cluster.
+	// powerOff stops a machine that has left the cluster.
 	powerOff(node string)
 	// hasCommand and hasFeature report what can be generated.
 	hasCommand(args []string) bool

@@ -213,7 +213,7 @@ func (w *world) runSuggested(where invocation, args []string) *command {
 		return nil
 	}
 	if slices.Contains(args, "--purge") && !slices.Contains(args, "--yes") {
-		args = append(args, "--yes") // there is no terminal on which to answer its question
+		args = append(args, "--yes") // the confirmation prompt needs a terminal
 	}
 	if name, _ := splitCommand(args); name == "" {
 		w.fail("suggestion", "gitswarm %s is not a command", strings.Join(args, " "))

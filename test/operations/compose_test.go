@@ -72,7 +72,7 @@ func environments(r repository) string {
 
 type object = map[string]any
 
-// compose renders a stack. Each service tells its containers who they are, in SERVICE and IDENTITY.
+// compose renders a stack. The variables SERVICE and IDENTITY identify the containers of each service.
 func (w *world) compose(name string, st stack) string {
 	top := map[string]object{"volumes": {}, "secrets": {}, "networks": {}, "x-gitswarm": {}}
 	if st.was != "" {

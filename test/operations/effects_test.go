@@ -119,7 +119,7 @@ var effects = map[string]func(*world, *command) string{
 	},
 	"retry": awaitedSync, "expedite": awaitedSync,
 	"promote": func(w *world, c *command) string {
-		return unless(!w.inCanary(c.stack()) || !slices.Equal(w.ids(c.stack()), w.before.ids(c.stack())), "the canary goes on")
+		return unless(!w.inCanary(c.stack()) || !slices.Equal(w.ids(c.stack()), w.before.ids(c.stack())), "the canary is still running")
 	},
 	"approve": func(w *world, c *command) string {
 		asks := func(p api.Problem) bool {

@@ -190,7 +190,7 @@ func (c *realCluster) containers() (running []container) {
 			}
 		}
 	}
-	// The list is no snapshot. Only processes that outlasted the whole scan ran at the same moment.
+	// The scan is not atomic. Only processes that outlasted the whole scan ran at the same moment.
 	running = slices.DeleteFunc(running, func(k container) bool { return !isMain("/proc/" + k.id[strings.LastIndex(k.id, "-")+1:]) })
 	c.record(running)
 	return running

@@ -91,7 +91,7 @@ func (w *world) addSource() string {
 	return "gitswarm source add --repo REPO --yes"
 }
 
-// unhealthy says why the cluster does not yet run git.
+// unhealthy returns the reason why the cluster does not yet match git.
 func (w *world) unhealthy() string {
 	for _, p := range w.status.Problems {
 		if p.Kind != "WARN" {

@@ -118,7 +118,7 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 
 func (n *simulatedNode) Start(ctx context.Context, id swarm.TaskID) (int, error) {
 	pid, err := n.Runtime.Start(ctx, id)
-	n.Told() // nobody reads it
+	n.Told() // discard the unused call log
 	n.cluster.record(n.cluster.containers())
 	return pid, err
 }
@@ -134,7 +134,7 @@ func (n *simulatedNode) containers() (running []container) {
 	return running
 }
 
-// Exec attaches to a one-off command, which ends by itself.
+// Exec attaches to a one-off command, which exits without input.
 func (n *simulatedNode) Exec(_ context.Context, request swarm.ExecRequest, stream runtime.ExecStream) error {
 	if !slices.Contains(n.Running(), request.Task) {
 		return fmt.Errorf("%s does not run", request.Task)

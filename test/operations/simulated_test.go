@@ -77,7 +77,7 @@ func simulate(t *testing.T, header string, play func(*world)) {
 	})
 }
 
-// isolateCLI keeps the CLI and git away from the configuration of whoever runs the test.
+// isolateCLI keeps the CLI and git away from the configuration of the user who runs the test.
 func isolateCLI(home string) {
 	key, err := age.GenerateX25519Identity()
 	must(err)

@@ -52,7 +52,7 @@ type world struct {
 	log      strings.Builder
 }
 
-// pace says how long a cluster must be unchanged before the checks run.
+// pace sets how long a cluster must be unchanged before the checks run.
 type pace struct {
 	poll, calm time.Duration
 	degraded   time.Duration // if replicas are missing
@@ -260,7 +260,7 @@ func (w *world) get(path string, into any) error {
 }
 
 func (w *world) volumeList() (list []api.Volume) {
-	w.get("/v1/volumes", &list) // fails if there is no cluster
+	w.get("/v1/volumes", &list) // fails without a cluster
 	return list
 }
 
