@@ -138,7 +138,7 @@ type rejection struct {
 // Unwrap returns the failure that the API reports.
 func (r *rejection) Unwrap() error { return r.Failure }
 
-// rejected returns a *rejection if a judged proposal has problems. The summary says what did not happen.
+// rejected returns a *rejection if a judged proposal has problems. The summary states what did not happen.
 func (p *proposal) rejected(summary string) error {
 	var refused, unapproved []string
 	for _, kept := range p.keptStacks {
@@ -166,7 +166,7 @@ func (p *proposal) rejected(summary string) error {
 	}}
 }
 
-// problemOf returns the problem for which admission rejected a stack, or nil if err is no rejection.
+// problemOf returns the problem for which admission rejected a stack, or nil if err is not a rejection.
 func problemOf(err error, name swarm.StackName) *swarm.Problem {
 	if rejected, ok := errors.AsType[*rejection](err); ok {
 		for _, c := range rejected.candidates {

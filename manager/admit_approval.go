@@ -14,7 +14,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// ask makes a candidate wait for approval because of what it does to data. The alternative says how to
+// ask makes a candidate wait for approval because of what it does to data. The alternative explains how to
 // avoid that. An approval that the candidate needs already keeps its plan.
 func (c *candidate) ask(reason, alternative string) {
 	c.endangers = true

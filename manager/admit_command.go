@@ -36,7 +36,7 @@ func (r *renderer) acceptanceOf(ctx context.Context, record swarm.StackRecord, h
 	return update, err
 }
 
-// consent says how a command that needs approval can get it.
+// consent describes how a command that needs approval can get it.
 type consent struct {
 	plan  string // that approves the command; empty if there is none
 	given bool

@@ -13,7 +13,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// measurer tells what running tasks use.
+// measurer reports the resource usage of running tasks.
 type measurer interface {
 	Stats(context.Context, []swarm.TaskID) ([]swarm.Usage, error)
 }
@@ -49,7 +49,7 @@ func (r *renderer) guardData(_ context.Context, p *proposal) error {
 	return nil
 }
 
-// strandedDirectory says why a service that takes over a host directory from another stack may not find
+// strandedDirectory explains why a service that takes over a host directory from another stack may not find
 // its data, and names the node that has it. Within a stack, the scheduler follows the former service.
 func (p *proposal) strandedDirectory(c *candidate) (reason, node string) {
 	for _, w := range newWriters(c.before, c.stack) {
@@ -104,7 +104,7 @@ func (c *candidate) running(view *store.View) *swarm.Stack {
 	return &mixed
 }
 
-// continues reports whether removing a service from a candidate leaves nobody looking for the data of
+// continues reports whether removing a service from a candidate leaves no service looking for the data of
 // one of its mounts. That is so if another stack of the proposal takes the mount over. It is also so in
 // a rollback that adds no service in its place: the newest commit still has the service.
 func (p *proposal) continues(c *candidate, mount swarm.Mount) bool {
@@ -122,7 +122,7 @@ func (p *proposal) continues(c *candidate, mount swarm.Mount) bool {
 	})
 }
 
-// warnOfLoss says where an image keeps data and nothing is mounted: it ends with
+// warnOfLoss reports where an image keeps data and nothing is mounted: that data is lost with
 // the container, as under Docker Swarm.
 func (c *candidate) warnOfLoss() {
 	for _, service := range c.stack.Services {

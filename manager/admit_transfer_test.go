@@ -83,7 +83,7 @@ func TestARenamedVolumeKeepsItsDataThroughRollbackAndRevert(t *testing.T) {
 	must(t, err)
 	s.runsOnTheData("shop/data")
 
-	s.pushApproved(map[string]string{"shop/compose.yaml": volumeCalled("data", "")}) // was is no longer needed
+	s.pushApproved(map[string]string{"shop/compose.yaml": volumeCalled("data", "")}) // x-gitswarm.was can now be removed
 	s.runsOnTheData("shop/data")
 	s.pushApproved(map[string]string{"shop/compose.yaml": volumeCalled("pg", "")})
 	s.runsOnTheData("shop/pg")

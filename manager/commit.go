@@ -160,7 +160,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 }
 
 // reopenedPlans returns the pending plans that hold several stacks, one of which has changed again.
-// All of them are judged anew, so that none is deployed without the others or waits in vain.
+// All of them are evaluated again, so that none is deployed without the others or waits in vain.
 func reopenedPlans(view *store.View, source swarm.Source, found []gitsync.Found, changed func(gitsync.Found, swarm.StackRecord) bool) map[string]bool {
 	reopened := make(map[string]bool)
 	for _, f := range found {

@@ -82,7 +82,7 @@ func volumesOnDisk(view *store.View, stack swarm.StackName) []swarm.KeptVolume {
 	return slices.DeleteFunc(volumes, func(v swarm.KeptVolume) bool { return v.Asked })
 }
 
-// deletable selects the volumes that `down --volumes` may delete, and says why the others stay.
+// deletable selects the volumes that `down --volumes` may delete, and explains why the others are kept.
 func (m *Manager) deletable(ctx context.Context, view *store.View, all []swarm.KeptVolume, request control.DownRequest) (volumes []swarm.KeptVolume, kept []string) {
 	references := m.references(ctx, view)
 	for _, volume := range all {

@@ -87,7 +87,7 @@ func (r *renderer) findFormerNames(ctx context.Context, view *store.View, candid
 		}
 		former, _ := view.Stack(c.former)
 		var err error
-		if c.accepted, err = r.content(ctx, former.Accepted.Content); err != nil { // says which variables were reviewed
+		if c.accepted, err = r.content(ctx, former.Accepted.Content); err != nil { // records which variables were reviewed
 			return err
 		}
 	}

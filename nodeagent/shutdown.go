@@ -22,7 +22,7 @@ type shutdownStopper interface {
 
 var _ shutdownStopper = (*runtime.Runtime)(nil)
 
-// AnnounceRestart tells the leader that the daemon is about to stop while its containers keep running,
+// AnnounceRestart notifies the leader that the daemon is about to stop while its containers keep running,
 // so that they are not replaced during a restart. It returns when the leader has recorded that, or when
 // ctx is done. It must be called before Run's context is canceled.
 func AnnounceRestart(ctx context.Context, a *Agent) {

@@ -75,7 +75,7 @@ func HiddenData(before, after *swarm.Stack, storage Storage) []string {
 	return slices.Compact(why)
 }
 
-// databaseDirectories returns the bind mounts in which a service's image says that it keeps data.
+// databaseDirectories returns the bind mounts in which a service's image declares that it keeps data.
 func databaseDirectories(service swarm.Service) []swarm.Mount {
 	if len(service.DataPaths()) == 0 {
 		return nil
@@ -89,7 +89,7 @@ func mountsDirectory(stack *swarm.Stack, mount swarm.Mount) bool {
 	})
 }
 
-// hiddenDirectories says which host directories a single-writer service would no longer find. Merely
+// hiddenDirectories reports which host directories a single-writer service would no longer find. Merely
 // dropping a bind mount counts only where the image keeps data, because many hold source code or logs.
 func hiddenDirectories(stack swarm.StackName, old, now swarm.Service) (why []string) {
 	for _, mount := range old.DataDirectories() {
@@ -124,7 +124,7 @@ func Inherited(old, now swarm.Service) []swarm.Mount {
 	return mounts
 }
 
-// Unkept lists the paths where a service's image says that it keeps data, and
+// Unkept lists the paths where a service's image declares that it keeps data, and
 // where nothing is mounted. A job has done its work when it ends.
 func Unkept(service swarm.Service) []string {
 	if service.Mode.Job() {

@@ -88,7 +88,7 @@ type AsideCopy struct {
 	Stamp  VolumeStamp `cbor:"5,keyasint,omitzero"`
 }
 
-// AsideReason says why data was set aside.
+// AsideReason records why data was set aside.
 type AsideReason string
 
 // The reasons.

@@ -21,7 +21,7 @@ type Project struct {
 	Variables map[string]string `cbor:"5,keyasint,omitempty"` // override those of files
 	Profiles  []string          `cbor:"6,keyasint,omitempty"` // services of other profiles are left out
 
-	Override string `cbor:"7,keyasint,omitempty"` // the one of Files that nobody listed; it gets a warning
+	Override string `cbor:"7,keyasint,omitempty"` // the entry of Files that is merged implicitly; it gets a warning
 
 	SkipBuilds bool `cbor:"220,keyasint,omitempty"` // build sections are not converted, so Reads omits their files
 

@@ -83,7 +83,7 @@ func (s *Server) purge(ctx context.Context, in asideBody) (purged int, err error
 	return backups.PurgeAside(ctx, request)
 }
 
-// undoHint says how to bring back the data that a node is about to set aside. It must be called
+// undoHint explains how to bring back the data that a node is about to set aside. It must be called
 // before the volume is deleted, and returns "" if there will be nothing to bring back.
 func (s *Server) undoHint(id swarm.VolumeID, node swarm.NodeID) string {
 	home, err := s.node(string(node))

@@ -65,7 +65,7 @@ func (d *Dispatcher) receive(ctx context.Context, s *session, stream agentStream
 			if err := d.admission.putNode(ctx, node); err != nil {
 				return err
 			}
-			if m.Describe.Restarting { // the end of the session tells the agent that this is recorded
+			if m.Describe.Restarting { // ending the session acknowledges to the agent that this is recorded
 				return errors.New("the node's daemon is stopping")
 			}
 		}

@@ -20,7 +20,7 @@ func attachRemedy(r swarm.StackRecord) string {
 	return fmt.Sprintf("add its repository again with `gitswarm source add`, or remove the source's stacks with `gitswarm source rm %s --purge`", r.Source)
 }
 
-// WithoutSource says why no commit can reach a stack, and what to do about it. Both are empty if the
+// WithoutSource explains why no commit can reach a stack, and what to do about it. Both are empty if the
 // stack has a source or is a preview.
 func (s Snapshot) WithoutSource(r swarm.StackRecord) (why, remedy string) {
 	switch source, _ := s.source(r.Source); {

@@ -31,8 +31,8 @@ func awaitsVariables(r swarm.StackRecord, source swarm.Source) bool {
 	return r.VariablesPending && source.ID != "" && r.Applied == nil
 }
 
-// UndeployedVariables says why a change of a stack's variables is not deployed by itself, and which
-// command deploys it. Both are empty if there is no such change.
+// UndeployedVariables explains why a change of a stack's variables is not deployed automatically, and
+// which command deploys it. Both are empty if there is no such change.
 func UndeployedVariables(r swarm.StackRecord, source swarm.Source) (why, command string) {
 	switch {
 	case !r.VariablesPending && (r.Applied == nil || r.Head.Variables == r.Accepted.Variables):

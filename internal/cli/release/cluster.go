@@ -21,7 +21,7 @@ import (
 // lookupTimeout limits how long a release waits for the cluster's variables.
 const lookupTimeout = 15 * time.Second
 
-// cluster is what the cluster adds to the files in git. It is zero if there is no access to one.
+// cluster is what the cluster adds to the files in git. It is zero if no cluster is accessible.
 type cluster struct {
 	status    api.Status
 	variables map[swarm.StackName]map[string]string

@@ -1,5 +1,5 @@
-// Package ownership answers two questions about a volume: who refers to it, and which operation
-// holds it. Whatever deletes, moves, restores or abandons data asks them here first.
+// Package ownership determines two things about a volume: who refers to it, and which operation
+// holds it. Code that deletes, moves, restores or abandons data checks both here first.
 //
 // The package is pure. It does not know what is in a volume, and it starts and ends no operation.
 package ownership
@@ -71,7 +71,7 @@ func NeedsCopyOn(v swarm.KeptVolume, node swarm.NodeID) bool {
 }
 
 // Successor returns the record of the copy that has taken the place of data that a node set aside,
-// or the zero value. The copy of another replica is no successor.
+// or the zero value. The copy of another replica is not a successor.
 func Successor(aside swarm.AsideCopy, node swarm.NodeID, records []swarm.KeptVolume) swarm.KeptVolume {
 	current := slices.DeleteFunc(slices.Clone(records), func(v swarm.KeptVolume) bool { return !v.Current() })
 	for _, succeeds := range []func(swarm.KeptVolume) bool{

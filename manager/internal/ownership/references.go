@@ -8,7 +8,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Kind says how a stack refers to a volume.
+// Kind describes how a stack refers to a volume.
 type Kind int
 
 // The kinds of references, the most immediate first.

@@ -44,7 +44,7 @@ type Value struct {
 	Origin  Origin    `cbor:"5,keyasint,omitempty"`
 }
 
-// Origin says how a variable was stored. It is zero for one that an earlier version stored.
+// Origin records how a variable was stored. It is zero for one that an earlier version stored.
 type Origin uint8
 
 // The origins of a variable.
