@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/dispatcher"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy"
@@ -17,6 +18,8 @@ import (
 type measurer interface {
 	Stats(context.Context, []swarm.TaskID) ([]swarm.Usage, error)
 }
+
+var _ measurer = (*dispatcher.Dispatcher)(nil)
 
 // lookTimeout bounds how long a node is asked whether a volume holds data. One
 // that does not answer may hold some.

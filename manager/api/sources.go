@@ -145,18 +145,13 @@ func addCommand(source Source) string {
 // SourcePurge lists what is removed along with a source.
 type SourcePurge = control.SourcePurge
 
-// sourcePurger is an optional extension of Sources.
-type sourcePurger interface {
-	PurgeSource(ctx context.Context, source swarm.SourceID, dryRun bool, by string) (SourcePurge, error)
-}
-
 func (s *Server) purgeSource(ctx context.Context, in *struct {
 	Source string `path:"source" maxLength:"255" doc:"may have been removed already"`
 	Body   struct {
 		DryRun bool `json:"dryRun,omitempty" doc:"list what would be removed, and change nothing"`
 	}
 }) (*body[SourcePurge], error) {
-	purger, ok := s.Sources.(sourcePurger)
+	purger, ok := s.Sources.(control.SourcePurger)
 	if !ok {
 		return nil, Conflict("this manager does not purge sources", "")
 	}

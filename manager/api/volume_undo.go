@@ -13,17 +13,6 @@ import (
 // AsideCopy is data of a volume that can be brought back.
 type AsideCopy = status.AsideCopy
 
-// undoer is a Backups that can bring back or delete data that was set aside.
-type undoer interface {
-	BeginUndo(ctx context.Context, request control.AsideRequest, by string) (swarm.Restore, error)
-	PurgeAside(ctx context.Context, request control.AsideRequest) (purged int, err error)
-}
-
-// volumePurger is a Volumes that can delete a volume without setting its data aside.
-type volumePurger interface {
-	PurgeVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) error
-}
-
 type asideBody struct {
 	Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
 	Node   string `json:"node,omitempty" maxLength:"255" doc:"ID or hostname of the node that has the data"`
@@ -42,9 +31,9 @@ func (s *Server) listAside(ctx context.Context, _ *none) (*body[[]AsideCopy], er
 	return answer(s.snapshot(ctx).AsideCopies())
 }
 
-func (s *Server) asideRequest(in asideBody) (undoer, control.AsideRequest, error) {
+func (s *Server) asideRequest(in asideBody) (control.Undoer, control.AsideRequest, error) {
 	request := control.AsideRequest{Volume: s.volumeID(in.Volume), ID: in.ID}
-	backups, ok := s.Backups.(undoer)
+	backups, ok := s.Backups.(control.Undoer)
 	if !ok {
 		return nil, request, errNoUndo
 	}

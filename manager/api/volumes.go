@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -234,7 +235,7 @@ func (s *Server) removeData(ctx context.Context, request volumeBody, purge bool)
 		return "", "", nil
 	}
 	remove := s.Volumes.RemoveVolume
-	if purger, ok := s.Volumes.(volumePurger); purge && ok {
+	if purger, ok := s.Volumes.(control.VolumePurger); purge && ok {
 		remove = purger.PurgeVolume
 	}
 	if !volume.Moved() {
@@ -248,7 +249,7 @@ func (s *Server) removeData(ctx context.Context, request volumeBody, purge bool)
 
 // volumeNames returns the names of transferred volumes. View, which is released, cannot gain a method.
 func volumeNames(view View) ownership.Names {
-	if records, ok := view.(interface{ VolumeNames() []swarm.VolumeName }); ok {
+	if records, ok := view.(control.VolumeNamer); ok {
 		return records.VolumeNames()
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/dispatcher"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -25,6 +26,11 @@ const removalTimeout = 30 * time.Second
 type asideLister interface {
 	AsideCopies(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID) ([]swarm.AsideCopy, error)
 }
+
+var (
+	_ asideLister    = (*dispatcher.Dispatcher)(nil)
+	_ control.Undoer = (*Controller)(nil)
+)
 
 // asideCopy is data that a node has set aside.
 type asideCopy struct {
