@@ -30,6 +30,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/internal/testhook"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -40,7 +41,6 @@ type Config struct {
 	Log       *slog.Logger  // optional
 	PollEvery time.Duration // optional: for sources that do not say; 30 s
 	MaxPack   int64         // optional: bytes that one fetch may send; 512 MiB
-	PollLocal bool          // optional: poll local repositories without inotify, which blocks virtual time
 }
 
 // Syncer follows sources. It is safe for use by several goroutines.
@@ -52,7 +52,7 @@ type Syncer struct {
 	maxPack int64
 	facts   *objectCache // of all stores: several may be of one repository
 
-	pollLocal bool
+	pollLocal bool // false except in tests
 
 	mu     sync.Mutex
 	stores map[string]*store       // by folder
@@ -71,10 +71,13 @@ type Commit struct {
 	Tag       []byte   // the annotated tag that the source follows, likewise; nil for any other ref
 }
 
+func init() {
+	testhook.PollLocal = func(s *Syncer) { s.pollLocal = true }
+}
+
 // New returns a Syncer that keeps its objects below c.Dir.
 func New(c Config) *Syncer {
 	s := &Syncer{dir: c.Dir, keyring: c.Keyring, log: c.Log, poll: c.PollEvery, maxPack: c.MaxPack, stores: map[string]*store{}, large: map[string]*largeServer{}, facts: newObjectCache()}
-	s.pollLocal = c.PollLocal
 	if s.keyring == nil {
 		s.keyring = seal.Once()
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/buildproto"
 	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/internal/testhook"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/builds"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
@@ -18,14 +19,15 @@ type Builder struct {
 	runner *builds.Runner
 	images *runtime.Runtime
 	log    *slog.Logger
-	custom BuildFunc // replaces runner and images
+	custom buildFunc // replaces runner and images in tests
 }
 
-// BuildFunc builds an image from a tar archive of files, and stores it in the node's runtime.
-type BuildFunc func(request wire.BuildRequest, files io.Reader) (*buildproto.Result, error)
+// buildFunc builds an image from a tar archive of files, and stores it in the node's runtime.
+type buildFunc = func(request wire.BuildRequest, files io.Reader) (*buildproto.Result, error)
 
-// NewBuilderFunc returns a Builder that calls build instead of BuildKit, for a simulated node.
-func NewBuilderFunc(build BuildFunc) *Builder { return &Builder{custom: build} }
+func init() {
+	testhook.NewBuilder = func(build buildFunc) *Builder { return &Builder{custom: build} }
+}
 
 // BuilderMain must be called at the start of every program that uses a Builder. It does not return
 // in the first process of a build.

@@ -14,7 +14,6 @@ import (
 
 // blobStore is a Runtime that can exchange images with other nodes.
 type blobStore interface {
-	SetImagePeers(imagetransfer.Connector)
 	ImageTraffic() (peers, registries uint64)
 	Downloading(manifest swarm.Digest) (active, fromRegistry bool)
 
@@ -29,7 +28,15 @@ type blobStore interface {
 	ServeBlob(ctx context.Context, manifest, blob swarm.Digest, offset int64) (io.ReadCloser, error)
 }
 
-var _ blobStore = (*runtime.Runtime)(nil)
+// peerPuller is a Runtime that can pull images from other nodes.
+type peerPuller interface {
+	SetImagePeers(imagetransfer.Connector)
+}
+
+var (
+	_ blobStore  = (*runtime.Runtime)(nil)
+	_ peerPuller = (*runtime.Runtime)(nil)
+)
 
 func (a *Agent) serveImageCommand(ctx context.Context, up wire.Attached, command wire.ImageCommand, frames <-chan wire.DownFrame) (err error) {
 	store, ok := a.config.Runtime.(blobStore)

@@ -151,8 +151,8 @@ func New(config Config) *Agent {
 func (a *Agent) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	a.life = ctx
-	if store, ok := a.config.Runtime.(blobStore); ok {
-		store.SetImagePeers(a.connectImagePeer)
+	if puller, ok := a.config.Runtime.(peerPuller); ok {
+		puller.SetImagePeers(a.connectImagePeer)
 	}
 	if err := a.adopt(ctx); err != nil {
 		return err

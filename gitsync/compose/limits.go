@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/testhook"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -36,8 +37,12 @@ type Limits struct {
 	Executable string        // optional; a program whose main calls ServeChild, this program unless set
 	Folder     string        // optional; where each child gets an empty folder, the system's for temporary files unless set
 
-	// InProcess loads without a child, and so without these limits. It is for trusted files only.
-	InProcess bool
+	// inProcess loads without a child, and so without these limits. It is for trusted files only.
+	inProcess bool
+}
+
+func init() {
+	testhook.LoadInProcess = func(l *Limits) { l.inProcess = true }
 }
 
 // maxCPU is how much processor time loading a project may take. It is no time by

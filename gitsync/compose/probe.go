@@ -55,7 +55,7 @@ func (r rendered) secretFiles() (names []string) {
 
 func (p *Probe) render(ctx context.Context, from *files.Confined, project Project) (rendered, error) {
 	p.worker.limits = p.Limits.withDefaults()
-	p.worker.limits.InProcess = p.InProcess || p.Limits.InProcess
+	p.worker.limits.inProcess = p.InProcess || p.Limits.inProcess
 	return p.worker.render(ctx, from, project)
 }
 

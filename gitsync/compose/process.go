@@ -99,7 +99,7 @@ func (w *worker) render(ctx context.Context, from *files.Confined, project Proje
 	if err := ctx.Err(); err != nil {
 		return rendered{}, err
 	}
-	if w.limits.InProcess {
+	if w.limits.inProcess {
 		return renderInProcess(ctx, w.limits.Folder, from, project)
 	}
 	used := w.child != nil

@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
+	"github.com/gitswarm/gitswarm/internal/testhook"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -49,7 +50,11 @@ type Config struct {
 	Known           Access       // optional: what the cluster knows of registries
 	Log             *slog.Logger // optional
 
-	Transport http.RoundTripper // optional: replaces the network for registries without a CA of their own
+	transport http.RoundTripper // nil except in tests
+}
+
+func init() {
+	testhook.SetRegistryTransport = func(c *Config, transport http.RoundTripper) { c.transport = transport }
 }
 
 // Client asks registries. It is safe for use by several goroutines.
@@ -101,14 +106,14 @@ func New(c Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create tag cache: %w", err)
 	}
-	if c.Transport == nil {
-		c.Transport = newTransport()
+	if c.transport == nil {
+		c.transport = newTransport()
 	}
 	return &Client{
 		insecure:    c.Insecure,
 		credentials: known,
 		known:       c.Known,
-		inner:       &retryafter.Transport{Inner: c.Transport},
+		inner:       &retryafter.Transport{Inner: c.transport},
 		images:      images,
 		tags:        tags,
 		connections: map[string]*connection{},

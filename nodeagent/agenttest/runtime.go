@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/nodeagent/internal/imagetransfer"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -142,9 +141,6 @@ func (r *Runtime) Pull(ctx context.Context, image string, _ swarm.Digest, progre
 	}
 	return b.PullError
 }
-
-// SetImagePeers does nothing. It lets a Runtime that embeds this one store image blobs.
-func (r *Runtime) SetImagePeers(imagetransfer.Connector) {}
 
 // Create makes a container that has not started.
 func (r *Runtime) Create(ctx context.Context, c runtime.Container) error {

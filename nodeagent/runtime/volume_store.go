@@ -6,22 +6,24 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/gitswarm/gitswarm/internal/testhook"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// VolumeStore is the part of a Runtime that keeps volumes. It needs neither containerd nor root, so
-// that a simulated node can move, back up and restore real directories.
-type VolumeStore struct{ *volumeStore }
+func init() { testhook.OpenVolumeStore = openStandaloneVolumes }
 
-// OpenVolumeStore returns the volumes below dir. List returns the containers that may mount them.
-func OpenVolumeStore(dir string, list func(context.Context) ([]Observed, error)) (VolumeStore, error) {
+// standaloneVolumes is the part of a Runtime that keeps volumes. It needs neither containerd nor root, so
+// that a simulated node can move, back up and restore real directories.
+type standaloneVolumes struct{ *volumeStore }
+
+func openStandaloneVolumes(dir string, list func(context.Context) ([]Observed, error)) (any, error) {
 	store := &volumeStore{paths: paths{Config{Dir: dir}}, log: slog.New(slog.DiscardHandler), list: list}
-	return VolumeStore{store}, os.MkdirAll(filepath.Join(dir, "volumes"), 0o711)
+	return standaloneVolumes{store}, os.MkdirAll(filepath.Join(dir, "volumes"), 0o711)
 }
 
 // Mount prepares a container's named volumes and bind mounts, records the container as their user, and
 // returns their directories by mount target. The paths of bind mounts are taken to be below root.
-func (v VolumeStore) Mount(c Container, root string) (dirs map[string]string, err error) {
+func (v standaloneVolumes) Mount(c Container, root string) (dirs map[string]string, err error) {
 	for _, mount := range c.NeedsFiles {
 		mount.Source = filepath.Join(root, mount.Source)
 		if err := requireFiles([]swarm.Mount{mount}); err != nil {

@@ -21,7 +21,7 @@ import (
 // simulatedNode is the runtime of one agent: fake containers on the real volume store, which keeps
 // its volumes in real directories.
 type simulatedNode struct {
-	runtime.VolumeStore
+	volumeStore
 	fallback
 	*images
 
@@ -47,16 +47,14 @@ func newSimulatedNode(c *simulatedCluster, name string) *simulatedNode {
 	}
 	n.Runtime = agenttest.NewRuntimeFor(100)
 	n.Behave = n.behave
-	var err error
-	n.VolumeStore, err = runtime.OpenVolumeStore(n.dir, n.List)
-	must(err)
+	n.volumeStore = newVolumeStore(n.dir, n.List)
 	must(os.MkdirAll(filepath.Join(n.dir, "agent"), 0o700))
 	return n
 }
 
 func (n *simulatedNode) start() {
 	ctx, cancel := context.WithCancel(context.Background())
-	builder := nodeagent.NewBuilderFunc(n.build)
+	builder := newBuilder(n.build)
 	agent := nodeagent.New(nodeagent.Config{
 		Node: swarm.NodeID(n.name), Dir: filepath.Join(n.dir, "agent"), Backups: filepath.Join(n.dir, "backups"), Boot: filepath.Join(n.dir, "boot"),
 		Runtime: n, Network: &agenttest.Network{}, Builder: builder, Managers: []string{"n1:2377"}, Upstream: []string{"192.0.2.1"}, Log: logger(n.name),

@@ -142,15 +142,19 @@ func (c *simulatedCluster) startManager() {
 		Peers:    peers.Config{Raft: agenttest.NewPipe(), DialRaft: noPeer, DialWire: noPeer},
 		BlobsDir: filepath.Join(c.dir, "blobs"),
 		Registry: func(known assemble.RegistryLookup) (*registry.Client, error) {
-			return registry.New(registry.Config{Known: known, Transport: c.images})
+			config := registry.Config{Known: known}
+			setRegistryTransport(&config, c.images)
+			return registry.New(config)
 		},
 		Dispatcher: dispatcher.Config{Plain: func(swarm.NodeID) bool { return true }, Role: swarm.RoleWorker},
 		Leader: manager.Config{
-			Founding: &c.founding, Syncer: gitsync.New(gitsync.Config{Dir: filepath.Join(c.dir, "git"), PollLocal: true}),
-			Limits: compose.Limits{Folder: c.dir, InProcess: true},
+			Founding: &c.founding, Syncer: gitsync.New(gitsync.Config{Dir: filepath.Join(c.dir, "git")}),
+			Limits: compose.Limits{Folder: c.dir},
 		},
 		Log: log,
 	}
+	pollLocal(config.Leader.Syncer)
+	loadInProcess(&config.Leader.Limits)
 	p, err := assemble.Manager(config)
 	for errors.Is(err, syscall.EWOULDBLOCK) { // a git that another sequence is just starting has inherited the store's lock
 		p, err = assemble.Manager(config)
