@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -47,7 +48,7 @@ func (m *migration) open(ctx context.Context, a *cli.App, back bool) error {
 		return err
 	}
 	m.node = local.Node
-	m.readStoredVariables(ctx, apiClient)
+	m.stored, m.storedErr = storedVariables(ctx, apiClient, m.stack)
 	if m.hasRecord, err = m.loadRecord(); err != nil {
 		return err
 	}
@@ -71,14 +72,22 @@ func (m *migration) open(ctx context.Context, a *cli.App, back bool) error {
 	return m.inspect(ctx)
 }
 
-// readStoredVariables ignores errors: a worker cannot list variables, and the loader names any that
-// are missing.
-func (m *migration) readStoredVariables(ctx context.Context, client *cli.Client) {
-	stored, _ := env.Stored(ctx, client)
-	m.stored = map[string]compose.StoredVariable{}
-	for name, value := range stored[swarm.StackName(m.stack)] {
-		m.stored[name] = compose.StoredVariable{Value: value, Public: true}
+// storedVariables returns a stack's stored variables, or none if this daemon cannot list them: a worker
+// never can, and an earlier release lacks the route (404) or its public parameter (422).
+func storedVariables(ctx context.Context, client *cli.Client, stack string) (map[string]compose.StoredVariable, error) {
+	all, err := env.Stored(ctx, client)
+	if failure, ok := errors.AsType[*api.Failure](err); ok &&
+		(failure.Code == api.CodeWorker || failure.Status == http.StatusNotFound || failure.Status == http.StatusUnprocessableEntity) {
+		return nil, nil
 	}
+	if err != nil {
+		return nil, fmt.Errorf("read stored variables: %w", err)
+	}
+	stored := map[string]compose.StoredVariable{}
+	for name, value := range all[swarm.StackName(stack)] {
+		stored[name] = compose.StoredVariable{Value: value, Public: true}
+	}
+	return stored, nil
 }
 
 // inspect records the services and volumes that the stack has in Docker.
@@ -213,7 +222,7 @@ func (m *migration) load(ctx context.Context, dir string, profiles []string) (co
 		loaded, err = compose.Load(ctx, compose.Limits{}, compose.FromDir(dir), project)
 	}
 	if err != nil {
-		return compose.Loaded{}, fmt.Errorf("load the stack from %s: %w", dir, err)
+		return compose.Loaded{}, fmt.Errorf("load the stack from %s: %w", dir, errors.Join(err, m.storedErr))
 	}
 	return loaded, nil
 }

@@ -67,6 +67,7 @@ type migration struct {
 	participant  *participant // set if another node coordinates the migration
 	steps        timings
 	stored       map[string]compose.StoredVariable // the stack's variables in the cluster
+	storedErr    error                             // why stored is missing; reported only if the stack does not load without it, so that it cannot block a rollback
 }
 
 // printf prints a line of progress. Write errors are ignored because the terminal may be gone.
