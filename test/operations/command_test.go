@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 // command is a gitswarm command that the user ran.
@@ -106,6 +108,8 @@ func (w *world) expand(c *command) (args []string) {
 			word = w.pendingPlan()
 		case word == "SOURCE":
 			word = w.production()
+		case word == "DBNODE":
+			word = w.databaseNode()
 		case word == "BACKUP":
 			word = backupID.FindString(w.quietly("volume", "backups", args[len(args)-1]).stdout)
 		}
@@ -130,6 +134,16 @@ func (w *world) pendingPlan() (id string) {
 		id = cmp.Or(id, planID.FindString(p.Command))
 	}
 	return id
+}
+
+// databaseNode returns the node of the first database that runs, or "".
+func (w *world) databaseNode() string {
+	for _, c := range w.running {
+		if c.env["ROLE"] == "db" {
+			return c.node
+		}
+	}
+	return ""
 }
 
 // production returns the ID of the source that does not deploy staging.
@@ -177,12 +191,23 @@ func suggestion(text string) []string {
 	return nil
 }
 
+// namesCommand reports whether a message suggests a command with operands, which the user may have to fill in.
+func namesCommand(text string) bool {
+	return slices.ContainsFunc(suggested.FindAllStringSubmatch(text, -1), func(match []string) bool {
+		_, operands := splitCommand(strings.Fields(match[1] + match[2]))
+		return len(operands) > 0
+	})
+}
+
 // follow runs what status suggests for a subject or, without one, what the last command suggested.
 func (w *world) follow(subject string) {
 	if subject == "" && w.last != nil {
 		w.runSuggested(w.last.invocation, suggestion(w.last.text()))
 	}
-	for _, p := range w.status.Problems {
+	isWarning := func(p api.Problem) int { return map[bool]int{true: 1}[p.Kind == "WARN"] }
+	problems := slices.Clone(w.status.Problems)
+	slices.SortStableFunc(problems, func(a, b api.Problem) int { return isWarning(a) - isWarning(b) })
+	for _, p := range problems {
 		if subject == "" || p.Subject != subject && subject != "all" {
 			continue
 		}
@@ -209,7 +234,7 @@ func (w *world) follow(subject string) {
 
 // runSuggested verifies that a suggested command works, or else names the command that must come first.
 func (w *world) runSuggested(where invocation, args []string) *command {
-	if len(args) == 0 || slices.Contains(args, "-f") || slices.Contains(args, "--follow") {
+	if len(args) == 0 || slices.Contains(args, "-f") || slices.Contains(args, "--follow") || slices.Contains(args, "--watch") {
 		return nil
 	}
 	if slices.Contains(args, "--purge") && !slices.Contains(args, "--yes") {
@@ -225,7 +250,7 @@ func (w *world) runSuggested(where invocation, args []string) *command {
 		where = invocation{}
 	}
 	c := w.run(invocation{node: where.node, dir: where.dir, args: args})
-	if c != nil && c.exit == 1 && suggestion(c.text()) == nil {
+	if c != nil && c.exit == 1 && !namesCommand(c.text()) {
 		w.fail("suggestion", "the suggested command gitswarm %s fails: %s", strings.Join(args, " "), c.text())
 	}
 	return c

@@ -204,7 +204,7 @@ func (r *repository) repair(volumeExists func(string) bool) {
 			s.set([]string{"tag=1", "privileged-", "tagvar-", "mode-", "secret-", "network-", "was-"})
 			owner, _, foreign := strings.Cut(s["volume"], "/")
 			_, stays := r.stacks[owner]
-			if s.has("rival") || foreign && !s.onHost() && (!stays || r.staging || !volumeExists(s["volume"])) {
+			if s.has("rival") || s.has("external") && r.staging || foreign && !s.onHost() && (!stays || r.staging || !volumeExists(s["volume"])) {
 				s.set([]string{"volume=" + s["id"] + "-own", "rival-", "external-"})
 			}
 		}
