@@ -105,7 +105,19 @@ func (c *Controller) chooseNew(ctx context.Context, view *store.View, g Group, m
 	if len(reasons) == 0 {
 		return "", errors.New("the cluster has no other node; add one with `gitswarm machine add`")
 	}
-	return "", errors.New("no other node can hold the copy: " + status.FirstFew(reasons))
+	return "", errors.New("no other node can hold the copy: " + status.FirstFew(reasons) + adviceOnDuplicates(view, g))
+}
+
+// adviceOnDuplicates returns the remedy if other nodes have their own volume of a name in the group,
+// which happens when a service that mounts it has replicas there.
+func adviceOnDuplicates(view *store.View, g Group) string {
+	for _, id := range g.IDs() {
+		if kept, _ := placement.VolumesNamed(view, id); len(kept) > 1 {
+			return fmt.Sprintf(". Run all services that mount it on %s, then delete the others, which `gitswarm volume inspect %s` lists",
+				hostname(view, g.Node), view.VolumeName(id).Shown())
+		}
+	}
+	return ""
 }
 
 // candidates returns the other nodes, best first: those without repeated failures, with disk space,
