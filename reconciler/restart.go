@@ -41,6 +41,9 @@ func (s *changes) fill(st *replica, g target, fresh bool) {
 		s.create(st, g, time.Time{})
 	case last.environment():
 		at := state.Since.Add(backoff(st, last))
+		if home := s.node(last.DataNode); last.Node != last.DataNode && home != nil && takes(home) {
+			at = state.Since.Add(firstBackoff) // the node with the replica's data is back
+		}
 		if _, why := s.noRoomBeside(st, g); why == "" && s.now.Before(at) {
 			s.ask(at)
 			return
