@@ -240,6 +240,26 @@ func TestVariableKeepsScale(t *testing.T) {
 	}
 }
 
+func TestUndoingARollbackLeavesNoHold(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	s.pushWeb("1", "")
+	s.healthy("shop")
+	s.pushWeb("1", "    environment: {LEVEL: debug}\n")
+	newest := s.healthy("shop").Accepted
+	for range 2 {
+		_, err := s.manager.Rollback(t.Context(), "shop", "", "ana")
+		must(t, err)
+		s.until("the rollback has ended", func(v *store.View) bool {
+			r, _ := v.Stack("shop")
+			return r.Healthy.Content == r.Accepted.Content && r.Rollout.Phase == swarm.PhaseHealthy
+		})
+	}
+	if r := s.record("shop"); r.Accepted.Content != newest.Content || r.Problem != nil || len(r.Quarantine) > 0 {
+		t.Errorf("got %s with problem %+v and quarantine %+v, want the newest commit without a hold", r.Accepted.Revision, r.Problem, r.Quarantine)
+	}
+}
+
 func TestCommitAfterFailedPullKeepsTheImageThatRuns(t *testing.T) {
 	s := newSite(t)
 	s.image("1")

@@ -44,7 +44,10 @@ func (m *Manager) switchRevision(ctx context.Context, record swarm.StackRecord, 
 		if err != nil {
 			return "", fmt.Errorf("roll back %s: %w", name, err)
 		}
-		return target.Revision, m.admitAs(ctx, store.Command{By: by, Operate: &store.Operate{Stack: name, Rollback: &target}}, approval)
+		// Undoing a rollback returns to the newest commit, which is a retry.
+		if target.Content != record.Head.Content || target.Variables != record.Head.Variables || revisions.Failure(record) == nil {
+			return target.Revision, m.admitAs(ctx, store.Command{By: by, Operate: &store.Operate{Stack: name, Rollback: &target}}, approval)
+		}
 	}
 	m.allocating.Lock() // else a step between the two would find that it has to wait
 	defer m.allocating.Unlock()
