@@ -35,13 +35,13 @@ func (k keptStack) acceptance(c *commit, now time.Time) (store.AcceptStack, bool
 // and that name. The map is computed once, on first use.
 type networkUsers func() (map[swarm.NetworkID][]swarm.ServiceID, error)
 
-func (s *clusterState) networkUsers(ctx context.Context, view *store.View) networkUsers {
-	return sync.OnceValues(func() (map[swarm.NetworkID][]swarm.ServiceID, error) { return s.readNetworkUsers(ctx, view) })
+func (s *clusterState) networkUsers(ctx context.Context, view *store.View, proposed ...*swarm.Stack) networkUsers {
+	return sync.OnceValues(func() (map[swarm.NetworkID][]swarm.ServiceID, error) { return s.readNetworkUsers(ctx, view, proposed) })
 }
 
-// readNetworkUsers computes the result of networkUsers. It reads each stack's accepted revision and
-// the revision that a rollback would restore.
-func (s *clusterState) readNetworkUsers(ctx context.Context, view *store.View) (map[swarm.NetworkID][]swarm.ServiceID, error) {
+// readNetworkUsers computes the result of networkUsers. Besides the proposed stacks, it reads each
+// stack's accepted revision and the revision that a rollback would restore.
+func (s *clusterState) readNetworkUsers(ctx context.Context, view *store.View, proposed []*swarm.Stack) (map[swarm.NetworkID][]swarm.ServiceID, error) {
 	users := make(map[swarm.NetworkID][]swarm.ServiceID)
 	for _, record := range view.Stacks() {
 		for _, content := range []swarm.Digest{record.Accepted.Content, record.Healthy.Content} {
@@ -49,30 +49,36 @@ func (s *clusterState) readNetworkUsers(ctx context.Context, view *store.View) (
 			if err != nil {
 				return nil, err
 			}
-			if stack == nil || record.Removing {
+			if stack != nil && !record.Removing {
+				addNetworkUsers(users, view, record.Name, stack)
+			}
+		}
+	}
+	for _, stack := range proposed {
+		addNetworkUsers(users, view, stack.Name, stack)
+	}
+	return users, nil
+}
+
+func addNetworkUsers(users map[swarm.NetworkID][]swarm.ServiceID, view *store.View, name swarm.StackName, stack *swarm.Stack) {
+	for _, service := range stack.Services {
+		user := swarm.NewServiceID(name, service.Name)
+		for _, attachment := range service.Task.Networks {
+			if !strings.Contains(attachment.Network, "/") {
 				continue
 			}
-			for _, service := range stack.Services {
-				user := swarm.NewServiceID(record.Name, service.Name)
-				for _, attachment := range service.Task.Networks {
-					id := placement.NetworkNamed(view, record.Name, attachment.Network)
-					if !strings.Contains(attachment.Network, "/") {
-						continue
-					}
-					names := []swarm.NetworkID{id}
-					if network, _ := view.Network(id); network.KnownAs != "" && network.KnownAs == swarm.NewNetworkID(record.Name, attachment.Network).Flat() {
-						names = append(names, swarm.NetworkID(network.KnownAs))
-					}
-					for _, id := range names {
-						if !slices.Contains(users[id], user) {
-							users[id] = append(users[id], user)
-						}
-					}
+			id := placement.NetworkNamed(view, name, attachment.Network)
+			names := []swarm.NetworkID{id}
+			if network, _ := view.Network(id); network.KnownAs != "" && network.KnownAs == swarm.NewNetworkID(name, attachment.Network).Flat() {
+				names = append(names, swarm.NetworkID(network.KnownAs))
+			}
+			for _, id := range names {
+				if !slices.Contains(users[id], user) {
+					users[id] = append(users[id], user)
 				}
 			}
 		}
 	}
-	return users, nil
 }
 
 // neededNetworks checks whether other stacks depend on the networks that a stack would remove.
@@ -83,8 +89,9 @@ type neededNetworks struct {
 	stacks  func() []*swarm.Stack
 }
 
-func (s *clusterState) neededNetworks(ctx context.Context, view *store.View, leaving []swarm.StackRecord) neededNetworks {
-	n := neededNetworks{view: view, users: s.networkUsers(ctx, view), stacks: sync.OnceValue(func() []*swarm.Stack { return s.acceptedStacks(view) })}
+func (s *clusterState) neededNetworks(ctx context.Context, view *store.View, leaving []swarm.StackRecord, proposed ...*swarm.Stack) neededNetworks {
+	n := neededNetworks{view: view, users: s.networkUsers(ctx, view, proposed...)}
+	n.stacks = sync.OnceValue(func() []*swarm.Stack { return s.acceptedStacks(view) })
 	for _, record := range leaving {
 		n.leaving = append(n.leaving, record.Name)
 	}
@@ -125,7 +132,7 @@ func (n neededNetworks) blockReason(name swarm.StackName, next *swarm.Stack) (st
 // volumeBlockReason returns why the stack cannot be removed if other stacks mount one of its
 // volumes, and "" otherwise.
 func (n neededNetworks) volumeBlockReason(name swarm.StackName) string {
-	for _, volume := range n.view.VolumesOf(name) {
+	for _, volume := range n.view.VolumesOwnedBy(name) {
 		if !volume.Dropped.IsZero() || volume.Asked {
 			continue
 		}
@@ -138,7 +145,7 @@ func (n neededNetworks) volumeBlockReason(name swarm.StackName) string {
 			}
 		}
 		if len(users) > 0 {
-			return fmt.Sprintf("cannot remove volume %s while %s; remove those references first", volume.ID, useIt(users))
+			return fmt.Sprintf("cannot remove volume %s while %s; remove those references first", n.view.VolumeName(volume.ID), useIt(users))
 		}
 	}
 	return ""
@@ -147,7 +154,13 @@ func (n neededNetworks) volumeBlockReason(name swarm.StackName) string {
 // keepNeededNetworks holds back changes that would remove a network that other stacks use. They
 // proceed automatically once the network is unused.
 func (r *renderer) keepNeededNetworks(ctx context.Context, p *proposal) error {
-	needed := r.neededNetworks(ctx, p.view, p.removed)
+	var proposed []*swarm.Stack
+	for _, c := range p.candidates {
+		if c.proceeds() && !c.preview {
+			proposed = append(proposed, c.stack)
+		}
+	}
+	needed := r.neededNetworks(ctx, p.view, p.removed, proposed...)
 	for _, candidate := range p.candidates {
 		if err := candidate.keepNeededNetworks(needed); err != nil {
 			return err
