@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/dispatcher"
@@ -26,7 +27,11 @@ var _ measurer = (*dispatcher.Dispatcher)(nil)
 const lookTimeout = 3 * time.Second
 
 // guardData requires approval for each stack in which a service would lose sight of its data.
-func (r *renderer) guardData(_ context.Context, p *proposal) error {
+func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
+	arriving := sync.OnceValue(func() (arriving []writer) {
+		_, arriving, err = r.writersAfter(ctx, p)
+		return arriving
+	})
 	for _, c := range p.candidates {
 		if !c.proceeds() || c.preview || c.approved || c.approvedBeforeBuild() || c.stored && !c.changes {
 			continue
@@ -35,7 +40,7 @@ func (r *renderer) guardData(_ context.Context, p *proposal) error {
 		postponed := c.head.Unbuilt || c.record.Frozen() || p.deploy.Restrict(c.found.Name)
 		reasons := policy.HiddenData(c.running(p.view), c.stack, policy.Storage{
 			Where:     func(id swarm.VolumeID) string { return r.holdsData(p.view, id, postponed) },
-			Continued: func(mount swarm.Mount) bool { return p.continues(c, mount) },
+			Continued: func(mount swarm.Mount) bool { return c.continues(mount, arriving) },
 			Deployed:  c.healthy != nil,
 		})
 		if slices.ContainsFunc(reasons, func(reason string) bool { return !strings.Contains(c.confirmed, reason) }) {
@@ -49,7 +54,7 @@ func (r *renderer) guardData(_ context.Context, p *proposal) error {
 			c.askIfLocalRenamed(p.view)
 		}
 	}
-	return nil
+	return err
 }
 
 // strandedDirectory explains why a service that takes over a host directory from another stack may not find
@@ -108,9 +113,9 @@ func (c *candidate) running(view *store.View) *swarm.Stack {
 }
 
 // continues reports whether removing a service from a candidate leaves no service looking for the data of
-// one of its mounts. That is so if another stack of the proposal takes the mount over. It is also so in
+// one of its mounts. That is so if an arriving writer of another stack takes it over. It is also so in
 // a rollback that adds no service in its place: the newest commit still has the service.
-func (p *proposal) continues(c *candidate, mount swarm.Mount) bool {
+func (c *candidate) continues(mount swarm.Mount, arriving func() []writer) bool {
 	data := mount.WrittenData(c.found.Name)
 	mounts := func(w writer, same func(swarm.Mount) bool) bool {
 		return slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return m.Target == mount.Target && same(m) })
@@ -118,10 +123,8 @@ func (p *proposal) continues(c *candidate, mount swarm.Mount) bool {
 	if c.switches && c.head.Revision != c.record.Head.Revision {
 		return !slices.ContainsFunc(newWriters(c.before, c.stack), func(w writer) bool { return mounts(w, func(swarm.Mount) bool { return true }) })
 	}
-	return slices.ContainsFunc(p.candidates, func(other *candidate) bool {
-		return other != c && other.proceeds() && slices.ContainsFunc(writersOf(other.stack), func(w writer) bool {
-			return mounts(w, func(m swarm.Mount) bool { return m.WrittenData(w.Stack) == data && m.Subpath == mount.Subpath })
-		})
+	return slices.ContainsFunc(arriving(), func(w writer) bool {
+		return w.Stack != c.found.Name && mounts(w, func(m swarm.Mount) bool { return m.WrittenData(w.Stack) == data && m.Subpath == mount.Subpath })
 	})
 }
 

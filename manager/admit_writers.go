@@ -65,7 +65,10 @@ func newWriters(before, after *swarm.Stack) (added []writer) {
 // application. If its image does not declare that data, only a rollback or retry is stopped, and
 // only until it is approved: a commit may mean to share the volume.
 func (r *renderer) guardWriters(ctx context.Context, p *proposal) error {
-	others := sync.OnceValues(func() ([]writer, error) { return r.writersAfter(ctx, p) })
+	others := sync.OnceValues(func() ([]writer, error) {
+		all, _, err := r.writersAfter(ctx, p)
+		return all, err
+	})
 	for _, c := range p.candidates {
 		if !c.proceeds() {
 			continue
@@ -109,15 +112,17 @@ func (c *candidate) checkWriter(w, other writer) {
 	}
 }
 
-// writersAfter returns the writers of all stacks as they would be after a proposal.
-func (r *renderer) writersAfter(ctx context.Context, p *proposal) (all []writer, err error) {
+// writersAfter returns the writers of all stacks as they would be after a proposal. The arriving ones
+// have only the mounts that their stack's healthy revision does not write.
+func (r *renderer) writersAfter(ctx context.Context, p *proposal) (all, arriving []writer, err error) {
 	decided := make(map[swarm.StackName]bool)
 	for _, record := range p.removed {
 		decided[record.Name] = true
 	}
 	for _, c := range p.candidates {
 		if c.proceeds() {
-			decided[c.found.Name], all = true, append(all, writersOf(c.stack)...)
+			decided[c.found.Name] = true
+			all, arriving = append(all, writersOf(c.stack)...), append(arriving, newWriters(c.healthy, c.stack)...)
 		}
 	}
 	for _, record := range p.view.Stacks() {
@@ -130,11 +135,15 @@ func (r *renderer) writersAfter(ctx context.Context, p *proposal) (all []writer,
 		}
 		stack, err := r.content(ctx, next.Content)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		all = append(all, writersOf(stack)...)
+		healthy, err := r.content(ctx, record.Healthy.Content)
+		if err != nil {
+			return nil, nil, err
+		}
+		all, arriving = append(all, writersOf(stack)...), append(arriving, newWriters(healthy, stack)...)
 	}
-	return all, nil
+	return all, arriving, nil
 }
 
 // formerWriters returns why a rollout cannot begin yet: one of its services takes over data from
