@@ -177,3 +177,16 @@ func TestAVolumeOfTheNewestCommitIsNotDeleted(t *testing.T) {
 	})
 	s.refuses(s.manager.RemoveVolume(t.Context(), "shop/pg", "", "ana"), "the newest commit of stack shop")
 }
+
+func TestTheFormerOwnerOfAVolumeCanBeRenamedAndRemoved(t *testing.T) {
+	s := siteWithData(t)
+	s.pushApproved(map[string]string{"shop/compose.yaml": web("1", ""), "db/compose.yaml": volumeCalled("main", "shop/pg")})
+	s.runsOnTheData("db/main")
+	s.pushApproved(map[string]string{"shop/compose.yaml": "", "store/compose.yaml": "x-gitswarm: {was: shop}\n" + web("1", "")})
+	s.healthy("store")
+	s.pushApproved(map[string]string{"shop/compose.yaml": web("1", ""), "store/compose.yaml": ""})
+	s.healthy("shop")
+	s.pushApproved(map[string]string{"shop/compose.yaml": ""})
+	s.until("shop is removed", func(v *store.View) bool { _, exists := v.Stack("shop"); return !exists })
+	s.runsOnTheData("db/main")
+}

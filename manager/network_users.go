@@ -86,6 +86,7 @@ type neededNetworks struct {
 	view    *store.View
 	users   networkUsers      // called only if a network is removed
 	leaving []swarm.StackName // stacks removed by the same commit
+	handed  []swarm.VolumeID  // volumes that the same commit gives to another stack
 	stacks  func() []*swarm.Stack
 }
 
@@ -133,7 +134,7 @@ func (n neededNetworks) blockReason(name swarm.StackName, next *swarm.Stack) (st
 // volumes, and "" otherwise.
 func (n neededNetworks) volumeBlockReason(name swarm.StackName) string {
 	for _, volume := range n.view.VolumesOwnedBy(name) {
-		if !volume.Dropped.IsZero() || volume.Asked {
+		if !volume.Dropped.IsZero() || volume.Asked || slices.Contains(n.handed, volume.ID) {
 			continue
 		}
 		var users []swarm.ServiceID
@@ -164,6 +165,13 @@ func (r *renderer) keepNeededNetworks(ctx context.Context, p *proposal) error {
 	for _, candidate := range p.candidates {
 		if err := candidate.keepNeededNetworks(needed); err != nil {
 			return err
+		}
+	}
+	for _, c := range p.candidates {
+		if c.proceeds() && c.transfer != nil {
+			for _, volume := range c.transfer.Volumes {
+				needed.handed = append(needed.handed, volume.ID)
+			}
 		}
 	}
 	var removed []swarm.StackRecord
