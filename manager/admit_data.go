@@ -41,6 +41,7 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
 		reasons := policy.HiddenData(c.running(p.view), c.stack, policy.Storage{
 			Where:     func(id swarm.VolumeID) string { return r.holdsData(p.view, id, postponed) },
 			Continued: func(mount swarm.Mount) bool { return c.continues(mount, arriving) },
+			Names:     p.view.VolumeNames(),
 			Deployed:  c.healthy != nil,
 		})
 		if slices.ContainsFunc(reasons, func(reason string) bool { return !strings.Contains(c.confirmed, reason) }) {

@@ -79,14 +79,14 @@ func (r *renderer) guardWriters(ctx context.Context, p *proposal) error {
 				return err
 			}
 			for _, other := range all {
-				c.checkWriter(w, other)
+				c.checkWriter(p.view, w, other)
 			}
 		}
 	}
 	return nil
 }
 
-func (c *candidate) checkWriter(w, other writer) {
+func (c *candidate) checkWriter(view *store.View, w, other writer) {
 	if !c.proceeds() || other.Stack == w.Stack || other.Stack == c.stack.Was || other.Stack == c.formerName() {
 		return
 	}
@@ -96,7 +96,7 @@ func (c *candidate) checkWriter(w, other writer) {
 		if mount.Kind != swarm.MountVolume || !derived && !w.SameApplication(other.Writer) {
 			continue
 		}
-		volume := swarm.NewVolumeID(w.Stack, mount.Source).Shown()
+		volume := view.VolumeName(swarm.NewVolumeID(w.Stack, mount.Source)).Shown()
 		text := fmt.Sprintf("%s would write volume %s while %s does too", w.service.Name, volume, other.id())
 		switch {
 		case slices.Contains(w.service.DataPaths(), mount.Target):
@@ -170,7 +170,7 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 			for _, former := range leaving {
 				if shared := w.Shared(former.Writer); len(shared) > 0 {
 					reasons = append(reasons, fmt.Sprintf("%s takes over %s from %s, which has not been removed yet. Run `gitswarm status %s` for details",
-						w.service.Name, swarm.VolumeID(shared[0].WrittenData(w.Stack)).Shown(), former.id(), former.Stack))
+						w.service.Name, view.VolumeName(swarm.VolumeID(shared[0].WrittenData(w.Stack))).Shown(), former.id(), former.Stack))
 				}
 			}
 		}

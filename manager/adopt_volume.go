@@ -24,7 +24,7 @@ func (m *Manager) AdoptVolume(ctx context.Context, id swarm.VolumeID, node swarm
 		err = m.forgetOnRemovedNode(ctx, swarm.KeptVolume{ID: id, Node: displaced}, by)
 	}
 	if err != nil {
-		return "", fmt.Errorf("adopt volume %s: %w", id.Shown(), err)
+		return "", fmt.Errorf("adopt volume %s: %w", m.store.View().VolumeName(id).Shown(), err)
 	}
 	return displaced, nil
 }

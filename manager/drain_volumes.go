@@ -38,7 +38,7 @@ func (m *Manager) PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid [
 		if move.err != nil {
 			continue
 		}
-		moves = append(moves, strings.Join(shownNames(move.volumes), " and ")+" to "+hostname(view, move.to))
+		moves = append(moves, strings.Join(shownNames(view, move.volumes), " and ")+" to "+hostname(view, move.to))
 		for _, task := range m.mountedOn(view, node, move.volumes) {
 			replica := fmt.Sprintf("%s/%s: its volume ", task.Service.Stack(), swarm.SlotName(task.Service.Name(), task.Slot))
 			remaining = slices.DeleteFunc(remaining, func(stop string) bool { return strings.HasPrefix(stop, replica) })
@@ -62,7 +62,7 @@ func (m *Manager) MoveVolumesOff(ctx context.Context, node swarm.NodeID, by stri
 		}}})
 	}
 	for _, move := range m.planDrain(ctx, view, node, begin) {
-		names := strings.Join(shownNames(move.volumes), " and ")
+		names := strings.Join(shownNames(view, move.volumes), " and ")
 		if move.err != nil {
 			lines = append(lines, fmt.Sprintf("not moving %s: %v", names, move.err))
 		} else {

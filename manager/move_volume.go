@@ -44,7 +44,7 @@ func (l *leader) moveVolumes(ctx context.Context) error {
 func (m *Manager) MoveVolume(ctx context.Context, id swarm.VolumeID, from, to swarm.NodeID, by string) ([]swarm.VolumeID, error) {
 	moved, err := m.beginMove(ctx, id, from, to, by)
 	if err != nil {
-		return nil, fmt.Errorf("move volume %s: %w", id.Shown(), err)
+		return nil, fmt.Errorf("move volume %s: %w", m.store.View().VolumeName(id).Shown(), err)
 	}
 	return moved, nil
 }
@@ -206,7 +206,7 @@ func (m *Manager) findMovable(ctx context.Context, view *store.View, id swarm.Vo
 // expected data.
 func checkIdle(view *store.View, volume swarm.KeptVolume) error {
 	if volume.Fault != "" {
-		return fmt.Errorf("volume %s on %s %s; run `gitswarm status` to see how to repair it", volume.ID.Shown(), hostname(view, volume.Node), volume.Fault.Describe())
+		return fmt.Errorf("volume %s on %s %s; run `gitswarm status` to see how to repair it", view.VolumeName(volume.ID).Shown(), hostname(view, volume.Node), volume.Fault.Describe())
 	}
 	return checkNotHeld(view, volume)
 }
@@ -242,14 +242,14 @@ func checkNameFree(view *store.View, id swarm.VolumeID, node swarm.NodeID) error
 	for _, volume := range view.CopiesOf(id) {
 		switch hold := view.HoldOn(volume); {
 		case hold.Relocates() && hold.To == node:
-			return fmt.Errorf("volume %s on node %s is already moving to node %s; a node can hold only one volume with that name", id.Shown(), hostname(view, volume.Node), hostname(view, node))
+			return fmt.Errorf("volume %s on node %s is already moving to node %s; a node can hold only one volume with that name", view.VolumeName(id).Shown(), hostname(view, volume.Node), hostname(view, node))
 		case volume.Node != node:
 		case !volume.Dropped.IsZero():
-			return fmt.Errorf("node %s is %s %s; try again in a moment", hostname(view, node), errtext.StaleCopy, id.Shown())
+			return fmt.Errorf("node %s is %s %s; try again in a moment", hostname(view, node), errtext.StaleCopy, view.VolumeName(id).Shown())
 		case volume.Moved():
-			return fmt.Errorf("node %[1]s still has the old copy of %[2]s from an earlier move; delete it with `gitswarm volume rm %[2]s --node %[1]s`", hostname(view, node), id.Shown())
+			return fmt.Errorf("node %[1]s still has the old copy of %[2]s from an earlier move; delete it with `gitswarm volume rm %[2]s --node %[1]s`", hostname(view, node), view.VolumeName(id).Shown())
 		default:
-			return fmt.Errorf("node %s already has its own volume %s", hostname(view, node), id.Shown())
+			return fmt.Errorf("node %s already has its own volume %s", hostname(view, node), view.VolumeName(id).Shown())
 		}
 	}
 	return nil
@@ -450,7 +450,7 @@ func (m *Manager) StopMove(ctx context.Context, id swarm.VolumeID, by string) er
 			return m.cancelMove(ctx, move, by)
 		}
 	}
-	return fmt.Errorf("cancel move of volume %s: no move is in progress; run `gitswarm volume ls` to see where the volume is", id.Shown())
+	return fmt.Errorf("cancel move of volume %s: no move is in progress; run `gitswarm volume ls` to see where the volume is", m.store.View().VolumeName(id).Shown())
 }
 
 func (m *Manager) cancelMove(ctx context.Context, move volumes.Move, by string) error {

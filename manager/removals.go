@@ -96,7 +96,7 @@ func (r *renderer) collectRemoved(ctx context.Context, view *store.View, p *prop
 		if ownsVolumes(view, record.Name, stack) {
 			d.Owning = append(d.Owning, record.Name)
 		}
-		d.Data = append(d.Data, dataOf(stack)...)
+		d.Data = append(d.Data, dataOf(view, stack)...)
 		if view.Keyspace(record.Name).KeyCount() > 0 {
 			d.WithKeys = append(d.WithKeys, record.Name)
 		}
@@ -105,15 +105,15 @@ func (r *renderer) collectRemoved(ctx context.Context, view *store.View, p *prop
 }
 
 // dataOf returns the stack's own volumes that its services mount, and its databases' other storage.
-func dataOf(stack *swarm.Stack) (names []string) {
+func dataOf(view *store.View, stack *swarm.Stack) (names []string) {
 	for _, service := range stack.Services {
 		for _, mount := range service.Task.Mounts {
 			switch id := swarm.NewVolumeID(stack.Name, mount.Source); {
 			case mount.Kind == swarm.MountBind && slices.Contains(service.DataPaths(), mount.Target):
 				names = append(names, mount.Source)
 			case mount.Kind != swarm.MountVolume || mount.Source == "":
-			case swarm.ServiceID(id).Stack() == stack.Name || slices.Contains(service.DataPaths(), mount.Target):
-				names = append(names, id.Shown())
+			case view.VolumeOwner(id) == stack.Name || slices.Contains(service.DataPaths(), mount.Target):
+				names = append(names, view.VolumeName(id).Shown())
 			}
 		}
 	}

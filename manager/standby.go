@@ -86,7 +86,7 @@ func (m *Manager) SyncVolume(ctx context.Context, id swarm.VolumeID, node swarm.
 		volume, err = volumeOn(m.store.View(), id, volume.Node)
 	}
 	if err != nil {
-		return swarm.StandbyCopy{}, fmt.Errorf("sync volume %s: %w", id.Shown(), err)
+		return swarm.StandbyCopy{}, fmt.Errorf("sync volume %s: %w", m.store.View().VolumeName(id).Shown(), err)
 	}
 	return volume.Standby, nil
 }
@@ -96,7 +96,7 @@ func (m *Manager) SyncVolume(ctx context.Context, id swarm.VolumeID, node swarm.
 func (m *Manager) FailOverVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, options control.FailoverOptions, by string) (control.FailoverPlan, error) {
 	plan, err := m.failOver(ctx, id, node, options, by)
 	if err != nil {
-		return plan, fmt.Errorf("fail over volume %s: %w", id.Shown(), err)
+		return plan, fmt.Errorf("fail over volume %s: %w", m.store.View().VolumeName(id).Shown(), err)
 	}
 	return plan, nil
 }
@@ -120,7 +120,7 @@ func (m *Manager) failOver(ctx context.Context, id swarm.VolumeID, node swarm.No
 	case err != nil && plan.Switchover && checkIdle(view, volume) != nil:
 		return none, err
 	case err != nil && plan.Switchover:
-		return none, fmt.Errorf("%w; to move it to a node of your choice, run `gitswarm volume move %s NODE`", err, id.Shown())
+		return none, fmt.Errorf("%w; to move it to a node of your choice, run `gitswarm volume move %s NODE`", err, view.VolumeName(id).Shown())
 	case err != nil:
 		return none, fmt.Errorf("%w; run `gitswarm status` to see the other ways to recover it", err)
 	case options.Lossless && !plan.Switchover:
@@ -137,7 +137,7 @@ func (m *Manager) failOver(ctx context.Context, id swarm.VolumeID, node swarm.No
 
 func (m *Manager) describeFailover(view *store.View, g standby.Group, plan standby.Plan) control.FailoverPlan {
 	described := control.FailoverPlan{
-		Volumes: shownNames(g.IDs()), From: string(g.Node), To: string(plan.To), Switchover: plan.Switchover, Taken: plan.Taken, Warnings: plan.Risks,
+		Volumes: shownNames(view, g.IDs()), From: string(g.Node), To: string(plan.To), Switchover: plan.Switchover, Taken: plan.Taken, Warnings: plan.Risks,
 	}
 	names, from, to := strings.Join(described.Volumes, " and "), hostname(view, g.Node), hostname(view, plan.To)
 	if plan.Switchover {
@@ -158,10 +158,10 @@ func (m *Manager) describeFailover(view *store.View, g standby.Group, plan stand
 	return described
 }
 
-func shownNames(ids []swarm.VolumeID) []string {
+func shownNames(view *store.View, ids []swarm.VolumeID) []string {
 	names := make([]string, len(ids))
 	for i, id := range ids {
-		names[i] = id.Shown()
+		names[i] = view.VolumeName(id).Shown()
 	}
 	return names
 }
@@ -190,7 +190,7 @@ func (m *Manager) RemoveCopy(ctx context.Context, id swarm.VolumeID, node swarm.
 		what, err = "the standby copy", m.removeStandby(ctx, kept[owner], by)
 	}
 	if err != nil {
-		return "", fmt.Errorf("remove volume %s from %s: %w", id.Shown(), hostname(view, node), err)
+		return "", fmt.Errorf("remove volume %s from %s: %w", view.VolumeName(id).Shown(), hostname(view, node), err)
 	}
 	return what, nil
 }

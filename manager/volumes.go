@@ -20,7 +20,7 @@ func (m *Manager) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node swa
 	view := m.store.View()
 	volume, err := idleVolumeOn(view, id, node)
 	if err != nil {
-		return fmt.Errorf("release volume %s: %w", id.Shown(), err)
+		return fmt.Errorf("release volume %s: %w", view.VolumeName(id).Shown(), err)
 	}
 	if user := m.userOf(view, volume); user != "" && !isLost(view, volume.Node) {
 		return fmt.Errorf("release volume %s: in use by %s on node %s; run `gitswarm stop %s` first, or keep the data with `gitswarm volume move %[1]s NODE`",

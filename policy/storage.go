@@ -26,6 +26,16 @@ type Storage struct {
 	Where     func(swarm.VolumeID) string // names the node of a volume that holds data; "" if it holds none
 	Continued func(swarm.Mount) bool      // reports whether a mount of a removed service needs no approval
 	Deployed  bool                        // the stack has been healthy, so its host directories may hold data
+	Names     []swarm.VolumeName          // of the volumes that were renamed or handed over
+}
+
+// name returns the current name of a volume that a stack mounts.
+func (s Storage) name(stack swarm.StackName, mount swarm.Mount) swarm.VolumeID {
+	id := swarm.NewVolumeID(stack, mount.Source)
+	if at := slices.IndexFunc(s.Names, func(n swarm.VolumeName) bool { return n.ID == id }); at >= 0 {
+		return s.Names[at].Name
+	}
+	return id
 }
 
 // HiddenData returns the ways in which a change would cut services off from their data, sorted.
@@ -41,12 +51,11 @@ func HiddenData(before, after *swarm.Stack, storage Storage) []string {
 			if mount.Kind != swarm.MountVolume || mount.Source == "" || mount.ReadOnly || (stays && shows(now, mount) && !covers(now, mount)) || (!stays && (kept(after, mount) || storage.Continued(mount))) {
 				continue
 			}
-			id := swarm.NewVolumeID(before.Name, mount.Source)
-			node := storage.Where(id)
+			id, node := storage.name(before.Name, mount), storage.Where(swarm.NewVolumeID(before.Name, mount.Source))
 			if node == "" {
 				continue
 			}
-			text := fmt.Sprintf("%s would start without its data, which remains in volume %s on %s: %s", old.Name, id, node, instead(before.Name, now, mount.Target))
+			text := fmt.Sprintf("%s would start without its data, which remains in volume %s on %s: %s", old.Name, id, node, storage.instead(before.Name, now, mount.Target))
 			if at := elsewhere(now, mount); stays && at != "" && !covers(now, mount) {
 				text = fmt.Sprintf("%s would have the data of volume %s on %s mounted at %s instead of %s: an application that uses the old path would start without it", old.Name, id, node, at, mount.Target)
 			}
@@ -57,12 +66,12 @@ func HiddenData(before, after *swarm.Stack, storage Storage) []string {
 		}
 		if stays {
 			why = append(why, replaced(before.Name, old, now)...)
-			why = append(why, joined(after, old, now)...)
+			why = append(why, storage.joined(after, old, now)...)
 		}
 		switch {
 		case !storage.Deployed:
 		case stays:
-			why = append(why, hiddenDirectories(before.Name, old, now)...)
+			why = append(why, storage.hiddenDirectories(before.Name, old, now)...)
 		default:
 			for _, mount := range databaseDirectories(old) {
 				if !mountsDirectory(after, mount) && !storage.Continued(mount) {
@@ -91,14 +100,14 @@ func mountsDirectory(stack *swarm.Stack, mount swarm.Mount) bool {
 
 // hiddenDirectories reports which host directories a single-writer service would no longer find. Merely
 // dropping a bind mount counts only where the image keeps data, because many hold source code or logs.
-func hiddenDirectories(stack swarm.StackName, old, now swarm.Service) (why []string) {
+func (s Storage) hiddenDirectories(stack swarm.StackName, old, now swarm.Service) (why []string) {
 	for _, mount := range old.DataDirectories() {
 		dir := path.Clean(mount.Source)
 		at := slices.IndexFunc(now.Task.Mounts, func(m swarm.Mount) bool { return path.Clean(m.Target) == path.Clean(mount.Target) })
 		switch {
 		case at >= 0 && now.Task.Mounts[at].Kind == swarm.MountBind && path.Clean(now.Task.Mounts[at].Source) == dir:
 		case at >= 0 || slices.Contains(old.DataPaths(), mount.Target):
-			why = append(why, fmt.Sprintf("%s would start without its data, which remains in the host directory %s: %s", old.Name, dir, instead(stack, now, mount.Target)))
+			why = append(why, fmt.Sprintf("%s would start without its data, which remains in the host directory %s: %s", old.Name, dir, s.instead(stack, now, mount.Target)))
 		}
 	}
 	return why
@@ -176,7 +185,7 @@ func kept(stack *swarm.Stack, mount swarm.Mount) bool {
 }
 
 // instead says what a service finds at a path now.
-func instead(stack swarm.StackName, service swarm.Service, target string) string {
+func (s Storage) instead(stack swarm.StackName, service swarm.Service, target string) string {
 	for _, mount := range service.Task.Mounts {
 		switch {
 		case mount.Target != target:
@@ -185,7 +194,7 @@ func instead(stack swarm.StackName, service swarm.Service, target string) string
 			if mount.Subpath != "" {
 				part = "directory " + mount.Subpath + " of "
 			}
-			return fmt.Sprintf("%s becomes %svolume %s", target, part, swarm.NewVolumeID(stack, mount.Source))
+			return fmt.Sprintf("%s becomes %svolume %s", target, part, s.name(stack, mount))
 		case mount.Kind == swarm.MountVolume:
 			return target + " becomes an anonymous volume, which is deleted with each container"
 		case mount.Kind == swarm.MountBind:
@@ -225,10 +234,10 @@ func replaced(stack swarm.StackName, old, now swarm.Service) []string {
 
 // joined says which volumes a service gets that others write as well: what it has
 // written itself can't simply take their place.
-func joined(after *swarm.Stack, old, now swarm.Service) []string {
+func (s Storage) joined(after *swarm.Stack, old, now swarm.Service) []string {
 	var why []string
 	for _, mount := range Inherited(old, now) {
-		id := swarm.NewVolumeID(after.Name, mount.Source)
+		id := s.name(after.Name, mount)
 		writer := ""
 		if swarm.ServiceID(id).Stack() != after.Name {
 			writer = "stack " + string(swarm.ServiceID(id).Stack())

@@ -162,7 +162,7 @@ func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBac
 	defer t.mu.Unlock()
 	for _, id := range record.Recovery.Volumes {
 		facts := recovery.Facts{
-			ID: id, Backups: view.BackupsOf(id), Restores: restores[id], Mounted: mounted[id], PerNode: perNode[id],
+			ID: id, Name: view.VolumeName(id), Backups: view.BackupsOf(id), Restores: restores[id], Mounted: mounted[id], PerNode: perNode[id],
 			Done: !slices.Contains(record.Recovering, id),
 		}
 		facts.Records, facts.Former = placement.VolumesNamed(view, id)

@@ -17,6 +17,7 @@ type cluster interface {
 	NetworksOf(swarm.StackName) []swarm.AllocatedNetwork
 	Network(swarm.NetworkID) (swarm.AllocatedNetwork, bool)
 	VolumesOn(swarm.NodeID) []swarm.KeptVolume
+	VolumeOwner(swarm.VolumeID) swarm.StackName
 	Nodes() []swarm.Node
 	Stack(swarm.StackName) (swarm.StackRecord, bool)
 	Cluster() (swarm.Cluster, bool)
@@ -309,7 +310,7 @@ func volumesToRemoveOn(view cluster, node swarm.NodeID) (volumes volumesToRemove
 		written := volume.Stamp.UID != "" && volume.StampState == swarm.StampWritten
 		if (!volume.Held || written) && (!volume.Moving() || volume.Move.Synced) {
 			assigned := volume.Assigned()
-			if record, _ := view.Stack(swarm.ServiceID(volume.ID).Stack()); record.Applied.Local() {
+			if record, _ := view.Stack(view.VolumeOwner(volume.ID)); record.Applied.Local() {
 				assigned.Project = record.Applied.Dir
 			}
 			volumes.stamps = append(volumes.stamps, assigned)

@@ -22,6 +22,8 @@ func (oneStack) NetworksOf(swarm.StackName) []swarm.AllocatedNetwork { return ni
 func (oneStack) Network(swarm.NetworkID) (swarm.AllocatedNetwork, bool) {
 	return swarm.AllocatedNetwork{}, false
 }
+func (oneStack) VolumeOwner(id swarm.VolumeID) swarm.StackName { return swarm.ServiceID(id).Stack() }
+
 func (oneStack) VolumesOn(swarm.NodeID) []swarm.KeptVolume { return nil }
 func (oneStack) Nodes() []swarm.Node                       { return nil }
 func (oneStack) Cluster() (swarm.Cluster, bool)            { return swarm.Cluster{}, false }

@@ -33,7 +33,7 @@ func blockInRehearsal(w *scheduler.Wanted, view *store.View, service swarm.Servi
 func blockUntilRecovered(w *scheduler.Wanted, view *store.View, id swarm.VolumeID) {
 	for _, record := range view.StateBackups() {
 		if slices.Contains(record.Recovering, id) || slices.Contains(record.Recovery.Unlisted, record.Target) {
-			w.Blocked = "volume " + id.Shown() + " has not been restored yet. To see why, run `gitswarm restore --follow`"
+			w.Blocked = "volume " + view.VolumeName(id).Shown() + " has not been restored yet. To see why, run `gitswarm restore --follow`"
 		}
 	}
 }

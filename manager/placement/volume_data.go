@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -16,13 +17,13 @@ import (
 // records argument lists all recorded copies of the volume, and usable lists those that this task
 // may use.
 func pinToData(w *scheduler.Wanted, stackView reconciler.View, service swarm.Service, id swarm.VolumeID, usable, records []swarm.KeptVolume) bool {
-	nodes := stackView.Nodes
+	nodes, name := stackView.Nodes, ownership.Names(w.VolumeNames).Of(id)
 	if len(usable) > 0 {
 		intact := slices.DeleteFunc(slices.Clone(usable), func(v swarm.KeptVolume) bool { return v.Fault != "" })
 		if w.Volumes = append(w.Volumes, intact...); len(intact) == 0 {
-			w.Blocked = fmt.Sprintf("volume %s on %s %s", id.Shown(), hostnameIn(nodes, usable[0].Node), usable[0].Fault.Describe())
+			w.Blocked = fmt.Sprintf("volume %s on %s %s", name.Shown(), hostnameIn(nodes, usable[0].Node), usable[0].Fault.Describe())
 		} else if len(intact) == 1 {
-			w.Blocked = cmp.Or(w.Blocked, foundElsewhere(nodes, intact[0], records))
+			w.Blocked = cmp.Or(w.Blocked, foundElsewhere(nodes, name, intact[0], records))
 		}
 		return true
 	}
@@ -36,15 +37,15 @@ func pinToData(w *scheduler.Wanted, stackView reconciler.View, service swarm.Ser
 		for _, v := range found {
 			names = append(names, hostnameIn(nodes, v.Node))
 		}
-		w.Blocked = fmt.Sprintf("nodes %s each have a copy of volume %s. To choose one, run `gitswarm volume adopt %[2]s --node NODE`", strings.Join(names, " and "), id.Shown())
+		w.Blocked = fmt.Sprintf("nodes %s each have a copy of volume %s. To choose one, run `gitswarm volume adopt %[2]s --node NODE`", strings.Join(names, " and "), name.Shown())
 	case len(found) == 1 && nodeIn(nodes, found[0].Node).State == swarm.NodeDown:
-		w.Blocked = fmt.Sprintf("volume %s is on %s, which is down. %s", id.Shown(), hostnameIn(nodes, found[0].Node), startOrRemove(found[0].Node))
+		w.Blocked = fmt.Sprintf("volume %s is on %s, which is down. %s", name.Shown(), hostnameIn(nodes, found[0].Node), startOrRemove(found[0].Node))
 	case len(found) > 0:
 		w.Volumes = append(w.Volumes, found...)
 	case len(records) > 0 || stackView.Record.Preview != nil:
 		return false
 	default:
-		reason := AwaitedNode(nodes, id)
+		reason := AwaitedNode(nodes, name)
 		w.Blocked = cmp.Or(w.Blocked, reason)
 		return reason != ""
 	}
@@ -54,14 +55,14 @@ func pinToData(w *scheduler.Wanted, stackView reconciler.View, service swarm.Ser
 // foundElsewhere handles a volume whose node is lost but whose files are on another node. This
 // happens, for example, when a host leaves and rejoins under a new ID. It returns a message that
 // explains how to adopt the files, or "" in any other case.
-func foundElsewhere(nodes []swarm.Node, volume swarm.KeptVolume, records []swarm.KeptVolume) string {
+func foundElsewhere(nodes []swarm.Node, name swarm.VolumeID, volume swarm.KeptVolume, records []swarm.KeptVolume) string {
 	if home := nodeIn(nodes, volume.Node); home.ID != "" && home.State != swarm.NodeDown {
 		return ""
 	}
 	for _, found := range swarm.UnrecordedCopies(volume.ID, nodes, records) {
 		if found.Stamp.Satisfies(volume.Stamp) && nodeIn(nodes, found.Node).State == swarm.NodeReady {
 			return fmt.Sprintf("the node of volume %[1]s is lost, but %[2]s has its files. To use them, run `gitswarm volume adopt %[1]s --node %[3]s`",
-				volume.ID.Shown(), hostnameIn(nodes, found.Node), found.Node) // by ID: the lost node may have the same hostname
+				name.Shown(), hostnameIn(nodes, found.Node), found.Node) // by ID: the lost node may have the same hostname
 		}
 	}
 	return ""

@@ -33,11 +33,14 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 		Failing: failingNodes(stackView.Tasks, task.Service, service.Spec, view.Now()),
 	}
 	for _, id := range MountedVolumes(task.Service.Stack(), service) {
+		if name := view.VolumeName(id); name != id {
+			w.VolumeNames = append(w.VolumeNames, swarm.VolumeName{ID: id, Name: name})
+		}
 		kept, dropped := VolumesNamed(view, id)
 		w.Dropped = append(w.Dropped, dropped...)
 		if service.Mode.PerNode() {
 			if slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == task.Node && view.HoldOn(v).Exclusive }) {
-				w.Blocked = "volume " + id.Shown() + " is being backed up or restored"
+				w.Blocked = "volume " + view.VolumeName(id).Shown() + " is being backed up or restored"
 			}
 			blockUntilRecovered(&w, view, id)
 			continue // each node has its own copy

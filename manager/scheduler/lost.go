@@ -27,7 +27,7 @@ func (s *search) lost() string {
 			}
 		}
 		if !reached {
-			return "volume " + string(volume.ID) + " is on " + node
+			return "volume " + s.wanted.volumeName(volume.ID) + " is on " + node
 		}
 	}
 	return s.drained()
@@ -41,7 +41,7 @@ func (s *search) drained() string {
 		})
 		if !available && ownership.HoldOn(volume, nil).Operation != ownership.Move {
 			name := nodeName(s.cluster.usage[volume.Node].node)
-			return "volume " + string(volume.ID) + " is on " + name + ", which is drained. Run `gitswarm node activate " + name + "`, or move the volume"
+			return "volume " + s.wanted.volumeName(volume.ID) + " is on " + name + ", which is drained. Run `gitswarm node activate " + name + "`, or move the volume"
 		}
 	}
 	return ""
@@ -50,6 +50,10 @@ func (s *search) drained() string {
 func (s *search) isDrained(node swarm.NodeID) bool {
 	r := s.cluster.usage[node]
 	return r != nil && r.known && r.node.Availability == swarm.NodeDrained
+}
+
+func (w *Wanted) volumeName(id swarm.VolumeID) string {
+	return string(ownership.Names(w.VolumeNames).Of(id))
 }
 
 func nodeName(node swarm.Node) string {

@@ -111,21 +111,21 @@ func labelling(c swarm.Constraint) string {
 func (d demand) volumeElsewhere(r *nodeUsage) refusal {
 	here := func(v swarm.KeptVolume) bool { return v.Node == r.node.ID }
 	if at := slices.IndexFunc(d.Dropped, here); at >= 0 {
-		return reason("an old copy of volume " + string(d.Dropped[at].ID) + " is still being removed")
+		return reason("an old copy of volume " + d.volumeName(d.Dropped[at].ID) + " is still being removed")
 	}
 	for _, volume := range d.Volumes {
 		switch hold := ownership.HoldOn(volume, nil); {
 		case !hold.Exclusive:
 		case hold.Operation == ownership.Failover:
-			return reason("volume " + string(volume.ID) + " is failing over to node " + string(hold.To) + ", so it is unavailable")
+			return reason("volume " + d.volumeName(volume.ID) + " is failing over to node " + string(hold.To) + ", so it is unavailable")
 		case hold.Operation == ownership.Move:
-			return reason("volume " + string(volume.ID) + " is moving to node " + string(hold.To) + ", so it is unavailable")
+			return reason("volume " + d.volumeName(volume.ID) + " is moving to node " + string(hold.To) + ", so it is unavailable")
 		default:
-			return reason("volume " + string(volume.ID) + " is being backed up or restored, so it is unavailable")
+			return reason("volume " + d.volumeName(volume.ID) + " is being backed up or restored, so it is unavailable")
 		}
 		same := func(v swarm.KeptVolume) bool { return v.ID == volume.ID && here(v) }
 		if !slices.ContainsFunc(d.Volumes, same) {
-			return reason("volume " + string(volume.ID) + " is on node " + string(volume.Node) + ", so it is unavailable")
+			return reason("volume " + d.volumeName(volume.ID) + " is on node " + string(volume.Node) + ", so it is unavailable")
 		}
 	}
 	return refusal{}

@@ -28,6 +28,7 @@ type Wanted struct {
 	Volumes      []swarm.KeptVolume // named volumes it mounts: it goes where each of them is
 	Dropped      []swarm.KeptVolume // of these, what nodes are about to remove: it waits, or goes elsewhere
 	NewVolumes   []swarm.VolumeID   // named volumes it mounts that it may make anew; tasks of other services that mount one follow it
+	VolumeNames  []swarm.VolumeName // of the volumes that were renamed, for messages
 	Failing      []swarm.NodeID     // where the service keeps failing: they come last
 	Home         swarm.NodeID       // where it has folders of the machine: it goes there if it can, else anywhere; empty means nowhere
 	Earlier      []swarm.TaskID     // tasks of its replica on Home: it waits for their room rather than go elsewhere

@@ -82,6 +82,9 @@ type VolumeMove struct {
 	Precopy  bool       `json:"precopy,omitempty" doc:"the files are being copied while the services still run"`
 }
 
+// HasName reports whether name is the volume's current or first name.
+func (v Volume) HasName(name string) bool { return v.ID == name || name != "" && v.StoredAs == name }
+
 // VolumeOf returns the API view of a volume, including the replicas pinned to its node.
 func (s Snapshot) VolumeOf(volume swarm.KeptVolume) Volume { return s.volumeOf(volume, s.references()) }
 

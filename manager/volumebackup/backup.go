@@ -36,7 +36,7 @@ func (m *Controller) Begin(ctx context.Context, volume swarm.VolumeID, by string
 			break
 		}
 	}
-	return swarm.Backup{}, fmt.Errorf("back up volume %s: %w", volume.Shown(), err)
+	return swarm.Backup{}, fmt.Errorf("back up volume %s: %w", m.Store.View().VolumeName(volume).Shown(), err)
 }
 
 // awaitDump blocks until the volume's running dump, if any, has ended. It does not wait for a file

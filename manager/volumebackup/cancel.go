@@ -36,7 +36,7 @@ func (m *Controller) CancelBackup(ctx context.Context, volume swarm.VolumeID, by
 			return backup, nil
 		}
 	}
-	return swarm.Backup{}, fmt.Errorf("cancel backup of volume %s: %w", volume.Shown(), err)
+	return swarm.Backup{}, fmt.Errorf("cancel backup of volume %s: %w", m.Store.View().VolumeName(volume).Shown(), err)
 }
 
 // cancelBackup stops the volume's running backup, if any, and returns it. It does not wait: the

@@ -14,7 +14,7 @@ import (
 func (m *Controller) OpenBackup(ctx context.Context, volume swarm.VolumeID, id string) (swarm.Backup, io.ReadCloser, error) {
 	backup, err := selectBackup(m.Store.View(), volume, id)
 	if err != nil {
-		return backup, nil, fmt.Errorf("download a backup of volume %s: %w", volume.Shown(), err)
+		return backup, nil, fmt.Errorf("download a backup of volume %s: %w", m.Store.View().VolumeName(volume).Shown(), err)
 	}
 	reader, writer := io.Pipe()
 	go func() { writer.CloseWithError(m.readBackup(ctx, backup, writer)) }() // exits when reader is closed

@@ -26,7 +26,7 @@ func (m *Controller) Verify(ctx context.Context, volume swarm.VolumeID, backup, 
 		return err
 	})
 	if err != nil {
-		return swarm.Restore{}, fmt.Errorf("verify a backup of volume %s: %w", volume.Shown(), err)
+		return swarm.Restore{}, fmt.Errorf("verify a backup of volume %s: %w", m.Store.View().VolumeName(volume).Shown(), err)
 	}
 	return drill, nil
 }
@@ -46,9 +46,9 @@ func (t *term) beginRequestedDrill(ctx context.Context, volume swarm.VolumeID, i
 	}
 	switch {
 	case len(backups) == 0 && id != "":
-		return swarm.Restore{}, fmt.Errorf("backup %s does not exist, is incomplete, or is on a node that is down; see `gitswarm volume backups %s`", id, volume.Shown())
+		return swarm.Restore{}, fmt.Errorf("backup %s does not exist, is incomplete, or is on a node that is down; see `gitswarm volume backups %s`", id, view.VolumeName(volume).Shown())
 	case len(backups) == 0:
-		return swarm.Restore{}, fmt.Errorf("it has no complete backup that can be read; run `gitswarm volume backup %s`", volume.Shown())
+		return swarm.Restore{}, fmt.Errorf("it has no complete backup that can be read; run `gitswarm volume backup %s`", view.VolumeName(volume).Shown())
 	}
 	backup := backups[len(backups)-1]
 	if running, ok := runningDrill(view); ok {
@@ -91,7 +91,7 @@ func (t *term) reconcileDrills(ctx context.Context, targets []target) error {
 	}
 	t.drills[next.volume] = now // delays the retry of a drill that cannot start or ends without a result
 	if _, err := t.beginDrill(ctx, next, backup, ""); err != nil {
-		return fmt.Errorf("start restore drill of volume %s: %w", next.volume.Shown(), err)
+		return fmt.Errorf("start restore drill of volume %s: %w", view.VolumeName(next.volume).Shown(), err)
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func (t *term) deleteCopies(ctx context.Context, view *store.View, b swarm.Backu
 // RemoveBackup deletes a backup.
 func (m *Controller) RemoveBackup(ctx context.Context, volume swarm.VolumeID, id, by string) error {
 	if err := m.removeBackup(ctx, volume, id, by); err != nil {
-		return fmt.Errorf("delete backup %s of volume %s: %w", id, volume.Shown(), err)
+		return fmt.Errorf("delete backup %s of volume %s: %w", id, m.Store.View().VolumeName(volume).Shown(), err)
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func (m *Controller) removeBackup(ctx context.Context, volume swarm.VolumeID, id
 	case err != nil:
 		return err
 	case backup.Ended.IsZero():
-		return fmt.Errorf("in use; wait for the backup to finish, or run `gitswarm volume backup %s --cancel`", volume.Shown())
+		return fmt.Errorf("in use; wait for the backup to finish, or run `gitswarm volume backup %s --cancel`", view.VolumeName(volume).Shown())
 	case inUse(view, backup):
 		return errors.New("in use; wait for the restore or drill to finish")
 	}

@@ -66,7 +66,7 @@ func (m *Controller) PlanRestore(ctx context.Context, request control.RestoreReq
 		return err
 	})
 	if err != nil {
-		return control.RestorePlan{}, fmt.Errorf("restore volume %s: %w", request.Volume.Shown(), err)
+		return control.RestorePlan{}, fmt.Errorf("restore volume %s: %w", m.Store.View().VolumeName(request.Volume).Shown(), err)
 	}
 	return <-plans, nil
 }
@@ -85,7 +85,7 @@ func (m *Controller) BeginRestore(ctx context.Context, request control.RestoreRe
 		return t.launch(ctx, job)
 	})
 	if err != nil {
-		return swarm.Restore{}, fmt.Errorf("restore volume %s: %w", request.Volume.Shown(), err)
+		return swarm.Restore{}, fmt.Errorf("restore volume %s: %w", m.Store.View().VolumeName(request.Volume).Shown(), err)
 	}
 	return <-begun, nil
 }
@@ -157,7 +157,7 @@ func (m *Controller) CancelRestore(ctx context.Context, volume swarm.VolumeID, b
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("cancel the restore of volume %s: %w", volume.Shown(), err)
+		return fmt.Errorf("cancel the restore of volume %s: %w", m.Store.View().VolumeName(volume).Shown(), err)
 	}
 	return nil
 }

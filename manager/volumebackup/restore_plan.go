@@ -89,7 +89,7 @@ func (t *term) newJob(ctx context.Context, view *store.View, s target, backup sw
 		return job, errors.New("some managers run an older build; run `gitswarm upgrade`, or `gitswarm node rm` for managers that no longer exist")
 	}
 	if !s.mounted {
-		return job, fmt.Errorf("service %s does not use a node-local volume, so there is no place for a second copy; get the backup with `gitswarm volume backups download %s -o FILE` and restore it manually", s.service, backup.Volume.Shown())
+		return job, fmt.Errorf("service %s does not use a node-local volume, so there is no place for a second copy; get the backup with `gitswarm volume backups download %s -o FILE` and restore it manually", s.service, view.VolumeName(backup.Volume).Shown())
 	}
 	policy, err := policyFor(s, backup)
 	if err != nil {
@@ -181,7 +181,7 @@ func checkIdle(view *store.View, volume swarm.VolumeID) error {
 	if !r.Staged() && r.Phase == swarm.RestoreReturning && !nodeReady(view, r.Node) {
 		return fmt.Errorf("node %[1]s is unreachable and holds the volume's data from before a failed restore; start the node, or run `gitswarm node rm %[1]s` if it is permanently lost", hostname(view, r.Node))
 	}
-	return fmt.Errorf("a restore of the volume is in progress; wait for it, or run `gitswarm volume restore %s --cancel`", volume.Shown())
+	return fmt.Errorf("a restore of the volume is in progress; wait for it, or run `gitswarm volume restore %s --cancel`", view.VolumeName(volume).Shown())
 }
 
 // currentNode returns the node that has the volume, even if it is lost, or "" if the volume has no
@@ -199,7 +199,7 @@ func (t *term) currentNode(view *store.View, r swarm.Restore) (swarm.NodeID, err
 		return "", nil
 	case len(kept) > 1 && reachable:
 		return "", fmt.Errorf("%d nodes have a volume with that name; scale its service to one replica, then delete each volume "+
-			"that `gitswarm volume ls` shows without replicas: gitswarm volume rm %s --node NODE", len(kept), r.Volume.Shown())
+			"that `gitswarm volume ls` shows without replicas: gitswarm volume rm %s --node NODE", len(kept), view.VolumeName(r.Volume).Shown())
 	case slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return view.HoldOn(v).Operation == ownership.Move }):
 		return "", errors.New("the volume is being moved to another node; run `gitswarm volume ls` to see the progress")
 	case reachable:

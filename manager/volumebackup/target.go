@@ -92,7 +92,7 @@ func (t *term) target(ctx context.Context, view *store.View, volume swarm.Volume
 	if err != nil {
 		return target{}, err
 	}
-	return target{}, fmt.Errorf("no backup is configured for volume %s; add x-gitswarm: {backup: …} to the service that uses it (see docs/guides/volume-backups.md)", volume.Shown())
+	return target{}, fmt.Errorf("no backup is configured for volume %s; add x-gitswarm: {backup: …} to the service that uses it (see docs/guides/volume-backups.md)", view.VolumeName(volume).Shown())
 }
 
 // minHealthyTime is how long a task must be healthy before a backup or restore command runs in it.

@@ -145,7 +145,7 @@ func awaitServices(ctx context.Context, a *cli.App, volume api.Volume, timeout t
 // movingVolume returns the named volume. If several nodes have a volume with that name, it returns
 // the one whose move started last.
 func movingVolume(ctx context.Context, a *cli.App, name string) (api.Volume, error) {
-	volumes, err := selectVolumes(ctx, a, func(v api.Volume) bool { return v.ID == name && v.Move != nil })
+	volumes, err := selectVolumes(ctx, a, func(v api.Volume) bool { return v.HasName(name) && v.Move != nil })
 	if err != nil {
 		return api.Volume{}, err
 	}

@@ -20,7 +20,7 @@ func inspectCommand(a *cli.App) *cobra.Command {
 			"output is YAML, or JSON with -o json.",
 		Example: "  gitswarm volume inspect shop/data",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			volumes, err := selectVolumes(cmd.Context(), a, func(v api.Volume) bool { return v.ID == args[0] })
+			volumes, err := selectVolumes(cmd.Context(), a, func(v api.Volume) bool { return v.HasName(args[0]) })
 			if err != nil {
 				return err
 			}

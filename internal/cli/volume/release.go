@@ -36,7 +36,7 @@ func releaseCommand(a *cli.App) *cobra.Command {
 
 // confirmRelease says what a release gives up and which copies could be used instead, and prompts.
 func confirmRelease(ctx context.Context, a *cli.App, name, node string) error {
-	copies, err := selectVolumes(ctx, a, func(v api.Volume) bool { return v.ID == name && v.Dropped == nil && !v.Unrecorded })
+	copies, err := selectVolumes(ctx, a, func(v api.Volume) bool { return v.HasName(name) && v.Dropped == nil && !v.Unrecorded })
 	at := slices.IndexFunc(copies, func(v api.Volume) bool { return !isMoved(v) && (node == "" || node == v.Node || node == v.Hostname) })
 	if err != nil || at < 0 {
 		return err // if there is no such volume, the release says so

@@ -67,6 +67,7 @@ type Unplaced struct {
 // Facts is what the cluster knows about one lost volume.
 type Facts struct {
 	ID       swarm.VolumeID
+	Name     swarm.VolumeID     // optional; differs from ID after a rename
 	Records  []swarm.KeptVolume // the current ones
 	Former   []swarm.KeptVolume // the released ones, and those left by a move
 	Backups  []swarm.Backup     // oldest first
@@ -76,6 +77,8 @@ type Facts struct {
 	Refusal  Refusal
 	Done     bool // it has left StateBackup.Recovering
 }
+
+func (v Facts) shown() string { return cmp.Or(v.Name, v.ID).Shown() }
 
 // Refusal is the reason why a restore did not start. The zero value means that none was refused.
 type Refusal struct {
@@ -106,7 +109,7 @@ func Decide(in Input) Plan {
 	running := 0
 	for _, v := range in.Volumes {
 		progress, start := in.decide(v)
-		progress.Volume = v.ID.Shown()
+		progress.Volume = v.shown()
 		plan.Volumes = append(plan.Volumes, progress)
 		if progress.State == Restoring {
 			running++
@@ -156,7 +159,7 @@ func (in Input) decide(v Facts) (progress LostVolume, start swarm.Backup) {
 
 // obstacle reports whether a volume cannot or must not be restored automatically.
 func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
-	name, standby := v.ID.Shown(), v.Records[0].Standby
+	name, standby := v.shown(), v.Records[0].Standby
 	unlisted := slices.IndexFunc(v.Backups, func(b swarm.Backup) bool { return slices.Contains(in.Recovery.Unlisted, b.Offsite.Target) })
 	copies := slices.DeleteFunc(swarm.UnrecordedCopies(v.ID, in.Nodes, slices.Concat(v.Records, v.Former)), func(c swarm.KeptVolume) bool {
 		return !in.ready(c.Node)
@@ -194,7 +197,7 @@ func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 // attempt reports whether to start a restore now, given the attempts that have failed. It never
 // falls back to an older backup: an outage of the target would silently cost more data.
 func (in Input) attempt(v Facts, failed []swarm.Restore) (progress LostVolume, due bool) {
-	again := "gitswarm volume restore " + v.ID.Shown() + " (for an older backup, see gitswarm volume backups)"
+	again := "gitswarm volume restore " + v.shown() + " (for an older backup, see gitswarm volume backups)"
 	var last swarm.Restore
 	failures := 0
 	for _, last = range failed {

@@ -68,7 +68,7 @@ func (c *Controller) choose(ctx context.Context, g Group, m *memory) (to swarm.N
 func checkSource(view *store.View, g Group) error {
 	for _, v := range g.Volumes {
 		if v.Fault != "" {
-			return fmt.Errorf("volume %s on %s %s, so the copy is left as it is", v.ID.Shown(), hostname(view, g.Node), v.Fault.Describe())
+			return fmt.Errorf("volume %s on %s %s, so the copy is left as it is", view.VolumeName(v.ID).Shown(), hostname(view, g.Node), v.Fault.Describe())
 		}
 	}
 	for _, service := range g.Services {
@@ -153,7 +153,7 @@ func cannotHold(view *store.View, g Group, node swarm.Node) string {
 		kept, _ := placement.VolumesNamed(view, id)
 		for _, v := range kept {
 			if v.Node == node.ID || v.Node != g.Node && ownership.NeedsCopyOn(v, node.ID) {
-				return name + " has another volume named " + id.Shown()
+				return name + " has another volume named " + view.VolumeName(id).Shown()
 			}
 		}
 	}

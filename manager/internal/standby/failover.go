@@ -43,10 +43,10 @@ func (c *Controller) Plan(ctx context.Context, g Group) (plan Plan, err error) {
 	}
 	for _, v := range g.Volumes {
 		if v.StandbyOutdated() {
-			plan.Risks = append(plan.Risks, "the copy was taken before volume "+v.ID.Shown()+" was restored or replaced, so it has the earlier data")
+			plan.Risks = append(plan.Risks, "the copy was taken before volume "+view.VolumeName(v.ID).Shown()+" was restored or replaced, so it has the earlier data")
 		}
 		if hasUnrecordedSuccessor(view, v) {
-			plan.Risks = append(plan.Risks, "volume "+v.ID.Shown()+" was moved or restored after the cluster backup, "+
+			plan.Risks = append(plan.Risks, "volume "+view.VolumeName(v.ID).Shown()+" was moved or restored after the cluster backup, "+
 				"so its service may still be running on another node and accepting writes")
 		}
 	}
@@ -76,11 +76,11 @@ func checkCopy(view *store.View, g Group) error {
 	to := g.standby().Node
 	for _, v := range g.Volumes {
 		if !v.Standby.Usable() || v.Standby.Node != to {
-			return fmt.Errorf("volume %s has no complete standby copy", v.ID.Shown())
+			return fmt.Errorf("volume %s has no complete standby copy", view.VolumeName(v.ID).Shown())
 		}
 	}
 	if restore, found := g.restoring(view); found {
-		return fmt.Errorf("volume %s is being restored", restore.Volume.Shown())
+		return fmt.Errorf("volume %s is being restored", view.VolumeName(restore.Volume).Shown())
 	}
 	node, known := view.Node(to)
 	if !known {
@@ -246,7 +246,7 @@ func checkFailover(view *store.View, g Group) error {
 	}
 	for _, id := range g.IDs() {
 		if _, recorded := volumeOn(view, id, to); recorded { // the node would remove the promoted files
-			return fmt.Errorf("%s has not removed its old files of volume %s", hostname(view, to), id.Shown())
+			return fmt.Errorf("%s has not removed its old files of volume %s", hostname(view, to), view.VolumeName(id).Shown())
 		}
 	}
 	return nil
@@ -312,7 +312,7 @@ func (c *Controller) verifyCopies(ctx context.Context, g Group) (taken time.Time
 			usable = size > 0
 		}
 		if !usable {
-			return taken, finalError{fmt.Errorf("%s no longer has the standby copy of volume %s", hostname(c.Store.View(), to), v.ID.Shown())}
+			return taken, finalError{fmt.Errorf("%s no longer has the standby copy of volume %s", hostname(c.Store.View(), to), c.Store.View().VolumeName(v.ID).Shown())}
 		}
 		if i == 0 || copies[at].Taken.Before(taken) {
 			taken = copies[at].Taken
