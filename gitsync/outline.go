@@ -1,7 +1,9 @@
 package gitsync
 
 import (
+	"cmp"
 	"errors"
+	"os"
 	"path"
 	"regexp"
 
@@ -18,7 +20,7 @@ type outline struct {
 	compose bool     // it has services that are containers
 	parts   []string // files that it includes, extends or is merged with, as it writes them
 	further []string // those that it is merged with, by x-gitswarm.files
-	was     string   // x-gitswarm.was
+	was     string   // x-gitswarm.was, as it is written
 }
 
 var (
@@ -54,7 +56,7 @@ func readOutline(data []byte) (o outline) {
 		o.further = includedNames(*files)
 		o.parts = append(o.parts, o.further...)
 	}
-	if was := yamlnode.Lookup(yamlnode.Lookup(document, "x-gitswarm"), "was"); was != nil && validName.MatchString(was.Value) {
+	if was := yamlnode.Lookup(yamlnode.Lookup(document, "x-gitswarm"), "was"); was != nil {
 		o.was = was.Value
 	}
 	services := yamlnode.Lookup(document, "services")
@@ -105,11 +107,14 @@ func (t *Tree) outline(file string) (outline, error) {
 }
 
 // FormerName returns a stack's x-gitswarm.was without loading the stack, or "" if its files do not
-// have that key as a literal.
+// have that key. Of the variables in it, only those of gitswarm.yaml are known before loading.
 func (t *Tree) FormerName(f Found) (was swarm.StackName) {
 	for _, file := range f.Files {
 		if o, err := t.outline(file); err == nil && o.was != "" { // loading reports the error
-			was = swarm.StackName(o.was)
+			was = ""
+			if name := os.Expand(o.was, func(variable string) string { return cmp.Or(f.Variables[variable], "$") }); validName.MatchString(name) {
+				was = swarm.StackName(name)
+			}
 		}
 	}
 	return was

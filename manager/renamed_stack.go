@@ -160,7 +160,7 @@ func (r *renderer) renameProblem(view *store.View, source swarm.SourceID, c *can
 		return swarm.ProblemLoad, fmt.Sprintf("the keys of stack %s would replace those that are stored for %s; "+
 			"save them with `gitswarm kv export %[2]s`, delete them with `gitswarm kv rm %[2]s --all`, and push again", was, name)
 	case variables != "" && c.head.Variables == "":
-		return swarm.ProblemLoad, fmt.Sprintf("the stored variables of %s cannot be carried over; write `x-gitswarm: {was: %[1]s}` without variables, in the file that has the services", was)
+		return swarm.ProblemLoad, fmt.Sprintf("the stored variables of %s cannot be carried over; write `x-gitswarm: {was: %[1]s}` in the file that has the services, or use only variables of gitswarm.yaml in it", was)
 	case !r.store.Speaks(swarm.OwnershipLevel) && (len(volumes) > 0 || variables != "" || c.stack.Was == ""), exists && slices.ContainsFunc(volumes, outdated):
 		return swarm.ProblemWaiting, fmt.Sprintf("a node runs an older version that cannot rename stack %s with its volumes and variables; run `gitswarm upgrade`", was)
 	}
