@@ -82,7 +82,7 @@ func (r *renderer) claimVolumes(ctx context.Context, p *proposal, c *candidate, 
 		}
 		if problem == "" && names.Owner(id) != c.found.Name {
 			var err error
-			if problem, err = r.stillOwned(ctx, p, c, names, id); err != nil {
+			if problem, err = r.stillOwned(ctx, p, c, names, id, name); err != nil {
 				return before, err
 			}
 		}
@@ -141,8 +141,8 @@ func hasData(view *store.View, id swarm.VolumeID) bool {
 	return len(kept) > 0 || len(view.BackupsOf(id)) > 0 || len(swarm.UnrecordedCopies(id, view.Nodes(), former)) > 0
 }
 
-// stillOwned returns why a candidate cannot take a volume from another stack, or "".
-func (r *renderer) stillOwned(ctx context.Context, p *proposal, c *candidate, names ownership.Names, id swarm.VolumeID) (string, error) {
+// stillOwned returns why a candidate cannot take a volume from another stack under the name as, or "".
+func (r *renderer) stillOwned(ctx context.Context, p *proposal, c *candidate, names ownership.Names, id, as swarm.VolumeID) (string, error) {
 	name, stack := names.Of(id), names.Owner(id)
 	record, _ := p.view.Stack(stack)
 	if source, foreign := owner(p.view, record, cmp.Or(c.origin.Source, c.record.Source)); foreign {
@@ -154,8 +154,8 @@ func (r *renderer) stillOwned(ctx context.Context, p *proposal, c *candidate, na
 	if !declares || err != nil {
 		return "", err
 	}
-	if name != id && swarm.ServiceID(id).Stack() == c.found.Name {
-		return fmt.Sprintf("volume %s has become %s, which stack %s still declares; remove it there to take it back, or give the new volume another name", id, name, stack), nil
+	if names.Resolve(as) == id {
+		return fmt.Sprintf("volume %s has become %s, which stack %s still declares; remove it there to take it back, or give the new volume another name", as, name, stack), nil
 	}
 	return fmt.Sprintf("stack %s still declares volume %s; remove it there in the same commit, or mount it there with external: true", stack, name), nil
 }
@@ -184,7 +184,7 @@ func (r *renderer) recheckTransfer(ctx context.Context, p *proposal, c *candidat
 		if holder := names.Owner(volume.ID); holder == c.found.Name || holder == pending.From {
 			continue
 		}
-		problem, err := r.stillOwned(ctx, p, c, names, volume.ID)
+		problem, err := r.stillOwned(ctx, p, c, names, volume.ID, volume.Name)
 		if problem != "" {
 			c.refuse(swarm.ProblemWaiting, problem)
 		}

@@ -104,6 +104,19 @@ func TestAVolumeIsHandedToAnotherStackAndBack(t *testing.T) {
 
 	s.pushApproved(map[string]string{"shop/compose.yaml": volumeCalled("pg", "") + "# reverted\n", "db/compose.yaml": ""})
 	s.runsOnTheData("shop/pg")
+	s.push(map[string]string{"db/compose.yaml": volumeCalled("main", "")})
+	s.refusedFor("db", "volume db/main has become shop/pg")
+}
+
+func TestAnApprovalCallsARenamedVolumeByItsCurrentName(t *testing.T) {
+	s := siteWithData(t)
+	s.pushApproved(map[string]string{"shop/compose.yaml": volumeCalled("data", "pg")})
+	s.runsOnTheData("shop/data")
+	s.push(map[string]string{"shop/compose.yaml": volumeCalled("fresh", "")})
+	s.synced()
+	if p := s.record("shop").Problem; p == nil || !strings.Contains(p.Text, "remains in volume shop/data") {
+		t.Errorf("got the problem %+v, want one about shop/data", p)
+	}
 }
 
 func TestATransferNeverReplacesData(t *testing.T) {
@@ -189,4 +202,17 @@ func TestTheFormerOwnerOfAVolumeCanBeRenamedAndRemoved(t *testing.T) {
 	s.pushApproved(map[string]string{"shop/compose.yaml": ""})
 	s.until("shop is removed", func(v *store.View) bool { _, exists := v.Stack("shop"); return !exists })
 	s.runsOnTheData("db/main")
+}
+
+func TestAStackIsRenamedByAVariableOfItsEnvironment(t *testing.T) {
+	s := siteWithData(t)
+	s.setVariable("PASSWORD", "first")
+	s.push(map[string]string{
+		"gitswarm.yaml":     "environments: {live: {stacks: [{path: keep}, {path: shop, name: store, variables: {OLD: shop}}]}}",
+		"shop/compose.yaml": "x-gitswarm: {was: '${OLD}'}\n" + volumeCalled("pg", ""),
+	})
+	s.runsOnTheData("store/pg")
+	if all := s.config.Store.View().AllVariables(); len(all) != 1 || all[0].Stack != "store" {
+		t.Errorf("got the variables %+v, want those of store", all)
+	}
 }
