@@ -35,7 +35,7 @@ func (s Snapshot) NewsOf(r swarm.StackRecord, since time.Time) News {
 		return News{}
 	}
 	if r.Rollout.To.Key() != r.Accepted.Key() {
-		r.Accepted = r.Healthy // the accepted revision is not rolled out yet (stack suspended), so do not expect its replicas
+		r.Accepted = r.Healthy // the accepted revision is not rolled out yet, so do not expect its replicas
 	}
 	reported := cmp.Or(Runtime(r.Told), RuntimeHealthy)
 	stack := s.stackOf(r)

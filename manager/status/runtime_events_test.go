@@ -90,8 +90,8 @@ func TestSuspendedReplicasAreNotReportedMissing(t *testing.T) {
 	}
 	record := swarm.StackRecord{Name: "shop", Accepted: next, Healthy: before, Suspended: "sale"}
 	record.Rollout = swarm.Rollout{ID: 1, To: before, Phase: swarm.PhaseHealthy}
-	if Target(record) != next {
-		t.Error("Target is not the accepted revision")
+	if Target(record) != before {
+		t.Error("status, cron jobs and backups follow the revision that waits for `resume`")
 	}
 	task := swarm.Task{ID: "1", Service: "shop/web", Slot: 1, Spec: "v1", Node: "n1", Desired: swarm.DesiredRun, Created: now.Add(-time.Hour)}
 	for state, want := range map[swarm.TaskState]Runtime{swarm.TaskHealthy: "", swarm.TaskFailed: RuntimeDown} {

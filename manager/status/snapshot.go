@@ -119,6 +119,8 @@ func Target(r swarm.StackRecord) swarm.Rendered {
 		return r.Healthy
 	case sameContent && r.Rollout.Phase == swarm.PhaseWaiting && r.Rollout.Touched.IsZero():
 		return r.Healthy
+	case !sameContent && r.Suspended != "" && !r.Removing: // it is deployed after `resume`
+		return r.Healthy
 	case quarantined(r, r.Accepted):
 		return r.Healthy
 	}

@@ -16,6 +16,7 @@ func Base(record swarm.StackRecord) swarm.Rendered {
 	if record.Rollout.Phase == swarm.PhaseWaiting && record.Rollout.To.Content == record.Accepted.Content {
 		return record.Accepted // it has not failed and will proceed automatically
 	}
+	record.Suspended = "" // a revision that waits for `resume` will proceed too
 	return status.Target(record)
 }
 
