@@ -36,6 +36,9 @@ func (t *term) planRestore(ctx context.Context, view *store.View, request contro
 		return job, err
 	}
 	backup, err := selectBackup(view, source, request.Backup)
+	if errors.Is(err, errNoBackup) && len(view.BackupsOf(source)) == 0 && len(view.Backups()) > 0 {
+		err = fmt.Errorf("%w, and pass --from if they are listed under another name", err)
+	}
 	if err != nil {
 		return job, err
 	}
