@@ -216,3 +216,14 @@ func TestAStackIsRenamedByAVariableOfItsEnvironment(t *testing.T) {
 		t.Errorf("got the variables %+v, want those of store", all)
 	}
 }
+
+// The command line looks for the names of the plan in the list of volumes.
+func TestAFailoverPlanCallsARenamedVolumeByItsCurrentName(t *testing.T) {
+	s, _ := siteWithDisks(t, manualPolicy)
+	renamed := strings.NewReplacer("POLICY", manualPolicy, "store: {}", "main: {x-gitswarm: {was: store}}", "store:/", "main:/").Replace(standbyStack)
+	s.pushApproved(map[string]string{"shop/compose.yaml": renamed})
+	s.healthy("shop")
+	if plan := s.failOver("n1", control.FailoverOptions{DryRun: true}); !slices.Contains(plan.Volumes, "shop/main") {
+		t.Errorf("got the volumes %v, want shop/main among them", plan.Volumes)
+	}
+}
