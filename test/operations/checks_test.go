@@ -42,7 +42,8 @@ func (w *world) checkWriters(s start) {
 		sameFiles := other.node == s.node && other.inode == s.inode
 		sameVolume := other.volume == s.volume && !strings.HasPrefix(s.volume, "/")
 		sameApplication := other.identity() == s.identity() || other.env["BUILT"]+s.env["BUILT"] == ""
-		if isServer(s.container) && isServer(other) && sameApplication && (sameFiles || sameVolume) {
+		deliberate := other.stack() == s.stack() && other.identity() != s.identity() // one Compose file says so
+		if isServer(s.container) && isServer(other) && sameApplication && (sameFiles || sameVolume) && !deliberate {
 			w.fail("writers", "%s started on %s while %s was writing to it", s.id, s.volume, other.id)
 		}
 	}
@@ -99,7 +100,7 @@ func (w *world) checkHeld() {
 
 // checkStatus verifies that a stack runs the commit that status names.
 func (w *world) checkStatus(st api.Stack) {
-	if w.local || !w.atRest(st.Name) || w.git.renames(st.Name) { // status describes a rename under the new name
+	if w.local || !w.atRest(st.Name) || w.awaitsRename(st.Name) { // status describes a rename under the new name
 		return
 	}
 	if st.Sync == "synced" {
@@ -117,6 +118,18 @@ func (w *world) checkStatus(st api.Stack) {
 			w.fail("status", "%s is shown to run %.7s, but %s", st.Name, id, difference)
 		}
 	}
+}
+
+// awaitsRename reports whether git has a stack under a new name, or again under the one that it had before.
+func (w *world) awaitsRename(name string) bool {
+	name = strings.TrimSuffix(name, stagingSuffix)
+	_, stays := w.git.stacks[name]
+	for _, commit := range w.commits {
+		if _, back := w.git.stacks[commit.stacks[name].was]; back && !stays {
+			return true
+		}
+	}
+	return w.git.renames(name)
 }
 
 // difference describes how a stack's containers differ from a repository.
@@ -280,6 +293,7 @@ func (w *world) checkPlans(plans []plan) {
 			case st.Source != p.source:
 				continue
 			case st.Sync == "suspended" || st.Suspended != "" || is == "applied" || is == "building" || is == "build-failed",
+				said == "waiting" && is != said, // what it waited for has happened, and the plan could not see beyond that
 				said == "load" && len(w.variables[st.Name]) > 0: // the plan of a branch may not use stored variables in public keys
 				judged = false
 			case inGit && (said == "policy") != (is == "policy"), inGit && (said == "load") != (is == "load"):

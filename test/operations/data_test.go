@@ -92,7 +92,7 @@ func (w *world) checkData() {
 			delete(w.data.contents, c.volume)
 		}
 		// A rollout in progress may still be rolled back automatically, which never waits.
-		if rollout := w.stack(c.stack()).Rollout; len(holders[identity]) == 1 && rollout != nil && rollout.Over != nil {
+		if rollout := w.stack(c.stack()).Rollout; len(holders[identity]) == 1 && !w.hasRival(c) && rollout != nil && rollout.Over != nil {
 			w.writeRow(c)
 		}
 	}
@@ -137,6 +137,11 @@ func (w *world) isDeployed(identity string) bool {
 		}
 	}
 	return false
+}
+
+// hasRival reports whether a Compose file puts another database on the same files, so that neither has its own rows.
+func (w *world) hasRival(c container) bool {
+	return slices.ContainsFunc(w.running, func(k container) bool { return k.dir != "" && k.volume == c.volume && k.identity() != c.identity() })
 }
 
 // isShared reports whether another service still mounts a volume.

@@ -18,6 +18,8 @@ var followUps = map[string]func(*world, *command){
 	"policy revoke": func(w *world, c *command) { w.grants[c.stack()] = w.grants[c.stack()] && c.exit != 0 },
 	"env set":       storeVariables, "env import": storeVariables, "env rm": storeVariables, "env revert": storeVariables,
 	"rollback": storeVariables, "down": storeVariables,
+	"secret rm":  func(w *world, c *command) { w.noSecret = w.noSecret || c.exit == 0 },
+	"secret set": func(w *world, c *command) { w.noSecret = w.noSecret && c.exit != 0 },
 	"release": func(w *world, c *command) {
 		if _, known := w.commits[w.repo.head()]; !known && w.repo.head() != "" {
 			w.tree = w.git.clone()
@@ -264,7 +266,8 @@ func deletesUnusedVolumes(w *world, c *command) string {
 func (w *world) isResponsive(stack string) bool {
 	st := w.before.stack(stack)
 	ungranted := !w.grants[stack] && slices.ContainsFunc(w.before.of(stack), func(c container) bool { return c.privileged })
-	harmless := w.variables[stack]["MODE"] != "crash" && w.variables[stack]["TAG"] != "bad"
+	lacksSecret := w.noSecret && strings.Contains(w.inputs(w.git, stack)+w.inputs(w.previous, stack), "secret:")
+	harmless := !lacksSecret && w.variables[stack]["MODE"] != "crash" && w.variables[stack]["TAG"] != "bad"
 	// The cluster cannot load the files of `apply` again, so those get new values with the next apply.
 	return w.before.atRest(stack) && !strings.HasPrefix(st.Running, "applied@") && (st.Sync == "synced" || st.Sync == "rolled-back") && (problemKind(st) == "" || problemKind(st) == "quarantine") &&
 		w.before.hasSource(stack) && !ungranted && harmless && !w.outage && !w.inCanary(stack) && w.canPlace()

@@ -193,18 +193,26 @@ func (r *repository) move(from, name, to, how string) {
 	r.remove(from, name)
 }
 
+// borrows reports whether a stack mounts another one's volume.
+func (r repository) borrows(name string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(r.stacks[name].services)), func(s service) bool {
+		return !s.onHost() && strings.Contains(s["volume"], "/")
+	})
+}
+
 // repair makes a good commit of the files: it removes whatever may keep a stack from running, and
 // changes every service.
 func (r *repository) repair(volumeExists func(string) bool) {
 	r.closed, r.invalid = false, ""
-	for name, st := range r.stacks {
+	for _, name := range sortedKeys(r.stacks) {
+		st := r.stacks[name]
 		r.stacks[name] = stack{services: st.services}
 		for _, s := range st.services {
 			s.bump()
 			s.set([]string{"tag=1", "privileged-", "tagvar-", "mode-", "secret-", "network-", "was-"})
 			owner, _, foreign := strings.Cut(s["volume"], "/")
 			_, stays := r.stacks[owner]
-			if s.has("rival") || s.has("external") && r.staging || foreign && !s.onHost() && (!stays || r.staging || !volumeExists(s["volume"])) {
+			if s.has("rival") || s.has("external") && r.staging || foreign && !s.onHost() && (!stays || r.staging || r.borrows(owner) || !volumeExists(s["volume"])) {
 				s.set([]string{"volume=" + s["id"] + "-own", "rival-", "external-"})
 			}
 		}

@@ -37,6 +37,7 @@ type world struct {
 	last        *command    // the last command that the user typed
 
 	outage    bool
+	noSecret  bool                         // api_key was removed
 	moving    string                       // the version that the tag "moving" refers to
 	grants    map[string]bool              // stacks that may run privileged containers
 	variables map[string]map[string]string // that the user stored, by stack
