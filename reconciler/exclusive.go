@@ -35,20 +35,31 @@ func (s *judgement) mayOverlapWriter(st *replica, g target, node swarm.NodeID) b
 	})
 }
 
-// formerWriters returns the replicas of removed services that write to the same data as a newly
-// added service. This happens, for example, when a database service is renamed and keeps its
-// volume.
+// formerWriters returns the replicas of removed services whose data a service takes over. This
+// happens, for example, when a database service is renamed and keeps its volume.
 func (s *situation) formerWriters(sv *service, g target) (former []*replica) {
-	if sv.from != nil && sv.to != nil || !exclusive(g.def) {
+	before := func(of *service) *swarm.Service {
+		if sv.to == nil || sv.back { // sv is being restored by a rollback
+			return of.to
+		}
+		return of.from
+	}
+	own := before(sv)
+	if !exclusive(g.def) || own != nil && own.Spec == g.def.Spec {
 		return nil
 	}
 	for _, other := range s.services {
-		def := other.from
-		if sv.to == nil { // sv is being restored by a rollback
-			def = other.to
+		if other == sv || other.want != nil {
+			continue
 		}
-		if other != sv && other.want == nil && def != nil && exclusive(def) && def.Task.WritesSameData(&g.def.Task) {
-			former = append(former, other.extra...)
+		def := before(other)
+		takesOver := def != nil && exclusive(def) && def.Task.WritesSameData(&g.def.Task) && (own == nil || !def.Task.WritesSameData(&own.Task))
+		// The mounts of a task from a superseded rollout are not known here. It must go in any case.
+		superseded := func(t *task) bool { return t.Exclusive && t.Status.State.Live() && (def == nil || t.Spec != def.Spec) }
+		for _, st := range other.extra {
+			if takesOver || st.any(superseded) {
+				former = append(former, st)
+			}
 		}
 	}
 	return former
