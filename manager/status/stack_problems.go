@@ -113,8 +113,8 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 // sync tells of an earlier one: who pushed a repair would wait for it in vain.
 func headProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 	earlier := stack.Sync == Rolling || stack.Sync == RolledBack || stack.Sync == Failed || stack.Sync == Paused || awaitsStart(r)
-	if !earlier || r.Problem == nil {
-		return Problem{}, false
+	if r.Problem == nil || !earlier && (stack.Sync != Suspended || r.Problem.Kind != swarm.ProblemApproval) {
+		return Problem{}, false // a plan may hold other stacks too, so its reason is shown during a suspension
 	}
 	switch r.Problem.Kind {
 	case swarm.ProblemLoad, swarm.ProblemPolicy:
