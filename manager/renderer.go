@@ -94,7 +94,7 @@ func (r *renderer) recordOrigin(ctx context.Context, view *store.View, source sw
 		return nil
 	}
 	if c.stack == nil {
-		cache.unread[c.found.Name] = true
+		cache.unread[c.found.Name], cache.was[c.found.Name] = true, c.former // a typo in a rename removes nothing
 		return nil
 	}
 	c.former = cmp.Or(c.stack.Was, c.former)
