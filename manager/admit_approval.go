@@ -53,12 +53,19 @@ func (*renderer) holdTogether(_ context.Context, p *proposal) error {
 		case c.endangers && c.proceeds():
 			c.problem.Text = strings.ReplaceAll(c.problem.Text, approveCommand(c.problem.Plan), approveCommand(plan))
 			c.problem.Plan = plan
-		case c.problem == nil && c.touch == touchYes && c.head.Content != c.record.Accepted.Content && (all || slices.ContainsFunc(p.removedContents, c.takesOver)):
+		case c.problem == nil && c.touch == touchYes && c.head.Content != c.record.Accepted.Content && (all || p.inheritsFromRemoved(c)):
 			c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: fmt.Sprintf(
 				"the same change needs approval for stack %s; review that, then run %s", cause, approveCommand(plan))}
 		}
 	}
 	return nil
+}
+
+// inheritsFromRemoved reports whether a candidate takes over data from a stack that the proposal removes.
+func (p *proposal) inheritsFromRemoved(c *candidate) bool {
+	return slices.ContainsFunc(p.removedContents, c.takesOver) || c.transfer != nil && slices.ContainsFunc(c.transfer.Volumes, func(v swarm.VolumeName) bool {
+		return slices.ContainsFunc(p.removed, func(r swarm.StackRecord) bool { return r.Name == p.view.VolumeOwner(v.ID) })
+	})
 }
 
 // takesOver reports whether a candidate starts to write data of another stack, which may be nil.
@@ -71,10 +78,11 @@ func (c *candidate) takesOver(other *swarm.Stack) bool {
 }
 
 // leadingPlan returns the plan that a proposal waits under and a stack that causes it, or "". A
-// removal that an earlier commit proposed does not hold later commits.
+// removal that an earlier commit proposed holds a later commit only if that takes over some of its data.
 func (p *proposal) leadingPlan() (string, swarm.StackName) {
+	inherits := slices.ContainsFunc(p.candidates, func(c *candidate) bool { return c.proceeds() && c.touch == touchYes && p.inheritsFromRemoved(c) })
 	for _, record := range p.removed {
-		if p.asked != nil && record.Accepted.Content != "" && p.pendingPlan(record) == "" {
+		if p.asked != nil && record.Accepted.Content != "" && (inherits || p.pendingPlan(record) == "") {
 			return p.asked.Plan, record.Name
 		}
 	}

@@ -72,7 +72,7 @@ func (r *renderer) proposalOf(ctx context.Context, command store.Command, approv
 	}
 	for _, now := range records {
 		old, _ := before.Stack(now.Name)
-		if now.Removing && !old.Removing && old.Accepted.Content != "" && old.Preview == nil {
+		if isLeaving(now) && !isLeaving(old) && old.Accepted.Content != "" && old.Preview == nil {
 			p.removed = append(p.removed, old)
 		}
 		if now.Removing {
@@ -97,6 +97,11 @@ func (r *renderer) proposalOf(ctx context.Context, command store.Command, approv
 		}
 	}
 	return p, nil
+}
+
+// isLeaving reports whether a stack is being removed, or will be when its deployment window opens.
+func isLeaving(record swarm.StackRecord) bool {
+	return record.Removing || record.Held() && record.Head.Content == ""
 }
 
 // deployedBy returns the revision that a stack runs or waits for after a command, and whether the
@@ -170,7 +175,7 @@ func (r *renderer) checkStart(ctx context.Context, view *store.View, record swar
 // recheckPolicy applies today's policy to the containers that stored revisions would start.
 func (r *renderer) recheckPolicy(ctx context.Context, p *proposal) error {
 	for _, c := range p.candidates {
-		if !c.stored {
+		if !c.stored || c.stack == nil {
 			continue
 		}
 		violations, err := r.storedViolations(ctx, p.view, c)

@@ -28,9 +28,10 @@ const lookTimeout = 3 * time.Second
 
 // guardData requires approval for each stack in which a service would lose sight of its data.
 func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
-	arriving := sync.OnceValue(func() (arriving []writer) {
-		_, arriving, err = r.writersAfter(ctx, p)
-		return arriving
+	arriving := sync.OnceValue(func() []writer {
+		var future futureWriters
+		future, err = r.writersAfter(ctx, p)
+		return future.arriving
 	})
 	for _, c := range p.candidates {
 		if !c.proceeds() || c.preview || c.approved || c.approvedBeforeBuild() || c.stored && !c.changes {
@@ -83,7 +84,7 @@ func (p *proposal) strandedDirectory(c *candidate) (reason, node string) {
 // formerWriters returns the writers that a proposal removes from its other stacks.
 func (p *proposal) formerWriters(c *candidate) (former []writer) {
 	for _, other := range p.candidates {
-		if other != c && other.proceeds() {
+		if other != c && other.stack != nil { // also one that is held, because its writer leaves later
 			former = append(former, slices.DeleteFunc(writersOf(other.before), func(w writer) bool {
 				_, stays := other.stack.Service(w.service.Name)
 				return stays

@@ -167,7 +167,7 @@ func (r *renderer) willDeclare(ctx context.Context, p *proposal, record swarm.St
 			return slices.ContainsFunc(c.stack.Volumes, matches), nil
 		}
 	}
-	if record.Removing || slices.ContainsFunc(p.removed, func(r swarm.StackRecord) bool { return r.Name == name }) || record.Held() && record.Head.Content == "" {
+	if isLeaving(record) || slices.ContainsFunc(p.removed, func(r swarm.StackRecord) bool { return r.Name == name }) {
 		return false, nil
 	}
 	stack, err := r.content(ctx, cmp.Or(record.Head.Content, revisions.Base(record).Content))

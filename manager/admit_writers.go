@@ -24,6 +24,15 @@ type writer struct {
 
 func (w writer) id() swarm.ServiceID { return swarm.NewServiceID(w.Stack, w.service.Name) }
 
+// mayKeepDataAt reports whether the writer's image declares a mount point as its data, or may turn out
+// to once it is built.
+func (w writer) mayKeepDataAt(target string) bool {
+	if isBuilt(*w.service) && w.service.Task.Manifest == "" {
+		return slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return m.Target == target })
+	}
+	return slices.Contains(w.service.DataPaths(), target)
+}
+
 // writersOf returns the long-running single-writer services of a stack, which may be nil.
 func writersOf(stack *swarm.Stack) (writers []writer) {
 	if stack == nil {
@@ -65,21 +74,22 @@ func newWriters(before, after *swarm.Stack) (added []writer) {
 // application. If its image does not declare that data, only a rollback or retry is stopped, and
 // only until it is approved: a commit may mean to share the volume.
 func (r *renderer) guardWriters(ctx context.Context, p *proposal) error {
-	others := sync.OnceValues(func() ([]writer, error) {
-		all, _, err := r.writersAfter(ctx, p)
-		return all, err
-	})
+	after := sync.OnceValues(func() (futureWriters, error) { return r.writersAfter(ctx, p) })
 	for _, c := range p.candidates {
 		if !c.proceeds() {
 			continue
 		}
 		for _, w := range newWriters(c.before, c.stack) {
-			all, err := others()
+			future, err := after()
 			if err != nil {
 				return err
 			}
-			for _, other := range all {
+			for _, other := range future.all {
 				c.checkWriter(p.view, w, other)
+			}
+			if other := future.circle(w); other != "" && c.proceeds() {
+				c.refuse(swarm.ProblemWaiting, fmt.Sprintf("%s takes over data from stack %s, which in turn waits for data from this stack; "+
+					"move the services in separate commits, and let each finish before the next", w.service.Name, other))
 			}
 		}
 	}
@@ -91,7 +101,7 @@ func (c *candidate) checkWriter(view *store.View, w, other writer) {
 		return
 	}
 	for _, mount := range w.Shared(other.Writer) {
-		derived := (isBuilt(*w.service) || isBuilt(*other.service)) && slices.Contains(other.service.DataPaths(), mount.Target)
+		derived := (isBuilt(*w.service) || isBuilt(*other.service)) && other.mayKeepDataAt(mount.Target)
 		// Whether two host directories are one depends on the nodes, which check that themselves.
 		if mount.Kind != swarm.MountVolume || !derived && !w.SameApplication(other.Writer) {
 			continue
@@ -112,9 +122,51 @@ func (c *candidate) checkWriter(view *store.View, w, other writer) {
 	}
 }
 
-// writersAfter returns the writers of all stacks as they would be after a proposal. The arriving ones
-// have only the mounts that their stack's healthy revision does not write.
-func (r *renderer) writersAfter(ctx context.Context, p *proposal) (all, arriving []writer, err error) {
+// futureWriters are the writers of all stacks as they would be after a proposal.
+type futureWriters struct {
+	all      []writer
+	arriving []writer // with only the mounts that their stack's healthy revision does not write
+	leaving  []writer // of healthy revisions, with only the mounts whose data the stack stops writing
+}
+
+func (f *futureWriters) add(healthy, next *swarm.Stack) {
+	f.all = append(f.all, writersOf(next)...)
+	if healthy != next {
+		f.arriving = append(f.arriving, newWriters(healthy, next)...)
+		f.leaving = append(f.leaving, abandonedWriters(healthy, next)...)
+	}
+}
+
+// awaited returns the other stacks that must give up data before a writer can start.
+func (f futureWriters) awaited(w writer) (stacks []swarm.StackName) {
+	for _, former := range f.leaving {
+		if former.Stack != w.Stack && len(w.Shared(former.Writer)) > 0 {
+			stacks = append(stacks, former.Stack)
+		}
+	}
+	return stacks
+}
+
+// circle returns a stack that a writer waits for and that waits for the writer's own stack, or "".
+// Neither rollout could ever begin.
+func (f futureWriters) circle(w writer) swarm.StackName {
+	for _, first := range f.awaited(w) {
+		reached := []swarm.StackName{first}
+		for i := 0; i < len(reached); i++ {
+			for _, next := range f.arriving {
+				if next.Stack == reached[i] {
+					reached = append(reached, slices.DeleteFunc(f.awaited(next), func(s swarm.StackName) bool { return slices.Contains(reached, s) })...)
+				}
+			}
+		}
+		if slices.Contains(reached, w.Stack) {
+			return first
+		}
+	}
+	return ""
+}
+
+func (r *renderer) writersAfter(ctx context.Context, p *proposal) (future futureWriters, err error) {
 	decided := make(map[swarm.StackName]bool)
 	for _, record := range p.removed {
 		decided[record.Name] = true
@@ -122,7 +174,7 @@ func (r *renderer) writersAfter(ctx context.Context, p *proposal) (all, arriving
 	for _, c := range p.candidates {
 		if c.proceeds() {
 			decided[c.found.Name] = true
-			all, arriving = append(all, writersOf(c.stack)...), append(arriving, newWriters(c.healthy, c.stack)...)
+			future.add(c.healthy, c.stack)
 		}
 	}
 	for _, record := range p.view.Stacks() {
@@ -135,15 +187,15 @@ func (r *renderer) writersAfter(ctx context.Context, p *proposal) (all, arriving
 		}
 		stack, err := r.content(ctx, next.Content)
 		if err != nil {
-			return nil, nil, err
+			return future, err
 		}
 		healthy, err := r.content(ctx, record.Healthy.Content)
 		if err != nil {
-			return nil, nil, err
+			return future, err
 		}
-		all, arriving = append(all, writersOf(stack)...), append(arriving, newWriters(healthy, stack)...)
+		future.add(healthy, stack)
 	}
-	return all, arriving, nil
+	return future, nil
 }
 
 // formerWriters returns why a rollout cannot begin yet: one of its services takes over data from
@@ -159,7 +211,8 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 	}
 	for record := range view.EachStack() {
 		removal := record.Removing || record.Head.Content == "" && record.Problem != nil && (record.Held() || record.Problem.Plan != "")
-		if record.Name == stack.Record.Name || !removal && (record.Head.Content == "" || record.Head.Content == record.Healthy.Content) {
+		changes := func(next swarm.Rendered) bool { return next.Content != "" && next.Content != record.Healthy.Content }
+		if record.Name == stack.Record.Name || !removal && !changes(record.Head) && !changes(record.Accepted) {
 			continue
 		}
 		leaving, err := s.leavingWriters(ctx, *record, removal)
@@ -175,22 +228,37 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 			}
 		}
 	}
-	return reasons, nil
+	slices.Sort(reasons)
+	return slices.Compact(reasons), nil
 }
 
 // leavingWriters returns the writers of a stack's healthy revision with only the mounts whose data its
-// newest commit no longer writes.
+// newest commit or its accepted revision no longer writes.
 func (s *clusterState) leavingWriters(ctx context.Context, record swarm.StackRecord, removal bool) ([]writer, error) {
 	healthy, err := s.content(ctx, record.Healthy.Content)
 	if err != nil || removal {
 		return writersOf(healthy), err
 	}
-	head, err := s.content(ctx, record.Head.Content)
-	leaving := writersOf(healthy)
+	var leaving []writer
+	for _, content := range slices.Compact([]swarm.Digest{record.Head.Content, record.Accepted.Content}) {
+		next, err := s.content(ctx, content)
+		if err != nil {
+			return nil, err
+		}
+		if next != nil {
+			leaving = append(leaving, abandonedWriters(healthy, next)...)
+		}
+	}
+	return leaving, nil
+}
+
+// abandonedWriters returns the writers of a stack with only the mounts whose data it no longer writes.
+func abandonedWriters(before, after *swarm.Stack) []writer {
+	leaving := writersOf(before)
 	for i, w := range leaving {
 		spec := *w.Spec
-		spec.Mounts = slices.DeleteFunc(slices.Clone(spec.Mounts), func(m swarm.Mount) bool { return writes(head, m.WrittenData(w.Stack)) })
+		spec.Mounts = slices.DeleteFunc(slices.Clone(spec.Mounts), func(m swarm.Mount) bool { return writes(after, m.WrittenData(w.Stack)) })
 		leaving[i].Spec = &spec
 	}
-	return leaving, err
+	return leaving
 }

@@ -159,13 +159,18 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 	return c, nil
 }
 
-// reopenedPlans returns the pending plans that hold several stacks, one of which has changed again.
-// All of them are evaluated again, so that none is deployed without the others or waits in vain.
+// reopenedPlans returns the pending plans that hold several stacks, one of which has changed again or
+// has left git. All of them are evaluated again, so that none is deployed without the others or waits
+// in vain.
 func reopenedPlans(view *store.View, source swarm.Source, found []gitsync.Found, changed func(gitsync.Found, swarm.StackRecord) bool) map[string]bool {
 	reopened := make(map[string]bool)
-	for _, f := range found {
-		record, _ := view.Stack(f.Name)
-		if p := record.Problem; source.Approved && record.Source == source.ID && p != nil && p.Plan != "" && changed(f, record) {
+	for record := range view.EachStack() {
+		p := record.Problem
+		if !source.Approved || record.Source != source.ID || p == nil || p.Plan == "" {
+			continue
+		}
+		at := slices.IndexFunc(found, func(f gitsync.Found) bool { return f.Name == record.Name })
+		if at < 0 && record.Head.Content != "" || at >= 0 && changed(found[at], *record) {
 			reopened[p.Plan] = len(awaiting(view, p.Plan)) > 1
 		}
 	}

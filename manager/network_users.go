@@ -40,11 +40,15 @@ func (s *clusterState) networkUsers(ctx context.Context, view *store.View, propo
 }
 
 // readNetworkUsers computes the result of networkUsers. Besides the proposed stacks, it reads each
-// stack's accepted revision and the revision that a rollback would restore.
+// stack's accepted revision, the one that a rollback would restore, and one that is about to be accepted.
 func (s *clusterState) readNetworkUsers(ctx context.Context, view *store.View, proposed []*swarm.Stack) (map[swarm.NetworkID][]swarm.ServiceID, error) {
 	users := make(map[swarm.NetworkID][]swarm.ServiceID)
 	for _, record := range view.Stacks() {
-		for _, content := range []swarm.Digest{record.Accepted.Content, record.Healthy.Content} {
+		contents := []swarm.Digest{record.Accepted.Content, record.Healthy.Content}
+		if record.Held() || record.AwaitsBuild() || record.Problem != nil && record.Problem.Plan != "" {
+			contents = append(contents, record.Head.Content)
+		}
+		for _, content := range contents {
 			stack, err := s.content(ctx, content)
 			if err != nil {
 				return nil, err
@@ -197,7 +201,7 @@ func (c *candidate) keepNeededNetworks(needed neededNetworks) error {
 	if was := c.formerName(); was != "" {
 		why, err := needed.blockReason(was, nil)
 		if why != "" {
-			c.refuse(swarm.ProblemLoad, fmt.Sprintf("stack %s cannot be renamed: %s, or keep the name", was, why))
+			c.refuse(swarm.ProblemWaiting, fmt.Sprintf("stack %s cannot be renamed: %s, or keep the name", was, why))
 		}
 		return err
 	}

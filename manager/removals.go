@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy"
@@ -96,7 +97,7 @@ func (r *renderer) collectRemoved(ctx context.Context, view *store.View, p *prop
 		if ownsVolumes(view, record.Name, stack) {
 			d.Owning = append(d.Owning, record.Name)
 		}
-		d.Data = append(d.Data, dataOf(view, stack)...)
+		d.Data = append(d.Data, p.abandonedData(stack)...)
 		if view.Keyspace(record.Name).KeyCount() > 0 {
 			d.WithKeys = append(d.WithKeys, record.Name)
 		}
@@ -104,16 +105,24 @@ func (r *renderer) collectRemoved(ctx context.Context, view *store.View, p *prop
 	return nil
 }
 
-// dataOf returns the stack's own volumes that its services mount, and its databases' other storage.
-func dataOf(view *store.View, stack *swarm.Stack) (names []string) {
+// abandonedData returns a removed stack's own volumes that its services mount, and its databases' other
+// storage. It leaves out the volumes that another stack of the proposal takes over.
+func (p *proposal) abandonedData(stack *swarm.Stack) (names []string) {
+	takenOver := func(id swarm.VolumeID) bool {
+		return slices.ContainsFunc(p.candidates, func(c *candidate) bool { return c.proceeds() && ownership.Owns(c.stack, id) }) ||
+			slices.ContainsFunc(p.view.Stacks(), func(r swarm.StackRecord) bool {
+				untouched := !slices.ContainsFunc(p.candidates, func(c *candidate) bool { return c.found.Name == r.Name })
+				return untouched && r.Transfer != nil && r.Name != stack.Name && slices.ContainsFunc(r.Transfer.Volumes, func(v swarm.VolumeName) bool { return v.ID == id })
+			})
+	}
 	for _, service := range stack.Services {
 		for _, mount := range service.Task.Mounts {
 			switch id := swarm.NewVolumeID(stack.Name, mount.Source); {
 			case mount.Kind == swarm.MountBind && slices.Contains(service.DataPaths(), mount.Target):
 				names = append(names, mount.Source)
-			case mount.Kind != swarm.MountVolume || mount.Source == "":
-			case view.VolumeOwner(id) == stack.Name || slices.Contains(service.DataPaths(), mount.Target):
-				names = append(names, view.VolumeName(id).Shown())
+			case mount.Kind != swarm.MountVolume || mount.Source == "" || takenOver(id):
+			case p.view.VolumeOwner(id) == stack.Name || slices.Contains(service.DataPaths(), mount.Target):
+				names = append(names, p.view.VolumeName(id).Shown())
 			}
 		}
 	}
