@@ -44,19 +44,24 @@ func (s *situation) shrink(sv *service, replicas []*replica) []*replica {
 }
 
 // standing sorts replicas by what is decided of them. While a rollout runs, a replica
-// that has what it brings is not given up for one that has not.
+// that has what it brings is not given up for one that has not. Nor is one on which that
+// has failed: the failure would not count, and the rollout would try the next replica.
 func (s *situation) standing(sv *service, st *replica) int {
 	goal := sv.goal()
 	goal.anywhere = true
+	replacing := s.rollout.Phase == swarm.PhaseProgressing || s.rollout.Phase == swarm.PhaseRollingBack
+	failed := func(t *task) bool { return t.Rollout == s.rollout.ID && byItself(t) && s.same(t, goal) }
 	switch stays := st.newest((*task).staying); {
 	case !s.rollout.Phase.Ended() && s.keeper(st, goal) != nil:
 		return 0
-	case stays != nil && stays.Node != "":
+	case replacing && st.any(failed):
 		return 1
+	case stays != nil && stays.Node != "":
+		return 2
 	case st.any(func(t *task) bool { return t.live() && t.asked() }):
-		return 3
+		return 4
 	}
-	return 2
+	return 3
 }
 
 // rank is low for replicas whose task runs.
