@@ -82,11 +82,11 @@ func immovableReason(w scheduler.Wanted, node swarm.NodeID, hasOtherNodes bool) 
 }
 
 // LeftBehind returns the replicas that a drain would separate from their bind mount data, by
-// restarting them on another node. The stops argument is the result of MustStop. Those replicas are
-// excluded because they do not restart.
+// starting them on another node, at once or when they are started again. The stops argument is the
+// result of MustStop. Those replicas are excluded because they do not restart.
 func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(swarm.StackName) (reconciler.View, error)) (replicas []string) {
 	for _, task := range view.TasksOn(node) {
-		if !task.Status.State.Live() || task.Desired > swarm.DesiredRun || task.Job {
+		if task.Job {
 			continue
 		}
 		stackView, err := read(task.Service.Stack())
@@ -94,6 +94,12 @@ func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(s
 			continue
 		}
 		service, found := ServiceOf(stackView, task)
+		if !task.Status.State.Live() || task.Desired > swarm.DesiredRun {
+			// A stopped replica starts again with the newest definition, and has data only where it last ran.
+			service, found = stackView.Accepted.Service(task.Service.Name())
+			found = found && len(service.DataDirectories()) > 0 && homeNode(stackView, service, task.Slot) == node &&
+				slices.ContainsFunc(view.Nodes(), func(other swarm.Node) bool { return other.ID != node && service.Fits(&other) })
+		}
 		dirs := service.WrittenFolders()
 		if !found || service.Mode.PerNode() || len(dirs) == 0 {
 			continue
@@ -104,5 +110,5 @@ func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(s
 		}
 	}
 	slices.Sort(replicas)
-	return replicas
+	return slices.Compact(replicas)
 }
