@@ -152,6 +152,24 @@ func TestOldCopyIsReusedIfDestinationIsLost(t *testing.T) {
 	}
 }
 
+func TestOldCopyIsDeletedWithItsVolume(t *testing.T) {
+	s, agents := siteWithVolume(t, database("store"))
+	_, err := s.manager.MoveVolume(t.Context(), "shop/store", "", "spare", "ana")
+	must(t, err)
+	(<-agents.copies) <- nil
+	s.waitForReplicaOn("spare")
+	s.push(database("other"))
+	s.approve(s.asks("shop", "shop/store"))
+	s.settlesOn("shop", "other")
+
+	must(t, s.manager.RemoveVolume(t.Context(), "shop/store", "spare", "ana"))
+	for _, v := range s.config.Store.View().CopiesOf("shop/store") {
+		if v.Dropped.IsZero() || v.Aside != (v.Node == "spare") {
+			t.Errorf("copy = %+v, want both dropped and only the one on spare set aside", v)
+		}
+	}
+}
+
 func TestMoveFailsPreflightChecks(t *testing.T) {
 	s, agents := siteWithVolume(t, map[string]string{"shop/compose.yaml": `services:
   db:

@@ -79,8 +79,8 @@ func hostname(view *store.View, id swarm.NodeID) string {
 	return string(id)
 }
 
-// RemoveVolume removes a volume that nothing refers to, and its node sets the data aside. It also
-// removes what a move left on a node, before its time and for good.
+// RemoveVolume removes a volume that nothing refers to, and its node sets the data aside. What a move
+// left on a node is removed for good, with the volume or by itself.
 func (m *Manager) RemoveVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) error {
 	return m.removeVolume(ctx, id, node, false, by)
 }
@@ -108,7 +108,24 @@ func (m *Manager) removeVolume(ctx context.Context, id swarm.VolumeID, node swar
 		return fmt.Errorf("remove volume %s: %w", view.VolumeName(id).Shown(), err)
 	}
 	volume.Aside = !purge && !volume.Moved()
-	return m.dropVolume(ctx, volume, store.Command{By: by, DropVolumes: []swarm.KeptVolume{volume}})
+	drop := []swarm.KeptVolume{volume}
+	if volume.Current() && (purge || !isLost(view, volume.Node)) { // otherwise an old copy may be the only data left
+		drop = append(drop, formerCopies(view.CopiesOf(id), volume.Node)...)
+	}
+	return m.dropVolume(ctx, volume, store.Command{By: by, DropVolumes: drop})
+}
+
+// formerCopies returns the copies that a volume left behind on its way to a node. They must not
+// outlive it: they would never expire, and would pass for old copies of the next volume of that name.
+func formerCopies(copies []swarm.KeptVolume, node swarm.NodeID) (former []swarm.KeptVolume) {
+	for _, old := range copies {
+		if old.Moved() && old.Dropped.IsZero() && old.Move.To == node {
+			rest := slices.DeleteFunc(slices.Clone(copies), func(v swarm.KeptVolume) bool { return v.Node == old.Node })
+			old.Aside = false
+			former = append(append(former, old), formerCopies(rest, old.Node)...)
+		}
+	}
+	return former
 }
 
 // checkUnused returns an error if anything refers to a copy of a volume. If the user has selected

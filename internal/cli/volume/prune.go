@@ -41,7 +41,7 @@ func pruneCommand(a *cli.App) *cobra.Command {
 		Use: "prune", Short: "Delete all unused volumes", Args: cobra.NoArgs,
 		Long: "Delete all volumes that no Compose file or container refers to. A volume becomes unused when\n" +
 			"you remove its stack, or remove the volume from the stack's Compose file. Copies left behind by\n" +
-			"`gitswarm volume move` are not affected, and are still kept for one day.\n\n" +
+			"`gitswarm volume move` are deleted only together with their volume.\n\n" +
 			"Nodes keep the data for one day, unless the disk gets full, and `gitswarm volume undo` brings it back. To\n" +
 			"free the space now, pass --purge. That also deletes all data that was set aside before.\n\n" +
 			"The command lists the volumes and prompts for confirmation. If you run it without a terminal, you must\n" +
