@@ -212,6 +212,11 @@ func failedRevision(r swarm.StackRecord) (swarm.Revision, string) {
 			return q.Revision, q.Why
 		}
 	}
+	for _, q := range r.Quarantine { // with other variables, the commit has other content than what failed
+		if q.Revision == r.Head.Revision && r.Head.Revision != r.Accepted.Revision {
+			return q.Revision, q.Why
+		}
+	}
 	return r.Rollout.To.Revision, r.Rollout.Why
 }
 

@@ -53,6 +53,17 @@ func TestManualRollbackIsNotReportedAsFailure(t *testing.T) {
 	}
 }
 
+func TestRolledBackCommitIsNamedAfterNewVariables(t *testing.T) {
+	good, bad := rendered("aaaa"), rendered("bbbb")
+	record := swarm.StackRecord{
+		Head: bad, Accepted: good, Rollout: swarm.Rollout{To: good, Phase: swarm.PhaseHealthy},
+		Quarantine: []swarm.Quarantined{{Content: "with the old variables", Revision: bad.Revision, Why: "web.1 exited 1"}},
+	}
+	if revision, why := failedRevision(record); revision != bad.Revision || why != "web.1 exited 1" {
+		t.Errorf("got %s and %q, want the commit that failed and its reason", revision, why)
+	}
+}
+
 func TestShortenedOutputNamesCommandForFullOutput(t *testing.T) {
 	at := rendered("aaaa")
 	for message, want := range map[string]string{
