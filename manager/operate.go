@@ -46,7 +46,7 @@ func (m *Manager) switchRevision(ctx context.Context, record swarm.StackRecord, 
 		}
 		// Undoing a rollback returns to the newest commit, which is a retry.
 		if target.Content != record.Head.Content || target.Variables != record.Head.Variables || revisions.Failure(record) == nil {
-			return target.Revision, m.admitAs(ctx, store.Command{By: by, Operate: &store.Operate{Stack: name, Rollback: &target}}, approval)
+			return target.Revision, m.rollBackTo(ctx, record, target, approval, by)
 		}
 	}
 	m.allocating.Lock() // else a step between the two would find that it has to wait
@@ -55,6 +55,17 @@ func (m *Manager) switchRevision(ctx context.Context, record swarm.StackRecord, 
 		return "", err
 	}
 	return record.Head.Revision, m.skipBackoff(ctx, name)
+}
+
+// rollBackTo admits a rollback. If that restores stored variables, the newest commit is rendered with them.
+func (m *Manager) rollBackTo(ctx context.Context, record swarm.StackRecord, target swarm.Rendered, approval consent, by string) error {
+	if err := m.admitAs(ctx, store.Command{By: by, Operate: &store.Operate{Stack: record.Name, Rollback: &target}}, approval); err != nil {
+		return err
+	}
+	if now, _ := m.store.View().Stack(record.Name); now.VariablesPending && !record.VariablesPending {
+		_ = m.watches.Retry(ctx, record.Source) // otherwise the next poll does it
+	}
+	return nil
 }
 
 // skipBackoff ends the wait of a rollout that the environment made fail.

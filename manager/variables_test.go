@@ -83,6 +83,28 @@ func TestRollbackRestoresStoredVariables(t *testing.T) {
 	}
 }
 
+func TestRollbackRestoresStoredVariablesWhileTheNewestCommitIsBlocked(t *testing.T) {
+	s := siteWithVariables(t)
+	s.pushAndSync(map[string]string{"shop/compose.yaml": web("2", withPassword)})
+	s.healthy("shop")
+	_, err := s.manager.Rollback(t.Context(), "shop", "", "ana")
+	must(t, err)
+	s.runsImageWithPassword("1", "first")
+	for _, password := range []string{"second", "wrong"} {
+		s.setVariable("PASSWORD", password)
+		s.runsImageWithPassword("1", password)
+	}
+	_, err = s.manager.Rollback(t.Context(), "shop", "", "ana")
+	must(t, err)
+	s.runsImageWithPassword("1", "second")
+	s.until("the newest commit has the restored variables", func(v *store.View) bool {
+		r, _ := v.Stack("shop")
+		return r.Head.Variables == r.Accepted.Variables
+	})
+	must(t, s.manager.Retry(t.Context(), "shop", "ana"))
+	s.runsImageWithPassword("2", "second")
+}
+
 func TestVariablesDoNotUndoTheRollbackOfACommit(t *testing.T) {
 	s := siteWithVariables(t)
 	s.pushAndSync(map[string]string{"shop/compose.yaml": web("2", withPassword)})

@@ -165,7 +165,7 @@ func (ch *change) rollback(record *swarm.StackRecord, to swarm.Rendered) (string
 		})
 	}
 	record.Accepted, record.Removing = to, false
-	ch.rollBackVariables(record, to)
+	ch.rollBackVariables(record, from, to)
 	readAgain(record)
 	if record.Problem == nil && record.Head.Content != to.Content {
 		record.Problem = &swarm.Problem{

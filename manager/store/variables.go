@@ -113,13 +113,19 @@ func (ch *change) noteVariables(record *swarm.StackRecord, s AcceptStack) {
 // rollBackVariables restores the stored variables if a rollback undoes nothing but changes to them.
 // Otherwise the next commit would bring the newer values back. A rollback to another commit leaves
 // them alone, because the newest commit may need them.
-func (ch *change) rollBackVariables(record *swarm.StackRecord, to swarm.Rendered) {
-	if record.Preview != nil || to.Revision != record.Head.Revision || to.Variables == record.Head.Variables {
+func (ch *change) rollBackVariables(record *swarm.StackRecord, from, to swarm.Rendered) {
+	newest := to.Revision == record.Head.Revision
+	instead := to.Revision == from.Revision && from.Variables == record.Head.Variables // the newest commit is blocked
+	if record.Preview != nil || !newest && !instead || to.Variables == record.Head.Variables {
 		return
 	}
 	if ch.variables(record.Source, record.Name, false) != record.Head.Variables {
 		return // changed again in the meantime
 	}
 	ch.writeVariables(Variables{Stack: record.Name, Content: to.Variables, Source: record.Source})
+	if !newest {
+		record.VariablesPending = true // the newest commit still has the newer values
+		return
+	}
 	record.Head, record.Problem = to, nil
 }
