@@ -17,6 +17,9 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
+// appliedRef takes the place of the branch in the revision of applied files.
+const appliedRef = "applied"
+
 // Apply deploys stacks from a local directory, for when committing to git is not possible. The
 // stacks go through the same pipeline as a commit: loading, image resolution, policy and approval.
 // Either all of them are accepted or none is.
@@ -96,7 +99,7 @@ func (p *applier) readDir() (*gitsync.Commit, error) {
 	if err != nil {
 		return nil, err
 	}
-	from.Revision = swarm.NewRevision("applied", name[len(name)-length:])
+	from.Revision = swarm.NewRevision(appliedRef, name[len(name)-length:])
 	from.Author, from.Subject, from.Committed = p.by, p.req.Reason, p.now()
 	return from, nil
 }

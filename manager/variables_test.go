@@ -2,6 +2,7 @@ package manager
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -103,6 +104,20 @@ func TestRollbackRestoresStoredVariablesWhileTheNewestCommitIsBlocked(t *testing
 	})
 	must(t, s.manager.Retry(t.Context(), "shop", "ana"))
 	s.runsImageWithPassword("2", "second")
+}
+
+func TestVariablesSayWhyTheyMissAppliedFiles(t *testing.T) {
+	s := siteWithVariables(t)
+	_, err := s.apply(map[string]string{"shop/compose.yaml": web("1", withPassword+"    command: [hotfix]\n")}, nil)
+	must(t, err)
+	s.waitForImage("shop", "1")
+	s.pushAndSync(map[string]string{"shop/compose.yaml": web("2", withPassword+"    privileged: true\n")})
+	must(t, s.manager.Resume(t.Context(), "shop", "ana"))
+	s.setVariable("PASSWORD", "second")
+	s.until("the stack has a warning", func(v *store.View) bool {
+		r, _ := v.Stack("shop")
+		return slices.ContainsFunc(r.Warnings, func(f swarm.Finding) bool { return strings.Contains(f.Text, "run `gitswarm apply` again") })
+	})
 }
 
 func TestVariablesDoNotUndoTheRollbackOfACommit(t *testing.T) {

@@ -136,7 +136,11 @@ func (w wait) judgeNewest(r swarm.StackRecord, source swarm.Source) (Outcome, bo
 		return w.judgeBuild(r)
 	}
 	if r.Problem != nil {
-		return problemOutcome(r)
+		outcome, ok := problemOutcome(r)
+		if why := variablesWarning(r); why != "" && w.goal.Variables {
+			outcome.Text = fmt.Sprintf("%s: %s\n%s", r.Name, why, outcome.Text)
+		}
+		return outcome, ok
 	}
 	if r.Rollout.To.Key() != r.Accepted.Key() && quarantined(r, r.Accepted) { // what runs was restarted since
 		_, why := failedRevision(r)
