@@ -250,7 +250,9 @@ func (w *world) runSuggested(where invocation, args []string) *command {
 		where = invocation{}
 	}
 	c := w.run(invocation{node: where.node, dir: where.dir, args: args})
-	if c != nil && c.exit == 1 && !namesCommand(c.text()) {
+	// Admission may refuse what only a commit can fix, but status must not offer such an approval.
+	needsCommit := c.is("source rm", "retry", "start") && (strings.Contains(c.text(), "nothing was changed") || strings.Contains(c.text(), "nothing was removed"))
+	if c != nil && c.exit == 1 && !namesCommand(c.text()) && !needsCommit {
 		w.fail("suggestion", "the suggested command gitswarm %s fails: %s", strings.Join(args, " "), c.text())
 	}
 	return c

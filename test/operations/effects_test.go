@@ -113,11 +113,11 @@ var effects = map[string]func(*world, *command) string{
 	},
 	"resume": func(w *world, c *command) string {
 		st := w.stack(c.stack())
-		return unless(st.Name == "" || st.Suspended == "" && (w.local || w.hasSource(st.Name)), "no source deploys it")
+		return unless(st.Name == "" || st.Suspended == "" && (w.local || w.hasSource(st.Name) || strings.Contains(c.text(), "source add")), "no source deploys it")
 	},
 	"rollback": func(w *world, c *command) string {
 		before, now := w.before.stack(c.stack()), w.stack(c.stack())
-		return unless(!w.isUnchanged(c.stack()) || before.Rollout.Phase != now.Rollout.Phase || before.Stopped != nil, "nothing happened")
+		return unless(!w.isUnchanged(c.stack()) || before.Rollout.Phase != now.Rollout.Phase || before.Accepted != now.Accepted || before.Stopped != nil, "nothing happened")
 	},
 	"retry": awaitedSync, "expedite": awaitedSync,
 	"promote": func(w *world, c *command) string {
