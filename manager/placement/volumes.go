@@ -59,15 +59,23 @@ func newVolumes(view *store.View, service swarm.Service, task swarm.Task) []swar
 }
 
 // usableVolumes returns the copies of a volume that a task may use:
-//   - A replica keeps the copy on the node where it last ran.
+//   - A replica keeps the copy on the node where it last ran, and follows it if it moves or fails over.
 //   - A new replica may take any copy that no other replica of its service uses. If there is none,
 //     it creates its own.
 //   - If other services mount the volume too, replicas share the existing copies.
 //   - The first replica gets the original, not a copy left behind by an additional replica.
-func usableVolumes(stackView reconciler.View, service swarm.Service, task swarm.Task, id swarm.VolumeID, kept []swarm.KeptVolume) []swarm.KeptVolume {
+func usableVolumes(stackView reconciler.View, service swarm.Service, task swarm.Task, id swarm.VolumeID, kept, dropped []swarm.KeptVolume) []swarm.KeptVolume {
 	last := lastNode(stackView.Tasks, task)
 	for _, volume := range kept {
 		if volume.Node == last {
+			return []swarm.KeptVolume{volume}
+		}
+	}
+	for _, volume := range kept {
+		continues := func(old swarm.KeptVolume) bool {
+			return old.Node == last && old.Moved() && old.Stamp.UID == volume.Stamp.UID && (old.Stamp.UID != "" || old.Move.To == volume.Node)
+		}
+		if last != "" && (volume.Failover.From == last || slices.ContainsFunc(dropped, continues)) {
 			return []swarm.KeptVolume{volume}
 		}
 	}

@@ -45,7 +45,7 @@ func TestASlotStaysWithItsVolume(t *testing.T) {
 		}
 		stackView := reconciler.View{Record: swarm.StackRecord{Name: "shop"}, Accepted: stack, Tasks: c.tasks}
 		var nodes []swarm.NodeID
-		for _, volume := range usableVolumes(stackView, stack.Services[0], swarm.Task{Service: "shop/db", Slot: c.slot}, "shop/data", c.kept) {
+		for _, volume := range usableVolumes(stackView, stack.Services[0], swarm.Task{Service: "shop/db", Slot: c.slot}, "shop/data", c.kept, nil) {
 			nodes = append(nodes, volume.Node)
 		}
 		if got := fmt.Sprint(nodes); got != c.want {
@@ -73,7 +73,7 @@ func TestAFirstSlotWithoutHistoryTakesTheOriginalVolume(t *testing.T) {
 		kept := []swarm.KeptVolume{{ID: "shop/data", Node: "a", Created: day(2)}, c.onB}
 		stackView := reconciler.View{Record: swarm.StackRecord{Name: "shop"}, Accepted: stack, Tasks: c.tasks}
 		var nodes []swarm.NodeID
-		for _, volume := range usableVolumes(stackView, stack.Services[0], swarm.Task{Service: "shop/db", Slot: 1}, "shop/data", kept) {
+		for _, volume := range usableVolumes(stackView, stack.Services[0], swarm.Task{Service: "shop/db", Slot: 1}, "shop/data", kept, nil) {
 			nodes = append(nodes, volume.Node)
 		}
 		if got := fmt.Sprint(nodes); got != c.want {

@@ -46,7 +46,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 			continue // each node has its own copy
 		}
 		records := slices.Concat(kept, dropped)
-		if pinToData(&w, stackView, service, id, usableVolumes(stackView, service, task, id, kept), records) {
+		if pinToData(&w, stackView, service, id, usableVolumes(stackView, service, task, id, kept, dropped), records) {
 			continue
 		}
 		if node := seedNode(view, stackView, service, task, id); node != "" {
