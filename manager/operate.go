@@ -170,6 +170,9 @@ func (m *Manager) Redeploy(ctx context.Context, name swarm.StackName, services [
 		return m.redeployUnbuilt(ctx, record, head, by)
 	case failedBefore && revisions.Base(record).Revision != head.Revision && record.Rollout.Phase != swarm.PhasePaused:
 		return m.redeployBase(ctx, record, services, by)
+	case failedBefore && head.Content == record.Accepted.Content && head.Content == record.Head.Content: // the same images again
+		_, err := m.switchRevision(ctx, record, control.Switch{Retry: true}, false, by)
+		return err
 	}
 	return m.operate(ctx, by, store.Operate{Stack: name, Accept: &head})
 }
