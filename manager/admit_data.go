@@ -28,10 +28,9 @@ const lookTimeout = 3 * time.Second
 
 // guardData requires approval for each stack in which a service would lose sight of its data.
 func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
-	arriving := sync.OnceValue(func() []writer {
-		var future futureWriters
+	future := sync.OnceValue(func() (future futureWriters) {
 		future, err = r.writersAfter(ctx, p)
-		return future.arriving
+		return future
 	})
 	for _, c := range p.candidates {
 		if !c.proceeds() || c.preview || c.approved || c.approvedBeforeBuild() || c.stored && !c.changes {
@@ -41,14 +40,14 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
 		postponed := c.head.Unbuilt || c.record.Frozen() || p.deploy.Restrict(c.found.Name)
 		reasons := policy.HiddenData(c.running(p.view), c.stack, policy.Storage{
 			Where:     func(id swarm.VolumeID) string { return r.holdsData(p.view, id, postponed) },
-			Continued: func(mount swarm.Mount) bool { return c.continues(mount, arriving) },
+			Continued: func(mount swarm.Mount) bool { return c.continues(mount, future) },
 			Names:     p.view.VolumeNames(),
 			Deployed:  c.healthy != nil,
 		})
 		if slices.ContainsFunc(reasons, func(reason string) bool { return !strings.Contains(c.confirmed, reason) }) {
 			c.ask(strings.Join(reasons, "; "), "revert the change to keep using the data")
 		}
-		if reason, node := p.strandedDirectory(c); !strings.Contains(c.confirmed, reason) {
+		if reason, node := p.strandedDirectory(c, future); !strings.Contains(c.confirmed, reason) {
 			c.ask(reason, "add the constraint node.hostname == "+node)
 		}
 		if !c.stored && c.record.Accepted.Content == "" {
@@ -61,11 +60,14 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
 
 // strandedDirectory explains why a service that takes over a host directory from another stack may not find
 // its data, and names the node that has it. Within a stack, the scheduler follows the former service.
-func (p *proposal) strandedDirectory(c *candidate) (reason, node string) {
+func (p *proposal) strandedDirectory(c *candidate, future func() futureWriters) (reason, node string) {
 	for _, w := range newWriters(c.before, c.stack) {
 		for _, mount := range w.service.DataDirectories() {
 			same := func(m swarm.Mount) bool { return m.Source == mount.Source }
-			for _, former := range p.formerWriters(c) {
+			for _, former := range future().leaving {
+				if former.Stack == w.Stack || len(w.Shared(former.Writer)) == 0 {
+					continue
+				}
 				tasks := p.view.Tasks(former.Stack)
 				at := slices.IndexFunc(tasks, func(t swarm.Task) bool { return t.Service == former.id() && !t.Status.Healthy.IsZero() })
 				if at < 0 || !slices.ContainsFunc(former.service.DataDirectories(), same) {
@@ -79,22 +81,6 @@ func (p *proposal) strandedDirectory(c *candidate) (reason, node string) {
 		}
 	}
 	return "", ""
-}
-
-// formerWriters returns the writers that a proposal removes from its other stacks.
-func (p *proposal) formerWriters(c *candidate) (former []writer) {
-	for _, other := range p.candidates {
-		if other != c && other.stack != nil { // also one that is held, because its writer leaves later
-			former = append(former, slices.DeleteFunc(writersOf(other.before), func(w writer) bool {
-				_, stays := other.stack.Service(w.service.Name)
-				return stays
-			})...)
-		}
-	}
-	for _, stack := range p.removedContents {
-		former = append(former, writersOf(stack)...)
-	}
-	return former
 }
 
 // running returns the services whose data is in use. A paused rollout has some of two revisions.
@@ -117,7 +103,7 @@ func (c *candidate) running(view *store.View) *swarm.Stack {
 // continues reports whether removing a service from a candidate leaves no service looking for the data of
 // one of its mounts. That is so if an arriving writer of another stack takes it over. It is also so in
 // a rollback that adds no service in its place: the newest commit still has the service.
-func (c *candidate) continues(mount swarm.Mount, arriving func() []writer) bool {
+func (c *candidate) continues(mount swarm.Mount, future func() futureWriters) bool {
 	data := mount.WrittenData(c.found.Name)
 	mounts := func(w writer, same func(swarm.Mount) bool) bool {
 		return slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return m.Target == mount.Target && same(m) })
@@ -125,7 +111,7 @@ func (c *candidate) continues(mount swarm.Mount, arriving func() []writer) bool 
 	if c.switches && c.head.Revision != c.record.Head.Revision {
 		return !slices.ContainsFunc(newWriters(c.before, c.stack), func(w writer) bool { return mounts(w, func(swarm.Mount) bool { return true }) })
 	}
-	return slices.ContainsFunc(arriving(), func(w writer) bool {
+	return slices.ContainsFunc(future().arriving, func(w writer) bool {
 		return w.Stack != c.found.Name && mounts(w, func(m swarm.Mount) bool { return m.WrittenData(w.Stack) == data && m.Subpath == mount.Subpath })
 	})
 }

@@ -129,11 +129,15 @@ type futureWriters struct {
 	leaving  []writer // of healthy revisions, with only the mounts whose data the stack stops writing
 }
 
-func (f *futureWriters) add(healthy, next *swarm.Stack) {
+// add adds a stack that will run next. Its newest definition may be held; it is nil if that is removed
+// or cannot be loaded.
+func (f *futureWriters) add(healthy, next, newest *swarm.Stack) {
 	f.all = append(f.all, writersOf(next)...)
 	if healthy != next {
 		f.arriving = append(f.arriving, newWriters(healthy, next)...)
-		f.leaving = append(f.leaving, abandonedWriters(healthy, next)...)
+	}
+	if healthy != newest {
+		f.leaving = append(f.leaving, abandonedWriters(healthy, newest)...)
 	}
 }
 
@@ -167,33 +171,33 @@ func (f futureWriters) circle(w writer) swarm.StackName {
 }
 
 func (r *renderer) writersAfter(ctx context.Context, p *proposal) (future futureWriters, err error) {
-	decided := make(map[swarm.StackName]bool)
-	for _, record := range p.removed {
-		decided[record.Name] = true
-	}
+	candidates := make(map[swarm.StackName]*candidate)
 	for _, c := range p.candidates {
-		if c.proceeds() {
-			decided[c.found.Name] = true
-			future.add(c.healthy, c.stack)
+		if candidates[c.found.Name] = c; c.proceeds() {
+			future.add(c.healthy, c.stack, c.stack)
 		}
 	}
 	for _, record := range p.view.Stacks() {
-		if decided[record.Name] || record.Removing {
+		c := candidates[record.Name]
+		if c != nil && c.proceeds() {
 			continue
 		}
-		next := revisions.Base(record)
-		if record.Held() || record.AwaitsBuild() {
-			next = record.Head
+		next, newest := revisions.Base(record).Content, record.Head.Content
+		switch {
+		case record.Removing || slices.ContainsFunc(p.removed, func(r swarm.StackRecord) bool { return r.Name == record.Name }):
+			next, newest = "", ""
+		case record.Held() || record.AwaitsBuild():
+			next = newest
+		case c != nil:
+			newest = c.head.Content
 		}
-		stack, err := r.content(ctx, next.Content)
-		if err != nil {
-			return future, err
+		var stacks [3]*swarm.Stack
+		for i, content := range []swarm.Digest{record.Healthy.Content, next, newest} {
+			if stacks[i], err = r.content(ctx, content); err != nil {
+				return future, err
+			}
 		}
-		healthy, err := r.content(ctx, record.Healthy.Content)
-		if err != nil {
-			return future, err
-		}
-		future.add(healthy, stack)
+		future.add(stacks[0], stacks[1], stacks[2])
 	}
 	return future, nil
 }
@@ -212,16 +216,18 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 	for record := range view.EachStack() {
 		removal := record.Removing || record.Head.Content == "" && record.Problem != nil && (record.Held() || record.Problem.Plan != "")
 		changes := func(next swarm.Rendered) bool { return next.Content != "" && next.Content != record.Healthy.Content }
-		if record.Name == stack.Record.Name || !removal && !changes(record.Head) && !changes(record.Accepted) {
+		unknown := !removal && record.Head.Content == "" // its newest commit was refused
+		if record.Name == stack.Record.Name || !removal && !unknown && !changes(record.Head) && !changes(record.Accepted) {
 			continue
 		}
-		leaving, err := s.leavingWriters(ctx, *record, removal)
+		leaving, err := s.leavingWriters(ctx, *record, removal || unknown && !changes(record.Accepted))
 		if err != nil {
 			return nil, err
 		}
 		for _, w := range added {
 			for _, former := range leaving {
-				if shared := w.Shared(former.Writer); len(shared) > 0 {
+				_, sameDatabase := w.Conflict(former.Writer, w.service.DataPaths())
+				if shared := w.Shared(former.Writer); len(shared) > 0 && (!unknown || changes(record.Accepted) || sameDatabase) {
 					reasons = append(reasons, fmt.Sprintf("%s takes over %s from %s, which has not been removed yet. Run `gitswarm status %s` for details",
 						w.service.Name, view.VolumeName(swarm.VolumeID(shared[0].WrittenData(w.Stack))).Shown(), former.id(), former.Stack))
 				}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -88,15 +89,20 @@ func addNetworkUsers(users map[swarm.NetworkID][]swarm.ServiceID, view *store.Vi
 // neededNetworks checks whether other stacks depend on the networks that a stack would remove.
 type neededNetworks struct {
 	view    *store.View
-	users   networkUsers      // called only if a network is removed
-	leaving []swarm.StackName // stacks removed by the same commit
-	handed  []swarm.VolumeID  // volumes that the same commit gives to another stack
-	stacks  func() []*swarm.Stack
+	users   networkUsers          // called only if a network is removed
+	leaving []swarm.StackName     // stacks removed by the same commit
+	stacks  func() []*swarm.Stack // as accepted, and as proposed
+	healthy func(swarm.StackName) *swarm.Stack
 }
 
 func (s *clusterState) neededNetworks(ctx context.Context, view *store.View, leaving []swarm.StackRecord, proposed ...*swarm.Stack) neededNetworks {
 	n := neededNetworks{view: view, users: s.networkUsers(ctx, view, proposed...)}
-	n.stacks = sync.OnceValue(func() []*swarm.Stack { return s.acceptedStacks(view) })
+	n.stacks = sync.OnceValue(func() []*swarm.Stack { return append(s.acceptedStacks(view), proposed...) })
+	n.healthy = func(name swarm.StackName) *swarm.Stack {
+		record, _ := view.Stack(name)
+		stack, _ := s.content(ctx, record.Healthy.Content) // one that cannot be read takes nothing over
+		return stack
+	}
 	for _, record := range leaving {
 		n.leaving = append(n.leaving, record.Name)
 	}
@@ -135,17 +141,23 @@ func (n neededNetworks) blockReason(name swarm.StackName, next *swarm.Stack) (st
 }
 
 // volumeBlockReason returns why the stack cannot be removed if other stacks mount one of its
-// volumes, and "" otherwise.
+// volumes, and "" otherwise. A writer that waits to take the volume over does not count, because it
+// waits for this very removal.
 func (n neededNetworks) volumeBlockReason(name swarm.StackName) string {
 	for _, volume := range n.view.VolumesOwnedBy(name) {
-		if !volume.Dropped.IsZero() || volume.Asked || slices.Contains(n.handed, volume.ID) {
+		takesOver := func(s *swarm.Stack) bool { return s.Name != name && ownership.Owns(s, volume.ID) }
+		if !volume.Dropped.IsZero() || volume.Asked || slices.ContainsFunc(n.stacks(), takesOver) {
 			continue
 		}
 		var users []swarm.ServiceID
 		for _, stack := range n.stacks() {
+			if stack.Name == name || slices.Contains(n.leaving, stack.Name) {
+				continue
+			}
 			for _, service := range stack.Services {
-				if stack.Name != name && !slices.Contains(n.leaving, stack.Name) && slices.Contains(placement.MountedVolumes(stack.Name, service), volume.ID) {
-					users = append(users, swarm.NewServiceID(stack.Name, service.Name))
+				user := swarm.NewServiceID(stack.Name, service.Name)
+				if slices.Contains(placement.MountedVolumes(stack.Name, service), volume.ID) && !slices.Contains(users, user) && !n.succeeds(name, stack, user) {
+					users = append(users, user)
 				}
 			}
 		}
@@ -154,6 +166,13 @@ func (n neededNetworks) volumeBlockReason(name swarm.StackName) string {
 		}
 	}
 	return ""
+}
+
+// succeeds reports whether a service of a stack is about to take over from a writer of the former one.
+func (n neededNetworks) succeeds(former swarm.StackName, stack *swarm.Stack, service swarm.ServiceID) bool {
+	return slices.ContainsFunc(newWriters(n.healthy(stack.Name), stack), func(w writer) bool {
+		return w.id() == service && slices.ContainsFunc(writersOf(n.healthy(former)), func(old writer) bool { return len(w.Shared(old.Writer)) > 0 })
+	})
 }
 
 // keepNeededNetworks holds back changes that would remove a network that other stacks use. They
@@ -169,13 +188,6 @@ func (r *renderer) keepNeededNetworks(ctx context.Context, p *proposal) error {
 	for _, candidate := range p.candidates {
 		if err := candidate.keepNeededNetworks(needed); err != nil {
 			return err
-		}
-	}
-	for _, c := range p.candidates {
-		if c.proceeds() && c.transfer != nil {
-			for _, volume := range c.transfer.Volumes {
-				needed.handed = append(needed.handed, volume.ID)
-			}
 		}
 	}
 	var removed []swarm.StackRecord
