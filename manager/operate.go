@@ -59,7 +59,7 @@ func (m *Manager) switchRevision(ctx context.Context, record swarm.StackRecord, 
 
 // rollBackTo admits a rollback. If that restores stored variables, the newest commit is rendered with them.
 func (m *Manager) rollBackTo(ctx context.Context, record swarm.StackRecord, target swarm.Rendered, approval consent, by string) error {
-	if err := m.admitAs(ctx, store.Command{By: by, Operate: &store.Operate{Stack: record.Name, Rollback: &target}}, approval); err != nil {
+	if err := m.admitAs(ctx, store.Command{By: by, Operate: &store.Operate{Stack: record.Name, Rollback: &target, PastBlocked: true}}, approval); err != nil {
 		return err
 	}
 	if now, _ := m.store.View().Stack(record.Name); now.VariablesPending && !record.VariablesPending {

@@ -54,7 +54,7 @@ func (ch *change) say(record *swarm.StackRecord, o Operate) (string, error) {
 	case o.Retry:
 		return ch.retry(record)
 	case o.Rollback != nil:
-		return ch.rollback(record, *o.Rollback)
+		return ch.rollback(record, *o.Rollback, o.PastBlocked)
 	case o.Accept != nil:
 		return redeploy(record, *o.Accept)
 	case len(o.Promote) > 0:
@@ -153,7 +153,7 @@ func (ch *change) retry(record *swarm.StackRecord) (string, error) {
 
 // rollback accepts earlier content and quarantines what was accepted, so that
 // it does not come back by itself.
-func (ch *change) rollback(record *swarm.StackRecord, to swarm.Rendered) (string, error) {
+func (ch *change) rollback(record *swarm.StackRecord, to swarm.Rendered, pastBlocked bool) (string, error) {
 	if to.Content == "" {
 		return "", errors.New("roll back: content is required")
 	}
@@ -165,7 +165,7 @@ func (ch *change) rollback(record *swarm.StackRecord, to swarm.Rendered) (string
 		})
 	}
 	record.Accepted, record.Removing = to, false
-	ch.rollBackVariables(record, from, to)
+	ch.rollBackVariables(record, from, to, pastBlocked)
 	readAgain(record)
 	if record.Problem == nil && record.Head.Content != to.Content {
 		record.Problem = &swarm.Problem{

@@ -203,6 +203,9 @@ type Operate struct {
 	Promote []string `cbor:"10,keyasint,omitempty"` // services whose canary ends now
 
 	Expedite *Expedite `cbor:"240,keyasint,omitempty"`
+
+	// PastBlocked lets Rollback restore stored variables also while the newest commit is blocked.
+	PastBlocked bool `cbor:"11,keyasint,omitempty"`
 }
 
 // PutGrants replaces all grants.

@@ -154,6 +154,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Task]("DataPaths"):             swarm.OwnershipLevel,
 
 		fieldOf[AcceptStack]("Transfer"):         swarm.OwnershipLevel,
+		fieldOf[Operate]("PastBlocked"):          swarm.OwnershipLevel,
 		fieldOf[Command]("KeepVolumes"):          swarm.OwnershipLevel,
 		fieldOf[swarm.AssignedVolume]("Project"): swarm.OwnershipLevel,
 		fieldOf[swarm.Problem]("Volumes"):        swarm.OwnershipLevel,

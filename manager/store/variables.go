@@ -113,9 +113,9 @@ func (ch *change) noteVariables(record *swarm.StackRecord, s AcceptStack) {
 // rollBackVariables restores the stored variables if a rollback undoes nothing but changes to them.
 // Otherwise the next commit would bring the newer values back. A rollback to another commit leaves
 // them alone, because the newest commit may need them.
-func (ch *change) rollBackVariables(record *swarm.StackRecord, from, to swarm.Rendered) {
+func (ch *change) rollBackVariables(record *swarm.StackRecord, from, to swarm.Rendered, pastBlocked bool) {
 	newest := to.Revision == record.Head.Revision
-	instead := to.Revision == from.Revision && from.Variables == record.Head.Variables // the newest commit is blocked
+	instead := pastBlocked && to.Revision == from.Revision && from.Variables == record.Head.Variables // the newest commit is blocked
 	if record.Preview != nil || !newest && !instead || to.Variables == record.Head.Variables {
 		return
 	}
