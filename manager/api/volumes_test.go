@@ -69,3 +69,20 @@ func TestANodeWithVolumesLeavesOnlyByForce(t *testing.T) {
 		}
 	}
 }
+
+// renamedView has a volume that was created as shop/data, and is store/data now.
+type renamedView struct{ View }
+
+func (renamedView) VolumeNames() []swarm.VolumeName {
+	return []swarm.VolumeName{{ID: "shop/data", Name: "store/data", Former: []swarm.VolumeID{"db/data"}}}
+}
+
+func TestUndoRefusesAFormerName(t *testing.T) {
+	s := &Server{Config: Config{View: func() View { return renamedView{} }}}
+	for name, refused := range map[string]bool{"shop/data": true, "db/data": true, "store/data": false, "blog/data": false} {
+		_, err := s.undoVolume(t.Context(), &struct{ Body asideBody }{asideBody{Volume: name}})
+		if strings.Contains(fmt.Sprint(err), "has become store/data") != refused {
+			t.Errorf("undo %s: got %v, want refused = %t", name, err, refused)
+		}
+	}
+}
