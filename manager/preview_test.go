@@ -224,3 +224,28 @@ func TestPreviewIncludesOnlyChangedStacks(t *testing.T) {
 		t.Errorf("preview stacks = %v, want [pr-1-shop]", login.Stacks)
 	}
 }
+
+func TestPreviewVariablesFollowARenamedStack(t *testing.T) {
+	s := newSite(t)
+	previews, _ := s.withPreviews()
+	s.image("1")
+	const env = "    environment: {PASSWORD: '${PASSWORD:-none}'}\n"
+	s.push(map[string]string{"gitswarm.yaml": "previews: {host: '{name}.example.org'}\n", "shop/compose.yaml": web("1", env)})
+	s.healthy("shop")
+	s.changeVariables(control.VariablesRequest{Preview: true, Set: map[string]string{"PASSWORD": "for previews"}})
+	want := s.config.Store.View().Variables("", "shop", true)
+	check := func(name, commit string) {
+		t.Helper()
+		login, err := previews.ApplyPreview(t.Context(), control.PreviewOrder{Name: name, Ref: commit}, "ben")
+		must(t, err)
+		if got := s.record(swarm.StackName(login.Stacks[0])).Accepted.Variables; got != want {
+			t.Errorf("%s has the variables %q, want %q", login.Stacks[0], got, want)
+		}
+	}
+	older := s.pullRequest("older", map[string]string{"shop/compose.yaml": web("1", env+"    hostname: a\n")})
+	rename := map[string]string{"shop/compose.yaml": "", "store/compose.yaml": "x-gitswarm: {was: shop}\n" + web("1", env)}
+	check("pr-2", s.pullRequest("rename", rename))
+	s.push(rename)
+	s.healthy("store")
+	check("pr-1", older)
+}

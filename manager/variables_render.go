@@ -25,6 +25,11 @@ func (r *renderer) project(ctx context.Context, c *candidate) (project compose.P
 	if c.head.Variables == "" && c.former != "" {
 		c.head.Variables = r.store.View().Variables(c.origin.Source, c.former, false)
 	}
+	if c.head.Variables == "" && preview {
+		if c.head.Variables, err = r.renamedPreviewVariables(ctx, c, name); err != nil {
+			return project, err
+		}
+	}
 	if c.variables, err = r.variableSet(ctx, c.head.Variables); err != nil || len(c.variables.Values) == 0 {
 		return project, err
 	}
@@ -39,6 +44,30 @@ func (r *renderer) project(ctx context.Context, c *candidate) (project compose.P
 		project.Stored[name] = compose.StoredVariable{Value: value.Text, Public: c.variables.Public(name, reviewed)}
 	}
 	return project, err
+}
+
+// renamedPreviewVariables returns the preview variables of a stack that has another name in the
+// cluster than in a pull request: the pull request renames it, or is older than a rename.
+func (r *renderer) renamedPreviewVariables(ctx context.Context, c *candidate, name swarm.StackName) (swarm.Digest, error) {
+	view, source := r.store.View(), c.origin.Source
+	if record, _ := view.Stack(name); record.Accepted.Content != "" {
+		return "", nil
+	}
+	was := c.origin.Commit.Tree.FormerName(c.found)
+	for _, stored := range view.AllVariables() {
+		if !stored.Preview {
+			continue
+		}
+		record, _ := view.Stack(stored.Stack)
+		stack, err := r.content(ctx, record.Accepted.Content)
+		if err != nil {
+			return "", err
+		}
+		if record.Source == source && (stored.Stack == was || stack != nil && stack.Was == name) {
+			return stored.Content, nil
+		}
+	}
+	return "", nil
 }
 
 func exposes(stack *swarm.Stack, variable string) bool {
