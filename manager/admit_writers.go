@@ -224,6 +224,11 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 		if err != nil {
 			return nil, err
 		}
+		healthy, err := s.content(ctx, record.Healthy.Content)
+		if err != nil {
+			return nil, err
+		}
+		leaving = slices.DeleteFunc(leaving, func(w writer) bool { return isRetired(view, *record, healthy, w.service) })
 		for _, w := range added {
 			for _, former := range leaving {
 				_, sameDatabase := w.Conflict(former.Writer, w.service.DataPaths())
