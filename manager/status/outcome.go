@@ -137,6 +137,9 @@ func (w wait) judgeNewest(r swarm.StackRecord, source swarm.Source) (Outcome, bo
 	}
 	if r.Problem != nil {
 		outcome, ok := problemOutcome(r)
+		if w.cannotHaveVolume(r) {
+			outcome, ok = refusedOutcome(r), true
+		}
 		if why := variablesWarning(r); why != "" && w.goal.Variables {
 			outcome.Text = fmt.Sprintf("%s: %s\n%s", r.Name, why, outcome.Text)
 		}
@@ -275,11 +278,28 @@ func heldOutcome(r swarm.StackRecord, source swarm.Source) (Outcome, bool) {
 	return Outcome{CodeHeld, "suspended", fmt.Sprintf("%s: suspended: %s → %s", r.Name, why, command)}, true
 }
 
+// cannotHaveVolume reports whether a stack waits for a volume that only a person can free. That is not
+// yet certain while another stack of the source waits, for example for an image: its commit may give
+// the volume up.
+func (w wait) cannotHaveVolume(r swarm.StackRecord) bool {
+	waits := func(r swarm.StackRecord) bool { return r.Problem != nil && r.Problem.Kind == swarm.ProblemWaiting }
+	forVolume := func(r swarm.StackRecord) bool {
+		return slices.ContainsFunc(r.Problem.Refuse, func(f swarm.Finding) bool { return strings.HasPrefix(f.Rule, "volumes.") })
+	}
+	return waits(r) && forVolume(r) && !slices.ContainsFunc(w.Stacks, func(other swarm.StackRecord) bool {
+		return other.Source == r.Source && waits(other) && !forVolume(other)
+	})
+}
+
+func refusedOutcome(r swarm.StackRecord) Outcome {
+	return Outcome{CodeRefused, "refused", fmt.Sprintf("%s: %s refused: %s", r.Name, r.Head.Revision.Short(), refusal(r.Problem))}
+}
+
 func problemOutcome(r swarm.StackRecord) (Outcome, bool) {
 	text := fmt.Sprintf("%s: %s %s", r.Name, r.Head.Revision.Short(), r.Problem.Kind)
 	switch r.Problem.Kind {
 	case swarm.ProblemLoad, swarm.ProblemPolicy:
-		return Outcome{CodeRefused, "refused", fmt.Sprintf("%s: %s refused: %s", r.Name, r.Head.Revision.Short(), refusal(r.Problem))}, true
+		return refusedOutcome(r), true
 	case swarm.ProblemApproval:
 		problem := waitProblem(r)
 		return Outcome{CodeHeld, "approval", fmt.Sprintf("%s: %s → %s", r.Name, problem.Text, problem.Command)}, true

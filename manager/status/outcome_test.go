@@ -253,3 +253,17 @@ func TestManagersThatDoNotAnswerAreNamedInOrder(t *testing.T) {
 		t.Error(lost.Text)
 	}
 }
+
+func TestAVolumeThatIsTakenEndsTheWait(t *testing.T) {
+	taken := &swarm.Problem{Kind: swarm.ProblemWaiting, Refuse: []swarm.Finding{{Rule: "volumes.data", Class: swarm.Refused, Text: "it is taken"}}}
+	shot := oneStackOf(swarm.StackRecord{Head: rendered("aaaa"), Problem: taken}, runningTask("aaaa", swarm.TaskHealthy))
+	if outcome, ok := shot.Judge(shot.Stacks[0], Goal{}, Progress{}); !ok || outcome.Code != CodeRefused {
+		t.Errorf("got %+v, ended = %t, want a refusal", outcome, ok)
+	}
+	owner := shot.Stacks[0]
+	owner.Name, owner.Problem = "db", &swarm.Problem{Kind: swarm.ProblemWaiting, Text: "the image is missing"}
+	shot.Stacks = append(shot.Stacks, owner)
+	if outcome, ok := shot.Judge(shot.Stacks[0], Goal{}, Progress{}); ok {
+		t.Errorf("got %+v while the commit of the volume's owner is not loaded yet", outcome)
+	}
+}
