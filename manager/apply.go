@@ -3,6 +3,7 @@ package manager
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"path"
@@ -183,7 +184,7 @@ func (p *applier) evaluateAll(ctx context.Context, from *gitsync.Commit, found [
 // rejection returns an error that explains why the stacks cannot be accepted, or nil if they can. A
 // stack that needs approval is accepted if the request includes the plan's ID.
 func (p *applier) rejection(change *proposal) error {
-	plan := "p-" + change.revision.Commit()[:8]
+	plan := appliedPlan(change)
 	for _, c := range change.candidates {
 		switch {
 		case c.record.Suspended != "":
@@ -196,6 +197,20 @@ func (p *applier) rejection(change *proposal) error {
 		}
 	}
 	return change.rejected("nothing was applied")
+}
+
+// appliedPlan returns the ID that approves an apply. Nothing is stored for it, so it is derived from
+// what the operator confirms: the files, the selected stacks, and the reasons that were shown.
+func appliedPlan(change *proposal) string {
+	confirmed := []string{change.revision.Commit()}
+	for _, c := range change.candidates {
+		confirmed = append(confirmed, string(c.found.Name))
+		if c.problem != nil { // the plan in the text is never shown
+			confirmed = append(confirmed, strings.ReplaceAll(c.problem.Text, approveCommand(c.problem.Plan), ""))
+		}
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", confirmed))
+	return fmt.Sprintf("p-%x", sum[:4])
 }
 
 // holdForApplied blocks a commit while the stack runs a definition that was deployed with `gitswarm

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -234,4 +235,26 @@ func TestHoldForAppliedNamesRemedy(t *testing.T) {
 			t.Errorf("got %+v, want %q", c.problem, want)
 		}
 	}
+}
+
+func TestAnApprovalOfAnApplyConfirmsOnlyTheMessageThatWasShown(t *testing.T) {
+	s := siteWithData(t)
+	files := map[string]string{"shop/compose.yaml": web("1", ""), "db/compose.yaml": volumeCalled("main", "shop/pg")}
+	planOf := func(err error) string {
+		t.Helper()
+		_, plan, found := strings.Cut(fmt.Sprint(err), errtext.ApproveFlag)
+		if !found {
+			t.Fatalf("got %v, want a request for approval", err)
+		}
+		return plan[:10]
+	}
+	_, err := s.apply(files, nil)
+	both := planOf(err)
+	_, err = s.apply(files, func(r *control.ApplyRequest) { r.Path, r.Approve = "shop", both }) // abandons the data
+	if planOf(err) == both {
+		t.Errorf("two messages have the plan %s", both)
+	}
+	_, err = s.apply(files, func(r *control.ApplyRequest) { r.Approve = both })
+	must(t, err)
+	s.runsOnTheData("db/main")
 }
