@@ -2,7 +2,10 @@ package env
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/envfile"
@@ -13,8 +16,8 @@ import (
 // Stored returns the stored variables of the stacks that the caller may see, for loading their
 // Compose files as the cluster does. A value that is not public is replaced by envfile.StandIn.
 func Stored(ctx context.Context, client *cli.Client) (map[swarm.StackName]map[string]string, error) {
-	var list []api.Variable
-	if err := client.Get(ctx, "/v1/variables", url.Values{"public": {"true"}}, &list); err != nil {
+	list, err := listWithPublicValues(ctx, client)
+	if err != nil {
 		return nil, err
 	}
 	stored := map[swarm.StackName]map[string]string{}
@@ -31,4 +34,20 @@ func Stored(ctx context.Context, client *cli.Client) (map[swarm.StackName]map[st
 		}
 	}
 	return stored, nil
+}
+
+// listWithPublicValues also works with an earlier release that cannot list public values, unless there
+// are some. Stand-ins for those would make valid images and ports look unknown.
+func listWithPublicValues(ctx context.Context, client *cli.Client) (list []api.Variable, err error) {
+	err = client.Get(ctx, "/v1/variables", url.Values{"public": {"true"}}, &list)
+	if failure, ok := errors.AsType[*api.Failure](err); !ok || failure.Status != http.StatusUnprocessableEntity {
+		return list, err
+	}
+	if err := client.Get(ctx, "/v1/variables", nil, &list); err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(list, func(v api.Variable) bool { return v.Exposed && !v.Preview }) {
+		return nil, err
+	}
+	return list, nil
 }

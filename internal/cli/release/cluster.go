@@ -45,6 +45,8 @@ func (r *release) readCluster(ctx context.Context) {
 	case err == nil:
 		r.cluster = c
 	case failure != nil && failure.Status == http.StatusNotFound: // an earlier release, which stores no variables
+	case failure != nil && failure.Status == http.StatusUnprocessableEntity:
+		fmt.Fprintln(r.app.Stderr, "warning: cannot check whether a stored variable overrides the image, because the manager runs an older version; run `gitswarm upgrade`")
 	case cmp.Or(r.app.Host, r.app.Context, os.Getenv("GITSWARM_HOST"), os.Getenv("GITSWARM_CONTEXT")) != "":
 		fmt.Fprintln(r.app.Stderr, "warning: cannot check whether a stored variable overrides the image:", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
@@ -14,20 +15,47 @@ import (
 	"github.com/gitswarm/gitswarm/manager/api"
 )
 
-func TestAHealthyStackWithAnotherImageIsNoSuccess(t *testing.T) {
+// serve returns the address of a daemon that responds with handler.
+func serve(t *testing.T, handler http.HandlerFunc) string {
 	socket := filepath.Join(t.TempDir(), "s")
-	daemon := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		json.NewEncoder(w).Encode(healthyStack("shop", "p", "1"))
-	}))
+	daemon := httptest.NewUnstartedServer(handler)
 	daemon.Listener.Close()
 	var err error
 	if daemon.Listener, err = net.Listen("unix", socket); err != nil {
 		t.Fatal(err)
 	}
 	daemon.Start()
-	defer daemon.Close()
+	t.Cleanup(daemon.Close)
+	return "unix://" + socket
+}
 
-	r := &release{app: &cli.App{Host: "unix://" + socket}, targets: []imageedit.Target{{Stack: "shop", Service: "web", Image: "app:v1"}}}
+func TestAnOlderManagerListsVariables(t *testing.T) {
+	for _, exposed := range []bool{false, true} {
+		host := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Query().Has("public"):
+				w.WriteHeader(http.StatusUnprocessableEntity)
+				json.NewEncoder(w).Encode(api.Failure{Status: http.StatusUnprocessableEntity, Detail: "unknown query parameter"})
+			case r.URL.Path == "/v1/variables":
+				json.NewEncoder(w).Encode([]api.Variable{{Stack: "shop", Name: "TAG", Exposed: exposed}})
+			default:
+				json.NewEncoder(w).Encode(api.Status{})
+			}
+		})
+		var stderr strings.Builder
+		r := &release{app: &cli.App{Host: host, Stderr: &stderr}}
+		r.readCluster(t.Context())
+		if _, known := r.cluster.variables["shop"]["TAG"]; known == exposed || strings.Contains(stderr.String(), "gitswarm upgrade") != exposed {
+			t.Errorf("exposed = %t: got the variables %v and the output %q", exposed, r.cluster.variables, &stderr)
+		}
+	}
+}
+
+func TestAHealthyStackWithAnotherImageIsNoSuccess(t *testing.T) {
+	host := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		json.NewEncoder(w).Encode(healthyStack("shop", "p", "1"))
+	})
+	r := &release{app: &cli.App{Host: host}, targets: []imageedit.Target{{Stack: "shop", Service: "web", Image: "app:v1"}}}
 	if err := r.checkRunning(t.Context()); err != nil {
 		t.Errorf("the image that runs: %v", err)
 	}
