@@ -325,6 +325,10 @@ func nodeRemoveCommand(a *cli.App) *cobra.Command {
 			}
 			query := url.Values{"force": {strconv.FormatBool(force)}}
 			return cli.ForEach(a, args, func(name string) (done api.Done, err error) {
+				slow := time.AfterFunc(3*time.Second, func() { // the manager cannot tell a live node from one that has just left
+					fmt.Fprintf(a.Stderr, "waiting to see whether %s is down\n", name)
+				})
+				defer slow.Stop()
 				return done, client.Call(cmd.Context(), http.MethodDelete, "/v1/nodes/"+url.PathEscape(name), query, nil, "", &done)
 			})
 		},
