@@ -170,6 +170,23 @@ func TestOldCopyIsDeletedWithItsVolume(t *testing.T) {
 	}
 }
 
+func TestReleaseDoesNotReturnToARemovedNode(t *testing.T) {
+	s, agents := siteWithVolume(t, database("store"))
+	_, err := s.manager.MoveVolume(t.Context(), "shop/store", "", "spare", "ana")
+	must(t, err)
+	(<-agents.copies) <- nil
+	s.waitForReplicaOn("spare")
+	s.join("third")
+	s.propose(store.Command{RemoveNode: new(swarm.NodeID("n1"))})
+	s.set("spare", "", func(n *swarm.Node) { n.State = swarm.NodeDown })
+
+	must(t, s.manager.ReleaseVolume(t.Context(), "shop/store", "spare", "ana"))
+	if volumes := s.config.Store.View().VolumesOf("shop"); slices.ContainsFunc(volumes, func(v swarm.KeptVolume) bool { return v.Node == "n1" }) {
+		t.Errorf("volumes = %+v, want none on the removed node", volumes)
+	}
+	s.until("the service runs on a new volume", func(v *store.View) bool { return replicas(v, "shop")["third"] == 1 })
+}
+
 func TestMoveFailsPreflightChecks(t *testing.T) {
 	s, agents := siteWithVolume(t, map[string]string{"shop/compose.yaml": `services:
   db:

@@ -27,6 +27,12 @@ func (m *Manager) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node swa
 			view.VolumeName(id).Shown(), user, hostname(view, volume.Node), stackOf(view, user))
 	}
 	old, left := volume.Former(view.Volumes())
+	if _, member := view.Node(old.Node); left && !member { // nothing can ever start on that copy
+		if err := m.dropVolume(ctx, old, store.Command{By: by, DropVolumes: []swarm.KeptVolume{old}}); err != nil {
+			return err
+		}
+		left = false
+	}
 	volume.Aside = true
 	if !left {
 		return m.dropVolume(ctx, volume, store.Command{By: by, DropVolumes: []swarm.KeptVolume{volume}})

@@ -188,7 +188,7 @@ func (s *Server) releaseVolume(ctx context.Context, in *struct{ Body volumeBody 
 	if err := s.Volumes.ReleaseVolume(ctx, volume.ID, volume.Node, access.By(ctx)); err != nil {
 		return nil, err
 	}
-	if hasOldCopy {
+	if hasOldCopy && s.isMember(old.Node) {
 		return answer(Done{Text: fmt.Sprintf("volume %s reverted to its old copy on %s, from %s ago when it moved to %s; release it again to start with an empty volume",
 			s.volumeName(volume.ID), s.hostname(old.Node), Ago(view.Now().Sub(old.Move.Ended)), s.hostname(volume.Node))})
 	}

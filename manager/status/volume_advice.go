@@ -169,7 +169,7 @@ func (s Snapshot) FailoverWarnings(volumes []swarm.VolumeID, taken time.Time) (w
 
 func (s Snapshot) releaseOption(v swarm.KeptVolume) Option {
 	text := "As a last resort, start with an EMPTY volume"
-	if old, ok := v.Former(s.Volumes); ok {
+	if old, ok := v.Former(s.Volumes); ok && s.node(old.Node).ID != "" {
 		text = fmt.Sprintf("Go back to the copy that a move left on %s, which is %s old", s.Hostname(old.Node), s.age(old.Move.Ended))
 		if !s.there(old.Node) {
 			text += ", once that node is back"

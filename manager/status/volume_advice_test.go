@@ -121,6 +121,15 @@ func TestCopyLeftByMoveIsOfferedBeforeOlderBackup(t *testing.T) {
 	}
 }
 
+func TestCopyOnRemovedNodeIsNotOffered(t *testing.T) {
+	e := newEstate()
+	e.Volumes = append(e.Volumes, swarm.KeptVolume{ID: "shop/data", Node: "removed", Move: &swarm.VolumeMove{To: "w1", Ended: noon.Add(-time.Hour)}})
+	e.down(1)
+	if got := e.lostVolumeProblems()[0].Advice.Options; !strings.Contains(got[len(got)-1].Text, "EMPTY") {
+		t.Errorf("got %+v, want an empty volume as the last resort", got)
+	}
+}
+
 func TestFilesOfRejoinedNodeAreOfferedFirst(t *testing.T) {
 	for generation, want := range map[uint64]string{2: "gitswarm volume adopt shop/data --node w3", 1: "gitswarm volume restore shop/data"} {
 		e := newEstate()

@@ -43,7 +43,8 @@ func confirmRelease(ctx context.Context, a *cli.App, name, node string) error {
 	}
 	volume, now := copies[at], time.Now()
 	outcome := "with an EMPTY volume"
-	if old := slices.IndexFunc(copies, func(v api.Volume) bool { return isMoved(v) && v.Move.To == volume.Node }); old >= 0 {
+	old := slices.IndexFunc(copies, func(v api.Volume) bool { return isMoved(v) && v.Move.To == volume.Node })
+	if old >= 0 && nodeName(copies[old]) != copies[old].Node { // a node that was removed has no hostname
 		outcome = fmt.Sprintf("with the OLD data that a move left on %s %s", nodeName(copies[old]), cli.Ago(now, *copies[old].Move.Ended))
 	}
 	fmt.Fprintf(a.Stderr, "%s the services of %s will start %s\n", a.Paint.Yellow("warning:"), name, outcome)
