@@ -16,7 +16,7 @@ func TestAStoppedStackHandsOverAVolumeAndNeverWritesItAgain(t *testing.T) {
 	}{
 		"the writer is removed":        {web("1", ""), false},
 		"the writer loses its mount":   {strings.Replace(web("1", ""), "web:", "db:", 1), false},
-		"the giver is rolled back":     {web("1", ""), true},
+		"the giver is rolled back":     {web("1", "    restart: 'no'\n"), true},
 		"the changed writer goes back": {strings.Replace(web("1", ""), "web:", "db:", 1), true},
 	} {
 		t.Run(name, func(t *testing.T) {
