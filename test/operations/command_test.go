@@ -201,7 +201,7 @@ func namesCommand(text string) bool {
 
 // follow runs what status suggests for a subject or, without one, what the last command suggested.
 func (w *world) follow(subject string) {
-	if subject == "" && w.last != nil {
+	if left := w.last.is("leave") && w.last.exit == 0; subject == "" && w.last != nil && !left { // retire has removed the node
 		w.runSuggested(w.last.invocation, suggestion(w.last.text()))
 	}
 	isWarning := func(p api.Problem) int { return map[bool]int{true: 1}[p.Kind == "WARN"] }
@@ -225,7 +225,7 @@ func (w *world) follow(subject string) {
 			if !ok {
 				continue
 			}
-			if c := w.runSuggested(invocation{}, strings.Fields(rest)); c != nil && c == w.last {
+			if c := w.runSuggested(invocation{}, strings.Fields(rest)); c != nil && c == w.last && c.exit != 1 {
 				return // the other problems are out of date
 			}
 		}
