@@ -56,7 +56,8 @@ func (w *world) checkPolicy(s start, c *command) {
 		return
 	}
 	requested := c.is("restart", "redeploy", "scale", "start", "run") && stackOf(c.target()) == s.stack() && !w.outage
-	replica := s.oneOff || slices.Contains(w.specs[s.service()], s.spec()) || !w.before.atRest(s.stack()) && len(w.before.of(s.service())) == 0 && w.isUnchanged(s.stack())
+	checksRestore := c.is("volume restore", "volume backups verify") && len(w.specs[s.service()]) > 0
+	replica := s.oneOff || checksRestore || slices.Contains(w.specs[s.service()], s.spec()) || !w.before.atRest(s.stack()) && len(w.before.of(s.service())) == 0 && w.isUnchanged(s.stack())
 	if requested || !replica {
 		w.fail("policy", "%s started privileged, and %s has no grant", s.id, s.stack())
 	}
@@ -91,7 +92,11 @@ func (w *world) checkHeld() {
 		for _, other := range w.status.Stacks {
 			_, stays := w.git.deployed()[other.Name]
 			asks := problemKind(other) == "approval" && problemKind(w.before.stack(other.Name)) == "" && len(w.of(other.Name)) > 0
-			if changed && stays && asks && other.Source == st.Source {
+			removal := func(st api.Stack) bool { // which holds only the stacks that take something over
+				_, inGit := w.git.deployed()[st.Name]
+				return !inGit && problemKind(st) == "approval" && st.Problem.Plan == other.Problem.Plan
+			}
+			if changed && stays && asks && !slices.ContainsFunc(w.status.Stacks, removal) && other.Source == st.Source {
 				w.fail("approval", "%s changed although the commit waits for approval because of %s", st.Name, other.Name)
 			}
 		}

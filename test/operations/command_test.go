@@ -2,6 +2,7 @@ package operations
 
 import (
 	"cmp"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -225,11 +226,19 @@ func (w *world) follow(subject string) {
 			if !ok {
 				continue
 			}
-			if c := w.runSuggested(invocation{}, strings.Fields(rest)); c != nil && c == w.last && c.exit != 1 {
+			if c := w.runSuggested(w.directoryOf(p.Subject), strings.Fields(rest)); c != nil && c == w.last && c.exit != 1 {
 				return // the other problems are out of date
 			}
 		}
 	}
+}
+
+// directoryOf returns where the user runs the commands for a local project.
+func (w *world) directoryOf(stack string) (where invocation) {
+	if _, exists := w.tree.stacks[stack]; w.local && exists {
+		where.dir = filepath.Join(w.checkout(), stack)
+	}
+	return where
 }
 
 // runSuggested verifies that a suggested command works, or else names the command that must come first.
@@ -243,7 +252,7 @@ func (w *world) runSuggested(where invocation, args []string) *command {
 	if name, _ := splitCommand(args); name == "" {
 		w.fail("suggestion", "gitswarm %s is not a command", strings.Join(args, " "))
 		return nil
-	} else if !w.cluster.hasCommand(args) || name == "init" {
+	} else if !w.cluster.hasCommand(args) || name == "init" || name == "up" && where.dir == "" {
 		return nil
 	}
 	if !slices.Contains([]string{"up", "down", "leave"}, args[0]) {

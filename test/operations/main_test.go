@@ -4,9 +4,12 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -69,7 +72,7 @@ func explore(t *testing.T, run tier, seeds uint64, withLocal bool) {
 	var running sync.WaitGroup
 	slots := make(chan struct{}, *jobsFlag)
 	for _, name := range order {
-		if slots <- struct{}{}; t.Failed() && flag.Lookup("test.failfast").Value.String() == "true" {
+		if slots <- struct{}{}; stopped(t) {
 			break
 		}
 		running.Go(func() {
@@ -95,6 +98,34 @@ func explore(t *testing.T, run tier, seeds uint64, withLocal bool) {
 	}
 	running.Wait()
 	fmt.Printf("%s: %d of %d sequences passed\n", t.Name(), passed.Load(), len(order))
+}
+
+// stopped reports whether -failfast ends the search.
+func stopped(t *testing.T) bool {
+	return t.Failed() && flag.Lookup("test.failfast").Value.String() == "true"
+}
+
+// batchSize limits the simulated sequences in one process. Each leaks some megabytes, because cobra
+// keeps every flag that has a completion in a global map.
+const batchSize = 50
+
+// exploreInBatches runs the seeds that the flags select in a series of child processes.
+func exploreInBatches(t *testing.T) {
+	total := regexp.MustCompile(t.Name() + `: (\d+) of \d+ sequences passed\n`)
+	passed := 0
+	for first, end := *firstFlag, *firstFlag+*seedsFlag; first < end && !stopped(t); first += batchSize {
+		args := append(slices.Clone(os.Args[1:]), "-test.run=^"+t.Name()+"$", fmt.Sprint("-first=", first), fmt.Sprint("-seeds=", min(batchSize, end-first)))
+		output, err := exec.CommandContext(t.Context(), os.Args[0], args...).CombinedOutput()
+		if match := total.FindSubmatch(output); match != nil {
+			n, _ := strconv.Atoi(string(match[1]))
+			passed += n
+		}
+		if err != nil {
+			t.Fail()
+			fmt.Printf("%s", total.ReplaceAll(output, nil))
+		}
+	}
+	fmt.Printf("%s: %d of %d sequences passed\n", t.Name(), passed, *seedsFlag)
 }
 
 // find returns the first finding of a kind, or the zero value.

@@ -45,6 +45,10 @@ import (
 
 // TestSimulated runs sequences in virtual time, with the real CLI, manager and agents.
 func TestSimulated(t *testing.T) {
+	if *seedsFlag > batchSize && *scriptFlag == "" {
+		exploreInBatches(t)
+		return
+	}
 	explore(t, simulate, 12, false)
 }
 
