@@ -69,6 +69,14 @@ func (d *daemon) Volumes() ([]swarm.VolumeID, error) {
 	return nodeagent.Volumes(d.currentAgent(), filepath.Join(d.config.DataDir, "agent"))
 }
 
+// DataDirectories returns the host directories that databases on this node write.
+func (d *daemon) DataDirectories() []string {
+	if now, _ := d.membership(); now.removed {
+		return nil
+	}
+	return nodeagent.DataDirectories(d.currentAgent())
+}
+
 var _ api.VolumeHost = (*daemon)(nil)
 
 // forget removes all that this machine has of its cluster. Half of it would be

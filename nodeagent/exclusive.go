@@ -3,6 +3,7 @@ package nodeagent
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
@@ -80,6 +81,25 @@ func (w *worker) conflictsWith(task swarm.AssignedTask, spec *swarm.TaskSpec) bo
 	}
 	_, sameDatabase := starting.Conflict(running, task.DataPaths)
 	return w.task.Exclusive && (sameDatabase && !w.task.Job || w.want == nil || w.want.Desired == swarm.DesiredRemove)
+}
+
+// DataDirectories returns the host directories in which the node's containers keep their data, sorted.
+// The agent may be nil.
+func DataDirectories(a *Agent) (dirs []string) {
+	if a == nil {
+		return nil
+	}
+	for _, w := range a.everyone() {
+		w.mu.Lock()
+		if w.spec != nil && w.want != nil && w.want.Desired <= swarm.DesiredRun && len(w.task.DataPaths) > 0 {
+			for _, mount := range w.spec.DataDirectories(w.task.DataPaths) {
+				dirs = append(dirs, mount.Source)
+			}
+		}
+		w.mu.Unlock()
+	}
+	slices.Sort(dirs)
+	return slices.Compact(dirs)
 }
 
 func writerOf(task swarm.AssignedTask, spec *swarm.TaskSpec) swarm.Writer {

@@ -17,8 +17,8 @@ func leaveCommand(a *cli.App) *cobra.Command {
 		Short: "Remove this node from its cluster",
 		Long: "Remove this node from its cluster. The node stops its containers and deletes its copy of the cluster\n" +
 			"state, but keeps its volumes.\n\n" +
-			"If the node has the current data of a volume, the command refuses and names the volume. Move the data with\n" +
-			"`gitswarm node drain` first, or pass --force to take it out of the cluster.\n\n" +
+			"If the node has the current data of a volume, or runs a database in a host directory, the command refuses and\n" +
+			"names the data. Run `gitswarm node drain` first, or pass --force to take the data out of the cluster.\n\n" +
 			"If the node is a manager, demote it to a worker first, so that the remaining managers keep quorum (the\n" +
 			"majority that they need to make changes). A manager can leave only if you pass --force.\n\n" +
 			"If the daemon is not running, --force deletes everything that gitswarm stores on this node: containers,\n" +

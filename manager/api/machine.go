@@ -180,13 +180,19 @@ func (s *Server) leave(ctx context.Context, in *struct{ Body leaveBody }) (*body
 		return nil, refusal(standing)
 	}
 	var volumes []swarm.VolumeID
+	var dirs []string
 	if host, ok := machine.(VolumeHost); ok {
+		dirs = host.DataDirectories()
 		if volumes, err = host.Volumes(); err != nil && !in.Body.Force {
 			return nil, Conflict("cannot tell whether this node has volumes: "+err.Error(), "to leave anyway, run gitswarm leave --force")
 		}
 	}
 	if len(volumes) > 0 && !in.Body.Force && standing.Membership == IsWorker {
 		return nil, strandsVolumes("this node", standing.Node, volumes, "gitswarm leave --force")
+	}
+	if len(dirs) > 0 && !in.Body.Force && standing.Membership == IsWorker {
+		return nil, Conflict("services keep their data in these directories of this node: "+strings.Join(dirs, ", "), fmt.Sprintf(
+			"unless they are shared mounts, stop the services and copy the directories to another node; then run `gitswarm node drain %s --wait` on a manager", standing.Node))
 	}
 	if err := machine.Leave(ctx, in.Body.Force, access.By(ctx)); err != nil {
 		return nil, err
@@ -195,6 +201,9 @@ func (s *Server) leave(ctx context.Context, in *struct{ Body leaveBody }) (*body
 	for _, id := range volumes {
 		text += fmt.Sprintf("\nwarning: the cluster has lost volume %s; its files stay on this host", id.Shown())
 	}
+	for _, dir := range dirs {
+		text += fmt.Sprintf("\nwarning: the data in %s stays on this host, and its service may start without it on another node", dir)
+	}
 	return answer(Done{Text: text})
 }
 
@@ -202,6 +211,8 @@ func (s *Server) leave(ctx context.Context, in *struct{ Body leaveBody }) (*body
 type VolumeHost interface {
 	// Volumes returns the volumes that the cluster would lose if this node left.
 	Volumes() ([]swarm.VolumeID, error)
+	// DataDirectories returns the host directories that databases on this node write.
+	DataDirectories() []string
 }
 
 // strandsVolumes refuses to take a live node out of the cluster while it has volumes.

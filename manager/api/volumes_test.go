@@ -40,11 +40,14 @@ func TestAdoptAcceptsHostnameOfRejoinedNode(t *testing.T) {
 type fakeWorker struct {
 	Machine
 	volumes []swarm.VolumeID
+	dirs    []string
 	left    bool
 }
 
 func (*fakeWorker) Standing() Standing                   { return Standing{Membership: IsWorker, Node: "w1"} }
 func (f *fakeWorker) Volumes() ([]swarm.VolumeID, error) { return f.volumes, nil }
+
+func (f *fakeWorker) DataDirectories() []string { return f.dirs }
 
 func (f *fakeWorker) Leave(context.Context, bool, string) error {
 	f.left = true
@@ -66,6 +69,17 @@ func TestANodeWithVolumesLeavesOnlyByForce(t *testing.T) {
 		done, err := s.leave(t.Context(), &struct{ Body leaveBody }{leaveBody{Force: test.force}})
 		if said := fmt.Sprint(done, err); worker.left != test.left || !strings.Contains(said, test.says) {
 			t.Errorf("%+v: left = %t, answer = %s", test, worker.left, said)
+		}
+	}
+}
+
+func TestANodeWithADatabaseInAHostDirectoryLeavesOnlyByForce(t *testing.T) {
+	for _, force := range []bool{false, true} {
+		worker := &fakeWorker{dirs: []string{"/srv/pg"}}
+		s := &Server{Config: Config{Machine: worker}}
+		done, err := s.leave(t.Context(), &struct{ Body leaveBody }{leaveBody{Force: force}})
+		if said := fmt.Sprint(done, err); worker.left != force || !strings.Contains(said, "/srv/pg") {
+			t.Errorf("force = %t: left = %t, answer = %s", force, worker.left, said)
 		}
 	}
 }
