@@ -112,7 +112,11 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 // headProblem is what keeps the newest commit from being rolled out, where the stack's
 // sync tells of an earlier one: who pushed a repair would wait for it in vain.
 func headProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
-	earlier := stack.Sync == Rolling || stack.Sync == RolledBack || stack.Sync == Failed || stack.Sync == Paused || awaitsStart(r)
+	failed := stack.Sync == RolledBack || stack.Sync == Failed || stack.Sync == Paused
+	earlier := failed || stack.Sync == Rolling || awaitsStart(r)
+	if failed && (r.Problem == nil || r.Problem.Kind == swarm.ProblemQuarantine) && r.Applied != nil && !r.Applied.Local() { // git may no longer have the stack
+		return Problem{Kind: "HOLD", Text: heldBack(r), Command: r.EndHold()}, true
+	}
 	if r.Problem == nil || !earlier && (stack.Sync != Suspended || r.Problem.Kind != swarm.ProblemApproval) {
 		return Problem{}, false // a plan may hold other stacks too, so its reason is shown during a suspension
 	}
