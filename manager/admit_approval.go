@@ -54,6 +54,7 @@ func (*renderer) holdTogether(_ context.Context, p *proposal) error {
 			c.problem.Text = strings.ReplaceAll(c.problem.Text, approveCommand(c.problem.Plan), approveCommand(plan))
 			c.problem.Plan = plan
 		case c.problem == nil && c.touch == touchYes && c.head.Content != c.record.Accepted.Content && (all || p.inheritsFromRemoved(c)):
+			p.removals.Services = max(p.removals.Services-len(c.removedServices()), 0) // only those without approval count
 			c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: fmt.Sprintf(
 				"the same change needs approval for stack %s; review that, then run %s", cause, approveCommand(plan))}
 		}

@@ -50,6 +50,9 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
 		if reason, node := p.strandedDirectory(c, future); !strings.Contains(c.confirmed, reason) {
 			c.ask(reason, "add the constraint node.hostname == "+node)
 		}
+		if reason := c.forgottenDirectory(p.view); !strings.Contains(c.confirmed, reason) {
+			c.ask(reason, "")
+		}
 		if !c.stored && c.record.Accepted.Content == "" {
 			r.askIfRenamed(p.view, c)
 			c.askIfLocalRenamed(p.view)
@@ -61,7 +64,7 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
 // strandedDirectory explains why a service that takes over a host directory from another stack may not find
 // its data, and names the node that has it. Within a stack, the scheduler follows the former service.
 func (p *proposal) strandedDirectory(c *candidate, future func() futureWriters) (reason, node string) {
-	for _, w := range newWriters(c.before, c.stack) {
+	for _, w := range newWriters(c.healthy, c.stack) {
 		for _, mount := range w.service.DataDirectories() {
 			same := func(m swarm.Mount) bool { return m.Source == mount.Source }
 			for _, former := range future().leaving {
@@ -81,6 +84,25 @@ func (p *proposal) strandedDirectory(c *candidate, future func() futureWriters) 
 		}
 	}
 	return "", ""
+}
+
+// forgottenDirectory says why a database that a rollback or retry brings back may not find its host
+// directory. Only its tasks tell on which node that is, and they went with the service.
+func (c *candidate) forgottenDirectory(view *store.View) string {
+	if !c.switches {
+		return ""
+	}
+	for _, w := range newWriters(c.before, c.stack) {
+		dirs := w.service.DataDirectories()
+		if len(dirs) == 0 || len(w.service.DataPaths()) == 0 || writes(c.before, dirs[0].WrittenData(w.Stack)) {
+			continue
+		}
+		known := slices.ContainsFunc(view.Tasks(w.Stack), func(t swarm.Task) bool { return t.Service == w.id() && t.Node != "" })
+		if fitting := slices.DeleteFunc(view.Nodes(), func(n swarm.Node) bool { return !w.service.Fits(&n) }); !known && len(fitting) > 1 {
+			return fmt.Sprintf("%s may start on a node that does not have its data in the host directory %s", w.service.Name, dirs[0].Source)
+		}
+	}
+	return ""
 }
 
 // running returns the services whose data is in use. A paused rollout has some of two revisions.

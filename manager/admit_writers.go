@@ -75,9 +75,15 @@ func newWriters(before, after *swarm.Stack) (added []writer) {
 // only until it is approved: a commit may mean to share the volume.
 func (r *renderer) guardWriters(ctx context.Context, p *proposal) error {
 	after := sync.OnceValues(func() (futureWriters, error) { return r.writersAfter(ctx, p) })
-	for _, c := range p.candidates {
+	// A stack that was admitted before its build comes last, and only rivals that got through count.
+	admitted := func(c *candidate) bool { return c.proceeds() && c.approvedBeforeBuild() }
+	last := slices.DeleteFunc(slices.Clone(p.candidates), func(c *candidate) bool { return !admitted(c) })
+	for _, c := range append(slices.DeleteFunc(slices.Clone(p.candidates), admitted), last...) {
 		if !c.proceeds() {
 			continue
+		}
+		if len(last) > 0 && c == last[0] {
+			after = sync.OnceValues(func() (futureWriters, error) { return r.writersAfter(ctx, p) })
 		}
 		for _, w := range newWriters(c.before, c.stack) {
 			future, err := after()
@@ -198,6 +204,9 @@ func (r *renderer) writersAfter(ctx context.Context, p *proposal) (future future
 			}
 		}
 		future.add(stacks[0], stacks[1], stacks[2])
+		if c == nil && record.Problem != nil && record.Problem.Plan != "" { // its approval must remain possible
+			future.all = append(future.all, newWriters(stacks[1], stacks[2])...)
+		}
 	}
 	return future, nil
 }

@@ -290,8 +290,8 @@ func (c *candidate) planUntouched(tree *gitsync.Tree, current bool, pending stri
 		c.touch, c.problem, c.approved = touchNo, new(*record.Problem), true
 		return
 	}
-	if (record.Held() || record.AwaitsBuild()) && sameInputs(tree, c.found, record) {
-		c.touch, c.approved = touchNo, true // it got its approvals before it began to wait
+	if (record.Problem == nil || record.Held() || record.AwaitsBuild()) && sameInputs(tree, c.found, record) {
+		c.touch, c.approved = touchNo, true // it got its approvals when these files were admitted
 	}
 	if c.before == nil || !untouched(tree, c.found, record) {
 		return
