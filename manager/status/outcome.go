@@ -162,6 +162,10 @@ func (w wait) judgeAsked(r swarm.StackRecord, source swarm.Source) (Outcome, boo
 		return w.judgeBuild(r)
 	}
 	begun := r.Rollout.To.Key() == r.Accepted.Key() || quarantined(r, r.Accepted)
+	released := r.Rollout.Phase == swarm.PhaseRolledBack && !quarantined(r, r.Accepted) && r.Rollout.Again.IsZero()
+	if begun && released && r.Applied.Local() && r.Rollout.ID <= w.goal.After && !r.Frozen() { // `up` asked for the same files again
+		return Outcome{Text: fmt.Sprintf("%s: %s is about to be retried", r.Name, r.Accepted.Revision.Short())}, false
+	}
 	if begun && r.Rollout.Phase.Ended() && r.Rollout.ID <= w.goal.After {
 		if outcome, ok := w.judgeServices(r); ok {
 			return outcome, true

@@ -109,3 +109,19 @@ func TestFailingHealthCheckIsReportedOnTimeoutButNotAsProgress(t *testing.T) {
 		t.Errorf("pending = %q, want one line without the last report of a node that is down", pending)
 	}
 }
+
+func TestUpWaitsForTheRetryOfFilesThatFailed(t *testing.T) {
+	snap := awaitingBuild(swarm.Build{})
+	r := &snap.Stacks[0]
+	r.Accepted = swarm.Rendered{Revision: "applied@sha1:0fc7607", Content: "failed"}
+	r.Head, r.Problem, r.Applied = r.Accepted, nil, &swarm.Applied{Dir: "/home/ana/shop"}
+	r.Rollout = swarm.Rollout{ID: 2, From: r.Healthy, To: r.Accepted, Phase: swarm.PhaseRolledBack}
+	goal := Goal{Accepted: true, After: 2}
+	if outcome, ended := snap.Judge(*r, goal, Progress{}); ended {
+		t.Errorf("the wait ended before the retry began: %+v", outcome)
+	}
+	r.Quarantine = []swarm.Quarantined{{Content: r.Accepted.Content}}
+	if outcome, ended := snap.Judge(*r, goal, Progress{}); !ended || outcome.Code != CodeHealthy {
+		t.Errorf("a command on the revision that runs got %+v, ended = %t", outcome, ended)
+	}
+}
