@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -146,10 +147,13 @@ var effects = map[string]func(*world, *command) string{
 	},
 	"down": func(w *world, c *command) string {
 		stack := filepath.Base(c.dir)
+		if at := slices.Index(c.operands, "-p"); at >= 0 {
+			stack = c.operand(at + 1)
+		}
 		delete(w.variables, stack)
 		maps.DeleteFunc(w.data.ledgers, func(_ string, l *ledger) bool { return stackOf(l.service) == stack })
-		for _, volume := range c.volumes { // the cluster may be gone, so the next `up` shows whether the others were kept
-			if (c.has("--volumes") || c.has("-v")) && !c.has("-f") && stackOf(volume) == stack {
+		for _, volume := range sortedKeys(w.data.contents) { // the cluster may be gone, so the next `up` shows whether the others were kept
+			if (c.has("--volumes") || c.has("-v")) && !c.has("-f") && stackOf(cmp.Or(w.data.shown[volume], volume)) == stack {
 				w.data.destroy(volume)
 			}
 		}
