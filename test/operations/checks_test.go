@@ -19,7 +19,7 @@ func (w *world) check(c *command) {
 	w.checkProgress()
 	w.checkData()
 	for _, k := range w.running {
-		if owner := k.env["NETWORK_OF"]; len(w.before.of(owner)) > 0 && slices.Contains(w.before.ids(k.stack()), k.id) && w.stack(owner).Name == "" {
+		if owner := k.env["NETWORK_OF"]; len(w.before.of(owner)) > 0 && w.before.stack(owner).Name != "" && slices.Contains(w.before.ids(k.stack()), k.id) && w.stack(owner).Name == "" {
 			w.fail("removal", "%s was removed while %s uses its network", owner, k.service())
 		}
 	}
@@ -298,6 +298,7 @@ func (w *world) checkPlans(plans []plan) {
 			case st.Source != p.source:
 				continue
 			case st.Sync == "suspended" || st.Suspended != "" || is == "applied" || is == "building" || is == "build-failed",
+				len(plans) > 1 && is == "waiting", // for another environment's part of the commit, which has its own plan
 				said == "waiting" && is != said, // what it waited for has happened, and the plan could not see beyond that
 				said == "load" && len(w.variables[st.Name]) > 0: // the plan of a branch may not use stored variables in public keys
 				judged = false

@@ -246,7 +246,7 @@ func (w *world) runSuggested(where invocation, args []string) *command {
 	if len(args) == 0 || slices.Contains(args, "-f") || slices.Contains(args, "--follow") || slices.Contains(args, "--watch") {
 		return nil
 	}
-	if slices.Contains(args, "--purge") && !slices.Contains(args, "--yes") {
+	if (slices.Contains(args, "--purge") || slices.Contains(args, "drain")) && !slices.Contains(args, "--yes") {
 		args = append(args, "--yes") // the confirmation prompt needs a terminal
 	}
 	if name, _ := splitCommand(args); name == "" {
