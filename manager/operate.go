@@ -170,11 +170,15 @@ func (m *Manager) Redeploy(ctx context.Context, name swarm.StackName, services [
 		return m.redeployUnbuilt(ctx, record, head, by)
 	case failedBefore && revisions.Base(record).Revision != head.Revision && record.Rollout.Phase != swarm.PhasePaused:
 		return m.redeployBase(ctx, record, services, by)
-	case failedBefore && head.Content == record.Accepted.Content && head.Content == record.Head.Content: // the same images again
-		_, err := m.switchRevision(ctx, record, control.Switch{Retry: true}, false, by)
+	}
+	if err := m.operate(ctx, by, store.Operate{Stack: name, Accept: &head}); err != nil || !failedBefore {
 		return err
 	}
-	return m.operate(ctx, by, store.Operate{Stack: name, Accept: &head})
+	if record, _ = m.store.View().Stack(name); record.Head.Content != head.Content {
+		return fmt.Errorf("redeploy %s: the newest images have failed before; push fixed ones, or see `gitswarm history %[1]s`", name)
+	}
+	_, err = m.switchRevision(ctx, record, control.Switch{Retry: true}, false, by) // the user asks for these images again
+	return err
 }
 
 // redeployBase gives new images to the revision that runs in place of a commit that failed, and that
