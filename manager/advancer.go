@@ -109,8 +109,11 @@ func (a *advancer) advanceAll(ctx context.Context, batch []swarm.StackName) erro
 // that it needs was revoked after it was admitted.
 func (a *advancer) addObstacles(ctx context.Context, view *store.View, stack *reconciler.View) error {
 	record := stack.Record
-	if stack.Accepted == nil || !placement.RolloutPending(record) {
+	if stack.Accepted == nil {
 		return nil
+	}
+	if err := a.noteRevoked(ctx, view, stack); err != nil || !placement.RolloutPending(record) {
+		return err
 	}
 	reasons, err := a.formerWriters(ctx, view, *stack)
 	if err != nil {
@@ -124,6 +127,28 @@ func (a *advancer) addObstacles(ctx context.Context, view *store.View, stack *re
 	violations, err := a.storedViolations(ctx, view, c)
 	for _, f := range violations {
 		stack.Obstacles = append(stack.Obstacles, f.Text)
+	}
+	return err
+}
+
+// noteRevoked fills in View.Revoked, if a canary may start the stopped replicas of the healthy revision.
+func (a *advancer) noteRevoked(ctx context.Context, view *store.View, stack *reconciler.View) error {
+	record := stack.Record
+	if record.Stop.At.IsZero() || stack.Healthy == nil || record.Healthy.Content == record.Accepted.Content {
+		return nil
+	}
+	c := &candidate{record: record, head: record.Healthy, stack: stack.Healthy}
+	for _, service := range stack.Accepted.Services {
+		if service.Canary.Weight > 0 {
+			c.starts = append(c.starts, service.Name)
+		}
+	}
+	if len(c.starts) == 0 {
+		return nil
+	}
+	violations, err := a.storedViolations(ctx, view, c)
+	for _, f := range violations {
+		stack.Revoked = append(stack.Revoked, f.Service)
 	}
 	return err
 }

@@ -74,7 +74,7 @@ func (s *situation) stoppedTask(st *replica) *task {
 // restartsOldVersion reports whether a replica was stopped with the last healthy spec and has yet to
 // start again. Without it, a start would skip the canary and give the new revision all traffic.
 func (s *situation) restartsOldVersion(sv *service) bool {
-	return slices.ContainsFunc(sv.replicas, func(st *replica) bool {
+	return !slices.Contains(s.view.Revoked, sv.name) && slices.ContainsFunc(sv.replicas, func(st *replica) bool {
 		t := s.stoppedTask(st)
 		return t != nil && sv.from != nil && t.Spec == sv.from.Spec
 	})

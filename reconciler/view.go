@@ -44,6 +44,10 @@ type View struct {
 	// LockHolders maps each x-gitswarm.leader_lock that is held to the task that holds it.
 	LockHolders map[string]swarm.TaskID
 
+	// Revoked are the services whose healthy version policy no longer allows. A stack that is started
+	// again does not bring that version back for a canary.
+	Revoked []string
+
 	History int // ended tasks kept for a slot; 5 unless set
 
 	Settings swarm.ClusterSettings
