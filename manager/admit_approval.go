@@ -154,12 +154,15 @@ func (m *Manager) approvePlan(ctx context.Context, plan, by string) (names []swa
 	}
 	view := m.store.View()
 	if err := m.operate(ctx, by, store.Operate{Approve: plan}); err != nil {
-		return names, errors.Join(err, m.askAgain(ctx, err))
+		return names, errors.Join(err, m.askAgain(ctx, err), m.replanRenames(ctx))
 	}
 	for _, before := range awaiting(view, plan) {
 		if err := m.endScale(ctx, before); err != nil {
 			return names, err
 		}
+	}
+	if err := m.replanRenames(ctx); err != nil {
+		return names, err
 	}
 	for _, source := range view.Sources() { // its networks come with its first approval
 		if now, _ := m.store.View().Source(source.ID); now.Approved && !source.Approved {
@@ -169,6 +172,19 @@ func (m *Manager) approvePlan(ctx context.Context, plan, by string) (names []swa
 		}
 	}
 	return names, nil
+}
+
+// replanRenames has the pending renames judged again whose former stacks have changed.
+func (m *Manager) replanRenames(ctx context.Context) error {
+	view := m.store.View()
+	for record := range view.EachStack() {
+		if renameIsStale(view, *record) {
+			if err := m.watches.Retry(ctx, record.Source); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // askAgain extends pending plans by the dangers to data that have arisen since they were made, so that

@@ -152,6 +152,10 @@ func confirmedText(record swarm.StackRecord) string {
 func (r *renderer) storedCandidate(ctx context.Context, name swarm.StackName, record swarm.StackRecord, next swarm.Rendered) (*candidate, error) {
 	c := &candidate{found: gitsync.Found{Name: name}, record: record, head: next, stored: true}
 	err := r.loadRevisions(ctx, c)
+	if err == nil && record.Transfer != nil && record.Accepted.Content == "" { // a rename changes what its former stack runs now
+		former, _ := r.store.View().Stack(record.Transfer.From)
+		c.before, err = r.content(ctx, record.Transfer.Revisions[revisions.Base(former).Content])
+	}
 	if err == nil {
 		c.stack, err = r.content(ctx, next.Content)
 	}

@@ -180,6 +180,10 @@ func (r *renderer) recheckTransfer(ctx context.Context, p *proposal, c *candidat
 	if pending == nil || !c.changes || c.head.Revision != c.record.Head.Revision {
 		return nil
 	}
+	if renameIsStale(p.view, c.record) {
+		c.refuse(swarm.ProblemWaiting, fmt.Sprintf("stack %s has changed since this plan was made; review the new one with `gitswarm status %s`", pending.From, c.found.Name))
+		return nil
+	}
 	for _, volume := range pending.Volumes {
 		if holder := names.Owner(volume.ID); holder == c.found.Name || holder == pending.From {
 			continue

@@ -102,7 +102,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		return nil, err
 	}
 	c.rules, c.reopened = c.cache.rules, reopenedPlans(view, source, found, func(f gitsync.Found, record swarm.StackRecord) bool {
-		return record.VariablesPending || progress.touch(f, record) == touchYes
+		return record.VariablesPending || renameIsStale(view, record) || progress.touch(f, record) == touchYes
 	})
 	compare, reruled := c.cache.compared && (old == nil || !old.compared), old != nil && old.rulesChanged(c.cache.rules)
 	for _, f := range found {
@@ -113,7 +113,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		}
 		c.cache.found[f.Name] = f
 		touch := progress.touch(f, record)
-		if record.Source != source.ID || record.Problem != nil && c.reopened[record.Problem.Plan] {
+		if record.Source != source.ID || renameIsStale(view, record) || record.Problem != nil && c.reopened[record.Problem.Plan] {
 			touch = touchYes
 		}
 		switch waits := record.Problem != nil && (record.Problem.Kind == swarm.ProblemWaiting || reruled && record.Problem.Kind == swarm.ProblemPolicy); {

@@ -105,6 +105,15 @@ func (c *candidate) formerName() swarm.StackName {
 	return cmp.Or(c.former, c.stack.Was)
 }
 
+// renameIsStale reports whether a rename waits for approval although the former stack has changed since.
+func renameIsStale(view *store.View, record swarm.StackRecord) bool {
+	if record.Transfer == nil || record.Problem == nil || record.Problem.Plan == "" {
+		return false
+	}
+	former, _ := view.Stack(record.Transfer.From)
+	return former.Accepted.Content != "" && record.Transfer.Revisions[former.Accepted.Content] == ""
+}
+
 // continueFormer makes a renamed stack a change of its former one, which it is compared with from then
 // on. It refuses a rename that would lose something.
 func (r *renderer) continueFormer(ctx context.Context, view *store.View, source swarm.SourceID, c *candidate, inCommit bool) error {
@@ -122,6 +131,7 @@ func (r *renderer) continueFormer(ctx context.Context, view *store.View, source 
 		return nil
 	}
 	c.transfer = &swarm.Transfer{From: c.former, Revisions: make(map[swarm.Digest]swarm.Digest)}
+	former.Head = former.Accepted // a commit that waits is replaced by this one; see renameIsStale
 	for _, digest := range contentsOf(former) {
 		if digest == "" || c.transfer.Revisions[digest] != "" {
 			continue
