@@ -8,7 +8,6 @@ import (
 
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
-	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -209,67 +208,6 @@ func (r *renderer) writersAfter(ctx context.Context, p *proposal) (future future
 		}
 	}
 	return future, nil
-}
-
-// formerWriters returns why a rollout cannot begin yet: one of its services takes over data from
-// another stack. It waits until that stack is healthy without its writer, because an automatic
-// rollback would otherwise bring the writer back.
-func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stack reconciler.View) (reasons []string, err error) {
-	if stack.Record.Accepted.Content == stack.Record.Healthy.Content {
-		return nil, nil
-	}
-	added := newWriters(stack.Healthy, stack.Accepted)
-	if len(added) == 0 {
-		return nil, nil
-	}
-	for record := range view.EachStack() {
-		removal := record.Removing || record.Head.Content == "" && record.Problem != nil && (record.Held() || record.Problem.Plan != "")
-		changes := func(next swarm.Rendered) bool { return next.Content != "" && next.Content != record.Healthy.Content }
-		unknown := !removal && record.Head.Content == "" // its newest commit was refused
-		if record.Name == stack.Record.Name || !removal && !unknown && !changes(record.Head) && !changes(record.Accepted) {
-			continue
-		}
-		leaving, err := s.leavingWriters(ctx, *record, removal || unknown && !changes(record.Accepted))
-		if err != nil {
-			return nil, err
-		}
-		healthy, err := s.content(ctx, record.Healthy.Content)
-		if err != nil {
-			return nil, err
-		}
-		leaving = slices.DeleteFunc(leaving, func(w writer) bool { return isRetired(view, *record, healthy, w.service) })
-		for _, w := range added {
-			for _, former := range leaving {
-				_, sameDatabase := w.Conflict(former.Writer, w.service.DataPaths())
-				if shared := w.Shared(former.Writer); len(shared) > 0 && (!unknown || changes(record.Accepted) || sameDatabase) {
-					reasons = append(reasons, fmt.Sprintf("%s takes over %s from %s, which has not been removed yet. Run `gitswarm status %s` for details",
-						w.service.Name, view.VolumeName(swarm.VolumeID(shared[0].WrittenData(w.Stack))).Shown(), former.id(), former.Stack))
-				}
-			}
-		}
-	}
-	slices.Sort(reasons)
-	return slices.Compact(reasons), nil
-}
-
-// leavingWriters returns the writers of a stack's healthy revision with only the mounts whose data its
-// newest commit or its accepted revision no longer writes.
-func (s *clusterState) leavingWriters(ctx context.Context, record swarm.StackRecord, removal bool) ([]writer, error) {
-	healthy, err := s.content(ctx, record.Healthy.Content)
-	if err != nil || removal {
-		return writersOf(healthy), err
-	}
-	var leaving []writer
-	for _, content := range slices.Compact([]swarm.Digest{record.Head.Content, record.Accepted.Content}) {
-		next, err := s.content(ctx, content)
-		if err != nil {
-			return nil, err
-		}
-		if next != nil {
-			leaving = append(leaving, abandonedWriters(healthy, next)...)
-		}
-	}
-	return leaving, nil
 }
 
 // abandonedWriters returns the writers of a stack with only the mounts whose data it no longer writes.

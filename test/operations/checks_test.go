@@ -244,7 +244,8 @@ func (w *world) checkHarmlessCommit(stack string) {
 		s["level"] = w.git.stacks[stack].services[name]["level"]
 	}
 	harmless := w.inputs(alone, stack) == w.inputs(w.git, stack) && w.proven[stack] == w.inputs(w.previous, stack)
-	if sync := w.stack(stack).Sync; harmless && !w.outage && w.before.atRest(stack) && (sync == "rolled-back" || sync == "failed") {
+	repeats := problemKind(w.stack(stack)) == "quarantine" && w.isUnchanged(stack) // content that was rolled back before
+	if sync := w.stack(stack).Sync; harmless && !repeats && !w.outage && w.before.atRest(stack) && (sync == "rolled-back" || sync == "failed") {
 		w.fail("base", "a commit that only changes a variable of the healthy stack %s is %s", stack, sync)
 	}
 }

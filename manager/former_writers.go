@@ -1,0 +1,105 @@
+package manager
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/codec"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/reconciler"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// formerWriters returns why a rollout cannot begin yet: one of its services takes over data from
+// another stack. It waits until that stack is healthy without its writer, because an automatic
+// rollback would otherwise bring the writer back.
+func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stack reconciler.View) (reasons []string, err error) {
+	if stack.Record.Accepted.Content == stack.Record.Healthy.Content {
+		return nil, nil
+	}
+	added := newWriters(stack.Healthy, stack.Accepted)
+	if len(added) == 0 {
+		return nil, nil
+	}
+	for record := range view.EachStack() {
+		removal := record.Removing || record.Head.Content == "" && record.Problem != nil && (record.Held() || record.Problem.Plan != "")
+		changes := func(next swarm.Rendered) bool { return next.Content != "" && next.Content != record.Healthy.Content }
+		unknown := !removal && record.Head.Content == "" // its newest commit was refused
+		if record.Name == stack.Record.Name || !removal && !unknown && !changes(record.Head) && !changes(record.Accepted) {
+			continue
+		}
+		leaving, err := s.leavingWriters(ctx, *record, removal || unknown && !changes(record.Accepted))
+		if err != nil {
+			return nil, err
+		}
+		healthy, err := s.content(ctx, record.Healthy.Content)
+		if err != nil {
+			return nil, err
+		}
+		leaving = slices.DeleteFunc(leaving, func(w writer) bool { return isRetired(view, *record, healthy, w.service) })
+		superseded, err := s.supersededWriters(ctx, view, *record, healthy)
+		if err != nil {
+			return nil, err
+		}
+		leaving = append(leaving, superseded...)
+		for _, w := range added {
+			for _, former := range leaving {
+				_, sameDatabase := w.Conflict(former.Writer, w.service.DataPaths())
+				if shared := w.Shared(former.Writer); len(shared) > 0 && (!unknown || changes(record.Accepted) || sameDatabase) {
+					reasons = append(reasons, fmt.Sprintf("%s takes over %s from %s, which has not been removed yet. Run `gitswarm status %s` for details",
+						w.service.Name, view.VolumeName(swarm.VolumeID(shared[0].WrittenData(w.Stack))).Shown(), former.id(), former.Stack))
+				}
+			}
+		}
+	}
+	slices.Sort(reasons)
+	return slices.Compact(reasons), nil
+}
+
+// leavingWriters returns the writers of a stack's healthy revision with only the mounts whose data its
+// newest commit or its accepted revision no longer writes.
+func (s *clusterState) leavingWriters(ctx context.Context, record swarm.StackRecord, removal bool) ([]writer, error) {
+	healthy, err := s.content(ctx, record.Healthy.Content)
+	if err != nil || removal {
+		return writersOf(healthy), err
+	}
+	var leaving []writer
+	for _, content := range slices.Compact([]swarm.Digest{record.Head.Content, record.Accepted.Content}) {
+		next, err := s.content(ctx, content)
+		if err != nil {
+			return nil, err
+		}
+		if next != nil {
+			leaving = append(leaving, abandonedWriters(healthy, next)...)
+		}
+	}
+	return leaving, nil
+}
+
+// supersededWriters returns the writers that still run from a stack's superseded rollouts, with only
+// the mounts whose data its accepted revision does not write.
+func (s *clusterState) supersededWriters(ctx context.Context, view *store.View, record swarm.StackRecord, healthy *swarm.Stack) ([]writer, error) {
+	accepted, err := s.content(ctx, record.Accepted.Content)
+	if err != nil {
+		return nil, err
+	}
+	running := &swarm.Stack{Name: record.Name}
+	for _, task := range view.Tasks(record.Name) {
+		old, _ := healthy.Service(task.Service.Name())
+		next, _ := accepted.Service(task.Service.Name())
+		if !task.Exclusive || task.Run != nil || !task.Status.State.Live() || task.Spec == old.Spec || task.Spec == next.Spec {
+			continue
+		}
+		service := swarm.Service{Name: task.Service.Name(), Replicas: 1}
+		data, err := s.blobs.Get(ctx, task.Spec)
+		if err == nil {
+			err = codec.Decode(data, &service.Task)
+		}
+		if err != nil {
+			return nil, err
+		}
+		running.Services = append(running.Services, service)
+	}
+	return abandonedWriters(running, accepted), nil
+}
