@@ -49,7 +49,7 @@ func (s *Server) undoVolume(ctx context.Context, in *struct{ Body asideBody }) (
 	// Whoever uses a former name expects to fill a gap, not to replace the data of a running service.
 	if name := volumeNames(s.View()).Of(s.volumeID(in.Body.Volume)); name != swarm.NewExternalVolumeID(in.Body.Volume) {
 		return nil, Conflict(fmt.Sprintf("volume %s has become %s, whose current data an undo would replace", in.Body.Volume, name.Shown()),
-			"to do that, run `gitswarm volume undo "+name.Shown()+"`")
+			"if `gitswarm volume ls` shows data that was set aside for it, undo it under the new name")
 	}
 	backups, request, err := s.asideRequest(in.Body)
 	if err != nil {
