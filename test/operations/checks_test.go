@@ -244,8 +244,9 @@ func (w *world) checkHarmlessCommit(stack string) {
 		s["level"] = w.git.stacks[stack].services[name]["level"]
 	}
 	harmless := w.inputs(alone, stack) == w.inputs(w.git, stack) && w.proven[stack] == w.inputs(w.previous, stack)
-	repeats := problemKind(w.stack(stack)) == "quarantine" && w.isUnchanged(stack) // content that was rolled back before
-	if sync := w.stack(stack).Sync; harmless && !repeats && !w.outage && w.before.atRest(stack) && (sync == "rolled-back" || sync == "failed") {
+	unproven := w.variables[stack]["MODE"] == "crash" || w.variables[stack]["TAG"] == "bad" // while no replica ran
+	repeats := problemKind(w.stack(stack)) == "quarantine" && w.isUnchanged(stack)          // content that was rolled back before
+	if sync := w.stack(stack).Sync; harmless && !unproven && !repeats && !w.outage && w.before.atRest(stack) && (sync == "rolled-back" || sync == "failed") {
 		w.fail("base", "a commit that only changes a variable of the healthy stack %s is %s", stack, sync)
 	}
 }
@@ -299,8 +300,8 @@ func (w *world) checkPlans(plans []plan) {
 			case st.Source != p.source:
 				continue
 			case st.Sync == "suspended" || st.Suspended != "" || is == "applied" || is == "building" || is == "build-failed",
-				len(plans) > 1 && is == "waiting", // for another environment's part of the commit, which has its own plan
-				said == "waiting" && is != said, // what it waited for has happened, and the plan could not see beyond that
+				len(plans) > 1 && is == "waiting",               // for another environment's part of the commit, which has its own plan
+				said == "waiting" && is != said,                 // what it waited for has happened, and the plan could not see beyond that
 				said == "load" && len(w.variables[st.Name]) > 0: // the plan of a branch may not use stored variables in public keys
 				judged = false
 			case inGit && (said == "policy") != (is == "policy"), inGit && (said == "load") != (is == "load"):

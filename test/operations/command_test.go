@@ -6,8 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 // command is a gitswarm command that the user ran.
@@ -182,14 +180,16 @@ var (
 )
 
 // suggestion returns the first complete command that a message suggests.
-func suggestion(text string) []string {
+func suggestion(text string) []string { return append(suggestions(text), nil)[0] }
+
+func suggestions(text string) (commands [][]string) {
 	for _, match := range suggested.FindAllStringSubmatch(text, -1) {
 		args := strings.Fields(match[1] + match[2])
 		if _, operands := splitCommand(args); len(operands) > 0 && !placeholder.MatchString(match[0]) {
-			return args
+			commands = append(commands, args)
 		}
 	}
-	return nil
+	return commands
 }
 
 // namesCommand reports whether a message suggests a command with operands, which the user may have to fill in.
@@ -205,11 +205,9 @@ func (w *world) follow(subject string) {
 	if left := w.last.is("leave") && w.last.exit == 0; subject == "" && w.last != nil && !left { // retire has removed the node
 		w.runSuggested(w.last.invocation, suggestion(w.last.text()))
 	}
-	isWarning := func(p api.Problem) int { return map[bool]int{true: 1}[p.Kind == "WARN"] }
-	problems := slices.Clone(w.status.Problems)
-	slices.SortStableFunc(problems, func(a, b api.Problem) int { return isWarning(a) - isWarning(b) })
-	for _, p := range problems {
-		if subject == "" || p.Subject != subject && subject != "all" {
+	tried := map[string]bool{}
+	for _, p := range w.status.Problems {
+		if subject == "" || p.Subject != subject && (subject != "all" || p.Kind == "WARN") {
 			continue
 		}
 		line := p.Command
@@ -218,14 +216,15 @@ func (w *world) follow(subject string) {
 				line = cmp.Or(option.Command, line)
 			}
 		}
-		if args := suggestion(p.Text); args != nil {
+		for _, args := range suggestions(p.Text) {
 			line += "; gitswarm " + strings.Join(args, " ")
 		}
 		for part := range strings.SplitSeq(line, "; ") {
 			rest, ok := strings.CutPrefix(strings.NewReplacer(`"…"`, "urgent", "TEXT", "urgent").Replace(part), "gitswarm ")
-			if !ok {
+			if !ok || tried[rest] {
 				continue
 			}
+			tried[rest] = true
 			if c := w.runSuggested(w.directoryOf(p.Subject), strings.Fields(rest)); c != nil && c == w.last && c.exit != 1 {
 				return // the other problems are out of date
 			}

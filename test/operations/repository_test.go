@@ -201,18 +201,22 @@ func (r repository) borrows(name string) bool {
 }
 
 // repair makes a good commit of the files: it removes whatever may keep a stack from running, and
-// changes every service.
-func (r *repository) repair(volumeExists func(string) bool) {
+// changes every service. If a removal waits for such a commit, a stack that uses another one's
+// network needs nothing else from it either.
+func (r *repository) repair(volumeExists func(string) bool, removalWaits bool) {
 	r.closed, r.invalid = false, ""
 	for _, name := range sortedKeys(r.stacks) {
 		st := r.stacks[name]
 		r.stacks[name] = stack{services: st.services}
+		needsNothing := removalWaits && slices.ContainsFunc(slices.Collect(maps.Values(st.services)), func(s service) bool { return s.has("network") })
 		for _, s := range st.services {
-			s.bump()
+			if s.bump(); needsNothing {
+				delete(s, "override")
+			}
 			s.set([]string{"tag=1", "privileged-", "tagvar-", "mode-", "secret-", "network-", "was-"})
 			owner, _, foreign := strings.Cut(s["volume"], "/")
 			_, stays := r.stacks[owner]
-			if s.has("rival") || s.has("external") && r.staging || foreign && !s.onHost() && (!stays || r.staging || r.borrows(owner) || !volumeExists(s["volume"])) {
+			if s.has("rival") || needsNothing && foreign || s.has("external") && r.staging || foreign && !s.onHost() && (!stays || r.staging || r.borrows(owner) || !volumeExists(s["volume"])) {
 				s.set([]string{"volume=" + s["id"] + "-own", "rival-", "external-"})
 			}
 		}

@@ -33,6 +33,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/manager"
 	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/unixsocket"
 	clustersettings "github.com/gitswarm/gitswarm/manager/cluster"
 	"github.com/gitswarm/gitswarm/manager/dispatcher"
 	"github.com/gitswarm/gitswarm/manager/peers"
@@ -176,7 +177,7 @@ func (c *simulatedCluster) startManager() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { must(p.Run(ctx, assemble.ServeConfig{Nodes: agents})) })
-	running.Go(func() { server.Serve(ctx, control) })
+	running.Go(func() { server.Serve(asThisUser(ctx), control) })
 	c.users = server.UsersHandler()
 	c.agents.Store(agents)
 	c.control.Store(control)
@@ -292,3 +293,16 @@ func (c *simulatedCluster) restartDaemon(name string, pause time.Duration) {
 }
 
 func (c *simulatedCluster) powerOff(name string) { c.node(name).powerOff() }
+
+// asThisUser names the callers of a simulated socket, which has no credentials.
+func asThisUser(ctx context.Context) context.Context {
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	must(err)
+	defer syscall.Close(pair[1])
+	file := os.NewFile(uintptr(pair[0]), "socket")
+	defer file.Close()
+	conn, err := net.FileConn(file)
+	must(err)
+	defer conn.Close()
+	return unixsocket.WithPeer(ctx, conn)
+}

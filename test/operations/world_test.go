@@ -162,7 +162,8 @@ func (w *world) edit(words []string) {
 		w.tree.listed = listed
 	case len(words) == 1 && words[0] == "repair":
 		volumes := w.volumes()
-		w.tree.repair(func(name string) bool { return slices.Contains(volumes, name) })
+		blocked := slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool { return strings.Contains(p.Text, "cannot remove network") })
+		w.tree.repair(func(name string) bool { return slices.Contains(volumes, name) }, blocked)
 	case len(words) >= 2:
 		w.tree.edit(words[0], words[1], words[2:])
 	}
