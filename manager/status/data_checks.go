@@ -144,8 +144,12 @@ func (p *protected) checkRestore() DataCheck {
 	case !open:
 		return DataCheck{Event: swarm.NewsHealthy, Silent: r.Phase != swarm.RestoreDone}
 	case r.Phase == swarm.RestoreFailed:
+		cause := r.Problem
+		if p.there(p.volume.Node) {
+			cause += "; restore again, or accept the current data with `gitswarm volume backup " + p.shown(p.id) + "`"
+		}
 		return DataCheck{
-			Event: swarm.NewsRestoreFailed, Instance: r.ID, Cause: r.Problem, Command: "gitswarm volume backups " + p.shown(p.id),
+			Event: swarm.NewsRestoreFailed, Instance: r.ID, Cause: cause, Command: "gitswarm volume backups " + p.shown(p.id),
 			Text: fmt.Sprintf("the restore of %s failed %s ago", restoredFrom(r), p.age(r.Since)),
 		}
 	}
