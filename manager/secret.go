@@ -77,7 +77,7 @@ func (c *candidate) redact() {
 	c.loaded.HideFindings(c.loaded.Findings)
 	c.restoreGrantCommands(c.loaded.Findings)
 	if c.problem != nil {
-		c.problem.Text = c.loaded.Hide(c.problem.Text)
+		c.problem.Text = c.hideProblem(c.problem)
 		c.loaded.HideFindings(c.problem.Refuse)
 		c.restoreGrantCommands(c.problem.Refuse)
 		if len(c.problem.Refuse) > 0 {
@@ -86,11 +86,32 @@ func (c *candidate) redact() {
 	}
 }
 
+// hideProblem returns a problem's text without secret values. A request for approval still names the
+// volumes that are in use, even if a variable chose them: those names are public already.
+func (c *candidate) hideProblem(problem *swarm.Problem) string {
+	var hide func(text string, public []swarm.VolumeID) string
+	hide = func(text string, public []swarm.VolumeID) string {
+		if len(public) == 0 {
+			return c.loaded.Hide(text)
+		}
+		name := " " + public[0].Shown() + " "
+		parts := strings.Split(text, name)
+		for i, part := range parts {
+			parts[i] = hide(part, public[1:])
+		}
+		return strings.Join(parts, name)
+	}
+	if problem.Kind != swarm.ProblemApproval {
+		return hide(problem.Text, nil)
+	}
+	return hide(problem.Text, declaredVolumes(c.before))
+}
+
 // redactPlan is like redact but for a plan. If an image reference comes from an encrypted file, the
 // previous reference is redacted too, because it came from an earlier version of that file.
 func (c *candidate) redactPlan(plan *control.StackPlan) {
 	if plan.Problem != nil {
-		plan.Problem.Text = c.loaded.Hide(plan.Problem.Text)
+		plan.Problem.Text = c.hideProblem(plan.Problem)
 	}
 	for i := range plan.Plan.Steps {
 		step := &plan.Plan.Steps[i]
