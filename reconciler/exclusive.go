@@ -53,7 +53,7 @@ func (s *situation) formerWriters(sv *service, g target) (former []*replica) {
 			continue
 		}
 		def := before(other)
-		takesOver := def != nil && exclusive(def) && def.Task.WritesSameData(&g.def.Task) && (own == nil || !def.Task.WritesSameData(&own.Task))
+		takesOver := def != nil && exclusive(def) && s.writeSameData(def, g.def) && (own == nil || !s.writeSameData(def, own))
 		// The mounts of a task from a superseded rollout are not known here. It must go in any case.
 		superseded := func(t *task) bool { return t.Exclusive && t.Status.State.Live() && (def == nil || t.Spec != def.Spec) }
 		for _, st := range other.extra {
@@ -63,6 +63,15 @@ func (s *situation) formerWriters(sv *service, g target) (former []*replica) {
 		}
 	}
 	return former
+}
+
+// writeSameData compares by volume IDs, because a stack can also mount its own volume as an external one.
+func (s *situation) writeSameData(a, b *swarm.Service) bool {
+	stack := s.view.Record.Name
+	return slices.ContainsFunc(a.Task.Mounts, func(m swarm.Mount) bool {
+		data := m.WrittenData(stack)
+		return data != "" && slices.ContainsFunc(b.Task.Mounts, func(other swarm.Mount) bool { return other.WrittenData(stack) == data })
+	})
 }
 
 // stopFormerWriters stops the replicas returned by formerWriters before a new task starts writing
