@@ -154,15 +154,12 @@ func (m *Manager) approvePlan(ctx context.Context, plan, by string) (names []swa
 	}
 	view := m.store.View()
 	if err := m.operate(ctx, by, store.Operate{Approve: plan}); err != nil {
-		return names, errors.Join(err, m.askAgain(ctx, err), m.replanRenames(ctx))
+		return names, errors.Join(err, m.askAgain(ctx, err), m.replan(ctx, plan, err))
 	}
 	for _, before := range awaiting(view, plan) {
 		if err := m.endScale(ctx, before); err != nil {
 			return names, err
 		}
-	}
-	if err := m.replanRenames(ctx); err != nil {
-		return names, err
 	}
 	for _, source := range view.Sources() { // its networks come with its first approval
 		if now, _ := m.store.View().Source(source.ID); now.Approved && !source.Approved {
@@ -174,17 +171,16 @@ func (m *Manager) approvePlan(ctx context.Context, plan, by string) (names []swa
 	return names, nil
 }
 
-// replanRenames has the pending renames judged again whose former stacks have changed.
-func (m *Manager) replanRenames(ctx context.Context) error {
-	view := m.store.View()
-	for record := range view.EachStack() {
-		if renameIsStale(view, *record) {
-			if err := m.watches.Retry(ctx, record.Source); err != nil {
-				return err
-			}
-		}
+// replan has a plan made again that can no longer be carried out, because other stacks have changed since.
+func (m *Manager) replan(ctx context.Context, plan string, cause error) error {
+	rejected, ok := errors.AsType[*rejection](cause)
+	waiting := awaiting(m.store.View(), plan)
+	if !ok || rejected.Code != control.CodeNotApplied || len(waiting) == 0 || waiting[0].Source == "" {
+		return nil
 	}
-	return nil
+	rejected.Detail += fmt.Sprintf("\nthe plan is out of date, and is being made again; see `gitswarm status %s`", waiting[0].Name)
+	m.outdatedPlans.Store(plan, true)
+	return m.watches.Retry(ctx, waiting[0].Source)
 }
 
 // askAgain extends pending plans by the dangers to data that have arisen since they were made, so that

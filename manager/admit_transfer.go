@@ -181,7 +181,7 @@ func (r *renderer) recheckTransfer(ctx context.Context, p *proposal, c *candidat
 		return nil
 	}
 	if renameIsStale(p.view, c.record) {
-		c.refuse(swarm.ProblemWaiting, fmt.Sprintf("stack %s has changed since this plan was made; review the new one with `gitswarm status %s`", pending.From, c.found.Name))
+		c.refuse(swarm.ProblemWaiting, fmt.Sprintf("its former stack %s has changed", pending.From))
 		return nil
 	}
 	for _, volume := range pending.Volumes {

@@ -102,8 +102,15 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		return nil, err
 	}
 	c.rules, c.reopened = c.cache.rules, reopenedPlans(view, source, found, func(f gitsync.Found, record swarm.StackRecord) bool {
-		return record.VariablesPending || renameIsStale(view, record) || progress.touch(f, record) == touchYes
+		return record.VariablesPending || progress.touch(f, record) == touchYes
 	})
+	for plan := range a.outdatedPlans.Range {
+		if waiting := awaiting(view, plan.(string)); len(waiting) == 0 {
+			a.outdatedPlans.Delete(plan)
+		} else if waiting[0].Source == source.ID {
+			c.reopened[plan.(string)] = true
+		}
+	}
 	compare, reruled := c.cache.compared && (old == nil || !old.compared), old != nil && old.rulesChanged(c.cache.rules)
 	for _, f := range found {
 		record, _ := view.Stack(f.Name)
@@ -113,7 +120,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		}
 		c.cache.found[f.Name] = f
 		touch := progress.touch(f, record)
-		if record.Source != source.ID || renameIsStale(view, record) || record.Problem != nil && c.reopened[record.Problem.Plan] {
+		if record.Source != source.ID || record.Problem != nil && c.reopened[record.Problem.Plan] {
 			touch = touchYes
 		}
 		switch waits := record.Problem != nil && (record.Problem.Kind == swarm.ProblemWaiting || reruled && record.Problem.Kind == swarm.ProblemPolicy); {
@@ -210,6 +217,9 @@ func (a *accepter) find(source swarm.Source, from *gitsync.Commit) (gitsync.Disc
 
 // remember keeps what the next commit is compared with.
 func (a *accepter) remember(source swarm.SourceID, c *commit) {
+	for plan := range c.reopened {
+		a.outdatedPlans.Delete(plan)
+	}
 	a.caches[source] = c.cache
 	a.unreadable[source] = c.problem
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -43,6 +44,9 @@ type clusterState struct {
 
 	// admitting is held while an admitted change is written.
 	admitting lock
+
+	// outdatedPlans has the IDs of pending plans whose approval was refused, until they are made again.
+	outdatedPlans sync.Map
 
 	attached attachedRuns
 	updates  imageUpdates
