@@ -44,10 +44,10 @@ func (s *situation) formerWriters(sv *service, g target) (former []*replica) {
 		}
 		return of.from
 	}
-	own := before(sv)
-	if !exclusive(g.def) || own != nil && own.Spec == g.def.Spec {
+	if !exclusive(g.def) {
 		return nil
 	}
+	own := before(sv)
 	for _, other := range s.services {
 		if other == sv || other.want != nil {
 			continue
