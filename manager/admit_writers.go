@@ -107,12 +107,14 @@ func (c *candidate) checkWriter(view *store.View, w, other writer) {
 	}
 	for _, mount := range w.Shared(other.Writer) {
 		derived := (isBuilt(*w.service) || isBuilt(*other.service)) && other.mayKeepDataAt(mount.Target)
-		// Whether two host directories are one depends on the nodes, which check that themselves.
-		if mount.Kind != swarm.MountVolume || !derived && !w.SameApplication(other.Writer) {
+		same, data := derived || w.SameApplication(other.Writer), "volume "+view.VolumeName(swarm.NewVolumeID(w.Stack, mount.Source)).Shown()
+		if mount.Kind != swarm.MountVolume { // with a choice of nodes, the one that gets both checks this itself
+			same, data = w.SameApplication(other.Writer) && needSameNode(view, w, other), "the host directory "+mount.Source
+		}
+		if !same {
 			continue
 		}
-		volume := view.VolumeName(swarm.NewVolumeID(w.Stack, mount.Source)).Shown()
-		text := fmt.Sprintf("%s would write volume %s while %s does too", w.service.Name, volume, other.id())
+		text := fmt.Sprintf("%s would write %s while %s does too", w.service.Name, data, other.id())
 		switch {
 		case slices.Contains(w.service.DataPaths(), mount.Target):
 			text += ", which corrupts a database; remove one of them, mount the volume read-only, or set x-gitswarm.overlap if both can write it safely"
@@ -125,6 +127,11 @@ func (c *candidate) checkWriter(view *store.View, w, other writer) {
 			c.ask(text, "")
 		}
 	}
+}
+
+// needSameNode reports whether two writers have only one node between them.
+func needSameNode(view *store.View, a, b writer) bool {
+	return len(slices.DeleteFunc(view.Nodes(), func(n swarm.Node) bool { return !a.service.Fits(&n) && !b.service.Fits(&n) })) == 1
 }
 
 // futureWriters are the writers of all stacks as they would be after a proposal.

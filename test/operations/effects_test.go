@@ -118,7 +118,7 @@ var effects = map[string]func(*world, *command) string{
 	},
 	"rollback": func(w *world, c *command) string {
 		before, now := w.before.stack(c.stack()), w.stack(c.stack())
-		return unless(!w.isUnchanged(c.stack()) || before.Rollout.Phase != now.Rollout.Phase || before.Accepted != now.Accepted || before.Stopped != nil, "nothing happened")
+		return unless(!w.isUnchanged(c.stack()) || before.Rollout.Phase != now.Rollout.Phase || before.Accepted != now.Accepted || before.Stopped != nil || before.Suspended != "", "nothing happened")
 	},
 	"retry": awaitedSync, "expedite": awaitedSync,
 	"promote": func(w *world, c *command) string {
