@@ -15,6 +15,8 @@ func (c oneVolume) VolumesOn(swarm.NodeID) []swarm.KeptVolume { return []swarm.K
 
 func (oneVolume) Stack(swarm.StackName) (swarm.StackRecord, bool) { return swarm.StackRecord{}, false }
 
+func (oneVolume) VolumeOwner(swarm.VolumeID) swarm.StackName { return "shop" }
+
 func TestHeldVolumeIsAssignedOnlyAStampThatIsWritten(t *testing.T) {
 	for state, want := range map[swarm.StampState]int{swarm.StampWritten: 1, swarm.StampNew: 0, swarm.StampPending: 0} {
 		volume := swarm.KeptVolume{ID: "shop/data", Node: "w1", Held: true, Stamp: swarm.VolumeStamp{UID: "a", Generation: 1}, StampState: state}
