@@ -132,7 +132,7 @@ func (c *candidate) dataFor(view *store.View, names ownership.Names, volume swar
 
 func nameTaken(name, was swarm.VolumeID) string {
 	return fmt.Sprintf("volume %s cannot become %s, which has data or backups already; choose another name, "+
-		"or first delete those with `gitswarm volume rm %[2]s` and `gitswarm volume backups rm`", was, name)
+		"or revert this commit and first delete what `gitswarm volume inspect %[2]s` and `gitswarm volume backups` list", was, name)
 }
 
 // hasData reports whether a node or a backup has data of a volume.

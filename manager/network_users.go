@@ -213,7 +213,10 @@ func (c *candidate) keepNeededNetworks(needed neededNetworks) error {
 	if was := c.formerName(); was != "" {
 		why, err := needed.blockReason(was, nil)
 		if why != "" {
-			c.refuse(swarm.ProblemWaiting, fmt.Sprintf("stack %s cannot be renamed: %s, or keep the name", was, why))
+			const rule = "x-gitswarm.was"
+			text := fmt.Sprintf("stack %s cannot be renamed: %s, or keep the name", was, why)
+			file, line := c.loaded.KeyPlace(rule)
+			c.refuse(swarm.ProblemWaiting, text, swarm.Finding{Rule: rule, Class: swarm.Refused, File: file, Line: line, Text: text})
 		}
 		return err
 	}

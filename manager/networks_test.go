@@ -267,7 +267,7 @@ func TestAStackKeepsTheNetworksThatOthersUse(t *testing.T) {
 	s.push(map[string]string{"edge/compose.yaml": "x-gitswarm: {was: traefik}\n" + web("1", front), "traefik/compose.yaml": ""})
 	s.until("the rename is refused", func(*store.View) bool {
 		p := s.record("edge").Problem
-		return p != nil && p.Kind == swarm.ProblemLoad && strings.Contains(p.Text, why+", or keep the name")
+		return p != nil && p.Kind == swarm.ProblemWaiting && strings.Contains(p.Text, why+", or keep the name")
 	})
 	s.push(map[string]string{"edge/compose.yaml": ""})
 	s.until("the removal waits", func(*store.View) bool {

@@ -282,13 +282,13 @@ func heldOutcome(r swarm.StackRecord, source swarm.Source) (Outcome, bool) {
 	return Outcome{CodeHeld, "suspended", fmt.Sprintf("%s: suspended: %s → %s", r.Name, why, command)}, true
 }
 
-// cannotHaveVolume reports whether a stack waits for a volume that only a person can free. That is not
-// yet certain while another stack of the source waits, for example for an image: its commit may give
-// the volume up.
+// cannotHaveVolume reports whether a stack waits for a volume or a former name that only a person can
+// free. That is not yet certain while another stack of the source waits, for example for an image: its
+// commit may give the volume up.
 func (w wait) cannotHaveVolume(r swarm.StackRecord) bool {
 	waits := func(r swarm.StackRecord) bool { return r.Problem != nil && r.Problem.Kind == swarm.ProblemWaiting }
 	forVolume := func(r swarm.StackRecord) bool {
-		return slices.ContainsFunc(r.Problem.Refuse, func(f swarm.Finding) bool { return strings.HasPrefix(f.Rule, "volumes.") })
+		return slices.ContainsFunc(r.Problem.Refuse, func(f swarm.Finding) bool { return strings.HasPrefix(f.Rule, "volumes.") || f.Rule == "x-gitswarm.was" })
 	}
 	return waits(r) && forVolume(r) && !slices.ContainsFunc(w.Stacks, func(other swarm.StackRecord) bool {
 		return other.Source == r.Source && waits(other) && !forVolume(other)
