@@ -238,7 +238,7 @@ func TestPreviewVariablesFollowARenamedStack(t *testing.T) {
 		t.Helper()
 		login, err := previews.ApplyPreview(t.Context(), control.PreviewOrder{Name: name, Ref: commit}, "ben")
 		must(t, err)
-		if got := s.record(swarm.StackName(login.Stacks[0])).Accepted.Variables; got != want {
+		if got := s.record(login.Stacks[0]).Accepted.Variables; got != want {
 			t.Errorf("%s has the variables %q, want %q", login.Stacks[0], got, want)
 		}
 	}
