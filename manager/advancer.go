@@ -119,14 +119,14 @@ func (a *advancer) addObstacles(ctx context.Context, view *store.View, stack *re
 	if err != nil {
 		return err
 	}
-	stack.Obstacles = append(reasons, stack.Obstacles...)
+	stack.Obstacles, stack.Barred = append(reasons, stack.Obstacles...), len(reasons) > 0
 	if record.Problem == nil || record.Problem.Kind != swarm.ProblemPolicy || revisions.Base(record).Content != record.Accepted.Content {
 		return nil
 	}
 	c := &candidate{record: record, head: record.Accepted, stack: stack.Accepted, accepted: stack.Accepted, healthy: stack.Healthy, changes: true}
 	violations, err := a.storedViolations(ctx, view, c)
 	for _, f := range violations {
-		stack.Obstacles = append(stack.Obstacles, f.Text)
+		stack.Obstacles, stack.Barred = append(stack.Obstacles, f.Text), true
 	}
 	return err
 }

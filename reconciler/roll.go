@@ -17,7 +17,7 @@ func (s *step) progress() {
 		s.fail(f)
 		return
 	}
-	if len(s.view.Obstacles) > 0 && s.rollout.Touched.IsZero() {
+	if len(s.view.Obstacles) > 0 && (s.rollout.Touched.IsZero() || s.view.Barred) {
 		s.wait(strings.Join(s.view.Obstacles, "; "))
 		return
 	}

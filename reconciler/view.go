@@ -48,6 +48,9 @@ type View struct {
 	// again does not bring that version back for a canary.
 	Revoked []string
 
+	// Barred means that Obstacles also hold a rollout that took over the replicas of a superseded one.
+	Barred bool
+
 	History int // ended tasks kept for a slot; 5 unless set
 
 	Settings swarm.ClusterSettings
