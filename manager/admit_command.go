@@ -8,6 +8,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy/rulefile"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -113,6 +114,8 @@ func deployedBy(operate store.Operate, old, now swarm.StackRecord) (swarm.Render
 		return now.Head, true
 	case now.Accepted.Content != old.Accepted.Content || operate.Retry && !pending(now):
 		return now.Accepted, true
+	case now.Suspended != "": // its containers are not those of a commit that waits for the resume
+		return status.Target(now), false
 	}
 	return revisions.Base(now), false
 }
