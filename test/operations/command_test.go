@@ -206,6 +206,9 @@ func (w *world) follow(subject string) {
 		w.runSuggested(w.last.invocation, suggestion(w.last.text()))
 	}
 	tried := map[string]bool{}
+	if subject == "all" && w.last.is("redeploy") { // status offers the newer image until the stack's rollout has begun
+		tried[strings.Join(w.last.args, " ")] = true
+	}
 	for _, p := range w.status.Problems {
 		if subject == "" || p.Subject != subject && (subject != "all" || p.Kind == "WARN") {
 			continue

@@ -297,7 +297,9 @@ func (w *world) checkDelivery(c *command) {
 	}
 	// Other variables, even those of an earlier change that failed, may legitimately change more.
 	others := slices.ContainsFunc(sortedKeys(w.variables[stack]), func(name string) bool { return name == "TAG" || strings.HasPrefix(name, "LOCATION") })
-	if !sets || others || !w.isResponsive(stack) {
+	// Builds belong to a source, so one that was added again has no image for an earlier commit.
+	needsBuild := slices.Contains(w.script, "gitswarm source rm SOURCE") && strings.Contains(c.text(), "built only for the newest commit")
+	if !sets || others || needsBuild || !w.isResponsive(stack) {
 		return
 	}
 	w.passwords[stack] = password
