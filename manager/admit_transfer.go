@@ -199,6 +199,21 @@ func (r *renderer) recheckTransfer(ctx context.Context, p *proposal, c *candidat
 	return nil
 }
 
+// droppedTransfer returns a volume that a candidate no longer takes over, although its former stack has
+// already given it up in a commit that waits for a window or a build. It returns "" if there is none.
+func (p *proposal) droppedTransfer(c *candidate) string {
+	if c.stored || c.record.Transfer == nil || !c.record.Held() && !c.record.AwaitsBuild() {
+		return ""
+	}
+	for _, volume := range c.record.Transfer.Volumes {
+		kept := slices.ContainsFunc(p.candidates, func(other *candidate) bool { return ownership.Owns(other.stack, volume.ID) })
+		if !kept && p.view.VolumeOwner(volume.ID) != c.found.Name && hasData(p.view, volume.ID) {
+			return p.view.VolumeName(volume.ID).Shown()
+		}
+	}
+	return ""
+}
+
 // declaredVolumes returns the names by which a stack, which may be nil, refers to volumes.
 func declaredVolumes(stack *swarm.Stack) (names []swarm.VolumeID) {
 	for _, volume := range cmp.Or(stack, &swarm.Stack{}).Volumes {

@@ -210,10 +210,8 @@ func (r *repository) repair(volumeExists func(string) bool, removalWaits bool) {
 		r.stacks[name] = stack{services: st.services}
 		needsNothing := removalWaits && slices.ContainsFunc(slices.Collect(maps.Values(st.services)), func(s service) bool { return s.has("network") })
 		for _, s := range st.services {
-			if s.bump(); needsNothing {
-				delete(s, "override")
-			}
-			s.set([]string{"tag=1", "privileged-", "tagvar-", "mode-", "secret-", "network-", "was-"})
+			s.bump()
+			s.set([]string{"tag=1", "privileged-", "tagvar-", "mode-", "secret-", "network-", "was-", "override-"})
 			owner, _, foreign := strings.Cut(s["volume"], "/")
 			_, stays := r.stacks[owner]
 			if s.has("rival") || needsNothing && foreign || s.has("external") && r.staging || foreign && !s.onHost() && (!stays || r.staging || r.borrows(owner) || !volumeExists(s["volume"])) {
