@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 // data is the model of what databases have written. After each step, each of them writes a row, which
@@ -106,7 +108,7 @@ func (w *world) checkLedger(identity string, holders []container) {
 		l.service, l.volume = holders[sees].service(), holders[sees].volume
 		l.confirmed = l.confirmed && w.stack(stackOf(l.service)).Sync != "synced" // or else the change is still to come
 		return
-	case len(holders) == 0 && w.isDeployed(identity):
+	case len(holders) == 0 && (w.isDeployed(identity) || w.asksAbout(l.volume)):
 		return
 	case len(holders) == 0 && w.label == "rollback": // git still has the service, and contents guards its volume
 	case l.confirmed && !slices.ContainsFunc(holders, func(c container) bool { return w.isSuccessor(c, l.volume) }):
@@ -142,6 +144,13 @@ func (w *world) isDeployed(identity string) bool {
 // hasRival reports whether a Compose file puts another database on the same files, so that neither has its own rows.
 func (w *world) hasRival(c container) bool {
 	return slices.ContainsFunc(w.running, func(k container) bool { return k.dir != "" && k.volume == c.volume && k.identity() != c.identity() })
+}
+
+// asksAbout reports whether a pending approval names a volume.
+func (w *world) asksAbout(volume string) bool {
+	return slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool {
+		return p.Kind == "ASK" && names(p.Text, cmp.Or(w.data.shown[volume], volume))
+	})
 }
 
 // isShared reports whether another service still mounts a volume.
