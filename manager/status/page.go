@@ -72,7 +72,10 @@ func (s Snapshot) StackOf(r swarm.StackRecord) Stack {
 // stackOf is StackOf for whoever asks whether the stack is well: an idle one is.
 func (s Snapshot) stackOf(r swarm.StackRecord) Stack {
 	source, _ := s.source(r.Source)
-	goal := Target(r)
+	// A suspended stack is judged by what runs, but shows the revision and images that it has accepted.
+	resumed := r
+	resumed.Suspended = ""
+	goal := Target(resumed)
 	stack := Stack{
 		Name: string(r.Name), Source: string(r.Source), Path: r.Path,
 		Sync: syncOf(r, source), Revision: string(goal.Revision),
@@ -82,10 +85,20 @@ func (s Snapshot) stackOf(r swarm.StackRecord) Stack {
 		Warnings: FindingsOf(s.withStorageWarnings(r, warnings(r))),
 	}
 
-	content, known := s.ContentOf(goal)
+	content, known := s.ContentOf(Target(r))
 	if content != nil {
+		accepted := content
+		if r.Suspended != "" {
+			accepted, _ = s.ContentOf(goal)
+		}
 		for _, service := range content.Services {
-			stack.Services = append(stack.Services, s.ServiceOf(r, service, s.Tasks[r.Name]))
+			shown := s.ServiceOf(r, service, s.Tasks[r.Name])
+			if accepted != content {
+				if next, stays := accepted.Service(service.Name); stays {
+					shown.Image, shown.Manifest = next.Task.Image, string(next.Task.Manifest)
+				}
+			}
+			stack.Services = append(stack.Services, shown)
 		}
 	}
 	for _, service := range stack.Services {
