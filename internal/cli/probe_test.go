@@ -50,7 +50,8 @@ func TestClientWarnsOnlyIfTheDaemonHangs(t *testing.T) {
 					t.Errorf("%s: %v", name, err)
 				}
 			}
-			time.Sleep(2 * time.Minute) // abandoned probes end
+			time.Sleep(2 * time.Minute)        // abandoned probes end
+			client.http.CloseIdleConnections() // one that was canceled during its dial leaves an unused connection
 			if strings.Count(stderr.String(), "is not responding") != tt.warnings {
 				t.Errorf("%s: got %q, want %d warnings", name, &stderr, tt.warnings)
 			}
