@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/floatingip/election"
@@ -67,6 +68,21 @@ func TestAddressIsNeverTakenForTheHostsOwn(t *testing.T) {
 				t.Errorf("floating: %v; own addresses, routes and source: %s", floating, got)
 			}
 		})
+	}
+}
+
+// A connection that arrives any earlier misses the rules for published ports, and is refused.
+func TestAddressIsLocalOnceItIsServed(t *testing.T) {
+	ip := netip.MustParseAddr("2001:db8::100")
+	renew := holdInNamespace(t, ip.String())
+	for range 200 {
+		renew()
+		if routes, err := netlink.RouteGet(ip.AsSlice()); err != nil || routes[0].Type != unix.RTN_LOCAL {
+			t.Fatalf("got the route %v, %v", routes, err)
+		}
+		if err := removeAddresses(); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -103,6 +104,20 @@ func (l link) kernelAddress(ip netip.Addr) (netlink.Link, *netlink.Addr) {
 func (l link) renewAddress(ip netip.Addr) error {
 	if err := netlink.AddrReplace(l.kernelAddress(ip)); err != nil {
 		return fmt.Errorf("add address: %w", err)
+	}
+	return awaitLocalRoute(ip)
+}
+
+// awaitLocalRoute waits for the route of a new IPv6 address, which the kernel adds in the background.
+// A connection that arrived before would miss the rules for published ports, and be refused.
+func awaitLocalRoute(ip netip.Addr) error {
+	for began := time.Now(); ip.Is6(); time.Sleep(time.Millisecond) {
+		if routes, _ := netlink.RouteGet(ip.AsSlice()); len(routes) > 0 && routes[0].Type == unix.RTN_LOCAL {
+			break
+		}
+		if time.Since(began) > renewInterval {
+			return errors.New("add address: the kernel has no local route for it")
+		}
 	}
 	return nil
 }
