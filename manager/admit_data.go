@@ -50,10 +50,7 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
 		if reason, node := p.strandedDirectory(c, future); !strings.Contains(c.confirmed, reason) {
 			c.ask(reason, "add the constraint node.hostname == "+node)
 		}
-		if name := p.droppedTransfer(c); name != "" {
-			c.ask(fmt.Sprintf("no service would use the data in %s, which an earlier commit of this stack was approved to take over", name),
-				"put x-gitswarm.was back to keep using the data")
-		}
+		p.guardDroppedTransfers(c)
 		if reason := c.forgottenDirectory(p.view); !strings.Contains(c.confirmed, reason) {
 			c.ask(reason, "")
 		}

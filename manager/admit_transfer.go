@@ -199,19 +199,28 @@ func (r *renderer) recheckTransfer(ctx context.Context, p *proposal, c *candidat
 	return nil
 }
 
-// droppedTransfer returns a volume that a candidate no longer takes over, although its former stack has
-// already given it up in a commit that waits for a window or a build. It returns "" if there is none.
-func (p *proposal) droppedTransfer(c *candidate) string {
-	if c.stored || c.record.Transfer == nil || !c.record.Held() && !c.record.AwaitsBuild() {
-		return ""
-	}
-	for _, volume := range c.record.Transfer.Volumes {
-		kept := slices.ContainsFunc(p.candidates, func(other *candidate) bool { return ownership.Owns(other.stack, volume.ID) })
-		if !kept && p.view.VolumeOwner(volume.ID) != c.found.Name && hasData(p.view, volume.ID) {
-			return p.view.VolumeName(volume.ID).Shown()
+// guardDroppedTransfers asks about the volumes that a candidate no longer takes over, although their former
+// stack has already given them up in a commit that waits for a window or a build. The question
+// remains through later commits, until it is answered.
+func (p *proposal) guardDroppedTransfers(c *candidate) {
+	var promised []swarm.VolumeID
+	switch record := c.record; {
+	case c.stored || record.Problem == nil:
+	case record.Problem.Kind == swarm.ProblemApproval:
+		promised = record.Problem.Volumes
+	case record.Transfer != nil && (record.Held() || record.AwaitsBuild()):
+		for _, volume := range record.Transfer.Volumes {
+			promised = append(promised, volume.ID)
 		}
 	}
-	return ""
+	for _, id := range promised {
+		kept := slices.ContainsFunc(p.candidates, func(other *candidate) bool { return ownership.Owns(other.stack, id) })
+		if !kept && p.view.VolumeOwner(id) != c.found.Name && hasData(p.view, id) {
+			c.ask(fmt.Sprintf("no service would use the data in %s, which an earlier commit of this stack was approved to take over", p.view.VolumeName(id).Shown()),
+				"put x-gitswarm.was back to keep using the data")
+			c.problem.Volumes = append(c.problem.Volumes, id)
+		}
+	}
 }
 
 // declaredVolumes returns the names by which a stack, which may be nil, refers to volumes.

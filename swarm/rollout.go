@@ -73,7 +73,9 @@ type Problem struct {
 
 	Builds []string `cbor:"215,keyasint,omitempty"` // IDs, for ProblemBuilding and ProblemBuildFailed
 
-	Volumes []VolumeID `cbor:"160,keyasint,omitempty" json:",omitempty"` // that a refused commit refers to, as far as it could be read
+	// Volumes are those that a refused commit refers to, as far as it could be read. For an approval, they
+	// are those that the stack was going to take over and no longer does.
+	Volumes []VolumeID `cbor:"160,keyasint,omitempty" json:",omitempty"`
 }
 
 // ProblemKind sorts problems by who can solve them.
