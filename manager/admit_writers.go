@@ -108,8 +108,8 @@ func (c *candidate) checkWriter(view *store.View, w, other writer) {
 	for _, mount := range w.Shared(other.Writer) {
 		derived := (isBuilt(*w.service) || isBuilt(*other.service)) && other.mayKeepDataAt(mount.Target)
 		same, data := derived || w.SameApplication(other.Writer), "volume "+view.VolumeName(swarm.NewVolumeID(w.Stack, mount.Source)).Shown()
-		if mount.Kind != swarm.MountVolume { // with a choice of nodes, the one that gets both checks this itself
-			same, data = w.SameApplication(other.Writer) && needSameNode(view, w, other), "the host directory "+mount.Source
+		if mount.Kind != swarm.MountVolume { // if both are yet to be placed, the node that gets both checks this itself
+			same, data = w.SameApplication(other.Writer) && mayMeet(view, w, other), "the host directory "+mount.Source
 		}
 		if !same {
 			continue
@@ -118,6 +118,9 @@ func (c *candidate) checkWriter(view *store.View, w, other writer) {
 		switch {
 		case slices.Contains(w.service.DataPaths(), mount.Target):
 			text += ", which corrupts a database; remove one of them, mount the volume read-only, or set x-gitswarm.overlap if both can write it safely"
+			if mount.Kind != swarm.MountVolume {
+				text += "; if each has its own directory, constrain them to different nodes"
+			}
 			file, line := c.place(w.service.Name, "volumes")
 			c.refuse(swarm.ProblemWaiting, text, swarm.Finding{
 				Rule: "services." + w.service.Name + ".volumes", Class: swarm.Refused, Service: w.service.Name, File: file, Line: line, Text: text,
@@ -129,9 +132,12 @@ func (c *candidate) checkWriter(view *store.View, w, other writer) {
 	}
 }
 
-// needSameNode reports whether two writers have only one node between them.
-func needSameNode(view *store.View, a, b writer) bool {
-	return len(slices.DeleteFunc(view.Nodes(), func(n swarm.Node) bool { return !a.service.Fits(&n) && !b.service.Fits(&n) })) == 1
+// mayMeet reports whether a writer may be placed where another one runs, or both have only one node between them.
+func mayMeet(view *store.View, w, other writer) bool {
+	return slices.ContainsFunc(view.Tasks(other.Stack), func(t swarm.Task) bool {
+		node, _ := view.Node(t.Node)
+		return t.Service == other.id() && t.Node != "" && t.Status.State.Live() && w.service.Fits(&node)
+	}) || len(slices.DeleteFunc(view.Nodes(), func(n swarm.Node) bool { return !w.service.Fits(&n) && !other.service.Fits(&n) })) == 1
 }
 
 // futureWriters are the writers of all stacks as they would be after a proposal.
