@@ -60,12 +60,18 @@ func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared
 	return append(found, p.unplaced(view, stackView, &trial)...)
 }
 
-// missingNetworks reports external networks that do not exist.
+// missingNetworks reports external networks that do not exist, or are about to be removed.
 func (p *Placer) missingNetworks(all pendingNetworks, stackView reconciler.View) []string {
 	var found []string
 	for _, network := range stackView.Accepted.Networks {
 		id := all.resolve(stackView.Record.Name, network.Name)
-		if _, exists := all.get(id); exists || !network.External {
+		_, exists := all.get(id)
+		stack, own, owned := strings.Cut(string(id), "/")
+		if owner, _ := all.view.Stack(swarm.StackName(stack)); network.External && owned && owner.Removing {
+			found = append(found, fmt.Sprintf("join network %s: its stack %s is being removed. Use another network", id.Flat(), stack))
+			continue
+		}
+		if exists || !network.External {
 			continue
 		}
 		if owner, key := claims.Owner(p.accepted(all.view), claims.NetworkName, id.Flat()); owner != nil && owner.Name != stackView.Record.Name {
@@ -73,7 +79,7 @@ func (p *Placer) missingNetworks(all pendingNetworks, stackView reconciler.View)
 			continue
 		}
 		missing := "network not found"
-		if stack, own, owned := strings.Cut(string(id), "/"); owned {
+		if owned {
 			missing = fmt.Sprintf("network not found, and stack %s has no network %s", stack, own)
 		}
 		found = append(found, fmt.Sprintf("join network %[1]s: %[2]s. Declare it under networks: in gitswarm.yaml, or run `gitswarm network create %[1]s`", id.Flat(), missing))
