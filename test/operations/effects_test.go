@@ -207,8 +207,8 @@ var effects = map[string]func(*world, *command) string{
 	},
 	"source rm": func(w *world, c *command) string {
 		if c.has("--purge") {
-			maps.DeleteFunc(w.data.ledgers, func(_ string, l *ledger) bool { // a purge names stacks and volumes, and leaves host directories alone
-				return strings.HasPrefix(l.volume, "/") && w.stack(stackOf(l.service)).Name == ""
+			maps.DeleteFunc(w.data.ledgers, func(_ string, l *ledger) bool { // a purge names stacks and volumes, and leaves host directories and external volumes alone
+				return strings.Index(l.volume, "/") <= 0 && w.stack(stackOf(l.service)).Name == ""
 			})
 			maps.DeleteFunc(w.passwords, func(stack, _ string) bool { return w.stack(stack).Name == "" })
 			return unless(len(w.status.Stacks) < len(w.before.status.Stacks) || len(w.status.Sources) < len(w.before.status.Sources), "nothing was removed")

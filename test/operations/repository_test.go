@@ -202,13 +202,13 @@ func (r repository) borrows(name string) bool {
 
 // repair makes a good commit of the files: it removes whatever may keep a stack from running, and
 // changes every service. If a removal waits for such a commit, a stack that uses another one's
-// network needs nothing else from it either.
-func (r *repository) repair(volumeExists func(string) bool, removalWaits bool) {
+// network needs nothing else from it either. Stacks that wait for each other's data give that up.
+func (r *repository) repair(volumeExists func(string) bool, removalWaits, circle bool) {
 	r.closed, r.invalid = false, ""
 	for _, name := range sortedKeys(r.stacks) {
 		st := r.stacks[name]
 		r.stacks[name] = stack{services: st.services}
-		needsNothing := removalWaits && slices.ContainsFunc(slices.Collect(maps.Values(st.services)), func(s service) bool { return s.has("network") })
+		needsNothing := circle || removalWaits && slices.ContainsFunc(slices.Collect(maps.Values(st.services)), func(s service) bool { return s.has("network") })
 		for _, s := range st.services {
 			s.bump()
 			s.set([]string{"tag=1", "privileged-", "tagvar-", "mode-", "secret-", "network-", "was-", "override-"})

@@ -162,8 +162,10 @@ func (w *world) edit(words []string) {
 		w.tree.listed = listed
 	case len(words) == 1 && words[0] == "repair":
 		volumes := w.volumes()
-		blocked := slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool { return strings.Contains(p.Text, "cannot remove network") })
-		w.tree.repair(func(name string) bool { return slices.Contains(volumes, name) }, blocked)
+		shows := func(text string) bool {
+			return slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool { return strings.Contains(p.Text, text) })
+		}
+		w.tree.repair(func(name string) bool { return slices.Contains(volumes, name) }, shows("cannot remove network"), shows("in turn waits"))
 	case len(words) >= 2:
 		w.tree.edit(words[0], words[1], words[2:])
 	}
