@@ -69,6 +69,8 @@ func (p *Placer) unplaceable(view *store.View, node swarm.NodeID, wanted []sched
 	return stops
 }
 
+const noOtherNode = "no other node"
+
 func immovableReason(w scheduler.Wanted, node swarm.NodeID, hasOtherNodes bool) string {
 	for _, volume := range w.Volumes {
 		if volume.Node == node {
@@ -76,14 +78,14 @@ func immovableReason(w scheduler.Wanted, node swarm.NodeID, hasOtherNodes bool) 
 		}
 	}
 	if !hasOtherNodes {
-		return "no other node accepts tasks"
+		return noOtherNode + " accepts tasks"
 	}
-	return "no other node meets its requirements"
+	return noOtherNode + " meets its requirements"
 }
 
 // LeftBehind returns the replicas that a drain would separate from their bind mount data, by
 // starting them on another node, at once or when they are started again. The stops argument is the
-// result of MustStop. Those replicas are excluded because they do not restart.
+// result of MustStop. Those replicas are excluded, unless they move as soon as another node has room.
 func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(swarm.StackName) (reconciler.View, error)) (replicas []string) {
 	for _, task := range view.TasksOn(node) {
 		if task.Job {
@@ -94,18 +96,24 @@ func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(s
 			continue
 		}
 		service, found := ServiceOf(stackView, task)
+		fitsElsewhere := func() bool {
+			return slices.ContainsFunc(view.Nodes(), func(other swarm.Node) bool { return other.ID != node && service.Fits(&other) })
+		}
 		if !task.Status.State.Live() || task.Desired > swarm.DesiredRun {
 			// A stopped replica starts again with the newest definition, and has data only where it last ran.
 			service, found = stackView.Accepted.Service(task.Service.Name())
-			found = found && len(service.DataDirectories()) > 0 && homeNode(stackView, service, task.Slot) == node &&
-				slices.ContainsFunc(view.Nodes(), func(other swarm.Node) bool { return other.ID != node && service.Fits(&other) })
+			found = found && len(service.DataDirectories()) > 0 && homeNode(stackView, service, task.Slot) == node && fitsElsewhere()
 		}
 		dirs := service.WrittenFolders()
 		if !found || service.Mode.PerNode() || len(dirs) == 0 {
 			continue
 		}
 		replica := fmt.Sprintf("%s/%s: ", task.Service.Stack(), swarm.SlotName(task.Service.Name(), task.Slot))
-		if !slices.ContainsFunc(stops, func(stop string) bool { return strings.HasPrefix(stop, replica) }) {
+		stays := func(stop string) bool {
+			reason, stopped := strings.CutPrefix(stop, replica)
+			return stopped && (!strings.HasPrefix(reason, noOtherNode) || !fitsElsewhere())
+		}
+		if !slices.ContainsFunc(stops, stays) {
 			replicas = append(replicas, replica+strings.Join(dirs, ", "))
 		}
 	}

@@ -106,7 +106,10 @@ func (w *world) checkLedger(identity string, holders []container) {
 	switch {
 	case sees >= 0:
 		l.service, l.volume = holders[sees].service(), holders[sees].volume
-		l.confirmed = l.confirmed && w.stack(stackOf(l.service)).Sync != "synced" // or else the change is still to come
+		toCome := w.stack(stackOf(l.service)).Sync != "synced" || slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool {
+			return p.Subject == holders[sees].node && strings.Contains(p.Text, "is drained but still runs")
+		})
+		l.confirmed = l.confirmed && toCome
 		return
 	case len(holders) == 0 && (w.isDeployed(identity) || w.asksAbout(l.volume)):
 		return
