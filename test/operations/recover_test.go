@@ -71,9 +71,12 @@ func (w *world) recoverLocally() {
 		w.run(invocation{dir: filepath.Join(w.checkout(), name), args: []string{"up"}})
 		up := w.last.invocation
 		for i := 0; i < 4 && (w.last.exit != 0 || !w.last.is("up")); i++ {
-			if w.last.exit != 0 {
+			switch {
+			case w.last.is("up") && strings.Contains(w.last.text(), "the same command with --approve"):
+				w.run(invocation{dir: up.dir, args: []string{"up", "--approve", "PLAN"}})
+			case w.last.exit != 0:
 				w.follow("")
-			} else {
+			default:
 				w.run(invocation{dir: up.dir, args: []string{"up"}})
 			}
 		}
