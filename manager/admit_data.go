@@ -87,7 +87,7 @@ func (p *proposal) strandedDirectory(c *candidate, future func() futureWriters) 
 	return "", ""
 }
 
-// forgottenDirectory says why a database that a rollback or retry brings back may not find its host
+// forgottenDirectory explains why a database that a rollback or retry brings back may not find its host
 // directory. Only its tasks tell on which node that is, and they went with the service.
 func (c *candidate) forgottenDirectory(view *store.View) string {
 	if !c.switches {
