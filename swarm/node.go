@@ -52,7 +52,11 @@ type NodeCopy struct {
 // Level is what this build knows of the log's commands and of assignments. It grows
 // by one with each release that adds a command or a field of one of them; managers
 // tell each other by NodeDescription.Level.
-const Level = 21
+const Level = 22
+
+// ComposeLevel is the first data level at which nodes mount directories of the repository whole,
+// and unset variables of an image.
+const ComposeLevel = 22
 
 // OwnershipLevel is the first data level at which volumes can be renamed and undeleted, and at which
 // nodes keep the writers of different stacks apart.

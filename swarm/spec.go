@@ -80,6 +80,10 @@ type TaskSpec struct {
 
 	// KV is set if the container's network namespace serves the key-value store; see KVHost.
 	KV bool `cbor:"300,keyasint,omitempty" json:",omitempty"`
+
+	// UnsetEnv names the image's variables that the container does not get, sorted. Compose lists
+	// them without a value.
+	UnsetEnv []string `cbor:"310,keyasint,omitempty" json:",omitempty"`
 }
 
 // HostAccess is how a node judges the bind mounts and devices of a spec, by the paths that
@@ -169,6 +173,8 @@ type Mount struct {
 	Passwords  Passwords `cbor:"103,keyasint,omitempty"` // filesystem: further options
 
 	Folders []string `cbor:"104,keyasint,omitempty"` // volume: those to make below Subpath when they are absent, sorted
+
+	WorkTree bool `cbor:"105,keyasint,omitempty" json:",omitempty"` // bind: Source is a relative path that `gitswarm up` resolved
 }
 
 // DockerAPI is the Source of a bind mount that shows what gitswarm's own containers may
@@ -184,9 +190,13 @@ const (
 	FileConfig FileKind = "config" // tmpfs on the node
 	FileSecret FileKind = "secret" // tmpfs on the node, sealed everywhere else
 	FileRepo   FileKind = "repo"   // a file of the repository, mounted read-only
+
+	// FileDirectory is a directory of the repository. Its Content is the root of a tree of blobs;
+	// see internal/filetree.
+	FileDirectory FileKind = "directory"
 )
 
-// File is content of the revision that a container sees at Target, read-only.
+// File is content of the revision that a container sees at Target.
 type File struct {
 	Kind    FileKind    `cbor:"1,keyasint,omitempty"`
 	Name    string      `cbor:"2,keyasint,omitempty"` // of the config or secret, or the path in the repository
@@ -197,6 +207,8 @@ type File struct {
 	GID     uint32      `cbor:"7,keyasint,omitempty"`
 
 	Template bool `cbor:"8,keyasint,omitempty"` // Content has fields to fill in for each task, see FillFile
+
+	Writable bool `cbor:"9,keyasint,omitempty" json:",omitempty"` // directory: writes go to a layer that ends with the container
 }
 
 // Ulimit is a process limit.

@@ -147,6 +147,10 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.UserToken]("Jobs"):                JobsLevel,
 		fieldOf[swarm.UserToken]("People"):              LoginLevel,
 
+		fieldOf[swarm.File]("Writable"):     swarm.ComposeLevel,
+		fieldOf[swarm.Mount]("WorkTree"):    swarm.ComposeLevel,
+		fieldOf[swarm.TaskSpec]("UnsetEnv"): swarm.ComposeLevel,
+
 		fieldOf[swarm.AssignedTask]("NeedsFiles"):    swarm.OwnershipLevel,
 		fieldOf[swarm.AssignedTask]("DataPaths"):     swarm.OwnershipLevel,
 		fieldOf[swarm.NodeDescription]("Restarting"): swarm.OwnershipLevel,
