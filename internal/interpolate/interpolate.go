@@ -1,5 +1,5 @@
-// Package interpolate fills in variables as Compose files name them. It takes time in
-// proportion to what it reads and writes.
+// Package interpolate expands the variables in a value of a Compose file. It replaces compose-go's
+// template package, which takes quadratic time, and is tested against it. It reads no env files.
 package interpolate
 
 import (
@@ -37,159 +37,175 @@ func (e *UnsetError) Error() string {
 	return fmt.Sprintf("variable %s is not set", e.Name)
 }
 
-// Expand writes out $NAME, ${NAME}, ${NAME:-default}, ${NAME-default},
-// ${NAME:?reason}, ${NAME?reason}, ${NAME:+other}, ${NAME+other} and $$. It
-// takes time in proportion to what it reads and writes, and stops at
-// maxNested and MaxBytes. A variable without value or default is an
-// *UnsetError, unless other $ of the text show that it may be none. A $ that
-// can begin no variable stays, as in $(hostname).
+// syntaxError is an error about a ${ that does not begin a valid reference.
+type syntaxError string
+
+func (e syntaxError) Error() string { return string(e) + "; use $$ for a literal $" }
+
+// Expand replaces $NAME, ${NAME}, ${NAME:-default}, ${NAME-default}, ${NAME:?reason},
+// ${NAME?reason}, ${NAME:+other}, ${NAME+other} and $$. A $ that cannot begin a variable stays, as in
+// $(hostname).
+//
+// The result is that of compose-go's template package, with these exceptions:
+//   - A variable without a value or default is an error that matches ErrUnset, not an empty string.
+//   - A default that looks like a password hash is literal text, as in Docker Swarm.
+//   - Text whose braces are balanced is accepted even if compose-go miscounts them or they span lines.
+//   - Nesting is limited to maxNested and the result to MaxBytes.
 func Expand(text string, value Lookup) (string, error) {
 	if !strings.Contains(text, "$") {
 		return text, nil
 	}
-	s := substitution{text: text, value: value}
-	err := s.until(false, true, 0)
+	s := substitution{value: value, closingBrace: composeClosingBrace}
+	err := s.expand(text, 0)
+	if _, invalid := errors.AsType[syntaxError](err); invalid {
+		s = substitution{value: value, closingBrace: balancedClosingBrace}
+		err = s.expand(text, 0)
+	}
 	if unset, ok := errors.AsType[*UnsetError](err); ok && unset.Reason == "" && hasPlain(text) {
 		return "", fmt.Errorf("variable %s %w; use $$ for a literal $, such as in a command or a password hash", unset.Name, ErrUnset)
 	}
 	if err != nil {
 		return "", err
 	}
-	return s.out.String(), nil
+	return string(s.out), nil
 }
 
 type substitution struct {
-	text  string
-	at    int
 	value Lookup
-	out   strings.Builder
+	out   []byte
+
+	// closingBrace returns the index of the } that ends the reference whose operand begins text, or -1.
+	closingBrace func(text string) int
 }
 
-// until copies text up to its end or, inside of braces, up to the one that
-// closes. Nothing is written, and no variable is missed, unless wanted.
-func (s *substitution) until(braced, wanted bool, depth int) error {
+// expand appends text with its references replaced. Each level of nesting reads its text at most
+// three times, so maxNested keeps the time linear.
+func (s *substitution) expand(text string, depth int) error {
 	if depth > maxNested {
 		return fmt.Errorf("${} is nested deeper than %d", maxNested)
 	}
-	for s.at < len(s.text) {
-		switch c := s.text[s.at]; {
-		case c == '}' && braced:
-			s.at++
-			return nil
-		case c == '$':
-			if err := s.dollar(wanted, depth); err != nil {
-				return err
-			}
+	for {
+		plain, rest, found := strings.Cut(text, "$")
+		err := s.write(plain)
+		if err != nil || !found {
+			return err
+		}
+		switch name := Name(rest); {
+		case name != "":
+			text, err = rest[len(name):], s.variable(name)
+		case strings.HasPrefix(rest, "{"):
+			text, err = s.braced(rest[1:], depth)
 		default:
-			if err := s.plain(wanted); err != nil {
-				return err
-			}
+			text, err = strings.TrimPrefix(rest, "$"), s.write("$")
+		}
+		if err != nil {
+			return err
 		}
 	}
-	if braced {
-		return errors.New("${ is not closed by }; use $$ for a literal $")
-	}
-	return nil
 }
 
-// plain copies what is neither a variable nor a brace that may close.
-func (s *substitution) plain(wanted bool) error {
-	end := strings.IndexAny(s.text[s.at+1:], "$}")
-	if end < 0 {
-		end = len(s.text) - s.at - 1
-	}
-	from := s.at
-	s.at += 1 + end
-	return s.write(s.text[from:s.at], wanted)
-}
-
-func (s *substitution) write(text string, wanted bool) error {
-	if !wanted {
-		return nil
-	}
-	if s.out.Len()+len(text) > MaxBytes {
+func (s *substitution) write(text string) error {
+	if len(s.out)+len(text) > MaxBytes {
 		return errors.New("the expanded value exceeds 1 MiB")
 	}
-	s.out.WriteString(text)
+	s.out = append(s.out, text...)
 	return nil
 }
 
-// dollar handles what begins with the $ at s.at.
-func (s *substitution) dollar(wanted bool, depth int) error {
-	rest := s.text[s.at+1:]
-	switch {
-	case strings.HasPrefix(rest, "$"):
-		s.at += 2
-		return s.write("$", wanted)
-	case strings.HasPrefix(rest, "{"):
-		s.at += 2
-		return s.braced(wanted, depth)
-	}
-	name := Name(rest)
-	if name == "" { // Docker Compose leaves it, too
-		s.at++
-		return s.write("$", wanted)
-	}
-	s.at += 1 + len(name)
-	return s.expand(name, wanted)
-}
-
-func (s *substitution) expand(name string, wanted bool) error {
-	value, ok := s.value(name)
-	if !ok && wanted {
+func (s *substitution) variable(name string) error {
+	value, set := s.value(name)
+	if !set {
 		return &UnsetError{Name: name}
 	}
-	return s.write(value, wanted)
+	return s.write(value)
 }
 
-// braced handles what follows "${".
-func (s *substitution) braced(wanted bool, depth int) error {
-	name := Name(s.text[s.at:])
+// braced expands the reference at the start of text, which follows "${", and returns what is left.
+func (s *substitution) braced(text string, depth int) (rest string, err error) {
+	name := Name(text)
 	if name == "" {
-		return errors.New("${ is not followed by a variable name; use $$ for a literal $")
+		return "", syntaxError("${ is not followed by a variable name")
 	}
-	s.at += len(name)
+	if rest, closed := strings.CutPrefix(text[len(name):], "}"); closed {
+		return rest, s.variable(name)
+	}
+	text, emptyIsUnset := strings.CutPrefix(text[len(name):], ":")
+	if text == "" || !strings.Contains("-+?", text[:1]) {
+		return "", syntaxError("${" + name + " is not closed by }")
+	}
+	operator, text := text[0], text[1:]
+	end := s.closingBrace(text)
+	if end < 0 {
+		return "", syntaxError("${ is not closed by }")
+	}
+	operand, rest := text[:end], text[end+1:]
 
-	operator := s.operator()
-	if operator == "" {
-		if s.at >= len(s.text) || s.text[s.at] != '}' {
-			return fmt.Errorf("${%s is not closed by }; use $$ for a literal $", name)
-		}
-		s.at++
-		return s.expand(name, wanted)
+	value, set := s.value(name)
+	set = set && (value != "" || !emptyIsUnset)
+	switch {
+	case operator == '+' && set:
+		return rest, s.expand(operand, depth+1)
+	case operator == '+':
+		return rest, nil
+	case set:
+		return rest, s.write(value)
+	case operator == '-':
+		return rest, s.expandDefault(operand, depth+1)
 	}
-
-	value, ok := s.value(name)
-	if strings.HasPrefix(operator, ":") {
-		ok = ok && value != ""
+	s.out = nil
+	if err := s.expand(operand, depth+1); err != nil {
+		return "", err
 	}
-	switch operator[len(operator)-1] {
-	case '-':
-		if text, literal := s.literal(); literal {
-			s.at += len(text) + 1
-			if ok {
-				text = value
-			}
-			return s.write(text, wanted)
-		}
-		if ok {
-			if err := s.write(value, wanted); err != nil {
-				return err
-			}
-		}
-		return s.until(true, wanted && !ok, depth+1)
-	case '+':
-		return s.until(true, wanted && ok, depth+1)
-	default:
-		return s.required(name, value, ok, wanted, depth)
-	}
+	return "", &UnsetError{Name: name, Reason: string(s.out)}
 }
 
-// literal is a default with a $ that can begin no variable, as the hash of a password
-// has it. Docker Swarm takes every default as it is written.
-func (s *substitution) literal() (text string, ok bool) {
-	text, _, closed := strings.Cut(s.text[s.at:], "}")
-	return text, closed && hasPlain(text)
+// expandDefault appends a default. A password hash such as $2y$05$oZcj4, from which Compose would
+// drop "$oZcj4" as an unset variable, is taken literally.
+func (s *substitution) expandDefault(text string, depth int) error {
+	before := len(s.out)
+	err := s.expand(text, depth)
+	if errors.Is(err, ErrUnset) && !strings.Contains(text, "${") && hasPlain(text) {
+		s.out = s.out[:before]
+		return s.write(text)
+	}
+	return err
+}
+
+// composeClosingBrace counts braces as compose-go does: only within the line, and without the
+// character after each {. If they do not balance, the last } of the line ends the reference.
+func composeClosingBrace(text string) int {
+	open, last, skip := 1, -1, false
+	for i := 0; i < len(text) && text[i] != '\n'; i++ {
+		if text[i] == '}' {
+			last = i
+		}
+		switch {
+		case skip:
+			skip = false
+		case text[i] == '{':
+			open, skip = open+1, true
+		case text[i] == '}':
+			if open--; open == 0 {
+				return i
+			}
+		}
+	}
+	return last
+}
+
+func balancedClosingBrace(text string) int {
+	open := 1
+	for i := range len(text) {
+		switch text[i] {
+		case '{':
+			open++
+		case '}':
+			if open--; open == 0 {
+				return i
+			}
+		}
+	}
+	return -1
 }
 
 // hasPlain reports whether a $ of a text can begin no variable.
@@ -204,31 +220,6 @@ func hasPlain(text string) bool {
 		}
 	}
 	return false
-}
-
-// required handles ${NAME?reason}: what it would write is the reason.
-func (s *substitution) required(name, value string, ok, wanted bool, depth int) error {
-	before := s.out.String()
-	if ok || !wanted {
-		if err := s.write(value, wanted); err != nil {
-			return err
-		}
-		return s.until(true, false, depth+1)
-	}
-	if err := s.until(true, true, depth+1); err != nil {
-		return err
-	}
-	return &UnsetError{Name: name, Reason: strings.TrimPrefix(s.out.String(), before)}
-}
-
-func (s *substitution) operator() string {
-	for _, operator := range []string{":-", ":?", ":+", "-", "?", "+"} {
-		if strings.HasPrefix(s.text[s.at:], operator) {
-			s.at += len(operator)
-			return operator
-		}
-	}
-	return ""
 }
 
 // Name is the name that text begins with: [A-Za-z_][A-Za-z0-9_]*.
