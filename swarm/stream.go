@@ -69,6 +69,10 @@ type FileCopy struct {
 	Name       string `cbor:"3,keyasint,omitempty"` // with Upload: the archive's only top-level entry; empty allows any
 	KeepOwner  bool   `cbor:"4,keyasint,omitempty"` // with Upload: apply the archive's user and group IDs
 	FollowLink bool   `cbor:"5,keyasint,omitempty"` // without Upload: if Path is a symbolic link, copy its target
+
+	// Sync makes an upload part of the replica: the next containers of the same spec get it too, before
+	// they start. A character device in the archive stands for a path to remove, as in overlayfs.
+	Sync bool `cbor:"6,keyasint,omitempty"`
 }
 
 // ExecFrame is one piece of a process's conversation, in either direction.

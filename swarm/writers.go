@@ -48,10 +48,10 @@ func (s *Service) DataDirectories() []Mount {
 }
 
 // DataDirectories returns the bind mounts that hold data: those at the given Service.DataPaths, or, if
-// the image declares none, all that may be a data directory.
+// the image declares none, all outside a working tree that may be a data directory.
 func (t *TaskSpec) DataDirectories(dataPaths []string) []Mount {
 	return slices.DeleteFunc(slices.Clone(t.Mounts), func(m Mount) bool {
-		return m.Kind != MountBind || !slices.Contains(dataPaths, m.Target) && (len(dataPaths) > 0 || !writesData(m))
+		return m.Kind != MountBind || !slices.Contains(dataPaths, m.Target) && (len(dataPaths) > 0 || m.WorkTree || !writesData(m))
 	})
 }
 
