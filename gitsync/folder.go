@@ -16,7 +16,7 @@ import (
 )
 
 // maxFolderFile bounds one file of a folder that FromDir reads.
-const maxFolderFile = 64 << 20
+const maxFolderFile = 256 << 20
 
 // FromDir makes a commit of a private copy of somebody's folder, so that what
 // was not committed yet is read the way a commit is. The objects are written
@@ -27,26 +27,42 @@ func FromDir(dir string) (*Commit, error) {
 	if err := os.Mkdir(scratch, 0o700); err != nil {
 		return nil, fmt.Errorf("read directory %s: %w", dir, err)
 	}
+	return fromDir(dir, scratch, func(string) bool { return true })
+}
+
+// FromFiles makes a commit of some paths below dir, which it only reads. Each path's parents must be
+// listed too, and a path that does not exist is left out. The objects are written to the empty
+// directory scratch, and the commit can be read until that is removed. Its Revision is empty.
+func FromFiles(dir string, paths []string, scratch string) (*Commit, error) {
+	listed := make(map[string]bool, len(paths))
+	for _, name := range paths {
+		listed[filepath.Join(dir, name)] = true
+	}
+	return fromDir(dir, scratch, func(name string) bool { return listed[name] })
+}
+
+func fromDir(dir, scratch string, include func(string) bool) (*Commit, error) {
 	o := openObjects(inClear(scratch), "upload the directory again")
-	root, err := o.writeFolder(dir)
+	root, err := o.writeFolder(dir, include)
 	if err != nil {
 		return nil, fmt.Errorf("read directory %s: %w", dir, err)
 	}
 	return &Commit{Tree: &Tree{objects: o, root: root, name: "the directory"}}, nil
 }
 
-// writeFolder writes a folder and all below it as objects.
-func (o *objects) writeFolder(dir string) (plumbing.Hash, error) {
+// writeFolder writes a folder and what include selects below it as objects.
+func (o *objects) writeFolder(dir string, include func(string) bool) (plumbing.Hash, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return plumbing.ZeroHash, err
 	}
 	tree := &object.Tree{}
 	for _, entry := range entries {
-		if entry.Name() == ".git" {
+		name := filepath.Join(dir, entry.Name())
+		if entry.Name() == ".git" || !include(name) {
 			continue
 		}
-		made, err := o.writeEntry(filepath.Join(dir, entry.Name()), entry)
+		made, err := o.writeEntry(name, entry, include)
 		if err != nil {
 			return plumbing.ZeroHash, err
 		}
@@ -73,12 +89,12 @@ func sortName(e object.TreeEntry) string {
 	return e.Name
 }
 
-func (o *objects) writeEntry(path string, entry fs.DirEntry) (made object.TreeEntry, err error) {
+func (o *objects) writeEntry(path string, entry fs.DirEntry, include func(string) bool) (made object.TreeEntry, err error) {
 	made.Name = entry.Name()
 	switch entry.Type() {
 	case fs.ModeDir:
 		made.Mode = filemode.Dir
-		made.Hash, err = o.writeFolder(path)
+		made.Hash, err = o.writeFolder(path, include)
 		return made, err
 	case fs.ModeSymlink:
 		target, err := os.Readlink(path)
