@@ -1,7 +1,6 @@
 package swarm
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -80,14 +79,10 @@ func (c Constraint) Holds(node Node) bool {
 	value, _ := NodeValue(node, c.Key)
 	wanted := c.Value
 	if c.Key == "node.platform.arch" {
-		wanted = cmp.Or(machines[strings.ToLower(wanted)], wanted)
+		wanted = normalizeArch(wanted)
 	}
 	return strings.EqualFold(value, wanted) != c.Not
 }
-
-// machines gives uname's names of architectures, which Docker's nodes have, those
-// of Go and of images, which nodes have here.
-var machines = map[string]string{"x86_64": "amd64", "aarch64": "arm64", "i686": "386", "armv7l": "arm", "armv6l": "arm"}
 
 // NodeValue returns what the node has under a key of constraints and spread
 // preferences, and whether the key is one that nodes have. A label that the

@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -35,12 +36,7 @@ func (s TemplateValues) pairs() []string {
 	if s.Slot == 0 {
 		slot = string(s.Node)
 	}
-	machine := s.Arch
-	for _, name := range slices.Sorted(maps.Keys(machines)) {
-		if machines[name] == s.Arch {
-			machine = name
-		}
-	}
+	machine := cmp.Or(unameMachines[s.Arch], s.Arch)
 	return []string{
 		"{{.Node.ID}}", string(s.Node),
 		"{{.Node.Hostname}}", s.Hostname,
