@@ -52,6 +52,9 @@ type AssignedTask struct {
 
 	VolumesOf TaskID `cbor:"240,keyasint,omitempty"` // the task whose anonymous volumes it shares, see Run.Before
 
+	Lineage          TaskID `cbor:"320,keyasint,omitempty"` // see Task.Lineage
+	ExclusiveLineage bool   `cbor:"321,keyasint,omitempty"` // see Task.ExclusiveLineage
+
 	// Depth is the length of the longest depends_on chain that starts at its service. When a
 	// node shuts down, the deepest tasks of a stack stop first.
 	Depth int `cbor:"190,keyasint,omitempty"`

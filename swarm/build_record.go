@@ -51,6 +51,10 @@ type Build struct {
 	Files      Digest              `cbor:"12,keyasint,omitempty"` // of the files that Reads selects
 	Upload     Digest              `cbor:"13,keyasint,omitempty"` // sealed blob with the contexts, if they are not in git
 
+	// Generation is raised by `redeploy --no-cache`. A service never returns to a build of a lower one.
+	Generation int  `cbor:"14,keyasint,omitempty" json:",omitempty"`
+	NoCache    bool `cbor:"15,keyasint,omitempty" json:",omitempty"` // this is the build that the command requested
+
 	State    BuildState `cbor:"20,keyasint,omitempty"`
 	Node     NodeID     `cbor:"21,keyasint,omitempty"` // of the latest attempt
 	Attempts int        `cbor:"22,keyasint,omitempty"` // that failed for a reason other than the Dockerfile

@@ -37,6 +37,8 @@ type Desire struct {
 	At        time.Time `cbor:"8,keyasint,omitzero"`  // when it was asked: becomes the task's DesiredAt, and its Touched where this first asks it to run
 	Claims    *Claims   `cbor:"9,keyasint,omitempty"` // of a TaskNew that has found its node
 
+	Lineage TaskID `cbor:"320,keyasint,omitempty" json:",omitempty"` // likewise
+
 	Reload *Reloading `cbor:"140,keyasint,omitempty"` // new contents for the files of a task that runs
 }
 

@@ -12,9 +12,11 @@ import (
 // OrderOf returns the update order to use for the service. This is normally the order in the
 // policy. A single-replica service that writes local data is always updated stop-first, because its
 // application may not tolerate a second writer. A service is assumed to tolerate one if it has
-// several replicas, runs on every node or sets Overlap.
+// several replicas, runs on every node or sets Overlap. Anonymous volumes belong to one replica, so
+// only Overlap lets two containers share those.
 func (s *Service) OrderOf(policy RolloutPolicy) Order {
-	if _, alone := s.WritesAlone(); alone {
+	_, alone := s.WritesAlone()
+	if _, anonymous := s.WritesAnonymousDataAlone(); alone || anonymous {
 		return StopFirst
 	}
 	return policy.Order

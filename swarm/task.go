@@ -137,6 +137,13 @@ type Task struct {
 	// DataNode has the host directories that the replica wrote. Any other node starts the task only if
 	// it has files there too, as it does on a shared mount.
 	DataNode NodeID `cbor:"152,keyasint,omitempty" json:",omitempty"`
+
+	// Lineage is the first of the replica's tasks on Node whose anonymous volumes this task takes over.
+	// It is empty if the task starts with new ones.
+	Lineage TaskID `cbor:"320,keyasint,omitempty" json:",omitempty"`
+	// ExclusiveLineage is set if the node must not start the task while another one uses those volumes,
+	// see Service.WritesAnonymousDataAlone.
+	ExclusiveLineage bool `cbor:"321,keyasint,omitempty" json:",omitempty"`
 }
 
 // Claims is what a task holds of its node until it has ended, whatever becomes

@@ -24,8 +24,10 @@ func (s *Service) DataPaths() (paths []string) {
 	if !s.keepsOwnData() {
 		return nil
 	}
-	for _, mount := range s.Task.Mounts {
-		declares := func(dir string) bool { return containsPath(mount.Target, dir) || containsPath(dir, mount.Target) }
+	for i, mount := range s.Task.Mounts {
+		declares := func(dir string) bool {
+			return s.Task.StorageOf(dir).Mount == &s.Task.Mounts[i] || containsPath(dir, mount.Target)
+		}
 		persists := mount.Kind == MountVolume && mount.Source != "" || mount.Kind == MountBind && path.Ext(mount.Target) == ""
 		if persists && !mount.ReadOnly && slices.ContainsFunc(s.Image.Volumes, declares) {
 			paths = append(paths, mount.Target)

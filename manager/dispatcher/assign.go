@@ -219,6 +219,7 @@ func assigned(t swarm.Task, offline bool) swarm.AssignedTask {
 		ID: t.ID, Service: t.Service, Slot: t.Slot, Spec: t.Spec, Revision: t.Revision,
 		Desired: t.Desired, Job: t.Job, Addresses: t.Addresses, Offline: offline, Reload: t.Reload, Run: t.Run != nil,
 		Exclusive: t.Exclusive, DataPaths: t.DataPaths, NeedsFiles: t.DataNode != "" && t.DataNode != t.Node,
+		Lineage: t.Lineage, ExclusiveLineage: t.ExclusiveLineage,
 	}
 	if t.Run != nil {
 		a.VolumesOf = t.Run.Before

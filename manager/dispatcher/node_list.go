@@ -97,6 +97,9 @@ func (s *session) compatibleNodes(nodes []swarm.AssignedNode) []swarm.AssignedNo
 // that the node's agent does not support.
 func (s *session) partOf(b *stackIndex, stack swarm.StackName) swarm.Assignment {
 	part := b.parts[stack].part(s.node, b.isOn(s.node))
+	if s.level < swarm.ComposeLevel {
+		part = withoutLineages(part)
+	}
 	if s.level < swarm.IngressLevel {
 		part = withoutRouteOptions(part)
 	}
@@ -146,6 +149,15 @@ func withoutGivesPorts(part swarm.Assignment) swarm.Assignment {
 	}
 	for i := range part.Services {
 		part.Services[i].GivesPorts = false
+	}
+	return part
+}
+
+// withoutLineages returns an assignment in which no task takes over anonymous volumes.
+func withoutLineages(part swarm.Assignment) swarm.Assignment {
+	part.Tasks = slices.Clone(part.Tasks) // shared with other sessions
+	for i := range part.Tasks {
+		part.Tasks[i].Lineage, part.Tasks[i].ExclusiveLineage = "", false
 	}
 	return part
 }

@@ -126,7 +126,7 @@ func (ch *change) place(t *swarm.Task, d swarm.Desire) {
 		return
 	}
 	if t.Node == "" {
-		t.Node = d.Node
+		t.Node, t.Lineage = d.Node, d.Lineage
 	}
 	if len(d.Addresses) > 0 {
 		t.Addresses = d.Addresses

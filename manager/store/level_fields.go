@@ -147,6 +147,14 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.UserToken]("Jobs"):                JobsLevel,
 		fieldOf[swarm.UserToken]("People"):              LoginLevel,
 
+		fieldOf[swarm.AssignedTask]("ExclusiveLineage"): swarm.ComposeLevel,
+		fieldOf[swarm.AssignedTask]("Lineage"):          swarm.ComposeLevel,
+		fieldOf[swarm.Build]("Generation"):              swarm.ComposeLevel,
+		fieldOf[swarm.Build]("NoCache"):                 swarm.ComposeLevel,
+		fieldOf[swarm.Desire]("Lineage"):                swarm.ComposeLevel,
+		fieldOf[swarm.Task]("ExclusiveLineage"):         swarm.ComposeLevel,
+		fieldOf[swarm.Task]("Lineage"):                  swarm.ComposeLevel,
+
 		fieldOf[swarm.File]("Writable"):     swarm.ComposeLevel,
 		fieldOf[swarm.Mount]("WorkTree"):    swarm.ComposeLevel,
 		fieldOf[swarm.TaskSpec]("UnsetEnv"): swarm.ComposeLevel,

@@ -1,0 +1,50 @@
+package swarm_test
+
+import (
+	"testing"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func TestImageVolumeIsAnonymousUnlessSomethingStoresIt(t *testing.T) {
+	mounts := func(list ...swarm.Mount) swarm.TaskSpec { return swarm.TaskSpec{Mounts: list} }
+	directory := func(target string) swarm.TaskSpec {
+		return swarm.TaskSpec{Files: []swarm.File{{Kind: swarm.FileSecret}, {Kind: swarm.FileDirectory, Target: target}}}
+	}
+	named := swarm.Mount{Kind: swarm.MountVolume, Source: "data", Target: "/var"}
+	for name, test := range map[string]struct {
+		spec      swarm.TaskSpec
+		anonymous bool
+	}{
+		"no mount":                  {swarm.TaskSpec{}, true},
+		"named parent":              {mounts(named), false},
+		"host directory as parent":  {mounts(swarm.Mount{Kind: swarm.MountBind, Source: "/srv", Target: "/var/lib"}), false},
+		"working tree as parent":    {mounts(swarm.Mount{Kind: swarm.MountBind, Source: "/src", Target: "/var", WorkTree: true}), true},
+		"tmpfs at the path":         {mounts(swarm.Mount{Kind: swarm.MountTmpfs, Target: "/var/lib/db"}), false},
+		"tmpfs in between":          {mounts(named, swarm.Mount{Kind: swarm.MountTmpfs, Target: "/var/lib"}), true},
+		"volume below":              {mounts(swarm.Mount{Kind: swarm.MountVolume, Source: "wal", Target: "/var/lib/db/wal"}), true},
+		"volume with a same prefix": {mounts(swarm.Mount{Kind: swarm.MountVolume, Source: "d", Target: "/var/lib/d"}), true},
+		"repository at the path":    {directory("/var/lib/db"), false},
+		"repository as parent":      {directory("/var"), true},
+	} {
+		got := test.spec.ImageVolumes([]string{"/sys/fs/cgroup", "/var/lib/db", "/var/lib/db/", "relative"})
+		if len(got) > 1 || (len(got) == 1) != test.anonymous {
+			t.Errorf("%s: got %+v, want an anonymous volume: %t", name, got, test.anonymous)
+		}
+	}
+}
+
+func TestAnonymousDataIsUpdatedStopFirst(t *testing.T) {
+	startFirst := swarm.RolloutPolicy{Order: swarm.StartFirst}
+	for dir, want := range map[string]swarm.Order{
+		"/data": swarm.StopFirst, "/tmp": swarm.StartFirst, "/var/cache/nginx": swarm.StartFirst, "/app/node_modules": swarm.StartFirst,
+	} {
+		service := swarm.Service{Replicas: 3, Image: swarm.ImageFacts{Volumes: []string{dir}}}
+		if got := service.OrderOf(startFirst); got != want {
+			t.Errorf("%s: order is %s, want %s", dir, got, want)
+		}
+		if service.Overlap = true; service.OrderOf(startFirst) != swarm.StartFirst {
+			t.Errorf("%s: overlap has no effect", dir)
+		}
+	}
+}
