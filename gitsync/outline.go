@@ -1,9 +1,7 @@
 package gitsync
 
 import (
-	"cmp"
 	"errors"
-	"os"
 	"path"
 	"regexp"
 
@@ -107,12 +105,12 @@ func (t *Tree) outline(file string) (outline, error) {
 }
 
 // FormerName returns a stack's x-gitswarm.was without loading the stack, or "" if its files do not
-// have that key. Of the variables in it, only those of gitswarm.yaml are known before loading.
+// have that key. Of the variables in it, only those in git are known before loading.
 func (t *Tree) FormerName(f Found) (was swarm.StackName) {
 	for _, file := range f.Files {
 		if o, err := t.outline(file); err == nil && o.was != "" { // loading reports the error
 			was = ""
-			if name := os.Expand(o.was, func(variable string) string { return cmp.Or(f.Variables[variable], "$") }); validName.MatchString(name) {
+			if name := f.expandName(t, o.was); validName.MatchString(name) {
 				was = swarm.StackName(name)
 			}
 		}

@@ -101,16 +101,22 @@ func matchStandIns(pattern string, names []string, image string) map[string]stri
 	return values
 }
 
-// requiredVariable matches $$, and the forms of a variable that fail if it is not set.
-var requiredVariable = regexp.MustCompile(`\$\$|\$(\w+)|\$\{(\w+)(?::?\?[^${}]*)?\}`)
+// requiredVariable matches $$, and the forms of a variable that fail if it is not set. Of
+// ${NAME:?reason}, it matches the part before the reason.
+var requiredVariable = regexp.MustCompile(`\$\$|\$([A-Za-z_]\w*)|\$\{([A-Za-z_]\w*)(?:\}|:?\?)`)
 
 // withStandIns gives each variable without a default its stand-in as the default.
 func withStandIns(text string) string {
 	return requiredVariable.ReplaceAllStringFunc(text, func(found string) string {
 		match := requiredVariable.FindStringSubmatch(found)
-		if name := match[1] + match[2]; name != "" {
-			return "${" + name + "-" + envfile.StandIn(name) + "}"
+		name := match[1] + match[2]
+		if name == "" {
+			return found
 		}
-		return found
+		optional := "${" + name + "-" + envfile.StandIn(name) + "}"
+		if strings.HasSuffix(found, "?") {
+			optional += "${GITSWARM_NEVER_SET+" // discards the reason, wherever it ends
+		}
+		return optional
 	})
 }
