@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/gitswarm/gitswarm/internal/boolean"
 	"github.com/gitswarm/gitswarm/internal/yamlnode"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -179,16 +180,12 @@ func (r *listingParser) scalar(node *yaml.Node, field string) string {
 	return node.Value
 }
 
-// boolean parses a boolean in any of the spellings that a Compose file accepts.
 func (r *listingParser) boolean(node *yaml.Node, field string) bool {
-	switch strings.ToLower(r.scalar(node, field)) {
-	case "true", "yes", "y", "on":
-		return true
-	case "false", "no", "n", "off":
-	default:
+	value, ok := boolean.Parse(r.scalar(node, field))
+	if !ok {
 		r.reject(node.Line, field, "%s must be true or false", field)
 	}
-	return false
+	return value
 }
 
 func (r *listingParser) scalars(node *yaml.Node, field string) (scalars []string) {

@@ -82,7 +82,7 @@ func (r *listingParser) previews(node *yaml.Node) *Previews {
 			p.NanoCPUs = int64(cpus * 1e9)
 		},
 		"ttl": func(node *yaml.Node) {
-			ttl, err := duration.Parse(r.scalar(node, "ttl"))
+			ttl, err := duration.Parse(r.scalar(node, "ttl"), time.Second)
 			if p.TTL = ttl; err != nil {
 				r.reject(node.Line, "ttl", "ttl: %v", err)
 			}
@@ -92,7 +92,7 @@ func (r *listingParser) previews(node *yaml.Node) *Previews {
 			if p.Idle = 0; text == "never" {
 				return
 			}
-			idle, err := duration.Parse(text)
+			idle, err := duration.Parse(text, time.Second)
 			if p.Idle = idle; err != nil {
 				r.reject(node.Line, "idle", "idle: %v, or never", err)
 			}

@@ -54,6 +54,8 @@ func (c *classification) mapping(in *keys.Known, node *yaml.Node, at, service st
 
 		next := in.Key(key)
 		switch {
+		case in.Extension(key) && keys.NearMiss(key):
+			c.report(swarm.Warned, name, service, p.key.Line, "has no effect: unknown extension field; did you mean x-gitswarm?")
 		case in.Extension(key):
 			c.report(swarm.Honoured, name, service, p.key.Line, "extension field; ignored")
 		case next == nil:

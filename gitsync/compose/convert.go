@@ -12,6 +12,8 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose/backup"
 	"github.com/gitswarm/gitswarm/gitsync/compose/schedules"
 	"github.com/gitswarm/gitswarm/gitsync/compose/volumes"
+	"github.com/gitswarm/gitswarm/internal/boolean"
+	"github.com/gitswarm/gitswarm/internal/duration"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -156,8 +158,8 @@ func (c *conversion) own(service *swarm.Service, from types.ServiceConfig) {
 	own := c.extension("services."+from.Name+".x-gitswarm", from.Extensions)
 	service.Deadline = 10 * time.Minute
 	if text := own.text("progress_deadline"); text != "" {
-		deadline, err := time.ParseDuration(text)
-		if err != nil || deadline <= 0 {
+		deadline, err := duration.Parse(text, time.Nanosecond)
+		if err != nil {
 			c.refuseKey(from.Name, "x-gitswarm.progress_deadline", "%q is not a positive duration; use a value such as 5m or 90s", text)
 		}
 		service.Deadline = deadline
@@ -177,21 +179,18 @@ func (c *conversion) own(service *swarm.Service, from types.ServiceConfig) {
 	service.Callers = c.callers(from, own)
 	service.OnChange = c.onChange(from.Name, own)
 	ofStack := c.extension("x-gitswarm", c.model.Extensions).text("rebalance")
-	service.Rebalance = cmp.Or(own.text("rebalance"), ofStack) == "auto"
+	service.Rebalance = strings.EqualFold(cmp.Or(own.text("rebalance"), ofStack), "auto")
 	service.Reversible = c.isTrue(from.Name, "reversible", own)
 	service.Overlap = c.isTrue(from.Name, "overlap", own)
 }
 
 func (c *conversion) isTrue(service, key string, own extensionKeys) bool {
-	switch text := own.text(key); strings.ToLower(text) {
-	case "", "false":
-		return false
-	case "true":
-		return true
-	default:
+	text := own.text(key)
+	value, ok := boolean.Parse(text)
+	if !ok && text != "" {
 		c.refuseKey(service, "x-gitswarm."+key, "invalid value %q; must be true or false", text)
-		return false
 	}
+	return value
 }
 
 func labels(from map[string]string) map[string]string {

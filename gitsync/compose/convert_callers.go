@@ -8,6 +8,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/gitswarm/gitswarm/internal/boolean"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -17,7 +18,7 @@ var callerNames = regexp.MustCompile(`^([a-z0-9][a-z0-9_-]*/)?(\*|[a-zA-Z0-9._-]
 // is refused: without it more would get in.
 func (c *conversion) callers(from types.ServiceConfig, own extensionKeys) swarm.Callers {
 	given, limited := own["allow"]
-	callers := swarm.Callers{Limited: limited, Unpublished: strings.EqualFold(own.text("published"), "false")}
+	callers := swarm.Callers{Limited: limited, Unpublished: boolean.IsFalse(own.text("published"))}
 	names, list := given.([]any)
 	if text := scalar(given); text != "" {
 		names, list = []any{text}, true

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/boolean"
+	"github.com/gitswarm/gitswarm/internal/duration"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -21,7 +23,7 @@ func (c *conversion) analysis(stack *swarm.Stack) {
 	for i := range stack.Services {
 		service := &stack.Services[i]
 		own, _ := c.model.Services[service.Name].Extensions["x-gitswarm"].(map[string]any)
-		if value := own["canary"]; value != nil && !strings.EqualFold(scalar(value), "false") {
+		if value := own["canary"]; value != nil && !boolean.IsFalse(scalar(value)) {
 			service.Canary = c.canary(service.Name, value)
 			c.checkCanary(service)
 		}
@@ -33,12 +35,12 @@ func (c *conversion) analysis(stack *swarm.Stack) {
 
 func (c *conversion) rollbackOnErrors(service *swarm.Service, text string) {
 	const key = "x-gitswarm.rollback_on_errors"
-	enabled := strings.EqualFold(text, "true")
+	enabled := boolean.IsTrue(text)
 	service.RollbackOnErrors = &enabled
 	update := service.Update
 	allAtOnce := service.Canary.Weight == 0 && (update.Parallelism == 0 || service.Mode == swarm.Replicated && update.Parallelism >= service.Replicas)
 	switch {
-	case strings.EqualFold(text, "false"):
+	case boolean.IsFalse(text):
 	case !enabled:
 		c.refuseKey(service.Name, key, "must be true or false")
 	case len(service.Routes) == 0:
@@ -53,7 +55,7 @@ func (c *conversion) rollbackOnErrors(service *swarm.Service, text string) {
 func (c *conversion) canary(service string, value any) swarm.Canary {
 	canary := swarm.Canary{Weight: defaultCanaryWeight, Duration: defaultCanaryDuration}
 	keys, ok := value.(map[string]any)
-	if !ok && !strings.EqualFold(scalar(value), "true") {
+	if !ok && !boolean.IsTrue(scalar(value)) {
 		c.refuseKey(service, "x-gitswarm.canary", "must be true, false or a mapping such as {weight: 10, duration: 5m}")
 	}
 	var err error
@@ -63,10 +65,10 @@ func (c *conversion) canary(service string, value any) swarm.Canary {
 			c.refuseKey(service, "x-gitswarm.canary.weight", "invalid weight %q; use a whole percentage from 1 to 99", scalar(weight))
 		}
 	}
-	if duration := keys["duration"]; duration != nil {
-		canary.Duration, err = time.ParseDuration(scalar(duration))
-		if err != nil || canary.Duration < time.Second || canary.Duration > maxCanaryDuration {
-			c.refuseKey(service, "x-gitswarm.canary.duration", "invalid duration %q; use a value from 1s to 24h, such as 5m", scalar(duration))
+	if given := keys["duration"]; given != nil {
+		canary.Duration, err = duration.Parse(scalar(given), time.Second)
+		if err != nil || canary.Duration > maxCanaryDuration {
+			c.refuseKey(service, "x-gitswarm.canary.duration", "invalid duration %q; use a value from 1s to 24h, such as 5m", scalar(given))
 		}
 	}
 	return canary

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/routes"
+	"github.com/gitswarm/gitswarm/internal/boolean"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -51,7 +51,7 @@ func (c *conversion) routeInput(from types.ServiceConfig) routes.Given {
 		if http == nil {
 			input.HTTP = ""
 		}
-	} else if strings.EqualFold(c.extension("x-gitswarm", c.model.Extensions).text("http"), "false") {
+	} else if boolean.IsFalse(c.extension("x-gitswarm", c.model.Extensions).text("http")) {
 		input.HTTP = false
 	}
 	input.ContainerLabels = c.labelsAt(from.Name, "labels", from.Labels)

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"regexp"
-	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/gitswarm/gitswarm/internal/boolean"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -81,8 +81,8 @@ func (c *conversion) securityOption(to *swarm.Isolation, service, option string)
 	}
 	switch name {
 	case "no-new-privileges":
-		on, err := strconv.ParseBool(value)
-		if err != nil && value != "" {
+		on, ok := boolean.Parse(value)
+		if !ok && value != "" {
 			c.refuseKey(service, "security_opt", "invalid option %q; use no-new-privileges:true or no-new-privileges:false", option)
 		}
 		to.NoNewPrivileges = on || value == ""

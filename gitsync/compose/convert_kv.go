@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/boolean"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -15,7 +16,7 @@ func (c *conversion) keyValueStore(stack *swarm.Stack) {
 	setting := func(service string) (enabled, explicit bool) {
 		own, _ := c.model.Services[swarm.DeclaredService(service)].Extensions["x-gitswarm"].(map[string]any)
 		value := scalar(own["kv"])
-		return strings.EqualFold(cmp.Or(value, stackDefault), "true"), value != ""
+		return boolean.IsTrue(cmp.Or(value, stackDefault)), value != ""
 	}
 	used := false
 	for i := range stack.Services {

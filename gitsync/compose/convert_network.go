@@ -11,6 +11,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/gitswarm/gitswarm/internal/boolean"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -50,17 +51,16 @@ func (c *conversion) encrypted(key string, from types.NetworkConfig) bool {
 	rule := "networks." + key + ".driver_opts.encrypted"
 	own := c.extension("networks."+key+".x-gitswarm", from.Extensions).text("encrypt")
 	option, asked := from.DriverOpts["encrypted"]
-	off, err := strconv.ParseBool(option)
 	switch {
-	case asked && (own == "false" || err == nil && !off || strings.EqualFold(option, "no") || strings.EqualFold(option, "off")):
+	case asked && (boolean.IsFalse(own) || boolean.IsFalse(option)):
 		c.refuse(c.classes.at(rule), rule, "", "enables encryption regardless of its value; set it to \"\", or remove it to allow plaintext traffic between nodes")
-	case (asked || own == "true") && bool(from.External):
+	case (asked || boolean.IsTrue(own)) && bool(from.External):
 		rule = "networks." + key
 		c.refuse(c.classes.at(rule), rule, "", "%s", saidElsewhere("encrypted", "encrypt: true"))
 	case asked && option != "" && option != "true":
 		c.warn(c.classes.at(rule), rule, "", "treated as \"true\": this key enables encryption regardless of its value")
 	}
-	return asked || own == "true"
+	return asked || boolean.IsTrue(own)
 }
 
 // saidElsewhere says where to write what an external network is.

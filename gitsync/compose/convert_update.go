@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/boolean"
 	"github.com/gitswarm/gitswarm/internal/duration"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -18,7 +19,7 @@ func (c *conversion) imageUpdates(stack *swarm.Stack) {
 		own, _ := c.model.Services[service.Name].Extensions["x-gitswarm"].(map[string]any)
 		value := own["update"]
 		switch keys, isMapping := value.(map[string]any); {
-		case value == nil, strings.EqualFold(scalar(value), "false"):
+		case value == nil, boolean.IsFalse(scalar(value)):
 		case !isMapping:
 			c.refuseKey(service.Name, updateKey, "must be false or a mapping such as {track: minor, min_age: 3d}")
 		case service.Build != nil, swarm.IsClusterImage(service.Task.Image):
@@ -32,27 +33,27 @@ func (c *conversion) imageUpdates(stack *swarm.Stack) {
 func (c *conversion) updatePolicy(service string, keys map[string]any) swarm.UpdatePolicy {
 	period := func(key string, least time.Duration, remedy string) time.Duration {
 		text := strings.ToLower(scalar(keys[key]))
-		if keys[key] == nil || least == 0 && strings.TrimRight(text, "smhd") == "0" {
+		if keys[key] == nil {
 			return 0
 		}
-		d, err := duration.Parse(text)
-		if err != nil || d < least {
+		d, err := duration.Parse(text, least)
+		if err != nil {
 			c.refuseKey(service, updateKey+"."+key, "invalid duration %.40q; use %s", text, remedy)
 		}
 		return d
 	}
-	is := func(key, want string) bool {
-		text := strings.ToLower(scalar(keys[key]))
-		if keys[key] != nil && text != "true" && text != "false" {
+	is := func(key string, want bool) bool {
+		value, ok := boolean.Parse(scalar(keys[key]))
+		if keys[key] != nil && !ok {
 			c.refuseKey(service, updateKey+"."+key, "must be true or false")
 		}
-		return text == want
+		return ok && value == want
 	}
 	policy := swarm.UpdatePolicy{
 		Track:    swarm.TrackMinor,
 		MinAge:   period("min_age", 0, "a value such as 12h or 3d"),
 		Interval: period("interval", time.Minute, "a value of at least 1m, such as 6h or 1d"),
-		Commit:   is("commit", "true"), NoBackup: is("backup", "false"),
+		Commit:   is("commit", true), NoBackup: is("backup", false),
 	}
 	if track := keys["track"]; track != nil {
 		policy.Track = swarm.UpdateTrack(strings.ToLower(scalar(track)))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/gitswarm/gitswarm/internal/boolean"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -42,7 +43,7 @@ func (l *loading) externalNames() {
 	for _, doc := range l.docs {
 		for _, section := range []string{"configs", "secrets"} {
 			for _, item := range pairs(under(doc.top, section)) {
-				if node := under(item.value, "external"); node != nil && node.Tag != "!!null" && doc.text(node) != "false" {
+				if node := under(item.value, "external"); node != nil && node.Tag != "!!null" && !boolean.IsFalse(doc.text(node)) {
 					rule := section + "." + item.key.Value
 					external[rule+".name"] = true
 					l.warnIgnored(rule, "with external, the content comes from the cluster; remove one of the two", "file", "content", "environment")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/gitswarm/gitswarm/internal/boolean"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -40,15 +41,12 @@ func (l *loading) liftPreStart(services map[string]any) map[string]*swarm.PreSta
 }
 
 func (l *loading) perReplica(step string, value any) bool {
-	switch strings.ToLower(scalar(value)) {
-	case "true", "yes", "y", "on":
-		return true
-	case "", "false", "no", "n", "off":
-	default:
+	perReplica, ok := boolean.Parse(scalar(value))
+	if !ok && scalar(value) != "" {
 		rule := "services." + step + ".per_replica"
 		l.refuse(l.classes.at(rule), rule, step, "must be true or false")
 	}
-	return false
+	return perReplica
 }
 
 func stepAsService(step, service map[string]any, defaultImage string) map[string]any {

@@ -1,8 +1,8 @@
 package schema
 
-func text(description string) node    { return describe(description, scalar()) }
-func texts(description string) node   { return describe(description, listOf(scalar())) }
-func boolean(description string) node { return describe(description, choice(false, "true", "false")) }
+func text(description string) node   { return describe(description, scalar()) }
+func texts(description string) node  { return describe(description, listOf(scalar())) }
+func toggle(description string) node { return describe(description, choice(false, "true", "false")) }
 
 func count(description string) node {
 	return describe(description, node{"type": []string{"integer", "string"}, "minimum": 1, "pattern": "^[0-9]+$"})
@@ -20,12 +20,12 @@ func gitswarmYAML() node {
 		"previews":     describe("enables preview environments and sets their limits", previews()),
 		"commit_status": describe("reports the result of each commit to the forge", object(node{
 			"forge": forge, "token": token,
-			"reasons": boolean("includes the reason for a failure, which may quote container output"),
+			"reasons": toggle("includes the reason for a failure, which may quote container output"),
 		})),
 		"pull_requests": describe("watches the pull requests that target the source's branch", object(node{
 			"forge": forge, "token": token,
-			"comment": boolean("posts a comment that shows what the pull request would change"),
-			"preview": boolean("runs the pull request's stacks until it is closed; requires previews"),
+			"comment": toggle("posts a comment that shows what the pull request would change"),
+			"preview": toggle("runs the pull request's stacks until it is closed; requires previews"),
 		})),
 		"image_updates": describe("configures the commits and pull requests of image updates", object(node{
 			"forge": forge, "token": token,
@@ -61,14 +61,14 @@ func network() node {
 		"ip_range":      text("the part of subnet from which containers get addresses"),
 		"gateway":       text("the gateway address; default: the first address of subnet"),
 		"aux_addresses": describe("addresses that are never assigned to containers", mapOf(scalar())),
-		"enable_ipv6":   boolean("also gives each container an IPv6 address"),
+		"enable_ipv6":   toggle("also gives each container an IPv6 address"),
 		"ipv6_subnet":   text("the IPv6 subnet; default: one from the cluster's range"),
-		"internal":      boolean("blocks access to other networks and the internet through this network"),
-		"encrypt":       boolean("encrypts traffic between nodes"),
+		"internal":      toggle("blocks access to other networks and the internet through this network"),
+		"encrypt":       toggle("encrypts traffic between nodes"),
 		"isolation":     describe("services accept connections only from those in their allow list", choice(false, "strict")),
 		"mtu":           count("the MTU in bytes, from 576 to 65535"),
 		"labels":        describe("network labels", mapOf(scalar())),
-		"attachable":    boolean("has no effect, because only services can join networks"),
+		"attachable":    toggle("has no effect, because only services can join networks"),
 	}, "name")
 }
 
@@ -85,6 +85,6 @@ func previews() node {
 		"images":    texts("allowed image repositories or their prefixes; default: all"),
 		"secrets":   texts("external secrets and configs that previews may read"),
 		"overrides": texts("Compose files to merge last, read from the source's branch"),
-		"open":      boolean("serves previews without a login"),
+		"open":      toggle("serves previews without a login"),
 	}, "host")
 }

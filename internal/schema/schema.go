@@ -4,7 +4,10 @@ package schema
 
 import (
 	"regexp"
+	"slices"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/boolean"
 )
 
 // node is a JSON Schema of draft 7, the version that editors support best.
@@ -58,10 +61,8 @@ func choice(interpolated bool, values ...string) node {
 	var spellings []string
 	for _, value := range values {
 		switch value {
-		case "true":
-			offered, spellings = append(offered, true), append(spellings, "true|yes|y|on")
-		case "false":
-			offered, spellings = append(offered, false), append(spellings, "false|no|n|off")
+		case "true", "false":
+			offered, spellings = append(offered, value == "true"), append(spellings, boolean.Spellings(value == "true")...)
 		default:
 			offered, spellings = append(offered, value), append(spellings, value)
 		}
@@ -72,10 +73,14 @@ func choice(interpolated bool, values ...string) node {
 	if interpolated {
 		pattern += `|\$`
 	}
-	return node{"anyOf": []node{
+	forms := []node{
 		{"enum": offered},
 		{"type": "string", "pattern": pattern, "patternErrorMessage": "Use one of: " + strings.Join(values, ", ")},
-	}}
+	}
+	if slices.Contains(spellings, "1") {
+		forms = append(forms, node{"type": "integer", "minimum": 0, "maximum": 1})
+	}
+	return node{"anyOf": forms}
 }
 
 var letter = regexp.MustCompile(`[a-z]`)

@@ -115,7 +115,7 @@ func (s *Server) setBackupTarget(ctx context.Context, in *struct{ Body BackupTar
 		return nil, Invalid("an access key and its secret key must be set together", "")
 	}
 	if r.StateInterval != "" {
-		interval, err := duration.Parse(r.StateInterval)
+		interval, err := duration.Parse(r.StateInterval, time.Second)
 		if err != nil {
 			return nil, Invalid(fmt.Sprintf("invalid state interval %q", r.StateInterval), "use a duration such as 15m or 1d")
 		}

@@ -155,7 +155,7 @@ func parseTTL(text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
-	ttl, err := timespan.Parse(text)
+	ttl, err := timespan.Parse(text, time.Second)
 	if err != nil {
 		return 0, Invalid(err.Error(), "")
 	}

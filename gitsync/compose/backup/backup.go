@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/boolean"
 	"github.com/gitswarm/gitswarm/internal/cron"
 	"github.com/gitswarm/gitswarm/internal/duration"
 	"github.com/gitswarm/gitswarm/internal/shellwords"
@@ -19,6 +20,7 @@ import (
 const (
 	defaultKeep = 7 // successful backups to retain
 	maxKeep     = 1000
+	maxKeepFor  = 10_000 * 24 * time.Hour
 
 	databaseSchedule = "@daily" // default schedule of a policy with a type
 )
@@ -82,10 +84,10 @@ func (r parser) offsite(policy *swarm.BackupPolicy) {
 	} else if _, ok := r.keys["target"].(bool); ok {
 		r.refuse("target", "must be the name of a backup target; use none to keep the backups on nodes, or omit it to use the default target")
 	}
-	switch text := r.text("incremental"); strings.ToLower(text) {
-	case "", "false":
+	switch text := r.text("incremental"); {
+	case text == "", boolean.IsFalse(text):
 		return
-	case "true":
+	case boolean.IsTrue(text):
 		policy.Incremental = true
 	default:
 		r.refuse("incremental", "invalid value %q; must be true or false", text)
@@ -156,7 +158,7 @@ func (r parser) mapping(key string) (parser, bool) {
 
 // enabled reports whether a key is set and not false. An override file can turn a feature off that way.
 func (r parser) enabled(key string) bool {
-	return r.keys[key] != nil && !strings.EqualFold(fmt.Sprint(r.keys[key]), "false")
+	return r.keys[key] != nil && !boolean.IsFalse(fmt.Sprint(r.keys[key]))
 }
 
 // duration returns the value of a duration key, or 0 if it is not set or invalid.
@@ -165,20 +167,12 @@ func (r parser) duration(key string, minimum time.Duration) time.Duration {
 	if text == "" {
 		return 0
 	}
-	value, err := parseDuration(text)
-	if err != nil || value < minimum {
+	value, err := duration.Parse(text, minimum)
+	if err != nil {
 		r.refuse(key, "%q is not a duration of at least %s; use a value such as 30s, 5m or 2h", text, minimum)
 		return 0
 	}
 	return value
-}
-
-// parseDuration accepts days, as keep does, and also less than a second.
-func parseDuration(text string) (time.Duration, error) {
-	if strings.HasSuffix(text, "d") {
-		return duration.Parse(text)
-	}
-	return time.ParseDuration(text)
 }
 
 // text returns the value of a scalar key.
@@ -240,11 +234,10 @@ func (r parser) retention(policy *swarm.BackupPolicy) {
 		policy.Keep = number
 		return
 	}
-	if days, found := strings.CutSuffix(text, "d"); found {
-		if number, err := strconv.Atoi(days); err == nil && number > 0 && number <= 10_000 {
-			policy.KeepFor = time.Duration(number) * 24 * time.Hour
-			return
-		}
+	// Hours and minutes are not accepted: "6m" is more likely to mean months.
+	if age, err := duration.Parse(text, 24*time.Hour); err == nil && age <= maxKeepFor && strings.ContainsAny(text[len(text)-1:], "dw") {
+		policy.KeepFor = age
+		return
 	}
 	r.refuse("keep", "%q is not a valid retention; use a number of backups up to 1000, such as 7, or an age in days, such as 30d", text)
 }

@@ -3,9 +3,9 @@ package backup
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/boolean"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -21,9 +21,9 @@ func ReadStandby(keys map[string]any, refuse func(key, format string, args ...an
 	r := parser{keys, refuse}
 	standby, ok := r.mapping("standby")
 	if !ok {
-		switch strings.ToLower(r.text("standby")) {
-		case "true":
-		case "", "false":
+		switch text := r.text("standby"); {
+		case boolean.IsTrue(text):
+		case text == "", boolean.IsFalse(text):
 			if r.enabled("failover") {
 				refuse("failover", "requires a standby copy to start the service from; add standby: {interval: 1m}")
 			}

@@ -1,8 +1,10 @@
 package backup
 
 import (
+	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/duration"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -32,7 +34,7 @@ func (r parser) verify(policy *swarm.BackupPolicy) swarm.DrillPolicy {
 
 func (r parser) drillInterval(key string) time.Duration {
 	text := r.text(key)
-	switch text {
+	switch strings.ToLower(text) {
 	case "daily":
 		return day
 	case "weekly", "":
@@ -40,8 +42,8 @@ func (r parser) drillInterval(key string) time.Duration {
 	case "monthly":
 		return 30 * day
 	}
-	every, err := parseDuration(text)
-	if err != nil || every < time.Minute {
+	every, err := duration.Parse(text, time.Minute)
+	if err != nil {
 		r.refuse(key, "%q is not a valid interval; use daily, weekly, monthly, or a duration of at least 1m", text)
 	}
 	return every

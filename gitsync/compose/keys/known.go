@@ -3,11 +3,13 @@ package keys
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/internal/editdistance"
+	"github.com/gitswarm/gitswarm/internal/boolean"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -68,12 +70,26 @@ func (r *Known) Extension(key string) bool {
 	return strings.HasPrefix(key, "x-") && key != "x-gitswarm" && r.Key(key) == nil
 }
 
+// NearMiss reports whether an extension field's name is probably a misspelling of x-gitswarm. A name
+// such as x-gitswarm-db, which holds an anchor, is not.
+func NearMiss(key string) bool {
+	if len(key) > 64 || strings.HasPrefix(key, "x-gitswarm-") && key != "x-gitswarm-" {
+		return false
+	}
+	name, _, _ := strings.Cut(strings.ToLower(key), ".") // as in x-gitswarm.http
+	return editdistance.Between(strings.NewReplacer("-", "", "_", "", " ", "").Replace(name), "xgitswarm") <= 2
+}
+
 // Class returns the table row that applies when this key has the given value.
 func (r *Known) Class(value string) Row {
 	value = strings.ToLower(value)
+	canonical := value
+	if on, ok := boolean.Parse(value); ok {
+		canonical = strconv.FormatBool(on)
+	}
 	for _, row := range r.Rows {
 		prefix, wildcard := strings.CutSuffix(row.Value, "*")
-		if row.Value == "" || value == row.Value || wildcard && strings.HasPrefix(value, prefix) {
+		if row.Value == "" || value == row.Value || canonical == row.Value || wildcard && strings.HasPrefix(value, prefix) {
 			return row
 		}
 	}

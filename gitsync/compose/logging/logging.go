@@ -13,6 +13,8 @@ import (
 
 	"github.com/docker/go-units"
 
+	"github.com/gitswarm/gitswarm/internal/boolean"
+	"github.com/gitswarm/gitswarm/internal/duration"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -63,7 +65,7 @@ func (o options) take(name string) string {
 // takeIfFalse marks an unsupported boolean option as consumed if it is false. With any other value,
 // the option stays unconsumed and later causes a warning.
 func (o options) takeIfFalse(name string) {
-	if on, err := strconv.ParseBool(cmp.Or(o.remaining[name], "false")); err == nil && !on {
+	if boolean.IsFalse(cmp.Or(o.remaining[name], "false")) {
 		delete(o.remaining, name)
 	}
 }
@@ -172,10 +174,12 @@ func (o options) receiver() *swarm.LogReceiver {
 	return to
 }
 
-func duration(text string) (time.Duration, error) {
-	value, err := time.ParseDuration(text)
-	if err == nil && value < 0 {
-		err = strconv.ErrRange
+func parseDuration(text string) (time.Duration, error) { return duration.Parse(text, 0) }
+
+func parseBool(text string) (bool, error) {
+	value, ok := boolean.Parse(text)
+	if !ok {
+		return false, strconv.ErrSyntax
 	}
-	return value, err
+	return value, nil
 }

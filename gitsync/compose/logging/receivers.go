@@ -92,9 +92,9 @@ func (o options) gelf(to *swarm.LogReceiver) bool {
 func (o options) fluentd(to *swarm.LogReceiver) bool {
 	o.take("fluentd-async") // delivery is always asynchronous
 	o.take("fluentd-async-connect")
-	to.SubSecond = parseOption(o, "fluentd-sub-second-precision", "true or false", strconv.ParseBool)
-	to.Confirmed = parseOption(o, "fluentd-request-ack", "true or false", strconv.ParseBool)
-	to.Timeout = parseOption(o, "fluentd-write-timeout", "a duration such as 5s", duration)
+	to.SubSecond = parseOption(o, "fluentd-sub-second-precision", "true or false", parseBool)
+	to.Confirmed = parseOption(o, "fluentd-request-ack", "true or false", parseBool)
+	to.Timeout = parseOption(o, "fluentd-write-timeout", "a duration such as 5s", parseDuration)
 
 	text := o.take("fluentd-address")
 	switch {

@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/boolean"
 )
 
 // serviceLabels holds the parsed Traefik labels of one service.
@@ -78,12 +79,12 @@ func (d *serviceLabels) classify(s setting) {
 	words := strings.Split(strings.ToLower(s.Name), ".")
 	switch first := words[1]; {
 	case first == "enable":
-		on, err := strconv.ParseBool(strings.ToLower(s.Value))
-		if err != nil {
+		on, ok := boolean.Parse(s.Value)
+		if !ok {
 			d.closed = "traefik.enable is neither true nor false"
 			d.warn(s, "invalid value %q; use true or false; the service's routes are closed until this is fixed", s.Value)
 		}
-		if d.disabled = err == nil && !on; on {
+		if d.disabled = ok && !on; on {
 			d.enabledBy = &s
 		}
 	case first == "docker" || first == "swarm":

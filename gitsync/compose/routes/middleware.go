@@ -87,10 +87,10 @@ const (
 var middlewareOptions = []option[middleware]{
 	{path: "redirectscheme.scheme", parse: text(func(m *middleware) *string { return &m.redirect().Scheme })},
 	{path: "redirectscheme.port", parse: text(func(m *middleware) *string { return &m.redirect().Port })},
-	{path: "redirectscheme.permanent", parse: boolean(func(m *middleware) *bool { return &m.redirect().Permanent })},
+	{path: "redirectscheme.permanent", parse: toggle(func(m *middleware) *bool { return &m.redirect().Permanent })},
 	{path: "redirectregex.regex", parse: expression(func(m *middleware) *string { return &m.redirect().Pattern })},
 	{path: "redirectregex.replacement", parse: text(func(m *middleware) *string { return &m.redirect().To })},
-	{path: "redirectregex.permanent", parse: boolean(func(m *middleware) *bool { return &m.redirect().Permanent })},
+	{path: "redirectregex.permanent", parse: toggle(func(m *middleware) *bool { return &m.redirect().Permanent })},
 
 	{path: "basicauth.users", parse: list(func(m *middleware) *[]string { return &m.auth().Users })},
 	{path: "basicauth.usersfile", class: swarm.Refused, text: "is a file beside Traefik, which is not read; write its lines as basicauth.users"},
@@ -99,7 +99,7 @@ var middlewareOptions = []option[middleware]{
 		m.auth().Header = headerName(s.Value)
 		return checkHeader(s.Value, "")
 	}},
-	{path: "basicauth.removeheader", parse: boolean(func(m *middleware) *bool { return &m.auth().Remove })},
+	{path: "basicauth.removeheader", parse: toggle(func(m *middleware) *bool { return &m.auth().Remove })},
 
 	{path: "headers.customrequestheaders.", parse: func(m *middleware, s setting) error {
 		m.request(s.suffix, s.Value)
@@ -109,7 +109,7 @@ var middlewareOptions = []option[middleware]{
 		m.response(s.suffix, s.Value)
 		return checkHeader(s.suffix, s.Value)
 	}},
-	{path: "headers.accesscontrolallowcredentials", parse: boolean(func(m *middleware) *bool { return &m.origins().Credentials })},
+	{path: "headers.accesscontrolallowcredentials", parse: toggle(func(m *middleware) *bool { return &m.origins().Credentials })},
 	{path: "headers.accesscontrolallowheaders", parse: list(func(m *middleware) *[]string { return &m.origins().Headers })},
 	{path: "headers.accesscontrolallowmethods", parse: list(func(m *middleware) *[]string { return &m.origins().Methods })},
 	{path: "headers.accesscontrolalloworiginlist", parse: list(func(m *middleware) *[]string { return &m.origins().Origins })},
@@ -121,16 +121,16 @@ var middlewareOptions = []option[middleware]{
 		return checkRegexps(m.origins().Patterns)
 	}},
 	{path: "headers.accesscontrolexposeheaders", parse: list(func(m *middleware) *[]string { return &m.origins().Exposed })},
-	{path: "headers.accesscontrolmaxage", parse: duration(func(m *middleware) *time.Duration { return &m.origins().MaxAge })},
-	{path: "headers.addvaryheader", parse: boolean(func(m *middleware) *bool { return &m.origins().Vary })},
+	{path: "headers.accesscontrolmaxage", parse: timeout(func(m *middleware) *time.Duration { return &m.origins().MaxAge })},
+	{path: "headers.addvaryheader", parse: toggle(func(m *middleware) *bool { return &m.origins().Vary })},
 	{path: "headers.stsseconds", parse: number(func(m *middleware) *int64 { return &m.security.stsSeconds })},
-	{path: "headers.stsincludesubdomains", parse: boolean(func(m *middleware) *bool { return &m.security.subdomains })},
-	{path: "headers.stspreload", parse: boolean(func(m *middleware) *bool { return &m.security.preload })},
+	{path: "headers.stsincludesubdomains", parse: toggle(func(m *middleware) *bool { return &m.security.subdomains })},
+	{path: "headers.stspreload", parse: toggle(func(m *middleware) *bool { return &m.security.preload })},
 	{path: "headers.forcestsheader", class: swarm.Honoured, text: "browsers only apply this header over HTTPS"},
-	{path: "headers.framedeny", parse: boolean(func(m *middleware) *bool { return &m.security.frameDeny })},
+	{path: "headers.framedeny", parse: toggle(func(m *middleware) *bool { return &m.security.frameDeny })},
 	{path: "headers.customframeoptionsvalue", parse: text(func(m *middleware) *string { return &m.security.frameOptions })},
-	{path: "headers.contenttypenosniff", parse: boolean(func(m *middleware) *bool { return &m.security.noSniff })},
-	{path: "headers.browserxssfilter", parse: boolean(func(m *middleware) *bool { return &m.security.xssFilter })},
+	{path: "headers.contenttypenosniff", parse: toggle(func(m *middleware) *bool { return &m.security.noSniff })},
+	{path: "headers.browserxssfilter", parse: toggle(func(m *middleware) *bool { return &m.security.xssFilter })},
 	{path: "headers.custombrowserxssvalue", parse: text(func(m *middleware) *string { return &m.security.xssValue })},
 	{path: "headers.contentsecuritypolicy", parse: responseHeader("Content-Security-Policy")},
 	{path: "headers.contentsecuritypolicyreportonly", parse: responseHeader("Content-Security-Policy-Report-Only")},
@@ -138,9 +138,9 @@ var middlewareOptions = []option[middleware]{
 	{path: "headers.permissionspolicy", parse: responseHeader("Permissions-Policy")},
 	{path: "headers.featurepolicy", parse: responseHeader("Feature-Policy")},
 	{path: "headers.publickey", class: swarm.Honoured, text: "browsers no longer support public key pinning"},
-	{path: "headers.isdevelopment", parse: boolean(func(m *middleware) *bool { return &m.security.development })},
-	{path: "headers.sslredirect", parse: boolean(func(m *middleware) *bool { return &m.security.sslRedirect })},
-	{path: "headers.ssltemporaryredirect", parse: boolean(func(m *middleware) *bool { return &m.security.temporary })},
+	{path: "headers.isdevelopment", parse: toggle(func(m *middleware) *bool { return &m.security.development })},
+	{path: "headers.sslredirect", parse: toggle(func(m *middleware) *bool { return &m.security.sslRedirect })},
+	{path: "headers.ssltemporaryredirect", parse: toggle(func(m *middleware) *bool { return &m.security.temporary })},
 	{path: "headers.sslproxyheaders.", class: swarm.Honoured, text: "the cluster already knows whether a request used TLS"},
 	{path: "headers.hostsproxyheaders", class: swarm.Honoured, text: "rules match the host of the request"},
 	{path: "headers.sslhost", class: swarm.Warned, text: "use a redirectregex middleware"},
@@ -161,7 +161,7 @@ var middlewareOptions = []option[middleware]{
 	{path: "replacepathregex.replacement", parse: text(func(m *middleware) *string { return &m.path().Replace })},
 
 	{path: "ratelimit.average", parse: number(func(m *middleware) *int64 { return &m.rate().Average })},
-	{path: "ratelimit.period", parse: duration(func(m *middleware) *time.Duration { return &m.rate().Period })},
+	{path: "ratelimit.period", parse: timeout(func(m *middleware) *time.Duration { return &m.rate().Period })},
 	{path: "ratelimit.burst", parse: number(func(m *middleware) *int64 { return &m.rate().Burst })},
 	{path: "ratelimit.sourcecriterion.ipstrategy.", class: swarm.Honoured, text: "the cluster uses the client address reported by its load balancers"},
 	{path: "ratelimit.sourcecriterion.", class: swarm.Warned, text: "requests are counted per client"},
@@ -177,7 +177,7 @@ var middlewareOptions = []option[middleware]{
 	{path: "compress.", parse: compress}, // content types and encodings
 
 	{path: "forwardauth.address", parse: text(func(m *middleware) *string { return &m.forwardAuth().URL })},
-	{path: "forwardauth.trustforwardheader", parse: boolean(func(m *middleware) *bool { return &m.forwardAuth().Trust })},
+	{path: "forwardauth.trustforwardheader", parse: toggle(func(m *middleware) *bool { return &m.forwardAuth().Trust })},
 	{path: "forwardauth.authresponseheaders", parse: list(func(m *middleware) *[]string { return &m.forwardAuth().Headers })},
 	{path: "forwardauth.authresponseheadersregex", parse: expression(func(m *middleware) *string { return &m.forwardAuth().Pattern })},
 	{path: "forwardauth.authrequestheaders", parse: list(func(m *middleware) *[]string { return &m.forwardAuth().Request })},

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/boolean"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -66,17 +67,30 @@ func (r *builder) parseNative(from Given) {
 	}
 }
 
-// normalizeBool converts the strings true, yes, on, false, no and off to a bool. Other values are
-// returned unchanged.
+// normalizeBool converts a spelling of true or false to a bool. Other values are returned unchanged.
 func normalizeBool(value any) any {
-	text, _ := value.(string)
-	switch strings.ToLower(text) {
-	case "true", "yes", "on":
-		return true
-	case "false", "no", "off":
-		return false
+	if on, ok := boolean.Parse(scalar(value)); ok {
+		return on
 	}
 	return value
+}
+
+// boolOrName is normalizeBool for a key that also takes a name, which a single character is.
+func boolOrName(value any) any {
+	if len(scalar(value)) == 1 {
+		return value
+	}
+	return normalizeBool(value)
+}
+
+// warnIfBool warns about a name that would be a boolean in other keys.
+func (e *httpEntry) warnIfBool(key, kind, name string) {
+	if on, ok := boolean.Parse(name); ok && len(name) == 1 {
+		e.findings = append(e.findings, swarm.Finding{
+			Rule: e.rule(key), Class: swarm.Warned, Service: e.service,
+			Text: fmt.Sprintf("%s is used as a %s name; write %t if you mean the boolean", name, kind, on),
+		})
+	}
 }
 
 // rule returns the full path of one of the entry's keys, such as ".host".
@@ -96,13 +110,14 @@ func (e *httpEntry) parse(value any, ports []uint16) {
 	switch value := value.(type) {
 	case map[string]any:
 		e.keys = maps.Clone(value)
-		for _, key := range []string{"redirect", "sticky", "strip_prefix"} {
+		for key, normalize := range map[string]func(any) any{"redirect": normalizeBool, "strip_prefix": normalizeBool, "sticky": boolOrName} {
 			if given, ok := value[key]; ok {
-				e.keys[key] = normalizeBool(given)
+				e.keys[key] = normalize(given)
 			}
 		}
 	case string:
 		e.keys = map[string]any{"host": value}
+		e.warnIfBool("", "host", value)
 	default:
 		e.refuse("", "invalid value %v; use a host name such as shop.example.org, or {host: shop.example.org, port: 8080}", value)
 		return

@@ -11,6 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/docker/go-units"
+
+	"github.com/gitswarm/gitswarm/internal/duration"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -78,6 +81,7 @@ func (e *httpEntry) sticky() *swarm.StickyCookie {
 		e.refuse(".sticky", "invalid cookie name %q; use true for the default name", name)
 		return nil
 	default:
+		e.warnIfBool(".sticky", "cookie", name)
 		return &swarm.StickyCookie{Name: name, HTTPOnly: true, SameSite: "lax"}
 	}
 }
@@ -177,24 +181,15 @@ func portNumber(text string) (uint16, error) {
 	return uint16(port), nil
 }
 
-var sizePattern = regexp.MustCompile(`(?i)^(\d+)\s*([kmgt]?)(i?b)?$`)
-
 // size parses a size in bytes. As elsewhere in Compose, 20m, 20MB and 20MiB are equivalent.
 func (e *httpEntry) size(key string) int64 {
 	text := e.text(key)
 	if text == "" {
 		return 0
 	}
-	found := sizePattern.FindStringSubmatch(text)
-	if found != nil {
-		shift := 10 * (1 + strings.Index("kmgt", strings.ToLower(found[2])))
-		if found[2] == "" {
-			shift = 0
-		}
-		number, err := strconv.ParseInt(found[1], 10, 64)
-		if err == nil && number > 0 && number <= math.MaxInt64>>shift {
-			return number << shift
-		}
+	// An overflow gives the smallest or the largest int64, depending on the processor.
+	if size, err := units.RAMInBytes(strings.Join(strings.Fields(text), " ")); err == nil && size > 0 && size < math.MaxInt64 {
+		return size
 	}
 	e.refuse("."+key, "invalid size %q; use a value such as 20m", text)
 	return 0
@@ -205,11 +200,8 @@ func (e *httpEntry) duration(key string) time.Duration {
 	if text == "" {
 		return 0
 	}
-	if seconds, err := strconv.ParseUint(text, 10, 31); err == nil {
-		return time.Duration(seconds) * time.Second
-	}
-	value, err := time.ParseDuration(text)
-	if err != nil || value < 0 {
+	value, err := duration.ParseTimeout(text, 0)
+	if err != nil {
 		e.refuse("."+key, "invalid duration %q; use a value such as 30s", text)
 	}
 	return value

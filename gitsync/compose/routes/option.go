@@ -2,12 +2,15 @@ package routes
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/internal/editdistance"
+	"github.com/gitswarm/gitswarm/internal/boolean"
+	"github.com/gitswarm/gitswarm/internal/duration"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -154,10 +157,10 @@ func list[T any](field func(*T) *[]string) func(*T, setting) error {
 	}
 }
 
-func boolean[T any](field func(*T) *bool) func(*T, setting) error {
+func toggle[T any](field func(*T) *bool) func(*T, setting) error {
 	return func(to *T, s setting) error {
-		value, err := strconv.ParseBool(strings.ToLower(s.Value))
-		if err != nil {
+		value, ok := boolean.Parse(s.Value)
+		if !ok {
 			return fmt.Errorf("is %q; write true or false", s.Value)
 		}
 		*field(to) = value
@@ -176,14 +179,10 @@ func number[T any, N ~int | ~int64](field func(*T) *N) func(*T, setting) error {
 	}
 }
 
-// duration parses a duration such as 30s, or a number of seconds.
-func duration[T any](field func(*T) *time.Duration) func(*T, setting) error {
+// timeout parses a duration such as 30s, or a number of seconds.
+func timeout[T any](field func(*T) *time.Duration) func(*T, setting) error {
 	return func(to *T, s setting) error {
-		if seconds, err := strconv.ParseInt(s.Value, 10, 32); err == nil {
-			*field(to) = time.Duration(seconds) * time.Second
-			return nil
-		}
-		value, err := time.ParseDuration(s.Value)
+		value, err := duration.ParseTimeout(s.Value, math.MinInt64) // in Traefik, a negative value disables some timeouts
 		if err != nil {
 			return fmt.Errorf("is %q; write a time such as 30s", s.Value)
 		}

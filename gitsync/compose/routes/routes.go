@@ -59,7 +59,7 @@ func Read(stack string, services []Given) (map[string][]swarm.Route, []swarm.Fin
 	r.static = findStaticConfig(r.services)
 	for i := range r.services {
 		from := &r.services[i]
-		if from.HTTP = normalizeBool(from.HTTP); from.HTTP != nil {
+		if from.HTTP = boolOrName(from.HTTP); from.HTTP != nil {
 			r.parseNative(*from)
 		}
 	}

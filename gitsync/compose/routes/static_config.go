@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/boolean"
 )
 
 // staticConfig holds the static configuration of the Traefik service in a stack. It includes only
@@ -91,8 +93,7 @@ func (g Given) parseStaticConfig() (config staticConfig, ok bool) {
 					config.constraints = append(config.constraints, o.Value)
 				}
 			case "exposedbydefault":
-				on, err := strconv.ParseBool(strings.ToLower(o.Value))
-				config.onlyEnabled = config.onlyEnabled || err == nil && !on
+				config.onlyEnabled = config.onlyEnabled || boolean.IsFalse(o.Value)
 			}
 		}
 	}
@@ -107,7 +108,7 @@ func (e *entryPoint) setOption(option, value string, published map[uint16]uint16
 	case option == "address":
 		e.port, e.bound = publicPort(value, published)
 	case option == "asdefault":
-		e.asDefault, _ = strconv.ParseBool(strings.ToLower(value))
+		e.asDefault = boolean.IsTrue(value)
 	case option == "http.redirections.entrypoint.to":
 		e.redirected = value != ""
 	case strings.HasPrefix(option, "http.middlewares"): // a list from a file is formatted as [a b], not a,b

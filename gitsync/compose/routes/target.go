@@ -63,8 +63,8 @@ var targetOptions = []option[target]{
 	{path: "loadbalancer.sticky", parse: enableSticky},
 	{path: "loadbalancer.sticky.cookie", parse: enableSticky},
 	{path: "loadbalancer.sticky.cookie.name", parse: text(func(t *target) *string { return &t.sticky().Name })},
-	{path: "loadbalancer.sticky.cookie.secure", parse: boolean(func(t *target) *bool { return &t.sticky().Secure })},
-	{path: "loadbalancer.sticky.cookie.httponly", parse: boolean(func(t *target) *bool { return &t.sticky().HTTPOnly })},
+	{path: "loadbalancer.sticky.cookie.secure", parse: toggle(func(t *target) *bool { return &t.sticky().Secure })},
+	{path: "loadbalancer.sticky.cookie.httponly", parse: toggle(func(t *target) *bool { return &t.sticky().HTTPOnly })},
 	{path: "loadbalancer.sticky.cookie.samesite", parse: func(t *target, s setting) error {
 		t.sticky().SameSite = strings.ToLower(s.Value)
 		return nil
@@ -73,14 +73,14 @@ var targetOptions = []option[target]{
 	{path: "loadbalancer.sticky.cookie.path", class: swarm.Warned, text: "the cookie applies to the whole host"},
 	{path: "loadbalancer.sticky.cookie.domain", class: swarm.Warned, text: "the cookie applies to a single host"},
 	{path: "loadbalancer.healthcheck.path", parse: text(func(t *target) *string { return &t.check.Path })},
-	{path: "loadbalancer.healthcheck.interval", parse: duration(func(t *target) *time.Duration { return &t.check.Interval })},
-	{path: "loadbalancer.healthcheck.timeout", parse: duration(func(t *target) *time.Duration { return &t.check.Timeout })},
+	{path: "loadbalancer.healthcheck.interval", parse: timeout(func(t *target) *time.Duration { return &t.check.Interval })},
+	{path: "loadbalancer.healthcheck.timeout", parse: timeout(func(t *target) *time.Duration { return &t.check.Timeout })},
 	{path: "loadbalancer.healthcheck.status", parse: number(func(t *target) *int { return &t.check.Status })},
 	{path: "loadbalancer.healthcheck.followredirects", class: swarm.Honoured, text: "a redirect counts as healthy"},
 	{path: "loadbalancer.healthcheck.unhealthyinterval", class: swarm.Honoured, text: "a failing replica is checked again soon, and after interval at the latest"},
 	{path: "loadbalancer.healthcheck.", parse: markUnsupportedCheck},
 	{path: "loadbalancer.passivehealthcheck.", class: swarm.Honoured, text: "replicas that refuse connections are temporarily skipped"},
-	{path: "loadbalancer.passhostheader", parse: boolean(func(t *target) *bool { return &t.passHostHeader })},
+	{path: "loadbalancer.passhostheader", parse: toggle(func(t *target) *bool { return &t.passHostHeader })},
 	{path: "loadbalancer.responseforwarding.", class: swarm.Honoured, text: "responses are streamed"},
 	{path: "loadbalancer.strategy", class: swarm.Honoured, text: "requests are balanced across all replicas"},
 	{path: "loadbalancer.serverstransport", class: swarm.Warned, text: "replica certificates are not verified, and no client certificate is sent"},

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/duration"
 	"github.com/gitswarm/gitswarm/internal/logtext"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 )
@@ -70,7 +71,7 @@ func sinceOf(text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	if span, err := time.ParseDuration(text); err == nil && span >= 0 {
+	if span, err := duration.Parse(text, 0); err == nil {
 		return now.Add(-span), nil
 	}
 	at, err := time.Parse(time.RFC3339Nano, text)

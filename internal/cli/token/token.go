@@ -69,7 +69,7 @@ func userTokenCommand(a *cli.App) *cobra.Command {
 		Example: "  gitswarm token user ana --role operator --expires 90d\n" +
 			"  gitswarm token user pipeline --role ci --env staging --expires 365d -q > token",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			life, err := duration.Parse(expires)
+			life, err := duration.Parse(expires, time.Second)
 			if err != nil {
 				return fmt.Errorf("invalid --expires: %w", err)
 			}
