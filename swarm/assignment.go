@@ -73,6 +73,7 @@ type AssignedNetwork struct {
 	Strict    bool      `cbor:"20,keyasint,omitempty"` // services on it are reached by their Callers alone
 	Encrypted bool      `cbor:"7,keyasint,omitempty"`  // nothing of it passes between nodes in clear
 	IPv6      IPv6      `cbor:"8,keyasint,omitzero"`
+	KnownAs   string    `cbor:"23,keyasint,omitempty" json:",omitempty"` // its custom name, which is a DNS suffix
 }
 
 // Neighbor is a task on another node that has an address on a network of this

@@ -127,6 +127,10 @@ type Service struct {
 	RollbackOnErrors *bool  `cbor:"171,keyasint,omitempty"` // x-gitswarm.rollback_on_errors; nil selects the default
 
 	LeaderLock string `cbor:"301,keyasint,omitempty" json:",omitempty"` // x-gitswarm.leader_lock: the replica that locks this key is replaced last
+
+	// UnsetEnv names the variables that Compose lists without a value, sorted. Task.UnsetEnv has those
+	// that the image may set, so that the others replace no container.
+	UnsetEnv []string `cbor:"310,keyasint,omitempty" json:",omitempty"`
 }
 
 // Callers say who may connect to a service. The zero Callers are all that share
@@ -150,6 +154,10 @@ type ImageFacts struct {
 	StopSignal string       `cbor:"4,keyasint,omitempty"`
 	Volumes    []string     `cbor:"100,keyasint,omitempty"` // paths in the container where it says that it keeps data, sorted
 	Ports      []string     `cbor:"5,keyasint,omitempty"`   // that it exposes, sorted: "80/tcp"
+
+	// Env names the variables that the image sets, sorted. It is empty if they are not known, as for
+	// an image that is built or pushed.
+	Env []string `cbor:"310,keyasint,omitempty" json:",omitempty"`
 }
 
 // Port is a published port.
@@ -232,7 +240,7 @@ type RestartPolicy struct {
 	Condition   RestartCondition `cbor:"1,keyasint,omitempty"`
 	Delay       time.Duration    `cbor:"2,keyasint,omitempty"`
 	MaxAttempts int              `cbor:"3,keyasint,omitempty"` // per slot; 0 means unlimited
-	Window      time.Duration    `cbor:"4,keyasint,omitempty"` // how far back attempts count; 0 means for ever
+	Window      time.Duration    `cbor:"4,keyasint,omitempty"` // how far back attempts count, in time that the containers ran; 0 means for ever
 
 	Implicit bool `cbor:"180,keyasint,omitempty"` // the Compose file sets no policy, see Service.Completed
 }

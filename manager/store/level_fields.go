@@ -159,6 +159,10 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Mount]("WorkTree"):    swarm.ComposeLevel,
 		fieldOf[swarm.TaskSpec]("UnsetEnv"): swarm.ComposeLevel,
 
+		fieldOf[swarm.AssignedNetwork]("KnownAs"): swarm.ComposeLevel,
+		fieldOf[swarm.ImageFacts]("Env"):          swarm.ComposeLevel,
+		fieldOf[swarm.Service]("UnsetEnv"):        swarm.ComposeLevel,
+
 		fieldOf[swarm.AssignedTask]("NeedsFiles"):    swarm.OwnershipLevel,
 		fieldOf[swarm.AssignedTask]("DataPaths"):     swarm.OwnershipLevel,
 		fieldOf[swarm.NodeDescription]("Restarting"): swarm.OwnershipLevel,
