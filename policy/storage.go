@@ -217,7 +217,7 @@ func (s Storage) instead(stack swarm.StackName, service swarm.Service, target st
 func replaced(stack swarm.StackName, old, now swarm.Service) []string {
 	var why []string
 	for _, mount := range now.Task.Mounts {
-		if mount.Kind != swarm.MountVolume || mount.Source == "" {
+		if mount.Kind != swarm.MountVolume || mount.Source == "" || shows(old, mount) {
 			continue
 		}
 		held := slices.IndexFunc(old.Task.Files, func(f swarm.File) bool {

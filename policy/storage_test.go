@@ -41,6 +41,8 @@ func TestDataThatWouldBeLeftBehindIsAskedAbout(t *testing.T) {
 	part.Subpath = "db"
 	deep := volume("data", "/data/db")
 	deep.Subpath = "db"
+	nested := mounts(volume("data", "/data"))
+	nested.Task.Files = []swarm.File{repoFile("shop/db.conf", "/data/db.conf")}
 
 	for _, test := range []struct {
 		claim         string
@@ -72,6 +74,7 @@ func TestDataThatWouldBeLeftBehindIsAskedAbout(t *testing.T) {
 		{"a service that goes", stackOf(mounts(volume("store", "/data")), serviceWith("web", swarm.TaskSpec{})), stackOf(serviceWith("web", swarm.TaskSpec{})), "service db is removed"},
 		{"a service that gets another name", stackOf(mounts(volume("store", "/data"))), stackOf(serviceWith("postgres", swarm.TaskSpec{Mounts: []swarm.Mount{volume("store", "/data")}})), ""},
 		{"content that becomes a volume", stackOf(files(repoFile("shop/conf/a.conf", "/conf/a.conf"))), stackOf(mounts(volume("conf", "/conf"))), "currently has a.conf from the repository at /conf"},
+		{"a file that stays mounted inside a volume", stackOf(nested), stackOf(nested), ""},
 		{"a placeholder that becomes a volume", stackOf(files(repoFile("shop/data/.gitkeep", "/data/.gitkeep"))), stackOf(mounts(volume("data", "/data"))), ""},
 	} {
 		verdict := policy.JudgeStorage(test.before, test.after, func(id swarm.VolumeID) string {
