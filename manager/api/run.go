@@ -57,7 +57,7 @@ func (s *Server) startRun(ctx context.Context, in *struct{ Body RunRequest }) (*
 	if err != nil {
 		return nil, err
 	}
-	order.User, order.WorkingDir, order.Timeout = in.Body.User, in.Body.WorkingDir, time.Duration(in.Body.Seconds)*time.Second
+	order.Timeout = time.Duration(in.Body.Seconds) * time.Second
 	order.Once.Env = map[string]string{}
 	for _, entry := range in.Body.Env {
 		name, value, _ := strings.Cut(entry, "=")
@@ -89,6 +89,7 @@ func (s *Server) runOrder(ctx context.Context, in RunRequest) (RunOrder, error) 
 	return RunOrder{
 		Service: swarm.NewServiceID(sel.stack, sel.service),
 		Once:    swarm.Once{Entrypoint: in.Entrypoint, Command: in.Args},
+		User:    in.User, WorkingDir: in.WorkingDir,
 	}, s.checkStackScope(ctx, sel.stack)
 }
 
@@ -119,7 +120,7 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.talk(w, r, swarm.ExecRequest{
-		Task: task, Program: true, Env: in.Env, User: in.User, WorkingDir: in.WorkingDir, TTY: in.TTY, Stdin: in.Stdin, Rows: in.Rows, Cols: in.Cols,
+		Task: task, Program: true, Env: in.Env, TTY: in.TTY, Stdin: in.Stdin, Rows: in.Rows, Cols: in.Cols,
 	})
 }
 

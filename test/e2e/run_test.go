@@ -18,6 +18,7 @@ volumes: {data: {}}
 	w.run(7, "run", "shop/web", "--", "exit", "7")
 	expect(t, "environment and user", w.run(0, "run", "-e", "SIZE=big", "-u", "65534", "shop/web", "--", "cat", "/proc/self/environ", "/proc/self/status"),
 		"COLOUR=green", "SIZE=big", "Uid:\t65534")
+	w.run(0, "run", "-w", "/absent", "shop/web", "--", "write", "note", "in a directory that is created")
 	expect(t, "another container on the service's network", w.run(0, "run", "shop/web", "--", "get", "http://web:8080/"), "hello from v1")
 	w.run(0, "run", "shop/web", "--", "write", "/data/note", "by a run")
 	expect(t, "the service's volume", w.in("shop/web", "cat", "/data/note"), "by a run")
