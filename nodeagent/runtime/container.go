@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -32,6 +31,7 @@ const (
 	serviceLabel = "gitswarm.service"
 	slotLabel    = "gitswarm.slot"
 	signalLabel  = "gitswarm.stop-signal" // number
+	groupsLabel  = "gitswarm.groups"      // group_add, separated by spaces
 )
 
 // Container is what Create makes: a task with all that its spec leaves open.
@@ -206,16 +206,10 @@ func (r *Runtime) plan(ctx context.Context, t *task, c Container) (*blueprint, *
 	if user == "" {
 		user = im.config.User
 	}
-	if b.user, err = im.accounts.user(user); err != nil {
+	if b.user, err = im.accounts.user(user, c.Spec.Groups...); err != nil {
 		return nil, nil, err
 	}
-	for _, name := range c.Spec.Groups {
-		group, err := im.accounts.groupNamed(name)
-		if err != nil {
-			return nil, nil, err
-		}
-		b.user.AdditionalGids = append(slices.Clip(b.user.AdditionalGids), group)
-	}
+	b.noAccount = !im.accounts.has(b.user.UID)
 	for _, dir := range []string{r.dir(t.cid), r.logDir(t.cid), r.runDir(t.cid)} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return nil, nil, environmentError("create task directory: %w", err)
@@ -266,6 +260,9 @@ func (b *blueprint) labels() map[string]string {
 		specLabel:    string(b.SpecDigest),
 		serviceLabel: string(b.Service),
 		slotLabel:    strconv.Itoa(b.Slot),
+	}
+	if len(b.Spec.Groups) > 0 {
+		labels[groupsLabel] = strings.Join(b.Spec.Groups, " ")
 	}
 	name := b.Spec.StopSignal
 	if name == "" {

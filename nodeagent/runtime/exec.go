@@ -219,6 +219,9 @@ func (r *Runtime) process(ctx context.Context, request swarm.ExecRequest) (*exec
 		}
 		request.Args = p.Args[len(waiting()):]
 	}
+	if spec.Annotations[defaultHomeAnnotation] != "" {
+		p.Env = slices.DeleteFunc(slices.Clone(p.Env), func(entry string) bool { return entry == defaultHome })
+	}
 	p.Env = overlayEnv(p.Env, request.Env)
 	if request.TTY {
 		p.Env = overlayEnv([]string{"TERM=xterm"}, p.Env)
@@ -229,6 +232,7 @@ func (r *Runtime) process(ctx context.Context, request swarm.ExecRequest) (*exec
 	if request.User != "" {
 		err = r.become(ctx, l, request.User, &p)
 	}
+	p.Env = l.withDefaultHome(&p)
 	what := shim.Command{Args: request.Args, TTY: request.TTY, Rows: request.Rows, Cols: request.Cols}
 	if p.OOMScoreAdj != nil {
 		what.OOMScoreAdj = *p.OOMScoreAdj
@@ -247,7 +251,7 @@ func (r *Runtime) become(ctx context.Context, l *life, name string, p *specs.Pro
 	if err != nil {
 		return err
 	}
-	if p.User, err = im.accounts.user(name); err != nil {
+	if p.User, err = im.accounts.user(name, strings.Fields(info.Labels[groupsLabel])...); err != nil {
 		return err
 	}
 	caps := specs.LinuxCapabilities{Bounding: p.Capabilities.Bounding}

@@ -70,6 +70,19 @@ func TestExecTellsOutputAndExitCode(t *testing.T) {
 	}
 }
 
+func TestExecAsAnotherUserKeepsAddedGroupsAndHasAHome(t *testing.T) {
+	r := shared.open(t)
+	spec := tinySpec(t)
+	spec.Groups = []string{"109", "logs"}
+	c := started(t, spec)
+	s := newTalk()
+	err := r.Exec(t.Context(), swarm.ExecRequest{Task: c.ID, Args: []string{"/bin/sh", "-c", "id; echo $HOME"}, User: "77:88"}, s)
+	close(s.frames)
+	if want := "uid=77 gid=88 groups=88,109,2000(logs)\n/\n"; err != nil || s.stdout.String() != want {
+		t.Errorf("got %q, %v; want %q", s.stdout.String(), err, want)
+	}
+}
+
 func TestExecReadsInputToItsEnd(t *testing.T) {
 	r := shared.open(t)
 	c := started(t, tinySpec(t))

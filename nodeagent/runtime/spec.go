@@ -42,6 +42,8 @@ type blueprint struct {
 	seccomp  bool                                // the OCI runtime can do it
 	joined   map[specs.LinuxNamespaceType]string // paths of other containers' namespaces
 	shm      string                              // folder of the node that is /dev/shm; empty for one of the container's own
+
+	noAccount bool // the image's /etc/passwd lacks the user
 }
 
 // spec is the OCI description of the container.
@@ -69,6 +71,7 @@ func (b *blueprint) spec(ctx context.Context) (*specs.Spec, error) {
 	s.Process.OOMScoreAdj = &b.Spec.OOMScoreAdj // else it would have the daemon's
 	s.Linux.CgroupsPath = b.cgroup
 	s.Linux.Sysctl = maps.Clone(b.Spec.Sysctls)
+	b.setDefaultHome(s)
 	b.setNamespaces(s)
 	b.setResources(s)
 	b.setMounts(s)

@@ -57,6 +57,12 @@ func TestRunsAsTheUserThatTheImageKnows(t *testing.T) {
 	}
 }
 
+func TestUserWithoutAnAccountHasAHome(t *testing.T) {
+	spec := shell(t, "echo $HOME")
+	spec.User = "77:88"
+	want(t, output(t, spec), "/")
+}
+
 func TestFurtherGroupsAreAdded(t *testing.T) {
 	spec := shell(t, "id")
 	spec.User, spec.Groups = "77:88", []string{"109", "logs"}

@@ -20,11 +20,21 @@ type accounts struct {
 
 // user finds who "uid", "name", "uid:gid" or "name:group" is in the image; an
 // empty name is root. Supplementary groups are the first group and, unless one
-// is named, those of /etc/group, as Docker has it.
-func (a accounts) user(name string) (specs.User, error) {
+// is named, those of /etc/group, as Docker has it, and then the added ones.
+func (a accounts) user(name string, added ...string) (specs.User, error) {
 	user, err := a.find(name)
+	if err != nil {
+		return specs.User{}, err
+	}
 	user.AdditionalGids = slices.Insert(user.AdditionalGids, 0, user.GID)
-	return user, err
+	for _, name := range added {
+		group, err := a.groupNamed(name)
+		if err != nil {
+			return specs.User{}, err
+		}
+		user.AdditionalGids = append(user.AdditionalGids, group)
+	}
+	return user, nil
 }
 
 func (a accounts) find(name string) (specs.User, error) {
