@@ -25,6 +25,8 @@ type FileReport struct {
 	Stack  string      `json:"stack,omitempty"` // its name; empty if it is refused
 	Result swarm.Class `json:"result"`          // the worst class of its keys
 	Keys   []Key       `json:"keys"`            // by file and line
+
+	Differences []Difference `json:"differences,omitempty"` // from Docker Compose; they do not affect Result
 }
 
 // Key is one key of a compose file, or a remark about one.
@@ -132,6 +134,7 @@ func looksLikeCompose(from *files.Confined, item files.File) bool {
 
 func fileReport(project Project, result rendered) FileReport {
 	report := FileReport{File: project.Files[0], Stack: string(result.Stack.Name), Result: swarm.Honoured, Keys: []Key{}}
+	report.Differences = result.differences()
 	for _, f := range result.Findings {
 		report.Keys = append(report.Keys, Key{Key: f.Rule, Class: f.Class, Service: f.Service, File: f.File, Line: f.Line, Text: f.Text, Code: f.Code})
 		switch {
@@ -159,6 +162,9 @@ func (r Report) String() string {
 	if len(r.Files) == 0 {
 		b.WriteString("no compose file found\n")
 	}
+	if slices.ContainsFunc(r.Files, func(f FileReport) bool { return len(f.Differences) > 0 }) {
+		b.WriteString("for the differences from Docker Compose, see " + differencesPage + "\n")
+	}
 	return b.String()
 }
 
@@ -180,6 +186,9 @@ func (f FileReport) String() string {
 		for _, finding := range swarm.GroupWarnings(findings) {
 			fmt.Fprintf(&b, "  %-8s %s\n", class, FindingText(finding))
 		}
+	}
+	if len(f.Differences) > 0 {
+		fmt.Fprintf(&b, "  %-8s from Docker Compose: %s\n", "differs", differencesText(f.Differences))
 	}
 	return b.String()
 }

@@ -3,6 +3,7 @@ package validate
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -21,7 +22,7 @@ func Command(a *cli.App) *cobra.Command {
 		Long: "Validate (lint) Compose files without a cluster. The command classifies each key as honoured\n" +
 			"(supported), warned (unsupported, but the stack runs without it) or refused (the stack cannot be\n" +
 			"deployed). It prints warned and refused keys with their file and line. To include honoured keys, use -o\n" +
-			"wide.\n\n" +
+			"wide. It also names the documented ways in which each stack runs differently than under Docker Compose.\n\n" +
 			"The command searches each PATH and its subdirectories for stacks in the same way that the cluster\n" +
 			"searches a git repository, using gitswarm.yaml if it exists. If it skips a file that looks like a stack,\n" +
 			"it lists the file and the reason.\n\n" +
@@ -75,6 +76,9 @@ func writeReport(a *cli.App, report validation, wide bool) {
 	for _, file := range report.Files {
 		for _, key := range file.Keys {
 			list.Add(string(key.Class), fmt.Sprintf("%s:%d", key.File, key.Line), cli.OrDash(key.Key), cli.OrDash(key.Text))
+		}
+		for _, d := range file.Differences {
+			list.Add("differs", file.File, d.ID, cli.OrDash(strings.Join(d.Services, ", ")))
 		}
 	}
 	for _, over := range report.PassedOver {
