@@ -230,6 +230,16 @@ test-differential: ## compare the reverse proxy with nginx and httputil.ReverseP
 test-differential-long:
 	@$(MAKE) test-differential EXCHANGES=100000 SEED=$$(date +%s)
 
+.PHONY: test-compose
+test-compose: ## run generated projects with Docker Compose, gitswarm up and git, and compare (needs root; installs docker.io; PROJECTS=200, SEED=1, BINARY, JOBS)
+	@scripts/setup --docker
+	@compose=$$(scripts/docker-compose) && go test -C test/compose -count=1 -vet=off -timeout 0 -compose "$$compose" \
+		-projects $(or $(PROJECTS),200) -seed $(or $(SEED),1) -jobs $(or $(JOBS),8) -binary '$(abspath $(BINARY))'
+
+.PHONY: test-compose-short
+test-compose-short:
+	@$(MAKE) --no-print-directory test-compose PROJECTS=8
+
 .PHONY: test-traefik
 test-traefik: ## compare our routes for Traefik labels with Traefik's own (STACKS=DIR for your Compose files)
 	$(if $(STACKS),STACKS="$$(realpath '$(STACKS)')") go -C test/traefik test -count=1 -v .
