@@ -63,6 +63,12 @@ func TestUserWithoutAnAccountHasAHome(t *testing.T) {
 	want(t, output(t, spec), "/")
 }
 
+func TestReadOnlyRootCoversEtcHosts(t *testing.T) {
+	spec := shell(t, "(: >>/etc/hosts) 2>/dev/null || echo refused")
+	spec.ReadOnly = true
+	want(t, output(t, spec), "refused")
+}
+
 func TestFurtherGroupsAreAdded(t *testing.T) {
 	spec := shell(t, "id")
 	spec.User, spec.Groups = "77:88", []string{"109", "logs"}

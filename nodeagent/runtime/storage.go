@@ -211,9 +211,11 @@ func (r *Runtime) etc(b *blueprint) ([]specs.Mount, error) {
 		if err != nil {
 			return nil, environmentError("write /etc/%s: %w", file.name, err)
 		}
-		mounts = append(mounts, specs.Mount{
-			Type: "bind", Source: path, Destination: "/etc/" + file.name, Options: []string{"bind", "rprivate"},
-		})
+		options := []string{"bind", "rprivate"}
+		if b.Spec.ReadOnly {
+			options = append(options, "ro")
+		}
+		mounts = append(mounts, specs.Mount{Type: "bind", Source: path, Destination: "/etc/" + file.name, Options: options})
 	}
 	return mounts, nil
 }
