@@ -63,8 +63,7 @@ func (c *conversion) commands(task *swarm.TaskSpec, from types.ServiceConfig) {
 	task.Entrypoint, task.Command = from.Entrypoint, from.Command
 	switch {
 	case from.Entrypoint != nil && len(from.Entrypoint) == 0:
-		// Without an entrypoint the command is what runs.
-		task.Entrypoint, task.Command = from.Command, nil
+		task.Entrypoint = []string{""} // clears the image's, as in Docker's API
 		if len(from.Command) == 0 {
 			c.refuseKey(from.Name, "entrypoint", "an empty entrypoint requires a command")
 		}
