@@ -117,18 +117,33 @@ func (w *worker) readSpec(ctx context.Context, digest swarm.Digest) (spec swarm.
 	return spec, w.mergeSecretPart(ctx, &spec)
 }
 
-// contents gets what is in files.
+// contents gets what is in files. Directories go to the runtime instead.
 func (w *worker) contents(ctx context.Context, of []swarm.File) (_ map[swarm.Digest][]byte, err error) {
 	files := make(map[swarm.Digest][]byte, len(of))
 	for _, file := range of {
 		if secretspec.IsRef(file) {
 			continue
 		}
-		if files[file.Content], err = w.agent.blob(ctx, file.Content, file.Kind != swarm.FileSecret); err != nil {
+		if file.Kind == swarm.FileDirectory {
+			err = w.agent.pullDirectory(ctx, file.Content)
+		} else {
+			files[file.Content], err = w.agent.blob(ctx, file.Content, file.Kind != swarm.FileSecret)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("fetch %s %q: %w", file.Kind, file.Name, err)
 		}
 	}
 	return files, nil
+}
+
+func (a *Agent) pullDirectory(ctx context.Context, root swarm.Digest) error {
+	directories, ok := a.config.Runtime.(directoryStore)
+	if !ok {
+		return errors.New("this node's runtime cannot mount directories")
+	}
+	return directories.PullDirectory(ctx, root, func(ctx context.Context, digest swarm.Digest) ([]byte, error) {
+		return a.blob(ctx, digest, false)
+	})
 }
 
 func (w *worker) pull(ctx context.Context, spec swarm.TaskSpec) error {

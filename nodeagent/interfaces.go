@@ -34,6 +34,12 @@ type reloader interface {
 	Reload(ctx context.Context, task swarm.TaskID, files []swarm.File, contents map[swarm.Digest][]byte, signal string) error
 }
 
+// directoryStore is a Runtime that mounts directories of the repository.
+type directoryStore interface {
+	PullDirectory(ctx context.Context, root swarm.Digest, get func(context.Context, swarm.Digest) ([]byte, error)) error
+	SweepDirectories(live map[swarm.Digest]bool, before time.Time) error
+}
+
 // retirer is a Runtime that keeps for a while what given up volumes held, too.
 type retirer interface {
 	RetireVolume(context.Context, swarm.VolumeID) error // removes one, and sets aside what it held; again is not an error
@@ -44,6 +50,8 @@ var (
 	_ puller   = (*runtime.Runtime)(nil)
 	_ reloader = (*runtime.Runtime)(nil)
 	_ retirer  = (*runtime.Runtime)(nil)
+
+	_ directoryStore = (*runtime.Runtime)(nil)
 )
 
 type observer interface {

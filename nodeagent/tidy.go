@@ -32,6 +32,7 @@ func (a *Agent) keepTidy(ctx context.Context) error {
 			return ctx.Err()
 		case <-prune.C:
 			a.expireAside()
+			a.sweepDirectories()
 			continue
 		case <-a.tidy:
 		}
@@ -135,6 +136,14 @@ func (a *Agent) liveBlobs() map[swarm.Digest]bool {
 		w.mu.Unlock()
 	}
 	return live
+}
+
+func (a *Agent) sweepDirectories() {
+	if directories, ok := a.config.Runtime.(directoryStore); ok {
+		if err := directories.SweepDirectories(a.liveBlobs(), time.Now().Add(-blobsKept)); err != nil {
+			a.log.Error("failed to remove unused directories", "err", err)
+		}
+	}
 }
 
 func (a *Agent) sweepBlobs() {

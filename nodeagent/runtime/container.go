@@ -222,8 +222,10 @@ func (r *Runtime) plan(ctx context.Context, t *task, c Container) (*blueprint, *
 	if err := b.joinNamespaces(r); err != nil {
 		return nil, nil, err
 	}
-	b.mounts, err = r.prepareMounts(ctx, b, im)
-	return b, im, err
+	if b.mounts, err = r.prepareMounts(ctx, b, im); err != nil {
+		return nil, nil, err
+	}
+	return b, im, r.mountDirectories(b)
 }
 
 // record writes containerd's record of the container, and then makes its

@@ -20,15 +20,7 @@ func (b *blueprint) setMounts(s *specs.Spec) {
 	if shm == 0 {
 		shm = defaultShmSize
 	}
-	own := slices.Clone(b.mounts)
-	for _, m := range b.Spec.Mounts {
-		if m.Kind == swarm.MountTmpfs {
-			own = append(own, tmpfsMount(m))
-		}
-	}
-	if b.Spec.Init || b.Spec.Waits() {
-		own = append(own, specs.Mount{Type: "bind", Source: b.shim, Destination: initPath, Options: []string{"bind", "ro"}})
-	}
+	own := b.ownMounts()
 	slices.SortStableFunc(own, func(x, y specs.Mount) int {
 		return cmp.Or(cmp.Compare(depth(x.Destination), depth(y.Destination)), cmp.Compare(x.Destination, y.Destination))
 	})
@@ -57,6 +49,20 @@ func (b *blueprint) setMounts(s *specs.Spec) {
 	})
 	s.Mounts = append(mounts, own...)
 	s.Linux.RootfsPropagation = rootPropagation(own)
+}
+
+// ownMounts returns the mounts that are particular to the container.
+func (b *blueprint) ownMounts() []specs.Mount {
+	own := slices.Clone(b.mounts)
+	for _, m := range b.Spec.Mounts {
+		if m.Kind == swarm.MountTmpfs {
+			own = append(own, tmpfsMount(m))
+		}
+	}
+	if b.Spec.Init || b.Spec.Waits() {
+		own = append(own, specs.Mount{Type: "bind", Source: b.shim, Destination: initPath, Options: []string{"bind", "ro"}})
+	}
+	return own
 }
 
 func depth(p string) int { return strings.Count(filepath.Clean(p), "/") }

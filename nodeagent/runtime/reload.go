@@ -27,8 +27,7 @@ func (r *Runtime) Reload(ctx context.Context, id swarm.TaskID, files []swarm.Fil
 		return err
 	}
 	if len(files) > 0 {
-		dir := filepath.Join(r.runDir(t.cid), "files") // mounts here are removed with the task
-		if err := l.replaceFiles(ctx, dir, files, contents); err != nil {
+		if err := r.updateFiles(ctx, t.cid, l, files, contents); err != nil {
 			return environmentError("replace files: %w", err)
 		}
 	}
@@ -38,10 +37,30 @@ func (r *Runtime) Reload(ctx context.Context, id swarm.TaskID, files []swarm.Fil
 	return nil
 }
 
+func (r *Runtime) updateFiles(ctx context.Context, cid string, l *life, files []swarm.File, contents map[swarm.Digest][]byte) error {
+	mountNS, err := l.openProc(ctx, "ns/mnt")
+	if err != nil {
+		return err
+	}
+	defer mountNS.Close()
+	var single []swarm.File
+	for _, file := range files {
+		if !isDirectory(file) {
+			single = append(single, file)
+		} else if err := r.updateDirectory(cid, file, mountNS); err != nil {
+			return fmt.Errorf("update %s: %w", file.Target, err)
+		}
+	}
+	if len(single) == 0 {
+		return nil
+	}
+	return replaceFiles(mountNS, filepath.Join(r.runDir(cid), "files"), single, contents) // mounts there are removed with the task
+}
+
 // replaceFiles mounts new files in place of the container's current ones. The new files are written
 // to a tmpfs, which is mounted at dir only during this call. Afterwards only the container's mounts
 // refer to the tmpfs, so its memory is freed when the last of them is removed.
-func (l *life) replaceFiles(ctx context.Context, dir string, files []swarm.File, contents map[swarm.Digest][]byte) error {
+func replaceFiles(mountNS *os.File, dir string, files []swarm.File, contents map[swarm.Digest][]byte) error {
 	if err := mountMemory(dir, files, contents); err != nil {
 		return fmt.Errorf("mount tmpfs: %w", err)
 	}
@@ -68,19 +87,6 @@ func (l *life) replaceFiles(ctx context.Context, dir string, files []swarm.File,
 		}
 		swaps = append(swaps, mountSwap{mount, file.Target})
 	}
-
-	pid := l.pid(ctx)
-	if pid == 0 {
-		return errors.New("the container is not running")
-	}
-	mountNS, err := os.Open(fmt.Sprintf("/proc/%d/ns/mnt", pid))
-	if err != nil {
-		return err
-	}
-	defer mountNS.Close()
-	if l.pid(ctx) != pid { // the PID may have been reused
-		return errors.New("the container has exited")
-	}
 	return onDisposableThread(func() error { return swapInNamespace(mountNS, swaps) })
 }
 
@@ -91,9 +97,12 @@ type mountSwap struct {
 	target string
 }
 
-// detachedMount returns a read-only bind mount of path that is not attached to any mount namespace.
+// detachedMount returns a bind mount of path that is not attached to any mount namespace.
 func detachedMount(path string, file swarm.File) (*os.File, error) {
-	flags := uintptr(unix.MS_RDONLY | unix.MS_NODEV | unix.MS_NOSUID)
+	flags := uintptr(unix.MS_NODEV | unix.MS_NOSUID)
+	if !file.Writable {
+		flags |= unix.MS_RDONLY
+	}
 	if !executable(file) {
 		flags |= unix.MS_NOEXEC
 	}

@@ -31,6 +31,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/treestore"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/tasklog"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -74,6 +75,7 @@ type Runtime struct {
 	runner   string    // path of the OCI runtime that makes new containers
 	seccomp  bool      // which the runner can do
 
+	trees      *treestore.Store
 	childShims childShims
 	forwards   logForwarders
 	apparmor   defaultProfile
@@ -170,6 +172,9 @@ func prepare(ctx context.Context, config Config) (*Runtime, error) {
 		return nil, err
 	}
 	var err error
+	if r.trees, err = treestore.Open(filepath.Join(config.Dir, "directories")); err != nil {
+		return nil, err
+	}
 	if r.shim, err = keepBuild(filepath.Join(config.Dir, "bin"), config.Shim); err != nil {
 		return nil, err
 	}

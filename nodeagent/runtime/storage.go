@@ -243,19 +243,20 @@ func (b *blueprint) defaultHosts() []byte {
 	return hosts
 }
 
-// files puts the spec's secrets, configs and files of the repository into memory of the
-// node, never on a disk, and shows them read-only. Secrets cannot be executed.
+// files puts the spec's secrets, configs and single files of the repository into memory of
+// the node, never on a disk. Secrets cannot be executed.
 func (r *Runtime) files(b *blueprint) ([]specs.Mount, error) {
-	if len(b.Spec.Files) == 0 {
+	files := slices.DeleteFunc(slices.Clone(b.Spec.Files), isDirectory)
+	if len(files) == 0 {
 		return nil, nil
 	}
 	dir := filepath.Join(r.runDir(b.id), "files")
-	if err := mountMemory(dir, b.Spec.Files, b.Files); err != nil {
+	if err := mountMemory(dir, files, b.Files); err != nil {
 		return nil, environmentError("mount tmpfs for files: %w", err)
 	}
 
 	var mounts []specs.Mount
-	for i, f := range b.Spec.Files {
+	for i, f := range files {
 		if secretspec.IsRef(f) {
 			continue
 		}
@@ -268,6 +269,9 @@ func (r *Runtime) files(b *blueprint) ([]specs.Mount, error) {
 			return nil, environmentError("write %s: %w", f.Target, err)
 		}
 		options := []string{"bind", "rprivate", "ro", "nodev", "nosuid"}
+		if f.Writable {
+			options[2] = "rw"
+		}
 		if !executable(f) {
 			options = append(options, "noexec")
 		}
@@ -277,8 +281,16 @@ func (r *Runtime) files(b *blueprint) ([]specs.Mount, error) {
 }
 
 // executable reports whether a container may run a file: one of the repository that is
-// a program there, or a config whose mode says so.
-func executable(f swarm.File) bool { return f.Kind != swarm.FileSecret && f.Mode&0o111 != 0 }
+// a program there or that it can chmod, or a config whose mode says so.
+func executable(f swarm.File) bool {
+	return f.Writable || f.Kind != swarm.FileSecret && f.Mode&0o111 != 0
+}
+
+func isDirectory(f swarm.File) bool { return f.Kind == swarm.FileDirectory }
+
+// writableRoom is how many bytes a container can add to its writable single files. They count
+// toward its memory limit.
+const writableRoom = 64 << 20
 
 // mountMemory mounts a tmpfs on dir that has room for the files.
 func mountMemory(dir string, files []swarm.File, contents map[swarm.Digest][]byte) error {
@@ -287,6 +299,9 @@ func mountMemory(dir string, files []swarm.File, contents map[swarm.Digest][]byt
 	for _, f := range files {
 		size += (len(contents[f.Content])/page + 2) * page
 	}
+	if slices.ContainsFunc(files, func(f swarm.File) bool { return f.Writable }) {
+		size += writableRoom
+	}
 	return tmpfs.Mount(dir, size)
 }
 
@@ -294,6 +309,9 @@ func writeFile(path string, data []byte, f swarm.File) error {
 	mode := f.Mode.Perm()
 	if mode == 0 {
 		mode = 0o444
+	}
+	if f.Kind == swarm.FileRepo {
+		mode |= 0o200 // as in a checkout
 	}
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		return err
