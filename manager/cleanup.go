@@ -90,7 +90,7 @@ func (s *clusterState) volumeExpiry(ctx context.Context, view *store.View, now t
 // liveBlobs returns the digest of every blob that a source, a retained revision or a task refers
 // to. If a revision cannot be read, liveBlobs returns an error along with all the other digests.
 func (s *clusterState) liveBlobs(ctx context.Context, view *store.View) (map[swarm.Digest]bool, error) {
-	live := make(map[swarm.Digest]bool)
+	live, trees := make(map[swarm.Digest]bool), make(map[swarm.Digest]bool)
 	var readErrs []error
 	for _, source := range view.Sources() {
 		live[source.Credential] = true
@@ -127,6 +127,7 @@ func (s *clusterState) liveBlobs(ctx context.Context, view *store.View) (map[swa
 			}
 			if stack != nil {
 				markBlobs(live, stack)
+				readErrs = append(readErrs, s.markDirectories(ctx, live, trees, stack))
 			}
 		}
 	}

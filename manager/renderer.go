@@ -146,6 +146,9 @@ func (r *renderer) storeContent(ctx context.Context, _ *proposal, c *candidate) 
 	if c.stack == nil {
 		return
 	}
+	if r.storeDirectories(ctx, c); c.stack == nil {
+		return
+	}
 	for _, service := range reconciler.Ordered(c.stack) {
 		if err := r.storeService(ctx, c, service); err != nil {
 			c.refuse(swarm.ProblemWaiting, err.Error())
@@ -163,6 +166,9 @@ func (r *renderer) storeContent(ctx context.Context, _ *proposal, c *candidate) 
 func (r *renderer) storeService(ctx context.Context, c *candidate, service *swarm.Service) error {
 	for i := range service.Task.Files {
 		file := &service.Task.Files[i]
+		if file.Kind == swarm.FileDirectory {
+			continue
+		}
 		digest, err := r.storeFile(ctx, c, *file)
 		if err != nil {
 			return fmt.Errorf("provide %s %s to service %s: %w", file.Kind, strings.TrimPrefix(file.Name, compose.ExternalContent), service.Name, err)

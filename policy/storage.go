@@ -206,8 +206,8 @@ func (s Storage) instead(stack swarm.StackName, service swarm.Service, target st
 		}
 	}
 	for _, file := range service.Task.Files {
-		if file.Kind == swarm.FileRepo && below(file.Target, target) {
-			return target + " becomes a read-only mount from the repository"
+		if file.Kind == swarm.FileDirectory && file.Target == target || file.Kind == swarm.FileRepo && below(file.Target, target) {
+			return target + " becomes a mount from the repository"
 		}
 	}
 	return "nothing is mounted at " + target
@@ -222,7 +222,7 @@ func replaced(stack swarm.StackName, old, now swarm.Service) []string {
 		}
 		held := slices.IndexFunc(old.Task.Files, func(f swarm.File) bool {
 			placeholder, _ := swarm.Placeholder(f.Name)
-			return f.Kind == swarm.FileRepo && below(f.Target, mount.Target) && !placeholder
+			return f.Kind == swarm.FileDirectory && f.Target == mount.Target || f.Kind == swarm.FileRepo && below(f.Target, mount.Target) && !placeholder
 		})
 		if held >= 0 {
 			why = append(why, fmt.Sprintf("%s currently has %s from the repository at %s, which volume %s would replace; files that its container wrote there will be copied into the volume",

@@ -61,7 +61,7 @@ func TestDataThatWouldBeLeftBehindIsAskedAbout(t *testing.T) {
 		{"another stack's volume", stackOf(mounts(volume("store", "/data"))), stackOf(mounts(volume("blog/store", "/data"))), "becomes volume blog/store"},
 		{"a folder of the node", stackOf(mounts(volume("store", "/data"))), stackOf(mounts(swarm.Mount{Kind: swarm.MountBind, Source: "/srv", Target: "/data"})), "a bind mount of /srv"},
 		{"a share", stackOf(mounts(volume("store", "/data"))), stackOf(mounts(swarm.Mount{Kind: swarm.MountFilesystem, Volume: "store", Filesystem: "nfs", Source: "nas:/srv", Target: "/data"})), "becomes the network share nas:/srv"},
-		{"a volume that becomes content", stackOf(mounts(volume("store", "/data"))), stackOf(files(repoFile("shop/data/a", "/data/a"))), "read-only mount from the repository"},
+		{"a volume that becomes content", stackOf(mounts(volume("store", "/data"))), stackOf(files(repoFile("shop/data/a", "/data/a"))), "a mount from the repository"},
 		{"no mount at all", stackOf(mounts(volume("store", "/data"))), stackOf(mounts()), "nothing is mounted at /data"},
 		{"whoever only reads loses nothing", stackOf(mounts(reader)), stackOf(mounts()), ""},
 		{"a part of another volume", stackOf(mounts(volume("store", "/data"))), stackOf(mounts(part)), "directory db of volume shop/data"},

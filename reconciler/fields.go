@@ -108,7 +108,7 @@ func changedEntries(oldValue, newValue any) []string {
 	case map[string]string:
 		return changedKeys(oldValue, newValue.(map[string]string))
 	case []swarm.File:
-		return changedKeys(indexBy(oldValue, fileName), indexBy(newValue.([]swarm.File), fileName))
+		return changedFileNames(oldValue, newValue.([]swarm.File))
 	case []swarm.Mount:
 		target := func(m swarm.Mount) string { return m.Target }
 		return changedKeys(indexBy(oldValue, target), indexBy(newValue.([]swarm.Mount), target))
@@ -119,10 +119,39 @@ func changedEntries(oldValue, newValue any) []string {
 	return nil
 }
 
+// changedFileNames lists the files that differ. Revisions from before swarm.ComposeLevel mount each file
+// of a directory separately, and nothing of the repository writable.
+func changedFileNames(before, after []swarm.File) []string {
+	old, now := indexBy(before, fileName), indexBy(after, fileName)
+	for _, dir := range after {
+		if _, known := old[fileName(dir)]; known || dir.Kind != swarm.FileDirectory {
+			continue
+		}
+		count := len(old)
+		maps.DeleteFunc(old, func(name string, f swarm.File) bool {
+			return f.Kind == swarm.FileRepo && strings.HasPrefix(f.Target, dir.Target+"/") && now[name].Name == ""
+		})
+		if len(old) < count {
+			delete(now, fileName(dir))
+			now[fileName(dir)+" is now mounted whole and hides the image's "+dir.Target] = dir
+		}
+	}
+	names := changedKeys(old, now)
+	for i, name := range names {
+		if f, known := old[name]; known && !f.Writable && now[name].Writable {
+			names[i] += " becomes writable"
+		}
+	}
+	return names
+}
+
 // fileName returns a file's name as it appears in a Compose file: "secret token", or a path.
 func fileName(f swarm.File) string {
-	if f.Kind == swarm.FileRepo {
+	switch f.Kind {
+	case swarm.FileRepo:
 		return f.Name
+	case swarm.FileDirectory:
+		return f.Name + "/"
 	}
 	return string(f.Kind) + " " + f.Name
 }

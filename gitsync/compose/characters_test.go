@@ -41,7 +41,7 @@ func TestFilesAreReadInTheEncodingsThatPeopleSave(t *testing.T) {
 }
 
 func TestContentIsMountedByteForByte(t *testing.T) {
-	tree := treeOf("services: {web: {image: web, configs: [c], volumes: ['./d:/d:ro']}}\nconfigs: {c: {file: c.txt}}\n")
+	tree := treeOf("services: {web: {image: web, configs: [c], volumes: ['./d/e:/e:ro']}}\nconfigs: {c: {file: c.txt}}\n")
 	want := saved("a\r\n") + "\xfc\x00"
 	tree.add("shop/c.txt", []byte(want))
 	tree.add("shop/d/e", []byte(want))

@@ -24,7 +24,6 @@ type conversion struct {
 	loaded
 	result      rendered
 	repoBytes   int64
-	repoFiles   int
 	used        map[string]bool     // networks that services use
 	names       map[string][]string // further ones, by service
 	folders     map[string]keptFolder

@@ -174,69 +174,6 @@ func withoutOption(options []string, name string) []string {
 	})
 }
 
-// repository brings a file of the repository, or all files of a folder.
-func (c *conversion) repository(task *swarm.TaskSpec, service string, from types.ServiceVolumeConfig) error {
-	at, rule := c.mountPlace(service, from.Target)
-	if problem := escapes(c.project.Dir, from.Source); problem != "" {
-		if strings.HasPrefix(from.Source, "~") {
-			problem += ", or an absolute path such as /srv/data for a directory on each node"
-		}
-		c.refuse(at, rule, service, "%s", problem)
-		return nil
-	}
-	name := inside(c.project.Dir, from.Source)
-	found, folder, err := c.from.Files(name, maxRepoFiles)
-	var refused *files.Refusal
-	switch {
-	case errors.As(err, &refused) && refused.Absent && from.ReadOnly && dockerCreates(from):
-		c.warn(at, rule, service, "%s is not in the repository, so an empty directory is mounted; commit its files if the service needs them", name)
-		task.Mounts = append(task.Mounts, swarm.Mount{Kind: swarm.MountTmpfs, Target: path.Clean(from.Target), ReadOnly: true})
-		return nil
-	case errors.As(err, &refused) && refused.Absent:
-		c.refuse(at, rule, service, "%v; add it, or use a named volume for persistent data", refused)
-		return nil
-	case errors.As(err, &refused):
-		c.refuse(at, rule, service, "%v", refused)
-		return nil
-	case err != nil:
-		return fatal{err}
-	}
-
-	switch {
-	case from.ReadOnly:
-	case folder:
-		c.warn(at, rule, service, "%s is mounted read-only from git, and new files that the container writes there are lost when it is replaced; "+"use a named volume for persistent data, or add :ro", name)
-	default:
-		c.result.Locked = append(c.result.Locked, name)
-		c.warn(at, rule, service, "%s is mounted read-only from git; use a named volume for persistent data, or add :ro", name)
-	}
-	if len(found) == 0 {
-		c.refuse(at, rule, service, "%s contains no files; use a named volume for persistent data", name)
-	}
-	for _, item := range found {
-		target := path.Clean(from.Target)
-		if folder {
-			target = path.Join(target, strings.TrimPrefix(strings.TrimPrefix(item.Path, name), "/"))
-		}
-		c.repositoryFile(task, item, target)
-	}
-	if c.repoBytes > maxRepoBytes || c.repoFiles > maxRepoFiles {
-		c.refuse(at, rule, service, "the stack mounts more than %s or %d files from the repository; put large content in an image or a volume", bytesize.Exact(maxRepoBytes), maxRepoFiles)
-	}
-	return nil
-}
-
-func (c *conversion) repositoryFile(task *swarm.TaskSpec, item files.File, target string) {
-	c.repoFiles++
-	c.repoBytes += item.Size
-	file := swarm.File{Kind: swarm.FileRepo, Name: item.Path, Target: target, Content: swarm.Digest("repo:" + item.Path)}
-	if item.Executable {
-		file.Mode = 0o555
-	}
-	c.result.Paths[string(file.Content)] = item.Path
-	task.Files = append(task.Files, file)
-}
-
 func (c *conversion) config(task *swarm.TaskSpec, service string, ref types.FileReferenceConfig) error {
 	file := c.reference(service, "configs", swarm.FileConfig, ref)
 	if file.Target = cmp.Or(ref.Target, ref.Source); !path.IsAbs(file.Target) {

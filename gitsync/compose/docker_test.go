@@ -402,7 +402,7 @@ func addRepositoryMounts(values map[string]string, service swarm.Service, their 
 	for _, volume := range list(their["volumes"]) {
 		target := path.Clean(fmt.Sprint(at(volume, "target")))
 		mounted := slices.ContainsFunc(service.Task.Files, func(f swarm.File) bool {
-			return f.Kind == swarm.FileRepo && (f.Target == target || strings.HasPrefix(f.Target, strings.TrimSuffix(target, "/")+"/"))
+			return (f.Kind == swarm.FileRepo || f.Kind == swarm.FileDirectory) && f.Target == target
 		})
 		kept := slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool { return m.Target == target && m.Kind == swarm.MountVolume })
 		if mounted || kept && at(volume, "type") == "bind" {

@@ -63,6 +63,9 @@ func TestReferencedFilesAreDecrypted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if decrypted, err := scanned(&loaded, tree); err != nil || len(decrypted) != 1 || decrypted[0].Target != "/conf/my.ini" {
+		t.Errorf("decrypted in the directory: %+v, %v", decrypted, err)
+	}
 	if got := loaded.Stack.Services[0].Task.Env["PASSWORD"]; !loaded.Secret || !strings.HasPrefix(got, "p=a") {
 		t.Errorf("PASSWORD = %q, Secret = %v; want the decrypted value, true", got, loaded.Secret)
 	}

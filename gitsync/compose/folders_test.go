@@ -33,7 +33,7 @@ func TestDataThatGitLeavesOutIsNoContent(t *testing.T) {
 	if len(task.Mounts) != 1 || task.Mounts[0].Source != "data" {
 		t.Errorf("its mounts are %+v, want volume data alone", task.Mounts)
 	}
-	if len(task.Files) != 2 {
-		t.Errorf("its files are %+v, want those of the folder with content", task.Files)
+	if len(task.Files) != 1 || task.Files[0].Name != "shop/mixed" {
+		t.Errorf("its files are %+v, want the folder with content", task.Files)
 	}
 }

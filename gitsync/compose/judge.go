@@ -33,7 +33,7 @@ func JudgeBy(ctx context.Context, limits Limits, tree Tree, projects []Project,
 		}
 		redactor := newRedactor(from, result)
 		redactor.loaderFindings(result.Findings)
-		result = reportEncrypted(from, stored(tree, result))
+		result = reportEncrypted(from, stored(tree, scanDirectories(tree, result)))
 		result.Findings = append(result.Findings, buildLeaks(from, result)...)
 		if rules != nil && !result.refused() {
 			loaded := Loaded{keys: result.Findings, redactor: redactor}

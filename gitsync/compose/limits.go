@@ -25,8 +25,8 @@ const (
 	maxReferences = 16 << 20   // bytes × variables of an env file
 	maxConfig     = 1000 << 10 // a config; Docker Swarm has the same limit
 	maxSecret     = 500 << 10  // a secret; Docker Swarm has the same limit
-	maxRepoBytes  = 64 << 20   // repository files that a stack mounts
-	maxRepoFiles  = 2_000      // their number
+	maxRepoBytes  = 64 << 20   // single files of the repository that a stack mounts, or encrypted files in one directory
+	maxRepoFiles  = 2_000      // encrypted files in one directory, or placeholders in a data directory
 )
 
 // Limits bound the child process that loads stacks. The zero value is ready

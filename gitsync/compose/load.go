@@ -33,6 +33,7 @@ type Project struct {
 
 // Loaded is a project, rendered. Service.Spec and TaskSpec.Manifest are empty,
 // and File.Content is a key of Contents, until they are resolved and stored.
+// Directories are not in Contents; see DirectoryScan.
 // An image's own health check is meant by a nil Health or a Health without
 // Test, none at all by the Test {"NONE"}.
 type Loaded struct {
@@ -41,13 +42,14 @@ type Loaded struct {
 	Contents map[string][]byte // by "config:NAME", "secret:NAME" or "repo:PATH"
 	Reads    []string          // paths of the tree that were looked at, sorted, absent ones too; a final / stands for all below
 
-	Locked    []string        // files of the tree that services mount without :ro, though containers can't write to them
+	Locked    []string        // single files of the tree that services mount without :ro, though what containers write to them is lost
 	Encrypted map[string]bool // keys of Contents that come from encrypted files
 	Secret    bool            // so does a part of what services say: variables, env files, or the Compose file itself
 
 	Files       []string // Compose files, in the order in which they were read
 	SecretFiles []string // files of the tree that secrets name, sorted
 
+	from     *files.Confined // for ApplyScan
 	keys     []swarm.Finding // every key that was read, for Place
 	redactor *redactor       // for Hide
 	secrecy  secrecy
@@ -117,7 +119,7 @@ func (w *worker) load(ctx context.Context, tree Tree, project Project) (Loaded, 
 		return Loaded{}, &Error{Findings: visible(result.Findings), Reads: reads}
 	}
 
-	loaded := Loaded{Stack: result.Stack, Findings: visible(result.Findings), Contents: result.Inline, Locked: result.Locked, keys: result.Findings, redactor: redactor}
+	loaded := Loaded{Stack: result.Stack, Findings: visible(result.Findings), Contents: result.Inline, Locked: result.Locked, from: from, keys: result.Findings, redactor: redactor}
 	if loaded.Contents == nil {
 		loaded.Contents = map[string][]byte{}
 	}

@@ -18,8 +18,12 @@ func stillEncrypted(result rendered, key string, head []byte) (warning swarm.Fin
 	}
 	warning = result.user(key)
 	warning.Class = swarm.Warned
-	warning.Text = fmt.Sprintf("%s is encrypted by %s and is mounted without being decrypted; only SOPS and age files are decrypted (see `gitswarm secret recipient`)", result.Paths[key], program)
+	warning.Text = notDecrypted(result.Paths[key], program)
 	return warning, true
+}
+
+func notDecrypted(name, program string) string {
+	return fmt.Sprintf("%s is encrypted by %s and is mounted without being decrypted; only SOPS and age files are decrypted (see `gitswarm secret recipient`)", name, program)
 }
 
 // stored adds to a rendered project what is wrong with the files that its
@@ -54,7 +58,7 @@ func (r rendered) user(content string) swarm.Finding {
 		return r.pageUser(content)
 	}
 	rule := kind + "s." + name + ".file"
-	if swarm.FileKind(kind) == swarm.FileRepo {
+	if swarm.FileKind(kind) == swarm.FileRepo || swarm.FileKind(kind) == swarm.FileDirectory {
 		for _, service := range r.Stack.Services {
 			if slices.ContainsFunc(service.Task.Files, func(f swarm.File) bool { return string(f.Content) == content }) {
 				rule = "services." + service.Name + ".volumes"

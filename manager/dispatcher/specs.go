@@ -21,6 +21,7 @@ type specs struct {
 	facts map[swarm.Digest]specFacts
 
 	revisions revisionCache
+	trees     treeCache
 }
 
 type specFacts struct {
@@ -28,6 +29,8 @@ type specFacts struct {
 	registry string       // that the image is from
 	manifest swarm.Digest // of the image
 	written  []string     // the named volumes that a leased task writes to
+
+	directories []swarm.Digest // the trees that it mounts
 }
 
 func (s *specs) known(digest swarm.Digest) (specFacts, bool) {
@@ -81,6 +84,9 @@ func (d *Dispatcher) read(ctx context.Context, digest swarm.Digest) specFacts {
 	}
 	for _, file := range spec.Files {
 		facts.Files = append(facts.Files, file.Content)
+		if file.Kind == swarm.FileDirectory {
+			facts.directories = append(facts.directories, file.Content)
+		}
 	}
 	if spec.Templates {
 		facts.Template = &spec
@@ -103,6 +109,11 @@ func (d *Dispatcher) Blob(ctx context.Context, request wire.BlobRequest) ([]byte
 	}
 	if spec, found := d.findExpandedSpec(ctx, node, request.Digest); found {
 		return spec, nil
+	}
+	if found, err := d.inDirectory(ctx, node, request.Digest); found {
+		return d.config.Blobs.Get(ctx, request.Digest)
+	} else if err != nil {
+		return nil, err
 	}
 	return nil, fmt.Errorf("not referenced by any task on node %s", node)
 }

@@ -44,6 +44,7 @@ func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared
 	found = append(found, unsupportedPorts(view, stackView)...)
 	found = append(found, unsupportedRouteOptions(view, stackView)...)
 	found = append(found, unsupportedIsolation(view, stackView)...)
+	found = append(found, unsupportedDirectories(view, stackView)...)
 	found = append(found, unsupportedCgroupParents(view, stackView)...)
 	found = append(found, unsupportedPreStart(view, stackView)...)
 	found = append(found, unsupportedSockets(view, stackView)...)

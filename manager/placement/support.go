@@ -109,6 +109,19 @@ func unsupportedCgroupParents(view *store.View, stackView reconciler.View) (foun
 	return found
 }
 
+// unsupportedDirectories reports services whose mounts from the repository some nodes would get wrong.
+func unsupportedDirectories(view *store.View, stackView reconciler.View) (found []string) {
+	for _, service := range stackView.Accepted.Services {
+		if !slices.ContainsFunc(service.Task.Files, func(f swarm.File) bool { return f.Kind == swarm.FileDirectory }) {
+			continue
+		}
+		if older := nodesBelow(view, swarm.ComposeLevel); older != "" {
+			found = append(found, fmt.Sprintf("mount a directory of the repository in %s/%s: %s", stackView.Record.Name, service.Name, older))
+		}
+	}
+	return found
+}
+
 // unsupportedBackups reports services whose volumes some nodes would not back up or copy.
 func unsupportedBackups(view *store.View, stackView reconciler.View) (found []string) {
 	for _, service := range stackView.Accepted.Services {

@@ -69,7 +69,7 @@ configs: {site: {file: site.conf}}
 	serves("hello", "first")
 
 	must(t, w.repo.Write(stack("good morning", "second", "v1")))
-	expect(t, "the plan", strings.Join(strings.Fields(w.run(0, "plan", w.repo.Work)), " "), "reload shop/web.1", "config site, shop/page/index.html changed")
+	expect(t, "the plan", strings.Join(strings.Fields(w.run(0, "plan", w.repo.Work)), " "), "reload shop/web.1", "config site, shop/page/ changed")
 	w.wait(w.push(stack("good morning", "second", "v1")), 0)
 	serves("good morning", "second")
 

@@ -155,7 +155,7 @@ func isolationKeys() []Row {
 // storageKeys returns the service keys for volumes, configs and secrets.
 func storageKeys() []Row {
 	return []Row{
-		honoured("services.*.volumes", "a relative source is mounted read-only from the repository, or becomes a volume if it has no content in git"),
+		honoured("services.*.volumes", "a relative source is mounted from the repository, or becomes a volume if it has no content in git"),
 		honoured("services.*.volumes[].type", "").of("volume"),
 		honoured("services.*.volumes[].type", "an absolute source is a directory on the node; system directories require a policy grant").of("bind"),
 		honoured("services.*.volumes[].type", "").of("tmpfs"),

@@ -165,7 +165,7 @@ func isSharedWrite(m container.MountPoint, migrated, fromRepo bool) bool {
 func (p projectPlanner) fromRepo(c container.InspectResponse, m container.MountPoint) bool {
 	return p.desiredMount(serviceOf(c), m.Destination).Kind != swarm.MountBind && slices.ContainsFunc(p.desired.Services, func(s swarm.Service) bool {
 		return s.Name == serviceOf(c) && slices.ContainsFunc(s.Task.Files, func(f swarm.File) bool {
-			return f.Kind == swarm.FileRepo && strings.HasPrefix(f.Target+"/", path.Clean(m.Destination)+"/")
+			return (f.Kind == swarm.FileRepo || f.Kind == swarm.FileDirectory) && strings.HasPrefix(f.Target+"/", path.Clean(m.Destination)+"/")
 		})
 	})
 }
@@ -184,12 +184,12 @@ func (p projectPlanner) repoFile(c container.InspectResponse, m container.MountP
 }
 
 // checkWritableFile rejects a writable single-file mount that would lose data. This happens if the
-// file holds data and gitswarm would mount the read-only copy that was made at import time.
+// file holds data and gitswarm would mount the copy that was made at import time.
 func (p projectPlanner) checkWritableFile(c container.InspectResponse, m container.MountPoint) error {
 	if !m.RW || !slices.Contains(p.locked, p.repoFile(c, m).Name) {
 		return nil
 	}
-	return fmt.Errorf("service %s may write to the file %s, but gitswarm would mount a read-only copy. To use the same file in both, mount it by its absolute path "+
+	return fmt.Errorf("service %s may write to the file %s, but gitswarm would mount a copy whose changes are lost. To use the same file in both, mount it by its absolute path "+
 		"in the stack's Compose file: volumes: [\"%[2]s:%[3]s\"]. If the service only reads it, add :ro to the mount", serviceOf(c), m.Source, m.Destination)
 }
 

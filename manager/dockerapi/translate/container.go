@@ -136,7 +136,7 @@ func (s Original) addFile(spec *docker.ContainerSpec, file swarm.File) {
 			File: &docker.ConfigReferenceFileTarget{Name: file.Target, UID: uid, GID: gid, Mode: mode},
 		})
 	default:
-		spec.Mounts = append(spec.Mounts, mount.Mount{Type: mount.TypeBind, Source: file.Name, Target: file.Target, ReadOnly: true})
+		spec.Mounts = append(spec.Mounts, mount.Mount{Type: mount.TypeBind, Source: file.Name, Target: file.Target, ReadOnly: !file.Writable})
 	}
 }
 

@@ -21,7 +21,7 @@ func (s Original) fileName(file swarm.File) string {
 	if name, ok := strings.CutPrefix(file.Name, external); ok {
 		return name
 	}
-	if file.Kind == swarm.FileRepo {
+	if file.Kind == swarm.FileRepo || file.Kind == swarm.FileDirectory {
 		return file.Name
 	}
 	return string(s.Record.Name) + "_" + file.Name
@@ -31,7 +31,7 @@ func formatID(id uint32) string { return strconv.FormatUint(uint64(id), 10) }
 
 // files returns the metadata of the secrets and configs that services use.
 func (s Original) files(services []swarm.Service) (secrets []docker.Secret, configs []docker.Config) {
-	names := map[swarm.FileKind]map[string]bool{swarm.FileSecret: {}, swarm.FileConfig: {}, swarm.FileRepo: {}}
+	names := map[swarm.FileKind]map[string]bool{swarm.FileSecret: {}, swarm.FileConfig: {}, swarm.FileRepo: {}, swarm.FileDirectory: {}}
 	own := make(map[string]bool)
 	for _, service := range services {
 		for _, file := range service.Task.Files {

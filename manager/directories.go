@@ -1,0 +1,184 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/internal/filetree"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	maxMountedFile  = 256 << 20 // bytes; the leader holds one file at a time in memory
+	maxMountedBytes = 4 << 30   // in all directories of a stack
+	parallelPuts    = 4
+)
+
+// A storedDirectory is a mounted directory of a commit, as a tree of blobs.
+type storedDirectory struct {
+	root swarm.Digest
+	scan *compose.DirectoryScan
+}
+
+// storeDirectories stores the directories that a candidate mounts, and adds their encrypted files to the
+// task specs. It records a failure as the candidate's problem.
+func (r *renderer) storeDirectories(ctx context.Context, c *candidate) {
+	stored, budget := map[swarm.Digest]storedDirectory{}, int64(maxMountedBytes)
+	for i := range c.stack.Services {
+		service := &c.stack.Services[i]
+		all := slices.Clone(service.Task.Files)
+		for j, file := range service.Task.Files {
+			if file.Kind != swarm.FileDirectory {
+				continue
+			}
+			var decrypted []swarm.File
+			var err error
+			dir, done := stored[file.Content]
+			if !done {
+				dir, err = r.storeDirectory(ctx, c, file, &budget)
+				stored[file.Content] = dir
+			}
+			if err == nil {
+				decrypted, err = c.loaded.ApplyScan(*service, file, dir.scan)
+			}
+			if err != nil {
+				c.refuseDirectory(service.Name, file, err)
+				return
+			}
+			all[j].Content = dir.root
+			all = append(all, decrypted...)
+		}
+		slices.SortStableFunc(all, func(a, b swarm.File) int { return cmp.Compare(a.Target, b.Target) })
+		service.Task.Files = all
+	}
+}
+
+// storeDirectory reads only the files that are near a change since the stack's earlier revisions. For a
+// plan it computes the digest and stores nothing.
+func (r *renderer) storeDirectory(ctx context.Context, c *candidate, dir swarm.File, budget *int64) (storedDirectory, error) {
+	if !c.planned && !r.store.Speaks(swarm.ComposeLevel) {
+		return storedDirectory{}, errors.New("a manager runs an older version that cannot mount directories whole; run `gitswarm upgrade`")
+	}
+	tree, scan := c.origin.Commit.Tree, compose.NewDirectoryScan(dir)
+	puts, ctx := errgroup.WithContext(ctx)
+	puts.SetLimit(parallelPuts)
+	builder := filetree.Builder{
+		Limit: *budget,
+		Read: func(name string) ([]byte, bool, error) {
+			data, err := tree.ReadFile(path.Join(scan.Path, name), maxMountedFile)
+			if err != nil {
+				return nil, false, &mountedFileError{path.Join(scan.Path, name), err}
+			}
+			return data, scan.File(name, data), nil
+		},
+		Put: func(blob []byte) error {
+			if !c.planned {
+				puts.Go(func() error { _, err := r.blobs.Put(ctx, blob); return err })
+			}
+			return context.Cause(ctx)
+		},
+	}
+	for _, root := range earlierTrees(c.pins, dir.Name) {
+		_ = builder.Reuse(ctx, r.blobs.Get, root) // what cannot be reused is stored again
+	}
+	err := tree.Walk(ctx, scan.Path, func(name string, entry gitsync.Entry) error {
+		source := filetree.Source{Path: name, Mode: entry.Mode, Target: entry.Target}
+		switch entry.Mode.Type() {
+		case 0:
+			source.ID = entry.ID()
+		case fs.ModeSymlink:
+			scan.Link(name, entry.Target)
+		case fs.ModeIrregular:
+			return &mountedFileError{path.Join(scan.Path, name), gitsync.ErrSubmodule}
+		}
+		return builder.Add(source)
+	})
+	var root swarm.Digest
+	if err == nil {
+		root, err = builder.Finish()
+	}
+	*budget -= builder.Size
+	return storedDirectory{root, scan}, cmp.Or(puts.Wait(), err)
+}
+
+// earlierTrees returns the stored versions of a directory.
+func earlierTrees(stacks []*swarm.Stack, name string) (roots []swarm.Digest) {
+	for _, stack := range stacks {
+		for _, dir := range directoriesOf(stack) {
+			if dir.Name == name && !slices.Contains(roots, dir.Content) {
+				roots = append(roots, dir.Content)
+			}
+		}
+	}
+	return roots
+}
+
+// directoriesOf returns the directories that a stack mounts. The stack may be nil.
+func directoriesOf(stack *swarm.Stack) (dirs []swarm.File) {
+	for _, service := range cmp.Or(stack, &swarm.Stack{}).Services {
+		for _, file := range service.Task.Files {
+			if file.Kind == swarm.FileDirectory {
+				dirs = append(dirs, file)
+			}
+		}
+	}
+	return dirs
+}
+
+// A mountedFileError says which file of a mounted directory could not be read.
+type mountedFileError struct {
+	name string
+	err  error
+}
+
+func (e *mountedFileError) Error() string { return e.err.Error() }
+func (e *mountedFileError) Unwrap() error { return e.err }
+
+// refuseDirectory tells the failures that need a commit from those that are retried.
+func (c *candidate) refuseDirectory(service string, dir swarm.File, err error) {
+	name, text := dir.Name, ""
+	if failed, ok := errors.AsType[*mountedFileError](err); ok {
+		name = fmt.Sprintf("%.200q", failed.name)
+	}
+	unusable, isUnusable := errors.AsType[*gitsync.Unusable](err)
+	switch refused, isRefused := errors.AsType[*compose.Error](err); {
+	case isRefused:
+		c.refuse(swarm.ProblemLoad, refused.Error(), refused.Findings...)
+		return
+	case isUnusable:
+		text = name + " " + unusable.Text
+	case errors.Is(err, gitsync.ErrSubmodule):
+		text = name + " " + gitsync.ErrSubmodule.Error()
+	case errors.Is(err, gitsync.ErrTooLarge):
+		text = fmt.Sprintf("%s is larger than %s; put it in an image or a volume", name, bytesize.Exact(maxMountedFile))
+	case errors.Is(err, filetree.ErrTooLarge):
+		text = fmt.Sprintf("the stack mounts more than %s from the repository; put large content in an image or a volume", bytesize.Exact(maxMountedBytes))
+	default:
+		c.refuse(swarm.ProblemWaiting, fmt.Sprintf("provide directory %s to service %s: %v", dir.Name, service, err))
+		return
+	}
+	file, line := c.place(service, "volumes")
+	finding := swarm.Finding{Rule: "services." + service + ".volumes", Class: swarm.Refused, Service: service, File: file, Line: line, Text: text}
+	c.refuse(swarm.ProblemLoad, compose.FindingText(finding), finding)
+}
+
+// markDirectories adds the blobs of the directories that a stack mounts. Trees in seen are skipped.
+func (s *clusterState) markDirectories(ctx context.Context, live, seen map[swarm.Digest]bool, stack *swarm.Stack) (err error) {
+	for _, dir := range directoriesOf(stack) {
+		if !seen[dir.Content] {
+			seen[dir.Content] = true
+			err = errors.Join(err, filetree.Mark(ctx, s.blobs.Get, dir.Content, live))
+		}
+	}
+	return err
+}

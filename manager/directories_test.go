@@ -1,0 +1,77 @@
+package manager
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/internal/filetree"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const mountsConf = "    volumes: [\"./conf:/conf:ro\"]\n"
+
+func siteForDirectories(t *testing.T, level int) *site {
+	s := newSite(t)
+	s.image("1")
+	s.lead()
+	s.set("n1", "", func(n *swarm.Node) { n.Description.Level = level })
+	return s
+}
+
+func TestBlobsOfMountedDirectoriesStayForRollbacks(t *testing.T) {
+	s := siteForDirectories(t, swarm.Level)
+	files := map[string]string{"shop/compose.yaml": web("1", mountsConf), "shop/conf/large": strings.Repeat("x", 200_000)}
+	for i := range 200 {
+		files[fmt.Sprint("shop/conf/", i)] = "first"
+	}
+	needed := map[swarm.Digest]bool{}
+	for _, commit := range []map[string]string{files, {"shop/conf/7": "second"}} {
+		s.pushAndSync(commit)
+		known := len(needed)
+		must(t, filetree.Mark(t.Context(), s.config.Blobs.Get, s.spec(s.healthy("shop")).Files[0].Content, needed))
+		if len(needed) == known {
+			t.Fatal("the commit did not change the directory")
+		}
+	}
+	live, err := s.manager.liveBlobs(t.Context(), s.config.Store.View())
+	must(t, err)
+	for digest := range needed {
+		if !live[digest] || !s.config.Blobs.Has(digest) {
+			t.Errorf("blob %s is missing, or would be swept", digest)
+		}
+	}
+}
+
+func TestUnusableFileInAMountedDirectoryIsNamed(t *testing.T) {
+	s := siteForDirectories(t, swarm.Level)
+	s.push(map[string]string{"shop/compose.yaml": web("1", mountsConf), "shop/conf/sub/key": "\x00GITCRYPT\x00\x01"})
+	s.refusedFor("shop", `shop/compose.yaml:5: services.web.volumes: "shop/conf/sub/key" is encrypted by git-crypt`)
+}
+
+func TestMountedDirectoryWaitsForOlderNodes(t *testing.T) {
+	s := siteForDirectories(t, swarm.ComposeLevel-1)
+	s.push(map[string]string{"shop/compose.yaml": web("1", mountsConf), "shop/conf/a": "a"})
+	s.waits("shop", "mount a directory of the repository in shop/web: these nodes run an older build")
+	s.set("n1", "", func(n *swarm.Node) { n.Description.Level = swarm.Level })
+	s.healthy("shop")
+}
+
+func TestUpgradeKeepsADirectoryThatIsMountedFileByFile(t *testing.T) {
+	s := siteForDirectories(t, swarm.Level)
+	s.push(map[string]string{"shop/compose.yaml": web("1", mountsConf), "shop/conf/a": "a"})
+	s.healthy("shop")
+	before := s.readByAnotherBuild("shop", func(stack *swarm.Stack) {
+		content, err := s.config.Blobs.Put(t.Context(), []byte("a"))
+		must(t, err)
+		stack.Services[0].Task.Files = []swarm.File{{Kind: swarm.FileRepo, Name: "shop/conf/a", Target: "/conf/a", Content: content}}
+	})
+	s.config.Build = "next"
+	s.lead()
+	s.until("the difference is noted", func(v *store.View) bool { record, _ := v.Stack("shop"); return record.Reread != nil })
+	const want = "(shop/conf/ is now mounted whole and hides the image's /conf)"
+	if now := s.record("shop"); now.Accepted != before.Accepted || !strings.Contains(now.Reread.Why, want) {
+		t.Errorf("accepted %+v, and says %q; want the old revision and %q", now.Accepted, now.Reread.Why, want)
+	}
+}

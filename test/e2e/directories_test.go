@@ -1,0 +1,69 @@
+package e2e
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const mountsOfDirectories = `services:
+  web:
+    image: REGISTRY/app:v1
+    command: [sh, -c, 'trap "cat page >/tmp/reloaded" HUP; while :; do sleep 1 & wait; done']
+    working_dir: /site
+    stop_grace_period: 100ms
+    volumes: ["./site:/site:ro", "./other:/site/conf/default", "cache:/site/cache", "./site:/copy"]
+    x-gitswarm: {on_change: {signal: HUP}}
+    ` + instant + `
+volumes: {cache: {}}
+`
+
+func TestDirectoryIsMountedWholeAndReloadedInPlace(t *testing.T) {
+	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 0)})
+	key, first, second := recipient(t, w.run(0, "secret", "recipient")), random(), random()
+	site := filepath.Join(w.repo.Work, "shop", "site")
+	must(t, w.repo.Write(map[string]string{"shop/site/run": "#!/bin/sh\necho ran\n"}))
+	must(t, os.Chmod(filepath.Join(site, "run"), 0o755))
+	must(t, os.Symlink("page", filepath.Join(site, "link")))
+	w.wait(w.push(map[string]string{
+		"shop/compose.yaml": mountsOfDirectories, "shop/other": "other\n", "shop/site/conf/default": "default\n",
+		"shop/site/.htaccess": "deny\n", "shop/site/page": "one\n", "shop/site/old/file": "old\n", "shop/site/key.age": encryptAge(t, key, first),
+	}), 0)
+	sees := func(script, want string) {
+		t.Helper()
+		if got := strings.Join(strings.Fields(w.in("shop/web", "sh", "-c", script)), " "); got != want {
+			t.Errorf("%s\ngot  %s\nwant %s", script, got, want)
+		}
+	}
+	sees("cat .htaccess link conf/default key.age; echo; readlink link; ./run", "deny one other "+first+" page ran")
+	sees("stat -c %a . page run; touch new 2>/dev/null || echo read-only; echo kept >cache/file", "755 644 755 read-only")
+	sees("cd /copy && echo mine >own && chmod 600 page && mv old moved && mv moved old && echo more >>/site/conf/default; stat -c %a /site/page", "644")
+	tasks := w.healthy("shop/web")
+
+	w.wait(w.push(map[string]string{
+		"shop/site/page": "two\n", "shop/site/old": "", "shop/site/new/file": "new\n", "shop/site/conf/default": "hidden\n",
+		"shop/site/key.age": encryptAge(t, key, second),
+	}), 0)
+	if kept(tasks, w.healthy("shop/web")) != 1 {
+		t.Fatal("the container was replaced")
+	}
+	w.until("the process reads the new page in its working directory", func() bool {
+		return strings.Contains(w.in("shop/web", "sh", "-c", "cat /tmp/reloaded; true"), "two")
+	})
+	sees("ls", "cache conf key.age link new page run")
+	sees("cat new/file cache/file conf/default /copy/own /copy/conf/default key.age", "new kept other more mine hidden "+second)
+
+	must(t, filepath.WalkDir(filepath.Join(w.Dir, "data"), func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() && !strings.Contains(path, "/data/bin/") {
+			if data, _ := os.ReadFile(path); strings.Contains(string(data), first) || strings.Contains(string(data), second) {
+				t.Errorf("%s has a decrypted file", path)
+			}
+		}
+		return nil // files come and go while the daemon runs
+	}))
+
+	w.run(0, "restart", "shop/web", "--wait")
+	sees("cat page; ls /copy", "two conf key.age link new page run")
+}
