@@ -28,6 +28,9 @@ func (w *world) files(r repository) map[string]string {
 			if s.has("build") {
 				files[name+"/"+serviceName+"/Dockerfile"] = "FROM " + w.image(s["image"], s["tag"]) + "\nENV BUILT=" + s["build"] + "\n"
 			}
+			if s.has("files") {
+				files[name+"/"+serviceName+"-files/.level"] = s["level"]
+			}
 			if s.has("encrypted") {
 				files[name+"/secret.env"] = w.encryptedFile()
 			}
@@ -83,6 +86,9 @@ func (w *world) compose(name string, st stack) string {
 		s := st.services[serviceName]
 		keys := serviceKeys(name, serviceName, s, top)
 		keys["volumes"] = mounts(st, s, top["volumes"])
+		if s.has("files") {
+			keys["volumes"] = append(mounts(st, s, top["volumes"]), "./"+serviceName+"-files:/files:ro")
+		}
 		switch {
 		case s.has("build"):
 			keys["build"] = serviceName
@@ -127,6 +133,8 @@ func serviceKeys(stackName, name string, s service, top map[string]object) objec
 		switch attribute {
 		case "mode": // the container exits if this is "crash"
 			env["MODE"] = "${MODE:-ok}"
+		case "files": // the level is in a mounted directory, so a change of it changes only that
+			delete(env, "LEVEL")
 		case "privileged":
 			keys["privileged"] = true
 		case "encrypted":

@@ -133,7 +133,7 @@ var operations = []operation{
 
 // features are the attributes that services combine at random, by image.
 var features = map[string][]string{
-	"":    {"mode", "tagvar", "tag=moving", "privileged", "encrypted", "secret", "pre_start", "build", "needy", "kv", "start-first", "override"},
+	"":    {"mode", "tagvar", "tag=moving", "privileged", "encrypted", "secret", "pre_start", "build", "needy", "kv", "start-first", "override", "files"},
 	"app": {"canary", "shares"},
 	"db":  {"location", "backup", "standby", "failover", "host"},
 }
@@ -191,7 +191,7 @@ func (g *generator) chooseSubset() {
 	}
 	for _, feature := range slices.Concat(features[""], features["app"], features["db"]) {
 		needsNodes := slices.Contains([]string{"backup", "standby", "failover"}, feature) && len(g.nodes) == 1
-		needsGit := slices.Contains([]string{"encrypted", "secret", "privileged", "canary"}, feature) && g.local
+		needsGit := slices.Contains([]string{"encrypted", "secret", "privileged", "canary", "files"}, feature) && g.local
 		if g.chance(30) && g.cluster.hasFeature(feature) && !needsNodes && !needsGit {
 			g.features = append(g.features, feature)
 		}

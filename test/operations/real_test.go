@@ -207,6 +207,9 @@ func readProcess(proc string) (c container, ok bool) {
 	}
 	read := func(name string) string { text, _ := os.ReadFile(proc + name); return string(text) }
 	c.env, c.secret = parseEnv(strings.Split(read("/environ"), "\x00")), read("/root/run/secrets/api_key")
+	if level := read("/root/files/.level"); level != "" {
+		c.env["LEVEL"] = level
+	}
 	_, capabilities, _ := strings.Cut(read("/status"), "CapEff:\t")
 	capabilities, _, _ = strings.Cut(capabilities, "\n")
 	mask, _ := strconv.ParseUint(capabilities, 16, 64)

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/codec"
+	"github.com/gitswarm/gitswarm/internal/filetree"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/nodeagent"
@@ -30,6 +32,8 @@ type simulatedNode struct {
 	booted    time.Time
 	agent     *nodeagent.Agent
 	stop      func()
+
+	levels sync.Map // the content of each pulled directory's only file, by swarm.Digest
 
 	mu      sync.Mutex
 	created map[swarm.TaskID]container
@@ -96,6 +100,9 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 		if file.Name == "api_key" {
 			k.secret = string(c.Files[file.Content])
 		}
+		if level, pulled := n.levels.Load(file.Content); pulled {
+			k.env["LEVEL"] = level.(string)
+		}
 	}
 	dirs, err := n.Mount(c, n.dir)
 	if err != nil {
@@ -113,6 +120,23 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 	n.created[c.ID] = k
 	return agenttest.Behaviour{Exits: k.oneOff, After: 50 * time.Millisecond, Term: time.Second}
 }
+
+func (n *simulatedNode) PullDirectory(ctx context.Context, root swarm.Digest, get func(context.Context, swarm.Digest) ([]byte, error)) error {
+	var packs []filetree.Pack
+	if err := filetree.Walk(ctx, get, root, func(_ swarm.Digest, index filetree.Index) { packs = append(packs, index.Packs...) }); err != nil {
+		return err
+	}
+	data, err := get(ctx, packs[0].Digest)
+	if err != nil {
+		return err
+	}
+	var entries []filetree.Entry
+	must(codec.Decode(data, &entries))
+	n.levels.Store(root, string(entries[0].Data))
+	return nil
+}
+
+func (*simulatedNode) SweepDirectories(map[swarm.Digest]bool, time.Time) error { return nil }
 
 func (n *simulatedNode) Start(ctx context.Context, id swarm.TaskID) (int, error) {
 	pid, err := n.Runtime.Start(ctx, id)
