@@ -380,6 +380,10 @@ bench-build-isolation: setup ## a service's p99 with and without builds that exh
 bench-images: setup ## a 500 MB image to five nodes, and idle memory, paired with a build that pulls directly (needs root and 25 GB of disk; BASELINE=binary)
 	go run ./test/bench/images -baseline "$(or $(abspath $(BASELINE)),$$(scripts/release-build e94362de)/gitswarm)"
 
+.PHONY: bench-mounts
+bench-mounts: setup ## directories of up to 100,000 files and 1 GB to three nodes, and a change of one file (needs root and 10 GB of disk; TREES=FILESxBYTES,…)
+	go run ./test/bench/mounts $(if $(TREES),-trees $(TREES))
+
 .PHONY: bench-crowd
 bench-crowd: setup ## three managers with CROWD simulated agents (default 5000), and one change among 100 and 10,000 services (needs root)
 	go run ./test/bench/crowd -agents $(CROWD) -many 1000 -steady 60s
