@@ -53,23 +53,12 @@ func (s *DirectoryScan) File(name string, data []byte) bool {
 	return special
 }
 
-// mounted reports whether a path of the container is at or below a mount of the task that satisfies where.
-func mounted(task swarm.TaskSpec, name string, where func(target string) bool) bool {
-	covers := func(target string) bool { return atOrBelow(name, target) && where(target) }
-	return slices.ContainsFunc(task.Mounts, func(m swarm.Mount) bool { return covers(m.Target) }) ||
-		slices.ContainsFunc(task.Files, func(f swarm.File) bool { return covers(f.Target) })
-}
-
-func atOrBelow(name, dir string) bool {
-	return strings.HasPrefix(name+"/", strings.TrimSuffix(dir, "/")+"/")
-}
-
 // linkWarnings names the links that lead to no mount of the container. The repository may have their
 // targets, but the container does not.
 func (s *DirectoryScan) linkWarnings(task swarm.TaskSpec, dir swarm.File) (warnings []string) {
 	for _, link := range s.links {
 		leadsTo := path.Join(dir.Target, path.Dir(link[0]), link[1])
-		if !mounted(task, leadsTo, func(string) bool { return true }) && len(warnings) < maxLinkWarnings {
+		if task.CoverOf(leadsTo).Target == "" && len(warnings) < maxLinkWarnings {
 			warnings = append(warnings, strings.ToValidUTF8(fmt.Sprintf(
 				"%s is a symlink that leaves the mounted directory, so it points to %s in the image; mount its target there, or replace it with a copy",
 				path.Join(dir.Name, link[0]), leadsTo), "\ufffd"))
@@ -83,7 +72,7 @@ func (s *DirectoryScan) visibleFiles(task swarm.TaskSpec, dir swarm.File) (visib
 	for _, name := range s.files {
 		file := swarm.File{Kind: swarm.FileRepo, Name: path.Join(s.Path, name), Target: path.Join(dir.Target, name), Writable: dir.Writable}
 		file.Content = swarm.Digest(string(swarm.FileRepo) + ":" + file.Name)
-		if !mounted(task, file.Target, func(target string) bool { return len(target) > len(dir.Target) }) {
+		if task.CoverOf(file.Target).Target == dir.Target {
 			visible = append(visible, file)
 		}
 	}
