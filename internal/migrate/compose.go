@@ -241,7 +241,7 @@ func listFiles(dir, name string, isData func(string, bool) bool) (names []string
 	return names
 }
 
-// tooLarge reports whether a directory is too large for a stack to mount from its repository.
+// tooLarge reports whether a directory is so large that it probably holds data, which stays out of the repository.
 func tooLarge(dir, name string, isData func(string, bool) bool) bool {
 	names, size := listFiles(dir, name, isData), int64(0)
 	for _, name := range names {

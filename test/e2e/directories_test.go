@@ -10,8 +10,8 @@ import (
 
 const mountsOfDirectories = `services:
   web:
-    image: REGISTRY/app:v1
-    command: [sh, -c, 'trap "cat page >/tmp/reloaded" HUP; while :; do sleep 1 & wait; done']
+    image: REGISTRY/shell:1
+    entrypoint: [sh, -c, 'trap "cat page >/reloaded" HUP; while :; do sleep 1 & wait; done']
     working_dir: /site
     stop_grace_period: 100ms
     volumes: ["./site:/site:ro", "./other:/site/conf/default", "cache:/site/cache", "./site:/copy"]
@@ -22,6 +22,8 @@ volumes: {cache: {}}
 
 func TestDirectoryIsMountedWholeAndReloadedInPlace(t *testing.T) {
 	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 0)})
+	must(t, w.PushBase(t.Context(), "shell:1"))
+	shell := func(script string) string { return w.run(0, "exec", "shop/web", "--", "sh", "-c", script) }
 	key, first, second := recipient(t, w.run(0, "secret", "recipient")), random(), random()
 	site := filepath.Join(w.repo.Work, "shop", "site")
 	must(t, w.repo.Write(map[string]string{"shop/site/run": "#!/bin/sh\necho ran\n"}))
@@ -33,7 +35,7 @@ func TestDirectoryIsMountedWholeAndReloadedInPlace(t *testing.T) {
 	}), 0)
 	sees := func(script, want string) {
 		t.Helper()
-		if got := strings.Join(strings.Fields(w.in("shop/web", "sh", "-c", script)), " "); got != want {
+		if got := strings.Join(strings.Fields(shell(script)), " "); got != want {
 			t.Errorf("%s\ngot  %s\nwant %s", script, got, want)
 		}
 	}
@@ -50,7 +52,7 @@ func TestDirectoryIsMountedWholeAndReloadedInPlace(t *testing.T) {
 		t.Fatal("the container was replaced")
 	}
 	w.until("the process reads the new page in its working directory", func() bool {
-		return strings.Contains(w.in("shop/web", "sh", "-c", "cat /tmp/reloaded; true"), "two")
+		return strings.Contains(shell("cat /reloaded; true"), "two")
 	})
 	sees("ls", "cache conf key.age link new page run")
 	sees("cat new/file cache/file conf/default /copy/own /copy/conf/default key.age", "new kept other more mine hidden "+second)
