@@ -133,14 +133,23 @@ var buildPlatform = regexp.MustCompile(`^linux/[a-z0-9_-]+(/[a-z0-9.]+)?$`)
 func (c *conversion) buildPlatforms(service types.ServiceConfig) []string {
 	var list []string
 	for _, platform := range service.Build.Platforms {
-		list = append(list, strings.ToLower(platform))
+		list = append(list, normalizedPlatform(platform))
 	}
-	if own := strings.ToLower(service.Platform); buildPlatform.MatchString(own) {
+	if own := normalizedPlatform(service.Platform); buildPlatform.MatchString(own) {
 		list = []string{own} // the service runs nowhere else
 	}
 	slices.Sort(list)
 	return c.validTokens(service.Name, "build.platforms", slices.Compact(list),
 		"is not a Linux platform; use a value such as linux/amd64", buildPlatform.MatchString)
+}
+
+// normalizedPlatform returns a platform in the form of swarm.BuildSpec.Platforms, if it names an architecture.
+func normalizedPlatform(text string) string {
+	p := swarm.ParsePlatform(text)
+	if p.Arch == "" {
+		return text
+	}
+	return strings.TrimSuffix(p.Name()+"/"+strings.ToLower(p.Variant), "/")
 }
 
 func (c *conversion) buildHosts(service types.ServiceConfig) []string {

@@ -102,20 +102,16 @@ func (c *conversion) spread(service *swarm.Service, from types.ServiceConfig, pl
 	}
 }
 
-// platform says OS/ARCH[/VARIANT] as constraints.
-func platform(text string) []string {
-	if text == "" {
-		return nil
+// platform returns the constraints that select a platform.
+func platform(text string) (constraints []string) {
+	p := swarm.ParsePlatform(text)
+	if p.OS != "" {
+		constraints = append(constraints, "node.platform.os=="+p.OS)
 	}
-	system, arch, ok := strings.Cut(text, "/")
-	if text == "linux" {
-		return []string{"node.platform.os==linux"}
+	if p.Arch != "" {
+		constraints = append(constraints, "node.platform.arch=="+p.Arch)
 	}
-	if !ok {
-		return []string{"node.platform.arch==" + text}
-	}
-	arch, _, _ = strings.Cut(arch, "/")
-	return []string{"node.platform.os==" + system, "node.platform.arch==" + arch}
+	return constraints
 }
 
 // restart is deploy.restart_policy, else what restart: says, else any.

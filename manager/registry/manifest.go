@@ -177,7 +177,12 @@ func (c imageConfig) platform() string {
 }
 
 // platformName is "linux/amd64": as a node describes itself, which knows no variants.
-func platformName(p v1.Platform) string { return p.OS + "/" + p.Architecture }
+func platformName(p v1.Platform) string {
+	if p.OS == "" { // not a runnable image
+		return "/" + p.Architecture
+	}
+	return swarm.Platform{OS: p.OS, Arch: p.Architecture}.Name()
+}
 
 func (c imageConfig) image() Image {
 	date, _ := c.Created.(string)

@@ -21,7 +21,7 @@ func platformsOf(state State, service swarm.Service) ([]string, error) {
 	var all, running, building []string
 	for _, node := range state.Nodes() {
 		platform := platformOf(node)
-		isListed := slices.ContainsFunc(listed, func(p string) bool { return strings.HasPrefix(p+"/", platform+"/") })
+		isListed := slices.ContainsFunc(listed, func(p string) bool { return swarm.ParsePlatform(p).Name() == platform })
 		if node.Description.OS == "" || len(listed) > 0 && !isListed {
 			continue
 		}
