@@ -42,6 +42,11 @@ func (c *conversion) builds(stack *swarm.Stack) (err error) {
 		}
 	}
 	for i := range stack.Services {
+		if service := &stack.Services[i]; service.Build != nil {
+			c.linkSiblingImages(service, builders)
+		}
+	}
+	for i := range stack.Services {
 		if service := &stack.Services[i]; service.Build == nil && !service.InheritsImage() {
 			c.shareBuild(service, builders[normalizedImage(service.Task.Image)])
 			c.ignoreBuild(service)
