@@ -124,13 +124,13 @@ func imageOwner(stack *swarm.Stack, service swarm.Service) swarm.Service {
 	return service
 }
 
-// rebase requests builds for those of the services whose base images have moved.
-func (m *Manager) rebase(ctx context.Context, record swarm.StackRecord, stack *swarm.Stack, services []string) error {
+// rebase requests builds for the services that a renewal applies to.
+func (m *Manager) rebase(ctx context.Context, record swarm.StackRecord, stack *swarm.Stack, renewal builds.Renewal) error {
 	preview := ""
 	if record.Preview != nil {
 		preview = record.Preview.Name
 	}
-	return builds.Rebase(m.store.View(), stack, preview, services, func(image string) (swarm.Digest, error) {
+	return builds.Rebase(m.store.View(), stack, preview, renewal, func(image string) (swarm.Digest, error) {
 		m.registry.Forget(image)
 		return m.resolveBase(ctx, image)
 	})
@@ -141,9 +141,9 @@ func awaitsFirstBuild(record swarm.StackRecord) bool {
 	return record.AwaitsBuild() && record.Head.Revision != record.Accepted.Revision
 }
 
-// rebaseHead moves the base images of a revision that is waiting for builds, and reports whether any
-// has moved. New code may not build on the old base at all.
-func (m *Manager) rebaseHead(ctx context.Context, record swarm.StackRecord, services []string, by string) (bool, error) {
+// rebaseHead applies a renewal to a revision that is waiting for builds, and reports whether any build
+// has changed. New code may not build on the old base at all.
+func (m *Manager) rebaseHead(ctx context.Context, record swarm.StackRecord, renewal builds.Renewal, by string) (bool, error) {
 	if !awaitsFirstBuild(record) {
 		return false, nil
 	}
@@ -153,7 +153,7 @@ func (m *Manager) rebaseHead(ctx context.Context, record swarm.StackRecord, serv
 	}
 	stack, head := *old, record.Head
 	stack.Services = slices.Clone(old.Services)
-	err = m.rebase(ctx, record, &stack, services)
+	err = m.rebase(ctx, record, &stack, renewal)
 	if err != nil || slices.EqualFunc(old.Services, stack.Services, func(a, b swarm.Service) bool { return a.BuildID == b.BuildID }) {
 		return false, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/manager/internal/builds"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -150,17 +151,34 @@ func (m *Manager) Redeploy(ctx context.Context, name swarm.StackName, services [
 	if !pull {
 		return m.Restart(ctx, name, services, by)
 	}
+	return m.renew(ctx, name, builds.Renewal{Services: services, Pull: true}, by)
+}
+
+// Rebuild builds the images of services again without the build cache, and deploys them. With pull, it
+// also resolves image tags again. No services means all of the stack's.
+func (m *Manager) Rebuild(ctx context.Context, name swarm.StackName, services []string, pull bool, by string) error {
+	if !m.store.Speaks(swarm.ComposeLevel) {
+		return fmt.Errorf("redeploy %s: a manager runs an older version that cannot force a rebuild; run `gitswarm upgrade`", name)
+	}
+	return m.renew(ctx, name, builds.Renewal{Services: services, Pull: pull, NoCache: true}, by)
+}
+
+// renew deploys a stack with new images.
+func (m *Manager) renew(ctx context.Context, name swarm.StackName, renewal builds.Renewal, by string) error {
 	record, stack, err := m.revision(ctx, name, func(r swarm.StackRecord) swarm.Rendered { return r.Accepted })
 	if err != nil {
 		return fmt.Errorf("redeploy %s: %w", name, err)
 	}
-	if err := known(stack, services); err != nil {
+	if err := known(stack, renewal.Services); err != nil {
 		return fmt.Errorf("redeploy %s: %w", name, err)
 	}
-	if moved, err := m.rebaseHead(ctx, record, services, by); moved || err != nil {
+	if renewal.NoCache && !slices.ContainsFunc(stack.Services, func(s swarm.Service) bool { return isBuilt(s) && renewal.Selects(s) }) {
+		return fmt.Errorf("redeploy %s: --no-cache has no effect, because no selected service is built; use --pull to pull newer images", name)
+	}
+	if moved, err := m.rebaseHead(ctx, record, renewal, by); moved || err != nil {
 		return err
 	}
-	head, err := m.resolveAnew(ctx, record, stack, services)
+	head, err := m.resolveAnew(ctx, record, stack, renewal)
 	if err != nil {
 		return fmt.Errorf("redeploy %s: %w", name, err)
 	}
@@ -169,7 +187,7 @@ func (m *Manager) Redeploy(ctx context.Context, name swarm.StackName, services [
 	case head.Unbuilt:
 		return m.redeployUnbuilt(ctx, record, head, by)
 	case failedBefore && revisions.Base(record).Revision != head.Revision && record.Rollout.Phase != swarm.PhasePaused:
-		return m.redeployBase(ctx, record, services, by)
+		return m.redeployBase(ctx, record, renewal, by)
 	}
 	if err := m.operate(ctx, by, store.Operate{Stack: name, Accept: &head}); err != nil || !failedBefore {
 		return err
@@ -183,14 +201,14 @@ func (m *Manager) Redeploy(ctx context.Context, name swarm.StackName, services [
 
 // redeployBase gives new images to the revision that runs in place of a commit that failed, and that
 // no new image would repair.
-func (m *Manager) redeployBase(ctx context.Context, record swarm.StackRecord, services []string, by string) error {
+func (m *Manager) redeployBase(ctx context.Context, record swarm.StackRecord, renewal builds.Renewal, by string) error {
 	running := record
 	running.Accepted = revisions.Base(record)
 	stack, err := m.content(ctx, running.Accepted.Content)
 	if err != nil {
 		return err
 	}
-	next, err := m.resolveAnew(ctx, running, stack, services)
+	next, err := m.resolveAnew(ctx, running, stack, renewal)
 	switch {
 	case err != nil:
 		return fmt.Errorf("redeploy %s: %w", record.Name, err)
@@ -203,10 +221,10 @@ func (m *Manager) redeployBase(ctx context.Context, record swarm.StackRecord, se
 }
 
 // resolveAnew renders the accepted stack again with fresh digests.
-func (m *Manager) resolveAnew(ctx context.Context, record swarm.StackRecord, stack *swarm.Stack, services []string) (swarm.Rendered, error) {
+func (m *Manager) resolveAnew(ctx context.Context, record swarm.StackRecord, stack *swarm.Stack, renewal builds.Renewal) (swarm.Rendered, error) {
 	anew := *stack
 	anew.Services = slices.Clone(stack.Services)
-	if err := m.rebase(ctx, record, &anew, services); err != nil {
+	if err := m.rebase(ctx, record, &anew, renewal); err != nil {
 		return swarm.Rendered{}, err
 	}
 	images := make(map[string]swarm.ImageFacts)
@@ -214,7 +232,7 @@ func (m *Manager) resolveAnew(ctx context.Context, record swarm.StackRecord, sta
 		if isBuilt(imageOwner(stack, service)) {
 			continue
 		}
-		if len(services) == 0 || slices.Contains(services, swarm.DeclaredService(service.Name)) {
+		if renewal.Pull && renewal.Selects(service) {
 			images[service.Task.Image] = swarm.ImageFacts{}
 			m.registry.Forget(service.Task.Image)
 		}

@@ -38,6 +38,7 @@ type (
 	redeployBody struct {
 		Services []string `json:"services,omitempty" maxItems:"1000" doc:"defaults to all services of the stack"`
 		Pull     bool     `json:"pull,omitempty" doc:"resolve image tags again"`
+		NoCache  bool     `json:"no_cache,omitempty" doc:"build the images again, without the build cache"`
 	}
 	rollbackBody struct {
 		To string `json:"to,omitempty" maxLength:"255" doc:"a revision from the history; defaults to the previous healthy revision"`
@@ -178,13 +179,25 @@ func rollbackWarnings(record swarm.StackRecord) []string {
 		record.Head.Revision.Short(), record.Name)}
 }
 
+// rebuilder is a Rollouts that can force builds. Rollouts, which is released, cannot gain a method.
+type rebuilder interface {
+	Rebuild(ctx context.Context, stack swarm.StackName, services []string, pull bool, by string) error
+}
+
 func (s *Server) redeploy(ctx context.Context, in *onStack[redeployBody]) (*body[Done], error) {
 	return s.applyToStack(ctx, in.Stack, in.Body.Services, servicesText(in.Stack, in.Body.Services)+" being redeployed",
 		func(stack swarm.StackName) error {
 			if err := s.checkStarted(stack); err != nil {
 				return err
 			}
-			return s.Rollouts.Redeploy(ctx, stack, in.Body.Services, in.Body.Pull, access.By(ctx))
+			if !in.Body.NoCache {
+				return s.Rollouts.Redeploy(ctx, stack, in.Body.Services, in.Body.Pull, access.By(ctx))
+			}
+			manager, ok := s.Rollouts.(rebuilder)
+			if !ok {
+				return Conflict("this manager cannot build images", "")
+			}
+			return manager.Rebuild(ctx, stack, in.Body.Services, in.Body.Pull, access.By(ctx))
 		})
 }
 

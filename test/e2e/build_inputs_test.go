@@ -51,6 +51,36 @@ func TestBuildKeepsItsBaseUntilRedeployPull(t *testing.T) {
 	w.run(0, "redeploy", "shop", "--wait")
 }
 
+func TestBuildUsesItsSiblingAndCanBeForced(t *testing.T) {
+	w := withBuilder(t)
+	must(t, w.PushBase(t.Context(), "library:latest", "LIBRARY=outdated"))
+	w.wait(w.push(map[string]string{
+		"shop/compose.yaml": `services:
+  web: ` + builtWeb + `
+  library:
+    image: REGISTRY/library
+    pull_policy: build
+    build: {dockerfile_inline: "FROM REGISTRY/base:1\nENV LIBRARY=current"}
+    deploy: {replicas: 0}
+`,
+		"shop/Dockerfile": "FROM REGISTRY/library:latest\nRUN echo $LIBRARY >/out; cat /proc/sys/kernel/random/uuid >/random\n",
+	}), 0)
+	w.expectBuilt("at first", "shop/web", "current", 2)
+	random := func() string { return w.run(0, "exec", "shop/web", "--", "cat", "/random") }
+
+	cached := random()
+	w.run(0, "redeploy", "shop/web", "--no-cache", "--wait")
+	forced := random()
+	if forced == cached {
+		t.Error("the step was not run again")
+	}
+	w.wait(w.push(map[string]string{"shop/README.md": "Notes.\n"}), 0)
+	if w.expectBuilt("after the next commit", "shop/web", "current", 4); random() != forced {
+		t.Error("the next commit returned to the earlier image")
+	}
+	expect(t, "a stack without builds", w.run(1, "redeploy", "other", "--no-cache"), "no selected service is built")
+}
+
 func TestBuildFromAppliedDirectory(t *testing.T) {
 	w := withBuilder(t)
 	w.wait(w.push(map[string]string{"shop/compose.yaml": "services: {web: " + builtWeb + "}\n", "shop/Dockerfile": dockerfile, "shop/version": "one"}), 0)

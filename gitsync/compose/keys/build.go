@@ -25,7 +25,7 @@ func buildKeys() []Row {
 		warned(build+".secrets[].mode", mountOption),
 		honoured(build+".labels.**", ""),
 		honoured(build+".platforms", "only platforms that a node has; there is no emulation"),
-		honoured(build+".no_cache", "a build runs every step again; an unchanged service is still not rebuilt"),
+		honoured(build+".no_cache", "a build runs every step again; an unchanged service is rebuilt only by `gitswarm redeploy --no-cache`"),
 		honoured(build+".extra_hosts.**", ""),
 		honoured(build+".shm_size", ""),
 		honoured(build+".network", "").of("default"),

@@ -65,7 +65,7 @@ type Resolver struct {
 func (r *Resolver) Resolve(ctx context.Context, service swarm.Service) (swarm.Build, error) {
 	if build, seen := r.resolved[service.Name]; seen {
 		if build.ID == "" {
-			return build, badInput("the additional_contexts of service %s form a cycle; remove one of them", service.Name)
+			return build, badInput("service %s is built from its own image, through FROM or additional_contexts of other services; break the cycle", service.Name)
 		}
 		return build, nil
 	}
@@ -145,7 +145,7 @@ func (r *Resolver) identify(ctx context.Context, want swarm.Build, service swarm
 		return want, err
 	}
 	previous := r.previous(service.Name)
-	want.Bases = previous.Bases
+	want.Bases, want.Generation = previous.Bases, previous.Generation
 	known := slices.Concat([]swarm.Build{previous}, r.State.Builds(), r.Stack.Builds)
 	slices.SortStableFunc(known, func(a, b swarm.Build) int { return trueFirst(Usable(r.State, a), Usable(r.State, b)) })
 	for _, build := range known {
@@ -191,13 +191,20 @@ func (r *Resolver) compatible(build, want swarm.Build) bool {
 			return false
 		}
 	}
+	if build.Generation < want.Generation {
+		return false
+	}
 	trusted := build.Preview == want.Preview || build.Preview == "" && Usable(r.State, build)
 	return trusted && build.Source == want.Source && build.Definition == want.Definition && maps.Equal(build.Needs, want.Needs) &&
 		!slices.ContainsFunc(want.Platforms, func(p string) bool { return !slices.Contains(build.Platforms, p) })
 }
 
 func idOf(b swarm.Build, files swarm.Digest) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %q %q %q", b.Source, b.Preview, b.Definition, b.Platforms, b.Needs, b.Bases, files))
+	inputs := fmt.Appendf(nil, "%q %q %q %q %q %q %q", b.Source, b.Preview, b.Definition, b.Platforms, b.Needs, b.Bases, files)
+	if b.Generation > 0 {
+		inputs = fmt.Appendf(inputs, " %d", b.Generation)
+	}
+	sum := sha256.Sum256(inputs)
 	return fmt.Sprintf("%x", sum[:16])
 }
 
@@ -209,6 +216,7 @@ func request(stack *swarm.Stack, service string, b swarm.Build) {
 		stack.Builds = append(stack.Builds, swarm.Build{
 			ID: b.ID, Source: b.Source, Revision: b.Revision, Preview: b.Preview, Definition: b.Definition, Secrets: b.Secrets,
 			Platforms: b.Platforms, Needs: b.Needs, Bases: b.Bases, Reads: b.Reads, Files: b.Files, Upload: b.Upload, File: b.File,
+			Generation: b.Generation, NoCache: b.NoCache,
 		})
 	}
 	stack.Builds[at].Services = append(stack.Builds[at].Services, swarm.NewServiceID(stack.Name, service))

@@ -24,6 +24,7 @@ func (a *attempt) loadInputs(ctx context.Context, request *wire.BuildRequest) er
 	if err != nil {
 		return fmt.Errorf("read the build's definition: %w", err)
 	}
+	d.Spec.NoCache = d.Spec.NoCache || a.build.NoCache
 	a.spec, request.Spec, request.Secrets = d.Spec, d.Spec, map[string][]byte{}
 	for _, secret := range d.Spec.Secrets {
 		if secret.Content == "" {

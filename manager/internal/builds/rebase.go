@@ -8,15 +8,30 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Rebase implements `redeploy --pull` for the named services of a stack, or for all if none is
-// named. Afterwards stack.Builds has a build for each service that lacks an image, whose base images
-// have moved, or that is built on top of such a service.
-func Rebase(state State, stack *swarm.Stack, preview string, services []string, resolve func(image string) (swarm.Digest, error)) error {
-	r := rebaser{state: state, preview: preview, resolve: resolve, selected: map[string]bool{}, done: map[string]swarm.Build{}}
+// Renewal is a request to `redeploy` with new images.
+type Renewal struct {
+	Services []string // none means all
+	Pull     bool     // resolve image tags again
+	NoCache  bool     // build again, without the cache
+}
+
+// Selects reports whether the request names a service, or the service of a pre_start step.
+func (r Renewal) Selects(service swarm.Service) bool {
+	return len(r.Services) == 0 || slices.Contains(r.Services, swarm.DeclaredService(service.Name))
+}
+
+// Rebase applies a renewal to the builds of a stack. Afterwards stack.Builds has a build for each
+// service that lacks an image, whose base images have moved, whose build is forced, or that is built on
+// top of such a service.
+func Rebase(state State, stack *swarm.Stack, preview string, renewal Renewal, resolve func(image string) (swarm.Digest, error)) error {
+	r := rebaser{Renewal: renewal, state: state, preview: preview, resolve: resolve, selected: map[string]bool{}, done: map[string]swarm.Build{}}
 	for _, service := range stack.Services {
-		if len(services) == 0 || slices.Contains(services, service.Name) {
+		if renewal.Selects(service) {
 			addWithNeeds(state, r.selected, service.BuildID)
 		}
+	}
+	for _, build := range state.Builds() {
+		r.generation = max(r.generation, build.Generation+1)
 	}
 	stack.Builds = nil
 	for i, service := range stack.Services {
@@ -36,10 +51,13 @@ func Rebase(state State, stack *swarm.Stack, preview string, services []string, 
 }
 
 type rebaser struct {
+	Renewal
+	generation int // higher than that of any recorded build
+
 	state    State
 	preview  string
 	resolve  func(image string) (swarm.Digest, error)
-	selected map[string]bool        // builds whose base images are resolved again
+	selected map[string]bool        // builds that the renewal applies to
 	done     map[string]swarm.Build // by former ID
 }
 
@@ -60,15 +78,19 @@ func (r rebaser) rebase(id string) (build swarm.Build, err error) {
 		}
 		build.Needs[name] = dependency.ID
 	}
-	if r.selected[id] {
+	if r.selected[id] && r.Pull {
 		for _, image := range slices.Sorted(maps.Keys(old.Bases)) {
 			if build.Bases[image], err = r.resolve(image); err != nil {
 				return old, err
 			}
 		}
 	}
-	if !maps.Equal(build.Bases, old.Bases) || !maps.Equal(build.Needs, old.Needs) {
-		build.Preview = r.preview // old may be production's
+	forced := r.selected[id] && r.NoCache
+	if forced {
+		build.Generation = r.generation
+	}
+	if forced || !maps.Equal(build.Bases, old.Bases) || !maps.Equal(build.Needs, old.Needs) {
+		build.Preview, build.NoCache = r.preview, forced // old may be production's
 		build.ID = idOf(build, build.Files)
 	}
 	r.done[id] = build
