@@ -199,7 +199,13 @@ func (t *term) load(ctx context.Context, job *restoreJob) error {
 	if err != nil {
 		return fmt.Errorf("the service did not start on an empty volume: %w", err)
 	}
-	request := swarm.ExecRequest{Task: task, Args: policy.Restore, Env: dbdump.Env(policy.Type, job.service.Task), ReadsAll: true}
+	var paths []string
+	for _, mount := range job.service.Task.Mounts {
+		if job.restores(&mount) {
+			paths = append(paths, mount.Target)
+		}
+	}
+	request := swarm.ExecRequest{Task: task, Args: policy.Restore, Env: dbdump.RestoreEnv(policy.Type, job.service.Task, paths), ReadsAll: true}
 	if err := t.pipeBackup(ctx, job.backup, func(input io.ReadCloser) error { return t.Nodes.Command(ctx, request, input, io.Discard) }); err != nil {
 		return fmt.Errorf("the restore command failed: %w", err)
 	}
@@ -207,7 +213,33 @@ func (t *term) load(ctx context.Context, job *restoreJob) error {
 	if killed := ended.Exit != nil && *ended.Exit == exitKilled; err == nil && killed && policy.Type != "" && !job.exits {
 		return fmt.Errorf("the server was killed before it had saved the restored data; raise stop_grace_period of %s", job.Service)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return t.checkLoaded(ctx, job)
+}
+
+// restores reports whether a mount of the job's service, which may be nil, is the volume being restored.
+func (job *restoreJob) restores(mount *swarm.Mount) bool {
+	return mount != nil && mount.Kind == swarm.MountVolume && swarm.NewVolumeID(job.Service.Stack(), mount.Source) == job.Volume
+}
+
+// checkLoaded returns an error if a dump was loaded into other storage than the staged copy, which would
+// then replace the volume with nothing. That can happen only if the image's VOLUMEs lie elsewhere.
+func (t *term) checkLoaded(ctx context.Context, job *restoreJob) error {
+	declared := job.service.Image.Volumes
+	at := slices.IndexFunc(declared, func(dir string) bool { return !job.restores(job.service.Task.StorageOf(dir).Mount) })
+	meter, ok := t.Nodes.(volumeMeter)
+	if !ok || at < 0 || job.backup.Size == 0 {
+		return nil
+	}
+	switch size, _, err := meter.MeasureVolume(ctx, job.To, job.StagedVolume()); {
+	case err != nil:
+		return environmentError{err}
+	case size == 0:
+		return fmt.Errorf("the restore command wrote nothing to the volume; the image keeps its data in %s, so mount the volume there", declared[at])
+	}
+	return nil
 }
 
 // pipeBackup calls use with a reader for a backup. It succeeds only if all of the backup was read

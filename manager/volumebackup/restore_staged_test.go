@@ -290,6 +290,15 @@ func TestFailedRestoreLeavesVolumeAsItWas(t *testing.T) {
 	}
 }
 
+func TestRestoreFailsIfTheDumpIsLoadedOutsideTheVolume(t *testing.T) {
+	inRestorable(t, dumps(), func(c restorable) {
+		c.deploy("shop", dumps(), func(s *swarm.Service) { s.Replicas, s.Image.Volumes = 1, []string{"/elsewhere"} })
+		c.beginRestore(control.RestoreRequest{})
+		c.advance(2 * time.Minute)
+		c.wantUnchanged("the image keeps its data in /elsewhere")
+	})
+}
+
 func TestSwitchSurvivesLeaderChangeAndCannotBeCanceled(t *testing.T) {
 	inRestorable(t, dumps(), func(c restorable) {
 		release := c.block("switch")

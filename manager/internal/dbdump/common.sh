@@ -67,15 +67,23 @@ option() {
 	printf '%s\n' "$args" | sed -n -e "/^$1\$/{n;p;}" -e "s/^$1=//p" | tail -n 1
 }
 
-# expect_volume DIRECTORY: fails if the server's data is in the container's own file system, where a
-# restore would succeed and then be discarded.
+# expect_volume DIRECTORY: fails if the server's data is not on the volume that is being restored, but
+# where a restore would succeed and then be discarded. GITSWARM_VOLUME_PATHS lists where that volume is
+# mounted, one path per line; if it is not set, any mount counts.
 expect_volume() {
 	[ -n "$1" ] || exit
 	resolved=$(cd "$1" 2>/dev/null && pwd -P) || resolved=$1
+	cover=
 	while read -r _ _ _ _ mount _; do
-		case $resolved/ in "$(printf %b "$mount")"/*) return ;; esac
+		mount=$(printf %b "$mount")
+		case $resolved/ in "$mount"/*) [ ${#mount} -lt ${#cover} ] || cover=$mount ;; esac
 	done </proc/self/mountinfo
-	fail "the server stores its data in $1, which is not on a volume; mount the volume there and restore again"
+	printf '%s\n' "${GITSWARM_VOLUME_PATHS-$cover}" | {
+		while IFS= read -r mount; do
+			[ -n "$mount" ] && [ "$(cd "$mount" 2>/dev/null && pwd -P || printf %s "$mount")" = "$cover" ] && exit
+		done
+		exit 1
+	} || fail "the server stores its data in $1, which is not on a volume that this restore replaces; mount the volume there and restore again"
 }
 
 # expect_header TEXT: consumes the dump's first line, and leaves what follows TEXT in header.

@@ -5,6 +5,7 @@ package dbdump
 
 import (
 	_ "embed"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -40,6 +41,14 @@ func Resolve(policy swarm.BackupPolicy) swarm.BackupPolicy {
 		policy.Verify.Command = command(policy.Type, "query", policy.Verify.Query)
 	}
 	return policy
+}
+
+// RestoreEnv is Env for a restore into the volume that is mounted at the given paths.
+func RestoreEnv(kind swarm.DatabaseType, task swarm.TaskSpec, paths []string) []string {
+	if kind == "" {
+		return nil
+	}
+	return append(Env(kind, task), "GITSWARM_VOLUME_PATHS="+strings.Join(paths, "\n"))
 }
 
 // command returns the command line that calls one function of a type's script.
