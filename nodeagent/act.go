@@ -242,7 +242,7 @@ func (w *worker) create(ctx context.Context) error {
 	c := runtime.Container{
 		ID: w.id, Spec: *w.spec, SpecDigest: w.task.Spec, Service: w.task.Service, Slot: w.task.Slot, Files: w.files,
 		NetNS: w.endpoint.NetNS, ResolvConf: w.endpoint.ResolvConf, Hosts: w.endpoint.Hosts, Env: genericEnv(w.task.Generic), Beside: w.beside,
-		GPUs: namesOf(swarm.GPU, w.task.Generic), VolumesOf: w.task.VolumesOf,
+		GPUs: namesOf(swarm.GPU, w.task.Generic), VolumesOf: w.task.VolumesOf, Lineage: lineageOf(w.task),
 	}
 	_, c.Secret = secretspec.Ref(w.spec)
 	if w.task.NeedsFiles {
@@ -263,6 +263,7 @@ func (w *worker) create(ctx context.Context) error {
 	ctx, cancel := whole(ctx)
 	defer cancel()
 	if again { // a container that ended with its machine is not started once more
+		w.agent.saveAnonymousVolumes(ctx, c)
 		if err := w.agent.config.Runtime.Remove(ctx, w.id); err != nil {
 			return err
 		}

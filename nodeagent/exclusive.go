@@ -41,9 +41,9 @@ func (w *worker) tryExclusiveAccess() swarm.TaskID {
 	w.mu.Lock()
 	task, spec := w.task, w.spec
 	w.mu.Unlock()
-	if task.Exclusive {
+	if task.Exclusive || task.ExclusiveLineage {
 		for _, other := range w.agent.everyone() {
-			if other != w && other.conflictsWith(task, spec) {
+			if other != w && (task.Exclusive && other.conflictsWith(task, spec) || task.ExclusiveLineage && other.usesLineage(lineageOf(task))) {
 				return other.id
 			}
 		}

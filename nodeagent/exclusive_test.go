@@ -32,6 +32,10 @@ func TestSecondWriterWaitsRegardlessOfAssignment(t *testing.T) {
 		"a service that is being removed": {func(_ *node, running, next *swarm.AssignedTask) {
 			running.Desired, next.Service = swarm.DesiredRemove, "shop/postgres"
 		}, true},
+		"the same anonymous volumes": {func(_ *node, _, next *swarm.AssignedTask) {
+			next.Exclusive, next.ExclusiveLineage, next.Lineage = false, true, first
+		}, true},
+		"new anonymous volumes":            {func(_ *node, _, next *swarm.AssignedTask) { next.Exclusive, next.ExclusiveLineage = false, true }, false},
 		"a pre_start step":                 {func(_ *node, running, _ *swarm.AssignedTask) { running.Run = true }, true},
 		"a service that opted out":         {func(_ *node, _, next *swarm.AssignedTask) { next.Exclusive = false }, false},
 		"a replica that an operator added": {func(_ *node, _, next *swarm.AssignedTask) { next.Slot = 2 }, false},

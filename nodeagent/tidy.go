@@ -40,6 +40,7 @@ func (a *Agent) keepTidy(ctx context.Context) error {
 			swept = a.sweepRuntime(ctx)
 		}
 		a.removeVolumes(ctx)
+		a.pruneAnonymousVolumes()
 		a.sweepBlobs()
 	}
 }

@@ -48,6 +48,7 @@ type Container struct {
 	Env        []string                // "K=V", over Spec.Env
 	Beside     swarm.TaskID            // whose processes Spec.PIDOf, and whose memory Spec.IPCOf stands for
 	VolumesOf  swarm.TaskID            // whose anonymous volumes it shares
+	Lineage    swarm.TaskID            // under which its anonymous volumes outlive it; empty if they do not
 	GPUs       []string                // names of those that Spec.GPUs stands for
 	Secret     bool                    // the command and the environment of Spec may be on no disk
 	NeedsFiles []swarm.Mount           // bind mounts that were written on another node, and must not be empty here
@@ -323,6 +324,9 @@ func (r *Runtime) Start(ctx context.Context, id swarm.TaskID) (pid int, err erro
 	err = r.awaitCleanup(copying, l)
 	if err == nil {
 		err = r.inherit(copying, id)
+	}
+	if err == nil {
+		err = r.takeOverAnonymousVolumes(copying, id)
 	}
 	if err != nil {
 		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)

@@ -21,6 +21,8 @@ type place struct {
 	sub    string // in it; empty means all of it
 
 	folders []string // in the place, made for containers: they are no data
+
+	mountPoints []string // in the place, of a created container: removing or replacing one would detach its mount
 }
 
 // open returns the directory that holds the place, and its name there. No link

@@ -52,11 +52,9 @@ func (v *volumeStore) former(ctx context.Context, but swarm.TaskID, service swar
 		if err != nil {
 			return nil, err
 		}
-		covered := slices.ContainsFunc(mounted, func(m string) bool {
-			return m == filepath.Clean(target) && own[m] == "" || m != "/" && within(target, m)
-		})
+		point := mountPointOf(mounted, target)
 		switch {
-		case !covered:
+		case point == "" || own[point] != "":
 			return &all[i], nil
 		case !again:
 			return nil, nil
@@ -80,11 +78,21 @@ func (v *volumeStore) mountedBy(ctx context.Context, id swarm.TaskID) (targets [
 	for _, m := range spec.Mounts {
 		target := filepath.Clean(m.Destination)
 		targets = append(targets, target)
-		if delete(own, target); within(m.Source, filepath.Join(v.dir(containerID(id)), "volumes")) {
+		delete(own, target)
+		if within(m.Source, filepath.Join(v.dir(containerID(id)), "volumes")) || within(m.Source, v.lineagesDir()) {
 			own[target] = m.Source
 		}
 	}
 	return targets, own, nil
+}
+
+// mountPointOf returns which of a container's mount points covers a path, or "".
+func mountPointOf(mounted []string, name string) string {
+	var spec swarm.TaskSpec
+	for _, target := range mounted {
+		spec.Mounts = append(spec.Mounts, swarm.Mount{Target: target})
+	}
+	return spec.CoverOf(name).Target
 }
 
 // within reports whether a path lies below a folder.
@@ -167,7 +175,7 @@ func (v *volumeStore) beginWith(ctx context.Context, id swarm.TaskID, service sw
 		return from, fmt.Errorf("%s is still running and writing to the data; use order stop-first to stop it before the copy", former.ID)
 	case former != nil:
 		v.log.Info("copying data from previous container into volume", "volume", at.volume, "container", former.ID, "path", from.Target)
-		if err := v.copyLayer(ctx, former.ID, from.Target, at, from.Shared); err != nil {
+		if err := v.copyLayer(ctx, former.ID, id, from.Target, at, from.Shared); err != nil {
 			return from, err
 		}
 		v.log.Info("copied data from previous container into volume", "volume", at.volume, "container", former.ID, "path", from.Target)
@@ -191,58 +199,109 @@ func (v *volumeStore) replicaOf(ctx context.Context, id swarm.TaskID) (swarm.Ser
 }
 
 // copyLayer replaces what a place holds by what a container has at target, if
-// the container has written there. With shared, others write the place already:
-// the copy is added to what they have.
-func (v *volumeStore) copyLayer(ctx context.Context, former swarm.TaskID, target string, at place, shared bool) error {
+// the container has written there. That includes its anonymous volumes below
+// target, unless the next container mounts something else there. With shared,
+// others write the place already: the copy is added to what they have.
+func (v *volumeStore) copyLayer(ctx context.Context, former, next swarm.TaskID, target string, at place, shared bool) error {
 	mounted, own, err := v.mountedBy(ctx, former)
 	if err != nil {
 		return err
 	}
-	snapshots := v.client.SnapshotService(snapshotter)
-	layer, err := snapshots.Stat(ctx, containerID(former))
+	hiding, _, err := v.mountedBy(ctx, next)
 	if err != nil {
-		return fmt.Errorf("find the layer of %s: %w", former, err)
+		return err
 	}
-	mounts, err := snapshots.Mounts(ctx, containerID(former))
-	if err != nil {
-		return fmt.Errorf("find the layer of %s: %w", former, err)
+	for _, point := range hiding {
+		if within(point, target) {
+			at.mountPoints = append(at.mountPoints, relativeTo(target, point))
+		}
 	}
+	nested := slices.DeleteFunc(sortedKeys(own), func(point string) bool {
+		return !within(point, target) || within(mountPointOf(hiding, point), target) || !pathExists(own[point])
+	})
 
 	fresh := at.volume + ".new"
 	defer os.RemoveAll(fresh)
-	wrote := false
-	err = mount.WithReadonlyTempMount(ctx, mounts, func(path string) error {
-		from := target
-		if volume := own[filepath.Clean(target)]; volume != "" {
-			path, from = volume, "."
-		}
-		root, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		defer root.Close()
-		source, err := openIn(root, from, unix.O_PATH|unix.O_DIRECTORY)
-		if errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		defer source.Close()
-		written := fmt.Sprintf("/proc/self/fd/%d/.", source.Fd())
-		if wrote, err = v.differs(ctx, layer.Parent, target, written, mounted); err != nil || !wrote {
-			return err
+	wrote := len(nested) > 0
+	point := mountPointOf(mounted, target)
+	err = v.viewContainer(ctx, former, own[point], point, target, func(written, imageLayer string) (err error) {
+		if !wrote {
+			if wrote, err = v.differs(ctx, imageLayer, target, written, mounted); err != nil || !wrote {
+				return err
+			}
 		}
 		if err := os.RemoveAll(fresh); err != nil {
 			return err
 		}
 		return copytree.Copy(ctx, written, fresh)
 	})
-	if err != nil || !wrote {
+	if err != nil || !wrote || !pathExists(fresh) {
 		return err
 	}
-	dropMountPoints(fresh, target, mounted)
+	for _, point := range nested {
+		if err := graft(ctx, own[point], fresh, relativeTo(target, point)); err != nil {
+			return err
+		}
+	}
+	dropMountPoints(fresh, target, slices.DeleteFunc(mounted, func(point string) bool { return slices.Contains(nested, point) }))
 	return at.replace(fresh, shared)
+}
+
+// viewContainer calls view with the directory that an exited container had at target, if there is one,
+// and with the top layer of its image. If volume is set, target is in that volume, mounted at point.
+func (v *volumeStore) viewContainer(ctx context.Context, id swarm.TaskID, volume, point, target string, view func(dir, imageLayer string) error) error {
+	snapshots := v.client.SnapshotService(snapshotter)
+	layer, err := snapshots.Stat(ctx, containerID(id))
+	if err != nil {
+		return fmt.Errorf("find the layer of %s: %w", id, err)
+	}
+	viewIn := func(path, name string) error {
+		root, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer root.Close()
+		dir, err := openIn(root, name, unix.O_PATH|unix.O_DIRECTORY)
+		if errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		defer dir.Close()
+		return view(fmt.Sprintf("/proc/self/fd/%d/.", dir.Fd()), layer.Parent)
+	}
+	if volume != "" && pathExists(volume) {
+		return viewIn(volume, relativeTo(point, target))
+	}
+	mounts, err := snapshots.Mounts(ctx, containerID(id))
+	if err != nil {
+		return fmt.Errorf("find the layer of %s: %w", id, err)
+	}
+	return mount.WithReadonlyTempMount(ctx, mounts, func(path string) error { return viewIn(path, target) })
+}
+
+// relativeTo returns the name that a path has in a folder that contains it.
+func relativeTo(folder, path string) string {
+	return filepath.Join(".", strings.TrimPrefix(filepath.Clean(path), filepath.Clean(folder)))
+}
+
+// graft copies a directory to the given name in a tree. No link leads out of the tree.
+func graft(ctx context.Context, from, tree, name string) error {
+	root, err := os.OpenRoot(tree)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	if err := errors.Join(root.RemoveAll(name), root.MkdirAll(filepath.Dir(name), 0o755)); err != nil {
+		return err
+	}
+	parent, err := root.Open(filepath.Dir(name))
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	return copytree.Copy(ctx, from, fmt.Sprintf("/proc/self/fd/%d/%s", parent.Fd(), filepath.Base(name)))
 }
 
 // errDiffers ends a comparison at the first difference.

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -42,15 +43,12 @@ func (p place) replace(src string, keep bool) error {
 	if err != nil {
 		return err
 	}
+	if err := p.spareMountPoints(src); err != nil {
+		return err
+	}
 	if !keep {
-		old, err := fs.ReadDir(root.FS(), ".")
-		if err != nil {
+		if err := p.clear(root, "."); err != nil {
 			return err
-		}
-		for _, entry := range old {
-			if err := root.RemoveAll(entry.Name()); err != nil {
-				return err
-			}
 		}
 	}
 	if empty {
@@ -76,6 +74,44 @@ func (p place) replace(src string, keep bool) error {
 		return err
 	}
 	return unix.Syncfs(int(dir.Fd()))
+}
+
+// spareMountPoints removes from src what would replace p's mount points.
+func (p place) spareMountPoints(src string) error {
+	root, err := os.OpenRoot(src)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for _, name := range p.mountPoints {
+		if info, err := root.Lstat(name); err == nil && !info.IsDir() {
+			if err := root.Remove(name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// clear empties a directory of p, except for p's mount points and the directories that lead to them.
+func (p place) clear(root *os.Root, dir string) error {
+	entries, err := fs.ReadDir(root.FS(), dir)
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		switch name := filepath.Join(dir, entry.Name()); {
+		case slices.Contains(p.mountPoints, name):
+		case entry.IsDir() && slices.ContainsFunc(p.mountPoints, func(point string) bool { return within(point, name) }):
+			err = p.clear(root, name)
+		default:
+			err = root.RemoveAll(name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // mergeTree moves the contents of one directory into another. Subdirectories with the same name are

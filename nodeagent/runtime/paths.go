@@ -27,8 +27,8 @@ func (p paths) runcRoot() string {
 	return filepath.Join(p.config.RunDir, "runc", p.config.Namespace)
 }
 
-// dir returns a container's persistent directory, which holds its log, state files and anonymous
-// volumes.
+// dir returns a container's persistent directory, which holds its log, its state files and the
+// anonymous volumes that end with it.
 func (p paths) dir(id string) string { return filepath.Join(p.config.Dir, "tasks", id) }
 
 // runDir returns a container's runtime directory, which lasts until the next reboot. It holds the

@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 
 	"github.com/containerd/errdefs"
@@ -20,13 +21,15 @@ func (r *Runtime) shareAnonymousVolumes(ctx context.Context, b *blueprint, mount
 	if errdefs.IsNotFound(err) { // a replica with a static address is created only when the address is free
 		return mounts, nil
 	}
+	if err == nil {
+		err = writeRecord(filepath.Join(r.dir(b.id), preparesFile), []byte(b.VolumesOf))
+	}
 	if err != nil {
 		return nil, environmentError("share volumes: %w", err)
 	}
 	for _, target := range sortedKeys(anonymous) {
-		overridden := slices.ContainsFunc(b.Spec.Mounts, func(m swarm.Mount) bool {
-			return m.Target == target && (m.Kind != swarm.MountVolume || m.Source != "")
-		})
+		cover := b.Spec.CoverOf(target)
+		overridden := cover.Target == target && (cover.Mount == nil || !cover.Mount.Anonymous())
 		switch i := slices.IndexFunc(mounts, func(m specs.Mount) bool { return m.Destination == target }); {
 		case overridden:
 		case i >= 0:

@@ -16,8 +16,8 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Remove kills the task's container if it is running and deletes it along with its log, files,
-// anonymous volumes and state. It is not an error if the task has no container.
+// Remove kills the task's container if it is running and deletes it along with its log, files
+// and state. The anonymous volumes of its lineage stay. It is not an error if the task has no container.
 func (r *Runtime) Remove(ctx context.Context, id swarm.TaskID) error {
 	ctx = r.namespaced(ctx)
 	t, unlock := r.lock(id)

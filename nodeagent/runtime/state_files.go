@@ -17,6 +17,7 @@ const (
 	startedFile  = "started"
 	reportedFile = "told"
 	volumesFile  = "mounted"
+	preparesFile = "prepares" // Container.VolumesOf
 )
 
 // startedAt returns the time at which Start was called for the container, or the zero time.

@@ -32,18 +32,23 @@ func (r *Runtime) prepareMounts(ctx context.Context, b *blueprint, im *image) ([
 	if err != nil {
 		return nil, err
 	}
-	all, err := r.rollbackMounts(ctx, b)
+	if err := r.addImplicitMounts(ctx, b, im); err != nil {
+		return nil, err
+	}
+	anonymous, err := r.claimAnonymousVolumes(ctx, b, im)
 	if err != nil {
 		return nil, err
 	}
 	var volumes []string
-	for i, m := range append(slices.Clone(imageVolumes(b)), all...) {
+	for i, m := range b.Spec.Mounts {
 		var source string
 		switch m.Kind {
 		case swarm.MountTmpfs:
 			continue
 		case swarm.MountVolume:
-			source, err = r.volumeFor(ctx, b, im, m, i)
+			if source = anonymous[m.Target]; source == "" {
+				source, err = r.volumeFor(ctx, b, im, m, i)
+			}
 			if m.Source != "" {
 				volumes = append(volumes, string(swarm.NewVolumeID(b.ID.VolumeStack(b.Service), m.Source)))
 			}
@@ -82,26 +87,6 @@ func (r *Runtime) prepareMounts(ctx context.Context, b *blueprint, im *image) ([
 	}
 	files, err := r.files(b)
 	return append(mounts, files...), err
-}
-
-// imageVolumes are the spec's mounts and, where the root is read-only, the
-// image's VOLUMEs that no mount covers: they stay writable, as in Docker. With
-// a writable root the image's VOLUMEs are a part of it and as short-lived.
-func imageVolumes(b *blueprint) []swarm.Mount {
-	all := b.Spec.Mounts
-	if !b.Spec.ReadOnly {
-		return all
-	}
-	for _, target := range sortedKeys(b.image.Volumes) {
-		covered := false
-		for _, m := range b.Spec.Mounts {
-			covered = covered || filepath.Clean(m.Target) == filepath.Clean(target)
-		}
-		if !covered && filepath.IsAbs(target) {
-			all = append(all[:len(all):len(all)], swarm.Mount{Kind: swarm.MountVolume, Target: target})
-		}
-	}
-	return all
 }
 
 // bindSource is a path of the node, which must be there unless the spec asks

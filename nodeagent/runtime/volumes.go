@@ -191,15 +191,13 @@ func (v *volumeStore) RemoveVolume(ctx context.Context, id swarm.VolumeID) error
 }
 
 // volumeFor finds or makes the volume of a mount. One without a name is the
-// task's own and goes with it.
+// container's own and goes with it; a replica's come from claimAnonymousVolumes.
 func (v *volumeStore) volumeFor(ctx context.Context, b *blueprint, im *image, m swarm.Mount, index int) (string, error) {
-	path := filepath.Join(v.dir(b.id), "volumes", strconv.Itoa(index), dataDir)
-	var err error
-	if m.Source != "" {
-		path, err = v.CreateVolume(swarm.NewVolumeID(b.ID.VolumeStack(b.Service), m.Source))
-	} else if err = os.MkdirAll(path, 0o755); err != nil {
-		err = environmentError("create volume: %w", err)
+	if m.Anonymous() {
+		path := filepath.Join(v.dir(b.id), "volumes", strconv.Itoa(index), dataDir)
+		return path, v.createAnonymousVolume(ctx, im, m, path)
 	}
+	path, err := v.CreateVolume(swarm.NewVolumeID(b.ID.VolumeStack(b.Service), m.Source))
 	if err != nil || m.NoCopy {
 		return path, err
 	}
@@ -214,7 +212,7 @@ func (v *volumeStore) volumeFor(ctx context.Context, b *blueprint, im *image, m 
 			return path, err // whoever mounts it says what is missing
 		}
 	}
-	if m.Source != "" && !m.ReadOnly && !b.Spec.ForRestore() && (m.Subpath == "" || m.MakeSubpath) {
+	if !m.ReadOnly && !b.Spec.ForRestore() && (m.Subpath == "" || m.MakeSubpath) {
 		if err := v.planInherit(ctx, b, m.Target, at); err != nil {
 			return "", environmentError("find existing data of %s at %s: %w", b.Service, m.Target, err)
 		}
