@@ -1,6 +1,7 @@
 package reconciler
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -65,7 +66,7 @@ func (s *situation) pendingStep(st *replica, def *swarm.Service, t *swarm.Task) 
 }
 
 // stepDone reports whether a step has succeeded for a task. A per_replica step is not repeated for a
-// restart on the same node, unless it wrote to a volume that was deleted with the old container.
+// restart on the same node, unless the task does not take over the anonymous volumes that it filled.
 func (s *situation) stepDone(st *replica, def, step *swarm.Service, t *swarm.Task) bool {
 	if !step.PreStart.PerReplica {
 		return s.completed(def, step)
@@ -75,10 +76,11 @@ func (s *situation) stepDone(st *replica, def, step *swarm.Service, t *swarm.Tas
 		return false
 	}
 	last := runs[len(runs)-1]
-	anonymous := def.Task.ReadOnly && len(def.Image.Volumes) > 0 ||
-		slices.ContainsFunc(def.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Source == "" })
+	takesOver := t.Lineage != "" && st.any(func(earlier *task) bool {
+		return earlier.Spec == def.Spec && earlier.began() && cmp.Or(earlier.Lineage, earlier.ID) == t.Lineage
+	})
 	return last.Status.State == swarm.TaskComplete && last.Run.Of == def.Spec && last.Node == t.Node &&
-		(!anonymous || last.Run.Before == t.ID)
+		(len(def.AnonymousVolumes()) == 0 || last.Run.Before == t.ID || takesOver)
 }
 
 // runPreStart advances the steps that a replica's new task waits for, and reports whether it must
@@ -165,6 +167,9 @@ func (s *changes) createRun(st *replica, g target, step *swarm.Service, keeper *
 // write single-writer data, or the step mounts a new volume that is seeded from the old container.
 func needsSoleAccess(sv *service, def, step *swarm.Service) bool {
 	if exclusive(def) && step.Task.WritesSameData(&def.Task) {
+		return true
+	}
+	if _, alone := def.WritesAnonymousDataAlone(); alone && step.PreStart.PerReplica {
 		return true
 	}
 	mounts := func(service *swarm.Service, m swarm.Mount) bool {

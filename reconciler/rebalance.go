@@ -132,7 +132,8 @@ func Movable(stack *swarm.Stack) (names []string) {
 }
 
 func movable(service *swarm.Service) bool {
-	return service.Mode == swarm.Replicated && !mountsVolume(service) && !service.WritesFolders()
+	_, hasData := service.AnonymousData()
+	return service.Mode == swarm.Replicated && !mountsVolume(service) && !service.WritesFolders() && !hasData
 }
 
 // rebalances reports whether a rebalance moves the service's replicas now.

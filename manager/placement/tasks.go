@@ -70,6 +70,7 @@ func (p *Placer) placeTasks(view *store.View, stackView reconciler.View, decide 
 		} else if placed.Node != "" || placed.Status.Message != pending[i].Status.Message {
 			decide.Decision.Desire = append(decide.Decision.Desire, swarm.Desire{
 				Task: placed.ID, Desired: placed.Desired, Node: placed.Node, Addresses: placed.Addresses, Message: placed.Status.Message, Claims: placed.Claims,
+				Lineage: placed.Lineage,
 			})
 		}
 		if placed.Node != "" && placement.Node != "" { // a global service's task has a node even if it is rejected
@@ -91,6 +92,7 @@ func assignTo(task *swarm.Task, placement scheduler.Placement, stackView reconci
 	if !found {
 		return
 	}
+	task.Lineage = lineageOf(stackView, service, *task)
 	task.Claims = &swarm.Claims{Resources: service.Reservations, Ports: service.Task.HostPorts}
 	task.Claims.Resources.Generic = placement.Generic
 	if len(task.Addresses) > 0 {
@@ -99,7 +101,7 @@ func assignTo(task *swarm.Task, placement scheduler.Placement, stackView reconci
 	addresses, err := table.Take(task.Service, addressRequests(service, task.Service.Stack(), table))
 	if err != nil {
 		if !service.Mode.PerNode() {
-			task.Node, task.Claims = "", nil
+			task.Node, task.Claims, task.Lineage = "", nil, ""
 		}
 		markUnschedulable(task, err.Error())
 		return

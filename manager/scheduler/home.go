@@ -35,5 +35,5 @@ func (s *search) home(w *Wanted, t *trial) (*nodeUsage, string) {
 	if s.demand.refuses(projected, replicas).text != "" {
 		return nil, ""
 	}
-	return nil, tally{rejected, 1}.String() + ", which has its bind mounts"
+	return nil, tally{rejected, 1}.String() + ", which has its bind mounts or anonymous volumes"
 }
