@@ -139,20 +139,6 @@ func (c *candidate) continues(mount swarm.Mount, future func() futureWriters) bo
 	})
 }
 
-// warnOfLoss reports where an image keeps data and nothing is mounted: that data is lost with
-// the container, as under Docker Swarm.
-func (c *candidate) warnOfLoss() {
-	for _, service := range c.stack.Services {
-		for _, path := range policy.Unkept(service) {
-			file, line := c.place(service.Name, "image")
-			c.loaded.Findings = append(c.loaded.Findings, swarm.Finding{
-				Rule: "services." + service.Name + ".image", Class: swarm.Warned, Service: service.Name, File: file, Line: line,
-				Text: fmt.Sprintf("%s has no volume, so the data that the image stores there is lost when the container is replaced; mount a volume to keep it, or a tmpfs to discard it", path),
-			})
-		}
-	}
-}
-
 // holdsData names the node where a volume lies that holds data, or "". With evenEmpty, any volume counts.
 func (r *renderer) holdsData(view *store.View, id swarm.VolumeID, evenEmpty bool) string {
 	kept, _ := placement.VolumesNamed(view, id)

@@ -213,9 +213,9 @@ func (r *renderer) checkHolds(ctx context.Context, p *proposal, c *candidate) {
 				"%s has the same content that failed in %s: %s; change it, or run `gitswarm retry %s`", c.head.Revision.Short(), q.Revision.Short(), q.Why, c.found.Name)}
 		}
 	}
-	c.warnOfLoss()
 	c.warnOfSplitData(view)
 	c.holdForApplied()
+	c.checkAnonymousVolumes()
 }
 
 // place returns the position of a service's key in the Compose file.

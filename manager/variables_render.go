@@ -18,6 +18,7 @@ func (r *renderer) project(ctx context.Context, c *candidate) (project compose.P
 		name = swarm.StackName(strings.TrimPrefix(string(name), c.origin.Preview+"-"))
 	}
 	project = projectOf(c.found)
+	project.Volumes = c.existingVolumes(r.store.View())
 	if c.planned {
 		project.EnvLint = compose.LintCommit
 	}

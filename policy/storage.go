@@ -114,18 +114,17 @@ func (s Storage) hiddenDirectories(stack swarm.StackName, old, now swarm.Service
 }
 
 // Inherited lists the volumes of a service that begin with what its containers
-// had written into their own layer: there was nothing mounted there before, and
-// the service had no such volume.
+// had written into their own layer or an anonymous volume: there was nothing else
+// mounted there before, and the service had no such volume.
 func Inherited(old, now swarm.Service) []swarm.Mount {
 	var mounts []swarm.Mount
 	for _, mount := range now.Task.Mounts {
 		if mount.Kind != swarm.MountVolume || mount.Source == "" || mount.ReadOnly || mount.NoCopy || mount.Subpath != "" && !mount.MakeSubpath {
 			continue
 		}
-		had := slices.ContainsFunc(old.Task.Mounts, func(m swarm.Mount) bool {
-			own := m.Kind == swarm.MountVolume && m.Source == "" // ended with its container, as what that had written
-			return m.Kind == swarm.MountVolume && m.Source == mount.Source || m.Target == mount.Target && !own || below(mount.Target, m.Target)
-		})
+		cover := old.Task.CoverOf(mount.Target)
+		had := cover.Mount != nil && !cover.Mount.Anonymous() ||
+			slices.ContainsFunc(old.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Source == mount.Source })
 		if !had {
 			mounts = append(mounts, mount)
 		}
@@ -133,19 +132,17 @@ func Inherited(old, now swarm.Service) []swarm.Mount {
 	return mounts
 }
 
-// Unkept lists the paths where a service's image declares that it keeps data, and
-// where nothing is mounted. A job has done its work when it ends.
+// Unkept lists the paths where a service's image declares that it keeps data, and where
+// only an anonymous volume holds it, which stays behind when a replica moves. A job has
+// done its work when it ends.
 func Unkept(service swarm.Service) []string {
 	if service.Mode.Job() {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(service.Image.Volumes), func(path string) bool {
-		return slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool {
-			if m.Kind == swarm.MountVolume && m.Source == "" {
-				return false // it ends with the container, too
-			}
-			return m.Target == path || below(path, m.Target) || below(m.Target, path)
-		})
+	return slices.DeleteFunc(slices.Clone(service.Image.Volumes), func(dir string) bool {
+		cover := service.Task.StorageOf(dir)
+		inside := slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool { return !m.Anonymous() && below(m.Target, dir) })
+		return inside || cover.File != nil || cover.Mount != nil && !cover.Mount.Anonymous()
 	})
 }
 
@@ -196,7 +193,7 @@ func (s Storage) instead(stack swarm.StackName, service swarm.Service, target st
 			}
 			return fmt.Sprintf("%s becomes %svolume %s", target, part, s.name(stack, mount))
 		case mount.Kind == swarm.MountVolume:
-			return target + " becomes an anonymous volume, which is deleted with each container"
+			return target + " becomes an anonymous volume, which is lost when the replica moves to another node"
 		case mount.Kind == swarm.MountBind:
 			return fmt.Sprintf("%s becomes a bind mount of %s", target, mount.Source)
 		case mount.Kind == swarm.MountFilesystem && mount.Filesystem != "tmpfs":

@@ -55,7 +55,7 @@ func TestDataThatWouldBeLeftBehindIsAskedAbout(t *testing.T) {
 		{"the same volume at another path and there", stackOf(mounts(volume("store", "/a"))), stackOf(mounts(volume("store", "/a"), volume("store", "/b"))), ""},
 		{"a part whose whole is mounted above", stackOf(mounts(part)), stackOf(mounts(volume("data", "/"))), "at /db"},
 		{"a part that is seen where it was", stackOf(mounts(deep)), stackOf(mounts(volume("data", "/data"))), ""},
-		{"a volume that ends with each container", stackOf(mounts(volume("store", "/data"))), stackOf(mounts(volume("", "/data"))), "deleted with each container"},
+		{"a volume that ends with each container", stackOf(mounts(volume("store", "/data"))), stackOf(mounts(volume("", "/data"))), "lost when the replica moves"},
 		{"another volume", stackOf(mounts(volume("store", "/data"))), stackOf(mounts(volume("pgdata", "/data"))), "volume shop/store on node1: /data becomes volume shop/pgdata"},
 		{"a volume without data", stackOf(mounts(volume("bare", "/data"))), stackOf(mounts(volume("pgdata", "/data"))), ""},
 		{"another stack's volume", stackOf(mounts(volume("store", "/data"))), stackOf(mounts(volume("blog/store", "/data"))), "becomes volume blog/store"},
@@ -114,18 +114,19 @@ func TestAServiceInheritsWhereNothingWasMountedBefore(t *testing.T) {
 	}
 }
 
-func TestDataThatEndsWithItsContainerIsNamed(t *testing.T) {
+func TestDataThatStaysBehindOnAMoveIsNamed(t *testing.T) {
 	for target, want := range map[string]int{"": 1, "/var/lib/db": 0, "/var/lib": 0, "/var/lib/db/data": 0, "/var/lib/dbx": 1} {
 		service := serviceWith("db", swarm.TaskSpec{})
 		service.Image.Volumes = []string{"/var/lib/db"}
 		if target != "" {
 			service.Task.Mounts = []swarm.Mount{volume("data", target)}
 		}
-		if service.Task.Mounts = append(service.Task.Mounts, volume("", "/var/lib/db")); len(policy.Unkept(service)) != want {
-			t.Errorf("a volume that ends with each container changes what is said of a mount at %q", target)
-		}
 		if got := policy.Unkept(service); len(got) != want {
 			t.Errorf("with a mount at %q the image loses %v, want %d paths", target, got, want)
 		}
+	}
+	service := serviceWith("db", swarm.TaskSpec{Mounts: []swarm.Mount{volume("data", "/var/lib"), volume("", "/var/lib/db")}})
+	if service.Image.Volumes = []string{"/var/lib/db"}; len(policy.Unkept(service)) != 1 {
+		t.Error("a named volume counts although an anonymous one hides it")
 	}
 }

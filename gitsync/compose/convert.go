@@ -47,7 +47,7 @@ func (c *conversion) stack() (rendered, error) {
 	if c.folders, err = c.dataFolders(); err != nil {
 		return rendered{}, err
 	}
-	c.volumeNames.Taken = c.takenNames()
+	c.volumeNames = volumes.Names{Taken: c.takenNames(), Wanted: c.needsVolumeName}
 	for _, name := range slices.Sorted(maps.Keys(c.model.Services)) {
 		service, err := c.service(c.model.Services[name])
 		if err != nil {

@@ -25,6 +25,11 @@ type Project struct {
 
 	SkipBuilds bool `cbor:"220,keyasint,omitempty"` // build sections are not converted, so Reads omits their files
 
+	// Volumes names the volumes that the stack has in the cluster. An anonymous volume that was given
+	// one of these names keeps it. With NameVolumes, all anonymous volumes get names.
+	Volumes     []string `cbor:"320,keyasint,omitempty"`
+	NameVolumes bool     `cbor:"321,keyasint,omitempty"`
+
 	Stored  map[string]StoredVariable `cbor:"255,keyasint,omitempty"` // override those of files, but not Variables
 	EnvLint EnvLint                   `cbor:"256,keyasint,omitempty"`
 

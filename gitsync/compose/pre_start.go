@@ -110,10 +110,9 @@ func inherit(step *swarm.Service, service swarm.Service) {
 		step.OnChange = service.OnChange
 	}
 	for i, mount := range step.Task.Mounts {
-		for _, named := range service.Task.Mounts { // the service's anonymous volume may have been given a name
-			if mount.Kind == swarm.MountVolume && mount.Source == "" && named.Kind == mount.Kind && named.Target == mount.Target {
-				step.Task.Mounts[i].Source = named.Source
-			}
+		cover := service.Task.CoverOf(mount.Target) // the service's anonymous volume may have been given a name
+		if mount.Anonymous() && cover.Target == mount.Target && cover.Mount != nil && cover.Mount.Kind == mount.Kind {
+			step.Task.Mounts[i].Source = cover.Mount.Source
 		}
 	}
 }

@@ -82,7 +82,12 @@ var decisions = []struct {
 	{"git-files", (*trial).explainedByGitFiles},
 	{"data-directories", (*trial).explainedByDataDirectories},
 	{"anonymous-volumes", func(_ *trial, d difference) bool {
-		return oneOf(d.mount().kind, anonymousVolume, imageVolume) && d.isMark() && d.want == absent && oneOf(d.step, "run", "down-up")
+		m := d.mount()
+		if m.kind != imageVolume {
+			return false
+		}
+		parent := d.service.covering(path.Dir(m.target)).kind
+		return parent == namedVolume || parent == dataDirectory && d.way == throughGit
 	}},
 	{"completed-jobs", func(t *trial, d difference) bool {
 		return d.aspect == "starts" && d.service.job && d.got == "0" && d.step != "start" ||

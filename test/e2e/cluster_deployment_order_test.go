@@ -17,7 +17,7 @@ const migratingShop = `services:
   db:
     image: %[1]s/tools:1
     entrypoint: [/app]
-    volumes: [/data] # keeps it on its node when the leader is killed
+    volumes: ["data:/data"] # keeps it on its node when the leader is killed
     x-gitswarm: {allow: [web]}
     deploy: {update_config: {monitor: 0s}}
   web:
@@ -42,6 +42,7 @@ const migratingShop = `services:
             echo migrated to $$RELEASE
       - entrypoint: [sh, -c, "echo $$RELEASE >/site/release"]
         per_replica: true
+volumes: {data: {}}
 `
 
 func TestPreStartAfterAndWindowsOrderADeployment(t *testing.T) {

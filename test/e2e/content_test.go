@@ -211,7 +211,7 @@ func TestDataOutlivesAReleaseWhoeverNamedItsPlace(t *testing.T) {
 	w.in("shop/db", "write", "/files/note", "beside a text")
 	w.wait(w.push(stack("v2", "/files")), 0)
 	expect(t, "what it had written", w.in("shop/db", "cat", "/rows/note", "/files/note"), "in a volume without a name", "beside a text")
-	expect(t, "its volumes", w.run(0, "volume", "ls"), "shop/db-rows", "shop/files")
+	expect(t, "its volumes", w.run(0, "volume", "ls"), "shop/files")
 
 	commit := w.push(stack("v2", "/srv/files"))
 	expect(t, "the same volume at another path", w.wait(commit, 6), "shop/files", "/srv/files instead of /files")

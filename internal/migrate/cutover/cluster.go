@@ -212,10 +212,18 @@ func (m *migration) loadStack(ctx context.Context, profiles []string) (swarm.Sta
 
 // load loads the stack from dir, which contains one subdirectory per stack.
 func (m *migration) load(ctx context.Context, dir string, profiles []string) (compose.Loaded, error) {
+	project := compose.Project{Profiles: profiles}
+	for _, v := range m.allVolumes() { // the cluster has them before it loads the stack
+		project.Volumes = append(project.Volumes, v.name)
+	}
+	return m.loadProject(ctx, dir, project)
+}
+
+func (m *migration) loadProject(ctx context.Context, dir string, project compose.Project) (compose.Loaded, error) {
 	if _, err := os.Stat(filepath.Join(dir, translate.StackDir(m.stack), translate.ComposeFile)); err != nil {
 		return compose.Loaded{}, fmt.Errorf("stack not found in %s; generate it with `gitswarm import swarm FOLDER` or `gitswarm import compose FOLDER`: %w", dir, err)
 	}
-	project := compose.Project{Name: m.stack, Dir: translate.StackDir(m.stack), Profiles: profiles}
+	project.Name, project.Dir = m.stack, translate.StackDir(m.stack)
 	loaded, err := compose.Load(ctx, compose.Limits{}, compose.FromDir(dir), project)
 	if err != nil && len(m.stored) > 0 { // not at first, because a default is closer to a secret value than its stand-in
 		project.Stored = m.stored

@@ -49,7 +49,9 @@ func (m *migration) detectOrigin(ctx context.Context, engine *client.Client) (or
 	asSwarm := &swarmEngine{Client: engine, record: &m.record, printf: m.printf, done: m.steps.done}
 	asProject := &projectEngine{
 		Client: engine, node: m.node, record: &m.record, countNodes: m.countNodes,
-		desired: func(ctx context.Context) (compose.Loaded, error) { return m.load(ctx, m.dir, nil) },
+		desired: func(ctx context.Context) (compose.Loaded, error) {
+			return m.loadProject(ctx, m.dir, compose.Project{NameVolumes: true}) // Docker's data is copied into named volumes
+		},
 	}
 	if m.record.Phase != phaseNone {
 		if m.record.Project != nil {

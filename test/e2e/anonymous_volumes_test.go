@@ -1,0 +1,89 @@
+package e2e
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+)
+
+func TestImageVolumeLastsAsLongAsItsReplica(t *testing.T) {
+	config := v1.Config{Entrypoint: []string{"/app"}, Env: []string{"PATH=/"}, Volumes: map[string]struct{}{"/rows": {}}}
+	must(t, shared.Push("declares:1", config))
+	stack := func(release, replicas int) map[string]string {
+		return map[string]string{"shop/compose.yaml": fmt.Sprintf(`services:
+  db:
+    image: REGISTRY/declares:1
+    environment: {RELEASE: "%d"}
+    stop_grace_period: 1s
+    deploy: {replicas: %d, update_config: {monitor: 0s, order: start-first}}
+`, release, replicas)}
+	}
+	w := settled(t, stack(1, 1))
+	expect(t, "the warnings", w.run(0, "status", "shop"), "lost when the replica moves", "the old one stops before the new one starts")
+	w.in("shop/db", "write", "/rows/note", "kept")
+	w.run(0, "restart", "shop", "--wait")
+	w.run(0, "stop", "shop")
+	w.run(0, "start", "shop", "--wait")
+	w.wait(w.push(stack(2, 1)), 0)
+	w.run(0, "rollback", "shop", "--wait")
+	expect(t, "what it had written", w.in("shop/db", "cat", "/rows/note"), "kept")
+
+	copies := func() int {
+		found, err := filepath.Glob(filepath.Join(w.Dir, "data", "anonymous", "*", "*", "_data", "note"))
+		must(t, err)
+		return len(found)
+	}
+	if n := copies(); n != 1 {
+		t.Fatalf("the node has %d copies of the data", n)
+	}
+	w.wait(w.push(stack(3, 0)), 0)
+	w.until("the data is deleted with the replica", func() bool { return copies() == 0 })
+}
+
+func TestAnonymousVolumeSurvivesARebootButDoesNotPinItsReplica(t *testing.T) {
+	c := newImageCluster(t, 2, 1)
+	manager, worker := c.Hosts[0], c.Hosts[1]
+	run := func(args ...string) string { t.Helper(); return c.on(manager, 0, args...) }
+	deploy := func(release int) {
+		t.Helper()
+		must(t, c.repo.Write(map[string]string{"shop/compose.yaml": fmt.Sprintf(
+			"services: {db: {image: %s/app:v1, environment: {RELEASE: %d}, volumes: [/rows], stop_grace_period: 1s, %s}}\n", c.Registry, release, instant)}))
+		commit, err := c.repo.Push("release")
+		must(t, err)
+		run("status", "--wait", "--revision", commit, "--timeout", "2m")
+	}
+	note := func() (string, bool) {
+		text, exit := manager.Run(t.Context(), "exec", "shop/db", "--", "/app", "cat", "/rows/note")
+		return text, exit == 0
+	}
+	moveTo := func(to, from *lab.Host) {
+		t.Helper()
+		run("node", "drain", from.Name)
+		c.until("the replica runs on "+to.Name, func() bool { return len(running(t, to)) == 1 && len(running(t, from)) == 0 })
+		run("status", "--wait", "--timeout", "2m")
+		run("node", "activate", from.Name)
+		if text, found := note(); found {
+			t.Errorf("on %s, the replica has %q", to.Name, text)
+		}
+	}
+
+	run("node", "drain", worker.Name)
+	deploy(1)
+	run("exec", "shop/db", "--", "/app", "write", "/rows/note", "kept")
+	must(t, manager.Crash())
+	must(t, manager.Boot())
+	must(t, manager.StartDaemon(t.Context()))
+	c.until("the data is there after a reboot", func() bool { _, found := note(); return found })
+	run("node", "activate", worker.Name)
+	deploy(2)
+	if text, _ := note(); !strings.Contains(text, "kept") {
+		t.Errorf("after an update, the replica has %q", text)
+	}
+	moveTo(worker, manager)
+	moveTo(manager, worker)
+}
