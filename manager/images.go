@@ -35,7 +35,7 @@ func (r *renderer) resolve(ctx context.Context, _ *proposal, c *candidate) {
 		switch {
 		case !pinned:
 			refs[i] = service.Task.Image
-		case len(facts.Ports) == 0 && slices.ContainsFunc(service.Routes, routes.NeedsPort): // earlier builds did not record exposed ports
+		case lacksFacts(*service):
 			image, _, _ := strings.Cut(service.Task.Image, "@")
 			refs[i] = image + "@" + string(facts.Manifest)
 		default:
@@ -58,11 +58,28 @@ func (r *renderer) resolve(ctx context.Context, _ *proposal, c *candidate) {
 		case isBuilt(*service):
 			continue
 		case service.Image.Manifest != "":
-			service.Image.Ports = append(service.Image.Ports, facts.Ports...)
+			completeFacts(service, facts)
 		default:
 			service.Image = facts
 		}
 		applyFacts(service)
+	}
+}
+
+// lacksFacts reports whether a service needs metadata of its pinned image that earlier builds did
+// not record.
+func lacksFacts(service swarm.Service) bool {
+	return len(service.Image.Ports) == 0 && slices.ContainsFunc(service.Routes, routes.NeedsPort) ||
+		len(service.Image.Env) == 0 && len(service.UnsetEnv) > 0 && !swarm.IsClusterImage(service.Task.Image)
+}
+
+// completeFacts adds that metadata from a new lookup of the same digest.
+func completeFacts(service *swarm.Service, facts swarm.ImageFacts) {
+	if len(service.Image.Ports) == 0 && slices.ContainsFunc(service.Routes, routes.NeedsPort) {
+		service.Image.Ports = facts.Ports
+	}
+	if len(service.Image.Env) == 0 && len(service.UnsetEnv) > 0 {
+		service.Image.Env = facts.Env
 	}
 }
 
@@ -111,7 +128,10 @@ func (s *clusterState) resolveImages(ctx context.Context, images map[string]swar
 }
 
 func factsOf(image registry.Image) swarm.ImageFacts {
-	return swarm.ImageFacts{Manifest: image.Manifest, Platforms: image.Platforms, Health: image.Health, StopSignal: image.StopSignal, Volumes: image.Volumes, Ports: image.ExposedPorts}
+	return swarm.ImageFacts{
+		Manifest: image.Manifest, Platforms: image.Platforms, Health: image.Health, StopSignal: image.StopSignal,
+		Volumes: image.Volumes, Ports: image.ExposedPorts, Env: image.Env,
+	}
 }
 
 // platform returns the platform of the first node that reports one. The health check of a
@@ -126,12 +146,19 @@ func platform(nodes []swarm.Node) string {
 }
 
 // applyFacts copies image metadata into a service. It always sets the image digest. It sets the
-// health check, stop signal and route ports only if the Compose file omits them.
+// health check, stop signal and route ports only if the Compose file omits them. Of the unset
+// variables, the spec gets those that the image may set.
 func applyFacts(service *swarm.Service) {
 	spec := &service.Task
 	spec.Manifest = service.Image.Manifest
 	spec.Health = registry.Health(spec.Health, service.Image.Health)
 	spec.StopSignal = cmp.Or(spec.StopSignal, service.Image.StopSignal)
+	spec.UnsetEnv = nil
+	for _, name := range service.UnsetEnv {
+		if known := service.Image.Env; len(known) == 0 || slices.Contains(known, name) {
+			spec.UnsetEnv = append(spec.UnsetEnv, name)
+		}
+	}
 	service.Routes = slices.Clone(service.Routes) // the slice may be shared with other revisions
 	for i, route := range service.Routes {
 		service.Routes[i] = routes.WithPort(route, service.Image.Ports)

@@ -44,6 +44,6 @@ func effect(service swarm.Service) swarm.Service {
 	}
 	service.Names = nil // they come with the next commit, and take nothing away
 	service.Task, service.Spec, service.Line, service.Image = swarm.TaskSpec{}, "", 0, swarm.ImageFacts{}
-	service.Env, service.SealedRest = nil, ""
+	service.Env, service.SealedRest, service.UnsetEnv = nil, "", nil
 	return service
 }

@@ -24,6 +24,8 @@ var ignoredFields = []string{
 	"Services.PreStart", // a service never becomes a step, because their names differ
 
 	"Exposed", "Services.Env", "Services.SealedRest", // describe other fields
+
+	"Services.UnsetEnv", "Services.Image.Env", // together they determine Services.Task.UnsetEnv
 }
 
 // TestPlanCoversEveryStackField changes each field of the stack types in turn. It finds them by

@@ -16,6 +16,7 @@ import (
 var composeKeys = map[string]string{
 	"Manifest":    "image digest",
 	"Env":         "environment",
+	"UnsetEnv":    "variables without a value",
 	"WorkingDir":  "working_dir",
 	"ExtraHosts":  "extra_hosts",
 	"Health":      "healthcheck",

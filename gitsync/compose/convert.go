@@ -115,6 +115,7 @@ func (c *conversion) service(from types.ServiceConfig) (swarm.Service, error) {
 	}
 	c.deploy(&service, from)
 	c.own(&service, from)
+	service.UnsetEnv = unsetVariables(from)
 
 	task, err := c.task(from)
 	if err != nil {

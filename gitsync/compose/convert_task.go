@@ -224,11 +224,11 @@ func (c *conversion) environmentOf(from types.ServiceConfig) (map[string]string,
 		if err := c.refuseFile(from.Name, "env_file", err); err != nil {
 			return nil, err
 		}
-		outer := either(c.model.Environment, own, env)
+		parse := parseEnv
 		if envFile.Format == "raw" {
-			outer = nil
+			parse = parseRawEnv
 		}
-		vars, found := c.parseEnvFile(name, data, outer)
+		vars, found := c.parseEnvFileWith(parse, name, data, either(c.model.Environment, own, env))
 		if found != nil {
 			c.refuse(found.place, "services."+from.Name+".env_file", from.Name, "%s", found.text)
 			c.setCode(found.code)
@@ -240,6 +240,9 @@ func (c *conversion) environmentOf(from types.ServiceConfig) (map[string]string,
 		maps.Copy(env, vars)
 	}
 	c.warnUnset(from, env)
+	for _, key := range unsetVariables(from) {
+		delete(env, key)
+	}
 	maps.Copy(env, own)
 	for key := range env {
 		if key == "" || strings.ContainsAny(key, "=\x00") || strings.ContainsRune(env[key], 0) {

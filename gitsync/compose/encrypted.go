@@ -29,27 +29,29 @@ func wasEncrypted(from source, name string) bool {
 	return ok && parent.secret[name]
 }
 
-// parseEnvFile parses an env file. If the variable lookup is nil, it uses the raw format. Errors
-// about an encrypted file never quote its content. Otherwise, if a password contained a $, the text
-// after it would be reported as a variable name.
+// An envParser parses one format of env files.
+type envParser func(name string, data []byte, outer interpolate.Lookup) (map[string]string, *located)
+
+// parseEnvFile parses an env file in the default format.
 func (l *loading) parseEnvFile(name string, data []byte, outer interpolate.Lookup) (map[string]string, *located) {
+	return l.parseEnvFileWith(parseEnv, name, data, outer)
+}
+
+// parseEnvFileWith parses an env file. Errors about an encrypted file never quote its content.
+// Otherwise, if a password contained a $, the text after it would be reported as a variable name.
+func (l *loading) parseEnvFileWith(parse envParser, name string, data []byte, outer interpolate.Lookup) (map[string]string, *located) {
 	data, problem := decode(name, data)
 	if problem != nil {
 		return nil, problem
 	}
-	var vars map[string]string
-	if outer == nil {
-		vars, problem = parseRawEnv(name, data)
-	} else {
-		quotesStored := false
-		vars, problem = parseEnv(name, data, func(key string) (string, bool) {
-			value, set := outer(key)
-			quotesStored = l.noteReference(key, value) || quotesStored
-			return value, set
-		})
-		if problem != nil && problem.code == 0 && quotesStored { // as in ${UNSET:?$PASSWORD}
-			problem.text = "cannot be parsed as KEY=VALUE lines, or requires a variable that is not set"
-		}
+	quotesStored := false
+	vars, problem := parse(name, data, func(key string) (string, bool) {
+		value, set := outer(key)
+		quotesStored = l.noteReference(key, value) || quotesStored
+		return value, set
+	})
+	if problem != nil && problem.code == 0 && quotesStored { // as in ${UNSET:?$PASSWORD}
+		problem.text = "cannot be parsed as KEY=VALUE lines, or requires a variable that is not set"
 	}
 	l.lintEnvFile(name, vars)
 	if wasEncrypted(l.from, name) {

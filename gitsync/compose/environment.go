@@ -32,6 +32,9 @@ func parseEnv(name string, data []byte, outer interpolate.Lookup) (map[string]st
 	if found != nil {
 		return nil, found
 	}
+	if last := string(data[bytes.LastIndexByte(data, '\n')+1:]); last != "" && interpolate.Name(last) == last {
+		data = append(slices.Clip(data), '\n') // otherwise a name alone on the last line parses as a value
+	}
 	missing := map[string]bool{}
 	vars, err := dotenv.ParseWithLookup(bytes.NewReader(data), func(key string) (string, bool) {
 		value, ok := outer(key)
@@ -68,8 +71,8 @@ func envError(name string, data []byte, err error) *located {
 }
 
 // parseRawEnv reads KEY=VALUE lines without quotes and variables (format:
-// raw).
-func parseRawEnv(name string, data []byte) (map[string]string, *located) {
+// raw). A name alone takes its value from outer, if it has one.
+func parseRawEnv(name string, data []byte, outer interpolate.Lookup) (map[string]string, *located) {
 	data, found := decode(name, data)
 	if found != nil {
 		return nil, found
@@ -83,10 +86,15 @@ func parseRawEnv(name string, data []byte) (map[string]string, *located) {
 			continue
 		}
 		key, value, ok := strings.Cut(text, "=")
-		if !ok || key == "" {
+		if key == "" || !ok && interpolate.Name(key) != key {
 			return nil, &located{place: place{name, number}, text: "expected KEY=VALUE"}
 		}
-		vars[key] = value
+		if !ok {
+			value, ok = outer(key)
+		}
+		if ok {
+			vars[key] = value
+		}
 	}
 	return vars, nil
 }

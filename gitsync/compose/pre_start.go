@@ -75,7 +75,7 @@ func stepAsService(step, service map[string]any, defaultImage string) map[string
 
 // preStartStep converts a lifted step. Its service sorts before it and is already converted.
 func (c *conversion) preStartStep(from types.ServiceConfig) (step swarm.Service, err error) {
-	step = swarm.Service{Name: from.Name, PreStart: c.steps[from.Name], Mode: swarm.ReplicatedJob, Endpoint: swarm.DNSRR}
+	step = swarm.Service{Name: from.Name, PreStart: c.steps[from.Name], Mode: swarm.ReplicatedJob, Endpoint: swarm.DNSRR, UnsetEnv: unsetVariables(from)}
 	service, _ := c.result.Stack.Service(step.PreStart.Service)
 	if step.Task, err = c.task(from); err != nil {
 		return step, err

@@ -2,7 +2,6 @@ package compose
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -13,12 +12,28 @@ import (
 // hundreds of optional settings through from .env.
 const maxNamedVariables = 10
 
-// warnUnset warns about environment variables that a service lists without a value and that are not
-// set anywhere else. It emits a single warning per service.
+// unsetVariables returns the variables that a service lists without a value and that the stack does
+// not define, sorted. As in Compose, the container gets them neither from its image nor from env_file.
+func unsetVariables(from types.ServiceConfig) []string {
+	var unset []string
+	for key, value := range from.Environment {
+		if value == nil {
+			unset = append(unset, key)
+		}
+	}
+	slices.Sort(unset)
+	return unset
+}
+
+// warnUnset warns about a service's unset variables: once for all of them, and once for each that
+// hides a value of its env files.
 func (c *conversion) warnUnset(from types.ServiceConfig, fromFiles map[string]string) {
-	unset := slices.DeleteFunc(slices.Sorted(maps.Keys(from.Environment)), func(key string) bool {
-		_, set := fromFiles[key]
-		return set || from.Environment[key] != nil
+	unset := slices.DeleteFunc(unsetVariables(from), func(key string) bool {
+		_, hides := fromFiles[key]
+		if hides {
+			c.warnKey(from.Name, "environment", "%s has no value, so the container does not get the one from env_file either; remove it from environment", key)
+		}
+		return hides
 	})
 	file := inside(c.project.Dir, ".env")
 	file += " or with " + c.importCommand(file)

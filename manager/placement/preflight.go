@@ -46,6 +46,7 @@ func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared
 	found = append(found, unsupportedIsolation(view, stackView)...)
 	found = append(found, unsupportedDirectories(view, stackView)...)
 	found = append(found, unsupportedCgroupParents(view, stackView)...)
+	found = append(found, unsupportedUnsetEnv(view, stackView)...)
 	found = append(found, unsupportedPreStart(view, stackView)...)
 	found = append(found, unsupportedSockets(view, stackView)...)
 	found = append(found, unsupportedKV(view, stackView)...)

@@ -122,6 +122,19 @@ func unsupportedDirectories(view *store.View, stackView reconciler.View) (found 
 	return found
 }
 
+// unsupportedUnsetEnv reports services to whose containers some nodes would pass unset variables.
+func unsupportedUnsetEnv(view *store.View, stackView reconciler.View) (found []string) {
+	for _, service := range stackView.Accepted.Services {
+		if len(service.Task.UnsetEnv) == 0 {
+			continue
+		}
+		if older := nodesBelow(view, swarm.ComposeLevel); older != "" {
+			found = append(found, fmt.Sprintf("unset variables of the image of %s/%s: %s", stackView.Record.Name, service.Name, older))
+		}
+	}
+	return found
+}
+
 // unsupportedBackups reports services whose volumes some nodes would not back up or copy.
 func unsupportedBackups(view *store.View, stackView reconciler.View) (found []string) {
 	for _, service := range stackView.Accepted.Services {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -156,6 +157,7 @@ type imageConfig struct {
 	Config       struct {
 		Healthcheck  *healthConfig       `json:"Healthcheck"`
 		Shell        []string            `json:"Shell"`
+		Env          []string            `json:"Env"`
 		StopSignal   string              `json:"StopSignal"`
 		ExposedPorts map[string]struct{} `json:"ExposedPorts"`
 		Volumes      map[string]struct{} `json:"Volumes"`
@@ -193,7 +195,18 @@ func (c imageConfig) image() Image {
 		StopSignal:   c.Config.StopSignal,
 		ExposedPorts: slices.Sorted(maps.Keys(c.Config.ExposedPorts)),
 		Volumes:      slices.Sorted(maps.Keys(c.Config.Volumes)),
+		Env:          c.variables(),
 	}
+}
+
+// variables returns the names of the image's environment variables, sorted.
+func (c imageConfig) variables() (names []string) {
+	for _, entry := range c.Config.Env {
+		name, _, _ := strings.Cut(entry, "=")
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return names
 }
 
 // health is the image's own check, and the shell that runs a check's line, whoever

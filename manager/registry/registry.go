@@ -86,6 +86,7 @@ type Image struct {
 	StopSignal   string
 	ExposedPorts []string  // "80/tcp", sorted
 	Volumes      []string  // paths in the container, sorted
+	Env          []string  // names of its environment variables, sorted
 	Created      time.Time // zero if unknown
 }
 
@@ -342,6 +343,7 @@ func (i Image) clone() Image {
 	i.Platforms = slices.Clone(i.Platforms)
 	i.ExposedPorts = slices.Clone(i.ExposedPorts)
 	i.Volumes = slices.Clone(i.Volumes)
+	i.Env = slices.Clone(i.Env)
 	if i.Health != nil {
 		health := *i.Health
 		health.Test = slices.Clone(health.Test)

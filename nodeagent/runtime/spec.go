@@ -130,7 +130,11 @@ func (b *blueprint) env() []string {
 	if b.Spec.TTY {
 		base = append(base, "TERM=xterm")
 	}
-	env := overlayEnv(append([]string{defaultPath}, base...), b.image.Env)
+	inherited := slices.DeleteFunc(slices.Clone(b.image.Env), func(entry string) bool {
+		name, _, _ := strings.Cut(entry, "=")
+		return slices.Contains(b.Spec.UnsetEnv, name)
+	})
+	env := overlayEnv(append([]string{defaultPath}, base...), inherited)
 	var own []string
 	for _, key := range slices.Sorted(maps.Keys(b.Spec.Env)) {
 		own = append(own, key+"="+b.Spec.Env[key])

@@ -37,6 +37,12 @@ func TestEnvironmentIsTheImagesWithTheSpecsOverIt(t *testing.T) {
 	want(t, logOf(t, c.ID), "image spec last /bin", "/made/here", "shop", "shop", "shop")
 }
 
+func TestUnsetVariableOfTheImageIsRemoved(t *testing.T) {
+	spec := shell(t, "echo ${FROM-unset} $PATH")
+	spec.UnsetEnv = []string{"FROM"}
+	want(t, output(t, spec), "unset /bin")
+}
+
 func TestRunsAsTheUserThatTheImageKnows(t *testing.T) {
 	for user, id := range map[string]string{
 		"web":       "uid=1000(web) gid=1001(web) groups=1001(web),2000(logs)",
