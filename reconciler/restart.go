@@ -83,14 +83,25 @@ func (s *comparison) restarts(st *replica, g target, last *task) bool {
 }
 
 // attempts counts the ends of the replica's tasks by themselves, the last one
-// included, as far back as the policy's window reaches.
+// included, as far back as the policy's window reaches. The window does not
+// include the waits for restarts: a long delay would keep the count from growing.
 func (s *comparison) attempts(st *replica, g target, last *task) int {
-	count := 0
-	for _, t := range st.tasks {
+	count, elapsed, later := 0, time.Duration(0), last
+	for _, t := range slices.Backward(st.tasks) {
+		if t.Created.After(last.Created) {
+			continue
+		}
+		if t != last {
+			from := t.Status.Since
+			if byItself(t) {
+				from = cmp.Or(later.Status.Started, later.Status.Since)
+			}
+			elapsed, later = elapsed+max(0, later.Status.Since.Sub(from)), t
+		}
 		window := g.def.Restart.Window
 		switch {
-		case t.Spec != last.Spec, t.Generation != last.Generation, !byItself(t), t.Created.After(last.Created), s.bygone(st.service, t):
-		case window > 0 && last.Status.Since.Sub(t.Status.Since) >= window:
+		case t.Spec != last.Spec, t.Generation != last.Generation, !byItself(t), s.bygone(st.service, t):
+		case t != last && window > 0 && elapsed >= window:
 		default:
 			count++
 		}

@@ -33,7 +33,7 @@ func deployKeys() []Row {
 		refused("services.*.deploy.restart_policy.condition", "invalid value; use any, on-failure or none"),
 		honoured("services.*.deploy.restart_policy.delay", "default: 5 s"),
 		honoured("services.*.deploy.restart_policy.max_attempts", "default: unlimited"),
-		honoured("services.*.deploy.restart_policy.window", "default: unlimited"),
+		honoured("services.*.deploy.restart_policy.window", "max_attempts counts the exits within this much running time, which excludes delay; default: unlimited"),
 	}
 	keys = append(keys, gpuKeys("services.*.deploy.resources.reservations.devices", "same as gpus:")...)
 	keys = append(keys, gpuKeys("services.*.gpus", "all, a number, or a list with one request; see [GPUs](#gpus)")...)
