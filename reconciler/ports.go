@@ -15,7 +15,7 @@ func releasePorts(services []swarm.Service, going []string) {
 		}
 		services[i].Ports = slices.DeleteFunc(slices.Clone(s.Ports), func(p swarm.Port) bool {
 			return slices.ContainsFunc(services, func(other swarm.Service) bool {
-				return !slices.Contains(going, other.Name) && slices.ContainsFunc(other.Ports, p.SameAs)
+				return !slices.Contains(going, other.Name) && slices.ContainsFunc(other.Ports, p.Excludes)
 			})
 		})
 	}

@@ -3,6 +3,7 @@ package claims
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,18 +29,26 @@ func (c Cluster) ports() map[swarm.Port]string {
 	if settings.FloatingIP.Address != "" {
 		ports[swarm.Port{Protocol: swarm.UDP, Published: swarm.FloatingIPPort}] = "the floating IP"
 	}
-	add := func(address, purpose string) {
-		text := address[strings.LastIndexByte(address, ':')+1:]
-		if port, err := strconv.ParseUint(text, 10, 16); err == nil && port != 0 {
-			ports[swarm.Port{Protocol: swarm.TCP, Published: uint16(port)}] = purpose
-		}
-	}
-	add(c.APIListen, "its API")
-	add(settings.API.Listen, "its API")
+	ports[listenPort(c.APIListen)] = "its API"
+	ports[listenPort(settings.API.Listen)] = "its API"
 	for _, node := range c.Nodes {
-		add(node.Description.Address, "connections to managers")
+		port := listenPort(node.Description.Address)
+		port.Address = "" // behind NAT, the node listens on another address than it advertises
+		ports[port] = "connections to managers"
 	}
 	return ports
+}
+
+// listenPort converts HOST:PORT. A host name stands for all addresses, and an invalid port for none.
+func listenPort(address string) swarm.Port {
+	if at, err := netip.ParseAddrPort(address); err == nil {
+		return swarm.Port{Protocol: swarm.TCP, Published: at.Port(), Address: at.Addr().String()}
+	}
+	number, err := strconv.ParseUint(address[strings.LastIndexByte(address, ':')+1:], 10, 16)
+	if err != nil {
+		return swarm.Port{}
+	}
+	return swarm.Port{Protocol: swarm.TCP, Published: uint16(number)}
 }
 
 // ClusterPorts rejects published ports that conflict with the cluster's own ports. Like Ports, it
@@ -52,7 +61,12 @@ func ClusterPorts(stack *swarm.Stack, earlier []*swarm.Stack, cluster Cluster, p
 	for _, service := range stack.Services {
 		for _, port := range slices.Concat(service.Ports, service.Task.HostPorts) {
 			protocol := cmp.Or(port.Protocol, swarm.TCP)
-			purpose := reserved[swarm.Port{Protocol: protocol, Published: port.Published}]
+			purpose := ""
+			for own, use := range reserved {
+				if own.Excludes(port) {
+					purpose = max(purpose, use) // the same one in any order
+				}
+			}
 			if purpose == "" || slices.ContainsFunc(existing, port.SameAs) {
 				continue
 			}

@@ -57,7 +57,7 @@ func (p *Placer) allocateEndpoints(view *store.View, name swarm.StackName, targe
 			problems = append(problems, err.Error())
 			given, known = had, true
 			given.Ports = slices.DeleteFunc(slices.Clone(had.Ports), func(p swarm.Port) bool {
-				return slices.ContainsFunc(holders(others(), id), func(h allocator.Holder) bool { return h.Port.SameAs(p) })
+				return slices.ContainsFunc(holders(others(), id), func(h allocator.Holder) bool { return h.Port.Excludes(p) })
 			})
 			given.Callers = service.Callers // who may connect does not wait for a port
 			kept = append(kept, given)
@@ -88,7 +88,7 @@ func releasedEndpoints(view *store.View, name swarm.StackName, target *swarm.Sta
 		had := len(endpoint.Ports) + len(endpoint.Fixed)
 		endpoint.Fixed = without(endpoint.Fixed, asked)
 		endpoint.Ports = slices.DeleteFunc(slices.Clone(endpoint.Ports), func(p swarm.Port) bool {
-			return slices.ContainsFunc(target.Services, func(s swarm.Service) bool { return slices.ContainsFunc(s.Ports, p.SameAs) })
+			return slices.ContainsFunc(target.Services, func(s swarm.Service) bool { return slices.ContainsFunc(s.Ports, p.Excludes) })
 		})
 		if len(endpoint.Ports)+len(endpoint.Fixed) < had {
 			changed = append(changed, endpoint)
@@ -111,7 +111,7 @@ func withoutFreed(endpoints []swarm.Endpoint, name swarm.StackName, target *swar
 		endpoints[at].Ports = slices.DeleteFunc(slices.Clone(endpoints[at].Ports), func(had swarm.Port) bool {
 			given := allocator.FirstPort <= had.Published && had.Published <= allocator.LastPort // else it was asked for
 			return !slices.ContainsFunc(service.Ports, func(p swarm.Port) bool {
-				return p.SameAs(had) || p.Published == 0 && p.Target == had.Target && given
+				return p.SameAs(had) && p.Address == had.Address || p.Published == 0 && p.Target == had.Target && given
 			})
 		})
 	}

@@ -22,7 +22,7 @@ func busyPorts(view *store.View, stackView reconciler.View) []string {
 	for _, service := range stackView.Accepted.Services {
 		for _, port := range service.Ports {
 			for _, node := range nodes() {
-				if slices.ContainsFunc(node.Description.BusyPorts, port.SameAs) {
+				if slices.ContainsFunc(node.Description.BusyPorts, port.Excludes) {
 					found = append(found, fmt.Sprintf("publish port %s of %s/%s: another process on node %s is listening on it. Stop that process or publish a different port",
 						numbered(port), stackView.Record.Name, service.Name, node.Description.Hostname))
 				}

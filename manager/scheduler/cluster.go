@@ -113,7 +113,7 @@ func (c *Cluster) HostPort(port swarm.Port, but func(swarm.ServiceID) bool) (ser
 	for _, id := range slices.Sorted(maps.Keys(c.usage)) {
 		r := c.usage[id]
 		for _, held := range r.ports {
-			if held.number == port.Published && held.protocol == protocolOf(port) && !but(held.service) {
+			if held.port.Excludes(port) && !but(held.service) {
 				return held.service, r.node, true
 			}
 		}

@@ -28,10 +28,9 @@ type held struct {
 }
 
 type heldPort struct {
-	number   uint16
-	protocol swarm.Protocol
-	task     swarm.TaskID
-	service  swarm.ServiceID
+	port    swarm.Port
+	task    swarm.TaskID
+	service swarm.ServiceID
 }
 
 func protocolOf(port swarm.Port) swarm.Protocol {
@@ -63,7 +62,7 @@ func (r *nodeUsage) take(task *placed) {
 		h.names = append(h.names, claim.Names...)
 	}
 	for _, port := range task.Claims.Ports {
-		r.ports = append(r.ports, heldPort{port.Published, protocolOf(port), task.Task, task.Service})
+		r.ports = append(r.ports, heldPort{port, task.Task, task.Service})
 	}
 }
 
@@ -164,7 +163,5 @@ func (r *nodeUsage) keepsTasks() bool {
 
 // busyPort reports whether a program other than gitswarm's holds the port.
 func (r *nodeUsage) busyPort(port swarm.Port) bool {
-	return slices.ContainsFunc(r.node.Description.BusyPorts, func(busy swarm.Port) bool {
-		return busy.Published == port.Published && protocolOf(busy) == protocolOf(port)
-	})
+	return slices.ContainsFunc(r.node.Description.BusyPorts, port.Excludes)
 }

@@ -173,7 +173,7 @@ func portTaken(r *nodeUsage, port swarm.Port, fromOthers bool) refusal {
 		holder = "another process"
 	}
 	for _, held := range r.ports {
-		if held.number == port.Published && held.protocol == protocolOf(port) {
+		if held.port.Excludes(port) {
 			holder = string(held.service)
 		}
 	}

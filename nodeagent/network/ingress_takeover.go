@@ -39,7 +39,7 @@ func (n *Network) withoutForeignPorts(cfg Config) (Config, []Conflict, error) {
 	var conflicts []Conflict
 	free := func(ports []swarm.Port) []swarm.Port {
 		return slices.DeleteFunc(slices.Clone(ports), func(p swarm.Port) bool {
-			taken := slices.ContainsFunc(held, p.SameAs)
+			taken := slices.ContainsFunc(held, p.Excludes)
 			if taken {
 				conflicts = append(conflicts, Conflict{Port: p, By: "another process on the node"})
 			}
