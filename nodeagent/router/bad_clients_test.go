@@ -296,6 +296,31 @@ func TestSlowRequestsTimeOut(t *testing.T) {
 	wantLengths(t, lengths, 100_000, -1)
 }
 
+func TestEmptyLineDoesNotStartTheHeaderTimeout(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t, func(f *frontend) { f.headerTimeout = 50 * time.Millisecond })
+	upstream, _ := startUploadSink(t)
+	h.addRoute(host, func(*swarm.Route) {}, upstream)
+	const post = "POST / HTTP/1.1\r\nHost: " + host + "\r\nContent-Length: 3\r\n\r\na=1"
+	c := dialRouter(t, h.plain)
+	responses := bufio.NewReader(c)
+	for _, after := range []string{"\r\n", "\r", ""} {
+		if _, err := io.WriteString(c, post+after); err != nil {
+			t.Fatal(err)
+		}
+		resp, err := http.ReadResponse(responses, nil)
+		if err != nil || resp.StatusCode != http.StatusOK {
+			t.Fatalf("got %v, %v; want 200", resp, err)
+		}
+		resp.Body.Close()
+
+		// A connection that starts its header timeout later is rejected later.
+		slow := dialRouter(t, h.plain)
+		_, _ = io.WriteString(slow, "GET")
+		_, _ = io.ReadAll(slow)
+	}
+}
+
 // TestIdleConnectionsUseLittleMemory checks that idle connections hold no read buffer and do not
 // slow down other clients.
 func TestIdleConnectionsUseLittleMemory(t *testing.T) {

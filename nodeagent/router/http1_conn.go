@@ -148,15 +148,37 @@ func (c *clientConn) rejectRequest(x *exchange, err error) {
 // waitForRequest blocks until the next request starts and reports whether the connection is still
 // usable. No read buffer is held while it waits.
 func (c *clientConn) waitForRequest() bool {
-	if len(c.in.Buffered()) > 0 {
+	if c.requestStarted() {
 		return true
 	}
-	c.in.Release()
 	if now := time.Now(); c.readDeadline.Before(now.Add(idleTimeout - idleTimeout/16)) { // avoid resetting the deadline for every request
 		c.setReadDeadline(now.Add(idleTimeout))
 	}
 	c.idle.Store(true)
 	defer c.idle.Store(false)
+	for c.waitForData() {
+		if c.requestStarted() {
+			return true
+		}
+	}
+	return false
+}
+
+// requestStarted reports whether part of a request is buffered. It discards the empty lines that some
+// clients send after a body (RFC 9112, section 2.2), so that they do not start the header timeout.
+func (c *clientConn) requestStarted() bool {
+	data := c.in.Buffered()
+	for len(data) > 0 && (data[0] == '\r' || data[0] == '\n') {
+		data = data[1:]
+		c.in.Take(1)
+	}
+	return len(data) > 0
+}
+
+// waitForData releases the read buffer and blocks until data arrives. It reports whether the
+// connection is still usable.
+func (c *clientConn) waitForData() bool {
+	c.in.Release()
 	if c.conn != net.Conn(c.tcp) {
 		var first [1]byte // the rest of the TLS record is then available without blocking
 		n, err := c.conn.Read(first[:])
