@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,6 +27,9 @@ const (
 	maxComplaint = 4 << 10
 )
 
+// minStartTimeout is a variable for tests.
+var minStartTimeout = shortTimeout
+
 // command is a process that runs in a container, below a parent of its own
 // there: see shim.Command.
 type command struct {
@@ -37,8 +41,8 @@ type command struct {
 }
 
 // startCommand starts a command by the OCI runtime alone: the container's shim may be
-// of an older build.
-func (r *Runtime) startCommand(p *execution, files *stdio) (*command, error) {
+// of an older build. The start may take as long as the command's timeout, and at least minStartTimeout.
+func (r *Runtime) startCommand(ctx context.Context, p *execution, files *stdio, timeout time.Duration) (*command, error) {
 	if !r.static {
 		return nil, environmentError("start command: the shim binary is not statically linked: build it with CGO_ENABLED=0")
 	}
@@ -82,7 +86,7 @@ func (r *Runtime) startCommand(p *execution, files *stdio) (*command, error) {
 		defer close(c.gone)
 		_ = runner.Wait() // the parent says how the command ended
 	}()
-	if err := c.hearStart(p.what, files.stderr); err != nil {
+	if err := c.hearStart(ctx, p.what, files.stderr, max(timeout, minStartTimeout)); err != nil {
 		_ = runner.Process.Kill()
 		c.end()
 		return nil, err
@@ -148,9 +152,10 @@ func (r *Runtime) bundle(l *life) string {
 }
 
 // hearStart tells the parent what to run and waits until that runs.
-func (c *command) hearStart(what shim.Command, stderr *os.File) error {
-	_ = c.control.SetDeadline(time.Now().Add(shortTimeout))
+func (c *command) hearStart(ctx context.Context, what shim.Command, stderr *os.File, timeout time.Duration) error {
+	_ = c.control.SetDeadline(time.Now().Add(timeout))
 	defer func() { _ = c.control.SetDeadline(time.Time{}) }()
+	defer context.AfterFunc(ctx, func() { c.control.Close() })()
 	sent := what.Write(c.control)
 
 	word, rights := make([]byte, 1), make([]byte, unix.CmsgSpace(4)+unix.CmsgSpace(unix.SizeofUcred))
@@ -158,6 +163,8 @@ func (c *command) hearStart(what shim.Command, stderr *os.File) error {
 	switch {
 	case n == 1 && word[0] == shim.Started:
 		return c.receive(rights[:size])
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
 	case n == 1 && word[0] == shim.Refused:
 		return judgeRunc("start command in", shim.ReadRefusal(io.LimitReader(c.control, maxComplaint)))
 	case errors.Is(err, os.ErrDeadlineExceeded):

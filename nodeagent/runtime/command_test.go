@@ -45,6 +45,16 @@ func TestNothingOfACommandOutlivesIt(t *testing.T) {
 	}
 }
 
+func TestStartOfAHealthCheckMayTakeAsLongAsItsTimeout(t *testing.T) {
+	r := shared.open(t)
+	c := started(t, tinySpec(t))
+	defer func(before time.Duration) { minStartTimeout = before }(minStartTimeout)
+	minStartTimeout = time.Nanosecond
+	if code, _, err := r.Probe(t.Context(), c.ID, []string{"/bin/sh", "-c", "true"}, time.Minute); code != 0 || err != nil {
+		t.Errorf("exit %d, %v", code, err)
+	}
+}
+
 func TestACommandThatIsCutShortLeavesNothing(t *testing.T) {
 	r := shared.open(t)
 	c := started(t, tinySpec(t))

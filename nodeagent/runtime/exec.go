@@ -282,7 +282,7 @@ func (r *Runtime) run(ctx context.Context, p *execution, d dialog) (code int, er
 	}
 	defer files.close()
 	release := r.deferPauses(p.life.container.ID())
-	c, err := r.startCommand(p, files)
+	c, err := r.startCommand(ctx, p, files, d.timeout)
 	release()
 	if refusal, ok := errors.AsType[*shim.Refusal](err); ok && refusal.Code > 0 {
 		refusal.Reason = cmp.Or(p.diagnose(), refusal.Reason)
