@@ -63,7 +63,7 @@ type stackParts struct {
 func assignedNetwork(n swarm.AllocatedNetwork) swarm.AssignedNetwork {
 	return swarm.AssignedNetwork{
 		ID: n.ID, VNI: n.VNI, Subnet: n.Subnet, Gateway: n.Gateway, Internal: n.Internal, MTU: n.MTU, Strict: n.Strict, Encrypted: n.Encrypted,
-		IPv6: n.IPv6,
+		IPv6: n.IPv6, KnownAs: n.KnownAs,
 	}
 }
 

@@ -27,6 +27,7 @@ type Zone struct {
 	services []swarm.AssignedService        // that names and owners are of, by ID
 	subnets  []netip.Prefix                 // of its networks: their addresses are never asked of others
 	six      map[swarm.NetworkID]swarm.IPv6 // of those that have it
+	suffixes []suffix                       // names of its networks
 	closed   bool                           // no name is asked of others
 	servers  []string                       // who is asked instead of the node's resolvers
 	self     meaning                        // see WithSelf; without an answer in a shared zone
@@ -40,7 +41,7 @@ func (z *Zone) WithSelf(c Container) *Zone {
 		return z
 	}
 	personal := *z
-	personal.self = meaning{&answer{addresses: own, ttl: taskTTL, service: true}, ownService, c.Service}
+	personal.self = meaning{&answer{addresses: own, all: c.Addresses, ttl: taskTTL, service: true}, ownService, c.Service}
 	return &personal
 }
 
@@ -79,7 +80,8 @@ type owner struct {
 
 // answer is what a name stands for; it may stand for nothing at present.
 type answer struct {
-	addresses []netip.Addr // of both families
+	addresses []netip.Addr    // of both families
+	all       []swarm.Address // those on every network, from which NAME.NETWORK selects
 	ttl       uint32
 	service   bool // it stands for a service, not for one task or the list of its tasks
 }
@@ -136,6 +138,7 @@ func (z *Zone) Next(c Container, networks []swarm.AssignedNetwork, services []sw
 				made.subnets = append(made.subnets, subnet.Masked())
 			}
 		}
+		made.suffixes = append(made.suffixes, suffixesOf(n)...)
 		made.closed = made.closed && n.Internal
 	}
 
@@ -190,9 +193,16 @@ func (z *Zone) addService(c Container, on map[swarm.NetworkID]bool, s swarm.Assi
 	}
 
 	each := &answer{addresses: z.addTasks(c, s, plain), ttl: taskTTL}
-	whole := &answer{addresses: each.addresses, ttl: taskTTL, service: true}
+	for _, b := range s.Backends {
+		if each.all == nil {
+			each.all = slices.Clip(b.Addresses) // most services have one task
+		} else {
+			each.all = append(each.all, b.Addresses...)
+		}
+	}
+	whole := &answer{addresses: each.addresses, all: each.all, ttl: taskTTL, service: true}
 	if vips := z.shared(c, s.VIPs); s.Mode != swarm.DNSRR && len(vips) > 0 {
-		whole = &answer{addresses: vips, ttl: vipTTL, service: true}
+		whole = &answer{addresses: vips, all: s.VIPs, ttl: vipTTL, service: true}
 		z.hold(c, s.VIPs, owner{service + "." + stack, s.PortNames})
 	}
 
@@ -201,7 +211,9 @@ func (z *Zone) addService(c Container, on map[swarm.NetworkID]bool, s swarm.Assi
 	add(ofTasks+service, each, plain)
 	for _, a := range s.Aliases {
 		if on[a.Network] {
-			add(strings.ToLower(a.Name), whole, alias)
+			there := *whole // an alias belongs to one network
+			there.all = onNetwork(whole.all, a.Network)
+			add(strings.ToLower(a.Name), &there, alias)
 		}
 	}
 }
@@ -216,7 +228,7 @@ func (z *Zone) addTasks(c Container, s swarm.AssignedService, plain rank) []neti
 			continue
 		}
 		all = append(all, own...)
-		one := &answer{addresses: own, ttl: taskTTL}
+		one := &answer{addresses: own, all: b.Addresses, ttl: taskTTL}
 		add := func(name string, r rank) { z.add(name, meaning{one, r, s.ID}) }
 		host := strings.ToLower(b.Task.Hostname())
 		add(host, hostname)
@@ -260,29 +272,38 @@ func (z *Zone) find(name string) (found answer, known bool) {
 		return *z.self.answer, true // also before the managers know that the container runs
 	}
 	if len(all) == 0 {
-		return answer{}, false
+		return z.findOnNetwork(name)
 	}
+	return z.choose(all), true
+}
+
+// choose returns the best of the meanings, or the sum of those that are as good.
+func (z *Zone) choose(all []meaning) (found answer) {
 	best := hostname
 	for _, m := range all {
 		best = min(best, m.rank)
 	}
 	own := func(m meaning) bool { return m.rank == best && m.service && m.by == z.self.by }
 	if z.self.answer != nil && slices.ContainsFunc(all, own) {
-		return *z.self.answer, true
+		return *z.self.answer
 	}
 	if len(all) == 1 {
-		return *all[0].answer, true
+		return *all[0].answer
 	}
 	found.ttl = vipTTL
 	for _, m := range all {
 		if m.rank == best {
 			found.ttl = min(found.ttl, m.ttl)
 			found.addresses = append(found.addresses, m.addresses...)
+			found.all = append(found.all, m.all...)
 		}
 	}
 	slices.SortFunc(found.addresses, netip.Addr.Compare)
 	found.addresses = slices.Compact(found.addresses)
-	return found, true
+	slices.SortFunc(found.all, func(a, b swarm.Address) int {
+		return cmp.Or(cmp.Compare(a.Network, b.Network), cmp.Compare(a.IP, b.IP))
+	})
+	return found
 }
 
 // ofTasks begins the names that stand for a service's tasks, and never for its
@@ -308,6 +329,9 @@ func (z *Zone) meanings(name string) []meaning {
 		} else {
 			all = z.appendOf(all, rest[:i], plain)
 		}
+	}
+	if len(all) == 0 {
+		return z.containerMeanings(name)
 	}
 	return all
 }
