@@ -63,12 +63,15 @@ func (c setLink) String() string {
 	if c.link.Master != "" {
 		s += " master " + c.link.Master
 	}
+	if c.link.Hairpin {
+		return s + " up type bridge_slave hairpin on"
+	}
 	return s + " up"
 }
 
 func (c setLink) on(w kernelState, space string) {
 	l := w.space(space).Links[c.name]
-	l.MTU, l.Master, l.Up = c.link.MTU, c.link.Master, true
+	l.MTU, l.Master, l.Hairpin, l.Up = c.link.MTU, c.link.Master, c.link.Hairpin, true
 	w.space(space).Links[c.name] = l
 }
 

@@ -104,7 +104,7 @@ func diffContainer(want container, have, host *space) (inside, outside []change)
 			inside = append(inside, addPair{outer, inner, out, in})
 			haveIn, haveOut, routed = link{MTU: in.MTU, Up: true}, out, false
 		}
-		if haveOut.MTU != out.MTU || haveOut.Master != out.Master || !haveOut.Up {
+		if haveOut.MTU != out.MTU || haveOut.Master != out.Master || haveOut.Hairpin != out.Hairpin || !haveOut.Up {
 			outside = append(outside, setLink{outer, out})
 		}
 		before, after := diff6(inner, in, haveIn)

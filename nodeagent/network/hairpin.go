@@ -2,13 +2,18 @@ package network
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 	"syscall"
 
 	"github.com/google/nftables/expr"
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -41,6 +46,49 @@ func (g underlay) layHairpin(host *space, listeners []netip.AddrPort) {
 			t.Chains["prerouting"] = c
 		}
 	}
+}
+
+// allowHairpin adds the container to the sets by which the host masquerades connections to published
+// ports that come from the container's own networks, or from itself.
+func (s container) allowHairpin(host *space) {
+	for _, f := range host.families() {
+		at, t := s.entrance(f), host.tableOf(f)
+		if !at.IsValid() {
+			continue
+		}
+		t.add("itself", at.String()+" . "+at.String())
+		for _, bridge := range s.bridges {
+			if len(s.bridges) > 1 {
+				t.add("astride", bridge+" . "+at.String())
+			}
+		}
+	}
+}
+
+// observeHairpin records which bridge ports are in hairpin mode. With br_netfilter, a container's
+// connection to its own published port is bridged back to the port that it came from.
+func (k *linux) observeHairpin(links map[string]link) error {
+	return namespace.Enter(k.host, func() error {
+		ports, err := steady(func() ([][]byte, error) {
+			request := nl.NewNetlinkRequest(unix.RTM_GETLINK, unix.NLM_F_DUMP)
+			request.AddData(nl.NewIfInfomsg(unix.AF_BRIDGE))
+			return request.Execute(unix.NETLINK_ROUTE, unix.RTM_NEWLINK)
+		})
+		if err != nil {
+			return fmt.Errorf("list bridge ports: %w", err)
+		}
+		for _, message := range ports {
+			port, err := netlink.LinkDeserialize(&unix.NlMsghdr{Type: unix.RTM_NEWLINK}, message)
+			if err != nil {
+				return fmt.Errorf("parse bridge port: %w", err)
+			}
+			if l, ours := links[port.Attrs().Name]; ours && port.Attrs().Protinfo != nil {
+				l.Hairpin = port.Attrs().Protinfo.Hairpin
+				links[port.Attrs().Name] = l
+			}
+		}
+		return nil
+	})
 }
 
 // toPublicAddress returns a rule for connections from containers to the node's advertised address.

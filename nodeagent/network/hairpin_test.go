@@ -2,6 +2,7 @@ package network
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"testing"
 
@@ -61,4 +62,27 @@ func TestIsolatedAddressesOmitContainersWithHostAccess(t *testing.T) {
 	if got, want := fmt.Sprint(cfg.IsolatedAddresses()), "[10.20.0.100/24 fd00:20::a14:64/64]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
+}
+
+func TestContainerReachesItsOwnPublishedPortWithBridgeFiltering(t *testing.T) {
+	t.Parallel()
+	l := newDualShop(t)
+	l.run("host", "sysctl", "-qw", "net.bridge.bridge-nf-call-iptables=1", "net.bridge.bridge-nf-call-ip6tables=1")
+	reach := func() {
+		t.Helper()
+		for _, to := range []string{hostAddress + ":8080", "10.20.0.1:8080", "[fd99::1]:8080"} {
+			for _, protocol := range []string{"tcp", "udp"} {
+				if got := l.spread(web(1), protocol, to, 6); !maps.Equal(got, evenly(2)) {
+					t.Errorf("%s %s: %v, want 2 each", protocol, to, got)
+				}
+			}
+		}
+	}
+	reach()
+
+	// An earlier release left its containers' ports like this.
+	l.run("host", "sh", "-ec", `for port in $(ip -br link show type veth | grep -o '^gsv[^@]*'); do bridge link set dev $port hairpin off; done`)
+	_, err := l.network.Check(t.Context())
+	check(t, err)
+	reach()
 }

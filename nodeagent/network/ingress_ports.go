@@ -17,6 +17,7 @@ func addPublishRules(t *table, f family) {
 	// The "astride" set describes containers that are on several networks. It pairs each of a
 	// container's bridges with the container's ingress address.
 	t.Sets["astride"] = set{Key: []string{nft.TypeLink, f.address}, Elements: new(elements)}
+	t.Sets["itself"] = set{Key: []string{f.address, f.address}, Elements: new(elements)} // each ingress address, twice
 	t.Sets["ports"] = set{Key: []string{nft.TypeProto, nft.TypePort}, Value: []string{nft.TypeVerdict}, Elements: new(elements)}
 	t.Sets["ports_at"] = set{Key: []string{f.address, nft.TypeProto, nft.TypePort}, Value: []string{nft.TypeVerdict}, Elements: new(elements)}
 	t.Sets["backends"] = set{Key: []string{nft.TypeProto, nft.TypePort, nft.TypeNumber}, Value: []string{f.address, nft.TypePort}, Elements: new(elements)}
@@ -41,6 +42,9 @@ func addPublishRules(t *table, f family) {
 		// return through the host.
 		newRule(in("within", iifname(), oifname()), published(), masquerade()),
 		newRule(in("astride", iifname(), f.daddr()), published(), masquerade()),
+		// With br_netfilter, such a connection is bridged and has no input link here. The bridge
+		// translates a neighbor's replies, but a container would not send its own there.
+		newRule(in("itself", f.saddr(), f.daddr()), published(), masquerade()),
 	)
 }
 

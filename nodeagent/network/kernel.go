@@ -243,6 +243,9 @@ func (b *batch) addPair(c addPair) error {
 	if err := link.LinkSetAlias(pair, c.outer.Alias); err != nil {
 		return fmt.Errorf("set alias: %w", err)
 	}
+	if err := link.LinkSetHairpin(pair, c.outer.Hairpin); err != nil {
+		return fmt.Errorf("set hairpin mode: %w", err)
+	}
 	return b.raise(c, link)
 }
 
@@ -285,6 +288,11 @@ func (b *batch) setLink(c setLink) error {
 		}
 		if err := b.link.LinkSetMasterByIndex(l, bridge.Attrs().Index); err != nil {
 			return err
+		}
+	}
+	if c.link.Hairpin {
+		if err := b.link.LinkSetHairpin(l, true); err != nil {
+			return fmt.Errorf("set hairpin mode: %w", err)
 		}
 	}
 	return b.link.LinkSetUp(l)

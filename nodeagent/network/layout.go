@@ -228,7 +228,7 @@ func layContainer(n names, e Endpoint, plans map[swarm.NetworkID]plan) (containe
 			l.IPv6, l.Addresses = true, append(l.Addresses, netip.PrefixFrom(six, p.six.subnet.Bits()))
 		}
 		s.inner.Links[inside] = l
-		s.outer[outside] = link{Kind: "veth", Alias: n.alias(fmt.Sprintf("%s %s", e.Task, inside)), MTU: p.mtu, Master: p.bridge, Up: true}
+		s.outer[outside] = link{Kind: "veth", Alias: n.alias(fmt.Sprintf("%s %s", e.Task, inside)), MTU: p.mtu, Master: p.bridge, Up: true, Hairpin: true}
 		s.ends[outside] = inside
 		s.bridges = append(s.bridges, p.bridge)
 	}

@@ -53,13 +53,7 @@ func layHost(n names, cfg Config, g underlay, plans map[swarm.NetworkID]plan, co
 		if s.endpoint.asksHost() {
 			s.openHost(host)
 		}
-		for _, bridge := range s.bridges {
-			for _, f := range host.families() {
-				if at := s.entrance(f); len(s.bridges) > 1 && at.IsValid() {
-					host.tableOf(f).add("astride", bridge+" . "+at.String())
-				}
-			}
-		}
+		s.allowHairpin(host)
 	}
 
 	conflicts := publish(host, fronts(cfg, g, plans, containers))

@@ -51,6 +51,7 @@ type link struct {
 	MTU       int    // bytes
 	Master    string // the bridge that it is a port of
 	Up        bool
+	Hairpin   bool           // a bridge port that frames may leave by after they came in by it
 	Addresses []netip.Prefix // sorted
 	Proxy     bool           // a bridge that answers ARP for what is routed elsewhere
 	Strict    bool           // a bridge that passes no frame by its rules

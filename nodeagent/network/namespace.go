@@ -195,7 +195,7 @@ func (k *linux) observeLinks(handle *netlink.Handle, space string, s *space) err
 	if err := observeStations(handle, tunnels, s.Links); err != nil {
 		return err
 	}
-	if err := k.observeSysctls(s.Links); err != nil {
+	if err := errors.Join(k.observeSysctls(s.Links), k.observeHairpin(s.Links)); err != nil {
 		return err
 	}
 	if err := k.observe6(handle, tunnels, s); err != nil {
