@@ -98,6 +98,7 @@ func (n *Network) differences() []string {
 		note("host", []change{setForwarding{}})
 	}
 	note("host", diffUplink(host))
+	note("host", diffCloseWait(host))
 	note("host", diffTable(n.names.table(), n.want.host.Table, host.Table))
 	note("host", n.want.host.diffTable6(n.names.table6(), host))
 	note("host", n.want.host.staleTable6(n.names.table6(), host))
@@ -159,7 +160,8 @@ func (n *Network) Destroy(ctx context.Context) error {
 			failed = errors.Join(failed, n.kernel.apply("", []change{delTable{name}}))
 		}
 	}
-	failed = errors.Join(failed, forwarding4(n.options.Dir).restore(n.kernel), forwarding6(n.options.Dir).restore(n.kernel), n.dropKeys(nil), n.savePaths(nil), n.removeDockerRules(ctx), n.sockets.Release())
+	failed = errors.Join(failed, forwarding4(n.options.Dir).restore(n.kernel), forwarding6(n.options.Dir).restore(n.kernel), n.restoreCloseWait())
+	failed = errors.Join(failed, n.dropKeys(nil), n.savePaths(nil), n.removeDockerRules(ctx), n.sockets.Release())
 
 	n.want, n.last = layout{}, Config{}
 	n.kernel.forget(n.kernel.known()...)

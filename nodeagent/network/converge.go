@@ -56,6 +56,9 @@ func (n *Network) setTables(want *space) error {
 			return err
 		}
 	}
+	if err := n.raiseCloseWait(have); err != nil {
+		return err
+	}
 	return n.kernel.apply("", slices.Concat(diffUplink(have), diffTable(n.names.table(), want.Table, have.Table), want.diffTable6(n.names.table6(), have), diffFrames(n.names, n.want, have)))
 }
 

@@ -7,17 +7,17 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
-
-	"github.com/gitswarm/gitswarm/nodeagent/network/connections"
-	"github.com/gitswarm/gitswarm/nodeagent/network/proxy"
 
 	mdnetlink "github.com/mdlayher/netlink"
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/nodeagent/network/connections"
+	"github.com/gitswarm/gitswarm/nodeagent/network/proxy"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -160,6 +160,8 @@ func (b *batch) do(c change) error {
 		return b.setDefault(c)
 	case setForwarding:
 		return b.kernel.sysctls(b.space, map[string]string{"net/ipv4/ip_forward": c.value()})
+	case setCloseWait:
+		return b.kernel.sysctls(b.space, map[string]string{closeWaitKey: strconv.Itoa(c.seconds)})
 	case enableUplinkForwarding:
 		return b.kernel.sysctls(b.space, map[string]string{c.key(): "1"})
 	case endClients:

@@ -32,6 +32,7 @@ type space struct {
 	Frames     *table                            // of the host alone, of family bridge: what containers may send
 
 	ClosedUplink string // of the host alone, and only observed: see closedUplink
+	CloseWait    int    // likewise: see closeWait
 
 	laid laid // of a container alone: what its tables were made by, if this process made it
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/vishvananda/netlink"
@@ -83,6 +84,8 @@ func setUpNamespace() error {
 		"net/bridge/bridge-nf-call-iptables":     "0", // costs bridged packets a fifth of their speed
 		"net/bridge/bridge-nf-call-ip6tables":    "0",
 		"net/ipv4/conf/default/accept_redirects": "0",
+
+		closeWaitKey: strconv.Itoa(closeWaitSeconds), // nftables may translate virtual IPs here
 	}); err != nil {
 		return err
 	}
@@ -142,6 +145,9 @@ func (k *linux) observe(name string) (*space, error) {
 			if s.ClosedUplink, err = k.closedUplink(link); err != nil {
 				return nil, err
 			}
+		}
+		if s.CloseWait, err = k.closeWait(); err != nil {
+			return nil, err
 		}
 		s.Zones = k.zones()
 	} else if s.Default, s.Default6, err = observeDefaults(link); err != nil {
