@@ -16,6 +16,7 @@ import (
 
 type execFlags struct {
 	stdin, tty, noTTY bool
+	given             func(flag string) bool
 	user, dir         string
 	env               []string
 }
@@ -26,7 +27,8 @@ func execCommand(a *cli.App) *cobra.Command {
 		Use:   "exec STACK/SERVICE[.SLOT] -- COMMAND…",
 		Short: "Run a command in a running container",
 		Long: "Run a command in a running container of a service. gitswarm picks a healthy replica unless you select\n" +
-			"one with SLOT. On a terminal, the session is interactive.\n\n" +
+			"one with SLOT. On a terminal, the session is interactive. To pass a pipe or file to the command, use -i\n" +
+			"or -T; without them, standard input is left unread, with a warning.\n\n" +
 			"The exit code is that of the command, 127 if the command is not found, or 126 if it cannot be executed.\n" +
 			"If the command leaves background processes behind, gitswarm terminates them one second after the command\n" +
 			"exits.",
@@ -56,9 +58,10 @@ func execCommand(a *cli.App) *cobra.Command {
 }
 
 func (f *execFlags) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVarP(&f.stdin, "interactive", "i", false, "attach standard input (always enabled on a terminal)")
+	f.given = cmd.Flags().Changed
+	cmd.Flags().BoolVarP(&f.stdin, "interactive", "i", false, "attach standard input (enabled by default on a terminal, and by -T)")
 	cmd.Flags().BoolVarP(&f.tty, "tty", "t", false, "allocate a pseudo-TTY (enabled by default on a terminal)")
-	cmd.Flags().BoolVarP(&f.noTTY, "no-tty", "T", false, "do not allocate a pseudo-TTY")
+	cmd.Flags().BoolVarP(&f.noTTY, "no-tty", "T", false, "do not allocate a pseudo-TTY, and attach a pipe or file on standard input")
 	cmd.Flags().StringVarP(&f.user, "user", "u", "", "user to run as inside the container")
 	cmd.Flags().StringVarP(&f.dir, "workdir", "w", "", "working directory inside the container")
 	cmd.Flags().StringArrayVarP(&f.env, "env", "e", nil, "set an environment variable, as NAME=VALUE")
@@ -72,11 +75,12 @@ func runInReplica(ctx context.Context, a *cli.App, target string, command []stri
 	interactive := cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stdout)
 	request := api.ExecRequest{
 		Target: target, Args: command, Env: flags.env, User: flags.user, WorkingDir: flags.dir,
-		TTY: (flags.tty || interactive) && !flags.noTTY, Stdin: flags.stdin || interactive,
+		TTY: (flags.tty || interactive) && !flags.noTTY, Stdin: flags.attachesStdin(a),
 	}
 	if request.TTY {
 		request.Rows, request.Cols = console.Size(a.Stdout)
 	}
+	defer flags.warnIfUnread(a, request.Stdin)()
 	return converse(ctx, a, client, "/v1/exec", request, request.TTY && interactive, request.Stdin)
 }
 

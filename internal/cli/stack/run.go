@@ -73,6 +73,9 @@ func runDetached(ctx context.Context, a *cli.App, request api.RunRequest, flags 
 		return errors.New("--timeout must be at least 1s")
 	}
 	request.Seconds = int(flags.timeout / time.Second)
+	if console.HasInput(a.Stdin) {
+		fmt.Fprintln(a.Stderr, "warning: a detached command gets no standard input; replace --detach with -i to pass it")
+	}
 	var started api.RunStarted
 	if err := a.Post(ctx, "/v1/runs", request, &started); err != nil {
 		return err
@@ -87,10 +90,11 @@ func runAttached(ctx context.Context, a *cli.App, request api.RunRequest, flags 
 		return err
 	}
 	interactive := cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stdout)
-	request.TTY, request.Stdin = (flags.tty || interactive) && !flags.noTTY, flags.stdin || interactive
+	request.TTY, request.Stdin = (flags.tty || interactive) && !flags.noTTY, flags.attachesStdin(a)
 	if request.TTY {
 		request.Rows, request.Cols = console.Size(a.Stdout)
 	}
+	defer flags.warnIfUnread(a, request.Stdin)()
 	runCtx := ctx
 	if flags.timeout > 0 {
 		var cancel context.CancelFunc
