@@ -20,7 +20,7 @@ const (
 	maxAdvertised = 64 << 20 // bytes of the list of branches
 	dialTimeout   = 10 * time.Second
 	stallTimeout  = time.Minute // without a byte
-	syncTimeout   = 10 * time.Minute
+	syncTimeout   = 30 * time.Minute
 )
 
 // session is one conversation with git-upload-pack, in git's protocol version 0.

@@ -40,7 +40,7 @@ type Config struct {
 	Keyring   *seal.Keyring // optional: seals them; without it no other Syncer can read them
 	Log       *slog.Logger  // optional
 	PollEvery time.Duration // optional: for sources that do not say; 30 s
-	MaxPack   int64         // optional: bytes that one fetch may send; 512 MiB
+	MaxPack   int64         // optional: bytes that one fetch may send; 4 GiB
 }
 
 // Syncer follows sources. It is safe for use by several goroutines.
@@ -88,7 +88,7 @@ func New(c Config) *Syncer {
 		s.poll = 30 * time.Second
 	}
 	if s.maxPack <= 0 {
-		s.maxPack = 512 << 20
+		s.maxPack = 4 << 30
 	}
 	return s
 }

@@ -77,6 +77,7 @@ func (o *objects) history(limit int, from ...merge.ID) (history, error) {
 // every commit of a long history. The caller must hold mu.
 func (o *objects) parents(id plumbing.Hash) (parents []merge.ID, err error) {
 	defer recovered(&err)
+	o.closeSoon()
 	commit, err := o.git.EncodedObject(plumbing.CommitObject, id)
 	if err != nil {
 		return nil, err

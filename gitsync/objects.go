@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/go-git/go-billy/v5"
 	"github.com/go-git/go-billy/v5/memfs"
@@ -38,17 +39,26 @@ type objects struct {
 	beside  []*objects // of a merged tree: they have what merging did not make
 
 	external ObjectReader // optional; replaces git
+	indexed  bool         // every pack has passed pack.Index, which limits delta bases
 
 	mu      sync.Mutex // go-git's storage is for one goroutine
 	git     *filesystem.Storage
 	folders map[plumbing.Hash][]Entry // decoded, checked
 	held    int                       // entries in folders
+	bases   map[plumbing.Hash]bool    // delta bases that checkBases has accepted
+	closing bool                      // a timer will close the open packs
 
 	facts *objectCache
 }
 
 // maxHeld is how many decoded folder entries are kept in memory.
 const maxHeld = 200_000
+
+// Opening a pack costs more than reading a small object, so a few packs stay open for a moment.
+const (
+	maxOpenPacks = 8
+	packsOpenFor = time.Second
+)
 
 // inClear is a folder with packs as git writes them. What is outside of it is out
 // of reach, by links too.
@@ -60,9 +70,24 @@ func openObjects(folder billy.Filesystem, remedy string) *objects {
 	git := filesystem.NewStorageWithOptions(
 		folder,
 		cache.NewObjectLRU(8*cache.MiByte),
-		filesystem.Options{AlternatesFS: memfs.New()},
+		filesystem.Options{AlternatesFS: memfs.New(), MaxOpenDescriptors: maxOpenPacks, LargeObjectThreshold: pack.MaxBase},
 	)
-	return &objects{git: git, remedy: remedy, folders: map[plumbing.Hash][]Entry{}, facts: newObjectCache()}
+	return &objects{git: git, remedy: remedy, folders: map[plumbing.Hash][]Entry{}, bases: map[plumbing.Hash]bool{}, facts: newObjectCache()}
+}
+
+// closeSoon must be called, with mu held, before packs are read. Trees are never closed, so
+// nothing else releases the files.
+func (o *objects) closeSoon() {
+	if o.closing {
+		return
+	}
+	o.closing = true
+	time.AfterFunc(packsOpenFor, func() {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.closing = false
+		_ = o.git.Close() // the files were only read
+	})
 }
 
 // refresh looks for packs that are new.
@@ -86,6 +111,7 @@ func (o *objects) readLocked(kind plumbing.ObjectType, id plumbing.Hash, limit i
 	}
 	data, err := o.load(kind, id, limit)
 	if err != nil && !errors.Is(err, ErrTooLarge) {
+		_ = o.git.Close()
 		o.git.Reindex() // git may have packed the repository anew
 		data, err = o.load(kind, id, limit)
 	}
@@ -108,6 +134,7 @@ func (o *objects) load(kind plumbing.ObjectType, id plumbing.Hash, limit int64) 
 	if o.external != nil {
 		return o.loadExternal(id, limit)
 	}
+	o.closeSoon()
 	size, err := o.git.EncodedObjectSize(id)
 	if err != nil {
 		return nil, err
@@ -128,7 +155,9 @@ func (o *objects) load(kind plumbing.ObjectType, id plumbing.Hash, limit int64) 
 		return nil, err
 	}
 	defer r.Close()
-	return io.ReadAll(io.LimitReader(r, limit+1))
+	data = make([]byte, size)
+	_, err = io.ReadFull(r, data)
+	return data, err
 }
 
 // any returns an object of whichever kind.
@@ -147,7 +176,20 @@ func (o *objects) any(id plumbing.Hash, limit int64) (plumbing.ObjectType, []byt
 // checkBases refuses a small object that is kept as the difference from a huge
 // one, which would have to be held in memory.
 func (o *objects) checkBases(id plumbing.Hash) error {
-	for range 4096 {
+	if o.indexed {
+		return nil
+	}
+	var chain []plumbing.Hash
+	for !o.bases[id] {
+		object, err := o.git.DeltaObject(plumbing.AnyObject, id)
+		if err != nil {
+			return err
+		}
+		delta, ok := object.(plumbing.DeltaObject)
+		if !ok {
+			break
+		}
+		id = delta.BaseHash()
 		size, err := o.git.EncodedObjectSize(id)
 		if err != nil {
 			return err
@@ -155,18 +197,17 @@ func (o *objects) checkBases(id plumbing.Hash) error {
 		if size > pack.MaxBase {
 			return fmt.Errorf("its delta base has %d bytes, the limit is %d", size, pack.MaxBase)
 		}
-
-		object, err := o.git.DeltaObject(plumbing.AnyObject, id)
-		if err != nil {
-			return err
+		if chain = append(chain, id); len(chain) == 4096 {
+			return errors.New("delta chain is too long")
 		}
-		delta, ok := object.(plumbing.DeltaObject)
-		if !ok {
-			return nil
-		}
-		id = delta.BaseHash()
 	}
-	return errors.New("delta chain is too long")
+	if len(o.bases) > maxHeld {
+		clear(o.bases)
+	}
+	for _, base := range chain {
+		o.bases[base] = true
+	}
+	return nil
 }
 
 // size returns how long an object is, without reading it.
@@ -181,6 +222,7 @@ func (o *objects) size(id plumbing.Hash) (size int64, err error) {
 	if o.external != nil {
 		return o.external.ObjectSize(id.String())
 	}
+	o.closeSoon()
 	if size, err = o.git.EncodedObjectSize(id); err != nil {
 		o.git.Reindex()
 		size, err = o.git.EncodedObjectSize(id)

@@ -42,8 +42,11 @@ func openSealed(dir string, keyring *seal.Keyring) sealedFolder {
 
 // Open implements billy.Filesystem.
 func (s sealedFolder) Open(name string) (billy.File, error) {
+	if !isPack(name) { // go-git looks for a loose object before each packed one
+		return nil, fs.ErrNotExist
+	}
 	file, err := s.Filesystem.Open(name)
-	if err != nil || !isPack(name) {
+	if err != nil {
 		return file, err
 	}
 	size, err := file.Seek(0, io.SeekEnd)

@@ -94,7 +94,7 @@ func (s *store) open() error {
 
 func (s *store) openFolder(generation int) *objects {
 	o := openObjects(openSealed(filepath.Join(s.dir, generationName(generation)), s.keyring), storeRemedy)
-	o.damaged, o.facts = s.damage.set, s.facts
+	o.damaged, o.facts, o.indexed = s.damage.set, s.facts, true
 	return o
 }
 
