@@ -5,6 +5,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"github.com/go-git/go-git/v5/plumbing/format/gitignore"
 	"github.com/go-git/go-git/v5/plumbing/format/index"
@@ -20,7 +21,12 @@ func Ignored(root string) func(name string, folder bool) bool {
 	if _, err := os.Stat(filepath.Join(root, ".git")); err != nil {
 		return func(string, bool) bool { return false }
 	}
-	tracked := trackedPaths(root)
+	index := IndexEntries(root)
+	tracked := trackedPaths(index)
+	submodules := map[string]func() func(string, bool) bool{}
+	for _, name := range submodulePaths(index) {
+		submodules[name] = sync.OnceValue(func() func(string, bool) bool { return Ignored(filepath.Join(root, filepath.FromSlash(name))) })
+	}
 	patterns := map[string][]gitignore.Pattern{}
 	var of func(dir string) []gitignore.Pattern
 	of = func(dir string) []gitignore.Pattern {
@@ -41,6 +47,11 @@ func Ignored(root string) func(name string, folder bool) bool {
 		name = path.Clean(name)
 		if name == "." || tracked[name] {
 			return false
+		}
+		for dir := path.Dir(name); len(submodules) > 0 && dir != "." && dir != "/"; dir = path.Dir(dir) {
+			if ignored, found := submodules[dir]; found { // only its own rules apply
+				return ignored()(name[len(dir)+1:], folder)
+			}
 		}
 		parts := strings.Split(name, "/")
 		for i := 1; i < len(parts); i++ { // what lies in a folder that is left out is, too
@@ -76,9 +87,9 @@ func patternsIn(file, dir string) []gitignore.Pattern {
 }
 
 // trackedPaths are the files that git has, and the folders above them.
-func trackedPaths(root string) map[string]bool {
+func trackedPaths(entries []*index.Entry) map[string]bool {
 	tracked := map[string]bool{}
-	for _, entry := range IndexEntries(root) {
+	for _, entry := range entries {
 		for name := entry.Name; name != "." && !tracked[name]; name = path.Dir(name) {
 			tracked[name] = true
 		}
@@ -88,7 +99,7 @@ func trackedPaths(root string) map[string]bool {
 
 // IndexEntries reads the git index at root. It returns nil if the index is missing or unsupported.
 func IndexEntries(root string) []*index.Entry {
-	file, err := os.Open(filepath.Join(root, ".git", "index"))
+	file, err := os.Open(filepath.Join(gitDir(root), "index"))
 	if err != nil {
 		return nil
 	}

@@ -77,7 +77,8 @@ func indexExecutables(root string) map[string]bool {
 
 // Pack returns a tar archive of dir. It omits .git and ignored directories, since a commit would
 // not contain them. Entry names are relative to the top argument, which must be dir or one of its
-// ancestors.
+// ancestors. A submodule that is not checked out gets an empty directory .git, which tells it from
+// a directory for data.
 func Pack(dir, top string) (*bytes.Buffer, error) {
 	return pack(dir, top, runtime.GOOS)
 }
@@ -91,7 +92,7 @@ func pack(dir, top, goos string) (*bytes.Buffer, error) {
 	if goos == "windows" { // has no executable bit, so git keeps it only in the index
 		executables = indexExecutables(root)
 	}
-	ignored := Ignored(root)
+	ignored, missing := Ignored(root), MissingSubmodules(root)
 	isIgnored := func(name string) bool {
 		relative, err := filepath.Rel(dir, name)
 		info, statErr := os.Lstat(name)
@@ -107,7 +108,11 @@ func pack(dir, top, goos string) (*bytes.Buffer, error) {
 			return filepath.SkipDir
 		case err != nil:
 			return err
-		case isIgnored(name) && isDataDir(filepath.Dir(name), isIgnored):
+		case entry.IsDir() && slices.ContainsFunc(missing, func(m string) bool { return sameDir(name, filepath.Join(root, m)) }):
+			relative, err := filepath.Rel(top, name)
+			header := &tar.Header{Typeflag: tar.TypeDir, Name: path.Join(filepath.ToSlash(relative), ".git"), Mode: 0o755}
+			return errors.Join(err, writer.WriteHeader(header))
+		case entry.Name() == ".git", isIgnored(name) && isDataDir(filepath.Dir(name), isIgnored):
 			return nil
 		}
 		return packEntry(writer, top, name, entry, executables[name], &archive)
@@ -116,6 +121,12 @@ func pack(dir, top, goos string) (*bytes.Buffer, error) {
 		return nil, fmt.Errorf("archive directory %s: %w", dir, err)
 	}
 	return &archive, nil
+}
+
+// sameDir reports whether name, which may be relative, is the absolute path dir.
+func sameDir(name, dir string) bool {
+	absolute, err := filepath.Abs(name)
+	return err == nil && absolute == dir
 }
 
 // isDataDir reports whether dir is a data directory: one in which every entry is either ignored by
