@@ -2,7 +2,6 @@ package gitsync
 
 import (
 	"context"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -66,7 +65,7 @@ func (w *walker) run() error {
 
 func (w *walker) folder(at string, id, beside plumbing.Hash) error {
 	if strings.Count(at, "/") >= maxDepth || len(at) > maxPath {
-		return fmt.Errorf("%.80s… of %s: directories are nested more than %d deep", at, w.tree.name, maxDepth)
+		return w.tree.tooDeep(at)
 	}
 	if w.once[id] {
 		return nil
@@ -87,7 +86,7 @@ func (w *walker) folder(at string, id, beside plumbing.Hash) error {
 
 	for _, entry := range entries {
 		if w.seen++; w.seen > maxFiles {
-			return fmt.Errorf("%s has more than %d files: use a smaller repository", w.tree.name, maxFiles)
+			return w.tree.tooManyFiles()
 		}
 		if err := w.ctx.Err(); err != nil {
 			return err

@@ -16,16 +16,23 @@ import (
 // A path that ends in a slash stands for all below it; without one, a folder
 // counts for being there. What a tree does not hold counts as absent. It fails
 // if the repository is damaged.
+//
+// It fetches nothing. A path in a submodule counts only if it ends in a slash, and then stands for
+// the pinned commit, so a reader of the submodule "lib" lists "lib/".
 func (t *Tree) Digest(paths []string) (swarm.Digest, error) {
 	sum := sha256.New()
 	for _, path := range paths {
-		_, entry, err := t.find(relative(path))
+		_, entry, err := t.findOwn(relative(path))
 		what := entry.Mode.String() + entry.hash.String()
 		switch {
 		case errors.Is(err, errDamaged):
 			return "", t.failed(path, err)
 		case errors.Is(err, fs.ErrNotExist):
 			what = "absent"
+		case errors.Is(err, ErrSubmodule):
+			if !strings.HasSuffix(path, "/") {
+				what = inSubmodule
+			}
 		case err != nil:
 			what = err.Error()
 		case entry.IsDir() && !strings.HasSuffix(path, "/"):
@@ -35,6 +42,10 @@ func (t *Tree) Digest(paths []string) (swarm.Digest, error) {
 	}
 	return swarm.Digest("sha256:" + hex.EncodeToString(sum.Sum(nil))), nil
 }
+
+// inSubmodule is part of stored digests. With another text, an upgrade would deploy the stacks that
+// earlier releases refused for a path in a submodule, without a commit or an approval.
+const inSubmodule = "is a submodule, and submodules are not supported: commit its files to this repository"
 
 // relative makes "/", which stands for the whole tree, a path of it.
 func relative(path string) string {

@@ -111,7 +111,7 @@ type surroundings struct {
 	part      map[string]bool        // files that others include or extend
 	mains     map[string]composeFile // by folder: the file that is named for it
 	folders   int
-	modules   []composeFile // submodules, which are not fetched
+	modules   []composeFile // submodules, which are not searched
 	shallow   bool          // one folder alone is looked into
 }
 
@@ -153,7 +153,7 @@ func (all *surroundings) look(tree Files, folder composeFile) (fertile bool, err
 	for _, entry := range entries {
 		here := path.Join(folder.dir, entry.Name)
 		link := entry.Mode.Type() == fs.ModeSymlink
-		if entry.isSubmodule() {
+		if entry.IsSubmodule() {
 			module := folder.below(here, entry.Name)
 			module.path, module.role = here, ofFolder
 			all.modules, fertile = append(all.modules, module), true
@@ -402,7 +402,7 @@ func (all *surroundings) passedOver(d Discovered, rule swarm.Discovery) []swarm.
 		if _, inStack := all.above(module); inStack || d.Listed || module.other != "" || module.test != "" {
 			class = swarm.Honoured
 		}
-		note(class, module.path, "submodules are not fetched: to deploy a stack from this one, add its repository as a source, or commit its files")
+		note(class, module.path, "submodules are not searched for stacks: to deploy one from this submodule, `include:` its Compose file, or add its repository as a source")
 	}
 	if all.truncated != "" && !d.Listed {
 		note(swarm.Honoured, all.truncated, fmt.Sprintf("the directory was not searched: it is more than %d levels below the source's path, or there are more than %d directories", maxFolderDepth, maxFolders))

@@ -32,10 +32,10 @@ type session interface {
 	close()
 }
 
-// fetchRequest asks for one commit without its history, given what is kept.
-func fetchRequest(adv *packp.AdvRefs, want, have plumbing.Hash) (*packp.UploadPackRequest, []byte, error) {
+// fetchRequest asks for commits with their history up to depth, given what is kept.
+func fetchRequest(adv *packp.AdvRefs, wants []plumbing.Hash, depth packp.DepthCommits, have plumbing.Hash) (*packp.UploadPackRequest, []byte, error) {
 	request := packp.NewUploadPackRequest()
-	request.Wants = []plumbing.Hash{want}
+	request.Wants = wants
 	for _, c := range []capability.Capability{capability.OFSDelta, capability.Shallow, capability.NoProgress} {
 		if adv.Capabilities.Supports(c) {
 			if err := request.Capabilities.Set(c); err != nil {
@@ -47,7 +47,7 @@ func fetchRequest(adv *packp.AdvRefs, want, have plumbing.Hash) (*packp.UploadPa
 		return nil, nil, err
 	}
 	if adv.Capabilities.Supports(capability.Shallow) {
-		request.Depth = packp.DepthCommits(1)
+		request.Depth = depth
 		if !have.IsZero() {
 			request.Shallows = []plumbing.Hash{have}
 		}
@@ -125,11 +125,18 @@ func setCapabilities(chosen, offered *capability.List, nothingHad bool) error {
 	return errors.Join(errs...)
 }
 
+var errNotSent = errors.New("the server refused to send the commit")
+
+// denied marks the answer that a repository does not exist, or may not be read.
+type denied struct{ error }
+
+func (d denied) Unwrap() error { return d.error }
+
 // packIn finds the pack in an answer.
 func packIn(answer io.ReadCloser, request *packp.UploadPackRequest) (io.Reader, error) {
 	response := packp.NewUploadPackResponse(request)
 	if err := response.Decode(answer); err != nil {
-		return nil, fmt.Errorf("the server refused to send the commit: %s", plain(err.Error(), 300))
+		return nil, fmt.Errorf("%w: %s", errNotSent, plain(err.Error(), 300))
 	}
 	switch {
 	case request.Capabilities.Supports(capability.Sideband64k):

@@ -24,15 +24,13 @@ func (s *Syncer) FetchRevision(ctx context.Context, source swarm.Source, credent
 		return nil, err
 	}
 	source.Branch = revision.Branch()
-	from, err := newRemote(s, source, where, credential)
-	if err != nil {
-		return nil, err
-	}
+	from := newRemote(s, source, where, credential)
 	defer from.close()
 	if commit, err = from.fetchAncestor(ctx, plumbing.NewHash(revision.Commit())); err != nil {
 		return nil, fmt.Errorf("search the history of %s: %w", from.place(), explain(err))
 	}
-	return withLargeFiles{from, s.largeServer(source, where)}.with(commit, nil)
+	access := submoduleAccess{syncer: s, source: source, where: where, unreviewed: &unreviewed{credential}}
+	return linkedOrigin{from, s.largeServer(source, where), access}.link(commit, nil)
 }
 
 func (r *remote) fetchAncestor(ctx context.Context, id plumbing.Hash) (commit *Commit, err error) {

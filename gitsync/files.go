@@ -18,12 +18,22 @@ type Files interface {
 	// Stat returns what is at path, links followed.
 	Stat(path string) (Entry, error)
 
+	statOwn(path string) (Entry, error) // fails with ErrSubmodule instead of entering a submodule
 	title() string
 	entries(dir string) ([]Entry, error) // by name, without looking at the files
 	outline(file string) (outline, error)
 	stackName(file string) (named, error)
 	hasNoStack(dir Entry) bool // it was looked at before and has no Compose file
 	noteNoStack(dir Entry)
+}
+
+// readOwn is ReadFile for discovery, which fetches no submodule: one that is unavailable must not
+// keep the other stacks from being found.
+func readOwn(tree Files, path string, limit int64) ([]byte, error) {
+	if _, err := tree.statOwn(path); errors.Is(err, ErrSubmodule) {
+		return nil, err
+	}
+	return tree.ReadFile(path, limit)
 }
 
 func (t *Tree) title() string { return t.name }
@@ -88,6 +98,8 @@ func (f *Folder) Stat(path string) (Entry, error) {
 	return Entry{Name: info.Name(), Mode: info.Mode(), Size: info.Size()}, nil
 }
 
+func (f *Folder) statOwn(path string) (Entry, error) { return f.Stat(path) }
+
 func (f *Folder) title() string { return "the directory" }
 
 func (f *Folder) entries(dir string) ([]Entry, error) {
@@ -108,7 +120,7 @@ func (f *Folder) entries(dir string) ([]Entry, error) {
 		switch {
 		case entry.Name() == ".git":
 		case entry.IsDir() && f.submodule(path.Join(dir, entry.Name())):
-			entries = append(entries, Entry{Name: entry.Name(), Mode: fs.ModeIrregular})
+			entries = append(entries, Entry{Name: entry.Name(), Mode: gitlink})
 		default:
 			entries = append(entries, Entry{Name: entry.Name(), Mode: entry.Type()})
 		}

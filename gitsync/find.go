@@ -106,7 +106,7 @@ func sourcePath(tree Files, at string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	root, err := tree.Stat(at)
+	root, err := tree.statOwn(at)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", refusal("", 0, fmt.Sprintf("%s has no directory %q: add it, or change the source's path", tree.title(), at))
 	}
@@ -271,7 +271,7 @@ func (f *Found) addFurther(tree Files) {
 			if !ok || slices.Contains(f.Files, file) {
 				continue
 			}
-			if entry, err := tree.Stat(file); err == nil && !entry.IsDir() {
+			if entry, err := tree.statOwn(file); err == nil && !entry.IsDir() {
 				f.Files = append(f.Files, file)
 			}
 		}
@@ -308,7 +308,7 @@ func treePath(at string) (string, error) {
 
 // entries lists a folder without looking at its files.
 func (t *Tree) entries(dir string) ([]Entry, error) {
-	_, entry, err := t.find(dir)
+	_, entry, err := t.findOwn(dir)
 	if err != nil {
 		return nil, t.failed(dir, err)
 	}
@@ -322,7 +322,7 @@ func (t *Tree) entries(dir string) ([]Entry, error) {
 // isFolder reports whether an entry is a folder, or a link to one in the tree.
 func isFolder(tree Files, at string, entry Entry) bool {
 	if entry.Mode.Type() == fs.ModeSymlink {
-		target, err := tree.Stat(at)
+		target, err := tree.statOwn(at)
 		return err == nil && target.IsDir()
 	}
 	return entry.IsDir()
@@ -330,7 +330,7 @@ func isFolder(tree Files, at string, entry Entry) bool {
 
 // exists reports whether path is there; what cannot be read is an error.
 func exists(tree Files, path string) (bool, error) {
-	_, err := tree.Stat(path)
+	_, err := tree.statOwn(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}

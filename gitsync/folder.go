@@ -21,7 +21,8 @@ const maxFolderFile = 256 << 20
 // FromDir makes a commit of a private copy of somebody's folder, so that what
 // was not committed yet is read the way a commit is. The objects are written
 // below dir/.git, which must not be there; the commit can be read until dir is
-// removed. Its Revision is empty.
+// removed. Its Revision is empty. A directory that has nothing but a directory .git
+// is a submodule that is not checked out; see worktree.Pack.
 func FromDir(dir string) (*Commit, error) {
 	scratch := filepath.Join(dir, ".git")
 	if err := os.Mkdir(scratch, 0o700); err != nil {
@@ -93,6 +94,10 @@ func (o *objects) writeEntry(path string, entry fs.DirEntry, include func(string
 	made.Name = entry.Name()
 	switch entry.Type() {
 	case fs.ModeDir:
+		if inside, _ := os.ReadDir(path); len(inside) == 1 && inside[0].Name() == ".git" && inside[0].IsDir() {
+			made.Mode = filemode.Submodule
+			return made, nil
+		}
 		made.Mode = filemode.Dir
 		made.Hash, err = o.writeFolder(path, include)
 		return made, err

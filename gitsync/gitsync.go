@@ -5,7 +5,7 @@
 //
 // It refuses to write a work tree, to run a git program, to follow a redirect
 // to another host, to speak to an SSH host that is not known, and to read
-// anything that a tree does not hold itself: submodules, alternates, links
+// anything that a commit does not pin: alternates, links
 // that lead out. It never reports an empty tree in place of one that it could
 // not read.
 //
@@ -22,6 +22,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"sync"
@@ -29,6 +30,7 @@ import (
 
 	"github.com/go-git/go-git/v5/plumbing"
 
+	"github.com/gitswarm/gitswarm/internal/netutil/dialguard"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/internal/testhook"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -54,9 +56,10 @@ type Syncer struct {
 
 	pollLocal bool // false except in tests
 
-	mu     sync.Mutex
-	stores map[string]*store       // by folder
-	large  map[string]*largeServer // by folder of the store
+	mu      sync.Mutex
+	stores  map[string]*store        // by folder
+	large   map[string]*largeServer  // by folder of the store
+	watched map[string]watchedSource // likewise
 }
 
 // Commit is one commit of a source, ready to be read.
@@ -78,6 +81,7 @@ func init() {
 // New returns a Syncer that keeps its objects below c.Dir.
 func New(c Config) *Syncer {
 	s := &Syncer{dir: c.Dir, keyring: c.Keyring, log: c.Log, poll: c.PollEvery, maxPack: c.MaxPack, stores: map[string]*store{}, large: map[string]*largeServer{}, facts: newObjectCache()}
+	s.watched = map[string]watchedSource{}
 	if s.keyring == nil {
 		s.keyring = seal.Once()
 	}
@@ -99,13 +103,22 @@ func New(c Config) *Syncer {
 // whatever the answer is. It fails only if the source can never be followed:
 // an URL or a credential that nobody could use.
 func (s *Syncer) Watch(ctx context.Context, source swarm.Source, credential swarm.Credential, nudge <-chan struct{}, report func(Report)) error {
+	s.mu.Lock()
+	s.watched[storeName(source)] = watchedSource{source, credential, ctx}
+	s.mu.Unlock()
+	return s.watch(ctx, source, credential, nudge, report, nil)
+}
+
+// watch is Watch for any ref. The commits of a ref other than the source's own are unreviewed.
+func (s *Syncer) watch(ctx context.Context, source swarm.Source, credential swarm.Credential, nudge <-chan struct{}, report func(Report), other *unreviewed) error {
 	from, err := s.open(source, credential)
 	if err != nil {
 		return fmt.Errorf("watch source %s: %w", source.ID, err)
 	}
 	defer from.close()
 
-	if server, ok := from.(withLargeFiles).large.(*largeServer); ok {
+	from.access.unreviewed = other
+	if server, ok := from.large.(*largeServer); ok {
 		server.use(credential)
 	}
 	w := watch{origin: from, source: source.ID, nudge: nudge, report: report}
@@ -118,17 +131,19 @@ func (s *Syncer) Watch(ctx context.Context, source swarm.Source, credential swar
 }
 
 // Fetch reads the newest commit of a source's branch once. Whoever fetches something else than
-// what the source follows gives it an ID of its own: objects are kept by that, until Sweep.
+// what the source follows gives it an ID of its own, which begins with the source's: objects are
+// kept by that, until Sweep. The credential is used only for submodules that the commit
+// source.Status.Head names too.
 func (s *Syncer) Fetch(ctx context.Context, source swarm.Source, credential swarm.Credential) (*Commit, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var first Report
-	err := s.Watch(ctx, source, credential, nil, func(answer Report) {
+	err := s.watch(ctx, source, credential, nil, func(answer Report) {
 		if first.Source == "" {
 			first = answer
 		}
 		stop()
-	})
+	}, &unreviewed{credential})
 	switch {
 	case err != nil:
 		return nil, err
@@ -157,12 +172,17 @@ func (s *Syncer) Commit(source swarm.Source, revision swarm.Revision) (*Commit, 
 	return commit, nil
 }
 
-// Sweep removes the kept objects of every source that is not in keep.
+// Sweep removes the kept objects of every source that is not in keep, and of submodules that
+// have not been read for a long time.
 func (s *Syncer) Sweep(keep []swarm.Source) error {
 	kept := map[string]bool{}
 	for _, source := range keep {
 		kept[storeName(source)] = true
 	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.watched, func(name string, w watchedSource) bool { return !kept[name] && w.ctx.Err() != nil })
 
 	entries, err := os.ReadDir(s.dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -172,11 +192,9 @@ func (s *Syncer) Sweep(keep []swarm.Source) error {
 		return fmt.Errorf("sweep %s: %w", s.dir, err)
 	}
 
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	var problems []error
 	for _, entry := range entries {
-		if !kept[entry.Name()] {
+		if !kept[entry.Name()] && !keepSubmodule(entry, kept) {
 			delete(s.stores, entry.Name())
 			delete(s.large, entry.Name())
 			problems = append(problems, os.RemoveAll(filepath.Join(s.dir, entry.Name())))
@@ -201,24 +219,46 @@ type origin interface {
 	close()
 }
 
-func (s *Syncer) open(source swarm.Source, credential swarm.Credential) (origin, error) {
+// linkedOrigin is an origin whose trees can read what a commit only points to: the content of Git
+// LFS files, and submodules.
+type linkedOrigin struct {
+	origin
+	large  largeFiles
+	access submoduleAccess
+}
+
+func (o linkedOrigin) sync(ctx context.Context, known swarm.Revision, again bool) (*Commit, error) {
+	return o.link(o.origin.sync(ctx, known, again))
+}
+
+func (o linkedOrigin) kept(revision swarm.Revision) (*Commit, error) {
+	return o.link(o.origin.kept(revision))
+}
+
+func (o linkedOrigin) link(commit *Commit, err error) (*Commit, error) {
+	if commit != nil {
+		tree := *commit.Tree
+		tree.elsewhere, tree.super = o.large, o.access.superproject()
+		commit.Tree = &tree
+	}
+	return commit, err
+}
+
+func (s *Syncer) open(source swarm.Source, credential swarm.Credential) (linkedOrigin, error) {
 	where, err := parseURL(source.URL)
 	if err != nil {
-		return nil, err
+		return linkedOrigin{}, err
 	}
 	if err := checkBranch(source.Branch); err != nil {
-		return nil, err
+		return linkedOrigin{}, err
 	}
+	access := submoduleAccess{syncer: s, source: source, where: where}
 	if where.scheme == schemeLocal {
 		from := newLocal(where.path, source.Branch, s.log)
 		from.pollOnly = s.pollLocal
-		return withLargeFiles{from, localLarge{where.path}}, nil
+		return linkedOrigin{from, localLarge{where.path}, access}, nil
 	}
-	from, err := newRemote(s, source, where, credential)
-	if err != nil {
-		return nil, err
-	}
-	return withLargeFiles{from, s.largeServer(source, where)}, nil
+	return linkedOrigin{newRemote(s, source, where, credential), s.largeServer(source, where), access}, nil
 }
 
 // largeServer returns the one that a source's trees read from. Whoever opens a
@@ -229,7 +269,7 @@ func (s *Syncer) largeServer(source swarm.Source, where location) *largeServer {
 	name := storeName(source)
 	server, there := s.large[name]
 	if !there {
-		server = newLargeServer(where, largeFolder(s.dir, name), s.keyring)
+		server = newLargeServer(where, largeFolder(s.dir, name), s.keyring, newGuardedTransport(where.hostname(), dialguard.IsLocal))
 		s.large[name] = server
 	}
 	return server

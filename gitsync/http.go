@@ -112,7 +112,7 @@ func (s *httpSession) refs() (*packp.AdvRefs, error) {
 		return nil, fmt.Errorf("the server redirects to a web page instead of a repository: %w", errRedirect)
 	}
 	if kind := response.Header.Get("Content-Type"); kind != "application/x-"+s.where.service()+"-advertisement" {
-		return nil, fmt.Errorf("not a git server (the response has content type %q): check the URL", plain(kind, 60))
+		return nil, denied{fmt.Errorf("not a git server (the response has content type %q): check the URL", plain(kind, 60))}
 	}
 	s.base = &url.URL{Scheme: final.Scheme, Host: final.Host, Path: path}
 
@@ -173,6 +173,9 @@ func (s *httpSession) do(method, path, query string, body []byte) (*http.Respons
 	}
 	if err := s.checkStatus(response); err != nil {
 		response.Body.Close()
+		if refused || response.StatusCode == http.StatusNotFound {
+			err = denied{err}
+		}
 		return nil, err
 	}
 	return response, nil

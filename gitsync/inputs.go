@@ -44,14 +44,15 @@ func Same(a, b Found) bool {
 
 // Touches reports whether the changed paths can affect how a stack renders. The reads argument
 // lists the paths that the stack was loaded from; an entry that ends in a slash matches everything
-// in that directory.
+// in that directory. A changed submodule affects every path in it.
 func Touches(changed []string, found Found, reads []string) bool {
 	for _, p := range changed {
 		if slices.Contains(found.Files, p) || slices.Contains(reads, p) {
 			return true
 		}
 		if slices.ContainsFunc(reads, func(read string) bool {
-			return read == "/" || strings.HasSuffix(read, "/") && strings.HasPrefix(p, read)
+			below, found := strings.CutPrefix(read, p)
+			return read == "/" || strings.HasSuffix(read, "/") && strings.HasPrefix(p, read) || found && strings.HasPrefix(below, "/")
 		}) {
 			return true
 		}

@@ -2,7 +2,6 @@ package gitsync
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -15,11 +14,9 @@ import (
 
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/format/config"
-
-	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Unusable is why a file that a tree has gives no content. It lasts until
+// Unusable is why a file or a submodule that a tree has gives no content. It lasts until
 // somebody mends the repository.
 type Unusable struct{ Text string }
 
@@ -92,25 +89,41 @@ func (t *Tree) large(wanted pointer, limit int64) ([]byte, error) {
 
 // largeAddress is the LFS server that the repository's .lfsconfig names.
 func (t *Tree) largeAddress() (string, error) {
-	_, entry, err := t.find(".lfsconfig")
-	if errors.Is(err, fs.ErrNotExist) {
+	settings, err := t.gitConfig(".lfsconfig")
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		return "", nil
-	}
-	if err != nil {
-		return "", err
-	}
-	data, err := t.objects.read(plumbing.BlobObject, entry.hash, maxFolder)
-	if err != nil {
-		return "", err
-	}
-	settings := config.New()
-	if err := config.NewDecoder(bytes.NewReader(data)).Decode(settings); err != nil {
+	case errors.Is(err, errGitConfig):
 		return "", unusable("is stored in Git LFS, but .lfsconfig is invalid: edit it with `git config --file=.lfsconfig`")
+	case err != nil:
+		return "", err
 	}
 	if address := settings.Section("lfs").Option("url"); address != "" {
 		return address, nil
 	}
 	return settings.Section("remote").Subsection("origin").Option("lfsurl"), nil
+}
+
+var errGitConfig = errors.New("invalid git configuration")
+
+// gitConfig reads a file in the format of git-config(1).
+func (t *Tree) gitConfig(name string) (*config.Config, error) {
+	_, entry, err := t.findOwn(name)
+	if err != nil {
+		return nil, err
+	}
+	if entry.IsDir() {
+		return nil, errGitConfig
+	}
+	data, err := t.objects.read(plumbing.BlobObject, entry.hash, maxListing)
+	if err != nil {
+		return nil, err
+	}
+	settings := config.New()
+	if config.NewDecoder(bytes.NewReader(bytes.TrimPrefix(data, []byte("\ufeff")))).Decode(settings) != nil {
+		return nil, errGitConfig
+	}
+	return settings, nil
 }
 
 // localLarge reads the objects that Git LFS keeps in a repository of this
@@ -143,29 +156,6 @@ func (l localLarge) get(wanted pointer, _ string) ([]byte, error) {
 
 func missingLarge(where string) error {
 	return unusable("is stored in Git LFS, but %s does not have its content: run `git lfs push --all REMOTE` in the clone where it was committed, then push a commit that changes this stack", where)
-}
-
-// withLargeFiles is an origin whose trees have the content of large files.
-type withLargeFiles struct {
-	origin
-	large largeFiles
-}
-
-func (s withLargeFiles) sync(ctx context.Context, known swarm.Revision, again bool) (*Commit, error) {
-	return s.with(s.origin.sync(ctx, known, again))
-}
-
-func (s withLargeFiles) kept(revision swarm.Revision) (*Commit, error) {
-	return s.with(s.origin.kept(revision))
-}
-
-func (s withLargeFiles) with(commit *Commit, err error) (*Commit, error) {
-	if commit != nil {
-		tree := *commit.Tree
-		tree.elsewhere = s.large
-		commit.Tree = &tree
-	}
-	return commit, err
 }
 
 // gitCrypt begins every file that git-crypt has encrypted.

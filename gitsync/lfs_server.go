@@ -43,8 +43,8 @@ type largeServer struct {
 	because    error
 }
 
-func newLargeServer(where location, cache string, keyring *seal.Keyring) *largeServer {
-	client := &http.Client{Transport: newLargeTransport(where.hostname()), CheckRedirect: checkLargeRedirect}
+func newLargeServer(where location, cache string, keyring *seal.Keyring, transport *guardedTransport) *largeServer {
+	client := &http.Client{Transport: transport, CheckRedirect: checkLargeRedirect}
 	return &largeServer{where: where, cache: cache, keyring: keyring, client: client}
 }
 
@@ -278,4 +278,6 @@ func (s *largeServer) keep(wanted pointer, data []byte) {
 }
 
 // largeFolder is the cache beside a source's store.
-func largeFolder(dir, store string) string { return filepath.Join(dir, store+"-lfs") }
+func largeFolder(dir, store string) string { return filepath.Join(dir, store+largeSuffix) }
+
+const largeSuffix = "-lfs"

@@ -9,27 +9,34 @@ import (
 	"net/url"
 	"syscall"
 
-	"github.com/gitswarm/gitswarm/internal/netutil/dialguard"
 	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
 )
 
-// largeTransport goes to a repository's host, and to others where its server
-// says that content lies, but to no address that only this machine reaches.
-type largeTransport struct {
-	host   string // of the repository
-	own    http.RoundTripper
-	others http.RoundTripper
+// guardedTransport goes to a source's host, and to other hosts that its server or its commits name
+// unless their address is forbidden.
+type guardedTransport struct {
+	host      string // of the source; empty guards every host
+	forbidden func(netip.Addr) bool
+	own       http.RoundTripper
+	others    http.RoundTripper
 }
 
-func newLargeTransport(host string) *largeTransport {
+func newGuardedTransport(host string, forbidden func(netip.Addr) bool) *guardedTransport {
 	others := newTransport()
+	t := &guardedTransport{host: host, forbidden: forbidden, own: &retryafter.Transport{Inner: newTransport()}, others: others}
 	others.Proxy = nil
-	others.DialContext = (&net.Dialer{Timeout: dialTimeout, Control: refuseOwn}).DialContext
-	return &largeTransport{host: host, own: &retryafter.Transport{Inner: newTransport()}, others: others}
+	others.DialContext = (&net.Dialer{Timeout: dialTimeout, Control: func(_, address string, _ syscall.RawConn) error {
+		to, err := netip.ParseAddrPort(address)
+		if ip := to.Addr().Unmap(); err == nil && t.forbidden(ip) {
+			return forbiddenAddress{ip}
+		}
+		return err
+	}}).DialContext
+	return t
 }
 
 // RoundTrip leaves it to a proxy, where there is one, to reach what it may.
-func (t *largeTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+func (t *guardedTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	proxy, err := http.ProxyFromEnvironment(request)
 	if request.URL.Hostname() == t.host || proxy != nil || err != nil {
 		return t.own.RoundTrip(request)
@@ -37,16 +44,11 @@ func (t *largeTransport) RoundTrip(request *http.Request) (*http.Response, error
 	return t.others.RoundTrip(request)
 }
 
-// refuseOwn refuses addresses such as that of a cloud's metadata.
-func refuseOwn(_, address string, _ syscall.RawConn) error {
-	to, err := netip.ParseAddrPort(address)
-	if err != nil {
-		return err
-	}
-	if ip := to.Addr().Unmap(); dialguard.IsLocal(ip) {
-		return fmt.Errorf("the server's download URL resolves to %s, which is a local address", ip)
-	}
-	return nil
+// forbiddenAddress is the error for an address such as that of a cloud's metadata service.
+type forbiddenAddress struct{ ip netip.Addr }
+
+func (f forbiddenAddress) Error() string {
+	return fmt.Sprintf("the URL resolves to %s, which is a local address", f.ip)
 }
 
 // checkLargeRedirect lets a server send us to where content lies. What proves

@@ -132,7 +132,7 @@ func readListing(tree Files, at string, rule swarm.Discovery) (all *listing, fil
 		return nil, "", errNoListing
 	}
 	file = files[0]
-	data, err := tree.ReadFile(file, maxListing)
+	data, err := readOwn(tree, file, maxListing)
 	if errors.Is(err, ErrTooLarge) {
 		return nil, "", refusal(file, 1, fmt.Sprintf("the file is larger than %d bytes", maxListing))
 	}
@@ -201,7 +201,7 @@ func (l listed) find(tree Files, base, file string, rule swarm.Discovery) (f Fou
 		}
 	}()
 
-	switch entry, err := tree.Stat(dir); {
+	switch entry, err := tree.statOwn(dir); {
 	case errors.Is(err, fs.ErrNotExist):
 		f.refuse(file, l.line, "path", fmt.Sprintf("directory %q not found: add it, or correct the path", dir))
 		return f
@@ -251,7 +251,7 @@ func (f *Found) existing(tree Files, file string, l listed, rule string, names [
 			f.refuse(file, l.line, rule, fmt.Sprintf("%s: %q %v", rule, name, ErrEscapes))
 			continue
 		}
-		entry, err := tree.Stat(full)
+		entry, err := tree.statOwn(full)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			f.refuse(file, l.line, rule, fmt.Sprintf("%s: file %q not found", rule, full))

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 
 	"github.com/go-git/go-billy/v5/memfs"
@@ -75,7 +74,7 @@ func mergeTrees(base, ours, theirs *Commit) (*Commit, []merge.Unmerged, error) {
 	}
 	overlay.beside = overlay.beside[:2] // the result refers to no object that only the base has
 	merged, tree := *theirs, *theirs.Tree
-	tree.objects, tree.root, merged.Tree = overlay, root, &tree
+	tree.objects, tree.root, tree.super, merged.Tree = overlay, root, tree.super.forOtherTree(), &tree
 	return &merged, conflicts, nil
 }
 
@@ -121,7 +120,7 @@ func (m mergeObjects) AddFolder(entries []merge.Entry) (merge.ID, error) {
 	tree := &object.Tree{}
 	for _, e := range entries {
 		mode := filemode.Submodule
-		if e.Mode.Type() != fs.ModeIrregular {
+		if e.Mode != gitlink {
 			var err error
 			if mode, err = filemode.NewFromOSFileMode(e.Mode); err != nil {
 				return merge.ID{}, err

@@ -20,7 +20,7 @@ func (f *Found) expandName(tree Files, name string) string {
 			return value, true
 		}
 		for _, file := range slices.Backward(append([]string{path.Join(f.Dir, ".env")}, f.EnvFiles...)) {
-			data, err := tree.ReadFile(file, maxListing)
+			data, err := readOwn(tree, file, maxListing)
 			if err != nil {
 				continue // the error is reported when the stack is loaded
 			}

@@ -43,7 +43,7 @@ type named struct {
 // stackName reads `name:` of a compose file. What is wrong with the rest of
 // the file is for its loading to tell; the name must be found all the same.
 func (t *Tree) stackName(file string) (named, error) {
-	_, entry, err := t.find(file)
+	_, entry, err := t.findOwn(file)
 	if err != nil {
 		return named{}, t.failed(file, err)
 	}
@@ -135,7 +135,7 @@ func parseYAML(data []byte) (document *yaml.Node, err error) {
 func includes(tree Files, stack Found) map[string]bool {
 	included := map[string]bool{}
 	for _, file := range stack.Files {
-		data, err := tree.ReadFile(file, maxListing)
+		data, err := readOwn(tree, file, maxListing)
 		if err != nil {
 			continue
 		}

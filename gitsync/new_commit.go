@@ -72,7 +72,10 @@ func (c *Commit) Child(change Change) (*NewCommit, error) {
 
 // editable resolves the path of a regular file whose content git stores itself.
 func (t *Tree) editable(path string) (string, error) {
-	resolved, entry, err := t.find(path)
+	resolved, entry, err := t.findOwn(path)
+	if errors.Is(err, ErrSubmodule) {
+		return "", fmt.Errorf("edit %s: the file is in the submodule %s; override the value in a file of this repository", path, resolved)
+	}
 	if err != nil {
 		return "", t.failed(path, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-git/go-billy/v5"
@@ -48,7 +49,8 @@ type objects struct {
 	bases   map[plumbing.Hash]bool    // delta bases that checkBases has accepted
 	closing bool                      // a timer will close the open packs
 
-	facts *objectCache
+	facts    *objectCache
+	failures atomic.Int64 // how often a damaged object was met
 }
 
 // maxHeld is how many decoded folder entries are kept in memory.
@@ -122,10 +124,15 @@ func (o *objects) readLocked(kind plumbing.ObjectType, id plumbing.Hash, limit i
 	if err == nil || errors.Is(err, ErrTooLarge) {
 		return data, err
 	}
+	o.noteDamage()
+	return nil, fmt.Errorf("%s %s: %w (%w): %s", kind, id, errDamaged, err, o.remedy)
+}
+
+func (o *objects) noteDamage() {
+	o.failures.Add(1)
 	if o.damaged != nil {
 		o.damaged()
 	}
-	return nil, fmt.Errorf("%s %s: %w (%w): %s", kind, id, errDamaged, err, o.remedy)
 }
 
 func (o *objects) load(kind plumbing.ObjectType, id plumbing.Hash, limit int64) (data []byte, err error) {
@@ -228,6 +235,7 @@ func (o *objects) size(id plumbing.Hash) (size int64, err error) {
 		size, err = o.git.EncodedObjectSize(id)
 	}
 	if err != nil {
+		o.noteDamage()
 		return 0, fmt.Errorf("%s: %w (%w): %s", id, errDamaged, err, o.remedy)
 	}
 	return size, nil

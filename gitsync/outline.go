@@ -85,7 +85,7 @@ func decoded(data []byte) []byte {
 
 // outline looks at a file of the tree, once for each content.
 func (t *Tree) outline(file string) (outline, error) {
-	_, entry, err := t.find(file)
+	_, entry, err := t.findOwn(file)
 	if err != nil || entry.IsDir() {
 		return outline{}, nil // a link that leads nowhere is no stack
 	}

@@ -60,10 +60,7 @@ func (s *Syncer) Push(ctx context.Context, source swarm.Source, credential swarm
 		return errors.New("the repository is a local path: use an HTTP or SSH URL")
 	}
 	where.push = true
-	to, err := newRemote(s, source, where, credential)
-	if err != nil {
-		return err
-	}
+	to := newRemote(s, source, where, credential)
 	defer to.close()
 	with, err := to.dial(ctx)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -33,8 +34,19 @@ type remote struct {
 	because error
 }
 
-func newRemote(s *Syncer, source swarm.Source, where location, credential swarm.Credential) (*remote, error) {
-	r := &remote{where: where, branch: source.Branch, store: s.store(source), maxPack: s.maxPack, idle: func() {}}
+func newRemote(s *Syncer, source swarm.Source, where location, credential swarm.Credential) *remote {
+	if where.scheme == schemeHTTP && (credential.Password != "" || credential.GitHubAppID != "") && !loopback(where.url.Hostname()) {
+		s.log.Warn("credentials sent unencrypted", "source", source.ID, "host", where.host)
+	}
+	r := &remote{where: where, branch: source.Branch, store: s.store(source), maxPack: s.maxPack}
+	r.dialWith(newHTTPClient(), credential)
+	return r
+}
+
+// dialWith sets how the server is reached. The client is not used for SSH.
+func (r *remote) dialWith(client *http.Client, credential swarm.Credential) {
+	where := r.where
+	r.idle = client.CloseIdleConnections
 	if where.scheme == schemeSSH {
 		access, err := newSSHAccess(where, credential)
 		r.dial = func(ctx context.Context) (session, error) {
@@ -43,13 +55,8 @@ func newRemote(s *Syncer, source swarm.Source, where location, credential swarm.
 			}
 			return openSSH(ctx, where, access)
 		}
-		return r, nil
+		return
 	}
-
-	if where.scheme == schemeHTTP && (credential.Password != "" || credential.GitHubAppID != "") && !loopback(where.url.Hostname()) {
-		s.log.Warn("credentials sent unencrypted", "source", source.ID, "host", where.host)
-	}
-	client := newHTTPClient()
 	r.dial = func(ctx context.Context) (session, error) {
 		current, err := githubapp.Resolve(ctx, client.Transport, where.url, credential)
 		if err != nil {
@@ -57,8 +64,6 @@ func newRemote(s *Syncer, source swarm.Source, where location, credential swarm.
 		}
 		return openHTTP(ctx, client, where, current), nil
 	}
-	r.idle = client.CloseIdleConnections
-	return r, nil
 }
 
 func (r *remote) moved() <-chan struct{} { return nil }
@@ -165,7 +170,12 @@ func (r *remote) fetch(ctx context.Context, with session, adv *packp.AdvRefs, br
 }
 
 func (r *remote) receive(ctx context.Context, with session, adv *packp.AdvRefs, branch string, tip, have plumbing.Hash) (*Commit, error) {
-	request, text, err := fetchRequest(adv, cmp.Or(advertisedTag(adv, r.branch), asked(adv, tip)), have)
+	return r.receiveFrom(ctx, with, adv, []plumbing.Hash{cmp.Or(advertisedTag(adv, r.branch), asked(adv, tip))}, 1, branch, tip, have)
+}
+
+// receiveFrom stores the wanted commits with their history up to depth, which must contain tip.
+func (r *remote) receiveFrom(ctx context.Context, with session, adv *packp.AdvRefs, wants []plumbing.Hash, depth packp.DepthCommits, branch string, tip, have plumbing.Hash) (*Commit, error) {
+	request, text, err := fetchRequest(adv, wants, depth, have)
 	if err != nil {
 		return nil, err
 	}
@@ -183,10 +193,7 @@ func (r *remote) receive(ctx context.Context, with session, adv *packp.AdvRefs, 
 
 // place names the branch and the repository for people.
 func (r *remote) place() string {
-	address := r.where.host + ":" + r.where.path
-	if r.where.url != nil {
-		address = r.where.url.String()
-	}
+	address := r.where.String()
 	if r.branch == "" {
 		return address
 	}

@@ -165,7 +165,9 @@ func TestFetchesAnewWhatTheDiskSpoilt(t *testing.T) {
 func TestFetchesAnewWhatIsFoundSpoiltWhileItRuns(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t)
-	first := r.push("one", map[string]string{"a": "1"})
+	noise := make([]byte, 100<<10) // more than an open pack buffers
+	rand.Read(noise)
+	first := r.push("one", map[string]string{"a": "1", "noise": string(noise)})
 	server := newGitServer(t, r)
 	dir := t.TempDir()
 	f := follow(t, New(Config{Dir: dir}), server.source(), tokenCredential)
@@ -175,8 +177,8 @@ func TestFetchesAnewWhatIsFoundSpoiltWhileItRuns(t *testing.T) {
 	if err := os.Truncate(files[0], 30); err != nil {
 		t.Fatal(err)
 	}
-	if data, err := commit.Tree.ReadFile("a", 100); !errors.Is(err, errDamaged) {
-		t.Fatalf("read %q, %v", data, err)
+	if data, err := commit.Tree.ReadFile("noise", 1<<20); !errors.Is(err, errDamaged) {
+		t.Fatalf("read %d bytes, %v", len(data), err)
 	}
 	f.ask()
 	if got := read(t, f.commit(first).Tree, "a"); got != "1" {

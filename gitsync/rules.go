@@ -28,7 +28,7 @@ func FindRules(tree Files) (*rulefile.Set, error) {
 		if len(files) == rulefile.MaxFiles {
 			return nil, refusal(name, 1, fmt.Sprintf("more than %d rule files: combine some of them", rulefile.MaxFiles))
 		}
-		data, err := tree.ReadFile(name, rulefile.MaxBytes)
+		data, err := readOwn(tree, name, rulefile.MaxBytes)
 		if errors.Is(err, ErrTooLarge) {
 			return nil, refusal(name, 1, fmt.Sprintf("the file is larger than %d KiB: split it", rulefile.MaxBytes>>10))
 		}

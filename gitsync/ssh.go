@@ -162,7 +162,7 @@ func connectSSH(conn net.Conn, where location, access *sshAccess) (*ssh.Client, 
 	c, channels, requests, err := ssh.NewClientConn(conn, where.host, config)
 	if err != nil {
 		if strings.Contains(err.Error(), "unable to authenticate") {
-			return nil, fmt.Errorf("host %s rejected the key for user %s: add the public key to the repository's deploy keys", where.host, where.user)
+			return nil, denied{fmt.Errorf("host %s rejected the key for user %s: add the public key to the repository's deploy keys", where.host, where.user)}
 		}
 		return nil, fmt.Errorf("open ssh: %w", err)
 	}
@@ -222,9 +222,9 @@ func (s *sshSession) cause(err error) error {
 	case text == "":
 		return err
 	case strings.Contains(text, "not appear to be a git repository"), strings.Contains(strings.ToLower(text), "not found"):
-		return fmt.Errorf("repository not found, or the key has no access to it: check the URL and the deploy key (%s)", text)
+		return denied{fmt.Errorf("repository not found, or the key has no access to it: check the URL and the deploy key (%s)", text)}
 	}
-	return fmt.Errorf("server error: %s", text)
+	return denied{fmt.Errorf("server error: %s", text)}
 }
 
 // lastWords waits for the server's git to end, which it does at once after an

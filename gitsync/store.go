@@ -41,6 +41,8 @@ type store struct {
 	head       plumbing.Hash // zero: nothing is kept
 	objects    *objects
 	damage     damage
+
+	unavailable map[plumbing.Hash]unavailable // pinned commits of a submodule
 }
 
 // damage is set by readers of old trees, from their goroutines.
@@ -148,6 +150,7 @@ func (s *store) add(ctx context.Context, sent io.Reader, limit int64, branch str
 	}
 	if err != nil {
 		s.damage.take() // what was just read is not kept
+		s.fetches++     // but its pack is, until the store is fetched anew
 		return nil, err
 	}
 

@@ -37,9 +37,7 @@ func Submodules(root string) func(name string) bool {
 	}
 }
 
-func (e Entry) isSubmodule() bool { return e.Mode.Type() == fs.ModeIrregular }
-
-// checkNotInSubmodule returns ErrSubmodule for a path at or below a submodule, as Tree does.
+// checkNotInSubmodule returns ErrSubmodule for a path at or below a submodule, because a Folder serves discovery.
 func (f *Folder) checkNotInSubmodule(name string) error {
 	for name = path.Clean(name); name != "." && name != "/"; name = path.Dir(name) {
 		if f.submodule(name) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"slices"
 	"strings"
 
@@ -16,8 +17,9 @@ import (
 var (
 	// ErrEscapes marks a path or a link that leads out of the tree.
 	ErrEscapes = errors.New("points outside the repository: use a path inside it")
-	// ErrSubmodule marks a path in a submodule.
-	ErrSubmodule = errors.New("is a submodule, and submodules are not supported: commit its files to this repository")
+	// ErrSubmodule marks a path in a submodule where discovery, which enters none, needs it.
+	ErrSubmodule = errors.New("is in a submodule, which is not searched for stacks or rules: " +
+		"commit it to this repository, or `include:` it from a Compose file there")
 )
 
 const (
@@ -28,21 +30,66 @@ const (
 
 // Tree is the content of one commit. Reading it never changes it; it is safe
 // for use by several goroutines.
+//
+// A submodule is a directory. Its pinned commit is fetched when something inside it is first read,
+// which fails with *Unusable if the user must act.
 type Tree struct {
 	objects *objects
 	root    plumbing.Hash
 	name    string // of the commit, for messages
 
-	elsewhere largeFiles // optional: has what Git LFS keeps outside of the tree
+	elsewhere largeFiles    // optional: has what Git LFS keeps outside of the tree
+	super     *superproject // optional: opens submodules
 }
 
 // Entry is one name in a folder.
 type Entry struct {
 	Name   string
-	Mode   fs.FileMode // type and permission bits; fs.ModeIrregular is a submodule
+	Mode   fs.FileMode // type and permission bits
 	Size   int64       // bytes, of a file
 	Target string      // of a link, as it is written
 	hash   plumbing.Hash
+
+	submodule bool // hash is its pinned commit
+}
+
+// gitlink is the Mode of a submodule in a parsed tree object, which keeps comparisons, merges and
+// discovery out of it. Readers of a Tree see a directory instead.
+const gitlink = fs.ModeIrregular
+
+// IsSubmodule reports whether the entry is the root directory of a submodule.
+func (e Entry) IsSubmodule() bool { return e.submodule || e.Mode == gitlink }
+
+// A node is an entry with the tree that holds it, which below a submodule is the submodule's.
+type node struct {
+	Entry
+	tree *Tree
+	path string // within tree
+}
+
+func (t *Tree) rootNode() node {
+	return node{Entry: Entry{Mode: fs.ModeDir | 0o755, hash: t.root}, tree: t}
+}
+
+// child returns the node of one of the entries of a directory that has been opened.
+func (n node) child(entry Entry) node {
+	if entry.Mode == gitlink {
+		entry.Mode, entry.submodule = fs.ModeDir|0o755, true
+	}
+	return node{entry, n.tree, path.Join(n.path, entry.Name)}
+}
+
+// open lists a directory. For a submodule it returns the root of the pinned commit, else n itself.
+func (n node) open() (dir node, entries []Entry, err error) {
+	if n.submodule {
+		inner, err := n.tree.submodule(n.path, n.hash)
+		if err != nil {
+			return node{}, nil, err
+		}
+		n = inner.rootNode()
+	}
+	entries, err = n.tree.objects.folder(n.hash)
+	return n, entries, err
 }
 
 // IsDir reports whether the entry is a folder.
@@ -50,7 +97,7 @@ func (e Entry) IsDir() bool { return e.Mode.IsDir() }
 
 // ReadFile returns the content of a file of at most limit bytes. Links are
 // followed inside the tree, and what Git LFS keeps elsewhere is fetched. It
-// fails with fs.ErrNotExist, ErrTooLarge, ErrEscapes, ErrSubmodule or
+// fails with fs.ErrNotExist, ErrTooLarge, ErrEscapes or
 // *Unusable, or because the repository or its server is not to be had.
 func (t *Tree) ReadFile(path string, limit int64) ([]byte, error) {
 	_, entry, err := t.find(path)
@@ -60,9 +107,9 @@ func (t *Tree) ReadFile(path string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, t.failed(path, err)
 	}
-	data, err := t.objects.read(plumbing.BlobObject, entry.hash, max(limit, maxPointer))
+	data, err := entry.tree.objects.read(plumbing.BlobObject, entry.hash, max(limit, maxPointer))
 	if err == nil {
-		data, err = t.content(data, limit)
+		data, err = entry.tree.content(data, limit)
 	}
 	if err != nil {
 		return nil, t.failed(path, err)
@@ -79,13 +126,14 @@ func (t *Tree) ReadDir(path string) ([]Entry, error) {
 	if err != nil {
 		return nil, t.failed(path, err)
 	}
-	entries, err := t.objects.folder(entry.hash)
+	dir, entries, err := entry.open()
 	if err != nil {
 		return nil, t.failed(path, err)
 	}
 	entries = slices.Clone(entries)
 	for i := range entries {
-		if err := t.describe(&entries[i]); err != nil {
+		entries[i] = dir.child(entries[i]).Entry
+		if err := dir.tree.describe(&entries[i]); err != nil {
 			return nil, t.failed(strings.TrimPrefix(path+"/"+entries[i].Name, "/"), err)
 		}
 	}
@@ -114,15 +162,19 @@ func (t *Tree) describe(entry *Entry) (err error) {
 
 // Stat returns what is at path, links followed. Its Name is that of the place
 // the links lead to, and empty for the root.
-func (t *Tree) Stat(path string) (Entry, error) {
-	_, entry, err := t.find(path)
+func (t *Tree) Stat(path string) (Entry, error) { return t.stat(path, true) }
+
+func (t *Tree) statOwn(path string) (Entry, error) { return t.stat(path, false) }
+
+func (t *Tree) stat(path string, submodules bool) (Entry, error) {
+	_, found, err := t.resolve(path, submodules)
 	if err == nil {
-		err = t.describe(&entry)
+		err = found.tree.describe(&found.Entry)
 	}
 	if err != nil {
 		return Entry{}, t.failed(path, err)
 	}
-	return entry, nil
+	return found.Entry, nil
 }
 
 // Real returns where path leads to once all links are followed: the name under
@@ -149,16 +201,23 @@ func (t *Tree) failed(path string, err error) error {
 	return fmt.Errorf("%s of %s: %w", path, t.name, err)
 }
 
-// find walks to path as a kernel would, but only inside the tree.
-func (t *Tree) find(path string) (string, Entry, error) {
+// find resolves a path, and enters the submodules that it passes through.
+func (t *Tree) find(path string) (string, node, error) { return t.resolve(path, true) }
+
+// findOwn resolves a path without fetching. At a submodule it stops, and returns that submodule
+// with ErrSubmodule.
+func (t *Tree) findOwn(path string) (string, node, error) { return t.resolve(path, false) }
+
+// resolve walks to path as a kernel would, but only inside the tree.
+func (t *Tree) resolve(path string, submodules bool) (string, node, error) {
 	if strings.HasPrefix(path, "/") {
-		return "", Entry{}, ErrEscapes
+		return "", node{}, ErrEscapes
 	}
 	if len(path) > maxPath || strings.ContainsRune(path, 0) {
-		return "", Entry{}, errors.New("is not a valid path")
+		return "", node{}, errors.New("is not a valid path")
 	}
 
-	at := []Entry{{Mode: fs.ModeDir | 0o755, hash: t.root}} // from the root down
+	at := []node{t.rootNode()} // from the root down
 	rest := strings.Split(path, "/")
 	for links := 0; len(rest) > 0; {
 		name := rest[0]
@@ -167,50 +226,50 @@ func (t *Tree) find(path string) (string, Entry, error) {
 		case name == "" || name == ".":
 			continue
 		case name == ".." && len(at) == 1:
-			return "", Entry{}, ErrEscapes
+			return "", node{}, ErrEscapes
 		case name == "..":
 			at = at[:len(at)-1]
 			continue
 		}
 
-		entry, err := t.step(at[len(at)-1], name)
+		entry, err := at[len(at)-1].step(name)
 		if err != nil {
-			return "", Entry{}, err
+			return "", node{}, err
+		}
+		if entry.submodule && !submodules {
+			return entry.path, entry, ErrSubmodule
 		}
 		if entry.Mode.Type() != fs.ModeSymlink {
 			at = append(at, entry)
 			continue
 		}
 		if links++; links > maxLinks {
-			return "", Entry{}, errors.New("too many levels of symlinks: check for a loop")
+			return "", node{}, errors.New("too many levels of symlinks: check for a loop")
 		}
-		target, err := t.linkTarget(entry)
+		target, err := entry.tree.linkTarget(entry.Entry)
 		if err != nil {
-			return "", Entry{}, err
+			return "", node{}, err
 		}
 		if rest = append(strings.Split(target, "/"), rest...); len(rest) > maxPath {
-			return "", Entry{}, errors.New("resolves to a path that is too long")
+			return "", node{}, errors.New("resolves to a path that is too long")
 		}
 	}
 	return pathOf(at), at[len(at)-1], nil
 }
 
-func (t *Tree) step(folder Entry, name string) (Entry, error) {
-	if !folder.IsDir() {
-		return Entry{}, fs.ErrNotExist
+func (n node) step(name string) (node, error) {
+	if !n.IsDir() {
+		return node{}, fs.ErrNotExist
 	}
-	entries, err := t.objects.folder(folder.hash)
+	dir, entries, err := n.open()
 	if err != nil {
-		return Entry{}, err
+		return node{}, err
 	}
 	i, ok := slices.BinarySearchFunc(entries, name, func(e Entry, name string) int { return strings.Compare(e.Name, name) })
 	if !ok {
-		return Entry{}, fs.ErrNotExist
+		return node{}, fs.ErrNotExist
 	}
-	if entries[i].Mode.Type() == fs.ModeIrregular {
-		return Entry{}, ErrSubmodule
-	}
-	return entries[i], nil
+	return dir.child(entries[i]), nil
 }
 
 func (t *Tree) linkTarget(link Entry) (string, error) {
@@ -227,7 +286,7 @@ func (t *Tree) linkTarget(link Entry) (string, error) {
 	return string(target), nil
 }
 
-func pathOf(at []Entry) string {
+func pathOf(at []node) string {
 	names := make([]string, 0, len(at))
 	for _, entry := range at[1:] {
 		names = append(names, entry.Name)
@@ -240,7 +299,7 @@ func pathOf(at []Entry) string {
 func (t *Tree) check(ctx context.Context, old *Tree) error {
 	w := walker{ctx: ctx, tree: t, other: old, once: map[plumbing.Hash]bool{}}
 	w.visit = func(path string, entry Entry) error {
-		if entry.IsDir() || entry.Mode.Type() == fs.ModeIrregular {
+		if entry.IsDir() || entry.Mode == gitlink {
 			return nil
 		}
 		there, err := t.objects.has(entry.hash)
@@ -306,7 +365,7 @@ func fileMode(mode string) fs.FileMode {
 	case "120000":
 		return fs.ModeSymlink | 0o777
 	case "160000":
-		return fs.ModeIrregular
+		return gitlink
 	default:
 		return fs.ModeSocket
 	}

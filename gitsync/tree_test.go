@@ -1,7 +1,6 @@
 package gitsync
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -68,27 +67,6 @@ func TestFollowsLinksOnlyInsideTheTree(t *testing.T) {
 		if _, err := tree.ReadFile(path, 1000); err == nil {
 			t.Errorf("%.20q was read", path)
 		}
-	}
-}
-
-func TestNamesSubmodulesAndTheRemedy(t *testing.T) {
-	r := newRepository(t)
-	id := r.push("one", map[string]string{"a": "1"})
-	r.git("update-index", "--add", "--cacheinfo", "160000,"+id+",sub")
-	r.git("commit", "-q", "-m", "sub")
-	r.git("push", "-q", "origin", "HEAD")
-	tree := r.tree()
-	for _, path := range []string{"sub", "sub/compose.yaml"} {
-		if _, err := tree.ReadFile(path, 100); !errors.Is(err, ErrSubmodule) {
-			t.Errorf("%s: %v", path, err)
-		}
-	}
-	entries, err := tree.ReadDir("")
-	if err != nil || len(entries) != 2 || entries[1].Mode != fs.ModeIrregular {
-		t.Errorf("%+v, %v", entries, err)
-	}
-	if err := tree.check(context.Background(), nil); err != nil {
-		t.Errorf("a submodule makes the tree unreadable: %v", err)
 	}
 }
 

@@ -28,6 +28,17 @@ type location struct {
 	push   bool // sessions push instead of fetching
 }
 
+// String returns the address without a user name.
+func (l location) String() string {
+	switch {
+	case l.url != nil:
+		return l.url.String()
+	case l.scheme == schemeLocal:
+		return l.path
+	}
+	return l.host + ":" + l.path
+}
+
 const maxURL = 2048
 
 var (

@@ -3,13 +3,18 @@ package gitsync
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"strings"
 )
 
-// ID returns the git object ID of an entry of a Tree.
+// ID returns the git object ID of an entry of a Tree. That of a submodule is its pinned commit.
 func (e Entry) ID() string { return e.hash.String() }
 
 // Walk visits everything below a directory, parents first, with paths relative to that directory.
-// It does not follow symlinks or read files, so entries have a Target but no Size.
+// It does not follow symlinks or read files, so entries have a Target but no Size. If visit
+// returns fs.SkipDir for a directory, Walk does not enter it, and so does not fetch a submodule.
 func (t *Tree) Walk(ctx context.Context, dir string, visit func(path string, entry Entry) error) error {
 	_, root, err := t.find(dir)
 	if err == nil && !root.IsDir() {
@@ -18,12 +23,45 @@ func (t *Tree) Walk(ctx context.Context, dir string, visit func(path string, ent
 	if err != nil {
 		return t.failed(dir, err)
 	}
-	return walk(ctx, &Tree{objects: t.objects, root: root.hash, name: t.name}, nil, func(path string, entry Entry) error {
-		if !entry.Mode.IsRegular() {
-			if err := t.describe(&entry); err != nil {
-				return t.failed(path, err)
+	seen := 0
+	var below func(at string, n node) error
+	below = func(at string, n node) error {
+		if strings.Count(at, "/") >= maxDepth || len(at) > maxPath {
+			return t.tooDeep(at)
+		}
+		n, entries, err := n.open()
+		if err != nil {
+			return t.failed(path.Join(dir, at), err)
+		}
+		if seen += len(entries); seen > maxFiles {
+			return t.tooManyFiles()
+		}
+		for _, entry := range entries {
+			child, name := n.child(entry), path.Join(at, entry.Name)
+			if !child.Mode.IsRegular() {
+				if err := n.tree.describe(&child.Entry); err != nil {
+					return t.failed(name, err)
+				}
+			}
+			if err = ctx.Err(); err == nil {
+				err = visit(name, child.Entry)
+			}
+			if err == nil && child.IsDir() {
+				err = below(name, child)
+			}
+			if err != nil && !errors.Is(err, fs.SkipDir) {
+				return err
 			}
 		}
-		return visit(path, entry)
-	})
+		return nil
+	}
+	return below("", root)
+}
+
+func (t *Tree) tooDeep(at string) error {
+	return fmt.Errorf("%.80s… of %s: directories are nested more than %d deep", at, t.name, maxDepth)
+}
+
+func (t *Tree) tooManyFiles() error {
+	return fmt.Errorf("%s has more than %d files: use a smaller repository", t.name, maxFiles)
 }
