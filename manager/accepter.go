@@ -91,7 +91,7 @@ const retryDelay = 5 * time.Second
 func (a *accepter) nextRetry(source swarm.SourceID) time.Time {
 	var waiting []swarm.Problem
 	for _, record := range a.store.View().Stacks() {
-		if record.Source == source && record.Problem != nil && record.Problem.Kind == swarm.ProblemWaiting {
+		if record.Source == source && record.Problem != nil && (record.Problem.Kind == swarm.ProblemWaiting || a.caches[source].lacksSubmodule(record)) {
 			waiting = append(waiting, *record.Problem)
 		}
 	}

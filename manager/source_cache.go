@@ -40,6 +40,12 @@ func (c *sourceCache) carry(old *sourceCache, name swarm.StackName) {
 	}
 }
 
+// lacksSubmodule reports whether a stack was refused while one of its submodules was unavailable.
+// Such a stack is retried, because the remedy may not be a commit to this repository.
+func (c *sourceCache) lacksSubmodule(record swarm.StackRecord) bool {
+	return c != nil && record.Problem != nil && record.Problem.Kind == swarm.ProblemLoad && c.tree.LacksSubmodule(c.reads[record.Name])
+}
+
 // settled reports whether nothing but a commit can change the stack's answer.
 func settled(record swarm.StackRecord) bool {
 	if record.Held() {

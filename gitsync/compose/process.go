@@ -110,6 +110,7 @@ func (w *worker) render(ctx context.Context, from *files.Confined, project Proje
 		}
 	}
 
+	submodules := len(from.Submodules)
 	var late atomic.Bool
 	process := w.child.cmd.Process
 	timer := time.AfterFunc(w.limits.Wall, func() {
@@ -131,7 +132,7 @@ func (w *worker) render(ctx context.Context, from *files.Confined, project Proje
 		return rendered{}, ctx.Err()
 	case err == nil:
 		return result, failed
-	case used && !late.Load():
+	case used && !late.Load(), late.Load() && len(from.Submodules) > submodules: // a fetch may have taken the time
 		return w.render(ctx, from, project)
 	}
 	return died(project, w.limits, late.Load(), ended, err)

@@ -31,6 +31,9 @@ func (t files) ReadFile(path string, limit int64) ([]byte, error) {
 // ReadDir lists a folder.
 func (t files) ReadDir(path string) ([]compose.Entry, error) {
 	found, err := t.tree.ReadDir(path)
+	if unusable, ok := errors.AsType[*gitsync.Unusable](err); ok {
+		return nil, &compose.Unusable{Text: unusable.Text}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -38,6 +41,7 @@ func (t files) ReadDir(path string) ([]compose.Entry, error) {
 	for _, e := range found {
 		entries = append(entries, compose.Entry{
 			Name: e.Name, Kind: kindOf(e.Mode), Size: e.Size, Executable: e.Mode.Perm()&0o111 != 0, Target: e.Target,
+			Submodule: e.IsSubmodule(),
 		})
 	}
 	return entries, nil
@@ -51,8 +55,6 @@ func kindOf(mode fs.FileMode) compose.Kind {
 		return compose.KindFolder
 	case mode&fs.ModeSymlink != 0:
 		return compose.KindSymlink
-	case mode&fs.ModeIrregular != 0:
-		return compose.KindSubmodule
 	}
 	return compose.KindOther
 }

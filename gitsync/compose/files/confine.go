@@ -18,10 +18,12 @@ import (
 const maxLinks = 40
 
 // Confined reads a Tree by the paths that a compose file writes: symlinks are
-// followed as long as they stay inside, submodules and all else are refused.
+// followed as long as they stay inside, and all else is refused.
 type Confined struct {
 	Reads     map[string]bool // paths that were looked at, absent ones too; a final / stands for all below
 	Encrypted map[string]bool // files that were read and whose content is secret, as they were asked for
+
+	Submodules map[string]bool // that a path led to or through
 
 	tree    Tree
 	folders map[string][]Entry // what was listed
@@ -29,7 +31,7 @@ type Confined struct {
 
 // Confine is what a compose file may reach of a tree.
 func Confine(tree Tree) *Confined {
-	return &Confined{tree: tree, folders: map[string][]Entry{}, Reads: map[string]bool{}, Encrypted: map[string]bool{}}
+	return &Confined{tree: tree, folders: map[string][]Entry{}, Reads: map[string]bool{}, Encrypted: map[string]bool{}, Submodules: map[string]bool{}}
 }
 
 // Refusal is an error that the repository's owner can mend, unlike one of the
@@ -187,18 +189,21 @@ func (c *Confined) List(name string) ([]Entry, error) {
 	if entry.Kind != KindFolder {
 		return nil, refusef("%s is a %s; expected a directory", name, entry.Kind)
 	}
-	return c.entries(real)
+	return c.entries(name, real)
 }
 
 // sortedTree is a Tree whose listings are sorted by name. Every stack lists the root, so even
 // checking the order would make the cost quadratic in the number of stacks.
 type sortedTree interface{ ListsSorted() }
 
-func (c *Confined) entries(real string) ([]Entry, error) {
+func (c *Confined) entries(name, real string) ([]Entry, error) {
 	if entries, ok := c.folders[real]; ok {
 		return entries, nil
 	}
 	entries, err := c.tree.ReadDir(real)
+	if unusable, ok := errors.AsType[*Unusable](err); ok {
+		return nil, refusef("%s %s", name, unusable.Text)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("list directory %q: %w", real, err)
 	}
@@ -251,7 +256,7 @@ func (c *Confined) find(name string) (real string, entry Entry, err error) {
 		}
 		real = path.Join(real, head)
 		if rest != "" && entry.Kind != KindFolder {
-			return "", Entry{}, absentOr(name, real, entry.Kind)
+			return "", Entry{}, missing("%s %s: %s is a %s", name, MissingFile, real, entry.Kind)
 		}
 	}
 	c.Reads[cmp.Or(real, ".")] = true
@@ -266,15 +271,8 @@ func joinRaw(target, rest string) string {
 	return strings.Join(parts, "/")
 }
 
-func absentOr(name, at string, kind Kind) *Refusal {
-	if kind == KindSubmodule {
-		return refusef("%s is inside the submodule %s, and submodules are not fetched; copy the files you need into the repository", name, at)
-	}
-	return missing("%s %s: %s is a %s", name, MissingFile, at, kind)
-}
-
 func (c *Confined) step(name, dir, head string) (Entry, error) {
-	entries, err := c.entries(dir)
+	entries, err := c.entries(name, dir)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) && dir == "" {
 			return Entry{}, missing("%s %s, which is empty", name, MissingFile)
@@ -286,7 +284,10 @@ func (c *Confined) step(name, dir, head string) (Entry, error) {
 		return Entry{}, missing("%s %s", name, MissingFile)
 	}
 	if entries[i].Kind == KindSubmodule {
-		return Entry{}, absentOr(name, path.Join(dir, head), KindSubmodule)
+		return Entry{}, refusef("%s needs the submodule %s, which is not checked out: run `git submodule update --init --recursive`", name, path.Join(dir, head))
+	}
+	if entries[i].Submodule { // a commit's digest covers only the pinned commit, not the files in it
+		c.Submodules[path.Join(dir, head)], c.Reads[path.Join(dir, head)+"/"] = true, true
 	}
 	return entries[i], nil
 }

@@ -24,7 +24,7 @@ type Tree interface {
 	// if there is no such file, and with *Unusable.
 	ReadFile(path string, limit int64) ([]byte, error)
 	// ReadDir lists a folder, in any order. It fails with fs.ErrNotExist if
-	// there is no such folder.
+	// there is no such folder, and with *Unusable for a submodule.
 	ReadDir(path string) ([]Entry, error)
 }
 
@@ -45,8 +45,8 @@ const (
 	KindFile      Kind = "file"
 	KindFolder    Kind = "folder"
 	KindSymlink   Kind = "symlink"
-	KindSubmodule Kind = "submodule"
-	KindOther     Kind = "other" // devices, sockets: never read
+	KindSubmodule Kind = "submodule" // of a work tree, and not checked out
+	KindOther     Kind = "other"     // devices, sockets: never read
 )
 
 // Entry is one name in a folder.
@@ -57,6 +57,8 @@ type Entry struct {
 	Executable bool   `cbor:"4,keyasint,omitempty"`   // of a file
 	Target     string `cbor:"5,keyasint,omitempty"`   // of a symlink, as written
 	Ignored    bool   `cbor:"100,keyasint,omitempty"` // of a work tree: git leaves it out
+
+	Submodule bool `cbor:"-"` // of a commit's folder: listing it may fetch it
 }
 
 // FromDir is the tree below a folder of this machine, for `validate` and

@@ -7,21 +7,22 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
 )
 
-// workTree presents a git work tree the way the cluster sees a commit: submodules appear empty. It
-// caches directory listings, because stacks share their parent directories.
+// workTree presents a git work tree the way the cluster sees a commit, and marks the submodules that
+// are not checked out. It caches directory listings, because stacks share their parent directories.
 type workTree struct {
 	compose.Tree
-	submodule func(name string) bool
-	listings  map[string][]compose.Entry
+	missing  []string // submodules
+	listings map[string][]compose.Entry
 }
 
 func newWorkTree(root string) *workTree {
 	return &workTree{
-		Tree:      compose.FromWorkTree(root, gitsync.Ignored(root)),
-		submodule: gitsync.Submodules(root),
-		listings:  map[string][]compose.Entry{},
+		Tree:     compose.FromWorkTree(root, gitsync.Ignored(root)),
+		missing:  worktree.MissingSubmodules(root),
+		listings: map[string][]compose.Entry{},
 	}
 }
 
@@ -43,7 +44,7 @@ func (t *workTree) ReadDir(dir string) ([]compose.Entry, error) {
 		return nil, err
 	}
 	for i, entry := range entries {
-		if entry.Kind == compose.KindFolder && !entry.Ignored && t.submodule(path.Join(dir, entry.Name)) {
+		if entry.Kind == compose.KindFolder && slices.Contains(t.missing, path.Join(dir, entry.Name)) {
 			entries[i].Kind = compose.KindSubmodule
 		}
 	}

@@ -2,6 +2,7 @@ package validate
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -21,7 +22,7 @@ func (t countingTree) ReadDir(dir string) ([]compose.Entry, error) {
 	return t.Tree.ReadDir(dir)
 }
 
-func TestWorkTreeCachesListingsAndHidesSubmodules(t *testing.T) {
+func TestWorkTreeCachesListings(t *testing.T) {
 	root := t.TempDir()
 	for _, name := range []string{".git/HEAD", "shop/compose.yaml", "blog/compose.yaml", "theme/.git", "theme/site.css"} {
 		if err := os.MkdirAll(filepath.Join(root, filepath.Dir(name)), 0o755); err != nil {
@@ -39,11 +40,23 @@ func TestWorkTreeCachesListingsAndHidesSubmodules(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if _, err := files.Confine(tree).Read("theme/site.css", 1); err == nil || !strings.Contains(err.Error(), "submodule") {
-		t.Errorf("read file in submodule: got %v, want a submodule error", err)
+	if _, err := files.Confine(tree).Read("theme/site.css", 1); err != nil {
+		t.Errorf("read a file in a submodule: %v", err)
 	}
 	if counter.listed[""] != 1 {
 		t.Errorf("directories were listed %v times, want once each", counter.listed)
+	}
+}
+
+func TestWorkTreeSaysHowToCheckOutASubmodule(t *testing.T) {
+	root := t.TempDir()
+	cmd := exec.Command("sh", "-c", "git init -q && mkdir theme && git update-index --add --cacheinfo 160000,"+strings.Repeat("1", 40)+",theme")
+	cmd.Dir = root
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if _, err := files.Confine(newWorkTree(root)).Read("theme/site.css", 1); err == nil || !strings.Contains(err.Error(), "git submodule update --init") {
+		t.Errorf("got %v, want the command that checks it out", err)
 	}
 }
 

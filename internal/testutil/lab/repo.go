@@ -53,6 +53,20 @@ func (r *Repo) Write(files map[string]string) error {
 // Copy puts a folder's content into the clone.
 func (r *Repo) Copy(dir string) error { return os.CopyFS(r.Work, os.DirFS(dir)) }
 
+// Pin stages a submodule, without checking it out.
+func (r *Repo) Pin(path, url, commit string) error {
+	for _, args := range [][]string{
+		{"update-index", "--add", "--cacheinfo", "160000," + commit + "," + path},
+		{"config", "--file=.gitmodules", "submodule." + path + ".path", path},
+		{"config", "--file=.gitmodules", "submodule." + path + ".url", url},
+	} {
+		if _, err := git(r.Work, args...); err != nil {
+			return err
+		}
+	}
+	return os.MkdirAll(filepath.Join(r.Work, path), 0o755)
+}
+
 // Push commits all that is in the clone and pushes it, and returns the commit.
 func (r *Repo) Push(message string, flags ...string) (commit string, err error) {
 	if commit, err = r.Commit(message); err != nil {

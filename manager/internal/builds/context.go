@@ -40,7 +40,7 @@ func badInput(format string, args ...any) error { return &InputError{fmt.Errorf(
 // classify marks the errors of reading a tree that only a commit can fix.
 func classify(err error) error {
 	_, unusable := errors.AsType[*gitsync.Unusable](err)
-	if unusable || errors.Is(err, gitsync.ErrTooLarge) || errors.Is(err, gitsync.ErrEscapes) || errors.Is(err, gitsync.ErrSubmodule) {
+	if unusable || errors.Is(err, gitsync.ErrTooLarge) || errors.Is(err, gitsync.ErrEscapes) {
 		return &InputError{err}
 	}
 	return err
@@ -89,13 +89,21 @@ func (s *fileSet) addContext(ctx context.Context, name, dir string, ignoreFiles 
 		switch {
 		case err != nil:
 			return badInput("%s has an invalid pattern: %w", ignoreFile, err)
-		case ignored:
-		case entry.Mode.Type() == fs.ModeIrregular:
-			return badInput("%s %w, or exclude it in %s", path.Join(dir, at), gitsync.ErrSubmodule, ignoreFile)
-		default:
+		case !ignored:
 			s.files = append(s.files, file{entry, name, dir, at})
+		case entry.IsSubmodule() && !includesBelow(matcher, at):
+			return fs.SkipDir // it is not fetched
 		}
 		return nil
+	})
+}
+
+// includesBelow reports whether an exception, such as "!dir/file", may match below an ignored directory.
+func includesBelow(matcher *patternmatcher.PatternMatcher, dir string) bool {
+	return slices.ContainsFunc(matcher.Patterns(), func(p *patternmatcher.Pattern) bool {
+		pattern := p.String()
+		deeper := strings.Count(pattern, "/") > strings.Count(dir, "/") || strings.Contains(pattern, "**")
+		return p.Exclusion() && deeper && selects(pattern, dir)
 	})
 }
 

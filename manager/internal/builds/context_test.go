@@ -107,3 +107,17 @@ func TestUnusableFilesAreInputErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestASubmoduleIsEnteredOnlyIfTheContextIncludesItsFiles(t *testing.T) {
+	for ignore, entered := range map[string]bool{"": true, "sub": false, "*\n!Dockerfile\n!*.go": false, "sub\n!sub/file": true, "sub\n!**/file": true} {
+		dir := t.TempDir()
+		must(t, os.MkdirAll(filepath.Join(dir, "sub", ".git"), 0o755)) // not checked out
+		must(t, os.WriteFile(filepath.Join(dir, ".dockerignore"), []byte(ignore), 0o644))
+		commit, err := gitsync.FromDir(dir)
+		must(t, err)
+		_, err = listFiles(t.Context(), commit.Tree, swarm.BuildSpec{Context: "."})
+		if _, refused := errors.AsType[*InputError](err); refused != entered || !refused && err != nil {
+			t.Errorf(".dockerignore %q: %v", ignore, err)
+		}
+	}
+}
