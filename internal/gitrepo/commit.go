@@ -50,6 +50,9 @@ func (r *Repository) replace(ctx context.Context, tree, path, object string) (st
 			continue
 		}
 		idStart := strings.LastIndexByte(head, ' ') + 1
+		if strings.HasPrefix(head, "160000 ") {
+			return "", fmt.Errorf("edit %s: the file is in the submodule %s; override the value in a file of this repository", path, name)
+		}
 		if isDir {
 			if object, err = r.replace(ctx, head[idStart:], below, object); err != nil {
 				return "", err

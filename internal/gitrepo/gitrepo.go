@@ -55,6 +55,11 @@ func (r *Repository) Close() {
 	}
 }
 
+// GitDir returns the absolute path of the repository's git directory.
+func (r *Repository) GitDir(ctx context.Context) (string, error) {
+	return r.git(ctx, "rev-parse", "--absolute-git-dir")
+}
+
 // CurrentBranch returns the branch that is checked out, or "" if there is none.
 func (r *Repository) CurrentBranch(ctx context.Context) string {
 	if r.temporary != "" {

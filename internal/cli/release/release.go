@@ -127,7 +127,16 @@ func (r *release) fetch(ctx context.Context, branch string) (*gitsync.Commit, er
 	if err != nil {
 		return nil, err
 	}
-	return gitsync.ReadCommit(r.objects, branch, id)
+	gitDir, err := r.repo.GitDir(ctx)
+	if err != nil {
+		return nil, err
+	}
+	commit, err := gitsync.ReadCommit(r.objects, branch, id)
+	if err != nil {
+		return nil, err
+	}
+	commit.Tree = commit.Tree.WithCheckout(gitDir)
+	return commit, nil
 }
 
 func (r *release) edit(ctx context.Context, commit *gitsync.Commit) (edit, error) {

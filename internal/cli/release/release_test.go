@@ -176,3 +176,17 @@ func TestOnePullRequestIsUpdatedAndKeepsReviewersCommits(t *testing.T) {
 	wantOutput(t, "git -C $ORIGIN log --format=%s main.."+branch, "Release shop/web as app:3\nreview\nRelease shop/web as app:2")
 	wantOutput(t, "git -C $ORIGIN log --format=%s main.."+forge.Pulls()[0].Branch, "Release shop/web as app:4")
 }
+
+func TestAReleaseReadsASubmoduleButDoesNotEditIt(t *testing.T) {
+	setUp(t)
+	sh(t, `git init -q lib; cd lib; echo 'services: {db: {image: db:1}}' >compose.yaml
+		git add .; git -c user.name=Ana -c user.email=ana@example.org commit -qm db
+		cd ../other; git -c protocol.file.allow=always submodule -q add $ROOT/lib shop/lib
+		printf 'include: [lib/compose.yaml]\nservices: {web: {image: app:1}}\n' >shop/compose.yaml
+		git commit -qam submodule; git push -q`)
+	wantRelease(t, "--repo $ORIGIN shop/web=app:2", "error: git submodule update --init")
+	t.Chdir("other")
+	wantRelease(t, "shop/web=app:2", "pushed")
+	wantOutput(t, "git -C $ORIGIN rev-parse main:shop/lib", sh(t, "git -C ../lib rev-parse HEAD"))
+	wantRelease(t, "shop/db=db:2", "error: is in the submodule")
+}
