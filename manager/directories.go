@@ -98,8 +98,6 @@ func (r *renderer) storeDirectory(ctx context.Context, c *candidate, dir swarm.F
 			source.ID = entry.ID()
 		case fs.ModeSymlink:
 			scan.Link(name, entry.Target)
-		case fs.ModeIrregular:
-			return &mountedFileError{path.Join(scan.Path, name), gitsync.ErrSubmodule}
 		}
 		return builder.Add(source)
 	})
@@ -157,8 +155,6 @@ func (c *candidate) refuseDirectory(service string, dir swarm.File, err error) {
 		return
 	case isUnusable:
 		text = name + " " + unusable.Text
-	case errors.Is(err, gitsync.ErrSubmodule):
-		text = name + " " + gitsync.ErrSubmodule.Error()
 	case errors.Is(err, gitsync.ErrTooLarge):
 		text = fmt.Sprintf("%s is larger than %s; put it in an image or a volume", name, bytesize.Exact(maxMountedFile))
 	case errors.Is(err, filetree.ErrTooLarge):

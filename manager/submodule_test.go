@@ -35,6 +35,7 @@ func TestASubmoduleBumpDeploysOnlyTheStacksThatReadIt(t *testing.T) {
 	s.push(map[string]string{
 		".gitmodules":       "[submodule \"lib\"]\npath = lib\nurl = " + server + "\n",
 		"shop/compose.yaml": web("1", "    env_file: ../lib/web.env\n"), "blog/compose.yaml": web("1", ""),
+		"site/compose.yaml": web("1", "    volumes: [\"..:/repository:ro\"]\n"),
 	})
 	runs("1")
 	blog := s.healthy("blog")
@@ -45,8 +46,10 @@ func TestASubmoduleBumpDeploysOnlyTheStacksThatReadIt(t *testing.T) {
 	if p := s.record("shop").Problem; p.Kind != swarm.ProblemLoad || !strings.Contains(p.Text, "needs the submodule lib") {
 		t.Errorf("a commit that was not pushed gives %+v", p)
 	}
+	s.until("site is refused", func(v *store.View) bool { record, _ := v.Stack("site"); return record.Problem != nil })
 	publish() // needs no further commit
 	runs("2")
+	s.until("site is accepted", func(v *store.View) bool { record, _ := v.Stack("site"); return record.Problem == nil })
 
 	commit("3")
 	publish()

@@ -30,6 +30,8 @@ type DirectoryScan struct {
 
 	links [][2]string // name and target of relative links that leave the directory
 	files []string    // encrypted or filtered
+
+	missing []string // warnings about submodules that are not checked out
 }
 
 // NewDirectoryScan starts the scan of a loaded swarm.FileDirectory.
@@ -139,7 +141,7 @@ func scanDirectories(tree Tree, result rendered) rendered {
 				scans[dir.Content] = NewDirectoryScan(dir)
 				scans[dir.Content].walk(tree, from, "")
 			}
-			for _, text := range scans[dir.Content].linkWarnings(service.Task, dir) {
+			for _, text := range append(scans[dir.Content].linkWarnings(service.Task, dir), scans[dir.Content].missing...) {
 				warning := result.user(string(dir.Content))
 				warning.Class, warning.Text = swarm.Warned, text
 				result.Findings = append(result.Findings, warning)
@@ -163,6 +165,8 @@ func (s *DirectoryScan) walk(tree Tree, from *files.Confined, dir string) {
 		case entry.Ignored:
 		case entry.Kind == KindFolder:
 			s.walk(tree, from, name)
+		case entry.Kind == KindSubmodule:
+			s.missing = append(s.missing, "the submodule "+path.Join(s.Path, name)+" is not checked out, so its files were not validated; run `git submodule update --init --recursive`")
 		case entry.Kind == KindSymlink:
 			s.Link(name, entry.Target)
 		case entry.Kind == KindFile && entry.Size > maxSniffBytes:

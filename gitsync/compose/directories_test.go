@@ -79,3 +79,13 @@ func TestValidateLooksIntoMountedDirectories(t *testing.T) {
 		t.Errorf("%d files are named in\n%s", n, report)
 	}
 }
+
+func TestValidateNamesAMountedSubmoduleThatIsNotCheckedOut(t *testing.T) {
+	tree := treeOf("services: {web: {image: web, volumes: ['./site:/site:ro']}}\n")
+	tree.add("shop/site/index.html", []byte("a"))
+	tree.add("shop/site/theme!", nil)
+	report, err := Validate(t.Context(), Limits{}, tree, "")
+	if err != nil || !strings.Contains(report.String(), "the submodule shop/site/theme is not checked out") {
+		t.Errorf("got %s, %v", report, err)
+	}
+}
