@@ -70,6 +70,7 @@ func (l *loading) compose(ctx context.Context, scratch string, env map[string]st
 	}
 	given, refused := map[string]map[string]any{}, map[string]map[string]keys.Row{}
 	services, _ := dict["services"].(map[string]any)
+	l.selectServices(services)
 	steps := l.liftPreStart(services)
 	bindPaths(services)
 	resolveContainerModes(services)
@@ -80,7 +81,9 @@ func (l *loading) compose(ctx context.Context, scratch string, env map[string]st
 		l.warnMismatchedOptions(name, given[name])
 		containers[name], _ = given[name]["container_name"].(string)
 		delete(given[name], "container_name") // it would refuse replicas
-		delete(given[name], "develop")
+		if l.project.WorkTree == nil {
+			delete(given[name], "develop")
+		}
 		refused[name] = l.classes.refusedIn(given[name])
 		l.commandWords(name, given[name])
 		l.absentDependencies(name, given[name], services)
@@ -91,6 +94,7 @@ func (l *loading) compose(ctx context.Context, scratch string, env map[string]st
 		return loaded{}, l.needsUnselected(services, err)
 	}
 	l.unselected(model)
+	l.adaptToWorkTree(model)
 	l.images(model)
 	l.machineNetworks(model)
 	externalStacks(model)

@@ -36,6 +36,9 @@ func (c *conversion) storage(task *swarm.TaskSpec, from types.ServiceConfig) err
 				task.Mounts = append(task.Mounts, c.keptMount(from.Name, volume, folder))
 				continue
 			}
+			if c.mountWorkTree(task, from.Name, key, volume) {
+				continue
+			}
 			if err := c.repository(task, from.Name, volume); err != nil {
 				return err
 			}

@@ -214,11 +214,11 @@ func (c *conversion) environmentOf(from types.ServiceConfig) (map[string]string,
 		isDotEnv := name == inside(c.project.Dir, ".env")
 		switch {
 		case !absent(err):
-		case isDotEnv && len(c.project.Stored) > 0:
+		case isDotEnv && (c.project.WorkTree == nil && len(c.project.Stored) > 0 || len(c.dotEnvValues()) > 0):
 			err = nil
 		case !bool(envFile.Required):
 			continue
-		case isDotEnv:
+		case isDotEnv && c.project.WorkTree == nil:
 			err = fmt.Errorf("%w; if it is not in git, store its variables with %s", err, c.importCommand(name))
 		}
 		if err := c.refuseFile(from.Name, "env_file", err); err != nil {
@@ -234,7 +234,7 @@ func (c *conversion) environmentOf(from types.ServiceConfig) (map[string]string,
 			c.setCode(found.code)
 		}
 		if isDotEnv && found == nil {
-			maps.Copy(vars, c.storedValues())
+			maps.Copy(vars, c.dotEnvValues())
 		}
 		c.noteEnvFile(from.Name, name, vars, own)
 		maps.Copy(env, vars)

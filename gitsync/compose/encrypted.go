@@ -47,6 +47,9 @@ func (l *loading) parseEnvFileWith(parse envParser, name string, data []byte, ou
 	quotesStored := false
 	vars, problem := parse(name, data, func(key string) (string, bool) {
 		value, set := outer(key)
+		if set && !l.isStoredDotEnv(name) {
+			l.traceVariable(key)
+		}
 		quotesStored = l.noteReference(key, value) || quotesStored
 		return value, set
 	})

@@ -107,6 +107,9 @@ func (l *loading) environment(project Project) (map[string]string, error) {
 	maps.Copy(env, project.Variables)
 	fromFiles := map[string]string{}
 	for i, name := range append([]string{inside(project.Dir, ".env")}, project.EnvFiles...) {
+		if tree := project.WorkTree; i == 0 && tree != nil && tree.SkipDotEnv {
+			continue
+		}
 		data, err := l.text(place{file: name}, name)
 		if absent(err) && i == 0 {
 			continue

@@ -68,7 +68,7 @@ func (c *conversion) dataFolders() (map[string]keptFolder, error) {
 	}))
 	folders := map[string]keptFolder{}
 	for at, top := range tops {
-		if used[top] {
+		if tree := c.project.WorkTree; used[top] && (tree == nil || slices.Contains(tree.Volumes, names[top])) {
 			folders[at] = keptFolder{names[top], strings.TrimPrefix(strings.TrimPrefix(at, top), "/"), within[at]}
 		}
 	}
@@ -106,6 +106,9 @@ func relativeBind(mount types.ServiceVolumeConfig) bool {
 // absent, or holds nothing but placeholders. These may lie in folders below it, which
 // programs look for.
 func (c *conversion) forData(at string, mount types.ServiceVolumeConfig) (data bool, within []string, err error) {
+	if tree := c.project.WorkTree; tree != nil {
+		return slices.Contains(tree.DataDirs, c.hostPath(mount.Source)), nil, nil
+	}
 	found, folder, err := c.from.Files(at, maxRepoFiles)
 	var refused *files.Refusal
 	switch {
@@ -221,8 +224,11 @@ func (c *conversion) keptMount(service string, from types.ServiceVolumeConfig, f
 	if strings.HasPrefix(relativeTo(c.project.Dir, inside(c.project.Dir, from.Source)), "..") {
 		note = "; other stacks that mount this directory get a separate volume"
 	}
-	c.warn(at, rule, service, "%s has no content in git, so it becomes %s of this stack, stored on the node that first uses it%s",
-		strings.TrimSuffix(from.Source, "/"), volume, note)
+	if source := strings.TrimSuffix(from.Source, "/"); c.project.WorkTree != nil {
+		c.warn(at, rule, service, "%s stays %s, which has this project's data; after `gitswarm down --volumes`, the directory itself is mounted", source, volume)
+	} else {
+		c.warn(at, rule, service, "%s has no content in git, so it becomes %s of this stack, stored on the node that first uses it%s", source, volume, note)
+	}
 	return swarm.Mount{
 		Kind: swarm.MountVolume, Source: folder.volume, Target: path.Clean(from.Target), ReadOnly: from.ReadOnly,
 		Subpath: folder.subpath, MakeSubpath: folder.subpath != "", Folders: folder.within,

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
+	"github.com/gitswarm/gitswarm/internal/develop"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -33,6 +34,8 @@ type Project struct {
 	Stored  map[string]StoredVariable `cbor:"255,keyasint,omitempty"` // override those of files, but not Variables
 	EnvLint EnvLint                   `cbor:"256,keyasint,omitempty"`
 
+	WorkTree *WorkTree `cbor:"260,keyasint,omitempty"` // set only by `gitswarm up`
+
 	Unreviewed bool `cbor:"-"` // the files are not from the deployed branch; see loadGuarded
 }
 
@@ -53,6 +56,8 @@ type Loaded struct {
 
 	Files       []string // Compose files, in the order in which they were read
 	SecretFiles []string // files of the tree that secrets name, sorted
+
+	Outline develop.Outline // only with Project.WorkTree
 
 	from     *files.Confined // for ApplyScan
 	keys     []swarm.Finding // every key that was read, for Place
@@ -148,6 +153,7 @@ func (w *worker) load(ctx context.Context, tree Tree, project Project) (Loaded, 
 		loaded.Files = append(loaded.Files, loaded.Hide(name)) // a variable may be part of a name
 	}
 	loaded.Reads = slices.Sorted(maps.Keys(from.Reads))
+	loaded.Outline = result.describe(project, from)
 	redactor.findings(loaded.Findings)
 	redactor.findings(unusable)
 	if len(unusable) > 0 {

@@ -28,7 +28,7 @@ type Probe struct {
 	worker worker
 }
 
-// Load is like the function Load, but sets only the Stack, Reads and SecretFiles fields of the result.
+// Load is like the function Load, but sets only the Stack, Reads, SecretFiles and Outline fields of the result.
 func (p *Probe) Load(ctx context.Context, tree Tree, project Project) (Loaded, error) {
 	from := files.Confine(tree)
 	result, err := p.render(ctx, from, project)
@@ -40,7 +40,10 @@ func (p *Probe) Load(ctx context.Context, tree Tree, project Project) (Loaded, e
 	if result.refused() {
 		return Loaded{}, &Error{Findings: visible(result.Findings), Reads: reads}
 	}
-	return Loaded{Stack: result.Stack, Reads: reads, SecretFiles: result.secretFiles(), keys: result.Findings, redactor: redactor}, nil
+	return Loaded{
+		Stack: result.Stack, Reads: reads, SecretFiles: result.secretFiles(), Outline: result.describe(project, from),
+		keys: result.Findings, redactor: redactor,
+	}, nil
 }
 
 func (r rendered) secretFiles() (names []string) {

@@ -28,6 +28,9 @@ func (l *loading) profiles(env map[string]string) {
 
 // toRun says how a service with a profile is run.
 func (l *loading) toRun(profile string) string {
+	if l.project.WorkTree != nil {
+		return "pass its name or --profile " + profile + " to `gitswarm up`"
+	}
 	if l.selects {
 		return fmt.Sprintf("add %s to this stack's profiles: in gitswarm.yaml, or to --profile", profile)
 	}
@@ -71,6 +74,9 @@ func (l *loading) needsUnselected(services map[string]any, err error) error {
 // foreignVariables warns about variables by which Compose would load something
 // else than this package does.
 func (l *loading) foreignVariables(env map[string]string) {
+	if l.project.WorkTree != nil {
+		return // `gitswarm up` has applied them
+	}
 	if list := env["COMPOSE_FILE"]; list != "" && !l.loads(list, env["COMPOSE_PATH_SEPARATOR"]) {
 		l.warn(l.setAt("COMPOSE_FILE"), "COMPOSE_FILE", "", "is ignored and %s is loaded instead; list this stack's files in gitswarm.yaml", strings.Join(l.project.Files, ", "))
 	}

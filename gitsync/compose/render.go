@@ -16,6 +16,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 	"github.com/gitswarm/gitswarm/gitsync/compose/keys"
+	"github.com/gitswarm/gitswarm/internal/develop"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -32,6 +33,8 @@ type rendered struct {
 
 	SecretUses []secretUse `cbor:"200,keyasint,omitempty"`
 	Secrecy    secrecy     `cbor:"255,keyasint,omitempty"`
+
+	Outline develop.Outline `cbor:"260,keyasint,omitzero"`
 }
 
 func (r rendered) refused() bool {
@@ -75,6 +78,7 @@ func (l *loading) stack(ctx context.Context, scratch string) (rendered, error) {
 		return rendered{}, err
 	}
 	l.warnOfOverride()
+	l.traceVariables()
 	if l.traceSecrets(env); len(l.secrecy.exposures) > 0 {
 		return rendered{}, nil
 	}
@@ -127,6 +131,7 @@ func (l *loading) end(result rendered, err error) (rendered, error) {
 	slices.Sort(l.secrets)
 	l.secrets = slices.Compact(l.secrets)
 	result.Secrets, result.SecretUses, result.Files = l.secrets, l.secretUses(), l.mergedFiles()
+	result.Outline = l.outline
 	l.problems = append(l.problems, result.Findings...)
 	l.hideStored(&result)
 	slices.SortStableFunc(l.problems, func(a, b swarm.Finding) int {

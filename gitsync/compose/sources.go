@@ -11,6 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/internal/develop"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -37,6 +38,7 @@ type loading struct {
 	secrets  []string // values of encrypted files, which no finding may quote
 	secrecy  secrecy
 	resets   []reset
+	outline  develop.Outline
 	nested   bool // a file includes or extends another, and compose-go opens that by itself
 	selects  bool // the project names profiles, and COMPOSE_PROFILES does not count
 }
@@ -280,8 +282,12 @@ func (l *loading) named(doc *document, nodes []*yaml.Node, rule, service string)
 			fine = false // its variables are refused by themselves
 			continue
 		}
-		problem := escapes(doc.base, doc.text(node))
-		if name := doc.text(node); strings.HasPrefix(rule, "secrets.") && path.IsAbs(name) {
+		name := doc.text(node)
+		if !strings.HasPrefix(rule, "include") && !strings.HasSuffix(rule, ".extends.file") && rule != "x-gitswarm.files" {
+			name = l.relativePath(doc.base, name) // Compose files are opened by the path as it is written
+		}
+		problem := escapes(doc.base, name)
+		if strings.HasPrefix(rule, "secrets.") && path.IsAbs(name) {
 			problem = fmt.Sprintf("%s is a host path, but secrets must come from the repository: use ./%s and commit that file, or use environment: NAME and set the variable", name, path.Base(name))
 		}
 		if problem != "" {

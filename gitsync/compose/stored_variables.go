@@ -63,6 +63,9 @@ func (l *loading) storedIn(name, value string) (names []string) {
 	if stored, ok := l.project.Stored[name]; ok && stored.Value == value {
 		return []string{name}
 	}
+	if tree := l.project.WorkTree; tree != nil && value != "" && tree.DotEnv[name] == value { // the shell overrides it
+		return []string{name}
+	}
 	for other := range l.secrecy.referenced {
 		if strings.Contains(value, l.project.Stored[other].Value) {
 			names = append(names, other)
@@ -161,6 +164,9 @@ func (l *loading) importCommand(file string) string {
 // unsetRemedy says how to provide a variable that is not set.
 func (l *loading) unsetRemedy() string {
 	file := inside(l.project.Dir, ".env")
+	if l.project.WorkTree != nil {
+		return "set it in " + file + ", or export it and run `sudo -E gitswarm up`"
+	}
 	return fmt.Sprintf("if its value is not in git, store it with %s; otherwise set it in %s or under this stack's variables: in gitswarm.yaml",
 		l.importCommand(file), file)
 }
@@ -189,7 +195,7 @@ func (l *loading) hideStored(result *rendered) {
 		return
 	}
 	result.Secrecy = secrecy{Env: l.secrecy.Env, Extends: l.secrecy.Extends}
-	if len(l.project.Stored) == 0 {
+	if len(l.project.Stored)+len(l.dotEnvValues()) == 0 {
 		return
 	}
 	for _, use := range l.secrecy.Uses {

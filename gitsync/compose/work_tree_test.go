@@ -1,0 +1,78 @@
+package compose
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// loadWorkTree loads a Compose file as that of the project /home/ana/shop.
+func loadWorkTree(t *testing.T, file string, tree *WorkTree) (Loaded, error) {
+	t.Helper()
+	dir := t.TempDir()
+	for name, text := range map[string]string{"compose.yaml": file, "Dockerfile": "FROM scratch", "web.env": "A=b"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if tree != nil {
+		tree.Root, tree.Top, tree.Home = "/home/ana/shop", "/home/ana/shop", "/home/ana"
+	}
+	probe := Probe{InProcess: true}
+	return probe.Load(t.Context(), FromDir(dir), Project{Name: "shop", Variables: map[string]string{"PWD": "/home/ana/shop"}, WorkTree: tree})
+}
+
+func mountsOf(loaded Loaded) string {
+	var list []string
+	for _, mount := range loaded.Stack.Services[0].Task.Mounts {
+		list = append(list, fmt.Sprint(mount.Kind, " ", mount.Source, " ", mount.WorkTree))
+	}
+	return strings.Join(list, ", ")
+}
+
+func TestWorkTreeMountsAreHostPaths(t *testing.T) {
+	loaded, err := loadWorkTree(t, `services: {web: {image: web, build: "${PWD}", env_file: "${PWD}/web.env",
+  volumes: [.:/a, "${PWD}/src:/b", ~/.cache:/c, ../lib:/d, /srv/x:/e]}}`, &WorkTree{})
+	const want = "bind /home/ana/shop true, bind /home/ana/shop/src true, bind /home/ana/.cache true, bind /home/ana/lib true, bind /srv/x false"
+	if err != nil || mountsOf(loaded) != want || loaded.Stack.Services[0].Build == nil {
+		t.Errorf("got %v, %v; want a build and %s", loaded.Stack.Services, err, want)
+	}
+}
+
+func TestCommitNeverMountsTheWorkTree(t *testing.T) {
+	loaded, err := loadWorkTree(t, `services: {web: {image: web, volumes: [./data:/a, "${PWD}/src:/b"]}}`, nil)
+	if want := "volume data false, bind /home/ana/shop/src false"; err != nil || mountsOf(loaded) != want {
+		t.Errorf("got %v, %v; want %s", loaded.Stack.Services, err, want)
+	}
+}
+
+func TestDirectoryStaysTheVolumeThatAnEarlierUpMadeOfIt(t *testing.T) {
+	loaded, err := loadWorkTree(t, "services: {web: {image: web, volumes: [./data:/a, ./new:/b, ./src:/c]}}", &WorkTree{
+		DataDirs: []string{"/home/ana/shop/data", "/home/ana/shop/new"}, Volumes: []string{"data", "src"},
+	})
+	if want := "volume data false, bind /home/ana/shop/new true, bind /home/ana/shop/src true"; err != nil || mountsOf(loaded) != want {
+		t.Errorf("got %v, %v; want %s", loaded.Stack.Services, err, want)
+	}
+}
+
+func TestNamedServicesRunWithTheirDependencies(t *testing.T) {
+	const file = `services:
+  cache: {image: a}
+  db: {image: a}
+  other: {image: a}
+  tool: {image: a, profiles: [tools], links: [web]}
+  web: {image: a, depends_on: [db]}`
+	loaded, err := loadWorkTree(t, file, &WorkTree{Services: []string{"tool"}, Running: []string{"cache", "deleted"}})
+	var names []string
+	for _, service := range loaded.Stack.Services {
+		names = append(names, service.Name)
+	}
+	if got := strings.Join(names, " "); err != nil || got != "cache db tool web" {
+		t.Errorf("got %s, %v", got, err)
+	}
+	if _, err := loadWorkTree(t, file, &WorkTree{Services: []string{"wbe"}}); err == nil || !strings.HasPrefix(err.Error(), "compose.yaml:1: no service is named wbe") {
+		t.Errorf("got %v for an unknown service", err)
+	}
+}
