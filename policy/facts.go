@@ -137,7 +137,7 @@ func factsOf(svc swarm.Service) service {
 				source = path.Clean(source)
 				facts.Binds = append(facts.Binds, bind{
 					Source: source, Target: mount.Target, ReadOnly: mount.ReadOnly, Propagation: mount.Propagation,
-					RuntimeSocket: RuntimeSocket(source), Sensitive: SensitivePath(source) && !TimeZoneMount(mount),
+					RuntimeSocket: RuntimeSocket(source), Sensitive: SensitivePath(source) && !TimeZoneMount(mount) && !mount.WorkTree,
 				})
 			}
 		}

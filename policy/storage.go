@@ -106,6 +106,7 @@ func (s Storage) hiddenDirectories(stack swarm.StackName, old, now swarm.Service
 		at := slices.IndexFunc(now.Task.Mounts, func(m swarm.Mount) bool { return path.Clean(m.Target) == path.Clean(mount.Target) })
 		switch {
 		case at >= 0 && now.Task.Mounts[at].Kind == swarm.MountBind && path.Clean(now.Task.Mounts[at].Source) == dir:
+		case at >= 0 && mount.WorkTree && slices.ContainsFunc(Inherited(old, now), func(m swarm.Mount) bool { return m.Target == mount.Target }):
 		case at >= 0 || slices.Contains(old.DataPaths(), mount.Target):
 			why = append(why, fmt.Sprintf("%s would start without its data, which remains in the host directory %s: %s", old.Name, dir, s.instead(stack, now, mount.Target)))
 		}
@@ -125,11 +126,19 @@ func Inherited(old, now swarm.Service) []swarm.Mount {
 		cover := old.Task.CoverOf(mount.Target)
 		had := cover.Mount != nil && !cover.Mount.Anonymous() ||
 			slices.ContainsFunc(old.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Source == mount.Source })
-		if !had {
+		if !had || leavesWorkTree(old, now, mount) {
 			mounts = append(mounts, mount)
 		}
 	}
 	return mounts
+}
+
+// leavesWorkTree reports whether a volume takes the place of a directory of the working tree, and so
+// begins with its files. That happens when a project that `gitswarm up` ran starts to follow git.
+func leavesWorkTree(old, now swarm.Service, volume swarm.Mount) bool {
+	return !slices.ContainsFunc(now.Task.Mounts, func(m swarm.Mount) bool { return m.WorkTree }) &&
+		!slices.ContainsFunc(old.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Source == volume.Source }) &&
+		slices.ContainsFunc(old.Task.Mounts, func(m swarm.Mount) bool { return m.WorkTree && !m.ReadOnly && m.Target == volume.Target })
 }
 
 // Unkept lists the paths where a service's image declares that it keeps data, and where
@@ -238,6 +247,8 @@ func (s Storage) joined(after *swarm.Stack, old, now swarm.Service) []string {
 		writer := ""
 		if swarm.ServiceID(id).Stack() != after.Name {
 			writer = "stack " + string(swarm.ServiceID(id).Stack())
+		} else if leavesWorkTree(old, now, mount) {
+			continue // the other services of the stack shared the directory too
 		}
 		for _, other := range after.Services {
 			if other.Name != now.Name && slices.ContainsFunc(other.Task.Mounts, func(m swarm.Mount) bool {

@@ -12,6 +12,10 @@ func volume(name, target string) swarm.Mount {
 	return swarm.Mount{Kind: swarm.MountVolume, Source: name, Target: target}
 }
 
+func workTree(target string) swarm.Mount {
+	return swarm.Mount{Kind: swarm.MountBind, Source: "/home/ana/shop" + target, Target: target, WorkTree: true}
+}
+
 func reading(name string) swarm.Mount {
 	mount := volume(name, "/www")
 	mount.ReadOnly = true
@@ -104,6 +108,8 @@ func TestAServiceInheritsWhereNothingWasMountedBefore(t *testing.T) {
 		{"something mounted above", []swarm.Mount{volume("other", "/data")}, sub, false},
 		{"the same volume elsewhere", []swarm.Mount{volume("data", "/old")}, volume("data", "/data"), false},
 		{"one without a name there", []swarm.Mount{volume("", "/data")}, volume("data", "/data"), true},
+		{"a directory of the working tree there", []swarm.Mount{workTree("/data"), workTree("/data/db")}, sub, true},
+		{"a directory of the working tree above", []swarm.Mount{workTree("/data")}, sub, false},
 		{"a volume that it only reads", nil, reader, false},
 		{"a volume that is to begin empty", nil, bare, false},
 	} {

@@ -226,6 +226,9 @@ func (r *Runtime) plan(ctx context.Context, t *task, c Container) (*blueprint, *
 	if b.mounts, err = r.prepareMounts(ctx, b, im); err != nil {
 		return nil, nil, err
 	}
+	if err := r.recordWorkTree(b); err != nil {
+		return nil, nil, err
+	}
 	return b, im, r.mountDirectories(b)
 }
 
@@ -327,6 +330,9 @@ func (r *Runtime) Start(ctx context.Context, id swarm.TaskID) (pid int, err erro
 	}
 	if err == nil {
 		err = r.takeOverAnonymousVolumes(copying, id)
+	}
+	if err == nil {
+		err = r.inheritSynced(copying, l, id)
 	}
 	if err != nil {
 		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)

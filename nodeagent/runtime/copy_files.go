@@ -41,7 +41,11 @@ func (l *life) copyFiles(ctx context.Context, c swarm.FileCopy, stdin io.Reader,
 	if !c.Upload {
 		return files.Pack(stdout, stderr, c.Path, c.FollowLink)
 	}
-	err = files.Unpack(stdin, c.Path, c.Name, c.KeepOwner)
+	if c.Sync {
+		err = files.Sync(stdin, "/")
+	} else {
+		err = files.Unpack(stdin, c.Path, c.Name, c.KeepOwner)
+	}
 	if errors.Is(err, unix.EBUSY) {
 		return fmt.Errorf("%w: a mounted file, such as a config or secret, cannot be replaced", err)
 	}

@@ -30,6 +30,8 @@ func (r *Runtime) execBuiltin(ctx context.Context, request swarm.ExecRequest, st
 
 	if request.Copy == nil {
 		err = l.forwardPort(ctx, request.ForwardPort, stdin, stdout)
+	} else if request.Copy.Sync && l.over() {
+		err = r.syncFiles(ctx, l, request.Task, stdin)
 	} else {
 		go func() {
 			select {
@@ -38,7 +40,11 @@ func (r *Runtime) execBuiltin(ctx context.Context, request swarm.ExecRequest, st
 			case <-ctx.Done():
 			}
 		}()
-		err = l.copyFiles(ctx, *request.Copy, stdin, stdout, stderr)
+		if request.Copy.Sync {
+			err = r.syncFiles(ctx, l, request.Task, stdin)
+		} else {
+			err = l.copyFiles(ctx, *request.Copy, stdin, stdout, stderr)
+		}
 	}
 	if err != nil {
 		return err

@@ -41,7 +41,11 @@ func (p paths) checkHostAccess(c Container) error {
 		if m.Kind != swarm.MountBind || m.Source == swarm.DockerAPI || policy.TimeZoneMount(m) {
 			continue
 		}
-		if err := check(m.Source, p.bindRule); err != nil {
+		ruleOf := p.bindRule
+		if m.WorkTree {
+			ruleOf = func(resolved string) (rule, reason string) { return p.workTreeRule(m.Source, resolved) }
+		}
+		if err := check(m.Source, ruleOf); err != nil {
 			return err
 		}
 	}
@@ -55,6 +59,27 @@ func (p paths) checkHostAccess(c Container) error {
 
 // bindRule returns the policy rule violated by bind-mounting a resolved path, or "".
 func (p paths) bindRule(resolved string) (rule, reason string) {
+	if rule, reason := p.daemonRule(resolved); rule != "" {
+		return rule, reason
+	}
+	if policy.SensitivePath(resolved) || slices.ContainsFunc(policy.SystemDirs(), func(dir string) bool { return overlaps(resolved, dir) }) {
+		return policy.RuleSensitiveBind, "exposes system files of the node"
+	}
+	return "", ""
+}
+
+// workTreeRule is bindRule for a path of the project that `gitswarm up` runs, which may be in a system
+// directory such as /root. The manager has judged only the path as written, and a container that mounts
+// the project can plant symlinks in it, so a path that leads elsewhere gets no such exemption.
+func (p paths) workTreeRule(source, resolved string) (rule, reason string) {
+	if resolved == source && policy.SensitivePath(source) {
+		return p.daemonRule(resolved)
+	}
+	return p.bindRule(resolved)
+}
+
+// daemonRule is the part of bindRule that protects gitswarm's own files and container engines.
+func (p paths) daemonRule(resolved string) (rule, reason string) {
 	self, _ := os.Executable() // on error, the executable is not protected
 	protectedPaths := []string{p.config.Dir, p.config.RunDir, p.config.Socket, p.config.CredentialsFile, self}
 	entries, _ := os.ReadDir(p.config.Dir) // each entry may be a symlink to another disk, or a mount point
@@ -68,8 +93,6 @@ func (p paths) bindRule(resolved string) (rule, reason string) {
 		return policy.RuleRuntimeSocket, "gives the container full control of the node"
 	case i >= 0:
 		return policy.RuleSensitiveBind, "exposes gitswarm's own " + protectedPaths[i]
-	case policy.SensitivePath(resolved), slices.ContainsFunc(policy.SystemDirs(), func(dir string) bool { return overlaps(resolved, dir) }):
-		return policy.RuleSensitiveBind, "exposes system files of the node"
 	}
 	return "", ""
 }

@@ -65,6 +65,10 @@ func TestHostAccessChecksResolvedPaths(t *testing.T) {
 	for name, rule := range binds {
 		expect(swarm.TaskSpec{Mounts: []swarm.Mount{{Kind: swarm.MountBind, Source: at(name)}}}, at(name), rule)
 	}
+	// A working tree may be in a system directory, but its symlinks and the daemon's files are checked.
+	for source, rule := range map[string]string{"/usr/src/shop": "", at("app/etc"): "sensitive-bind", at("disk"): "sensitive-bind", at("app/socket"): "runtime-socket"} {
+		expect(swarm.TaskSpec{Mounts: []swarm.Mount{{Kind: swarm.MountBind, Source: source, WorkTree: true}}}, source, rule)
+	}
 	for readOnly, rule := range map[bool]string{true: "", false: "sensitive-bind"} {
 		expect(swarm.TaskSpec{Mounts: []swarm.Mount{{Kind: swarm.MountBind, Source: "/etc/localtime", ReadOnly: readOnly}}}, "/etc/localtime", rule)
 	}

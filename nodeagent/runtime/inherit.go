@@ -53,8 +53,11 @@ func (v *volumeStore) former(ctx context.Context, but swarm.TaskID, service swar
 			return nil, err
 		}
 		point := mountPointOf(mounted, target)
+		dir, err := v.workTreeDir(all[i].ID, target)
 		switch {
-		case point == "" || own[point] != "":
+		case err != nil:
+			return nil, err
+		case point == "" || own[point] != "" || dir != "":
 			return &all[i], nil
 		case !again:
 			return nil, nil
@@ -206,6 +209,13 @@ func (v *volumeStore) copyLayer(ctx context.Context, former, next swarm.TaskID, 
 	mounted, own, err := v.mountedBy(ctx, former)
 	if err != nil {
 		return err
+	}
+	dir, err := v.workTreeDir(former, target)
+	if err != nil {
+		return err
+	}
+	if dir != "" {
+		own[filepath.Clean(target)] = dir
 	}
 	hiding, _, err := v.mountedBy(ctx, next)
 	if err != nil {
