@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/develop"
 	"github.com/gitswarm/gitswarm/internal/errtext"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
@@ -48,6 +49,10 @@ type applier struct {
 	req     control.ApplyRequest
 	by      string
 	hostDir string // set by Up, which has no source
+
+	// These are results for Up.
+	outline develop.Outline
+	starts  []string // services that were scaled to zero
 }
 
 func (p *applier) apply(ctx context.Context) (applied control.Applied, err error) {
@@ -81,6 +86,7 @@ func (p *applier) accept(ctx context.Context, from *gitsync.Commit, found []gits
 	for _, candidate := range c.candidates {
 		stack, _ := candidate.acceptance(p.now())
 		stack.Applied = &swarm.Applied{By: p.by, Reason: p.req.Reason, At: p.now(), Source: p.source.ID, FromDocker: p.req.FromDocker, Dir: p.hostDir}
+		stack.Rescale = append(stack.Rescale, p.starts...)
 		accept.Stacks = append(accept.Stacks, stack)
 		applied.Stacks = append(applied.Stacks, stack.Name)
 	}
@@ -91,7 +97,13 @@ func (p *applier) accept(ctx context.Context, from *gitsync.Commit, found []gits
 // readDir builds a synthetic commit from the request's directory. The caller becomes the commit's
 // author, and the request's reason becomes its subject.
 func (p *applier) readDir() (*gitsync.Commit, error) {
-	from, err := gitsync.FromDir(p.req.Dir)
+	var from *gitsync.Commit
+	var err error
+	if p.workTree != nil {
+		from, err = gitsync.FromFiles(p.workTree.Root, p.workTree.Paths, p.req.Dir)
+	} else {
+		from, err = gitsync.FromDir(p.req.Dir)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -168,6 +180,9 @@ func (p *applier) evaluateAll(ctx context.Context, from *gitsync.Commit, found [
 		candidate.fromDocker = p.req.FromDocker
 		if p.req.FromDocker || p.hostDir != "" {
 			candidate.record.Quarantine = nil // repeating a migration or `up` retries content that failed
+		}
+		if p.hostDir != "" {
+			p.checkWorkTree(candidate)
 		}
 		candidate.origin.Upload = true
 		if candidate.inputs, err = gitsync.InputsOf(from.Tree, candidate.found, candidate.reads); err != nil {

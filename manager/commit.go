@@ -63,6 +63,7 @@ type candidate struct {
 	planned    bool          // it is rendered for a plan
 	unmerged   bool          // the plan's files are not those of the source's branch
 	fork       bool          // they are from a fork
+	workTree   *workTree     // set if `gitswarm up` runs it in place
 	fromDocker bool          // it is being migrated from Docker
 	preview    bool          // it is a preview, whose data is disposable
 	fresh      []string      // images whose tags must be resolved again

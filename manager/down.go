@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -17,6 +20,10 @@ func (m *Manager) Down(ctx context.Context, request control.DownRequest, by stri
 	name := swarm.StackName(request.Stack)
 	record, err := localRecord(m.store.View(), name, request.HostDir)
 	if err != nil {
+		return result, err
+	}
+	if len(request.Services) > 0 {
+		result.Services, err = m.downServices(ctx, name, request.Services, by)
 		return result, err
 	}
 	if result.Removed = record.Name != ""; result.Removed {
@@ -46,6 +53,34 @@ func (m *Manager) Down(ctx context.Context, request control.DownRequest, by stri
 		}
 	}
 	return result, m.replaceVariables(ctx, name, map[string]string{}, by)
+}
+
+// downServices scales services and their dependents to zero until the next Up, and returns them when
+// their containers are gone.
+func (m *Manager) downServices(ctx context.Context, name swarm.StackName, services []string, by string) ([]string, error) {
+	_, stack, err := m.revision(ctx, name, revisions.Base)
+	if err != nil {
+		return nil, err
+	}
+	replicas := map[string]int{}
+	for _, service := range services {
+		replicas[service] = 0
+	}
+	for _, service := range reconciler.Ordered(stack) {
+		needs := func(d swarm.Dependency) bool { _, stops := replicas[d.Service]; return stops }
+		if service.Mode == swarm.Replicated && slices.ContainsFunc(service.DependsOn, needs) {
+			replicas[service.Name] = 0
+		}
+	}
+	if err := m.Scale(ctx, name, replicas, by); err != nil {
+		return nil, err
+	}
+	return slices.Sorted(maps.Keys(replicas)), m.awaitView(ctx, func(view *store.View) bool {
+		return !slices.ContainsFunc(view.Tasks(name), func(t swarm.Task) bool {
+			_, stops := replicas[t.Service.Name()]
+			return stops && t.Run == nil && t.Status.State.Live()
+		})
+	})
 }
 
 func (m *Manager) removeLocal(ctx context.Context, record swarm.StackRecord, by string) error {

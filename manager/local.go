@@ -13,6 +13,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -46,8 +47,8 @@ func localRecord(view *store.View, name swarm.StackName, hostDir string) (swarm.
 	return record, nil
 }
 
-// Up is Apply for a stack without a source. The request's archive has been extracted to dir. Content
-// that failed before is tried again, since the user asks for it.
+// Up is Apply for a stack without a source. The request's archive has been extracted to dir, which
+// is otherwise empty. Content that failed before is tried again, since the user asks for it.
 func (m *Manager) Up(ctx context.Context, request control.UpRequest, dir, by string) (result control.UpResult, err error) {
 	name := swarm.StackName(request.Stack)
 	before, err := localRecord(m.store.View(), name, request.HostDir)
@@ -61,11 +62,18 @@ func (m *Manager) Up(ctx context.Context, request control.UpRequest, dir, by str
 		planner: planner{renderer: m.renderer}, by: by, hostDir: request.HostDir,
 		req: control.ApplyRequest{Dir: dir, Reason: "gitswarm up in " + request.HostDir, Approve: request.Approve},
 	}
+	if p.workTree, err = m.newWorkTree(ctx, request); err != nil {
+		return result, err
+	}
 	from, err := p.readDir()
 	if err != nil {
 		return result, err
 	}
 	found := []gitsync.Found{{Name: name, Dir: request.Dir, Files: request.Files, Profiles: request.Profiles}}
+	if p.view = m.store.View(); p.workTree != nil && p.workTree.Describe {
+		result.Outline, err = p.describe(ctx, from, found[0])
+		return result, err
+	}
 	for err = store.ErrStale; errors.Is(err, store.ErrStale); { // the previous change may still be rolling out
 		p.view = m.store.View()
 		if before, err = localRecord(p.view, name, request.HostDir); err == nil {
@@ -76,7 +84,11 @@ func (m *Manager) Up(ctx context.Context, request control.UpRequest, dir, by str
 		return result, err
 	}
 
+	if err := m.startBeforeBuild(ctx, name, p.starts, by); err != nil {
+		return result, err
+	}
 	record, _ := m.store.View().Stack(name)
+	result.Outline = p.outline
 	for _, warning := range record.Warnings {
 		result.Warnings = append(result.Warnings, compose.FindingText(warning))
 	}
@@ -88,6 +100,25 @@ func (m *Manager) Up(ctx context.Context, request control.UpRequest, dir, by str
 		err = m.Retry(ctx, name, by)
 	}
 	return result, err
+}
+
+// startBeforeBuild starts stopped services of a stack that waits for a build. Accepting a revision
+// does that for any other stack.
+func (m *Manager) startBeforeBuild(ctx context.Context, name swarm.StackName, services []string, by string) error {
+	record, _ := m.store.View().Stack(name)
+	if len(services) == 0 || !record.AwaitsBuild() {
+		return nil
+	}
+	running, err := m.content(ctx, revisions.Base(record).Content)
+	if err != nil {
+		return err
+	}
+	replicas := map[string]int{}
+	for _, name := range services {
+		service, _ := running.Service(name)
+		replicas[name] = service.Replicas
+	}
+	return m.Scale(ctx, name, replicas, by)
 }
 
 // requeueFailedBuilds forgets the failed builds that a stack needs, so that they are queued again.
@@ -123,14 +154,17 @@ func (m *Manager) awaitView(ctx context.Context, done func(*store.View) bool) er
 // LocalCluster describes the cluster, if `gitswarm up` created it.
 func (m *Manager) LocalCluster(ctx context.Context) (control.LocalCluster, error) {
 	view := m.store.View()
-	local := control.LocalCluster{URLs: map[string][]string{}}
+	local := control.LocalCluster{URLs: map[string][]string{}, Dirs: map[string]string{}}
 	if err := requireLocal(view); err != nil {
 		return local, err
 	}
 	cluster, _ := view.Cluster()
 	for _, record := range view.Stacks() {
 		local.Stacks = append(local.Stacks, string(record.Name))
-		stack, err := m.content(ctx, record.Accepted.Content)
+		if record.Applied.Local() {
+			local.Dirs[string(record.Name)] = record.Applied.Dir
+		}
+		stack, err := m.content(ctx, cmp.Or(record.Accepted.Content, record.Head.Content))
 		if err != nil {
 			return local, err
 		}

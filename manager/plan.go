@@ -35,11 +35,12 @@ func (m *Manager) Plan(ctx context.Context, request control.PlanRequest) (contro
 // A planner answers one request.
 type planner struct {
 	*renderer
-	request control.PlanRequest
-	view    *store.View
-	source  swarm.Source
-	keys    string // the environment whose keys open encrypted files: the source's own, whatever the request says
-	dryRun  bool   // false for an apply
+	workTree *workTree // set only by Up
+	request  control.PlanRequest
+	view     *store.View
+	source   swarm.Source
+	keys     string // the environment whose keys open encrypted files: the source's own, whatever the request says
+	dryRun   bool   // false for an apply
 }
 
 func (p *planner) plan(ctx context.Context) (result control.PlanResult, err error) {
@@ -168,7 +169,7 @@ func (p *planner) candidates(ctx context.Context, commit *gitsync.Commit, found 
 		if err != nil {
 			return nil, err
 		}
-		c.origin.Source = p.source.ID
+		c.origin.Source, c.workTree = p.source.ID, p.workTree
 		c.planned, c.unmerged, c.fork = p.dryRun, p.dryRun && p.request.Ref+p.request.Dir != "", p.request.Foreign
 		candidates = append(candidates, c)
 	}

@@ -65,6 +65,9 @@ func (r *renderer) render(ctx context.Context, from compose.Tree, candidates []*
 		if err != nil {
 			return err
 		}
+		if c.workTree != nil {
+			c.workTree.adapt(&project, c)
+		}
 		if c.problem == nil {
 			loadable = append(loadable, c)
 			projects = append(projects, project)

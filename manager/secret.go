@@ -34,7 +34,11 @@ type Secrets interface {
 // decryptingTree wraps a commit's tree for the Compose loader so that encrypted files are decrypted
 // with the environment's keys.
 func (r *renderer) decryptingTree(ctx context.Context, environment string, tree *gitsync.Tree) compose.Tree {
-	return sopsTree{commitfiles.Of(tree), func(name string, data []byte) ([]byte, error) {
+	return r.decrypting(ctx, environment, commitfiles.Of(tree))
+}
+
+func (r *renderer) decrypting(ctx context.Context, environment string, tree compose.Tree) compose.Tree {
+	return sopsTree{tree, func(name string, data []byte) ([]byte, error) {
 		if r.config.Secrets == nil {
 			return nil, &gitsync.Unusable{Text: "is encrypted, but this manager has no decryption keys"}
 		}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"net/http"
 	"strconv"
 	"strings"
@@ -27,6 +28,7 @@ type CopyRequest struct {
 	Name       string `json:"name,omitempty" maxLength:"4096" doc:"an upload's only top-level entry, which becomes path unless that is a directory"`
 	KeepOwner  bool   `json:"keepOwner,omitempty" doc:"apply the user and group IDs of an upload"`
 	FollowLink bool   `json:"followLink,omitempty" doc:"if path is a symbolic link, download its target"`
+	Sync       bool   `json:"sync,omitempty" doc:"on a local cluster, an upload to / that the replica's next containers get too, until its definition changes; a character device removes its path"`
 }
 
 func (s *Server) containerAccessRoutes(to router) {
@@ -60,17 +62,23 @@ func (s *Server) copyFiles(w http.ResponseWriter, r *http.Request) {
 		failure.Refuse(w, err)
 	case in.Path == "" || max(len(in.Path), len(in.Name)) > maxCopyPath || strings.Contains(in.Name, "/"):
 		failure.Refuse(w, Invalid("invalid path or name", "use a path of 1 to 4096 bytes, and a name without a slash"))
+	case in.Sync && (!in.Upload || in.Path != "/" || in.Name != ""):
+		failure.Refuse(w, Invalid("sync requires an upload to / without a name", "put the full paths into the archive"))
 	default:
 		s.execBuiltin(w, r, in.Target, swarm.ExecRequest{Copy: &swarm.FileCopy{
-			Path: in.Path, Upload: in.Upload, Name: in.Name, KeepOwner: in.KeepOwner, FollowLink: in.FollowLink,
+			Path: in.Path, Upload: in.Upload, Name: in.Name, KeepOwner: in.KeepOwner, FollowLink: in.FollowLink, Sync: in.Sync,
 		}})
 	}
 }
 
 // execBuiltin connects the client to the node of target, which serves the request without a process.
 func (s *Server) execBuiltin(w http.ResponseWriter, r *http.Request, target string, request swarm.ExecRequest) {
+	find := s.awaitExecTask
+	if request.Copy != nil && request.Copy.Sync {
+		find = s.syncTask
+	}
 	var err error
-	if request.Task, err = s.awaitExecTask(r.Context(), target); err != nil {
+	if request.Task, err = find(r.Context(), target); err != nil {
 		failure.Refuse(w, err)
 		return
 	}
@@ -83,6 +91,22 @@ func (s *Server) execBuiltin(w http.ResponseWriter, r *http.Request, target stri
 		}
 	}
 	s.talk(w, r, request)
+}
+
+// syncTask is like execTask, but a task that is named by its ID may have exited. Only a local cluster
+// allows a sync, because it changes what later containers run without a deployment.
+func (s *Server) syncTask(ctx context.Context, target string) (swarm.TaskID, error) {
+	if cluster, _ := s.View().Cluster(); !cluster.Settings.Local {
+		return "", Conflict("only a cluster that `gitswarm up` created syncs files", "push a commit, or use `gitswarm cp`")
+	}
+	snap, err := s.snapshotOf(ctx, target)
+	if err != nil {
+		return "", err
+	}
+	if tasks, err := snap.tasksOf(target); err == nil && len(tasks) == 1 && string(tasks[0].ID) == target {
+		return tasks[0].ID, nil
+	}
+	return s.execTask(ctx, target)
 }
 
 // accessDetails returns what the audit event of an exec request may show.

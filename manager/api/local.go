@@ -12,6 +12,8 @@ import (
 type (
 	// UpRequest deploys a working tree to the local cluster.
 	UpRequest = control.UpRequest
+	// LocalTree is a working tree on the host of the local cluster.
+	LocalTree = control.LocalTree
 	// UpResult describes an accepted UpRequest.
 	UpResult = control.UpResult
 	// DownRequest removes a stack from the local cluster.
@@ -56,7 +58,11 @@ func (s *Server) getLocal(ctx context.Context, _ *none) (*body[LocalCluster], er
 
 func (s *Server) localUp(ctx context.Context, in *struct{ Body UpRequest }) (*body[UpResult], error) {
 	return callLocal(s, func(m localManager) (UpResult, error) {
-		dir, remove, err := upload.Receive(s.Scratch, in.Body.Archive)
+		scratch := s.Scratch
+		if in.Body.Tree != nil { // its files are on disk anyway, and may be too large for memory
+			scratch = s.Spool
+		}
+		dir, remove, err := upload.Receive(scratch, in.Body.Archive)
 		if err != nil {
 			return UpResult{}, err
 		}

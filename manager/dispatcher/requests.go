@@ -91,7 +91,7 @@ type Exec struct {
 // called.
 func (s *streams) Exec(ctx context.Context, request swarm.ExecRequest) (*Exec, error) {
 	task, known := s.store.View().Task(request.Task)
-	if !known || !task.Status.State.Running() {
+	if syncs := request.Copy != nil && request.Copy.Sync; !known || !task.Status.State.Running() && !syncs {
 		return nil, fmt.Errorf(errtext.Exec+"task %q: the task is not running; run `gitswarm ps` to list tasks", request.Task)
 	}
 	a, err := s.open(ctx, task.Node, wire.Open{Exec: &request}, 0)

@@ -62,6 +62,11 @@ func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared
 	return append(found, p.unplaced(view, stackView, &trial)...)
 }
 
+// MissingNetworks reports the external networks that a stack cannot join now.
+func (p *Placer) MissingNetworks(view *store.View, stack *swarm.Stack) []string {
+	return p.missingNetworks(pendingNetworks{view, &store.Decide{}}, reconciler.View{Record: swarm.StackRecord{Name: stack.Name}, Accepted: stack})
+}
+
 // missingNetworks reports external networks that do not exist, or are about to be removed.
 func (p *Placer) missingNetworks(all pendingNetworks, stackView reconciler.View) []string {
 	var found []string

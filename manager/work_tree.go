@@ -1,0 +1,158 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/develop"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/variables"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/policy"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A workTree is the directory on this host that `gitswarm up` runs. Only Up creates one, and only for
+// an admin on the socket of a local cluster, so no commit is ever loaded with it.
+type workTree struct {
+	control.LocalTree
+	top     string   // the git repository, or else the project's directory
+	volumes []string // names of the stack's volumes on disk
+}
+
+// newWorkTree returns nil for a request that has uploaded its files instead.
+func (m *Manager) newWorkTree(ctx context.Context, request control.UpRequest) (*workTree, error) {
+	if request.Tree == nil {
+		return nil, nil
+	}
+	tree := &workTree{LocalTree: *request.Tree, top: request.HostDir}
+	if !path.IsAbs(tree.Root) || path.Join(tree.Root, request.Dir) != request.HostDir {
+		return nil, failure.Invalid("hostDir is not dir below the tree's root", "send absolute paths")
+	}
+	if _, err := os.Stat(request.HostDir); err != nil {
+		return nil, failure.Conflict("the daemon cannot read the project: "+err.Error(), "move the project to a directory that the daemon can see")
+	}
+	if _, err := os.Stat(filepath.Join(tree.Root, ".git")); err == nil {
+		tree.top = tree.Root
+	}
+	if len(tree.DataDirs) == 0 {
+		return tree, nil
+	}
+	err := m.awaitView(ctx, func(view *store.View) bool { // the node of a new cluster may not have reported yet
+		return slices.ContainsFunc(view.Nodes(), func(n swarm.Node) bool { return n.Description.Volumes != nil })
+	})
+	view := m.store.View()
+	for _, volume := range volumesOnDisk(view, swarm.StackName(request.Stack)) {
+		if volume.Dropped.IsZero() {
+			tree.volumes = append(tree.volumes, swarm.ServiceID(view.VolumeName(volume.ID)).Name())
+		}
+	}
+	return tree, err
+}
+
+// adapt makes a candidate's project load from the working tree. The shell's variables are kept secret
+// like stored ones, but are not stored.
+func (w *workTree) adapt(project *compose.Project, c *candidate) {
+	tree := &compose.WorkTree{
+		Root: w.Root, Top: w.top, Home: w.Home, Services: w.Services, SkipDotEnv: w.SkipDotEnv, Encrypted: w.Encrypted,
+		DataDirs: slices.Clone(w.DataDirs), Volumes: slices.Clone(w.volumes), DotEnv: map[string]string{},
+	}
+	if project.WorkTree = tree; project.Stored == nil {
+		project.Stored = map[string]compose.StoredVariable{}
+	}
+	for name, value := range c.variables.Values {
+		if tree.DotEnv[name] = value.Text; w.SkipDotEnv && value.Origin != variables.FromCommand {
+			delete(project.Stored, name)
+		}
+	}
+	for name, value := range w.Shell {
+		project.Stored[name] = compose.StoredVariable{Value: value, Public: true}
+	}
+
+	// The running stack tells exactly which directories are volumes. Without it, only the names do.
+	running := cmp.Or(c.before, &swarm.Stack{})
+	for _, service := range running.Services {
+		tree.Running = append(tree.Running, service.Name)
+		for _, mount := range service.Task.Mounts {
+			tree.DataDirs = slices.DeleteFunc(tree.DataDirs, func(dir string) bool { return mount.WorkTree && mount.Source == dir })
+		}
+	}
+	for _, volume := range running.Volumes {
+		if tree.Volumes = slices.DeleteFunc(tree.Volumes, func(name string) bool { return name == volume.Name }); volume.Folder != "" {
+			tree.Volumes = append(tree.Volumes, volume.Name)
+			tree.DataDirs = append(tree.DataDirs, path.Join(w.Root, c.found.Dir, volume.Folder))
+		}
+	}
+}
+
+// confine makes a mount of a system directory an ordinary bind mount, which needs a grant, unless it is
+// part of the project. A project in /root/shop needs none for its own files, but does for ~/.ssh.
+func (w *workTree) confine(stack *swarm.Stack) {
+	within := func(name, dir string) bool { return strings.HasPrefix(name+"/", strings.TrimSuffix(dir, "/")+"/") }
+	system := slices.ContainsFunc(policy.SystemDirs(), func(dir string) bool { return within(dir, w.top) })
+	for _, service := range stack.Services {
+		for i, mount := range service.Task.Mounts {
+			if policy.SensitivePath(mount.Source) && (system || !within(mount.Source, w.top)) {
+				service.Task.Mounts[i].WorkTree = false
+			}
+		}
+	}
+}
+
+// starts returns the services that `gitswarm down SERVICE` has stopped and that this request starts.
+func (w *workTree) starts(c *candidate) (names []string) {
+	var visit func(name string)
+	visit = func(name string) {
+		if service, found := c.stack.Service(name); found && !slices.Contains(names, name) {
+			names = append(names, name)
+			for _, dependency := range service.DependsOn {
+				visit(dependency.Service)
+			}
+		}
+	}
+	for _, service := range c.stack.Services {
+		if len(w.Services) == 0 || slices.Contains(w.Services, service.Name) {
+			visit(service.Name)
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool {
+		replicas, scaled := c.record.Scale[name]
+		return !scaled || replicas > 0
+	})
+}
+
+// checkWorkTree finishes a loaded candidate of `gitswarm up`.
+func (p *applier) checkWorkTree(c *candidate) {
+	if c.stack == nil {
+		return
+	}
+	if p.workTree != nil {
+		p.workTree.confine(c.stack)
+		p.outline, p.starts = c.loaded.Outline, p.workTree.starts(c)
+	}
+	if missing := p.placer.MissingNetworks(p.view, c.stack); len(missing) > 0 { // a commit would wait for them
+		c.refuse(swarm.ProblemLoad, "cannot "+strings.Join(missing, "\ncannot "))
+	}
+}
+
+// describe loads a working tree in place, with the cluster's keys and variables, to tell which of its
+// files the stack needs. The commit has only those that the client knew of.
+func (p *applier) describe(ctx context.Context, from *gitsync.Commit, found gitsync.Found) (develop.Outline, error) {
+	record, _ := p.view.Stack(found.Name)
+	c, err := p.candidate(ctx, from, found, record)
+	if err != nil {
+		return develop.Outline{}, err
+	}
+	c.workTree = p.workTree
+	err = p.render(ctx, p.decrypting(ctx, p.keys, compose.FromDir(p.workTree.Root)), []*candidate{c})
+	return c.loaded.Outline, errors.Join(err, (&proposal{candidates: []*candidate{c}}).rejected("nothing was applied"))
+}

@@ -1,0 +1,46 @@
+package manager
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func mountingWorkTree(source string) *swarm.Stack {
+	mounts := []swarm.Mount{{Kind: swarm.MountBind, Source: source, Target: "/mnt", WorkTree: true}}
+	return &swarm.Stack{Services: []swarm.Service{{Name: "web", Task: swarm.TaskSpec{Mounts: mounts}}}}
+}
+
+func TestOnlyPathsOfTheProjectAreExemptFromGrants(t *testing.T) {
+	for _, test := range []struct {
+		top, source string
+		want        bool
+	}{
+		{"/root/shop", "/root/shop/src", true},
+		{"/home/ana/shop", "/home/ana/.cache", true},
+		{"/root/shop", "/root/.ssh", false},
+		{"/root/shop", "/root/shop-keys", false},
+		{"/home/ana/shop", "/etc", false},
+		{"/etc", "/etc/shadow", false},
+	} {
+		stack := mountingWorkTree(test.source)
+		if (&workTree{top: test.top}).confine(stack); stack.Services[0].Task.Mounts[0].WorkTree != test.want {
+			t.Errorf("%s in project %s: want exempt: %t", test.source, test.top, test.want)
+		}
+	}
+}
+
+func TestRunningStackDecidesWhichDirectoriesStayVolumes(t *testing.T) {
+	tree := &workTree{LocalTree: control.LocalTree{Root: "/shop", DataDirs: []string{"/shop/bound", "/shop/down"}}, volumes: []string{"declared", "down"}}
+	running := mountingWorkTree("/shop/bound")
+	running.Volumes = []swarm.Volume{{Name: "declared"}, {Name: "data", Folder: "data"}}
+	var project compose.Project
+	tree.adapt(&project, &candidate{before: running})
+	got := project.WorkTree
+	if !slices.Equal(got.DataDirs, []string{"/shop/down", "/shop/data"}) || !slices.Equal(got.Volumes, []string{"down", "data"}) {
+		t.Errorf("got directories %q and volumes %q", got.DataDirs, got.Volumes)
+	}
+}
