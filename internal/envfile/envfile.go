@@ -30,7 +30,14 @@ var (
 
 // Parse reads KEY=VALUE lines as Compose does. Unlike Compose, it rejects a reference to an unset
 // variable, which would silently truncate a password that contains $.
-func Parse(name string, data []byte) (map[string]string, error) {
+func Parse(name string, data []byte) (map[string]string, error) { return ParseWith(name, data, nil) }
+
+// ParseWith is like Parse, but a reference is looked up in outer before the file.
+func ParseWith(name string, data []byte, outer map[string]string) (map[string]string, error) {
+	lookup := func(name string) (value string, set bool) {
+		value, set = outer[name]
+		return value, set
+	}
 	if len(data) > MaxBytes {
 		return nil, fmt.Errorf("%s is larger than %d KiB; store large values with `gitswarm secret set`", name, MaxBytes>>10)
 	}
@@ -45,7 +52,7 @@ func Parse(name string, data []byte) (map[string]string, error) {
 	data = append(data, '\n')                                       // otherwise a name alone on the last line parses as a value
 
 	logrus.SetOutput(io.Discard) // the parser's warnings quote values
-	values, err := dotenv.ParseWithLookup(bytes.NewReader(data), nil)
+	values, err := dotenv.ParseWithLookup(bytes.NewReader(data), lookup)
 	const quoteDollar = "put a value that contains $ in single quotes"
 	if err != nil {
 		if match := errorLine.FindStringSubmatch(err.Error()); match != nil {
@@ -56,7 +63,7 @@ func Parse(name string, data []byte) (map[string]string, error) {
 		before, _, _ := bytes.Cut(data, []byte("${"))
 		return nil, fmt.Errorf("%s:%d: invalid ${...} here or below; %s", name, bytes.Count(before, []byte("\n"))+1, quoteDollar)
 	}
-	if line := unsetReference(data); line != "" {
+	if line := unsetReference(data, lookup); line != "" {
 		return nil, fmt.Errorf("%s:%s: the value refers to a variable that the file does not set before this line; set it above, or %s", name, line, quoteDollar)
 	}
 	return values, nil
@@ -64,12 +71,12 @@ func Parse(name string, data []byte) (map[string]string, error) {
 
 // unsetReference returns the number of the first line that expands a variable that is not set yet, or
 // "". It turns each $NAME into ${NAME?LINE}, so that the parser decides what is quoted or a comment.
-func unsetReference(data []byte) (line string) {
+func unsetReference(data []byte, lookup dotenv.LookupFn) (line string) {
 	var strict bytes.Buffer
 	for i, text := range bytes.SplitAfter(data, []byte("\n")) {
 		strict.Write(reference.ReplaceAll(text, fmt.Appendf(nil, "$${${1}${2}?%d}", i+1)))
 	}
-	_, err := dotenv.ParseWithLookup(&strict, nil)
+	_, err := dotenv.ParseWithLookup(&strict, lookup)
 	if missing, ok := errors.AsType[*template.MissingRequiredError](err); ok {
 		return missing.Reason
 	}

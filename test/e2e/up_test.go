@@ -63,7 +63,7 @@ func TestUpRunsProjectsAndDownLeavesOnlyVolumes(t *testing.T) {
 	w := newWorkstation(t, 1)
 	must(t, w.PushBase(t.Context(), "base:1"))
 	w.save(map[string]string{
-		"My Blog/compose.yaml":          "services: {web: {image: REGISTRY/base:1, env_file: .env, command: /run.sh, volumes: [./run.sh:/run.sh:ro, ./data:/data]}}",
+		"My Blog/compose.yaml":          "services: {web: {image: REGISTRY/base:1, env_file: .env, command: /run.sh, volumes: [./run.sh:/run.sh:ro, data:/data]}}\nvolumes: {data: {}}",
 		"My Blog/compose.override.yaml": "services: {web: {ports: ['8080:8080']}}",
 		"My Blog/run.sh":                "#!/bin/sh\nexec /app\n",
 		"My Blog/.env":                  "TOKEN=not-in-any-output\n",

@@ -2,6 +2,7 @@ package up
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -12,7 +13,6 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
 	"github.com/gitswarm/gitswarm/manager/api"
 )
 
@@ -21,16 +21,21 @@ func DownCommand(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 	var flags projectFlags
 	var request api.DownRequest
 	cmd := &cobra.Command{
-		Use:   "down",
+		Use:   "down [SERVICE…]",
 		Short: "Remove what gitswarm up started",
 		Long: "Remove the containers, networks and variables of the Compose project in this directory. If nothing else\n" +
 			"is left in the local cluster, the command removes the cluster too.\n\n" +
 			"Volumes, and keys in the key-value store, are kept unless you pass --volumes. The next `gitswarm up` uses\n" +
 			"them again. With --volumes, the command deletes the volumes that the Compose files declare and that were\n" +
-			"created from this directory. With --project-name and no --file, it deletes all volumes of that project.",
-		Example: "  gitswarm down\n  gitswarm down --volumes\n  gitswarm down -p shop-dev",
-		Args:    noServices,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+			"created from this directory. With --project-name and no --file, it deletes all volumes of that project.\n\n" +
+			"If you name services, the command removes only their containers and those of the services that depend on\n" +
+			"them, until the next `gitswarm up`.",
+		Example: "  gitswarm down\n  gitswarm down --volumes\n  gitswarm down -p shop-dev\n  gitswarm down worker",
+		Args:    cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, services []string) error {
+			if request.Services = services; len(services) > 0 && (request.Volumes || request.Purge) {
+				return errors.New("--volumes applies to the whole project → to delete one volume, run `gitswarm volume rm`")
+			}
 			h, err := newHost(a, daemon)
 			if err != nil {
 				return err
@@ -63,13 +68,16 @@ func DownCommand(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 // the cluster's keys or variables, it returns only those under the top-level volumes key.
 func (p *project) declaredVolumes(ctx context.Context) ([]string, error) {
 	names := []string{}
-	s := &snapshot{project: p, ignored: worktree.Ignored(p.root)}
+	s := newSnapshot(p)
 	s.Profiles = []string{"*"}
-	if loaded, err := s.load(ctx, nil); err == nil {
+	if loaded, err := s.load(ctx); err == nil {
 		for _, volume := range loaded.Stack.Volumes {
 			if !volume.External {
 				names = append(names, volume.Name)
 			}
+		}
+		for _, mount := range loaded.Outline.Mounts { // an earlier version may have made it a volume
+			names = append(names, mount.Volume)
 		}
 		return names, nil
 	}
@@ -111,6 +119,10 @@ func (h *host) down(ctx context.Context, request api.DownRequest) error {
 	var result api.DownResult
 	if err := h.client.Post(ctx, "/v1/local/down", request, &result); err != nil {
 		return err
+	}
+	if len(result.Services) > 0 {
+		fmt.Fprintf(out, "removed the containers of %s\n", strings.Join(result.Services, ", "))
+		return nil
 	}
 	for _, volume := range result.Volumes {
 		if !request.Purge {

@@ -8,14 +8,16 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// writeNextStep prints the command that switches to following git.
-func writeNextStep(a *cli.App, p *project) {
+// writeNextStep prints the command that switches to following git, and what will change then.
+func writeNextStep(a *cli.App, s *snapshot) {
+	p := s.project
 	first := "commit and push"
 	if !exists(p.abs(".git")) {
 		first = "commit this directory to a git repository, without .env"
@@ -24,6 +26,9 @@ func writeNextStep(a *cli.App, p *project) {
 		first += ", change to " + p.hostDir()
 	}
 	fmt.Fprintln(a.Stdout)
+	if differences := s.differencesInGit(); len(differences) > 0 {
+		fmt.Fprintf(a.Stdout, "when deployed from git, this project will differ:\n  %s\n", strings.Join(differences, "\n  "))
+	}
 	command := "gitswarm init --repo . --yes --wait"
 	if environment, found := p.findInGit(); !found {
 		fmt.Fprintf(a.Stdout, "git needs this project's name and files in %s:\n  %s\n", filepath.Join(p.hostDir(), gitsync.ListingFile), p.listing())

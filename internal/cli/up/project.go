@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -17,21 +16,20 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
-	"github.com/gitswarm/gitswarm/gitsync/sops"
-	"github.com/gitswarm/gitswarm/internal/envfile"
 	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // projectFlags select a project, as Docker Compose's flags of the same names do.
 type projectFlags struct {
-	files, profiles []string
-	name            string
+	files, envFiles, profiles, services []string
+	name                                string
 }
 
 func (f *projectFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVarP(&f.files, "file", "f", nil, "Compose file; can be repeated (default: compose.yaml and its override file)")
 	cmd.Flags().StringVarP(&f.name, "project-name", "p", "", "name of the stack (default: the name in the Compose file, or the directory's)")
+	cmd.Flags().StringArrayVar(&f.envFiles, "env-file", nil, "file with variables to use instead of .env; can be repeated")
 }
 
 // A project is a stack in a working tree. The paths in Found are relative to root.
@@ -39,6 +37,10 @@ type project struct {
 	gitsync.Found
 	root      string            // top of the git repository, or else the parent of the project's directory
 	variables map[string]string // from .env; nil if there is none or it is committed
+
+	services []string               // those that the command names
+	envFiles map[string]fs.FileInfo // those of --env-file, as they were read
+	shell    map[string]string      // the environment, and below it the variables of envFiles
 }
 
 func (p *project) abs(name string) string { return filepath.Join(p.root, name) }
@@ -46,15 +48,18 @@ func (p *project) hostDir() string        { return p.abs(p.Dir) }
 func (p *project) envFile() string        { return path.Join(p.Dir, ".env") }
 
 func findProject(flags projectFlags) (*project, error) {
-	dir, files, err := locate(flags.files)
+	p := &project{services: flags.services, shell: shellVariables()}
+	if err := p.readEnvFiles(flags.envFiles); err != nil {
+		return nil, err
+	}
+	dir, files, err := p.locate(flags.files)
 	if err != nil {
 		return nil, err
 	}
-	p := &project{}
 	if err := p.discover(dir, files); err != nil {
 		return nil, err
 	}
-	env, err := readEnv(dir)
+	env, err := readEnv(filepath.Join(dir, ".env"), p.shell)
 	if err != nil {
 		return nil, err
 	}
@@ -62,9 +67,9 @@ func findProject(flags projectFlags) (*project, error) {
 		p.variables = env
 	}
 	if p.Profiles = flags.profiles; len(p.Profiles) == 0 {
-		p.Profiles = strings.FieldsFunc(os.Getenv("COMPOSE_PROFILES"), func(r rune) bool { return r == ',' })
+		p.Profiles = strings.FieldsFunc(p.setting("COMPOSE_PROFILES", env), func(r rune) bool { return r == ',' })
 	}
-	name := cmp.Or(flags.name, os.Getenv("COMPOSE_PROJECT_NAME"), env["COMPOSE_PROJECT_NAME"])
+	name := cmp.Or(flags.name, p.setting("COMPOSE_PROJECT_NAME", env))
 	for _, finding := range p.Findings {
 		if name == "" || finding.Rule != "name" {
 			return nil, errors.New(compose.FindingText(finding))
@@ -72,6 +77,14 @@ func findProject(flags projectFlags) (*project, error) {
 	}
 	p.Name = cmp.Or(swarm.StackName(name), p.Name)
 	return p, checkName(string(p.Name))
+}
+
+// setting returns one of Docker Compose's own variables, given the contents of .env.
+func (p *project) setting(name string, dotEnv map[string]string) string {
+	if len(p.envFiles) > 0 {
+		return p.shell[name]
+	}
+	return cmp.Or(os.Getenv(name), dotEnv[name])
 }
 
 var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
@@ -86,13 +99,13 @@ func checkName(name string) error {
 var errNoProject = errors.New("no compose.yaml or docker-compose.yml in this directory or its parents → change to the project's directory, or pass -f FILE")
 
 // locate returns the project's directory and the explicitly selected files, as absolute paths.
-func locate(selected []string) (dir string, files []string, err error) {
+func (p *project) locate(selected []string) (dir string, files []string, err error) {
 	if len(selected) == 0 {
-		env, err := readEnv(".")
+		env, err := readEnv(".env", p.shell)
 		if err != nil {
 			return "", nil, err
 		}
-		selected = filepath.SplitList(cmp.Or(os.Getenv("COMPOSE_FILE"), env["COMPOSE_FILE"]))
+		selected = filepath.SplitList(p.setting("COMPOSE_FILE", env))
 	}
 	for _, file := range selected {
 		if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
@@ -143,30 +156,6 @@ func (p *project) committed(name string) bool {
 		}
 	}
 	return false
-}
-
-// maxEnvFile is the size limit of a .env file, in bytes.
-const maxEnvFile = 1 << 20
-
-// readEnv returns nil if dir has no .env file, or if only the cluster can decrypt it.
-func readEnv(dir string) (map[string]string, error) {
-	name := filepath.Join(dir, ".env")
-	if info, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
-		return nil, nil
-	}
-	file, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	data, err := io.ReadAll(io.LimitReader(file, maxEnvFile+1))
-	switch {
-	case err != nil || sops.Recognise(data):
-		return nil, err
-	case len(data) > maxEnvFile:
-		return nil, fmt.Errorf("%s is larger than 1 MiB → move large values to secrets", name)
-	}
-	return envfile.Parse(name, data)
 }
 
 func realPath(name string) (string, error) {

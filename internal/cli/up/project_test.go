@@ -1,10 +1,10 @@
 package up
 
 import (
-	"archive/tar"
-	"bytes"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -56,7 +56,7 @@ func TestProjectIsNamedAsByComposeAndGitIsToldOfDifferences(t *testing.T) {
 				t.Fatalf("got %+v, %v; want %s", p, err, tt.want)
 			}
 			var out strings.Builder
-			if writeNextStep(&cli.App{Stdout: &out}, p); strings.Contains(out.String(), p.listing()) != tt.listing {
+			if writeNextStep(&cli.App{Stdout: &out}, newSnapshot(p)); strings.Contains(out.String(), p.listing()) != tt.listing {
 				t.Errorf("want a listing: %t, got:\n%s", tt.listing, &out)
 			}
 			write(t, files{"gitswarm.yaml": p.listing()})
@@ -67,42 +67,117 @@ func TestProjectIsNamedAsByComposeAndGitIsToldOfDifferences(t *testing.T) {
 	}
 }
 
-func TestSnapshotHoldsOnlyWhatTheProjectUses(t *testing.T) {
+func snap(t *testing.T, flags projectFlags) *snapshot {
+	t.Helper()
+	s, err := takeSnapshot(t.Context(), flags)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func TestSnapshotHoldsOnlyWhatTheProjectIsBuiltFrom(t *testing.T) {
 	enter(t, files{
-		"compose.yaml": "services: {web: {build: app, env_file: .env, volumes: [./data:/data, ./dist:/html:ro, ./conf:/conf:ro]}}",
-		".git/HEAD":    "", ".gitignore": ".env\ndata\ndist\ntarget\n", ".env": "A=b\n", "unused": "",
+		"compose.yaml": "services: {web: {build: app, env_file: .env, volumes: [./app/data:/data, ./app/src:/src, ./conf:/conf:ro]}}",
+		".git/HEAD":    "", ".gitignore": ".env\ndata\ntarget\n", ".env": "A=b\n", "unused": "",
 		"app/Dockerfile": "FROM scratch", "app/.dockerignore": "deps\n!deps/keep\n", "app/deps/a": "", "app/deps/keep": "", "app/target/a.jar": "",
-		"data/PG_VERSION": "17", "dist/a.html": "a", "dist/js/a.js": "a", "conf/sub/a.conf": "a",
+		"app/data/PG_VERSION": "17", "app/src/a.js": "a", "conf/sub/a.conf": "a",
 	})
-	s, err := takeSnapshot(t.Context(), projectFlags{})
-	if err != nil || !s.loaded || s.variables["A"] != "b" {
-		t.Fatalf("the project or its variables were not loaded (error %v)", err)
+	s := snap(t, projectFlags{})
+	if !s.loaded || s.variables["A"] != "b" {
+		t.Fatal("the project or its variables were not loaded")
 	}
-	var names []string
-	for r := tar.NewReader(bytes.NewReader(s.archive)); ; {
-		header, err := r.Next()
-		if err != nil {
-			break
-		}
-		if header.Typeflag == tar.TypeReg {
-			names = append(names, header.Name)
-		}
-	}
-	const want = "app/.dockerignore app/Dockerfile app/deps/keep app/target/a.jar compose.yaml conf/sub/a.conf dist/a.html dist/js/a.js"
+	names := slices.DeleteFunc(s.tree().Paths, func(name string) bool { return s.paths[name].IsDir() })
+	const want = "app/.dockerignore app/Dockerfile app/deps/keep app/src/a.js app/target/a.jar compose.yaml"
 	if got := strings.Join(names, " "); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	if write(t, files{"unused": "x", "app/deps/a": "x"}); s.stale() {
-		t.Error("an unused file counts as a change")
+	if write(t, files{"unused": "x", "app/deps/a": "x", "app/src/a.js": "saved", "app/src/b.js": "", "conf/sub/a.conf": "saved"}); s.stale() {
+		t.Error("an unused or mounted file counts as a change")
 	}
 	if write(t, files{".env": "A=other\n"}); !s.stale() {
 		t.Error("a change of .env was missed")
 	}
 }
 
+func TestProjectAtTheRootThatDoesNotLoadIsLeftToTheCluster(t *testing.T) {
+	enter(t, files{"compose.yaml": "services: {web: {build: ., env_file: app.env}}", ".git/HEAD": "", "Dockerfile": "FROM scratch"})
+	s := snap(t, projectFlags{})
+	if write(t, files{"app.env": ""}); s.loaded || !s.stale() {
+		t.Errorf("loaded: %t; the missing file is watched: %t", s.loaded, s.stale())
+	}
+}
+
+func TestOnlyTheVariablesThatTheFilesUseLeaveTheShell(t *testing.T) {
+	enter(t, files{
+		"compose.yaml": "services: {web: {image: 'web:${TAG}', environment: [BARE, 'LEVEL=${LEVEL:-none}'], env_file: web.env}}",
+		"web.env":      "URL=http://${DOMAIN}\n", ".env": "TAG=dotenv\nLEVEL=dotenv\nCACHE=${UNUSED}/cache\n", "other.env": "TAG=file\nDOMAIN=file\nSPARE=file\n",
+	})
+	for _, name := range []string{"BARE", "DOMAIN", "UNUSED"} {
+		t.Setenv(name, "shell")
+	}
+	s := snap(t, projectFlags{})
+	if want := (files{"BARE": "shell", "DOMAIN": "shell"}); !maps.Equal(s.used, want) || s.variables["CACHE"] != "shell/cache" {
+		t.Errorf("got %v from the shell and %v from .env", s.used, s.variables)
+	}
+	s = snap(t, projectFlags{envFiles: []string{"other.env"}})
+	if want := (files{"BARE": "shell", "DOMAIN": "shell", "TAG": "file"}); !maps.Equal(s.used, want) || !s.tree().SkipDotEnv {
+		t.Errorf("with --env-file, got %v", s.used)
+	}
+}
+
+func TestNextStepNamesWhatDiffersInGit(t *testing.T) {
+	enter(t, files{
+		"compose.yaml": `services:
+  web:
+    build: .
+    image: web:${TAG}
+    env_file: local.env
+    volumes: [.:/app, ./data:/data, ./.env:/app/.env, ~/.cache:/cache]
+    develop: {watch: [{path: package.json, action: rebuild}]}`,
+		".git/HEAD": "", ".gitignore": ".env\nlocal.env\ndata\nvendor\n", ".env": "A=b\n", "local.env": "", "Dockerfile": "FROM scratch",
+		"vendor/autoload.php": "", "data/row": "",
+	})
+	t.Setenv("TAG", "dev")
+	t.Setenv("SUDO_USER", "")
+	t.Setenv("HOME", "/home/ana")
+	got := strings.Join(snap(t, projectFlags{}).differencesInGit(), "\n")
+	for _, want := range []string{
+		"./ comes from the commit, and writes", "./ lacks what git ignores: local.env, vendor/", "./data becomes a volume", "./.env is not in git",
+		"/home/ana/.cache is outside", "git ignores ./local.env", "web is built without", "not set: TAG", "the image of web is pulled", "develop.watch",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing from:\n%s", want, got)
+		}
+	}
+}
+
+func TestWatchRuleSelectsFilesAsComposeDoes(t *testing.T) {
+	enter(t, files{
+		"compose.yaml": "services: {web: {build: ., develop: {watch: [{path: src, action: sync, target: /app, ignore: [deps/], include: ['**/*.js']}]}}}",
+		"Dockerfile":   "FROM scratch", ".dockerignore": "src/dist\n", "src/old.js": "", "src/same.js": "",
+	})
+	s := snap(t, projectFlags{})
+	r, err := newRule(s, s.outline.Rules[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.files = r.scan()
+	write(t, files{"src/lib/new.js": "", "src/notes.md": "", "src/deps/a.js": "", "src/dist/a.js": "", "src/.#a.js": ""})
+	if err := os.Remove("src/old.js"); err != nil {
+		t.Fatal(err)
+	}
+	if got := slices.Sorted(maps.Keys(r.targets(nil, r.changed()))); !slices.Equal(got, []string{"/app/lib/new.js", "/app/old.js"}) {
+		t.Errorf("got %q", got)
+	}
+	if !snap(t, projectFlags{}).same(s) {
+		t.Error("a synced file needs a deployment")
+	}
+}
+
 func TestEditorFilesAndOwnOutputDoNotChangeTheSnapshot(t *testing.T) {
 	enter(t, files{
-		"compose.yaml": "services: {web: {build: ., volumes: [./conf:/conf:ro]}}",
+		"compose.yaml": "services: {web: {build: .}}",
 		"Dockerfile":   "FROM scratch", ".env": "A=b\n", "conf/a": "a", "nohup.out": "",
 	})
 	log, err := os.OpenFile("nohup.out", os.O_WRONLY, 0)
@@ -113,19 +188,12 @@ func TestEditorFilesAndOwnOutputDoNotChangeTheSnapshot(t *testing.T) {
 	stderr := os.Stderr
 	os.Stderr = log
 	defer func() { os.Stderr = stderr }()
-	archive := func() []byte {
-		s, err := takeSnapshot(t.Context(), projectFlags{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return s.archive
-	}
 	for name, wantChange := range map[string]bool{
 		".env.swp": false, ".env~": false, "conf/.a.swo": false, "#app.py#": false, ".#app.py": false, "app.py___jb_tmp___": false,
 		"nohup.out": false, "movie.swf": true, "data.swp": true, "old~/app.py": true,
 	} {
-		before := archive()
-		if write(t, files{name: "x"}); bytes.Equal(archive(), before) == wantChange {
+		before := snap(t, projectFlags{})
+		if write(t, files{name: "x"}); snap(t, projectFlags{}).same(before) == wantChange {
 			t.Errorf("%s: want a change: %t", name, wantChange)
 		}
 	}

@@ -1,9 +1,6 @@
 package up
 
 import (
-	"archive/tar"
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/patternmatcher"
 	"github.com/moby/patternmatcher/ignorefile"
@@ -22,32 +20,38 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/gitsync/sops"
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/envfile"
+	"github.com/gitswarm/gitswarm/internal/develop"
 	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
+	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// The limits of an archive, which are just below those of the API.
-const (
-	maxBytes = 60 << 20
-	maxFiles = 19_000
-)
+// maxContext is the size limit of a build context, which the manager stores as one blob, in bytes.
+const maxContext = 1 << 30
 
-var errTooLarge = fmt.Errorf("the project's files exceed %d MiB or %d files → exclude dependencies and build output in .dockerignore", maxBytes>>20, maxFiles)
-
-// A snapshot holds the files that a project uses: what its Compose files refer to, and its build
-// contexts. The rest of the working tree is neither uploaded nor watched.
+// A snapshot lists the files that a project is loaded and built from: what its Compose files refer to,
+// and its build contexts. The manager reads those, and nothing else of the working tree.
 type snapshot struct {
 	*project
-	archive   []byte
-	loaded    bool // the Compose files are valid without the cluster's keys and variables
-	unchecked bool // a service has no health check in the Compose files
+	taken   time.Time
+	loaded  bool // the Compose files are valid without the cluster's keys and variables
+	outline develop.Outline
+	used    map[string]string // the variables of project.shell that the files use
 
 	warnings []string // about what only this host can see
 
-	paths    map[string]fs.FileInfo // nil for a path that was looked for but is absent
-	dataDirs []string               // bind mounts that become volumes
-	ignored  func(name string, dir bool) bool
+	paths     map[string]fs.FileInfo // nil for a path that was looked for but is absent
+	watched   map[string]bool        // the paths whose change needs a deployment
+	dataDirs  []string               // host paths of mounted directories that git has no files for
+	encrypted []string               // host paths of mounted files that are encrypted
+	ignored   func(name string, dir bool) bool
+}
+
+func newSnapshot(p *project) *snapshot {
+	return &snapshot{
+		project: p, taken: time.Now(), used: map[string]string{}, paths: map[string]fs.FileInfo{}, watched: map[string]bool{},
+		ignored: worktree.Ignored(p.root),
+	}
 }
 
 func takeSnapshot(ctx context.Context, flags projectFlags) (*snapshot, error) {
@@ -55,86 +59,124 @@ func takeSnapshot(ctx context.Context, flags projectFlags) (*snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &snapshot{project: p, paths: map[string]fs.FileInfo{}, ignored: worktree.Ignored(p.root)}
+	s := newSnapshot(p)
 	for _, name := range append([]string{p.envFile()}, p.Files...) {
-		s.add(name)
+		s.add(name, true)
 	}
-	loaded, err := s.load(ctx, nil)
+	loaded, err := s.load(ctx)
 	if refused, ok := errors.AsType[*compose.Error](err); ok {
-		err = s.addDirectory(refused.Reads)
-	} else if s.loaded = err == nil; s.loaded {
-		err = s.addStack(loaded)
+		for _, name := range refused.Reads {
+			s.add(name, true)
+		}
+		return s, nil
 	}
-	if err == nil {
-		err = s.pack()
-	}
-	if errors.Is(err, errTooLarge) && !s.loaded {
-		_, masked := s.load(ctx, s.variables)
-		err = cmp.Or(masked, err)
+	if s.loaded = err == nil; s.loaded {
+		err = s.collect(loaded.Outline)
 	}
 	return s, err
 }
 
-// load reads the Compose files. Its error may quote values from .env, except those in masked.
-func (s *snapshot) load(ctx context.Context, masked map[string]string) (compose.Loaded, error) {
-	stored := map[string]compose.StoredVariable{}
-	for name, value := range masked {
-		stored[name] = compose.StoredVariable{Value: value, Public: !envfile.Sensitive(name, value)}
+// load reads the Compose files, and notes which of the shell's variables they use. Its error may quote
+// values from .env.
+func (s *snapshot) load(ctx context.Context) (compose.Loaded, error) {
+	tree := &compose.WorkTree{
+		Root: s.root, Top: s.hostDir(), Home: s.shell["HOME"], Services: s.services, DotEnv: s.variables, SkipDotEnv: len(s.envFiles) > 0,
 	}
-	probe := compose.Probe{InProcess: true}
-	return probe.Load(ctx, compose.FromWorkTree(s.root, s.ignored),
-		compose.Project{Name: string(s.Name), Dir: s.Dir, Files: s.Files, Profiles: s.Profiles, Stored: stored})
-}
-
-// addDirectory is the fallback for a project that does not load here. The cluster may have the key or
-// the variable that is missing. Otherwise it reports the problem, with the values from .env masked.
-func (s *snapshot) addDirectory(reads []string) error {
-	for _, name := range reads {
-		if !s.ignored(path.Dir(name), true) { // else a data directory would not become a volume
-			s.add(name)
+	if exists(s.abs(".git")) {
+		tree.Top = s.root
+	}
+	tree.Trace = func(name string) {
+		if value, set := s.shell[name]; set && !strings.HasPrefix(name, "COMPOSE_") {
+			s.used[name] = value
 		}
 	}
-	return s.walk(s.Dir, func(name string, dir bool) (skip, prune bool) {
-		skip = dir && s.ignored(path.Join(s.Dir, name), true)
-		return skip, skip
+	probe := compose.Probe{InProcess: true}
+	return probe.Load(ctx, compose.FromDir(s.root),
+		compose.Project{Name: string(s.Name), Dir: s.Dir, Files: s.Files, Profiles: s.Profiles, Variables: s.shell, WorkTree: tree})
+}
+
+// tree returns the snapshot as the manager takes it.
+func (s *snapshot) tree() *api.LocalTree {
+	tree := &api.LocalTree{
+		Root: s.root, Home: s.shell["HOME"], Services: s.services, Shell: s.used, SkipDotEnv: len(s.envFiles) > 0,
+		DataDirs: s.dataDirs, Encrypted: s.encrypted,
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.paths)) {
+		// An uncommitted .env is left out, so that it cannot end up in an image.
+		if info := s.paths[name]; info != nil && (name != s.envFile() || s.variables == nil || info.Size() == 0) {
+			tree.Paths = append(tree.Paths, name)
+		}
+	}
+	return tree
+}
+
+// collect adds the files that a loaded project needs.
+func (s *snapshot) collect(outline develop.Outline) error {
+	s.outline, s.warnings, s.dataDirs, s.encrypted = outline, nil, nil, nil
+	for _, mount := range outline.Mounts {
+		switch name, inside := s.relative(mount.Source); {
+		case !inside:
+		case s.isDataDir(name):
+			s.dataDirs = append(s.dataDirs, mount.Source)
+		case isEncrypted(mount.Source):
+			s.encrypted = append(s.encrypted, mount.Source)
+			s.add(name, true)
+		}
+	}
+	inContext := map[string]bool{}
+	for _, context := range outline.Contexts {
+		if err := s.addContext(context, inContext); err != nil {
+			return err
+		}
+	}
+	for _, name := range outline.Reads {
+		s.add(name, true)
+	}
+	s.checkSecrets(inContext)
+	s.checkLinkedEnv(inContext)
+	return nil
+}
+
+// relative returns a host path as a path of the tree, and whether it is inside the tree.
+func (p *project) relative(name string) (string, bool) {
+	name, err := filepath.Rel(p.root, name)
+	return name, err == nil && filepath.IsLocal(name)
+}
+
+// isDataDir reports whether a path is absent, or is a directory in which git would have no files but
+// placeholders. A commit mounts a volume there.
+func (s *snapshot) isDataDir(name string) bool {
+	info, err := os.Lstat(s.abs(name))
+	if err != nil || !info.IsDir() || s.ignored(name, true) {
+		return err != nil || info.IsDir()
+	}
+	entries, _ := os.ReadDir(s.abs(name)) // one that cannot be read is a database's
+	return !slices.ContainsFunc(entries, func(entry fs.DirEntry) bool {
+		child := path.Join(name, entry.Name())
+		if entry.IsDir() {
+			return !s.isDataDir(child)
+		}
+		placeholder, _ := swarm.Placeholder(child)
+		return !placeholder && !s.ignored(child, false)
 	})
 }
 
-func (s *snapshot) addStack(loaded compose.Loaded) error {
-	for _, volume := range loaded.Stack.Volumes {
-		if volume.Folder != "" {
-			s.dataDirs = append(s.dataDirs, path.Join(s.Dir, volume.Folder))
-		}
+// maxEncrypted is the size of the largest mounted file that is checked for encryption, in bytes.
+const maxEncrypted = 2 << 20
+
+func isEncrypted(name string) bool {
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() || info.Size() > maxEncrypted {
+		return false
 	}
-	var errs []error
-	contexts := map[string]bool{}
-	for _, service := range loaded.Stack.Services {
-		s.unchecked = s.unchecked || service.Task.Health == nil
-		if service.Build == nil {
-			continue
-		}
-		for dir, ignoreFiles := range contextsOf(*service.Build) {
-			contexts[dir], errs = true, append(errs, s.addContext(dir, ignoreFiles))
-		}
-	}
-	s.checkSecrets(loaded.SecretFiles)
-	s.checkLinkedEnv()
-	for _, name := range loaded.Reads {
-		s.add(name)
-		// The loader does not descend into directories that git ignores, such as a mounted ./dist.
-		if dir, mounted := strings.CutSuffix(name, "/"); mounted && !contexts[dir] && s.ignored(dir, true) {
-			errs = append(errs, s.walk(dir, func(string, bool) (skip, prune bool) { return false, false }))
-		}
-	}
-	return cmp.Or(errs...)
+	data, err := os.ReadFile(name)
+	return err == nil && sops.Recognise(data)
 }
 
-// checkSecrets warns about plaintext secrets that may end up in git or in an image. The snapshot must
-// hold only the build contexts so far.
-func (s *snapshot) checkSecrets(files []string) {
-	for _, name := range files {
+// checkSecrets warns about plaintext secrets that may end up in git or in an image.
+func (s *snapshot) checkSecrets(inContext map[string]bool) {
+	for _, name := range s.outline.SecretFiles {
 		shown := s.abs(name)
-		if data, err := os.ReadFile(shown); err != nil || sops.Recognise(data) { // the loader has checked its size
+		if isEncrypted(shown) {
 			continue
 		}
 		if cwd, err := realPath("."); err == nil {
@@ -143,82 +185,55 @@ func (s *snapshot) checkSecrets(files []string) {
 		if !s.ignored(name, false) {
 			s.warnings = append(s.warnings, fmt.Sprintf("%s is a secret in plaintext; before you commit it, run `gitswarm secret encrypt %[1]s`", shown))
 		}
-		if s.paths[name] != nil {
+		if inContext[name] {
 			s.warnings = append(s.warnings, shown+" is a secret in a build context, so COPY can put it into an image; add it to .dockerignore")
 		}
 	}
 }
 
 // checkLinkedEnv warns if an uncommitted .env links to a file in a build context. Unlike .env itself,
-// that file is uploaded, because the Compose files may refer to it. The snapshot must hold only the
-// build contexts so far.
-func (s *snapshot) checkLinkedEnv() {
+// that file is not left out, because the Compose files may refer to it.
+func (s *snapshot) checkLinkedEnv(inContext map[string]bool) {
 	target, err := realPath(s.abs(s.envFile()))
 	if err != nil || s.variables == nil {
 		return
 	}
-	if name, _ := filepath.Rel(s.root, target); name != s.envFile() && s.paths[name] != nil && !s.committed(name) {
+	if name, _ := filepath.Rel(s.root, target); name != s.envFile() && inContext[name] && !s.committed(name) {
 		s.warnings = append(s.warnings, fmt.Sprintf(".env links to %s in a build context, so COPY can put its values into an image; add it to .dockerignore", target))
 	}
 }
 
-// contextsOf maps a build's local contexts to their ignore files, in order of precedence.
-func contextsOf(build swarm.BuildSpec) map[string][]string {
-	contexts := map[string][]string{build.Context: {path.Join(build.Context, ".dockerignore")}}
-	if build.Dockerfile != "" {
-		contexts[build.Context] = slices.Insert(contexts[build.Context], 0, build.Dockerfile+".dockerignore")
+// addContext adds a build context. As with `docker build`, .gitignore does not apply to it. A change
+// needs no deployment if a mount or a develop.watch rule brings it into the containers.
+func (s *snapshot) addContext(context develop.BuildContext, added map[string]bool) error {
+	for _, name := range context.IgnoreFiles {
+		s.add(name, true)
 	}
-	for _, named := range build.Contexts {
-		if named.Path != "" && named.Path != build.Context {
-			contexts[named.Path] = []string{path.Join(named.Path, ".dockerignore")}
-		}
+	matcher, err := s.dockerIgnore(context)
+	if err != nil || !exists(s.abs(context.Dir)) {
+		return err
 	}
-	return contexts
-}
-
-// addContext adds a build context. As with `docker build`, .gitignore does not apply to it.
-func (s *snapshot) addContext(dir string, ignoreFiles []string) error {
-	matcher := &patternmatcher.PatternMatcher{}
-	for _, name := range ignoreFiles {
-		s.add(name)
-		file, err := os.Open(s.abs(name))
-		if err != nil {
-			continue
+	ruled := slices.ContainsFunc(s.outline.Rules, func(r develop.WatchRule) bool { return r.Service == context.Service })
+	var size int64
+	return fs.WalkDir(os.DirFS(s.abs(context.Dir)), ".", func(below string, entry fs.DirEntry, err error) error {
+		if err != nil || below == "." {
+			return ignoreAbsent(err)
 		}
-		patterns, err := ignorefile.ReadAll(file)
-		if file.Close(); err == nil {
-			matcher, err = patternmatcher.New(patterns)
-		}
-		if err != nil {
-			return fmt.Errorf("%s has an invalid pattern: %w", s.abs(name), err)
-		}
-		break
-	}
-	return s.walk(dir, func(name string, _ bool) (skip, prune bool) {
-		skip, _ = matcher.MatchesOrParentMatches(name) // the cluster reports a pattern that fails only here
-		return skip, skip && !matcher.Exclusions()
-	})
-}
-
-// walk adds what is below dir. The filter gets paths relative to dir.
-func (s *snapshot) walk(dir string, filter func(name string, dir bool) (skip, prune bool)) error {
-	if !exists(s.abs(dir)) {
-		return nil
-	}
-	return fs.WalkDir(os.DirFS(s.abs(dir)), ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || name == "." {
-			return err
-		}
-		skip, prune := filter(name, entry.IsDir())
-		if entry.Name() == ".git" || s.isData(path.Join(dir, name), entry.IsDir()) {
+		name := path.Join(context.Dir, below)
+		skip, _ := matcher.MatchesOrParentMatches(below) // the cluster reports a pattern that fails only here
+		prune := skip && !matcher.Exclusions()
+		if entry.Name() == ".git" || s.isData(name, entry.IsDir()) {
 			skip, prune = true, true
 		}
 		if !skip {
-			s.add(path.Join(dir, name))
+			mounted := slices.ContainsFunc(s.outline.Mounts, func(m develop.BindMount) bool { return within(s.abs(name), m.Source) })
+			if s.add(name, !ruled && !mounted); s.paths[name] != nil {
+				added[name], size = true, size+s.paths[name].Size()
+			}
 		}
 		switch {
-		case len(s.paths) > maxFiles:
-			return errTooLarge
+		case size > maxContext:
+			return fmt.Errorf("the build context %s exceeds 1 GiB → exclude dependencies and build output in .dockerignore", s.abs(context.Dir))
 		case prune && entry.IsDir():
 			return fs.SkipDir
 		}
@@ -226,27 +241,61 @@ func (s *snapshot) walk(dir string, filter func(name string, dir bool) (skip, pr
 	})
 }
 
-// isData reports whether a path was left in a data directory by an earlier run with Docker.
+// ignoreAbsent lets a walk continue past a file that has been removed meanwhile.
+func ignoreAbsent(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// within reports whether a clean path is dir or is below it.
+func within(name, dir string) bool { return name == dir || strings.HasPrefix(name, dir+"/") }
+
+// dockerIgnore returns the patterns that exclude files from a build context.
+func (p *project) dockerIgnore(context develop.BuildContext) (*patternmatcher.PatternMatcher, error) {
+	for _, name := range context.IgnoreFiles {
+		file, err := os.Open(p.abs(name))
+		if err != nil {
+			continue
+		}
+		var matcher *patternmatcher.PatternMatcher
+		patterns, err := ignorefile.ReadAll(file)
+		if file.Close(); err == nil {
+			matcher, err = patternmatcher.New(patterns)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s has an invalid pattern: %w", p.abs(name), err)
+		}
+		return matcher, nil
+	}
+	return &patternmatcher.PatternMatcher{}, nil
+}
+
+// isData reports whether a path is one that containers wrote to a data directory.
 func (s *snapshot) isData(name string, dir bool) bool {
-	below := func(data string) bool { return strings.HasPrefix(name, data+"/") }
+	below := func(data string) bool { return strings.HasPrefix(s.abs(name), data+"/") }
 	return slices.ContainsFunc(s.dataDirs, below) && s.ignored(name, dir)
 }
 
 // add records a path and its parents. A directory's modification time reveals new files.
-func (s *snapshot) add(name string) {
-	name = path.Clean("./" + name)
-	if _, seen := s.paths[name]; seen || !filepath.IsLocal(name) {
+func (s *snapshot) add(name string, watch bool) {
+	name = path.Clean(name)
+	if _, seen := s.paths[name]; seen && (s.watched[name] || !watch) || !filepath.IsLocal(name) {
 		return
 	}
 	if name != "." {
-		s.add(path.Dir(name))
+		s.add(path.Dir(name), watch)
 		if parent := s.paths[path.Dir(name)]; parent == nil || !parent.IsDir() {
 			return // behind a symlink: the loader reports the real path too
 		}
 	}
 	info, err := os.Lstat(s.abs(name))
-	if err != nil || !s.isData(name, info.IsDir()) && !isScratch(info) {
-		s.paths[name] = info
+	if err == nil && (isScratch(info) || info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0) { // such as a socket
+		return
+	}
+	if s.paths[name] = info; watch {
+		s.watched[name] = true
 	}
 }
 
@@ -259,60 +308,40 @@ func isScratch(info fs.FileInfo) bool {
 	return !info.IsDir() && editorFile.MatchString(info.Name()) || cli.IsOutput(info)
 }
 
-// stale reports whether a path has changed since the snapshot was taken.
+// unchanged reports whether two results of Lstat, either of which may be nil, show the same content.
+func unchanged(old, now fs.FileInfo) bool {
+	if old == nil || now == nil {
+		return old == nil && now == nil
+	}
+	return now.ModTime().Equal(old.ModTime()) && now.Size() == old.Size() && now.Mode() == old.Mode()
+}
+
+// sameFile is like unchanged, but disregards what happens inside a directory.
+func sameFile(old, now fs.FileInfo) bool {
+	return old != nil && now != nil && old.IsDir() && now.IsDir() || unchanged(old, now)
+}
+
+// stale reports whether a watched path may have changed since the snapshot was taken.
 func (s *snapshot) stale() bool {
-	for name, old := range s.paths {
-		now, _ := os.Lstat(s.abs(name))
-		if (now == nil) != (old == nil) ||
-			now != nil && (!now.ModTime().Equal(old.ModTime()) || now.Size() != old.Size() || now.Mode() != old.Mode()) {
+	for name := range s.watched {
+		if now, _ := os.Lstat(s.abs(name)); !unchanged(s.paths[name], now) {
+			return true
+		}
+	}
+	for name, old := range s.envFiles {
+		if now, _ := os.Stat(name); !unchanged(old, now) {
 			return true
 		}
 	}
 	return false
 }
 
-// pack writes an archive that depends only on names, modes and contents. An uncommitted .env is left
-// out, so that it cannot end up in an image.
-func (s *snapshot) pack() error {
-	var archive bytes.Buffer
-	w := tar.NewWriter(&archive)
-	for _, name := range slices.Sorted(maps.Keys(s.paths)) {
-		info := s.paths[name]
-		if info == nil || name == s.envFile() && s.variables != nil {
-			continue
-		}
-		if int64(archive.Len())+info.Size() > maxBytes {
-			return errTooLarge
-		}
-		if err := s.packEntry(w, name, info); err != nil {
-			return err
+// same reports whether two snapshots agree in all that needs a deployment.
+func (s *snapshot) same(other *snapshot) bool {
+	for name := range s.watched {
+		if !sameFile(s.paths[name], other.paths[name]) {
+			return false
 		}
 	}
-	err := w.Close()
-	s.archive = archive.Bytes()
-	return err
-}
-
-func (s *snapshot) packEntry(w *tar.Writer, name string, info fs.FileInfo) (err error) {
-	header := &tar.Header{Name: name, Mode: int64(info.Mode().Perm())}
-	var data []byte
-	switch info.Mode().Type() {
-	case fs.ModeDir:
-		header.Typeflag = tar.TypeDir
-	case fs.ModeSymlink:
-		header.Typeflag = tar.TypeSymlink
-		header.Linkname, err = os.Readlink(s.abs(name))
-	case 0:
-		data, err = os.ReadFile(s.abs(name))
-		header.Typeflag, header.Size = tar.TypeReg, int64(len(data))
-	default:
-		return nil // sockets and devices
-	}
-	if err == nil {
-		err = w.WriteHeader(header)
-	}
-	if err == nil {
-		_, err = w.Write(data)
-	}
-	return err
+	return maps.Equal(s.watched, other.watched) && maps.Equal(s.variables, other.variables) && maps.Equal(s.used, other.used)
 }

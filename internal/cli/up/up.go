@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -34,16 +33,20 @@ type deployer struct {
 func Command(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 	var d deployer
 	cmd := &cobra.Command{
-		Use:   "up",
+		Use:   "up [SERVICE…]",
 		Short: "Build and run the Compose project in this directory",
 		Long: "Build and deploy the Compose project in this directory, with its uncommitted changes and its .env file.\n" +
-			"If this host is in no cluster, the command creates a local single-node cluster. It returns when the\n" +
-			"services are healthy, and prints their URLs. A change that fails is rolled back.\n\n" +
+			"Relative bind mounts are the working tree itself. If this host is in no cluster, the command creates a\n" +
+			"local single-node cluster. It returns when the services are healthy, and prints their URLs. A change\n" +
+			"that fails is rolled back.\n\n" +
+			"If you name services, the command starts only those and their dependencies, and keeps the ones that\n" +
+			"already run. To use variables of your shell, run it with `sudo -E`.\n\n" +
 			"The command needs root. It refuses remote clusters, clusters that it did not create, and clusters that\n" +
 			"follow git. Its exit codes are those of `gitswarm status --wait`.",
-		Example: "  gitswarm up\n  gitswarm up --watch\n  gitswarm up -f compose.yaml -f compose.dev.yaml -p shop-dev",
-		Args:    noServices,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+		Example: "  gitswarm up\n  gitswarm up --watch\n  gitswarm up db cache\n  gitswarm up -f compose.yaml -f compose.dev.yaml -p shop-dev",
+		Args:    cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, services []string) (err error) {
+			d.flags.services = services
 			if d.host, err = newHost(a, daemon); err != nil {
 				return err
 			}
@@ -53,7 +56,7 @@ func Command(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 	d.flags.add(cmd)
 	f := cmd.Flags()
 	f.StringSliceVar(&d.flags.profiles, "profile", nil, "Compose profiles to enable")
-	f.BoolVarP(&d.watch, "watch", "w", false, "keep running, and deploy each saved change")
+	f.BoolVarP(&d.watch, "watch", "w", false, "keep running, follow develop.watch, and deploy other saved changes")
 	f.StringVar(&d.approve, "approve", "", "ID of the plan to approve, as printed by a previous attempt")
 	f.DurationVar(&d.timeout, "timeout", 30*time.Minute, "maximum time to wait for a build and its rollout")
 	for name, short := range map[string]string{"detach": "d", "wait": "", "build": "", "remove-orphans": ""} {
@@ -61,14 +64,6 @@ func Command(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 		f.Lookup(name).Hidden = true
 	}
 	return cmd
-}
-
-// noServices explains why the service names that Docker Compose accepts are refused.
-func noServices(cmd *cobra.Command, args []string) error {
-	if len(args) > 0 {
-		return fmt.Errorf("%s applies to the whole project, not to %q; to leave a service out, give it a Compose profile", cmd.Name(), args[0])
-	}
-	return nil
 }
 
 func (d *deployer) run(ctx context.Context) error {
@@ -84,12 +79,12 @@ func (d *deployer) run(ctx context.Context) error {
 		err = d.await(ctx, s, result)
 	}
 	if err == nil {
-		writeNextStep(d.app, s.project)
+		writeNextStep(d.app, s)
 	}
 	return err
 }
 
-// submit creates the cluster if there is none, and sends it the working tree.
+// submit creates the cluster if there is none, and has it deploy the working tree.
 func (d *deployer) submit(ctx context.Context, s *snapshot) (result api.UpResult, err error) {
 	unlock, err := d.lock(ctx)
 	if err != nil {
@@ -100,10 +95,7 @@ func (d *deployer) submit(ctx context.Context, s *snapshot) (result api.UpResult
 	if err != nil {
 		return result, err
 	}
-	err = d.client.Post(ctx, "/v1/local/up", api.UpRequest{
-		Stack: string(s.Name), HostDir: s.hostDir(), Dir: s.Dir, Files: s.Files, Profiles: s.Profiles,
-		Approve: d.approve, Archive: s.archive, Variables: s.variables,
-	}, &result)
+	result, err = d.post(ctx, s)
 	switch {
 	case created && err != nil && !s.loaded:
 		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), daemonTimeout) // Ctrl-C cannot end it
@@ -124,8 +116,31 @@ func (d *deployer) submit(ctx context.Context, s *snapshot) (result api.UpResult
 	return result, err
 }
 
-// crashWindow is how long a service without a health check must run before `up` reports success.
-const crashWindow = 300 * time.Millisecond
+// post deploys a snapshot. If it did not load here, the cluster may have the key or the variable that is
+// missing, and tells which files it needs. Otherwise it reports the problem, with the values from .env
+// masked. It also has to tell if services are named, because it keeps those that already run.
+func (d *deployer) post(ctx context.Context, s *snapshot) (result api.UpResult, err error) {
+	request := api.UpRequest{
+		Stack: string(s.Name), HostDir: s.hostDir(), Dir: s.Dir, Files: s.Files, Profiles: s.Profiles,
+		Approve: d.approve, Variables: s.variables,
+	}
+	if !s.loaded || len(s.services) > 0 {
+		var described api.UpResult
+		request.Tree = s.tree()
+		request.Tree.Describe = true
+		if err := d.client.Post(ctx, "/v1/local/up", request, &described); err != nil {
+			return result, err
+		}
+		if err := s.collect(described.Outline); err != nil {
+			return result, err
+		}
+	}
+	request.Tree = s.tree()
+	if err = d.client.Post(ctx, "/v1/local/up", request, &result); err == nil {
+		s.outline.Mounts = result.Outline.Mounts // without those that stay volumes
+	}
+	return result, err
+}
 
 // await shows the progress of the build and the rollout, and then the URLs.
 func (d *deployer) await(ctx context.Context, s *snapshot, result api.UpResult) error {
@@ -133,10 +148,12 @@ func (d *deployer) await(ctx context.Context, s *snapshot, result api.UpResult) 
 	var outcome strings.Builder
 	app := *d.app
 	app.Stdout = &outcome
-	err := cli.AwaitGoal(ctx, &app, goal, d.timeout)
-	if err == nil && s.unchecked && sleep.For(ctx, crashWindow) == nil {
+	err := d.awaitStartup(ctx, s, func(ctx context.Context, timeout time.Duration) error {
 		outcome.Reset()
-		err = cli.AwaitGoal(ctx, &app, goal, d.timeout)
+		return cli.AwaitGoal(ctx, &app, goal, timeout)
+	})
+	if exit, ok := errors.AsType[*cli.ExitError](err); ok && exit.Err != nil {
+		outcome.Reset() // it may say that the stack was healthy for a moment
 	}
 	var local api.LocalCluster
 	localErr := d.client.Get(ctx, "/v1/local", nil, &local) // a wait for a removed stack can succeed or fail

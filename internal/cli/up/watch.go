@@ -1,11 +1,9 @@
 package up
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"sync"
 	"time"
@@ -23,8 +21,11 @@ const pollInterval = 250 * time.Millisecond
 // watchTree deploys s and then each change, until ctx is canceled or the project is taken down. A
 // change supersedes a build or a rollout that is still running.
 func (d *deployer) watchTree(ctx context.Context, s *snapshot) error {
+	rules := &ruleWatcher{host: d.host, stack: s.Name}
 	for deployed := false; ; {
+		rules.follow(s) // before the build reads the files, so that no change is missed
 		result, err := d.submit(ctx, s)
+		rules.follow(s)
 		if err != nil && !fixableByEditing(err) {
 			return err
 		}
@@ -35,17 +36,20 @@ func (d *deployer) watchTree(ctx context.Context, s *snapshot) error {
 			if err == nil {
 				err = d.await(rollout, s, result)
 			}
+			if err == nil {
+				rules.catchUp(rollout)
+			}
 			if rollout.Err() == nil {
 				d.report(err)
 			}
 		})
-		next := d.nextChange(ctx, s)
+		next := d.nextChange(ctx, s, rules)
 		cancel()
 		progress.Wait()
 		if next == nil {
 			if deployed {
 				fmt.Fprintf(d.app.Stderr, "stopped watching; %s keeps running until `gitswarm down`\n", s.Name)
-				writeNextStep(d.app, s.project)
+				writeNextStep(d.app, s)
 			}
 			return nil
 		}
@@ -93,23 +97,26 @@ func (d *deployer) report(err error) {
 	fmt.Fprintln(d.app.Stderr, "watching for changes; press Ctrl-C to stop")
 }
 
-// nextChange returns the first snapshot whose content differs from that of last, or nil if ctx is
-// canceled.
-func (d *deployer) nextChange(ctx context.Context, last *snapshot) *snapshot {
-	flags, reported := d.flags, ""
+// nextChange follows the rules until the project must be deployed again, and returns the snapshot for
+// that. It returns nil if ctx is canceled.
+func (d *deployer) nextChange(ctx context.Context, last *snapshot, rules *ruleWatcher) *snapshot {
+	flags, reported, rebuild := d.flags, "", false
 	flags.name = string(last.Name) // an edit of `name:` must not start a second stack
 	for sleep.For(ctx, pollInterval) == nil {
-		if !last.stale() {
+		if rebuild = rules.poll(ctx) || rebuild; !rebuild && !last.stale() {
 			continue
 		}
 		next, err := takeSnapshot(ctx, flags)
+		if err == nil && (!next.loaded || len(next.services) > 0) { // only the cluster has the whole outline
+			err = next.collect(last.outline)
+		}
 		switch {
 		case err != nil:
 			if err.Error() != reported && ctx.Err() == nil {
 				reported = err.Error()
 				d.report(err)
 			}
-		case bytes.Equal(next.archive, last.archive) && maps.Equal(next.variables, last.variables):
+		case !rebuild && next.same(last):
 			last = next
 		case sleep.For(ctx, pollInterval/2) == nil && !next.stale(): // else an editor or git is still writing
 			return next

@@ -1,0 +1,110 @@
+package up
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// crashWindow is how long a container without a health check must run before `up` reports success. An
+// update is monitored anyway, but the first deployment is not.
+const crashWindow = time.Second
+
+// maxCrashes is how often a service without a restart policy may exit on the first `up`. Docker Compose
+// would not restart it at all; the second chance is for a database that starts next to it.
+const maxCrashes = 2
+
+// awaitStartup calls wait until the stack is healthy and stays so for crashWindow. It gives up on a first
+// deployment that keeps crashing.
+func (d *deployer) awaitStartup(ctx context.Context, s *snapshot, wait func(context.Context, time.Duration) error) error {
+	deadline := time.Now().Add(d.timeout)
+	waiting, stop := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer stop(nil)
+	watcher.Go(func() {
+		for sleep.For(waiting, pollInterval) == nil {
+			if err := d.crashLoop(waiting, s); err != nil {
+				stop(err)
+			}
+		}
+	})
+	for {
+		err := wait(waiting, time.Until(deadline))
+		if crashed, ok := errors.AsType[*cli.ExitError](context.Cause(waiting)); ok {
+			return crashed
+		}
+		if err != nil {
+			return err
+		}
+		young := d.youngest(ctx, s)
+		if young <= 0 {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return &cli.ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("timed out while containers keep exiting → gitswarm logs %s", s.Name)}
+		}
+		if err := sleep.For(ctx, young); err != nil {
+			return err
+		}
+	}
+}
+
+// replicas returns the tasks of a stack or service, without one-off commands, oldest first.
+func (h *host) replicas(ctx context.Context, target string) (tasks []api.Task, err error) {
+	err = h.client.Client.Get(ctx, "/v1/tasks", url.Values{"target": {target}, "all": {"true"}}, &tasks)
+	slices.SortStableFunc(tasks, func(a, b api.Task) int { return a.Created.Compare(b.Created) })
+	return slices.DeleteFunc(tasks, func(t api.Task) bool { return t.RunBy != "" }), err
+}
+
+func isRunning(task api.Task) bool {
+	return task.State == swarm.TaskStarting.String() || task.State == swarm.TaskHealthy.String()
+}
+
+// youngest returns the time until all containers without a health check are past crashWindow. One that
+// has just failed counts too: it may have done so since the stack was seen to be healthy.
+func (d *deployer) youngest(ctx context.Context, s *snapshot) (remaining time.Duration) {
+	tasks, _ := d.replicas(ctx, string(s.Name)) // the caller's next request reports a failure
+	for _, task := range tasks {
+		switch {
+		case task.Started == nil || !slices.Contains(s.outline.Unchecked, swarm.ServiceID(task.Service).Name()):
+		case isRunning(task):
+			remaining = max(remaining, crashWindow-time.Since(*task.Started))
+		case task.State == swarm.TaskFailed.String():
+			remaining = max(remaining, crashWindow-time.Since(task.Since))
+		}
+	}
+	return min(remaining, crashWindow)
+}
+
+// crashLoop returns an error if a service of a stack that has never been healthy keeps exiting.
+func (d *deployer) crashLoop(ctx context.Context, s *snapshot) error {
+	var stack api.Stack
+	if d.client.Client.Get(ctx, "/v1/stacks/"+string(s.Name), nil, &stack) != nil || stack.Running != "" || stack.Head != stack.Accepted {
+		return nil //nolint:nilerr // the wait reports what is wrong with the daemon
+	}
+	tasks, _ := d.replicas(ctx, string(s.Name))
+	for _, name := range s.outline.NoRestart {
+		id := string(swarm.NewServiceID(s.Name, name))
+		own := slices.DeleteFunc(slices.Clone(tasks), func(t api.Task) bool { return t.Service != id })
+		if slices.ContainsFunc(own, isRunning) {
+			continue
+		}
+		crashes := slices.DeleteFunc(own, func(t api.Task) bool {
+			return t.State != swarm.TaskFailed.String() || t.Exit == nil || t.Since.Before(s.taken)
+		})
+		if len(crashes) >= maxCrashes {
+			return &cli.ExitError{Code: api.CodeFailed, Err: fmt.Errorf("%s keeps exiting with code %d → gitswarm logs %s", name, *crashes[len(crashes)-1].Exit, id)}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,82 @@
+package e2e
+
+import "testing"
+
+func TestUpRunsTheWorkingTreeAndGitKeepsItsData(t *testing.T) {
+	w := newWorkstation(t, 1)
+	must(t, w.PushBase(t.Context(), "base:1"))
+	w.save(map[string]string{
+		"shop/compose.yaml": `x-quick: &quick {image: REGISTRY/base:1, stop_grace_period: 100ms, deploy: {update_config: {monitor: 100ms}}}
+services:
+  db: {<<: *quick, volumes: [./data:/data]}
+  web:
+    <<: *quick
+    depends_on: [db]
+    env_file: .env
+    environment: {SEEN: '${WORD}'}
+    volumes: ['${PWD}:/src', ./data:/src/data]
+  tool: {<<: *quick, profiles: [tools], volumes: [~/cache:/cache]}
+`,
+		"shop/.gitignore": ".env\nvendor\ndata\n", "shop/.env": "WORD=file\n", "shop/vendor/lib": "library\n", "shop/page": "one\n",
+		"crash/compose.yaml": "services: {web: {image: REGISTRY/base:1, command: [sh, -c, 'sleep 0.4; exit 3'], restart: 'no'}}",
+		"lost/compose.yaml":  "services: {web: {image: REGISTRY/base:1, networks: [proxy]}}\nnetworks: {proxy: {external: true}}",
+	})
+	const commit = "git add . && git -c user.name=me -c user.email=me@example.org commit -qm shop"
+	in := func(exit int, line string, parts ...string) {
+		t.Helper()
+		w.sh(exit, "export HOME=$PWD SUDO_USER=; cd shop; "+line, parts...)
+	}
+
+	in(0, "git init -qb main && "+commit+" && gitswarm up db && ! gitswarm ps | grep web")
+	in(0, "WORD=shell gitswarm up", "./ lacks what git ignores: .env, vendor/", "./data becomes a volume", "not set: WORD")
+	in(0, "gitswarm exec web -- sh -c 'cat /src/vendor/lib /src/.env; echo $WORD/$SEEN; touch /tmp/same'", "library", "WORD=file", "file/shell")
+	in(0, "echo two >page && cd vendor && gitswarm exec web cat /src/page /tmp/same", "two")
+	in(0, "gitswarm run web -- sh -c 'echo migrated >/src/made' && gitswarm exec db -- sh -c 'echo order >/data/row' && cat made data/row", "migrated", "order")
+	in(0, "gitswarm down db && ! gitswarm ps | grep -e web -e db", "removed the containers of db, web")
+	in(0, "gitswarm up tool && gitswarm exec tool touch /cache/file && ls ../cache/file && ! gitswarm ps | grep web")
+	in(0, "gitswarm up && gitswarm logs && gitswarm exec web cat /src/data/row", "order")
+
+	w.sh(4, "cd lost && gitswarm up", "network not found", "gitswarm network create proxy")
+	w.sh(2, "cd crash && gitswarm up")
+	w.sh(0, "gitswarm down -p crash")
+
+	in(0, "gitswarm init --repo . --yes --wait --timeout 2m && rm -r data && gitswarm exec shop/db cat /data/row && gitswarm volume ls", "order", "shop/data")
+}
+
+func TestUpWatchSyncsFilesThatOutlastARestart(t *testing.T) {
+	w := newWorkstation(t, 1)
+	must(t, w.PushBase(t.Context(), "base:1"))
+	w.save(map[string]string{
+		"site/compose.yaml": `services:
+  web:
+    image: REGISTRY/base:1
+    command: [sh, -c, 'cp /conf/word /tmp/started; ! grep -q crash /tmp/started && exec /app']
+    stop_grace_period: 100ms
+    deploy: {update_config: {monitor: 100ms}, restart_policy: {delay: 100ms}}
+    develop:
+      watch:
+        - {path: src, action: sync, target: /src, ignore: ['*.log'], initial_sync: true}
+        - {path: conf, action: sync+restart, target: /conf}
+        - {path: hook, action: sync+exec, target: /hook, exec: {command: cp /hook /tmp/hooked}}
+`,
+		"site/src/first": "initial", "site/src/gone": "", "site/conf/other": "", "site/hook": "",
+	})
+	w.sh(0, "cd site; gitswarm up --watch >../log 2>&1 & echo $! >../pid")
+	defer w.sh(0, "kill $(cat pid); cat log; gitswarm down -p site")
+	await := func(command, want string) {
+		t.Helper()
+		w.waitForOutput(w.host, "cat log >&2; gitswarm exec site/web -- sh -c '"+command+"'", want)
+	}
+	await("cat /src/first && touch /tmp/same", "initial")
+
+	w.sh(0, "cd site; rm src/gone; touch src/a.log; echo saved >src/page; echo executed >hook")
+	await("test -e /tmp/same -a ! -e /src/gone -a ! -e /src/a.log && echo $(cat /src/page /tmp/hooked)", "saved executed")
+
+	w.save(map[string]string{"site/conf/word": "configured\n"})
+	await("test ! -e /src/gone && echo $(cat /tmp/started /src/page)", "configured saved")
+
+	w.save(map[string]string{"site/conf/word": "crash\n"})
+	w.waitForOutput(w.host, "gitswarm ps --all site", "failed")
+	w.save(map[string]string{"site/conf/word": "repaired\n"})
+	await("cat /tmp/started", "repaired")
+}
