@@ -179,3 +179,11 @@ func resolveTarget(a *App) (contexts.Context, error) {
 	}
 	return known.Find(name)
 }
+
+// LocalSocket returns the path of the daemon's socket, if the selected cluster is reached through one on
+// this host. It does not connect.
+func (a *App) LocalSocket() (string, bool) {
+	target, err := resolveTarget(a)
+	path := strings.TrimPrefix(target.Host, "unix://")
+	return path, err == nil && strings.HasPrefix(path, "/")
+}

@@ -90,6 +90,7 @@ func Command(a *cli.App) *cobra.Command {
 		network.Command(a), notify.Command(a), preview.Command(a), registry.Command(a), backuptarget.Command(a), route.Command(a),
 		route.CertificateCommand(a), secret.Command(a), contextCommand(a), versionCommand(a))
 	environment.AddFlags(a, root)
+	acceptProjectNames(a, root)
 	return root
 }
 

@@ -1,0 +1,146 @@
+package root
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/manager/api"
+)
+
+// Inside the directory of a project that `gitswarm up` runs, commands take a service without its stack,
+// as Docker Compose's do. What names a stack keeps its meaning.
+
+// A targetForm says where a command has its targets.
+type targetForm struct {
+	all      bool   // every argument is one; otherwise only the first
+	before   string // the target ends at this separator, which must be present
+	optional bool   // without arguments, the command applies to the project
+}
+
+var targetForms = map[string]targetForm{
+	"exec": {}, "run": {}, "port-forward": {}, "ps": {}, "stats": {},
+	"logs": {optional: true}, "inspect": {optional: true}, "history": {optional: true},
+	"stop": {optional: true}, "start": {optional: true}, "rollback": {optional: true}, "retry": {optional: true},
+	"restart": {all: true, optional: true}, "redeploy": {all: true, optional: true}, "promote": {all: true, optional: true},
+	"scale": {all: true, before: "="}, "cp": {all: true, before: ":"},
+}
+
+// acceptProjectNames lets commands take "web" for "shop/web" in the directory of the project shop.
+func acceptProjectNames(a *cli.App, root *cobra.Command) {
+	for _, cmd := range root.Commands() {
+		form, found := targetForms[cmd.Name()]
+		if !found {
+			continue
+		}
+		var qualified []string
+		validate, run := cmd.Args, cmd.RunE
+		cmd.Args = func(cmd *cobra.Command, args []string) error {
+			// These select another cluster or environment. For exec and run, --env NAME=VALUE does not.
+			env := cmd.Flag("env")
+			elsewhere := cmd.Flags().Changed("context") || env != nil && env.Changed && !strings.Contains(env.Value.String(), "=")
+			qualified = args
+			if complete := len(args) == 0 && (!form.optional || validate(cmd, args) == nil); !complete && !elsewhere {
+				qualified = form.qualify(args, func() api.LocalCluster { return localCluster(cmd.Context(), a) })
+			}
+			return validate(cmd, qualified)
+		}
+		cmd.RunE = func(cmd *cobra.Command, _ []string) error { return run(cmd, qualified) }
+	}
+}
+
+// qualify adds the stack to the targets that lack one. It calls describe only if there may be any.
+func (f targetForm) qualify(args []string, describe func() api.LocalCluster) []string {
+	bare := map[int]string{} // service names, by argument
+	for i, arg := range args {
+		target, separated := arg, true
+		if f.before != "" {
+			target, _, separated = strings.Cut(arg, f.before)
+		}
+		if separated && (i == 0 || f.all) && !strings.Contains(target, "/") {
+			bare[i] = target
+		}
+	}
+	if len(bare) == 0 && len(args) > 0 {
+		return args
+	}
+	local := describe()
+	stack := projectHere(local)
+	if stack == "" {
+		return args
+	}
+	if len(args) == 0 {
+		return []string{stack}
+	}
+	args = slices.Clone(args)
+	for i, target := range bare {
+		_, isService := local.URLs[stack+"/"+target]
+		if dot := strings.LastIndexByte(target, '.'); !isService && dot > 0 && strings.Trim(target[dot+1:], "0123456789") == "" {
+			_, isService = local.URLs[stack+"/"+target[:dot]]
+		}
+		// Only scale cannot take a stack, so its argument is a service even if a stack has that name.
+		if isService && (f.before == "=" || !slices.Contains(local.Stacks, target)) {
+			args[i] = stack + "/" + args[i]
+		}
+	}
+	return args
+}
+
+// projectHere returns the project whose directory is closest above the current one. If several share
+// it, COMPOSE_PROJECT_NAME must choose.
+func projectHere(local api.LocalCluster) string {
+	dir, err := os.Getwd()
+	if err == nil {
+		dir, err = filepath.EvalSymlinks(dir)
+	}
+	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		stacks := slices.DeleteFunc(slices.Clone(local.Stacks), func(stack string) bool { return local.Dirs[stack] != dir })
+		switch chosen := os.Getenv("COMPOSE_PROJECT_NAME"); {
+		case slices.Contains(stacks, chosen):
+			return chosen
+		case len(stacks) == 1:
+			return stacks[0]
+		case len(stacks) > 1:
+			return ""
+		}
+	}
+	return ""
+}
+
+// localTimeout bounds the delay for a cluster that has no leader, and so is not a local one.
+const localTimeout = 3 * time.Second
+
+// localCluster describes the cluster if `gitswarm up` created it, and is zero otherwise.
+func localCluster(ctx context.Context, a *cli.App) (local api.LocalCluster) {
+	socket, isLocal := a.LocalSocket()
+	if !isLocal || !mayBeProject(socket) {
+		return local
+	}
+	ctx, cancel := context.WithTimeout(ctx, localTimeout)
+	defer cancel()
+	_ = a.Get(ctx, "/v1/local", nil, &local) // the command's own request reports a problem
+	return local
+}
+
+// mayBeProject spares most other clusters a request. `up` leaves its lock file next to the socket until
+// the next reboot, after which a Compose file has to tell.
+func mayBeProject(socket string) bool {
+	exists := func(name string) bool { _, err := os.Stat(name); return err == nil }
+	if exists(filepath.Join(filepath.Dir(socket), "up.lock")) {
+		return true
+	}
+	for dir, err := os.Getwd(); err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		for _, name := range []string{"compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"} {
+			if exists(filepath.Join(dir, name)) {
+				return true
+			}
+		}
+	}
+	return false
+}
