@@ -78,6 +78,8 @@ type container struct {
 	volume string // what is mounted at /data: STACK/NAME, or a path on the host
 	dir    string // where the test reaches it
 	inode  uint64
+
+	source string // where the test reaches /src, if the container has a working tree there
 }
 
 func (c container) service() string  { return c.env["SERVICE"] }
@@ -98,6 +100,8 @@ func (c *container) mount(source, dir string) {
 	c.dir, c.inode = dir, info.Sys().(*syscall.Stat_t).Ino
 	if _, name, named := strings.Cut(source, "/volumes/"); named {
 		c.volume = swarm.VolumeID(strings.TrimSuffix(name, "/_data")).Shown()
+	} else if c.env["DATA_DIR"] != "" {
+		c.volume = c.env["DATA_DIR"]
 	} else {
 		c.volume = source[strings.LastIndex(source, hostDir+"/"):]
 	}

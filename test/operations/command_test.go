@@ -27,6 +27,14 @@ func (c *command) target() string {
 	return target
 }
 
+// namedService returns the service that up or down is limited to, or "".
+func (c *command) namedService() string {
+	if strings.HasPrefix(c.operand(0), "-") {
+		return ""
+	}
+	return c.operand(0)
+}
+
 func (c *command) operand(i int) string {
 	if i < len(c.operands) {
 		return c.operands[i]

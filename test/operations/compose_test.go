@@ -129,12 +129,17 @@ func serviceKeys(stackName, name string, s service, top map[string]object) objec
 			"interval": "1h", "start_period": "5m", "start_interval": "300ms",
 		},
 	}
+	if s.inWorkTree() {
+		env["DATA_DIR"] = "${PWD}" + s["volume"][1:]
+	}
 	for attribute := range s {
 		switch attribute {
 		case "mode": // the container exits if this is "crash"
 			env["MODE"] = "${MODE:-ok}"
 		case "files": // the level is in a mounted directory, so a change of it changes only that
 			delete(env, "LEVEL")
+		case "source":
+			env["SOURCE_DIR"] = "${PWD}"
 		case "privileged":
 			keys["privileged"] = true
 		case "encrypted":
@@ -187,6 +192,9 @@ func mounts(st stack, s service, declared object) []string {
 	case s.has("volume"):
 		declared[s["id"]+"-external"] = object{"external": true, "name": inEnvironment(volume)}
 		list = append(list, s["id"]+"-external:/data")
+	}
+	if s.has("source") {
+		list = append(list, ".:/src")
 	}
 	if s.has("needy") { // the container exits at its start during an outage of what it depends on
 		list = append(list, hostDir+"/flags:/flags:ro")

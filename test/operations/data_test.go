@@ -78,6 +78,7 @@ func containsAll(have, want []string) bool {
 
 // checkData verifies that no database has lost sight of its rows and no volume has lost any.
 func (w *world) checkData() {
+	w.checkSources()
 	holders := map[string][]container{}
 	for _, c := range w.running {
 		if c.dir != "" {
@@ -96,6 +97,18 @@ func (w *world) checkData() {
 		// A rollout in progress may still be rolled back automatically, which never waits.
 		if rollout := w.stack(c.stack()).Rollout; len(holders[identity]) == 1 && !w.hasRival(c) && rollout != nil && rollout.Over != nil {
 			w.writeRow(c)
+		}
+	}
+}
+
+// checkSources verifies that a container that mounts its project writes to the working tree itself.
+func (w *world) checkSources() {
+	for _, c := range w.running {
+		if c.source == "" || os.WriteFile(filepath.Join(c.source, "written"), []byte(c.id), 0o644) != nil && !isMain(strings.TrimSuffix(c.source, "/root/src")) {
+			continue // it has just ended
+		}
+		if got, _ := os.ReadFile(filepath.Join(c.env["SOURCE_DIR"], "written")); string(got) != c.id {
+			w.fail("working tree", "what %s wrote to /src is not in %s", c.service(), c.env["SOURCE_DIR"])
 		}
 	}
 }

@@ -143,10 +143,17 @@ var effects = map[string]func(*world, *command) string{
 		if password, stored := w.variables[stack]["PASSWORD"]; stored && w.variables[stack]["pending"] != "" && !strings.Contains(c.text(), "PASSWORD") {
 			w.passwords[stack] = password
 		}
+		if service := c.namedService(); service != "" {
+			scaled := func(s api.Service) bool { return s.ID == stack+"/"+service && s.Scaled }
+			return unless(len(w.of(stack+"/"+service)) > 0 || slices.ContainsFunc(w.stack(stack).Services, scaled), service+" does not run")
+		}
 		return w.difference(w.tree, stack)
 	},
 	"down": func(w *world, c *command) string {
 		stack := filepath.Base(c.dir)
+		if service := c.namedService(); service != "" {
+			return unless(len(w.of(stack+"/"+service)) == 0, "containers still run")
+		}
 		if at := slices.Index(c.operands, "-p"); at >= 0 {
 			stack = c.operand(at + 1)
 		}

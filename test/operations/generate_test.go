@@ -126,6 +126,8 @@ var operations = []operation{
 	{1, withGit, "gitswarm image prune"},
 
 	{8, localOnly, "in {git-stack} gitswarm up"},
+	{3, localOnly, "in shop gitswarm up {shop-service}"},
+	{3, localOnly, "in shop gitswarm down {shop-service}"},
 	{4, localOnly, "in {git-stack} gitswarm down"},
 	{2, localOnly, "in {git-stack} gitswarm down --volumes"},
 	{4, localOnly, "in {git-stack} gitswarm down -f compose.test.yaml --volumes"},
@@ -137,6 +139,10 @@ var features = map[string][]string{
 	"app": {"canary", "shares"},
 	"db":  {"location", "backup", "standby", "failover", "host"},
 }
+
+// localFeatures are those that only `up` has: a mount of the project, and a database in one of its
+// directories. Half of the local projects use each.
+var localFeatures = map[string][]string{"": {"source"}, "db": {"directory"}}
 
 // generator chooses each step from what the user sees. A seed uses a random subset of the operations and
 // features, so that those meet often: see Groce et al., "Swarm Testing", ISSTA 2012.
@@ -193,6 +199,11 @@ func (g *generator) chooseSubset() {
 		needsNodes := slices.Contains([]string{"backup", "standby", "failover"}, feature) && len(g.nodes) == 1
 		needsGit := slices.Contains([]string{"encrypted", "secret", "privileged", "canary", "files"}, feature) && g.local
 		if g.chance(30) && g.cluster.hasFeature(feature) && !needsNodes && !needsGit {
+			g.features = append(g.features, feature)
+		}
+	}
+	for _, feature := range slices.Concat(localFeatures[""], localFeatures["db"]) {
+		if g.local && g.chance(50) && g.cluster.hasFeature(feature) {
 			g.features = append(g.features, feature)
 		}
 	}
@@ -306,13 +317,15 @@ func (g *generator) value(kind string) string {
 		list = g.nodes[1:]
 	case "git-stack":
 		list = sortedKeys(g.tree.stacks)
+	case "shop-service":
+		list = sortedKeys(g.tree.stacks["shop"].services)
 	case "other-stack":
 		list = append(sortedKeys(g.tree.stacks), "store")
 	case "new-service":
 		return g.newService(g.value("other-stack"), g.pick([]string{"app", "db"}))
 	case "toggle":
 		feature, _, _ := strings.Cut(g.pick(g.features), "=")
-		if slices.Contains([]string{"", "host", "tag", "canary", "shares", "location"}, feature) {
+		if slices.Contains([]string{"", "host", "directory", "tag", "canary", "shares", "location"}, feature) {
 			return ""
 		}
 		list = []string{g.attribute(feature, ""), feature + "-"}
@@ -369,7 +382,7 @@ func (g *generator) newService(stack, image string) string {
 	g.n++
 	name := fmt.Sprint(image, g.n)
 	text := stack + "/" + name
-	for _, feature := range slices.Concat(features[""], features[image]) {
+	for _, feature := range slices.Concat(features[""], features[image], localFeatures[""], localFeatures[image]) {
 		if slices.Contains(g.features, feature) && g.chance(60) {
 			text += " " + g.attribute(feature, name)
 		}
@@ -381,6 +394,8 @@ func (g *generator) attribute(feature, service string) string {
 	switch feature {
 	case "host":
 		return "volume=" + hostDir + "/" + service
+	case "directory":
+		return "volume=./rows-" + service
 	case "override":
 		return fmt.Sprintf("override=%04d", g.n)
 	case "build":

@@ -166,6 +166,8 @@ func (c *realCluster) hasFeature(name string) bool {
 	case "build":
 		_, err := os.Stat(c.Bin + "-builder")
 		return err == nil
+	case "source", "directory":
+		return strings.Contains(c.probe("up", "up", "--help").stdout, "--env-file")
 	case "volume was":
 		dir := filepath.Join(c.Hosts[0].Dir, "probe")
 		writeFile(dir+"/compose.yaml", `{services: {db: {image: db, volumes: ["new:/data"]}}, volumes: {new: {x-gitswarm: {was: old}}}}`)
@@ -218,6 +220,9 @@ func readProcess(proc string) (c container, ok bool) {
 		if fields := strings.Fields(line); fields[4] == "/data" {
 			c.mount(fields[3], proc+"/root/data")
 		}
+	}
+	if c.env["SOURCE_DIR"] != "" {
+		c.source = proc + "/root/src"
 	}
 	return c, c.service() != ""
 }

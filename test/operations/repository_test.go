@@ -13,13 +13,14 @@ import (
 //	image   app or db; a db writes to its volume
 //	tag     a version, "bad" (exits at once) or "moving"
 //	level   an environment variable that harmless commits change
-//	volume  NAME, STACK/NAME for another stack's volume, or /PATH for a host directory
+//	volume  NAME, STACK/NAME for another stack's volume, /PATH for a host directory, or ./PATH
 //	rival   another database has the volume
 //	was     the volume's previous name
 type service map[string]string
 
 func (s service) has(attribute string) bool { _, ok := s[attribute]; return ok }
-func (s service) onHost() bool              { return strings.HasPrefix(s["volume"], "/") }
+func (s service) onHost() bool              { return strings.HasPrefix(s["volume"], "/") || s.inWorkTree() }
+func (s service) inWorkTree() bool          { return strings.HasPrefix(s["volume"], "./") }
 
 func (s service) ownsVolume() bool {
 	return s.has("volume") && !s.has("external") && !strings.Contains(s["volume"], "/")

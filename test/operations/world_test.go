@@ -22,8 +22,11 @@ type world struct {
 	client  *http.Client
 	dir     string
 	local   bool // the user works with up and down instead of git
-	nodes   []string
-	pace    pace
+
+	checkedOut []string // the files that checkout wrote last
+
+	nodes []string
+	pace  pace
 
 	repo       bareRepo
 	tree, git  repository            // the working tree, and what was pushed
@@ -214,10 +217,17 @@ func (w *world) variablesOf(stack string) map[string]string {
 // checkout writes the working tree to disk, and returns its directory.
 func (w *world) checkout() string {
 	dir := filepath.Join(w.dir, "work")
-	must(os.RemoveAll(dir))
-	for path, content := range w.files(w.tree) {
+	if !w.local {
+		must(os.RemoveAll(dir))
+	}
+	for _, path := range w.checkedOut { // containers have the directories of a local project mounted
+		must(os.RemoveAll(filepath.Join(dir, path)))
+	}
+	files := w.files(w.tree)
+	for path, content := range files {
 		writeFile(filepath.Join(dir, path), content)
 	}
+	w.checkedOut = sortedKeys(files)
 	return dir
 }
 
