@@ -219,8 +219,8 @@ func (r *Runtime) SaveAnonymousVolumes(ctx context.Context, c Container) error {
 
 // PruneAnonymousVolumes deletes the anonymous volumes that no task can use any more. The function
 // returns the lineages of all of the node's tasks, including those that have ended.
-func (v *volumeStore) PruneAnonymousVolumes(lineages func() []swarm.TaskID) error {
-	entries, err := os.ReadDir(v.lineagesDir())
+func (r *Runtime) PruneAnonymousVolumes(lineages func() []swarm.TaskID) error {
+	entries, err := os.ReadDir(r.lineagesDir())
 	if errors.Is(err, os.ErrNotExist) || err == nil && len(entries) == 0 {
 		return nil
 	}
@@ -229,8 +229,8 @@ func (v *volumeStore) PruneAnonymousVolumes(lineages func() []swarm.TaskID) erro
 		live[containerID(id)] = true
 	}
 	for _, entry := range entries {
-		if home := filepath.Join(v.lineagesDir(), entry.Name()); live[entry.Name()] {
-			err = errors.Join(err, v.pruneLineage(home))
+		if home := filepath.Join(r.lineagesDir(), entry.Name()); live[entry.Name()] {
+			err = errors.Join(err, r.pruneLineage(home))
 		} else {
 			err = errors.Join(err, os.RemoveAll(home))
 		}
