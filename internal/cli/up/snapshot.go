@@ -44,13 +44,14 @@ type snapshot struct {
 	watched   map[string]bool        // the paths whose change needs a deployment
 	dataDirs  []string               // host paths of mounted directories that git has no files for
 	encrypted []string               // host paths of mounted files that are encrypted
+	missing   []string               // submodules that are not checked out
 	ignored   func(name string, dir bool) bool
 }
 
 func newSnapshot(p *project) *snapshot {
 	return &snapshot{
 		project: p, taken: time.Now(), used: map[string]string{}, paths: map[string]fs.FileInfo{}, watched: map[string]bool{},
-		ignored: worktree.Ignored(p.root),
+		ignored: worktree.Ignored(p.root), missing: worktree.MissingSubmodules(p.root),
 	}
 }
 
@@ -146,6 +147,9 @@ func (p *project) relative(name string) (string, bool) {
 // isDataDir reports whether a path is absent, or is a directory in which git would have no files but
 // placeholders. A commit mounts a volume there.
 func (s *snapshot) isDataDir(name string) bool {
+	if slices.ContainsFunc(s.missing, func(submodule string) bool { return strings.HasPrefix(name+"/", submodule+"/") }) {
+		return false
+	}
 	info, err := os.Lstat(s.abs(name))
 	if err != nil || !info.IsDir() || s.ignored(name, true) {
 		return err != nil || info.IsDir()

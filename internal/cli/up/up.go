@@ -105,7 +105,7 @@ func (d *deployer) submit(ctx context.Context, s *snapshot) (result api.UpResult
 	case created: // also after a refusal, because a grant, a registry login or a secret needs the cluster
 		fmt.Fprintln(d.app.Stderr, "created a local cluster; `gitswarm down` removes it")
 	}
-	for _, warning := range slices.Concat(s.warnings, result.Warnings) {
+	for _, warning := range slices.Concat(s.submoduleWarnings(), s.warnings, result.Warnings) {
 		fmt.Fprintln(d.app.Stderr, d.app.Paint.Yellow("warning:"), warning)
 	}
 	if failed, ok := errors.AsType[*api.Failure](err); ok {
