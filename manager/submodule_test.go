@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -58,5 +59,15 @@ func TestASubmoduleBumpDeploysOnlyTheStacksThatReadIt(t *testing.T) {
 	runs("3")
 	if now := s.record("blog"); now.Head != blog.Head {
 		t.Errorf("blog, which reads no submodule, moved to %s", now.Head.Revision)
+	}
+
+	branch := "feature"
+	s.git(s.repo, "checkout", "-qb", branch)
+	must(t, os.WriteFile(filepath.Join(s.repo, "blog", "compose.yaml"), []byte("services: {web: {image: web, env_file: ../lib/web.env}}\n"), 0o600))
+	s.git(s.repo, "-c", "user.name=Ana", "-c", "user.email=ana@example.org", "commit", "-qam", "read the submodule")
+	plan, err := s.manager.Plan(t.Context(), control.PlanRequest{Ref: branch, Stack: "blog", Foreign: true})
+	must(t, err)
+	if p := plan.Stacks[0].Problem; p == nil || !strings.Contains(p.Text, "lib/web.env is in a submodule, which is not read for a pull request from a fork") {
+		t.Errorf("the plan of a fork has the problem %+v", p)
 	}
 }

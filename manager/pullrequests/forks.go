@@ -1,6 +1,7 @@
 package pullrequests
 
 import (
+	"path"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
@@ -15,6 +16,20 @@ type UntrustedTree struct{ compose.Tree }
 // Open always returns an error instead of decrypting the file.
 func (UntrustedTree) Open(string, []byte) ([]byte, error) {
 	return nil, &compose.Unusable{Text: "is encrypted and is not decrypted for a pull request from a fork; review the commit, then run `gitswarm plan`"}
+}
+
+// ReadFile refuses the files of submodules. A submodule may be private although the repository is not.
+func (t UntrustedTree) ReadFile(name string, limit int64) ([]byte, error) {
+	for dir := path.Dir(name); dir != "." && dir != "/"; dir = path.Dir(dir) {
+		entries, err := t.ReadDir(path.Dir(dir))
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(entries, func(e compose.Entry) bool { return e.Submodule && e.Name == path.Base(dir) }) {
+			return nil, &compose.Unusable{Text: "is in a submodule, which is not read for a pull request from a fork; review the commit, then run `gitswarm plan`"}
+		}
+	}
+	return t.Tree.ReadFile(name, limit)
 }
 
 // Elsewhere returns the first service of an untrusted stack whose image is on an unknown registry.
