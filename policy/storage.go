@@ -230,7 +230,10 @@ func replaced(stack swarm.StackName, old, now swarm.Service) []string {
 			placeholder, _ := swarm.Placeholder(f.Name)
 			return f.Kind == swarm.FileDirectory && f.Target == mount.Target || f.Kind == swarm.FileRepo && below(f.Target, mount.Target) && !placeholder
 		})
-		if held >= 0 {
+		if held >= 0 && old.Task.Files[held].Kind == swarm.FileDirectory {
+			why = append(why, fmt.Sprintf("%s currently has %s from the repository at %s, which volume %s would replace; the volume starts with a copy of that directory only if the container wrote there",
+				old.Name, old.Task.Files[held].Name, mount.Target, swarm.NewVolumeID(stack, mount.Source)))
+		} else if held >= 0 {
 			why = append(why, fmt.Sprintf("%s currently has %s from the repository at %s, which volume %s would replace; files that its container wrote there will be copied into the volume",
 				old.Name, path.Base(old.Task.Files[held].Name), mount.Target, swarm.NewVolumeID(stack, mount.Source)))
 		}

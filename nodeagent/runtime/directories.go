@@ -54,10 +54,20 @@ func (r *Runtime) SweepDirectories(live map[swarm.Digest]bool, before time.Time)
 
 func (p paths) layersDir(cid string) string { return filepath.Join(p.dir(cid), "directories") }
 
-// overlayOf returns where the overlay for a mount target keeps its changes, and where the node mounts it.
-func (p paths) overlayOf(cid, target string) (layer, mountPoint string) {
-	name := fmt.Sprintf("directory-%.8x", sha256.Sum256([]byte(target)))
+// overlayOf returns where a directory's overlay keeps its changes, and where the node mounts it.
+func (p paths) overlayOf(cid string, dir swarm.File) (layer, mountPoint string) {
+	name := fmt.Sprintf("directory-%.8x", sha256.Sum256(fmt.Append(nil, dir.Target, dir.Writable)))
 	return filepath.Join(p.layersDir(cid), name), filepath.Join(p.runDir(cid), "sub", name)
+}
+
+// writtenOverlay returns the overlay that a container had at a mount point, if the container wrote to
+// target in it. Otherwise it returns "".
+func (p paths) writtenOverlay(id swarm.TaskID, point, target string) string {
+	layer, overlay := p.overlayOf(containerID(id), swarm.File{Target: point, Writable: true})
+	if written, _ := os.ReadDir(filepath.Join(layer, "upper", relativeTo(point, target))); len(written) == 0 {
+		return ""
+	}
+	return overlay
 }
 
 func readTrees(layer string) (roots []swarm.Digest, err error) {
@@ -83,7 +93,7 @@ func (r *Runtime) mountDirectories(b *blueprint) error {
 		if dir.Kind != swarm.FileDirectory {
 			continue
 		}
-		layer, source := r.overlayOf(b.id, dir.Target)
+		layer, source := r.overlayOf(b.id, dir)
 		err := os.MkdirAll(layer, 0o700)
 		if err == nil {
 			err = writeTrees(layer, dir.Content, dir.Content)
@@ -130,7 +140,7 @@ func makeMountPoints(dir specs.Mount, mounts []specs.Mount) {
 // updateDirectory changes the files of a running container's directory in place. Unlike a new mount, that
 // reaches processes whose working directory it is, and keeps the mounts within it.
 func (r *Runtime) updateDirectory(cid string, dir swarm.File, mountNS *os.File) error {
-	layer, mountPoint := r.overlayOf(cid, dir.Target)
+	layer, mountPoint := r.overlayOf(cid, dir)
 	roots, err := readTrees(layer)
 	if err != nil || len(roots) < 2 {
 		return errors.Join(errors.New("the container has no record of it"), err)

@@ -57,7 +57,7 @@ func (v *volumeStore) former(ctx context.Context, but swarm.TaskID, service swar
 		switch {
 		case err != nil:
 			return nil, err
-		case point == "" || own[point] != "" || dir != "":
+		case point == "" || own[point] != "" || dir != "" || v.writtenOverlay(all[i].ID, point, target) != "":
 			return &all[i], nil
 		case !again:
 			return nil, nil
@@ -234,7 +234,7 @@ func (v *volumeStore) copyLayer(ctx context.Context, former, next swarm.TaskID, 
 	defer os.RemoveAll(fresh)
 	wrote := len(nested) > 0
 	point := mountPointOf(mounted, target)
-	err = v.viewContainer(ctx, former, own[point], point, target, func(written, imageLayer string) (err error) {
+	err = v.viewContainer(ctx, former, cmp.Or(own[point], v.writtenOverlay(former, point, target)), point, target, func(written, imageLayer string) (err error) {
 		if !wrote {
 			if wrote, err = v.differs(ctx, imageLayer, target, written, mounted); err != nil || !wrote {
 				return err

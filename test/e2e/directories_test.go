@@ -68,4 +68,10 @@ func TestDirectoryIsMountedWholeAndReloadedInPlace(t *testing.T) {
 
 	w.run(0, "restart", "shop/web", "--wait")
 	sees("cat page; ls /copy", "two conf key.age link new page run")
+
+	// A volume takes over what the container wrote, and only there.
+	sees("echo upload >/copy/new/upload", "")
+	withVolumes := strings.Replace(mountsOfDirectories, `"./site:/copy"`, `"./site:/copy", "new:/copy/new", "conf:/copy/conf"`, 1)
+	w.wait(w.push(map[string]string{"shop/compose.yaml": strings.Replace(withVolumes, "{cache: {}}", "{cache: {}, new: {}, conf: {}}", 1)}), 0)
+	sees("cat /copy/new/*; ls /copy/conf", "new upload")
 }
