@@ -113,7 +113,11 @@ func (c *conversion) forData(at string, mount types.ServiceVolumeConfig) (data b
 	var refused *files.Refusal
 	switch {
 	case errors.As(err, &refused) && refused.Absent:
-		return dockerCreates(mount), nil, nil
+		_, _, err := c.from.Resolve(at) // what is absent may be only the target of a link inside it
+		if err != nil && !errors.As(err, &refused) {
+			return false, nil, fatal{err}
+		}
+		return err != nil && dockerCreates(mount), nil, nil
 	case errors.As(err, &refused):
 		return false, nil, nil // it is refused where it is mounted
 	case err != nil:
