@@ -67,6 +67,8 @@ func TestContainersSeeWhatTheySeeUnderDockerCompose(t *testing.T) {
 		p := generate(seed, all.docker.cluster.Registry, builds)
 		if *writeFlag != "" {
 			writeFiles(filepath.Join(*writeFlag, p.name), p.files)
+			writeFiles(filepath.Join(*writeFlag, p.name+"-edited"), p.files)
+			writeFiles(filepath.Join(*writeFlag, p.name+"-edited"), p.edits)
 		}
 		slots <- struct{}{}
 		running.Go(func() {

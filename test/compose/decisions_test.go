@@ -51,8 +51,12 @@ var decisions = []struct {
 	{"hostname", func(_ *trial, d difference) bool {
 		return (d.aspect == "hostname" || d.aspect == "env" && d.subject == "HOSTNAME") && d.service.keys["hostname"] == nil && d.got != absent
 	}},
-	{"docker-files", func(_ *trial, d difference) bool {
-		return d.aspect == "file" && oneOf(d.subject, "/.dockerenv", "/etc/mtab") && d.got == absent
+	{"docker-files", func(t *trial, d difference) bool {
+		return d.aspect == "file" && oneOf(d.subject, "/.dockerenv", "/etc/mtab") && d.got == absent ||
+			oneOf(d.aspect, "mode", "executable", "content") && t.isFileMountPoint(d)
+	}},
+	{"container-name", func(t *trial, d difference) bool {
+		return d.aspect == "name" && d.want == absent && strings.HasPrefix(d.subject, t.name+"-"+d.got+"-1") && t.service(d.got).keys["container_name"] != nil
 	}},
 	{"default-restart", func(_ *trial, d difference) bool {
 		return d.aspect == "restarted" && d.got == "true" && !d.service.restarts && d.service.keys["restart"] == nil
@@ -81,17 +85,9 @@ var decisions = []struct {
 	}},
 	{"git-files", (*trial).explainedByGitFiles},
 	{"data-directories", (*trial).explainedByDataDirectories},
-	{"anonymous-volumes", func(_ *trial, d difference) bool {
-		m := d.mount()
-		if m.kind != imageVolume {
-			return false
-		}
-		parent := d.service.covering(path.Dir(m.target)).kind
-		return parent == namedVolume || parent == dataDirectory && d.way == throughGit
-	}},
-	{"completed-jobs", func(t *trial, d difference) bool {
-		return d.aspect == "starts" && d.service.job && d.got == "0" && d.step != "start" ||
-			d.aspect == "order" && t.service(d.subject).job && d.step == "down-up" && d.way == throughGit
+	{"anonymous-volumes", (*trial).explainedByAnonymousVolumes},
+	{"completed-jobs", func(_ *trial, d difference) bool {
+		return d.aspect == "starts" && d.service.job && d.step == "edit" && d.got == "0"
 	}},
 }
 
@@ -168,6 +164,29 @@ func (t *trial) explainedByDataDirectories(d difference) bool {
 	return path.Base(d.subject) == ".gitkeep" && d.got == absent || d.want == absent && t.seeded(m, d.subject) || t.followsFromWritability(d)
 }
 
+func (t *trial) explainedByAnonymousVolumes(d difference) bool {
+	m := d.mount()
+	if m.kind == anonymousVolume && path.Base(m.target) == "node_modules" && d.service.keys["build"] != nil {
+		return d.step == "edit" && d.lacksWrites()
+	}
+	if m.kind == imageVolume {
+		m = d.service.covering(path.Dir(m.target))
+	}
+	if m.kind != namedVolume && (m.kind != dataDirectory || d.way != throughGit) {
+		return false
+	}
+	// Some service's image declares this part of the volume as a VOLUME.
+	for _, s := range t.services {
+		for _, inner := range s.mounts {
+			if parent := s.covering(path.Dir(inner.target)); inner.kind == imageVolume && parent.source == m.source &&
+				within(m.sourceOf(d.subject), parent.sourceOf(inner.target)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // seeded reports whether the image has a file at that place, below any target of the mount's source.
 func (t *trial) seeded(m mount, name string) bool {
 	for _, s := range t.services {
@@ -187,6 +206,21 @@ func (t *trial) followsFromWritability(d difference) bool {
 		o := other.mount()
 		return other.way == d.way && other.aspect == "writable" && other.subject == o.target && (other.got == "true") == (d.want == absent) &&
 			(o == m && other.service == d.service || m.source != "" && o.source == m.source)
+	})
+}
+
+// isFileMountPoint reports whether the file was created to mount another one on it. Such a file is
+// visible through a second mount of its directory.
+func (t *trial) isFileMountPoint(d difference) bool {
+	source := d.mount().sourceOf(d.subject)
+	if _, written := t.files[source]; written {
+		return false
+	}
+	return slices.ContainsFunc(t.services, func(s *service) bool {
+		return slices.ContainsFunc(s.mounts, func(m mount) bool {
+			parent := s.covering(path.Dir(m.target))
+			return m.kind == bindFile && parent.source != "" && parent.sourceOf(m.target) == source
+		})
 	})
 }
 

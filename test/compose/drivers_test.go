@@ -1,7 +1,9 @@
 package compose
 
 import (
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -68,32 +70,41 @@ func (g gitswarmUp) command(c command) result {
 	return g.run(g.name, c.stdin, slices.Concat([]string{c.verb, "-T"}, c.flags, []string{g.name + "/" + c.service.name, "--"}, c.args)...)
 }
 
-// gitswarmGit deploys a repository of its own. Its closest equivalents of down and up are stop and start.
+// gitswarmGit deploys a repository of its own. Its equivalent of down is a commit that deletes the stack.
 type gitswarmGit struct {
 	gitswarmUp
 	repo           *lab.Repo
 	url            string
-	added, stopped bool
+	added, deleted bool
 }
 
 func newGitswarmGit(c checkout) *gitswarmGit {
 	repo, url, err := c.cluster.NewRepo(c.name)
 	must(err)
+	must(repo.Write(map[string]string{"README": "An empty repository would remove nothing.\n"}))
 	writeFiles(c.outside(), map[string]file{c.name: directory(0o755, 0)}) // where commands run
 	return &gitswarmGit{gitswarmUp: gitswarmUp{c}, repo: repo, url: url}
 }
 
-func (g *gitswarmGit) write(files map[string]file) {
-	writeFiles(filepath.Join(g.repo.Work, g.name), files)
+func (g *gitswarmGit) dir() string { return filepath.Join(g.repo.Work, g.name) }
+
+// aside is where the stack's directory is while it is deleted from git.
+func (g *gitswarmGit) aside() string { return g.repo.Work + ".aside" }
+
+func (g *gitswarmGit) write(files map[string]file) { writeFiles(g.dir(), files) }
+
+func (g *gitswarmGit) push() (commit string) {
+	commit, err := g.repo.Push("change")
+	must(err)
+	return commit
 }
 
 func (g *gitswarmGit) up() error {
-	if g.stopped {
-		g.stopped = false
-		return g.do("start", g.name, "--wait")
+	if g.deleted {
+		g.deleted = false
+		must(os.Rename(g.aside(), g.dir()))
 	}
-	commit, err := g.repo.Push("change")
-	must(err)
+	commit := g.push()
 	if !g.added {
 		g.added = true
 		return g.do("source", "add", "--repo", g.url, "--poll", "1h", "--yes", "--wait")
@@ -101,9 +112,17 @@ func (g *gitswarmGit) up() error {
 	return g.do("status", g.name, "--wait", "--revision", commit)
 }
 
+var planID = regexp.MustCompile(`gitswarm approve (\S+)`)
+
 func (g *gitswarmGit) down() error {
-	g.stopped = true
-	return g.do("stop", g.name, "--wait")
+	g.deleted = true
+	must(os.Rename(g.dir(), g.aside()))
+	held := g.run(g.name, "", "status", g.name, "--wait", "--revision", g.push())
+	plan := planID.FindStringSubmatch(held.stdout)
+	if plan == nil {
+		return held.err()
+	}
+	return g.do("approve", plan[1], "--wait")
 }
 
 func (g *gitswarmGit) remove() error {

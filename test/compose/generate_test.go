@@ -242,8 +242,9 @@ func (g *generator) build(s *service) {
 	context := g.unique("context")
 	g.tree(context)
 	g.files[context+"/.dockerignore"] = file{mode: 0o644, text: pick(g, "sub\n", "*.conf\n", ".*\n")}
+	// Without the label, concurrent builds would share steps, and Docker's cache would miss by chance.
 	g.files[context+"/Dockerfile"] = file{mode: 0o644, text: fmt.Sprintf(
-		"FROM %s\nARG VALUE=default\nENV BUILT=$VALUE\nCOPY . %s\n", s.keys["image"], builtDir)}
+		"FROM %s\nLABEL of=%s-%s\nARG VALUE=default\nENV BUILT=$VALUE\nCOPY . %s\n", s.keys["image"], g.name, s.name, builtDir)}
 	build := pick[any](g, "./"+context, object{"context": context, "args": object{"VALUE": g.text(1)}})
 	if g.builds {
 		delete(s.keys, "image")

@@ -21,7 +21,7 @@ type Facts map[string]string
 type Request struct {
 	Describe  bool              // report the process and the file tree
 	Names     []string          // report who responds at each of these DNS names
-	Endpoints map[string]string // the same for "NETWORK ADDRESS", by subject
+	Endpoints map[string]string // the same for TCP addresses, by subject
 	Mark      string            // a file to create in each directory of Paths, and a line to append to each file
 	Paths     []string
 	Ready     bool // pass the health check from now on

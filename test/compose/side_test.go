@@ -94,7 +94,9 @@ func (s *side) observeNetwork() observation {
 	for _, p := range s.project.ports {
 		subject, number := fmt.Sprint(p.number, "/", p.network), strconv.Itoa(p.number)
 		public := net.JoinHostPort(s.host.Address, number)
-		request.Endpoints[subject] = p.network + " " + public
+		if p.network == "tcp" { // Docker's proxy responds to a container's datagram from another address
+			request.Endpoints[subject] = public
+		}
 		must(s.host.cluster.Within(func() error { ports["port "+subject+" from outside"] = Ask(p.network, public); return nil }))
 		must(s.host.Within(func() error { ports["port "+subject+" on loopback"] = Ask(p.network, "127.0.0.1:"+number); return nil }))
 	}

@@ -135,9 +135,8 @@ func reach(request compose.Request) compose.Facts {
 			set("name "+name, strings.Join(services, " "))
 		})
 	}
-	for subject, endpoint := range request.Endpoints {
-		network, address, _ := strings.Cut(endpoint, " ")
-		asking.Go(func() { set("port "+subject, compose.Ask(network, address)) })
+	for subject, address := range request.Endpoints {
+		asking.Go(func() { set("port "+subject, compose.Ask("tcp", address)) })
 	}
 	asking.Wait()
 	return facts
