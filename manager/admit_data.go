@@ -56,7 +56,9 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
 		}
 		if !c.stored && c.record.Accepted.Content == "" {
 			r.askIfRenamed(p.view, c)
-			c.askIfLocalRenamed(p.view)
+			if err := r.askIfLocalRenamed(ctx, p.view, c); err != nil {
+				return err
+			}
 		}
 	}
 	return err

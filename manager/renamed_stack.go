@@ -11,6 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -36,18 +37,33 @@ func (r *renderer) askIfRenamed(view *store.View, c *candidate) {
 
 // askIfLocalRenamed requires approval if git gives a stack another name than `up` did, because it
 // would start with empty volumes.
-func (c *candidate) askIfLocalRenamed(view *store.View) {
+func (r *renderer) askIfLocalRenamed(ctx context.Context, view *store.View, c *candidate) error {
 	if c.endangers || c.origin.Source == "" || len(c.stack.Volumes) == 0 {
-		return
+		return nil
 	}
-	for _, volume := range view.Volumes() {
-		local, _ := view.Stack(view.VolumeOwner(volume.ID))
-		if local.Applied.Local() && local.Name != c.found.Name && local.Path == c.found.Dir && !ownership.Owns(c.stack, volume.ID) {
-			c.ask(fmt.Sprintf("this stack would not use the volumes of %s, which `gitswarm up` started", local.Name),
+	for _, local := range view.Stacks() {
+		if !local.Applied.Local() || local.Name == c.found.Name || local.Path != c.found.Dir {
+			continue
+		}
+		running, err := r.content(ctx, revisions.Base(local).Content)
+		if err != nil {
+			return err
+		}
+		leavesVolume := slices.ContainsFunc(view.VolumesOwnedBy(local.Name), func(v swarm.KeptVolume) bool { return !ownership.Owns(c.stack, v.ID) })
+		leavesDirectory := slices.ContainsFunc(c.stack.Services, func(service swarm.Service) bool {
+			old, found := running.Service(service.Name)
+			return found && slices.ContainsFunc(policy.Inherited(old, service), func(m swarm.Mount) bool {
+				cover := old.Task.CoverOf(m.Target).Mount
+				return cover != nil && cover.WorkTree
+			})
+		})
+		if leavesVolume || leavesDirectory {
+			c.ask(fmt.Sprintf("this stack would not use the data of %s, which `gitswarm up` started", local.Name),
 				fmt.Sprintf("to keep the data, add `name: %s` to the Compose file", local.Name))
-			return
+			return nil
 		}
 	}
+	return nil
 }
 
 // findOrphanedVolume looks for a volume with the given name whose stack was removed by this or an

@@ -64,6 +64,7 @@ func TestWorkflowUpHandsOverToGitOnlyUnderTheSameName(t *testing.T) {
 	must(t, w.PushBase(t.Context(), "base:1"))
 	w.save(map[string]string{
 		"site/compose.yaml":  "services: {web: {image: REGISTRY/base:1, volumes: [./data:/data]}}\n",
+		"site/.gitignore":    "data\n",
 		"other/compose.yaml": "services: {web: {image: REGISTRY/base:1, ports: ['8080:8080'], command: 'false'}}\n",
 	})
 	w.sh(2, "cd other && gitswarm up --timeout 2m")
