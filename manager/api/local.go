@@ -61,6 +61,7 @@ func (s *Server) localUp(ctx context.Context, in *struct{ Body UpRequest }) (*bo
 		scratch := s.Scratch
 		if in.Body.Tree != nil { // its files are on disk anyway, and may be too large for memory
 			scratch = s.Spool
+			upload.RemoveStale(scratch)
 		}
 		dir, remove, err := upload.Receive(scratch, in.Body.Archive)
 		if err != nil {

@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"os"
 	"path"
+	"path/filepath"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 )
@@ -20,6 +22,8 @@ const MaxBytes = 64 << 20
 
 const maxFiles = 20_000
 
+const dirPrefix = "gitswarm-plan-"
+
 // Receive extracts archive into a new temporary directory under scratch. The caller must call
 // remove to delete it.
 func Receive(scratch string, archive []byte) (dir string, remove func(), err error) {
@@ -28,15 +32,25 @@ func Receive(scratch string, archive []byte) (dir string, remove func(), err err
 			return "", nil, fmt.Errorf("create directory for archive: %w", err)
 		}
 	}
-	if dir, err = os.MkdirTemp(scratch, "gitswarm-plan-"); err != nil {
+	if dir, err = os.MkdirTemp(scratch, dirPrefix); err != nil {
 		return "", nil, fmt.Errorf("create directory for archive: %w", err)
 	}
-	remove = func() { _ = os.RemoveAll(dir) } // scratch is in memory, so leftovers do not survive a reboot
+	remove = func() { _ = os.RemoveAll(dir) } // leftovers end with a reboot, or with RemoveStale
 	if err := unpack(dir, bytes.NewReader(archive)); err != nil {
 		remove()
 		return "", nil, err
 	}
 	return dir, remove, nil
+}
+
+// RemoveStale deletes the directories that a crashed daemon left in a scratch directory on disk.
+func RemoveStale(scratch string) {
+	dirs, _ := filepath.Glob(filepath.Join(scratch, dirPrefix+"*"))
+	for _, dir := range dirs {
+		if info, err := os.Lstat(dir); scratch != "" && err == nil && time.Since(info.ModTime()) > time.Hour {
+			_ = os.RemoveAll(dir) // the next call tries again
+		}
+	}
 }
 
 // unpack extracts the directories, regular files and symbolic links in archive into dir. All writes
