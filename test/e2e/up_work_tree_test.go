@@ -39,6 +39,8 @@ services:
 	w.sh(4, "cd lost && gitswarm up", "network not found", "gitswarm network create proxy")
 	w.sh(2, "cd crash && gitswarm up")
 	w.sh(0, "gitswarm down -p crash")
+	w.sh(2, "cd crash && sed -i \"s/, restart: 'no'//\" compose.yaml && gitswarm up", "web keeps exiting with code 3")
+	w.sh(0, "gitswarm down -p crash")
 
 	in(0, "gitswarm init --repo . --yes --wait --timeout 2m && rm -r data && gitswarm exec shop/db cat /data/row && gitswarm volume ls", "order", "shop/data")
 }

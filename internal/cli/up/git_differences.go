@@ -91,7 +91,7 @@ func (s *snapshot) ignoredBelow(dir string, counts func(name string) bool) (name
 	_ = fs.WalkDir(os.DirFS(s.abs(dir)), ".", func(below string, entry fs.DirEntry, err error) error { // lists what can be read
 		name := path.Join(dir, below)
 		if err != nil || below == "." {
-			return nil //nolint:nilerr // see above
+			return nil
 		}
 		ignored := s.ignored(name, entry.IsDir())
 		if entry.IsDir() {

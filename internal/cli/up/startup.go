@@ -23,8 +23,8 @@ const crashWindow = time.Second
 // would not restart it at all; the second chance is for a database that starts next to it.
 const maxCrashes = 2
 
-// awaitStartup calls wait until the stack is healthy and stays so for crashWindow. It gives up on a first
-// deployment that keeps crashing.
+// awaitStartup calls wait until the stack is healthy and stays so for crashWindow. It gives up on a
+// service that keeps crashing.
 func (d *deployer) awaitStartup(ctx context.Context, s *snapshot, wait func(context.Context, time.Duration) error) error {
 	deadline := time.Now().Add(d.timeout)
 	waiting, stop := context.WithCancelCause(ctx)
@@ -86,15 +86,19 @@ func (d *deployer) youngest(ctx context.Context, s *snapshot) (remaining time.Du
 	return min(remaining, crashWindow)
 }
 
-// crashLoop returns an error if a service of a stack that has never been healthy keeps exiting.
+// crashLoop returns an error if a service keeps exiting and no rollback will come of it: during the first
+// deployment, or because of a mounted file while nothing is being deployed.
 func (d *deployer) crashLoop(ctx context.Context, s *snapshot) error {
 	var stack api.Stack
-	if d.client.Client.Get(ctx, "/v1/stacks/"+string(s.Name), nil, &stack) != nil || stack.Running != "" || stack.Head != stack.Accepted {
-		return nil //nolint:nilerr // the wait reports what is wrong with the daemon
+	if d.client.Client.Get(ctx, "/v1/stacks/"+string(s.Name), nil, &stack) != nil || stack.Head != stack.Accepted || stack.Rollout == nil {
+		return nil // the wait reports what is wrong with the daemon
 	}
 	tasks, _ := d.replicas(ctx, string(s.Name))
-	for _, name := range s.outline.NoRestart {
-		id := string(swarm.NewServiceID(s.Name, name))
+	for _, service := range stack.Services {
+		id, name := service.ID, swarm.ServiceID(service.ID).Name()
+		if rolling := stack.Rollout.Over == nil; rolling && (stack.Running != "" || !slices.Contains(s.outline.NoRestart, name)) {
+			continue // the rollout decides
+		}
 		own := slices.DeleteFunc(slices.Clone(tasks), func(t api.Task) bool { return t.Service != id })
 		if slices.ContainsFunc(own, isRunning) {
 			continue
