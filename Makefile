@@ -344,6 +344,11 @@ bench-up: setup ## gitswarm up, paired with docker compose up --wait (needs root
 	@scripts/setup --docker
 	go run ./test/bench/up -compose "$$(scripts/docker-compose)"
 
+.PHONY: bench-reload
+bench-reload: setup ## from a saved change to its response in Django, Laravel and Node projects, up paired with Docker Compose (needs root; installs docker.io; RELOAD_ROUNDS=40)
+	@scripts/setup --docker
+	go run ./test/bench/reload -compose "$$(scripts/docker-compose)" -rounds $(or $(RELOAD_ROUNDS),40)
+
 .PHONY: bench-peers
 bench-peers: setup ## a five-node cluster, paired with Docker Swarm (needs root; installs docker.io; ENGINE=DIR for another engine)
 	@scripts/setup --peers

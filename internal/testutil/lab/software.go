@@ -105,6 +105,31 @@ func prometheusImage() image {
 	}
 }
 
+// interpreterImages returns images that stand in for the official ones of Python, PHP and Node.js, with
+// the frameworks that a Dockerfile would install.
+func interpreterImages() []image {
+	config := v1.Config{Env: []string{searchPath, "LANG=C.UTF-8"}}
+	return []image{{
+		name: "django", packages: []string{"python3-django", "python3-psycopg2"}, config: config,
+		setup: "ln -s python3 /usr/bin/python; python3 -m compileall -q --invalidation-mode unchecked-hash /usr/lib/python3* || true",
+	}, {
+		name: "laravel", packages: []string{"php-laravel-framework", "php-cli"}, config: config,
+		setup: "ln -sf /usr/bin/php8* /usr/bin/php; cd /etc/php/*/cli; for e in ctype fileinfo iconv mbstring tokenizer; do echo extension=$e; done >php.ini",
+	}, {
+		name: "node", packages: []string{"nodejs"}, config: config, setup: "rm -rf /usr/include",
+	}}
+}
+
+// PushInterpreters pushes django, laravel and node, built from Debian packages, with the tag "debian".
+func (c *Cluster) PushInterpreters(ctx context.Context) error {
+	for _, interpreter := range interpreterImages() {
+		if err := interpreter.push(ctx, c.Registry, c.pusher); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // PushMonitoring pushes a Prometheus image, built from the Debian package, with the tag "debian".
 func (l *Lab) PushMonitoring(ctx context.Context) error {
 	return prometheusImage().push(ctx, l.Registry, remote.DefaultTransport)
