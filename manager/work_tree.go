@@ -74,8 +74,13 @@ func (w *workTree) adapt(project *compose.Project, c *candidate) {
 			delete(project.Stored, name)
 		}
 	}
+	project.Variables = map[string]string{}
 	for name, value := range w.Shell {
 		project.Stored[name] = compose.StoredVariable{Value: value, Public: true}
+		if slices.Contains([]string{"PWD", "HOME", "USER", "LOGNAME"}, name) { // masking them would garble every path
+			project.Variables[name] = value
+			delete(project.Stored, name)
+		}
 	}
 
 	// The running stack tells exactly which directories are volumes. Without it, only the names do.

@@ -44,3 +44,12 @@ func TestRunningStackDecidesWhichDirectoriesStayVolumes(t *testing.T) {
 		t.Errorf("got directories %q and volumes %q", got.DataDirs, got.Volumes)
 	}
 }
+
+func TestShellVariablesAreSecretUnlessTheyNamePaths(t *testing.T) {
+	tree := &workTree{LocalTree: control.LocalTree{Shell: map[string]string{"PWD": "/home/ana/shop", "TOKEN": "abc"}}}
+	var project compose.Project
+	tree.adapt(&project, &candidate{})
+	if len(project.Stored) != 1 || project.Stored["TOKEN"].Value != "abc" || project.Variables["PWD"] == "" {
+		t.Errorf("got %v as secret and %v as plain", project.Stored, project.Variables)
+	}
+}
