@@ -14,6 +14,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // A host creates and removes the local cluster.
@@ -113,7 +114,14 @@ func (h *host) ensureCluster(ctx context.Context) (created bool, err error) {
 	case place.Membership != "manager":
 		return false, fmt.Errorf("up and down work only on a local single-node cluster: %s", place.Text)
 	}
-	return false, h.client.Get(ctx, "/v1/local", nil, &api.LocalCluster{})
+	if err := h.client.Get(ctx, "/v1/local", nil, &api.LocalCluster{}); err != nil {
+		return false, err
+	}
+	var version api.Version
+	if err = h.client.Get(ctx, "/v1/version", nil, &version); err == nil && version.Level < swarm.ComposeLevel {
+		err = errors.New("the daemon runs an older version, which cannot mount the working tree → gitswarm upgrade")
+	}
+	return false, err
 }
 
 func (h *host) removeClusterIfEmpty(ctx context.Context) (local api.LocalCluster, removed bool, err error) {
