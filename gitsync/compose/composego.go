@@ -3,6 +3,7 @@ package compose
 import (
 	"context"
 	"path/filepath"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/gpus"
 	"github.com/gitswarm/gitswarm/gitsync/compose/inplace"
@@ -31,7 +32,7 @@ func (l *loading) changeInPlace() {
 	for _, doc := range l.docs {
 		if !changed[doc.name] {
 			changed[doc.name] = true
-			l.texts[doc.name] = inplace.Apply(l.texts[doc.name], append(gpus.AsLists(doc.top), inplace.Texts(doc.top)...))
+			l.texts[doc.name] = inplace.Apply(l.texts[doc.name], slices.Concat(gpus.AsLists(doc.top), inplace.Texts(doc.top), doc.edits))
 		}
 	}
 }

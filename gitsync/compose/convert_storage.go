@@ -59,6 +59,7 @@ func (c *conversion) storage(task *swarm.TaskSpec, from types.ServiceConfig) err
 			return err
 		}
 	}
+	c.decryptInWorkTree(task)
 	c.targets(task, from.Name)
 	return nil
 }

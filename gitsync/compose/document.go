@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/gitswarm/gitswarm/gitsync/compose/inplace"
 	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
 	"github.com/gitswarm/gitswarm/internal/interpolate"
 	"github.com/gitswarm/gitswarm/internal/yamlnode"
@@ -20,6 +21,7 @@ type document struct {
 	env     interpolate.Lookup // what its ${} mean
 	base    string             // folder that its relative paths start from
 	library bool               // reached by extends.file alone: its services are not run
+	edits   []inplace.Edit     // to apply before compose-go reads it
 }
 
 // parse reads one compose file. It is safe on any bytes.

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
+	"github.com/gitswarm/gitswarm/gitsync/compose/inplace"
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/develop"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -128,7 +130,7 @@ func (l *loading) openAll(env map[string]string) error {
 			if !l.named(doc, []*yaml.Node{node}, "x-gitswarm.files", "") {
 				continue
 			}
-			further := path.Clean(inside(l.project.Dir, doc.text(node)))
+			further := path.Clean(inside(l.project.Dir, l.pathIn(doc, node)))
 			if further == l.project.Override {
 				l.project.Override = ""
 			}
@@ -200,16 +202,16 @@ func (l *loading) includes(doc *document, env map[string]string, depth int) erro
 			continue
 		}
 
-		base := path.Dir(inside(doc.base, doc.text(paths[0])))
+		base := path.Dir(inside(doc.base, l.pathIn(doc, paths[0])))
 		if project != nil {
-			base = inside(doc.base, doc.text(project))
+			base = inside(doc.base, l.pathIn(doc, project))
 		}
 		inner, err := l.includeEnv(doc, at, rule, base, envFiles, env)
 		if err != nil {
 			return err
 		}
 		for _, node := range paths {
-			if err := l.open(place{doc.name, node.Line}, rule, inside(doc.base, doc.text(node)), base, inner, false, depth+1); err != nil {
+			if err := l.open(place{doc.name, node.Line}, rule, inside(doc.base, l.pathIn(doc, node)), base, inner, false, depth+1); err != nil {
 				return err
 			}
 		}
@@ -224,7 +226,7 @@ func (l *loading) includeEnv(doc *document, at place, rule, base string, envFile
 	if list := items(envFiles); len(list) > 0 {
 		names = nil
 		for _, node := range list {
-			names = append(names, inside(doc.base, doc.text(node)))
+			names = append(names, inside(doc.base, l.pathIn(doc, node)))
 		}
 	}
 	inner := map[string]string{}
@@ -265,7 +267,7 @@ func (l *loading) extends(doc *document, env map[string]string, depth int) error
 		if !l.named(doc, []*yaml.Node{node}, rule, service.key.Value) {
 			continue
 		}
-		name := inside(doc.base, doc.text(node))
+		name := inside(doc.base, l.pathIn(doc, node))
 		if err := l.open(place{doc.name, node.Line}, rule, name, path.Dir(name), env, true, depth+1); err != nil {
 			return err
 		}
@@ -282,9 +284,9 @@ func (l *loading) named(doc *document, nodes []*yaml.Node, rule, service string)
 			fine = false // its variables are refused by themselves
 			continue
 		}
-		name := doc.text(node)
-		if !strings.HasPrefix(rule, "include") && !strings.HasSuffix(rule, ".extends.file") && rule != "x-gitswarm.files" {
-			name = l.relativePath(doc.base, name) // Compose files are opened by the path as it is written
+		name := l.pathIn(doc, node)
+		if opened := strings.HasPrefix(rule, "include") || strings.HasSuffix(rule, ".extends.file"); opened && name != doc.text(node) {
+			doc.edits = append(doc.edits, inplace.Edit{Value: node, To: strconv.Quote(strings.ReplaceAll(name, "$", "$$"))}) // compose-go opens it
 		}
 		problem := escapes(doc.base, name)
 		if strings.HasPrefix(rule, "secrets.") && path.IsAbs(name) {

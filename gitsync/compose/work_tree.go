@@ -69,6 +69,11 @@ func (l *loading) relativePath(base, name string) string {
 	return "./" + relative
 }
 
+// pathIn returns a path that a document writes, relative to the document's base if it can be.
+func (l *loading) pathIn(doc *document, node *yaml.Node) string {
+	return l.relativePath(doc.base, doc.text(node))
+}
+
 // adaptToWorkTree rewrites the model of a working tree so that the conversion need not know about
 // ~ and ${PWD}, and builds what Docker Compose builds.
 func (l *loading) adaptToWorkTree(model *types.Project) {
@@ -160,6 +165,31 @@ func (c *conversion) mountWorkTree(task *swarm.TaskSpec, service, key string, fr
 		Service: swarm.DeclaredService(service), Source: mount.Source, Target: mount.Target, ReadOnly: mount.ReadOnly, Volume: volume,
 	})
 	return true
+}
+
+// decryptInWorkTree mounts the plaintext over the encrypted files in a task's mounted directories. A file
+// that the cluster has no key for stays as it is, as under Docker Compose.
+func (c *conversion) decryptInWorkTree(task *swarm.TaskSpec) {
+	if c.project.WorkTree == nil {
+		return
+	}
+	for _, mount := range task.Mounts {
+		for _, encrypted := range c.project.WorkTree.Encrypted {
+			below, inside := strings.CutPrefix(encrypted, mount.Source+"/")
+			target := path.Join(mount.Target, below)
+			if !mount.WorkTree || !inside || task.CoverOf(target).Target != mount.Target {
+				continue
+			}
+			name := strings.TrimPrefix(encrypted, strings.TrimSuffix(c.project.WorkTree.Root, "/")+"/")
+			if _, err := c.from.Read(name, maxFileBytes); err != nil {
+				continue
+			}
+			if file, err := c.repositoryFile(name); err == nil {
+				file.Target, file.Writable = target, !mount.ReadOnly
+				task.Files = append(task.Files, file)
+			}
+		}
+	}
 }
 
 // dotEnvValues returns the stored variables that `env_file: .env` passes to a container.

@@ -9,10 +9,16 @@ import (
 )
 
 // loadWorkTree loads a Compose file as that of the project /home/ana/shop.
-func loadWorkTree(t *testing.T, file string, tree *WorkTree) (Loaded, error) {
+func loadWorkTree(t *testing.T, file string, tree *WorkTree, key ...string) (Loaded, error) {
 	t.Helper()
 	dir := t.TempDir()
-	for name, text := range map[string]string{"compose.yaml": file, "Dockerfile": "FROM scratch", "web.env": "A=b"} {
+	if err := os.Mkdir(filepath.Join(dir, "conf"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{
+		"compose.yaml": file, "Dockerfile": "FROM scratch", "web.env": "A=b",
+		"base.yaml": "services: {base: {image: base}}", "conf/my.ini": string(sopsFixture(t, "encrypted/my.ini")),
+	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -21,7 +27,14 @@ func loadWorkTree(t *testing.T, file string, tree *WorkTree) (Loaded, error) {
 		tree.Root, tree.Top, tree.Home = "/home/ana/shop", "/home/ana/shop", "/home/ana"
 	}
 	probe := Probe{InProcess: true}
-	return probe.Load(t.Context(), FromDir(dir), Project{Name: "shop", Variables: map[string]string{"PWD": "/home/ana/shop"}, WorkTree: tree})
+	from := FromDir(dir)
+	for _, name := range key {
+		from = struct {
+			Tree
+			Opener
+		}{from, withKey(t, nil, name)}
+	}
+	return probe.Load(t.Context(), from, Project{Name: "shop", Variables: map[string]string{"PWD": "/home/ana/shop"}, WorkTree: tree})
 }
 
 func mountsOf(loaded Loaded) string {
@@ -74,5 +87,30 @@ func TestNamedServicesRunWithTheirDependencies(t *testing.T) {
 	}
 	if _, err := loadWorkTree(t, file, &WorkTree{Services: []string{"wbe"}}); err == nil || !strings.HasPrefix(err.Error(), "compose.yaml:1: no service is named wbe") {
 		t.Errorf("got %v for an unknown service", err)
+	}
+}
+
+func TestComposeFilesOfAWorkTreeCanBeNamedWithPWD(t *testing.T) {
+	const file = "include:\n  - ${PWD}/base.yaml\nservices: {web: {extends: {file: \"${PWD}/base.yaml\", service: base}}}"
+	loaded, err := loadWorkTree(t, file, &WorkTree{})
+	if services := loaded.Stack.Services; err != nil || len(services) != 2 || services[1].Task.Image != "base" {
+		t.Errorf("got %v, %v", services, err)
+	}
+}
+
+func TestEncryptedFileInAWorkTreeMountIsDecryptedIfThereIsAKey(t *testing.T) {
+	for key, want := range map[string]string{"key.txt": "[/app/conf/my.ini]", "stranger.txt": "[]"} {
+		tree := &WorkTree{Encrypted: []string{"/home/ana/shop/conf/my.ini"}}
+		loaded, err := loadWorkTree(t, "services: {web: {image: web, volumes: [.:/app, .:/other, /other/conf]}}", tree, key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var targets []string
+		for _, file := range loaded.Stack.Services[0].Task.Files {
+			targets = append(targets, file.Target)
+		}
+		if fmt.Sprint(targets) != want {
+			t.Errorf("with %s, %v are decrypted, want %s", key, targets, want)
+		}
 	}
 }

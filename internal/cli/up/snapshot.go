@@ -119,9 +119,8 @@ func (s *snapshot) collect(outline develop.Outline) error {
 		case !inside:
 		case s.isDataDir(name):
 			s.dataDirs = append(s.dataDirs, mount.Source)
-		case isEncrypted(mount.Source):
-			s.encrypted = append(s.encrypted, mount.Source)
-			s.add(name, true)
+		default:
+			s.findEncrypted(name)
 		}
 	}
 	inContext := map[string]bool{}
@@ -162,6 +161,22 @@ func (s *snapshot) isDataDir(name string) bool {
 		}
 		placeholder, _ := swarm.Placeholder(child)
 		return !placeholder && !s.ignored(child, false)
+	})
+}
+
+// findEncrypted adds a mounted file if it is encrypted, or the encrypted files in a mounted directory.
+// It skips the directories that git ignores and those with dependencies or build output.
+func (s *snapshot) findEncrypted(mounted string) {
+	_ = filepath.WalkDir(s.abs(mounted), func(file string, entry fs.DirEntry, err error) error { // it returns no error
+		switch name, _ := s.relative(file); {
+		case err != nil:
+		case entry.IsDir() && name != mounted && (entry.Name() == ".git" || swarm.IsBuildOutput(file) || s.ignored(name, true)):
+			return fs.SkipDir
+		case (entry.Type().IsRegular() || name == mounted) && !slices.Contains(s.encrypted, file) && isEncrypted(file):
+			s.encrypted = append(s.encrypted, file)
+			s.add(name, true)
+		}
+		return nil
 	})
 }
 
