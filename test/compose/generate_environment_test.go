@@ -10,7 +10,7 @@ const shellVariable = "IN_SHELL=from-shell"
 
 // dotEnv defines the variables that text uses. UNSET is never defined.
 func (g *generator) dotEnv() {
-	text := "WORD=value\nEMPTY=\nPHRASE=" + g.envValue() + "\n"
+	text := "WORD=value\nFIXED=value\nEMPTY=\nPHRASE=" + g.envValue() + "\n"
 	if g.chance(30) {
 		text += "BETA=from-dot-env\n"
 	}

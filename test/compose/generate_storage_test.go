@@ -157,7 +157,7 @@ func (g *generator) config(s *service, section string) {
 	}
 	switch inline := s.keys["read_only"] == nil && g.chance(50); { // Compose copies inline content into the container
 	case inline && section == "configs" && g.chance(60):
-		g.declare(section, name, object{"content": "text " + strings.ReplaceAll(g.text(2), "WORD", "EMPTY")})
+		g.declare(section, name, object{"content": "text " + strings.ReplaceAll(g.text(2), "WORD", "FIXED")}) // Compose misses an edit
 	case inline:
 		g.files[".env"] = file{mode: 0o644, text: g.files[".env"].text + strings.ToUpper(name) + "=" + g.unique("content") + "\n"}
 		g.declare(section, name, object{"environment": strings.ToUpper(name)})

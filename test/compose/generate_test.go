@@ -30,7 +30,7 @@ func generate(seed uint64, registry string, builds bool) *project {
 	if g.chance(15) {
 		g.addJob()
 	}
-	for _, name := range []string{"db", "web", "worker"}[:pick(g, 1, 1, 2, 2, 2, 3)] {
+	for _, name := range []string{"db", "web", "worker"}[:pick(g, 1, 1, 1, 2, 2, 3)] {
 		g.addService(name)
 	}
 	if g.chance(3) {

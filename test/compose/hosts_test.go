@@ -32,6 +32,7 @@ type hosts struct{ docker, up, git host }
 
 // startHosts starts dockerd on one host, and gitswarm on two others.
 func startHosts(t *testing.T, l *lab.Lab) hosts {
+	t.Setenv("GOGC", "400") // the daemons are short of CPU time, not of memory
 	c, err := l.NewCluster(3)
 	must(err)
 	t.Cleanup(func() { must(c.Close()) })

@@ -51,8 +51,8 @@ func (r *report) add(t *trial) {
 		if g := r.groups[kind]; !slices.Contains(g.seeds, t.seed) {
 			g.seeds = append(g.seeds, t.seed)
 		}
-		if failed = true; *projectsFlag == 1 {
-			fmt.Printf("%s: %s\n", d.way, d)
+		if failed = true; *projectsFlag == 1 || d.aspect == "outcome" { // failed commands have many causes
+			fmt.Printf("seed %d, %s: %s\n", t.seed, d.way, d)
 		}
 	}
 	for id := range used {
@@ -91,8 +91,10 @@ func (d difference) String() string {
 	if d.service != nil {
 		where += ", " + d.service.name
 	}
-	return fmt.Sprintf("%s: %s\n    Docker Compose: %s\n    gitswarm:       %s", where, strings.TrimSpace(d.aspect+" "+d.subject),
-		d.want, strings.ReplaceAll(strings.TrimSpace(d.got), "\n", "\n      "))
+	if d.aspect == "outcome" {
+		return where + ": " + strings.ReplaceAll(strings.TrimSpace(d.got), "\n", "\n    ")
+	}
+	return fmt.Sprintf("%s: %s\n    Docker Compose: %s\n    gitswarm:       %s", where, strings.TrimSpace(d.aspect+" "+d.subject), d.want, d.got)
 }
 
 func (r *report) print() {

@@ -102,6 +102,11 @@ func (s *side) observeNetwork() observation {
 	}
 	seen := s.askAll(func(p *probe) Facts {
 		facts, _ := p.ask(request)
+		for key, value := range facts { // a container finds itself once for each of its networks
+			if s.project.service(p.Service).replicas == 1 && slices.Equal(slices.Compact(strings.Fields(value)), []string{p.Service}) {
+				facts[key] = p.Service
+			}
+		}
 		return facts
 	})
 	seen[""] = ports
