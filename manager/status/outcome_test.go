@@ -3,6 +3,7 @@ package status
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -91,6 +92,24 @@ func TestAWaitEndsAsItsRolloutDid(t *testing.T) {
 		}
 		if ok == (len(pending) > 0) {
 			t.Errorf("%s: ended is %v, pending %q", test.claim, ok, pending)
+		}
+	}
+}
+
+func TestAWaitForARestartOutlastsTheCrashBeforeIt(t *testing.T) {
+	now := rendered("aaaa")
+	for generation, wantEnded := range []bool{true, false} {
+		shot := oneStackOf(swarm.StackRecord{
+			Head: now, Accepted: now, Healthy: now, Rollout: swarm.Rollout{ID: 1, To: now, Phase: swarm.PhaseHealthy},
+			Generation: map[string]uint64{"web": uint64(generation)},
+		}, runningTask("aaaa", swarm.TaskFailed))
+		shot.Now = time.Unix(0, 0)
+		shot.Content = func(digest swarm.Digest) (*swarm.Stack, bool) {
+			never := swarm.RestartPolicy{Condition: swarm.RestartNone}
+			return &swarm.Stack{Services: []swarm.Service{{Name: "web", Spec: digest, Mode: swarm.Replicated, Replicas: 1, Restart: never}}}, true
+		}
+		if outcome, ended := shot.Judge(shot.Stacks[0], Goal{Accepted: true, After: 1}, Progress{}); ended != wantEnded {
+			t.Errorf("after %d restarts: ended is %v: %+v", generation, ended, outcome)
 		}
 	}
 }

@@ -165,7 +165,7 @@ const restartTime = 2 * time.Second
 
 // gaveUp reports whether the newest task ended by itself and nothing follows it.
 func (w wanted) gaveUp(line []swarm.Task) bool {
-	if len(line) == 0 || w.rolls {
+	if len(line) == 0 || w.rolls || w.restarts {
 		return false
 	}
 	newest := line[len(line)-1]

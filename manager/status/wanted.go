@@ -18,6 +18,7 @@ type wanted struct {
 	ends       bool   // its tasks are meant to end
 	rolls      bool   // a rollout goes on
 	stopped    bool   // a rollout stopped half way: either of its contents is right
+	restarts   bool   // a restart has yet to begin
 }
 
 func (s Snapshot) wantedOf(r swarm.StackRecord, service swarm.Service, tasks []swarm.Task) wanted {
@@ -41,7 +42,8 @@ func (s Snapshot) wantedOf(r swarm.StackRecord, service swarm.Service, tasks []s
 			w.reached = max(w.reached, tasks[i].Generation)
 		}
 	}
-	w.stopped = w.stopped && w.generation <= max(w.reached, r.Rollout.Restarts[service.Name]) // else a restart has yet to begin
+	w.restarts = w.generation > max(w.reached, r.Rollout.Restarts[service.Name])
+	w.stopped = w.stopped && !w.restarts
 	return w
 }
 
