@@ -239,14 +239,19 @@ func (t *trial) inGit(source string) bool {
 // replacedForEdit reports whether gitswarm replaced a container because a file that it mounts changed.
 func (t *trial) replacedForEdit(d difference, kinds ...mountKind) bool {
 	replaced := d.aspect == "starts" && d.want == "0" || d.mount().kind == tmpfs && d.lacksWrites()
-	return d.step == "edit" && replaced && slices.ContainsFunc(d.service.mounts, func(m mount) bool {
+	return d.step == "edit" && replaced && t.mountsEdit(d.service, kinds)
+}
+
+// mountsEdit reports whether a service mounts an edited file, or restarts with a service that does.
+func (t *trial) mountsEdit(s *service, kinds []mountKind) bool {
+	for _, m := range s.mounts {
 		for name := range t.edits {
 			if oneOf(m.kind, kinds...) && (m.source == "." || within(name, m.source)) {
 				return true
 			}
 		}
-		return false
-	})
+	}
+	return slices.ContainsFunc(s.follows, func(other *service) bool { return t.mountsEdit(other, kinds) })
 }
 
 func (d difference) isFile() bool { return d.aspect == "file" || oneOf(d.aspect, fileAspects...) }

@@ -217,7 +217,11 @@ func (g *generator) dependencies(s *service) {
 			other.keys["healthcheck"] = object{"test": []string{"CMD", "/probe", "healthcheck"}, "interval": "2s", "retries": 100}
 		}
 		s.needs[other.name] = condition
-		needs[other.name] = object{"condition": condition, "restart": !other.job && g.chance(25)}
+		follows := !other.job && g.chance(25)
+		if follows {
+			s.follows = append(s.follows, other)
+		}
+		needs[other.name] = object{"condition": condition, "restart": follows}
 	}
 	if len(needs) > 0 {
 		s.keys["depends_on"] = needs

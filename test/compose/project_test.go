@@ -43,6 +43,7 @@ type service struct {
 	replicas int
 	mounts   []mount
 	needs    map[string]string // the conditions of depends_on, by service
+	follows  []*service        // the dependencies with restart: true
 	checked  bool              // it has a health check
 	job      bool              // it exits with code 0 soon after it starts
 	restarts bool              // its restart policy covers a crash
