@@ -134,6 +134,9 @@ func (t *trial) explainedByGitFiles(d difference) bool {
 	if d.lacksWrites() || d.aspect == "file" && d.got == absent && !t.inGit(source) {
 		return true // an empty directory, a mount point, or what another container wrote
 	}
+	if t.followsFromWritability(d) {
+		return true
+	}
 	f, known := t.files[source]
 	mode := os.FileMode(0o644)
 	if f.mode&0o100 != 0 {
@@ -202,9 +205,10 @@ func (t *trial) seeded(m mount, name string) bool {
 // followsFromWritability reports whether a mark differs because only one side could write it.
 func (t *trial) followsFromWritability(d difference) bool {
 	m := d.mount()
-	return d.isMark() && slices.ContainsFunc(t.differences, func(other difference) bool {
+	gained := d.isMark() && d.want == absent || d.aspect == "content" && strings.Contains(d.got, markPrefix)
+	return (gained || d.lacksWrites()) && slices.ContainsFunc(t.differences, func(other difference) bool {
 		o := other.mount()
-		return other.way == d.way && other.aspect == "writable" && other.subject == o.target && (other.got == "true") == (d.want == absent) &&
+		return other.way == d.way && other.aspect == "writable" && other.subject == o.target && (other.got == "true") == gained &&
 			(o == m && other.service == d.service || m.source != "" && o.source == m.source)
 	})
 }

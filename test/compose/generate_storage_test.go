@@ -60,12 +60,12 @@ func (g *generator) mountDirectory(s *service, target string) mount {
 		m.source = g.unique(pick(g, "dir", ".dir", "deep/dir"))
 		g.tree(m.source)
 	case dataDirectory:
-		if m.source, m.readOnly = g.unique("data"), false; g.chance(30) {
+		if m.source, m.readOnly = g.volumeName("data"), false; g.chance(30) {
 			g.files[m.source+"/.gitkeep"] = file{mode: 0o644}
 		}
 	case namedVolume:
 		_, holdsVolume := images[s.image].Volumes[target+"/db"]
-		m.source, m.readOnly = g.unique("volume"), m.readOnly && !holdsVolume
+		m.source, m.readOnly = g.volumeName("volume"), m.readOnly && !holdsVolume
 		g.declare("volumes", m.source, nil)
 	default:
 		m.readOnly = false
@@ -73,6 +73,10 @@ func (g *generator) mountDirectory(s *service, target string) mount {
 	g.addMount(s, m)
 	return m
 }
+
+// volumeName returns a name that no other project has. gitswarm would take a new stack with the
+// volumes of a removed one for a rename, and ask for approval.
+func (g *generator) volumeName(kind string) string { return g.unique(g.name + "-" + kind) }
 
 func (g *generator) mountFile(s *service, target string) {
 	source := g.unique(pick(g, "file", ".file", "deep/file")) + ".conf"
