@@ -112,7 +112,7 @@ CONCURRENT := ./internal/h2 ./internal/kv/... ./internal/supervisor ./internal/w
 # The leader's controllers. The tests of ./manager also run the standby controller.
 CONTROLLERS := ./manager ./manager/certificates ./manager/internal/builds ./manager/internal/standby ./internal/site
 # The tests that make ci runs after make test. The chaos runs mostly wait, so they share a stage.
-CI_TESTS := test-tools test-operations-short test-differential test-kernel test-builder test-e2e-rest test-demos test-upgrade-short test-page-short race-short+test-chaos
+CI_TESTS := test-tools test-operations-short test-differential test-compose-short test-kernel test-builder test-e2e-rest test-demos test-upgrade-short test-page-short race-short+test-chaos
 TAGS := browser,builds,data,docker,h2spec,packages,upgrades,vm,workflows
 
 .PHONY: test-short
@@ -136,7 +136,7 @@ test-flaky: setup-data ## repeat the tests of make ci in random order next to bu
 
 .PHONY: nightly
 nightly: setup-data ## everything that make ci leaves out (needs root; several hours)
-	@scripts/stages --keep-going race test-differential-long test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
+	@scripts/stages --keep-going race test-differential-long test-compose test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
 		test-shares test-data test-sops test-builds test-workflows test-vm demo-preview test-admission chaos soak
 
 .PHONY: compile-tests
@@ -238,7 +238,8 @@ test-compose: ## run generated projects with Docker Compose, gitswarm up and git
 
 .PHONY: test-compose-short
 test-compose-short:
-	@$(MAKE) --no-print-directory test-compose PROJECTS=8
+	@scripts/setup --docker
+	@compose=$$(scripts/docker-compose) && $(TEST) -timeout 20m ./test/compose -compose "$$compose" -projects 8
 
 .PHONY: test-traefik
 test-traefik: ## compare our routes for Traefik labels with Traefik's own (STACKS=DIR for your Compose files)
