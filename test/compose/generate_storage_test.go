@@ -174,7 +174,8 @@ func (g *generator) config(s *service, section string) {
 	if g.chance(50) {
 		m.target = "/etc/" + section + "/" + name
 		long := object{"source": name, "target": m.target}
-		if g.chance(50) {
+		// To copy inline content with an owner, Docker 20.10 looks up the container's user on the host.
+		if g.chance(50) && (m.source != "" || s.keys["user"] == nil && images[s.image].User == "") {
 			long["uid"], long["gid"], long["mode"] = "1000", "50", 0o440
 		}
 		reference = long
