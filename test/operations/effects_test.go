@@ -145,7 +145,7 @@ var effects = map[string]func(*world, *command) string{
 		}
 		if service := c.namedService(); service != "" {
 			scaled := func(s api.Service) bool { return s.ID == stack+"/"+service && s.Scaled }
-			return unless(len(w.of(stack+"/"+service)) > 0 || slices.ContainsFunc(w.stack(stack).Services, scaled), service+" does not run")
+			return unless(len(w.of(stack+"/"+service)) > 0 || slices.ContainsFunc(w.stack(stack).Services, scaled), "%s does not run", service)
 		}
 		return w.difference(w.tree, stack)
 	},
