@@ -26,9 +26,13 @@ func (s Snapshot) ScaleRefusal(r swarm.StackRecord, replicas map[string]int) (wh
 	content, _ := s.ContentOf(Target(r))
 	for name, n := range replicas {
 		service, known := content.Service(name)
-		if known && n > s.wantedOf(r, service, nil).replicas {
-			return RestartRefusal(r)
+		if !known || n <= s.wantedOf(r, service, nil).replicas {
+			continue
 		}
+		if r.Rollout.Phase == swarm.PhasePaused && r.Rollout.From.Content == r.Rollout.To.Content {
+			return "a restart of the stack is paused, so no replicas are added: " + r.Rollout.Why, "fix the cause, then run `gitswarm retry " + string(r.Name) + "`"
+		}
+		return RestartRefusal(r)
 	}
 	return "", ""
 }

@@ -40,7 +40,7 @@ func TestWhatAFailedRolloutWouldNotDoIsRefused(t *testing.T) {
 		if why, _ := shot.ScaleRefusal(shot.Stacks[0], map[string]int{"web": 0}); why != "" {
 			t.Errorf("%s: fewer replicas are refused: %s", claim, why)
 		}
-		if why, _ := shot.ScaleRefusal(shot.Stacks[0], map[string]int{"web": 3}); (why != "") != (test.remedy != "") {
+		if why, _ := shot.ScaleRefusal(shot.Stacks[0], map[string]int{"web": 3}); (why != "") != (test.remedy != "" || claim == "a restart that was paused") {
 			t.Errorf("%s: more replicas are refused: %q", claim, why)
 		}
 	}
