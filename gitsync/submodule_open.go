@@ -11,7 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/go-git/go-billy/v5/memfs"
 	"github.com/go-git/go-git/v5/plumbing"
+	"github.com/go-git/go-git/v5/plumbing/object"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -147,6 +149,11 @@ func (t *Tree) openSubmodule(at string, id plumbing.Hash) (*Tree, error) {
 	}
 	module, by, reviewed := all[i], super, super.deployed == nil
 	inner := &superproject{submoduleSet: super.submoduleSet, path: path.Join(super.path, at), depth: super.depth + 1}
+	if module.skipped { // a recursive clone leaves its directory empty
+		empty := openObjects(memfs.New(), "")
+		root, err := empty.writeTree(&object.Tree{})
+		return &Tree{objects: empty, root: root, name: t.name, super: inner}, err
+	}
 	if !reviewed {
 		deployed, err := super.deployed()
 		if err != nil {
@@ -243,7 +250,7 @@ func (s *superproject) fetch(id plumbing.Hash, reviewed bool) (tree *Tree, err e
 	case s.where.scheme == schemeLocal && !reviewed:
 		return nil, errUnreviewed(s.where)
 	case s.where.scheme == schemeLocal:
-		if tree, s.gitDir = openLocalCommit(id, s.where.path); tree == nil {
+		if tree, s.gitDir = openLocalCommit(id, s.where.path, s.where.path+".git"); tree == nil {
 			return nil, unusable("is pinned to commit %.12s, but %s is not a repository that has it: "+
 				"push the commit there, or run `git submodule update --init --recursive` in the source", id, s.where)
 		}
@@ -258,7 +265,10 @@ func (s *superproject) fetch(id plumbing.Hash, reviewed bool) (tree *Tree, err e
 }
 
 // A gitmodule is an entry of .gitmodules; see gitmodules(5).
-type gitmodule struct{ name, path, url string }
+type gitmodule struct {
+	name, path, url string
+	skipped         bool // update = none
+}
 
 func (t *Tree) gitmodules() (all []gitmodule, err error) {
 	settings, err := t.gitConfig(".gitmodules")
@@ -272,7 +282,7 @@ func (t *Tree) gitmodules() (all []gitmodule, err error) {
 	}
 	for _, section := range settings.Section("submodule").Subsections {
 		if url := section.Option("url"); url != "" {
-			all = append(all, gitmodule{section.Name, path.Clean(section.Option("path")), url})
+			all = append(all, gitmodule{section.Name, path.Clean(section.Option("path")), url, section.Option("update") == "none"})
 		}
 	}
 	return all, nil

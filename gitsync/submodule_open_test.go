@@ -476,3 +476,18 @@ func TestSubmodulesNestOnlySoDeep(t *testing.T) {
 	expectFile(t, tree, deepest+"a", "1")
 	expectRefusal(t, tree, deepest+"s", "is nested in more than")
 }
+
+func TestSubmoduleIsFoundOrSkippedAsGitDoesIt(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t)
+	pinned := r.sibling("lib").push("one", map[string]string{"a": "pinned"})
+	r.pin("lib", "../lib", pinned)
+	r.pin("optional", "../absent.git", pinned)
+	r.git("config", "--file=.gitmodules", "submodule.optional.update", "none")
+	id := r.push("one", map[string]string{"top": "top"})
+	tree := follow(t, New(Config{Dir: t.TempDir()}), r.source(), swarm.Credential{}).commit(id).Tree
+	expectFile(t, tree, "lib/a", "pinned")
+	if entries, err := tree.ReadDir("optional"); err != nil || len(entries) > 0 {
+		t.Errorf("a submodule with update = none has %v, %v", entries, err)
+	}
+}
