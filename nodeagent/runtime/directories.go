@@ -139,7 +139,8 @@ func makeMountPoints(dir specs.Mount, mounts []specs.Mount) {
 
 // updateDirectory changes the files of a running container's directory in place. Unlike a new mount, that
 // reaches processes whose working directory it is, and keeps the mounts within it.
-func (r *Runtime) updateDirectory(cid string, dir swarm.File, mountNS *os.File) error {
+// Targets are the paths of all the container's mounts.
+func (r *Runtime) updateDirectory(cid string, dir swarm.File, mountNS *os.File, targets []string) error {
 	layer, mountPoint := r.overlayOf(cid, dir)
 	roots, err := readTrees(layer)
 	if err != nil || len(roots) < 2 {
@@ -163,10 +164,30 @@ func (r *Runtime) updateDirectory(cid string, dir swarm.File, mountNS *os.File) 
 		if err := enterMountNamespace(mountNS); err != nil {
 			return err
 		}
-		return update.Apply(overlay)
+		return keepingMounts(dir.Target, targets, func() error { return update.Apply(overlay) })
 	})
 	if err != nil {
 		return err
 	}
 	return writeTrees(layer, roots[0], dir.Content)
+}
+
+// keepingMounts runs a change of a directory, and fails if the path of a mount in it then leads
+// elsewhere, as it does through a changed link. It must run in the container's mount namespace.
+func keepingMounts(dir string, targets []string, change func() error) error {
+	before := map[string]os.FileInfo{}
+	for _, target := range targets {
+		if info, err := os.Stat(target); err == nil && within(target, dir) {
+			before[target] = info
+		}
+	}
+	if err := change(); err != nil {
+		return err
+	}
+	for _, target := range sortedKeys(before) {
+		if now, err := os.Stat(target); err != nil || !os.SameFile(before[target], now) {
+			return fmt.Errorf("a link on the path of the mount %s has changed", target)
+		}
+	}
+	return nil
 }

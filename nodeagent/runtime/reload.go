@@ -27,7 +27,7 @@ func (r *Runtime) Reload(ctx context.Context, id swarm.TaskID, files []swarm.Fil
 		return err
 	}
 	if len(files) > 0 {
-		if err := r.updateFiles(ctx, t.cid, l, files, contents); err != nil {
+		if err := r.updateFiles(ctx, t, l, files, contents); err != nil {
 			return environmentError("replace files: %w", err)
 		}
 	}
@@ -37,24 +37,28 @@ func (r *Runtime) Reload(ctx context.Context, id swarm.TaskID, files []swarm.Fil
 	return nil
 }
 
-func (r *Runtime) updateFiles(ctx context.Context, cid string, l *life, files []swarm.File, contents map[swarm.Digest][]byte) error {
+func (r *Runtime) updateFiles(ctx context.Context, t *task, l *life, files []swarm.File, contents map[swarm.Digest][]byte) error {
 	mountNS, err := l.openProc(ctx, "ns/mnt")
 	if err != nil {
 		return err
 	}
 	defer mountNS.Close()
+	targets, _, err := r.mountedBy(ctx, t.id)
+	if err != nil {
+		return err
+	}
 	var single []swarm.File
 	for _, file := range files {
 		if !isDirectory(file) {
 			single = append(single, file)
-		} else if err := r.updateDirectory(cid, file, mountNS); err != nil {
+		} else if err := r.updateDirectory(t.cid, file, mountNS, targets); err != nil {
 			return fmt.Errorf("update %s: %w", file.Target, err)
 		}
 	}
 	if len(single) == 0 {
 		return nil
 	}
-	return replaceFiles(mountNS, filepath.Join(r.runDir(cid), "files"), single, contents) // mounts there are removed with the task
+	return replaceFiles(mountNS, filepath.Join(r.runDir(t.cid), "files"), single, contents) // mounts there are removed with the task
 }
 
 // replaceFiles mounts new files in place of the container's current ones. The new files are written

@@ -74,4 +74,14 @@ func TestDirectoryIsMountedWholeAndReloadedInPlace(t *testing.T) {
 	withVolumes := strings.Replace(mountsOfDirectories, `"./site:/copy"`, `"./site:/copy", "new:/copy/new", "conf:/copy/conf"`, 1)
 	w.wait(w.push(map[string]string{"shop/compose.yaml": strings.Replace(withVolumes, "{cache: {}}", "{cache: {}, new: {}, conf: {}}", 1)}), 0)
 	sees("cat /copy/new/*; ls /copy/conf", "new upload")
+
+	// A mount stays at its path when a link on that path changes.
+	for _, target := range []string{"conf", "new"} {
+		must(t, os.RemoveAll(filepath.Join(site, "current")))
+		must(t, os.Symlink(target, filepath.Join(site, "current")))
+		w.wait(w.push(map[string]string{"shop/compose.yaml": strings.Replace(
+			strings.Replace(withVolumes, "{cache: {}}", "{cache: {}, new: {}, conf: {}}", 1), `"./site:/copy"`, `"./site:/copy", "cache:/site/current/cache"`, 1),
+		}), 0)
+		sees("cat /site/current/cache/file", "kept")
+	}
 }
