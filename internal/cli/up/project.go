@@ -24,9 +24,12 @@ import (
 type projectFlags struct {
 	files, envFiles, profiles, services []string
 	name                                string
+
+	piped map[string][]byte // the contents of envFiles that can be read only once
 }
 
 func (f *projectFlags) add(cmd *cobra.Command) {
+	f.piped = map[string][]byte{}
 	cmd.Flags().StringArrayVarP(&f.files, "file", "f", nil, "Compose file; can be repeated (default: compose.yaml and its override file)")
 	cmd.Flags().StringVarP(&f.name, "project-name", "p", "", "name of the stack (default: the name in the Compose file, or the directory's)")
 	cmd.Flags().StringArrayVar(&f.envFiles, "env-file", nil, "file with variables to use instead of .env; can be repeated")
@@ -38,9 +41,10 @@ type project struct {
 	root      string            // top of the git repository, or else the parent of the project's directory
 	variables map[string]string // from .env; nil if there is none or it is committed
 
-	services []string               // those that the command names
-	envFiles map[string]fs.FileInfo // those of --env-file, as they were read
-	shell    map[string]string      // the environment, and below it the variables of envFiles
+	services   []string               // those that the command names
+	envFiles   map[string]fs.FileInfo // the regular files of --env-file, as they were read
+	skipDotEnv bool                   // .env is not used for interpolation
+	shell      map[string]string      // the environment, and below it the variables of --env-file
 }
 
 func (p *project) abs(name string) string { return filepath.Join(p.root, name) }
@@ -49,7 +53,7 @@ func (p *project) envFile() string        { return path.Join(p.Dir, ".env") }
 
 func findProject(flags projectFlags) (*project, error) {
 	p := &project{services: flags.services, shell: shellVariables()}
-	if err := p.readEnvFiles(flags.envFiles); err != nil {
+	if err := p.readEnvFiles(flags); err != nil {
 		return nil, err
 	}
 	dir, files, err := p.locate(flags.files)
@@ -81,7 +85,7 @@ func findProject(flags projectFlags) (*project, error) {
 
 // setting returns one of Docker Compose's own variables, given the contents of .env.
 func (p *project) setting(name string, dotEnv map[string]string) string {
-	if len(p.envFiles) > 0 {
+	if p.skipDotEnv {
 		return p.shell[name]
 	}
 	return cmp.Or(os.Getenv(name), dotEnv[name])

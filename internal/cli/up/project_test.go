@@ -1,6 +1,7 @@
 package up
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -124,6 +125,36 @@ func TestOnlyTheVariablesThatTheFilesUseLeaveTheShell(t *testing.T) {
 	if want := (files{"BARE": "shell", "DOMAIN": "shell", "TAG": "file"}); !maps.Equal(s.used, want) || !s.tree().SkipDotEnv {
 		t.Errorf("with --env-file, got %v", s.used)
 	}
+}
+
+func TestEnvFilesAreSelectedAsByCompose(t *testing.T) {
+	enter(t, files{
+		"compose.yaml": "services: {web: {image: 'web:${TAG:-none}'}}",
+		".env":         "COMPOSE_PROJECT_NAME=dotenv\n", "one.env": "TAG=one\n", "two.env": "TAG=${TAG}-two\n",
+	})
+	check := func(flags projectFlags, tag string) {
+		t.Helper()
+		if s := snap(t, flags); s.used["TAG"] != tag || s.Name != "myshop" || !s.tree().SkipDotEnv || s.stale() {
+			t.Errorf("got %s with %v, want myshop with tag %q and without .env", s.Name, s.used, tag)
+		}
+	}
+	t.Setenv("COMPOSE_ENV_FILES", "one.env,two.env")
+	check(projectFlags{}, "one-two")
+
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	fmt.Fprintln(w, "TAG=piped")
+	w.Close()
+	flags := projectFlags{envFiles: []string{os.DevNull, fmt.Sprint("/dev/fd/", r.Fd())}, piped: map[string][]byte{}}
+	check(flags, "piped")
+	check(flags, "piped") // as --watch does after a change
+
+	t.Setenv("COMPOSE_ENV_FILES", "")
+	t.Setenv("COMPOSE_DISABLE_ENV_FILE", "1")
+	check(projectFlags{}, "")
 }
 
 func TestNextStepNamesWhatDiffersInGit(t *testing.T) {

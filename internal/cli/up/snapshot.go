@@ -81,7 +81,7 @@ func takeSnapshot(ctx context.Context, flags projectFlags) (*snapshot, error) {
 // values from .env.
 func (s *snapshot) load(ctx context.Context) (compose.Loaded, error) {
 	tree := &compose.WorkTree{
-		Root: s.root, Top: s.hostDir(), Home: s.shell["HOME"], Services: s.services, DotEnv: s.variables, SkipDotEnv: len(s.envFiles) > 0,
+		Root: s.root, Top: s.hostDir(), Home: s.shell["HOME"], Services: s.services, DotEnv: s.variables, SkipDotEnv: s.skipDotEnv,
 	}
 	if exists(s.abs(".git")) {
 		tree.Top = s.root
@@ -99,7 +99,7 @@ func (s *snapshot) load(ctx context.Context) (compose.Loaded, error) {
 // tree returns the snapshot as the manager takes it.
 func (s *snapshot) tree() *api.LocalTree {
 	tree := &api.LocalTree{
-		Root: s.root, Home: s.shell["HOME"], Services: s.services, Shell: s.used, SkipDotEnv: len(s.envFiles) > 0,
+		Root: s.root, Home: s.shell["HOME"], Services: s.services, Shell: s.used, SkipDotEnv: s.skipDotEnv,
 		DataDirs: s.dataDirs, Encrypted: s.encrypted,
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.paths)) {
