@@ -70,8 +70,8 @@ type FileCopy struct {
 	KeepOwner  bool   `cbor:"4,keyasint,omitempty"` // with Upload: apply the archive's user and group IDs
 	FollowLink bool   `cbor:"5,keyasint,omitempty"` // without Upload: if Path is a symbolic link, copy its target
 
-	// Sync makes an upload part of the replica: the next containers of the same spec get it too, before
-	// they start. A character device in the archive stands for a path to remove, as in overlayfs.
+	// Sync makes an upload part of the service: later containers of the same spec get it before they start.
+	// Without Upload, it ends that for the whole stack, and lists the tasks that have synced files.
 	Sync bool `cbor:"6,keyasint,omitempty"`
 }
 

@@ -22,6 +22,8 @@ type FS struct {
 	Open func(root *os.Root, name string) (*os.File, error)
 	// Rename renames a file. It must fail if the new name is a mount point.
 	Rename func(root *os.Root, from, to string) error
+	// MountID identifies the mount that an entry of root is on, without following a link. Only Sync needs it.
+	MountID func(root *os.Root, name string) (uint64, error)
 }
 
 // Local is the file system of this process.

@@ -62,24 +62,11 @@ func (f FS) Unpack(r io.Reader, dest, top string, keepOwner bool) error {
 	return describe(dest, u.extractTree(root, name, first))
 }
 
-// Sync extracts any archive into the directory dest, with its owners, as Unpack does. A character
-// device in the archive stands for a path to remove, as in overlayfs.
-func (f FS) Sync(r io.Reader, dest string) error {
-	root, err := f.OpenRoot(dest)
-	if err != nil {
-		return describe(dest, err)
-	}
-	defer root.Close()
-	u := &unpacker{fs: f, archive: tar.NewReader(r), keepOwner: true, whiteouts: true}
-	return u.extractAll(root)
-}
-
 type unpacker struct {
 	fs        FS
 	archive   *tar.Reader
 	top       string
 	keepOwner bool
-	whiteouts bool
 	open      []newDir // created directories that are still being filled, outermost first
 }
 
@@ -142,9 +129,6 @@ func (u *unpacker) extract(root *os.Root, h *tar.Header) error {
 	name, err := u.relative(h.Name)
 	if err != nil {
 		return err
-	}
-	if u.whiteouts && h.Typeflag == tar.TypeChar {
-		return root.RemoveAll(name)
 	}
 	if err := errors.Join(u.finishDirs(root, name), root.MkdirAll(path.Dir(name), 0o755)); err != nil {
 		return err

@@ -28,7 +28,7 @@ type CopyRequest struct {
 	Name       string `json:"name,omitempty" maxLength:"4096" doc:"an upload's only top-level entry, which becomes path unless that is a directory"`
 	KeepOwner  bool   `json:"keepOwner,omitempty" doc:"apply the user and group IDs of an upload"`
 	FollowLink bool   `json:"followLink,omitempty" doc:"if path is a symbolic link, download its target"`
-	Sync       bool   `json:"sync,omitempty" doc:"on a local cluster, an upload to / that the replica's next containers get too, until its definition changes; a character device removes its path"`
+	Sync       bool   `json:"sync,omitempty" doc:"on a local cluster, an upload to / that later containers of the same definition get too; a character device removes a file or an empty directory. Without upload, later containers of the stack no longer get earlier uploads, and stdout lists the tasks that have them"`
 }
 
 func (s *Server) containerAccessRoutes(to router) {
@@ -62,8 +62,8 @@ func (s *Server) copyFiles(w http.ResponseWriter, r *http.Request) {
 		failure.Refuse(w, err)
 	case in.Path == "" || max(len(in.Path), len(in.Name)) > maxCopyPath || strings.Contains(in.Name, "/"):
 		failure.Refuse(w, Invalid("invalid path or name", "use a path of 1 to 4096 bytes, and a name without a slash"))
-	case in.Sync && (!in.Upload || in.Path != "/" || in.Name != ""):
-		failure.Refuse(w, Invalid("sync requires an upload to / without a name", "put the full paths into the archive"))
+	case in.Sync && (in.Path != "/" || in.Name != ""):
+		failure.Refuse(w, Invalid("sync requires the path / and no name", "put the full paths into the archive"))
 	default:
 		s.execBuiltin(w, r, in.Target, swarm.ExecRequest{Copy: &swarm.FileCopy{
 			Path: in.Path, Upload: in.Upload, Name: in.Name, KeepOwner: in.KeepOwner, FollowLink: in.FollowLink, Sync: in.Sync,

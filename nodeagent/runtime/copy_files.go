@@ -27,22 +27,12 @@ func (l *life) copyFiles(ctx context.Context, c swarm.FileCopy, stdin io.Reader,
 		return err
 	}
 	defer mountNS.Close()
-	files := filecopy.FS{Open: openStoredFile, Rename: renameIn(mountNS), OpenRoot: func(path string) (*os.Root, error) {
-		dir, err := openIn(root, path, unix.O_PATH|unix.O_DIRECTORY)
-		if err != nil {
-			return nil, err
-		}
-		defer dir.Close()
-		if err := checkStored(dir); err != nil {
-			return nil, err
-		}
-		return os.OpenRoot(fmt.Sprintf("/proc/self/fd/%d", dir.Fd()))
-	}}
+	files := filecopy.FS{Open: openStoredFile, Rename: renameIn(mountNS), MountID: mountID, OpenRoot: openRootIn(root)}
 	if !c.Upload {
 		return files.Pack(stdout, stderr, c.Path, c.FollowLink)
 	}
 	if c.Sync {
-		err = files.Sync(stdin, "/")
+		err = files.Sync(stdin, stderr, false)
 	} else {
 		err = files.Unpack(stdin, c.Path, c.Name, c.KeepOwner)
 	}
@@ -53,6 +43,37 @@ func (l *life) copyFiles(ctx context.Context, c swarm.FileCopy, stdin io.Reader,
 		_, err = io.Copy(io.Discard, stdin) // the archive's trailer
 	}
 	return err
+}
+
+// openRootIn opens directories with symbolic links resolved within root.
+func openRootIn(root *os.File) func(string) (*os.Root, error) {
+	return func(path string) (*os.Root, error) {
+		dir, err := openIn(root, path, unix.O_PATH|unix.O_DIRECTORY)
+		if err != nil {
+			return nil, err
+		}
+		defer dir.Close()
+		if err := checkStored(dir); err != nil {
+			return nil, err
+		}
+		return os.OpenRoot(fmt.Sprintf("/proc/self/fd/%d", dir.Fd()))
+	}
+}
+
+func mountID(root *os.Root, name string) (uint64, error) {
+	dir, err := root.Open(".")
+	if err != nil {
+		return 0, err
+	}
+	defer dir.Close()
+	var stat unix.Statx_t
+	if err := unix.Statx(int(dir.Fd()), name, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_MNT_ID, &stat); err != nil {
+		return 0, err
+	}
+	if stat.Mask&unix.STATX_MNT_ID == 0 {
+		return 0, errors.New("syncing files needs Linux 5.8 or later")
+	}
+	return stat.Mnt_id, nil
 }
 
 // renameIn renames from within a mount namespace. From outside, replacing a mount point would

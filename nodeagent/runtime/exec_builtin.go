@@ -16,22 +16,28 @@ var errExited = errors.New("the container has exited")
 func (r *Runtime) execBuiltin(ctx context.Context, request swarm.ExecRequest, stream ExecStream) error {
 	ctx, cancel := context.WithCancelCause(r.namespaced(ctx))
 	defer cancel(nil)
-	l, err := r.alive(request.Task)
-	if err != nil {
-		return err
-	}
 	sender := &frameSender{stream: stream, broken: cancel}
 	defer sender.detach()
 	stdout := &frameWriter{sender, func(b []byte) swarm.ExecFrame { return swarm.ExecFrame{Stdout: b} }}
 	stderr := &frameWriter{sender, func(b []byte) swarm.ExecFrame { return swarm.ExecFrame{Stderr: b} }}
+	if c := request.Copy; c != nil && c.Sync && !c.Upload {
+		if err := r.discardSynced(ctx, request.Task, stdout); err != nil {
+			return err
+		}
+		return sender.send(swarm.ExecFrame{Exit: new(0)})
+	}
+	l, err := r.alive(request.Task)
+	if err != nil {
+		return err
+	}
 	stdin, input := io.Pipe()
 	defer stdin.Close()
 	go func() { input.CloseWithError(receiveInput(stream, input)) }() // ends with the stream
 
 	if request.Copy == nil {
 		err = l.forwardPort(ctx, request.ForwardPort, stdin, stdout)
-	} else if request.Copy.Sync && l.over() {
-		err = r.syncFiles(ctx, l, request.Task, stdin)
+	} else if request.Copy.Sync {
+		err = r.syncFiles(ctx, l, request.Task, stdin, stderr)
 	} else {
 		go func() {
 			select {
@@ -40,11 +46,7 @@ func (r *Runtime) execBuiltin(ctx context.Context, request swarm.ExecRequest, st
 			case <-ctx.Done():
 			}
 		}()
-		if request.Copy.Sync {
-			err = r.syncFiles(ctx, l, request.Task, stdin)
-		} else {
-			err = l.copyFiles(ctx, *request.Copy, stdin, stdout, stderr)
-		}
+		err = l.copyFiles(ctx, *request.Copy, stdin, stdout, stderr)
 	}
 	if err != nil {
 		return err

@@ -92,6 +92,8 @@ type Runtime struct {
 
 	mu    sync.Mutex
 	tasks map[swarm.TaskID]*task
+
+	syncedMu sync.Mutex // guards the syncedDir of all tasks
 }
 
 // Main must be the first call of main in every binary that opens a Runtime: in

@@ -55,30 +55,46 @@ func TestUpWatchSyncsFilesThatOutlastARestart(t *testing.T) {
     command: [sh, -c, 'cp /conf/word /tmp/started; ! grep -q crash /tmp/started && exec /app']
     stop_grace_period: 100ms
     deploy: {update_config: {monitor: 100ms}, restart_policy: {delay: 100ms}}
+    volumes: [./media:/src/media]
     develop:
       watch:
         - {path: src, action: sync, target: /src, ignore: ['*.log'], initial_sync: true}
         - {path: conf, action: sync+restart, target: /conf}
         - {path: hook, action: sync+exec, target: /hook, exec: {command: cp /hook /tmp/hooked}}
+        - {path: linked, action: sync, target: /tmp/link}
+  once:
+    image: REGISTRY/base:1
+    command: [sh, -c, 'cat /input; true']
+    deploy: {update_config: {monitor: 100ms}}
+    develop: {watch: [{path: input, action: sync+restart, target: /input}]}
 `,
+		"site/media/photo": "precious", "site/src/media/photo": "", "site/linked/other": "", "site/input": "",
 		"site/src/first": "initial", "site/src/gone": "", "site/conf/other": "", "site/hook": "",
 	})
 	w.sh(0, "cd site; gitswarm up --watch >../log 2>&1 & echo $! >../pid")
-	defer w.sh(0, "kill $(cat pid); cat log; gitswarm down -p site")
+	defer w.sh(0, "kill $(cat pid) || true; cat log; gitswarm down -p site")
 	await := func(command, want string) {
 		t.Helper()
 		w.waitForOutput(w.host, "cat log >&2; gitswarm exec site/web -- sh -c '"+command+"'", want)
 	}
-	await("cat /src/first && touch /tmp/same", "initial")
+	await("cat /src/first && touch /tmp/same && ln -s /etc /tmp/link", "initial")
 
-	w.sh(0, "cd site; rm src/gone; touch src/a.log; echo saved >src/page; echo executed >hook")
-	await("test -e /tmp/same -a ! -e /src/gone -a ! -e /src/a.log && echo $(cat /src/page /tmp/hooked)", "saved executed")
+	w.sh(0, "cd site; rm -r src/gone src/media; echo linked >linked/file; touch src/a.log; echo saved >src/page; echo executed >hook")
+	await("test -e /tmp/same -a ! -e /src/gone -a ! -e /src/a.log && echo $(cat /src/page /tmp/hooked /etc/file /src/media/photo)", "saved executed linked precious")
 
 	w.save(map[string]string{"site/conf/word": "configured\n"})
-	await("test ! -e /src/gone && echo $(cat /tmp/started /src/page)", "configured saved")
+	await("test ! -e /src/gone && echo $(cat /tmp/started /src/page /src/media/photo)", "configured saved precious")
 
 	w.save(map[string]string{"site/conf/word": "crash\n"})
 	w.waitForOutput(w.host, "gitswarm ps --all site", "failed")
 	w.save(map[string]string{"site/conf/word": "repaired\n"})
 	await("cat /tmp/started", "repaired")
+
+	w.save(map[string]string{"site/input": "ran again\n"})
+	w.waitForOutput(w.host, "gitswarm logs site/once", "ran again")
+
+	w.sh(0, "gitswarm scale site/web=2")
+	w.waitForOutput(w.host, "gitswarm exec site/web.2 -- cat /src/first", "initial")
+
+	w.sh(0, "kill $(cat pid); cd site; rm src/page; gitswarm up && gitswarm exec site/web.1 -- sh -c 'test ! -e /src/page'")
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/console"
 	"github.com/gitswarm/gitswarm/internal/develop"
+	"github.com/gitswarm/gitswarm/internal/filecopy"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/api/frames"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -25,9 +26,20 @@ import (
 // maxDeliveryFailures is how often a delivery is tried, since a container may be replaced during one.
 const maxDeliveryFailures = 8
 
+// A syncedFile is a host path to copy into containers or, if it is absent, to remove there.
+type syncedFile struct {
+	source  string
+	top     string // the directory in the container that the rule syncs to; see filecopy.TopRecord
+	follow  bool   // source is the rule's own path, so a symbolic link stands for its target
+	wasFile bool   // the containers may have a file or link there, which a directory must replace
+}
+
+// syncedFiles are keyed by their paths in the container.
+type syncedFiles map[string]syncedFile
+
 // A delivery is what the develop.watch rules have yet to do to one service.
 type delivery struct {
-	files    map[string]string // host paths by path in the container; one that is absent is removed there
+	files    syncedFiles
 	restart  bool
 	commands []*develop.WatchExec
 
@@ -48,12 +60,19 @@ func (h *host) deliver(ctx context.Context, service swarm.ServiceID, d *delivery
 	running := slices.DeleteFunc(slices.Clone(tasks), func(t api.Task) bool { return !isRunning(t) })
 	if len(running) == 0 {
 		// The files may be the fix for a container that exits too soon to get them while it runs.
-		if len(tasks) > 0 && d.keptBy == "" {
-			if err = h.syncFiles(ctx, tasks[len(tasks)-1].ID, d.files); err == nil {
-				d.keptBy = tasks[len(tasks)-1].ID
-			}
+		if len(tasks) == 0 || d.keptBy != "" {
+			return false, nil
 		}
-		return false, err
+		last := tasks[len(tasks)-1].ID
+		if err = h.syncFiles(ctx, last, d.files); err == nil && d.restart {
+			err = h.restart(ctx, service.Stack(), service.Name())
+		}
+		if err != nil {
+			return false, err
+		}
+		done = d.restart && len(d.commands) == 0
+		d.keptBy, d.restart = last, false
+		return done, nil
 	}
 	for _, task := range running {
 		if err := h.syncFiles(ctx, task.ID, d.files); err != nil {
@@ -69,36 +88,40 @@ func (h *host) deliver(ctx context.Context, service swarm.ServiceID, d *delivery
 		}
 	}
 	if d.commands = nil; d.restart {
-		fmt.Fprintf(h.app.Stderr, "restarting %s\n", service.Name())
-		err = h.client.Post(ctx, "/v1/stacks/"+string(service.Stack())+"/restart", map[string]any{"services": []string{service.Name()}}, &api.Done{})
+		err = h.restart(ctx, service.Stack(), service.Name())
 	}
 	return err == nil, err
+}
+
+func (h *host) restart(ctx context.Context, stack swarm.StackName, services ...string) error {
+	fmt.Fprintf(h.app.Stderr, "restarting %s\n", strings.Join(services, ", "))
+	return h.client.Post(ctx, "/v1/stacks/"+string(stack)+"/restart", map[string]any{"services": services}, &api.Done{})
 }
 
 // runCommand runs the command of a sync+exec rule. A failure is reported, and not retried.
 func (h *host) runCommand(ctx context.Context, task api.Task, command *develop.WatchExec) {
 	request := api.ExecRequest{Target: task.ID, Args: command.Command, Env: command.Env, User: command.User, WorkingDir: command.WorkingDir}
-	if err := h.attach(ctx, "/v1/exec", request, nil); err != nil && ctx.Err() == nil {
+	if err := h.attach(ctx, "/v1/exec", request, nil, h.app.Stderr); err != nil && ctx.Err() == nil {
 		fmt.Fprintf(h.app.Stderr, "%s run %s in %s: %v\n", h.app.Paint.Red("error:"), command.Command[0], swarm.ServiceID(task.Service).Name(), err)
 	}
 }
 
 // attach runs a request that speaks the frame protocol. Input may be nil.
-func (h *host) attach(ctx context.Context, path string, request any, input io.Reader) error {
+func (h *host) attach(ctx context.Context, path string, request any, input io.Reader, output io.Writer) error {
 	conn, err := h.client.Upgrade(ctx, path, request)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	code, err := console.Console{In: input, Out: h.app.Stderr, Err: h.app.Stderr}.Attach(ctx, frames.New(conn, conn), false, input != nil)
+	code, err := console.Console{In: input, Out: output, Err: h.app.Stderr}.Attach(ctx, frames.New(conn, conn), false, input != nil)
 	if err == nil && code != 0 {
 		err = fmt.Errorf("exit code %d", code)
 	}
 	return err
 }
 
-func (h *host) syncFiles(ctx context.Context, task string, files map[string]string) (err error) {
+func (h *host) syncFiles(ctx context.Context, task string, files syncedFiles) (err error) {
 	if len(files) == 0 {
 		return nil
 	}
@@ -109,7 +132,7 @@ func (h *host) syncFiles(ctx context.Context, task string, files map[string]stri
 		packErr = packFiles(w, files)
 		w.CloseWithError(packErr)
 	})
-	err = h.attach(ctx, "/v1/copy", api.CopyRequest{Target: task, Path: "/", Upload: true, Sync: true}, archive)
+	err = h.attach(ctx, "/v1/copy", api.CopyRequest{Target: task, Path: "/", Upload: true, Sync: true}, archive, h.app.Stderr)
 	archive.Close()
 	if packer.Wait(); packErr != nil && !errors.Is(packErr, io.ErrClosedPipe) {
 		return packErr
@@ -117,38 +140,51 @@ func (h *host) syncFiles(ctx context.Context, task string, files map[string]stri
 	return err
 }
 
-// packFiles writes the archive of a sync; see api.CopyRequest.
-func packFiles(w io.Writer, files map[string]string) error {
+// packFiles writes the archive of a sync; see api.CopyRequest. Removals come first, and a directory's
+// after those of its contents, because the node removes only empty directories.
+func packFiles(w io.Writer, files syncedFiles) error {
 	archive := tar.NewWriter(w)
-	for _, target := range slices.Sorted(maps.Keys(files)) {
-		if target == "/" {
-			continue
+	targets, present := slices.Sorted(maps.Keys(files)), map[string]fs.FileInfo{}
+	for _, target := range slices.Backward(targets) {
+		file, stat := files[target], os.Lstat
+		if file.follow {
+			stat = os.Stat
 		}
-		if err := packFile(archive, strings.TrimPrefix(target, "/"), files[target]); err != nil {
+		info, err := stat(file.source)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
 			return err
+		}
+		if present[target] = info; target != file.top && (info == nil || info.IsDir() && file.wasFile) {
+			if err := archive.WriteHeader(file.named(target, &tar.Header{Typeflag: tar.TypeChar})); err != nil {
+				return err
+			}
+		}
+	}
+	for _, target := range targets {
+		if info := present[target]; info != nil && info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) == 0 {
+			if err := files[target].pack(archive, target, info); err != nil {
+				return err
+			}
 		}
 	}
 	return archive.Close()
 }
 
-func packFile(archive *tar.Writer, name, source string) error {
-	info, err := os.Lstat(source)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
-		return archive.WriteHeader(&tar.Header{Name: name, Typeflag: tar.TypeChar})
-	}
-	if err != nil || info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 {
-		return err
-	}
-	link, _ := os.Readlink(source) // empty for anything else
+func (f syncedFile) named(target string, header *tar.Header) *tar.Header {
+	header.Name, header.PAXRecords = "."+target, map[string]string{filecopy.TopRecord: f.top}
+	return header
+}
+
+func (f syncedFile) pack(archive *tar.Writer, target string, info fs.FileInfo) error {
+	link, _ := os.Readlink(f.source) // used only if info is that of a link
 	header, err := tar.FileInfoHeader(info, link)
 	if err != nil {
 		return err
 	}
-	header.Name = name
-	if err := archive.WriteHeader(header); err != nil || !info.Mode().IsRegular() {
+	if err := archive.WriteHeader(f.named(target, header)); err != nil || !info.Mode().IsRegular() {
 		return err
 	}
-	file, err := os.Open(source)
+	file, err := os.Open(f.source)
 	if err != nil {
 		return err
 	}

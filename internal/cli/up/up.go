@@ -27,6 +27,9 @@ type deployer struct {
 	approve string
 	timeout time.Duration
 	watch   bool
+
+	discarded bool     // discardSynced has run
+	outdated  []string // IDs of the tasks that had synced files then
 }
 
 // Command returns the `gitswarm up` command.
@@ -95,7 +98,11 @@ func (d *deployer) submit(ctx context.Context, s *snapshot) (result api.UpResult
 	if err != nil {
 		return result, err
 	}
-	result, err = d.post(ctx, s)
+	if result, err = d.post(ctx, s); err == nil {
+		if err := d.discardSynced(ctx, s.Name); err != nil {
+			result.Warnings = append(result.Warnings, err.Error())
+		}
+	}
 	switch {
 	case created && err != nil && !s.loaded:
 		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), daemonTimeout) // Ctrl-C cannot end it
@@ -149,6 +156,13 @@ func (d *deployer) await(ctx context.Context, s *snapshot, result api.UpResult) 
 	app := *d.app
 	app.Stdout = &outcome
 	err := d.awaitStartup(ctx, s, func(ctx context.Context, timeout time.Duration) error {
+		outcome.Reset()
+		if err := cli.AwaitGoal(ctx, &app, goal, timeout); err != nil {
+			return err
+		}
+		if restarted, err := d.restartOutdated(ctx, s.Name, true); err != nil || !restarted {
+			return err
+		}
 		outcome.Reset()
 		return cli.AwaitGoal(ctx, &app, goal, timeout)
 	})

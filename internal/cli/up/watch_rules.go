@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/moby/patternmatcher"
@@ -27,9 +28,9 @@ type ruleWatcher struct {
 
 	mu       sync.Mutex
 	rules    []*rule
-	pending  map[string]*delivery         // by service
-	recent   map[string]map[string]string // delivery.files of all changes so far, by service
-	complete map[string]string            // the spec of each service whose containers have had their initial sync
+	pending  map[string]*delivery   // by service
+	recent   map[string]syncedFiles // delivery.files of all changes so far, by service
+	complete map[string]string      // the spec of each service whose containers have had their initial sync
 }
 
 // A rule is a develop.watch entry, with the files that it last saw.
@@ -38,7 +39,7 @@ type rule struct {
 	include, ignore *patternmatcher.PatternMatcher
 	dockerIgnore    *patternmatcher.PatternMatcher
 	context         string // host path that dockerIgnore is relative to
-	mounted         bool   // the service mounts Path, so there is nothing to copy
+	mounts          []develop.BindMount
 	files           map[string]fs.FileInfo
 }
 
@@ -47,7 +48,7 @@ func (w *ruleWatcher) follow(s *snapshot) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.pending == nil {
-		w.pending, w.recent, w.complete = map[string]*delivery{}, map[string]map[string]string{}, map[string]string{}
+		w.pending, w.recent, w.complete = map[string]*delivery{}, map[string]syncedFiles{}, map[string]string{}
 	}
 	var rules []*rule
 	for _, from := range s.outline.Rules {
@@ -70,8 +71,7 @@ func (w *ruleWatcher) follow(s *snapshot) {
 func (w *ruleWatcher) warn(err error) { fmt.Fprintln(w.app.Stderr, w.app.Paint.Red("error:"), err) }
 
 func newRule(s *snapshot, from develop.WatchRule) (r *rule, err error) {
-	r = &rule{WatchRule: from}
-	r.mounted = slices.ContainsFunc(s.outline.Mounts, func(m develop.BindMount) bool { return m.Service == r.Service && within(r.Path, m.Source) })
+	r = &rule{WatchRule: from, mounts: s.outline.Mounts}
 	if at := slices.IndexFunc(s.outline.Contexts, func(c develop.BuildContext) bool { return c.Service == r.Service }); at >= 0 {
 		r.context = s.abs(s.outline.Contexts[at].Dir)
 		if r.dockerIgnore, err = s.dockerIgnore(s.outline.Contexts[at]); err != nil {
@@ -129,31 +129,44 @@ func (r *rule) scan() map[string]fs.FileInfo {
 	return files
 }
 
-// changed returns the host paths that were added, changed or removed since it was last called.
-func (r *rule) changed() (names []string) {
-	now := r.scan()
+// changed returns the host paths that were added, changed or removed since it was last called, each with
+// what it was before, which is nil for a new one.
+func (r *rule) changed() map[string]fs.FileInfo {
+	now, before := r.scan(), map[string]fs.FileInfo{}
 	for name, info := range now {
 		if !sameFile(r.files[name], info) {
-			names = append(names, name)
+			before[name] = r.files[name]
 		}
 	}
-	for name := range r.files {
+	for name, info := range r.files {
 		if now[name] == nil {
-			names = append(names, name)
+			before[name] = info
 		}
 	}
 	r.files = now
-	return names
+	return before
 }
 
-// targets adds the given host paths to files, under their paths in the container.
-func (r *rule) targets(files map[string]string, names []string) map[string]string {
+// targets adds a result of changed to files, without the paths that a mount already brings there.
+func (r *rule) targets(files syncedFiles, changed map[string]fs.FileInfo) syncedFiles {
 	if files == nil {
-		files = map[string]string{}
+		files = syncedFiles{}
 	}
-	for _, name := range names {
-		if r.Action.Syncs() && !r.mounted {
-			files[path.Join("/", r.Target, name[len(r.Path):])] = name
+	for name, before := range changed {
+		file := syncedFile{source: name, top: path.Join("/", r.Target), follow: name == r.Path}
+		target := path.Join(file.top, name[len(r.Path):])
+		if file.follow && !cmp.Or(r.files[name], before).IsDir() {
+			if strings.HasSuffix(r.Target, "/") {
+				target = path.Join(target, path.Base(name))
+			}
+			file.top = path.Dir(target)
+		}
+		file.wasFile = files[target].wasFile || before != nil && !before.IsDir()
+		mounted := slices.ContainsFunc(r.mounts, func(m develop.BindMount) bool {
+			return m.Service == r.Service && within(name, m.Source) && path.Join(m.Target, name[len(m.Source):]) == target
+		})
+		if r.Action.Syncs() && !mounted {
+			files[target] = file
 		}
 	}
 	return files
@@ -181,12 +194,12 @@ func (w *ruleWatcher) poll(ctx context.Context) (rebuild bool) {
 }
 
 func (w *ruleWatcher) deliveryTo(service string) *delivery {
-	w.pending[service] = cmp.Or(w.pending[service], &delivery{files: map[string]string{}})
+	w.pending[service] = cmp.Or(w.pending[service], &delivery{files: syncedFiles{}})
 	w.pending[service].keptBy = ""
 	return w.pending[service]
 }
 
-func (w *ruleWatcher) queue(r *rule, names []string) {
+func (w *ruleWatcher) queue(r *rule, names map[string]fs.FileInfo) {
 	if r.Action == develop.Rebuild {
 		return
 	}
@@ -221,7 +234,7 @@ func (w *ruleWatcher) catchUp(ctx context.Context) {
 		maps.Copy(d.files, w.recent[service])
 		for _, r := range w.rules {
 			if r.Service == service && r.InitialSync {
-				r.targets(d.files, slices.Collect(maps.Keys(r.files)))
+				r.targets(d.files, r.files)
 			}
 		}
 	}
