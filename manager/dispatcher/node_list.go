@@ -98,7 +98,7 @@ func (s *session) compatibleNodes(nodes []swarm.AssignedNode) []swarm.AssignedNo
 func (s *session) partOf(b *stackIndex, stack swarm.StackName) swarm.Assignment {
 	part := b.parts[stack].part(s.node, b.isOn(s.node))
 	if s.level < swarm.ComposeLevel {
-		part = withoutLineages(part)
+		part = withoutComposeFields(part)
 	}
 	if s.level < swarm.IngressLevel {
 		part = withoutRouteOptions(part)
@@ -153,9 +153,12 @@ func withoutGivesPorts(part swarm.Assignment) swarm.Assignment {
 	return part
 }
 
-// withoutLineages returns an assignment in which no task takes over anonymous volumes.
-func withoutLineages(part swarm.Assignment) swarm.Assignment {
-	part.Tasks = slices.Clone(part.Tasks) // shared with other sessions
+// withoutComposeFields returns an assignment without the fields that swarm.ComposeLevel added.
+func withoutComposeFields(part swarm.Assignment) swarm.Assignment {
+	part.Tasks, part.Networks = slices.Clone(part.Tasks), slices.Clone(part.Networks) // shared with other sessions
+	for i := range part.Networks {
+		part.Networks[i].KnownAs = ""
+	}
 	for i := range part.Tasks {
 		part.Tasks[i].Lineage, part.Tasks[i].ExclusiveLineage = "", false
 	}
