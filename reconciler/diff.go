@@ -49,7 +49,7 @@ func (s *comparison) diff(sv *service, heeds func(*comparison, *replica) bool) [
 		if len(sv.extra) == 0 {
 			return nil // diffStack names it
 		}
-		return []swarm.Step{{Verb: swarm.Remove, Stack: stack, Service: sv.name, Why: "no longer in the stack"}}
+		return []swarm.Step{{Verb: swarm.Remove, Stack: stack, Service: sv.name, Why: "no longer in the stack" + s.deletedData(sv.name)}}
 	}
 
 	var steps []swarm.Step
@@ -75,6 +75,17 @@ func (s *comparison) diff(sv *service, heeds func(*comparison, *replica) bool) [
 	}
 	s.planCanary(sv, steps)
 	return s.withPreStart(sv, s.withDefinition(sv, steps))
+}
+
+// deletedData completes the reason for removing a service that has data in an anonymous volume.
+func (s *comparison) deletedData(name string) string {
+	if from := s.baseline(); from != nil {
+		old, _ := from.Service(name)
+		if mount, has := old.AnonymousData(); has {
+			return "; the data in its anonymous volume at " + mount.Target + " is deleted"
+		}
+	}
+	return ""
 }
 
 func (s *comparison) diffReplica(st *replica) (swarm.Step, bool) {

@@ -292,9 +292,14 @@ func (s *changes) clear(st *replica) {
 }
 
 // rests returns the task that says where the folders are of a replica that is not wanted
-// now, or nil: an operator may scale a database to none, and back.
+// now, or nil: an operator may scale a database to none, and back. At none, the task
+// also keeps the replica's anonymous volumes.
 func (s *changes) rests(st *replica) *task {
-	if want := st.service.want; want == nil || want.Mode != swarm.Replicated || !want.WritesFolders() {
+	want := st.service.want
+	if want == nil || want.Mode != swarm.Replicated {
+		return nil
+	}
+	if _, anonymous := want.AnonymousData(); !want.WritesFolders() && (!anonymous || len(st.service.replicas) > 0) {
 		return nil
 	}
 	return st.newest(func(t *task) bool {
