@@ -165,6 +165,9 @@ func ActOnStack(ctx context.Context, a *App, stack, verb string, in any, wait Wa
 		if before.Rollout != nil && !continues {
 			goal.After = before.Rollout.ID
 		}
+		if wait.Rebuilds && (before.Sync == "building" || before.Sync == "build-failed") {
+			goal.Accepted = false
+		}
 	}
 
 	var done api.Done
@@ -183,6 +186,7 @@ type WaitFlags struct {
 	Timeout time.Duration
 
 	IgnoreBuilds bool // not a flag: set by commands that start no build
+	Rebuilds     bool // not a flag: the command builds the newest commit, even if that is not deployed
 }
 
 // Add registers the flags on cmd.

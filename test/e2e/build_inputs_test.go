@@ -78,6 +78,8 @@ func TestBuildUsesItsSiblingAndCanBeForced(t *testing.T) {
 	if w.expectBuilt("after the next commit", "shop/web", "current", 4); random() != forced {
 		t.Error("the next commit returned to the earlier image")
 	}
+	w.wait(w.push(map[string]string{"shop/Dockerfile": "FROM REGISTRY/library:latest\nRUN false\n"}), 2)
+	expect(t, "a commit that does not build", w.run(2, "redeploy", "shop/web", "--no-cache", "--wait"), "failed to build web")
 	expect(t, "a stack without builds", w.run(1, "redeploy", "other", "--no-cache"), "no selected service is built")
 }
 

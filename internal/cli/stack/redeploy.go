@@ -29,7 +29,7 @@ func redeployCommand(a *cli.App) *cobra.Command {
 			if noCache { // older daemons reject the field
 				body["no_cache"] = true
 			}
-			wait.IgnoreBuilds = !pull && !noCache
+			wait.IgnoreBuilds, wait.Rebuilds = !pull && !noCache, noCache
 			return cli.ActOnStack(cmd.Context(), a, stack, "redeploy", body, wait)
 		},
 	}
