@@ -83,7 +83,7 @@ func immovableReason(w scheduler.Wanted, node swarm.NodeID, hasOtherNodes bool) 
 	return noOtherNode + " meets its requirements"
 }
 
-// LeftBehind returns the replicas that a drain would separate from their bind mount data, by
+// LeftBehind returns the replicas that a drain would separate from their bind mounts or anonymous volumes, by
 // starting them on another node, at once or when they are started again. The stops argument is the
 // result of MustStop. Those replicas are excluded, unless they move as soon as another node has room.
 func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(swarm.StackName) (reconciler.View, error)) (replicas []string) {
@@ -105,6 +105,9 @@ func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(s
 			found = found && len(service.DataDirectories()) > 0 && homeNode(stackView, service, task.Slot) == node && fitsElsewhere()
 		}
 		dirs := service.WrittenFolders()
+		if mount, has := service.AnonymousData(); has && task.Status.State.Live() {
+			dirs = append(dirs, mount.Target+" (anonymous volume, whose data is lost)")
+		}
 		if !found || service.Mode.PerNode() || len(dirs) == 0 {
 			continue
 		}

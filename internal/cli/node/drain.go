@@ -31,7 +31,8 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 			"prevents a replica from running elsewhere, gitswarm will stop it until you run `gitswarm node activate`. If a\n" +
 			"replica still runs an older revision because the newer one failed there, gitswarm will stop it permanently.\n\n" +
 			"Before it drains the node, the command lists the volumes that move and the replicas that will be stopped.\n" +
-			"It also lists replicas that write to bind mounts, because their data stays on the node. On a terminal, the\n" +
+			"It also lists replicas that write to bind mounts, because their data stays on the node, and those that\n" +
+			"lose the data in an anonymous volume, also with --keep-volumes. On a terminal, the\n" +
 			"command then prompts for confirmation; otherwise it only prints a warning.",
 		Example: "  gitswarm node drain w2 --wait && ssh w2 reboot\n  gitswarm node activate w2",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -57,7 +58,7 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not prompt for confirmation")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until no tasks are running on the nodes and their volumes and the floating IP have moved")
-	cmd.Flags().BoolVar(&keepVolumes, "keep-volumes", false, "leave volumes on the nodes, and stop the replicas that use them")
+	cmd.Flags().BoolVar(&keepVolumes, "keep-volumes", false, "leave named volumes on the nodes, and stop the replicas that use them")
 	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "maximum time to wait")
 	return a.ListFlags(cmd)
 }
@@ -163,7 +164,7 @@ func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Val
 		}
 		warn("moves these volumes, and stops their services briefly", node.Moves)
 		warn("stops these replicas, which cannot run on another node, until "+name+" is activated", node.MustStop)
-		warn("moves these replicas away from their data, which stays in bind mounts on "+name, node.LeftBehind)
+		warn("moves these replicas away from their data in bind mounts or anonymous volumes on "+name, node.LeftBehind)
 	}
 	if harmed > 0 && !yes && a.Interactive() && !a.Confirm("Drain anyway?") {
 		return nil, fmt.Errorf("nothing was drained")

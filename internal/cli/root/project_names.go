@@ -2,6 +2,7 @@ package root
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,11 +23,14 @@ type targetForm struct {
 	all      bool   // every argument is one; otherwise only the first
 	before   string // the target ends at this separator, which must be present
 	optional bool   // without arguments, the command applies to the project
+
+	stackFirst bool // the command also takes STACK SERVICE
+	service    bool // the target cannot be a stack
 }
 
 var targetForms = map[string]targetForm{
-	"exec": {}, "run": {}, "port-forward": {}, "ps": {}, "stats": {},
-	"logs": {optional: true}, "inspect": {optional: true}, "history": {optional: true},
+	"exec": {}, "run": {service: true}, "port-forward": {}, "ps": {}, "stats": {},
+	"logs": {all: true, optional: true, stackFirst: true}, "inspect": {optional: true}, "history": {optional: true},
 	"stop": {optional: true}, "start": {optional: true}, "rollback": {optional: true}, "retry": {optional: true},
 	"restart": {all: true, optional: true}, "redeploy": {all: true, optional: true}, "promote": {all: true, optional: true},
 	"scale": {all: true, before: "="}, "cp": {all: true, before: ":"},
@@ -40,18 +44,31 @@ func acceptProjectNames(a *cli.App, root *cobra.Command) {
 			continue
 		}
 		var qualified []string
+		var missing error
 		validate, run := cmd.Args, cmd.RunE
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
 			// These select another cluster or environment. For exec and run, --env NAME=VALUE does not.
 			env := cmd.Flag("env")
 			elsewhere := cmd.Flags().Changed("context") || env != nil && env.Changed && !strings.Contains(env.Value.String(), "=")
 			qualified = args
+			var local api.LocalCluster
 			if complete := len(args) == 0 && (!form.optional || validate(cmd, args) == nil); !complete && !elsewhere {
-				qualified = form.qualify(args, func() api.LocalCluster { return localCluster(cmd.Context(), a) })
+				qualified = form.qualify(args, func() api.LocalCluster {
+					local = localCluster(cmd.Context(), a)
+					return local
+				})
+			}
+			if stack := projectHere(local); form.service && stack != "" && !strings.Contains(qualified[0], "/") && !slices.Contains(local.Stacks, qualified[0]) {
+				missing = fmt.Errorf("project %s runs no service %s; if the Compose file has it, run `gitswarm up %[2]s` first", stack, qualified[0])
 			}
 			return validate(cmd, qualified)
 		}
-		cmd.RunE = func(cmd *cobra.Command, _ []string) error { return run(cmd, qualified) }
+		cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+			if missing != nil {
+				return missing
+			}
+			return run(cmd, qualified)
+		}
 	}
 }
 
@@ -77,6 +94,9 @@ func (f targetForm) qualify(args []string, describe func() api.LocalCluster) []s
 	}
 	if len(args) == 0 {
 		return []string{stack}
+	}
+	if f.stackFirst && slices.Contains(local.Stacks, args[0]) {
+		return args
 	}
 	args = slices.Clone(args)
 	for i, target := range bare {

@@ -20,7 +20,8 @@ func TestServiceOfTheProjectNeedsNoStackUnlessAStackHasItsName(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"logs": "shop", "logs web": "shop/web", "logs web.2": "shop/web.2", "logs blog": "blog", "logs proxy": "proxy", "logs shop web": "shop web",
-		"exec db db": "shop/db db", "restart web db": "shop/web shop/db", "scale web=2": "shop/web=2", "cp web db:/tmp": "web shop/db:/tmp",
+		"logs db web": "shop/db shop/web",
+		"exec db db":  "shop/db db", "restart web db": "shop/web shop/db", "scale web=2": "shop/web=2", "cp web db:/tmp": "web shop/db:/tmp",
 	} {
 		words := strings.Fields(line)
 		if got := strings.Join(targetForms[words[0]].qualify(words[1:], func() api.LocalCluster { return local }), " "); got != want {

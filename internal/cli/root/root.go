@@ -90,7 +90,8 @@ func Command(a *cli.App) *cobra.Command {
 		network.Command(a), notify.Command(a), preview.Command(a), registry.Command(a), backuptarget.Command(a), route.Command(a),
 		route.CertificateCommand(a), secret.Command(a), contextCommand(a), versionCommand(a))
 	environment.AddFlags(a, root)
-	acceptProjectNames(a, root)
+	acceptSeparateService(root)
+	acceptProjectNames(a, root) // sees the arguments first
 	return root
 }
 

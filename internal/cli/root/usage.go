@@ -16,7 +16,6 @@ func execute(ctx context.Context, root *cobra.Command, args []string) error {
 		return err
 	}
 	root.SetArgs(args)
-	acceptSeparateService(root)
 	addUsageToArgErrors(root)
 	var unknown error
 	help := root.HelpFunc()

@@ -2,9 +2,11 @@ package stack
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/duration"
 	"github.com/gitswarm/gitswarm/internal/logtext"
 	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 type logFlags struct {
@@ -29,7 +32,8 @@ func logsCommand(a *cli.App) *cobra.Command {
 		Use:   "logs STACK[/SERVICE[.SLOT]] | TASK",
 		Short: "Show container logs, HTTP access logs or build logs",
 		Long: "Show the container logs of all replicas, including stopped ones, merged by time. With -f, the command\n" +
-			"also follows replicas that start later, and reconnects if the daemon restarts.\n\n" +
+			"also follows replicas that start later, and reconnects if the daemon restarts. You can name several\n" +
+			"services of one stack.\n\n" +
 			"With --access, the command shows the reverse proxy's HTTP access logs from all nodes instead, for a\n" +
 			"stack or a service. If you name neither, it shows all requests, including those that match no route.\n\n" +
 			"With --build, the command shows the output of the image builds for the stack's newest commit, or for\n" +
@@ -40,6 +44,9 @@ func logsCommand(a *cli.App) *cobra.Command {
 			if flags.access {
 				return cobra.MaximumNArgs(1)(cmd, args)
 			}
+			if _, services, err := splitTargets(args); err == nil && len(services) > 1 && !flags.build {
+				return nil
+			}
 			return cobra.ExactArgs(1)(cmd, args)
 		},
 		ValidArgsFunction: a.CompleteTargets,
@@ -48,7 +55,7 @@ func logsCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return printLogs(cmd.Context(), a, strings.Join(args, ""), flags, since)
+			return printLogs(cmd.Context(), a, args, flags, since)
 		},
 	}
 	cmd.Flags().BoolVarP(&flags.follow, "follow", "f", false, "follow log output")
@@ -83,16 +90,27 @@ func sinceOf(text string, now time.Time) (time.Time, error) {
 
 // printLogs prints lines until there are no more. While it follows, it comes back
 // after the daemon does, with the lines after the last one that it printed.
-func printLogs(ctx context.Context, a *cli.App, target string, flags logFlags, since time.Time) error {
+func printLogs(ctx context.Context, a *cli.App, targets []string, flags logFlags, since time.Time) error {
 	client, err := a.Client()
 	if err != nil {
 		return err
 	}
+	target := strings.Join(targets, "")
 	printer := &logtext.Printer{
 		Out: a.Stdout, Err: a.Stderr, Colour: a.Paint.Code, JSON: a.Output == "json", Times: flags.timestamps, NoPrefix: flags.noPrefix, Stacks: target == "",
 	}
+	emit := printer.Print
+	if len(targets) > 1 { // the API takes one target, so they are picked from the stack's logs
+		for _, each := range targets {
+			if err := client.Stream(ctx, "/v1/logs", logQuery(each, logFlags{}, time.Time{}), func([]byte) error { return nil }); err != nil {
+				return err // no such service
+			}
+		}
+		target, _, _ = strings.Cut(targets[0], "/")
+		emit = onlyFrom(targets, emit)
+	}
 	for heard := false; ; heard = true {
-		err := client.Stream(ctx, "/v1/logs", logQuery(target, flags, since), printer.Print)
+		err := client.Stream(ctx, "/v1/logs", logQuery(target, flags, since), emit)
 		lost := err == nil || errors.Is(err, cli.ErrStreamEnded) || errors.Is(err, cli.ErrUnreachable) && heard
 		switch {
 		case ctx.Err() != nil:
@@ -104,6 +122,20 @@ func printLogs(ctx context.Context, a *cli.App, target string, flags logFlags, s
 		if err := sleep.For(ctx, cli.ReconnectInterval); err != nil {
 			return nil
 		}
+	}
+}
+
+// onlyFrom passes on the log lines of the given services, replicas or tasks.
+func onlyFrom(targets []string, emit func([]byte) error) func([]byte) error {
+	return func(data []byte) error {
+		var line api.LogLine
+		if err := json.Unmarshal(data, &line); err != nil {
+			return fmt.Errorf("read log line: %w", err)
+		}
+		if line.Task != "" && !slices.ContainsFunc(targets, func(target string) bool { return strings.HasPrefix(line.Task+".", target+".") }) {
+			return nil
+		}
+		return emit(data)
 	}
 }
 
