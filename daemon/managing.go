@@ -133,7 +133,7 @@ func (m *runningManager) assemble() (*assemble.Parts, error) {
 		},
 		Leader: manager.Config{
 			Founding: founding, Syncer: m.git, Grants: m.config.Allow, Pool: m.config.pool(), Limits: compose.Limits{Folder: loading}, Build: buildID(),
-			APIListen: m.config.APIListen,
+			APIListen: m.config.APIListen, DataDir: m.config.DataDir,
 		},
 		Secrets: elsewhere,
 		Records: records,

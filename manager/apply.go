@@ -84,6 +84,11 @@ func (p *applier) accept(ctx context.Context, from *gitsync.Commit, found []gits
 
 	accept := &store.AcceptStacks{}
 	for _, candidate := range c.candidates {
+		if p.workTree != nil { // before the node creates any container
+			if err := p.config.recordHostMounts(candidate.found.Name, candidate.before, candidate.stack); err != nil {
+				return applied, err
+			}
+		}
 		stack, _ := candidate.acceptance(p.now())
 		stack.Applied = &swarm.Applied{By: p.by, Reason: p.req.Reason, At: p.now(), Source: p.source.ID, FromDocker: p.req.FromDocker, Dir: p.hostDir}
 		stack.Rescale = append(stack.Rescale, p.starts...)

@@ -31,6 +31,9 @@ func (m *Manager) Down(ctx context.Context, request control.DownRequest, by stri
 			return result, fmt.Errorf("remove stack %s: %w", name, err)
 		}
 	}
+	if err := m.config.recordHostMounts(name, nil, nil); err != nil {
+		return result, err
+	}
 	view := m.store.View()
 	volumes := volumesOnDisk(view, name)
 	if request.Volumes {

@@ -84,11 +84,18 @@ func (m *Manager) Up(ctx context.Context, request control.UpRequest, dir, by str
 		return result, err
 	}
 
+	if before.IsStopped() {
+		if err := m.SetStopped(ctx, name, false, by); err != nil {
+			return result, err
+		}
+	}
 	if err := m.startBeforeBuild(ctx, name, p.starts, by); err != nil {
 		return result, err
 	}
 	record, _ := m.store.View().Stack(name)
-	result.Outline = p.outline
+	if result.Outline = p.outline; p.workTree != nil {
+		result.Warnings = append(result.Warnings, p.workTree.hiddenVolumes(name, p.outline.Mounts)...)
+	}
 	for _, warning := range record.Warnings {
 		result.Warnings = append(result.Warnings, compose.FindingText(warning))
 	}

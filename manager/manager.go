@@ -48,6 +48,7 @@ type Config struct {
 	APIListen string // optional: host:port of the users' API, which no stack may publish
 
 	RestoredImages string // optional: the directory in which package restore leaves pushed images
+	DataDir        string // optional: of this host's node; without it, volumes do not start with the directories of `gitswarm up`
 }
 
 // Agents are the nodes' daemons.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path"
 	"path/filepath"
@@ -12,7 +13,9 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/gitsync/compose/volumes"
 	"github.com/gitswarm/gitswarm/internal/develop"
+	"github.com/gitswarm/gitswarm/internal/develop/hostmounts"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/variables"
@@ -88,7 +91,9 @@ func (w *workTree) adapt(project *compose.Project, c *candidate) {
 	for _, service := range running.Services {
 		tree.Running = append(tree.Running, service.Name)
 		for _, mount := range service.Task.Mounts {
-			tree.DataDirs = slices.DeleteFunc(tree.DataDirs, func(dir string) bool { return mount.WorkTree && mount.Source == dir })
+			if relative, err := filepath.Rel(path.Join(w.Root, c.found.Dir), mount.Source); mount.WorkTree && err == nil {
+				tree.Volumes = slices.DeleteFunc(tree.Volumes, func(name string) bool { return name == volumes.Named(relative) })
+			}
 		}
 	}
 	for _, volume := range running.Volumes {
@@ -97,6 +102,19 @@ func (w *workTree) adapt(project *compose.Project, c *candidate) {
 			tree.DataDirs = append(tree.DataDirs, path.Join(w.Root, c.found.Dir, volume.Folder))
 		}
 	}
+}
+
+// hiddenVolumes warns of the volumes on disk that are named after a mounted data directory, such as one
+// that `volume undo` has brought back. The running services keep the directory.
+func (w *workTree) hiddenVolumes(stack swarm.StackName, mounts []develop.BindMount) (warnings []string) {
+	for _, mount := range mounts {
+		if slices.Contains(w.volumes, mount.Volume) && slices.Contains(w.DataDirs, mount.Source) {
+			warnings = append(warnings, fmt.Sprintf("volume %s/%s is not used, because the project mounts %s itself; to use the volume instead, run `gitswarm down` and `gitswarm up`",
+				stack, mount.Volume, mount.Source))
+		}
+	}
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
 }
 
 // confine makes a mount of a system directory an ordinary bind mount, which needs a grant, unless it is
@@ -147,6 +165,14 @@ func (p *applier) checkWorkTree(c *candidate) {
 	if missing := p.placer.MissingNetworks(p.view, c.stack); len(missing) > 0 { // a commit would wait for them
 		c.refuse(swarm.ProblemLoad, "cannot "+strings.Join(missing, "\ncannot "))
 	}
+}
+
+// recordHostMounts tells this host's node which directories a stack mounts, for when they become volumes.
+func (c *Config) recordHostMounts(name swarm.StackName, running, next *swarm.Stack) error {
+	if c.DataDir == "" {
+		return nil
+	}
+	return hostmounts.Of(running, next).Write(hostmounts.Path(c.DataDir, name))
 }
 
 // describe loads a working tree in place, with the cluster's keys and variables, to tell which of its

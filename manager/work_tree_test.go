@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/develop"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -34,14 +35,17 @@ func TestOnlyPathsOfTheProjectAreExemptFromGrants(t *testing.T) {
 }
 
 func TestRunningStackDecidesWhichDirectoriesStayVolumes(t *testing.T) {
-	tree := &workTree{LocalTree: control.LocalTree{Root: "/shop", DataDirs: []string{"/shop/bound", "/shop/down"}}, volumes: []string{"declared", "down"}}
+	tree := &workTree{LocalTree: control.LocalTree{Root: "/shop", DataDirs: []string{"/shop/bound", "/shop/down"}}, volumes: []string{"bound", "declared", "down"}}
 	running := mountingWorkTree("/shop/bound")
 	running.Volumes = []swarm.Volume{{Name: "declared"}, {Name: "data", Folder: "data"}}
 	var project compose.Project
 	tree.adapt(&project, &candidate{before: running})
 	got := project.WorkTree
-	if !slices.Equal(got.DataDirs, []string{"/shop/down", "/shop/data"}) || !slices.Equal(got.Volumes, []string{"down", "data"}) {
+	if !slices.Equal(got.DataDirs, []string{"/shop/bound", "/shop/down", "/shop/data"}) || !slices.Equal(got.Volumes, []string{"down", "data"}) {
 		t.Errorf("got directories %q and volumes %q", got.DataDirs, got.Volumes)
+	}
+	if got := tree.hiddenVolumes("shop", []develop.BindMount{{Source: "/shop/bound", Volume: "bound"}, {Source: "/shop/src", Volume: "src"}}); len(got) != 1 {
+		t.Errorf("got warnings %q, want one for shop/bound", got)
 	}
 }
 

@@ -68,7 +68,7 @@ func (c *conversion) dataFolders() (map[string]keptFolder, error) {
 	}))
 	folders := map[string]keptFolder{}
 	for at, top := range tops {
-		if tree := c.project.WorkTree; used[top] && (tree == nil || slices.Contains(tree.Volumes, names[top])) {
+		if tree := c.project.WorkTree; used[top] && (tree == nil || slices.Contains(tree.Volumes, names[top]) || c.isProtected(top, names[top])) {
 			folders[at] = keptFolder{names[top], strings.TrimPrefix(strings.TrimPrefix(at, top), "/"), within[at]}
 		}
 	}
@@ -107,7 +107,8 @@ func relativeBind(mount types.ServiceVolumeConfig) bool {
 // programs look for.
 func (c *conversion) forData(at string, mount types.ServiceVolumeConfig) (data bool, within []string, err error) {
 	if tree := c.project.WorkTree; tree != nil {
-		return slices.Contains(tree.DataDirs, c.hostPath(mount.Source)), nil, nil
+		dir := c.hostPath(mount.Source)
+		return slices.Contains(tree.DataDirs, dir) || tree.IsDataDir != nil && tree.IsDataDir(dir), nil, nil
 	}
 	found, folder, err := c.from.Files(at, maxRepoFiles)
 	var refused *files.Refusal
@@ -228,9 +229,13 @@ func (c *conversion) keptMount(service string, from types.ServiceVolumeConfig, f
 	if strings.HasPrefix(relativeTo(c.project.Dir, inside(c.project.Dir, from.Source)), "..") {
 		note = "; other stacks that mount this directory get a separate volume"
 	}
-	if source := strings.TrimSuffix(from.Source, "/"); c.project.WorkTree != nil {
+	top := strings.TrimSuffix(strings.TrimSuffix(inside(c.project.Dir, from.Source), folder.subpath), "/")
+	switch source := strings.TrimSuffix(from.Source, "/"); {
+	case c.project.WorkTree != nil && c.isProtected(top, folder.volume):
+		c.warn(at, rule, service, "%s is %s instead of the directory itself, because backups and standby copies need a volume", source, volume)
+	case c.project.WorkTree != nil:
 		c.warn(at, rule, service, "%s stays %s, which has this project's data; after `gitswarm down --volumes`, the directory itself is mounted", source, volume)
-	} else {
+	default:
 		c.warn(at, rule, service, "%s has no content in git, so it becomes %s of this stack, stored on the node that first uses it%s", source, volume, note)
 	}
 	return swarm.Mount{

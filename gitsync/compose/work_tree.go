@@ -43,6 +43,9 @@ type WorkTree struct {
 	// Trace is optional, and works only in this process. It gets the name of each variable that the
 	// files use and that is set.
 	Trace func(name string) `cbor:"-"`
+
+	// IsDataDir is optional, and works only in this process. It adds host paths to DataDirs.
+	IsDataDir func(name string) bool `cbor:"-"`
 }
 
 // hostPath returns the absolute form of a path that is relative to the project.
@@ -165,6 +168,25 @@ func (c *conversion) mountWorkTree(task *swarm.TaskSpec, service, key string, fr
 		Service: swarm.DeclaredService(service), Source: mount.Source, Target: mount.Target, ReadOnly: mount.ReadOnly, Volume: volume,
 	})
 	return true
+}
+
+// isProtected reports whether a service's backup or standby applies to a data directory, given by its path in
+// the tree and the name of its volume. Such a directory is a volume in a working tree too.
+func (c *conversion) isProtected(dir, volume string) bool {
+	for _, service := range c.model.Services {
+		own, _ := service.Extensions["x-gitswarm"].(map[string]any)
+		backup, _ := own["backup"].(map[string]any)
+		var writesDir, writesVolume bool
+		for _, mount := range service.Volumes {
+			writesDir = writesDir || !mount.ReadOnly && relativeBind(mount) && strings.HasPrefix(inside(c.project.Dir, mount.Source)+"/", dir+"/")
+			writesVolume = writesVolume || !mount.ReadOnly && mount.Type == types.VolumeTypeVolume && mount.Source != ""
+		}
+		implied := !writesVolume && (own["standby"] != nil || own["backup"] != nil && backup["volume"] == nil)
+		if writesDir && (implied || backup["volume"] == volume) {
+			return true
+		}
+	}
+	return false
 }
 
 // decryptInWorkTree mounts the plaintext over the encrypted files in a task's mounted directories. A file

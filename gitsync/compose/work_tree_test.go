@@ -70,6 +70,18 @@ func TestDirectoryStaysTheVolumeThatAnEarlierUpMadeOfIt(t *testing.T) {
 	}
 }
 
+func TestDataDirectoryWithABackupIsAVolume(t *testing.T) {
+	loaded, err := loadWorkTree(t, "services: {web: {image: web, volumes: [./data:/a, ./src:/b], x-gitswarm: {backup: {schedule: '@daily'}}}}", &WorkTree{
+		DataDirs: []string{"/home/ana/shop/data"},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := mountsOf(loaded), "volume data false, bind /home/ana/shop/src true"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestNamedServicesRunWithTheirDependencies(t *testing.T) {
 	const file = `services:
   cache: {image: a}

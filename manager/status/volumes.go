@@ -200,10 +200,28 @@ func (s Snapshot) mountsOf(record *swarm.StackRecord, task swarm.Task) []swarm.V
 	for _, revision := range revisions {
 		content, _ := s.contentWithSteps(revision)
 		if service, found := content.Service(task.Service.Name()); found && service.Spec == spec {
-			return ownership.Mounted(record.Name, service.Task)
+			return ownership.Mounted(record.Name, s.withSwitchedMounts(record, service))
 		}
 	}
 	return nil
+}
+
+// withSwitchedMounts returns a service's spec as its node runs it after a switch from `up` to git has been
+// rolled back: with the volumes that have taken the place of its data directories.
+func (s Snapshot) withSwitchedMounts(record *swarm.StackRecord, service swarm.Service) swarm.TaskSpec {
+	spec := service.Task
+	if !slices.ContainsFunc(spec.Mounts, func(m swarm.Mount) bool { return m.WorkTree }) {
+		return spec
+	}
+	head, _ := s.contentWithSteps(record.Head)
+	newer, _ := head.Service(service.Name)
+	spec.Mounts = slices.Clone(spec.Mounts)
+	for i, mount := range spec.Mounts {
+		if now := newer.Task.CoverOf(mount.Target); mount.WorkTree && now.Target == mount.Target && now.Mount != nil {
+			spec.Mounts[i] = *now.Mount
+		}
+	}
+	return spec
 }
 
 func (s Snapshot) holdOn(v swarm.KeptVolume) ownership.Hold { return ownership.HoldOn(v, s.Restores) }
@@ -230,7 +248,7 @@ func (s Snapshot) pins(volume swarm.KeptVolume) []string {
 
 	var pinned []string
 	for _, service := range content.Services {
-		if !slices.Contains(ownership.Mounted(record.Name, service.Task), volume.ID) {
+		if !slices.Contains(ownership.Mounted(record.Name, s.withSwitchedMounts(&record, service)), volume.ID) {
 			continue
 		}
 		for _, task := range s.Tasks[record.Name] {

@@ -226,9 +226,6 @@ func (r *Runtime) plan(ctx context.Context, t *task, c Container) (*blueprint, *
 	if b.mounts, err = r.prepareMounts(ctx, b, im); err != nil {
 		return nil, nil, err
 	}
-	if err := r.recordWorkTree(b); err != nil {
-		return nil, nil, err
-	}
 	return b, im, r.mountDirectories(b)
 }
 
@@ -327,6 +324,9 @@ func (r *Runtime) Start(ctx context.Context, id swarm.TaskID) (pid int, err erro
 	err = r.awaitCleanup(copying, l)
 	if err == nil {
 		err = r.inherit(copying, id)
+	}
+	if err == nil {
+		err = r.copyHostDirectories(copying, id)
 	}
 	if err == nil {
 		err = r.takeOverAnonymousVolumes(copying, id)

@@ -15,6 +15,9 @@ import (
 // addImplicitMounts adds the mounts that a spec does not list: the volumes that a rollback finds its
 // data in, and anonymous volumes for the image's VOLUMEs.
 func (v *volumeStore) addImplicitMounts(ctx context.Context, b *blueprint, im *image) error {
+	if err := v.followHostCopies(b); err != nil {
+		return environmentError("find the volumes that replace the project's directories: %w", err)
+	}
 	inherited, err := v.rollbackMounts(ctx, b)
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"github.com/containerd/containerd/v2/core/mount"
 	cfs "github.com/containerd/continuity/fs"
 	"github.com/containerd/errdefs"
+	specs "github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/copytree"
@@ -53,11 +54,8 @@ func (v *volumeStore) former(ctx context.Context, but swarm.TaskID, service swar
 			return nil, err
 		}
 		point := mountPointOf(mounted, target)
-		dir, err := v.workTreeDir(all[i].ID, target)
 		switch {
-		case err != nil:
-			return nil, err
-		case point == "" || own[point] != "" || dir != "" || v.writtenOverlay(all[i].ID, point, target) != "":
+		case point == "" || own[point] != "" || v.writtenOverlay(all[i].ID, point, target) != "":
 			return &all[i], nil
 		case !again:
 			return nil, nil
@@ -69,16 +67,12 @@ func (v *volumeStore) former(ctx context.Context, but swarm.TaskID, service swar
 // mountedBy lists where a container has something mounted. What is its own, volumes
 // without a name, is as much its data as its layer: own has their folders by target.
 func (v *volumeStore) mountedBy(ctx context.Context, id swarm.TaskID) (targets []string, own map[string]string, err error) {
-	container, err := v.client.LoadContainer(v.namespaced(ctx), containerID(id))
+	mounts, err := v.mountsOf(ctx, id)
 	if err != nil {
-		return nil, nil, fmt.Errorf("find container of %s: %w", id, err)
-	}
-	spec, err := container.Spec(v.namespaced(ctx))
-	if err != nil {
-		return nil, nil, fmt.Errorf("read container of %s: %w", id, err)
+		return nil, nil, err
 	}
 	own = make(map[string]string)
-	for _, m := range spec.Mounts {
+	for _, m := range mounts {
 		target := filepath.Clean(m.Destination)
 		targets = append(targets, target)
 		delete(own, target)
@@ -87,6 +81,18 @@ func (v *volumeStore) mountedBy(ctx context.Context, id swarm.TaskID) (targets [
 		}
 	}
 	return targets, own, nil
+}
+
+func (v *volumeStore) mountsOf(ctx context.Context, id swarm.TaskID) ([]specs.Mount, error) {
+	container, err := v.client.LoadContainer(v.namespaced(ctx), containerID(id))
+	if err != nil {
+		return nil, fmt.Errorf("find container of %s: %w", id, err)
+	}
+	spec, err := container.Spec(v.namespaced(ctx))
+	if err != nil {
+		return nil, fmt.Errorf("read container of %s: %w", id, err)
+	}
+	return spec.Mounts, nil
 }
 
 // mountPointOf returns which of a container's mount points covers a path, or "".
@@ -209,13 +215,6 @@ func (v *volumeStore) copyLayer(ctx context.Context, former, next swarm.TaskID, 
 	mounted, own, err := v.mountedBy(ctx, former)
 	if err != nil {
 		return err
-	}
-	dir, err := v.workTreeDir(former, target)
-	if err != nil {
-		return err
-	}
-	if dir != "" {
-		own[filepath.Clean(target)] = dir
 	}
 	hiding, _, err := v.mountedBy(ctx, next)
 	if err != nil {

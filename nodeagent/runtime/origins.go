@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -92,9 +91,6 @@ func (v *volumeStore) planInherit(ctx context.Context, b *blueprint, target stri
 	former, err := v.former(ctx, b.ID, b.Service, b.Slot, target, known)
 	if err != nil || former == nil {
 		return err
-	}
-	if dir, err := v.workTreeDir(former.ID, target); err != nil || dir != "" && slices.ContainsFunc(b.Spec.Mounts, func(m swarm.Mount) bool { return m.WorkTree }) {
-		return err // `gitswarm up` still runs the service, and a new volume starts as under Docker Compose
 	}
 	origins[key] = origin{
 		Service: b.Service, Spec: former.SpecDigest, Target: filepath.Clean(target), Shared: shared || origins[key].Shared || len(at.folders) > 0, // placeholder directories must be kept

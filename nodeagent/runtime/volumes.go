@@ -212,12 +212,21 @@ func (v *volumeStore) volumeFor(ctx context.Context, b *blueprint, im *image, m 
 			return path, err // whoever mounts it says what is missing
 		}
 	}
-	if !m.ReadOnly && !b.Spec.ForRestore() && (m.Subpath == "" || m.MakeSubpath) {
-		if err := v.planInherit(ctx, b, m.Target, at); err != nil {
+	fromHost := false
+	if !b.Spec.ForRestore() && (m.Subpath == "" || m.MakeSubpath) {
+		if fromHost, err = v.planHostCopy(b, m, at); err == nil && !fromHost && !m.ReadOnly {
+			err = v.planInherit(ctx, b, m.Target, at)
+		}
+		if err != nil {
 			return "", environmentError("find existing data of %s at %s: %w", b.Service, m.Target, err)
 		}
 	}
-	if err := v.fill(ctx, im, m.Target, at); err != nil {
+	if fromHost {
+		_, err = at.isEmpty() // creates the subpath
+	} else {
+		err = v.fill(ctx, im, m.Target, at)
+	}
+	if err != nil {
 		return "", environmentError("copy the image's %s into its volume: %w", m.Target, err)
 	}
 	if err := at.makeFolders(); err != nil {

@@ -3,67 +3,195 @@ package runtime
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/develop/hostmounts"
+	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// When a project that `gitswarm up` ran starts to follow git, its data directories become volumes.
-// Each volume inherits the directory's files like those of a container's own layer; see inherit.go.
+// When a project that `gitswarm up` ran starts to follow git, its data directories become volumes. The
+// first container that mounts any part of such a volume assigns the whole directory to it. The files
+// are copied when containers start; see work_tree_copy.go.
 
-// workTreeFile lists the directories of a working tree that a container can write: a JSON object from
-// mount targets to host paths without symlinks.
-const workTreeFile = "worktree"
+// workTreeFile holds a volume's hostParts, next to its data directory. In a container's directory, it
+// holds the container's seededMounts.
+const workTreeFile = "_worktree"
 
-// recordWorkTree writes a container's workTreeFile. The sources of its mounts must exist.
-func (v *volumeStore) recordWorkTree(b *blueprint) error {
-	dirs := map[string]string{}
-	for _, m := range b.Spec.Mounts {
-		if !m.WorkTree || m.ReadOnly {
-			continue
-		}
-		resolved, err := filepath.EvalSymlinks(m.Source)
-		if err != nil {
-			return environmentError("resolve %s: %w", m.Source, err)
-		}
-		if info, err := os.Stat(resolved); err == nil && info.IsDir() {
-			dirs[m.Target] = resolved
-		}
-	}
-	if len(dirs) == 0 {
-		return nil
-	}
-	data, err := json.Marshal(dirs)
-	if err == nil {
-		err = writeRecord(filepath.Join(v.dir(b.id), workTreeFile), data)
-	}
-	if err != nil {
-		return environmentError("record the mounts of the working tree: %w", err)
-	}
-	return nil
+// hostParts maps directories of a volume, such as "." and "db", to their host directories. A part does
+// not include the parts below it.
+type hostParts map[string]hostPart
+
+type hostPart struct {
+	Source string `json:"source"`
+	Copied bool   `json:"copied,omitempty"` // from now on, the volume has the current data
 }
 
-// workTreeDir returns the directory of a working tree that a container had at target, or "".
-func (v *volumeStore) workTreeDir(id swarm.TaskID, target string) (string, error) {
-	var dirs map[string]string
-	data, err := os.ReadFile(filepath.Join(v.dir(containerID(id)), workTreeFile))
-	if err == nil {
-		err = json.Unmarshal(data, &dirs)
+// A seededMount is a container's mount of a volume that has hostParts.
+type seededMount struct {
+	Volume   string `json:"volume"` // the data directory
+	Subpath  string `json:"subpath"`
+	Target   string `json:"target"`
+	ReadOnly bool   `json:"readOnly,omitempty"`
+}
+
+// readWorkTreeFile leaves the value as it is if dir has no such file.
+func readWorkTreeFile(dir string, value any) error {
+	data, err := os.ReadFile(filepath.Join(dir, workTreeFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	dir, resolved := dirs[filepath.Clean(target)], ""
-	if dir != "" {
-		resolved, err = filepath.EvalSymlinks(dir)
+	if err != nil {
+		return err
 	}
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return "", nil
-	case err != nil:
-		return "", fmt.Errorf("find the directory that %s had at %s: %w", id, target, err)
-	case resolved != dir: // a container that mounts its parent can do that, to have any path copied
-		return "", fmt.Errorf("%s has been replaced by a symlink to %s; restore the directory, or remove the link", dir, resolved)
+	return json.Unmarshal(data, value)
+}
+
+func writeWorkTreeFile(dir string, value any) error {
+	data, err := json.Marshal(value)
+	if err != nil {
+		return err
 	}
-	return dir, nil
+	return atomicfile.WriteFile(filepath.Join(dir, workTreeFile), data)
+}
+
+func readHostParts(volume string) (hostParts, error) {
+	parts := hostParts{}
+	err := readWorkTreeFile(filepath.Dir(volume), &parts)
+	return parts, err
+}
+
+// cover returns the part that includes a directory of the volume, or "".
+func (p hostParts) cover(sub string) string {
+	for ; ; sub = filepath.Dir(sub) {
+		if _, found := p[sub]; found {
+			return sub
+		}
+		if sub == filepath.Dir(sub) {
+			return ""
+		}
+	}
+}
+
+// locate returns the directory of the volume that stands for a host directory, or "".
+func (p hostParts) locate(source string) string {
+	for _, sub := range sortedKeys(p) {
+		if from := p[sub].Source; source == from || within(source, from) {
+			return filepath.Join(sub, relativeTo(from, source))
+		}
+	}
+	return ""
+}
+
+// below returns the parts inside a directory of the volume.
+func (p hostParts) below(dir string) []string {
+	return slices.DeleteFunc(sortedKeys(p), func(sub string) bool { return sub == dir || !within("/"+sub, filepath.Join("/", dir)) })
+}
+
+// pending reports whether the files of a directory of the volume have yet to be copied.
+func (p hostParts) pending(sub string) bool {
+	cover := p.cover(sub)
+	return cover != "" && !p[cover].Copied
+}
+
+func directoryExists(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.IsDir()
+}
+
+// planHostCopy assigns a host directory to a new volume if the mount takes that directory's place. It
+// reports whether the mount will get its files from the host. The caller must hold the volume's lock.
+func (v *volumeStore) planHostCopy(b *blueprint, m swarm.Mount, at place) (bool, error) {
+	parts, err := readHostParts(at.volume)
+	if err != nil {
+		return false, err
+	}
+	sub := filepath.Clean(at.sub)
+	// While `gitswarm up` still runs the service, a new volume starts as under Docker Compose.
+	if parts.cover(sub) == "" && !slices.ContainsFunc(b.Spec.Mounts, func(m swarm.Mount) bool { return m.WorkTree }) {
+		if err := v.assignHostDirectory(b.Service, m, at, parts); err != nil {
+			return false, err
+		}
+	}
+	if len(parts) == 0 {
+		return false, nil
+	}
+	var mounts []seededMount
+	if err := readWorkTreeFile(v.dir(b.id), &mounts); err != nil {
+		return false, err
+	}
+	mounts = append(mounts, seededMount{Volume: at.volume, Subpath: sub, Target: filepath.Clean(m.Target), ReadOnly: m.ReadOnly})
+	return parts.pending(sub), writeWorkTreeFile(v.dir(b.id), mounts)
+}
+
+// assignHostDirectory adds to parts the outermost mounted directory that corresponds to a mount.
+func (v *volumeStore) assignHostDirectory(service swarm.ServiceID, m swarm.Mount, at place, parts hostParts) error {
+	path := hostmounts.Path(v.config.Dir, service.Stack())
+	defer v.lockVolume(path)()
+	record, err := hostmounts.Read(path)
+	bind, found := record.Find(service.Name(), m.Target)
+	if err != nil || !found {
+		return err
+	}
+	seed, source := hostmounts.Seed{Volume: m.Source, Subpath: filepath.Clean(at.sub), Former: bind.Former}, bind.Source
+	for sub, dir := seed.Subpath, source; sub != "." && filepath.Base(sub) == filepath.Base(dir); {
+		sub, dir = filepath.Dir(sub), filepath.Dir(dir)
+		if slices.ContainsFunc(record.Mounts, func(m hostmounts.Mount) bool { return m.Source == dir }) {
+			seed.Subpath, source = sub, dir
+		}
+	}
+	written := slices.ContainsFunc(record.Mounts, func(m hostmounts.Mount) bool {
+		return !m.ReadOnly && (m.Source == source || within(m.Source, source))
+	})
+	if !written || !directoryExists(source) || slices.Contains(record.Seeds, seed) {
+		return nil
+	}
+	if empty, err := at.isEmpty(); err != nil || !empty {
+		return err
+	}
+	parts[seed.Subpath] = hostPart{Source: source}
+	if err := writeWorkTreeFile(filepath.Dir(at.volume), parts); err != nil {
+		return err
+	}
+	record.Seeds = append(record.Seeds, seed)
+	return record.Write(path)
+}
+
+// followHostCopies replaces the mounts of host directories whose data is now in a volume. After a switch to
+// git has been rolled back, all containers of the old revision thus work on the current data.
+func (v *volumeStore) followHostCopies(b *blueprint) error {
+	if !slices.ContainsFunc(b.Spec.Mounts, func(m swarm.Mount) bool { return m.WorkTree }) {
+		return nil
+	}
+	record, err := hostmounts.Read(hostmounts.Path(v.config.Dir, b.Service.Stack()))
+	if err != nil {
+		return err
+	}
+	b.Spec.Mounts = slices.Clone(b.Spec.Mounts)
+	for _, seed := range record.Seeds {
+		name, err := volumeDir(swarm.NewVolumeID(b.ID.VolumeStack(b.Service), seed.Volume))
+		if err != nil {
+			return err
+		}
+		parts, err := readHostParts(filepath.Join(v.config.Dir, "volumes", name, dataDir))
+		if err != nil {
+			return err
+		}
+		for i, m := range b.Spec.Mounts {
+			bind, _ := record.Find(b.Service.Name(), m.Target)
+			sub := parts.locate(m.Source)
+			if !m.WorkTree || sub == "" || bind.Former != seed.Former || pathExists(m.Source) && !directoryExists(m.Source) ||
+				parts.pending(sub) || m.ReadOnly && slices.ContainsFunc(parts.below(sub), parts.pending) {
+				continue
+			}
+			b.Spec.Mounts[i] = swarm.Mount{Kind: swarm.MountVolume, Source: seed.Volume, Target: m.Target, ReadOnly: m.ReadOnly}
+			if sub != "." {
+				b.Spec.Mounts[i].Subpath, b.Spec.Mounts[i].MakeSubpath = sub, true
+			}
+		}
+	}
+	return nil
 }

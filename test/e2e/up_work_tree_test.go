@@ -28,13 +28,14 @@ services:
 	}
 
 	in(0, "git init -qb main && "+commit+" && gitswarm up db && ! gitswarm ps | grep web")
+	in(1, "gitswarm run web true", "gitswarm up web")
 	in(0, "WORD=shell gitswarm up", "./ lacks what git ignores: .env, vendor/", "./data becomes a volume", "not set: WORD")
 	in(0, "gitswarm exec web -- sh -c 'cat /src/vendor/lib /src/.env; echo $WORD/$SEEN; touch /tmp/same'", "library", "WORD=file", "file/shell")
 	in(0, "echo two >page && cd vendor && gitswarm exec web cat /src/page /tmp/same", "two")
 	in(0, "gitswarm run web -- sh -c 'echo migrated >/src/made' && gitswarm exec db -- sh -c 'echo order >/data/row' && cat made data/row", "migrated", "order")
 	in(0, "gitswarm down db && ! gitswarm ps | grep -e web -e db", "removed the containers of db, web")
 	in(0, "gitswarm up tool && gitswarm exec tool touch /cache/file && ls ../cache/file && ! gitswarm ps | grep web")
-	in(0, "gitswarm up && gitswarm logs && gitswarm exec web cat /src/data/row", "order")
+	in(0, "gitswarm stop && gitswarm up && gitswarm logs && gitswarm logs db web && gitswarm exec web cat /src/data/row", "order")
 
 	w.sh(4, "cd lost && gitswarm up", "network not found", "gitswarm network create proxy")
 	w.sh(2, "cd crash && gitswarm up")

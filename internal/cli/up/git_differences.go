@@ -67,11 +67,11 @@ func (s *snapshot) mountInGit(source string, writable bool) (lines []string) {
 	case isFile && s.ignored(name, false) || isFile && name == s.envFile() && s.variables != nil:
 		return []string{shown + " is not in git and cannot be mounted → commit it, or use env_file or a secret"}
 	case !isFile && s.isDataDir(name) && writable:
-		return []string{shown + " becomes a volume, which starts with a copy of its files if you switch while the project runs"}
+		return []string{shown + " becomes a volume, which starts with a copy of its files if you switch before `gitswarm down`"}
 	case !isFile && s.isDataDir(name):
 		return []string{shown + " has no files in git, so it is empty"}
 	case writable && isFile:
-		lines = []string{shown + " comes from the commit, and is read-only"}
+		lines = []string{shown + " comes from the commit: each container gets a private copy, and writes to it end with the container → for data, mount a directory that git ignores, or a volume"}
 	case writable:
 		lines = []string{shown + " comes from the commit, and writes to it end with the container → for data, add it to .gitignore or use a volume"}
 	default:

@@ -86,6 +86,14 @@ func (s *snapshot) load(ctx context.Context) (compose.Loaded, error) {
 	if exists(s.abs(".git")) {
 		tree.Top = s.root
 	}
+	tree.IsDataDir = func(source string) bool {
+		name, inside := s.relative(source)
+		if !inside || !s.isDataDir(name) {
+			return false
+		}
+		s.dataDirs = append(s.dataDirs, source) // the outline lacks those that become volumes
+		return true
+	}
 	tree.Trace = func(name string) {
 		if value, set := s.shell[name]; set && !strings.HasPrefix(name, "COMPOSE_") {
 			s.used[name] = value
@@ -113,10 +121,10 @@ func (s *snapshot) tree() *api.LocalTree {
 
 // collect adds the files that a loaded project needs.
 func (s *snapshot) collect(outline develop.Outline) error {
-	s.outline, s.warnings, s.dataDirs, s.encrypted = outline, nil, nil, nil
+	s.outline, s.warnings, s.encrypted = outline, nil, nil
 	for _, mount := range outline.Mounts {
 		switch name, inside := s.relative(mount.Source); {
-		case !inside:
+		case !inside || slices.Contains(s.dataDirs, mount.Source):
 		case s.isDataDir(name):
 			s.dataDirs = append(s.dataDirs, mount.Source)
 		default:

@@ -12,6 +12,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -22,11 +23,15 @@ import (
 type treeCopy struct {
 	ctx   context.Context
 	links tree.Links // holds destination paths
+	skip  []string   // source paths
 }
 
 // Copy makes the directory to, which must not exist, with all that from has.
-func Copy(ctx context.Context, from, to string) error {
-	c := treeCopy{ctx: ctx, links: tree.Links{}}
+func Copy(ctx context.Context, from, to string) error { return CopyExcept(ctx, from, to, nil) }
+
+// CopyExcept is like Copy, but leaves out the given paths, which begin with from.
+func CopyExcept(ctx context.Context, from, to string, skip []string) error {
+	c := treeCopy{ctx: ctx, links: tree.Links{}, skip: skip}
 	return c.directory(from, to)
 }
 
@@ -51,7 +56,7 @@ func (c *treeCopy) directory(from, to string) error {
 }
 
 func (c *treeCopy) entry(from, to string) error {
-	if err := c.ctx.Err(); err != nil {
+	if err := c.ctx.Err(); err != nil || slices.Contains(c.skip, from) {
 		return err
 	}
 	var stat unix.Stat_t

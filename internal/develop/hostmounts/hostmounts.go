@@ -1,0 +1,101 @@
+// Package hostmounts records which host paths the services of a `gitswarm up` project mount. The manager
+// writes the record, and the node reads it when those directories become volumes. It is a file rather than
+// cluster state, because the paths mean something only on this host. The package copies no data.
+package hostmounts
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Record describes one stack.
+type Record struct {
+	Mounts []Mount `json:"mounts"`
+	Seeds  []Seed  `json:"seeds,omitempty"`
+}
+
+// Mount is a service's bind mount of the working tree.
+type Mount struct {
+	Service  string `json:"service"`
+	Target   string `json:"target"`
+	Source   string `json:"source"`
+	ReadOnly bool   `json:"readOnly,omitempty"`
+	Former   bool   `json:"former,omitempty"` // only the revision before the last `up` has it
+}
+
+// Seed is a volume, or a directory in it, that has been given a host directory. That happens only once, so
+// a volume that is deleted later starts empty.
+type Seed struct {
+	Volume  string `json:"volume"` // as in swarm.Mount.Source
+	Subpath string `json:"subpath"`
+	Former  bool   `json:"former,omitempty"` // as in the Mount that it replaces
+}
+
+// Of returns the record for an `up` that replaces the running stack with the next. Either may be nil.
+func Of(running, next *swarm.Stack) (r Record) {
+	for i, stack := range []*swarm.Stack{next, running} {
+		if stack == nil {
+			continue
+		}
+		for _, service := range stack.Services {
+			for _, m := range service.Task.Mounts {
+				if _, known := r.Find(service.Name, m.Target); m.WorkTree && !known {
+					r.Mounts = append(r.Mounts, Mount{Service: service.Name, Target: m.Target, Source: m.Source, ReadOnly: m.ReadOnly, Former: i > 0})
+				}
+			}
+		}
+	}
+	return r
+}
+
+// Find returns what a service mounts at target.
+func (r Record) Find(service, target string) (Mount, bool) {
+	at := slices.IndexFunc(r.Mounts, func(m Mount) bool { return m.Service == service && m.Target == target })
+	if at < 0 {
+		return Mount{}, false
+	}
+	return r.Mounts[at], true
+}
+
+// Path returns the file of a stack's record, given the daemon's data directory.
+func Path(dataDir string, stack swarm.StackName) string {
+	return filepath.Join(dataDir, "work-trees", string(stack)+".json")
+}
+
+// Read returns the zero Record if there is no file.
+func Read(path string) (r Record, err error) {
+	data, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(data, &r)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return r, fmt.Errorf("read the mounts of the working tree: %w", err)
+	}
+	return r, nil
+}
+
+// Write replaces the file. A record without mounts removes it.
+func (r Record) Write(path string) error {
+	if len(r.Mounts) == 0 {
+		return os.RemoveAll(path)
+	}
+	data, err := json.Marshal(r)
+	if err == nil {
+		err = os.MkdirAll(filepath.Dir(path), 0o700)
+	}
+	if err == nil {
+		err = atomicfile.WriteFile(path, data)
+	}
+	if err != nil {
+		return fmt.Errorf("record the mounts of the working tree: %w", err)
+	}
+	return nil
+}

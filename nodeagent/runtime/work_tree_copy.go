@@ -1,0 +1,202 @@
+package runtime
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/containerd/errdefs"
+	specs "github.com/opencontainers/runtime-spec/specs-go"
+
+	"github.com/gitswarm/gitswarm/nodeagent/runtime/copytree"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// copyHostDirectories is called before a container starts. It copies the pending parts of the container's
+// volumes, except those that another container still writes on the host: their turn comes when that
+// container's successor starts.
+func (v *volumeStore) copyHostDirectories(ctx context.Context, id swarm.TaskID) error {
+	var mounts []seededMount
+	if err := readWorkTreeFile(v.dir(containerID(id)), &mounts); err != nil {
+		return environmentError("read volumes of %s: %w", id, err)
+	}
+	byVolume := map[string][]seededMount{}
+	for _, m := range mounts {
+		byVolume[m.Volume] = append(byVolume[m.Volume], m)
+	}
+	for _, volume := range sortedKeys(byVolume) {
+		written := slices.DeleteFunc(byVolume[volume], func(m seededMount) bool { return m.ReadOnly })
+		if err := v.copyHostParts(ctx, id, volume, written); err != nil {
+			return environmentError("copy the project's directory into volume %s: %w", filepath.Base(filepath.Dir(volume)), err)
+		}
+	}
+	return nil
+}
+
+// copyHostParts is copyHostDirectories for one volume, given the container's writable mounts of it.
+func (v *volumeStore) copyHostParts(ctx context.Context, id swarm.TaskID, volume string, mounts []seededMount) error {
+	defer v.lockVolume(volume)()
+	parts, err := readHostParts(volume)
+	if err != nil {
+		return err
+	}
+	var busy, own []string
+	if slices.ContainsFunc(sortedKeys(parts), parts.pending) {
+		if busy, err = v.writtenOnHost(ctx, parts); err != nil {
+			return err
+		}
+	}
+	for _, m := range mounts {
+		own = append(own, m.Subpath)
+	}
+	for _, sub := range slices.Concat(busy, own) {
+		if cover := parts.cover(sub); parts.pending(sub) {
+			parts[sub] = hostPart{Source: filepath.Join(parts[cover].Source, relativeTo(filepath.Join("/", cover), filepath.Join("/", sub)))}
+		}
+	}
+	for _, sub := range sortedKeys(parts) {
+		// A replica cannot wait for the others. What they write until they stop is added then.
+		if parts[sub].Copied || slices.Contains(busy, sub) && !slices.Contains(own, sub) {
+			continue
+		}
+		if err := v.copyHostPart(ctx, volume, parts, sub); err != nil {
+			return err
+		}
+		parts[sub] = hostPart{Source: parts[sub].Source, Copied: !slices.Contains(busy, sub)}
+		if err := writeWorkTreeFile(filepath.Dir(volume), parts); err != nil {
+			return err
+		}
+	}
+	for _, m := range mounts {
+		if err := v.copyNestedVolumes(ctx, id, m, parts); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writtenOnHost returns the directories of a volume whose host directories running containers can write.
+func (v *volumeStore) writtenOnHost(ctx context.Context, parts hostParts) (subs []string, err error) {
+	all, err := v.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range all {
+		if o.State == StateExited || o.Started.IsZero() {
+			continue
+		}
+		mounts, err := v.mountsOf(ctx, o.ID)
+		if err != nil && !errdefs.IsNotFound(err) {
+			return nil, err
+		}
+		for _, m := range mounts {
+			if sub := parts.locate(m.Source); sub != "" && !slices.Contains(m.Options, "ro") && directoryExists(m.Source) {
+				subs = append(subs, sub)
+			}
+		}
+	}
+	return subs, nil
+}
+
+func (v *volumeStore) copyHostPart(ctx context.Context, volume string, parts hostParts, sub string) error {
+	source := parts[sub].Source
+	resolved, err := filepath.EvalSymlinks(source)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if rule, reason := v.workTreeRule(source, resolved); rule != "" { // a container that mounts its parent can plant a link
+		return fmt.Errorf("%s leads to %s, which %s; replace the link with a directory", source, resolved, reason)
+	}
+	var skip []string
+	for _, nested := range parts.below(sub) {
+		skip = append(skip, filepath.Join(resolved, relativeTo(source, parts[nested].Source)))
+	}
+	v.log.Info("copying host directory into volume", "volume", volume, "dir", source)
+	return place{volume: volume, sub: sub}.merge(ctx, resolved, skip...)
+}
+
+// copyNestedVolumes copies the anonymous volumes that the replica's last container had below a host
+// directory, such as an image's VOLUME, if the next container finds those paths in the volume.
+func (v *volumeStore) copyNestedVolumes(ctx context.Context, id swarm.TaskID, m seededMount, parts hostParts) error {
+	service, slot, err := v.replicaOf(ctx, id)
+	if err != nil {
+		return err
+	}
+	all, err := v.list(ctx)
+	if err != nil {
+		return err
+	}
+	var last Observed
+	for _, o := range all {
+		if o.Service == service && o.Slot == slot && o.ID != id && o.Started.After(last.Started) {
+			last = o
+		}
+	}
+	if last.ID == "" || last.State != StateExited {
+		return nil
+	}
+	mounts, errMounts := v.mountsOf(ctx, last.ID)
+	_, anonymous, errAnonymous := v.mountedBy(ctx, last.ID)
+	hiding, _, err := v.mountedBy(ctx, id)
+	if err := errors.Join(errMounts, errAnonymous, err); err != nil && !errdefs.IsNotFound(err) {
+		return err
+	}
+	at := slices.IndexFunc(mounts, func(old specs.Mount) bool { return old.Destination == m.Target && parts.locate(old.Source) != "" })
+	for _, point := range sortedKeys(anonymous) {
+		if at < 0 || mountPointOf(hiding, point) != m.Target || !pathExists(anonymous[point]) {
+			continue
+		}
+		name := relativeTo(m.Target, point)
+		nested := place{volume: m.Volume, sub: filepath.Join(m.Subpath, name)}
+		if err := nested.merge(ctx, anonymous[point]); err != nil {
+			return err
+		}
+		parts[nested.sub] = hostPart{Source: filepath.Join(mounts[at].Source, name), Copied: true}
+		if err := writeWorkTreeFile(filepath.Dir(m.Volume), parts); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// merge adds a copy of a directory to p, without the paths in skip. It removes no directory of p, because
+// a container may have it mounted, but gives each the owner and mode of its source.
+func (p place) merge(ctx context.Context, source string, skip ...string) error {
+	fresh := p.volume + ".new"
+	if err := os.RemoveAll(fresh); err != nil {
+		return err
+	}
+	defer os.RemoveAll(fresh)
+	if err := copytree.CopyExcept(ctx, source, fresh, skip); err != nil {
+		return err
+	}
+	if err := p.replace(fresh, true); err != nil {
+		return err
+	}
+	root, err := p.root()
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	return fs.WalkDir(os.DirFS(fresh), ".", func(name string, entry fs.DirEntry, err error) error { // those that p already had remain
+		if err != nil || !entry.IsDir() {
+			return err
+		}
+		info, err := entry.Info()
+		if err != nil {
+			return err
+		}
+		if stat, ok := info.Sys().(*syscall.Stat_t); ok {
+			err = root.Lchown(name, int(stat.Uid), int(stat.Gid))
+		}
+		return errors.Join(err, root.Chmod(name, info.Mode()&^fs.ModeType))
+	})
+}
