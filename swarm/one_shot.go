@@ -9,7 +9,7 @@ import "slices"
 // does not. gitswarm restarts such a service unless it looks like a one-shot command:
 //
 //   - It has no ports, routes or health check.
-//   - Its latest task was started by a rollout.
+//   - Its latest task was started by a rollout or by `gitswarm restart`.
 //   - None of its tasks ran for the whole monitor period of the update policy.
 //
 // If a release makes a long-running service exit immediately, the rollout therefore still fails.
@@ -21,7 +21,9 @@ func (s Service) Completed(tasks []Task) bool {
 		return true
 	}
 	serves := len(s.Ports) > 0 || len(s.Task.HostPorts) > 0 || len(s.Routes) > 0 || s.Task.Health != nil
-	if !s.Restart.Implicit || serves || tasks[len(tasks)-1].Rollout == 0 {
+	last := len(tasks) - 1
+	requested := tasks[last].Rollout != 0 || last > 0 && tasks[last].Generation > tasks[last-1].Generation
+	if !s.Restart.Implicit || serves || !requested {
 		return false
 	}
 	return !slices.ContainsFunc(tasks, func(t Task) bool {

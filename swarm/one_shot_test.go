@@ -37,3 +37,16 @@ func TestCompletedDetectsOneShotServices(t *testing.T) {
 		}
 	}
 }
+
+// A restart of a service that has completed needs no rollout.
+func TestOneShotServiceCompletesAgainAfterARestart(t *testing.T) {
+	service := Service{Restart: RestartPolicy{Implicit: true}}
+	service.Update.Monitor = time.Second
+	complete := TaskStatus{State: TaskComplete}
+	for generation, want := range []bool{false, true} {
+		tasks := []Task{{Rollout: 1, Status: complete}, {Generation: uint64(generation), Status: complete}}
+		if got := service.Completed(tasks); got != want {
+			t.Errorf("with generation %d: completed is %v", generation, got)
+		}
+	}
+}
