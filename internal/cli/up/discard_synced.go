@@ -37,7 +37,7 @@ func (d *deployer) discardSynced(ctx context.Context, stack swarm.StackName) (er
 // requestDiscard returns the IDs of the tasks that have synced files.
 func (h *host) requestDiscard(ctx context.Context, stack swarm.StackName) ([]string, error) {
 	tasks, _ := h.replicas(ctx, string(stack)) // a stack that waits for its first build has none
-	tasks = slices.DeleteFunc(tasks, func(t api.Task) bool { return t.Started == nil })
+	tasks = slices.DeleteFunc(tasks, neverRan)
 	if len(tasks) == 0 {
 		return nil, nil
 	}

@@ -66,6 +66,9 @@ func (h *host) replicas(ctx context.Context, target string) (tasks []api.Task, e
 	return slices.DeleteFunc(tasks, func(t api.Task) bool { return t.RunBy != "" }), err
 }
 
+// neverRan checks the exit code too, because a quick exit can be reported before the start.
+func neverRan(task api.Task) bool { return task.Started == nil && task.Exit == nil }
+
 func isRunning(task api.Task) bool {
 	return task.State == swarm.TaskStarting.String() || task.State == swarm.TaskHealthy.String()
 }

@@ -56,7 +56,7 @@ func (h *host) deliver(ctx context.Context, service swarm.ServiceID, d *delivery
 	if err != nil {
 		return false, err
 	}
-	tasks = slices.DeleteFunc(tasks, func(t api.Task) bool { return t.Started == nil })
+	tasks = slices.DeleteFunc(tasks, neverRan)
 	running := slices.DeleteFunc(slices.Clone(tasks), func(t api.Task) bool { return !isRunning(t) })
 	if len(running) == 0 {
 		// The files may be the fix for a container that exits too soon to get them while it runs.
