@@ -11,7 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 )
 
-func TestImageVolumeLastsAsLongAsItsReplica(t *testing.T) {
+func TestImageVolumeLastsAsLongAsItsService(t *testing.T) {
 	config := v1.Config{Entrypoint: []string{"/app"}, Env: []string{"PATH=/"}, Volumes: map[string]struct{}{"/rows": {}}}
 	must(t, shared.Push("declares:1", config))
 	stack := func(release, replicas int) map[string]string {
@@ -42,7 +42,10 @@ func TestImageVolumeLastsAsLongAsItsReplica(t *testing.T) {
 		t.Fatalf("the node has %d copies of the data", n)
 	}
 	w.wait(w.push(stack(3, 0)), 0)
-	w.until("the data is deleted with the replica", func() bool { return copies() == 0 })
+	w.wait(w.push(stack(3, 1)), 0)
+	expect(t, "what it had written before it was scaled to 0", w.in("shop/db", "cat", "/rows/note"), "kept")
+	w.wait(w.push(map[string]string{"shop/compose.yaml": web("v1", 0)}), 0)
+	w.until("the data is deleted with the service", func() bool { return copies() == 0 })
 }
 
 func TestAnonymousVolumeSurvivesARebootButDoesNotPinItsReplica(t *testing.T) {

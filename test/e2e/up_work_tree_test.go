@@ -66,7 +66,6 @@ func TestUpWatchSyncsFilesThatOutlastARestart(t *testing.T) {
   once:
     image: REGISTRY/base:1
     command: [sh, -c, 'cat /input; true']
-    deploy: {update_config: {monitor: 100ms}}
     develop: {watch: [{path: input, action: sync+restart, target: /input}]}
 `,
 		"site/media/photo": "precious", "site/src/media/photo": "", "site/linked/other": "", "site/input": "",
