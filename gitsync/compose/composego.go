@@ -2,6 +2,8 @@ package compose
 
 import (
 	"context"
+	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -45,6 +47,11 @@ func (l *loading) compose(ctx context.Context, scratch string, env map[string]st
 	if l.nested {
 		if err := materialise(l.texts, scratch); err != nil {
 			return loaded{}, err
+		}
+		for _, doc := range l.docs { // compose-go takes a missing project_directory for a file, and uses its parent
+			if err := os.MkdirAll(filepath.Join(scratch, filepath.FromSlash(doc.base)), 0o700); err != nil {
+				return loaded{}, fmt.Errorf("project_directory %s is not a directory", doc.base)
+			}
 		}
 	}
 	details := types.ConfigDetails{WorkingDir: filepath.Join(scratch, filepath.FromSlash(l.project.Dir)), Environment: env}
