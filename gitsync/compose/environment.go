@@ -111,7 +111,7 @@ func (l *loading) environment(project Project) (map[string]string, error) {
 			continue
 		}
 		data, err := l.text(place{file: name}, name)
-		if absent(err) && i == 0 {
+		if i == 0 && l.noDotEnv(name, err) {
 			continue
 		}
 		if err != nil {
@@ -131,6 +131,16 @@ func (l *loading) environment(project Project) (map[string]string, error) {
 	l.called = env["COMPOSE_PROJECT_NAME"]
 	env["COMPOSE_PROJECT_NAME"] = project.Name
 	return env, nil
+}
+
+// noDotEnv reports whether reading an implicit .env failed because there is no such file. A directory of
+// that name is usually a Python virtual environment.
+func (l *loading) noDotEnv(name string, err error) bool {
+	if err == nil || absent(err) {
+		return err != nil
+	}
+	_, isDir, err := l.from.Resolve(name)
+	return err == nil && isDir
 }
 
 // either looks names up in several maps, the first that has it.

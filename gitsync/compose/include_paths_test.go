@@ -20,3 +20,13 @@ func TestPathsOfIncludedFilesResolveAsInDockerCompose(t *testing.T) {
 		}
 	}
 }
+
+func TestDirectoryNamedDotEnvIsSkipped(t *testing.T) {
+	tree := treeOf("include: [lib/web.yaml]")
+	tree.add("shop/lib/web.yaml", []byte("services: {web: {image: web}}"))
+	tree.add("shop/.env/pyvenv.cfg", []byte("a"))
+	tree.add("shop/lib/.env/pyvenv.cfg", []byte("a"))
+	if _, err := Load(t.Context(), Limits{}, tree, Project{Dir: "shop"}); err != nil {
+		t.Error(err)
+	}
+}

@@ -232,7 +232,7 @@ func (l *loading) includeEnv(doc *document, at place, rule, base string, envFile
 	inner := map[string]string{}
 	for _, name := range names {
 		data, err := l.text(at, name)
-		if absent(err) && envFiles == nil {
+		if envFiles == nil && l.noDotEnv(name, err) {
 			continue
 		}
 		if err == nil {
