@@ -3,6 +3,7 @@ package compose
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/yamlnode"
 	"github.com/gitswarm/gitswarm/swarm"
 
+	"github.com/gitswarm/gitswarm/gitsync/compose/inplace"
 	"go.yaml.in/yaml/v4"
 )
 
@@ -49,10 +51,16 @@ var pathKey = regexp.MustCompile(`\.(volumes\[\d+\](\.source)?|(env_file|label_f
 
 func (l *loading) variable(doc *document, node *yaml.Node, at, service string) {
 	read := interpolate.Expand
-	if doc.base == l.project.Dir && pathKey.MatchString(at) {
+	text := node.Value
+	if pathKey.MatchString(at) && (doc.base == l.project.Dir || !strings.HasSuffix(at, ".extends.file")) {
 		read = expand
+		if rest, found := cutPWD(text, doc.env); found && doc.base != l.project.Dir { // "." would be the file's own base
+			back, _ := filepath.Rel("/"+doc.base, "/"+l.project.Dir) // both are absolute
+			text = "./" + strings.ReplaceAll(filepath.ToSlash(back), "$", "$$") + rest
+			doc.edits = append(doc.edits, inplace.Edit{Value: node, To: strconv.Quote(text)})
+		}
 	}
-	_, err := read(node.Value, doc.env)
+	_, err := read(text, doc.env)
 	if err == nil {
 		return
 	}

@@ -226,14 +226,21 @@ func (d *document) text(node *yaml.Node) string {
 // expand writes out variables. Where none is called PWD, a path that begins with it begins
 // at the stack's folder: that is where people start Docker Compose.
 func expand(text string, env interpolate.Lookup) (string, error) {
+	if rest, found := cutPWD(text, env); found {
+		text = "." + rest
+	}
+	return interpolate.Expand(text, env)
+}
+
+// cutPWD returns what follows $PWD at the start of a path, unless that variable is set.
+func cutPWD(text string, env interpolate.Lookup) (rest string, found bool) {
 	for _, folder := range []string{"$PWD", "${PWD}"} {
 		rest, found := strings.CutPrefix(text, folder)
 		if !found || rest != "" && rest[0] != '/' && rest[0] != ':' {
 			continue
 		}
-		if _, set := env("PWD"); !set {
-			text = "." + rest
-		}
+		_, set := env("PWD")
+		return rest, !set
 	}
-	return interpolate.Expand(text, env)
+	return "", false
 }

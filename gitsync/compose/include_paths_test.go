@@ -6,6 +6,8 @@ func TestPathsOfIncludedFilesResolveAsInDockerCompose(t *testing.T) {
 	for _, c := range []struct{ file, source, want string }{
 		{"include: [lib/web.yaml]", "./conf", "shop/lib/conf"},
 		{"include: [{path: lib/web.yaml, project_directory: lib/project}]", "./conf", "shop/lib/project/conf"},
+		{"include: [lib/web.yaml]", "${PWD}/conf", "shop/conf"},
+		{"services: {web: {extends: {file: lib/web.yaml, service: web}}}", "$PWD/conf", "shop/conf"},
 	} {
 		tree := treeOf(c.file)
 		tree.add("shop/lib/web.yaml", []byte("services: {web: {image: web, volumes: ['"+c.source+":/conf:ro']}}"))
