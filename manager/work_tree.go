@@ -89,7 +89,9 @@ func (w *workTree) adapt(project *compose.Project, c *candidate) {
 	// The running stack tells exactly which directories are volumes. Without it, only the names do.
 	running := cmp.Or(c.before, &swarm.Stack{})
 	for _, service := range running.Services {
-		tree.Running = append(tree.Running, service.Name)
+		if replicas, scaled := c.record.Scale[service.Name]; !scaled || replicas > 0 || len(w.Services) > 0 {
+			tree.Running = append(tree.Running, service.Name)
+		}
 		for _, mount := range service.Task.Mounts {
 			if relative, err := filepath.Rel(path.Join(w.Root, c.found.Dir), mount.Source); mount.WorkTree && err == nil {
 				tree.Volumes = slices.DeleteFunc(tree.Volumes, func(name string) bool { return name == volumes.Named(relative) })

@@ -9,10 +9,10 @@ import (
 )
 
 // selectServices removes the merged services that WorkTree.Services leaves out. As in Docker Compose,
-// naming a service enables it whatever its profiles are.
+// naming a service enables it whatever its profiles are, and one that runs stays.
 func (l *loading) selectServices(services map[string]any) {
 	tree := l.project.WorkTree
-	if tree == nil || len(tree.Services) == 0 {
+	if tree == nil {
 		return
 	}
 	for _, name := range tree.Services {
@@ -48,5 +48,8 @@ func (l *loading) selectServices(services map[string]any) {
 	for _, name := range slices.Concat(tree.Services, tree.Running) {
 		visit(name, true)
 	}
-	maps.DeleteFunc(services, func(name string, _ any) bool { return !selected[name] })
+	if len(tree.Services) > 0 {
+		l.outline.Partial = true
+		maps.DeleteFunc(services, func(name string, _ any) bool { return !selected[name] })
+	}
 }

@@ -83,6 +83,7 @@ func (l *loading) adaptToWorkTree(model *types.Project) {
 	if l.project.WorkTree == nil {
 		return
 	}
+	l.outline.Partial = l.outline.Partial || len(model.DisabledServices) > 0
 	relative := func(name *string) { *name = l.relativePath(l.project.Dir, *name) }
 	for _, name := range slices.Sorted(maps.Keys(model.Services)) {
 		service := model.Services[name]

@@ -14,6 +14,8 @@ type Outline struct {
 	Pulled    []string `json:"pulled,omitempty" cbor:"6,keyasint,omitempty" doc:"services that are built here, but whose image a commit pulls"`
 	Unchecked []string `json:"unchecked,omitempty" cbor:"7,keyasint,omitempty" doc:"services without a health check in the Compose files"`
 	NoRestart []string `json:"noRestart,omitempty" cbor:"8,keyasint,omitempty" doc:"services without a restart policy in the Compose files"`
+
+	Partial bool `json:"-" cbor:"9,keyasint,omitempty"` // arguments or profiles leave services out
 }
 
 // A BuildContext is a directory that a service's image is built from.

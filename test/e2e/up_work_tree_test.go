@@ -37,6 +37,9 @@ services:
 	in(0, "gitswarm up tool && gitswarm exec tool touch /cache/file && ls ../cache/file && ! gitswarm ps | grep web")
 	in(0, "gitswarm stop && gitswarm up && gitswarm logs && gitswarm logs db web && gitswarm exec web cat /src/data/row", "order")
 
+	in(0, "gitswarm exec tool ls /cache/file") // its profile was not selected again
+	in(0, "gitswarm down tool && gitswarm up && ! gitswarm ps | grep tool")
+
 	w.sh(4, "cd lost && gitswarm up", "network not found", "gitswarm network create proxy")
 	w.sh(2, "cd crash && gitswarm up")
 	w.sh(0, "gitswarm down -p crash")

@@ -49,7 +49,7 @@ func (s *snapshot) differencesInGit() (lines []string) {
 	if len(s.outline.Rules) > 0 {
 		lines = append(lines, "develop.watch has no effect: a change is deployed when it is pushed")
 	}
-	if len(s.services) > 0 {
+	if len(s.services) > 0 || s.loaded && s.partial && len(s.Profiles) == 0 {
 		lines = append(lines, "all services without a profile run, and only those")
 	}
 	return slices.Compact(lines)

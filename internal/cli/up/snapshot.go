@@ -35,6 +35,7 @@ type snapshot struct {
 	*project
 	taken   time.Time
 	loaded  bool // the Compose files are valid without the cluster's keys and variables
+	partial bool // only the cluster has the whole outline, because it has those or keeps services that run
 	outline develop.Outline
 	used    map[string]string // the variables of project.shell that the files use
 
@@ -65,6 +66,7 @@ func takeSnapshot(ctx context.Context, flags projectFlags) (*snapshot, error) {
 		s.add(name, true)
 	}
 	loaded, err := s.load(ctx)
+	s.partial = err != nil || loaded.Outline.Partial
 	if refused, ok := errors.AsType[*compose.Error](err); ok {
 		for _, name := range refused.Reads {
 			s.add(name, true)

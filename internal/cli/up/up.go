@@ -125,13 +125,13 @@ func (d *deployer) submit(ctx context.Context, s *snapshot) (result api.UpResult
 
 // post deploys a snapshot. If it did not load here, the cluster may have the key or the variable that is
 // missing, and tells which files it needs. Otherwise it reports the problem, with the values from .env
-// masked. It also has to tell if services are named, because it keeps those that already run.
+// masked. It also has to tell if services are left out, because it keeps those that already run.
 func (d *deployer) post(ctx context.Context, s *snapshot) (result api.UpResult, err error) {
 	request := api.UpRequest{
 		Stack: string(s.Name), HostDir: s.hostDir(), Dir: s.Dir, Files: s.Files, Profiles: s.Profiles,
 		Approve: d.approve, Variables: s.variables,
 	}
-	if !s.loaded || len(s.services) > 0 {
+	if s.partial {
 		var described api.UpResult
 		request.Tree = s.tree()
 		request.Tree.Describe = true

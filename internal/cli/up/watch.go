@@ -107,7 +107,7 @@ func (d *deployer) nextChange(ctx context.Context, last *snapshot, rules *ruleWa
 			continue
 		}
 		next, err := takeSnapshot(ctx, flags)
-		if err == nil && (!next.loaded || len(next.services) > 0) { // only the cluster has the whole outline
+		if err == nil && next.partial {
 			err = next.collect(last.outline)
 		}
 		switch {
