@@ -126,3 +126,22 @@ func TestEncryptedFileInAWorkTreeMountIsDecryptedIfThereIsAKey(t *testing.T) {
 		}
 	}
 }
+
+func TestNamedServiceUsesTheImageThatASiblingBuilds(t *testing.T) {
+	const file = `services:
+  web: {build: ., image: app}
+  worker: {image: "app:latest"}
+  derived: {build: {dockerfile_inline: "ARG BASE\nFROM $$BASE", args: [BASE=app]}}`
+	for name, want := range map[string]string{"worker": "[worker]", "derived": "[derived web]"} {
+		loaded, err := loadWorkTree(t, file, &WorkTree{Services: []string{name}})
+		var built []string
+		for _, service := range loaded.Stack.Services {
+			if service.Build != nil {
+				built = append(built, service.Name)
+			}
+		}
+		if err != nil || fmt.Sprint(built) != want {
+			t.Errorf("up %s builds %v, %v; want %s", name, built, err, want)
+		}
+	}
+}
