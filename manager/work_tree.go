@@ -24,12 +24,15 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
+const maxDotEnv = 1 << 20 // bytes
+
 // A workTree is the directory on this host that `gitswarm up` runs. Only Up creates one, and only for
 // an admin on the socket of a local cluster, so no commit is ever loaded with it.
 type workTree struct {
 	control.LocalTree
 	top     string   // the git repository, or else the project's directory
 	volumes []string // names of the stack's volumes on disk
+	dotEnv  []byte   // the project's .env, if it is not committed
 }
 
 // newWorkTree returns nil for a request that has uploaded its files instead.
@@ -46,6 +49,10 @@ func (m *Manager) newWorkTree(ctx context.Context, request control.UpRequest) (*
 	}
 	if _, err := os.Stat(filepath.Join(tree.Root, ".git")); err == nil {
 		tree.top = tree.Root
+	}
+	if request.Variables != nil { // if it cannot be read, the loader reports it as missing where it is needed
+		name, _ := filepath.EvalSymlinks(filepath.Join(request.HostDir, ".env"))
+		tree.dotEnv, _ = compose.FromDir(filepath.Dir(name)).ReadFile(filepath.Base(name), maxDotEnv)
 	}
 	if len(tree.DataDirs) == 0 {
 		return tree, nil
@@ -67,13 +74,16 @@ func (m *Manager) newWorkTree(ctx context.Context, request control.UpRequest) (*
 func (w *workTree) adapt(project *compose.Project, c *candidate) {
 	tree := &compose.WorkTree{
 		Root: w.Root, Top: w.top, Home: w.Home, Services: w.Services, SkipDotEnv: w.SkipDotEnv, Encrypted: w.Encrypted,
-		DataDirs: slices.Clone(w.DataDirs), Volumes: slices.Clone(w.volumes), DotEnv: map[string]string{},
+		DataDirs: slices.Clone(w.DataDirs), Volumes: slices.Clone(w.volumes),
+		DotEnv: map[string]string{}, DotEnvFile: w.dotEnv, Overrides: map[string]string{},
 	}
 	if project.WorkTree = tree; project.Stored == nil {
 		project.Stored = map[string]compose.StoredVariable{}
 	}
 	for name, value := range c.variables.Values {
-		if tree.DotEnv[name] = value.Text; w.SkipDotEnv && value.Origin != variables.FromCommand {
+		if tree.DotEnv[name] = value.Text; value.Origin == variables.FromCommand {
+			tree.Overrides[name] = value.Text
+		} else if w.SkipDotEnv {
 			delete(project.Stored, name)
 		}
 	}

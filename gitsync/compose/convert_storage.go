@@ -232,6 +232,9 @@ func (c *conversion) content(task *swarm.TaskSpec, file swarm.File, section stri
 		file.Content = swarm.Digest(file.Name)
 	}
 	task.Files = append(task.Files, file)
+	if data := c.uncommittedDotEnv(inside(c.project.Dir, from.File)); data != nil {
+		inline, text = true, string(data)
+	}
 	_, isInline := c.result.Inline[key]
 	_, isPath := c.result.Paths[key]
 	switch {

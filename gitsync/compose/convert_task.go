@@ -224,9 +224,12 @@ func (c *conversion) environmentOf(from types.ServiceConfig) (map[string]string,
 		if err := c.refuseFile(from.Name, "env_file", err); err != nil {
 			return nil, err
 		}
-		parse := parseEnv
+		parse, stored := parseEnv, c.dotEnvValues()
 		if envFile.Format == "raw" {
 			parse = parseRawEnv
+			if text := c.uncommittedDotEnv(name); text != nil { // the stored values have been unquoted and expanded
+				data, stored = text, c.project.WorkTree.Overrides
+			}
 		}
 		vars, found := c.parseEnvFileWith(parse, name, data, either(c.model.Environment, own, env))
 		if found != nil {
@@ -234,7 +237,7 @@ func (c *conversion) environmentOf(from types.ServiceConfig) (map[string]string,
 			c.setCode(found.code)
 		}
 		if isDotEnv && found == nil {
-			maps.Copy(vars, c.dotEnvValues())
+			maps.Copy(vars, stored)
 		}
 		c.noteEnvFile(from.Name, name, vars, own)
 		maps.Copy(env, vars)

@@ -135,7 +135,7 @@ func (w *worker) load(ctx context.Context, tree Tree, project Project) (Loaded, 
 	}
 	loaded.Secret, loaded.Encrypted = len(from.Encrypted) > 0, map[string]bool{}
 	for key := range loaded.Contents { // written in the Compose file, perhaps with variables
-		loaded.Encrypted[key] = loaded.Secret
+		loaded.Encrypted[key] = loaded.Secret || project.WorkTree.isDotEnv(loaded.Contents[key])
 	}
 	loaded.noteSecrecy(from, project, result.Secrecy)
 	unusable, err := fill(loaded.Contents, from, result)

@@ -42,7 +42,7 @@ func (c *conversion) noteEnvFile(service, file string, variables, own map[string
 	at, rule := c.key(service, "env_file")
 	for name, value := range variables {
 		secret := c.noteUses(storedUse{Service: service, at: at, rule: rule}, map[string]string{name: value})
-		if secret || wasEncrypted(c.from, file) || containsAny(value, copies) {
+		if secret || wasEncrypted(c.from, file) || value != "" && c.uncommittedDotEnv(file) != nil || containsAny(value, copies) {
 			c.secrecy.Env = append(c.secrecy.Env, secretEnv{Service: service, Name: name})
 		}
 	}

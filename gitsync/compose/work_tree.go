@@ -33,6 +33,11 @@ type WorkTree struct {
 	DotEnv     map[string]string `cbor:"6,keyasint,omitempty"`
 	SkipDotEnv bool              `cbor:"7,keyasint,omitempty"` // .env is not used for interpolation
 
+	// DotEnvFile is the text of an uncommitted .env, which the tree lacks so that no build can read it.
+	// Overrides are the variables of DotEnv that do not come from that file.
+	DotEnvFile []byte            `cbor:"11,keyasint,omitempty"`
+	Overrides  map[string]string `cbor:"12,keyasint,omitempty"`
+
 	// Earlier versions turned data directories into volumes, as a commit does. One of DataDirs, which
 	// are host paths, stays a volume if its name is among Volumes.
 	DataDirs []string `cbor:"8,keyasint,omitempty"`
@@ -46,6 +51,11 @@ type WorkTree struct {
 
 	// IsDataDir is optional, and works only in this process. It adds host paths to DataDirs.
 	IsDataDir func(name string) bool `cbor:"-"`
+}
+
+// isDotEnv reports whether content is that of an uncommitted .env, which is secret. The tree may be nil.
+func (t *WorkTree) isDotEnv(content []byte) bool {
+	return t != nil && len(content) > 0 && slices.Equal(content, t.DotEnvFile)
 }
 
 // hostPath returns the absolute form of a path that is relative to the project.
@@ -221,6 +231,14 @@ func (l *loading) dotEnvValues() map[string]string {
 		return l.project.WorkTree.DotEnv
 	}
 	return l.storedValues()
+}
+
+// uncommittedDotEnv returns WorkTree.DotEnvFile if name is that file's path in the tree.
+func (l *loading) uncommittedDotEnv(name string) []byte {
+	if l.project.WorkTree == nil || name != inside(l.project.Dir, ".env") {
+		return nil
+	}
+	return l.project.WorkTree.DotEnvFile
 }
 
 // isStoredDotEnv reports whether a file is the .env of a working tree whose values are stored as they

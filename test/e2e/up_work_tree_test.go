@@ -101,3 +101,20 @@ func TestUpWatchSyncsFilesThatOutlastARestart(t *testing.T) {
 
 	w.sh(0, "kill $(cat pid); cd site; rm src/page; gitswarm up && gitswarm exec site/web.1 -- sh -c 'test ! -e /src/page'")
 }
+
+func TestUpProvidesAnUncommittedDotEnvAsItIsWritten(t *testing.T) {
+	w := newWorkstation(t, 1)
+	must(t, w.PushBase(t.Context(), "base:1"))
+	w.save(map[string]string{
+		"shop/compose.yaml": `services:
+  web:
+    image: REGISTRY/base:1
+    stop_grace_period: 100ms
+    env_file: [{path: .env, format: raw}]
+    secrets: [env]
+secrets: {env: {file: .env}}`,
+		"shop/.env": "# local\nWORD='quoted' #kept\n",
+	})
+	w.sh(0, "cd shop && gitswarm up && gitswarm exec web cat /run/secrets/env | cmp - .env")
+	w.sh(0, "gitswarm exec shop/web env", "WORD='quoted' #kept")
+}
