@@ -86,7 +86,7 @@ func (l *loading) baseImages(section map[string]any) []string {
 	text := []byte(build.DockerfileInline)
 	if len(text) == 0 {
 		context := inside(l.project.Dir, l.relativePath(l.project.Dir, build.Context))
-		text, _ = l.from.Read(inside(context, cmp.Or(build.Dockerfile, "Dockerfile")), maxFileBytes)
+		text, _ = l.from.Read(inside(context, l.relativePath(context, cmp.Or(build.Dockerfile, "Dockerfile"))), maxFileBytes)
 	}
 	return dockerfileImages(string(text), build.Args.ToMapping())
 }

@@ -110,6 +110,7 @@ func (l *loading) adaptToWorkTree(model *types.Project) {
 		}
 		if build := service.Build; build != nil {
 			relative(&build.Context)
+			build.Dockerfile = l.relativePath(inside(l.project.Dir, build.Context), build.Dockerfile)
 			for key, context := range build.AdditionalContexts {
 				build.AdditionalContexts[key] = l.relativePath(l.project.Dir, context)
 			}

@@ -145,3 +145,10 @@ func TestNamedServiceUsesTheImageThatASiblingBuilds(t *testing.T) {
 		}
 	}
 }
+
+func TestDockerfileOfAWorkTreeCanBeNamedWithPWD(t *testing.T) {
+	loaded, err := loadWorkTree(t, "services: {web: {build: {context: conf, dockerfile: '${PWD}/Dockerfile'}}}", &WorkTree{})
+	if err != nil || loaded.Stack.Services[0].Build.Dockerfile != "Dockerfile" {
+		t.Errorf("got %v, %v", loaded.Stack.Services, err)
+	}
+}
