@@ -37,10 +37,13 @@ func FromDir(dir string) (*Commit, error) {
 func FromFiles(dir string, paths []string, scratch string) (*Commit, error) {
 	listed := make(map[string]bool, len(paths))
 	for _, name := range paths {
-		listed[filepath.Join(dir, name)] = true
+		listed[asInJSON(filepath.Join(dir, name))] = true
 	}
-	return fromDir(dir, scratch, func(name string) bool { return listed[name] })
+	return fromDir(dir, scratch, func(name string) bool { return listed[asInJSON(name)] })
 }
+
+// asInJSON replaces each byte that is not UTF-8, as happens to the paths in a request.
+func asInJSON(name string) string { return string([]rune(name)) }
 
 func fromDir(dir, scratch string, include func(string) bool) (*Commit, error) {
 	o := openObjects(inClear(scratch), "upload the directory again")

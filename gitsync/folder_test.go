@@ -1,6 +1,7 @@
 package gitsync
 
 import (
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -37,5 +38,22 @@ func TestReadsACopiedFolderAsACommit(t *testing.T) {
 	}
 	if data, err := commit.Tree.ReadFile("out", 1000); !errors.Is(err, ErrEscapes) {
 		t.Errorf("read %q, %v", data, err)
+	}
+}
+
+func TestListedFileIsFoundIfItsNameIsNotUTF8(t *testing.T) {
+	const name = "caf\xe9\xe8"
+	dir := t.TempDir()
+	request, err := json.Marshal([]string{name})
+	var paths []string
+	if err := errors.Join(err, json.Unmarshal(request, &paths), os.WriteFile(filepath.Join(dir, name), []byte("a"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	commit, err := FromFiles(dir, paths, t.TempDir())
+	if err == nil {
+		_, err = commit.Tree.ReadFile(name, 1)
+	}
+	if err != nil {
+		t.Error(err)
 	}
 }

@@ -244,7 +244,8 @@ func (s *snapshot) addContext(context develop.BuildContext, added map[string]boo
 	}
 	ruled := slices.ContainsFunc(s.outline.Rules, func(r develop.WatchRule) bool { return r.Service == context.Service })
 	var size int64
-	return fs.WalkDir(os.DirFS(s.abs(context.Dir)), ".", func(below string, entry fs.DirEntry, err error) error {
+	return filepath.WalkDir(s.abs(context.Dir), func(file string, entry fs.DirEntry, err error) error { // an fs.FS needs UTF-8 names
+		below, _ := filepath.Rel(s.abs(context.Dir), file)
 		if err != nil || below == "." {
 			return ignoreAbsent(err)
 		}
