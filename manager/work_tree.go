@@ -174,7 +174,7 @@ func (p *applier) checkWorkTree(c *candidate) {
 		p.workTree.confine(c.stack)
 		p.outline, p.starts = c.loaded.Outline, p.workTree.starts(c)
 	}
-	if missing := p.placer.MissingNetworks(p.view, c.stack); len(missing) > 0 { // a commit would wait for them
+	if missing := p.placer.MissingExternals(p.view, c.stack); len(missing) > 0 { // a commit would wait for them
 		c.refuse(swarm.ProblemLoad, "cannot "+strings.Join(missing, "\ncannot "))
 	}
 }

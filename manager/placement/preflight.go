@@ -62,9 +62,10 @@ func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared
 	return append(found, p.unplaced(view, stackView, &trial)...)
 }
 
-// MissingNetworks reports the external networks that a stack cannot join now.
-func (p *Placer) MissingNetworks(view *store.View, stack *swarm.Stack) []string {
-	return p.missingNetworks(pendingNetworks{view, &store.Decide{}}, reconciler.View{Record: swarm.StackRecord{Name: stack.Name}, Accepted: stack})
+// MissingExternals reports the external networks and volumes that a stack cannot use now.
+func (p *Placer) MissingExternals(view *store.View, stack *swarm.Stack) []string {
+	stackView := reconciler.View{Record: swarm.StackRecord{Name: stack.Name}, Accepted: stack}
+	return append(p.missingNetworks(pendingNetworks{view, &store.Decide{}}, stackView), p.missingVolumes(view, stackView)...)
 }
 
 // missingNetworks reports external networks that do not exist, or are about to be removed.

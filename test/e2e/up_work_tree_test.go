@@ -19,7 +19,8 @@ services:
 `,
 		"shop/.gitignore": ".env\nvendor\ndata\n", "shop/.env": "WORD=file\n", "shop/vendor/lib": "library\n", "shop/page": "one\n",
 		"crash/compose.yaml": "services: {web: {image: REGISTRY/base:1, command: [sh, -c, 'sleep 0.4; exit 3'], restart: 'no'}}",
-		"lost/compose.yaml":  "services: {web: {image: REGISTRY/base:1, networks: [proxy]}}\nnetworks: {proxy: {external: true}}",
+		"lost/compose.yaml": "services: {web: {image: REGISTRY/base:1, networks: [proxy], volumes: ['files:/files']}}\n" +
+			"networks: {proxy: {external: true}}\nvolumes: {files: {external: true, name: blog/files}}",
 	})
 	const commit = "git add . && git -c user.name=me -c user.email=me@example.org commit -qm shop"
 	in := func(exit int, line string, parts ...string) {
@@ -40,7 +41,7 @@ services:
 	in(0, "gitswarm exec tool ls /cache/file") // its profile was not selected again
 	in(0, "gitswarm down tool && gitswarm up && ! gitswarm ps | grep tool")
 
-	w.sh(4, "cd lost && gitswarm up", "network not found", "gitswarm network create proxy")
+	w.sh(4, "cd lost && gitswarm up", "network not found", "gitswarm network create proxy", "volume not found")
 	w.sh(2, "cd crash && gitswarm up")
 	w.sh(0, "gitswarm down -p crash")
 	w.sh(2, "cd crash && sed -i \"s/, restart: 'no'//\" compose.yaml && gitswarm up", "web keeps exiting with code 3")
