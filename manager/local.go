@@ -191,9 +191,10 @@ func (m *Manager) LocalCluster(ctx context.Context) (control.LocalCluster, error
 			renamed += len(view.CopiesOf(name.ID))
 		}
 	}
+	backups := slices.DeleteFunc(view.Backups(), func(b swarm.Backup) bool { return !b.Good() || len(view.CopiesOf(b.Volume)) == 0 })
 	for kind, n := range map[string]int{
 		"secrets": len(view.Secrets()), "encryption keys": len(view.AgeKeys()), "backup targets": len(view.BackupTargets()),
-		"key-value data": keys, "the names of renamed volumes": renamed,
+		"key-value data": keys, "the names of renamed volumes": renamed, "volume backups": len(backups),
 	} {
 		if n > 0 {
 			local.Stored = append(local.Stored, kind)

@@ -119,3 +119,15 @@ secrets: {env: {file: .env}}`,
 	w.sh(0, "cd shop && gitswarm up && gitswarm exec web cat /run/secrets/env | cmp - .env")
 	w.sh(0, "gitswarm exec shop/web env", "WORD='quoted' #kept")
 }
+
+func TestDownKeepsTheBackupsOfAKeptVolume(t *testing.T) {
+	w := newWorkstation(t, 1)
+	must(t, w.PushBase(t.Context(), "base:1"))
+	w.save(map[string]string{"shop/compose.yaml": `services:
+  db: {image: REGISTRY/base:1, stop_grace_period: 100ms, deploy: {update_config: {monitor: 100ms}}, volumes: ['data:/data']}
+volumes: {data: {}}`})
+	w.sh(0, "cd shop && gitswarm up && gitswarm exec db -- sh -c 'echo order >/data/row' && gitswarm volume backup shop/data")
+	w.sh(0, "cd shop && gitswarm exec db rm /data/row && gitswarm down", "stores volume backups")
+	w.sh(0, "cd shop && gitswarm up && gitswarm volume restore shop/data && gitswarm exec db cat /data/row", "order")
+	w.sh(0, "cd shop && gitswarm down -v", "removed the local cluster")
+}
