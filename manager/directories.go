@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -70,6 +71,10 @@ func (r *renderer) storeDirectory(ctx context.Context, c *candidate, dir swarm.F
 		return storedDirectory{}, errors.New("a manager runs an older version that cannot mount directories whole; run `gitswarm upgrade`")
 	}
 	tree, scan := c.origin.Commit.Tree, compose.NewDirectoryScan(dir)
+	if root := path.Clean(scan.Path); root == "." || strings.HasPrefix(c.found.Dir+"/", root+"/") {
+		// The stack's own directory also holds the files of other environments, and of previews.
+		scan.Optional = func(name string) bool { return !mountsFile(c.before, name) }
+	}
 	puts, ctx := errgroup.WithContext(ctx)
 	puts.SetLimit(parallelPuts)
 	builder := filetree.Builder{
@@ -107,6 +112,14 @@ func (r *renderer) storeDirectory(ctx context.Context, c *candidate, dir swarm.F
 	}
 	*budget -= builder.Size
 	return storedDirectory{root, scan}, cmp.Or(puts.Wait(), err)
+}
+
+// mountsFile reports whether a stack mounts a file of the repository by itself, as it does a decrypted
+// one. The stack may be nil.
+func mountsFile(stack *swarm.Stack, name string) bool {
+	return stack != nil && slices.ContainsFunc(stack.Services, func(s swarm.Service) bool {
+		return slices.ContainsFunc(s.Task.Files, func(f swarm.File) bool { return f.Kind == swarm.FileRepo && f.Name == name })
+	})
 }
 
 // earlierTrees returns the stored versions of a directory.

@@ -75,3 +75,24 @@ func TestUpgradeKeepsADirectoryThatIsMountedFileByFile(t *testing.T) {
 		t.Errorf("accepted %+v, and says %q; want the old revision and %q", now.Accepted, now.Reread.Why, want)
 	}
 }
+
+func TestMountOfTheStacksDirectoryLeavesFilesForOtherKeysEncrypted(t *testing.T) {
+	s := newSite(t)
+	s.withSecrets()
+	s.image("1")
+	s.lead()
+	s.set("n1", "", func(n *swarm.Node) { n.Description.Level = swarm.Level })
+	s.push(map[string]string{
+		"shop/compose.yaml": web("1", "    volumes: ['.:/app:ro']\n"),
+		"shop/own.yaml":     s.encrypted("encrypted/settings.yaml"), "shop/other.yaml": s.encrypted("pgp.yaml"),
+	})
+	record := s.healthy("shop")
+	if files := s.spec(record).Files; len(files) != 2 || files[1].Target != "/app/own.yaml" {
+		t.Errorf("the task mounts %v", files)
+	}
+	if !strings.Contains(fmt.Sprint(record.Warnings), "shop/other.yaml stays encrypted") {
+		t.Errorf("warnings: %v", record.Warnings)
+	}
+	s.push(map[string]string{"shop/own.yaml": s.encrypted("pgp.yaml")})
+	s.refusedFor("shop", "shop/own.yaml is encrypted by sops only for PGP")
+}

@@ -28,6 +28,10 @@ const maxLinkWarnings = 10
 type DirectoryScan struct {
 	Path string // in the tree
 
+	// Optional reports whether a file, given by its path in the tree, stays encrypted if it cannot be
+	// decrypted. If it is nil, every such file refuses the stack.
+	Optional func(name string) bool
+
 	links [][2]string // name and target of relative links that leave the directory
 	files []string    // encrypted or filtered
 
@@ -96,6 +100,13 @@ func (l *Loaded) ApplyScan(service swarm.Service, dir swarm.File, scan *Director
 		data, known := l.Contents[string(file.Content)]
 		if err == nil && !known {
 			data, err = l.from.Read(file.Name, maxRepoBytes)
+		}
+		if _, refused := errors.AsType[*files.Refusal](err); refused && l.from.Encrypted[file.Name] && scan.Optional != nil && scan.Optional(file.Name) {
+			if len(warnings) < maxLinkWarnings+maxUnusable {
+				warnings = append(warnings, strings.ToValidUTF8(file.Name, "\ufffd")+" stays encrypted, because this stack's keys do not decrypt it; "+
+					"if the application reads it, encrypt it with `gitswarm secret encrypt`")
+			}
+			continue
 		}
 		if size += len(data); err == nil && (size > maxRepoBytes || len(scan.files) > maxRepoFiles) {
 			err = &files.Refusal{Text: fmt.Sprintf("%s has more than %s or %d encrypted files; mount a directory with fewer", dir.Name, bytesize.Exact(maxRepoBytes), maxRepoFiles)}
