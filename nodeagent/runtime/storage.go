@@ -242,7 +242,7 @@ func (r *Runtime) files(b *blueprint) ([]specs.Mount, error) {
 
 	var mounts []specs.Mount
 	for i, f := range files {
-		if secretspec.IsRef(f) {
+		if secretspec.IsRef(f) || removedFromWorkTree(b.Spec, f) {
 			continue
 		}
 		data, ok := b.Files[f.Content]
@@ -263,6 +263,17 @@ func (r *Runtime) files(b *blueprint) ([]specs.Mount, error) {
 		mounts = append(mounts, specs.Mount{Type: "bind", Source: path, Destination: f.Target, Options: options})
 	}
 	return mounts, nil
+}
+
+// removedFromWorkTree reports whether f is the plaintext of a file that a mounted working tree no longer
+// has. Its mount point would appear there as an empty file.
+func removedFromWorkTree(spec swarm.TaskSpec, f swarm.File) bool {
+	parent := spec.CoverOf(filepath.Dir(f.Target))
+	if f.Kind != swarm.FileRepo || parent.Mount == nil || !parent.Mount.WorkTree {
+		return false
+	}
+	onHost := filepath.Join(parent.Mount.Source, relativeTo(parent.Target, f.Target))
+	return strings.HasSuffix(onHost, "/"+f.Name) && !pathExists(onHost)
 }
 
 // executable reports whether a container may run a file: one of the repository that is

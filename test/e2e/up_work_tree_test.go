@@ -131,3 +131,15 @@ volumes: {data: {}}`})
 	w.sh(0, "cd shop && gitswarm up && gitswarm volume restore shop/data && gitswarm exec db cat /data/row", "order")
 	w.sh(0, "cd shop && gitswarm down -v", "removed the local cluster")
 }
+
+func TestUpDecryptsAMountedFileThatWasRemovedAndRestored(t *testing.T) {
+	w := newWorkstation(t, 1)
+	must(t, w.PushBase(t.Context(), "base:1"))
+	w.save(map[string]string{
+		"shop/compose.yaml": "services: {web: {image: REGISTRY/base:1, stop_grace_period: 100ms, deploy: {update_config: {monitor: 100ms}}, volumes: [./src:/src]}}",
+		"shop/src/password": "swordfish\n",
+	})
+	w.sh(0, "cd shop && gitswarm up && gitswarm secret encrypt src/password && gitswarm up")
+	w.sh(0, "cd shop && mv src/password saved && gitswarm restart --wait && test ! -e src/password")
+	w.sh(0, "cd shop && cp saved src/password && gitswarm up && gitswarm exec web cat /src/password", "swordfish")
+}

@@ -160,7 +160,9 @@ func (d *deployer) await(ctx context.Context, s *snapshot, result api.UpResult) 
 		if err := cli.AwaitGoal(ctx, &app, goal, timeout); err != nil {
 			return err
 		}
-		if restarted, err := d.restartOutdated(ctx, s.Name, true); err != nil || !restarted {
+		outdated, errOutdated := d.restartOutdated(ctx, s.Name, true)
+		undecrypted, err := d.restartUndecrypted(ctx, s)
+		if err := cmp.Or(errOutdated, err); err != nil || !outdated && !undecrypted {
 			return err
 		}
 		outcome.Reset()
