@@ -44,8 +44,10 @@ type objects struct {
 
 	mu      sync.Mutex // go-git's storage is for one goroutine
 	git     *filesystem.Storage
+	recent  cache.Object              // git's cache
 	folders map[plumbing.Hash][]Entry // decoded, checked
 	held    int                       // entries in folders
+	largest int                       // entries in the largest of them
 	bases   map[plumbing.Hash]bool    // delta bases that checkBases has accepted
 	closing bool                      // a timer will close the open packs
 
@@ -53,8 +55,9 @@ type objects struct {
 	failures atomic.Int64 // how often a damaged object was met
 }
 
-// maxHeld is how many decoded folder entries are kept in memory.
-const maxHeld = 200_000
+// maxHeld is how many decoded folder entries are kept in memory, besides those of the largest folder. If
+// that one counted, it and its parent would evict each other for every file that is read.
+const maxHeld = 50_000
 
 // Opening a pack costs more than reading a small object, so a few packs stay open for a moment.
 const (
@@ -69,12 +72,13 @@ func inClear(dir string) billy.Filesystem { return osfs.New(dir, osfs.WithBoundO
 // openObjects reads the repository whose HEAD and objects are in a folder, and
 // none that it names as alternates.
 func openObjects(folder billy.Filesystem, remedy string) *objects {
+	recent := cache.NewObjectLRU(8 * cache.MiByte)
 	git := filesystem.NewStorageWithOptions(
 		folder,
-		cache.NewObjectLRU(8*cache.MiByte),
+		recent,
 		filesystem.Options{AlternatesFS: memfs.New(), MaxOpenDescriptors: maxOpenPacks, LargeObjectThreshold: pack.MaxBase},
 	)
-	return &objects{git: git, remedy: remedy, folders: map[plumbing.Hash][]Entry{}, bases: map[plumbing.Hash]bool{}, facts: newObjectCache()}
+	return &objects{git: git, recent: recent, remedy: remedy, folders: map[plumbing.Hash][]Entry{}, bases: map[plumbing.Hash]bool{}, facts: newObjectCache()}
 }
 
 // closeSoon must be called, with mu held, before packs are read. Trees are never closed, so
@@ -96,6 +100,8 @@ func (o *objects) closeSoon() {
 func (o *objects) refresh() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	_ = o.git.Close() // the files were only read
+	o.recent.Clear()  // like open packs, its objects would keep the old indexes in memory
 	o.git.Reindex()
 }
 
@@ -266,9 +272,10 @@ func (o *objects) folder(id plumbing.Hash) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.held += len(entries) + 1; o.held > maxHeld {
+	o.held, o.largest = o.held+len(entries)+1, max(o.largest, len(entries))
+	if o.held-o.largest > maxHeld {
 		clear(o.folders)
-		o.held = len(entries) + 1
+		o.held, o.largest = len(entries)+1, len(entries)
 	}
 	o.folders[id] = entries
 	return entries, nil
