@@ -249,6 +249,9 @@ func (w *worker) create(ctx context.Context) error {
 		c.NeedsFiles = w.spec.DataDirectories(w.task.DataPaths)
 	}
 	w.mu.Unlock()
+	if c.Spec.NetworkOf != "" && c.Spec.Hostname == "" {
+		c.Spec.Hostname = w.agent.hostnameOf(c.Beside) // as in Docker; the shared /etc/hosts has no other
+	}
 	if c.Spec.Files, c.Files, err = renderFiles(c.Spec.Files, c.Files, c.Spec.Env, w.templateValues(&c.Spec)); err != nil {
 		return err
 	}

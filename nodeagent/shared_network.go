@@ -1,6 +1,7 @@
 package nodeagent
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -83,4 +84,17 @@ func (w *worker) share(endpoint network.EndpointState, ownerTask swarm.TaskID) {
 	if w.beside = ownerTask; w.spec.NetworkOf != "" {
 		w.endpoint = endpoint
 	}
+}
+
+// hostnameOf returns the hostname in the /etc/hosts of a task on this node.
+func (a *Agent) hostnameOf(id swarm.TaskID) string {
+	var configured string
+	for _, w := range a.everyone() {
+		w.mu.Lock()
+		if w.id == id && w.spec != nil {
+			configured = w.spec.Hostname
+		}
+		w.mu.Unlock()
+	}
+	return cmp.Or(configured, id.Hostname())
 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gitswarm/gitswarm/nodeagent/agenttest"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -60,4 +61,28 @@ func TestRunIsNeverANamespaceOwner(t *testing.T) {
 		synctest.Wait()
 		n.is(torrent, "healthy")
 	})
+}
+
+func TestTaskInASharedNetworkHasTheOwnersHostnameByDefault(t *testing.T) {
+	const vpn, torrent = swarm.TaskID("shop/vpn.1.a"), swarm.TaskID("shop/torrent.1.b")
+	for _, test := range []struct{ owner, own, want string }{{"", "", vpn.Hostname()}, {"main", "", "main"}, {"main", "side", "side"}} {
+		bubble(t, func(n *node) {
+			n.runtime.Behave = func(c runtime.Container) agenttest.Behaviour {
+				if c.ID == torrent && c.Hostname() != test.want {
+					t.Errorf("%+v: the hostname is %s", test, c.Hostname())
+				}
+				return agenttest.Behaviour{}
+			}
+			owns := n.manager.spec(swarm.TaskSpec{Image: "vpn:1", Hostname: test.owner})
+			shares := n.manager.spec(swarm.TaskSpec{Image: "torrent:1", Hostname: test.own, NetworkOf: "vpn"})
+			tasks := []swarm.AssignedTask{
+				{ID: torrent, Service: "shop/torrent", Slot: 1, Spec: shares, Desired: swarm.DesiredRun},
+				{ID: vpn, Service: "shop/vpn", Slot: 1, Spec: owns, Desired: swarm.DesiredRun},
+			}
+			n.manager.assign(swarm.Assignment{Tasks: tasks[1:]})
+			n.is(vpn, "healthy")
+			n.manager.assign(swarm.Assignment{Tasks: tasks})
+			n.is(torrent, "healthy")
+		})
+	}
 }
