@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -81,11 +82,11 @@ func runInReplica(ctx context.Context, a *cli.App, target string, command []stri
 		request.Rows, request.Cols = console.Size(a.Stdout)
 	}
 	defer flags.warnIfUnread(a, request.Stdin)()
-	return converse(ctx, a, client, "/v1/exec", request, request.TTY && interactive, request.Stdin)
+	return converse(ctx, a, client, "/v1/exec", request, request.TTY, request.Stdin)
 }
 
 // converse has the daemon start a process, and connects standard input and output to it.
-func converse(ctx context.Context, a *cli.App, client *cli.Client, path string, request any, raw, stdin bool) error {
+func converse(ctx context.Context, a *cli.App, client *cli.Client, path string, request any, tty, stdin bool) error {
 	conn, err := client.Upgrade(ctx, path, request)
 	if err != nil {
 		return err
@@ -93,7 +94,12 @@ func converse(ctx context.Context, a *cli.App, client *cli.Client, path string, 
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 
-	code, err := console.Console{In: a.Stdin, Out: a.Stdout, Err: a.Stderr}.Attach(ctx, frames.New(conn, conn), raw, stdin)
+	in := a.Stdin
+	if tty && !cli.IsTerminal(in) {
+		in = io.MultiReader(in, &ctrlD{})
+	}
+	raw := tty && cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stdout)
+	code, err := console.Console{In: in, Out: a.Stdout, Err: a.Stderr}.Attach(ctx, frames.New(conn, conn), raw, stdin)
 	if err == nil && code != 0 {
 		return &cli.ExitError{Code: code}
 	}

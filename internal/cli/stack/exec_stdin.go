@@ -2,6 +2,7 @@ package stack
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/console"
@@ -29,4 +30,15 @@ func (f *execFlags) warnIfUnread(a *cli.App, attached bool) (again func()) {
 	}
 	again()
 	return again
+}
+
+// ctrlD signals the end of input to a pseudo-TTY, which cannot be half-closed. It repeats the key,
+// because each ends only one read, and a shell loses those typed before it enters raw mode. The
+// interval grows so that the keys never fill the buffer of a terminal that nobody reads.
+type ctrlD struct{ interval time.Duration }
+
+func (c *ctrlD) Read(p []byte) (int, error) {
+	c.interval = max(100*time.Millisecond, c.interval+c.interval/10)
+	time.Sleep(c.interval)
+	return copy(p, "\x04"), nil
 }

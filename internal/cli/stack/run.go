@@ -101,7 +101,7 @@ func runAttached(ctx context.Context, a *cli.App, request api.RunRequest, flags 
 		runCtx, cancel = context.WithTimeout(ctx, flags.timeout)
 		defer cancel()
 	}
-	err = converse(runCtx, a, client, "/v1/run", request, request.TTY && interactive, request.Stdin)
+	err = converse(runCtx, a, client, "/v1/run", request, request.TTY, request.Stdin)
 	if ctx.Err() == nil && runCtx.Err() != nil {
 		return &cli.ExitError{Code: exitTimeout, Err: fmt.Errorf("the command timed out after %s", flags.timeout)}
 	}
