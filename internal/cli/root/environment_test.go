@@ -44,6 +44,7 @@ func echoDaemon(t *testing.T) (host string) {
 
 func TestEnvBecomesSourcesAndStacks(t *testing.T) {
 	t.Setenv("GITSWARM_HOST", echoDaemon(t))
+	t.Setenv("DEBUG", "a b")
 	for line, want := range map[string]string{
 		"logs shop/web.2 --env Staging":                 "target=shop-staging%2Fweb.2",
 		"history shop --env production":                 "/stacks/shop/",
@@ -72,6 +73,7 @@ func TestEnvBecomesSourcesAndStacks(t *testing.T) {
 		"exec --env STAGING shop/web -- sh":             "write --env staging",
 		"run shop/web --env QA":                         "write --env qa",
 		"exec -e DEBUG -e PRODUCTION shop/web -- sh":    `"shop/web","args":["sh"],"env":["DEBUG","PRODUCTION"]`,
+		"run -e DEBUG shop/web":                         `"env":["DEBUG=a b"]`,
 		"run --env staging shop/web":                    `{"service":"shop-staging/web"}`,
 		"run shop/web -d --env staging -- migrate":      `/v1/runs {"service":"shop-staging/web","args":["migrate"]}`,
 	} {

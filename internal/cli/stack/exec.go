@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -72,6 +73,12 @@ func runInReplica(ctx context.Context, a *cli.App, target string, command []stri
 	client, err := a.Client()
 	if err != nil {
 		return err
+	}
+	for _, name := range flags.env {
+		// Passing the value, as run does, would break scripts that unset a variable this way.
+		if _, set := os.LookupEnv(name); set {
+			fmt.Fprintf(a.Stderr, "warning: -e %s does not pass your shell's value; to pass it, write -e %[1]s=\"$%[1]s\"\n", name)
+		}
 	}
 	interactive := cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stdout)
 	request := api.ExecRequest{

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -34,6 +35,7 @@ func runCommand(a *cli.App) *cobra.Command {
 			"check.\n\n" +
 			"gitswarm passes COMMAND to the container's entrypoint. If you omit COMMAND, the container runs the\n" +
 			"service's own command, which is a way to trigger a cron job manually.\n\n" +
+			"-e NAME without a value passes an uppercase variable of your shell.\n\n" +
 			"The exit code is that of the command, and the container is removed when it exits. The container also\n" +
 			"stops if you press Ctrl-C or lose the connection. With --detach, the command runs in the background\n" +
 			"instead, and you can monitor it with `gitswarm ps`, `gitswarm logs` and `gitswarm events`.",
@@ -45,6 +47,11 @@ func runCommand(a *cli.App) *cobra.Command {
 			command := args[1:]
 			if len(command) > 0 && command[0] == "--" {
 				command = command[1:]
+			}
+			for i, name := range flags.env {
+				if value, set := os.LookupEnv(name); set {
+					flags.env[i] += "=" + value
+				}
 			}
 			request := api.RunRequest{Service: args[0], Args: command, Env: flags.env, User: flags.user, WorkingDir: flags.dir}
 			if cmd.Flags().Changed("entrypoint") {
