@@ -213,8 +213,7 @@ func (r resolver) shareFlag(cmd *cobra.Command) {
 		}
 		list := flag.Value.(listValue)
 		values := list.GetSlice()
-		// Anything but an uppercase variable name counts, so that a typo is an error.
-		at := slices.IndexFunc(values, func(v string) bool { return v == "" || !strings.Contains(v, "=") && v != strings.ToUpper(v) })
+		at := slices.IndexFunc(values, namesEnvironment)
 		if at < 0 {
 			return args, r.checkVariableNames(cmd, values, args)
 		}
@@ -225,6 +224,20 @@ func (r resolver) shareFlag(cmd *cobra.Command) {
 		args, err = r.stackArguments(cmd, string(name), args)
 		return args, errors.Join(err, list.Replace(slices.Delete(values, at, at+1)))
 	})
+}
+
+// namesEnvironment accepts anything but an uppercase variable name, so that a typo is an error.
+func namesEnvironment(value string) bool {
+	return value == "" || !strings.Contains(value, "=") && value != strings.ToUpper(value)
+}
+
+// Selected reports whether the command's --env selects an environment, rather than only variables.
+func Selected(cmd *cobra.Command) bool {
+	if !cmd.Flags().Changed("env") {
+		return false
+	}
+	list, shared := cmd.Flag("env").Value.(listValue)
+	return !shared || slices.ContainsFunc(list.GetSlice(), namesEnvironment)
 }
 
 // checkVariableNames refuses --env STAGING, which selects an environment in all other commands, if it

@@ -14,8 +14,8 @@ import (
 	"github.com/gitswarm/gitswarm/manager/api"
 )
 
-// echoDaemon serves a status, and fails every other request with that request as the message.
-func echoDaemon(t *testing.T) (host string) {
+// echoDaemon serves a status and local, and fails every other request with that request as the message.
+func echoDaemon(t *testing.T, local ...api.LocalCluster) (host string) {
 	status := api.Status{
 		Sources: []api.Source{{ID: "src-p"}, {ID: "src-s", Environment: "staging"}, {ID: "src-1", Environment: "qa"}, {ID: "src-2", Environment: "qa"}},
 		Stacks: []api.Stack{
@@ -32,6 +32,10 @@ func echoDaemon(t *testing.T) (host string) {
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.RequestURI == "/v1/status" {
 			json.NewEncoder(w).Encode(status)
+			return
+		}
+		if r.RequestURI == "/v1/local" && len(local) > 0 {
+			json.NewEncoder(w).Encode(local[0])
 			return
 		}
 		body, _ := io.ReadAll(r.Body)

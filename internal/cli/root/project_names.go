@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/environment"
 	"github.com/gitswarm/gitswarm/manager/api"
 )
 
@@ -33,7 +34,7 @@ var targetForms = map[string]targetForm{
 	"logs": {all: true, optional: true, stackFirst: true}, "inspect": {optional: true}, "history": {optional: true},
 	"stop": {optional: true}, "start": {optional: true}, "rollback": {optional: true}, "retry": {optional: true},
 	"restart": {all: true, optional: true}, "redeploy": {all: true, optional: true}, "promote": {all: true, optional: true},
-	"scale": {all: true, before: "="}, "cp": {all: true, before: ":"},
+	"scale": {all: true, before: "=", service: true}, "cp": {all: true, before: ":"},
 }
 
 // acceptProjectNames lets commands take "web" for "shop/web" in the directory of the project shop.
@@ -47,9 +48,7 @@ func acceptProjectNames(a *cli.App, root *cobra.Command) {
 		var missing error
 		validate, run := cmd.Args, cmd.RunE
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
-			// These select another cluster or environment. For exec and run, --env NAME=VALUE does not.
-			env := cmd.Flag("env")
-			elsewhere := cmd.Flags().Changed("context") || env != nil && env.Changed && !strings.Contains(env.Value.String(), "=")
+			elsewhere := cmd.Flags().Changed("context") || environment.Selected(cmd)
 			qualified = args
 			var local api.LocalCluster
 			if complete := len(args) == 0 && (!form.optional || validate(cmd, args) == nil); !complete && !elsewhere {
@@ -58,8 +57,8 @@ func acceptProjectNames(a *cli.App, root *cobra.Command) {
 					return local
 				})
 			}
-			if stack := projectHere(local); form.service && stack != "" && !strings.Contains(qualified[0], "/") && !slices.Contains(local.Stacks, qualified[0]) {
-				missing = fmt.Errorf("project %s runs no service %s; if the Compose file has it, run `gitswarm up %[2]s` first", stack, qualified[0])
+			if cmd.Name() == "run" && !elsewhere && len(args) > 0 && !strings.Contains(qualified[0], "/") {
+				missing = missingService(local, args[0])
 			}
 			return validate(cmd, qualified)
 		}
@@ -70,6 +69,16 @@ func acceptProjectNames(a *cli.App, root *cobra.Command) {
 			return run(cmd, qualified)
 		}
 	}
+}
+
+func missingService(local api.LocalCluster, name string) error {
+	switch stack := projectHere(local, true); {
+	case slices.Contains(local.Stacks, name):
+		return nil // the daemon explains
+	case stack != "":
+		return fmt.Errorf("project %s runs no service %s; if the Compose file has it, run `gitswarm up %[2]s` first", stack, name)
+	}
+	return fmt.Errorf("%q is not a service; use STACK/SERVICE or, for a local project, run `gitswarm up` first", name)
 }
 
 // qualify adds the stack to the targets that lack one. It calls describe only if there may be any.
@@ -88,7 +97,7 @@ func (f targetForm) qualify(args []string, describe func() api.LocalCluster) []s
 		return args
 	}
 	local := describe()
-	stack := projectHere(local)
+	stack := projectHere(local, len(args) > 0) // a bare `stop` in the home directory must not find a project
 	if stack == "" {
 		return args
 	}
@@ -104,31 +113,42 @@ func (f targetForm) qualify(args []string, describe func() api.LocalCluster) []s
 		if dot := strings.LastIndexByte(target, '.'); !isService && dot > 0 && strings.Trim(target[dot+1:], "0123456789") == "" {
 			_, isService = local.URLs[stack+"/"+target[:dot]]
 		}
-		// Only scale cannot take a stack, so its argument is a service even if a stack has that name.
-		if isService && (f.before == "=" || !slices.Contains(local.Stacks, target)) {
+		if isService && (f.service || !slices.Contains(local.Stacks, target)) {
 			args[i] = stack + "/" + args[i]
 		}
 	}
 	return args
 }
 
-// projectHere returns the project whose directory is closest above the current one. If several share
-// it, COMPOSE_PROJECT_NAME must choose.
-func projectHere(local api.LocalCluster) string {
-	dir, err := os.Getwd()
-	if err == nil {
-		dir, err = filepath.EvalSymlinks(dir)
+// projectHere returns the project whose directory is closest above COMPOSE_FILE or the current directory.
+// Failing that, orBelow accepts one in a subdirectory, as after `up -f docker/dev.yml`. If there are
+// several, COMPOSE_PROJECT_NAME must choose.
+func projectHere(local api.LocalCluster, orBelow bool) string {
+	here, err := os.Getwd()
+	if files := filepath.SplitList(os.Getenv("COMPOSE_FILE")); len(files) > 0 && exists(files[0]) {
+		here, err = filepath.Abs(filepath.Dir(files[0]))
+		orBelow = false
 	}
-	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		stacks := slices.DeleteFunc(slices.Clone(local.Stacks), func(stack string) bool { return local.Dirs[stack] != dir })
-		switch chosen := os.Getenv("COMPOSE_PROJECT_NAME"); {
-		case slices.Contains(stacks, chosen):
-			return chosen
-		case len(stacks) == 1:
-			return stacks[0]
-		case len(stacks) > 1:
-			return ""
-		}
+	if err == nil {
+		here, err = filepath.EvalSymlinks(here)
+	}
+	if err != nil {
+		return ""
+	}
+	var stacks []string
+	for dir := here; len(stacks) == 0 && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		stacks = slices.DeleteFunc(slices.Clone(local.Stacks), func(stack string) bool { return local.Dirs[stack] != dir })
+	}
+	if len(stacks) == 0 && orBelow {
+		stacks = slices.DeleteFunc(slices.Clone(local.Stacks), func(stack string) bool {
+			return !strings.HasPrefix(local.Dirs[stack], here+"/")
+		})
+	}
+	switch chosen := os.Getenv("COMPOSE_PROJECT_NAME"); {
+	case slices.Contains(stacks, chosen):
+		return chosen
+	case len(stacks) == 1:
+		return stacks[0]
 	}
 	return ""
 }
@@ -151,8 +171,7 @@ func localCluster(ctx context.Context, a *cli.App) (local api.LocalCluster) {
 // mayBeProject spares most other clusters a request. `up` leaves its lock file next to the socket until
 // the next reboot, after which a Compose file has to tell.
 func mayBeProject(socket string) bool {
-	exists := func(name string) bool { _, err := os.Stat(name); return err == nil }
-	if exists(filepath.Join(filepath.Dir(socket), "up.lock")) {
+	if exists(filepath.Join(filepath.Dir(socket), "up.lock")) || os.Getenv("COMPOSE_FILE") != "" {
 		return true
 	}
 	for dir, err := os.Getwd(); err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
@@ -163,4 +182,9 @@ func mayBeProject(socket string) bool {
 		}
 	}
 	return false
+}
+
+func exists(name string) bool {
+	_, err := os.Stat(name)
+	return err == nil
 }
