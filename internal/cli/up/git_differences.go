@@ -20,7 +20,10 @@ func (s *snapshot) differencesInGit() (lines []string) {
 		writable[mount.Source] = writable[mount.Source] || !mount.ReadOnly
 	}
 	for _, source := range slices.Sorted(maps.Keys(writable)) {
-		lines = append(lines, s.mountInGit(source, writable[source])...)
+		sharesVolume := slices.Contains(s.dataDirs, source) && slices.ContainsFunc(s.dataDirs, func(other string) bool {
+			return writable[other] && (within(other, source) || within(source, other))
+		})
+		lines = append(lines, s.mountInGit(source, writable[source] || sharesVolume)...)
 	}
 	var uncommitted []string
 	for _, name := range s.outline.Reads {

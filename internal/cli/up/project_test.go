@@ -164,7 +164,7 @@ func TestNextStepNamesWhatDiffersInGit(t *testing.T) {
     build: .
     image: web:${TAG}
     env_file: local.env
-    volumes: [.:/app, ./data:/data, ./.env:/app/.env, ~/.cache:/cache]
+    volumes: [.:/app, './data:/all:ro', ./data/db:/data, ./.env:/app/.env, ~/.cache:/cache]
     develop: {watch: [{path: package.json, action: rebuild}]}`,
 		".git/HEAD": "", ".gitignore": ".env\nlocal.env\ndata\nvendor\n", ".env": "A=b\n", "local.env": "", "Dockerfile": "FROM scratch",
 		"vendor/autoload.php": "", "data/row": "",
