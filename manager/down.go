@@ -130,7 +130,7 @@ func (m *Manager) deletable(ctx context.Context, view *store.View, all []swarm.K
 		case request.Declared != nil && !slices.Contains(request.Declared, swarm.ServiceID(name).Name()):
 			kept = append(kept, fmt.Sprintf("%s, which the project's files do not declare", name))
 		case request.HostDir != "" && disk.Project != "" && disk.Project != request.HostDir:
-			kept = append(kept, fmt.Sprintf("%s, which was created from %s", name, disk.Project))
+			kept = append(kept, fmt.Sprintf("%s, which was created from %s; to delete it, run `gitswarm down -v -p %s`", name, disk.Project, request.Stack))
 		case len(users) > 0:
 			kept = append(kept, fmt.Sprintf("%s, which project %s refers to", name, users[0].Stack))
 		default:
