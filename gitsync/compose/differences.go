@@ -42,6 +42,9 @@ var differenceRules = []struct {
 	}},
 	{"virtual-ip", func(_ rendered, s swarm.Service) bool { return s.Replicas > 1 && s.Endpoint == swarm.VIP }},
 	{"routing-mesh", func(_ rendered, s swarm.Service) bool { return len(s.Ports) > 0 }},
+	{"link-aliases", func(r rendered, s swarm.Service) bool {
+		return slices.ContainsFunc(r.Findings, func(f swarm.Finding) bool { return f.Rule == "services."+s.Name+".links" })
+	}},
 	{"container-name", func(r rendered, s swarm.Service) bool {
 		return slices.ContainsFunc(r.Findings, func(f swarm.Finding) bool { return f.Rule == "services."+s.Name+".container_name" })
 	}},
