@@ -124,7 +124,7 @@ func TestDownKeepsTheBackupsOfAKeptVolume(t *testing.T) {
 	w := newWorkstation(t, 1)
 	must(t, w.PushBase(t.Context(), "base:1"))
 	w.save(map[string]string{"shop/compose.yaml": `services:
-  db: {image: REGISTRY/base:1, stop_grace_period: 100ms, deploy: {update_config: {monitor: 100ms}}, volumes: ['data:/data']}
+  db: {image: REGISTRY/base:1, stop_grace_period: 100ms, deploy: {update_config: {monitor: 100ms}}, volumes: ['data:/data'], x-gitswarm: {backup: {keep: 3}}}
 volumes: {data: {}}`})
 	w.sh(0, "cd shop && gitswarm up && gitswarm exec db -- sh -c 'echo order >/data/row' && gitswarm volume backup shop/data")
 	w.sh(0, "cd shop && gitswarm exec db rm /data/row && gitswarm down", "stores volume backups")
