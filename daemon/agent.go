@@ -117,6 +117,8 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	}
 	defer floating.Close()
 	defer d.floatingIP.Store(nil)
+	d.containers.Store(containers)
+	defer d.containers.Store(nil)
 	requests := accesslog.New(d.config.accessDir(), d.config.Log)
 	builder := nodeagent.NewBuilder(containers, links, d.config.Log)
 	history := &usage.Recorder{Bounds: router.Bounds()}

@@ -33,6 +33,7 @@ import (
 	"github.com/gitswarm/gitswarm/nodeagent"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/nodeagent/router"
+	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -58,6 +59,7 @@ type daemon struct {
 	cleared  chan error                                     // Leave waits for it
 	changed  chan struct{}                                  // closed, and made anew, when any of these changes
 
+	containers atomic.Pointer[runtime.Runtime]        // while an agent runs
 	floatingIP atomic.Pointer[swarm.FloatingIPReport] // for metrics
 	remoteAPI  atomic.Value                           // swarm.APIStatus
 }

@@ -1,8 +1,13 @@
 package daemon
 
 import (
+	"context"
+	"errors"
+
+	"github.com/gitswarm/gitswarm/internal/develop/hostmounts"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // InLocalCluster reports whether a node whose daemon is stopped manages a cluster that `gitswarm up`
@@ -19,6 +24,15 @@ func (c Config) InLocalCluster() bool {
 	}
 	cluster, _, err := store.ClusterIn(store.Config{Dir: c.raftDir(), Keyring: keyring})
 	return err == nil && cluster.Settings.Local
+}
+
+// copyHostDirectory lets the manager reach the volumes of its own host.
+func (d *daemon) copyHostDirectory(ctx context.Context, stack swarm.StackName, c hostmounts.Copy) error {
+	containers := d.containers.Load()
+	if containers == nil {
+		return errors.New("cannot copy " + c.Source + " until this node's container runtime has started")
+	}
+	return containers.CopyHostDirectory(ctx, stack, c)
 }
 
 // managesLocalCluster is InLocalCluster for the running daemon.

@@ -95,7 +95,7 @@ func (d *daemon) openManager(ctx context.Context, now membership) (_ *runningMan
 	m.port = identity.Listen(m.bound, func() *tls.Config {
 		return now.self.Server(identity.ProtocolRaft, identity.ProtocolWire, identity.ProtocolAPI, identity.ProtocolDomain, identity.ProtocolDocker, identity.ProtocolKV)
 	}, d.config.Log)
-	if m.Parts, err = m.assemble(); err != nil {
+	if m.Parts, err = m.assemble(d); err != nil {
 		return nil, err
 	}
 	m.api = m.openAPI(d)
@@ -104,7 +104,7 @@ func (d *daemon) openManager(ctx context.Context, now membership) (_ *runningMan
 }
 
 // assemble makes the manager of its parts, on this machine's port and disks.
-func (m *runningManager) assemble() (*assemble.Parts, error) {
+func (m *runningManager) assemble(d *daemon) (*assemble.Parts, error) {
 	founding, err := m.config.founding(m.now.keyring)
 	if err != nil {
 		return nil, err
@@ -133,7 +133,7 @@ func (m *runningManager) assemble() (*assemble.Parts, error) {
 		},
 		Leader: manager.Config{
 			Founding: founding, Syncer: m.git, Grants: m.config.Allow, Pool: m.config.pool(), Limits: compose.Limits{Folder: loading}, Build: buildID(),
-			APIListen: m.config.APIListen, DataDir: m.config.DataDir,
+			APIListen: m.config.APIListen, DataDir: m.config.DataDir, CopyHostDirectory: d.copyHostDirectory,
 		},
 		Secrets: elsewhere,
 		Records: records,

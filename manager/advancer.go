@@ -22,11 +22,15 @@ type advancer struct {
 	*renderer
 	queue      *turns.Queue
 	traffic    *traffic.Collector
+	copies     *hostCopies
 	unreported map[swarm.StackName]time.Time // when each stack went down or recovered; the entry is removed once an event reports it
 }
 
 func newAdvancer(renderer *renderer) *advancer {
-	return &advancer{renderer: renderer, queue: turns.New(), traffic: traffic.NewCollector(), unreported: make(map[swarm.StackName]time.Time)}
+	return &advancer{
+		renderer: renderer, queue: turns.New(), traffic: traffic.NewCollector(), unreported: make(map[swarm.StackName]time.Time),
+		copies: &hostCopies{byStack: map[swarm.StackName]*hostCopy{}},
+	}
 }
 
 // follow reconciles every stack that a Raft log entry changed or whose deadline has passed. Stacks
@@ -36,6 +40,7 @@ func (a *advancer) follow(ctx context.Context) error {
 	defer touched.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer a.updates.gate.Wait()
+	defer a.copies.running.Wait()
 	defer cancel()
 	for {
 		changes, changed := touched.Take()

@@ -85,7 +85,7 @@ func (p *applier) accept(ctx context.Context, from *gitsync.Commit, found []gits
 	accept := &store.AcceptStacks{}
 	for _, candidate := range c.candidates {
 		if p.workTree != nil { // before the node creates any container
-			if err := p.config.recordHostMounts(candidate.found.Name, candidate.before, candidate.stack); err != nil {
+			if err := p.recordWorkTree(candidate); err != nil {
 				return applied, err
 			}
 		}

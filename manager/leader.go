@@ -12,7 +12,6 @@ import (
 	"github.com/gitswarm/gitswarm/manager/cluster"
 	"github.com/gitswarm/gitswarm/manager/sources"
 	"github.com/gitswarm/gitswarm/manager/store"
-	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -157,11 +156,15 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	}
 	backingUp := a.awaitBackups(ctx, view, &stack, now) // before an image update
 
-	decision := reconciler.Advance(stack, now)
+	decision, seeded, err := a.decide(ctx, view, stack, now) // reconciler.Advance
+	if err != nil {
+		return time.Time{}, fmt.Errorf("advance %s: %w", name, err)
+	}
 	decide, err := a.assignResources(ctx, view, stack, decision) // networks, addresses, ports, nodes
 	if err != nil {
 		return time.Time{}, fmt.Errorf("advance %s: %w", name, err)
 	}
+	decide.Volumes = append(decide.Volumes, seeded...)
 	askAt = decision.AskAt
 	if backingUp {
 		askAt = pollBackups(askAt, now)

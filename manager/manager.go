@@ -8,6 +8,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/develop/hostmounts"
 	"github.com/gitswarm/gitswarm/manager/admission"
 	"github.com/gitswarm/gitswarm/manager/allocator"
 	"github.com/gitswarm/gitswarm/manager/blobs"
@@ -49,6 +50,9 @@ type Config struct {
 
 	RestoredImages string // optional: the directory in which package restore leaves pushed images
 	DataDir        string // optional: of this host's node; without it, volumes do not start with the directories of `gitswarm up`
+
+	// CopyHostDirectory is optional, and needs DataDir. It has this host's node fill a new volume.
+	CopyHostDirectory func(context.Context, swarm.StackName, hostmounts.Copy) error
 }
 
 // Agents are the nodes' daemons.

@@ -15,7 +15,7 @@ import (
 
 // When a project that `gitswarm up` ran starts to follow git, its data directories become volumes. The
 // first container that mounts any part of such a volume assigns the whole directory to it. The files
-// are copied when containers start; see work_tree_copy.go.
+// are copied when containers start, or else at the end of the rollout; see work_tree_copy.go.
 
 // workTreeFile holds a volume's hostParts, next to its data directory. In a container's directory, it
 // holds the container's seededMounts.
@@ -110,9 +110,12 @@ func (v *volumeStore) planHostCopy(b *blueprint, m swarm.Mount, at place) (bool,
 		return false, err
 	}
 	sub := filepath.Clean(at.sub)
-	// While `gitswarm up` still runs the service, a new volume starts as under Docker Compose.
-	if parts.cover(sub) == "" && !slices.ContainsFunc(b.Spec.Mounts, func(m swarm.Mount) bool { return m.WorkTree }) {
-		if err := v.assignHostDirectory(b.Service, m, at, parts); err != nil {
+	if parts.cover(sub) == "" {
+		record, err := hostmounts.Read(hostmounts.Path(v.config.Dir, b.Service.Stack()))
+		if c, found := record.CopyFor(b.Service.Name(), b.Spec.Mounts, m); err == nil && found {
+			err = v.assignHostDirectory(b.Service.Stack(), c, at, parts)
+		}
+		if err != nil {
 			return false, err
 		}
 	}
@@ -127,37 +130,22 @@ func (v *volumeStore) planHostCopy(b *blueprint, m swarm.Mount, at place) (bool,
 	return parts.pending(sub), writeWorkTreeFile(v.dir(b.id), mounts)
 }
 
-// assignHostDirectory adds to parts the outermost mounted directory that corresponds to a mount.
-func (v *volumeStore) assignHostDirectory(service swarm.ServiceID, m swarm.Mount, at place, parts hostParts) error {
-	path := hostmounts.Path(v.config.Dir, service.Stack())
-	defer v.lockVolume(path)()
+// assignHostDirectory adds a host directory to parts, unless the place has data or has had that directory before.
+func (v *volumeStore) assignHostDirectory(stack swarm.StackName, c hostmounts.Copy, at place, parts hostParts) error {
+	path := hostmounts.Path(v.config.Dir, stack)
 	record, err := hostmounts.Read(path)
-	bind, found := record.Find(service.Name(), m.Target)
-	if err != nil || !found {
+	if err != nil || slices.Contains(record.Seeds, c.Seed) {
 		return err
-	}
-	seed, source := hostmounts.Seed{Volume: m.Source, Subpath: filepath.Clean(at.sub), Former: bind.Former}, bind.Source
-	for sub, dir := seed.Subpath, source; sub != "." && filepath.Base(sub) == filepath.Base(dir); {
-		sub, dir = filepath.Dir(sub), filepath.Dir(dir)
-		if slices.ContainsFunc(record.Mounts, func(m hostmounts.Mount) bool { return m.Source == dir }) {
-			seed.Subpath, source = sub, dir
-		}
-	}
-	written := slices.ContainsFunc(record.Mounts, func(m hostmounts.Mount) bool {
-		return !m.ReadOnly && (m.Source == source || within(m.Source, source))
-	})
-	if !written || !directoryExists(source) || slices.Contains(record.Seeds, seed) {
-		return nil
 	}
 	if empty, err := at.isEmpty(); err != nil || !empty {
 		return err
 	}
-	parts[seed.Subpath] = hostPart{Source: source}
+	parts[c.Subpath] = hostPart{Source: c.Source}
 	if err := writeWorkTreeFile(filepath.Dir(at.volume), parts); err != nil {
 		return err
 	}
-	record.Seeds = append(record.Seeds, seed)
-	return record.Write(path)
+	_, err = hostmounts.Update(path, func(r *hostmounts.Record) { r.Seeds = append(r.Seeds, c.Seed) })
+	return err
 }
 
 // followHostCopies replaces the mounts of host directories whose data is now in a volume. After a switch to
@@ -176,7 +164,10 @@ func (v *volumeStore) followHostCopies(b *blueprint) error {
 		if err != nil {
 			return err
 		}
-		parts, err := readHostParts(filepath.Join(v.config.Dir, "volumes", name, dataDir))
+		volume := filepath.Join(v.config.Dir, "volumes", name, dataDir)
+		unlock := v.lockVolume(volume) // a copy in progress would miss what this container writes
+		parts, err := readHostParts(volume)
+		unlock()
 		if err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/containerd/errdefs"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
+	"github.com/gitswarm/gitswarm/internal/develop/hostmounts"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/copytree"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -34,6 +35,34 @@ func (v *volumeStore) copyHostDirectories(ctx context.Context, id swarm.TaskID) 
 		if err := v.copyHostParts(ctx, id, volume, written); err != nil {
 			return environmentError("copy the project's directory into volume %s: %w", filepath.Base(filepath.Dir(volume)), err)
 		}
+	}
+	return nil
+}
+
+// CopyHostDirectory creates a volume with the files of a host directory, or completes the copy that
+// containers have begun. It leaves a volume with other data as it is.
+func (v *volumeStore) CopyHostDirectory(ctx context.Context, stack swarm.StackName, c hostmounts.Copy) error {
+	volume, err := v.CreateVolume(swarm.NewVolumeID(stack, c.Volume))
+	if err != nil {
+		return err
+	}
+	unlock := v.lockVolume(volume)
+	parts, err := readHostParts(volume)
+	if err == nil && parts.cover(c.Subpath) == "" {
+		err = v.assignHostDirectory(stack, c, place{volume: volume, sub: c.Subpath}, parts)
+	}
+	unlock()
+	if err == nil {
+		err = v.copyHostParts(ctx, "", volume, nil)
+	}
+	if err == nil {
+		parts, err = readHostParts(volume)
+	}
+	if err == nil && slices.ContainsFunc(sortedKeys(parts), parts.pending) {
+		err = errors.New("a running container still writes to it; wait until it ends, or stop it")
+	}
+	if err != nil {
+		return fmt.Errorf("copy %s into volume %s: %w", c.Source, c.Volume, err)
 	}
 	return nil
 }
@@ -107,6 +136,9 @@ func (v *volumeStore) copyHostPart(ctx context.Context, volume string, parts hos
 	source := parts[sub].Source
 	resolved, err := filepath.EvalSymlinks(source)
 	if errors.Is(err, fs.ErrNotExist) {
+		if whole := parts["."].Source; whole != "" && !directoryExists(whole) {
+			return fmt.Errorf("%s no longer exists; move it back, or create it to start with an empty volume", whole)
+		}
 		return nil
 	}
 	if err != nil {

@@ -72,3 +72,16 @@ func TestDirectoryIsCopiedOnlyAfterItsWriterHasStopped(t *testing.T) {
 	ended(t, old.ID)
 	w.prints(w.next(newSpec, "echo files: $(ls /store).", dbInVolume), "files: final stop.")
 }
+
+func TestCopyOfAMissingDirectoryFailsUntilItIsBack(t *testing.T) {
+	w := newWriter(t)
+	all, _ := w.dataDirectory()
+	c := hostmounts.Copy{Seed: hostmounts.Seed{Volume: "data", Subpath: "."}, Source: all.Source + ".moved"}
+	if err := shared.runtime.CopyHostDirectory(t.Context(), w.stack, c); err == nil {
+		t.Error("a missing directory counts as copied")
+	}
+	if err := errors.Join(os.Rename(all.Source, c.Source), shared.runtime.CopyHostDirectory(t.Context(), w.stack, c), os.RemoveAll(c.Source)); err != nil {
+		t.Fatal(err)
+	}
+	w.prints(w.next(newSpec, "cat /store/rows", dbInVolume), "one")
+}

@@ -4,6 +4,7 @@
 package hostmounts
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -20,6 +22,10 @@ import (
 type Record struct {
 	Mounts []Mount `json:"mounts"`
 	Seeds  []Seed  `json:"seeds,omitempty"`
+
+	Dir      string            `json:"dir,omitempty"`      // of the project
+	DataDirs []string          `json:"dataDirs,omitempty"` // directories that are volumes even under `up`
+	Volumes  map[string]string `json:"volumes,omitempty"`  // by name, the directories that new volumes start with
 }
 
 // Mount is a service's bind mount of the working tree.
@@ -82,9 +88,29 @@ func Read(path string) (r Record, err error) {
 	return r, nil
 }
 
-// Write replaces the file. A record without mounts removes it.
+// updating serializes the updates of the manager and the node, which run in one process.
+var updating sync.Mutex
+
+// Update changes a record and returns the result. It writes the file only if the record differs.
+func Update(path string, change func(*Record)) (Record, error) {
+	updating.Lock()
+	defer updating.Unlock()
+	r, err := Read(path)
+	if err != nil {
+		return r, err
+	}
+	before, errBefore := json.Marshal(r)
+	change(&r)
+	after, errAfter := json.Marshal(r)
+	if err := errors.Join(errBefore, errAfter); err != nil || bytes.Equal(before, after) {
+		return r, err
+	}
+	return r, r.Write(path)
+}
+
+// Write replaces the file. A record without directories removes it.
 func (r Record) Write(path string) error {
-	if len(r.Mounts) == 0 {
+	if len(r.Mounts) == 0 && len(r.DataDirs) == 0 {
 		return os.RemoveAll(path)
 	}
 	data, err := json.Marshal(r)

@@ -1,0 +1,45 @@
+//go:build workflows
+
+package e2e
+
+import "testing"
+
+const (
+	quickServices = "x-quick: &quick {image: REGISTRY/base:1, stop_grace_period: 100ms, deploy: {update_config: {monitor: 100ms}}}\nservices:\n"
+	commitProject = "git init -qb main && git add . && git -c user.name=me -c user.email=me@example.org commit -qm shop"
+)
+
+func TestWorkflowUpCopiesADataDirectoryThatHasABackup(t *testing.T) {
+	w := newWorkstation(t, 1)
+	must(t, w.PushBase(t.Context(), "base:1"))
+	w.save(map[string]string{
+		"shop/compose.yaml": quickServices + `
+  db: {<<: *quick, volumes: [./data:/data], x-gitswarm: {backup: {keep: 3}}}
+  web: {<<: *quick, volumes: ['.:/src', ./uploads:/uploads], x-gitswarm: {}}
+`,
+		"shop/.gitignore": "data\nuploads\n", "shop/data/row": "order\n", "shop/uploads/file": "photo\n",
+	})
+	w.sh(0, "cd shop && "+commitProject+" && gitswarm up && gitswarm exec db cat /data/row", "order")
+	w.sh(0, "cd shop && sed -i 's/{}/{backup: {keep: 3}}/' compose.yaml && gitswarm up && gitswarm exec web cat /uploads/file", "is volume uploads", "photo")
+	w.sh(0, "cd shop && gitswarm exec db rm /data/row && gitswarm down && gitswarm up && gitswarm exec db -- sh -c '! test -e /data/row'")
+}
+
+func TestWorkflowSwitchToGitLeavesNoDataDirectoryBehind(t *testing.T) {
+	w := newWorkstation(t, 1)
+	must(t, w.PushBase(t.Context(), "base:1"))
+	w.save(map[string]string{
+		"shop/compose.yaml": quickServices + `
+  cron: {image: REGISTRY/base:1, command: 'true', volumes: [./data/cron:/d], x-gitswarm: {schedule: '@yearly'}}
+  idle: {image: REGISTRY/base:1, volumes: [./data/idle:/d], deploy: {replicas: 0}}
+  moved: {<<: *quick, volumes: [./data/moved:/old]}
+  oldname: {<<: *quick, volumes: [./data/renamed:/d]}
+`,
+		"shop/.gitignore": "data\n", "shop/data/cron/row": "cron-row\n", "shop/data/idle/row": "idle-row\n",
+		"shop/data/moved/row": "moved-row\n", "shop/data/renamed/row": "renamed-row\n",
+	})
+	w.sh(0, "cd shop && gitswarm up && sed -i 's,:/old,:/d,; s/oldname/renamed/' compose.yaml && "+commitProject)
+	w.sh(0, "cd shop && gitswarm init --repo . --yes --wait --timeout 2m && rm -r data")
+	w.sh(0, "gitswarm volume ls", "shop/data-cron", "shop/data-idle") // which keeps their tasks on this node
+	w.sh(0, "gitswarm run shop/cron cat /d/row && gitswarm run shop/idle cat /d/row", "cron-row", "idle-row")
+	w.sh(0, "gitswarm exec shop/moved cat /d/row && gitswarm exec shop/renamed cat /d/row", "moved-row", "renamed-row")
+}
