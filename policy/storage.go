@@ -71,7 +71,7 @@ func HiddenData(before, after *swarm.Stack, storage Storage) []string {
 		switch {
 		case !storage.Deployed:
 		case stays:
-			why = append(why, storage.hiddenDirectories(before.Name, old, now)...)
+			why = append(why, storage.hiddenDirectories(before.Name, after, old, now)...)
 		default:
 			for _, mount := range databaseDirectories(old) {
 				if !mountsDirectory(after, mount) && !storage.Continued(mount) {
@@ -100,18 +100,26 @@ func mountsDirectory(stack *swarm.Stack, mount swarm.Mount) bool {
 
 // hiddenDirectories reports which host directories a single-writer service would no longer find. Merely
 // dropping a bind mount counts only where the image keeps data, because many hold source code or logs.
-func (s Storage) hiddenDirectories(stack swarm.StackName, old, now swarm.Service) (why []string) {
+func (s Storage) hiddenDirectories(stack swarm.StackName, after *swarm.Stack, old, now swarm.Service) (why []string) {
 	for _, mount := range old.DataDirectories() {
 		dir := path.Clean(mount.Source)
 		at := slices.IndexFunc(now.Task.Mounts, func(m swarm.Mount) bool { return path.Clean(m.Target) == path.Clean(mount.Target) })
 		switch {
 		case at >= 0 && now.Task.Mounts[at].Kind == swarm.MountBind && path.Clean(now.Task.Mounts[at].Source) == dir:
 		case at >= 0 && mount.WorkTree && slices.ContainsFunc(Inherited(old, now), func(m swarm.Mount) bool { return m.Target == mount.Target }):
+		case at >= 0 && becomesVolume(after, mount, now.Task.Mounts[at]):
 		case at >= 0 || slices.Contains(old.DataPaths(), mount.Target):
 			why = append(why, fmt.Sprintf("%s would start without its data, which remains in the host directory %s: %s", old.Name, dir, s.instead(stack, now, mount.Target)))
 		}
 	}
 	return why
+}
+
+// becomesVolume reports whether a volume stands for a directory of the working tree, and so begins with its files.
+func becomesVolume(stack *swarm.Stack, dir, volume swarm.Mount) bool {
+	return dir.WorkTree && slices.ContainsFunc(stack.Volumes, func(v swarm.Volume) bool {
+		return v.Name == volume.Source && v.Folder != "" && strings.HasSuffix(dir.Source, path.Join("/", v.Folder, volume.Subpath))
+	})
 }
 
 // Inherited lists the volumes of a service that begin with what its containers

@@ -136,3 +136,17 @@ func TestDataThatStaysBehindOnAMoveIsNamed(t *testing.T) {
 		t.Error("a named volume counts although an anonymous one hides it")
 	}
 }
+
+func TestDataDirectoryThatBecomesItsVolumeHidesNoData(t *testing.T) {
+	stack := func(data swarm.Mount, volumes ...swarm.Volume) *swarm.Stack {
+		db := swarm.Service{Name: "db", Replicas: 1, Task: swarm.TaskSpec{Mounts: []swarm.Mount{workTree("/app"), data}}}
+		db.Image.Volumes = []string{"/data"}
+		return &swarm.Stack{Name: "shop", Services: []swarm.Service{db}, Volumes: volumes}
+	}
+	for folder, want := range map[string]int{"data": 0, "other": 1, "": 1} {
+		after := stack(volume("data", "/data"), swarm.Volume{Name: "data", Folder: folder})
+		if got := policy.HiddenData(stack(workTree("/data")), after, policy.Storage{Deployed: true}); len(got) != want {
+			t.Errorf("volume of directory %q: got %q, want %d reasons", folder, got, want)
+		}
+	}
+}
