@@ -1,7 +1,9 @@
 package reconciler
 
 import (
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -54,6 +56,7 @@ func (s *situation) formerWriters(sv *service, g target) (former []*replica) {
 		}
 		def := before(other)
 		takesOver := def != nil && exclusive(def) && s.writeSameData(def, g.def) && (own == nil || !s.writeSameData(def, own))
+		takesOver = takesOver || def != nil && (s.seeds(def, g.def) || s.seeds(g.def, def))
 		// The mounts of a task from a superseded rollout are not known here. It must go in any case.
 		superseded := func(t *task) bool { return t.Exclusive && t.Status.State.Live() && (def == nil || t.Spec != def.Spec) }
 		for _, st := range other.extra {
@@ -71,6 +74,18 @@ func (s *situation) writeSameData(a, b *swarm.Service) bool {
 	return slices.ContainsFunc(a.Task.Mounts, func(m swarm.Mount) bool {
 		data := m.WrittenData(stack)
 		return data != "" && slices.ContainsFunc(b.Task.Mounts, func(other swarm.Mount) bool { return other.WrittenData(stack) == data })
+	})
+}
+
+// seeds reports whether a writes a directory of the working tree that becomes a volume of b. The volume
+// starts with a copy, which is consistent only if a has stopped.
+func (s *situation) seeds(a, b *swarm.Service) bool {
+	return s.view.Accepted != nil && slices.ContainsFunc(s.view.Accepted.Volumes, func(v swarm.Volume) bool {
+		writesDir := func(m swarm.Mount) bool {
+			return m.WorkTree && !m.ReadOnly && strings.Contains(m.Source+"/", path.Join("/", v.Folder)+"/")
+		}
+		return v.Folder != "" && slices.ContainsFunc(a.Task.Mounts, writesDir) &&
+			slices.ContainsFunc(b.Task.Mounts, func(m swarm.Mount) bool { return m.Source == v.Name })
 	})
 }
 

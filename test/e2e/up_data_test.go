@@ -32,7 +32,8 @@ func TestWorkflowSwitchToGitLeavesNoDataDirectoryBehind(t *testing.T) {
   cron: {image: REGISTRY/base:1, command: 'true', volumes: [./data/cron:/d], x-gitswarm: {schedule: '@yearly'}}
   idle: {image: REGISTRY/base:1, volumes: [./data/idle:/d], deploy: {replicas: 0}}
   moved: {<<: *quick, volumes: [./data/moved:/old]}
-  oldname: {<<: *quick, volumes: [./data/renamed:/d]}
+  oldname: {<<: *quick, volumes: [./data/renamed:/d], stop_grace_period: 1m,
+    command: [sh, -c, 'trap "mv /d/row /d/final; exit" TERM; while :; do sleep 0.1; done']}
 `,
 		"shop/.gitignore": "data\n", "shop/data/cron/row": "cron-row\n", "shop/data/idle/row": "idle-row\n",
 		"shop/data/moved/row": "moved-row\n", "shop/data/renamed/row": "renamed-row\n",
@@ -41,5 +42,5 @@ func TestWorkflowSwitchToGitLeavesNoDataDirectoryBehind(t *testing.T) {
 	w.sh(0, "cd shop && gitswarm init --repo . --yes --wait --timeout 2m && rm -r data")
 	w.sh(0, "gitswarm volume ls", "shop/data-cron", "shop/data-idle") // which keeps their tasks on this node
 	w.sh(0, "gitswarm run shop/cron cat /d/row && gitswarm run shop/idle cat /d/row", "cron-row", "idle-row")
-	w.sh(0, "gitswarm exec shop/moved cat /d/row && gitswarm exec shop/renamed cat /d/row", "moved-row", "renamed-row")
+	w.sh(0, "gitswarm exec shop/moved cat /d/row && gitswarm exec shop/renamed -- sh -c '! test -e /d/row && cat /d/final'", "moved-row", "renamed-row")
 }
