@@ -42,7 +42,7 @@ func (p *applier) recordWorkTree(c *candidate) error {
 		return nil
 	}
 	record := hostmounts.Of(c.before, c.stack)
-	record.Dir = p.hostDir
+	record.Dir, record.Partial = p.hostDir, p.outline.Partial
 	isNew := func(volume string) bool { return !p.config.hasFiles(p.view, swarm.NewVolumeID(c.found.Name, volume)) }
 	for _, volume := range c.stack.Volumes {
 		if volume.Folder == "" {

@@ -143,3 +143,16 @@ func TestUpDecryptsAMountedFileThatWasRemovedAndRestored(t *testing.T) {
 	w.sh(0, "cd shop && mv src/password saved && gitswarm restart --wait && test ! -e src/password")
 	w.sh(0, "cd shop && cp saved src/password && gitswarm up && gitswarm exec web cat /src/password", "swordfish")
 }
+
+func TestSwitchToGitCopiesTheDataOfAServiceThatUpLeftOut(t *testing.T) {
+	w := newWorkstation(t, 1)
+	must(t, w.PushBase(t.Context(), "base:1"))
+	w.save(map[string]string{
+		"shop/compose.yaml": `services:
+  web: &quick {image: REGISTRY/base:1, stop_grace_period: 100ms, deploy: {update_config: {monitor: 100ms}}}
+  db: {<<: *quick, volumes: [./data:/data]}`,
+		"shop/.gitignore": "data\n", "shop/data/row": "order\n",
+	})
+	w.sh(0, "cd shop && git init -qb main && git add . && git -c user.name=me -c user.email=me@example.org commit -qm shop && gitswarm up web")
+	w.sh(0, "cd shop && gitswarm init --repo . --yes --wait --timeout 2m && gitswarm exec shop/db cat /data/row", "order")
+}

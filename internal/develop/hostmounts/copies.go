@@ -31,13 +31,13 @@ func (r *Record) AddVolumes(stack *swarm.Stack, isNew func(volume string) bool) 
 }
 
 // hasData reports whether the project may have data in dir. A commit can name any directory, so dir counts
-// only if the project has used it under `up`.
+// only if the project has used it under `up`, or may have in a service that `up` left out.
 func (r Record) hasData(dir string) bool {
 	mounted := slices.ContainsFunc(r.Mounts, func(m Mount) bool { return contains(m.Source, dir) })
 	if r.written(dir) && (mounted || contains(r.Dir, dir)) {
 		return isDir(dir) || !isDir(r.Dir) // if the project has been moved, the copy fails and says so
 	}
-	return (mounted || slices.Contains(r.DataDirs, dir)) && HoldsFiles(dir)
+	return (mounted || slices.Contains(r.DataDirs, dir) || r.Partial && contains(r.Dir, dir)) && HoldsFiles(dir)
 }
 
 // CopyFor returns what the volume of one of a service's mounts starts with: its own data directory, or else

@@ -24,6 +24,7 @@ type Record struct {
 	Seeds  []Seed  `json:"seeds,omitempty"`
 
 	Dir      string            `json:"dir,omitempty"`      // of the project
+	Partial  bool              `json:"partial,omitempty"`  // `up` left services out, so Mounts lacks theirs
 	DataDirs []string          `json:"dataDirs,omitempty"` // directories that are volumes even under `up`
 	Volumes  map[string]string `json:"volumes,omitempty"`  // by name, the directories that new volumes start with
 }
@@ -110,7 +111,7 @@ func Update(path string, change func(*Record)) (Record, error) {
 
 // Write replaces the file. A record without directories removes it.
 func (r Record) Write(path string) error {
-	if len(r.Mounts) == 0 && len(r.DataDirs) == 0 {
+	if len(r.Mounts) == 0 && len(r.DataDirs) == 0 && !r.Partial {
 		return os.RemoveAll(path)
 	}
 	data, err := json.Marshal(r)
