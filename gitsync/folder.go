@@ -2,6 +2,7 @@ package gitsync
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -23,12 +24,16 @@ const maxFolderFile = 256 << 20
 // below dir/.git, which must not be there; the commit can be read until dir is
 // removed. Its Revision is empty. A directory that has nothing but a directory .git
 // is a submodule that is not checked out; see worktree.Pack.
-func FromDir(dir string) (*Commit, error) {
+func FromDir(dir string) (*Commit, error) { return FromUpload(dir, nil) }
+
+// FromUpload is FromDir for a copy in which a directory that has nothing but .git/ID stands for that
+// tree of the base commit. The base may be nil, and is opened only if it is needed.
+func FromUpload(dir string, base func() (*Commit, error)) (*Commit, error) {
 	scratch := filepath.Join(dir, ".git")
 	if err := os.Mkdir(scratch, 0o700); err != nil {
 		return nil, fmt.Errorf("read directory %s: %w", dir, err)
 	}
-	return fromDir(dir, scratch, func(string) bool { return true })
+	return fromDir(dir, scratch, base, func(string) bool { return true })
 }
 
 // FromFiles makes a commit of some paths below dir, which it only reads. Each path's parents must be
@@ -39,19 +44,23 @@ func FromFiles(dir string, paths []string, scratch string) (*Commit, error) {
 	for _, name := range paths {
 		listed[asInJSON(filepath.Join(dir, name))] = true
 	}
-	return fromDir(dir, scratch, func(name string) bool { return listed[asInJSON(name)] })
+	return fromDir(dir, scratch, nil, func(name string) bool { return listed[asInJSON(name)] })
 }
 
 // asInJSON replaces each byte that is not UTF-8, as happens to the paths in a request.
 func asInJSON(name string) string { return string([]rune(name)) }
 
-func fromDir(dir, scratch string, include func(string) bool) (*Commit, error) {
+func fromDir(dir, scratch string, base func() (*Commit, error), include func(string) bool) (*Commit, error) {
 	o := openObjects(inClear(scratch), "upload the directory again")
-	root, err := o.writeFolder(dir, include)
+	tree := &Tree{objects: o, name: "the directory"}
+	var err error
+	if tree.root, err = o.writeFolder(dir, include); err == nil && len(o.borrowed) > 0 {
+		err = tree.borrow(base)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read directory %s: %w", dir, err)
 	}
-	return &Commit{Tree: &Tree{objects: o, root: root, name: "the directory"}}, nil
+	return &Commit{Tree: tree}, nil
 }
 
 // writeFolder writes a folder and what include selects below it as objects.
@@ -98,8 +107,7 @@ func (o *objects) writeEntry(path string, entry fs.DirEntry, include func(string
 	switch entry.Type() {
 	case fs.ModeDir:
 		if inside, _ := os.ReadDir(path); len(inside) == 1 && inside[0].Name() == ".git" && inside[0].IsDir() {
-			made.Mode = filemode.Submodule
-			return made, nil
+			return o.markedEntry(path, made), nil
 		}
 		made.Mode = filemode.Dir
 		made.Hash, err = o.writeFolder(path, include)
@@ -116,6 +124,37 @@ func (o *objects) writeEntry(path string, entry fs.DirEntry, include func(string
 		return o.writeFile(path, made)
 	}
 	return made, fmt.Errorf("%s is not a regular file, directory or symlink", path)
+}
+
+// markedEntry completes the entry of a directory that has nothing but a directory .git.
+func (o *objects) markedEntry(path string, made object.TreeEntry) object.TreeEntry {
+	ids, _ := os.ReadDir(filepath.Join(path, ".git"))
+	if len(ids) != 1 || !plumbing.IsHash(ids[0].Name()) {
+		made.Mode = filemode.Submodule
+		return made
+	}
+	made.Mode, made.Hash = filemode.Dir, plumbing.NewHash(ids[0].Name())
+	o.borrowed = append(o.borrowed, made.Hash)
+	return made
+}
+
+// borrow makes the base commit provide the directories that an upload only names.
+func (t *Tree) borrow(base func() (*Commit, error)) error {
+	const lacks = "it is too large to upload whole, and this manager lacks the commit that has the rest; try again once it has fetched the repository"
+	if base == nil {
+		return errors.New(lacks)
+	}
+	from, err := base()
+	if err != nil {
+		return fmt.Errorf("%s: %w", lacks, err)
+	}
+	for _, id := range t.objects.borrowed { // unlike read, any does not take a wrong ID for damage to the source's objects
+		if kind, _, err := from.Tree.objects.any(id, maxFolder); err != nil || kind != plumbing.TreeObject {
+			return errors.New(lacks)
+		}
+	}
+	t.objects.beside, t.elsewhere = []*objects{from.Tree.objects}, from.Tree.elsewhere
+	return nil
 }
 
 func (o *objects) writeFile(path string, made object.TreeEntry) (object.TreeEntry, error) {

@@ -39,6 +39,8 @@ type objects struct {
 	damaged func()     // told when one is met; may be nil
 	beside  []*objects // of a merged tree: they have what merging did not make
 
+	borrowed []plumbing.Hash // of an upload: the trees that it only names
+
 	external ObjectReader // optional; replaces git
 	indexed  bool         // every pack has passed pack.Index, which limits delta bases
 

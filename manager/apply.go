@@ -107,7 +107,7 @@ func (p *applier) readDir() (*gitsync.Commit, error) {
 	if p.workTree != nil {
 		from, err = gitsync.FromFiles(p.workTree.Root, p.workTree.Paths, p.req.Dir)
 	} else {
-		from, err = gitsync.FromDir(p.req.Dir)
+		from, err = p.uploaded(p.req.Dir)
 	}
 	if err != nil {
 		return nil, err

@@ -230,7 +230,7 @@ func planSource(view *store.View, id swarm.SourceID) (swarm.Source, error) {
 // commit reads what the plan is for: a folder, a branch, or what was accepted last.
 func (p *planner) commit(ctx context.Context, result *control.PlanResult) (commit *gitsync.Commit, err error) {
 	if p.request.Dir != "" {
-		return gitsync.FromDir(p.request.Dir)
+		return p.uploaded(p.request.Dir)
 	}
 	if p.request.Ref == "" {
 		return p.config.Syncer.Commit(p.source, p.source.Status.Head)
@@ -244,6 +244,11 @@ func (p *planner) commit(ctx context.Context, result *control.PlanResult) (commi
 		return commit, err
 	}
 	return p.fetchBranch(ctx, credential, p.request.Ref)
+}
+
+// uploaded reads an uploaded directory, which may refer to directories of the source's latest commit.
+func (p *planner) uploaded(dir string) (*gitsync.Commit, error) {
+	return gitsync.FromUpload(dir, func() (*gitsync.Commit, error) { return p.config.Syncer.Commit(p.source, p.source.Status.Head) })
 }
 
 // fetchBranch reads the newest commit of another branch of the source.

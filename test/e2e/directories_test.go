@@ -85,3 +85,25 @@ func TestDirectoryIsMountedWholeAndReloadedInPlace(t *testing.T) {
 		sees("cat /site/current/cache/file", "kept")
 	}
 }
+
+func TestPlanAndApplyWorkWithAMountThatIsTooLargeToUpload(t *testing.T) {
+	w := settled(t, map[string]string{"shop/compose.yaml": web("v1", 0)})
+	must(t, w.PushBase(t.Context(), "shell:1"))
+	w.wait(w.push(map[string]string{
+		"shop/compose.yaml": "services: {web: {image: REGISTRY/shell:1, stop_grace_period: 100ms, " +
+			"deploy: {update_config: {monitor: 100ms}}, volumes: ['./site:/site:ro']}}",
+		"shop/site/videos/intro": strings.Repeat("x", 65<<20), "shop/site/pages/home": "one\n", "shop/site/styles/old": "old\n",
+	}), 0)
+	if plan := w.run(0, "plan", w.repo.Work); strings.Contains(plan, "/site") {
+		t.Errorf("the plan of the deployed files has a change:\n%s", plan)
+	}
+	must(t, w.repo.Write(map[string]string{"shop/site/pages/home": "two\n", "shop/site/styles/new": "new\n"}))
+	if plan := w.run(0, "plan", w.repo.Work); !strings.Contains(plan, "/site") {
+		t.Errorf("the plan lacks the change:\n%s", plan)
+	}
+	w.run(0, "apply", filepath.Join(w.repo.Work, "shop"), "--reason", "hotfix", "--wait")
+	got := w.run(0, "exec", "shop/web", "--", "sh", "-c", "cd /site; cat pages/home styles/*; stat -c %s videos/intro")
+	if strings.Join(strings.Fields(got), " ") != "two new old 68157440" {
+		t.Errorf("the container sees %q", got)
+	}
+}

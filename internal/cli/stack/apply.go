@@ -38,7 +38,7 @@ func applyCommand(a *cli.App) *cobra.Command {
 			if reason == "" {
 				return errors.New("apply: --reason TEXT is required, because the change is not recorded in git")
 			}
-			archive, relPath, err := packStacks(args[0])
+			archive, relPath, err := packStacks(cmd.Context(), a, source, args[0])
 			if err != nil {
 				return err
 			}
@@ -67,7 +67,7 @@ func applyCommand(a *cli.App) *cobra.Command {
 // packStacks archives the whole repository that contains the given path, because a stack can refer
 // to any file in it. If there is no repository, or it is too large, packStacks archives only the
 // path's directory. It also returns the path relative to the archive root.
-func packStacks(name string) (archive *bytes.Buffer, relPath string, err error) {
+func packStacks(ctx context.Context, a *cli.App, source, name string) (archive *bytes.Buffer, relPath string, err error) {
 	root, relPath, err := worktree.Find(name)
 	if err != nil {
 		return nil, "", err
@@ -77,11 +77,11 @@ func packStacks(name string) (archive *bytes.Buffer, relPath string, err error) 
 		dir = filepath.Dir(dir)
 	}
 	if _, err := os.Stat(filepath.Join(root, ".git")); err == nil {
-		if archive, err = worktree.Pack(root, root); !errors.Is(err, worktree.ErrTooLarge) {
+		if archive, err = worktree.Pack(root, root, nil); !errors.Is(err, worktree.ErrTooLarge) {
 			return archive, relPath, err
 		}
 	}
-	archive, err = worktree.Pack(dir, root)
+	archive, err = packUpload(ctx, a, source, dir, root)
 	return archive, relPath, err
 }
 

@@ -96,7 +96,7 @@ func fetchPlan(ctx context.Context, a *cli.App, what string, query url.Values) (
 	case isPath && query.Has("against"):
 		return plan, fmt.Errorf("plan %s: cannot merge a directory; commit and push it, then plan that branch with --against %s", what, query.Get("against"))
 	case isPath:
-		archive, err := packForPlan(a, what)
+		archive, err := packForPlan(ctx, a, query.Get("source"), what)
 		if err != nil {
 			return plan, err
 		}

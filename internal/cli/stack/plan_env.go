@@ -3,6 +3,7 @@ package stack
 import (
 	"archive/tar"
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,12 +15,12 @@ import (
 
 // packForPlan archives a directory without the .env files that git ignores, and warns about them. A
 // commit would not have them, so the plan must use the stored variables instead.
-func packForPlan(a *cli.App, dir string) (*bytes.Buffer, error) {
+func packForPlan(ctx context.Context, a *cli.App, source, dir string) (*bytes.Buffer, error) {
 	root, below, err := worktree.Find(dir)
 	if err != nil {
 		return nil, err
 	}
-	all, err := worktree.Pack(dir, dir)
+	all, err := packUpload(ctx, a, source, dir, dir)
 	if err != nil {
 		return nil, err
 	}

@@ -21,11 +21,15 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// maxSize is the largest directory that can be uploaded to a manager, in bytes.
-const maxSize = 60 << 20
+// The largest directory that can be uploaded to a manager.
+const (
+	maxSize    = 60 << 20 // bytes
+	maxEntries = 20_000
+)
 
 // ErrTooLarge is returned by Pack if the directory exceeds the upload limit.
-var ErrTooLarge = fmt.Errorf("directory is larger than %d MiB; specify the stack's own directory", maxSize>>20)
+var ErrTooLarge = fmt.Errorf("the directories that differ from the cluster's commit have more than %d MiB or %d files; "+
+	"specify the stack's own directory, run `git fetch`, or push the changes", maxSize>>20, maxEntries)
 
 // Find returns the root of the tree that contains a path, and the path relative to that root.
 // Inside a git repository, the root is the top of the repository, because a stack may include any
@@ -79,11 +83,15 @@ func indexExecutables(root string) map[string]bool {
 // not contain them. Entry names are relative to the top argument, which must be dir or one of its
 // ancestors. A submodule that is not checked out gets an empty directory .git, which tells it from
 // a directory for data.
-func Pack(dir, top string) (*bytes.Buffer, error) {
-	return pack(dir, top, runtime.GOOS)
+//
+// known has the tree IDs of directories that the receiver has, by path in the repository. Such a
+// directory gets only a hard link from .git to the ID. Older managers refuse hard links, so they cannot
+// take the directory for an empty one.
+func Pack(dir, top string, known map[string]string) (*bytes.Buffer, error) {
+	return pack(dir, top, runtime.GOOS, known)
 }
 
-func pack(dir, top, goos string) (*bytes.Buffer, error) {
+func pack(dir, top, goos string, known map[string]string) (*bytes.Buffer, error) {
 	root, rel, err := Find(dir)
 	if err != nil {
 		return nil, err
@@ -100,8 +108,19 @@ func pack(dir, top, goos string) (*bytes.Buffer, error) {
 	}
 	var archive bytes.Buffer
 	writer := tar.NewWriter(&archive)
+	entries := 0
+	mark := func(name, id string) error {
+		entries++
+		relative, err := filepath.Rel(top, name)
+		header := &tar.Header{Typeflag: tar.TypeDir, Name: path.Join(filepath.ToSlash(relative), ".git"), Mode: 0o755}
+		if id != "" {
+			header.Typeflag, header.Linkname = tar.TypeLink, id
+		}
+		return cmp.Or(err, writer.WriteHeader(header), filepath.SkipDir)
+	}
 	err = filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
-		switch {
+		below, _ := filepath.Rel(dir, name)
+		switch id := known[path.Join(rel, filepath.ToSlash(below))]; {
 		case err != nil && entry == nil:
 			return err
 		case entry.IsDir() && (entry.Name() == ".git" || isIgnored(name)):
@@ -109,11 +128,14 @@ func pack(dir, top, goos string) (*bytes.Buffer, error) {
 		case err != nil:
 			return err
 		case entry.IsDir() && slices.ContainsFunc(missing, func(m string) bool { return sameDir(name, filepath.Join(root, m)) }):
-			relative, err := filepath.Rel(top, name)
-			header := &tar.Header{Typeflag: tar.TypeDir, Name: path.Join(filepath.ToSlash(relative), ".git"), Mode: 0o755}
-			return errors.Join(err, writer.WriteHeader(header))
+			return mark(name, "")
+		case entry.IsDir() && id != "" && below != ".":
+			return mark(name, id)
 		case entry.Name() == ".git", isIgnored(name) && isDataDir(filepath.Dir(name), isIgnored):
 			return nil
+		}
+		if entries++; entries > maxEntries {
+			return ErrTooLarge
 		}
 		return packEntry(writer, top, name, entry, executables[name], &archive)
 	})

@@ -5,6 +5,7 @@ package upload
 import (
 	"archive/tar"
 	"bytes"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -97,6 +98,10 @@ func unpackEntry(root *os.Root, header *tar.Header, content io.Reader) error {
 	switch header.Typeflag {
 	case tar.TypeDir:
 		return root.MkdirAll(name, 0o700)
+	case tar.TypeLink: // see worktree.Pack and gitsync.FromUpload
+		if _, err := hex.DecodeString(header.Linkname); err == nil && path.Base(name) == ".git" {
+			return root.MkdirAll(path.Join(name, header.Linkname), 0o700)
+		}
 	case tar.TypeSymlink:
 		return root.Symlink(header.Linkname, name)
 	case tar.TypeReg:

@@ -1,0 +1,39 @@
+package stack
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+
+	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
+	"github.com/gitswarm/gitswarm/internal/gitrepo"
+	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// packUpload archives dir. If it is too large, as it is with a large mount, the archive only names the
+// directories that are the same in the source's latest commit.
+func packUpload(ctx context.Context, a *cli.App, source, dir, top string) (*bytes.Buffer, error) {
+	archive, err := worktree.Pack(dir, top, nil)
+	if !errors.Is(err, worktree.ErrTooLarge) {
+		return archive, err
+	}
+	root, _, err := worktree.Find(dir)
+	if err != nil {
+		return nil, err
+	}
+	var sources []api.Source
+	if err := a.Get(ctx, "/v1/sources", nil, &sources); err != nil {
+		return nil, err
+	}
+	known := map[string]string{}
+	for _, s := range sources {
+		if source == "" || source == s.ID {
+			dirs, _ := gitrepo.UnchangedDirs(ctx, root, swarm.Revision(s.Head).Commit()) // without them, Pack says what to do
+			maps.Copy(known, dirs)
+		}
+	}
+	return worktree.Pack(dir, top, known)
+}
