@@ -227,3 +227,17 @@ func TestAFailoverPlanCallsARenamedVolumeByItsCurrentName(t *testing.T) {
 		t.Errorf("got the volumes %v, want shop/main among them", plan.Volumes)
 	}
 }
+
+func TestUnreadableRevisionIsNotTakenForAUserOfAVolume(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	s.push(database("store"))
+	s.healthy("shop")
+	mounts := []swarm.Mount{{Kind: swarm.MountVolume, Source: "shop/store", Target: "/data"}}
+	blog := &swarm.Stack{Name: "blog", Services: []swarm.Service{{Name: "db", Task: swarm.TaskSpec{Mounts: mounts}}}}
+	needed := s.manager.neededNetworks(t.Context(), s.config.Store.View(), nil, blog)
+	needed.healthy = func(swarm.StackName) (*swarm.Stack, error) { return s.manager.content(t.Context(), "sha256:lost") }
+	if why, err := needed.blockReason("shop", nil); err == nil {
+		t.Errorf("blockReason = %q, want the read error", why)
+	}
+}

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -92,16 +93,15 @@ type neededNetworks struct {
 	users   networkUsers          // called only if a network is removed
 	leaving []swarm.StackName     // stacks removed by the same commit
 	stacks  func() []*swarm.Stack // as accepted, and as proposed
-	healthy func(swarm.StackName) *swarm.Stack
+	healthy func(swarm.StackName) (*swarm.Stack, error)
 }
 
 func (s *clusterState) neededNetworks(ctx context.Context, view *store.View, leaving []swarm.StackRecord, proposed ...*swarm.Stack) neededNetworks {
 	n := neededNetworks{view: view, users: s.networkUsers(ctx, view, proposed...)}
 	n.stacks = sync.OnceValue(func() []*swarm.Stack { return append(s.acceptedStacks(view), proposed...) })
-	n.healthy = func(name swarm.StackName) *swarm.Stack {
+	n.healthy = func(name swarm.StackName) (*swarm.Stack, error) {
 		record, _ := view.Stack(name)
-		stack, _ := s.content(ctx, record.Healthy.Content) // one that cannot be read takes nothing over
-		return stack
+		return s.content(ctx, record.Healthy.Content)
 	}
 	for _, record := range leaving {
 		n.leaving = append(n.leaving, record.Name)
@@ -135,7 +135,7 @@ func (n neededNetworks) blockReason(name swarm.StackName, next *swarm.Stack) (st
 		}
 	}
 	if next == nil {
-		return n.volumeBlockReason(name), nil
+		return n.volumeBlockReason(name)
 	}
 	return "", nil
 }
@@ -143,7 +143,7 @@ func (n neededNetworks) blockReason(name swarm.StackName, next *swarm.Stack) (st
 // volumeBlockReason returns why the stack cannot be removed if other stacks mount one of its
 // volumes, and "" otherwise. A writer that waits to take the volume over does not count, because it
 // waits for this very removal.
-func (n neededNetworks) volumeBlockReason(name swarm.StackName) string {
+func (n neededNetworks) volumeBlockReason(name swarm.StackName) (string, error) {
 	for _, volume := range n.view.VolumesOwnedBy(name) {
 		takesOver := func(s *swarm.Stack) bool { return s.Name != name && ownership.Owns(s, volume.ID) }
 		if !volume.Dropped.IsZero() || volume.Asked || slices.ContainsFunc(n.stacks(), takesOver) {
@@ -156,23 +156,33 @@ func (n neededNetworks) volumeBlockReason(name swarm.StackName) string {
 			}
 			for _, service := range stack.Services {
 				user := swarm.NewServiceID(stack.Name, service.Name)
-				if slices.Contains(placement.MountedVolumes(stack.Name, service), volume.ID) && !slices.Contains(users, user) && !n.succeeds(name, stack, user) {
+				if !slices.Contains(placement.MountedVolumes(stack.Name, service), volume.ID) || slices.Contains(users, user) {
+					continue
+				}
+				if succeeds, err := n.succeeds(name, stack, user); err != nil {
+					return "", err
+				} else if !succeeds {
 					users = append(users, user)
 				}
 			}
 		}
 		if len(users) > 0 {
-			return fmt.Sprintf("cannot remove volume %s while %s; remove those references first", n.view.VolumeName(volume.ID), useIt(users))
+			return fmt.Sprintf("cannot remove volume %s while %s; remove those references first", n.view.VolumeName(volume.ID), useIt(users)), nil
 		}
 	}
-	return ""
+	return "", nil
 }
 
 // succeeds reports whether a service of a stack is about to take over from a writer of the former one.
-func (n neededNetworks) succeeds(former swarm.StackName, stack *swarm.Stack, service swarm.ServiceID) bool {
-	return slices.ContainsFunc(newWriters(n.healthy(stack.Name), stack), func(w writer) bool {
-		return w.id() == service && slices.ContainsFunc(writersOf(n.healthy(former)), func(old writer) bool { return len(w.Shared(old.Writer)) > 0 })
-	})
+func (n neededNetworks) succeeds(former swarm.StackName, stack *swarm.Stack, service swarm.ServiceID) (bool, error) {
+	running, errRunning := n.healthy(stack.Name)
+	leaving, errLeaving := n.healthy(former)
+	if err := errors.Join(errRunning, errLeaving); err != nil {
+		return false, fmt.Errorf("compare the writers of %s and %s: %w", former, stack.Name, err)
+	}
+	return slices.ContainsFunc(newWriters(running, stack), func(w writer) bool {
+		return w.id() == service && slices.ContainsFunc(writersOf(leaving), func(old writer) bool { return len(w.Shared(old.Writer)) > 0 })
+	}), nil
 }
 
 // keepNeededNetworks holds back changes that would remove a network that other stacks use. They
