@@ -371,3 +371,21 @@ func TestSecondDatabaseOnAVolumeIsRefused(t *testing.T) {
 	s.pushAndSync(map[string]string{"data/compose.yaml": strings.Replace(withDatabase(shopVolume), "pg:/data", "pg:/data:ro", 1)})
 	s.healthy("data")
 }
+
+func TestRestoredStackIsNotTakenForARenameOfAnotherRemovedStack(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	file := database("store")["shop/compose.yaml"]
+	s.push(map[string]string{"shop/compose.yaml": file, "blog/compose.yaml": file, "wiki/compose.yaml": web("1", "")})
+	s.healthy("shop")
+	s.healthy("blog")
+	s.pushApproved(map[string]string{"shop/compose.yaml": "", "blog/compose.yaml": ""})
+	s.until("both are removed", func(v *store.View) bool { return len(v.Stacks()) == 1 })
+
+	s.pushAndSync(database("store"))
+	if problem := s.record("shop").Problem; problem != nil {
+		t.Fatalf("the restored stack waits: %s", problem.Text)
+	}
+	s.push(map[string]string{"news/compose.yaml": file})
+	s.asks("news", "would start with an empty volume store")
+}

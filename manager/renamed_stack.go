@@ -18,10 +18,12 @@ import (
 
 // askIfRenamed requires approval for a new stack that may be an existing stack under a new name.
 // After such a rename, the new stack's volumes would start empty and the old stack's volumes would
-// be deleted.
+// be deleted. A stack that returns to git finds the volumes that it left.
 func (r *renderer) askIfRenamed(view *store.View, c *candidate) {
 	for _, volume := range c.stack.Volumes {
-		if volume.External || volume.ID != "" || volume.Was != "" {
+		own := view.CopiesOf(swarm.NewVolumeID(c.found.Name, volume.Name))
+		restored := slices.ContainsFunc(own, func(v swarm.KeptVolume) bool { return v.Current() && !v.Asked })
+		if restored || volume.External || volume.ID != "" || volume.Was != "" {
 			continue
 		}
 		orphan, node := r.findOrphanedVolume(view, c, volume.Name)
