@@ -27,7 +27,7 @@ func (c Config) InLocalCluster() bool {
 }
 
 // copyHostDirectory lets the manager reach the volumes of its own host.
-func (d *daemon) copyHostDirectory(ctx context.Context, stack swarm.StackName, c hostmounts.Copy) error {
+func (d *daemon) copyHostDirectory(ctx context.Context, stack swarm.StackName, c hostmounts.Seed) error {
 	containers := d.containers.Load()
 	if containers == nil {
 		return errors.New("cannot copy " + c.Source + " until this node's container runtime has started")

@@ -38,7 +38,11 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
 		}
 		// A volume that is empty now may be in use by the time that a postponed change is deployed.
 		postponed := c.head.Unbuilt || c.record.Frozen() || p.deploy.Restrict(c.found.Name)
-		reasons := policy.HiddenData(c.running(p.view), c.stack, policy.Storage{
+		next, err := r.asMounted(p.view, c)
+		if err != nil {
+			return err
+		}
+		reasons := policy.HiddenData(c.running(p.view), next, policy.Storage{
 			Where:     func(id swarm.VolumeID) string { return r.holdsData(p.view, id, postponed) },
 			Continued: func(mount swarm.Mount) bool { return c.continues(mount, future) },
 			Names:     p.view.VolumeNames(),

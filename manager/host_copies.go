@@ -30,7 +30,7 @@ type hostCopies struct {
 }
 
 type hostCopy struct {
-	copies []hostmounts.Copy
+	copies []hostmounts.Seed
 	result chan error // nil between attempts
 	retry  time.Time
 	why    string // what the rollout waits for
@@ -70,7 +70,7 @@ func (c *Config) hasFiles(view *store.View, id swarm.VolumeID) bool {
 
 // planHostCopies returns the host directories that the accepted revision's new volumes start with. It
 // records them for the node, so it must be called before the revision gets any task.
-func (a *advancer) planHostCopies(view *store.View, stack reconciler.View) (copies []hostmounts.Copy, err error) {
+func (a *advancer) planHostCopies(view *store.View, stack reconciler.View) (copies []hostmounts.Seed, err error) {
 	name, healthy := stack.Record.Name, stack.Record.Healthy
 	if a.config.CopyHostDirectory == nil || stack.Accepted == nil || stack.Record.Leaves() ||
 		healthy.Content == stack.Record.Accepted.Content || healthy.Content != "" && healthy.Revision.Branch() != appliedRef {
@@ -123,7 +123,7 @@ func (a *advancer) decide(ctx context.Context, view *store.View, stack reconcile
 }
 
 // awaitHostCopies starts or retries the copies, and returns what the rollout waits for, or "".
-func (a *advancer) awaitHostCopies(ctx context.Context, name swarm.StackName, copies []hostmounts.Copy, now time.Time) string {
+func (a *advancer) awaitHostCopies(ctx context.Context, name swarm.StackName, copies []hostmounts.Seed, now time.Time) string {
 	c := a.copies.byStack[name]
 	if c == nil || !slices.Equal(c.copies, copies) {
 		var dirs []string

@@ -52,7 +52,7 @@ type Config struct {
 	DataDir        string // optional: of this host's node; without it, volumes do not start with the directories of `gitswarm up`
 
 	// CopyHostDirectory is optional, and needs DataDir. It has this host's node fill a new volume.
-	CopyHostDirectory func(context.Context, swarm.StackName, hostmounts.Copy) error
+	CopyHostDirectory func(context.Context, swarm.StackName, hostmounts.Seed) error
 }
 
 // Agents are the nodes' daemons.

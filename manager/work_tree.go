@@ -187,6 +187,33 @@ func (c *Config) recordHostMounts(name swarm.StackName, running, next *swarm.Sta
 	return hostmounts.Of(running, next).Write(hostmounts.Path(c.DataDir, name))
 }
 
+// asMounted returns a candidate's stack as the node would mount it. A stored revision of `gitswarm up` goes on
+// using the volumes that its directories became in the switch to git, if those are still on this host.
+func (r *renderer) asMounted(view *store.View, c *candidate) (*swarm.Stack, error) {
+	if !c.stored || r.config.DataDir == "" {
+		return c.stack, nil
+	}
+	record, err := hostmounts.Read(hostmounts.Path(r.config.DataDir, c.found.Name))
+	if err != nil || len(record.Seeds) == 0 {
+		return c.stack, err
+	}
+	here := func(v swarm.KeptVolume) bool { return v.Node == r.config.Node && v.Current() }
+	stack, running := *c.stack, c.running(view)
+	stack.Services = slices.Clone(stack.Services)
+	for i, service := range stack.Services {
+		old, _ := running.Service(service.Name)
+		stack.Services[i].Task.Mounts = slices.Clone(service.Task.Mounts)
+		for j, mount := range service.Task.Mounts {
+			volume, copied := record.VolumeFor(service.Name, mount)
+			inUse := slices.ContainsFunc(old.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Target == mount.Target })
+			if copied && inUse && slices.ContainsFunc(view.CopiesOf(swarm.NewVolumeID(stack.Name, volume.Source)), here) {
+				stack.Services[i].Task.Mounts[j] = volume
+			}
+		}
+	}
+	return &stack, nil
+}
+
 // describe loads a working tree in place, with the cluster's keys and variables, to tell which of its
 // files the stack needs. The commit has only those that the client knew of.
 func (p *applier) describe(ctx context.Context, from *gitsync.Commit, found gitsync.Found) (develop.Outline, error) {

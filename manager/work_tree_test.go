@@ -6,6 +6,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/develop"
+	"github.com/gitswarm/gitswarm/internal/develop/hostmounts"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -55,5 +56,38 @@ func TestShellVariablesAreSecretUnlessTheyNamePaths(t *testing.T) {
 	tree.adapt(&project, &candidate{})
 	if len(project.Stored) != 1 || project.Stored["TOKEN"].Value != "abc" || project.Variables["PWD"] == "" {
 		t.Errorf("got %v as secret and %v as plain", project.Stored, project.Variables)
+	}
+}
+
+func TestRollbackToTheWorkTreeNeedsApprovalUnlessItKeepsTheVolume(t *testing.T) {
+	s := newSite(t)
+	s.config.DataDir = t.TempDir()
+	s.lead()
+	s.image("1")
+	s.push(database("data"))
+	record := s.healthy("shop")
+	local := mountingWorkTree("/shop/data")
+	local.Name, local.Services[0].Name, local.Services[0].Task.Mounts[0].Target = "shop", "db", "/data"
+
+	seed := hostmounts.Seed{Volume: "data", Subpath: ".", Source: "/shop/data"}
+	for name, test := range map[string]struct {
+		seeds []hostmounts.Seed
+		asks  bool
+	}{
+		"copied":                           {[]hostmounts.Seed{seed}, false},
+		"never copied":                     {nil, true},
+		"copy of another directory":        {[]hostmounts.Seed{{Volume: "data", Subpath: ".", Source: "/shop/other"}}, true},
+		"first copied into another volume": {[]hostmounts.Seed{{Volume: "first", Subpath: ".", Source: "/shop/data"}, seed}, true},
+	} {
+		mounts := hostmounts.Of(nil, local)
+		mounts.Seeds = test.seeds
+		must(t, mounts.Write(hostmounts.Path(s.config.DataDir, "shop")))
+		c, err := s.manager.storedCandidate(t.Context(), "shop", record, swarm.Rendered{})
+		must(t, err)
+		c.stack, c.changes, c.switches = local, true, true
+		must(t, s.manager.guardData(t.Context(), &proposal{view: s.config.Store.View(), candidates: []*candidate{c}}))
+		if c.endangers != test.asks {
+			t.Errorf("%s: needs approval: %t, want %t", name, c.endangers, test.asks)
+		}
 	}
 }

@@ -131,10 +131,10 @@ func (v *volumeStore) planHostCopy(b *blueprint, m swarm.Mount, at place) (bool,
 }
 
 // assignHostDirectory adds a host directory to parts, unless the place has data or has had that directory before.
-func (v *volumeStore) assignHostDirectory(stack swarm.StackName, c hostmounts.Copy, at place, parts hostParts) error {
+func (v *volumeStore) assignHostDirectory(stack swarm.StackName, c hostmounts.Seed, at place, parts hostParts) error {
 	path := hostmounts.Path(v.config.Dir, stack)
 	record, err := hostmounts.Read(path)
-	if err != nil || slices.Contains(record.Seeds, c.Seed) {
+	if err != nil || slices.Contains(record.Seeds, c) {
 		return err
 	}
 	if empty, err := at.isEmpty(); err != nil || !empty {
@@ -144,7 +144,7 @@ func (v *volumeStore) assignHostDirectory(stack swarm.StackName, c hostmounts.Co
 	if err := writeWorkTreeFile(filepath.Dir(at.volume), parts); err != nil {
 		return err
 	}
-	_, err = hostmounts.Update(path, func(r *hostmounts.Record) { r.Seeds = append(r.Seeds, c.Seed) })
+	_, err = hostmounts.Update(path, func(r *hostmounts.Record) { r.Seeds = append(r.Seeds, c) })
 	return err
 }
 

@@ -41,7 +41,7 @@ func (v *volumeStore) copyHostDirectories(ctx context.Context, id swarm.TaskID) 
 
 // CopyHostDirectory creates a volume with the files of a host directory, or completes the copy that
 // containers have begun. It leaves a volume with other data as it is.
-func (v *volumeStore) CopyHostDirectory(ctx context.Context, stack swarm.StackName, c hostmounts.Copy) error {
+func (v *volumeStore) CopyHostDirectory(ctx context.Context, stack swarm.StackName, c hostmounts.Seed) error {
 	volume, err := v.CreateVolume(swarm.NewVolumeID(stack, c.Volume))
 	if err != nil {
 		return err

@@ -76,7 +76,7 @@ func TestDirectoryIsCopiedOnlyAfterItsWriterHasStopped(t *testing.T) {
 func TestCopyOfAMissingDirectoryFailsUntilItIsBack(t *testing.T) {
 	w := newWriter(t)
 	all, _ := w.dataDirectory()
-	c := hostmounts.Copy{Seed: hostmounts.Seed{Volume: "data", Subpath: "."}, Source: all.Source + ".moved"}
+	c := hostmounts.Seed{Volume: "data", Subpath: ".", Source: all.Source + ".moved"}
 	if err := shared.runtime.CopyHostDirectory(t.Context(), w.stack, c); err == nil {
 		t.Error("a missing directory counts as copied")
 	}

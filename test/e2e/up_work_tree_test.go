@@ -48,6 +48,7 @@ services:
 	w.sh(0, "gitswarm down -p crash")
 
 	in(0, "gitswarm init --repo . --yes --wait --timeout 2m && rm -r data && gitswarm exec shop/db cat /data/row && gitswarm volume ls", "order", "shop/data")
+	in(0, "gitswarm rollback shop --wait && gitswarm exec shop/db cat /data/row", "order")
 }
 
 func TestUpWatchSyncsFilesThatOutlastARestart(t *testing.T) {

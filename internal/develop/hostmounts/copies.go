@@ -10,12 +10,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Copy is a host directory that a volume must start with.
-type Copy struct {
-	Seed
-	Source string
-}
-
 // AddVolumes records the host directories of the new volumes that a stack's data directories have become.
 func (r *Record) AddVolumes(stack *swarm.Stack, isNew func(volume string) bool) {
 	for _, volume := range stack.Volumes {
@@ -42,20 +36,20 @@ func (r Record) hasData(dir string) bool {
 
 // CopyFor returns what the volume of one of a service's mounts starts with: its own data directory, or else
 // the outermost mounted directory that corresponds to what the service had at the same target.
-func (r Record) CopyFor(service string, mounts []swarm.Mount, m swarm.Mount) (Copy, bool) {
+func (r Record) CopyFor(service string, mounts []swarm.Mount, m swarm.Mount) (Seed, bool) {
 	if m.Kind != swarm.MountVolume || m.Source == "" || m.NoCopy || m.Subpath != "" && !m.MakeSubpath {
-		return Copy{}, false
+		return Seed{}, false
 	}
 	if dir := r.Volumes[m.Source]; dir != "" {
 		former := slices.Contains(r.DataDirs, dir) // the last `up` has made it a volume
-		return Copy{Seed{Volume: m.Source, Subpath: ".", Former: former}, dir}, true
+		return Seed{Volume: m.Source, Subpath: ".", Source: dir, Former: former}, true
 	}
 	// While `gitswarm up` still runs the service, a declared volume starts as under Docker Compose.
 	bind, found := r.Find(service, m.Target)
 	if !found || slices.ContainsFunc(mounts, func(m swarm.Mount) bool { return m.WorkTree }) {
-		return Copy{}, false
+		return Seed{}, false
 	}
-	c := Copy{Seed{Volume: m.Source, Subpath: filepath.Clean(m.Subpath), Former: bind.Former}, bind.Source}
+	c := Seed{Volume: m.Source, Subpath: filepath.Clean(m.Subpath), Source: bind.Source, Former: bind.Former}
 	for sub, dir := c.Subpath, c.Source; sub != "." && filepath.Base(sub) == filepath.Base(dir); {
 		sub, dir = filepath.Dir(sub), filepath.Dir(dir)
 		if slices.ContainsFunc(r.Mounts, func(m Mount) bool { return m.Source == dir }) {

@@ -38,11 +38,12 @@ type Mount struct {
 	Former   bool   `json:"former,omitempty"` // only the revision before the last `up` has it
 }
 
-// Seed is a volume, or a directory in it, that has been given a host directory. That happens only once, so
+// Seed is a volume, or a directory in it, that is given a host directory. That happens only once, so
 // a volume that is deleted later starts empty.
 type Seed struct {
 	Volume  string `json:"volume"` // as in swarm.Mount.Source
 	Subpath string `json:"subpath"`
+	Source  string `json:"source"`           // the host directory
 	Former  bool   `json:"former,omitempty"` // as in the Mount that it replaces
 }
 
@@ -70,6 +71,24 @@ func (r Record) Find(service, target string) (Mount, bool) {
 		return Mount{}, false
 	}
 	return r.Mounts[at], true
+}
+
+// VolumeFor returns the volume mount that the node makes of a service's mount of the working tree, because the
+// directory has been copied into that volume.
+func (r Record) VolumeFor(service string, m swarm.Mount) (swarm.Mount, bool) {
+	bind, _ := r.Find(service, m.Target)
+	for _, seed := range r.Seeds {
+		below, err := filepath.Rel(seed.Source, m.Source)
+		if !m.WorkTree || err != nil || !filepath.IsLocal(below) || seed.Former != bind.Former {
+			continue
+		}
+		volume := swarm.Mount{Kind: swarm.MountVolume, Source: seed.Volume, Target: m.Target, ReadOnly: m.ReadOnly}
+		if sub := filepath.Join(seed.Subpath, below); sub != "." {
+			volume.Subpath, volume.MakeSubpath = sub, true
+		}
+		return volume, true
+	}
+	return swarm.Mount{}, false
 }
 
 // Path returns the file of a stack's record, given the daemon's data directory.
