@@ -141,7 +141,7 @@ func (s *comparison) mayGo(st *replica, t, keeper *task, first bool) bool {
 		}
 	}
 	unplaced := keeper.Node == "" && keeper.Status.Message != ""
-	return unplaced && def != nil && claims(def)
+	return unplaced && def != nil && (claims(def) || def.WaitsFor(s.node(t.Node), s.view.Accepted))
 }
 
 // moveOff asks a task to go for the one that its replica moves to.
@@ -215,7 +215,11 @@ func (t *task) cancelled() bool {
 // to wait for others of its service. Asking takes the turn. A replica whose content
 // nobody brings any more moves to what last worked: no rollout gave it a turn.
 func (s *changes) waitsForTurn(st *replica, g target) bool {
-	moves := s.mover(st, g) != nil || g.anywhere && st.any(func(t *task) bool { return t.unwelcome != "" && s.waitsForSuccessor(t) })
+	mover := s.mover(st, g)
+	if mover != nil && g.def.WaitsFor(s.node(mover.Node), s.view.Accepted) {
+		return false // its turn would never come: the replica before it waits for the same node
+	}
+	moves := mover != nil || g.anywhere && st.any(func(t *task) bool { return t.unwelcome != "" && s.waitsForSuccessor(t) })
 	if !moves || st.moving() {
 		return false
 	}

@@ -89,6 +89,20 @@ func (s *Service) AnonymousData() (Mount, bool) {
 	return Mount{}, false
 }
 
+// WaitsFor reports whether a replica whose anonymous volumes are on a node waits for that node instead of
+// moving. A replica in the namespaces of another service of its stack does as that service does.
+func (s *Service) WaitsFor(node *Node, stack *Stack) bool {
+	if node == nil || !node.KeepsVolumes {
+		return false
+	}
+	if name := s.Task.Beside(); name != "" {
+		owner, _ := stack.Service(name)
+		s = &owner
+	}
+	_, hasData := s.AnonymousData()
+	return hasData && !s.Mode.PerNode() && s.Task.Beside() == "" && s.Fits(node)
+}
+
 // WritesAnonymousDataAlone reports whether a replica's new container must wait for the old one to stop,
 // because it takes over an anonymous volume, and returns that volume.
 func (s *Service) WritesAnonymousDataAlone() (Mount, bool) {

@@ -72,10 +72,12 @@ func (s *Server) getNode(ctx context.Context, in *struct {
 		if node.ID == string(named.ID) {
 			if drains, can := s.Nodes.(drainPlanner); can {
 				node.MustStop = drains.MustStop(ctx, named.ID)
+				if mover, can := s.Nodes.(drainMover); can && in.KeepVolumes {
+					node.MustStop = mover.PlanKeptVolumes(ctx, named.ID, node.MustStop)
+				} else if can {
+					node.Moves, node.MustStop = mover.PlanDrainMoves(ctx, named.ID, s.nodeIDs(in.With), node.MustStop)
+				}
 				node.LeftBehind = drains.LeftBehind(ctx, named.ID, node.MustStop)
-			}
-			if mover, can := s.Nodes.(drainMover); can && !in.KeepVolumes {
-				node.Moves, node.MustStop = mover.PlanDrainMoves(ctx, named.ID, s.nodeIDs(in.With), node.MustStop)
 			}
 			return answer(node)
 		}
@@ -99,10 +101,12 @@ type drainPlanner interface {
 	LeftBehind(ctx context.Context, node swarm.NodeID, stops []string) []string
 }
 
-// drainMover moves the volumes of a node that is drained.
+// drainMover moves or keeps the volumes of a node that is drained.
 type drainMover interface {
 	PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid []swarm.NodeID, stops []string) (moves, remaining []string)
 	MoveVolumesOff(ctx context.Context, node swarm.NodeID, by string) (lines []string)
+	PlanKeptVolumes(ctx context.Context, node swarm.NodeID, stops []string) []string
+	DrainKeepingVolumes(ctx context.Context, node swarm.NodeID, by string) error
 	CancelDrainMoves(ctx context.Context, node swarm.NodeID, by string) error
 }
 
@@ -206,7 +210,10 @@ func (s *Server) setAvailability(ctx context.Context, in *onNode[availabilityBod
 	var moves []string
 	done, err := s.onNode(in.Node, text, func(node swarm.NodeID) error {
 		mover, can := s.Nodes.(drainMover)
-		if can && wanted == swarm.NodeDrained && !in.Body.KeepVolumes {
+		if can && wanted == swarm.NodeDrained {
+			if in.Body.KeepVolumes {
+				return mover.DrainKeepingVolumes(ctx, node, access.By(ctx))
+			}
 			moves = mover.MoveVolumesOff(ctx, node, access.By(ctx))
 		}
 		err := s.Nodes.SetAvailability(ctx, node, wanted, access.By(ctx))

@@ -55,7 +55,7 @@ func (n *Nodes) SetAvailability(ctx context.Context, id swarm.NodeID, availabili
 	if err != nil {
 		return fmt.Errorf("set node %s to %s: %w", id, availability, err)
 	}
-	if node.Availability == availability {
+	if node.Availability == availability && !node.KeepsVolumes {
 		return nil
 	}
 	return n.propose(ctx, store.Command{By: operator(by), PutNode: &swarm.Node{ID: id, Availability: availability}})

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -21,14 +22,53 @@ func keepsAnonymousVolumes(service swarm.Service) bool {
 // preferAnonymousVolumeNode makes a replica prefer the node that has its anonymous volumes. They do not
 // pin it: if it cannot run there, it starts elsewhere with what the image has.
 func preferAnonymousVolumeNode(w *scheduler.Wanted, stackView reconciler.View, service swarm.Service, task swarm.Task) {
-	if w.Home != "" || task.Run != nil || !keepsAnonymousVolumes(service) {
+	if w.Home == "" {
+		w.Home, w.Earlier = anonymousVolumeNode(stackView, service, task)
+	}
+	if name := service.Task.Beside(); name != "" { // if it is placed first, it picks the node for both
+		owner, _ := stackView.Accepted.Service(name)
+		task.Service = swarm.NewServiceID(task.Service.Stack(), name)
+		home, _ := anonymousVolumeNode(stackView, owner, task)
+		w.Home = cmp.Or(home, w.Home)
+	}
+}
+
+// awaitAnonymousVolumeNode blocks a replica whose data is on a node that was drained with --keep-volumes. A
+// replica with named volumes goes where those are, so that they can still be moved.
+func awaitAnonymousVolumeNode(w *scheduler.Wanted, stackView reconciler.View, service swarm.Service, task swarm.Task) {
+	if w.Home == "" || w.Blocked != "" || len(w.Volumes) > 0 || task.Run != nil {
 		return
 	}
+	node := nodeIn(stackView.Nodes, w.Home)
+	if !service.WaitsFor(&node, stackView.Accepted) {
+		return
+	}
+	if owner := service.Task.Beside(); owner != "" {
+		w.Blocked = "it waits for " + owner
+		return
+	}
+	mount, _ := service.AnonymousData()
+	name := cmp.Or(node.Description.Hostname, string(node.ID))
+	state, remedy := string(node.Availability), "Run `gitswarm node activate "+name+"`"
+	if node.Availability == swarm.NodeActive {
+		state, remedy = "not ready", "Wait for it"
+	}
+	w.Blocked = fmt.Sprintf("its anonymous volume at %s is on %s, which is %s. %s, or give up the data with `gitswarm node drain %[2]s`",
+		mount.Target, name, state, remedy)
+}
+
+// anonymousVolumeNode returns the node that has the anonymous volumes of a task's replica, or "", and the
+// replica's tasks that take up room there.
+func anonymousVolumeNode(stackView reconciler.View, service swarm.Service, task swarm.Task) (home swarm.NodeID, holders []swarm.TaskID) {
+	if task.Run != nil || !keepsAnonymousVolumes(service) {
+		return "", nil
+	}
+	task.ID = "" // a plan asks about the running task, which counts too
 	earlier := predecessors(stackView.Tasks, task)
 	at := slices.IndexFunc(earlier, wasHealthy)
 	if at < 0 {
 		if at = slices.IndexFunc(earlier, hasRun); at < 0 {
-			return
+			return "", nil
 		}
 	}
 	home, rejections := earlier[at].Node, 0
@@ -38,14 +78,14 @@ func preferAnonymousVolumeNode(w *scheduler.Wanted, stackView reconciler.View, s
 		}
 	}
 	if rejections >= maxHomeRejections {
-		return
+		return "", nil
 	}
-	w.Home = home
 	for i := range earlier {
 		if earlier[i].Node == home && holds(&earlier[i]) {
-			w.Earlier = append(w.Earlier, earlier[i].ID)
+			holders = append(holders, earlier[i].ID)
 		}
 	}
+	return home, holders
 }
 
 // lineageOf returns Task.Lineage for a task that has just got its node. Once a replica has been healthy

@@ -83,6 +83,43 @@ func immovableReason(w scheduler.Wanted, node swarm.NodeID, hasOtherNodes bool) 
 	return noOtherNode + " meets its requirements"
 }
 
+// WithWaitingReplicas adds to the result of MustStop the replicas that would wait for their anonymous volumes
+// if a node were drained with --keep-volumes.
+func WithWaitingReplicas(view *store.View, id swarm.NodeID, stops []string, read func(swarm.StackName) (reconciler.View, error)) []string {
+	node, _ := view.Node(id)
+	node.KeepsVolumes, stops = true, slices.Clone(stops)
+	for _, task := range view.TasksOn(id) {
+		stackView, err := read(task.Service.Stack())
+		if err != nil || task.Job {
+			continue
+		}
+		service, _ := ServiceOf(stackView, task)
+		mount, has := anonymousDataOf(stackView, task)
+		if !has || !service.WaitsFor(&node, stackView.Accepted) {
+			continue
+		}
+		replica := fmt.Sprintf("%s/%s: ", task.Service.Stack(), swarm.SlotName(task.Service.Name(), task.Slot))
+		stops = slices.DeleteFunc(stops, func(stop string) bool { return strings.HasPrefix(stop, replica+noOtherNode) })
+		if !slices.ContainsFunc(stops, func(stop string) bool { return strings.HasPrefix(stop, replica) }) {
+			stops = append(stops, replica+"its anonymous volume at "+mount.Target+" is on this node")
+		}
+	}
+	slices.Sort(stops)
+	return stops
+}
+
+// anonymousDataOf returns the anonymous volume on a task's node that the task uses, or that its replica waits for.
+func anonymousDataOf(stackView reconciler.View, task swarm.Task) (swarm.Mount, bool) {
+	service, _ := ServiceOf(stackView, task)
+	if !task.Status.State.Live() || task.Desired > swarm.DesiredRun {
+		node := nodeIn(stackView.Nodes, task.Node)
+		if home, _ := anonymousVolumeNode(stackView, service, task); home != task.Node || !service.WaitsFor(&node, stackView.Accepted) {
+			return swarm.Mount{}, false
+		}
+	}
+	return service.AnonymousData()
+}
+
 // LeftBehind returns the replicas that a drain would separate from their bind mounts or anonymous volumes, by
 // starting them on another node, at once or when they are started again. The stops argument is the
 // result of MustStop. Those replicas are excluded, unless they move as soon as another node has room.
@@ -99,13 +136,14 @@ func LeftBehind(view *store.View, node swarm.NodeID, stops []string, read func(s
 		fitsElsewhere := func() bool {
 			return slices.ContainsFunc(view.Nodes(), func(other swarm.Node) bool { return other.ID != node && service.Fits(&other) })
 		}
-		if !task.Status.State.Live() || task.Desired > swarm.DesiredRun {
+		mount, anonymous := anonymousDataOf(stackView, task)
+		if !anonymous && (!task.Status.State.Live() || task.Desired > swarm.DesiredRun) {
 			// A stopped replica starts again with the newest definition, and has data only where it last ran.
 			service, found = stackView.Accepted.Service(task.Service.Name())
 			found = found && len(service.DataDirectories()) > 0 && homeNode(stackView, service, task.Slot) == node && fitsElsewhere()
 		}
 		dirs := service.WrittenFolders()
-		if mount, has := service.AnonymousData(); has && task.Status.State.Live() {
+		if anonymous {
 			dirs = append(dirs, mount.Target+" (anonymous volume, whose data is lost)")
 		}
 		if !found || service.Mode.PerNode() || len(dirs) == 0 {

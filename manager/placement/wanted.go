@@ -61,6 +61,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 		w.Volumes = append(w.Volumes, inheritedVolumes(view, stackView, service, task)...)
 		preferBindMountNode(&w, stackView, service)
 		preferAnonymousVolumeNode(&w, stackView, service, task)
+		awaitAnonymousVolumeNode(&w, stackView, service, task)
 		withVolumeGroup(&w, view, stackView, service)
 		nearSharedPaths(&w, stackView, service)
 	}

@@ -46,6 +46,7 @@ func (ch *change) putNode(node swarm.Node) error {
 	if next.State != old.State {
 		next.Since = ch.now
 	}
+	next.KeepsVolumes = next.KeepsVolumes && !next.Takes()
 	put(ch.txn, tableNodes, next)
 	ch.nodeEvents(old, next)
 	if node.Description.Volumes != nil {
@@ -65,6 +66,9 @@ func (ch *change) updateNodeSpec(next *swarm.Node, asked swarm.Node) error {
 	}
 	if asked.Role == swarm.RoleWorker && next.Role == swarm.RoleManager && !ch.hasOtherManager(next.ID) {
 		return fmt.Errorf("demote node %q: it is the last manager: promote another node first", next.ID)
+	}
+	if asked.Availability == swarm.NodeDrained {
+		next.KeepsVolumes = asked.KeepsVolumes
 	}
 	next.Availability, next.Role = cmp.Or(asked.Availability, next.Availability), cmp.Or(asked.Role, next.Role)
 	return nil

@@ -152,6 +152,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Build]("Generation"):              swarm.ComposeLevel,
 		fieldOf[swarm.Build]("NoCache"):                 swarm.ComposeLevel,
 		fieldOf[swarm.Desire]("Lineage"):                swarm.ComposeLevel,
+		fieldOf[swarm.Node]("KeepsVolumes"):             swarm.ComposeLevel,
 		fieldOf[swarm.Task]("ExclusiveLineage"):         swarm.ComposeLevel,
 		fieldOf[swarm.Task]("Lineage"):                  swarm.ComposeLevel,
 

@@ -87,6 +87,17 @@ func TestAnonymousVolumeSurvivesARebootButDoesNotPinItsReplica(t *testing.T) {
 	if text, _ := note(); !strings.Contains(text, "kept") {
 		t.Errorf("after an update, the replica has %q", text)
 	}
+
+	run("node", "drain", manager.Name, "--keep-volumes", "--wait")
+	if text, _ := manager.Run(t.Context(), "status"); !strings.Contains(text, "gitswarm node activate "+manager.Name) {
+		t.Errorf("status does not say how to start the replica:\n%s", text)
+	}
+	must(t, manager.Crash())
+	must(t, manager.Boot())
+	must(t, manager.StartDaemon(t.Context()))
+	run("node", "activate", manager.Name)
+	c.until("the data is there after a drain that keeps volumes", func() bool { _, found := note(); return found })
+
 	moveTo(worker, manager)
 	moveTo(manager, worker)
 }

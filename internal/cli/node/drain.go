@@ -26,14 +26,15 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 			"node has the memory, CPU or label that a task requires, the task keeps running on this node until another\n" +
 			"node can take it. Run `gitswarm ps` to see what is missing.\n\n" +
 			"Volumes move with their services, as with `gitswarm volume move`: they are copied while the services run,\n" +
-			"which then stop briefly. For a quick reboot of a node with large volumes, pass --keep-volumes.\n\n" +
+			"which then stop briefly. For a quick reboot of a node with large volumes, pass --keep-volumes.\n" +
+			"Replicas with data in named or anonymous volumes then stop and wait for the node.\n\n" +
 			"Some replicas are stopped instead of moved. If a volume that stays, a host port or max_replicas_per_node\n" +
 			"prevents a replica from running elsewhere, gitswarm will stop it until you run `gitswarm node activate`. If a\n" +
 			"replica still runs an older revision because the newer one failed there, gitswarm will stop it permanently.\n\n" +
 			"Before it drains the node, the command lists the volumes that move and the replicas that will be stopped.\n" +
 			"It also lists replicas that write to bind mounts, because their data stays on the node, and those that\n" +
-			"lose the data in an anonymous volume, also with --keep-volumes. On a terminal, the\n" +
-			"command then prompts for confirmation; otherwise it only prints a warning.",
+			"lose the data in an anonymous volume. On a terminal, the command then prompts for confirmation;\n" +
+			"otherwise it only prints a warning.",
 		Example: "  gitswarm node drain w2 --wait && ssh w2 reboot\n  gitswarm node activate w2",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body, query := map[string]any{"availability": swarm.NodeDrained}, url.Values{}
@@ -58,7 +59,7 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not prompt for confirmation")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until no tasks are running on the nodes and their volumes and the floating IP have moved")
-	cmd.Flags().BoolVar(&keepVolumes, "keep-volumes", false, "leave named volumes on the nodes, and stop the replicas that use them")
+	cmd.Flags().BoolVar(&keepVolumes, "keep-volumes", false, "leave volumes on the nodes, and stop the replicas that use them")
 	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "maximum time to wait")
 	return a.ListFlags(cmd)
 }
@@ -154,7 +155,7 @@ func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Val
 			continue // the drain itself says what is wrong with it
 		}
 		if found = append(found, node); node.Availability == "drained" {
-			node.MustStop, node.LeftBehind = nil, nil
+			node.MustStop = nil
 		}
 		harmed += len(node.Moves) + len(node.MustStop) + len(node.LeftBehind)
 		warn := func(what string, replicas []string) {
