@@ -2,6 +2,7 @@ package manager
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -25,4 +26,17 @@ func TestCanaryCannotShareAnImageVolumeWithTheOnlyReplica(t *testing.T) {
 	s.imageWith("db:1", v1.Config{Volumes: map[string]struct{}{"/data": {}}})
 	s.push(map[string]string{"shop/compose.yaml": "services: {db: {image: REGISTRY/db:1, x-gitswarm: {canary: true}}}"})
 	s.refusedFor("shop", "would both write to the anonymous volume at /data")
+}
+
+func TestPlanNamesTheAnonymousDataOfAReplicaThatIsScaledAway(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	s.push(map[string]string{"shop/compose.yaml": anonymousData})
+	s.healthy("shop")
+	for replicas, want := range map[string]int{"replicas: 1": 1, "replicas: 0": 0} {
+		plan := s.planned(strings.Replace(anonymousData, "replicas: 2", replicas, 1))
+		if got := strings.Count(plan, "anonymous volume at /data is deleted"); got != want {
+			t.Errorf("%s: the plan names %d losses, want %d:\n%s", replicas, got, want, plan)
+		}
+	}
 }

@@ -68,8 +68,12 @@ func (s *comparison) diff(sv *service, heeds func(*comparison, *replica) bool) [
 	steps = append(steps, last...)
 	for _, st := range sv.extra {
 		if t := st.newest(func(t *task) bool { return t.live() && t.Desired < swarm.DesiredRemove }); t != nil {
+			why := "no longer needed"
+			if !sv.keepsUnwanted() {
+				why += s.deletedData(sv.name)
+			}
 			steps = append(steps, swarm.Step{
-				Verb: swarm.Stop, Stack: stack, Service: sv.name, Slot: st.slot, Node: st.node, Task: t.ID, Why: "no longer needed",
+				Verb: swarm.Stop, Stack: stack, Service: sv.name, Slot: st.slot, Node: st.node, Task: t.ID, Why: why,
 			})
 		}
 	}
@@ -77,7 +81,7 @@ func (s *comparison) diff(sv *service, heeds func(*comparison, *replica) bool) [
 	return s.withPreStart(sv, s.withDefinition(sv, steps))
 }
 
-// deletedData completes the reason for removing a service that has data in an anonymous volume.
+// deletedData completes the reason for removing a service or replica that has data in an anonymous volume.
 func (s *comparison) deletedData(name string) string {
 	if from := s.baseline(); from != nil {
 		old, _ := from.Service(name)

@@ -295,16 +295,21 @@ func (s *changes) clear(st *replica) {
 // now, or nil: an operator may scale a database to none, and back. At none, the task
 // also keeps the replica's anonymous volumes.
 func (s *changes) rests(st *replica) *task {
-	want := st.service.want
-	if want == nil || want.Mode != swarm.Replicated {
-		return nil
-	}
-	if _, anonymous := want.AnonymousData(); !want.WritesFolders() && (!anonymous || len(st.service.replicas) > 0) {
+	if !st.service.keepsUnwanted() {
 		return nil
 	}
 	return st.newest(func(t *task) bool {
 		return !t.Status.Healthy.IsZero() && t.Desired < swarm.DesiredRemove && (t.live() || t.asked())
 	})
+}
+
+// keepsUnwanted reports whether a replica that is scaled away leaves a task, see rests.
+func (sv *service) keepsUnwanted() bool {
+	if sv.want == nil || sv.want.Mode != swarm.Replicated {
+		return false
+	}
+	_, anonymous := sv.want.AnonymousData()
+	return sv.want.WritesFolders() || anonymous && len(sv.replicas) == 0
 }
 
 // drop forgets a task.

@@ -26,8 +26,8 @@ func scaleCommand(a *cli.App) *cobra.Command {
 		Long: "Set the number of replicas of one or more services. This number overrides the Compose file until a\n" +
 			"commit changes the service.\n\n" +
 			"gitswarm does not replicate volumes. If you scale up a service that is the single writer of a volume,\n" +
-			"the command therefore warns that the new replicas start with an empty volume. On a terminal, it also\n" +
-			"prompts for confirmation.",
+			"the command therefore warns that the new replicas start with an empty volume. If you scale down,\n" +
+			"it warns of data in anonymous volumes that is deleted. On a terminal, it also prompts for confirmation.",
 		Example: "  gitswarm scale shop/web=5\n" +
 			"  gitswarm scale shop/web=5 shop/worker=2 --wait",
 		Args: cobra.MinimumNArgs(1),
@@ -49,7 +49,7 @@ func scaleCommand(a *cli.App) *cobra.Command {
 
 // confirmScale prints the warnings of a dry run, and asks for confirmation on a terminal.
 func confirmScale(ctx context.Context, a *cli.App, stack string, replicas map[string]int, yes bool) error {
-	if slices.Max(slices.Collect(maps.Values(replicas))) <= 1 {
+	if slices.Max(slices.Collect(maps.Values(replicas))) == 0 {
 		return nil
 	}
 	var tried api.Done
