@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -45,6 +46,7 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
 		reasons := policy.HiddenData(c.running(p.view), next, policy.Storage{
 			Where:     func(id swarm.VolumeID) string { return r.holdsData(p.view, id, postponed) },
 			Continued: func(mount swarm.Mount) bool { return c.continues(mount, future) },
+			WorkTree:  cmp.Or(c.record.Applied, &swarm.Applied{}).Dir,
 			Names:     p.view.VolumeNames(),
 			Deployed:  c.healthy != nil,
 		})

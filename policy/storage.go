@@ -27,6 +27,7 @@ type Storage struct {
 	Continued func(swarm.Mount) bool      // reports whether a mount of a removed service needs no approval
 	Deployed  bool                        // the stack has been healthy, so its host directories may hold data
 	Names     []swarm.VolumeName          // of the volumes that were renamed or handed over
+	WorkTree  string                      // the project's directory, if `gitswarm up` runs the stack
 }
 
 // name returns the current name of a volume that a stack mounts.
@@ -107,7 +108,7 @@ func (s Storage) hiddenDirectories(stack swarm.StackName, after *swarm.Stack, ol
 		switch {
 		case at >= 0 && now.Task.Mounts[at].Kind == swarm.MountBind && path.Clean(now.Task.Mounts[at].Source) == dir:
 		case at >= 0 && mount.WorkTree && slices.ContainsFunc(Inherited(old, now), func(m swarm.Mount) bool { return m.Target == mount.Target }):
-		case at >= 0 && becomesVolume(after, mount, now.Task.Mounts[at]):
+		case at >= 0 && s.becomesVolume(after, mount, now.Task.Mounts[at]):
 		case at >= 0 || slices.Contains(old.DataPaths(), mount.Target):
 			why = append(why, fmt.Sprintf("%s would start without its data, which remains in the host directory %s: %s", old.Name, dir, s.instead(stack, now, mount.Target)))
 		}
@@ -116,9 +117,9 @@ func (s Storage) hiddenDirectories(stack swarm.StackName, after *swarm.Stack, ol
 }
 
 // becomesVolume reports whether a volume stands for a directory of the working tree, and so begins with its files.
-func becomesVolume(stack *swarm.Stack, dir, volume swarm.Mount) bool {
+func (s Storage) becomesVolume(stack *swarm.Stack, dir, volume swarm.Mount) bool {
 	return dir.WorkTree && slices.ContainsFunc(stack.Volumes, func(v swarm.Volume) bool {
-		return v.Name == volume.Source && v.Folder != "" && strings.HasSuffix(dir.Source, path.Join("/", v.Folder, volume.Subpath))
+		return v.Name == volume.Source && v.Folder != "" && dir.Source == path.Join(s.WorkTree, v.Folder, volume.Subpath)
 	})
 }
 

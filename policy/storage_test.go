@@ -143,9 +143,9 @@ func TestDataDirectoryThatBecomesItsVolumeHidesNoData(t *testing.T) {
 		db.Image.Volumes = []string{"/data"}
 		return &swarm.Stack{Name: "shop", Services: []swarm.Service{db}, Volumes: volumes}
 	}
-	for folder, want := range map[string]int{"data": 0, "other": 1, "": 1} {
+	for folder, want := range map[string]int{"data": 0, "shop/data": 1, "other": 1, "": 1} {
 		after := stack(volume("data", "/data"), swarm.Volume{Name: "data", Folder: folder})
-		if got := policy.HiddenData(stack(workTree("/data")), after, policy.Storage{Deployed: true}); len(got) != want {
+		if got := policy.HiddenData(stack(workTree("/data")), after, policy.Storage{Deployed: true, WorkTree: "/home/ana/shop"}); len(got) != want {
 			t.Errorf("volume of directory %q: got %q, want %d reasons", folder, got, want)
 		}
 	}
