@@ -31,7 +31,7 @@ func (m *Manager) Down(ctx context.Context, request control.DownRequest, by stri
 			return result, fmt.Errorf("remove stack %s: %w", name, err)
 		}
 	}
-	if err := m.config.recordHostMounts(name, nil, nil); err != nil {
+	if err := m.config.forgetHostMounts(name); err != nil {
 		return result, err
 	}
 	view := m.store.View()

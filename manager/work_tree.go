@@ -179,12 +179,12 @@ func (p *applier) checkWorkTree(c *candidate) {
 	}
 }
 
-// recordHostMounts tells this host's node which directories a stack mounts, for when they become volumes.
-func (c *Config) recordHostMounts(name swarm.StackName, running, next *swarm.Stack) error {
+// forgetHostMounts removes the record of the directories that a stack has mounted.
+func (c *Config) forgetHostMounts(name swarm.StackName) error {
 	if c.DataDir == "" {
 		return nil
 	}
-	return hostmounts.Of(running, next).Write(hostmounts.Path(c.DataDir, name))
+	return os.RemoveAll(hostmounts.Path(c.DataDir, name))
 }
 
 // asMounted returns a candidate's stack as the node would mount it. A stored revision of `gitswarm up` goes on
