@@ -73,11 +73,11 @@ var decisions = []struct {
 	{"config-files", (*trial).explainedByConfigFiles},
 	{"tmpfs-mode", func(t *trial, d difference) bool {
 		m := d.mount()
-		return m.kind == tmpfs && (d.subject == m.target && oneOf(d.aspect, "mode", "writable") || t.followsFromWritability(d))
+		return m.kind == tmpfs && (d.subject == m.target && (oneOf(d.aspect, "mode", "writable") || t.followsFromMode(d)) || t.followsFromWritability(d))
 	}},
-	{"build-modes", func(_ *trial, d difference) bool {
+	{"build-modes", func(t *trial, d difference) bool {
 		return d.isFile() && within(d.subject, builtDir) && (d.aspect == "mode" && oneOf(d.got, "0644", "0755") ||
-			d.aspect == "content" && d.want == "unreadable" || path.Base(d.subject) == emptyDir && d.got == absent)
+			t.followsFromMode(d) || path.Base(d.subject) == emptyDir && d.got == absent)
 	}},
 	{"git-writes", func(_ *trial, d difference) bool {
 		m := d.mount()
@@ -200,6 +200,14 @@ func (t *trial) seeded(m mount, name string) bool {
 		}
 	}
 	return false
+}
+
+// followsFromMode reports whether access to a file differs, and so does its mode.
+func (t *trial) followsFromMode(d difference) bool {
+	access := d.aspect == "writable" || d.aspect == "content" && d.want == "unreadable"
+	return access && slices.ContainsFunc(t.differences, func(other difference) bool {
+		return other.way == d.way && other.service == d.service && other.aspect == "mode" && other.subject == d.subject
+	})
 }
 
 // followsFromWritability reports whether a mark differs because only one side could write it.
