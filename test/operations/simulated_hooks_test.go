@@ -10,6 +10,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/buildproto"
+	"github.com/gitswarm/gitswarm/internal/develop/hostmounts"
 	"github.com/gitswarm/gitswarm/internal/testhook"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/registry"
@@ -33,6 +34,7 @@ type volumeStore interface {
 
 	AsideCopies() (copies []swarm.AsideCopy, err error)
 	CheckUnused(ctx context.Context, id swarm.VolumeID) error
+	CopyHostDirectory(ctx context.Context, stack swarm.StackName, c hostmounts.Seed) error
 	CreateVolume(id swarm.VolumeID) (path string, err error)
 	DiscardStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error
 	ForgetAside(id swarm.VolumeID, name string) error
