@@ -231,7 +231,7 @@ func (c *conversion) environmentOf(from types.ServiceConfig) (map[string]string,
 				data, stored = text, c.project.WorkTree.Overrides
 			}
 		}
-		vars, found := c.parseEnvFileWith(parse, name, data, either(c.model.Environment, own, env))
+		vars, found := c.parseEnvFileWith(parse, name, data, either(c.model.Environment, own), either(env))
 		if found != nil {
 			c.refuse(found.place, "services."+from.Name+".env_file", from.Name, "%s", found.text)
 			c.setCode(found.code)
@@ -262,7 +262,7 @@ func (c *conversion) labelsOf(from types.ServiceConfig) (map[string]string, erro
 		if err := c.refuseFile(from.Name, "label_file", err); err != nil {
 			return nil, err
 		}
-		vars, found := c.parseEnvFile(inside(c.project.Dir, name), data, either(c.model.Environment))
+		vars, found := c.parseEnvFile(inside(c.project.Dir, name), data, either(c.model.Environment), either())
 		if found != nil {
 			c.refuse(found.place, "services."+from.Name+".label_file", from.Name, "%s", found.text)
 			c.setCode(found.code)

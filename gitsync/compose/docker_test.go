@@ -151,7 +151,7 @@ func dockerStackConfig(t *testing.T, dir, file string) ([]byte, error) {
 	cmd := exec.CommandContext(t.Context(), "docker", "stack", "config", "-c", file)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "PWD=" + dir}
 	if text, err := os.ReadFile(filepath.Join(dir, ".env")); err == nil {
-		vars, found := parseEnv(".env", text, func(string) (string, bool) { return "", false })
+		vars, found := parseEnv(".env", text, either(), either())
 		if found != nil {
 			return nil, found
 		}

@@ -38,7 +38,7 @@ func TestEnvFilesRefuseWhatWouldBeLost(t *testing.T) {
 		"A=1\nB=$A\nC=${X:-y}\n": "",
 		"export A=1 # why\n":     "",
 	} {
-		_, found := parseEnv("x.env", []byte(text), func(string) (string, bool) { return "", false })
+		_, found := parseEnv("x.env", []byte(text), either(), either())
 		if want == "" && found != nil || want != "" && (found == nil || !strings.HasPrefix(found.Error(), want)) {
 			t.Errorf("%q: got %v, want %s", text, found, want)
 		}

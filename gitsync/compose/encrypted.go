@@ -30,29 +30,32 @@ func wasEncrypted(from source, name string) bool {
 }
 
 // An envParser parses one format of env files.
-type envParser func(name string, data []byte, outer interpolate.Lookup) (map[string]string, *located)
+type envParser func(name string, data []byte, outer, earlier interpolate.Lookup) (map[string]string, *located)
 
 // parseEnvFile parses an env file in the default format.
-func (l *loading) parseEnvFile(name string, data []byte, outer interpolate.Lookup) (map[string]string, *located) {
-	return l.parseEnvFileWith(parseEnv, name, data, outer)
+func (l *loading) parseEnvFile(name string, data []byte, outer, earlier interpolate.Lookup) (map[string]string, *located) {
+	return l.parseEnvFileWith(parseEnv, name, data, outer, earlier)
 }
 
 // parseEnvFileWith parses an env file. Errors about an encrypted file never quote its content.
 // Otherwise, if a password contained a $, the text after it would be reported as a variable name.
-func (l *loading) parseEnvFileWith(parse envParser, name string, data []byte, outer interpolate.Lookup) (map[string]string, *located) {
+func (l *loading) parseEnvFileWith(parse envParser, name string, data []byte, outer, earlier interpolate.Lookup) (map[string]string, *located) {
 	data, problem := decode(name, data)
 	if problem != nil {
 		return nil, problem
 	}
 	quotesStored := false
-	vars, problem := parse(name, data, func(key string) (string, bool) {
-		value, set := outer(key)
-		if set && !l.isStoredDotEnv(name) {
-			l.traceVariable(key)
+	traced := func(lookup interpolate.Lookup) interpolate.Lookup {
+		return func(key string) (string, bool) {
+			value, set := lookup(key)
+			if set && !l.isStoredDotEnv(name) {
+				l.traceVariable(key)
+			}
+			quotesStored = l.noteReference(key, value) || quotesStored
+			return value, set
 		}
-		quotesStored = l.noteReference(key, value) || quotesStored
-		return value, set
-	})
+	}
+	vars, problem := parse(name, data, traced(outer), traced(earlier))
 	if problem != nil && problem.code == 0 && quotesStored { // as in ${UNSET:?$PASSWORD}
 		problem.text = "cannot be parsed as KEY=VALUE lines, or requires a variable that is not set"
 	}

@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/dotenv"
-
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 	"github.com/gitswarm/gitswarm/internal/envfile"
 	"github.com/gitswarm/gitswarm/internal/interpolate"
@@ -21,10 +19,10 @@ import (
 var errorLine = regexp.MustCompile(`\bline (\d+)\b`)
 
 // parseEnv reads KEY=VALUE lines as Compose does: quotes, comments, export,
-// and variables, which are looked up in outer first and then in the file. A
+// and variables, which are looked up as envfile.Expand describes. A
 // variable without value or default is an error, for a password that holds a
 // $ would lose its end otherwise.
-func parseEnv(name string, data []byte, outer interpolate.Lookup) (map[string]string, *located) {
+func parseEnv(name string, data []byte, outer, earlier interpolate.Lookup) (map[string]string, *located) {
 	data, found := decode(name, data)
 	if found == nil {
 		found = checkEnv(name, data)
@@ -36,8 +34,8 @@ func parseEnv(name string, data []byte, outer interpolate.Lookup) (map[string]st
 		data = append(slices.Clip(data), '\n') // otherwise a name alone on the last line parses as a value
 	}
 	missing := map[string]bool{}
-	vars, err := dotenv.ParseWithLookup(bytes.NewReader(data), func(key string) (string, bool) {
-		value, ok := outer(key)
+	vars, err := envfile.Expand(data, outer, func(key string) (string, bool) {
+		value, ok := earlier(key)
 		if !ok {
 			missing[key] = true
 		}
@@ -72,7 +70,7 @@ func envError(name string, data []byte, err error) *located {
 
 // parseRawEnv reads KEY=VALUE lines without quotes and variables (format:
 // raw). A name alone takes its value from outer, if it has one.
-func parseRawEnv(name string, data []byte, outer interpolate.Lookup) (map[string]string, *located) {
+func parseRawEnv(name string, data []byte, outer, _ interpolate.Lookup) (map[string]string, *located) {
 	data, found := decode(name, data)
 	if found != nil {
 		return nil, found
@@ -117,7 +115,7 @@ func (l *loading) environment(project Project) (map[string]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		vars, found := l.parseEnvFile(name, data, either(env, fromFiles))
+		vars, found := l.parseEnvFile(name, data, either(env), either(fromFiles))
 		if found != nil {
 			return nil, found
 		}

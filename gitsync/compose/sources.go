@@ -236,7 +236,7 @@ func (l *loading) includeEnv(doc *document, at place, rule, base string, envFile
 			continue
 		}
 		if err == nil {
-			vars, found := l.parseEnvFile(name, data, either(env, inner))
+			vars, found := l.parseEnvFile(name, data, either(env), either(inner))
 			if found != nil {
 				err = found
 			}

@@ -4,6 +4,7 @@ package envfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -30,14 +31,13 @@ var (
 
 // Parse reads KEY=VALUE lines as Compose does. Unlike Compose, it rejects a reference to an unset
 // variable, which would silently truncate a password that contains $.
-func Parse(name string, data []byte) (map[string]string, error) { return ParseWith(name, data, nil) }
+func Parse(name string, data []byte) (map[string]string, error) {
+	return ParseWith(name, data, nil, nil)
+}
 
-// ParseWith is like Parse, but a reference is looked up in outer before the file.
-func ParseWith(name string, data []byte, outer map[string]string) (map[string]string, error) {
-	lookup := func(name string) (value string, set bool) {
-		value, set = outer[name]
-		return value, set
-	}
+// ParseWith is like Parse, but also looks references up in outer and earlier; see Expand.
+func ParseWith(name string, data []byte, outer, earlier map[string]string) (map[string]string, error) {
+	expand := func(data []byte) (map[string]string, error) { return Expand(data, lookupIn(outer), lookupIn(earlier)) }
 	if len(data) > MaxBytes {
 		return nil, fmt.Errorf("%s is larger than %d KiB; store large values with `gitswarm secret set`", name, MaxBytes>>10)
 	}
@@ -52,7 +52,7 @@ func ParseWith(name string, data []byte, outer map[string]string) (map[string]st
 	data = append(data, '\n')                                       // otherwise a name alone on the last line parses as a value
 
 	logrus.SetOutput(io.Discard) // the parser's warnings quote values
-	values, err := dotenv.ParseWithLookup(bytes.NewReader(data), lookup)
+	values, err := expand(data)
 	const quoteDollar = "put a value that contains $ in single quotes"
 	if err != nil {
 		if match := errorLine.FindStringSubmatch(err.Error()); match != nil {
@@ -63,20 +63,43 @@ func ParseWith(name string, data []byte, outer map[string]string) (map[string]st
 		before, _, _ := bytes.Cut(data, []byte("${"))
 		return nil, fmt.Errorf("%s:%d: invalid ${...} here or below; %s", name, bytes.Count(before, []byte("\n"))+1, quoteDollar)
 	}
-	if line := unsetReference(data, lookup); line != "" {
+	if line := unsetReference(data, expand); line != "" {
 		return nil, fmt.Errorf("%s:%s: the value refers to a variable that the file does not set before this line; set it above, or %s", name, line, quoteDollar)
 	}
 	return values, nil
 }
 
+// Expand returns the variables that data sets. A reference is looked up in outer, then in the lines above
+// it, and last in earlier, the files that this one overrides. Its errors may quote data.
+func Expand(data []byte, outer, earlier interpolate.Lookup) (map[string]string, error) {
+	values := map[string]string{} // the parser adds each line before it reads the next
+	err := dotenv.ParseWithFormat(bytes.NewReader(data), "", values, func(name string) (string, bool) {
+		if value, set := outer(name); set {
+			return value, true
+		}
+		if value, set := values[name]; set {
+			return value, true
+		}
+		return earlier(name)
+	}, dotenv.DotEnv)
+	return values, cmp.Or(errors.Unwrap(err), err) // without the file name
+}
+
+func lookupIn(values map[string]string) interpolate.Lookup {
+	return func(name string) (value string, set bool) {
+		value, set = values[name]
+		return value, set
+	}
+}
+
 // unsetReference returns the number of the first line that expands a variable that is not set yet, or
 // "". It turns each $NAME into ${NAME?LINE}, so that the parser decides what is quoted or a comment.
-func unsetReference(data []byte, lookup dotenv.LookupFn) (line string) {
+func unsetReference(data []byte, expand func([]byte) (map[string]string, error)) (line string) {
 	var strict bytes.Buffer
 	for i, text := range bytes.SplitAfter(data, []byte("\n")) {
 		strict.Write(reference.ReplaceAll(text, fmt.Appendf(nil, "$${${1}${2}?%d}", i+1)))
 	}
-	_, err := dotenv.ParseWithLookup(&strict, lookup)
+	_, err := expand(strict.Bytes())
 	if missing, ok := errors.AsType[*template.MissingRequiredError](err); ok {
 		return missing.Reason
 	}

@@ -56,3 +56,11 @@ func TestSensitiveTellsCredentialsFromSettings(t *testing.T) {
 		}
 	}
 }
+
+func TestFileOverridesEarlierFilesButNotTheShell(t *testing.T) {
+	shell, earlier := map[string]string{"A": "shell"}, map[string]string{"A": "base", "B": "base", "C": "base"}
+	got, err := ParseWith("prod.env", []byte("A=prod\nB=prod\nALL=$A $B $C"), shell, earlier)
+	if want := (map[string]string{"A": "prod", "B": "prod", "ALL": "shell prod base"}); err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}

@@ -65,7 +65,7 @@ func (g *generator) environment(s *service) {
 		for _, variable := range some(g, 60, "ALPHA", "GAMMA", "DELTA") {
 			text += pick(g, "", "", "export ", "# comment\n\n") + variable + "=" + g.envValue() + "\n"
 		}
-		g.files[name] = file{mode: 0o644, text: text + "FILE=" + name + pick(g, "", "\n", "\r\n")}
+		g.files[name] = file{mode: 0o644, text: text + "FILE=" + name + "\nFILE_COPY=${FILE}" + pick(g, "", "\n", "\r\n")}
 		s.add("env_file", pick[any](g, name, "./"+name, object{"path": name}))
 	}
 	for _, entry := range some[any](g, 10, ".env", object{"path": "absent.env", "required": false}) {

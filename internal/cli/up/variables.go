@@ -58,9 +58,7 @@ func (p *project) readEnvFiles(flags projectFlags) error {
 		if sops.Recognise(data) {
 			return fmt.Errorf("%s: %s is encrypted → pass a plaintext file", origin, name)
 		}
-		outer := maps.Clone(all)
-		maps.Copy(outer, p.shell)
-		values, err := parseEnv(name, data, outer)
+		values, err := parseEnv(name, data, p.shell, all)
 		if err != nil {
 			return err
 		}
@@ -102,7 +100,7 @@ func readEnv(name string, outer map[string]string) (map[string]string, error) {
 	if err != nil || sops.Recognise(data) {
 		return nil, err
 	}
-	return parseEnv(name, data, outer)
+	return parseEnv(name, data, outer, nil)
 }
 
 // readBounded reads enough of a file for parseEnv to tell whether it is too large.
@@ -115,9 +113,9 @@ func readBounded(name string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(file, maxEnvFile+1))
 }
 
-func parseEnv(name string, data []byte, outer map[string]string) (map[string]string, error) {
+func parseEnv(name string, data []byte, outer, earlier map[string]string) (map[string]string, error) {
 	if len(data) > maxEnvFile {
 		return nil, fmt.Errorf("%s is larger than 1 MiB → move large values to secrets", name)
 	}
-	return envfile.ParseWith(name, data, outer)
+	return envfile.ParseWith(name, data, outer, earlier)
 }
