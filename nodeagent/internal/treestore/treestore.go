@@ -1,6 +1,6 @@
 // Package treestore keeps the directories that a node's containers mount from a repository. It unpacks
-// each blob of a filetree once, and assembles directories from hard links, so a new version costs only
-// the download and the disk space of what changed. It mounts nothing.
+// each blob of a filetree once, and assembles large directories from hard links, so a new version costs
+// only the download and the disk space of what changed. It mounts nothing.
 //
 //	parts/HEX/list   an index, or a pack's entries without the contents of files
 //	parts/HEX/N      the pack's file number N

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
@@ -219,6 +220,19 @@ func TestNoEntryIsWrittenOutsideTheTree(t *testing.T) {
 		m := newManager()
 		if err := open(t, t.TempDir()).Pull(t.Context(), m.store(t, files), m.get); err == nil || len(read(t, outside)) > 0 {
 			t.Errorf("%v was unpacked: %v", files, err)
+		}
+	}
+}
+
+func TestOnlyLargeDirectoriesShareFilesThroughHardLinks(t *testing.T) {
+	m, s := newManager(), open(t, t.TempDir())
+	for size, shared := range map[int]bool{1: false, maxCopiedBytes: true} {
+		root := m.store(t, tree{"job": {0o644, "* * * * * root true"}, "other": {0o644, strings.Repeat("x", size)}})
+		must(t, s.Pull(t.Context(), root, m.get))
+		var stat unix.Stat_t
+		must(t, unix.Stat(filepath.Join(s.Path(root), "job"), &stat))
+		if stat.Nlink > 1 != shared {
+			t.Errorf("next to %d bytes, a file has %d links", size, stat.Nlink)
 		}
 	}
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/internal/filetree"
@@ -60,13 +62,31 @@ func writeContent(ctx context.Context, path string, entry filetree.Entry, pack f
 	return nil
 }
 
+// A tree within these limits gets copies of its files instead of hard links. Containers see the link
+// count, and some programs, such as cron, ignore a configuration file that has several links.
+const (
+	maxCopiedPacks = 32 // about 2,000 entries
+	maxCopiedBytes = 16 << 20
+)
+
+func isSmall(packs []filetree.Pack) bool {
+	var size int64
+	for _, pack := range packs {
+		size += pack.Size
+	}
+	return len(packs) <= maxCopiedPacks && size <= maxCopiedBytes
+}
+
 // assemble creates a directory from unpacked packs. Each entry must be in a directory that an earlier
 // entry created, so no path leads through a symbolic link.
 func (s *Store) assemble(ctx context.Context, root string, packs []filetree.Pack) error {
 	if err := makeDir(root, 0o755); err != nil {
 		return err
 	}
-	dirs := map[string]bool{".": true}
+	dirs, place := map[string]bool{".": true}, os.Link
+	if isSmall(packs) {
+		place = duplicate
+	}
 	for _, pack := range packs {
 		part := s.path("parts", pack.Digest)
 		var entries []filetree.Entry
@@ -82,7 +102,7 @@ func (s *Store) assemble(ctx context.Context, root string, packs []filetree.Pack
 			case entry.Mode.IsDir():
 				dirs[name], err = true, makeDir(path, entry.Mode)
 			case entry.Mode.IsRegular():
-				err = os.Link(filepath.Join(part, strconv.Itoa(i)), path)
+				err = place(filepath.Join(part, strconv.Itoa(i)), path)
 			default:
 				err = os.Symlink(string(entry.Data), path)
 			}
@@ -92,6 +112,25 @@ func (s *Store) assemble(ctx context.Context, root string, packs []filetree.Pack
 		}
 	}
 	return nil
+}
+
+// duplicate copies a file with its mode and modification time.
+func duplicate(from, to string) error {
+	source, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	info, err := source.Stat()
+	if err != nil {
+		return err
+	}
+	file, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(file, source)
+	return errors.Join(err, file.Chmod(info.Mode()), file.Close(), os.Chtimes(to, time.Time{}, info.ModTime()))
 }
 
 // makeDir ignores the umask.
