@@ -216,7 +216,7 @@ func TestReadOnlyRootLeavesTmpfsAndTheImagesVolumesWritable(t *testing.T) {
 
 func TestFilesAreReadOnlyMemoryWithTheirOwners(t *testing.T) {
 	c := named(t, "web")
-	c.Spec = shell(t, "cat /run/secrets/key; stat -c '%a %u %g' /run/secrets/key; echo x 2>/dev/null > /run/secrets/key || echo refused; cat /app/conf; stat -c %a /app/conf; /app/run.sh; grep -E 'secrets/key|app/conf' /proc/mounts | grep -c noexec")
+	c.Spec = shell(t, "cat /run/secrets/key; stat -c '%a %u %g' /run/secrets/key; echo x 2>/dev/null > /run/secrets/key || echo refused; cat /app/conf; stat -c %a /app/conf; /app/run.sh; grep -E 'secrets/key|app/conf' /proc/mounts | grep noexec | cut -d' ' -f2")
 	c.Spec.Files = []swarm.File{
 		{Kind: swarm.FileConfig, Target: "/app/conf", Content: "sha256:01"},
 		{Kind: swarm.FileRepo, Target: "/app/run.sh", Content: "sha256:02", Mode: 0o755},
@@ -228,7 +228,7 @@ func TestFilesAreReadOnlyMemoryWithTheirOwners(t *testing.T) {
 	start(t, c)
 	ended(t, c.ID)
 	want(t, strings.ReplaceAll(logOf(t, c.ID), "!/bin/sh: can't create /run/secrets/key: Read-only file system\n", ""),
-		"s3cr3t", "400 1000 1001", "refused", "conf", "444", "ran", "2")
+		"s3cr3t", "400 1000 1001", "refused", "conf", "444", "ran", "/run/secrets/key")
 	if err := filepath.Walk(shared.dir, func(path string, info os.FileInfo, err error) error {
 		if err == nil && info.Mode().IsRegular() && info.Size() < 1<<16 && !strings.HasPrefix(path, shared.dir+"/tasks") {
 			if data, err := os.ReadFile(path); err == nil && strings.Contains(string(data), "s3cr3t") {

@@ -276,11 +276,9 @@ func removedFromWorkTree(spec swarm.TaskSpec, f swarm.File) bool {
 	return strings.HasSuffix(onHost, "/"+f.Name) && !pathExists(onHost)
 }
 
-// executable reports whether a container may run a file: one of the repository that is
-// a program there or that it can chmod, or a config whose mode says so.
-func executable(f swarm.File) bool {
-	return f.Writable || f.Kind != swarm.FileSecret && f.Mode&0o111 != 0
-}
+// executable reports whether a file is mounted without noexec. Its mode does not matter: a shared library
+// needs no execute bit, but cannot be loaded from a noexec mount.
+func executable(f swarm.File) bool { return f.Writable || f.Kind != swarm.FileSecret }
 
 func isDirectory(f swarm.File) bool { return f.Kind == swarm.FileDirectory }
 
