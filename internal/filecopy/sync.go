@@ -18,12 +18,16 @@ const TopRecord = "GITSWARM.top"
 
 var errMounted = errors.New("it belongs to another mount")
 
-// Sync applies an archive to the root directory, with its owners. A character device stands for a file
-// or an empty directory to remove. Symbolic links to directories are followed.
+// A User is who a container runs as.
+type User struct{ UID, GID int }
+
+// Sync applies an archive to the root directory. A character device stands for a file or an empty
+// directory to remove. Symbolic links to directories are followed. As under Docker Compose, new files
+// belong to user, but keep the archive's owners if that is root.
 //
 // An entry changes only the mount that its TopRecord is on or, with rootOnly, the root's. One that fails
 // does not hold up the others: Sync writes conflicts to warnings, and returns the first other error.
-func (f FS) Sync(r io.Reader, warnings io.Writer, rootOnly bool) error {
+func (f FS) Sync(r io.Reader, warnings io.Writer, user User, rootOnly bool) error {
 	u := &unpacker{fs: f, archive: tar.NewReader(r), keepOwner: true}
 	var failed error
 	for warned := false; ; {
@@ -33,6 +37,9 @@ func (f FS) Sync(r io.Reader, warnings io.Writer, rootOnly bool) error {
 		}
 		if err != nil {
 			return fmt.Errorf("read archive: %w", err)
+		}
+		if user.UID != 0 {
+			h.Uid, h.Gid = user.UID, user.GID
 		}
 		name, top := path.Join("/", h.Name), path.Join("/", h.PAXRecords[TopRecord])
 		if rootOnly {

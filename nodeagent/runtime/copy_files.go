@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 
+	specs "github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/filecopy"
@@ -32,7 +33,10 @@ func (l *life) copyFiles(ctx context.Context, c swarm.FileCopy, stdin io.Reader,
 		return files.Pack(stdout, stderr, c.Path, c.FollowLink)
 	}
 	if c.Sync {
-		err = files.Sync(stdin, stderr, false)
+		var spec *specs.Spec
+		if spec, err = l.container.Spec(ctx); err == nil {
+			err = files.Sync(stdin, stderr, syncUser(spec), false)
+		}
 	} else {
 		err = files.Unpack(stdin, c.Path, c.Name, c.KeepOwner)
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	specs "github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/filecopy"
@@ -172,5 +173,9 @@ func (r *Runtime) replaySynced(ctx context.Context, l *life, name string) error 
 		return err
 	}
 	defer archive.Close()
-	return files.Sync(archive, io.Discard, true)
+	return files.Sync(archive, io.Discard, syncUser(spec), true)
+}
+
+func syncUser(spec *specs.Spec) filecopy.User {
+	return filecopy.User{UID: int(spec.Process.User.UID), GID: int(spec.Process.User.GID)}
 }

@@ -70,7 +70,8 @@ func TestUpWatchSyncsFilesThatOutlastARestart(t *testing.T) {
         - {path: linked, action: sync, target: /tmp/link}
   once:
     image: REGISTRY/base:1
-    command: [sh, -c, 'cat /input; true']
+    user: 1000:1001
+    command: [sh, -c, 'test -e /input && echo $$(cat /input) as $$(stat -c %u:%g /input); true']
     develop: {watch: [{path: input, action: sync+restart, target: /input}]}
 `,
 		"site/media/photo": "precious", "site/src/media/photo": "", "site/linked/other": "", "site/input": "",
@@ -96,7 +97,7 @@ func TestUpWatchSyncsFilesThatOutlastARestart(t *testing.T) {
 	await("cat /tmp/started", "repaired")
 
 	w.save(map[string]string{"site/input": "ran again\n"})
-	w.waitForOutput(w.host, "gitswarm logs site/once", "ran again")
+	w.waitForOutput(w.host, "gitswarm logs site/once", "ran again as 1000:1001")
 
 	w.sh(0, "gitswarm scale site/web=2")
 	w.waitForOutput(w.host, "gitswarm exec site/web.2 -- cat /src/first", "initial")

@@ -50,7 +50,7 @@ func TestSyncChangesOnlyWhatTheSourceChanged(t *testing.T) {
 			if err := packFiles(&archive, changes); err != nil {
 				t.Fatal(err)
 			}
-			if err := container.Sync(&archive, io.Discard, false); err != nil {
+			if err := container.Sync(&archive, io.Discard, filecopy.User{}, false); err != nil {
 				t.Fatal(err)
 			}
 			sh("cd root; " + tt.check)
