@@ -118,7 +118,7 @@ func (w wanted) serving(line []swarm.Task) (at int, unseen bool) {
 func (w wanted) jobReplica(line []swarm.Task) replica {
 	asked := w.generation > w.reached
 	if len(line) == 0 {
-		if w.rolls || asked {
+		if w.rolls || asked || w.first && w.stopped {
 			return replica{waits: w.Name + " has not run yet"}
 		}
 		return replica{healthy: true, current: true}

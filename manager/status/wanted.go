@@ -18,6 +18,7 @@ type wanted struct {
 	ends       bool   // its tasks are meant to end
 	rolls      bool   // a rollout goes on
 	stopped    bool   // a rollout stopped half way: either of its contents is right
+	first      bool   // the stack has never been healthy
 	restarts   bool   // a restart has yet to begin
 }
 
@@ -29,6 +30,7 @@ func (s Snapshot) wantedOf(r swarm.StackRecord, service swarm.Service, tasks []s
 		generation: r.Generation[service.Name],
 		ends:       service.Mode.Job() || content != nil && content.Awaits(service.Name),
 		rolls:      !r.Rollout.Phase.Ended(),
+		first:      r.Healthy.Content == "",
 		stopped:    r.Rollout.Phase == swarm.PhasePaused || r.Rollout.Phase == swarm.PhaseFailed,
 	}
 	if scaled, ok := r.Scale[service.Name]; ok {
