@@ -18,7 +18,7 @@ func (s *judgement) blocked(sv *service) string {
 	if sv.back {
 		return s.blockedBack(sv)
 	}
-	other, dependency := s.unmet(sv)
+	other, dependency := s.unmet(sv, s.waived)
 	if other == nil || sv.policy().OnFailure == swarm.FailureContinue && s.stalled(sv, other) {
 		return ""
 	}
@@ -28,15 +28,26 @@ func (s *judgement) blocked(sv *service) string {
 	return sv.name + " is waiting for " + other.name + " " + words(dependency.Condition)
 }
 
-// unmet returns the first service that sv has to wait for, or nil.
-func (s *comparison) unmet(sv *service) (*service, swarm.Dependency) {
+// unmet returns the first service that sv has to wait for, or nil. It skips the optional dependencies
+// that waived accepts.
+func (s *comparison) unmet(sv *service, waived func(sv, other *service) bool) (*service, swarm.Dependency) {
 	for _, dependency := range s.dependencies(s.content(s.rollout.To))[sv.name] {
 		other := s.service(dependency.Service)
-		if other != nil && other.want != nil && (!s.met(other, dependency.Condition) || sv.changed() && s.awaitsPromotion(other)) {
+		if other == nil || other.want == nil {
+			continue
+		}
+		waits := !s.met(other, dependency.Condition) || sv.changed() && s.awaitsPromotion(other)
+		if waits && (!dependency.Optional || !waived(sv, other)) {
 			return other, dependency
 		}
 	}
 	return nil, swarm.Dependency{}
+}
+
+// waived reports whether sv starts without a dependency that has `required: false`.
+func (s *judgement) waived(sv, other *service) bool {
+	failed := func(st *replica) bool { return s.tolerated(st) != nil || s.recovering() && s.rollout.FailedBy == st.name() }
+	return slices.ContainsFunc(other.replicas, failed) || s.stalled(sv, other)
 }
 
 // stalled reports whether a service has waited for another for the whole of
@@ -90,7 +101,7 @@ func (s *step) waitedInVain(sv *service) *failure {
 	if sv.back || sv.want == nil || s.rollout.Touched.IsZero() && (s.refusal() != "" || !s.beganAny()) {
 		return nil
 	}
-	other, dependency := s.unmet(sv)
+	other, dependency := s.unmet(sv, s.waived)
 	if other == nil || !s.stalled(sv, other) {
 		return nil
 	}

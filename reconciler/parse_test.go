@@ -132,10 +132,11 @@ func set(t *testing.T, service *swarm.Service, key, value string) error {
 	case "constraint":
 		service.Constraints = append(service.Constraints, value)
 	case "depends":
+		value, optional := strings.CutSuffix(value, ":optional")
 		value, restart := strings.CutSuffix(value, ":restart")
 		name, condition, _ := strings.Cut(value, ":")
 		long := map[string]swarm.Condition{"started": swarm.ServiceStarted, "healthy": swarm.ServiceHealthy, "completed": swarm.ServiceCompleted}
-		service.DependsOn = append(service.DependsOn, swarm.Dependency{Service: name, Condition: long[condition], Restart: restart})
+		service.DependsOn = append(service.DependsOn, swarm.Dependency{Service: name, Condition: long[condition], Restart: restart, Optional: optional})
 	default:
 		return fmt.Errorf("unknown key %q of service %s", key, service.Name)
 	}

@@ -133,7 +133,7 @@ func (s *comparison) involve(turned map[string]bool) {
 			if turned[group(sv)] || sv.want == nil || !slices.ContainsFunc(sv.replicas, s.dirty) {
 				continue
 			}
-			other, _ := s.unmet(sv)
+			other, _ := s.unmet(sv, func(_, _ *service) bool { return false })
 			if other != nil && turned[group(other)] {
 				turned[group(sv)] = true
 			}

@@ -40,6 +40,9 @@ var differenceRules = []struct {
 		awaits := func(d swarm.Dependency) bool { return d.Service == s.Name && d.Condition == swarm.ServiceCompleted }
 		return slices.ContainsFunc(r.Stack.Services, func(other swarm.Service) bool { return slices.ContainsFunc(other.DependsOn, awaits) })
 	}},
+	{"optional-dependencies", func(_ rendered, s swarm.Service) bool {
+		return slices.ContainsFunc(s.DependsOn, func(d swarm.Dependency) bool { return d.Optional })
+	}},
 	{"virtual-ip", func(_ rendered, s swarm.Service) bool { return s.Replicas > 1 && s.Endpoint == swarm.VIP }},
 	{"routing-mesh", func(_ rendered, s swarm.Service) bool { return len(s.Ports) > 0 }},
 	{"link-aliases", func(r rendered, s swarm.Service) bool {

@@ -304,7 +304,7 @@ func lifecycleKeys() []Row {
 		honoured("services.*.depends_on.*", ""),
 		honoured("services.*.depends_on.*.condition", "service_started, service_healthy or service_completed_successfully"),
 		honoured("services.*.depends_on.*.restart", "if true, the service's tasks are replaced after a commit or `gitswarm restart` replaces those of the dependency; does not apply to jobs"),
-		honoured("services.*.depends_on.*.required", ""),
+		honoured("services.*.depends_on.*.required", "if false, the service also starts after the dependency has failed; that failure still fails the rollout, unless the dependency has `failure_action: continue`"),
 		honoured("services.*.restart", "overridden by deploy.restart_policy"),
 		honoured("services.*.profiles", "the service runs if one of its profiles is selected in gitswarm.yaml or `COMPOSE_PROFILES`"),
 		honoured("services.*.extends", ""),
