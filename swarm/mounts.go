@@ -89,6 +89,11 @@ func (s *Service) AnonymousData() (Mount, bool) {
 	return Mount{}, false
 }
 
+// MountsWorkTree reports whether the task mounts a path of a project that `gitswarm up` runs.
+func (t *TaskSpec) MountsWorkTree() bool {
+	return slices.ContainsFunc(t.Mounts, func(m Mount) bool { return m.WorkTree })
+}
+
 // WaitsFor reports whether a replica whose anonymous volumes are on a node waits for that node instead of
 // moving. A replica in the namespaces of another service of its stack does as that service does.
 func (s *Service) WaitsFor(node *Node, stack *Stack) bool {
@@ -120,4 +125,9 @@ func IsBuildOutput(dir string) bool { return slices.Contains(buildOutput, path.B
 
 func inAny(name string, dirs ...string) bool {
 	return slices.ContainsFunc(dirs, func(dir string) bool { return containsPath(dir, name) })
+}
+
+// MountsWorkTree reports whether any service mounts a working tree. The stack may be nil.
+func (s *Stack) MountsWorkTree() bool {
+	return s != nil && slices.ContainsFunc(s.Services, func(service Service) bool { return service.Task.MountsWorkTree() })
 }
