@@ -23,7 +23,9 @@ func (c *candidate) stopFirst() {
 		for _, mount := range c.inherited(*service) {
 			service.Update.Order, service.Rollback.Order = swarm.StopFirst, swarm.StopFirst
 			text := fmt.Sprintf("volume %s is seeded with the data that the running container wrote to %s, so this rollout stops the old container before it starts the new one", mount.Source, mount.Target)
-			if service.Replicas > 1 || service.Mode.PerNode() {
+			old, _ := c.before.Service(service.Name)
+			shared := slices.ContainsFunc(old.Task.Mounts, func(m swarm.Mount) bool { return m.WorkTree && m.Target == mount.Target })
+			if !shared && (service.Replicas > 1 || service.Mode.PerNode()) {
 				text += "; on each node, only the data of the first replica to be replaced is copied"
 			}
 			file, line := c.place(service.Name, "volumes")

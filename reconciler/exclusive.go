@@ -1,9 +1,7 @@
 package reconciler
 
 import (
-	"path"
 	"slices"
-	"strings"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -22,7 +20,8 @@ func exclusive(def *swarm.Service) bool {
 // mayOverlapWriter reports whether a new task could start on the given node while another container
 // is still writing to the same data. An empty node ID means any node.
 func (s *judgement) mayOverlapWriter(st *replica, g target, node swarm.NodeID) bool {
-	if s.stepWrites(st) {
+	stopping := func(t *task) bool { return !s.overdue(t.replica, t) }
+	if s.stepWrites(st) || slices.ContainsFunc(s.directoryWriters(st.service, g), stopping) {
 		return true
 	}
 	if !exclusive(g.def) && (!mountsVolume(g.def) || s.order(st, g) == swarm.StartFirst) {
@@ -56,7 +55,7 @@ func (s *situation) formerWriters(sv *service, g target) (former []*replica) {
 		}
 		def := before(other)
 		takesOver := def != nil && exclusive(def) && s.writeSameData(def, g.def) && (own == nil || !s.writeSameData(def, own))
-		takesOver = takesOver || def != nil && (s.seeds(def, g.def) || s.seeds(g.def, def))
+		takesOver = takesOver || def != nil && s.seededVolume(g.def, def, nil) != ""
 		// The mounts of a task from a superseded rollout are not known here. It must go in any case.
 		superseded := func(t *task) bool { return t.Exclusive && t.Status.State.Live() && (def == nil || t.Spec != def.Spec) }
 		for _, st := range other.extra {
@@ -77,23 +76,17 @@ func (s *situation) writeSameData(a, b *swarm.Service) bool {
 	})
 }
 
-// seeds reports whether a writes a directory of the working tree that becomes a volume of b. The volume
-// starts with a copy, which is consistent only if a has stopped.
-func (s *situation) seeds(a, b *swarm.Service) bool {
-	return s.view.Accepted != nil && slices.ContainsFunc(s.view.Accepted.Volumes, func(v swarm.Volume) bool {
-		writesDir := func(m swarm.Mount) bool {
-			return m.WorkTree && !m.ReadOnly && strings.Contains(m.Source+"/", path.Join("/", v.Folder)+"/")
-		}
-		return v.Folder != "" && slices.ContainsFunc(a.Task.Mounts, writesDir) &&
-			slices.ContainsFunc(b.Task.Mounts, func(m swarm.Mount) bool { return m.Source == v.Name })
-	})
-}
-
-// stopFormerWriters stops the replicas returned by formerWriters before a new task starts writing
-// to their data. This is an exception to the rule that removals come last in a rollout.
+// stopFormerWriters stops what formerWriters and directoryWriters return before a new task starts writing
+// to their data. This is an exception to the rules that removals come last, and that replicas take turns.
 func (s *changes) stopFormerWriters(st *replica, g target, keeper *task) {
 	if keeper.Desired >= swarm.DesiredRun || !s.ready(keeper) {
 		return
+	}
+	for _, t := range s.directoryWriters(st.service, g) {
+		if !t.Job { // a job ends by itself
+			s.touch()
+			s.push(t, swarm.DesiredStop)
+		}
 	}
 	for _, former := range s.formerWriters(st.service, g) {
 		if former.any((*task).live) {

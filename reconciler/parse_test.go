@@ -123,6 +123,8 @@ func set(t *testing.T, service *swarm.Service, key, value string) error {
 		service.Task.Mounts = []swarm.Mount{{Kind: swarm.MountVolume, Source: value, Target: "/data"}}
 	case "folder":
 		service.Task.Mounts = []swarm.Mount{{Kind: swarm.MountBind, Source: value, Target: "/data"}}
+	case "work_tree":
+		service.Task.Mounts = []swarm.Mount{{Kind: swarm.MountBind, Source: value, Target: "/data", WorkTree: true}}
 	case "anonymous":
 		service.Image.Volumes = []string{value}
 	case "overlap":

@@ -19,8 +19,7 @@ import (
 )
 
 // copyHostDirectories is called before a container starts. It copies the pending parts of the container's
-// volumes, except those that another container still writes on the host: their turn comes when that
-// container's successor starts.
+// volumes.
 func (v *volumeStore) copyHostDirectories(ctx context.Context, id swarm.TaskID) error {
 	var mounts []seededMount
 	if err := readWorkTreeFile(v.dir(containerID(id)), &mounts); err != nil {
@@ -55,48 +54,31 @@ func (v *volumeStore) CopyHostDirectory(ctx context.Context, stack swarm.StackNa
 	if err == nil {
 		err = v.copyHostParts(ctx, "", volume, nil)
 	}
-	if err == nil {
-		parts, err = readHostParts(volume)
-	}
-	if err == nil && slices.ContainsFunc(sortedKeys(parts), parts.pending) {
-		err = errors.New("a running container still writes to it; wait until it ends, or stop it")
-	}
 	if err != nil {
 		return fmt.Errorf("copy %s into volume %s: %w", c.Source, c.Volume, err)
 	}
 	return nil
 }
 
-// copyHostParts is copyHostDirectories for one volume, given the container's writable mounts of it.
+// copyHostParts is copyHostDirectories for one volume, given the container's writable mounts of it. It
+// fails while a container can write to a pending part on the host, because what that wrote later would be lost.
 func (v *volumeStore) copyHostParts(ctx context.Context, id swarm.TaskID, volume string, mounts []seededMount) error {
 	defer v.lockVolume(volume)()
 	parts, err := readHostParts(volume)
 	if err != nil {
 		return err
 	}
-	var busy, own []string
-	if slices.ContainsFunc(sortedKeys(parts), parts.pending) {
-		if busy, err = v.writtenOnHost(ctx, parts); err != nil {
+	pending := slices.DeleteFunc(sortedKeys(parts), func(sub string) bool { return parts[sub].Copied })
+	if len(pending) > 0 {
+		if err := v.checkNoHostWriter(ctx, parts); err != nil {
 			return err
 		}
 	}
-	for _, m := range mounts {
-		own = append(own, m.Subpath)
-	}
-	for _, sub := range slices.Concat(busy, own) {
-		if cover := parts.cover(sub); parts.pending(sub) {
-			parts[sub] = hostPart{Source: filepath.Join(parts[cover].Source, relativeTo(filepath.Join("/", cover), filepath.Join("/", sub)))}
-		}
-	}
-	for _, sub := range sortedKeys(parts) {
-		// A replica cannot wait for the others. What they write until they stop is added then.
-		if parts[sub].Copied || slices.Contains(busy, sub) && !slices.Contains(own, sub) {
-			continue
-		}
+	for _, sub := range pending {
 		if err := v.copyHostPart(ctx, volume, parts, sub); err != nil {
 			return err
 		}
-		parts[sub] = hostPart{Source: parts[sub].Source, Copied: !slices.Contains(busy, sub)}
+		parts[sub] = hostPart{Source: parts[sub].Source, Copied: true}
 		if err := writeWorkTreeFile(filepath.Dir(volume), parts); err != nil {
 			return err
 		}
@@ -109,11 +91,11 @@ func (v *volumeStore) copyHostParts(ctx context.Context, id swarm.TaskID, volume
 	return nil
 }
 
-// writtenOnHost returns the directories of a volume whose host directories running containers can write.
-func (v *volumeStore) writtenOnHost(ctx context.Context, parts hostParts) (subs []string, err error) {
+// checkNoHostWriter returns an error if a running container can write to the host directory of a pending part.
+func (v *volumeStore) checkNoHostWriter(ctx context.Context, parts hostParts) error {
 	all, err := v.list(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for _, o := range all {
 		if o.State == StateExited || o.Started.IsZero() {
@@ -121,15 +103,15 @@ func (v *volumeStore) writtenOnHost(ctx context.Context, parts hostParts) (subs 
 		}
 		mounts, err := v.mountsOf(ctx, o.ID)
 		if err != nil && !errdefs.IsNotFound(err) {
-			return nil, err
+			return err
 		}
 		for _, m := range mounts {
-			if sub := parts.locate(m.Source); sub != "" && !slices.Contains(m.Options, "ro") && directoryExists(m.Source) {
-				subs = append(subs, sub)
+			if sub := parts.locate(m.Source); sub != "" && parts.pending(sub) && !slices.Contains(m.Options, "ro") && directoryExists(m.Source) {
+				return fmt.Errorf("%s still writes to %s; wait until it ends, or stop it", o.ID, m.Source)
 			}
 		}
 	}
-	return subs, nil
+	return nil
 }
 
 func (v *volumeStore) copyHostPart(ctx context.Context, volume string, parts hostParts, sub string) error {

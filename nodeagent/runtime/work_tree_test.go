@@ -62,9 +62,13 @@ func TestDirectoryIsCopiedOnlyAfterItsWriterHasStopped(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	reader := wholeVolume
-	reader.ReadOnly = true
-	w.prints(w.next(newSpec, "cat /all/top", reader), "top")
+	early := w.next(newSpec, "true", wholeVolume)
+	if err := shared.runtime.Create(t.Context(), early); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := shared.runtime.Start(t.Context(), early.ID); err == nil || !strings.Contains(err.Error(), string(old.ID)+" still writes") {
+		t.Errorf("a start next to the directory's writer returned %v", err)
+	}
 
 	if err := os.WriteFile(db.Source+"/stop", nil, 0o644); err != nil {
 		t.Fatal(err)
