@@ -113,6 +113,9 @@ func (m *Manager) planDrain(ctx context.Context, view *store.View, node swarm.No
 // describeDrainMove fills in the volumes and tasks of a move, or returns why the volume must stay.
 func (m *Manager) describeDrainMove(ctx context.Context, view *store.View, volume swarm.KeptVolume, move *drainMove) error {
 	group, services, err := m.volumeGroup(ctx, view, volume.Node, volume.ID)
+	if err == nil {
+		err = m.checkLeftWorkTree(ctx, view, volume.ID)
+	}
 	if err != nil {
 		return err
 	}

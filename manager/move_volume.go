@@ -90,7 +90,7 @@ func (s *clusterState) canSync(view *store.View, nodes ...swarm.NodeID) bool {
 // checkMove runs the checks of a move that need no request to a node. It returns the volumes that move
 // together and the tasks that use them.
 func (s *clusterState) checkMove(ctx context.Context, view *store.View, volume swarm.KeptVolume, to swarm.NodeID) ([]swarm.VolumeID, []swarm.Task, error) {
-	if err := checkMoveNodes(view, volume.Node, to); err != nil {
+	if err := cmp.Or(checkMoveNodes(view, volume.Node, to), s.checkLeftWorkTree(ctx, view, volume.ID)); err != nil {
 		return nil, nil, err
 	}
 	group, _, err := s.volumeGroup(ctx, view, volume.Node, volume.ID)
@@ -102,6 +102,17 @@ func (s *clusterState) checkMove(ctx context.Context, view *store.View, volume s
 		return nil, nil, err
 	}
 	return group, users, s.checkDestination(ctx, view, users, group, to, s.canSync(view, volume.Node, to))
+}
+
+// checkLeftWorkTree refuses to move a volume of a stack that still runs a working tree. After a switch to git
+// was rolled back, its services use volumes that their definitions do not name.
+func (s *clusterState) checkLeftWorkTree(ctx context.Context, view *store.View, id swarm.VolumeID) error {
+	record, _ := view.Stack(view.VolumeOwner(id))
+	healthy, err := s.content(ctx, record.Healthy.Content)
+	if healthy.MountsWorkTree() {
+		return fmt.Errorf("stack %s still runs the working tree of `gitswarm up`; deploy it from git first", record.Name)
+	}
+	return err
 }
 
 // checkDestination returns an error if a node cannot take the volumes or run the tasks. A synced move

@@ -27,6 +27,24 @@ func preferBindMountNode(w *scheduler.Wanted, stackView reconciler.View, service
 	}
 }
 
+// pinToWorkTree keeps a replica that mounts a working tree of `gitswarm up` on the host that has it. For a
+// new replica that is the oldest node, because `up` works only until a second one joins.
+func pinToWorkTree(w *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service) {
+	if !service.Task.MountsWorkTree() || len(view.Nodes()) == 0 {
+		return
+	}
+	oldest := slices.MinFunc(view.Nodes(), func(a, b swarm.Node) int { return a.Joined.Compare(b.Joined) })
+	host, _ := view.Node(cmp.Or(homeNode(stackView, service, w.Slot), oldest.ID))
+	if host.ID == "" {
+		w.Blocked = cmp.Or(w.Blocked, "it mounts the working tree of a node that was removed; deploy the stack from git")
+		return
+	}
+	w.Constraints = append(slices.Clone(w.Constraints), "node.id=="+string(host.ID))
+	if host.Availability == swarm.NodeDrained {
+		w.Blocked = cmp.Or(w.Blocked, "it mounts the working tree on "+host.Description.Hostname+", which is drained; activate that node, or deploy the stack from git")
+	}
+}
+
 // homeNode returns the node where a replica last ran. One that has never run takes the node of the
 // service that wrote its data directory, which it may be the new name of.
 func homeNode(stackView reconciler.View, service swarm.Service, slot int) swarm.NodeID {

@@ -25,6 +25,9 @@ func TestReplicaReturnsToNodeWithItsBindMounts(t *testing.T) {
 	bind := swarm.Mount{Kind: swarm.MountBind, Source: "/srv/pg", Target: "/data"}
 	readOnly := bind
 	readOnly.ReadOnly = true
+	workTree := readOnly
+	workTree.WorkTree = true
+	drain := func(n *swarm.Node) { n.Availability = swarm.NodeDrained }
 
 	for _, c := range []struct {
 		name       string
@@ -44,7 +47,9 @@ func TestReplicaReturnsToNodeWithItsBindMounts(t *testing.T) {
 		{name: "no preference for read-only mount", tasks: old, mount: readOnly, want: "n2"},
 		{name: "no preference if it never ran", mount: bind, want: "n2"},
 		{name: "leaves node that is down", tasks: old, mount: bind, change: func(n *swarm.Node) { n.State = swarm.NodeDown }, want: "n2"},
-		{name: "leaves drained node", tasks: old, mount: bind, by: "ana", change: func(n *swarm.Node) { n.Availability = swarm.NodeDrained }, want: "n2"},
+		{name: "leaves drained node", tasks: old, mount: bind, by: "ana", change: drain, want: "n2"},
+		{name: "starts on the first node, which has the working tree", mount: workTree, want: "n1"},
+		{name: "waits for drained node with its working tree", tasks: old, mount: workTree, by: "ana", change: drain, want: ""},
 		{name: "waits for node that has not reported", tasks: old, mount: bind, change: func(n *swarm.Node) { n.State = swarm.NodeUnknown }, want: ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -60,6 +60,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 	if !service.Mode.PerNode() {
 		w.Volumes = append(w.Volumes, inheritedVolumes(view, stackView, service, task)...)
 		preferBindMountNode(&w, stackView, service)
+		pinToWorkTree(&w, view, stackView, service)
 		preferAnonymousVolumeNode(&w, stackView, service, task)
 		awaitAnonymousVolumeNode(&w, stackView, service, task)
 		withVolumeGroup(&w, view, stackView, service)
