@@ -45,6 +45,7 @@ type delivery struct {
 
 	keptBy   string // an exited task that has the files for its successor
 	failures int
+	waiting  bool // the user has been told that the daemon is unreachable
 }
 
 // deliver reports false if the delivery must wait for a container to run.

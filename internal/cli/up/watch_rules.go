@@ -3,6 +3,7 @@ package up
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/moby/patternmatcher"
 
+	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/develop"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -245,7 +247,13 @@ func (w *ruleWatcher) flush(ctx context.Context) {
 	for _, service := range slices.Sorted(maps.Keys(w.pending)) {
 		d := w.pending[service]
 		done, err := w.deliver(ctx, swarm.NewServiceID(w.stack, service), d)
-		if err != nil && ctx.Err() == nil {
+		switch {
+		case errors.Is(err, cli.ErrUnreachable) || cli.IsTransient(err):
+			if !d.waiting {
+				d.waiting = true
+				fmt.Fprintf(w.app.Stderr, "waiting for the daemon, to update %s\n", service)
+			}
+		case err != nil && ctx.Err() == nil:
 			if d.failures++; d.failures >= maxDeliveryFailures {
 				done = true
 				w.warn(fmt.Errorf("develop.watch of %s: %w", service, err))
