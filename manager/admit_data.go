@@ -43,7 +43,7 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
 		if err != nil {
 			return err
 		}
-		reasons := policy.HiddenData(c.running(p.view), next, policy.Storage{
+		reasons := policy.HiddenData(c.withoutTakenDown(c.running(p.view)), next, policy.Storage{
 			Where:     func(id swarm.VolumeID) string { return r.holdsData(p.view, id, postponed) },
 			Continued: func(mount swarm.Mount) bool { return c.continues(mount, future) },
 			WorkTree:  cmp.Or(c.record.Applied, &swarm.Applied{}).Dir,

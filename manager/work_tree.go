@@ -226,3 +226,18 @@ func (p *applier) describe(ctx context.Context, from *gitsync.Commit, found gits
 	err = p.render(ctx, p.decrypting(ctx, p.keys, compose.FromDir(p.workTree.Root)), []*candidate{c})
 	return c.loaded.Outline, errors.Join(err, (&proposal{candidates: []*candidate{c}}).rejected("nothing was applied"))
 }
+
+// withoutTakenDown omits the services that `gitswarm down SERVICE` has stopped and that this `up` leaves out,
+// such as those of a profile. Their volumes stay, as after `down`.
+func (c *candidate) withoutTakenDown(running *swarm.Stack) *swarm.Stack {
+	if c.workTree == nil || running == nil {
+		return running
+	}
+	rest := *running
+	rest.Services = slices.DeleteFunc(slices.Clone(rest.Services), func(s swarm.Service) bool {
+		replicas, scaled := c.record.Scale[s.Name]
+		_, stays := c.stack.Service(s.Name)
+		return scaled && replicas == 0 && !stays
+	})
+	return &rest
+}
