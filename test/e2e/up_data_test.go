@@ -44,3 +44,53 @@ func TestWorkflowSwitchToGitLeavesNoDataDirectoryBehind(t *testing.T) {
 	w.sh(0, "gitswarm run shop/cron cat /d/row && gitswarm run shop/idle cat /d/row", "cron-row", "idle-row")
 	w.sh(0, "gitswarm exec shop/moved cat /d/row && gitswarm exec shop/renamed -- sh -c '! test -e /d/row && cat /d/final'", "moved-row", "renamed-row")
 }
+
+func TestWorkflowSwitchToGitLosesNoWriteToASharedDirectory(t *testing.T) {
+	w := newWorkstation(t, 1)
+	must(t, w.PushBase(t.Context(), "base:1"))
+	w.save(map[string]string{
+		"shop/compose.yaml": `x-writer: &writer
+  image: REGISTRY/base:1
+  init: true
+  volumes: [./data:/d]
+  command: [sh, -c, 'while read row </proc/sys/kernel/random/uuid; do echo $$row >>/d/rows && echo ack $$row; sleep 0.05; done']
+services:
+  web: {<<: *writer, deploy: {replicas: 2, update_config: {monitor: 100ms}}, healthcheck: {test: 'true', interval: 1s}}
+  worker: {<<: *writer, deploy: {update_config: {monitor: 100ms}}, depends_on: {web: {condition: service_healthy}}}
+`,
+		"shop/.gitignore": "data\n",
+	})
+	w.sh(0, "cd shop && gitswarm up && "+commitProject+" && gitswarm init --repo . --yes --wait --timeout 2m")
+	w.sh(0, "gitswarm logs shop | sed -n 's/.*ack //p' | cat - shop/data/rows | sort -u >written && test -s written")
+	w.sh(0, "gitswarm exec shop/worker cat /d/rows | sort | comm -13 - written | (! grep .)")
+}
+
+func TestWorkflowUpLeavesOutAProfileThatWasTakenDown(t *testing.T) {
+	w := newWorkstation(t, 1)
+	must(t, w.PushBase(t.Context(), "base:1"))
+	w.save(map[string]string{"shop/compose.yaml": quickServices + `
+  web: *quick
+  tool: {<<: *quick, profiles: [tools], volumes: [notes:/d]}
+volumes: {notes: {}}
+`})
+	w.sh(0, "cd shop && gitswarm up --profile tools && gitswarm exec tool touch /d/kept && gitswarm down tool && gitswarm up")
+	w.sh(0, "cd shop && gitswarm up --profile tools && gitswarm exec tool ls /d", "kept")
+}
+
+func TestWorkflowWatchSyncsAFileThatWasSavedWhileTheDaemonWasDown(t *testing.T) {
+	w := newWorkstation(t, 1)
+	must(t, w.PushBase(t.Context(), "base:1"))
+	must(t, w.host.StartDaemon(t.Context()))
+	w.save(map[string]string{
+		"shop/compose.yaml": quickServices + "  web: {<<: *quick, develop: {watch: [{path: src, action: sync, target: /src}]}}\n",
+		"shop/src/page":     "",
+	})
+	w.sh(0, "cd shop; gitswarm up --watch >../log 2>&1 & echo $! >../pid")
+	defer w.sh(0, "kill $(cat pid) || true; cat log")
+	w.waitForOutput(w.host, "cat log", "watching for changes")
+	w.host.Stop()
+	w.save(map[string]string{"shop/src/page": "saved\n"})
+	w.waitForOutput(w.host, "cat log", "waiting for the daemon")
+	must(t, w.host.StartDaemon(t.Context()))
+	w.waitForOutput(w.host, "gitswarm exec shop/web cat /src/page", "saved")
+}
