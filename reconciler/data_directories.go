@@ -43,17 +43,44 @@ func tookPlaceOf(volume swarm.Mount, previous *swarm.Service, dir string) bool {
 	})
 }
 
+// sharedDataDirectory stands in for seededVolume if the old definition of writer is unknown, because the
+// switch came before `up` had become healthy. A service that is gone may have written to any directory.
+func (s *situation) sharedDataDirectory(writer *service, next *swarm.Service) string {
+	for _, v := range s.content(s.rollout.To).Volumes {
+		if v.Folder != "" && mountsNamed(next, v.Name) && (writer.to == nil || mountsNamed(writer.to, v.Name)) {
+			return v.Name
+		}
+	}
+	return ""
+}
+
+func mountsNamed(def *swarm.Service, volume string) bool {
+	return slices.ContainsFunc(def.Task.Mounts, func(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Source == volume })
+}
+
+// mayRunWorkTree reports whether a stack has, or may have, containers that mount a working tree.
+func mayRunWorkTree(view View) bool {
+	if view.Healthy != nil {
+		return view.Healthy.MountsWorkTree()
+	}
+	return slices.ContainsFunc(view.Tasks, func(t swarm.Task) bool { return t.Revision.Branch() == "applied" })
+}
+
 // awaitsCopy reports whether the rollout gives sv a volume that has yet to get a directory which the old
 // containers of writer write to.
 func (s *situation) awaitsCopy(sv, writer *service) bool {
-	if s.rollout.Phase.Ended() || sv.back || sv.to == nil || writer.from == nil || writer.to != nil && !writer.changed() {
+	if s.rollout.Phase.Ended() || sv.back || sv.to == nil || writer.to != nil && !writer.changed() {
 		return false
 	}
-	volume := s.seededVolume(writer.from, sv.to, sv.from)
+	var volume string
+	if writer.from != nil {
+		volume = s.seededVolume(writer.from, sv.to, sv.from)
+	} else {
+		volume = s.sharedDataDirectory(writer, sv.to)
+	}
 	return volume != "" && !slices.ContainsFunc(s.services, func(user *service) bool {
 		started := func(t *task) bool { return t.Spec == user.to.Spec && !t.Status.Started.IsZero() }
-		return user.to != nil && slices.ContainsFunc(user.to.Task.Mounts, func(m swarm.Mount) bool { return m.Source == volume }) &&
-			slices.ContainsFunc(user.replicas, func(st *replica) bool { return st.any(started) })
+		return user.to != nil && mountsNamed(user.to, volume) && slices.ContainsFunc(user.replicas, func(st *replica) bool { return st.any(started) })
 	})
 }
 
@@ -68,7 +95,7 @@ func (s *situation) directoryWriters(sv *service, g target) (writers []*task) {
 		}
 		for _, st := range writer.all() {
 			for _, t := range st.tasks {
-				if t.live() && t.Spec == writer.from.Spec {
+				if t.live() && (writer.to == nil || t.Spec != writer.to.Spec) {
 					writers = append(writers, t)
 				}
 			}

@@ -24,7 +24,7 @@ type situation struct {
 	refuge   bool                                           // a node takes new tasks: where none does, no task is given up for lost
 	edges    map[*swarm.Stack]map[string][]swarm.Dependency // see dependencies
 
-	leavesWorkTree bool // the healthy content mounts a working tree; see data_directories.go
+	leavesWorkTree bool // see mayRunWorkTree
 
 	spreadOnly bool // a rebalance moves no replica only to even out the load; see Moves
 }
@@ -62,7 +62,7 @@ func newStep(view View, now time.Time) *step {
 		edges: make(map[*swarm.Stack]map[string][]swarm.Dependency),
 	}
 	s.desires = make(map[swarm.TaskID]*swarm.Desire)
-	s.leavesWorkTree = view.Healthy.MountsWorkTree()
+	s.leavesWorkTree = mayRunWorkTree(view)
 	s.refuge = slices.ContainsFunc(s.nodes, func(n swarm.Node) bool { return takes(&n) })
 
 	for _, t := range view.Tasks {

@@ -46,6 +46,11 @@ func TestWorkflowSwitchToGitLeavesNoDataDirectoryBehind(t *testing.T) {
 }
 
 func TestWorkflowSwitchToGitLosesNoWriteToASharedDirectory(t *testing.T) {
+	t.Run("after up became healthy", func(t *testing.T) { switchSharedDirectory(t, "gitswarm up && gitswarm status --wait") })
+	t.Run("while up is monitored", func(t *testing.T) { switchSharedDirectory(t, "MONITOR=5m gitswarm up") })
+}
+
+func switchSharedDirectory(t *testing.T, up string) {
 	w := newWorkstation(t, 1)
 	must(t, w.PushBase(t.Context(), "base:1"))
 	w.save(map[string]string{
@@ -56,11 +61,11 @@ func TestWorkflowSwitchToGitLosesNoWriteToASharedDirectory(t *testing.T) {
   command: [sh, -c, 'while read row </proc/sys/kernel/random/uuid; do echo $$row >>/d/rows && echo ack $$row; sleep 0.05; done']
 services:
   web: {<<: *writer, deploy: {replicas: 2, update_config: {monitor: 100ms}}, healthcheck: {test: 'true', interval: 1s}}
-  worker: {<<: *writer, deploy: {update_config: {monitor: 100ms}}, depends_on: {web: {condition: service_healthy}}}
+  worker: {<<: *writer, deploy: {update_config: {monitor: '${MONITOR:-100ms}'}}, depends_on: {web: {condition: service_healthy}}}
 `,
 		"shop/.gitignore": "data\n",
 	})
-	w.sh(0, "cd shop && gitswarm up && "+commitProject+" && gitswarm init --repo . --yes --wait --timeout 2m")
+	w.sh(0, "cd shop && "+up+" && "+commitProject+" && gitswarm init --repo . --yes --wait --timeout 2m")
 	w.sh(0, "gitswarm logs shop | sed -n 's/.*ack //p' | cat - shop/data/rows | sort -u >written && test -s written")
 	w.sh(0, "gitswarm exec shop/worker cat /d/rows | sort | comm -13 - written | (! grep .)")
 }
