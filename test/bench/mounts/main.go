@@ -28,7 +28,7 @@ import (
 const nodes = 3
 
 func main() {
-	trees := flag.String("trees", "50000x2000,50000x20000,100000x10000", "directories to deploy, as FILESxBYTES")
+	trees := flag.String("trees", "5000x20000,50000x2000,50000x20000,100000x10000", "directories to deploy, as FILESxBYTES")
 	binary := flag.String("binary", "", "absolute path of the gitswarm binary to measure (default: build it)")
 	flag.Parse()
 	narrator.Main("benchmounts", func(ctx context.Context, out io.Writer) (err error) {
