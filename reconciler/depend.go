@@ -46,7 +46,9 @@ func (s *comparison) unmet(sv *service, waived func(sv, other *service) bool) (*
 
 // waived reports whether sv starts without a dependency that has `required: false`.
 func (s *judgement) waived(sv, other *service) bool {
-	failed := func(st *replica) bool { return s.tolerated(st) != nil || s.recovering() && s.rollout.FailedBy == st.name() }
+	failed := func(st *replica) bool {
+		return s.tolerated(st) != nil || s.recovering() && s.rollout.FailedBy == st.name()
+	}
 	return slices.ContainsFunc(other.replicas, failed) || s.stalled(sv, other)
 }
 
