@@ -2,7 +2,6 @@ package compose
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -12,8 +11,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 )
 
 // A difference is one fact on which gitswarm and Docker Compose disagree.
@@ -96,8 +93,12 @@ func (t *trial) validate(c checkout) {
 	}
 }
 
-// convergence is how long names and ports may take to follow a container that has started.
-const convergence = 10 * time.Second
+// Names and ports get both this time and this many comparisons to follow a container that has started. On
+// a busy machine, one comparison can take the whole time, and some of its connections then time out.
+const (
+	convergence    = 10 * time.Second
+	minComparisons = 5
+)
 
 // step changes the project on every side, and compares what the containers see afterwards.
 func (t *trial) step(name string, change func(*side) error) {
@@ -109,10 +110,13 @@ func (t *trial) step(name string, change func(*side) error) {
 	})
 	t.record(t.compare(name, func(s *side) (observation, error) { return s.observe(name == "start" || name == "down-up"), nil }))
 	var found []difference
-	lab.Poll(context.Background(), convergence, "the networks agree", func() bool { // or the differences are reported
+	for n, began := 0, time.Now(); n < minComparisons || time.Since(began) < convergence; n++ {
 		found = t.compare(name, func(s *side) (observation, error) { return s.observeNetwork(), nil })
-		return !slices.ContainsFunc(found, func(d difference) bool { return t.decisionFor(d) == "" && !t.repeats(d) })
-	})
+		if !slices.ContainsFunc(found, func(d difference) bool { return t.decisionFor(d) == "" && !t.repeats(d) }) {
+			break
+		}
+		time.Sleep(100 * time.Millisecond) // the polling interval
+	}
 	t.record(found)
 	each(t.sides, func(_ int, s *side) {
 		s.countStarts()
