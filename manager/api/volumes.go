@@ -116,11 +116,11 @@ func (s *Server) moveVolume(ctx context.Context, in *struct{ Body moveBody }) (*
 }
 
 // anonymousDataLeftBy returns a line for each service that moves with the volumes, but without its anonymous volume.
-func (l lookup) anonymousDataLeftBy(moved []swarm.VolumeID) string {
+func (s lookup) anonymousDataLeftBy(moved []swarm.VolumeID) string {
 	var text strings.Builder
 	moves := func(id swarm.VolumeID) bool { return slices.Contains(moved, id) }
-	for _, record := range l.Stacks {
-		stack, _ := l.ContentOf(record.Healthy)
+	for _, record := range s.Stacks {
+		stack, _ := s.ContentOf(record.Healthy)
 		for _, service := range cmp.Or(stack, &swarm.Stack{}).Services {
 			if mount, found := service.AnonymousData(); found && slices.ContainsFunc(ownership.Mounted(record.Name, service.Task), moves) {
 				fmt.Fprintf(&text, "warning: %s/%s loses its anonymous volume at %s; to keep it, cancel the move and mount a named volume there\n",
