@@ -83,7 +83,7 @@ func (s *changes) stopFormerWriters(st *replica, g target, keeper *task) {
 		return
 	}
 	for _, t := range s.directoryWriters(st.service, g) {
-		if !t.Job { // a job ends by itself
+		if !t.Job { // a job runs to completion
 			s.touch()
 			s.push(t, swarm.DesiredStop)
 		}

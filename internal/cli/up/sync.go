@@ -45,7 +45,7 @@ type delivery struct {
 
 	keptBy   string // an exited task that has the files for its successor
 	failures int
-	waiting  bool // the user has been told that the daemon is unreachable
+	waiting  bool // the unreachable daemon has been reported
 }
 
 // deliver reports false if the delivery must wait for a container to run.
