@@ -64,7 +64,8 @@ type Backup struct {
 	Files   bool      `cbor:"12,keyasint,omitempty"` // file-level backup; the volume must not be used while it runs
 	Tree    Digest    `cbor:"13,keyasint,omitempty"` // with Files: digest of the names, contents and attributes
 
-	Stamp VolumeStamp `cbor:"160,keyasint,omitzero"` // the volume's stamp; see Identity
+	Stamp VolumeStamp `cbor:"160,keyasint,omitzero"`                    // the volume's stamp; see Identity
+	Epoch Epoch       `cbor:"161,keyasint,omitempty" json:",omitempty"` // of the cluster that made the backup
 
 	Type    DatabaseType  `cbor:"20,keyasint,omitempty"` // set if a built-in command wrote the backup
 	Failure BackupFailure `cbor:"21,keyasint,omitempty"` // the kind of Problem

@@ -23,6 +23,14 @@ type Cluster struct {
 	// act on anything that the two share.
 	Rehearsal bool `cbor:"20,keyasint,omitempty"`
 
+	Epoch Epoch `cbor:"21,keyasint,omitempty" json:",omitempty"`
+	// RestoredFrom is when the state that Epoch began with was backed up. The records are complete
+	// up to then.
+	RestoredFrom time.Time `cbor:"22,keyasint,omitzero" json:",omitzero"`
+	// SupersededBy is the later epoch that was found on one of the cluster's backup targets: the
+	// cluster was restored elsewhere. Like a rehearsal, it must not act on anything that the two share.
+	SupersededBy Epoch `cbor:"23,keyasint,omitempty" json:",omitempty"`
+
 	FloatingIP FloatingIP `cbor:"230,keyasint,omitzero"`
 }
 

@@ -23,6 +23,8 @@ type VolumeStamp struct {
 	Created    time.Time `cbor:"3,keyasint,omitzero"`  // when the volume with this UID started empty
 	Since      time.Time `cbor:"4,keyasint,omitzero"`  // when this generation began
 	Replaces   string    `cbor:"5,keyasint,omitempty"` // UID of the volume that this one replaced
+
+	Epoch Epoch `cbor:"6,keyasint,omitempty" json:",omitempty"` // in which this generation began
 }
 
 // Next returns the stamp of the next generation.

@@ -263,6 +263,12 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[Command]("ImportBackups"):     swarm.RecoveryLevel,
 		fieldOf[swarm.Run]("Restore"):         swarm.RecoveryLevel,
 
+		fieldOf[swarm.Cluster]("Epoch"):        swarm.EpochLevel,
+		fieldOf[swarm.Cluster]("RestoredFrom"): swarm.EpochLevel,
+		fieldOf[swarm.Cluster]("SupersededBy"): swarm.EpochLevel,
+		fieldOf[swarm.VolumeStamp]("Epoch"):    swarm.EpochLevel,
+		fieldOf[swarm.Backup]("Epoch"):         swarm.EpochLevel,
+
 		fieldOf[swarm.Route]("IdleTimeout"):    swarm.IngressLevel,
 		fieldOf[swarm.Route]("MinUploadRate"):  swarm.IngressLevel,
 		fieldOf[swarm.Route]("ConnectTimeout"): swarm.IngressLevel,
