@@ -37,7 +37,7 @@ type ClusterImage struct {
 	Manifest   Digest      `cbor:"1,keyasint,omitempty"`
 	Repository string      `cbor:"2,keyasint,omitempty"` // "gitswarm.internal/web"
 	Tags       []string    `cbor:"3,keyasint,omitempty"` // "gitswarm.internal/web:1.5", sorted; each belongs to one image
-	Pushed     bool        `cbor:"4,keyasint,omitempty"` // it cannot be rebuilt, so cluster backups include it
+	Pushed     bool        `cbor:"4,keyasint,omitempty"` // it cannot be rebuilt, so backup files include it
 	Facts      ImageFacts  `cbor:"5,keyasint,omitzero"`
 	Size       int64       `cbor:"6,keyasint,omitempty"` // of all blobs, in bytes
 	Blobs      []ImageBlob `cbor:"7,keyasint,omitempty"` // only if Pushed

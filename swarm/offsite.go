@@ -17,6 +17,8 @@ type BackupTarget struct {
 
 	StateInterval time.Duration `cbor:"8,keyasint,omitempty"` // between backups of the cluster's state; 0 means the default
 	ReadOnly      bool          `cbor:"9,keyasint,omitempty"` // backups are restored from it, but never written or deleted
+
+	PulledImages bool `cbor:"20,keyasint,omitempty" json:",omitempty"` // it also keeps the images that come from registries
 }
 
 // Bucket says where a backup target is and how to connect to it.

@@ -28,4 +28,15 @@ type SiteRecovery struct {
 	After    time.Time  `cbor:"3,keyasint,omitzero"`  // no volume is restored earlier, so that surviving nodes can reconnect
 	Volumes  []VolumeID `cbor:"4,keyasint,omitempty"` // all that were lost; sorted
 	Unlisted []string   `cbor:"5,keyasint,omitempty"` // targets whose newer backups have yet to be imported
+
+	// Active is set while volumes, images and services are coming back. Ended is when it was last cleared.
+	Active  bool        `cbor:"20,keyasint,omitempty" json:",omitempty"`
+	Ended   time.Time   `cbor:"21,keyasint,omitzero" json:",omitzero"`
+	Failing []ServiceID `cbor:"22,keyasint,omitempty" json:",omitempty"` // already when the state was backed up; sorted
+}
+
+// Covers reports whether the recovery was under way at a time. A task that was created then may have
+// failed only because something that it depends on was not back yet.
+func (r SiteRecovery) Covers(at time.Time) bool {
+	return !at.Before(r.Began) && (r.Active || at.Before(r.Ended))
 }
