@@ -71,6 +71,8 @@ type Backup struct {
 	Failure BackupFailure `cbor:"21,keyasint,omitempty"` // the kind of Problem
 	Offsite OffsiteCopy   `cbor:"22,keyasint,omitzero"`
 	Drill   Drill         `cbor:"23,keyasint,omitzero"` // the latest restore drill of this backup
+
+	Warning string `cbor:"30,keyasint,omitempty" json:",omitempty"` // what a built-in command could not cover
 }
 
 // BackupFailure classifies a failed backup. It is empty for any other cause.

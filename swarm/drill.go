@@ -7,6 +7,15 @@ type DrillPolicy struct {
 	Every   time.Duration `cbor:"1,keyasint,omitempty"` // 0 means no scheduled drills
 	Query   string        `cbor:"2,keyasint,omitempty"` // run with the client of BackupPolicy.Type
 	Command []string      `cbor:"3,keyasint,omitempty"` // run in the restored copy's container; must exit with 0
+
+	Automatic *bool `cbor:"4,keyasint,omitempty" json:",omitempty"` // verify: true or false; nil selects StackRecord.AutomaticDrills
+}
+
+// DrillHistory sums up the drills and restores of a volume. It outlasts the records of the backups.
+type DrillHistory struct {
+	Restored time.Time `cbor:"1,keyasint,omitzero"`  // when a drill or a restore last succeeded
+	Image    string    `cbor:"2,keyasint,omitempty"` // of the service at that time, or at a later drill that failed or was inconclusive
+	Skipped  string    `cbor:"3,keyasint,omitempty"` // why the automatic drill that was due last gave no result
 }
 
 // Drill is the result of restoring a backup into a scratch copy to check that it is usable.

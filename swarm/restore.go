@@ -106,6 +106,9 @@ type Staging struct {
 	Warning    string         `cbor:"8,keyasint,omitempty"` // why the service did not start after the switch
 
 	Undo string `cbor:"9,keyasint,omitempty" json:",omitempty"` // ID of the AsideCopy on Restore.To that takes the place of a backup
+
+	Automatic bool   `cbor:"20,keyasint,omitempty" json:",omitempty"` // with Drill: nobody asked for it, so it yields to all other work
+	Image     string `cbor:"21,keyasint,omitempty" json:",omitempty"` // of the service; see DrillHistory.Image
 }
 
 // RestoreFailure classifies a failed restore. It is empty for any other cause.
@@ -116,6 +119,9 @@ const (
 	RestoreCanceled    RestoreFailure = "canceled"
 	RestoreInterrupted RestoreFailure = "interrupted" // by a leader change or the loss of Restore.To
 	RestoreNotNeeded   RestoreFailure = "not-needed"  // see Staging.OnlyIfLost
+
+	// RestoreInconclusive ends an automatic drill whose service may have failed for lack of a network.
+	RestoreInconclusive RestoreFailure = "inconclusive"
 )
 
 // Staged reports whether the restore fills a staged copy, as opposed to the volume itself.

@@ -36,6 +36,11 @@ type StackRecord struct {
 
 	VariablesPending bool `cbor:"255,keyasint,omitempty"` // the stored variables have changed since Head was rendered
 
+	// AutomaticDrills is the default of DrillPolicy.Automatic. It is set when the record is created, so
+	// that the stacks of earlier releases keep their behavior.
+	AutomaticDrills bool                      `cbor:"131,keyasint,omitempty" json:",omitempty"`
+	Drills          map[VolumeID]DrillHistory `cbor:"132,keyasint,omitempty" json:",omitempty"`
+
 	Updates StackUpdates `cbor:"235,keyasint,omitzero"` // written by the image update controller
 
 	Applied *Applied       `cbor:"140,keyasint,omitempty"` // nil while the stack follows its repository

@@ -130,6 +130,8 @@ func (ch *change) command(c Command) error {
 		return ch.dropBackup(*c.DropBackup)
 	case c.AmendBackup != nil:
 		return ch.amendBackup(*c.AmendBackup)
+	case c.PutDrillHistory != nil:
+		return ch.putDrillHistory(*c.PutDrillHistory)
 	case c.ImportBackups != nil:
 		return ch.importBackups(*c.ImportBackups)
 	case c.PutBackupTarget != nil:

@@ -21,7 +21,7 @@ func (ch *change) acceptStacks(a AcceptStacks) error {
 		if s.Name == "" {
 			return errors.New("accept stacks: stack name is required")
 		}
-		if err := ch.acceptStack(a.Source, s); err != nil {
+		if err := ch.acceptStack(a.Source, s, a.AutomaticDrills); err != nil {
 			return fmt.Errorf("accept stacks: %w", err)
 		}
 	}
@@ -30,7 +30,7 @@ func (ch *change) acceptStacks(a AcceptStacks) error {
 
 // acceptStack writes one stack of a commit. A stack that has not been accepted
 // under its new name yet takes over the record of its former one.
-func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
+func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack, automaticDrills bool) error {
 	record, known := get[swarm.StackRecord](ch.txn, tableStacks, string(s.Name))
 	if s.Version != 0 && s.Version != record.Version {
 		return fmt.Errorf("stack %q: current version is %d, got %d: %w", s.Name, record.Version, s.Version, ErrStale)
@@ -48,7 +48,7 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack) error {
 		if s.Removed {
 			return nil
 		}
-		record = swarm.StackRecord{Name: s.Name, Source: source, Path: s.Path}
+		record = swarm.StackRecord{Name: s.Name, Source: source, Path: s.Path, AutomaticDrills: automaticDrills && s.Preview == nil}
 		if s.Applied != nil {
 			record.Source = s.Applied.Source
 		}

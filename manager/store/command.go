@@ -80,6 +80,7 @@ type Command struct {
 	KeepVolumes []swarm.VolumeID `cbor:"161,keyasint,omitempty"` // the leader: orphans that are needed again, and no longer expire
 
 	AmendBackup      *AmendBackup        `cbor:"134,keyasint,omitempty"` // the leader
+	PutDrillHistory  *PutDrillHistory    `cbor:"331,keyasint,omitempty"` // the leader
 	PutBackupTarget  *swarm.BackupTarget `cbor:"135,keyasint,omitempty"` // operator
 	DropBackupTarget *string             `cbor:"136,keyasint,omitempty"` // operator; its Name
 	PutStateBackup   *swarm.StateBackup  `cbor:"137,keyasint,omitempty"` // the leader
@@ -102,6 +103,8 @@ type AcceptStacks struct {
 	Source swarm.SourceID     `cbor:"1,keyasint,omitempty"`
 	Status swarm.SourceStatus `cbor:"2,keyasint,omitempty"`
 	Stacks []AcceptStack      `cbor:"3,keyasint,omitempty"` // by name
+
+	AutomaticDrills bool `cbor:"130,keyasint,omitempty"` // for the stacks that the command creates
 }
 
 // AcceptStack is one stack of a commit. With a Problem, Head is kept and
