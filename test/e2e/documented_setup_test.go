@@ -158,6 +158,7 @@ var skippedCommands = []struct {
 	{prefix: "", page: "tutorials/getting-started.md", blocksOnly: true, reason: "covered by TestWorkflowGettingStarted"},
 	{prefix: "", page: "guides/installation.md", blocksOnly: true, reason: "covered by TestInstallationCommandsWork"},
 	{prefix: "", page: "guides/disaster-recovery.md", blocksOnly: true, reason: "covered by TestDisasterRecoveryCommandsWork"},
+	{prefix: "", page: "guides/lost-site.md", blocksOnly: true, reason: "covered by make demo-recovery"},
 	{prefix: "make ", reason: "build, test or benchmark; may take hours"},
 	{prefix: "go ", reason: "build, test or benchmark; may take hours"},
 	{prefix: "scripts/", reason: "build, test or benchmark; may take hours"},

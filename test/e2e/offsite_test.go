@@ -138,9 +138,9 @@ func (w *offsiteWorld) checkManual() {
 	}
 	w.download("uploads/restic-password.age", "restic-password.age")
 
-	text, err := os.ReadFile(page("guides/offsite-backups.md"))
+	text, err := os.ReadFile(page("guides/volume-backups.md"))
 	must(t, err)
-	_, section, _ := strings.Cut(string(text), "### Read a backup without gitswarm")
+	_, section, _ := strings.Cut(string(text), "## Read a backup without gitswarm")
 	section, _, _ = strings.Cut(section, "\n## ")
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
 		w.shell(strings.ReplaceAll(block[1], "https://s3.example.org", w.s3.Endpoint))
