@@ -98,6 +98,7 @@ type NodeDescription struct {
 	Instance  string            `cbor:"120,keyasint,omitempty"` // random; of the machine, from its start to its end
 
 	Restarting bool `cbor:"122,keyasint,omitempty" json:",omitempty"` // its daemon has stopped cleanly, and its containers keep running
+	Halted     bool `cbor:"123,keyasint,omitempty" json:",omitempty"` // its host is shutting down: all containers have stopped, and none starts before the next boot
 
 	Lacks    string `cbor:"71,keyasint,omitempty"` // why it runs no containers: it has no session then
 	LowSpace string `cbor:"70,keyasint,omitempty"` // what is left on the disk of its data folder, once that is little; rounded, so that it seldom changes

@@ -24,6 +24,9 @@ type StandbyCopy struct {
 	Policy StandbyPolicy `cbor:"8,keyasint,omitzero"`  // in effect: the strictest of the services that mount the volume
 	Next   NodeID        `cbor:"9,keyasint,omitempty"` // receives a copy that replaces the one on Node once it is complete
 
+	// Complete is set if the copy was taken after all writers had stopped, and none has started since.
+	Complete bool `cbor:"13,keyasint,omitempty" json:",omitempty"`
+
 	// Waiting says why the volume, whose node is down, does not fail over, or why its last failover
 	// was abandoned.
 	Waiting   string    `cbor:"10,keyasint,omitempty"`
@@ -43,6 +46,11 @@ func (v KeptVolume) FailingOver() bool { return v.Current() && !v.Standby.Promot
 // or replaced.
 func (v KeptVolume) StandbyOutdated() bool {
 	return v.Standby.Usable() && !v.Standby.Stamp.Satisfies(v.Stamp)
+}
+
+// StandbyComplete reports whether the standby copy has every write, however old it is.
+func (v KeptVolume) StandbyComplete() bool {
+	return v.Standby.Complete && v.Standby.Usable() && !v.StandbyOutdated()
 }
 
 // Usable reports whether the service can start from the copy.

@@ -57,6 +57,10 @@ type ExecRequest struct {
 
 	ReadsAll bool `cbor:"132,keyasint,omitempty"` // with Stdin: exiting with 0 before the end of the input is an error
 
+	// Redact is set if the output may end up in status, events or alerts. The node then sends only its
+	// end, without secrets, when the process exits. With Whole, stdout is data and is left as it is.
+	Redact bool `cbor:"133,keyasint,omitempty" json:",omitempty"`
+
 	// Instead of running Args, the node itself serves one of these on Stdin and Stdout.
 	ForwardPort uint16    `cbor:"270,keyasint,omitempty"` // multiplexed TCP connections to this port of the container
 	Copy        *FileCopy `cbor:"271,keyasint,omitempty"` // a tar archive
