@@ -19,7 +19,7 @@ const (
 // that copy. It also installs a second build, with the given version, to upgrade to.
 func (c *Cluster) InstallBinaries(ctx context.Context, gitswarm, next string) error {
 	built := filepath.Join(c.dir, "next")
-	root, err := moduleRoot(ctx)
+	root, err := ModuleRoot(ctx)
 	if err != nil {
 		return err
 	}

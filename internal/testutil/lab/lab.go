@@ -106,7 +106,7 @@ func folders(parent string) (dir, runDir string, err error) {
 // makes the second time cheap. With GITSWARM_RACE the daemons have the race detector,
 // and say in their logs what it found.
 func (l *Lab) build(ctx context.Context, withGitswarm bool) error {
-	root, err := moduleRoot(ctx)
+	root, err := ModuleRoot(ctx)
 	if err != nil {
 		return err
 	}
@@ -129,8 +129,9 @@ func (l *Lab) build(ctx context.Context, withGitswarm bool) error {
 	return err
 }
 
-// moduleRoot returns the module's folder.
-func moduleRoot(ctx context.Context) (string, error) {
+// ModuleRoot returns the module's folder.
+// ModuleRoot returns the root directory of the repository.
+func ModuleRoot(ctx context.Context) (string, error) {
 	text, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
 	if err != nil {
 		return "", fmt.Errorf("find the module: %w", err)
@@ -140,7 +141,7 @@ func moduleRoot(ctx context.Context) (string, error) {
 
 // Example returns the folder of one of the examples.
 func Example(ctx context.Context, name string) (string, error) {
-	root, err := moduleRoot(ctx)
+	root, err := ModuleRoot(ctx)
 	return filepath.Join(root, "examples", name), err
 }
 

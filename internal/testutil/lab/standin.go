@@ -61,7 +61,7 @@ func (c *Cluster) PushStandIn(ctx context.Context, reference string, s StandIn) 
 // standInLayer builds a layer with the standin binary, links for the client programs it emulates,
 // and busybox.
 func (l *Lab) standInLayer(ctx context.Context) (v1.Layer, error) {
-	root, err := moduleRoot(ctx)
+	root, err := ModuleRoot(ctx)
 	if err != nil {
 		return nil, err
 	}
