@@ -5,11 +5,14 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/minio/minio-go/v7"
 
@@ -44,18 +47,31 @@ func (e *StorageError) Error() string {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](cause); ok {
 		return e.Op + ": the server's certificate is signed by an unknown authority; pass its CA with --ca-file"
 	}
-	if code := errorCode(cause); hints[code] != "" {
-		return e.Op + ": " + code + "; " + hints[code]
+	response, ok := errors.AsType[minio.ErrorResponse](cause)
+	if !ok {
+		return e.Op + ": " + cause.Error()
 	}
-	return e.Op + ": " + cause.Error()
+	// The message may be a proxy's HTML page.
+	message := strings.TrimSuffix(strings.Join(strings.FieldsFunc(response.Error(), isBlank), " "), ".")
+	text := fmt.Sprintf("%s: %s", e.Op, response.Code)
+	if message != response.Code {
+		text += fmt.Sprintf(": %.300s", message)
+	}
+	// Providers also use AccessDenied for quotas and unpaid bills, and say so in the message.
+	if hint := hints[response.Code]; hint != "" && (response.Code != "AccessDenied" || len(message) <= len("Access Denied")) {
+		text += "; " + hint
+	}
+	return text
 }
+
+func isBlank(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }
 
 // Unwrap returns the cause.
 func (e *StorageError) Unwrap() error { return e.Err }
 
 // Is implements errors.Is.
 func (e *StorageError) Is(target error) bool {
-	return target == fs.ErrNotExist && errorCode(e.Err) == "NoSuchKey"
+	return target == fs.ErrNotExist && (errorCode(e.Err) == "NoSuchKey" || errorCode(e.Err) == "NoSuchVersion")
 }
 
 // IsStorageError reports whether err wraps a StorageError.
@@ -80,6 +96,10 @@ func isTransient(err error) bool {
 	return !untrusted && !errors.Is(err, http.ErrSchemeMismatch)
 }
 
+func (t *Target) operation(verb, key string) string {
+	return verb + " s3://" + t.bucket() + "/" + t.object(key)
+}
+
 // request sends a request that is cheap to repeat later, so it gives up soon.
 func (t *Target) request(ctx context.Context, verb, key string, send func() error) error {
 	return t.retry(ctx, t.timeout/10, verb, key, send)
@@ -102,7 +122,7 @@ func (t *Target) retry(ctx context.Context, window time.Duration, verb, key stri
 			deadline = time.Now().Add(window)
 		}
 		if !isTransient(err) || time.Now().After(deadline) {
-			return &StorageError{Op: verb + " s3://" + t.bucket() + "/" + t.object(key), Err: err}
+			return &StorageError{Op: t.operation(verb, key), Err: err}
 		}
 		if sleep.For(ctx, delays.Next()) != nil {
 			return context.Cause(ctx)

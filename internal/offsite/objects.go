@@ -1,9 +1,12 @@
 package offsite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -19,112 +22,78 @@ type Object struct {
 }
 
 // List returns the objects and directories directly in dir, sorted by key. The argument is empty or
-// ends with a slash.
+// ends with a slash. Like all readers, it includes objects of which only earlier versions remain.
 func (t *Target) List(ctx context.Context, dir string) ([]Object, error) {
-	var objects []Object
-	err := t.request(ctx, "list", dir, func() error {
-		objects = nil
-		for info := range t.client.ListObjectsIter(ctx, t.bucket(), minio.ListObjectsOptions{Prefix: t.object(dir)}) {
+	objects, err := t.listCurrent(ctx, dir, false)
+	if err == nil {
+		err = t.addEarlierVersions(ctx, dir, objects)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return sorted(objects, dir), nil
+}
+
+// ListCurrent is like List, but returns only what other S3 clients see.
+func (t *Target) ListCurrent(ctx context.Context, dir string) ([]Object, error) {
+	objects, err := t.listCurrent(ctx, dir, false)
+	return sorted(objects, dir), err
+}
+
+func sorted(objects map[string]Object, dir string) []Object {
+	delete(objects, dir)
+	return slices.SortedFunc(maps.Values(objects), func(a, b Object) int { return strings.Compare(a.Key, b.Key) })
+}
+
+// listCurrent returns the current objects whose keys start with prefix.
+func (t *Target) listCurrent(ctx context.Context, prefix string, recursive bool) (objects map[string]Object, err error) {
+	err = t.request(ctx, "list", prefix, func() error {
+		objects = make(map[string]Object)
+		for info := range t.client.ListObjectsIter(ctx, t.bucket(), minio.ListObjectsOptions{Prefix: t.object(prefix), Recursive: recursive}) {
 			if info.Err != nil {
 				return info.Err
 			}
-			if key := strings.TrimPrefix(info.Key, t.object("")); key != dir {
-				objects = append(objects, Object{Key: key, Size: info.Size, Modified: info.LastModified})
-			}
+			key := strings.TrimPrefix(info.Key, t.object(""))
+			objects[key] = Object{Key: key, Size: info.Size, Modified: info.LastModified}
 		}
 		return ctx.Err() // the iterator ends silently when ctx is done
 	})
-	slices.SortFunc(objects, func(a, b Object) int { return strings.Compare(a.Key, b.Key) })
 	return objects, err
 }
 
 // Stat describes an object.
 func (t *Target) Stat(ctx context.Context, key string) (Object, error) {
-	info, err := t.head(ctx, key)
-	return Object{Key: key, Size: info.Size, Modified: info.LastModified}, err
-}
-
-func (t *Target) head(ctx context.Context, key string) (info minio.ObjectInfo, err error) {
-	err = t.request(ctx, "look up", key, func() (err error) {
-		info, err = t.client.StatObject(ctx, t.bucket(), t.object(key), minio.StatObjectOptions{})
-		return err
-	})
-	return info, err
-}
-
-// LockedError means that an object lock prevents a deletion.
-type LockedError struct {
-	Until time.Time // for a legal hold, which has no end, this is when to check again
-}
-
-// Error implements error.
-func (e *LockedError) Error() string {
-	return "the bucket's object lock prevents deletion until " + e.Until.UTC().Format("2006-01-02 15:04 MST")
-}
-
-// lockedUntil returns the end of an object's lock, which may be in the past, or the zero time.
-func lockedUntil(info minio.ObjectInfo) time.Time {
-	until, _ := time.Parse(time.RFC3339, info.Metadata.Get("X-Amz-Object-Lock-Retain-Until-Date"))
-	if recheck := time.Now().Add(24 * time.Hour); info.Metadata.Get("X-Amz-Object-Lock-Legal-Hold") == "ON" && recheck.After(until) {
-		return recheck
-	}
-	return until
-}
-
-// Delete deletes objects in the given order. Missing objects are ignored. If any of them is locked,
-// Delete deletes none and returns a LockedError.
-func (t *Target) Delete(ctx context.Context, keys ...string) error {
-	found := make(map[string]minio.ObjectInfo, len(keys))
-	var locked LockedError
-	for _, key := range keys {
-		info, err := t.head(ctx, key)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		} else if err != nil {
-			return err
+	info, err := t.head(ctx, key, "")
+	if errors.Is(err, fs.ErrNotExist) {
+		versions, _, listErr := t.versions(ctx, key)
+		if listErr != nil {
+			return Object{}, listErr
 		}
-		found[key] = info
-		if until := lockedUntil(info); until.After(locked.Until) {
-			locked.Until = until
-		}
-	}
-	if locked.Until.After(time.Now()) {
-		return &locked
-	}
-	for _, key := range keys {
-		if info, ok := found[key]; ok {
-			if err := t.deleteVersions(ctx, key, info); err != nil {
-				return err
+		if len(versions) > 0 {
+			if first, versionErr := t.head(ctx, key, versions[0].selector()); !isUnavailableVersion(versionErr) {
+				info, err = first, versionErr
 			}
 		}
 	}
-	return nil
+	return Object{Key: key, Size: info.Size, Modified: info.LastModified}, err
 }
 
-// deleteVersions deletes an object, starting with its current version. In a versioned bucket, a
-// plain DELETE would only hide the object, and its storage would still be billed.
-func (t *Target) deleteVersions(ctx context.Context, key string, info minio.ObjectInfo) error {
-	for {
-		version := info.VersionID
-		err := t.deleteVersion(ctx, key, version)
-		if errorCode(err) == "AccessDenied" && version != "" && lockedUntil(info).IsZero() {
-			return t.deleteVersion(ctx, key, "") // the bucket's policy reserves old versions for its lifecycle rules
-		}
-		if err != nil || version == "" {
+// head returns the metadata of a version, or of the current object if version is empty.
+func (t *Target) head(ctx context.Context, key, version string) (info minio.ObjectInfo, err error) {
+	options := minio.GetObjectOptions{VersionID: version}
+	err = t.request(ctx, "look up", key, func() (err error) {
+		info, err = t.client.StatObject(ctx, t.bucket(), t.object(key), options)
+		if response, ok := errors.AsType[minio.ErrorResponse](err); !ok || response.StatusCode == http.StatusNotFound {
 			return err
 		}
-		if info, err = t.head(ctx, key); errors.Is(err, fs.ErrNotExist) {
-			return nil
-		} else if err != nil || info.VersionID == version {
-			return err
+		// The response to HEAD has no body, so only GET gives the provider's reason.
+		body, _, _, reason := t.client.GetObject(ctx, t.bucket(), t.object(key), options)
+		if reason == nil {
+			body.Close()
 		}
-	}
-}
-
-func (t *Target) deleteVersion(ctx context.Context, key, version string) error {
-	return t.request(ctx, "delete", key, func() error {
-		return t.client.RemoveObject(ctx, t.bucket(), t.object(key), minio.RemoveObjectOptions{VersionID: version})
+		return cmp.Or(reason, err)
 	})
+	return info, err
 }
 
 // AbortUploads deletes the parts of unfinished uploads whose keys start with prefix and for which

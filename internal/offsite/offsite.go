@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"path"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"filippo.io/age"
@@ -46,6 +47,8 @@ type Target struct {
 	recipient *age.X25519Recipient
 	identity  *age.X25519Identity // nil on nodes
 	timeout   time.Duration
+
+	noVersions atomic.Bool // the provider has refused to list versions
 }
 
 // Open returns a client for a target. It does not connect. The caller must call Close.

@@ -247,7 +247,7 @@ func TestDamagedObjectsAreDetected(t *testing.T) {
 	flipped[100<<10] ^= 1
 	for name, damaged := range map[string][]byte{"truncated": good[:len(good)-1], "modified": flipped, "empty": nil} {
 		check(t, server.Put(t.Context(), seaweed.Bucket, target.object("object"), string(damaged)))
-		if err := target.Get(t.Context(), "object", GetOptions{Decompress: true}, io.Discard); err == nil || IsStorageError(err) {
+		if err := target.Get(t.Context(), "object", GetOptions{Decompress: true}, io.Discard); !errors.Is(err, ErrCorrupt) || IsStorageError(err) {
 			t.Errorf("%s object: Get = %v", name, err)
 		}
 	}
@@ -321,15 +321,11 @@ func TestProbeNamesTheRemedy(t *testing.T) {
 
 func TestPartsFitObjectsMuchLargerThanExpected(t *testing.T) {
 	for _, hint := range []int64{0, 10 << 30, 1 << 40} {
-		total := int64(0)
-		for index := range maxParts {
-			total += int64(partSize(hint, index))
-		}
-		if want := max(175<<30, 5*hint); total < want {
+		if total, want := int64(partSize(hint))*maxParts, max(78<<30, 3*hint); total < want {
 			t.Errorf("hint %d: the limit is %d bytes, want at least %d", hint, total, want)
 		}
 	}
-	if size := partSize(10<<30, 10<<30/minPartSize); size != minPartSize {
+	if size := partSize(10 << 30); size != minPartSize {
 		t.Errorf("a 10 GiB object has parts of %d bytes", size)
 	}
 }

@@ -21,7 +21,6 @@ const (
 	minPartSize = 8 << 20
 	maxPartSize = 5 << 30 // S3 limit
 	maxParts    = 10000   // S3 limit
-	evenParts   = 8000    // number of parts before the part size starts to grow
 	maxBuffers  = 3       // one is being filled while the others are being sent
 )
 
@@ -38,7 +37,7 @@ type PutOptions struct {
 func (t *Target) Put(ctx context.Context, key string, options PutOptions, write func(io.Writer) error) (int64, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	u := &upload{Target: t, ctx: ctx, cancel: cancel, key: key, sizeHint: options.SizeHint, free: make(chan []byte, maxBuffers)}
+	u := &upload{Target: t, ctx: ctx, cancel: cancel, key: key, partSize: partSize(options.SizeHint), free: make(chan []byte, maxBuffers)}
 	for range maxBuffers - 1 {
 		u.free <- nil // allocated on first use
 	}
@@ -105,15 +104,10 @@ func writeCompressed(to io.Writer, write func(io.Writer) error) error {
 	return compressed.Close()
 }
 
-// partSize returns the size of the part with the given zero-based index. Some services require
-// parts of equal size, so the size grows only when the object is twice as large as expected and the
-// part numbers are running out.
-func partSize(sizeHint int64, index int) int {
-	size := max(minPartSize, 2*sizeHint/evenParts)
-	if index >= evenParts {
-		size <<= 1 + (index-evenParts)/500
-	}
-	return int(min(size, maxPartSize))
+// partSize returns the size of all parts but the last, which Cloudflare R2 requires to be equal. It
+// leaves room for an object that is three times as large as expected.
+func partSize(sizeHint int64) int {
+	return int(min(max(minPartSize, 3*sizeHint/maxParts+1), maxPartSize))
 }
 
 // upload is an io.Writer that sends full buffers as the parts of a multipart upload. An object that
@@ -123,7 +117,7 @@ type upload struct {
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 	key      string
-	sizeHint int64
+	partSize int
 
 	id      string // empty until the first part is full
 	buf     []byte
@@ -143,8 +137,7 @@ func (u *upload) Write(p []byte) (int, error) {
 		if u.ctx.Err() != nil {
 			return 0, context.Cause(u.ctx)
 		}
-		limit := partSize(u.sizeHint, u.started)
-		if len(u.buf) == limit {
+		if len(u.buf) == u.partSize {
 			if err := u.sendPart(); err != nil {
 				u.cancel(err)
 				return 0, err
@@ -152,9 +145,9 @@ func (u *upload) Write(p []byte) (int, error) {
 			u.buf = (<-u.free)[:0] // a canceled part also returns its buffer
 			continue
 		}
-		n := min(len(p), limit-len(u.buf))
-		if cap(u.buf) < limit && u.size+int64(n) > 64<<10 { // small objects do not need a full buffer
-			u.buf = append(make([]byte, 0, limit), u.buf...)
+		n := min(len(p), u.partSize-len(u.buf))
+		if cap(u.buf) < u.partSize && u.size+int64(n) > 64<<10 { // small objects do not need a full buffer
+			u.buf = append(make([]byte, 0, u.partSize), u.buf...)
 		}
 		u.buf, p, u.size = append(u.buf, p[:n]...), p[n:], u.size+int64(n)
 	}
@@ -216,7 +209,7 @@ func (u *upload) complete() error {
 		return err
 	})
 	if errorCode(err) == "NoSuchUpload" { // an earlier attempt may have succeeded without a response
-		if object, statErr := u.Stat(u.ctx, u.key); statErr == nil && object.Size == u.size {
+		if object, statErr := u.head(u.ctx, u.key, ""); statErr == nil && object.Size == u.size {
 			return nil
 		}
 	}
