@@ -30,8 +30,11 @@ const installHint = "install restic 0.17 or later from https://restic.net on eve
 
 // Exit codes of restic.
 const (
-	exitIncomplete = 3
-	exitLocked     = 11
+	exitFailed       = 1
+	exitIncomplete   = 3
+	exitNoRepository = 10
+	exitLocked       = 11
+	exitNoKey        = 12
 )
 
 // ErrLocked means that another restic process holds a conflicting lock, or died holding it less
