@@ -39,3 +39,13 @@ func (e Epoch) Began() time.Time {
 
 // Rehearsal reports whether the epoch is that of a trial restore.
 func (e Epoch) Rehearsal() bool { return strings.HasSuffix(string(e), rehearsalSuffix) }
+
+// Continues reports whether files that the cluster has no record of can be a later state of its
+// data, as opposed to the work of another copy of the cluster. That is so if the cluster wrote them
+// after the backup from which it was restored.
+func (c Cluster) Continues(stamp VolumeStamp) bool {
+	if stamp.Epoch == c.Epoch {
+		return true
+	}
+	return !stamp.Epoch.Rehearsal() && stamp.Epoch < c.Epoch && !stamp.Since.Before(c.RestoredFrom)
+}

@@ -34,17 +34,27 @@ func (s VolumeStamp) Next(now time.Time) VolumeStamp {
 }
 
 // Supersedes reports whether s is a later generation of the same volume as the other stamp, or of a
-// volume that replaced it. The Since times are compared too, because generation numbers can be
-// reused after a cluster restore.
+// volume that replaced it. Two copies of a cluster count generations independently, so the later
+// epoch decides between them. The Since times are compared too, because older builds reused
+// generation numbers after a cluster restore.
 func (s VolumeStamp) Supersedes(old VolumeStamp) bool {
 	related := old.UID != "" && (s.UID == old.UID || s.Replaces == old.UID)
+	if s.Epoch != old.Epoch && !s.sameGeneration(old) {
+		return related && s.Epoch > old.Epoch
+	}
 	return related && s.Generation > old.Generation && !s.Since.Before(old.Since)
+}
+
+// sameGeneration recognizes a stamp that has lost its epoch on a node with an older build.
+func (s VolumeStamp) sameGeneration(other VolumeStamp) bool {
+	return s.Generation == other.Generation && s.Since.Equal(other.Since)
 }
 
 // Satisfies reports whether files with stamp s may be used for a volume that expects the given
 // stamp.
 func (s VolumeStamp) Satisfies(want VolumeStamp) bool {
-	return s.UID == want.UID && s.Generation >= want.Generation || s.Supersedes(want)
+	sameEpoch := s.Epoch == want.Epoch || s.sameGeneration(want)
+	return s.UID == want.UID && sameEpoch && s.Generation >= want.Generation || s.Supersedes(want)
 }
 
 // NewerThan reports whether s supersedes the other stamp, or belongs to a volume that was created

@@ -157,7 +157,8 @@ func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBac
 	for _, r := range view.Restores() {
 		restores[r.Volume] = append(restores[r.Volume], r)
 	}
-	in := recovery.Input{Now: t.Store.Now(), Recovery: record.Recovery, Nodes: view.Nodes()}
+	cluster, _ := view.Cluster()
+	in := recovery.Input{Cluster: cluster, Now: t.Store.Now(), Recovery: record.Recovery, Nodes: view.Nodes()}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, id := range record.Recovery.Volumes {

@@ -28,6 +28,7 @@ import (
 // in it.
 type Cluster struct {
 	ID               string   `json:"id"`
+	Epoch            string   `json:"epoch,omitempty" doc:"begins with each restore; absent if the cluster was never restored"`
 	Managers         int      `json:"managers"`
 	Nodes            int      `json:"nodes"`
 	Autolock         bool     `json:"autolock"`
@@ -150,7 +151,7 @@ func (s *Server) getCluster(context.Context, *none) (*body[Cluster], error) {
 	cluster := s.cluster()
 	settings := cluster.Settings.Defaulted()
 	view := Cluster{
-		ID: cluster.ID, Autolock: cluster.UnlockKey != nil, CertExpiry: settings.CertExpiry.String(),
+		ID: cluster.ID, Epoch: string(cluster.Epoch), Autolock: cluster.UnlockKey != nil, CertExpiry: settings.CertExpiry.String(),
 		TaskHistory: settings.TaskHistory, SnapshotInterval: settings.SnapshotInterval, Heartbeat: settings.Heartbeat.String(),
 		AddressPool: settings.AddressPool, DataPort: settings.DataPort, WireGuardPort: settings.ConduitPort, Pins: Pins(cluster.Authority.Trust),
 		RollbackOnErrors: settings.RollbackOnErrors,

@@ -7,14 +7,31 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// BackupTargets returns the cluster's backup targets, sorted by name.
+// BackupTargets returns the cluster's backup targets, sorted by name. In a superseded cluster, all of
+// them are read-only.
 func (v *View) BackupTargets() []swarm.BackupTarget {
-	return list[swarm.BackupTarget](v.txn, tableBackupTargets, byID)
+	targets := list[swarm.BackupTarget](v.txn, tableBackupTargets, byID)
+	for i := range targets {
+		targets[i].ReadOnly = targets[i].ReadOnly || v.superseded()
+	}
+	return targets
 }
 
-// BackupTarget returns the backup target with the given name.
+// BackupTarget returns the backup target with the given name, as BackupTargets does.
 func (v *View) BackupTarget(name string) (swarm.BackupTarget, bool) {
+	target, ok := v.ConfiguredBackupTarget(name)
+	target.ReadOnly = target.ReadOnly || ok && v.superseded()
+	return target, ok
+}
+
+// ConfiguredBackupTarget returns a backup target as it was set.
+func (v *View) ConfiguredBackupTarget(name string) (swarm.BackupTarget, bool) {
 	return get[swarm.BackupTarget](v.txn, tableBackupTargets, name)
+}
+
+func (v *View) superseded() bool {
+	cluster, _ := v.Cluster()
+	return cluster.SupersededBy != ""
 }
 
 func (ch *change) putBackupTarget(next swarm.BackupTarget) error {

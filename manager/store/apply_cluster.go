@@ -44,6 +44,8 @@ func clusterChanges(old, next swarm.Cluster) []string {
 		}
 	}
 	say("cluster settings were changed", !reflect.DeepEqual(old.Settings, next.Settings))
+	say("this cluster was superseded by a restored copy (epoch "+string(next.SupersededBy)+")", old.SupersededBy == "" && next.SupersededBy != "")
+	say("this cluster took its backup targets back (epoch "+string(next.Epoch)+")", old.Epoch != next.Epoch)
 	say("the join token for workers was changed", old.Tokens.Worker != next.Tokens.Worker)
 	say("the join token for managers was changed", old.Tokens.Manager != next.Tokens.Manager)
 	say("the certificate authority was changed", !bytes.Equal(old.Authority.Certificate, next.Authority.Certificate))

@@ -91,7 +91,7 @@ func (ch *change) dataAvailable(id swarm.VolumeID) bool {
 	return slices.ContainsFunc(list[swarm.Node](ch.txn, tableNodes, byID), func(node swarm.Node) bool {
 		disk, exists := ch.reportOf(node.ID).Find(id)
 		return node.State == swarm.NodeReady && exists && disk.MovedTo == "" && slices.ContainsFunc(current, func(v swarm.KeptVolume) bool {
-			return v.Node == node.ID && v.Assigned().Check(disk, exists) == "" || disk.Stamp.Supersedes(v.Stamp)
+			return v.Node == node.ID && v.Assigned().Check(disk, exists) == "" || ch.succeeds(disk, v)
 		})
 	})
 }

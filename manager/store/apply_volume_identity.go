@@ -83,7 +83,7 @@ func (ch *change) reconcileWithReport(v swarm.KeptVolume) swarm.KeptVolume {
 // value because Apply must be deterministic.
 func (ch *change) newStamp(v swarm.KeptVolume) swarm.VolumeStamp {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d %d", v.ID, v.Node, ch.index, ch.now.UnixNano()))
-	stamp := swarm.VolumeStamp{UID: hex.EncodeToString(sum[:8]), Generation: 1, Created: v.Created, Since: ch.now}
+	stamp := swarm.VolumeStamp{UID: hex.EncodeToString(sum[:8]), Generation: 1, Created: v.Created, Since: ch.now, Epoch: ch.view().NextStampEpoch(v.ID, "")}
 	for _, old := range ch.copiesOf(v.ID) {
 		if !old.Dropped.IsZero() && old.Stamp.Generation >= stamp.Generation {
 			stamp.Generation, stamp.Replaces = old.Stamp.Generation+1, old.Stamp.UID
@@ -97,7 +97,26 @@ func (ch *change) newStamp(v swarm.KeptVolume) swarm.VolumeStamp {
 func (ch *change) nextGeneration(v *swarm.KeptVolume, from swarm.VolumeStamp) {
 	if from.UID != "" {
 		v.Stamp, v.StampState, v.Fault = from.Next(ch.now), swarm.StampPending, ""
+		v.Stamp.Epoch = ch.view().NextStampEpoch(v.ID, from.Epoch)
 	}
+}
+
+// NextStampEpoch returns the epoch of a volume's next generation. That is the cluster's, unless data
+// from another cluster has brought a later one along: a volume's epoch must never go back.
+func (v *View) NextStampEpoch(id swarm.VolumeID, from swarm.Epoch) swarm.Epoch {
+	cluster, _ := v.Cluster()
+	epoch := max(cluster.Epoch, from)
+	for _, record := range v.CopiesOf(id) {
+		epoch = max(epoch, record.Stamp.Epoch)
+	}
+	return epoch
+}
+
+// succeeds reports whether files on a node are a later generation of a recorded copy, and this
+// cluster's own work.
+func (ch *change) succeeds(disk swarm.VolumeCopy, v swarm.KeptVolume) bool {
+	cluster, _ := ch.view().Cluster()
+	return disk.Stamp.Supersedes(v.Stamp) && cluster.Continues(disk.Stamp)
 }
 
 // followNewerCopy switches a volume to the copy on the given node if that copy is newer than the
@@ -112,11 +131,13 @@ func (ch *change) followNewerCopy(node swarm.Node, disk swarm.VolumeCopy) {
 		return
 	}
 	records := ch.copiesOf(disk.ID)
-	if slices.ContainsFunc(records, func(v swarm.KeptVolume) bool { return v.Stamp.Supersedes(disk.Stamp) }) {
+	if slices.ContainsFunc(records, func(v swarm.KeptVolume) bool {
+		return v.Stamp.Supersedes(disk.Stamp) || v.Current() && v.Stamp.Epoch > disk.Stamp.Epoch && v.Stamp.UID == disk.Stamp.Replaces
+	}) {
 		return
 	}
 	external := len(records) == 0 && disk.ID.Shown() != string(disk.ID) // made by `volume create`, so no stack would recreate its record
-	older := slices.DeleteFunc(records, func(v swarm.KeptVolume) bool { return !v.Current() || !disk.Stamp.Supersedes(v.Stamp) })
+	older := slices.DeleteFunc(records, func(v swarm.KeptVolume) bool { return !v.Current() || !ch.succeeds(disk, v) })
 	if !recorded && len(older) == 0 && !external {
 		return
 	}

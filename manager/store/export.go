@@ -68,7 +68,7 @@ func load(cfg Config, from io.Reader, now time.Time, plan func(*View) (Site, err
 		if err != nil {
 			return Imported{}, err
 		}
-		if view, err = site.apply(db); err != nil {
+		if view, err = site.apply(db, cfg.Node); err != nil {
 			return Imported{}, err
 		}
 	}
@@ -109,6 +109,11 @@ func afresh(db *memdb.MemDB, node swarm.NodeID, now time.Time) *View {
 			other.State, other.Since = swarm.NodeUnknown, ch.now
 		}
 		put(txn, tableNodes, other)
+	}
+	if cluster, known := get[swarm.Cluster](txn, tableCluster, tableCluster); known {
+		cluster.Epoch = cluster.Epoch.Next(ch.now, epochSuffix(node), cluster.Rehearsal)
+		cluster.RestoredFrom, cluster.SupersededBy = old.Now, ""
+		put(txn, tableCluster, cluster)
 	}
 	ch.event(swarm.Event{Kind: "operator", Node: node, Text: fmt.Sprintf(
 		"the cluster was recovered with a single manager from the state of %s (index %d)", old.Now.UTC().Format(time.RFC3339), old.Index)})

@@ -1,6 +1,9 @@
 package store
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
+
 	"github.com/hashicorp/go-memdb"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -12,10 +15,18 @@ type Site struct {
 	// Rehearsal, if set, replaces the cluster's record, including its ID and CA. The addresses of
 	// the nodes are deleted too, so that the copy never contacts them.
 	Rehearsal *swarm.Cluster
-	Commands  []Command
+	// After is an epoch that the new one must follow, whatever the clocks say.
+	After    swarm.Epoch
+	Commands []Command
 }
 
-func (s Site) apply(db *memdb.MemDB) (*View, error) {
+// epochSuffix keeps apart the epochs that different nodes begin in the same second.
+func epochSuffix(node swarm.NodeID) string {
+	sum := sha256.Sum256([]byte(node))
+	return hex.EncodeToString(sum[:3])
+}
+
+func (s Site) apply(db *memdb.MemDB, self swarm.NodeID) (*View, error) {
 	txn := db.Txn(true)
 	m, _ := get[meta](txn, tableMeta, tableMeta)
 	for _, node := range list[swarm.Node](txn, tableNodes, byID) {
@@ -28,11 +39,14 @@ func (s Site) apply(db *memdb.MemDB) (*View, error) {
 		}
 		put(txn, tableNodes, node)
 	}
+	cluster, _ := get[swarm.Cluster](txn, tableCluster, tableCluster)
+	began, restoredFrom := cluster.Epoch.Began(), cluster.RestoredFrom
 	if s.Rehearsal != nil {
-		m.Cluster = s.Rehearsal.ID
+		cluster, m.Cluster = *s.Rehearsal, s.Rehearsal.ID
 		put(txn, tableMeta, m)
-		put(txn, tableCluster, *s.Rehearsal)
 	}
+	cluster.Epoch, cluster.RestoredFrom = s.After.Next(began, epochSuffix(self), cluster.Rehearsal), restoredFrom
+	put(txn, tableCluster, cluster)
 	txn.Commit()
 	for i, command := range s.Commands {
 		if _, err := apply(db, m.Index+1+uint64(i), command); err != nil {

@@ -104,6 +104,9 @@ func (t *term) newBackup(view *store.View, s target, from swarm.Task, by string)
 		Volume: s.volume, ID: nextFreeID(view, s.volume, now), Service: s.service, From: from.Node, Began: now, By: by,
 		Files: !s.policy.Dumps(),
 	}
+	if cluster, _ := view.Cluster(); t.Store.Speaks(swarm.EpochLevel) {
+		backup.Epoch = cluster.Epoch
+	}
 	if t.Store.Speaks(swarm.VolumeIdentityLevel) {
 		backup.Stamp = recordOn(view, s.volume, from.Node).Stamp
 	}

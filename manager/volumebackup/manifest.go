@@ -24,7 +24,11 @@ func newManifestKey(view *store.View) (manifestKey, error) {
 	if len(cluster.SecretName) == 0 {
 		return nil, errors.New("the cluster has no secret")
 	}
-	return hkdf.Key(sha256.New, cluster.SecretName, nil, "manifests of volume backups", sha256.Size)
+	purpose := "manifests of volume backups"
+	if cluster.Epoch.Rehearsal() { // it shares the secret with the original, which must never import its backups
+		purpose += " in " + string(cluster.Epoch)
+	}
+	return hkdf.Key(sha256.New, cluster.SecretName, nil, purpose, sha256.Size)
 }
 
 func (k manifestKey) mac(record []byte) []byte {

@@ -241,6 +241,7 @@ func stampStaged(view *store.View, r *swarm.Restore, backup swarm.Backup) {
 		}
 	}
 	r.After = r.After.Next(r.Staging.Began)
+	r.After.Epoch = view.NextStampEpoch(r.Volume, r.After.Epoch)
 }
 
 var errNoBackup = errors.New("no readable backup found; see `gitswarm volume backups`")

@@ -26,7 +26,7 @@ const stampFile = "identity.json"
 // description. Each entry takes up to reportEntrySize bytes plus its name.
 const (
 	maxReportSize   = 160 << 10
-	reportEntrySize = 160
+	reportEntrySize = 190
 
 	maxReportedAside = 100 // an undo asks the node, so it finds older copies too
 )
@@ -38,6 +38,7 @@ type diskStamp struct {
 	Created    time.Time    `json:"created"`
 	Since      time.Time    `json:"since"`
 	Replaces   string       `json:"replaces,omitempty"`
+	Epoch      swarm.Epoch  `json:"epoch,omitempty"`
 	MovedTo    swarm.NodeID `json:"moved_to,omitempty"`
 	Project    string       `json:"project,omitempty"`
 	// Filled is the creation time of the data directory. It is recorded only while the directory
@@ -47,11 +48,11 @@ type diskStamp struct {
 }
 
 func (d diskStamp) stamp() swarm.VolumeStamp {
-	return swarm.VolumeStamp{UID: d.UID, Generation: d.Generation, Created: d.Created, Since: d.Since, Replaces: d.Replaces}
+	return swarm.VolumeStamp{UID: d.UID, Generation: d.Generation, Created: d.Created, Since: d.Since, Replaces: d.Replaces, Epoch: d.Epoch}
 }
 
 func newDiskStamp(s swarm.VolumeStamp) diskStamp {
-	return diskStamp{UID: s.UID, Generation: s.Generation, Created: s.Created, Since: s.Since, Replaces: s.Replaces}
+	return diskStamp{UID: s.UID, Generation: s.Generation, Created: s.Created, Since: s.Since, Replaces: s.Replaces, Epoch: s.Epoch}
 }
 
 // diskVolume is the on-disk state of a volume.

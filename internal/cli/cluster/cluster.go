@@ -37,6 +37,10 @@ func clusterInspectCommand(a *cli.App) *cobra.Command {
 }
 
 func writeCluster(a *cli.App, cluster api.Cluster) {
+	name := cli.OrDash(cluster.ID)
+	if cluster.Epoch != "" {
+		name += " (epoch " + cluster.Epoch + ")"
+	}
 	authority := "-"
 	if last := len(cluster.Pins) - 1; last >= 0 {
 		authority = cluster.Pins[last]
@@ -45,7 +49,7 @@ func writeCluster(a *cli.App, cluster api.Cluster) {
 		}
 	}
 	for _, line := range [][2]string{
-		{"cluster", cli.OrDash(cluster.ID)},
+		{"cluster", name},
 		{"machines", fmt.Sprintf("%s, %s", cli.Plural(cluster.Managers, "manager"), cli.Plural(cluster.Nodes, "node"))},
 		{"autolock", onOff(cluster.Autolock)},
 		{"certificate expiry", cluster.CertExpiry},

@@ -89,6 +89,7 @@ type Refusal struct {
 
 // Input is the state of the cluster.
 type Input struct {
+	Cluster  swarm.Cluster
 	Now      time.Time
 	Recovery swarm.SiteRecovery
 	Nodes    []swarm.Node
@@ -162,7 +163,7 @@ func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 	name, standby := v.shown(), v.Records[0].Standby
 	unlisted := slices.IndexFunc(v.Backups, func(b swarm.Backup) bool { return slices.Contains(in.Recovery.Unlisted, b.Offsite.Target) })
 	copies := slices.DeleteFunc(swarm.UnrecordedCopies(v.ID, in.Nodes, slices.Concat(v.Records, v.Former)), func(c swarm.KeptVolume) bool {
-		return !in.ready(c.Node)
+		return !in.ready(c.Node) || c.Stamp.Supersedes(v.Records[0].Stamp) && !in.Cluster.Continues(c.Stamp)
 	})
 	switch {
 	case len(copies) > 0: // a host that has kept its disk but has a new node ID
