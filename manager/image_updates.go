@@ -96,6 +96,8 @@ func (u updateSources) Credential(ctx context.Context, source swarm.Source) (swa
 	return sources.Credential(ctx, u.m.blobs, source.Credential)
 }
 
+func (u updateSources) CheckCurrent(ctx context.Context) error { return u.m.CheckCurrent(ctx) }
+
 func (u updateSources) Forge(ctx context.Context, source swarm.Source, kind, token string) (*forge.Repository, error) {
 	forges, ok := u.m.config.Reviews.(interface {
 		Forge(ctx context.Context, source swarm.Source, section, kind, secret string) (*forge.Repository, error)

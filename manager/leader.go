@@ -25,6 +25,7 @@ type leader struct {
 	*clusterState
 	watches *sources.Watches
 	site    controller // backs up the state, and recovers a lost site
+	fence   controller // notices that the cluster was restored elsewhere
 	commits *accepter  // the first half of the route
 	stacks  *advancer  // the second half
 }
@@ -33,7 +34,7 @@ type leader struct {
 // or leadership is lost.
 func (m *Manager) lead(ctx context.Context) error {
 	l := &leader{
-		clusterState: m.clusterState, watches: m.watches, site: m.site.Lead,
+		clusterState: m.clusterState, watches: m.watches, site: m.site.Lead, fence: m.fence.Lead,
 		commits: newAccepter(m.renderer, m.watches), stacks: newAdvancer(m.renderer),
 	}
 	return l.lead(ctx)
@@ -75,6 +76,7 @@ func (l *leader) controllers() []controller {
 		l.keepStandbyCopies,
 		l.images.Run,
 		l.site,
+		l.fence,
 		l.followRuns,
 		l.cleanUpHourly,
 		l.voters().Lead,

@@ -17,17 +17,22 @@ import (
 )
 
 // siteControl serves the API for state backups and site recovery.
-type siteControl struct{ site *sitebackup.Controller }
+type siteControl struct {
+	site  *sitebackup.Controller
+	fence *sitebackup.Fence
+}
 
 func (m *Manager) newSiteControl() siteControl {
 	targets := backuptarget.Targets{Store: m.store, Blobs: m.blobs}
-	return siteControl{sitebackup.New(sitebackup.Config{
+	fence := &sitebackup.Fence{Store: m.store, Claim: targets.Claim}
+	return siteControl{fence: fence, site: sitebackup.New(sitebackup.Config{
 		Store: m.store, Log: m.log, Open: targets.OpenForWriting,
 		Export: func(ctx context.Context, to io.Writer, key string, now time.Time) (int, error) {
 			return m.writeBackup(ctx, to, key, now, nil)
 		},
 		UploadImages: m.images.Upload, Services: m.currentServices, Restore: m.restoreLostVolume,
 		Import: func(ctx context.Context, target string) (warning string, err error) {
+			_ = fence.Check(ctx) // after the claim, the old site adds no backups
 			if _, err = targets.Import(ctx, target); errors.Is(err, backuptarget.ErrUnreadable) {
 				return err.Error(), nil
 			}
@@ -35,6 +40,10 @@ func (m *Manager) newSiteControl() siteControl {
 		},
 	})}
 }
+
+// CheckCurrent returns an error if the cluster is a rehearsal, or has been restored elsewhere. It
+// must then change nothing in its repositories and on their forges.
+func (c siteControl) CheckCurrent(ctx context.Context) error { return c.fence.Check(ctx) }
 
 // restoreLostVolume starts a restore for a site recovery. The service is not started on a file
 // backup for verification: there is no data to protect, the files are checked against their digest,
@@ -55,6 +64,9 @@ func (m *Manager) restoreLostVolume(ctx context.Context, backup swarm.Backup) er
 // BackUpState backs up the cluster's state to a backup target, or to every writable one if name is
 // empty. It returns the records of the targets for which that succeeded.
 func (c siteControl) BackUpState(ctx context.Context, name string) ([]swarm.StateBackup, error) {
+	if err := c.CheckCurrent(ctx); err != nil {
+		return nil, failure.Conflict(err.Error(), "gitswarm status")
+	}
 	var records []swarm.StateBackup
 	var errs []error
 	for _, target := range c.site.Store.View().BackupTargets() {

@@ -17,6 +17,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/kv/operator"
 	kvserver "github.com/gitswarm/gitswarm/internal/kv/server"
 	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
+	"github.com/gitswarm/gitswarm/internal/site"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager"
 	"github.com/gitswarm/gitswarm/manager/blobs"
@@ -119,7 +120,10 @@ func Manager(c Config) (_ *Parts, err error) {
 	c.Leader.Secrets, c.Leader.Backups, c.Leader.Hosts = p.Secrets, p.Backups, routeCertificates{p.Hosts}
 	p.News = notify.New(notify.Config{Store: p.Store, Log: p.log, Keyspaces: operator.New(p.Store, p.KV).Usage})
 	forges := feedback.Config{Store: p.Store, Blobs: p.Blobs, Commits: c.Leader.Syncer, Secrets: p.Secrets, Log: p.log}
-	forges.Client = &retryafter.Transport{Inner: http.DefaultTransport} // shared, so that all sources back off from a rate-limited forge
+	forges.Client = site.FencedTransport{
+		Inner: &retryafter.Transport{Inner: http.DefaultTransport}, // shared, so that all sources back off from a rate-limited forge
+		Check: func(ctx context.Context) error { return p.Leader.CheckCurrent(ctx) },
+	}
 	c.Leader.Feedback = reporters{feedback.New(forges), p.News}
 	p.Previews = pullrequests.New(pullrequests.Config{Store: p.Store, Blobs: p.Blobs, Git: c.Leader.Syncer, Secrets: p.Secrets, Log: p.log, Requests: p.Dispatcher})
 	reviewer := feedback.NewReviewer(forges, p.Previews)

@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // markerKey names the marker, which is not encrypted.
@@ -19,8 +21,12 @@ const markerKey = "gitswarm.json"
 
 const probePrefix = "probe-"
 
-// format is the version of the bucket's layout.
-const format = 1
+// The versions of the bucket's layout. They differ only in the marker's epoch. Builds that would
+// ignore it refuse the second version, so they cannot write to the bucket of their successor.
+const (
+	formatWithoutEpoch = 1
+	format             = 2
+)
 
 // Errors for a location that holds other backups.
 var (
@@ -28,11 +34,21 @@ var (
 	ErrOtherCluster = errors.New("another cluster writes its backups there")
 )
 
+// SupersededError means that a later epoch of the same cluster writes to a location.
+type SupersededError struct{ By swarm.Epoch }
+
+// Error implements error.
+func (e *SupersededError) Error() string {
+	return "this cluster was superseded by a copy that was restored at " + e.By.Began().Format("2006-01-02 15:04 MST")
+}
+
 // Marker records which cluster writes to a location, and with which key.
 type Marker struct {
 	Format    int    `json:"format"`
 	Cluster   string `json:"cluster"`
 	Recipient string `json:"recipient"`
+
+	Epoch swarm.Epoch `json:"epoch,omitempty"`
 }
 
 // Marker returns the location's marker. The error matches fs.ErrNotExist if no cluster has claimed
@@ -56,23 +72,31 @@ func (t *Target) Marker(ctx context.Context) (Marker, error) {
 	return marker, nil
 }
 
-// Claim verifies that the cluster may write to and delete from the location, and writes the marker
-// if there is none. Call it before each backup or deletion, because another cluster may have taken
-// the location over.
-func (t *Target) Claim(ctx context.Context, cluster string) error {
-	marker, err := t.Marker(ctx)
-	if errors.Is(err, fs.ErrNotExist) {
-		return t.TakeOver(ctx, cluster)
-	}
-	if err == nil && marker.Cluster != cluster {
+// Claim verifies that an epoch of a cluster may write to and delete from the location. It writes
+// the marker if there is none, or if that names an earlier epoch. Call it before each backup or
+// deletion, because another cluster or a later epoch may have taken the location over.
+func (t *Target) Claim(ctx context.Context, cluster string, epoch swarm.Epoch) error {
+	switch marker, err := t.Marker(ctx); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return err
+	case marker.Cluster != cluster:
 		return fmt.Errorf("%s: %w (cluster ID %s)", URL(t.access.Bucket), ErrOtherCluster, marker.Cluster)
+	case marker.Epoch > epoch:
+		return &SupersededError{By: marker.Epoch}
+	case marker.Epoch == epoch:
+		return nil
 	}
-	return err
+	return t.TakeOver(ctx, cluster, epoch)
 }
 
 // TakeOver writes the marker unconditionally. The previous cluster's next Claim fails.
-func (t *Target) TakeOver(ctx context.Context, cluster string) error {
-	data, err := json.Marshal(Marker{Format: format, Cluster: cluster, Recipient: t.Recipient()})
+func (t *Target) TakeOver(ctx context.Context, cluster string, epoch swarm.Epoch) error {
+	marker := Marker{Format: format, Cluster: cluster, Recipient: t.Recipient(), Epoch: epoch}
+	if epoch == "" {
+		marker.Format = formatWithoutEpoch
+	}
+	data, err := json.Marshal(marker)
 	if err != nil {
 		return err
 	}

@@ -256,17 +256,17 @@ func TestDamagedObjectsAreDetected(t *testing.T) {
 func TestALocationBelongsToOneClusterAndOneKey(t *testing.T) {
 	c := config(t)
 	target := open(t, c)
-	check(t, target.Claim(t.Context(), "first"))
-	check(t, target.Claim(t.Context(), "first"))
-	if err := target.Claim(t.Context(), "second"); !errors.Is(err, ErrOtherCluster) {
+	check(t, target.Claim(t.Context(), "first", ""))
+	check(t, target.Claim(t.Context(), "first", ""))
+	if err := target.Claim(t.Context(), "second", ""); !errors.Is(err, ErrOtherCluster) {
 		t.Errorf("Claim by another cluster = %v", err)
 	}
 	c.Identity = must(NewIdentity())
-	if err := open(t, c).Claim(t.Context(), "first"); !errors.Is(err, ErrWrongKey) {
+	if err := open(t, c).Claim(t.Context(), "first", ""); !errors.Is(err, ErrWrongKey) {
 		t.Errorf("Claim with another key = %v", err)
 	}
-	check(t, target.TakeOver(t.Context(), "second"))
-	if err := target.Claim(t.Context(), "first"); !errors.Is(err, ErrOtherCluster) {
+	check(t, target.TakeOver(t.Context(), "second", ""))
+	if err := target.Claim(t.Context(), "first", ""); !errors.Is(err, ErrOtherCluster) {
 		t.Errorf("Claim after a takeover = %v", err)
 	}
 }

@@ -42,7 +42,7 @@ type manager struct {
 func (m *manager) open(ctx context.Context, _ string) (*offsite.Target, error) {
 	target, err := offsite.Open(m.config)
 	if err == nil {
-		err = target.Claim(ctx, "c1")
+		err = target.Claim(ctx, "c1", "")
 	}
 	return target, err
 }

@@ -39,6 +39,7 @@ func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 		snap.Tag = tags.Tag
 	}
 	snap.Volumes, snap.Rehearsal = view.Volumes(), s.cluster().Rehearsal
+	snap.SupersededBy = s.cluster().SupersededBy
 	snap.VolumeNames = volumeNames(view)
 	snap.FloatingIP = s.cluster().FloatingIP
 	snap.Images = clusterImages(view)

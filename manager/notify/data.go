@@ -24,8 +24,10 @@ func (n *Notifier) addDataChecks(ctx context.Context, view *store.View, contents
 	if contents == nil || !n.Store.Speaks(swarm.RecoveryLevel) {
 		return time.Time{}
 	}
+	cluster, _ := view.Cluster()
 	snap := status.Snapshot{
-		Now: to.Now, Stacks: to.Stacks, Nodes: to.Nodes, NextRun: cron.NextBehind(n.Store.Behind()),
+		SupersededBy: cluster.SupersededBy,
+		Now:          to.Now, Stacks: to.Stacks, Nodes: to.Nodes, NextRun: cron.NextBehind(n.Store.Behind()),
 		Volumes: view.Volumes(), VolumeNames: view.VolumeNames(), Backups: view.Backups(), Restores: view.Restores(),
 		BackupTargets: view.BackupTargets(), StateBackups: view.StateBackups(), Images: view.ClusterImages(),
 		Content: func(digest swarm.Digest) (*swarm.Stack, bool) {

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -46,6 +47,9 @@ func (s Snapshot) stateBackup(target string) swarm.StateBackup {
 // stateChecks fails for each target whose last state backup failed or is overdue.
 func (s Snapshot) stateChecks() (all []DataCheck) {
 	for _, target := range s.BackupTargets {
+		if s.SupersededBy != "" && target.Name == s.mainTarget() {
+			all = append(all, s.supersededCheck(target.Name))
+		}
 		if target.ReadOnly || s.Restricted {
 			continue
 		}
@@ -69,6 +73,23 @@ func (s Snapshot) stateChecks() (all []DataCheck) {
 		all = append(all, c)
 	}
 	return all
+}
+
+// mainTarget returns the name of the default backup target, or else of the first one.
+func (s Snapshot) mainTarget() string {
+	at := slices.IndexFunc(s.BackupTargets, func(t swarm.BackupTarget) bool { return t.Default })
+	return s.BackupTargets[max(at, 0)].Name
+}
+
+// supersededCheck reports that the cluster was restored elsewhere. It suggests no command that
+// changes anything, because only the user knows which of the two is production.
+func (s Snapshot) supersededCheck(target string) DataCheck {
+	return DataCheck{
+		Kind: CheckStateBackup, Target: target, Event: swarm.NewsBackupFailed, Instance: string(s.SupersededBy), Command: "gitswarm node ls",
+		Text: fmt.Sprintf("superseded by a copy of this cluster that was restored %s ago; "+
+			"containers keep running, but nothing is written to backup targets, repositories or forges", s.age(s.SupersededBy.Began())),
+		Cause: "shut this site down, or make it production again with `gitswarm backup-target set " + target + " --take-over`",
+	}
 }
 
 // recoveryProblems reports that the cluster is a rehearsal, and the volumes that are still lost

@@ -41,8 +41,9 @@ type Snapshot struct {
 	BackupTargets []swarm.BackupTarget // by name
 	StateBackups  []swarm.StateBackup  // by target
 	Images        []swarm.ClusterImage
-	Rehearsal     bool // the cluster is a trial restore of another one
-	Restricted    bool // the caller may see only some stacks, and nothing about the cluster's own state
+	Rehearsal     bool        // the cluster is a trial restore of another one
+	SupersededBy  swarm.Epoch // set if the cluster was restored elsewhere
+	Restricted    bool        // the caller may see only some stacks, and nothing about the cluster's own state
 
 	Build func(id string) (swarm.Build, bool) // optional
 

@@ -29,7 +29,7 @@ type secretWriter interface {
 }
 
 func (t Targets) get(name string) (swarm.BackupTarget, error) {
-	target, ok := t.Store.View().BackupTarget(name)
+	target, ok := t.Store.View().ConfiguredBackupTarget(name)
 	if !ok {
 		return target, failure.NotFound("backup target "+name+" does not exist", "see `gitswarm backup-target ls`")
 	}
@@ -52,6 +52,9 @@ func (t Targets) Open(ctx context.Context, name string) (*offsite.Target, error)
 // OpenForWriting is like Open, but also verifies that the target is reachable and that this cluster
 // may write to it and delete from it.
 func (t Targets) OpenForWriting(ctx context.Context, name string) (*offsite.Target, error) {
+	if cluster, _ := t.Store.View().Cluster(); cluster.SupersededBy != "" {
+		return nil, &offsite.SupersededError{By: cluster.SupersededBy}
+	}
 	if target, _ := t.Store.View().BackupTarget(name); target.ReadOnly {
 		return nil, fmt.Errorf("backup target %s is read-only", name)
 	}
@@ -59,7 +62,7 @@ func (t Targets) OpenForWriting(ctx context.Context, name string) (*offsite.Targ
 	if err != nil {
 		return nil, err
 	}
-	if err := client.Claim(ctx, t.Store.View().ClusterID()); err != nil {
+	if err := t.claim(ctx, client); err != nil {
 		client.Close()
 		return nil, err
 	}

@@ -26,10 +26,7 @@ var ErrUnreadable = errors.New("some backups on the target are unreadable")
 // a failure. It marks the off-site copies that no longer exist, and those that exist after all. It
 // ignores running backups, and never changes the bucket.
 func (t Targets) Import(ctx context.Context, name string) (imported int, err error) {
-	target, err := t.get(name)
-	if err != nil {
-		return 0, err
-	}
+	target, _ := t.Store.View().BackupTarget(name) // Open reports a missing one
 	client, err := t.Open(ctx, name)
 	if err != nil {
 		return 0, err

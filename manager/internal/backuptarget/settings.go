@@ -39,7 +39,7 @@ func (t Targets) Set(ctx context.Context, change control.BackupTargetChange, by 
 	if change.SecretKey != "" {
 		config.Access.AccessKey, config.Access.SecretKey = change.AccessKey, change.SecretKey
 	}
-	if err := t.validate(target, change); err != nil {
+	if err := cmp.Or(t.checkEpoch(target), t.validate(target, change)); err != nil {
 		return result, err
 	}
 	client, err := offsite.Open(config)
@@ -137,12 +137,15 @@ func (t Targets) verify(ctx context.Context, client *offsite.Target, target swar
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, fmt.Errorf("the server did not respond within %s", requestTimeout))
 	defer cancel()
 	marker, err := client.Marker(ctx)
+	cluster, _ := t.Store.View().Cluster()
 	unclaimed := errors.Is(err, fs.ErrNotExist)
 	switch {
 	case unclaimed && target.ReadOnly:
 		return 0, fmt.Errorf("%s holds no backups of a cluster", offsite.URL(target.Location))
 	case err != nil && !unclaimed, target.ReadOnly:
 		return 0, err
+	case marker.Cluster == cluster.ID && marker.Epoch > cluster.Epoch && !takeOver:
+		return 0, &offsite.SupersededError{By: marker.Epoch}
 	case !unclaimed && marker.Cluster != t.Store.View().ClusterID() && !takeOver:
 		return 0, fmt.Errorf("%s: %w (cluster ID %s)", offsite.URL(target.Location), offsite.ErrOtherCluster, marker.Cluster)
 	}
@@ -151,7 +154,9 @@ func (t Targets) verify(ctx context.Context, client *offsite.Target, target swar
 
 func explain(err error, change control.BackupTargetChange) error {
 	remedy := ""
-	switch {
+	switch _, superseded := errors.AsType[*offsite.SupersededError](err); {
+	case superseded:
+		remedy = "pass --take-over to make this the production cluster again, which supersedes the other one"
 	case errors.Is(err, offsite.ErrWrongKey) && change.URL != "":
 		remedy = "pass their key with --key-file, or use another prefix"
 	case errors.Is(err, offsite.ErrOtherCluster):
@@ -190,9 +195,9 @@ func (t Targets) adopt(ctx context.Context, client *offsite.Target, target swarm
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errors.New("reading the list of backups takes long and continues in the background"))
 	defer cancel()
 	if takeOver {
-		err = client.TakeOver(ctx, t.Store.View().ClusterID())
+		err = t.takeOver(ctx, client)
 	} else if !target.ReadOnly {
-		err = client.Claim(ctx, t.Store.View().ClusterID())
+		err = t.claim(ctx, client)
 	}
 	if err != nil {
 		return 0, err
@@ -208,6 +213,10 @@ func (t Targets) Remove(ctx context.Context, name string, force bool, by string)
 		return err
 	}
 	view := t.Store.View()
+	if cluster, _ := view.Cluster(); cluster.SupersededBy != "" && len(view.BackupTargets()) == 1 {
+		return failure.Conflict("this cluster was superseded, and needs a backup target to become production again",
+			"add another target with `gitswarm backup-target add --take-over` first")
+	}
 	for _, backup := range view.Backups() {
 		if backup.Offsite.Target == name && backup.Ended.IsZero() {
 			return failure.Conflict(fmt.Sprintf("volume %s is being backed up to target %s", backup.Volume.Shown(), name), "wait for the backup to end, or cancel it")

@@ -134,8 +134,8 @@ func (p *pass) commitDirectly(ctx context.Context, changes []swarm.ImageChange) 
 }
 
 func (p *pass) push(ctx context.Context, push gitsync.Push) error {
-	if p.cluster.Rehearsal {
-		return errors.New("this cluster is a rehearsal, which never pushes")
+	if err := p.Sources.CheckCurrent(ctx); err != nil {
+		return err
 	}
 	credential, err := p.Sources.Credential(ctx, p.source)
 	if err != nil {

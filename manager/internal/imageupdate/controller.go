@@ -38,6 +38,8 @@ type Config struct {
 
 // Sources gives access to the repositories that the cluster tracks.
 type Sources interface {
+	// CheckCurrent returns an error if another copy of the cluster is in charge of the repositories.
+	CheckCurrent(context.Context) error
 	Credential(context.Context, swarm.Source) (swarm.Credential, error)
 	// Forge returns an API client. The kind and the name of the token's secret may be empty.
 	Forge(ctx context.Context, source swarm.Source, kind, token string) (*forge.Repository, error)

@@ -306,3 +306,5 @@ func TestRehearsalNeverPushes(t *testing.T) {
 		t.Errorf("got %s and problem %q", h.sh("cat image"), problem)
 	}
 }
+
+func (*harness) CheckCurrent(context.Context) error { return nil }
