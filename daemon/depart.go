@@ -22,7 +22,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Leave ends what runs here and forgets the cluster. Volumes stay.
+// Leave ends what runs here and forgets the cluster. Volumes stay, unless they are a rehearsal's.
 func (d *daemon) Leave(ctx context.Context, force bool, _ string) error {
 	d.turn.Lock()
 	defer d.turn.Unlock()
@@ -85,7 +85,7 @@ func (c Config) forget() error {
 	if err := atomicfile.WriteFile(c.leavingFile(), nil); err != nil {
 		return fmt.Errorf("remove cluster state: %w", err)
 	}
-	errs := []error{c.removeManager(), crash.In(c.DataDir).Clear()}
+	errs := []error{c.endRehearsal(), c.removeManager(), crash.In(c.DataDir).Clear()}
 	for _, path := range []string{c.identityDir(), c.placeFile(), filepath.Join(c.DataDir, "agent"), c.accessDir(), filepath.Join(c.DataDir, "node"), c.requestFile(), c.removedFile(), c.floatingIPKeyFile()} {
 		errs = append(errs, removeAll(path))
 	}

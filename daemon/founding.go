@@ -65,6 +65,9 @@ func (d *daemon) enlist(place place, keyring *seal.Keyring, cluster swarm.Cluste
 
 // settleIn keeps what makes this machine a member.
 func (d *daemon) settleIn(place place, keyring *seal.Keyring, key, chain, trust []byte) (membership, error) {
+	if err := d.config.prepareVolumeData(chain); err != nil {
+		return membership{}, err
+	}
 	if have, err := addresses.List(); err == nil { // the machine stays on that link when its address changes
 		place = place.withLink(have)
 	}

@@ -76,6 +76,9 @@ func (d *daemon) Restore(ctx context.Context, r api.Restoring, _ string) (api.Be
 		if err != nil {
 			return restore.Restored{}, err
 		}
+		if r.Rehearsal {
+			return site.RehearseFile(ctx, r.Backup, key, to, cluster.Bootstrap)
+		}
 		return restore.Backup(ctx, r.Backup, key, to)
 	})
 }

@@ -16,7 +16,7 @@ func leaveCommand(a *cli.App) *cobra.Command {
 		Use:   "leave",
 		Short: "Remove this node from its cluster",
 		Long: "Remove this node from its cluster. The node stops its containers and deletes its copy of the cluster\n" +
-			"state, but keeps its volumes.\n\n" +
+			"state, but keeps its volumes. Only those of a rehearsal are deleted.\n\n" +
 			"If the node has the current data of a volume, or runs a database in a host directory, the command refuses and\n" +
 			"names the data. Run `gitswarm node drain` first, or pass --force to take the data out of the cluster.\n\n" +
 			"If the node is a manager, demote it to a worker first, so that the remaining managers keep quorum (the\n" +

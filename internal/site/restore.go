@@ -15,7 +15,6 @@ import (
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/manager/backup"
 	"github.com/gitswarm/gitswarm/manager/blobs"
-	"github.com/gitswarm/gitswarm/manager/certificates"
 	"github.com/gitswarm/gitswarm/manager/restore"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -33,9 +32,7 @@ type Request struct {
 	State        string          // ID of the backup; empty selects the newest intact one
 	Rehearsal    bool
 	WaitForNodes time.Duration // before the first volume is restored
-
-	// Bootstrap creates the record of a new cluster. It is required for a rehearsal.
-	Bootstrap func(id string, settings swarm.ClusterSettings, secretName []byte, now time.Time) (swarm.Cluster, error)
+	Bootstrap    Bootstrap     // required for a rehearsal
 }
 
 // Result describes a restored state.
@@ -149,7 +146,7 @@ func (r Request) restore(ctx context.Context, state State, key backup.Key) (rest
 // plan returns the changes that make a state the start of a recovery.
 func (r Request) plan(ctx context.Context, header backup.Header, view *store.View, content *blobs.Blobs) (site store.Site, err error) {
 	if r.Rehearsal {
-		site.Rehearsal, err = r.rehearsalOf(view, r.Place.Now)
+		site.Rehearsal, err = rehearsalOf(view, r.Bootstrap, r.Place.Now)
 	} else {
 		err = checkManagersLost(ctx, view)
 	}
@@ -160,6 +157,9 @@ func (r Request) plan(ctx context.Context, header backup.Header, view *store.Vie
 	if err != nil {
 		return site, err
 	}
+	original, _ := view.Cluster()
+	marker, _ := r.Target.Marker(ctx) // it may be lost; the first claim replaces it
+	site.After = max(original.Epoch, marker.Epoch)
 	lost := lostVolumes(view)
 	for _, target := range view.BackupTargets() {
 		record := recordOf(view, target.Name)
@@ -222,19 +222,6 @@ func lostVolumes(view *store.View) (ids []swarm.VolumeID) {
 		}
 	}
 	return union(ids, nil)
-}
-
-// rehearsalOf returns the record of a trial copy of a cluster. With its own ID, CA and join tokens,
-// the copy can neither admit the original's nodes nor claim its backup targets.
-func (r Request) rehearsalOf(view *store.View, now time.Time) (*swarm.Cluster, error) {
-	original, _ := view.Cluster()
-	settings := original.Settings
-	settings.Certificates.Directory = certificates.Off
-	settings.FloatingIP = swarm.FloatingIPSettings{} // the original still holds the address
-	settings.API.Domain = ""                         // and the domain
-	trial, err := r.Bootstrap("", settings, original.SecretName, now)
-	trial.UnlockKey, trial.Version, trial.KeyEdition, trial.Rehearsal = original.UnlockKey, original.Version, original.KeyEdition, true
-	return &trial, err
 }
 
 // checkManagersLost returns an error if one of the state's managers answers with a certificate of

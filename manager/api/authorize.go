@@ -109,7 +109,7 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request) {
 func (s *Server) limitBody(w http.ResponseWriter, r *http.Request, operation string) {
 	limit := int64(upload.MaxBytes + maxBodyBytes)
 	switch operation {
-	case "restore":
+	case "restore", "rehearse":
 		limit = maxBackupBytes
 	case "upload-image-blob":
 		limit = maxImageBlobBytes

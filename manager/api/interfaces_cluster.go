@@ -58,6 +58,8 @@ type Restoring struct {
 	Addresses
 	Key    string
 	Backup io.Reader
+
+	Rehearsal bool // make an isolated trial copy
 }
 
 // Machine is this machine's daemon, in a cluster or not.

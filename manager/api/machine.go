@@ -240,22 +240,29 @@ func (s *Server) unlock(ctx context.Context, in *struct{ Body unlockBody }) (*bo
 	return answer(Done{Text: "this manager is unlocked"})
 }
 
-// restoreRoute adds the one operation whose body is read as it comes.
+// restoreRoute adds the operations whose body is read as it comes.
 func (s *Server) restoreRoute(to router) {
-	op := acting("restore", "/v1/machine/restore", "Restore a cluster from the backup in the request body")
-	op.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{
-		"application/octet-stream": {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}},
-	}}
-	add(to, op, s.restoreCluster)
+	for _, op := range []huma.Operation{
+		acting("restore", "/v1/machine/restore", "Restore a cluster from the backup in the request body"),
+		acting("rehearse", "/v1/machine/rehearse", "Make an isolated trial copy of a cluster from the backup in the request body"),
+	} {
+		op.RequestBody = &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{
+			"application/octet-stream": {Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}},
+		}}
+		add(to, op, func(ctx context.Context, in *restoreInput) (*body[Beginner], error) {
+			return s.restoreCluster(ctx, in, op.OperationID == "rehearse")
+		})
+	}
 }
 
-func (s *Server) restoreCluster(ctx context.Context, in *restoreInput) (*body[Beginner], error) {
+func (s *Server) restoreCluster(ctx context.Context, in *restoreInput, rehearsal bool) (*body[Beginner], error) {
 	machine, err := s.daemon()
 	if err != nil {
 		return nil, err
 	}
 	begun, err := machine.Restore(ctx, Restoring{
 		Addresses: Addresses{Advertise: in.Advertise, Listen: in.Listen, DataPath: in.DataPath}, Key: in.Key, Backup: in.content,
+		Rehearsal: rehearsal,
 	}, access.By(ctx))
 	if err != nil {
 		return nil, err

@@ -59,7 +59,7 @@ func commandsByOperation() map[string][]string {
 		"list-images": {"image ls"}, "prune-images": {"image prune"},
 		"list-receivers": {"notify ls"}, "set-receiver": {"notify add"}, "remove-receiver": {"notify rm"}, "test-receiver": {"notify test"},
 
-		"machine": nil, "begin": {"init"}, "join": {"join"}, "leave": {"leave"}, "unlock": {"unlock"}, "restore": {"restore"},
+		"machine": nil, "begin": {"init"}, "join": {"join"}, "leave": {"leave"}, "unlock": {"unlock"}, "restore": {"restore"}, "rehearse": {"restore --rehearsal"},
 		"authority": nil, "announce": nil, "announce-signed": nil, "document": nil,
 	}
 }

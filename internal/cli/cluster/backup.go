@@ -191,7 +191,11 @@ func restoreFile(ctx context.Context, a *cli.App, name string, flags *restoreFla
 			query.Set(name, value)
 		}
 	}
-	answer, err := client.Send(ctx, http.MethodPost, "/v1/machine/restore", query, file,
+	route := "/v1/machine/restore"
+	if flags.rehearsal {
+		route = "/v1/machine/rehearse" // an older daemon would ignore a parameter, and start a second production cluster
+	}
+	answer, err := client.Send(ctx, http.MethodPost, route, query, file,
 		http.Header{"Content-Type": {"application/octet-stream"}, "Gitswarm-Key": {key}})
 	if err != nil {
 		return err
@@ -203,6 +207,10 @@ func restoreFile(ctx context.Context, a *cli.App, name string, flags *restoreFla
 	}
 	return a.Show(begun, func(bool) {
 		fmt.Fprintf(a.Stdout, "cluster %s restored; this node, %s at %s, is the only manager\n", begun.Cluster, begun.Node, cli.OrDash(begun.Address))
+		if flags.rehearsal {
+			fmt.Fprintln(a.Stdout, "→ this is a rehearsal; delete it with `gitswarm leave --force`")
+			return
+		}
 		fmt.Fprintln(a.Stdout, "→ check the nodes with `gitswarm node ls`, then add two more managers with `gitswarm token manager`")
 	})
 }

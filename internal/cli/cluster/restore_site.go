@@ -49,8 +49,7 @@ func (f *restoreFlags) add(cmd *cobra.Command) {
 
 func isBucket(argument string) bool { return strings.HasPrefix(argument, "s3://") }
 
-// check validates the arguments. Ignoring --rehearsal for a file would start a second production
-// cluster.
+// check validates the arguments.
 func (f *restoreFlags) check(cmd *cobra.Command, args []string) error {
 	if f.follow {
 		return cobra.ExactArgs(0)(cmd, args)
@@ -58,7 +57,7 @@ func (f *restoreFlags) check(cmd *cobra.Command, args []string) error {
 	if err := cobra.ExactArgs(1)(cmd, args); err != nil || isBucket(args[0]) {
 		return err
 	}
-	for _, name := range []string{"rehearsal", "state", "list", "wait-for-nodes", "endpoint", "region", "ca-file", "credentials-file"} {
+	for _, name := range []string{"state", "list", "wait-for-nodes", "endpoint", "region", "ca-file", "credentials-file"} {
 		if cmd.Flags().Changed(name) {
 			return fmt.Errorf("--%s applies only to a restore from s3://BUCKET/PREFIX", name)
 		}

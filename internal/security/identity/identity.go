@@ -11,6 +11,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/hex"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"strconv"
@@ -66,6 +67,19 @@ func PeerOf(state tls.ConnectionState) (Peer, error) {
 		return Peer{}, ErrNoCertificate
 	}
 	return peerIn(state.VerifiedChains[0][0])
+}
+
+// PeerInChain returns who the first certificate of a PEM chain names. It verifies nothing.
+func PeerInChain(chain []byte) (Peer, error) {
+	block, _ := pem.Decode(chain)
+	if block == nil {
+		return Peer{}, ErrNoCertificate
+	}
+	leaf, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		return Peer{}, fmt.Errorf("%w: %w", ErrMalformed, err)
+	}
+	return peerIn(leaf)
 }
 
 // maxName is the longest name of a node or cluster in a certificate, in bytes.

@@ -24,7 +24,7 @@ func RequirementsFor(operation string) (Requirements, bool) {
 		return Requirements{Here: true}, true
 	case "version":
 		return Requirements{Role: swarm.UserViewer, Bound: true, Here: true}, true
-	case "machine", "begin", "join", "leave", "unlock", "restore", "restore-from-bucket", "list-bucket-states":
+	case "machine", "begin", "join", "leave", "unlock", "restore", "rehearse", "restore-from-bucket", "list-bucket-states":
 		return Requirements{Role: swarm.UserAdmin, Here: true, Socket: true}, true
 	case "get-local", "up", "down":
 		return Requirements{Role: swarm.UserAdmin, Socket: true}, true
