@@ -46,6 +46,8 @@ type OffsiteCopy struct {
 	Uploaded time.Time `cbor:"5,keyasint,omitzero"`  // zero until the copy is complete
 	Problem  string    `cbor:"6,keyasint,omitempty"` // why the last upload failed
 	Locked   time.Time `cbor:"7,keyasint,omitzero"`  // an object lock prevents deletion until then
+
+	Corrupt bool `cbor:"20,keyasint,omitempty" json:",omitempty"` // the object exists but must not count as a copy
 }
 
 // Stored reports whether the target has a complete copy.
@@ -88,4 +90,5 @@ type OffsiteResponse struct {
 	Stored   int64  `cbor:"4,keyasint,omitempty"` // bytes added to the bucket
 	Snapshot string `cbor:"5,keyasint,omitempty"`
 	Outage   string `cbor:"6,keyasint,omitempty"` // the request failed because of the target, not the data; the other fields are unset
+	Damage   string `cbor:"7,keyasint,omitempty"` // the snapshot is incomplete or corrupt; the other fields are unset
 }

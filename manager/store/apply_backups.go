@@ -52,6 +52,11 @@ type AmendBackup struct {
 	Node    *swarm.NodeID      `cbor:"3,keyasint,omitempty"` // the file was copied to this node, or deleted if it is empty
 	Offsite *swarm.OffsiteCopy `cbor:"4,keyasint,omitempty"`
 	Drill   *swarm.Drill       `cbor:"5,keyasint,omitempty"`
+
+	// Loss is swarm.BackupMissing or swarm.BackupCorrupt, or empty if a lost backup is intact after
+	// all. Problem goes with it.
+	Loss    *swarm.BackupFailure `cbor:"20,keyasint,omitempty"`
+	Problem string               `cbor:"21,keyasint,omitempty"`
 }
 
 func (ch *change) amendBackup(amend AmendBackup) error {
@@ -61,6 +66,14 @@ func (ch *change) amendBackup(amend AmendBackup) error {
 	}
 	if amend.Node != nil {
 		backup.Node = *amend.Node
+	}
+	if amend.Loss != nil {
+		backup.Failure, backup.Problem = *amend.Loss, amend.Problem
+		text := fmt.Sprintf("backup %s of volume %s is intact again", backup.ID, ch.shown(backup.Volume))
+		if backup.Lost() {
+			text = fmt.Sprintf("backup %s of volume %s no longer counts: %s", backup.ID, ch.shown(backup.Volume), backup.Problem)
+		}
+		ch.event(swarm.Event{Kind: "backup", Stack: backup.Service.Stack(), Text: text})
 	}
 	if amend.Offsite != nil {
 		backup.Offsite = *amend.Offsite

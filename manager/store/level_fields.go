@@ -269,6 +269,10 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.VolumeStamp]("Epoch"):    swarm.EpochLevel,
 		fieldOf[swarm.Backup]("Epoch"):         swarm.EpochLevel,
 
+		fieldOf[AmendBackup]("Loss"):          swarm.EpochLevel,
+		fieldOf[AmendBackup]("Problem"):       swarm.EpochLevel,
+		fieldOf[swarm.OffsiteCopy]("Corrupt"): swarm.EpochLevel,
+
 		fieldOf[swarm.Route]("IdleTimeout"):    swarm.IngressLevel,
 		fieldOf[swarm.Route]("MinUploadRate"):  swarm.IngressLevel,
 		fieldOf[swarm.Route]("ConnectTimeout"): swarm.IngressLevel,
