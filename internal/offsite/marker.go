@@ -54,9 +54,10 @@ type Marker struct {
 // Marker returns the location's marker. The error matches fs.ErrNotExist if no cluster has claimed
 // the location, and ErrWrongKey if the marker names another key than the target's.
 func (t *Target) Marker(ctx context.Context) (Marker, error) {
-	from := &download{Target: t, ctx: ctx, key: markerKey}
-	defer from.close()
-	data, err := io.ReadAll(io.LimitReader(from, 64<<10))
+	data, err := t.readNewest(ctx, markerKey, func(data []byte) bool {
+		var marker Marker
+		return json.Unmarshal(data, &marker) == nil && marker.Format > 0 && marker.Recipient == t.Recipient()
+	})
 	if err != nil {
 		return Marker{}, err
 	}
