@@ -143,6 +143,9 @@ type AssignedVolume struct {
 	// Project is the directory from which `gitswarm up` started the volume's stack. The node stores the
 	// first one with the files, which outlive a local cluster.
 	Project string `cbor:"5,keyasint,omitempty" json:",omitempty"`
+
+	// Unsynced is set while the volume's standby copy may lack writes. A host shutdown waits for it.
+	Unsynced bool `cbor:"6,keyasint,omitempty" json:",omitempty"`
 }
 
 // Assigned returns the volume in the form that is sent to its node.

@@ -280,6 +280,9 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.Staging]("Automatic"):           swarm.EpochLevel,
 		fieldOf[swarm.Staging]("Image"):               swarm.EpochLevel,
 		fieldOf[swarm.Backup]("Warning"):              swarm.EpochLevel,
+		fieldOf[swarm.StandbyCopy]("Complete"):        swarm.EpochLevel,
+		fieldOf[swarm.AssignedVolume]("Unsynced"):     swarm.EpochLevel,
+		fieldOf[swarm.NodeDescription]("Halted"):      swarm.EpochLevel,
 
 		fieldOf[swarm.Route]("IdleTimeout"):    swarm.IngressLevel,
 		fieldOf[swarm.Route]("MinUploadRate"):  swarm.IngressLevel,
