@@ -161,7 +161,7 @@ func (c *offsiteCall) extract(ctx context.Context, volumes volumeDirs, repositor
 func (c *offsiteCall) packSnapshot(ctx context.Context, volumes volumeDirs, repository restic.Repository) error {
 	backup := c.request.Backup
 	if _, free, err := volumes.MeasureVolume(ctx, backup.Volume); err == nil && free < backup.Size {
-		return fmt.Errorf("unpacking the incremental backup needs %s of disk space, but only %s are free; read it with restic instead (see docs/guides/offsite-backups.md)",
+		return fmt.Errorf("unpacking the incremental backup needs %s of disk space, but only %s are free; read it with restic instead (see docs/guides/volume-backups.md#off-site-backups)",
 			bytesize.Text(backup.Size), bytesize.Text(free))
 	}
 	send := func(frame swarm.VolumeFrame) error { return c.up.Send(&wire.UpFrame{Volume: &frame}) }

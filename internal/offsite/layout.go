@@ -14,7 +14,7 @@ import (
 )
 
 // This file defines where volume backups are stored. The names are a storage format, and
-// docs/guides/offsite-backups.md tells users to rely on them.
+// docs/guides/volume-backups.md tells users to rely on them.
 
 // VolumesDir contains all volume backups.
 const VolumesDir = "volumes/"
