@@ -14,7 +14,7 @@ func (s *clusterState) newImageController() *clusterimages.Controller {
 	return clusterimages.New(clusterimages.Config{
 		Store: s.store, Agents: agents, Log: s.log, RestoredDir: s.config.RestoredImages,
 		OpenTarget: backuptarget.Targets{Store: s.store, Blobs: s.blobs}.Open,
-		Revisions:  contentsOf, Content: s.content,
+		Revisions:  contentsOf, Content: s.content, Pull: s.pullImage,
 		Fits: func(ctx context.Context, view *store.View, task swarm.Task, node swarm.NodeID) bool {
 			why, err := s.placer.Unsuited(view, []swarm.Task{task}, nil, node, s.viewer(ctx, view))
 			return why == "" && err == nil

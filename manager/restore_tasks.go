@@ -23,19 +23,16 @@ func (m *Manager) PlaceRestore(ctx context.Context, r swarm.Restore, service swa
 	return node, err
 }
 
-// PullImage pulls a service's image on a node.
+// PullImage pulls a service's image on a node. A backup target may stand in for the registry.
 func (m *Manager) PullImage(ctx context.Context, node swarm.NodeID, service swarm.Service) error {
-	agents, ok := m.config.Agents.(interface {
-		Pull(context.Context, swarm.NodeID, swarm.PullRequest) error
-	})
-	if !ok {
+	err := m.pullImage(ctx, node, service)
+	if errors.Is(err, errNoMoves) {
 		return nil // the node pulls the image when it starts a task
 	}
-	access, err := RegistryAccess(m.store, m.blobs)(ctx, swarm.RegistryOf(service.Task.Image))
-	if err != nil {
-		return err
+	if err != nil && m.images.RestorePulled(ctx, node, service.Task.Image, service.Task.Manifest) == nil {
+		return m.pullImage(ctx, node, service)
 	}
-	return agents.Pull(ctx, node, swarm.PullRequest{Image: service.Task.Image, Manifest: service.Task.Manifest, Access: access})
+	return err
 }
 
 // StartRestoreTask starts service on the staged copy of a restore; see runs.RestoreSpec.

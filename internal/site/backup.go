@@ -143,14 +143,11 @@ func (t *term) backUp(ctx context.Context, name string) error {
 	defer cancel()
 	digest := digestOf(t.Store.View()) // before the export, so that no later change counts as covered
 	var state State
+	var imagesErr error
 	target, err := t.Open(limited, name)
 	if err == nil {
 		defer target.Close()
-		state, err = t.upload(limited, target, recordOf(t.Store.View(), name).Taken)
-	}
-	var imagesErr error
-	if err == nil && t.UploadImages != nil { // afterwards, so that a lost image cannot prevent the backup of the state
-		imagesErr = t.UploadImages(limited, target)
+		state, imagesErr, err = t.uploadWithImages(limited, name, target)
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -162,13 +159,16 @@ func (t *term) backUp(ctx context.Context, name string) error {
 		}
 		record.Taken, record.Object, record.Size, record.Covers = state.Taken, state.key(), state.Size, digest
 		if imagesErr != nil {
-			record.Problem = "the state was saved, but not all pushed images: " + imagesErr.Error()
+			record.Problem = "the state was saved, but not all images: " + imagesErr.Error()
 		}
 	})
 	if err != nil || recordErr != nil {
 		return cmp.Or(err, recordErr)
 	}
-	if err := prune(limited, target, state); err != nil && ctx.Err() == nil {
+	if err = prune(limited, target, state); err == nil && imagesErr == nil {
+		err = t.pruneImagesIfDue(limited, name, target)
+	}
+	if err != nil && ctx.Err() == nil {
 		t.Log.Warn("failed to delete old backups of the cluster's state; will retry", "target", name, "err", err)
 	}
 	return imagesErr

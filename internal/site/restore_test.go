@@ -37,6 +37,7 @@ type manager struct {
 	*term
 	blobs  *blobs.Blobs
 	config offsite.Config
+	images imageSet
 }
 
 func (m *manager) open(ctx context.Context, _ string) (*offsite.Target, error) {
@@ -54,7 +55,7 @@ func openManager(t *testing.T, dir string, keyring *seal.Keyring, node swarm.Nod
 	m := &manager{}
 	m.blobs, err = blobs.Open(filepath.Join(dir, restore.BlobsDir), keyring)
 	must(t, err)
-	m.term = &term{Controller: New(Config{Store: state, Open: m.open, Log: slog.New(slog.DiscardHandler)})}
+	m.term = &term{Controller: New(Config{Store: state, Open: m.open, Images: &m.images, Log: slog.New(slog.DiscardHandler)})}
 	m.Export = func(ctx context.Context, to io.Writer, text string, now time.Time) (int, error) {
 		key, _ := backup.ParseKey(text)
 		shared, _ := state.View().Cluster()
@@ -121,6 +122,7 @@ func TestWithS3(t *testing.T) {
 	defer server.Stop()
 	t.Run("damaged and replayed backups are skipped", func(t *testing.T) { testFallback(t, server) })
 	t.Run("a rehearsal is isolated", func(t *testing.T) { testRehearsal(t, server) })
+	t.Run("images stay while a state needs them", func(t *testing.T) { testImageLists(t, server) })
 	t.Run("locks and outages are tolerated", func(t *testing.T) { testLockAndOutage(t, server) })
 }
 

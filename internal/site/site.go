@@ -35,8 +35,9 @@ func lacksNode(err error) bool {
 
 // Config holds the dependencies of a Controller. All are required.
 type Config struct {
-	Store *store.Store
-	Log   *slog.Logger
+	Store  *store.Store
+	Log    *slog.Logger
+	Images Images
 
 	// Open returns a client for a target that the cluster may write to.
 	Open func(ctx context.Context, target string) (*offsite.Target, error)
@@ -46,8 +47,6 @@ type Config struct {
 	// Export writes the cluster's state in the format of package backup, and returns the number of
 	// blobs that no manager has.
 	Export func(ctx context.Context, to io.Writer, key string, now time.Time) (missing int, err error)
-	// UploadImages, which is optional, brings the pushed images on a target up to date.
-	UploadImages func(context.Context, *offsite.Target) error
 	// Services returns the services of a stack's current revision.
 	Services func(context.Context, swarm.StackRecord) ([]swarm.Service, error)
 	// Restore starts restoring a lost volume. That restore must fail if the volume's own data
@@ -73,6 +72,8 @@ type term struct {
 
 	digest   swarm.Digest // of the state; see digestOf
 	digested time.Time
+
+	imagesPruned sync.Map // target → time.Time
 
 	mu       sync.Mutex
 	busy     map[string]bool            // targets with a running upload or import

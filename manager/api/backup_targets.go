@@ -28,6 +28,7 @@ type BackupTarget struct {
 	Recipient     string     `json:"recipient" doc:"the age public key that backups are encrypted to"`
 	Default       bool       `json:"default" doc:"whether it receives the backups of services that name no target"`
 	ReadOnly      bool       `json:"readOnly"`
+	PulledImages  bool       `json:"pulledImages" doc:"whether it also keeps the images that come from registries"`
 	StateInterval string     `json:"stateInterval,omitempty" doc:"time between backups of the cluster's state, unless it is the default"`
 	StateBackup   *time.Time `json:"stateBackup,omitempty" doc:"time of the newest backup of the cluster's state"`
 	Backups       int        `json:"backups" doc:"number of volume backups on the target"`
@@ -49,6 +50,7 @@ type BackupTargetRequest struct {
 	Key           string  `json:"key,omitempty" doc:"age identity for a new target; generated if omitted"`
 	Default       *bool   `json:"default,omitempty"`
 	ReadOnly      *bool   `json:"readOnly,omitempty"`
+	PulledImages  *bool   `json:"pulledImages,omitempty" doc:"also keep the images that come from registries"`
 	StateInterval string  `json:"stateInterval,omitempty" maxLength:"32" doc:"time between backups of the cluster's state, such as 15m"`
 	TakeOver      bool    `json:"takeOver,omitempty" doc:"write to a location that belongs to another cluster"`
 }
@@ -87,7 +89,7 @@ func (s *Server) listBackupTargets(context.Context, *none) (*body[[]BackupTarget
 		t := usage.Target
 		target := BackupTarget{
 			Name: t.Name, URL: usage.URL, Endpoint: t.Location.Endpoint, Region: t.Location.Region, Recipient: t.Recipient,
-			Default: t.Default, ReadOnly: t.ReadOnly, Created: t.Created,
+			Default: t.Default, ReadOnly: t.ReadOnly, PulledImages: t.PulledImages, Created: t.Created,
 			Backups: usage.Backups, Size: usage.Size, Pending: usage.Pending, Problem: usage.Problem,
 		}
 		if t.StateInterval != 0 {
@@ -110,6 +112,7 @@ func (s *Server) setBackupTarget(ctx context.Context, in *struct{ Body BackupTar
 	change := control.BackupTargetChange{
 		Name: r.Name, URL: r.URL, Key: r.Key, Endpoint: r.Endpoint, Region: r.Region, Authority: []byte(r.Authority),
 		AccessKey: r.AccessKey, SecretKey: r.SecretKey, Default: r.Default, ReadOnly: r.ReadOnly, TakeOver: r.TakeOver,
+		PulledImages: r.PulledImages,
 	}
 	if (r.AccessKey == "") != (r.SecretKey == "") {
 		return nil, Invalid("an access key and its secret key must be set together", "")

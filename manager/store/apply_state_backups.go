@@ -12,14 +12,24 @@ func (v *View) StateBackups() []swarm.StateBackup {
 	return list[swarm.StateBackup](v.txn, tableStateBackups, byID)
 }
 
+// SiteRecovery returns the record of the cluster's restore from a backup target. It is zero if there was none.
+func (v *View) SiteRecovery() swarm.SiteRecovery {
+	for _, record := range v.StateBackups() {
+		if !record.Recovery.Began.IsZero() {
+			return record.Recovery
+		}
+	}
+	return swarm.SiteRecovery{}
+}
+
 func (ch *change) putStateBackup(next swarm.StateBackup) error {
 	if _, ok := get[swarm.BackupTarget](ch.txn, tableBackupTargets, next.Target); !ok {
 		return fmt.Errorf("record state backup to target %q: %w", next.Target, ErrNotFound)
 	}
 	old, _ := get[swarm.StateBackup](ch.txn, tableStateBackups, next.Target)
 	put(ch.txn, tableStateBackups, next)
-	if !slices.Equal(old.Recovering, next.Recovering) {
-		ch.marks.everything = true // any stack may be waiting for one of the volumes
+	if !slices.Equal(old.Recovering, next.Recovering) || old.Recovery.Active != next.Recovery.Active {
+		ch.marks.everything = true // any stack may be waiting for one of the volumes, or for the end
 	}
 	return nil
 }

@@ -26,8 +26,9 @@ const route = "/v1/backup-targets"
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "backup-target", Short: "Manage S3 storage for encrypted off-site backups",
-		Long: "A backup target is a location in S3-compatible storage. Volume backups and the cluster's own state are\n" +
-			"encrypted with age and uploaded there, so that the bucket and one key can bring back everything.",
+		Long: "A backup target is a location in S3-compatible storage. Volume backups, the cluster's own state and\n" +
+			"its built and pushed images are encrypted with age and uploaded there, so that the bucket and one key can\n" +
+			"bring back everything.",
 		Example: "  gitswarm backup-target add offsite s3://backups/production --endpoint https://s3.example.org\n  gitswarm backup-target ls",
 	}
 	cmd.AddCommand(addCommand(a), setCommand(a), listCommand(a), keyCommand(a), removeCommand(a))
@@ -38,6 +39,7 @@ func Command(a *cli.App) *cobra.Command {
 type targetFlags struct {
 	BucketFlags
 	isDefault, readOnly, takeOver bool
+	pulledImages                  bool
 	stateInterval                 string
 }
 
@@ -46,6 +48,7 @@ func (f *targetFlags) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.isDefault, "default", false, "use it for services that name no target; the first target is the default")
 	cmd.Flags().BoolVar(&f.readOnly, "read-only", false, "only restore from it; never write or delete")
 	cmd.Flags().BoolVar(&f.takeOver, "take-over", false, "write to a location that belongs to another cluster, which then stops writing there")
+	cmd.Flags().BoolVar(&f.pulledImages, "pulled-images", false, "also keep the images that come from registries, so that a restore needs no registry")
 	cmd.Flags().StringVar(&f.stateInterval, "state-interval", "", "time between backups of the cluster's state (default 1h)")
 }
 
@@ -55,6 +58,7 @@ func (f *targetFlags) request(cmd *cobra.Command, name string) (api.BackupTarget
 		Name: name, Authority: authority, StateInterval: f.stateInterval, TakeOver: f.takeOver,
 		Endpoint: ifChanged(cmd, "endpoint", f.endpoint), Region: ifChanged(cmd, "region", f.region),
 		Default: ifChanged(cmd, "default", f.isDefault), ReadOnly: ifChanged(cmd, "read-only", f.readOnly),
+		PulledImages: ifChanged(cmd, "pulled-images", f.pulledImages),
 	}, err
 }
 
@@ -167,6 +171,9 @@ func note(target api.BackupTarget) string {
 		notes = append(notes, "read-only")
 	} else if target.Default {
 		notes = append(notes, "default")
+	}
+	if target.PulledImages {
+		notes = append(notes, "keeps pulled images")
 	}
 	if target.Pending > 0 {
 		notes = append(notes, cli.Plural(target.Pending, "backup")+" not uploaded yet")

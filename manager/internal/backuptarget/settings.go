@@ -103,6 +103,7 @@ func apply(target swarm.BackupTarget, change control.BackupTargetChange) swarm.B
 	}
 	target.Default = valueOr(change.Default, target.Default)
 	target.ReadOnly = valueOr(change.ReadOnly, target.ReadOnly)
+	target.PulledImages = valueOr(change.PulledImages, target.PulledImages)
 	target.StateInterval = valueOr(change.StateInterval, target.StateInterval)
 	return target
 }

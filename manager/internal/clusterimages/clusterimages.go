@@ -1,6 +1,6 @@
 // Package clusterimages looks after the images that exist only in the cluster: it records them,
-// keeps them on two nodes, backs up the pushed ones and releases those that nothing needs. It also
-// places spare copies of registry images. It does not build images.
+// keeps them on two nodes, backs them up and releases those that nothing needs. It also places spare
+// copies of registry images, and backs those up on request. It does not build images.
 package clusterimages
 
 import (
@@ -44,6 +44,8 @@ type Config struct {
 	// Revisions returns the digests of a stack's retained revisions, and Content loads one.
 	Revisions func(swarm.StackRecord) []swarm.Digest
 	Content   func(context.Context, swarm.Digest) (*swarm.Stack, error)
+	// Pull makes a node pull a service's image.
+	Pull func(context.Context, swarm.NodeID, swarm.Service) error
 	// Fits reports whether a task could be rescheduled to a node.
 	Fits func(context.Context, *store.View, swarm.Task, swarm.NodeID) bool
 }
@@ -54,6 +56,7 @@ type Controller struct {
 
 	writing chan struct{} // a lock, held across the read-modify-write of a record
 	copying sync.Map      // swarm.Digest → chan struct{}, closed when Replicate returns
+	giveUp  sync.Map      // swarm.Digest → time.Time from which a lost image is not expected from a backup
 }
 
 // New returns a Controller.

@@ -53,9 +53,10 @@ func (c *Controller) Run(ctx context.Context) error {
 	}
 	t := &term{Controller: c, checked: make(map[swarm.NodeID]nodeCheck), retries: make(map[swarm.Digest]retry)}
 	t.repairs.SetLimit(maxRepairs)
-	var spares sync.WaitGroup
-	defer spares.Wait()
-	spares.Go(func() { c.keepSpares(ctx) })
+	var registryImages sync.WaitGroup
+	defer registryImages.Wait()
+	registryImages.Go(func() { c.keepSpares(ctx) })
+	registryImages.Go(func() { c.restorePulledImages(ctx) })
 	for sleep.For(ctx, pollInterval) == nil {
 		if len(c.Store.View().ClusterImages()) == 0 {
 			continue
@@ -151,9 +152,6 @@ func (c *Controller) recoverImage(ctx context.Context, image swarm.ClusterImage)
 		if missing, err := c.missingImages(ctx, node.ID, image.Manifest); err == nil && len(missing) == 0 {
 			return c.addHolder(ctx, image.Manifest, node.ID)
 		}
-	}
-	if !image.Pushed {
-		return ErrLost
 	}
 	return c.restore(ctx, image)
 }

@@ -27,6 +27,7 @@ type BackupTargetChange struct {
 	AccessKey, SecretKey string
 
 	Default, ReadOnly *bool
+	PulledImages      *bool
 	StateInterval     *time.Duration
 	TakeOver          bool // write to a location that belongs to another cluster
 }
