@@ -101,20 +101,6 @@ func (r *renderer) setImage(ctx context.Context, service *swarm.Service, image s
 	return err
 }
 
-// replaceLostImages switches services from images that no node has to their rebuilt successors, and
-// reports whether there were any. Only the digest differs, because the inputs were the same.
-func (r *renderer) replaceLostImages(stack *swarm.Stack) (changed bool) {
-	view := r.store.View()
-	for i := range stack.Services {
-		service := &stack.Services[i]
-		build, _ := view.Build(imageOwner(stack, *service).BuildID)
-		if lost := service.Task.Manifest; lost != "" && builds.Usable(view, build) && !view.ImageAvailable(lost) {
-			service.Task.Manifest, service.Image.Manifest, changed = build.Image.Manifest, build.Image.Manifest, true
-		}
-	}
-	return changed
-}
-
 // imageOwner returns the service whose build provides a service's image. A pre_start step may
 // inherit the image of its service.
 func imageOwner(stack *swarm.Stack, service swarm.Service) swarm.Service {

@@ -26,8 +26,8 @@ func (l *leader) runBuilds(ctx context.Context) error {
 	r := l.commits.renderer
 	controller := builds.New(builds.Config{
 		Store: l.store, Blobs: l.blobs, Git: l.config.Syncer, Agents: agents, Images: l.images, Log: l.log,
-		Content: l.content, Retained: contentsOf, Serving: status.Target, External: r.external,
-		Base: r.baseImage, Built: l.acceptBuilt, Rebuilt: r.rotation().UpdateImages,
+		Content: l.content, Retained: contentsOf, Running: status.Running, External: r.external,
+		Base: r.baseImage, Built: l.acceptBuilt, Rebuilt: r.replaceLostImages,
 		Credential: func(ctx context.Context, source swarm.Source) (swarm.Credential, error) {
 			return sources.Credential(ctx, l.blobs, source.Credential)
 		},

@@ -59,13 +59,16 @@ func keepFollowed(stack *swarm.Stack, service *swarm.Service, before []*swarm.St
 	follows := reconciler.Follows(stack, service)
 	for name := range follows {
 		other, _ := stack.Service(name)
-		if other.OnChange.Signal == "" {
+		built := swarm.IsClusterImage(other.Task.Image)
+		if other.OnChange.Signal == "" && !built {
 			continue
 		}
 		for _, earlier := range before {
 			prev, _ := earlier.Service(service.Name)
 			prevOther, found := earlier.Service(name)
-			if followed := prev.Task.Follows[name]; found && followed != "" && reconciler.SameButContents(&prevOther.Task, &other.Task) {
+			same := other.OnChange.Signal != "" && reconciler.SameButContents(&prevOther.Task, &other.Task) ||
+				built && prevOther.Spec == other.Spec // its image may have been rebuilt in place
+			if followed := prev.Task.Follows[name]; found && followed != "" && same {
 				follows[name] = followed
 				break
 			}

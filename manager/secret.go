@@ -207,7 +207,7 @@ func (m *Manager) SecretChanged(ctx context.Context, secret store.ExternalSecret
 }
 
 func (r *renderer) rotation() secrets.Rotation {
-	return secrets.Rotation{Store: r.store, Content: r.content, Render: r.rerender, External: r.external, Kept: contentsOf, Images: r.replaceLostImages}
+	return secrets.Rotation{Store: r.store, Content: r.content, Render: r.rerender, External: r.external, Kept: contentsOf}
 }
 
 // rerender assigns new specs to a modified copy of an accepted stack and stores it.

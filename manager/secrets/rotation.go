@@ -24,6 +24,8 @@ type Rotation struct {
 	Kept     func(swarm.StackRecord) []swarm.Digest                                            // lists the revisions that garbage collection retains
 
 	// Images is optional. It replaces the lost images of a stack, and reports whether there were any.
+	//
+	// Deprecated: managers replace lost images in place, without a rollout.
 	Images func(*swarm.Stack) bool
 }
 
@@ -84,6 +86,8 @@ func (r Rotation) Give(ctx context.Context, secret store.ExternalSecret, by stri
 
 // UpdateImages starts a rollout in each stack for which Images has a replacement. As with a new
 // secret, a revision that failed stays quarantined.
+//
+// Deprecated: managers replace lost images in place, without a rollout.
 func (r Rotation) UpdateImages(ctx context.Context) error {
 	same := func(prev store.ExternalSecret) (swarm.Digest, error) { return prev.Content, nil }
 	for _, record := range r.Store.View().Stacks() {

@@ -14,6 +14,8 @@ const tableBuilds = "builds"
 type UpdateBuilds struct {
 	Put  []swarm.Build `cbor:"1,keyasint,omitempty"`
 	Drop []string      `cbor:"2,keyasint,omitempty"` // IDs
+
+	Replace *ReplaceImages `cbor:"3,keyasint,omitempty"`
 }
 
 // Build returns the build with the given ID.
@@ -37,6 +39,9 @@ func (ch *change) updateBuilds(update UpdateBuilds) error {
 		if build, found := get[swarm.Build](ch.txn, tableBuilds, id); found {
 			remove(ch.txn, tableBuilds, build)
 		}
+	}
+	if update.Replace != nil {
+		return ch.replaceImages(*update.Replace)
 	}
 	return nil
 }

@@ -37,6 +37,8 @@ type Agents interface {
 type Images interface {
 	Register(context.Context, swarm.NodeID, swarm.ClusterImage) (swarm.ClusterImage, error)
 	Replicate(ctx context.Context, manifest swarm.Digest, prefer ...swarm.NodeID) error
+	// Restoring reports whether a lost image may still come back from a backup.
+	Restoring(manifest swarm.Digest) bool
 	Join(ctx context.Context, repository string, manifests []swarm.Digest) (swarm.ClusterImage, error)
 }
 
@@ -51,7 +53,7 @@ type Config struct {
 
 	Content    func(context.Context, swarm.Digest) (*swarm.Stack, error)
 	Retained   func(swarm.StackRecord) []swarm.Digest // the revisions of a stack that are kept
-	Serving    func(swarm.StackRecord) swarm.Rendered // the revision that should be running
+	Running    func(swarm.StackRecord) []swarm.Digest // those that should be running
 	External   func(context.Context, swarm.FileKind, string) (swarm.Digest, error)
 	Credential func(context.Context, swarm.Source) (swarm.Credential, error)
 	// Base checks a base image against policy, and resolves it unless the build has pinned it.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,6 +26,8 @@ import (
 
 // A cluster is a controller with a real store, whose nodes finish builds when the test says so.
 type cluster struct {
+	restoring atomic.Bool // a backup may have any lost image
+
 	Config
 	t       *testing.T
 	current *Controller
@@ -48,7 +51,7 @@ func inCluster(t *testing.T, archs []string, test func(*cluster)) {
 		c.Config = Config{
 			Store: state, Blobs: content, Agents: c, Images: c, Log: slog.New(slog.NewTextHandler(t.Output(), nil)), Content: c.content,
 			Retained: func(r swarm.StackRecord) []swarm.Digest { return []swarm.Digest{r.Head.Content} },
-			Serving:  func(swarm.StackRecord) swarm.Rendered { return swarm.Rendered{} },
+			Running:  func(r swarm.StackRecord) []swarm.Digest { return []swarm.Digest{r.Rollout.To.Content} },
 			Built: func(_ context.Context, r swarm.StackRecord) error {
 				return c.accept(r.Name, swarm.Rendered{Content: r.Head.Content})
 			},
@@ -250,3 +253,5 @@ func TestRecordsAreBounded(t *testing.T) {
 		}
 	})
 }
+
+func (c *cluster) Restoring(swarm.Digest) bool { return c.restoring.Load() }

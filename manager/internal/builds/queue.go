@@ -80,6 +80,9 @@ func (c *Controller) tryStart(ctx context.Context, state State, build swarm.Buil
 		c.start(ctx, build, nil)
 		return nil
 	}
+	if c.Images.Restoring(build.Image.Manifest) {
+		return wait("")
+	}
 	for _, id := range build.Needs {
 		if need, _ := state.Build(id); !Usable(state, need) {
 			return wait("")

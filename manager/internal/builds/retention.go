@@ -32,9 +32,10 @@ func (c *Controller) sweep(ctx context.Context, view *store.View) error {
 	err := c.eachBuiltService(ctx, view, func(service swarm.Service, serving bool) {
 		addWithNeeds(view, referenced, service.BuildID)
 		switch build, found := view.Build(service.BuildID); {
-		case !serving || !found || view.ImageAvailable(service.Image.Manifest):
+		case !found || service.Image.Manifest == "" || view.ImageAvailable(service.Image.Manifest):
 		case Usable(view, build):
 			rebuilt = true
+		case !serving:
 		case c.missing[build.ID].IsZero():
 			missing[build.ID] = time.Now()
 		default:
@@ -75,18 +76,11 @@ func (c *Controller) eachBuiltService(ctx context.Context, view *store.View, vis
 			}
 			c.built[content] = services
 			for _, service := range services {
-				visit(service, c.needsImages(*record, content))
+				visit(service, !record.Removing && slices.Contains(c.Running(*record), content))
 			}
 		}
 	}
 	return err
-}
-
-// needsImages reports whether a revision is serving, or is the target of a rollout that waits. A
-// rollout waits for as long as its images are missing.
-func (c *Controller) needsImages(record swarm.StackRecord, content swarm.Digest) bool {
-	waiting := record.Rollout.Phase == swarm.PhaseWaiting && content == record.Rollout.To.Content
-	return !record.Removing && (waiting || content == c.Serving(record).Content)
 }
 
 // obsolete returns the IDs of the records that can be removed. The builds are sorted newest first.
@@ -108,7 +102,7 @@ func obsolete(builds []swarm.Build, referenced map[string]bool, exists func(swar
 func (c *Controller) rebuildLost(ctx context.Context, wanted map[string]bool) (err error) {
 	for _, id := range slices.Sorted(maps.Keys(c.missing)) {
 		build, found := c.Store.View().Build(id)
-		if !found || time.Since(c.missing[id]) < lostAfter {
+		if !found || time.Since(c.missing[id]) < lostAfter || c.Images.Restoring(build.Image.Manifest) {
 			continue
 		}
 		if build.State == swarm.BuildFailed && c.Store.Now().Sub(build.Finished) >= rebuildBackoff {

@@ -8,7 +8,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-func TestLostImageIsRebuiltOnceARolloutWaitsForIt(t *testing.T) {
+func TestLostImageIsRebuiltOnceItIsNeededAndNoBackupHasIt(t *testing.T) {
 	inCluster(t, []string{"amd64"}, func(c *cluster) {
 		id := c.push("shop", "1")
 		c.finish("shop@n1", nil)
@@ -18,10 +18,15 @@ func TestLostImageIsRebuiltOnceARolloutWaitsForIt(t *testing.T) {
 		time.Sleep(2 * lostAfter)
 		c.expect("shop accepted")
 
+		c.restoring.Store(true)
 		record, _ := c.Store.View().Stack("shop")
 		waiting := swarm.Rollout{ID: 1, To: record.Accepted, Phase: swarm.PhaseWaiting}
 		must(c.t, c.propose(store.Command{Decide: &store.Decide{Decision: swarm.Decision{Stack: "shop", Version: record.Version, Rollout: &waiting}}}))
 		time.Sleep(2 * lostAfter)
+		c.expect("shop accepted")
+
+		c.restoring.Store(false)
+		time.Sleep(2 * sweepInterval)
 		c.expect("shop accepted", "shop@n1")
 	})
 }
