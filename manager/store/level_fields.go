@@ -283,6 +283,11 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.StandbyCopy]("Complete"):        swarm.EpochLevel,
 		fieldOf[swarm.AssignedVolume]("Unsynced"):     swarm.EpochLevel,
 		fieldOf[swarm.NodeDescription]("Halted"):      swarm.EpochLevel,
+		fieldOf[swarm.BackupTarget]("PulledImages"):   swarm.EpochLevel,
+		fieldOf[swarm.SiteRecovery]("Active"):         swarm.EpochLevel,
+		fieldOf[swarm.SiteRecovery]("Ended"):          swarm.EpochLevel,
+		fieldOf[swarm.SiteRecovery]("Failing"):        swarm.EpochLevel,
+		fieldOf[UpdateBuilds]("Replace"):              swarm.EpochLevel,
 
 		fieldOf[swarm.Route]("IdleTimeout"):    swarm.IngressLevel,
 		fieldOf[swarm.Route]("MinUploadRate"):  swarm.IngressLevel,
