@@ -71,12 +71,8 @@ func (c *Cluster) open(n int) (err error) {
 	if err := c.layBridge(); err != nil {
 		return err
 	}
-	for i := range n {
-		h := &Host{Name: "n" + strconv.Itoa(i+1), Address: subnet + strconv.Itoa(i+1), cluster: c}
-		h.Dir = filepath.Join(c.dir, h.Name)
-		c.lab.marks.add(marksOf(h.data())...)
-		c.Hosts = append(c.Hosts, h)
-		if err := h.Boot(); err != nil {
+	for range n {
+		if _, err := c.AddHost(); err != nil {
 			return err
 		}
 	}
@@ -84,6 +80,16 @@ func (c *Cluster) open(n int) (err error) {
 		return err
 	}
 	return c.serveGit()
+}
+
+// AddHost boots one more host, with the next name and address.
+func (c *Cluster) AddHost() (*Host, error) {
+	number := strconv.Itoa(len(c.Hosts) + 1)
+	h := &Host{Name: "n" + number, Address: subnet + number, cluster: c}
+	h.Dir = filepath.Join(c.dir, h.Name)
+	c.lab.marks.add(marksOf(h.data())...)
+	c.Hosts = append(c.Hosts, h)
+	return h, h.Boot()
 }
 
 // Within runs what opens sockets or starts programs, so that these are beside the hosts, at
