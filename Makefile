@@ -301,12 +301,13 @@ simulate: ## simulate SEEDS clusters with faults in virtual time (default 10000)
 	@scripts/simulate $(SEEDS)
 
 .PHONY: test-operations
-test-operations: setup ## random sequences of commits and commands, SEEDS simulated ones and REAL=100 on real daemons (needs root; hours; SEED, BINARY, JOBS, SCRIPT)
-	@$(if $(filter 0,$(SEEDS))$(BINARY),:,$(OPERATIONS) -run TestSimulated -seeds $(SEEDS) -jobs $(or $(JOBS),$$(nproc)))
-	@$(if $(filter 0,$(REAL)),:,$(OPERATIONS) -run TestReal -seeds $(or $(REAL),100) -jobs $(or $(JOBS),4) -shrink 20 -binary '$(abspath $(BINARY))')
+test-operations: setup-data ## random sequences of commits and commands, SEEDS simulated ones and REAL=100 on real daemons (needs root; hours; SEED, BINARY, JOBS, SCRIPT; RECOVERY=50 runs only that many short real ones, each with a site recovery)
+	@$(if $(filter 0,$(SEEDS))$(BINARY)$(RECOVERY),:,$(OPERATIONS) -run TestSimulated -seeds $(SEEDS) -jobs $(or $(JOBS),$$(nproc)))
+	@$(if $(filter 0,$(REAL)),:,$(OPERATIONS) -run TestReal -binary '$(abspath $(BINARY))' \
+		$(if $(RECOVERY),-recovery -seeds $(RECOVERY) -steps 4 -jobs $(or $(JOBS),6) -shrink 0,-seeds $(or $(REAL),100) -jobs $(or $(JOBS),4) -shrink 20))
 
 .PHONY: test-operations-short
-test-operations-short: setup
+test-operations-short: setup-data
 	@$(TEST) -timeout 20m ./test/operations
 
 .PHONY: test-admission

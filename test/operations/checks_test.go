@@ -18,6 +18,9 @@ func (w *world) check(c *command) {
 	}
 	w.checkProgress()
 	w.checkData()
+	if w.sites != nil {
+		w.checkBucket()
+	}
 	for _, k := range w.running {
 		if owner := k.env["NETWORK_OF"]; len(w.before.of(owner)) > 0 && w.before.stack(owner).Name != "" && slices.Contains(w.before.ids(k.stack()), k.id) && w.stack(owner).Name == "" {
 			w.fail("removal", "%s was removed while %s uses its network", owner, k.service())

@@ -14,7 +14,8 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// cluster is the system under test. Its nodes are called n1, n2 and so on, and n1 is the manager.
+// cluster is the system under test. Its nodes are called n1, n2 and so on, and n1 is the manager
+// until the site is lost.
 type cluster interface {
 	// gitswarm runs the CLI.
 	gitswarm(invocation) result

@@ -86,6 +86,9 @@ func (w *world) compose(name string, st stack) string {
 		s := st.services[serviceName]
 		keys := serviceKeys(name, serviceName, s, top)
 		keys["volumes"] = mounts(st, s, top["volumes"])
+		if backup, ok := keys["x-gitswarm"].(object)["backup"].(object); ok && w.sites != nil {
+			backup["keep"] = keepVolumeBackups
+		}
 		if s.has("files") {
 			keys["volumes"] = append(mounts(st, s, top["volumes"]), "./"+serviceName+"-files:/files:ro")
 		}

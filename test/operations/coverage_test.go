@@ -31,14 +31,15 @@ var readOnly = list(`backup-target, backup-target key, backup-target ls, cert ls
 
 // excluded gives the reason why each other command is not generated.
 var excluded = map[string]string{
-	"init, join, daemon, secret encrypt":                "the test runs it to set up the cluster and its files",
-	"context add, context rm, context use, secret edit": "it changes only files on the user's machine",
+	"init, join, daemon, secret encrypt, backup-target add": "the test runs it to set up the cluster and its files",
+	"context add, context rm, context use, secret edit":     "it changes only files on the user's machine",
+	"restore":    "the steps rehearse and restore run it",
 	"exec, cp":   "it changes only files in a container, which the test writes directly",
 	"dial-stdio": "it only carries other commands",
-	"backup, restore, daemon clear, upgrade, unlock, unlock-key":         "it saves, replaces or unlocks a whole manager: see test/e2e and test/upgrade",
+	"daemon clear, upgrade, unlock, unlock-key":                          "it clears, replaces or unlocks a whole manager: see test/e2e and test/upgrade",
 	"node promote, node demote":                                          "the test's clusters have one manager: see test/sim and test/chaos",
 	"machine add, import compose, import move, import swarm":             "it needs an SSH server or a Docker engine",
-	"backup-target add, backup-target rm, backup-target set":             "it needs an S3 server",
+	"backup-target rm":                                                   "the checks of a recovery need the target",
 	"cert retry, cert rm, cert set":                                      "it changes only certificates, and the test's stacks have no domains",
 	"notify add, notify rm, notify test, source webhook":                 "it changes only how other systems are called or call in",
 	"registry login, registry logout, registry set":                      "the test's registry needs no credentials or settings",
@@ -56,7 +57,7 @@ func TestEveryCommandIsGeneratedOrExcluded(t *testing.T) {
 		classified = append(classified, list(names)...)
 	}
 	var generated []string
-	for _, op := range operations {
+	for _, op := range slices.Concat(operations, offsiteOperations) {
 		for _, args := range op.commands() {
 			name, _ := splitCommand(args)
 			generated = append(generated, name)

@@ -90,6 +90,9 @@ func (w *world) checkData() {
 	}
 	for _, identity := range sortedKeys(holders) {
 		c := holders[identity][0]
+		if slices.Contains(c.rows(), rehearsalRow) {
+			w.fail("rehearsal data", "%s runs on the data of a rehearsal", c.service())
+		}
 		if want := w.data.contents[c.volume]; !containsAll(c.rows(), want) {
 			w.fail("data", "volume %s has %v, but %v were written to it", c.volume, c.rows(), want)
 			delete(w.data.contents, c.volume)
@@ -178,6 +181,9 @@ func (w *world) isShared(volume string) bool {
 	}
 	return false
 }
+
+// isRow reports whether a database has written the file with a name.
+var isRow = regexp.MustCompile(`^(r\d+|` + rehearsalRow + `)$`).MatchString
 
 func (w *world) writeRow(c container) {
 	w.data.written++

@@ -43,6 +43,12 @@ var followUps = map[string]func(*world, *command){
 			w.data.undo(c.target())
 		}
 	},
+	"volume backups rm": func(w *world, c *command) {
+		if w.sites != nil {
+			w.sites.deleted = append(w.sites.deleted, backupTime.FindString(c.operand(1)))
+		}
+	},
+	"backup":  (*world).noteStateBackup,
 	"leave":   func(w *world, c *command) { w.retire(c, c.node) },
 	"node rm": func(w *world, c *command) { w.retire(c, c.target()) },
 }
@@ -183,7 +189,7 @@ var effects = map[string]func(*world, *command) string{
 	"volume backup": func(w *world, c *command) string {
 		w.checkStillRunning()
 		w.data.backups = append(w.data.backups, w.data.contents[w.data.onDisk(c.target())])
-		return unless(backupID.MatchString(w.quietly("volume", "backups", c.target()).stdout), "no backup is listed")
+		return unless(backupID.MatchString(w.quietly("volume", "backups", c.target()).stdout), "no backup is listed") + w.checkUploaded(w.data.onDisk(c.target()))
 	},
 	"volume restore": func(w *world, c *command) string {
 		w.checkStillRunning()

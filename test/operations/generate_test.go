@@ -155,8 +155,11 @@ type generator struct {
 }
 
 // header chooses the cluster for a seed.
-func header(seed uint64, withLocal bool) string {
-	if withLocal && seed%8 == 0 {
+func header(seed uint64, isReal bool) string {
+	switch {
+	case isReal && (*recoveryFlag || seed%8 == 3 || seed%8 == 6):
+		return []string{"nodes 1", "nodes 2", "nodes 1", "nodes 1", "nodes 3"}[seed%5] + " offsite" // a restore doubles the hosts
+	case isReal && seed%8 == 0:
 		return "local"
 	}
 	return []string{"nodes 1", "nodes 3"}[seed%2]
@@ -167,9 +170,15 @@ func generate(w *world, seed uint64, steps int) {
 	g := &generator{world: w, rand: rand.New(rand.NewPCG(seed, 0))}
 	g.chooseSubset()
 	g.begin()
-	for tries := 0; steps > 0 && tries < 1000 && !w.done(); tries++ {
-		if g.react() || g.play(g.enabled[g.rand.IntN(len(g.enabled))].template) {
-			steps--
+	disasters := g.planDisasters(steps)
+	for ; steps >= 0 && !w.done(); steps-- {
+		for _, event := range disasters[steps] {
+			event()
+		}
+		for tries := 0; steps > 0 && tries < 1000 && !w.done(); tries++ {
+			if g.react() || g.play(g.enabled[g.rand.IntN(len(g.enabled))].template) {
+				break
+			}
 		}
 	}
 	if !w.done() {
@@ -188,11 +197,16 @@ func (g *generator) pick(list []string) string {
 
 func (g *generator) chooseSubset() {
 	fits := map[scope]bool{anywhere: true, withGit: !g.local, multiNode: len(g.nodes) > 1, localOnly: g.local}
+	unsupported := func(args []string) bool { return !g.cluster.hasCommand(args) }
 	for i, op := range operations {
-		unsupported := func(args []string) bool { return !g.cluster.hasCommand(args) }
 		wanted := g.chance(15+5*op.weight) || i == 0 || op.where == localOnly
 		if wanted && fits[op.where] && !slices.ContainsFunc(op.commands(), unsupported) {
 			g.enabled = append(g.enabled, slices.Repeat([]operation{op}, op.weight)...)
+		}
+	}
+	for _, op := range offsiteOperations {
+		if g.sites != nil && !slices.ContainsFunc(op.commands(), unsupported) {
+			g.enabled = append(g.enabled, slices.Repeat([]operation{op}, 2*op.weight)...)
 		}
 	}
 	for _, feature := range slices.Concat(features[""], features["app"], features["db"]) {
@@ -386,6 +400,9 @@ func (g *generator) newService(stack, image string) string {
 		if slices.Contains(g.features, feature) && g.chance(60) {
 			text += " " + g.attribute(feature, name)
 		}
+	}
+	if g.sites != nil && image == "db" && !strings.Contains(text, " backup") && g.chance(90) {
+		text += " backup"
 	}
 	return text
 }

@@ -22,6 +22,7 @@ var (
 	firstFlag     = flag.Uint64("first", 1, "the first seed")
 	seedsFlag     = flag.Uint64("seeds", 0, "how many seeds to run (default: a few)")
 	stepsFlag     = flag.Int("steps", 12, "operations in a sequence")
+	recoveryFlag  = flag.Bool("recovery", false, "lose and restore the site in every sequence of TestReal")
 	scriptFlag    = flag.String("script", "", "run the scripts that match this pattern instead of seeds")
 	shrinkFlag    = flag.Int("shrink", 80, "how many shorter scripts to try for each kind of failure")
 	jobsFlag      = flag.Int("jobs", 2, "sequences that run at once")
@@ -45,7 +46,7 @@ func TestMain(m *testing.M) {
 type tier func(t *testing.T, header string, play func(*world))
 
 // explore runs the seeds or scripts that the flags select, and reports each failure.
-func explore(t *testing.T, run tier, seeds uint64, withLocal bool) {
+func explore(t *testing.T, run tier, seeds uint64, isReal bool) {
 	jobs := map[string]func() *world{}
 	var order []string
 	add := func(name string, job func() *world) { jobs[name], order = job, append(order, name) }
@@ -54,11 +55,15 @@ func explore(t *testing.T, run tier, seeds uint64, withLocal bool) {
 	}
 	for seed := *firstFlag; seed < *firstFlag+seeds && *scriptFlag == ""; seed++ {
 		add(fmt.Sprint("seed ", seed), func() (played *world) {
-			run(t, header(seed, withLocal), func(w *world) { played = w; generate(w, seed, *stepsFlag) })
+			run(t, header(seed, isReal), func(w *world) { played = w; generate(w, seed, *stepsFlag) })
 			return played
 		})
 	}
-	paths, err := filepath.Glob(*scriptFlag)
+	pattern := *scriptFlag
+	if isReal && pattern == "" && *seedsFlag == 0 {
+		pattern = "testdata/real/*.txt"
+	}
+	paths, err := filepath.Glob(pattern)
 	must(err)
 	for _, path := range paths {
 		add(path, func() *world { return replay(t, run, readScript(path)) })
@@ -70,14 +75,16 @@ func explore(t *testing.T, run tier, seeds uint64, withLocal bool) {
 	var shrunk sync.Map
 	var passed atomic.Int64
 	var running sync.WaitGroup
+	played := make([]map[string]int, len(order))
 	slots := make(chan struct{}, *jobsFlag)
-	for _, name := range order {
+	for at, name := range order {
 		if slots <- struct{}{}; stopped(t) {
 			break
 		}
 		running.Go(func() {
 			defer func() { <-slots }()
 			w := jobs[name]()
+			played[at] = w.counts
 			if len(w.findings) == 0 {
 				passed.Add(1)
 			}
@@ -97,7 +104,22 @@ func explore(t *testing.T, run tier, seeds uint64, withLocal bool) {
 		})
 	}
 	running.Wait()
+	printCounts(played)
 	fmt.Printf("%s: %d of %d sequences passed\n", t.Name(), passed.Load(), len(order))
+}
+
+// printCounts prints how often each recovery operation ran, and in how many sequences.
+func printCounts(sequences []map[string]int) {
+	total, in := map[string]int{}, map[string]int{}
+	for _, counts := range sequences {
+		for name, n := range counts {
+			total[name] += n
+			in[name] += min(n, 1)
+		}
+	}
+	for _, name := range sortedKeys(total) {
+		fmt.Printf("%5d in %3d sequences: %s\n", total[name], in[name], name)
+	}
 }
 
 // stopped reports whether -failfast ends the search.
@@ -189,8 +211,8 @@ func shrink(failed *world, kind string, replay func([]string) *world) *world {
 			}
 		}
 	}
-	if script[0] == "nodes 3" {
-		try(slices.Concat([]string{"nodes 1"}, script[1:]))
+	if nodes, _ := parseHeader(script[0]); len(nodes) > 1 {
+		try(slices.Concat([]string{strings.Replace(script[0], strconv.Itoa(len(nodes)), "1", 1)}, script[1:]))
 	}
 	for i := 1; i < len(script); i++ {
 		for word := len(strings.Fields(script[i])) - 1; word >= 3 && i < len(script) && strings.Contains(script[i], " add ") && !strings.Contains(script[i], "gitswarm"); word-- {

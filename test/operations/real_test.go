@@ -16,11 +16,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 )
 
 // TestReal runs sequences against real daemons and containers.
@@ -28,6 +30,7 @@ func TestReal(t *testing.T) {
 	if os.Geteuid() != 0 || testing.Short() {
 		t.Skip("needs root and a few minutes")
 	}
+	lab.UseMemory()
 	l, err := lab.NewWithBinary(t.Context(), io.Discard, *binaryFlag)
 	if err != nil {
 		t.Fatal(err)
@@ -39,12 +42,30 @@ func TestReal(t *testing.T) {
 			t.Error(err)
 		}
 	}()
+	var s3 *seaweed.Server
+	startS3 := sync.OnceFunc(func() {
+		dir, err := os.MkdirTemp(l.Dir, "s3-")
+		must(err)
+		s3, err = seaweed.Start(t.Context(), seaweed.Config{Dir: dir})
+		must(err)
+	})
+	defer func() {
+		if s3 != nil {
+			s3.Stop()
+		}
+	}()
 	explore(t, func(t *testing.T, header string, play func(*world)) {
 		dir, err := os.MkdirTemp(l.Dir, "user-")
 		must(err)
 		c := newRealCluster(l, header)
 		defer c.close()
-		play(newWorld(c, dir, header, pace{poll: 250 * time.Millisecond, calm: time.Second, degraded: 6 * time.Second, busy: 30 * time.Second}))
+		w := newWorld(c, dir, header, pace{poll: 250 * time.Millisecond, calm: time.Second, degraded: 6 * time.Second, busy: 30 * time.Second})
+		if isOffsite(header) {
+			startS3()
+			w.addBackupTarget(c, s3)
+			defer w.sites.bucket.proxy.Close()
+		}
+		play(w)
 	}, 2, true)
 }
 
@@ -52,6 +73,7 @@ func TestReal(t *testing.T) {
 type realCluster struct {
 	*lab.Cluster
 	startLog
+	site    atomic.Pointer[[]*lab.Host] // production; the first host is its manager
 	stop    context.CancelFunc
 	watcher sync.WaitGroup
 }
@@ -63,11 +85,9 @@ func newRealCluster(l *lab.Lab, header string) *realCluster {
 	ctx, stop := context.WithCancel(context.Background())
 	c := &realCluster{Cluster: hosts, stop: stop}
 	pushImages(c)
-	for i, h := range c.Hosts {
-		must(os.MkdirAll(c.hostDirs()[i], 0o755))
-		_, err := h.Exec(ctx, "mount", "--no-mtab", "--bind", c.hostDirs()[i], hostDir)
-		must(err)
-		must(h.StartDaemon(ctx))
+	c.setSite(slices.Clone(c.Hosts))
+	for _, h := range c.Hosts {
+		c.startHost(h)
 	}
 	if !local {
 		must(c.Form(1, lab.Typed(ctx)))
@@ -82,14 +102,34 @@ func newRealCluster(l *lab.Lab, header string) *realCluster {
 	return c
 }
 
+func (c *realCluster) setSite(hosts []*lab.Host) { c.site.Store(&hosts) }
+
+// startHost mounts hostDir on a host that has just booted, and starts its daemon.
+func (c *realCluster) startHost(h *lab.Host) {
+	must(os.MkdirAll(h.Dir+hostDir+"/flags", 0o755))
+	_, err := h.Exec(context.Background(), "mount", "--no-mtab", "--bind", h.Dir+hostDir, hostDir)
+	must(err)
+	must(h.StartDaemon(context.Background()))
+}
+
+// addHost starts a host that is in no cluster.
+func (c *realCluster) addHost() *lab.Host {
+	h, err := c.AddHost()
+	must(err)
+	c.startHost(h)
+	return h
+}
+
 func (c *realCluster) close() {
 	c.stop()
 	c.watcher.Wait()
 	must(c.Close())
 }
 
+// host returns a host by its name, or production's manager for "".
 func (c *realCluster) host(node string) *lab.Host {
-	return c.Hosts[slices.IndexFunc(c.Hosts, func(h *lab.Host) bool { return h.Name == cmp.Or(node, "n1") })]
+	node = cmp.Or(node, (*c.site.Load())[0].Name)
+	return c.Hosts[slices.IndexFunc(c.Hosts, func(h *lab.Host) bool { return h.Name == node })]
 }
 
 var caPin = regexp.MustCompile(`sha256:[0-9a-f]{64}`)
@@ -111,7 +151,13 @@ func (c *realCluster) gitswarm(in invocation) result {
 }
 
 func (c *realCluster) dial(ctx context.Context) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, "unix", c.Hosts[0].Socket())
+	return socketOf((*c.site.Load())[0])(ctx)
+}
+
+func socketOf(h *lab.Host) func(context.Context) (net.Conn, error) {
+	return func(ctx context.Context) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", h.Socket())
+	}
 }
 
 func (c *realCluster) registry() string { return c.Registry }
@@ -132,7 +178,7 @@ func (c *realCluster) push(image, tag, version string) {
 }
 
 func (c *realCluster) hostDirs() (dirs []string) {
-	for _, h := range c.Hosts {
+	for _, h := range *c.site.Load() {
 		dirs = append(dirs, h.Dir+hostDir)
 	}
 	return dirs
@@ -177,9 +223,15 @@ func (c *realCluster) hasFeature(name string) bool {
 	return true
 }
 
-// containers asks the kernel for the main processes of the hosts' containers.
-func (c *realCluster) containers() (running []container) {
-	for _, h := range c.Hosts {
+func (c *realCluster) containers() []container {
+	running := containersOn(*c.site.Load())
+	c.record(running)
+	return running
+}
+
+// containersOn asks the kernel for the main processes of the hosts' containers.
+func containersOn(hosts []*lab.Host) (running []container) {
+	for _, h := range hosts {
 		v1, _ := filepath.Glob(h.GroupsOf("pids") + "/*/cgroup.procs")
 		v2, _ := filepath.Glob(h.GroupsOf("") + "/*/cgroup.procs")
 		for _, group := range append(v1, v2...) {
@@ -193,10 +245,11 @@ func (c *realCluster) containers() (running []container) {
 		}
 	}
 	// The scan is not atomic. Only processes that outlasted the whole scan ran at the same moment.
-	running = slices.DeleteFunc(running, func(k container) bool { return !isMain("/proc/" + k.id[strings.LastIndex(k.id, "-")+1:]) })
-	c.record(running)
-	return running
+	return slices.DeleteFunc(running, func(k container) bool { return !k.isRunning() })
 }
+
+// isRunning reports whether a container of the real tier still has its main process.
+func (c container) isRunning() bool { return isMain("/proc/" + c.id[strings.LastIndex(c.id, "-")+1:]) }
 
 func isMain(proc string) bool {
 	command, _ := os.ReadFile(proc + "/cmdline")

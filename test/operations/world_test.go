@@ -25,7 +25,8 @@ type world struct {
 
 	checkedOut []string // the files that checkout wrote last
 
-	nodes []string
+	nodes []string // of production; the first is its manager
+	sites *sites   // nil without a backup target
 	pace  pace
 
 	repo       bareRepo
@@ -53,6 +54,7 @@ type world struct {
 	script   []string
 	label    string // what the current step is, without its arguments
 	findings []finding
+	counts   map[string]int // of the recovery operations and what they compared
 	log      strings.Builder
 }
 
@@ -82,18 +84,25 @@ func newWorld(c cluster, dir, header string, p pace) *world {
 		cluster: c, dir: dir, pace: p, script: []string{header}, repo: newBareRepo(filepath.Join(dir, "stacks.git")), moving: "1",
 		commits: map[string]repository{}, names: map[string][]string{}, grants: map[string]bool{},
 		variables: map[string]map[string]string{}, passwords: map[string]string{}, proven: map[string]string{},
-		specs: map[string][]string{}, messages: map[string]string{}, data: newData(),
+		specs: map[string][]string{}, messages: map[string]string{}, data: newData(), counts: map[string]int{},
 	}
 	w.nodes, w.local = parseHeader(header)
 	w.tree, w.git, w.previous = w.tree.clone(), w.tree.clone(), w.tree.clone()
-	w.client = &http.Client{Transport: &http.Transport{
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return c.dial(ctx) },
-	}}
+	w.client = newClient(c.dial)
 	w.setOutage(false)
 	return w
 }
 
-// parseHeader reads the first line of a script: "nodes N" or "local".
+func newClient(dial func(context.Context) (net.Conn, error)) *http.Client {
+	return &http.Client{Transport: &http.Transport{
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
+	}}
+}
+
+// isOffsite reports whether the first line of a script asks for a backup target.
+func isOffsite(header string) bool { return strings.HasSuffix(header, " offsite") }
+
+// parseHeader reads the first line of a script: "nodes N", "nodes N offsite" or "local".
 func parseHeader(header string) (nodes []string, local bool) {
 	n := 1
 	fmt.Sscanf(header, "nodes %d", &n)
@@ -122,6 +131,9 @@ func (w *world) step(line string) {
 	verb, first, second := words[0], words[1], words[2]
 	words = words[:len(words)-2]
 	w.label = verb
+	if w.sites != nil && w.sites.down && verb != "restore" {
+		return // there is no cluster
+	}
 	switch verb {
 	case "edit":
 		w.edit(words[1:])
@@ -150,6 +162,8 @@ func (w *world) step(line string) {
 			w.checkStillRunning()
 			w.check(nil)
 		}
+	case "rehearse", "lose-site", "restore", "return-site":
+		w.siteStep(verb, first)
 	case "recover":
 		w.recover()
 	default:
@@ -261,8 +275,10 @@ func (w *world) quietly(args ...string) result {
 }
 
 // get reads from the API, which is cheaper than the CLI for polling.
-func (w *world) get(path string, into any) error {
-	response, err := w.client.Get("http://gitswarm" + path)
+func (w *world) get(path string, into any) error { return getJSON(w.client, path, into) }
+
+func getJSON(client *http.Client, path string, into any) error {
+	response, err := client.Get("http://gitswarm" + path)
 	if err != nil {
 		return err
 	}
