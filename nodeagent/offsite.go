@@ -36,6 +36,9 @@ func (a *Agent) serveOffsite(ctx context.Context, up wire.Attached, request swar
 	switch err := call.run(ctx); {
 	case offsite.IsStorageError(err), errors.Is(err, restic.ErrLocked):
 		call.response = swarm.OffsiteResponse{Outage: err.Error()}
+	case errors.Is(err, restic.ErrDamaged):
+		// A manager of an older build ignores Damage, and must not take the response for a success.
+		call.response = swarm.OffsiteResponse{Damage: err.Error(), Outage: err.Error()}
 	case errors.Is(err, errEmptyDump):
 		call.response = swarm.OffsiteResponse{}
 	case err != nil:
@@ -62,10 +65,15 @@ func (c *offsiteCall) run(ctx context.Context) error {
 
 // upload stores the backup's object. An archive is compressed already.
 func (c *offsiteCall) upload(ctx context.Context, write func(io.Writer) error) (err error) {
+	if volumes, ok := c.agent.config.Runtime.(volumeMover); ok && c.request.SizeHint == 0 {
+		c.request.SizeHint, _, _ = volumes.MeasureVolume(ctx, c.request.Backup.Volume) // only an estimate
+	}
+	sum := sha256.New()
 	options := offsite.PutOptions{Compress: !c.request.Backup.Files, SizeHint: c.request.SizeHint}
 	c.response.Stored, err = c.target.Put(ctx, offsite.DataKey(c.request.Backup), options, func(to io.Writer) error {
-		return write(byteCounter{to, &c.response.Size})
+		return write(byteCounter{io.MultiWriter(sum, to), &c.response.Size})
 	})
+	c.response.Digest = swarm.Digest(fmt.Sprintf("sha256:%x", sum.Sum(nil)))
 	return err
 }
 
@@ -73,9 +81,6 @@ func (c *offsiteCall) uploadFiles(ctx context.Context) error {
 	volumes, ok := c.agent.config.Runtime.(volumeMover)
 	if !ok {
 		return errors.New("the node's runtime cannot read volumes")
-	}
-	if c.request.SizeHint == 0 {
-		c.request.SizeHint, _, _ = volumes.MeasureVolume(ctx, c.request.Backup.Volume) // PackVolume reports the same errors
 	}
 	return c.upload(ctx, func(to io.Writer) (err error) {
 		c.response.Tree, err = volumes.PackVolume(ctx, c.request.Backup.Volume, to, nil)
@@ -96,8 +101,7 @@ var errEmptyDump = errors.New("the backup command produced no output")
 
 // dump runs the backup command and copies its standard output to the writer.
 func (c *offsiteCall) dump(ctx context.Context, to io.Writer) error {
-	sum := sha256.New()
-	stream := &dumpStream{up: c.up, stdout: io.MultiWriter(sum, to)}
+	stream := &dumpStream{up: c.up, stdout: to}
 	defer stream.close()
 	switch err := c.agent.config.Runtime.Exec(ctx, *c.request.Exec, stream); {
 	case err != nil:
@@ -107,7 +111,6 @@ func (c *offsiteCall) dump(ctx context.Context, to io.Writer) error {
 	case c.response.Size == 0:
 		return errEmptyDump
 	}
-	c.response.Digest = swarm.Digest(fmt.Sprintf("sha256:%x", sum.Sum(nil)))
 	return nil
 }
 

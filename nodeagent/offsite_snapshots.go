@@ -2,6 +2,7 @@ package nodeagent
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,13 +111,16 @@ func (c *offsiteCall) prepareRepository(ctx context.Context, repository restic.R
 	if err := c.target.PutRepositoryPassword(ctx, volume, repository.Password); err != nil {
 		return err
 	}
+	if err := c.target.RepairRepository(ctx, volume); err != nil {
+		return err
+	}
 	dir := offsite.RepositoryKey(volume)
 	if _, err := c.target.Stat(ctx, dir+"/config"); errors.Is(err, fs.ErrNotExist) {
 		return c.initRepository(ctx, repository, dir)
 	} else if err != nil {
 		return err
 	}
-	if locks, err := c.target.List(ctx, dir+"/locks/"); err != nil || len(locks) == 0 {
+	if locks, err := c.target.ListCurrent(ctx, dir+"/locks/"); err != nil || len(locks) == 0 {
 		return err
 	}
 	return repository.Unlock(ctx)
@@ -125,14 +129,14 @@ func (c *offsiteCall) prepareRepository(ctx context.Context, repository restic.R
 // initRepository creates a repository. An interrupted attempt leaves a key without a config, which
 // would make restic refuse all later ones.
 func (c *offsiteCall) initRepository(ctx context.Context, repository restic.Repository, dir string) error {
-	index, err := c.target.List(ctx, dir+"/index/")
+	index, err := c.target.ListCurrent(ctx, dir+"/index/")
 	if err != nil {
 		return err
 	}
 	if len(index) > 0 {
 		return fmt.Errorf("the restic repository %s has lost its config object; restore that object, or delete the rest of the repository", repository.URL)
 	}
-	keys, err := c.target.List(ctx, dir+"/keys/")
+	keys, err := c.target.ListCurrent(ctx, dir+"/keys/")
 	for _, key := range keys {
 		err = errors.Join(err, c.target.Delete(ctx, key.Key))
 	}
@@ -149,11 +153,35 @@ func (c *offsiteCall) extract(ctx context.Context, volumes volumeDirs, repositor
 		return err
 	}
 	defer os.RemoveAll(scratch)
-	dir, err := repository.Restore(ctx, c.request.Backup.Offsite.Snapshot, scratch)
+	dir, err := restoreSnapshot(ctx, c.target, repository, c.request.Backup, scratch)
 	if err != nil {
 		return err
 	}
 	return use(dir)
+}
+
+// restoreSnapshot extracts an incremental backup into the empty directory parent. restic sees only
+// the bucket's current objects, so after a failure it gets the earlier versions too. If the snapshot
+// is at fault, the error is a restic.ErrDamaged.
+func restoreSnapshot(ctx context.Context, target *offsite.Target, repository restic.Repository, backup swarm.Backup, parent string) (string, error) {
+	snapshot := backup.Offsite.Snapshot
+	dir, failure := repository.Restore(ctx, snapshot, parent)
+	if failure == nil || ctx.Err() != nil {
+		return dir, failure
+	}
+	files, err := target.OpenRepository(ctx, backup.Volume, snapshot)
+	if err != nil {
+		return "", err
+	}
+	if files.HasEarlierVersions() {
+		if err := errors.Join(os.RemoveAll(parent), os.Mkdir(parent, 0o700)); err != nil {
+			return "", err
+		}
+		if dir, failure = repository.RestoreFrom(ctx, files, snapshot, parent); failure == nil || offsite.IsStorageError(failure) {
+			return dir, failure
+		}
+	}
+	return "", cmp.Or(repository.Verify(ctx, files, snapshot), failure)
 }
 
 // packSnapshot sends a snapshot as an archive. It goes through the disk, because the archives that
