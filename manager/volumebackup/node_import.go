@@ -111,6 +111,7 @@ func (m *Controller) importFrom(ctx context.Context, node swarm.NodeID) error {
 		backup := stored[name]
 		record, err := findBackup(view, backup.Volume, backup.ID)
 		switch {
+		case record.Failure == swarm.BackupCorrupt && record.Node == node:
 		case err != nil || record.Problem != "": // it may have been running when the state was saved
 			if _, ok := view.BackupTarget(backup.Offsite.Target); !ok {
 				backup.Offsite = swarm.OffsiteCopy{}
@@ -130,6 +131,11 @@ func (m *Controller) importFrom(ctx context.Context, node swarm.NodeID) error {
 		}
 	}
 	for _, backup := range view.Backups() {
+		if backup.Node == node && backup.Failure == swarm.BackupMissing && listed[backupName(backup)] { // it has no manifest
+			if err := m.markIntact(ctx, backup, nil); err != nil {
+				return err
+			}
+		}
 		if backup.Node != node || !backup.Good() || stored[backupName(backup)].ID != "" {
 			continue
 		}
@@ -146,14 +152,18 @@ func (m *Controller) importFrom(ctx context.Context, node swarm.NodeID) error {
 func backupName(b swarm.Backup) string { return string(b.Volume) + "/" + b.ID }
 
 // forgetMissing drops the record of a backup whose file is not on its node. A backup that may have an
-// off-site copy keeps its record.
+// off-site copy keeps its record. So does one of an older build, which has no manifest from which it
+// could be imported again.
 func (m *Controller) forgetMissing(ctx context.Context, backup swarm.Backup) error {
-	if backup.Stamp.UID == "" {
-		return nil // made by an older build: without a manifest, it could not be imported again
-	}
 	view := m.Store.View() // the backup may have been moved or deleted since its node was asked
-	if now, _ := findBackup(view, backup.Volume, backup.ID); now.Node != backup.Node || now.Offsite.Target != "" || inUse(view, now) {
+	switch now, _ := findBackup(view, backup.Volume, backup.ID); {
+	case now.Node != backup.Node || inUse(view, now):
 		return nil
+	case now.Stamp.UID == "" || now.Offsite.Target != "":
+		if !m.Store.Speaks(swarm.EpochLevel) {
+			return nil
+		}
+		return m.markFileLost(ctx, now, swarm.BackupMissing)
 	}
 	if _, err := m.propose(ctx, store.Command{DropBackup: &backup}); err != nil && !errors.Is(err, store.ErrNotFound) {
 		return err

@@ -86,11 +86,19 @@ func TestBackupRecordsFollowFilesOnNodes(t *testing.T) {
 func TestBackupOfOlderBuildKeepsItsRecordWhileItsDiskIsUnmounted(t *testing.T) {
 	inCluster(t, dumps(), func(c *cluster) {
 		c.stepDown()
-		c.Nodes = manifestAgents{c.agents, c.TempDir()}
+		nodes := manifestAgents{c.agents, c.TempDir()}
+		c.Nodes = nodes
 		c.do(store.Command{PutCluster: &swarm.Cluster{SecretName: []byte("secret")}})
 		c.seed("old")
 		c.lead()
 		c.awaitImports(c.Context())
 		c.want("number of backups", len(c.Backups()), 1)
+		c.want("failure", c.lastBackup().Failure, swarm.BackupMissing)
+
+		dir := filepath.Join(nodes.files("n2").Dir, "shop", "data")
+		c.want("create directory", os.MkdirAll(dir, 0o700), nil)
+		c.want("create file", os.WriteFile(filepath.Join(dir, "old"), nil, 0o600), nil)
+		c.awaitImports(c.Context())
+		c.want("it counts once the disk is mounted", c.lastBackup().Good(), true)
 	})
 }

@@ -2,7 +2,6 @@ package volumebackup
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/offsite"
+	"github.com/gitswarm/gitswarm/internal/restic"
 	"github.com/gitswarm/gitswarm/manager/internal/backuptarget"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -28,6 +28,15 @@ type unavailableError struct{ error }
 
 // Is implements errors.Is.
 func (unavailableError) Is(target error) bool { return target == errTargetUnavailable }
+
+// damagedError is a node's report of a restic.ErrDamaged.
+type damagedError string
+
+// Error implements error.
+func (e damagedError) Error() string { return string(e) }
+
+// Is implements errors.Is.
+func (damagedError) Is(target error) bool { return target == restic.ErrDamaged }
 
 // offsiteNodes is implemented by Nodes that support backup targets.
 type offsiteNodes interface {
@@ -94,7 +103,9 @@ func (m *Controller) callOffsite(ctx context.Context, client *offsite.Target, id
 		}
 	}
 	response, err = nodes.Offsite(ctx, id, request, output)
-	if err == nil && response.Outage != "" {
+	if err == nil && response.Damage != "" {
+		err = damagedError(response.Damage)
+	} else if err == nil && response.Outage != "" {
 		err = unavailableError{fmt.Errorf("node %s: %s", hostname(m.Store.View(), id), response.Outage)}
 	}
 	return response, err
@@ -181,17 +192,15 @@ func (m *Controller) readOffsite(ctx context.Context, backup swarm.Backup, to io
 		return err
 	}
 	defer client.Close()
-	sum := sha256.New()
-	if backup.Digest != "" { // an archive that went straight to the target is verified by its Tree
-		to = io.MultiWriter(to, sum)
+	read := &countingWriter{to: to}
+	err = client.Get(ctx, offsite.DataKey(backup), offsite.GetOptions{Decompress: !backup.Files, Digest: backup.Digest}, read)
+	if err == nil && backup.Digest == "" && read.bytes != backup.Size { // older builds recorded only the Tree of an archive
+		err = fmt.Errorf("%w: expected %d bytes, got %d", offsite.ErrCorrupt, backup.Size, read.bytes)
 	}
-	if err := client.Get(ctx, offsite.DataKey(backup), offsite.GetOptions{Decompress: !backup.Files}, to); err != nil {
-		return fmt.Errorf("backup target %s: %w", backup.Offsite.Target, err)
+	if err != nil {
+		err = fmt.Errorf("backup target %s: %w", backup.Offsite.Target, err)
 	}
-	if got := swarm.Digest(fmt.Sprintf("sha256:%x", sum.Sum(nil))); backup.Digest != "" && got != backup.Digest {
-		return fmt.Errorf("backup %s on target %s is corrupt: expected digest %s, got %s", backup.ID, backup.Offsite.Target, backup.Digest, got)
-	}
-	return nil
+	return m.judgeOffsite(ctx, backup, err)
 }
 
 // restoreSnapshot atomically creates a volume on a node from an incremental backup.
@@ -210,7 +219,7 @@ func (m *Controller) readSnapshot(ctx context.Context, node swarm.NodeID, reques
 	defer client.Close()
 	defer m.offsite.use(repositoryOf(request.Backup))()
 	_, err = m.callOffsite(ctx, client, node, request, output)
-	return err
+	return m.judgeOffsite(ctx, request.Backup, err)
 }
 
 var errNoRepositoryNode = errors.New("no node is available to run restic; see `gitswarm node ls`")
@@ -238,9 +247,9 @@ func (m *Controller) deleteOffsite(ctx context.Context, backup swarm.Backup) err
 	if !ok || target.ReadOnly && !backup.Offsite.Stored() {
 		return nil
 	}
-	// A missing backup expires regardless of the policy, but its objects may be back by now. They
-	// are left for the catalog to import again.
-	if backup.Good() && backup.Node == "" && backup.Offsite.Object != "" && !backup.Offsite.Stored() {
+	// The objects of a missing backup may be back by now. They are left for the catalog to import again.
+	missing := backup.Failure == swarm.BackupMissing || backup.Good() && backup.Node == "" && !backup.Offsite.Stored()
+	if missing && backup.Offsite.Object != "" && !backup.Offsite.Corrupt {
 		return nil
 	}
 	err := m.deleteObjects(ctx, backup)

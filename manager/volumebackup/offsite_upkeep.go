@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -119,6 +120,9 @@ func (t *term) uploadStored(ctx context.Context, client *offsite.Target, target 
 		err = client.PutManifest(ctx, next)
 	}
 	if err != nil {
+		if !errors.Is(err, errTargetUnavailable) && !offsite.IsStorageError(err) {
+			_ = t.readFile(ctx, backup, io.Discard) // records a missing or corrupt file
+		}
 		if ctx.Err() == nil && stillPending() && backup.Offsite.Problem != err.Error() {
 			backup.Offsite.Problem = err.Error()
 			return errors.Join(err, t.amendOffsite(ctx, backup))
@@ -131,7 +135,7 @@ func (t *term) uploadStored(ctx context.Context, client *offsite.Target, target 
 	return err
 }
 
-// cleanUpTarget deletes what killed uploads and locked probes have left on a target.
+// cleanUpTarget deletes what killed uploads, locked probes and hidden deletions have left on a target.
 func (t *term) cleanUpTarget(ctx context.Context, name string) error {
 	client, err := t.openForWriting(ctx, name)
 	if err != nil {
@@ -144,7 +148,7 @@ func (t *term) cleanUpTarget(ctx context.Context, name string) error {
 			return (b.Ended.IsZero() || awaitsUpload(b, name) || awaitsUpload(b, "")) && offsite.DataKey(b) == key
 		})
 	})
-	return errors.Join(err, client.DeleteProbes(ctx))
+	return errors.Join(err, client.DeleteProbes(ctx), client.Purge(ctx))
 }
 
 // pruneRepository frees the space of a repository's deleted snapshots, and deletes the snapshots of

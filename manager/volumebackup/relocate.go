@@ -55,7 +55,7 @@ func (t *term) moveBackup(ctx context.Context, view *store.View, b swarm.Backup)
 	moved.Node = nodes[0].node
 	copying, cancel := context.WithTimeout(ctx, timeout(swarm.BackupPolicy{}, []swarm.Backup{b}))
 	defer cancel()
-	_, _, _, err := t.store(copying, moved, func(ctx context.Context, to io.Writer) error { return t.Nodes.ReadBackup(ctx, b, to) })
+	_, _, _, err := t.store(copying, moved, func(ctx context.Context, to io.Writer) error { return t.readFile(ctx, b, to) })
 	if err != nil {
 		return err
 	}

@@ -26,6 +26,9 @@ func excludeOtherServices(backups []swarm.Backup, service swarm.ServiceID, volum
 //   - the newest backup with an off-site copy;
 //   - if drills are scheduled or the last one failed, the backup of the last drill and the newest
 //     backup that passed one.
+//
+// A missing or corrupt backup takes no other one's place. It is kept for as long as it would have
+// been if it were intact, because it may return or be repaired.
 func Expired(policy swarm.BackupPolicy, backups []swarm.Backup, now time.Time) []swarm.Backup {
 	ended := slices.DeleteFunc(slices.Clone(backups), func(b swarm.Backup) bool { return b.Ended.IsZero() })
 	if len(ended) == 0 {
@@ -36,14 +39,22 @@ func Expired(policy swarm.BackupPolicy, backups []swarm.Backup, now time.Time) [
 		deletedFromTarget := b.Node == "" && b.Offsite.Target != "" && !b.Offsite.Stored()
 		return !b.Good() || deletedFromTarget
 	})
-	keep := retained{ended[0].ID: true}
+	keep := retain(policy, good, now)
+	keep[ended[0].ID] = true
+	ifIntact := retain(policy, slices.DeleteFunc(slices.Clone(ended), func(b swarm.Backup) bool { return !b.Good() && !b.Lost() }), now)
+	return slices.DeleteFunc(ended, func(b swarm.Backup) bool { return keep[b.ID] || b.Lost() && ifIntact[b.ID] })
+}
+
+// retain returns those of the successful backups, sorted newest first, that a policy keeps.
+func retain(policy swarm.BackupPolicy, good []swarm.Backup, now time.Time) retained {
+	keep := retained{}
 	keep.recent(policy, good, now)
 	keep.periodic(policy, good)
 	keep.first(good, swarm.Backup.Good)
 	keep.first(good, func(b swarm.Backup) bool { return !b.Drill.Failed() })
 	keep.first(good, func(b swarm.Backup) bool { return b.Offsite.Stored() })
 	keep.drilled(policy, good)
-	return slices.DeleteFunc(ended, func(b swarm.Backup) bool { return keep[b.ID] })
+	return keep
 }
 
 // retained is a set of backup IDs. Its methods add to it from backups that are sorted newest first.

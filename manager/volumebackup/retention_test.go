@@ -38,7 +38,7 @@ func TestRetentionKeepsWhatRecoveryDependsOn(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		policy  swarm.BackupPolicy
-		backups string // oldest first: good, passed or failed a drill, off-site, deleted from the target
+		backups string // oldest first: good, passed or failed a drill, off-site, deleted from the target, corrupt
 		want    string
 	}{
 		{"last that passed a drill", swarm.BackupPolicy{Keep: 1}, "ppgfg", "b d e"},
@@ -47,6 +47,8 @@ func TestRetentionKeepsWhatRecoveryDependsOn(t *testing.T) {
 		{"failed drills evict nothing and are bounded", swarm.BackupPolicy{Keep: 2}, "gggffff", "b c f g"},
 		{"newest off-site copy", swarm.BackupPolicy{Keep: 1}, "oogg", "b d"},
 		{"backup without a copy does not count", swarm.BackupPolicy{Keep: 1}, "ggdd", "b d"},
+		{"corrupt backups evict nothing and are bounded", swarm.BackupPolicy{Keep: 2}, "gggccc", "b c e f"},
+		{"corrupt backup stays for a repair", swarm.BackupPolicy{Keep: 2}, "ggcg", "b c d"},
 	} {
 		var backups []swarm.Backup
 		for i, kind := range tt.backups {
@@ -59,6 +61,8 @@ func TestRetentionKeepsWhatRecoveryDependsOn(t *testing.T) {
 				b.Drill = swarm.Drill{Began: now, Ended: now, Problem: "corrupt"}
 			case 'o':
 				b.Offsite = swarm.OffsiteCopy{Target: "s3", Uploaded: now}
+			case 'c':
+				b.Failure, b.Problem = swarm.BackupCorrupt, "corrupt"
 			case 'd':
 				b.Offsite = swarm.OffsiteCopy{Target: "s3"}
 			}

@@ -15,15 +15,15 @@ func readable(view *store.View, backup swarm.Backup) bool {
 	return backup.Good() && (nodeReady(view, backup.Node) || backup.Offsite.Stored() && hasTarget)
 }
 
-// readBackup writes the contents of a backup, wherever it is stored. On error, the output may be
-// incomplete or corrupt.
+// readBackup writes the contents of a backup, wherever it is stored, and records a copy that turns
+// out to be missing or corrupt. On error, the output may be incomplete or corrupt.
 func (m *Controller) readBackup(ctx context.Context, backup swarm.Backup, to io.Writer) error {
-	if !backup.Offsite.Stored() {
-		return m.Nodes.ReadBackup(ctx, backup, to)
+	if !backup.Offsite.Stored() && (!backup.Lost() || backup.Offsite.Object == "") {
+		return m.readFile(ctx, backup, to)
 	}
 	if nodeReady(m.Store.View(), backup.Node) {
 		read := &countingWriter{to: to}
-		if err := m.Nodes.ReadBackup(ctx, backup, read); err == nil || read.bytes > 0 {
+		if err := m.readFile(ctx, backup, read); err == nil || read.bytes > 0 {
 			return err
 		}
 	}

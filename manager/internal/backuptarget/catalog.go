@@ -78,15 +78,18 @@ func (c *catalog) reconcile(ctx context.Context, volume swarm.VolumeID) error {
 		return err
 	}
 	for _, id := range slices.Sorted(maps.Keys(records)) {
-		if record := records[id]; record.Offsite.Target == c.target.Name && record.Offsite.Stored() && !contents.Keys[offsite.ContentKey(record)] {
-			if err := c.markLost(ctx, record); err != nil {
+		record := records[id]
+		// Older builds left a missing backup without a copy, but did not mark it as lost.
+		counts := record.Offsite.Stored() || record.Good() && record.Node == "" && record.Offsite.Object != ""
+		if record.Offsite.Target == c.target.Name && counts && !contents.Keys[offsite.ContentKey(record)] {
+			if err := c.checkMissing(ctx, record); err != nil {
 				return err
 			}
 		}
 	}
 	wanted := slices.DeleteFunc(contents.IDs, func(id string) bool {
 		record, known := records[id]
-		return known && (record.Ended.IsZero() || record.Offsite.Stored())
+		return known && (record.Ended.IsZero() || record.Offsite.Stored() || record.Offsite.Corrupt)
 	})
 	for ids := range slices.Chunk(wanted, importBatch) {
 		found, err := c.readManifests(ctx, volume, ids, contents.Keys)
@@ -100,19 +103,66 @@ func (c *catalog) reconcile(ctx context.Context, volume swarm.VolumeID) error {
 	return nil
 }
 
-// markLost records that a backup's off-site copy is gone, unless only the listing was out of date.
-func (c *catalog) markLost(ctx context.Context, backup swarm.Backup) error {
+// checkMissing records that a backup's off-site copy is gone, unless only the listing was out of date.
+func (c *catalog) checkMissing(ctx context.Context, backup swarm.Backup) error {
 	if _, err := c.client.Stat(ctx, offsite.ContentKey(backup)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if c.target.ReadOnly && backup.Node == "" { // the other cluster's retention at work
 		return c.update(ctx, store.Command{DropBackup: &backup})
 	}
-	backup.Offsite.Uploaded, backup.Offsite.Problem = time.Time{}, "the backup was deleted from the bucket; check its lifecycle rules"
-	return c.amend(ctx, backup)
+	return c.markLost(ctx, backup, swarm.BackupMissing)
 }
 
-// readManifests returns the backups whose manifest is readable and whose content exists.
+// ConfirmLoss records that a read found a backup's off-site copy missing or corrupt, and reports
+// whether it did. A listing must agree, because a proxy in front of an unavailable server may respond
+// to anything with an error page.
+func (t Targets) ConfirmLoss(ctx context.Context, backup swarm.Backup, corrupt bool) (bool, error) {
+	client, err := t.Open(ctx, backup.Offsite.Target)
+	if err != nil {
+		return false, err
+	}
+	defer client.Close()
+	switch contents, err := client.Contents(ctx, backup.Volume); {
+	case err != nil:
+		return false, err
+	case !contents.Keys[offsite.ContentKey(backup)]:
+		return true, t.markLost(ctx, backup, swarm.BackupMissing)
+	case corrupt:
+		return true, t.markLost(ctx, backup, swarm.BackupCorrupt)
+	}
+	return false, nil
+}
+
+func lossProblem(target string, kind swarm.BackupFailure) string {
+	if kind == swarm.BackupCorrupt {
+		return "the backup is corrupt on target " + target
+	}
+	return "the backup is missing from target " + target + "; check the bucket's lifecycle rules"
+}
+
+// markLost records the loss of a backup's off-site copy. A backup that a node stores too still
+// counts, and is uploaded again.
+func (t Targets) markLost(ctx context.Context, ref swarm.Backup, kind swarm.BackupFailure) error {
+	view := t.Store.View()
+	backups := view.BackupsOf(ref.Volume)
+	at := slices.IndexFunc(backups, func(b swarm.Backup) bool { return b.ID == ref.ID })
+	if at < 0 || backups[at].Failure == kind || backups[at].Offsite.Target != ref.Offsite.Target {
+		return nil
+	}
+	lost := backups[at].Offsite
+	lost.Uploaded, lost.Problem = time.Time{}, lossProblem(lost.Target, kind)
+	amend := store.AmendBackup{Volume: ref.Volume, ID: ref.ID, Offsite: &lost}
+	if t.Store.Speaks(swarm.EpochLevel) {
+		lost.Corrupt = kind == swarm.BackupCorrupt
+		if _, onNode := view.Node(backups[at].Node); !onNode {
+			amend.Loss, amend.Problem = &kind, lost.Problem
+		}
+	}
+	return t.update(ctx, store.Command{AmendBackup: &amend})
+}
+
+// readManifests returns the backups whose manifest is readable. Those without content are lost.
 func (c *catalog) readManifests(ctx context.Context, volume swarm.VolumeID, ids []string, exists map[string]bool) ([]swarm.Backup, error) {
 	var found []swarm.Backup
 	for _, id := range ids {
@@ -125,8 +175,12 @@ func (c *catalog) readManifests(ctx context.Context, volume swarm.VolumeID, ids 
 			return nil, err
 		case err != nil:
 			c.unreadable = err
-		case exists[offsite.ContentKey(backup)]:
+		default:
 			backup.Node, backup.Offsite.Target = "", c.target.Name
+			if !exists[offsite.ContentKey(backup)] {
+				backup.Failure, backup.Problem = swarm.BackupMissing, lossProblem(c.target.Name, swarm.BackupMissing)
+				backup.Offsite.Uploaded, backup.Offsite.Problem = time.Time{}, backup.Problem
+			}
 			found = append(found, backup)
 		}
 	}
@@ -137,7 +191,11 @@ func (c *catalog) record(ctx context.Context, found []swarm.Backup, records map[
 	added := store.ImportBackups{Target: c.target.Name}
 	for _, backup := range found {
 		record := records[backup.ID]
-		if !record.Good() {
+		if backup.Lost() {
+			if c.isNewsOfLoss(backup, records) {
+				added.Backups = append(added.Backups, backup)
+			}
+		} else if !record.Good() {
 			added.Backups = append(added.Backups, backup)
 		} else if record.Digest == backup.Digest && record.Tree == backup.Tree { // not another backup from the same second
 			if err := c.amend(ctx, backup); err != nil {
@@ -155,13 +213,19 @@ func (c *catalog) record(ctx context.Context, found []swarm.Backup, records map[
 	return nil
 }
 
+// isNewsOfLoss reports whether to record a backup of which only the manifest is left. If it is newer
+// than all records, a restore has to say that it uses older data. Retention would drop any other.
+func (c *catalog) isNewsOfLoss(backup swarm.Backup, records map[string]swarm.Backup) bool {
+	return c.Store.Speaks(swarm.EpochLevel) && !slices.ContainsFunc(slices.Collect(maps.Keys(records)), func(id string) bool { return id >= backup.ID })
+}
+
 func (c *catalog) amend(ctx context.Context, backup swarm.Backup) error {
 	return c.update(ctx, store.Command{AmendBackup: &store.AmendBackup{Volume: backup.Volume, ID: backup.ID, Offsite: &backup.Offsite}})
 }
 
 // update changes a record that retention may have dropped in the meantime.
-func (c *catalog) update(ctx context.Context, command store.Command) error {
-	if _, err := c.Store.Propose(ctx, command); !errors.Is(err, store.ErrNotFound) {
+func (t Targets) update(ctx context.Context, command store.Command) error {
+	if _, err := t.Store.Propose(ctx, command); !errors.Is(err, store.ErrNotFound) {
 		return err
 	}
 	return nil
