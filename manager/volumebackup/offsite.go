@@ -194,7 +194,7 @@ func (m *Controller) readOffsite(ctx context.Context, backup swarm.Backup, to io
 	defer client.Close()
 	read := &countingWriter{to: to}
 	err = client.Get(ctx, offsite.DataKey(backup), offsite.GetOptions{Decompress: !backup.Files, Digest: backup.Digest}, read)
-	if err == nil && backup.Digest == "" && read.bytes != backup.Size { // older builds recorded only the Tree of an archive
+	if err == nil && backup.Files && backup.Digest == "" && read.bytes != backup.Size { // older builds recorded only the Tree of an archive
 		err = fmt.Errorf("%w: expected %d bytes, got %d", offsite.ErrCorrupt, backup.Size, read.bytes)
 	}
 	if err != nil {

@@ -123,7 +123,11 @@ func (t Targets) ConfirmLoss(ctx context.Context, backup swarm.Backup, corrupt b
 		return false, err
 	}
 	defer client.Close()
-	switch contents, err := client.Contents(ctx, backup.Volume); {
+	contents, err := client.Contents(ctx, backup.Volume)
+	if err == nil && len(contents.Keys) == 0 {
+		err = client.Ping(ctx) // an HTML page parses as an empty listing, but not as the marker
+	}
+	switch {
 	case err != nil:
 		return false, err
 	case !contents.Keys[offsite.ContentKey(backup)]:
