@@ -130,7 +130,6 @@ func (l *Lab) build(ctx context.Context, withGitswarm bool) error {
 }
 
 // ModuleRoot returns the module's folder.
-// ModuleRoot returns the root directory of the repository.
 func ModuleRoot(ctx context.Context) (string, error) {
 	text, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
 	if err != nil {
