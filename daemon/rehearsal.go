@@ -9,7 +9,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
-	"github.com/gitswarm/gitswarm/internal/site"
+	"github.com/gitswarm/gitswarm/internal/site/recovery"
 )
 
 // A rehearsal finds a host without volumes and backups, and leaves the host as it was. Whatever
@@ -30,7 +30,7 @@ func (c Config) prepareVolumeData(chain []byte) error {
 	if err == nil {
 		err = c.endRehearsal() // in case its cluster state was deleted by hand
 	}
-	if err != nil || !site.IsRehearsal(peer.Cluster) {
+	if err != nil || !recovery.IsRehearsal(peer.Cluster) {
 		return err
 	}
 	return c.beginRehearsal()

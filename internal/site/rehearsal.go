@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/manager/backup"
 	"github.com/gitswarm/gitswarm/manager/blobs"
 	"github.com/gitswarm/gitswarm/manager/certificates"
@@ -14,13 +15,6 @@ import (
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// rehearsalPrefix begins the ID of a rehearsal. A node learns the ID with its certificate, before
-// it stores anything for the cluster.
-const rehearsalPrefix = "rehearsal-"
-
-// IsRehearsal reports whether a cluster ID is that of a rehearsal.
-func IsRehearsal(cluster string) bool { return strings.HasPrefix(cluster, rehearsalPrefix) }
 
 // Bootstrap creates the record of a new cluster.
 type Bootstrap func(id string, settings swarm.ClusterSettings, secretName []byte, now time.Time) (swarm.Cluster, error)
@@ -45,7 +39,7 @@ func rehearsalOf(view *store.View, bootstrap Bootstrap, now time.Time) (*swarm.C
 	settings.Certificates.Directory = certificates.Off
 	settings.FloatingIP = swarm.FloatingIPSettings{} // the original still holds the address
 	settings.API.Domain = ""                         // and the domain
-	trial, err := bootstrap(rehearsalPrefix+strings.ToLower(rand.Text()[:8]), settings, original.SecretName, now)
+	trial, err := bootstrap(recovery.RehearsalPrefix+strings.ToLower(rand.Text()[:8]), settings, original.SecretName, now)
 	trial.UnlockKey, trial.Version, trial.KeyEdition, trial.Rehearsal = original.UnlockKey, original.Version, original.KeyEdition, true
 	return &trial, err
 }

@@ -123,6 +123,7 @@ func TestWithS3(t *testing.T) {
 	t.Run("damaged and replayed backups are skipped", func(t *testing.T) { testFallback(t, server) })
 	t.Run("a rehearsal is isolated", func(t *testing.T) { testRehearsal(t, server) })
 	t.Run("images stay while a state needs them", func(t *testing.T) { testImageLists(t, server) })
+	t.Run("a restore fences its predecessor", func(t *testing.T) { testFence(t, server) })
 	t.Run("locks and outages are tolerated", func(t *testing.T) { testLockAndOutage(t, server) })
 }
 

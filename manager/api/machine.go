@@ -9,6 +9,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/api/forward"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -196,6 +197,9 @@ func (s *Server) leave(ctx context.Context, in *struct{ Body leaveBody }) (*body
 	}
 	if err := machine.Leave(ctx, in.Body.Force, access.By(ctx)); err != nil {
 		return nil, err
+	}
+	if recovery.IsRehearsal(standing.Cluster) {
+		return answer(Done{Text: "this node left the rehearsal, whose volumes and backups on this host were deleted"})
 	}
 	text := fmt.Sprintf("this node left the cluster; run `gitswarm node rm %s` on a manager to remove it from the node list", standing.Node)
 	for _, id := range volumes {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"testing"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -143,5 +144,42 @@ func TestImportAwaitsVolumeReports(t *testing.T) {
 	}
 	if created := l.view().VolumesOf("_"); len(created) != 1 || !created[0].Asked {
 		t.Errorf("volume created by an operator after the backup: got %+v", created)
+	}
+}
+
+func TestRestoredStateFollowsOnlyItsOwnHistory(t *testing.T) {
+	backedUp := noon.AddDate(0, 0, 2)
+	earlier, later := backedUp.Add(-time.Hour), backedUp.Add(time.Hour)
+	for name, test := range map[string]struct {
+		since    time.Time
+		epoch    swarm.Epoch
+		followed bool
+	}{
+		"moved after the backup":              {later, "", true},
+		"moved by an earlier restore":         {later, swarm.Epoch("").Next(later, "a", false), true},
+		"a rehearsal":                         {later, swarm.Epoch("").Next(later, "a", true), false},
+		"a rehearsal of a build of no epochs": {earlier, "", false},
+		"a successor":                         {later, swarm.Epoch("").Next(later.AddDate(1, 0, 0), "a", false), false},
+	} {
+		l, old := withStampedVolume(t)
+		l.do(Command{PutCluster: &swarm.Cluster{Epoch: swarm.Epoch("").Next(later.Add(time.Hour), "b", false), RestoredFrom: backedUp}})
+		disk := swarm.VolumeCopy{ID: old.ID, Stamp: old.Stamp.Next(test.since)}
+		disk.Stamp.Epoch = test.epoch
+		if l.reportCopies("n2", disk); l.volumeOn("n1").Moved() != test.followed {
+			t.Errorf("%s: records are %+v and %+v", name, l.volumeOn("n1"), l.volumeOn("n2"))
+		}
+	}
+}
+
+func TestSupersededSiteCannotOvertakeAVolume(t *testing.T) {
+	l, old := withStampedVolume(t)
+	epoch := swarm.Epoch("").Next(noon, "b", false)
+	l.do(Command{PutCluster: &swarm.Cluster{Epoch: epoch}})
+	l.do(Command{MoveVolumes: move("n1", "n2", 1)}, Command{MoveVolumes: ended(move("n1", "n2", 1), "")})
+	l.confirmStamp("n2")
+	tomorrow := noon.AddDate(0, 0, 1)
+	l.reportCopies("n3", swarm.VolumeCopy{ID: old.ID, Stamp: old.Stamp.Next(tomorrow).Next(tomorrow)})
+	if v := l.volumeOn("n2"); !v.Current() || v.Stamp.Epoch != epoch || l.volumeOn("n3").ID != "" {
+		t.Errorf("records are %+v and %+v", v, l.volumeOn("n3"))
 	}
 }
