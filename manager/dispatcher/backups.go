@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -122,7 +123,7 @@ func (s *streams) ReadBackup(ctx context.Context, backup swarm.Backup, to io.Wri
 	request := swarm.BackupRequest{Volume: backup.Volume, ID: backup.ID, Task: swarm.ReadBackup}
 	digest, err := s.download(ctx, backup.Node, wire.Open{Backup: &request}, to)
 	if err == nil && digest != backup.Digest {
-		err = fmt.Errorf("node %q: backup %s is corrupt: expected digest %s, got %s", backup.Node, backup.ID, backup.Digest, digest)
+		err = fmt.Errorf("node %q: backup %s is %w: expected digest %s, got %s", backup.Node, backup.ID, control.ErrCorruptBackup, backup.Digest, digest)
 	}
 	return err
 }

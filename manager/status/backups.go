@@ -28,7 +28,7 @@ type Backup struct {
 
 	Type    string       `json:"type,omitempty" doc:"database type, if a built-in command wrote the backup"`
 	Files   bool         `json:"files,omitempty" doc:"the backup is an archive of files, not the output of a command"`
-	Failure string       `json:"failure,omitempty" enum:"canceled,interrupted,timeout,no-space" doc:"kind of problem; absent for other causes"`
+	Failure string       `json:"failure,omitempty" enum:"canceled,interrupted,timeout,no-space,missing,corrupt" doc:"kind of problem; absent for other causes"`
 	Usable  bool         `json:"usable" doc:"the backup is complete, has not failed a drill, and is off-site or on a node that is not down"`
 	Where   string       `json:"where,omitempty" doc:"node and backup target that hold a complete copy, for display"`
 	Offsite *OffsiteCopy `json:"offsite,omitempty" doc:"present if the backup is meant for a backup target"`

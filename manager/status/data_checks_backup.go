@@ -74,6 +74,11 @@ func (p *protected) checkLastBackup(of series) DataCheck {
 		return DataCheck{}
 	case last.Good():
 		return passed
+	case last.Lost():
+		return DataCheck{
+			Event: swarm.NewsBackupFailed, Cause: last.Problem, Command: "gitswarm volume backup " + p.shown(p.id),
+			Text: fmt.Sprintf("backup %s is %s (%s)", last.ID, last.Failure, p.describeNewest(of.backups)),
+		}
 	}
 	return DataCheck{
 		Event: swarm.NewsBackupFailed, Cause: last.Problem,

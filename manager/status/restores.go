@@ -29,7 +29,7 @@ type Restore struct {
 
 	Step    string `json:"step,omitempty" doc:"what the restore is doing; absent once it has ended"`
 	Warning string `json:"warning,omitempty" doc:"a problem after the data was restored"`
-	Failure string `json:"failure,omitempty" enum:"canceled,interrupted,not-needed" doc:"kind of problem; absent for other causes"`
+	Failure string `json:"failure,omitempty" enum:"canceled,interrupted,backup-lost,not-needed" doc:"kind of problem; absent for other causes"`
 }
 
 // RestoreOf returns the API view of a restore.
@@ -37,6 +37,9 @@ func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 	note := ""
 	if newest, _ := newestWhere(s.backupsOf(cmp.Or(r.Staging.Source, r.Volume)), swarm.Backup.Good); r.Backup != "" && newest.ID > r.Backup && s.hasBackupBeforeReset(newest) {
 		note = fmt.Sprintf("skipped the newer backup %s, which was taken after the volume started empty; to restore it, pass --backup %[1]s", newest.ID)
+	}
+	if lost, ok := newestWhere(s.backupsOf(cmp.Or(r.Staging.Source, r.Volume)), swarm.Backup.Lost); ok && note == "" && r.Backup != "" && lost.ID > r.Backup {
+		note = fmt.Sprintf("skipped the newer backup %s: %s", lost.ID, lost.Problem)
 	}
 	view := Restore{
 		Note: note, Undo: r.Staging.Undo,

@@ -139,6 +139,9 @@ func TestBackupTargets(t *testing.T) {
 	}{
 		{"the catalog follows the bucket", "s3://backups/catalog", testCatalog},
 		{"retention spares a backup that was missing for a while", "s3://backups/missing", testMissingBackupReturns},
+		{"a read finds out that a backup is lost", "s3://backups/loss", testLossOnTarget},
+		{"a corrupt copy is uploaded again", "s3://backups/again", testCorruptCopyIsUploadedAgain},
+		{"an error page is no loss", "s3://backups/proxy", testErrorPageIsNoLoss},
 		{"a second cluster may read but not delete", "s3://backups/shared", testSecondCluster},
 		{"a locked backup stays restorable", "s3://locked", testObjectLock},
 		{"backups from an outage are uploaded", "s3://backups/outage", testLateUpload},
@@ -228,6 +231,16 @@ func testObjectLock(c *bucketCluster) {
 		c.Errorf("the recorded lock ends at %s", until)
 	}
 	c.wantReadable("a")
+
+	keys, err := c.s3.Keys(c.Context(), "locked", "")
+	c.must(err)
+	for _, key := range keys {
+		c.must(errors.Join(c.s3.Put(c.Context(), "locked", key, "junk"), c.s3.Remove(c.Context(), "locked", key)))
+	}
+	c.wantReadable("a")
+	other := newBucketCluster(c.T, c.s3, c.url)
+	other.must(other.add(control.BackupTargetChange{Key: c.key, ReadOnly: new(true)}))
+	other.wantReadable("a")
 }
 
 func testLateUpload(c *bucketCluster) {

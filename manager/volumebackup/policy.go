@@ -59,6 +59,8 @@ func (s schedule) due(backups []swarm.Backup, since, now time.Time) time.Time {
 		return now
 	case neverStarted(last):
 		return last.Ended
+	case last.Lost(): // someone is restoring, so the volume's current data may be damaged
+		return next
 	case last.Problem != "" && last.Failure != swarm.BackupCanceled && retryAt.Before(next):
 		return retryAt
 	}

@@ -113,7 +113,10 @@ func (t *term) launch(ctx context.Context, job restoreJob) error {
 		defer t.restores.cancels.Delete(job.Key())
 		defer cancel()
 		if cause := t.stage(staging, &job); cause != nil && staging.Err() == nil {
-			t.retryUntilRecorded(ctx, job.Volume, func() error { return t.failRestore(ctx, job.Restore, t.failureKind(job, cause), cause) })
+			kind, cause := t.explainFailure(staging, job, cause)
+			if staging.Err() == nil {
+				t.retryUntilRecorded(ctx, job.Volume, func() error { return t.failRestore(ctx, job.Restore, kind, cause) })
+			}
 		}
 		return t.conclude(ctx, job.Restore)
 	})

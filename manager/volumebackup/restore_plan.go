@@ -256,6 +256,10 @@ func selectBackup(view *store.View, volume swarm.VolumeID, id string) (swarm.Bac
 	switch {
 	case at < 0:
 		return swarm.Backup{}, errNoBackup
+	case backups[at].Lost() && (backups[at].Offsite.Object != "" || nodeReady(view, backups[at].Node)): // it may have been repaired
+		return backups[at], nil
+	case backups[at].Lost():
+		return swarm.Backup{}, fmt.Errorf("backup %s cannot be read: %s", id, backups[at].Problem)
 	case !backups[at].Good():
 		return swarm.Backup{}, fmt.Errorf("backup %s is incomplete", id)
 	case readable(view, backups[at]):

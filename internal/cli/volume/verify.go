@@ -86,6 +86,9 @@ func drillResult(ctx context.Context, client *cli.Client, drill api.Restore) (ap
 		return api.Backup{}, err
 	}
 	for _, backup := range backups {
+		if backup.ID == drill.Backup && backup.Problem != "" {
+			return backup, fmt.Errorf("backup %s of volume %s failed the restore drill: %s", backup.ID, backup.Volume, backup.Problem)
+		}
 		if backup.ID != drill.Backup || backup.Drill == nil || drill.Began == nil || !backup.Drill.Began.Equal(*drill.Began) {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -196,7 +197,8 @@ func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 }
 
 // attempt reports whether to start a restore now, given the attempts that have failed. It never
-// falls back to an older backup: an outage of the target would silently cost more data.
+// falls back to an older backup, because an outage of the target would silently cost more data. A
+// backup that is missing or corrupt is no longer Good, so it is not tried again.
 func (in Input) attempt(v Facts, failed []swarm.Restore) (progress LostVolume, due bool) {
 	again := "gitswarm volume restore " + v.shown() + " (for an older backup, see gitswarm volume backups)"
 	var last swarm.Restore
@@ -237,6 +239,11 @@ func (v Facts) using(backup string, progress LostVolume) LostVolume {
 	progress.Backup = backup
 	if at := slices.IndexFunc(v.Backups, func(b swarm.Backup) bool { return b.ID == backup }); at >= 0 {
 		progress.Taken = v.Backups[at].Began
+		for _, newer := range v.Backups[at+1:] {
+			if newer.Lost() {
+				progress.Detail = strings.TrimPrefix(fmt.Sprintf("%s; skipped the newer backup %s, which is %s", progress.Detail, newer.ID, newer.Failure), "; ")
+			}
+		}
 	}
 	return progress
 }
