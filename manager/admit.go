@@ -125,6 +125,9 @@ func (r *renderer) write(ctx context.Context, p *proposal, command store.Command
 	}) {
 		return errOvertaken
 	}
+	if accept := command.AcceptStacks; accept != nil && slices.ContainsFunc(p.candidates, func(c *candidate) bool { return c.record.Name == "" }) {
+		accept.AutomaticDrills = r.store.Speaks(swarm.EpochLevel)
+	}
 	_, err := r.store.Propose(ctx, command)
 	return err
 }

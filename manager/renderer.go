@@ -184,9 +184,19 @@ func (r *renderer) storeService(ctx context.Context, c *candidate, service *swar
 	if err := r.sealSpec(ctx, c, service); err != nil {
 		return err
 	}
+	r.dropIdleOptOut(c, service)
 	c.setHostAccess(service, r.store.View().Grants())
 	guardForwardAuth(service, c.pins)
 	return r.assignSpec(ctx, c.stack, service, c.pins...)
+}
+
+// dropIdleOptOut removes verify: false from a stack that has no automatic drills anyway. Earlier
+// releases did not store the key, and such a stack must keep its digest.
+func (r *renderer) dropIdleOptOut(c *candidate, service *swarm.Service) {
+	automatic := c.record.AutomaticDrills || c.record.Name == "" && r.store.Speaks(swarm.EpochLevel)
+	if b := service.Backup; b != nil && b.Verify.Automatic != nil && !*b.Verify.Automatic && !automatic {
+		b.Verify.Automatic = nil
+	}
 }
 
 // assignSpec sets the digest of the service's task spec, reusing the previous spec if it yields

@@ -23,6 +23,7 @@ func (ch *change) putDrillHistory(p PutDrillHistory) error {
 	maps.Copy(drills, record.Drills) // earlier views share the map
 	drills[p.Volume] = p.History
 	record.Drills = drills
-	ch.record(record)
+	put(ch.txn, tableStacks, record) // Version stays, so that no command in flight becomes stale
+	ch.marks.stack(record.Name)
 	return nil
 }

@@ -1,12 +1,14 @@
 package volumebackup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -15,9 +17,15 @@ import (
 // file decides when drills run. Only one runs in the cluster at a time, because each needs as much
 // memory and disk space as the service that it copies.
 
-// failedDrillDelay is how long after a failed drill a newer backup is tested, regardless of the
-// drill interval.
-const failedDrillDelay = time.Hour
+const (
+	// failedDrillDelay is how long after a failed drill a newer backup is tested, regardless of the
+	// drill interval.
+	failedDrillDelay = time.Hour
+
+	// A drill for a new image waits drillRestFactor times as long as the last drill exceeded quickDrill.
+	quickDrill      = 2 * time.Minute
+	drillRestFactor = 10
+)
 
 // Verify starts a restore drill of a backup, by default the newest one that can be read.
 func (m *Controller) Verify(ctx context.Context, volume swarm.VolumeID, backup, by string) (drill swarm.Restore, err error) {
@@ -60,65 +68,93 @@ func (t *term) beginRequestedDrill(ctx context.Context, volume swarm.VolumeID, i
 	return t.beginDrill(ctx, s, backup, by)
 }
 
-// reconcileDrills starts the scheduled drill that has been due longest.
+// reconcileDrills starts the scheduled or automatic drill that has been due longest.
 func (t *term) reconcileDrills(ctx context.Context, targets []target) error {
 	view, now := t.Store.View(), t.Store.Now()
 	busy := slices.ContainsFunc(view.Restores(), func(r swarm.Restore) bool { return r.Phase < swarm.RestoreDone })
-	if busy || !t.Store.Speaks(swarm.RecoveryLevel) {
+	if _, measuring := t.busy.Load(automaticDrillKey); busy || measuring || !t.Store.Speaks(swarm.RecoveryLevel) {
 		return nil // a drill must not slow down a real restore either
 	}
 	var next target
 	var backup swarm.Backup
 	earliest := now
 	for _, s := range targets {
-		if s.policy.Verify.Every == 0 || now.Sub(t.drills[s.volume]).Abs() < min(retryDelay, s.policy.Verify.Every) {
+		record, _ := view.Stack(s.service.Stack())
+		every := s.policy.Verify.Every
+		if every == 0 && (!drillsAutomatically(record, s) || !t.Store.Speaks(swarm.EpochLevel)) {
+			continue
+		}
+		if tried, ok := t.drills.Load(s.volume); ok && now.Sub(tried.(time.Time)).Abs() < min(retryDelay, cmp.Or(every, retryDelay)) {
 			continue
 		}
 		backups := readableBackups(view, s.volume)
 		if len(backups) == 0 {
 			continue
 		}
+		image := imageOf(s.spec)
+		history := record.Drills[s.volume]
+		if placement.IsRolling(record) { // the new image may not stay
+			image = history.Image
+		}
 		newest := backups[len(backups)-1]
-		if due := drillDue(s.policy.Verify.Every, view.BackupsOf(s.volume), newest, now); due.Before(earliest) {
+		due := drillDue(every, history, image, view.BackupsOf(s.volume), newest, now)
+		if due.Before(earliest) && (every > 0 || atRest(view, s, now)) {
 			next, backup, earliest = s, newest, due
 		}
 	}
 	if next.volume == "" {
 		return nil
 	}
-	if t.drills == nil {
-		t.drills = make(map[swarm.VolumeID]time.Time)
+	t.drills.Store(next.volume, now) // delays the retry of a drill that cannot start or ends without a result
+	var err error
+	if next.policy.Verify.Every == 0 {
+		err = t.beginAutomaticDrill(ctx, next, backup)
+	} else {
+		_, err = t.beginDrill(ctx, next, backup, "")
 	}
-	t.drills[next.volume] = now // delays the retry of a drill that cannot start or ends without a result
-	if _, err := t.beginDrill(ctx, next, backup, ""); err != nil {
+	if err != nil {
 		return fmt.Errorf("start restore drill of volume %s: %w", view.VolumeName(next.volume).Shown(), err)
 	}
 	return nil
 }
 
-// drillDue returns when the newest of a volume's backups is to be tested. The first drill is due at
-// once, so that a backup that cannot be restored shows up during deployment.
-func drillDue(every time.Duration, backups []swarm.Backup, newest swarm.Backup, now time.Time) time.Time {
+// imageOf identifies the image of a service, also if its tag was moved.
+func imageOf(service swarm.Service) string {
+	return cmp.Or(string(service.Task.Manifest), service.Task.Image)
+}
+
+// drillDue returns when the newest of a volume's backups is to be tested; a time from now on means not
+// yet. The interval is 0 for automatic drills. The first drill is due at once, so that a backup that
+// cannot be restored shows up during deployment, and so is the first one with another image.
+func drillDue(every time.Duration, history swarm.DrillHistory, image string, backups []swarm.Backup, newest swarm.Backup, now time.Time) time.Time {
 	var last swarm.Backup
 	for _, b := range backups {
 		if b.Drill.Began.After(last.Drill.Began) && !b.Drill.Began.After(now) { // the clock may have been set back
 			last = b
 		}
 	}
+	due := now
 	switch {
-	case last.ID == "":
+	case every > 0 && last.ID == "", every == 0 && history.Image == "":
 		return time.Time{}
 	case last.Drill.Failed() && newest.ID != last.ID:
-		return last.Drill.Began.Add(min(every, failedDrillDelay))
+		due = last.Drill.Began.Add(min(cmp.Or(every, failedDrillDelay), failedDrillDelay))
+	case every > 0:
+		due = last.Drill.Began.Add(every)
 	}
-	return last.Drill.Began.Add(every)
+	// Frequent deployments must not keep a node busy with the drills of a large volume.
+	rested := last.Drill.Ended.Add(drillRestFactor * max(0, last.Drill.Ended.Sub(last.Drill.Began)-quickDrill))
+	if history.Image != "" && history.Image != image && rested.Before(due) {
+		return rested
+	}
+	return due
 }
 
 // runningDrill returns the drill in progress, if any. One that only has to delete its copy does not
-// count, because its node may be down for a long time.
+// count, because its node may be down for a long time. Nor does an automatic one, which yields.
 func runningDrill(view *store.View) (swarm.Restore, bool) {
 	for _, r := range view.Restores() {
-		if r.Staging.Drill && r.Phase < swarm.RestoreDone {
+		if r.Staging.Drill && !r.Staging.Automatic && r.Phase < swarm.RestoreDone {
 			return r, true
 		}
 	}

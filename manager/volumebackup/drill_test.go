@@ -110,7 +110,7 @@ func TestVerifyRefusesBackupThatCannotBeRead(t *testing.T) {
 func TestDrillFromTheFutureDoesNotPostponeTheNext(t *testing.T) {
 	now := time.Now()
 	backup := swarm.Backup{ID: "1", Drill: swarm.Drill{Began: now.Add(52 * week)}}
-	if due := drillDue(week, []swarm.Backup{backup}, backup, now); due.After(now) {
+	if due := drillDue(week, swarm.DrillHistory{}, "", []swarm.Backup{backup}, backup, now); due.After(now) {
 		t.Errorf("the drill is due at %s, want at once", due)
 	}
 }

@@ -40,9 +40,12 @@ func isRestoring(view *store.View, volume swarm.VolumeID) bool {
 	return restoring
 }
 
-// isDrilling reports whether a restore drill of volume is in progress.
+// isDrilling reports whether a restore drill of volume is in progress. An automatic one, which yields,
+// does not count.
 func isDrilling(view *store.View, volume swarm.VolumeID) bool {
-	return slices.ContainsFunc(view.RestoresOf(volume), func(r swarm.Restore) bool { return r.Staging.Drill && !r.Phase.Ended() })
+	return slices.ContainsFunc(view.RestoresOf(volume), func(r swarm.Restore) bool {
+		return r.Staging.Drill && !r.Staging.Automatic && !r.Phase.Ended()
+	})
 }
 
 // Restores returns all restores and drills, sorted by volume and then oldest first.
@@ -136,6 +139,9 @@ func (t *term) failureKind(job restoreJob, cause error) swarm.RestoreFailure {
 	nodeFailed := node.State != swarm.NodeReady || node.Description.Instance != job.boot
 	if job.Staging.Drill && (environment || (network || wire.Lost(cause)) && !timedOut || !readable(view, job.backup) || nodeFailed) {
 		return swarm.RestoreInterrupted
+	}
+	if job.Staging.Automatic {
+		return automaticFailure(view, job, cause)
 	}
 	return ""
 }
@@ -235,6 +241,10 @@ func (t *term) obstacle(view *store.View, r swarm.Restore) (swarm.RestoreFailure
 		return swarm.RestoreCanceled, fmt.Errorf("stack %s was removed or renamed", r.Service.Stack())
 	case r.Staging.Drill && isRestoring(view, r.Volume):
 		return swarm.RestoreCanceled, errors.New("canceled by a restore of the volume")
+	case r.Staging.Automatic:
+		if work := otherWork(view, stack.Name, r.Volume, r.To, t.Store.Now()); work != "" {
+			return swarm.RestoreCanceled, errors.New("it yielded to " + work + ", and will be repeated")
+		}
 	}
 	return "", nil
 }

@@ -110,6 +110,9 @@ func (t *term) newJob(ctx context.Context, view *store.View, s target, backup sw
 		Volume: s.volume, ID: nextFreeID(view, s.volume, now), Backup: backup.ID, Service: s.service,
 		Phase: swarm.RestorePreparing, Since: now, Staging: swarm.Staging{Began: now},
 	}
+	if t.Store.Speaks(swarm.EpochLevel) {
+		job.Staging.Image = imageOf(s.spec)
+	}
 	return job, nil
 }
 

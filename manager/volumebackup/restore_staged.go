@@ -45,7 +45,11 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 		return environmentError{err}
 	}
 	node, staged := job.To, job.StagedVolume() // read here, because the steps modify job
-	t.running.Go(func() { stop(t.watchSpace(ctx, node, staged, min(minFreeSpace, free/10))) })
+	reserve := min(minFreeSpace, free/10)
+	if job.Staging.Automatic {
+		reserve = free / 2
+	}
+	t.running.Go(func() { stop(t.watchSpace(ctx, node, staged, reserve)) })
 
 	drill := job.Staging.Drill
 	for _, step := range []struct {
@@ -69,6 +73,9 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 		}
 	}
 	if drill {
+		if job.Staging.SkipVerify {
+			job.Staging.Output = "the files are intact; the service was not started"
+		}
 		return t.enter(ctx, job, swarm.RestoreResuming)
 	}
 	return t.enter(ctx, job, swarm.RestoreSwitching)
@@ -91,22 +98,44 @@ type volumeMeter interface {
 	MeasureVolume(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID) (size, free int64, err error)
 }
 
-// checkSpace returns the free space on the job's node, or an error if the staged copy is unlikely
-// to fit. Archives are compressed and dumps have no indexes, so the volume's current size is the
+// measureSpace returns how many bytes the staged copy is expected to need, and how many its node has
+// free. Archives are compressed and dumps have no indexes, so the volume's current size is the
 // better estimate, unless it is out of proportion to the backup.
-func (t *term) checkSpace(ctx context.Context, job *restoreJob) (int64, error) {
+func (t *term) measureSpace(ctx context.Context, job *restoreJob) (need, free int64, err error) {
 	meter, ok := t.Nodes.(volumeMeter)
 	if !ok {
-		return 0, nil
+		return 0, 0, nil
 	}
 	size, free, err := meter.MeasureVolume(ctx, job.To, job.Volume)
-	if err != nil {
-		return 0, fmt.Errorf("%w; if the node is lost, try again once `gitswarm node ls` shows it as down", err)
+	if job.Staging.Automatic { // it can afford to be cautious
+		need = max(job.backup.Size, size)
+	} else {
+		need = max(job.backup.Size, min(size, 3*job.backup.Size))
 	}
-	if need := max(job.backup.Size, min(size, 3*job.backup.Size)); free < need+need/20 {
+	return need + need/20, free, err
+}
+
+// checkSpace returns the free space on the job's node, or an error if the staged copy is unlikely
+// to fit, even after an automatic drill has made way.
+func (t *term) checkSpace(ctx context.Context, job *restoreJob) (free int64, err error) {
+	err = retryFor(ctx, stopTimeout, func() error {
+		yielding := slices.ContainsFunc(t.Store.View().Restores(), func(r swarm.Restore) bool {
+			return r.Staging.Automatic && r.To == job.To && !job.Staging.Automatic
+		})
+		var need int64
+		if need, free, err = t.measureSpace(ctx, job); err != nil {
+			return finalError{fmt.Errorf("%w; if the node is lost, try again once `gitswarm node ls` shows it as down", err)}
+		}
+		if free >= need {
+			return nil
+		}
 		err = fmt.Errorf("node %s has %s free, but the restored copy needs about %s; %s",
-			hostname(t.Store.View(), job.To), bytesize.Text(free), bytesize.Text(need+need/20), spaceAdvice)
-	}
+			hostname(t.Store.View(), job.To), bytesize.Text(free), bytesize.Text(need), spaceAdvice)
+		if yielding {
+			return err
+		}
+		return finalError{err}
+	})
 	return free, err
 }
 
@@ -195,9 +224,16 @@ func (t *term) load(ctx context.Context, job *restoreJob) error {
 	if policy.Type != "" || job.exits {
 		settle = 0
 	}
-	task, err := t.startTask(ctx, job, settle)
+	env, err := t.databaseEnv(ctx, policy.Type, job.service.Task)
 	if err != nil {
-		return fmt.Errorf("the service did not start on an empty volume: %w", err)
+		return environmentError{err}
+	}
+	task, err := t.startTask(ctx, job, settle)
+	if err == nil && job.Staging.Automatic && policy.Type != "" {
+		err = t.Nodes.Command(ctx, swarm.ExecRequest{Task: task, Args: dbdump.Connect(policy.Type), Env: env}, nil, io.Discard)
+	}
+	if err != nil {
+		return fmt.Errorf("the service did not start on an empty volume: %w", startError{err})
 	}
 	var paths []string
 	for _, mount := range job.service.Task.Mounts {
@@ -205,7 +241,10 @@ func (t *term) load(ctx context.Context, job *restoreJob) error {
 			paths = append(paths, mount.Target)
 		}
 	}
-	request := swarm.ExecRequest{Task: task, Args: policy.Restore, Env: dbdump.RestoreEnv(policy.Type, job.service.Task, paths), ReadsAll: true}
+	request := swarm.ExecRequest{Task: task, Args: policy.Restore, Env: env, ReadsAll: true}
+	if policy.Type != "" {
+		request.Env = append(request.Env, dbdump.VolumeEnv(paths))
+	}
 	if err := t.pipeBackup(ctx, job.backup, func(input io.ReadCloser) error { return t.Nodes.Command(ctx, request, input, io.Discard) }); err != nil {
 		return fmt.Errorf("the restore command failed: %w", err)
 	}
@@ -265,7 +304,10 @@ func (t *term) pipeBackup(ctx context.Context, backup swarm.Backup, use func(io.
 // verify starts the service on the staged copy, as it will start after the switch, and runs the
 // verify command in it. Some servers read their files only when they start.
 func (t *term) verify(ctx context.Context, job *restoreJob) error {
-	policy, settle := job.service.Backup, verifyTime
+	policy, settle := *job.service.Backup, verifyTime
+	if job.Staging.Automatic && policy.Type != "" { // in place of the health check; see runs.RestoreSpec
+		policy.Verify.Command = dbdump.Connect(policy.Type)
+	}
 	if job.exits {
 		if settle = 0; len(policy.Verify.Command) == 0 {
 			return nil
@@ -281,9 +323,12 @@ func (t *term) verify(ctx context.Context, job *restoreJob) error {
 	if len(policy.Verify.Command) > 0 {
 		limited, cancel := context.WithTimeout(ctx, verifyTimeout)
 		defer cancel()
-		var output lastLine
-		request := swarm.ExecRequest{Task: task, Args: policy.Verify.Command, Env: dbdump.Env(policy.Type, job.service.Task)}
-		err := t.Nodes.Command(limited, request, nil, &output)
+		env, err := t.databaseEnv(ctx, policy.Type, job.service.Task)
+		if err != nil {
+			return environmentError{err}
+		}
+		output := lastLine{limit: 200}
+		err = t.Nodes.Command(limited, swarm.ExecRequest{Task: task, Args: policy.Verify.Command, Env: env}, nil, &output)
 		if job.Staging.Output = output.String(); err != nil {
 			return fmt.Errorf("the verify command failed: %w", cmp.Or(limited.Err(), err))
 		}
@@ -293,13 +338,15 @@ func (t *term) verify(ctx context.Context, job *restoreJob) error {
 }
 
 // lastLine is an io.Writer that keeps the end of what is written to it.
-type lastLine struct{ tail []byte }
+type lastLine struct {
+	limit int // bytes
+	tail  []byte
+}
 
 // Write implements io.Writer.
 func (l *lastLine) Write(p []byte) (int, error) {
-	const maxLength = 200
 	l.tail = append(l.tail, p...)
-	l.tail = slices.Delete(l.tail, 0, max(0, len(l.tail)-maxLength))
+	l.tail = slices.Delete(l.tail, 0, max(0, len(l.tail)-l.limit))
 	return len(p), nil
 }
 

@@ -93,7 +93,7 @@ func (n *stagingNodes) StartRestoreTask(ctx context.Context, r swarm.Restore, _ 
 		ID: swarm.TaskID(fmt.Sprintf("r%d@%s", n.started.Add(1), r.To)), Service: r.Service, Node: r.To, Job: true, Desired: swarm.DesiredRun,
 		Run: &swarm.Run{Restore: r.Key()}, Status: swarm.TaskStatus{State: swarm.TaskHealthy},
 	}
-	if r.Phase == swarm.RestoreVerifying && n.fault("crash") != nil {
+	if r.Phase == swarm.RestoreVerifying && n.fault("crash") != nil || n.fault("crash when empty") != nil {
 		task.Status = swarm.TaskStatus{State: swarm.TaskFailed, Message: "exited 1"}
 	}
 	if err := n.enter(ctx, "start", map[bool]string{true: "idle", false: "service"}[idle]); err != nil {

@@ -94,7 +94,7 @@ func (t *term) resume(ctx context.Context, r swarm.Restore) error {
 		}
 		return t.setPhase(ctx, r, swarm.RestoreDone, nil)
 	}
-	if err := t.reviveUsers(ctx, r); err != nil {
+	if err := cmp.Or(t.reviveUsers(ctx, r), t.recordHistory(ctx, r)); err != nil {
 		return err
 	}
 	if err := t.awaitService(ctx, r, startTimeout); err != nil {

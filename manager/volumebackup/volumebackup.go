@@ -108,10 +108,9 @@ type term struct {
 	busy    sync.Map // keys of the work that background is running
 	cancels sync.Map // context.CancelCauseFunc of each running backup, by swarm.VolumeID
 	retryAt sync.Map // time.Time before which failed periodic work is not repeated, by key
+	drills  sync.Map // time.Time of this leader's last attempt at a drill that has no result, by swarm.VolumeID
 
-	// These are used only on the Lead goroutine.
-	postponed map[swarm.ServiceID]postponement
-	drills    map[swarm.VolumeID]time.Time // when this leader last tried to start each volume's scheduled drill
+	postponed map[swarm.ServiceID]postponement // used only on the Lead goroutine
 }
 
 // Lead runs scheduled and requested backups and restores until ctx is done. The next leader retries

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -17,6 +16,7 @@ const (
 	maxCandidates  = 5 // nodes whose free space is measured, besides the volume's own
 	maxAttempts    = 3 // nodes on which one backup is tried
 	measureTimeout = 5 * time.Second
+	checkTimeout   = time.Minute // for finding out what a dump leaves out
 )
 
 // spaceMeter is implemented by Nodes that can report the space for backups.
@@ -42,7 +42,12 @@ func (t *term) write(ctx context.Context, backup *swarm.Backup, s target, task s
 		}
 		task, backup.From = id, started.Node
 	}
-	dump := &swarm.ExecRequest{Task: task, Args: s.policy.Command, Env: dbdump.Env(s.policy.Type, s.spec.Task), Whole: true}
+	env, err := t.databaseEnv(ctx, s.policy.Type, s.spec.Task)
+	if err != nil {
+		return err
+	}
+	dump := &swarm.ExecRequest{Task: task, Args: s.policy.Command, Env: env, Whole: true}
+	backup.Warning = t.dumpWarning(ctx, s.policy.Type, *dump)
 	return t.writeFrom(ctx, backup, dump, s.policy)
 }
 

@@ -41,7 +41,9 @@ func TestParsesBackupPolicy(t *testing.T) {
 			swarm.BackupPolicy{Volume: "data", Type: swarm.Postgres, Schedule: "@hourly", Keep: 7, Verify: swarm.DrillPolicy{Every: 12 * time.Hour, Query: "SELECT 1"}}},
 		{map[string]any{"timeout": "1d", "verify": "14d"},
 			swarm.BackupPolicy{Volume: "data", Keep: 7, Timeout: 24 * time.Hour, Verify: swarm.DrillPolicy{Every: 14 * 24 * time.Hour}}},
-		{map[string]any{"command": "dump", "verify": false}, swarm.BackupPolicy{Volume: "data", Command: []string{"dump"}, Keep: 7}},
+		{map[string]any{"command": "dump", "verify": false},
+			swarm.BackupPolicy{Volume: "data", Command: []string{"dump"}, Keep: 7, Verify: swarm.DrillPolicy{Automatic: new(false)}}},
+		{map[string]any{"verify": true}, swarm.BackupPolicy{Volume: "data", Keep: 7, Verify: swarm.DrillPolicy{Automatic: new(true)}}},
 		{map[string]any{"incremental": true, "keep": map[string]any{"daily": 7, "monthly": "6"}},
 			swarm.BackupPolicy{Volume: "data", Incremental: true, Keep: 1, Periods: swarm.KeepPeriods{Daily: 7, Monthly: 6}}},
 	} {

@@ -4,22 +4,30 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/boolean"
 	"github.com/gitswarm/gitswarm/internal/duration"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 const day = 24 * time.Hour
 
-// verify parses the verify key, which is an interval or a mapping.
+// verify parses the verify key, which is a boolean, an interval or a mapping.
 func (r parser) verify(policy *swarm.BackupPolicy) swarm.DrillPolicy {
-	if !r.enabled("verify") {
+	switch {
+	case r.keys["verify"] == nil:
 		return swarm.DrillPolicy{}
+	case !r.enabled("verify"):
+		return swarm.DrillPolicy{Automatic: new(false)}
 	}
 	if policy.Type == "" && len(policy.Command) > 0 && len(policy.Restore) == 0 {
 		r.refuse("verify", "requires restore:, because a drill restores the output of command:")
 	}
 	verify, ok := r.mapping("verify")
-	if !ok {
+	switch {
+	case ok:
+	case boolean.IsTrue(r.text("verify")):
+		return swarm.DrillPolicy{Automatic: new(true)}
+	default:
 		return swarm.DrillPolicy{Every: r.drillInterval("verify")}
 	}
 	drill := swarm.DrillPolicy{Every: verify.drillInterval("every"), Query: verify.text("query"), Command: verify.command("command")}

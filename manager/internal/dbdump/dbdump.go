@@ -43,13 +43,20 @@ func Resolve(policy swarm.BackupPolicy) swarm.BackupPolicy {
 	return policy
 }
 
-// RestoreEnv is Env for a restore into the volume that is mounted at the given paths.
-func RestoreEnv(kind swarm.DatabaseType, task swarm.TaskSpec, paths []string) []string {
-	if kind == "" {
+// Connect returns a command that waits until the server accepts connections.
+func Connect(kind swarm.DatabaseType) []string { return command(kind, "connect") }
+
+// Check returns a command that prints, on one line, what a dump of the server leaves out. It
+// returns nil if the type has no such check.
+func Check(kind swarm.DatabaseType) []string {
+	if kind != swarm.Postgres && kind != swarm.Redis {
 		return nil
 	}
-	return append(Env(kind, task), "GITSWARM_VOLUME_PATHS="+strings.Join(paths, "\n"))
+	return command(kind, "check")
 }
+
+// VolumeEnv returns the variable that tells a restore where its volume is mounted.
+func VolumeEnv(paths []string) string { return "GITSWARM_VOLUME_PATHS=" + strings.Join(paths, "\n") }
 
 // command returns the command line that calls one function of a type's script.
 func command(kind swarm.DatabaseType, args ...string) []string {

@@ -17,7 +17,7 @@ var (
 )
 
 // Env returns the variables that a type's commands need in addition to the container's own. They
-// may contain a password.
+// may contain a password. The spec must include its secret part.
 //
 // Redis overwrites its command line in /proc, so its password and configuration file are taken from
 // the service's spec. Each value is a shell word, which the script expands in the container.

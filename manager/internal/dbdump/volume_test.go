@@ -3,8 +3,6 @@ package dbdump
 import (
 	"os/exec"
 	"testing"
-
-	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // /proc and /dev stand in for two volumes.
@@ -20,7 +18,7 @@ func TestRestoreRequiresTheDataOnTheRestoredVolume(t *testing.T) {
 		{"/proc/1", nil, false},
 	} {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", common+`expect_volume "$1"`, "postgres", test.data)
-		cmd.Env = RestoreEnv(swarm.Postgres, swarm.TaskSpec{}, test.paths)
+		cmd.Env = []string{VolumeEnv(test.paths)}
 		if output, err := cmd.CombinedOutput(); (err == nil) != test.ok {
 			t.Errorf("data in %s, volume at %q: %v: %s", test.data, test.paths, err, output)
 		}
