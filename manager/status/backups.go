@@ -33,6 +33,9 @@ type Backup struct {
 	Where   string       `json:"where,omitempty" doc:"node and backup target that hold a complete copy, for display"`
 	Offsite *OffsiteCopy `json:"offsite,omitempty" doc:"present if the backup is meant for a backup target"`
 	Drill   *Drill       `json:"drill,omitempty" doc:"latest restore drill of this backup"`
+
+	NeverRestored bool   `json:"neverRestored,omitempty" doc:"no backup of the volume has passed a drill or been restored yet"`
+	Warning       string `json:"warning,omitempty" doc:"what the built-in command could not cover"`
 }
 
 // OffsiteCopy is the API view of a backup's copy on a backup target.
@@ -61,7 +64,10 @@ func BackupOf(s Snapshot, b swarm.Backup) Backup {
 		Began: b.Began, Ended: optionalTime(b.Ended), Size: b.Size, Digest: string(b.Digest), By: b.By, Problem: b.Problem,
 		UID: b.Stamp.UID, Generation: b.Stamp.Generation,
 		Type: string(b.Type), Files: b.Files, Failure: string(b.Failure),
-		Usable: s.usable(b), Where: s.backupLocation(b), Note: s.backupNote(b),
+		Usable: s.usable(b), Where: s.backupLocation(b), Note: s.backupNote(b), Warning: b.Warning,
+	}
+	if stack, ok := s.Record(b.Service.Stack()); b.Good() {
+		view.NeverRestored = ok && s.neverRestored(stack, b.Volume)
 	}
 	if c := b.Offsite; c.Target != "" {
 		view.Offsite = &OffsiteCopy{
@@ -89,6 +95,8 @@ func (s Snapshot) backupNote(b swarm.Backup) string {
 		return "its node has left the cluster"
 	case b.Drill.Failed():
 		return "failed a restore drill: " + b.Drill.Problem
+	case b.Warning != "":
+		return b.Warning
 	case s.hasBackupBeforeReset(b):
 		return "taken after the volume started empty; older backups have the earlier data"
 	case onlyLocal && b.Offsite.Problem != "":

@@ -17,11 +17,13 @@ type Protection struct {
 	Offsite *Copy  `json:"offsite,omitempty" doc:"newest usable backup on a backup target"`
 	Standby *Copy  `json:"standby,omitempty" doc:"the standby copy, if it is usable"`
 
-	WantsBackup  bool       `json:"wantsBackup,omitempty" doc:"a service configures backups for the volume"`
-	WantsStandby bool       `json:"wantsStandby,omitempty" doc:"a service configures a standby copy for the volume"`
-	Verified     *time.Time `json:"verified,omitempty" doc:"when a backup last passed a restore drill"`
-	Restore      *Restore   `json:"restore,omitempty" doc:"restore that is in progress, or that failed and has not been superseded"`
-	Problems     []string   `json:"problems,omitempty" doc:"names of the notification events that currently apply, such as backup-overdue"`
+	WantsBackup   bool       `json:"wantsBackup,omitempty" doc:"a service configures backups for the volume"`
+	WantsStandby  bool       `json:"wantsStandby,omitempty" doc:"a service configures a standby copy for the volume"`
+	Verified      *time.Time `json:"verified,omitempty" doc:"when a backup last passed a restore drill or was restored"`
+	NeverRestored bool       `json:"neverRestored,omitempty" doc:"the volume has a backup, but no drill or restore has succeeded yet"`
+	DrillSkipped  string     `json:"drillSkipped,omitempty" doc:"why the automatic drill that was due last gave no result"`
+	Restore       *Restore   `json:"restore,omitempty" doc:"restore that is in progress, or that failed and has not been superseded"`
+	Problems      []string   `json:"problems,omitempty" doc:"names of the notification events that currently apply, such as backup-overdue"`
 }
 
 // Copy is a copy of a volume from which its services can start.
@@ -160,9 +162,9 @@ func (p *protected) view() Protection {
 	if view.Standby != nil && (view.Backup == nil || view.Standby.Taken.After(view.Backup.Taken)) {
 		view.Newest = view.Standby
 	}
-	if tested, ok := lastDrilled(p.backups, func(d swarm.Drill) bool { return !d.Failed() }); ok {
-		view.Verified = &tested.Drill.Ended
-	}
+	tested, _ := lastDrilled(p.backups, func(d swarm.Drill) bool { return !d.Failed() })
+	view.Verified = optionalTime(latest(tested.Drill.Ended, p.stack.Drills[p.id].Restored))
+	view.NeverRestored, view.DrillSkipped = p.neverRestored(p.stack, p.id), p.stack.Drills[p.id].Skipped
 	if restore, ok := p.openRestore(); ok {
 		shown := RestoreOf(p.Snapshot, restore)
 		view.Restore = &shown
@@ -173,6 +175,17 @@ func (p *protected) view() Protection {
 		}
 	}
 	return view
+}
+
+// neverRestored reports whether a volume has backups, none of which has been restored so far, be it by
+// a drill. Earlier releases left only the records of the backup and the restore as evidence.
+func (s Snapshot) neverRestored(stack swarm.StackRecord, id swarm.VolumeID) bool {
+	backups := s.backupsOf(id)
+	_, drilled := lastDrilled(backups, func(d swarm.Drill) bool { return !d.Failed() })
+	restored := slices.ContainsFunc(s.Restores, func(r swarm.Restore) bool {
+		return cmp.Or(r.Staging.Source, r.Volume) == id && r.Phase == swarm.RestoreDone && r.Backup != ""
+	})
+	return stack.Drills[id].Restored.IsZero() && !drilled && !restored && slices.ContainsFunc(backups, swarm.Backup.Good)
 }
 
 // backupCopy returns the newest backup that matches, or nil.

@@ -191,7 +191,7 @@ func writeOptions(w io.Writer, paint cli.Palette, options []status.Option) {
 // writeVolumes prints the newest usable copy of each volume. If there are many, it only counts
 // those without problems unless all is set.
 func writeVolumes(a *cli.App, w io.Writer, now time.Time, volumes []status.Protection, all bool) {
-	list := a.Table("VOLUME", "NEWEST COPY", "WHERE", "OFF-SITE")
+	list := a.Table("VOLUME", "NEWEST COPY", "WHERE", "OFF-SITE", "RESTORED")
 	hidden := 0
 	for _, volume := range volumes {
 		if !all && len(volumes) > calmShown && len(volume.Problems) == 0 {
@@ -205,7 +205,7 @@ func writeVolumes(a *cli.App, w io.Writer, now time.Time, volumes []status.Prote
 		if volume.Offsite != nil {
 			offsite = cli.Ago(now, volume.Offsite.Taken)
 		}
-		list.Add(volume.Volume, newest, where, offsite)
+		list.Add(volume.Volume, newest, where, offsite, restored(now, volume))
 	}
 	if len(volumes) > 0 {
 		fmt.Fprintln(w)
@@ -216,6 +216,19 @@ func writeVolumes(a *cli.App, w io.Writer, now time.Time, volumes []status.Prote
 	if hidden > 0 {
 		fmt.Fprintf(w, "… %s whose copies have no problems (-a shows them)\n", cli.Plural(hidden, "volume"))
 	}
+}
+
+// restored returns when a backup of a volume was last restored, be it by a drill.
+func restored(now time.Time, volume status.Protection) string {
+	switch {
+	case volume.NeverRestored && volume.DrillSkipped != "":
+		return "never restored; no automatic drill: " + volume.DrillSkipped
+	case volume.NeverRestored:
+		return "never restored"
+	case volume.Verified != nil:
+		return cli.Ago(now, *volume.Verified)
+	}
+	return "-"
 }
 
 // lastRollout: "2m ago, refused main@77aa102", "by Ana: raise web to 5".

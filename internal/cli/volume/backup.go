@@ -79,6 +79,8 @@ func location(backup api.Backup) string { return cmp.Or(backup.Where, backup.Hos
 // drillColumn returns the outcome of a backup's latest restore drill.
 func drillColumn(backup api.Backup) string {
 	switch drill := backup.Drill; {
+	case drill == nil && backup.NeverRestored:
+		return "never restored"
 	case drill == nil:
 		return "-"
 	case drill.Ended == nil:
@@ -134,6 +136,9 @@ func backUp(ctx context.Context, a *cli.App, volume string) error {
 	}
 	if offsite := backup.Offsite; offsite != nil && offsite.Uploaded == nil {
 		fmt.Fprintf(a.Stderr, "warning: the backup is not on target %s yet: %s\n", offsite.Target, offsite.Problem)
+	}
+	if backup.Warning != "" {
+		fmt.Fprintln(a.Stderr, "warning:", backup.Warning)
 	}
 	return a.Show(backup, func(bool) {
 		fmt.Fprintf(a.Stdout, "backup %s of volume %s is on %s: %s\n", backup.ID, backup.Volume, location(backup), bytesize.Text(backup.Size))

@@ -30,7 +30,7 @@ const columns = {
   "Used by": (volume) => isCurrent(volume) && volume.services?.join(", "),
   "Newest backup": ({ protection }) => describeCopy(protection?.backup, protection?.wantsBackup),
   "Standby copy": ({ protection }) => describeCopy(protection?.standby, protection?.wantsStandby),
-  "Last drill passed": ({ protection }) => age(protection?.verified),
+  "Last restored": ({ protection }) => (protection?.neverRestored ? html`never restored${detail(protection.drillSkipped)}` : age(protection?.verified)),
 };
 
 export const VolumesPage = ({ names: [id] }) => (id

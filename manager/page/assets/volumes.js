@@ -10,13 +10,13 @@ export function Volumes({ stacks }) {
   return html`<section aria-labelledby="volumes">
     <h2 id="volumes">Backups and standby copies</h2>
     <table class="volumes">
-      <thead><tr><th>Volume</th><th>State</th><th>Newest backup</th><th>Standby copy</th><th>Last drill passed</th></tr></thead>
+      <thead><tr><th>Volume</th><th>State</th><th>Newest backup</th><th>Standby copy</th><th>Last restored</th></tr></thead>
       <tbody>${volumes.map((volume) => html`<tr key=${volume.volume}>
         <th scope="row"><a href="#/volumes/${encodeURI(volume.volume)}">${volume.volume}</a></th>
         <td>${(volume.problems ?? [volume.newest ? "ok" : "no copy"]).map((word) => html`<${StatusBadge} word=${word} /> `)}</td>
         <td data-label="backup">${describe(volume.backup, volume.wantsBackup)}</td>
         <td data-label="standby">${describe(volume.standby, volume.wantsStandby)}</td>
-        <td data-label="drill">${ago(volume.verified) || "–"}</td>
+        <td data-label="restored">${volume.neverRestored ? "never restored" : ago(volume.verified) || "–"}</td>
       </tr>`)}</tbody>
     </table>
   </section>`;
