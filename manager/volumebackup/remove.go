@@ -24,7 +24,7 @@ const (
 func inUse(view *store.View, b swarm.Backup) bool {
 	return slices.ContainsFunc(view.Restores(), func(r swarm.Restore) bool {
 		source := r.Staging.Source
-		return !r.Phase.Ended() && r.Backup == b.ID && (source == b.Volume || source == "" && r.Volume == b.Volume)
+		return r.Phase < swarm.RestoreDone && r.Backup == b.ID && (source == b.Volume || source == "" && r.Volume == b.Volume)
 	})
 }
 
@@ -105,6 +105,9 @@ func (m *Controller) RemoveBackup(ctx context.Context, volume swarm.VolumeID, id
 }
 
 func (m *Controller) removeBackup(ctx context.Context, volume swarm.VolumeID, id, by string) error {
+	if err := m.cancelAutomaticDrill(ctx, volume, id); err != nil {
+		return err
+	}
 	view := m.Store.View()
 	backup, err := findBackup(view, volume, id)
 	switch {
