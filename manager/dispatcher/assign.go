@@ -103,6 +103,9 @@ func newStackParts(view cluster, stack swarm.StackName, facts func(swarm.Digest)
 		if at, found := index[task.Service]; found {
 			told.Stopping = s.services[at].stopping
 		}
+		if task.ForRestore() && task.Desired == swarm.DesiredRemove { // its data is discarded, so nothing should wait for it
+			told.Stopping.Grace = -1
+		}
 		told.TakesPorts, told.GivesPorts = record.TakesPorts(), record.GivesPorts()
 		s.tasks[task.Node] = append(s.tasks[task.Node], told)
 		if task.Desired == swarm.DesiredDrain && task.Status.State.Live() && !task.Status.Drained {
