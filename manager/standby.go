@@ -25,7 +25,7 @@ func (l *leader) keepStandbyCopies(ctx context.Context) error {
 	}
 	controller := standby.New(standby.Config{
 		Store: l.store, Agents: agents, Content: l.content, Log: l.log,
-		Users: l.mountedOn, Spec: l.specOf, Unsuited: l.unsuitedFor, Pull: l.pullImage,
+		Users: l.mountedOn, Writes: l.writesTo, Spec: l.specOf, Unsuited: l.unsuitedFor, Pull: l.pullImage,
 	})
 	l.standby.Store(controller)
 	defer l.standby.CompareAndSwap(controller, nil)
@@ -39,6 +39,21 @@ func (s *clusterState) specOf(ctx context.Context, task swarm.Task) (spec swarm.
 		err = codec.Decode(data, &spec)
 	}
 	return spec, err
+}
+
+// writesTo reports whether a task mounts any of the volumes for writing. A live task whose spec
+// cannot be read counts as a writer.
+func (s *clusterState) writesTo(view *store.View, task swarm.Task, ids []swarm.VolumeID) bool {
+	service, found := s.serviceOfTask(view, task)
+	if !found {
+		var err error
+		if service.Task, err = s.specOf(context.Background(), task); err != nil {
+			return task.Status.State.Live()
+		}
+	}
+	return slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool {
+		return m.Kind == swarm.MountVolume && !m.ReadOnly && slices.Contains(ids, swarm.NewVolumeID(task.ID.VolumeStack(task.Service), m.Source))
+	})
 }
 
 // unsuitedFor explains why the services of a group of volumes could not run on a node, or returns
@@ -123,7 +138,7 @@ func (m *Manager) failOver(ctx context.Context, id swarm.VolumeID, node swarm.No
 		return none, fmt.Errorf("%w; to move it to a node of your choice, run `gitswarm volume move %s NODE`", err, view.VolumeName(id).Shown())
 	case err != nil:
 		return none, fmt.Errorf("%w; run `gitswarm status` to see the other ways to recover it", err)
-	case options.Lossless && !plan.Switchover:
+	case options.Lossless && !plan.Lossless():
 		return none, fmt.Errorf("its data on %s has become unavailable, so writes would be lost; run the command again to see which", hostname(view, volume.Node))
 	case plan.Switchover && options.DryRun:
 		_, _, err = m.checkMove(ctx, view, volume, plan.To)
@@ -138,10 +153,19 @@ func (m *Manager) failOver(ctx context.Context, id swarm.VolumeID, node swarm.No
 func (m *Manager) describeFailover(view *store.View, g standby.Group, plan standby.Plan) control.FailoverPlan {
 	described := control.FailoverPlan{
 		Volumes: shownNames(view, g.IDs()), From: string(g.Node), To: string(plan.To), Switchover: plan.Switchover, Taken: plan.Taken, Warnings: plan.Risks,
+		Lossless: plan.Lossless(),
 	}
 	names, from, to := strings.Join(described.Volumes, " and "), hostname(view, g.Node), hostname(view, plan.To)
 	if plan.Switchover {
 		described.Text = fmt.Sprintf("%s is up, so no data is lost: the services of %s stop briefly and start on %s.", from, names, to)
+		return described
+	}
+	if plan.Complete {
+		described.Text = fmt.Sprintf("The services of %s start on %s, from the standby copy.\n"+
+			"The copy is complete: it was taken after they had stopped on %s.", names, to, from)
+		if plan.Lossless() {
+			described.Text += " No writes are lost."
+		}
 		return described
 	}
 	described.Text = fmt.Sprintf("The services of %s start on %s, from the standby copy of %s (%s ago).\nWrites after that time are LOST",

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -405,4 +406,69 @@ func TestFailoverWarnsAboutWriterThatRestoredClusterDidNotKnow(t *testing.T) {
 	if !strings.Contains(strings.Join(warnings, "\n"), "may still be running on another node") {
 		t.Errorf("warnings = %q, want one about the node that the volume moved to", warnings)
 	}
+}
+
+func (s *site) standbyIsComplete(want bool) {
+	s.Helper()
+	s.untilVolume(fmt.Sprintf("the copy is complete: %t", want), func(v swarm.KeptVolume) bool { return v.StandbyComplete() == want })
+}
+
+func TestStoppedServiceIsSyncedAndFailsOverOnlyOnceItStarts(t *testing.T) {
+	for name, setStopped := range map[string]func(*site, bool){
+		"stop": func(s *site, stopped bool) { must(s.T, s.manager.SetStopped(s.Context(), "shop", stopped, "ana")) },
+		"scale": func(s *site, stopped bool) {
+			replicas := map[bool]int{false: 1}[stopped]
+			must(s.T, s.manager.operate(s.Context(), "ana", store.Operate{Stack: "shop", Scale: map[string]int{"db": replicas}}))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, d := siteWithDisks(t, automaticPolicy)
+			setStopped(s, true)
+			s.standbyIsComplete(true)
+			setStopped(s, false)
+			s.standbyIsComplete(false)
+			d.servesFrom("n1", "")
+
+			d.write("n1", "last rows")
+			setStopped(s, true)
+			s.standbyIsComplete(true)
+			d.locked(func() { d.leaseAge = 3 * time.Hour }) // a complete copy is never too old
+			d.setState("n1", swarm.NodeDown)
+			s.waitsToFailOver("needs to run")
+			if plan := s.failOver("n1", control.FailoverOptions{DryRun: true, Lossless: true}); !plan.Lossless {
+				t.Errorf("plan = %+v, want no loss", plan)
+			}
+			setStopped(s, false)
+			d.servesFrom("w2", "last rows")
+			s.untilEvent("no writes were lost")
+		})
+	}
+}
+
+func TestAutomaticFailoverIsAbandonedWhenStackStops(t *testing.T) {
+	s, d := siteWithDisks(t, automaticPolicy)
+	reached := d.pauseAt("fenced")
+	d.setState("n1", swarm.NodeDown)
+	resume := reached()
+	must(t, s.manager.SetStopped(t.Context(), "shop", true, "ana"))
+	resume <- nil
+	s.waitsToFailOver("needs to run")
+}
+
+func TestCopyOfHaltedNodeIsCompleteUntilItBoots(t *testing.T) {
+	s, d := siteWithDisks(t, automaticPolicy)
+	setHalted := func(halted bool) {
+		d.locked(func() { s.set("n1", "", func(n *swarm.Node) { n.Description.Halted = halted }) })
+	}
+	setHalted(true)
+	s.standbyIsComplete(true)
+	setHalted(false)
+	s.standbyIsComplete(false)
+
+	d.write("n1", "last rows")
+	setHalted(true)
+	s.standbyIsComplete(true)
+	d.setState("n1", swarm.NodeDown)
+	d.servesFrom("w2", "last rows")
+	s.untilEvent("no writes were lost")
 }

@@ -73,7 +73,7 @@ func (s *Server) failOverVolume(ctx context.Context, in *struct{ Body failoverBo
 	if err != nil {
 		return nil, err
 	}
-	if !plan.Switchover {
+	if !plan.Lossless {
 		var ids []swarm.VolumeID
 		for _, name := range plan.Volumes {
 			ids = append(ids, s.volumeID(name))

@@ -46,12 +46,14 @@ func (p *protected) checkStandby() DataCheck {
 	switch {
 	case !p.there(standby.Node):
 		c.Text, c.Command = "the standby copy is on "+p.describeLost(standby.Node), "gitswarm node ls"
+	case v.StandbyComplete() && standby.Problem == "":
+		return passed
 	case p.holdOn(v).Operation == ownership.Move && age > policy.Interval+standbyGrace:
 		c.Text, c.Command = c.Text+"; syncs wait for the move to "+p.Hostname(v.Move.To), "gitswarm volume ls"
 		if slices.ContainsFunc(p.backups, func(b swarm.Backup) bool { return b.Ended.IsZero() }) {
 			c.Text, c.Command = c.Text+", which waits for a running backup", "gitswarm volume backup "+p.shown(p.id)+" --cancel"
 		}
-	case policy.MaxDataLoss > 0 && age > max(policy.MaxDataLoss, policy.Interval+standbyGrace):
+	case !v.StandbyComplete() && policy.MaxDataLoss > 0 && age > max(policy.MaxDataLoss, policy.Interval+standbyGrace):
 		c.Text, c.NotBefore = c.Text+", too old for automatic failover", time.Time{}
 	case standby.Problem != "":
 		c.Text += ", and its last sync reported a problem"
@@ -73,10 +75,14 @@ func (p *protected) checkFailover() DataCheck {
 	if f.By != "" {
 		how = "at the request of " + f.By
 	}
+	lost := "no"
+	if f.Loss > 0 {
+		lost = "up to " + atMost(f.Loss) + " of"
+	}
 	return DataCheck{
 		Event: swarm.NewsFailover, Instance: f.At.UTC().Format(time.RFC3339), Command: "gitswarm volume inspect " + p.shown(p.id),
-		Text: fmt.Sprintf("failed over from %s to %s %s ago %s; up to %s of writes were lost",
-			p.Hostname(f.From), p.Hostname(f.To), p.age(f.At), how, atMost(f.Loss)),
+		Text: fmt.Sprintf("failed over from %s to %s %s ago %s; %s writes were lost",
+			p.Hostname(f.From), p.Hostname(f.To), p.age(f.At), how, lost),
 	}
 }
 

@@ -39,7 +39,7 @@ func (s Snapshot) lostVolumeProblems() []Problem {
 		problem := Problem{Kind: "DOWN", Subject: s.shown(v.ID), Text: "is on " + s.describeLost(v.Node)}
 		if s.holdOn(v).Operation == ownership.Failover {
 			problem.Kind = "WAIT"
-			problem.Text += fmt.Sprintf("; failing over to the standby copy on %s, which is %s old", s.Hostname(v.Standby.Node), s.age(v.Standby.Taken))
+			problem.Text += fmt.Sprintf("; failing over to the standby copy on %s, which is %s", s.Hostname(v.Standby.Node), s.standbyAge(v))
 			found = append(found, problem)
 			continue
 		}
@@ -90,7 +90,9 @@ func (s Snapshot) copyOptions(v swarm.KeptVolume, lastResort Option) []Option {
 	if v.Standby.Node != "" || v.Standby.Policy.Interval != 0 {
 		options = append(options, s.failoverOption(v))
 		if options[0].Command != "" && !v.StandbyOutdated() {
-			taken["failover"] = v.Standby.Taken
+			if taken["failover"] = v.Standby.Taken; v.StandbyComplete() {
+				taken["failover"] = s.Now
+			}
 		}
 	}
 	options = append(options, s.restoreOption(v.ID))
@@ -106,6 +108,14 @@ func (s Snapshot) copyOptions(v swarm.KeptVolume, lastResort Option) []Option {
 	return options
 }
 
+// standbyAge says how much a failover to a volume's standby copy can lose: "5m old".
+func (s Snapshot) standbyAge(v swarm.KeptVolume) string {
+	if v.StandbyComplete() {
+		return "complete, so no writes are lost"
+	}
+	return s.age(v.Standby.Taken) + " old"
+}
+
 func (s Snapshot) failoverOption(v swarm.KeptVolume) Option {
 	standby := v.Standby
 	switch {
@@ -114,7 +124,7 @@ func (s Snapshot) failoverOption(v swarm.KeptVolume) Option {
 	case !s.there(standby.Node):
 		return Option{Kind: "failover", Text: "Failover is not possible: the standby copy is on " + s.describeLost(standby.Node)}
 	}
-	text := fmt.Sprintf("Fail over to the standby copy on %s, which is %s old", s.Hostname(standby.Node), s.age(standby.Taken))
+	text := fmt.Sprintf("Fail over to the standby copy on %s, which is %s", s.Hostname(standby.Node), s.standbyAge(v))
 	if v.StandbyOutdated() {
 		text += " and predates the volume's last restore"
 	}

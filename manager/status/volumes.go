@@ -46,12 +46,13 @@ type StandbyCopy struct {
 	Node      string     `json:"node,omitempty" doc:"absent if no node can hold the copy"`
 	Hostname  string     `json:"hostname,omitempty"`
 	Taken     *time.Time `json:"taken,omitempty" doc:"the copy has every write up to this time; absent until the first sync completes"`
-	Usable    bool       `json:"usable" doc:"the copy is complete and its node is not down"`
+	Usable    bool       `json:"usable" doc:"the first sync has completed, and the copy's node is not down"`
 	Sent      int64      `json:"sent" doc:"bytes sent by the last successful sync"`
 	Pause     float64    `json:"pauseSeconds" doc:"how long that sync froze the service"`
 	Attempted *time.Time `json:"attempted,omitempty"`
 	Problem   string     `json:"problem,omitempty" doc:"why the last sync failed"`
 
+	Complete    bool   `json:"complete,omitempty" doc:"the copy has every write, because nothing has written to the volume since it was taken"`
 	Outdated    bool   `json:"outdated,omitempty" doc:"the copy was taken before the volume was restored or replaced"`
 	Waiting     string `json:"waiting,omitempty" doc:"why the volume does not fail over automatically"`
 	FailingOver bool   `json:"failingOver,omitempty" doc:"the copy is about to replace the volume"`
@@ -153,6 +154,7 @@ func (s Snapshot) standbyOf(volume swarm.KeptVolume) *StandbyCopy {
 	return &StandbyCopy{
 		Node: string(c.Node), Hostname: s.Hostname(c.Node), Taken: optionalTime(c.Taken), Usable: c.Usable() && s.there(c.Node),
 		Sent: c.Sent, Pause: c.Pause.Seconds(), Attempted: optionalTime(c.Attempted), Problem: c.Problem,
+		Complete: volume.StandbyComplete(),
 		Outdated: volume.StandbyOutdated(), Waiting: c.Waiting, FailingOver: s.holdOn(volume).Operation == ownership.Failover,
 	}
 }

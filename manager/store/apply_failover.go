@@ -82,8 +82,11 @@ func (ch *change) completeFailover(volumes []swarm.KeptVolume, c CompleteFailove
 		if _, known := get[swarm.Node](ch.txn, tableNodes, string(old.Node)); !known {
 			remove(ch.txn, tableVolumes, old) // a removed node confirms nothing
 		}
-		lost := (c.Loss + time.Second - 1).Truncate(time.Second)
-		ch.volumeEvent(old.ID, to, fmt.Sprintf("failed over from %s to %s; up to %s of writes were lost", ch.hostname(old.Node), ch.hostname(to), lost))
+		lost := "no"
+		if c.Loss > 0 {
+			lost = fmt.Sprintf("up to %s of", (c.Loss + time.Second - 1).Truncate(time.Second))
+		}
+		ch.volumeEvent(old.ID, to, fmt.Sprintf("failed over from %s to %s; %s writes were lost", ch.hostname(old.Node), ch.hostname(to), lost))
 	}
 	for _, desire := range c.Desire {
 		ch.desire(desire)

@@ -71,6 +71,9 @@ func (ch *change) putStandby(v swarm.KeptVolume, next swarm.StandbyCopy) {
 	v.Standby = next
 	put(ch.txn, tableVolumes, v)
 	ch.markOwner(v.ID)
+	if old.Usable() != next.Usable() || old.Complete != next.Complete {
+		ch.marks.node(v.Node) // for AssignedVolume.Unsynced
+	}
 
 	if next.Usable() && (!old.Usable() || old.Node != next.Node) {
 		ch.volumeEvent(v.ID, next.Node, "has a standby copy on "+ch.hostname(next.Node))

@@ -38,8 +38,9 @@ func failoverCommand(a *cli.App) *cobra.Command {
 		Use: "failover STACK/VOLUME", Short: "Start a volume's services from its standby copy", Args: cobra.ExactArgs(1),
 		Long: "Start the services that use a volume on the node with its standby copy. The command first states which\n" +
 			"data is lost, and on a terminal it prompts for confirmation.\n\n" +
-			"If the volume's node is down, the writes since the last sync are lost. If that node returns, it sets its\n" +
-			"data aside for one day. If the node is up, nothing is lost: the volume moves as with `gitswarm volume move`.",
+			"If the volume's node is down, the writes since the last sync are lost. There are none if the copy is\n" +
+			"complete, as it is after a clean stop or shutdown. If that node returns, it sets its data aside for one day.\n" +
+			"If the node is up, nothing is lost: the volume moves as with `gitswarm volume move`.",
 		Example: "  gitswarm volume failover shop/db-data --dry-run\n  gitswarm volume failover shop/db-data",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.Volume = args[0]
@@ -75,7 +76,7 @@ func failOver(ctx context.Context, a *cli.App, request failoverRequest, yes bool
 		return errors.New("nothing was changed")
 	}
 
-	request.Node, request.Lossless = plan.From, plan.Switchover // only what was stated may happen
+	request.Node, request.Lossless = plan.From, plan.Switchover || plan.Lossless // only what was stated may happen
 	if err := client.Post(ctx, failoverPath, request, &plan); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ type FailoverPlan struct {
 	From       string    `json:"from" doc:"ID of the node that holds the volumes"`
 	To         string    `json:"to" doc:"ID of the node that holds the standby copies"`
 	Switchover bool      `json:"switchover" doc:"the volumes' node is up, so they are moved without loss"`
+	Lossless   bool      `json:"lossless,omitempty" doc:"no writes are lost: it is a switchover, or the copies are complete"`
 	Taken      time.Time `json:"taken" doc:"the copies have every write up to this time"`
 	Warnings   []string  `json:"warnings,omitempty"`
 }
@@ -16,5 +17,5 @@ type FailoverPlan struct {
 // FailoverOptions modifies a request for a failover.
 type FailoverOptions struct {
 	DryRun   bool // only return the plan
-	Lossless bool // refuse anything but a switchover
+	Lossless bool // refuse if writes would be lost
 }

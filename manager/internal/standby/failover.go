@@ -23,10 +23,14 @@ const (
 // Plan describes what a failover of a group would do now.
 type Plan struct {
 	To         swarm.NodeID
-	Taken      time.Time // writes after this time are lost, unless Switchover is set
+	Taken      time.Time // writes after this time are lost, unless Switchover or Complete is set
+	Complete   bool      // the copy was taken after the writers had stopped
 	Switchover bool      // the volumes are intact and their node is up, so they move without loss
 	Risks      []string  // each prevents an automatic failover; a user may accept them
 }
+
+// Lossless reports whether the failover is known to keep every write.
+func (p Plan) Lossless() bool { return p.Switchover || p.Complete && len(p.Risks) == 0 }
 
 // Plan returns what a failover of a group would do, or an error if there can be none.
 func (c *Controller) Plan(ctx context.Context, g Group) (plan Plan, err error) {
@@ -41,6 +45,7 @@ func (c *Controller) Plan(ctx context.Context, g Group) (plan Plan, err error) {
 	if plan.Taken, err = c.verifyCopies(ctx, g); err != nil {
 		return plan, err
 	}
+	plan.Complete = c.complete(view, g) && !plan.Taken.Before(g.taken())
 	for _, v := range g.Volumes {
 		if v.StandbyOutdated() {
 			plan.Risks = append(plan.Risks, "the copy was taken before volume "+view.VolumeName(v.ID).Shown()+" was restored or replaced, so it has the earlier data")
@@ -134,6 +139,9 @@ func (c *Controller) decide(ctx context.Context, g Group, m *memory) error {
 	if m.refused == refusalFor(view, g) {
 		return nil
 	}
+	if !g.wantsToRun(view) {
+		return c.record(ctx, g, func(_ swarm.KeptVolume, s *swarm.StandbyCopy) { s.Waiting = notWanted })
+	}
 	plan, err := c.Plan(ctx, g)
 	if err != nil && !isFinal(err) && m.unanswered < maxFailures { // the node may be looking for the new leader
 		m.unanswered++
@@ -152,7 +160,7 @@ func (c *Controller) decide(ctx context.Context, g Group, m *memory) error {
 		reason = hostname(view, g.Node) + " was drained, so it is probably down for maintenance"
 	case node.AwaitsVolumeReport():
 		reason = hostname(view, g.Node) + " has not connected since the cluster was restored"
-	case node.Since.Sub(plan.Taken) > g.Policy.MaxDataLoss:
+	case !plan.Complete && node.Since.Sub(plan.Taken) > g.Policy.MaxDataLoss:
 		reason = tooMuchLoss(node.Since.Sub(plan.Taken), g.Policy)
 	case len(plan.Risks) > 0:
 		reason = status.FirstFew(plan.Risks)
@@ -238,6 +246,9 @@ func checkFailover(view *store.View, g Group) error {
 	if !isLost(view, g.Node) && !g.faulty() {
 		return finalError{errNodeBack(view, g)}
 	}
+	if g.standby().Promotion.By == "" && !g.wantsToRun(view) {
+		return finalError{errors.New(notWanted)}
+	}
 	if err := checkCopy(view, g); err != nil {
 		if node, _ := view.Node(to); node.State == swarm.NodeUnknown {
 			return err
@@ -274,6 +285,9 @@ func (c *Controller) promote(ctx context.Context, g Group, m *memory, lastWrite 
 		lastWrite = c.Store.Now()
 	}
 	loss := max(later(lastWrite, node.Since).Sub(taken), 0)
+	if !unfenced && c.complete(view, g) && !taken.Before(g.taken()) {
+		loss = 0
+	}
 	if automatic && loss > g.Policy.MaxDataLoss {
 		m.refused = refusalFor(view, g)
 		return finalError{errors.New(tooMuchLoss(loss, g.Policy))}

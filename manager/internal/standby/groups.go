@@ -21,6 +21,8 @@ import (
 type Service struct {
 	Stack swarm.StackName
 	swarm.Service
+
+	outgoing bool // only the revision that the stack is leaving has it
 }
 
 // ID returns the service's ID.
@@ -171,7 +173,7 @@ func (x *index) update(ctx context.Context, view *store.View, changes store.Touc
 }
 
 func servicesWithVolumes(ctx context.Context, name swarm.StackName, contents [2]swarm.Digest, content ContentFunc) (services []Service, err error) {
-	for _, digest := range slices.Compact(contents[:]) {
+	for i, digest := range slices.Compact(contents[:]) {
 		stack, err := content(ctx, digest)
 		if err != nil {
 			return nil, err
@@ -181,7 +183,7 @@ func servicesWithVolumes(ctx context.Context, name swarm.StackName, contents [2]
 		}
 		for _, service := range stack.Services {
 			if len(placement.MountedVolumes(name, service)) > 0 {
-				services = append(services, Service{name, service})
+				services = append(services, Service{Stack: name, Service: service, outgoing: i > 0})
 			}
 		}
 	}

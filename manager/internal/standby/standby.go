@@ -50,6 +50,8 @@ type Config struct {
 
 	// Users returns the live tasks on a node that mount any of the volumes.
 	Users func(*store.View, swarm.NodeID, []swarm.VolumeID) []swarm.Task
+	// Writes reports whether a task mounts any of the volumes for writing.
+	Writes func(*store.View, swarm.Task, []swarm.VolumeID) bool
 	// Spec returns the spec that a task runs with.
 	Spec func(context.Context, swarm.Task) (swarm.TaskSpec, error)
 	// Unsuited explains why the group's services could not run on a node, or returns "".
@@ -89,6 +91,7 @@ type action int
 const (
 	actionNone     action = iota
 	actionSync            // keep the copy up to date
+	actionReopen          // a writer has started: record that the copy is no longer complete
 	actionRelease         // give up a copy that no policy asks for
 	actionDecide          // the volumes' node is lost: start an automatic failover, or say why not
 	actionFailOver        // carry out the failover in progress
@@ -100,6 +103,7 @@ type groupState struct {
 	cancel   context.CancelFunc // non-nil while a job runs
 	ended    time.Time          // of the last job for this action
 	took     time.Duration
+	final    bool  // the writers have stopped, and the copy is not complete yet
 	failures int   // consecutive
 	err      error // of the last job
 
@@ -180,6 +184,7 @@ func (c *Controller) step(ctx context.Context, changes store.Touched) (next time
 	for key, g := range groups {
 		state := c.stateOf(key)
 		state.change(c.actionFor(view, g))
+		state.setFinal(state.action == actionSync && c.needsFinalSync(view, g))
 		if state.action == actionNone || state.cancel != nil {
 			continue
 		}
@@ -236,6 +241,8 @@ func (c *Controller) actionFor(view *store.View, g Group) action {
 	switch {
 	case g.heldBy(view, ownership.Failover):
 		return actionFailOver
+	case g.any(swarm.KeptVolume.StandbyComplete) && !c.complete(view, g):
+		return actionReopen
 	case g.heldBy(view, ownership.Move), !c.Store.Speaks(swarm.RecoveryLevel):
 		return actionNone
 	case isLost(view, g.Node) && g.Policy.MaxDataLoss != 0:
@@ -280,6 +287,15 @@ func (s *groupState) change(to action) {
 		return
 	}
 	s.action, s.ended, s.failures = to, time.Time{}, 0
+}
+
+// setFinal skips the backoff when the writers stop. They may be why syncs failed, and the node may be
+// about to go down.
+func (s *groupState) setFinal(final bool) {
+	if final && !s.final {
+		s.ended, s.failures = time.Time{}, 0
+	}
+	s.final = final
 }
 
 // due returns when the next job starts.
@@ -329,6 +345,8 @@ func (c *Controller) run(ctx context.Context, do action, g Group, m *memory) err
 	switch do {
 	case actionSync:
 		return c.sync(ctx, g, m)
+	case actionReopen:
+		return c.record(ctx, g, func(_ swarm.KeptVolume, s *swarm.StandbyCopy) { s.Complete = false })
 	case actionDecide:
 		return c.decide(ctx, g, m)
 	case actionFailOver:

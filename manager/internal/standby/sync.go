@@ -66,11 +66,11 @@ func (c *Controller) requestSync(ctx context.Context, volume swarm.KeptVolume) e
 func (s *groupState) syncDue(view *store.View, g Group) time.Time {
 	interval, standby, taken := g.Policy.Interval, g.standby(), g.taken()
 	switch {
-	case failureOf(s.err) == swarm.SyncPauseTooLong && s.failures > 0: // each attempt freezes the service
+	case failureOf(s.err) == swarm.SyncPauseTooLong && s.failures > 0 && !s.final: // each attempt freezes the service
 		return s.ended.Add(backoff.Delay(interval/4, interval, s.failures-1))
 	case s.failures > 0:
 		return s.ended.Add(backoff.Delay(retryDelay, min(interval, maxRetryDelay), s.failures-1))
-	case taken.IsZero() || g.faulty() || g.any(swarm.KeptVolume.StandbyOutdated) || standby.Policy != g.Policy || standby.Waiting != "":
+	case s.final, taken.IsZero() || g.faulty() || g.any(swarm.KeptVolume.StandbyOutdated) || standby.Policy != g.Policy || standby.Waiting != "":
 		return s.ended.Add(retryDelay)
 	}
 	due := s.nextRoutineSync(taken, interval)
@@ -114,6 +114,7 @@ func (c *Controller) sync(ctx context.Context, g Group, m *memory) error {
 	}
 
 	began := c.Store.Now()
+	quiet := !c.writtenSince(c.Store.View(), g, began)
 	c.pullImages(ctx, to, g.Services)
 	result, err := c.transfer(ctx, g, to)
 	if err != nil {
@@ -128,10 +129,11 @@ func (c *Controller) sync(ctx context.Context, g Group, m *memory) error {
 	if err := c.images.result(ctx, to, g.Services); err != nil && warning == "" {
 		warning = fmt.Sprintf("a failover to %s would depend on the registry: %s", hostname(c.Store.View(), to), describe(c.Store.View(), err))
 	}
+	complete := quiet && !c.writtenSince(c.Store.View(), g, began) && c.Store.Speaks(swarm.EpochLevel)
 	return c.record(ctx, g, func(v swarm.KeptVolume, s *swarm.StandbyCopy) {
 		*s = swarm.StandbyCopy{
 			Node: to, Taken: result.Taken, Sent: result.Sent, Pause: result.Pause, Relayed: result.Relayed,
-			Attempted: began, Problem: warning, Stamp: v.Stamp, Policy: g.Policy,
+			Attempted: began, Problem: warning, Stamp: v.Stamp, Policy: g.Policy, Complete: complete,
 		}
 	})
 }
