@@ -178,9 +178,19 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	running.Go(func() error { return agent.Run(together) })
 	running.Go(func() error { return links.Watch(together) })
 	running.Go(func() error { return links.Probe(together, agent.Redescribe) })
+	electing, stopElecting := context.WithCancel(together)
+	defer stopElecting()
+	elected := make(chan struct{})
 	running.Go(func() error {
-		return floating.Run(together, func() { d.floatingIP.Store(floating.Report()); agent.Redescribe() })
+		defer close(elected)
+		err := floating.Run(electing, func() { d.floatingIP.Store(floating.Report()); agent.Redescribe() })
+		if electing.Err() != nil {
+			return nil
+		}
+		return err
 	})
+	d.yieldFloatingIP.Store(new(func(ctx context.Context) { stopElecting(); <-elected; floating.Yield(ctx) }))
+	defer d.yieldFloatingIP.Store(nil)
 	running.Go(func() error { return requests.Keep(together, routes.Access) })
 	running.Go(func() error { return d.recordUsage(together, history, agent, routes) })
 	running.Go(func() error { return closeLostConnections(together, d.config.Log, links) })
@@ -191,7 +201,9 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	if current, _ := d.membership(); current.left {
 		floating.Yield(context.WithoutCancel(ctx))
 	}
-	d.stopContainersOnShutdown(ctx, agent, floating.Yield)
+	if detached := context.WithoutCancel(ctx); hostIsShuttingDown(detached) { // otherwise containers keep running
+		d.shutDown(detached, agent, nodeagent.StopContainers)
+	}
 	links.Close()
 	return errors.Join(err, containers.Close())
 }

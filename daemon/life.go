@@ -61,7 +61,9 @@ type daemon struct {
 
 	containers atomic.Pointer[runtime.Runtime]        // while an agent runs
 	floatingIP atomic.Pointer[swarm.FloatingIPReport] // for metrics
-	remoteAPI  atomic.Value                           // swarm.APIStatus
+
+	yieldFloatingIP atomic.Pointer[func(context.Context)] // nil without an agent, and once shutDown has taken it
+	remoteAPI       atomic.Value                          // swarm.APIStatus
 }
 
 // membership is what this machine is. It is replaced, never changed.

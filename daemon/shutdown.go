@@ -40,6 +40,9 @@ const announceTimeout = time.Second
 // afterAnnouncing returns a context that ends with ctx, but only after the cluster has learned that this
 // node's containers keep running. A clean restart of the daemon then does not count as a failure. The
 // leader expects the restart of an upgrade already.
+//
+// If the host shuts down and standby copies need a last sync, the containers stop first instead. That
+// sync needs the agent, and this node's manager may be needed for a quorum.
 func (d *daemon) afterAnnouncing(ctx context.Context) (context.Context, func()) {
 	detached := context.WithoutCancel(ctx)
 	running, cancel := context.WithCancelCause(detached)
@@ -48,23 +51,28 @@ func (d *daemon) afterAnnouncing(ctx context.Context) (context.Context, func()) 
 		d.mu.Lock()
 		agent := d.agent
 		d.mu.Unlock()
-		if agent != nil && !errors.Is(context.Cause(ctx), errRestart) && !hostIsShuttingDown(detached) {
+		switch {
+		case agent == nil || errors.Is(context.Cause(ctx), errRestart):
+		case !hostIsShuttingDown(detached):
 			limited, stop := context.WithTimeout(detached, announceTimeout)
 			defer stop()
 			nodeagent.AnnounceRestart(limited, agent)
+		case nodeagent.NeedsFinalSync(agent):
+			d.shutDown(detached, agent, nodeagent.StopAndSync)
 		}
 	})
 	return running, func() { unregister(); cancel(nil) }
 }
 
-// stopContainersOnShutdown stops this node's containers if the host is shutting down. The agent
-// must already have stopped. If only the daemon is stopping, the containers keep running.
-func (d *daemon) stopContainersOnShutdown(ctx context.Context, agent *nodeagent.Agent, moveTraffic func(context.Context)) {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	if !hostIsShuttingDown(ctx) {
+// shutDown moves the floating IP away and calls stop, while it keeps systemd from timing out. Only the
+// first call has an effect.
+func (d *daemon) shutDown(ctx context.Context, agent *nodeagent.Agent, stop func(context.Context, *nodeagent.Agent)) {
+	yield := d.yieldFloatingIP.Swap(nil)
+	if yield == nil {
 		return
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	d.config.Log.Info("the host is shutting down; stopping containers")
 	// The next agent must restart the containers, even after a soft reboot, which preserves /run.
 	for _, file := range []string{agentRanFile, instanceFile} {
@@ -82,8 +90,8 @@ func (d *daemon) stopContainersOnShutdown(ctx context.Context, agent *nodeagent.
 			_ = sleep.For(ctx, stopExtension/4) // the loop checks ctx
 		}
 	})
-	moveTraffic(ctx)
-	nodeagent.StopContainers(ctx, agent)
+	(*yield)(ctx)
+	stop(ctx, agent)
 	cancel()
 	extending.Wait()
 }

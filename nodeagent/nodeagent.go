@@ -94,6 +94,7 @@ type Agent struct {
 	leaseWanted chan struct{} // a task waits for its first lease
 	stopping    chan struct{} // the daemon is about to stop, see AnnounceRestart
 	restarting  atomic.Bool   // likewise
+	halted      atomic.Bool   // see swarm.NodeDescription.Halted
 
 	routing   bool // the router has routes
 	hostPorts hostPorts
@@ -109,14 +110,18 @@ type Agent struct {
 	syncs    volumeSyncs
 	images   imageMeter
 
-	life    context.Context // of Run: workers live as long
-	working sync.WaitGroup
-	writers sync.Mutex // makes checking for other writers and starting one atomic; taken before mu
+	life    context.Context // of Run
+	working sync.WaitGroup  // goroutines other than workers
+	running sync.WaitGroup  // workers
+	writers sync.Mutex      // makes checking for other writers and starting one atomic; taken before mu
 
 	mu      sync.Mutex
 	held    wire.Held
 	heard   bool // a manager has spoken since Run began
 	workers map[swarm.TaskID]*worker
+
+	workerLife context.Context // ends with life, or earlier if the host shuts down
+	endWorkers context.CancelFunc
 }
 
 // New returns an agent at rest.
@@ -151,6 +156,9 @@ func New(config Config) *Agent {
 func (a *Agent) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	a.life = ctx
+	a.mu.Lock()
+	a.workerLife, a.endWorkers = context.WithCancel(ctx)
+	a.mu.Unlock()
 	if puller, ok := a.config.Runtime.(peerPuller); ok {
 		puller.SetImagePeers(a.connectImagePeer)
 	}
@@ -176,6 +184,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.begin()
 
 	err := group.Wait()
+	a.running.Wait()
 	a.working.Wait()
 	if err != nil && !errors.Is(err, context.Canceled) {
 		return fmt.Errorf("run agent: %w", err)
@@ -189,10 +198,17 @@ func (a *Agent) begin() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, w := range a.workers {
-		a.working.Go(func() { w.run(a.life) })
+		a.startWorker(w)
 	}
 	if a.held.Index > 0 {
 		a.passes.ask()
+	}
+}
+
+// startWorker runs a worker, unless workers have ended. The caller holds mu.
+func (a *Agent) startWorker(w *worker) {
+	if ctx := a.workerLife; ctx.Err() == nil {
+		a.running.Go(func() { w.run(ctx) })
 	}
 }
 
@@ -257,7 +273,7 @@ func (a *Agent) give(task *swarm.AssignedTask) {
 	if w == nil {
 		w = newWorker(a, task.ID)
 		a.workers[task.ID] = w
-		a.working.Go(func() { w.run(a.life) })
+		a.startWorker(w)
 	}
 	w.assign(*task, networksOf(a.held.Assignment, task.Addresses))
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -47,7 +48,8 @@ type volumeSyncs struct {
 	runtime  standbyRuntime
 	store    *volumesync.Store // nil if the runtime does not support standby copies
 	listener peerconn.Listener
-	relayed  sync.Map // swarm.NodeID → bool: the last sync to that node found no direct connection
+	sending  atomic.Int32 // syncs from this node that are running
+	relayed  sync.Map     // swarm.NodeID → bool: the last sync to that node found no direct connection
 }
 
 func (a *Agent) standbyStore() *volumesync.Store {
@@ -156,6 +158,8 @@ func (a *Agent) runSync(ctx context.Context, manager *syncStream, request swarm.
 	if request.Action == swarm.StandbyReceive {
 		return new(swarm.SyncResult), a.syncs.store.Receive(ctx, conn, request.Sync.Volumes, &progress)
 	}
+	a.syncs.sending.Add(1)
+	defer a.syncs.sending.Add(-1)
 	source := a.syncSource(request.Sync)
 	source.Progress, source.Now = &progress, func() time.Time { return request.Now.Add(time.Since(began)) }
 	result, err := a.syncs.store.Send(ctx, conn, source)
