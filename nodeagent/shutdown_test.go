@@ -3,6 +3,7 @@ package nodeagent
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -60,4 +61,46 @@ func TestShutdownStopsDependentsFirstAndBootRestartsThem(t *testing.T) {
 			t.Errorf("running after boot = %v, want all tasks", running)
 		}
 	})
+}
+
+func TestShutdownWaitsForTheLastSyncAndBootRestartsTasks(t *testing.T) {
+	for name, synced := range map[string]bool{"the leader syncs": true, "nobody does": false} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(n *node) {
+				assignment := one(web, n.manager.spec(swarm.TaskSpec{}), swarm.DesiredRun)
+				assignment.Stamps = []swarm.AssignedVolume{{ID: "shop/data", Unsynced: true}}
+				n.manager.assign(assignment)
+				time.Sleep(time.Second)
+				if !NeedsFinalSync(n.agent) {
+					t.Fatal("NeedsFinalSync = false, want true")
+				}
+				var done atomic.Bool
+				go func() { StopAndSync(n.t.Context(), n.agent); done.Store(true) }()
+				time.Sleep(finalSyncIdleTimeout / 2)
+				if running := n.runtime.Running(); len(running) > 0 || !n.agent.describe().Halted || done.Load() {
+					t.Errorf("running: %v, done: %t; want a halted node that waits", running, done.Load())
+				}
+				n.is(web, "healthy, its node is shutting down")
+
+				assignment.Stamps = []swarm.AssignedVolume{{ID: "shop/data", Unsynced: !synced}}
+				assignment.Tasks = append(assignment.Tasks, one("shop/web.2.a", assignment.Tasks[0].Spec, swarm.DesiredRun).Tasks...)
+				n.manager.assign(assignment)
+				time.Sleep(time.Second)
+				if running := n.runtime.Running(); len(running) > 0 || done.Load() != synced {
+					t.Errorf("running: %v, done: %t; want none and %t", running, done.Load(), synced)
+				}
+				if time.Sleep(finalSyncIdleTimeout); !done.Load() {
+					t.Error("the shutdown still waits")
+				}
+
+				n.stop()
+				n.reboot = true
+				n.start()
+				time.Sleep(2 * aloneAfter)
+				if running := n.runtime.Running(); len(running) != 2 || n.agent.describe().Halted {
+					t.Errorf("running after boot = %v, want both tasks on a node that is not halted", running)
+				}
+			})
+		})
+	}
 }
