@@ -101,6 +101,7 @@ func (w *worker) fetch(ctx context.Context) error {
 	w.fetched(&spec, files, task)
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.secrets = w.secrets.With(secretsOf(&spec, files))
 	w.seen.Reload = reloadNumber(task)
 	return nil
 }

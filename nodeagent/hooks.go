@@ -26,7 +26,7 @@ func (w *worker) hook(ctx context.Context, hook swarm.Hook) error {
 	}
 	var stream hookStream
 	request := swarm.ExecRequest{Task: w.id, Args: hook.Command, Env: env, User: hook.User, WorkingDir: hook.WorkingDir}
-	if err := w.agent.config.Runtime.Exec(ctx, request, &stream); err != nil {
+	if err := w.agent.execRedacted(ctx, request, &stream); err != nil {
 		return fmt.Errorf("run %s: %w", hook.Command[0], err)
 	}
 	if stream.exit != 0 {
@@ -108,7 +108,7 @@ func (w *worker) preStop(ctx context.Context) {
 	for _, hook := range spec.PreStop {
 		hookCtx, cancel := context.WithTimeout(ctx, grace)
 		if err := w.hook(hookCtx, hook); err != nil && ctx.Err() == nil {
-			w.agent.log.Warn("pre_stop failed", "task", w.id, "err", redactSecrets(err.Error(), spec))
+			w.agent.log.Warn("pre_stop failed", "task", w.id, "err", w.redactOutput(ctx, err.Error()))
 		}
 		cancel()
 	}

@@ -18,19 +18,19 @@ const (
 // the rollout history together with the result, and outlives the container.
 func (w *worker) withOutput(ctx context.Context, status swarm.TaskStatus) swarm.TaskStatus {
 	w.mu.Lock()
-	isStep, spec := w.task.Run && w.id.IsPreStart(), w.spec
+	isStep := w.task.Run && w.id.IsPreStart()
 	w.mu.Unlock()
-	if !isStep || status.Exit == nil || spec == nil { // without the spec, secrets cannot be redacted
+	if !isStep || status.Exit == nil {
 		return status
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outputTimeout)
 	defer cancel()
-	tail := outputTail{spec: spec, partial: map[bool]string{}}
+	tail := outputTail{partial: map[bool]string{}}
 	err := w.agent.config.Runtime.Logs(ctx, w.id, swarm.LogQuery{Tail: outputLines}, tail.add)
 	if err != nil {
 		w.agent.log.Warn("failed to read output of pre_start step", "task", w.id, "err", err)
 	}
-	status.Output = strings.ToValidUTF8(tail.text, "?")
+	status.Output = shortenOutput(w.redactOutput(ctx, tail.text))
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -38,10 +38,8 @@ func (w *worker) withOutput(ctx context.Context, status swarm.TaskStatus) swarm.
 	return status
 }
 
-// outputTail collects the end of a log. It shortens long lines, so that one of them cannot displace
-// an error message.
+// outputTail collects the lines of a log.
 type outputTail struct {
-	spec    *swarm.TaskSpec
 	partial map[bool]string // the unfinished line of each stream, by LogLine.Stderr
 	text    string
 }
@@ -54,11 +52,20 @@ func (t *outputTail) add(part swarm.LogLine) error {
 		return nil
 	}
 	delete(t.partial, part.Stderr)
-	if line = redactSecrets(line, t.spec); len(line) > outputLineBytes {
-		line = line[:outputLineBytes] + "…"
-	}
-	for t.text += line + "\n"; len(t.text) > swarm.MaxPreStartOutput; {
-		_, t.text, _ = strings.Cut(t.text, "\n")
-	}
+	t.text += line + "\n"
 	return nil
+}
+
+// shortenOutput returns the end of a log. It shortens long lines, so that one of them cannot displace
+// an error message.
+func shortenOutput(log string) (text string) {
+	for line := range strings.Lines(log) {
+		if line = strings.TrimSuffix(line, "\n"); len(line) > outputLineBytes {
+			line = line[:outputLineBytes] + "…"
+		}
+		for text += line + "\n"; len(text) > swarm.MaxPreStartOutput; {
+			_, text, _ = strings.Cut(text, "\n")
+		}
+	}
+	return strings.ToValidUTF8(text, "?")
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/security/redact"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -11,14 +12,15 @@ import (
 func TestPreStartOutputIsBoundedRedactedAndKeepsTheError(t *testing.T) {
 	spec := &swarm.TaskSpec{Env: map[string]string{"TOKEN": "very-secret"}}
 	secretspec.AddRef(spec, "sha256:1")
-	tail, long := outputTail{spec: spec, partial: map[bool]string{}}, strings.Repeat("x", 9000)
+	tail, long := outputTail{partial: map[bool]string{}}, strings.Repeat("x", 9000)
 	for range outputLines {
 		tail.add(swarm.LogLine{Text: []byte(long)})
 	}
 	tail.add(swarm.LogLine{Text: []byte("very-"), Part: true})
 	tail.add(swarm.LogLine{Text: []byte("no such column"), Stderr: true})
 	tail.add(swarm.LogLine{Text: []byte("secret" + long)})
-	if len(tail.text) > swarm.MaxPreStartOutput || !strings.Contains(tail.text, "\nno such column\n"+secretspec.Redacted) {
-		t.Errorf("output:\n%s", tail.text)
+	text := shortenOutput(new(redact.Redactor).With(secretsOf(spec, nil)).String(tail.text))
+	if len(text) > swarm.MaxPreStartOutput || !strings.Contains(text, "\nno such column\n"+secretspec.Redacted) {
+		t.Errorf("output:\n%s", text)
 	}
 }

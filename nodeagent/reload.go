@@ -33,6 +33,11 @@ func (w *worker) reload(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	w.mu.Lock()
+	if w.secrets != nil { // the program may still print the old ones
+		w.secrets = w.secrets.With(secretsOf(&spec, contents))
+	}
+	w.mu.Unlock()
 	if files, contents, err = renderFiles(files, contents, spec.Env, w.templateValues(&spec)); err != nil {
 		return err
 	}

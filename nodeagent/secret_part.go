@@ -1,13 +1,8 @@
 package nodeagent
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -32,50 +27,6 @@ func (w *worker) mergeSecretPart(ctx context.Context, spec *swarm.TaskSpec) erro
 		*spec = spec.For(w.templateValues(spec))
 	}
 	return nil
-}
-
-// minRedactLen is the minimum length of a value that is redacted wherever it appears. Shorter
-// values are rarely secrets and are often ordinary words, so they are redacted only when quoted.
-const minRedactLen = 8
-
-// redactSecrets removes the task's secret values from a message. Applications and OCI runtimes
-// often echo their arguments in errors.
-func redactSecrets(message string, spec *swarm.TaskSpec) string {
-	if message == "" || spec == nil {
-		return message
-	}
-	if _, has := secretspec.Ref(spec); !has {
-		return message
-	}
-	values := slices.Concat(spec.Entrypoint, spec.Command, slices.Collect(maps.Values(spec.Env)), slices.Collect(maps.Values(spec.Labels)))
-	values = append(values, spec.Redact...)
-	if spec.Health != nil {
-		values = append(values, spec.Health.Test...)
-	}
-	for _, hook := range slices.Concat(spec.PostStart, spec.PreStop) {
-		values = slices.Concat(values, hook.Command, slices.Collect(maps.Values(hook.Env)))
-	}
-	for _, mount := range spec.Mounts {
-		values = append(values, mount.Passwords...)
-	}
-	// Programs trim a value's final newline, and print or truncate a multi-line value line by line.
-	for _, value := range values {
-		for line := range strings.Lines(value) {
-			if line = strings.TrimSpace(line); line != value && len(line) >= minRedactLen {
-				values = append(values, line)
-			}
-		}
-	}
-	slices.SortFunc(values, func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b)) })
-	var pairs []string
-	for _, value := range values {
-		if len(value) >= minRedactLen || slices.Contains(spec.Redact, value) {
-			pairs = append(pairs, value, secretspec.Redacted, strings.Trim(strconv.Quote(value), `"`), secretspec.Redacted)
-		} else if value != "" {
-			pairs = append(pairs, `"`+value+`"`, secretspec.Redacted, "`"+value+"`", secretspec.Redacted)
-		}
-	}
-	return strings.NewReplacer(pairs...).Replace(message)
 }
 
 // templateValues returns the values available to the task's templates. The managers expand

@@ -81,21 +81,3 @@ func TestSecretEnvIsRedactedInMessages(t *testing.T) {
 		})
 	}
 }
-
-func TestShortSecretIsRedactedWhenQuoted(t *testing.T) {
-	spec := &swarm.TaskSpec{Entrypoint: []string{"s3cr3t"}, Env: map[string]string{"A": "not", "B": ""}}
-	secretspec.AddRef(spec, "hmac-sha256:1")
-	got := redactSecrets("executable \"s3cr3t\" not found (executable file `s3cr3t` not found in \"\")", spec)
-	if want := `executable (encrypted) not found (executable file (encrypted) not found in "")`; got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-}
-
-func TestEachLineOfASecretIsRedacted(t *testing.T) {
-	spec := &swarm.TaskSpec{Env: map[string]string{"TOKEN": "hunter2-hunter2\n", "KEY": "first-line\r\nsecond-line"}}
-	secretspec.AddRef(spec, "hmac-sha256:1")
-	got := redactSecrets("token hunter2-hunter2 and key first-line second-line rejected", spec)
-	if want := "token (encrypted) and key (encrypted) (encrypted) rejected"; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}

@@ -248,6 +248,12 @@ func newLink() *link { return &link{changed: make(chan struct{})} }
 func (l *link) up(client *wire.Client, session string) { l.set(client, session) }
 func (l *link) down()                                  { l.set(nil, "") }
 
+func (l *link) connected() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.client != nil
+}
+
 func (l *link) set(client *wire.Client, session string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

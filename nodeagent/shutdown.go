@@ -51,10 +51,7 @@ func AnnounceRestart(ctx context.Context, a *Agent) {
 // NeedsFinalSync reports whether a volume of the node has a standby copy that may lack writes, and
 // there is a manager to update it.
 func NeedsFinalSync(a *Agent) bool {
-	a.link.mu.Lock()
-	connected := a.link.client != nil
-	a.link.mu.Unlock()
-	return connected && len(a.unsyncedVolumes()) > 0
+	return a.link.connected() && len(a.unsyncedVolumes()) > 0
 }
 
 func (a *Agent) unsyncedVolumes() (ids []swarm.VolumeID) {

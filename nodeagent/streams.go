@@ -216,6 +216,9 @@ func batch(first swarm.LogLine, lines <-chan swarm.LogLine) []swarm.LogLine {
 // serveExec runs a process and carries its conversation, until it has exited or
 // the manager hangs up.
 func (a *Agent) serveExec(ctx context.Context, up wire.Attached, request swarm.ExecRequest, heard <-chan wire.DownFrame) error {
+	if request.Redact {
+		return a.execRedacted(ctx, request, conversation{up: up, heard: heard})
+	}
 	return a.config.Runtime.Exec(ctx, request, conversation{up: up, heard: heard})
 }
 

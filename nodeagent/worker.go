@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/security/redact"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/nodeagent/converge"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
@@ -31,6 +32,7 @@ type worker struct {
 	gone     uint64                  // index at which the assignment stopped naming it
 	spec     *swarm.TaskSpec         // once it is fetched
 	files    map[swarm.Digest][]byte // from Fetch to Create
+	secrets  *redact.Redactor        // nil until Fetch, and for an adopted container until it is needed
 	endpoint network.EndpointState
 	beside   swarm.TaskID // whose processes or memory it shares; empty until that one runs
 	seen     converge.Observed
@@ -113,7 +115,7 @@ func (w *worker) decide() (verb converge.Verb, status swarm.TaskStatus, say bool
 	}
 	w.seen.Saved = w.want == nil && w.agent.saves.reached(w.gone)
 	status = converge.Status(w.want, w.seen)
-	status.Message = redactSecrets(status.Message, w.spec)
+	status.Message = w.secrets.String(status.Message)
 	say = !sameStatus(status, w.seen.Last)
 	w.seen.Last = status
 	w.seen.Recovering = w.seen.Recovering && (status.Unready || status.State < swarm.TaskHealthy)
@@ -266,9 +268,9 @@ func (w *worker) probe(ctx context.Context, check swarm.Healthcheck, started tim
 			result.Exit, result.Output = -1, strings.TrimSpace(strings.TrimSpace(result.Output)+"\n"+err.Error())
 		}
 		last = time.Now()
+		result.Output = w.redactOutput(ctx, result.Output) // before it is cut to what a status may have
 
 		w.mu.Lock()
-		result.Output = redactSecrets(result.Output, w.spec) // before it is cut to what a status may have
 		if ctx.Err() != nil || w.seen.Container != converge.Running {
 			w.mu.Unlock()
 			return

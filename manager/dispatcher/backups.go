@@ -164,9 +164,10 @@ func (s *streams) ServeBackup(ctx context.Context, node swarm.NodeID, request sw
 const maxStderrTail = 300
 
 // Command runs a command in a running task and waits for it to exit. input may be nil. A non-zero
-// exit code is an error that includes the tail of stderr.
+// exit code is an error that includes the tail of stderr. The node redacts that and, unless the request
+// sets Whole, the output, of which only the end arrives.
 func (s *streams) Command(ctx context.Context, request swarm.ExecRequest, input io.Reader, output io.Writer) error {
-	request.Stdin = input != nil
+	request.Stdin, request.Redact = input != nil, true
 	process, err := s.Exec(ctx, request)
 	if err != nil {
 		return err
@@ -204,7 +205,7 @@ func (s *streams) Command(ctx context.Context, request swarm.ExecRequest, input 
 		if *frame.Exit == 0 {
 			return nil
 		}
-		return exitError(request.Args[0], *frame.Exit, stderr)
+		return exitError(*frame.Exit, stderr)
 	}
 }
 
@@ -229,12 +230,13 @@ func copyStdin(process *Exec, input io.Reader, inputErr chan<- error) {
 	}
 }
 
-// exitError describes a command's non-zero exit, with its stderr collapsed into one line.
-func exitError(program string, code int, stderr []byte) error {
+// exitError describes a command's non-zero exit, with its stderr collapsed into one line. It does
+// not name the program, because any word of the command can be a secret.
+func exitError(code int, stderr []byte) error {
 	const killed = 128 + 9
 	text := strings.Join(strings.Fields(strings.ToValidUTF8(string(stderr), "")), " ")
 	if text == "" && code == killed {
 		text = "it was killed, because its container was stopped or ran out of memory"
 	}
-	return fmt.Errorf("%s exited with %d: %s", program, code, cmp.Or(text, "no error output"))
+	return fmt.Errorf("the command exited with %d: %s", code, cmp.Or(text, "no error output"))
 }

@@ -35,7 +35,7 @@ func (s *streams) Offsite(ctx context.Context, node swarm.NodeID, request swarm.
 			stderr = append(stderr, m.Exec.Stderr...)
 			stderr = stderr[max(0, len(stderr)-maxStderrTail):]
 			if exit := m.Exec.Exit; exit != nil && *exit != 0 {
-				err = exitError(request.Exec.Args[0], *exit, stderr)
+				err = exitError(*exit, stderr)
 			}
 		default:
 			err = fmt.Errorf("node %q: its build does not support backup targets: run `gitswarm upgrade`", node)

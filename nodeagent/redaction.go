@@ -1,0 +1,210 @@
+package nodeagent
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gitswarm/gitswarm/internal/envfile"
+	"github.com/gitswarm/gitswarm/internal/security/redact"
+	"github.com/gitswarm/gitswarm/internal/security/secretspec"
+	"github.com/gitswarm/gitswarm/nodeagent/runtime"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// Viewers read status, events and alerts, so a container's output and commands are redacted before
+// they leave the node for those. Logs and interactive commands are not: they need their own permission.
+
+// secretsTimeout limits the wait for the secrets of an adopted task, which only managers still have.
+const secretsTimeout = 5 * time.Second
+
+// outputWithheld replaces output that cannot be redacted.
+const outputWithheld = "(output withheld: the node could not fetch the service's secrets to redact it)"
+
+// isSecretFile reports whether a file's content comes from a secret, an encrypted file or a stored
+// variable. Only public content is named by a plain hash.
+func isSecretFile(file swarm.File) bool {
+	sealed := file.Kind == swarm.FileSecret || !strings.HasPrefix(string(file.Content), "sha256:")
+	return sealed && file.Kind != swarm.FileDirectory && !secretspec.IsRef(file)
+}
+
+// secretsOf returns what must not be shown of a complete spec and the contents of its files.
+func secretsOf(spec *swarm.TaskSpec, contents map[swarm.Digest][]byte) (values redact.Values) {
+	for _, file := range spec.Files {
+		if !isSecretFile(file) {
+			continue
+		}
+		content := string(contents[file.Content])
+		if addPrivate(&values, content); file.Kind == swarm.FileSecret {
+			values.Secret = append(values.Secret, content)
+		}
+	}
+	if _, sealed := secretspec.Ref(spec); !sealed {
+		return values
+	}
+	values.Secret = append(values.Secret, spec.Redact...)
+	for _, mount := range spec.Mounts {
+		values.Secret = append(values.Secret, mount.Passwords...)
+	}
+	addPrivate(&values, slices.Concat(spec.Entrypoint, spec.Command, slices.Collect(maps.Values(spec.Labels)))...)
+	if spec.Health != nil {
+		addPrivate(&values, spec.Health.Test...)
+	}
+	addEnv(&values, spec.Env)
+	for _, hook := range slices.Concat(spec.PostStart, spec.PreStop) {
+		addPrivate(&values, hook.Command...)
+		addEnv(&values, hook.Env)
+	}
+	return values
+}
+
+func addEnv(values *redact.Values, env map[string]string) {
+	for name, value := range env {
+		// Of a URL, only the password is a credential. The redactor finds it by itself.
+		if values.Private = append(values.Private, value); envfile.Sensitive(name, value) && !strings.Contains(value, "://") {
+			values.Secret = append(values.Secret, value)
+		}
+	}
+}
+
+// setting matches NAME=value, --name=value and "name": "value".
+var setting = regexp.MustCompile(`([\w.-]+)"?[ \t]*[=:][ \t]*(?:"([^"\n]+)"|'([^'\n]+)'|([^\s"';&|]+))`)
+
+// addPrivate adds arguments or the contents of files, and the credentials that they assign. The spec
+// does not say which of their parts come from an encrypted file.
+func addPrivate(values *redact.Values, texts ...string) {
+	values.Private = append(values.Private, texts...)
+	for _, text := range texts {
+		for _, m := range setting.FindAllStringSubmatch(text, -1) {
+			if value := m[2] + m[3] + m[4]; value[0] != '$' && envfile.Sensitive(m[1], value) {
+				values.Secret = append(values.Secret, value)
+			}
+		}
+	}
+}
+
+// redactor returns the task's redactor. After a restart of the agent, it fetches the secrets of a
+// container that was started before.
+func (w *worker) redactor(ctx context.Context) (*redact.Redactor, error) {
+	w.mu.Lock()
+	known, digest := w.secrets, w.task.Spec
+	w.mu.Unlock()
+	if known != nil {
+		return known, nil
+	}
+	timeout := secretsTimeout
+	if !w.agent.link.connected() { // a health check must not wait; what is on disk needs no time
+		timeout = 0
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	spec, err := w.readSpec(ctx, digest)
+	if err != nil {
+		return nil, err
+	}
+	contents, err := w.contents(ctx, slices.DeleteFunc(slices.Clone(spec.Files), func(f swarm.File) bool { return !isSecretFile(f) }))
+	if err != nil {
+		return nil, err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.secrets = w.secrets.With(secretsOf(&spec, contents))
+	return w.secrets, nil
+}
+
+// redactOutput removes the task's secrets from the output of one of its programs.
+func (w *worker) redactOutput(ctx context.Context, output string) string {
+	if output == "" {
+		return ""
+	}
+	redactor, err := w.redactor(ctx)
+	if err != nil {
+		return outputWithheld
+	}
+	return redactor.String(output)
+}
+
+// execRedacted runs a command as swarm.ExecRequest.Redact describes. It also redacts the error.
+func (a *Agent) execRedacted(ctx context.Context, request swarm.ExecRequest, stream runtime.ExecStream) error {
+	a.mu.Lock()
+	w := a.workers[request.Task]
+	a.mu.Unlock()
+	if w == nil {
+		return a.config.Runtime.Exec(ctx, request, stream) // fails, because every container has a worker
+	}
+	redacting := &redactingStream{ExecStream: stream, keepStdout: request.Whole}
+	redacting.redactor = func() (*redact.Redactor, error) { return w.commandRedactor(ctx, request.Args) }
+	err := a.config.Runtime.Exec(ctx, request, redacting)
+	if err == nil {
+		return nil
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	redactor, unknown := redacting.redactor()
+	if unknown != nil {
+		return errors.New(outputWithheld)
+	}
+	if text := redactor.String(err.Error()); text != err.Error() {
+		return errors.New(text)
+	}
+	return err
+}
+
+// commandRedactor also knows the arguments of a command that is not part of the task's spec, such as
+// a backup command. They can have values from an encrypted file only if the spec has a secret part.
+func (w *worker) commandRedactor(ctx context.Context, args []string) (*redact.Redactor, error) {
+	redactor, err := w.redactor(ctx)
+	w.mu.Lock()
+	spec := w.spec
+	w.mu.Unlock()
+	if err != nil || spec == nil || len(args) == 0 {
+		return redactor, err
+	}
+	if _, sealed := secretspec.Ref(spec); !sealed {
+		return redactor, nil
+	}
+	if !strings.ContainsAny(args[0], "= ") { // the name of a program
+		args = args[1:]
+	}
+	var values redact.Values
+	addPrivate(&values, args...)
+	return redactor.With(values), nil
+}
+
+// redactingStream holds back a process's output until it exits.
+type redactingStream struct {
+	runtime.ExecStream
+	keepStdout bool
+	redactor   func() (*redact.Redactor, error)
+
+	mu             sync.Mutex
+	stdout, stderr redact.Tail
+}
+
+// Send implements runtime.ExecStream.
+func (s *redactingStream) Send(frame swarm.ExecFrame) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stderr.Add(frame.Stderr)
+	if !s.keepStdout {
+		s.stdout.Add(frame.Stdout)
+	} else if len(frame.Stdout) > 0 {
+		if err := s.ExecStream.Send(swarm.ExecFrame{Stdout: frame.Stdout}); err != nil {
+			return err
+		}
+	}
+	if frame.Exit == nil {
+		return nil
+	}
+	last := swarm.ExecFrame{Stderr: []byte(outputWithheld), Exit: frame.Exit}
+	if redactor, err := s.redactor(); err == nil {
+		last.Stdout, last.Stderr = []byte(s.stdout.Redacted(redactor)), []byte(s.stderr.Redacted(redactor))
+	}
+	return s.ExecStream.Send(last)
+}
