@@ -32,6 +32,8 @@ type Copy struct {
 	ID    string    `json:"id,omitempty" doc:"ID of the backup"`
 	Taken time.Time `json:"taken" doc:"the copy has every write up to this time"`
 	Where string    `json:"where" doc:"node and backup target that hold it, for display"`
+
+	Complete bool `json:"complete,omitempty" doc:"of a standby copy: it has every write, because the volume's writers have stopped"`
 }
 
 // protected is a volume as one stack sees it, with all records about its copies.
@@ -159,7 +161,7 @@ func (p *protected) view() Protection {
 		Standby: p.standbyCopy(p.volume),
 	}
 	view.Newest = view.Backup
-	if view.Standby != nil && (view.Backup == nil || view.Standby.Taken.After(view.Backup.Taken)) {
+	if view.Standby != nil && (view.Backup == nil || view.Standby.Complete || view.Standby.Taken.After(view.Backup.Taken)) {
 		view.Newest = view.Standby
 	}
 	tested, _ := lastDrilled(p.backups, func(d swarm.Drill) bool { return !d.Failed() })
@@ -203,7 +205,7 @@ func (s Snapshot) standbyCopy(v swarm.KeptVolume) *Copy {
 	if !v.Standby.Usable() || !s.there(v.Standby.Node) || v.StandbyOutdated() {
 		return nil
 	}
-	return &Copy{Kind: "standby", Taken: v.Standby.Taken, Where: s.Hostname(v.Standby.Node)}
+	return &Copy{Kind: "standby", Taken: v.Standby.Taken, Where: s.Hostname(v.Standby.Node), Complete: v.StandbyComplete()}
 }
 
 // protectionOfVolume returns the protection of a volume as the first stack that protects it sees

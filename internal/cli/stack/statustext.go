@@ -201,6 +201,9 @@ func writeVolumes(a *cli.App, w io.Writer, now time.Time, volumes []status.Prote
 		newest, where, offsite := "none", "-", "-"
 		if c := volume.Newest; c != nil {
 			newest, where = c.Kind+", "+cli.Ago(now, c.Taken), c.Where
+			if c.Complete {
+				newest = c.Kind + ", complete"
+			}
 		}
 		if volume.Offsite != nil {
 			offsite = cli.Ago(now, volume.Offsite.Taken)

@@ -97,6 +97,8 @@ func newestCopy(volume api.Volume, now time.Time) string {
 		return "-"
 	case p.Newest == nil:
 		return "none"
+	case p.Newest.Complete:
+		return fmt.Sprintf("%s on %s, complete", p.Newest.Kind, p.Newest.Where)
 	default:
 		return fmt.Sprintf("%s on %s, %s", p.Newest.Kind, p.Newest.Where, cli.Ago(now, p.Newest.Taken))
 	}

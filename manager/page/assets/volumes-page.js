@@ -22,7 +22,7 @@ function statesOf(volume) {
   return protection?.problems ?? [protection?.newest || volume.mounts ? "ok" : "no copy"];
 }
 
-const describeCopy = (copy, wanted) => (copy ? html`${age(copy.taken)} <span class="muted">on ${copy.where}</span>` : wanted && "none");
+const describeCopy = (copy, wanted) => (copy ? html`${copy.complete ? "complete" : age(copy.taken)} <span class="muted">on ${copy.where}</span>` : wanted && "none");
 
 const columns = {
   State: (volume) => statesOf(volume).map((word) => html`<${StatusBadge} word=${word} /> `),

@@ -24,5 +24,5 @@ export function Volumes({ stacks }) {
 
 function describe(copy, wanted) {
   if (!copy) return wanted ? "none" : "–";
-  return html`${ago(copy.taken)} <span class="muted">on ${copy.where}</span>`;
+  return html`${copy.complete ? "complete" : ago(copy.taken)} <span class="muted">on ${copy.where}</span>`;
 }
