@@ -103,7 +103,9 @@ var errEmptyDump = errors.New("the backup command produced no output")
 func (c *offsiteCall) dump(ctx context.Context, to io.Writer) error {
 	stream := &dumpStream{up: c.up, stdout: to}
 	defer stream.close()
-	switch err := c.agent.config.Runtime.Exec(ctx, *c.request.Exec, stream); {
+	request := *c.request.Exec
+	request.Whole = true // stdout is the backup
+	switch err := c.agent.execRedacted(ctx, request, stream); {
 	case err != nil:
 		return err
 	case !stream.succeeded:
