@@ -40,6 +40,8 @@ func (ch *change) putBackup(next swarm.Backup) error {
 	text := fmt.Sprintf("volume %s was backed up", ch.shown(next.Volume))
 	if next.Problem != "" {
 		text = fmt.Sprintf("volume %s was not backed up: %s", ch.shown(next.Volume), next.Problem)
+	} else if next.Warning != "" {
+		text += ", with a warning: " + next.Warning
 	}
 	ch.event(swarm.Event{Kind: "backup", Stack: next.Service.Stack(), Node: next.Node, Text: text})
 	return nil

@@ -174,7 +174,11 @@ func (t *term) wantsReplicas(ctx context.Context, view *store.View, r swarm.Rest
 
 // unwind ends a failed restore or drill. Its tasks are kept for their logs.
 func (t *term) unwind(ctx context.Context, r swarm.Restore) error {
-	if err := t.desire(ctx, tasksOf(t.Store.View(), r), swarm.DesiredStop); err != nil {
+	desired := swarm.DesiredStop
+	if r.Staging.Automatic && r.Staging.Failure == swarm.RestoreCanceled { // something waits for its room or its stack
+		desired = swarm.DesiredRemove
+	}
+	if err := t.desire(ctx, tasksOf(t.Store.View(), r), desired); err != nil {
 		return err
 	}
 	if r.Staging.Drill {
