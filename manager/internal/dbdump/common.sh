@@ -43,10 +43,21 @@ pipe() {
 # runs a temporary server, which must not be mistaken for the real one.
 await() {
 	seconds=0
-	until "$1"; do
+	until ! bitnami_setup && "$1"; do
 		[ $((seconds += 1)) -lt 600 ] || fail "the $0 server did not accept connections within 10 minutes; check the service's logs"
 		sleep 1
 	done
+}
+
+# bitnami_setup: succeeds while the entrypoint of a Bitnami image runs. Its temporary servers look
+# like the real one, which then replaces the entrypoint's process.
+bitnami_setup() {
+	for process in /proc/[0-9]*; do
+		case $({ tr '\0' '\n' <"$process/cmdline" | head -n 2; } 2>/dev/null) in
+		*bash"$newline"*/bitnami/scripts/*/entrypoint.sh) return ;;
+		esac
+	done
+	return 1
 }
 
 # find_server PATTERN...: sets pid and args (one per line) of a process whose program name matches.

@@ -5,6 +5,7 @@ package dbdump_test
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,7 +20,7 @@ import (
 )
 
 // enter prepares the namespaces and runs the entrypoint. Its arguments are the container's
-// directory, the directory of the server's programs, and the command.
+// directory, the directory of the server's programs, the name of the entrypoint, and the command.
 const enter = `set -e
 mount --make-rprivate /
 mount -t proc proc /proc
@@ -29,12 +30,13 @@ mkdir /run/db /run/programs /run/busybox
 mount --bind "$1" /mnt
 mount --bind "$2" /run/programs
 mount -t tmpfs tmpfs /dev/shm
-install testdata/docker-entrypoint.sh /run
+entrypoint=/run/$3/scripts/server/entrypoint.sh
+install -D "testdata/$3-entrypoint.sh" "$entrypoint"
 busybox --install -s /run/busybox
 ip link set lo up
-shift 2
+shift 3
 echo ready
-exec /run/docker-entrypoint.sh "$@" >>/mnt/log 2>&1`
+exec "$entrypoint" "$@" >>/mnt/log 2>&1`
 
 // A container runs a server as process 1 of its own PID, IPC, mount and network namespaces. It shares
 // the machine's files, except for /run and /mnt.
@@ -104,7 +106,7 @@ func (c *container) start() {
 	if c.programs != "" {
 		programs = c.installed(c.programs)
 	}
-	c.process = exec.Command("sh", append([]string{"-c", enter, "enter", c.dir, programs}, c.args()...)...)
+	c.process = exec.Command("sh", append([]string{"-c", enter, "enter", c.dir, programs, cmp.Or(c.entrypoint, "docker")}, c.args()...)...)
 	c.process.Env, c.process.Stderr = c.environment(), os.Stderr
 	c.process.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNET | syscall.CLONE_NEWIPC}
 	stdout, err := c.process.StdoutPipe()

@@ -2,8 +2,13 @@
 
 connect() {
 	shell=$(program mongosh mongo) || exit
-	GITSWARM_USER=$(setting MONGO_INITDB_ROOT_USERNAME) && GITSWARM_PASSWORD=$(setting MONGO_INITDB_ROOT_PASSWORD) || exit
-	export GITSWARM_USER GITSWARM_PASSWORD
+	GITSWARM_USER=$(setting MONGO_INITDB_ROOT_USERNAME) && GITSWARM_PASSWORD=$(setting MONGO_INITDB_ROOT_PASSWORD MONGODB_ROOT_PASSWORD) &&
+		GITSWARM_DATABASE=$(setting MONGO_INITDB_DATABASE MONGODB_DATABASE) || exit
+	if [ -z "$GITSWARM_USER" ] && [ -n "$GITSWARM_PASSWORD" ]; then # Bitnami
+		GITSWARM_USER=$(setting MONGODB_ROOT_USER) || exit
+		GITSWARM_USER=${GITSWARM_USER:-root}
+	fi
+	export GITSWARM_USER GITSWARM_PASSWORD GITSWARM_DATABASE
 	await ready
 }
 
@@ -14,7 +19,7 @@ ready() {
 	[ -n "$port" ] || [ ! -r "$config" ] || port=$(sed -n 's/^\([^#]*[ {,]\)\{0,1\}port *[:=] *\([0-9]*\).*/\2/p' "$config")
 	port=${port:-27017}
 	error=$(js 'print("ready")' 2>&1) && return
-	case $error in *'Authentication failed'*) fail "authentication failed; check MONGO_INITDB_ROOT_USERNAME and MONGO_INITDB_ROOT_PASSWORD" ;; esac
+	case $error in *'Authentication failed'*) fail "authentication failed; check MONGO_INITDB_ROOT_USERNAME and MONGO_INITDB_ROOT_PASSWORD, or Bitnami's MONGODB_ROOT_USER and MONGODB_ROOT_PASSWORD" ;; esac
 	return 1
 }
 
@@ -94,7 +99,7 @@ clear_server() {
 
 query() {
 	connect
-	output=$(js "db = db.getSiblingDB(env('MONGO_INITDB_DATABASE') || 'test');
+	output=$(js "db = db.getSiblingDB(env('GITSWARM_DATABASE') || 'test');
 	var result = (${1%;}
 	);
 	if (result && result.hasNext) result = result.hasNext() ? [result.next()] : [];

@@ -5,7 +5,8 @@ connect() {
 	client=$(program "$0" mariadb mysql) || exit
 	app_user=$(setting MARIADB_USER MYSQL_USER) && app_password=$(setting MARIADB_PASSWORD MYSQL_PASSWORD) &&
 		root_host=$(setting MARIADB_ROOT_HOST MYSQL_ROOT_HOST) && MYSQL_PWD=$(setting MARIADB_ROOT_PASSWORD MYSQL_ROOT_PASSWORD) || exit
-	user=root
+	root=$(setting MARIADB_ROOT_USER MYSQL_ROOT_USER) || exit # Bitnami
+	root=${root:-root} && user=$root
 	# A random or hashed root password is not available to the container.
 	if [ -n "${MARIADB_RANDOM_ROOT_PASSWORD-}${MYSQL_RANDOM_ROOT_PASSWORD-}${MARIADB_ROOT_PASSWORD_HASH-}${MARIADB_ROOT_PASSWORD_HASH_FILE-}" ]; then
 		[ -n "$app_password" ] || fail "the root password is random or hashed, and there is no other account; set MYSQL_ROOT_PASSWORD, or MYSQL_USER and MYSQL_PASSWORD"
@@ -52,7 +53,7 @@ account="CONCAT(QUOTE(User), /*M! IF(is_role = 'Y', '', */ CONCAT('@', QUOTE(Hos
 accounts() {
 	printf '%s' "FROM mysql.user u ${1:+JOIN mysql.$1 p USING (User, Host)}
 		WHERE User NOT IN ('mysql.sys', 'mysql.session', 'mysql.infoschema', 'mariadb.sys')
-		AND NOT (User = 'root' AND Host IN ('localhost', $(literal "${root_host:-%}")))
+		AND NOT (User = $(literal "$root") AND Host IN ('localhost', $(literal "${root_host:-%}")))
 		/*M! AND NOT (User IN ('healthcheck', 'mysql') AND Host IN ('localhost', '127.0.0.1', '::1')) */"
 }
 
@@ -122,7 +123,7 @@ dump() {
 	[ "${client##*/}" = mariadb ] || dumper=mysqldump
 	names=$(sql -e "SELECT schema_name $databases") || exit
 	printf '%s\n' '-- gitswarm mysql dump' 'SET NAMES utf8mb4;'
-	if [ "$user" = root ]; then
+	if [ "$user" = "$root" ]; then
 		dump_accounts && grants=$(dump_grants) || exit
 		# A view is checked with the privileges of its definer, so grants come first if they can.
 		printf '%s\n' "$grants" | sed '/`\.`/d' && dump_table_grants || exit
@@ -139,7 +140,7 @@ dump() {
 		# shellcheck disable=SC2086 # one name per line
 		(set -f && IFS=$newline && run "$dumper" "$@" --databases -- $names) || exit
 	fi
-	if [ "$user" = root ]; then
+	if [ "$user" = "$root" ]; then
 		printf '%s\n' "$grants" | sed -n '/ ON [A-Z][A-Z ]* `.*`\.`/p' && dump_column_grants || exit # ON FUNCTION etc.
 	fi
 	printf '%s\n' "SELECT '$end_of_dump';"
@@ -150,10 +151,10 @@ restore() {
 	connect
 	expect_volume "$(sql -e 'SELECT @@datadir')"
 	clear_server || exit
-	[ "$user" != root ] || configure_server || exit
+	[ "$user" != "$root" ] || configure_server || exit
 	output=$(pipe unlogged_dump load) || exit
 	expect_end "$output"
-	[ "$user" != root ] || [ -z "$app_password" ] || keep_password
+	[ "$user" != "$root" ] || [ -z "$app_password" ] || keep_password
 }
 
 # These settings last until the restart. --hex-blob doubles the size of a row, strict mode rejects
@@ -166,14 +167,14 @@ configure_server() {
 # clear_server removes what the entrypoint created, except for the account in MYSQL_USER.
 clear_server() {
 	generate "SELECT CONCAT('SET foreign_key_checks = 0; DROP DATABASE \`', REPLACE(schema_name, '\`', '\`\`'), '\`;') $databases" || return
-	[ "$user" = root ] || return 0
+	[ "$user" = "$root" ] || return 0
 	generate "SELECT CONCAT(/*M! IF(is_role = 'Y', 'DROP ROLE ', */ 'DROP USER ' /*M! ) */, $account, ';')
 		$(accounts) AND User NOT IN ('PUBLIC', $(literal "$app_user"))"
 }
 
 # The binary log would double the disk usage.
 unlogged_dump() {
-	[ "$user" != root ] || echo 'SET sql_log_bin = 0;'
+	[ "$user" != "$root" ] || echo 'SET sql_log_bin = 0;'
 	cat
 }
 

@@ -2,18 +2,40 @@
 
 connect() {
 	program pg_dumpall >/dev/null
-	PGUSER=$(setting POSTGRES_USER PGUSER) && password=$(setting POSTGRES_PASSWORD PGPASSWORD) || exit
+	PGUSER=$(setting POSTGRES_USER PGUSER) && password=$(setting POSTGRES_PASSWORD PGPASSWORD) && database=$(setting POSTGRES_DB) || exit
+	data=${PGDATA:-/var/lib/postgresql/data} app_user='' app_password=''
+	if [ -n "${BITNAMI_APP_NAME-}" ] || [ -z "$password" ]; then use_bitnami_settings; fi
 	# The container's variables may name another server, such as the production database.
 	unset PGHOST PGHOSTADDR PGSERVICE
 	export PGUSER="${PGUSER:-postgres}" PGPASSWORD="$password" PGDATABASE=postgres
 	export PGOPTIONS="${PGOPTIONS-} -c role=none" # a database's default role would replace the superuser
 	await ready
+	# Without a password of its own, Bitnami's superuser usually cannot log in.
+	[ -z "$app_user" ] || [ -n "$password" ] || sql -c 'SELECT 1' >/dev/null 2>&1 || use_app_user
 }
+
+# In Bitnami's image, the superuser is always postgres, and another name creates an ordinary user.
+use_bitnami_settings() {
+	named=$(setting BITNAMI_APP_NAME POSTGRESQL_USERNAME POSTGRESQL_PASSWORD POSTGRESQL_POSTGRES_PASSWORD) || exit
+	[ -n "$named" ] || return 0
+	app_user=$(setting POSTGRESQL_USERNAME POSTGRES_USERNAME POSTGRES_USER POSTGRESQL_USER) &&
+		app_password=$(setting POSTGRESQL_PASSWORD POSTGRES_PASSWORD) &&
+		password=$(setting POSTGRESQL_POSTGRES_PASSWORD POSTGRES_POSTGRES_PASSWORD) &&
+		database=$(setting POSTGRESQL_DATABASE POSTGRES_DATABASE POSTGRES_DB) &&
+		data=$(setting POSTGRESQL_DATA_DIR POSTGRES_DATA_DIR PGDATA) || exit
+	PGUSER=postgres data=${data:-${POSTGRESQL_VOLUME_DIR:-/bitnami/postgresql}/data}
+	export PGPORT="${POSTGRESQL_PORT_NUMBER:-${PGPORT:-5432}}"
+	[ "${app_user:-postgres}" != postgres ] || password=$app_password app_user=''
+}
+
+use_app_user() { PGUSER=$app_user PGPASSWORD=$app_password; }
+
+is_app_user() { [ "$PGUSER" = "$app_user" ]; }
 
 # Lines 4 to 6 of postmaster.pid are the port, the socket directory and the listen address. The
 # entrypoint's temporary server has no listen address, and is never process 1.
 ready() {
-	lock=${PGDATA:-/var/lib/postgresql/data}/postmaster.pid
+	lock=$data/postmaster.pid
 	if [ -r "$lock" ]; then
 		{ read -r pid && read -r _ && read -r _ && read -r port && read -r socket && read -r address; } <"$lock" || return
 		[ -n "$address" ] || [ "$pid" = 1 ] || return
@@ -26,8 +48,49 @@ ready() {
 
 sql() { psql --no-psqlrc --no-password --quiet --no-align --tuples-only --set ON_ERROR_STOP=1 "$@"; }
 
+# each_database CONDITION COMMAND...: runs the command in the databases that match an SQL condition.
+each_database() {
+	names=$(sql -c "SELECT datname FROM pg_database WHERE datallowconn AND $1 ORDER BY 1") || return
+	shift
+	while IFS= read -r name <&6; do
+		[ -z "$name" ] || (export PGDATABASE="$name" && "$@") || return
+	done 6<<NAMES
+$names
+NAMES
+}
+
+check() {
+	connect
+	warnings=$(
+		! is_app_user || echo "the dump has only the databases that $PGUSER owns, and no roles; set POSTGRESQL_POSTGRES_PASSWORD for a complete one"
+		sql -c "SELECT name || ' was set with ALTER SYSTEM, which a dump does not contain; set it in the command of the service'
+			FROM pg_settings WHERE name IN ('shared_preload_libraries', 'cron.database_name') AND sourcefile LIKE '%postgresql.auto.conf'"
+		each_database "NOT datistemplate AND has_database_privilege(oid, 'CONNECT')" check_extensions
+	) || exit
+	printf '%s\n' "$warnings" | sort -u | head -n 4 | sed '$!s/$/. /' | tr -d '\n'
+}
+
+# A dump lacks the cluster metadata, keys or object IDs on which these extensions depend. It does not
+# name the versions of extensions either, and TimescaleDB's catalog fits only its own.
+check_extensions() {
+	sql <<'SQL'
+SELECT format('a dump may not restore the data of extension %s; test it with a drill that queries it, or back up the files instead', extname)
+	FROM pg_extension WHERE extname IN ('age', 'citus', 'pg_tde', 'pglogical', 'pgsodium', 'supabase_vault');
+SELECT format('database %I has TimescaleDB %s, but this image can restore only %s; run ALTER EXTENSION timescaledb UPDATE',
+		current_database(), installed_version, default_version)
+	FROM pg_available_extensions WHERE name = 'timescaledb' AND installed_version <> default_version AND EXISTS (SELECT FROM pg_inherits);
+SQL
+}
+
 dump() {
 	connect
+	if is_app_user; then
+		printf '%s\n' '-- gitswarm postgres dump of owned databases'
+		each_database "datdba = (SELECT oid FROM pg_roles WHERE rolname = current_user) AND datname <> 'postgres'" \
+			pg_dump --no-password --create --no-owner --no-tablespaces || exit
+		printf '%s\n' "\\echo '$end_of_dump'"
+		return
+	fi
 	superuser=$(sql -c 'SELECT quote_ident(rolname) FROM pg_roles WHERE oid = 10') || exit
 	# pg_dumpall skips these without a warning.
 	closed=$(sql -c 'SELECT quote_ident(datname) FROM pg_database WHERE NOT datallowconn AND NOT datistemplate LIMIT 1') || exit
@@ -55,48 +118,110 @@ make_roles_portable() {
 	cat
 }
 
+# A restore works from a database of its own, because it replaces all others.
+scratch=gitswarm_restore
+
 restore() {
 	expect_header '-- gitswarm postgres dump'
 	connect
 	# The dump applies a database's settings before it creates the tables. Notices would hide an error.
-	export PGOPTIONS="${PGOPTIONS-} -c default_transaction_read_only=off -c client_min_messages=error"
+	export PGOPTIONS="${PGOPTIONS-} -c default_transaction_read_only=off -c statement_timeout=0 -c client_min_messages=error"
+	if [ -n "$header" ]; then
+		restore_owned_databases
+		return
+	fi
+	! is_app_user || fail "the backup needs the superuser; set POSTGRESQL_POSTGRES_PASSWORD on the service"
+	sql --dbname $scratch -c 'SELECT 1' >/dev/null 2>&1 || sql -c "CREATE DATABASE $scratch TEMPLATE template0" || exit
+	PGDATABASE=$scratch
 	expect_volume "$(sql -c 'SHOW data_directory')"
 	superuser=$(sql -c 'SELECT quote_ident(current_user)') || exit
 	clear_cluster || exit
-	output=$(pipe keep_password load) || exit
+
+	# Scheduled jobs, such as those of pg_cron, must not write to partly restored data. TimescaleDB
+	# rejects parts of its own dump unless it is told about the restore.
+	sql -c 'ALTER ROLE ALL SET default_transaction_read_only = on' -c 'ALTER ROLE ALL SET timescaledb.restoring = on' || exit
+	output=$(PGOPTIONS="$PGOPTIONS -c timescaledb.restoring=on" && pipe adapt_preamble load) || exit
+	expect_end "$output"
+	sql -c 'ALTER ROLE ALL RESET default_transaction_read_only' -c 'ALTER ROLE ALL RESET timescaledb.restoring' || exit
+	[ -z "$app_password" ] || [ -z "$app_user" ] || keep_app_password || exit
+	sql --dbname postgres -c "DROP DATABASE $scratch$(force)" && PGDATABASE=postgres && each_database true finish_timescaledb
+}
+
+restore_owned_databases() {
+	[ -n "$app_user" ] || fail "the backup has only the databases of one user; set POSTGRESQL_USERNAME and POSTGRESQL_PASSWORD on the service"
+	use_app_user
+	expect_volume "$data"
+	sql <<SQL || exit
+SELECT format('DROP DATABASE %I$(force)', datname) FROM pg_database
+	WHERE datdba = (SELECT oid FROM pg_roles WHERE rolname = current_user) AND datname <> 'postgres' \\gexec
+SQL
+	output=$(load) || exit
 	expect_end "$output"
 }
 
-# clear_cluster removes what the entrypoint created. The dump recreates postgres and template1.
+# force: prints the option of DROP DATABASE that ends other sessions, if the server has it.
+force() { sql -c "SELECT ' WITH (FORCE)' WHERE current_setting('server_version_num')::int >= 130000"; }
+
+# clear_cluster removes what the entrypoint created. The dump drops postgres and template1 when it
+# reaches them, so they are replaced with databases that no background worker can connect to.
 clear_cluster() {
-	sql --output /dev/null <<'SQL'
+	sql --output /dev/null --set force="$(force)" <<'SQL'
+\set databases 'FROM pg_database WHERE datname NOT IN (current_database(), ''template0'')'
+SELECT format('ALTER DATABASE %I IS_TEMPLATE false ALLOW_CONNECTIONS false', datname) :databases \gexec
 SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname IS NOT NULL AND pid <> pg_backend_pid();
-SELECT format('ALTER DATABASE %I IS_TEMPLATE false', datname), format('DROP DATABASE %I', datname)
-	FROM pg_database WHERE datname NOT IN ('postgres', 'template0', 'template1') \gexec
+SELECT format('DROP DATABASE %I%s', datname, :'force') :databases \gexec
+CREATE DATABASE postgres TEMPLATE template0 ALLOW_CONNECTIONS false;
+CREATE DATABASE template1 TEMPLATE template0 ALLOW_CONNECTIONS false IS_TEMPLATE true;
 \set roles 'FROM pg_roles WHERE oid >= 16384 AND rolname <> current_user'
-\connect template1
-SELECT format('DROP OWNED BY %I CASCADE', rolname) :roles \gexec
-\connect postgres
 SELECT format('DROP OWNED BY %I CASCADE', rolname) :roles \gexec
 SELECT format('DROP ROLE %I', rolname) :roles \gexec
 SQL
 }
 
-# keep_password omits the superuser's old password, so that the one in the Compose file stays valid.
-keep_password() {
+# adapt_preamble edits the statements that precede the first database. It keeps the session in the
+# scratch database, and omits the superuser's old password, so that the one in the Compose file stays
+# valid. Before version 11, a dump does not recreate postgres and template1.
+adapt_preamble() {
+	read -r _ # \connect postgres
+	open='ALTER DATABASE postgres ALLOW_CONNECTIONS true; ALTER DATABASE template1 ALLOW_CONNECTIONS true;'
 	while IFS= read -r line; do
-		case $line in "ALTER ROLE $superuser WITH "*';') [ -z "$password" ] || continue ;; esac
+		case $line in
+		"ALTER ROLE $superuser WITH "*';') [ -z "$password" ] || continue ;;
+		'DROP DATABASE '*'template1;') open='' ;;
+		'\connect '*)
+			printf '%s\n' "$open" "$line" || return
+			break
+			;;
+		esac
 		printf '%s\n' "$line" || return
-		case $line in '\connect template1') break ;; esac
 	done
 	cat
+}
+
+keep_app_password() {
+	GITSWARM_PASSWORD=$app_password sql --set VERBOSITY=terse --set user="$app_user" <<'SQL'
+\set password `printf %s "$GITSWARM_PASSWORD"`
+SELECT format('ALTER ROLE %I PASSWORD %L', rolname, :'password') FROM pg_roles WHERE rolname = :'user' \gexec
+SQL
+}
+
+# timescaledb_post_restore repairs foreign keys and rejects the catalog of another version. The image
+# installs the extension in every database, where it stays outdated and harmless unless it is used.
+finish_timescaledb() {
+	sql --output /dev/null <<'SQL'
+SELECT format($do$DO $$ BEGIN PERFORM %s.timescaledb_post_restore();
+	EXCEPTION WHEN raise_exception THEN
+		IF EXISTS (SELECT FROM _timescaledb_catalog.hypertable) THEN
+			RAISE 'TimescaleDB: %%; restore with the image that made the backup', SQLERRM;
+		END IF;
+	END $$ $do$, extnamespace::regnamespace) FROM pg_extension WHERE extname = 'timescaledb' \gexec
+SQL
 }
 
 load() { sql --set VERBOSITY=terse --output /dev/null; }
 
 query() {
 	connect
-	database=$(setting POSTGRES_DB) || exit
 	output=$(PGDATABASE=${database:-$PGUSER} sql --set VERBOSITY=terse --field-separator '	' --pset null=NULL -c "$1") || exit
 	judge "$output"
 }

@@ -5,7 +5,11 @@ connect() {
 	client=$(program valkey-cli redis-cli) || exit
 	eval "password=${GITSWARM_REDIS_PASSWORD-} config=${GITSWARM_REDIS_CONFIG-}"
 	[ -n "$password" ] || password=$(configured_password "$config")
-	[ -n "$password" ] || password=$(setting REDISCLI_AUTH REDIS_PASSWORD VALKEY_PASSWORD) || exit
+	[ -n "$password" ] || password=$(printf '%s\n' " ${REDIS_ARGS-} ${REDIS_EXTRA_FLAGS-} ${VALKEY_EXTRA_FLAGS-}" | sed -n 's/.* --requirepass  *\([^ ]*\).*/\1/p')
+	[ -n "$password" ] || password=$(setting REDISCLI_AUTH VALKEYCLI_AUTH REDIS_PASSWORD VALKEY_PASSWORD) || exit
+	for config in /opt/bitnami/redis/etc/redis.conf /opt/bitnami/valkey/etc/valkey.conf; do
+		[ -n "$password" ] || password=$(configured_password "$config")
+	done
 	await ready
 }
 
@@ -73,6 +77,11 @@ config_set() {
 dump() {
 	connect
 	cli --rdb -
+}
+
+check() {
+	connect
+	(config_get dir) >/dev/null 2>&1 || echo "the CONFIG command is disabled or renamed; a restore needs it, so enable it before you restore"
 }
 
 restore() {

@@ -14,11 +14,12 @@ import (
 
 // A server is one configuration of a real database server.
 type server struct {
-	kind     swarm.DatabaseType
-	programs string // directory of scripts/databases; empty for Debian's packages
-	alpine   bool   // commands run with the shell and tools of BusyBox
-	command  []string
-	env      []string
+	kind       swarm.DatabaseType
+	programs   string // directory of scripts/databases; empty for Debian's packages
+	alpine     bool   // commands run with the shell and tools of BusyBox
+	entrypoint string // selects testdata/NAME-entrypoint.sh; the default is docker
+	command    []string
+	env        []string
 
 	client string // shell command that reads statements and logs in with $PASSWORD
 	init   string // what the entrypoint creates on an empty volume
@@ -159,6 +160,12 @@ var servers = map[string]server{
 	"mongodb replica set":   mongodb("mongodb", true, "--auth", "--replSet", "set", "--keyFile", "/mnt/key"),
 	"mongodb 5 auth":        mongodb("mongodb5", true, "--auth"),
 	"mongodb 5 replica set": mongodb("mongodb5", false, "--replSet", "set"),
+
+	"bitnami postgres":                   bitnamiPostgres("POSTGRESQL_POSTGRES_PASSWORD_FILE=/mnt/password"),
+	"bitnami postgres without superuser": bitnamiPostgres(),
+	"bitnami mariadb":                    bitnamiMariaDB(),
+	"bitnami mongodb":                    bitnamiMongoDB(),
+	"bitnami valkey":                     redis("valkey", false, "valkey-server", "--port", "6400", "--appendonly", "yes").bitnami("VALKEY_PASSWORD_FILE=/mnt/password"),
 }
 
 // seeded starts a server with data, and returns it with its dump.
