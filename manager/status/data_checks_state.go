@@ -86,9 +86,8 @@ func (s Snapshot) mainTarget() string {
 func (s Snapshot) supersededCheck(target string) DataCheck {
 	return DataCheck{
 		Kind: CheckStateBackup, Target: target, Event: swarm.NewsBackupFailed, Instance: string(s.SupersededBy), Command: "gitswarm node ls",
-		Text: fmt.Sprintf("superseded by a copy of this cluster that was restored %s ago; "+
-			"containers keep running, but nothing is written to backup targets, repositories or forges", s.age(s.SupersededBy.Began())),
-		Cause: "shut this site down, or make it production again with `gitswarm backup-target set " + target + " --take-over`",
+		Text:  "superseded by a copy restored " + s.age(s.SupersededBy.Began()) + " ago, so this site no longer writes to buckets or git",
+		Cause: "shut it down, or undo that with `gitswarm backup-target set " + target + " --take-over`",
 	}
 }
 
