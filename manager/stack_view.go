@@ -37,7 +37,7 @@ func (s *clusterState) viewStack(ctx context.Context, view *store.View, name swa
 		Tasks: replicas, Nodes: s.placer.Nodes(), Chance: randomSeed(),
 		PreStart: slices.DeleteFunc(runs, func(t swarm.Task) bool { return !t.IsPreStart() }),
 		History:  cluster.Settings.TaskHistory, Precopying: s.precopyingTasks(view), Settings: cluster.Settings,
-		LockHolders: lockHolders(view.Keyspace(name), accepted, healthy),
+		LockHolders: lockHolders(view.Keyspace(name), accepted, healthy), Recovery: view.SiteRecovery(),
 	}
 	if stackView.Specs, err = s.supersededSpecs(ctx, stackView); err != nil {
 		return reconciler.View{}, false, fmt.Errorf("read stack %s: %w", name, err)

@@ -186,7 +186,7 @@ func (s *judgement) inconclusive(sv *service, a *swarm.Analysis, until time.Time
 // hasOldVersion reports whether a replica still runs, or is restarting, an earlier version.
 func (s *comparison) hasOldVersion(sv *service) bool {
 	return slices.ContainsFunc(sv.all(), func(st *replica) bool {
-		return st.any(func(t *task) bool { return t.holding() && t.Spec != sv.want.Spec }) ||
+		return st.any(func(t *task) bool { return t.holding() && t.Spec != sv.want.Spec }) || s.recoversOldVersion(st) ||
 			!s.begun(st) && s.hasOwn(st) && s.current(st).Spec != sv.want.Spec
 	})
 }

@@ -33,7 +33,7 @@ func (s *step) advanceCanary(sv *service, a *swarm.Analysis, tasks []*task) {
 		a.Weight = 0
 		s.happened("rollout", nil, "the canary of "+sv.name+" failed, and failure_action: continue ended it")
 		return
-	case !serving:
+	case !serving, s.view.Recovery.Active:
 		a.Since = time.Time{}
 		return
 	case a.Since.IsZero():

@@ -18,6 +18,8 @@ var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // agents answer as their images say, and its clock jumps from one event to the
 // next. It prints all that happens.
 type cluster struct {
+	recovery swarm.SiteRecovery
+
 	now       time.Time
 	record    swarm.StackRecord
 	contents  map[swarm.Digest]*swarm.Stack
@@ -101,7 +103,7 @@ func (c *cluster) view() View {
 	view := View{
 		Record: c.record, Accepted: c.contents[c.record.Accepted.Content], Healthy: c.contents[c.record.Healthy.Content],
 		Obstacles: c.obstacles, Lent: c.lent, Chance: uint64(c.steps), Load: maps.Clone(c.others), History: c.history,
-		Crowded: c.crowded(), Specs: c.specs, LockHolders: c.lockHolders,
+		Crowded: c.crowded(), Specs: c.specs, Recovery: c.recovery, LockHolders: c.lockHolders,
 		Traffic: c.traffic, Unreachable: c.silent, Settings: swarm.ClusterSettings{RollbackOnErrors: !c.upgraded},
 	}
 	if c.record.Removing {

@@ -67,7 +67,7 @@ func (s *judgement) stalled(sv, other *service) bool {
 	if other.ends && slices.ContainsFunc(other.replicas, runs) {
 		return false
 	}
-	progress := s.since(s.rollout.Began)
+	progress := s.deadlineFrom(s.rollout.Began)
 	for _, each := range s.services {
 		progress = later(progress, s.stepProgress(each))
 		for _, st := range each.replicas {

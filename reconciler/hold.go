@@ -11,6 +11,9 @@ import (
 func (s *step) hold() {
 	for _, sv := range s.services {
 		for _, st := range sv.replicas {
+			if s.tendOldVersion(st) {
+				continue
+			}
 			if s.continuesStartup(st) || s.continuesRollback(st) {
 				s.giveUpMove(st)
 				s.tend(st, sv.goal(), s.startsAnew(st))

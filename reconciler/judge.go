@@ -107,7 +107,7 @@ func (s *judgement) overtime(st *replica) *failure {
 	if !last.began() {
 		first = later(first, s.stepProgress(sv))
 	}
-	due := s.since(first).Add(deadline(sv))
+	due := s.deadlineFrom(first).Add(deadline(sv))
 	s.ask(due)
 	if s.now.Before(due) {
 		return nil

@@ -108,6 +108,7 @@ func cloneRollout(r swarm.Rollout) swarm.Rollout {
 // observe says what a task's node makes of it.
 func (s *situation) observe(t swarm.Task) *task {
 	seen := &task{Task: t}
+	s.blameRecovery(seen)
 	if t.Node == "" {
 		return seen
 	}

@@ -131,7 +131,7 @@ func (s *situation) nextAttempt(st *replica, def, step *swarm.Service) (at time.
 	wait := firstBackoff
 	for _, t := range s.runsOf(st, step) {
 		if t.Run.Of == def.Spec && t.stepFailed() && !endedBefore(t, s.rollout.Began) {
-			at, wait = t.Status.Since.Add(wait), min(2*wait, lastBackoff)
+			at, wait = t.Status.Since.Add(s.limitBackoff(t, wait)), min(2*wait, lastBackoff)
 		}
 	}
 	return at

@@ -40,7 +40,7 @@ func (s *changes) fill(st *replica, g target, fresh bool) {
 	case last.Excused != "", last.lost:
 		s.create(st, g, time.Time{})
 	case last.environment():
-		at := state.Since.Add(backoff(st, last))
+		at := state.Since.Add(s.limitBackoff(last, backoff(st, last)))
 		if home := s.node(last.DataNode); last.Node != last.DataNode && home != nil && takes(home) {
 			at = state.Since.Add(firstBackoff) // the node with the replica's data is back
 		}

@@ -127,6 +127,9 @@ func (s *step) roll(sv *service, blocked string) string {
 	}
 	waits := false
 	for _, st := range sv.replicas {
+		if s.tendOldVersion(st) {
+			continue
+		}
 		if s.mine(st, turns[st], blocked == "") {
 			s.giveUpMove(st)
 			s.tend(st, sv.goal(), s.startsAnew(st))

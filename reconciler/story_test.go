@@ -154,6 +154,17 @@ func (s *story) do(t *testing.T, verb, rest string) {
 		c.now = c.now.Add(forward)
 		c.record.Rollout.Opened = c.now
 		c.settle()
+	case "restore-site": // all nodes were lost an hour ago, and a new one takes over
+		for _, node := range c.nodes {
+			node.State = swarm.NodeDown
+		}
+		c.now = c.now.Add(time.Hour)
+		c.recovery, c.record.Rollout.Opened = swarm.SiteRecovery{Began: c.now, Active: true}, c.now
+		c.settle()
+		s.node(t, rest+" join")
+	case "restored":
+		c.recovery.Active, c.recovery.Ended = false, c.now
+		c.settle()
 	case "obstacle":
 		c.obstacles = []string{rest}
 		c.settle()

@@ -54,6 +54,7 @@ type View struct {
 	History int // ended tasks kept for a slot; 5 unless set
 
 	Settings swarm.ClusterSettings
+	Recovery swarm.SiteRecovery // zero unless the cluster was restored from a backup target
 
 	Traffic       map[string]swarm.TrafficReport // latest request counts of the rollout's analyses, by service
 	Unreachable   map[swarm.NodeID]bool          // nodes that did not respond to the query for Traffic
