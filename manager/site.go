@@ -30,7 +30,7 @@ func (m *Manager) newSiteControl() siteControl {
 		Export: func(ctx context.Context, to io.Writer, key string, now time.Time) (int, error) {
 			return m.writeBackup(ctx, to, key, now, nil)
 		},
-		Images: m.images, Services: m.currentServices, Restore: m.restoreLostVolume,
+		Images: m.images, Image: m.recoveryImage, Content: m.content, Restore: m.restoreLostVolume,
 		Import: func(ctx context.Context, target string) (warning string, err error) {
 			_ = fence.Check(ctx) // after the claim, the old site adds no backups
 			if _, err = targets.Import(ctx, target); errors.Is(err, backuptarget.ErrUnreadable) {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/offsite"
+	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -47,8 +48,10 @@ type Config struct {
 	// Export writes the cluster's state in the format of package backup, and returns the number of
 	// blobs that no manager has.
 	Export func(ctx context.Context, to io.Writer, key string, now time.Time) (missing int, err error)
-	// Services returns the services of a stack's current revision.
-	Services func(context.Context, swarm.StackRecord) ([]swarm.Service, error)
+	// Image returns the state of the image of one of a stack's services.
+	Image func(*store.View, *swarm.Stack, swarm.Service) recovery.Image
+	// Content loads a revision.
+	Content func(context.Context, swarm.Digest) (*swarm.Stack, error)
 	// Restore starts restoring a lost volume. That restore must fail if the volume's own data
 	// becomes available first.
 	Restore func(context.Context, swarm.Backup) error
@@ -80,6 +83,7 @@ type term struct {
 	refusals map[swarm.VolumeID]failure // of restores that did not start
 	imports  map[string]failure         // by target
 	warnings []string                   // from imports
+	watch    recovery.Watch
 }
 
 // failure is an error that has recurred since some time.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -35,12 +36,17 @@ func recoveryOf(view *store.View) (swarm.StateBackup, bool) {
 func (t *term) advanceRecovery(ctx context.Context) error {
 	view := t.Store.View()
 	record, _ := recoveryOf(view)
-	if len(record.Recovering)+len(record.Recovery.Unlisted) == 0 {
+	if len(record.Recovering)+len(record.Recovery.Unlisted) == 0 && !record.Recovery.Active {
 		return nil
 	}
 	t.startImports(ctx, view, record)
 	plan, err := t.plan(ctx, view, record)
 	if err != nil {
+		return err
+	}
+	progress := recovery.Progress{Volumes: plan.Volumes}
+	t.reportImports(&progress, record.Recovery.Unlisted)
+	if err := t.updateSpan(ctx, view, record, progress); err != nil {
 		return err
 	}
 	for _, backup := range plan.Start {
@@ -145,8 +151,12 @@ func union(a, b []swarm.VolumeID) []swarm.VolumeID {
 // plan gathers the facts about each lost volume and decides.
 func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBackup) (recovery.Plan, error) {
 	mounted, perNode := make(map[swarm.VolumeID]bool), make(map[swarm.VolumeID]bool)
-	err := t.eachService(ctx, view, func(stack swarm.StackName, service swarm.Service) {
+	images := make(map[swarm.VolumeID]recovery.Image)
+	err := t.eachService(ctx, view, func(stack swarm.StackName, content *swarm.Stack, service swarm.Service) {
 		for _, id := range placement.MountedVolumes(stack, service) {
+			if image := t.Image(view, content, service); image.Lost && service.Backup != nil {
+				images[id] = image
+			}
 			mounted[id], perNode[id] = true, perNode[id] || service.Mode.PerNode()
 		}
 	})
@@ -164,7 +174,7 @@ func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBac
 	for _, id := range record.Recovery.Volumes {
 		facts := recovery.Facts{
 			ID: id, Name: view.VolumeName(id), Backups: view.BackupsOf(id), Restores: restores[id], Mounted: mounted[id], PerNode: perNode[id],
-			Done: !slices.Contains(record.Recovering, id),
+			Done: !slices.Contains(record.Recovering, id), Image: images[id],
 		}
 		facts.Records, facts.Former = placement.VolumesNamed(view, id)
 		if f, refused := t.refusals[id]; refused {
@@ -177,14 +187,15 @@ func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBac
 
 // eachService visits the services of all stacks except previews. A stack whose content is missing
 // from the backup is skipped: the next commit brings it back.
-func (t *term) eachService(ctx context.Context, view *store.View, visit func(swarm.StackName, swarm.Service)) error {
+func (t *term) eachService(ctx context.Context, view *store.View, visit func(swarm.StackName, *swarm.Stack, swarm.Service)) error {
 	for stack := range view.EachStack() {
-		if stack.Preview != nil {
+		if stack.Preview != nil || stack.Removing {
 			continue
 		}
-		services, _ := t.Services(ctx, *stack)
-		for _, service := range services {
-			visit(stack.Name, service)
+		if content, _ := t.Content(ctx, status.Target(*stack).Content); content != nil {
+			for _, service := range content.Services {
+				visit(stack.Name, content, service)
+			}
 		}
 	}
 	return ctx.Err()
@@ -211,17 +222,22 @@ func (c *Controller) Progress(ctx context.Context) (recovery.Progress, error) {
 		Volumes: append([]recovery.LostVolume{}, plan.Volumes...),
 	}
 	t.reportImports(&p, record.Recovery.Unlisted)
-	p.Settled = !p.Listing && !slices.ContainsFunc(p.Volumes, func(v recovery.LostVolume) bool {
-		return v.State == recovery.Pending || v.State == recovery.Restoring
-	})
+	p.Services, _ = t.services(ctx, view, record.Recovery)
+	p.Settled = !p.RestoresVolumes() && !p.HasService(recovery.Pending) &&
+		!record.Recovery.Active && t.Store.Now().Sub(record.Recovery.Ended) > quietTime
+	for stack := range view.EachStack() {
+		if stack.IsStopped() && stack.Preview == nil {
+			p.Stopped = append(p.Stopped, string(stack.Name))
+		}
+	}
 	nodes := view.Nodes()
 	for _, node := range nodes {
 		if node.AwaitsVolumeReport() {
 			p.LostNodes = append(p.LostNodes, string(node.ID))
 		}
 	}
-	err = t.eachService(ctx, view, func(stack swarm.StackName, service swarm.Service) {
-		if recovery.LacksNode(service, nodes) {
+	err = t.eachService(ctx, view, func(stack swarm.StackName, _ *swarm.Stack, service swarm.Service) {
+		if recovery.LacksNode(service, nodes) && !slices.Contains(p.Stopped, string(stack)) {
 			p.Unplaced = append(p.Unplaced, recovery.Unplaced{Service: string(swarm.NewServiceID(stack, service.Name)), Constraints: service.Constraints})
 		}
 	})

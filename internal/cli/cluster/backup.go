@@ -153,9 +153,10 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"cluster. The host becomes the only manager, and the other nodes in the backup are listed as down.\n\n" +
 			"A file contains the cluster state only. After the restore, nodes that still have their data reconnect\n" +
 			"automatically. You must join any other node to the cluster again.\n\n" +
-			"From a backup target, the command restores the newest intact state and then every volume that has a\n" +
-			"backup there. The cluster continues if you interrupt the command; --follow shows the progress again.\n" +
-			"The exit code is 1 if a restore failed, and 6 if volumes or services still wait for a node or for you.",
+			"From a backup target, the command restores the newest intact state, the images and every volume that\n" +
+			"has a backup there, and waits for the services. The cluster continues if you interrupt the command;\n" +
+			"--follow shows the progress again. The exit code is 0 once every service that should run serves, 1 if a\n" +
+			"volume or a service failed, and 6 if some still wait for a node or for you.",
 		Example: "  gitswarm restore cluster.gsb --key-file key --advertise 10.0.0.1",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {

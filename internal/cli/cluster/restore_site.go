@@ -140,7 +140,7 @@ func followRecovery(ctx context.Context, a *cli.App, report siteReport) error {
 	if err != nil {
 		return err
 	}
-	shown := make(map[string]recovery.LostVolume)
+	shown, awaited := make(map[string]recovery.LostVolume), make(map[string]bool)
 	answered, busy := time.Now(), time.Now()
 	for {
 		var progress recovery.Progress
@@ -148,6 +148,7 @@ func followRecovery(ctx context.Context, a *cli.App, report siteReport) error {
 		case err == nil:
 			answered = time.Now()
 			writeChanges(noticesTo(a), progress, shown)
+			writeStarting(noticesTo(a), progress, awaited)
 		case !isRestarting(err) || time.Since(answered) > restartTimeout:
 			return fmt.Errorf("follow the recovery: %w", err)
 		}
@@ -193,6 +194,38 @@ func writeChanges(w io.Writer, progress recovery.Progress, shown map[string]reco
 	}
 }
 
+// writeStarting names each service once that the command still waits for after the volumes.
+func writeStarting(w io.Writer, progress recovery.Progress, shown map[string]bool) {
+	if progress.Settled || progress.RestoresVolumes() {
+		return
+	}
+	for _, s := range progress.Services {
+		if !shown[s.Service] && s.State != recovery.Waiting {
+			shown[s.Service] = true
+			fmt.Fprintf(w, "%s: waiting for it to serve\n", s.Service)
+		}
+	}
+}
+
+// writeServices prints the services that do not serve, and why.
+func writeServices(a *cli.App, p recovery.Progress) {
+	for _, u := range p.Unplaced {
+		fmt.Fprintf(a.Stdout, "%s service %s needs a node with %s\n  → join or label one: gitswarm token worker, gitswarm node label\n",
+			a.Paint.Problem("WAIT"), u.Service, strings.Join(u.Constraints, " and "))
+	}
+	for _, s := range p.Services {
+		if slices.ContainsFunc(p.Unplaced, func(u recovery.Unplaced) bool { return u.Service == s.Service }) {
+			continue
+		}
+		kind := cli.Pick(s.State == recovery.Failed, "FAIL", "WAIT")
+		before := cli.Pick(s.FailedBefore, ", and was already failing before the loss", "")
+		fmt.Fprintf(a.Stdout, "%s service %s does not serve%s: %s\n  → %s\n", a.Paint.Problem(kind), s.Service, before, s.Detail, s.Remedy)
+	}
+	for _, stack := range p.Stopped {
+		fmt.Fprintf(a.Stdout, "%s stack %s was stopped, and stays stopped\n  → gitswarm start %[2]s\n", a.Paint.Problem("HOLD"), stack)
+	}
+}
+
 // write prints the result of a settled recovery and the next steps.
 func (r siteReport) write(a *cli.App) {
 	w, p, restored := a.Stdout, r.Recovery, 0
@@ -211,12 +244,13 @@ func (r siteReport) write(a *cli.App) {
 			fmt.Fprintf(w, "%s volume %s is not restored: %s\n  → %s\n", a.Paint.Problem(kind), v.Volume, v.Detail, v.Remedy)
 		}
 	}
-	for _, u := range p.Unplaced {
-		fmt.Fprintf(w, "%s service %s needs a node with %s\n  → join or label one: gitswarm token worker, gitswarm node label\n",
-			a.Paint.Problem("WAIT"), u.Service, strings.Join(u.Constraints, " and "))
-	}
+	writeServices(a, p)
 	fmt.Fprintf(w, "%d of %s restored\n", restored, cli.Plural(len(p.Volumes), "volume"))
-	fmt.Fprintln(w, "→ check the services: gitswarm status")
+	if len(p.Services)+len(p.Unplaced) == 0 {
+		fmt.Fprintln(w, "all services that should run are serving")
+	} else {
+		fmt.Fprintln(w, "→ to check again: gitswarm restore --follow")
+	}
 	if r.SiteRestored != nil && r.Autolock {
 		fmt.Fprintln(w, "→ autolock is on; store the key that the next restart needs: gitswarm unlock-key")
 	}
@@ -238,8 +272,10 @@ func outcomeOf(p recovery.Progress) error {
 	switch {
 	case has(recovery.Failed) || len(p.Problems) > 0:
 		return &cli.ExitError{Code: api.CodeError, Err: errors.New("the cluster was restored, but some of its volumes were not")}
-	case has(recovery.Waiting) || len(p.Unplaced) > 0:
+	case has(recovery.Waiting) || len(p.Unplaced) > 0 || p.HasService(recovery.Waiting): // other services may fail for lack of these
 		return &cli.ExitError{Code: api.CodeHeld}
+	case len(p.Services) > 0:
+		return &cli.ExitError{Code: api.CodeError, Err: errors.New("the cluster was restored, but some of its services do not serve")}
 	}
 	return nil
 }

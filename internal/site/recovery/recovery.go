@@ -1,5 +1,6 @@
 // Package recovery decides what happens to each volume after a whole cluster was restored from a
-// backup target. It is pure: package site supplies the state and starts the restores.
+// backup target, and when that recovery is over. It is pure: package site supplies the state and
+// starts the restores.
 package recovery
 
 import (
@@ -47,6 +48,9 @@ type Progress struct {
 	Volumes   []LostVolume `json:"volumes"`
 	Unplaced  []Unplaced   `json:"unplaced,omitempty"`
 	LostNodes []string     `json:"lostNodes,omitempty" doc:"IDs of the nodes that have not reconnected"`
+
+	Services []LostService `json:"services,omitempty" doc:"those that should run and do not serve"`
+	Stopped  []string      `json:"stopped,omitempty" doc:"stacks that stay stopped"`
 }
 
 // LostVolume is the progress of one lost volume.
@@ -76,7 +80,8 @@ type Facts struct {
 	Mounted  bool               // by a service
 	PerNode  bool               // by a global service
 	Refusal  Refusal
-	Done     bool // it has left StateBackup.Recovering
+	Image    Image // of the service that the restore runs
+	Done     bool  // it has left StateBackup.Recovering
 }
 
 func (v Facts) shown() string { return cmp.Or(v.Name, v.ID).Shown() }
@@ -213,6 +218,10 @@ func (in Input) attempt(v Facts, failed []swarm.Restore) (progress LostVolume, d
 		return LostVolume{State: Failed, Detail: "its restore was canceled", Remedy: again}, false
 	case failures >= maxFailures:
 		return LostVolume{State: Failed, Detail: last.Problem, Remedy: again}, false
+	case v.Image.Problem != "":
+		return LostVolume{State: Waiting, Detail: "its service cannot start: " + v.Image.Problem, Remedy: v.Image.Remedy}, false
+	case v.Image.Lost:
+		return LostVolume{State: Pending, Detail: "waiting for the image of its service"}, false
 	case in.Now.Before(in.Recovery.After):
 		return LostVolume{State: Pending, Detail: "waiting for its node to reconnect"}, false
 	case failures > 0 && in.Now.Sub(last.Since) < retryDelay:
