@@ -32,9 +32,9 @@ func (c *Controller) sweep(ctx context.Context, view *store.View) error {
 	err := c.eachBuiltService(ctx, view, func(service swarm.Service, serving bool) {
 		addWithNeeds(view, referenced, service.BuildID)
 		switch build, found := view.Build(service.BuildID); {
-		case !found || service.Image.Manifest == "" || view.ImageAvailable(service.Image.Manifest):
+		case !found || view.ImageAvailable(service.Image.Manifest):
 		case Usable(view, build):
-			rebuilt = true
+			rebuilt = rebuilt || service.Image.Manifest != "" // otherwise the revision is waiting for this build
 		case !serving:
 		case c.missing[build.ID].IsZero():
 			missing[build.ID] = time.Now()
