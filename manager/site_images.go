@@ -16,6 +16,10 @@ const rebuildAttempts = 3
 func (s *clusterState) recoveryImage(view *store.View, stack *swarm.Stack, service swarm.Service) recovery.Image {
 	manifest := service.Task.Manifest
 	image := recovery.Image{Lost: swarm.IsClusterImage(service.Task.Image) && !view.ImageAvailable(manifest)}
+	if image.Lost && !slices.ContainsFunc(view.Nodes(), swarm.Node.StoresImages) {
+		image.Problem, image.Remedy = "no node can store its image", "join or activate one: gitswarm node ls"
+		return image
+	}
 	if !image.Lost || s.images.Restoring(manifest) {
 		return image
 	}

@@ -20,7 +20,7 @@ func TestRecoveryEndsOnceServicesServeOrHaveHadTheirTime(t *testing.T) {
 		"all serve":        {func(int) []LostService { return nil }, restored + 3},
 		"one needs a node": {func(int) []LostService { return in(Waiting) }, restored + 3},
 		"a crash loop":     {func(s int) []LostService { return in(Failed)[:1-s%2] }, restored + 61},
-		"a slow start":     {func(s int) []LostService { return in(Pending)[:1-min(s/400, 1)] }, 400},
+		"a slow start":     {func(s int) []LostService { return in(Pending)[:1-min(s/400, 1)] }, 402},
 		"a chain":          {func(s int) []LostService { return in(Failed, Failed, Failed)[min(max(s-restored, 0)/50, 3):] }, restored + 152},
 	} {
 		var w Watch

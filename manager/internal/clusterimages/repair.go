@@ -65,6 +65,7 @@ func (c *Controller) Run(ctx context.Context) error {
 			c.Log.Warn("failed to determine which images are in use; retrying", "err", err)
 		}
 		t.checkHolders(ctx)
+		t.forgetFailedRestores()
 		t.startRepairs(ctx)
 		t.removeRestoredBlobs()
 	}

@@ -45,11 +45,10 @@ func (c *Controller) Restoring(manifest swarm.Digest) bool {
 func (c *Controller) restore(ctx context.Context, image swarm.ClusterImage) error {
 	node, err := c.UploadNode(image.Repository)
 	if err != nil {
-		return err
+		return fmt.Errorf("%w, and %w", ErrLost, err)
 	}
 	switch err := c.load(ctx, node, image.Repository, image.Manifest); {
 	case err == nil:
-		c.giveUp.Delete(image.Manifest)
 		return c.addHolder(ctx, image.Manifest, node)
 	case errors.Is(err, errNoBackup):
 		c.giveUp.Store(image.Manifest, time.Time{})
@@ -57,6 +56,16 @@ func (c *Controller) restore(ctx context.Context, image swarm.ClusterImage) erro
 	default:
 		c.giveUp.LoadOrStore(image.Manifest, time.Now().Add(restorePatience))
 		return err
+	}
+}
+
+// forgetFailedRestores gives an image that is back its full chance if it is lost again.
+func (c *Controller) forgetFailedRestores() {
+	view := c.Store.View()
+	for key := range c.giveUp.Range {
+		if _, known := view.ClusterImage(key.(swarm.Digest)); !known || view.ImageAvailable(key.(swarm.Digest)) {
+			c.giveUp.Delete(key)
+		}
 	}
 }
 
