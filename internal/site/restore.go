@@ -169,6 +169,7 @@ func (r Request) plan(ctx context.Context, header backup.Header, view *store.Vie
 			target, record.Taken, record.Object, record.Recovering = source, state.Taken, state.key(), lost
 			record.Recovery = swarm.SiteRecovery{
 				Began: r.Place.Now, State: header.Taken, After: r.Place.Now.Add(r.WaitForNodes), Volumes: lost, Unlisted: targetNames(view),
+				Active: true, Failing: failingServices(view),
 			}
 		}
 		target.ReadOnly = target.ReadOnly || r.Rehearsal
