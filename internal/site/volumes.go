@@ -49,8 +49,10 @@ func (t *term) advanceRecovery(ctx context.Context) error {
 	if err := t.updateSpan(ctx, view, record, progress); err != nil {
 		return err
 	}
+	// A refusal from before this manager's own node is ready would later read as a missing node.
+	hasNode := slices.ContainsFunc(view.Nodes(), func(n swarm.Node) bool { return n.State == swarm.NodeReady })
 	for _, backup := range plan.Start {
-		if plan.Capacity == 0 {
+		if plan.Capacity == 0 || !hasNode {
 			break
 		}
 		err := t.Restore(ctx, backup)
