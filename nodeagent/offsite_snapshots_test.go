@@ -118,5 +118,7 @@ func TestIncrementalBackupsInADamagedBucket(t *testing.T) {
 		if err := s.restore(snapshot, t.TempDir()); !errors.Is(err, restic.ErrDamaged) {
 			t.Errorf("restore from a corrupt pack: %v", err)
 		}
+		s.each("snapshots/", func(key string) error { return s3.Put(t.Context(), s.bucket, key, "junk") })
+		s.must(s.restore(s.backUp("2"), t.TempDir()))
 	})
 }

@@ -56,14 +56,18 @@ func original(name string, versions history, from, to time.Time) (version, bool)
 	return version{}, false
 }
 
-// skipJunk drops the versions of an overwritten file up to the first intact one. The name of every
-// file but the config is the SHA-256 of its content.
+// checkFile reads a version of a file. The name of every file but the config is the SHA-256 of its content.
+func (t *Target) checkFile(ctx context.Context, key, version string) (size int64, intact bool, err error) {
+	sum, from := sha256.New(), &download{Target: t, ctx: ctx, key: key, version: version}
+	defer from.close()
+	size, err = io.Copy(sum, from)
+	return size, hex.EncodeToString(sum.Sum(nil)) == path.Base(key), err
+}
+
+// skipJunk drops the versions of an overwritten file up to the first intact one.
 func (t *Target) skipJunk(ctx context.Context, key string, versions history) (history, error) {
 	for path.Base(key) != "config" && len(versions) > 1 && versions[0].etag != versions[len(versions)-1].etag {
-		sum, from := sha256.New(), &download{Target: t, ctx: ctx, key: key, version: versions[0].id}
-		_, err := io.Copy(sum, from)
-		from.close()
-		if err != nil && !errors.Is(err, fs.ErrNotExist) || hex.EncodeToString(sum.Sum(nil)) == path.Base(key) {
+		if _, intact, err := t.checkFile(ctx, key, versions[0].id); intact || err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return versions, err
 		}
 		versions = versions[1:]
@@ -153,10 +157,37 @@ func (r *Repository) Read(ctx context.Context, name string, offset, length int64
 }
 
 // RepairRepository makes a repository usable for new backups after someone has deleted or
-// overwritten its files, by writing their first versions again. Of the deleted files, it brings back
-// only the config and the keys: restic itself deletes the others, and stores again what it lacks.
+// overwritten its files.
 func (t *Target) RepairRepository(ctx context.Context, volume swarm.VolumeID) error {
 	dir := RepositoryKey(volume) + "/"
+	if err := t.rewriteOriginals(ctx, dir); err != nil {
+		return err
+	}
+	return t.removeCorruptSnapshots(ctx, dir)
+}
+
+// removeCorruptSnapshots removes the snapshot files that restic cannot read, each of which fails every
+// backup. It leaves their earlier versions alone.
+func (t *Target) removeCorruptSnapshots(ctx context.Context, dir string) error {
+	snapshots, err := t.ListCurrent(ctx, dir+"snapshots/")
+	if err != nil {
+		return err
+	}
+	for _, snapshot := range snapshots {
+		size, intact, err := t.checkFile(ctx, snapshot.Key, "")
+		if err == nil && !intact && size == snapshot.Size { // an error page has another size
+			err = t.deleteVersion(ctx, snapshot.Key, "")
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// rewriteOriginals writes the first versions of overwritten files again. Of the deleted files, it brings
+// back only the config and the keys: restic itself deletes the others, and stores again what it lacks.
+func (t *Target) rewriteOriginals(ctx context.Context, dir string) error {
 	if info, err := t.head(ctx, dir+"config", ""); err == nil && info.VersionID == "" {
 		return nil // no versioning
 	}

@@ -3,6 +3,7 @@ package restic
 import (
 	"context"
 	"errors"
+	"io"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -64,7 +65,13 @@ func TestSnapshotsAreIncrementalAndRestoreEverything(t *testing.T) {
 		t.Errorf("the backups added %d and %d bytes", first.Added, second.Added)
 	}
 
+	versions := memoryFiles{}
+	versions.load(t, s3, "index/")
 	check(t, r.Prune(ctx, []string{"2"}))
+	versions.load(t, s3, "")
+	if _, err := r.RestoreFrom(ctx, versions, second.Snapshot, t.TempDir()); err != nil {
+		t.Errorf("restore with the deleted indexes, whose packs are gone: %v", err)
+	}
 	if size := storedBytes(ctx, t, s3); size > 3<<20 {
 		t.Errorf("%d bytes remain after pruning", size)
 	}
@@ -93,6 +100,31 @@ func TestSnapshotsAreIncrementalAndRestoreEverything(t *testing.T) {
 	if size, err := archive.Size(ctx, restored); err != nil || size > 4<<20 {
 		t.Errorf("the restored files use %d bytes (error %v), so holes were filled", size, err)
 	}
+}
+
+// memoryFiles is a copy of a repository.
+type memoryFiles map[string][]byte
+
+func (m memoryFiles) load(t *testing.T, s3 *seaweed.Server, dir string) {
+	keys, err := s3.Keys(t.Context(), seaweed.Bucket, "repo/"+dir)
+	check(t, err)
+	for _, key := range keys {
+		m[strings.TrimPrefix(key, "repo/")], err = s3.Get(t.Context(), seaweed.Bucket, key)
+		check(t, err)
+	}
+}
+
+func (m memoryFiles) Sizes() map[string]int64 {
+	sizes := make(map[string]int64)
+	for name, data := range m {
+		sizes[name] = int64(len(data))
+	}
+	return sizes
+}
+
+func (m memoryFiles) Read(_ context.Context, name string, offset, length int64, to io.Writer) error {
+	_, err := to.Write(m[name][offset:][:length])
+	return err
 }
 
 func storedBytes(ctx context.Context, t *testing.T, s3 *seaweed.Server) (size int) {
