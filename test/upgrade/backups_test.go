@@ -39,9 +39,7 @@ func TestBackupsOfAReleaseRestoreAfterAnUpgrade(t *testing.T) {
 	for release := range strings.FieldsSeq(*releases) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			c := newCluster(t, release, 1)
-			var versions struct{ Daemon api.Version }
-			must(t, json.Unmarshal([]byte(c.run("version", "-o", "json")), &versions))
-			if versions.Daemon.Level < store.BackupsLevel {
+			if c.level() < store.BackupsLevel {
 				t.Skip("the release has no volume backups")
 			}
 			must(t, c.PushSoftware(t.Context(), "postgres"))
@@ -50,13 +48,13 @@ func TestBackupsOfAReleaseRestoreAfterAnUpgrade(t *testing.T) {
 
 			c.inService("db", "psql -U app notes -c \"CREATE TABLE note AS SELECT 'old' AS text\"")
 			c.inService("files", "echo old >/files/note; truncate -s 20M /files/sparse")
-			old := c.backUp()
+			old := c.backUp("notes/data", "notes/files")
 
 			c.install(filepath.Dir(shared.Bin))
 			c.run("upgrade", "--node", "n1")
 			c.inService("db", "psql -U app notes -c \"UPDATE note SET text = 'new'\"")
 			c.inService("files", "echo new >/files/note")
-			mixed := c.backUp()
+			mixed := c.backUp("notes/data", "notes/files")
 			c.run("upgrade")
 
 			c.expectRestored(old, "old")
@@ -78,11 +76,11 @@ func (c *cluster) inService(service, line string) (output string) {
 	return strings.TrimSpace(output)
 }
 
-// backUp backs up both volumes and returns the backups' IDs by volume.
-func (c *cluster) backUp() map[string]string {
+// backUp backs up volumes and returns the backups' IDs by volume.
+func (c *cluster) backUp(volumes ...string) map[string]string {
 	c.t.Helper()
 	ids := make(map[string]string)
-	for _, volume := range []string{"notes/data", "notes/files"} {
+	for _, volume := range volumes {
 		c.eventually(volume+" is backed up", func() error { // a release refuses while the service starts
 			if output, exit := c.Hosts[0].Run(c.t.Context(), "volume", "backup", volume); exit != 0 {
 				return fmt.Errorf("exit code %d: %s", exit, output)

@@ -61,8 +61,9 @@ type cluster struct {
 	commits int
 }
 
-func newCluster(t *testing.T, release string, managers int) *cluster {
-	hosts, err := shared.NewCluster(3)
+// startHosts starts daemons of a release that are in no cluster yet.
+func startHosts(t *testing.T, release string, count int) *cluster {
+	hosts, err := shared.NewCluster(count)
 	must(t, err)
 	c := &cluster{Cluster: hosts, t: t}
 	t.Cleanup(func() {
@@ -71,18 +72,23 @@ func newCluster(t *testing.T, release string, managers int) *cluster {
 		}
 		must(t, c.Close())
 	})
-	must(t, c.PushApp("v1"))
 	c.install(release)
 	c.Bin = lab.OwnBinary
 	for _, h := range c.Hosts {
 		must(t, h.MountBinaries(t.Context()))
 		must(t, h.StartDaemon(t.Context()))
 	}
+	return c
+}
+
+func newCluster(t *testing.T, release string, managers int) *cluster {
+	c := startHosts(t, release, 3)
+	must(t, c.PushApp("v1"))
 	must(t, c.Form(managers, lab.Typed(t.Context())))
 
-	var url string
-	c.repo, url, err = c.NewRepo("stacks")
+	repo, url, err := c.NewRepo("stacks")
 	must(t, err)
+	c.repo = repo
 	must(t, c.repo.Write(map[string]string{
 		"shop/compose.yaml": fmt.Sprintf(shop, c.Registry), "shop/page.txt": "page", "shop/password.txt": "hunter2",
 	}))
