@@ -157,7 +157,7 @@ func (u upload) copyFrom(ctx context.Context, image deployedImage, nodes []swarm
 
 func bucketSource(ctx context.Context, target *offsite.Target) blobSource {
 	return func(blob swarm.ImageBlob, to io.Writer) error {
-		return target.Get(ctx, objectKey(blob.Digest), offsite.GetOptions{}, to)
+		return target.Get(ctx, objectKey(blob.Digest), offsite.GetOptions{Digest: blob.Digest}, to)
 	}
 }
 
