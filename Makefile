@@ -82,9 +82,9 @@ demo-preview: setup compile ## pull request previews with a real Gitea and CI ru
 	@gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" go run ./test/demo/preview -screenshots '$(SCREENSHOTS)'
 
 .PHONY: setup-data
-setup-data: setup ## install SeaweedFS and restic from conda-forge, and other programs for the backup tests
+setup-data: setup ## install SeaweedFS, MinIO and restic from conda-forge, and other programs for the backup tests
 	@scripts/setup --data
-	@scripts/conda-tools weed=seaweedfs 'restic=restic>=0.17'
+	@scripts/conda-tools weed=seaweedfs 'restic=restic>=0.17' minio=minio-server mc=minio-client
 
 .PHONY: docs
 docs: ## the manual as a static site with search, in site/
@@ -260,7 +260,7 @@ test-packages: setup ## install, upgrade and purge the packages on fresh Debian 
 	go test -tags packages -count=1 -v -timeout 60m ./test/packages -run '$(RUN)' -before '$(BEFORE)'
 
 .PHONY: test-upgrade
-test-upgrade: setup ## upgrade three-node clusters of each release under load (needs root; about 3 minutes each; RELEASE_DIRS="DIR…" for prebuilt releases)
+test-upgrade: setup-data ## upgrade three-node clusters of each release under load (needs root; about 3 minutes each; RELEASE_DIRS="DIR…" for prebuilt releases)
 	dirs='$(abspath $(RELEASE_DIRS))'; [ -n "$$dirs" ] || for release in $(RELEASES); do dirs+=" $$(scripts/release-build $$release)" || exit; done; \
 	go test -tags upgrades -count=1 -v -timeout 60m ./test/upgrade -releases "$$dirs"
 
