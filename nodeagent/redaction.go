@@ -169,6 +169,9 @@ func (w *worker) commandRedactor(ctx context.Context, args []string) (*redact.Re
 	if _, sealed := secretspec.Ref(spec); !sealed {
 		return redactor, nil
 	}
+	if len(args) > 3 && args[0] == "sh" && args[1] == "-c" { // a shell, a script, and the name that the script runs under
+		args = slices.Delete(slices.Clone(args), 3, 4)
+	}
 	if !strings.ContainsAny(args[0], "= ") { // the name of a program
 		args = args[1:]
 	}
