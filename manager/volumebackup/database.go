@@ -43,6 +43,7 @@ func (t *term) dumpWarning(ctx context.Context, kind swarm.DatabaseType, dump sw
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
+	dump.Whole = false // this output is a message, which the node redacts
 	output := lastLine{limit: 1000}
 	if err := t.Nodes.Command(ctx, dump, nil, &output); err != nil {
 		t.Log.Warn("failed to check what a dump covers", "task", dump.Task, "err", err)
