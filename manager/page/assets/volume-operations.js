@@ -30,10 +30,10 @@ export function FailOver({ volume, lost }) {
   const request = { volume: volume.id, node: volume.node };
   const plan = async () => {
     const planned = await post("failover", { ...request, dryRun: true });
-    return { ...planned, losses: planned.switchover ? [] : [writesSince(planned.taken)], command: `gitswarm volume failover ${volume.id}` };
+    return { ...planned, losses: planned.lossless ? [] : [writesSince(planned.taken)], command: `gitswarm volume failover ${volume.id}` };
   };
-  // If the user confirmed a switchover, the request must fail when the node has died in the meantime.
-  const run = ({ switchover }) => post("failover", { ...request, lossless: switchover }).then(silent);
+  // If the user confirmed that nothing is lost, the request must fail if that has changed in the meantime.
+  const run = ({ lossless }) => post("failover", { ...request, lossless }).then(silent);
   return html`<${Operation} name=${lost ? "Fail over" : "Switch over"} subject=${volume.id} danger=${lost} plan=${plan} run=${run} />`;
 }
 
