@@ -119,7 +119,7 @@ volumes: {data: {}}
 	must(t, lost.Crash())
 	c.until("the node is down", func() bool {
 		output, _ := survivor.Run(t.Context(), "volume", "failover", "shop/data", "--dry-run")
-		return strings.Contains(output, "LOST") || strings.Contains(output, "no longer has")
+		return strings.Contains(output, "from the standby copy") || strings.Contains(output, "no longer has")
 	})
 	c.on(survivor, 0, "volume", "failover", "shop/data", "--yes")
 	c.until("the service reads the last write", func() bool {
