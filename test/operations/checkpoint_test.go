@@ -15,6 +15,7 @@ import (
 // snapshot is what a site serves, and how it is configured.
 type snapshot struct {
 	observation
+	manager  string
 	volumes  []api.Volume
 	settings map[string]string
 }
@@ -25,7 +26,7 @@ var identityKeys = regexp.MustCompile(`(?i)^(id|managers|nodes|pins)$|epoch|rehe
 // takeSnapshot observes the site whose manager is the first host. The containers come first, so
 // that they are those of the moment of the call.
 func takeSnapshot(hosts []*lab.Host) snapshot {
-	s := snapshot{observation: observation{running: containersOn(hosts)}, settings: map[string]string{}}
+	s := snapshot{observation: observation{running: containersOn(hosts)}, manager: hosts[0].Name, settings: map[string]string{}}
 	client := newClient(socketOf(hosts[0]))
 	defer client.CloseIdleConnections()
 	read := func(path string, into any) {
@@ -139,6 +140,17 @@ func (w *world) rewind(cp *checkpoint) {
 	w.data.shown = maps.Clone(cp.shown)
 }
 
+// mountedBy returns the stack of each service that mounts a volume.
+func mountedBy(v api.Volume) (stacks []string) {
+	for _, service := range v.Services {
+		if !strings.Contains(service, "/") {
+			service = v.ID
+		}
+		stacks = append(stacks, stackOf(service))
+	}
+	return stacks
+}
+
 // recoverable returns the stacks that a restore must bring back without the user's help, given the
 // rows in the bucket. It also reports whether those are all stacks and all volumes.
 func (cp *checkpoint) recoverable(backups map[string][]string) (stacks []string, all bool) {
@@ -147,8 +159,8 @@ func (cp *checkpoint) recoverable(backups map[string][]string) (stacks []string,
 	for _, v := range cp.volumes {
 		if _, saved := backups[storedName(v)]; !saved || len(v.Services) == 0 {
 			all = false
-			for _, service := range v.Services {
-				lacksData[stackOf(service)] = true
+			for _, stack := range mountedBy(v) {
+				lacksData[stack] = true
 			}
 		}
 	}
@@ -174,6 +186,14 @@ func (cp *checkpoint) differences(now snapshot, stacks []string) (list []string)
 		}
 		if want, got := cp.replicas(stack), now.replicas(stack); !slices.Equal(want, got) {
 			list = append(list, fmt.Sprintf("%s had the containers %q, and now has %q", stack, want, got))
+		}
+		for _, v := range cp.volumes { // also those of services that do not run
+			isBack := func(other api.Volume) bool {
+				return other.ID == v.ID && other.Dropped == nil && other.Hostname == now.manager
+			}
+			if slices.Contains(mountedBy(v), stack) && !slices.ContainsFunc(now.volumes, isBack) {
+				list = append(list, "volume "+v.ID+" is not restored")
+			}
 		}
 	}
 	return list

@@ -333,7 +333,7 @@ func (w *world) finishRecovery(backups map[string][]string) {
 		rows, saved := backups[storedName(v)]
 		switch lost := !slices.Contains(w.nodes, v.Hostname); {
 		case v.Dropped != nil || v.Unrecorded:
-		case lost && !saved:
+		case lost && !saved && len(v.Services) > 0:
 			w.expectSuccess(manager, "volume", "release", v.ID, "--node", v.Node, "--yes")
 		case !lost:
 			w.data.contents[storedName(v)] = rows // for the databases that start later
