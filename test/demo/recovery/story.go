@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -24,7 +23,6 @@ import (
 
 const (
 	domain          = "guests.example.org"
-	location        = "s3://" + seaweed.Bucket + "/production"
 	standbyInterval = 5 * time.Second
 	maxOutage       = 30 * time.Second
 	stepTimeout     = 3 * time.Minute // for steps that have no bound of their own
@@ -32,7 +30,7 @@ const (
 
 const composeFile = `services:
   web:
-    image: %[1]s/guestbook:debian
+    build: .
     environment: {PASSWORD_FILE: /run/secrets/password, SCHEMA: "1", REDIS_HOST: 127.0.0.1}
     secrets: [password]
     depends_on: {migrate: {condition: service_completed_successfully}}
@@ -63,11 +61,18 @@ secrets:
   password: {external: true, name: db_password}
 `
 
+// The random file gives each build another digest, so that a rebuild cannot pass for a restore.
+const dockerfile = `FROM %s/guestbook:debian
+USER root
+RUN cat /proc/sys/kernel/random/uuid > /build-id
+USER guests
+`
+
 type story struct {
 	*narrator.Stage
-	site        []*lab.Host // the original nodes that are still running
+	site        []*lab.Host // the production nodes that are running
 	dir         string      // holds what survives the site: the bucket, its credentials and the key
-	endpoint    string
+	runbook     *runbook
 	password    string
 	timed       bool // the outage and the loss must stay within their limits, which needs an idle machine
 	visitor     visitor
@@ -92,9 +97,13 @@ func (s *story) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer stop()
-	s.endpoint = "http://" + address
+	s.runbook, err = loadRunbook(ctx, s.Teller, strings.NewReplacer(
+		"https://s3.example.org", "http://"+address, "m1 m2 m3", "n1 n2 n3", "shop/data", "guests/data"))
+	if err != nil {
+		return err
+	}
 	err = errors.Join(
-		os.WriteFile(s.file("credentials"), []byte(strings.Join(server.Env(), "\n")+"\n"), 0o600),
+		os.WriteFile(s.file("s3.env"), []byte(strings.Join(server.Env(), "\n")+"\n"), 0o600),
 		s.Cluster.PushSoftware(ctx, "postgres", "guestbook"),
 	)
 	if err != nil {
@@ -107,7 +116,7 @@ func (s *story) run(ctx context.Context) (err error) {
 	}
 	s.load = startLoad(ctx, s.visitor, slices.Clone(s.site))
 	defer s.load.stop()
-	for _, act := range []func(context.Context) error{s.loseNode, s.loseSite} {
+	for _, act := range []func(context.Context) error{s.loseNode, s.rehearse, s.loseSite, s.retireOldSite} {
 		if err := act(ctx); err != nil {
 			return s.explain(ctx, err)
 		}
@@ -125,8 +134,8 @@ func (s *story) explain(ctx context.Context, err error) error {
 }
 
 func (s *story) formCluster(ctx context.Context) error {
-	s.Say("act 1: three managers, a backup target, and a guestbook with PostgreSQL")
-	s.site = slices.Clone(s.Cluster.Hosts[:narrator.Managers])
+	s.Say("act 1: three managers, a backup target, and a guestbook that is built from source, with PostgreSQL")
+	s.site = slices.Clone(s.oldSite())
 	first, quiet := s.site[0], lab.Typed(ctx)
 	if _, err := quiet(first, "init", "--advertise", first.Address); err != nil {
 		return err
@@ -136,22 +145,22 @@ func (s *story) formCluster(ctx context.Context) error {
 			return err
 		}
 	}
-	if _, err := s.Typed(ctx)(first, "backup-target", "add", "offsite", location, "--endpoint", s.endpoint, "--credentials-file", s.file("credentials")); err != nil {
-		return err
-	}
-	key, err := quiet(first, "backup-target", "key", "offsite")
-	if err != nil {
+	if err := s.runbook.run(ctx, s.dir, first, "gitswarm backup-target add", "gitswarm backup-target key"); err != nil {
 		return err
 	}
 	s.password = rand.Text()
 	if text, exit := first.RunWith(ctx, strings.NewReader(s.password), "secret", "set", "db_password"); exit != 0 {
 		return errors.New(text)
 	}
-	return os.WriteFile(s.file("key"), []byte(key), 0o600)
+	return nil
 }
 
 func (s *story) deploy(ctx context.Context) error {
-	if err := s.Repo.Write(map[string]string{"guests/compose.yaml": fmt.Sprintf(composeFile, s.Cluster.Registry, domain, standbyInterval)}); err != nil {
+	err := s.Repo.Write(map[string]string{
+		"guests/compose.yaml": fmt.Sprintf(composeFile, s.Cluster.Registry, domain, standbyInterval),
+		"guests/Dockerfile":   fmt.Sprintf(dockerfile, s.Cluster.Registry),
+	})
+	if err != nil {
 		return err
 	}
 	commit, err := s.Repo.Push("guests: add the stack")
@@ -174,15 +183,15 @@ func (s *story) connect(ctx context.Context) error {
 		return roots.AppendCertsFromPEM([]byte(root))
 	})
 	if err == nil {
-		s.certificate, err = s.awaitWrite(ctx, "first")
+		s.certificate, err = s.awaitWrite(ctx, s.site[0], "first")
 	}
 	return err
 }
 
-// awaitWrite waits until the application accepts a write, and returns the served certificate.
-func (s *story) awaitWrite(ctx context.Context, name string) (certificate []byte, err error) {
+// awaitWrite waits until the application accepts a write through h, and returns the served certificate.
+func (s *story) awaitWrite(ctx context.Context, h *lab.Host, name string) (certificate []byte, err error) {
 	timeout := lab.Poll(ctx, stepTimeout, "the application accepts a write", func() bool {
-		certificate, err = s.visitor.write(ctx, s.site[0], name)
+		certificate, err = s.visitor.write(ctx, h, name)
 		return err == nil
 	})
 	return certificate, errors.Join(timeout, err)
@@ -215,7 +224,7 @@ func (s *story) loseNode(ctx context.Context) error {
 		return err
 	}
 	outage := s.load.sentAfter(dead)[0].acknowledged.Sub(killed)
-	lost, err := s.missing(ctx, s.load.acknowledged())
+	lost, err := missing(ctx, s.site[0], s.load.acknowledged())
 	if err != nil {
 		return err
 	}
@@ -258,96 +267,9 @@ func (s *story) awaitStandby(ctx context.Context) (host *lab.Host, synced time.T
 	return host, synced, err
 }
 
-// missing returns the rows that are not in the database.
-func (s *story) missing(ctx context.Context, rows []row) ([]row, error) {
-	text, err := lab.Typed(ctx)(s.site[0], "exec", "guests/db", "--", "psql", "-qAt", "-U", "guests", "-c", "SELECT name FROM guests")
+// missing returns the rows that are not in the database of h's cluster.
+func missing(ctx context.Context, h *lab.Host, rows []row) ([]row, error) {
+	text, err := lab.Typed(ctx)(h, "exec", "guests/db", "--", "psql", "-qAt", "-U", "guests", "-c", "SELECT name FROM guests")
 	present := strings.Fields(text)
 	return slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return slices.Contains(present, r.name) }), err
-}
-
-// loseSite destroys all nodes after a backup, and restores the cluster on an empty host.
-func (s *story) loseSite(ctx context.Context) error {
-	s.Say("act 3: after the next backup, all nodes are destroyed and the git server is down")
-	expected, err := s.backUp(ctx)
-	if err != nil {
-		return err
-	}
-	if err := s.awaitStateBackup(ctx); err != nil {
-		return err
-	}
-	for _, h := range s.Cluster.Hosts[:narrator.Managers] {
-		if !h.Booted() { // Wipe needs power
-			err = errors.Join(err, h.Boot())
-		}
-		err = errors.Join(err, h.Wipe())
-	}
-	s.load.stop()
-	if _, blockErr := s.Cluster.BlockGit(true); err != nil || blockErr != nil {
-		return errors.Join(err, blockErr)
-	}
-	s.Mark("n1, n2 and n3 are gone with their disks; only the bucket and its key are left")
-
-	s.site = s.Cluster.Hosts[narrator.Machines-1:]
-	began := time.Now()
-	if _, err := s.Typed(ctx)(s.site[0], "restore", location, "--endpoint", s.endpoint, "--credentials-file", s.file("credentials"), "--key-file", s.file("key")); err != nil {
-		return err
-	}
-	certificate, err := s.awaitWrite(ctx, "last")
-	if err != nil {
-		return err
-	}
-	s.Mark("%s serves the application %.1f s after the command began", s.site[0].Name, time.Since(began).Seconds())
-	return s.checkRestored(ctx, expected, certificate)
-}
-
-// backUp backs up the database under load, and returns the rows that the backup must contain.
-func (s *story) backUp(ctx context.Context) ([]row, error) {
-	var written []row
-	var text string
-	err := lab.Poll(ctx, stepTimeout, "the database is backed up", func() bool {
-		var exit int
-		written = s.load.acknowledged()
-		text, exit = s.site[0].Run(ctx, "volume", "backup", "guests/data")
-		return exit == 0
-	})
-	if err != nil {
-		return nil, fmt.Errorf("%w: %s", err, text)
-	}
-	s.Say("%s$ gitswarm volume backup guests/data", s.site[0].Name)
-	s.Say("  %s", strings.TrimSpace(text))
-	return slices.DeleteFunc(written, func(r row) bool { return slices.Contains(s.lost, r) }), nil
-}
-
-// awaitStateBackup waits for an automatic backup of the cluster's state that has the deployed stack.
-func (s *story) awaitStateBackup(ctx context.Context) error {
-	deployed := s.load.acknowledged()[0].sent
-	err := lab.Poll(ctx, stepTimeout, "the cluster's state is backed up", func() bool {
-		text, _ := s.site[0].Run(ctx, "backup-target", "ls", "-o", "json")
-		var targets []struct{ StateBackup time.Time }
-		return json.Unmarshal([]byte(text), &targets) == nil && len(targets) == 1 && targets[0].StateBackup.After(deployed)
-	})
-	if err == nil {
-		_, err = s.Typed(ctx)(s.site[0], "backup-target", "ls")
-	}
-	return err
-}
-
-func (s *story) checkRestored(ctx context.Context, expected []row, certificate []byte) error {
-	lost, err := s.missing(ctx, expected)
-	if err != nil {
-		return err
-	}
-	password, err := lab.Typed(ctx)(s.site[0], "exec", "guests/db", "--", "cat", "/run/secrets/password")
-	switch {
-	case err != nil:
-		return err
-	case len(lost) > 0 || len(expected) == 0:
-		return fmt.Errorf("%d of the %d rows from before the backup are missing", len(lost), len(expected))
-	case password != s.password:
-		return errors.New("the secret has changed")
-	case !bytes.Equal(certificate, s.certificate):
-		return errors.New("a different certificate is served")
-	}
-	s.Mark("all %d rows from before the backup are there, with the same secret and the same certificate", len(expected))
-	return nil
 }
