@@ -100,9 +100,11 @@ func obsolete(builds []swarm.Build, referenced map[string]bool, exists func(swar
 
 // rebuildLost queues the builds of deployed images that no node has any more.
 func (c *Controller) rebuildLost(ctx context.Context, wanted map[string]bool) (err error) {
+	recovery := c.Store.View().SiteRecovery()
+	waited := recovery.Active && c.Store.Now().After(recovery.After) // for the nodes that survived
 	for _, id := range slices.Sorted(maps.Keys(c.missing)) {
 		build, found := c.Store.View().Build(id)
-		if !found || time.Since(c.missing[id]) < lostAfter || c.Images.Restoring(build.Image.Manifest) {
+		if !found || !waited && time.Since(c.missing[id]) < lostAfter || c.Images.Restoring(build.Image.Manifest) {
 			continue
 		}
 		if build.State == swarm.BuildFailed && c.Store.Now().Sub(build.Finished) >= rebuildBackoff {
