@@ -157,8 +157,11 @@ func (t *term) watchSpace(ctx context.Context, node swarm.NodeID, staged swarm.V
 
 // prepare does everything that can fail while the service still runs.
 func (t *term) prepare(ctx context.Context, job *restoreJob) error {
-	if err := t.tasks().PullImage(ctx, job.To, job.service); err != nil {
-		return environmentError{fmt.Errorf("pull the image of %s: %w", job.Service, err)}
+	// Lost files come back even without their service's image: no task needs it, and nothing stops.
+	if !job.backup.Files || !job.Staging.SkipVerify || !job.Staging.OnlyIfLost {
+		if err := t.tasks().PullImage(ctx, job.To, job.service); err != nil {
+			return environmentError{fmt.Errorf("pull the image of %s: %w", job.Service, err)}
+		}
 	}
 	var err error
 	switch view := t.Store.View(); {

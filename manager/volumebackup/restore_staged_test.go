@@ -389,6 +389,16 @@ func TestRestoreOnlyIfLostYieldsToReturningNode(t *testing.T) {
 	})
 }
 
+func TestLostFilesAreRestoredWithoutTheImage(t *testing.T) {
+	inRestorable(t, archives(), func(c restorable) {
+		c.setNode("n1", swarm.NodeDown)
+		c.fail("pull", errInjected)
+		c.beginRestore(control.RestoreRequest{OnlyIfLost: true, SkipVerify: true})
+		c.advance(time.Minute)
+		c.want("volume", c.get("n2"), "backup 1")
+	})
+}
+
 func TestRestoreFromAnotherVolumeKeepsIdentity(t *testing.T) {
 	inRestorable(t, dumps(), func(c restorable) {
 		c.seed("7", func(b *swarm.Backup) { b.Volume, b.Stamp = "prod/data", swarm.VolumeStamp{UID: "prod", Generation: 1} })
