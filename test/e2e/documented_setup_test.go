@@ -143,8 +143,9 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm volume move shop/db-data --cancel", before: []string{"put w1 w2", "gitswarm exec shop/db -- dd if=/dev/zero of=/data/much bs=1M count=300", "(gitswarm volume move shop/data w2 > moving 2>&1 &) && until grep -q 'moving to' moving; do sleep 0.01; done"}, after: []string{"gitswarm status shop --wait && gitswarm exec shop/db -- rm /data/much"}},
 	{prefix: "gitswarm volume backups rm", before: []string{"gitswarm volume backup shop/data", "gitswarm volume backups shop/data"}},
 	{prefix: "gitswarm volume backups verify", before: []string{"soon gitswarm volume backup shop/data", "gitswarm volume backups shop/data"}},
-	{prefix: "gitswarm volume backups download blog/uploads", before: []string{"gitswarm volume backups shop/data"}, overrides: map[string]string{"blog/uploads": "shop/data", "tar --zstd -t": "wc -c"}}, // a dump
-	{prefix: "gitswarm volume backup ", overrides: map[string]string{"gitswarm": "soon gitswarm"}},                                                                                                        // the service must have been healthy for a while
+	{prefix: "gitswarm volume backups download blog/uploads", before: []string{"gitswarm volume backups shop/data"}, overrides: map[string]string{"blog/uploads": "shop/data", "tar --zstd -t": "wc -c"}},                        // a dump
+	{prefix: "gitswarm volume backup ", overrides: map[string]string{"gitswarm": "soon gitswarm"}},                                                                                                                               // the service must have been healthy for a while
+	{prefix: "gitswarm volume undo", before: []string{"soon gitswarm exec shop/db -- dd if=/dev/zero of=/data/old count=1", "soon gitswarm volume backup shop/data", "gitswarm volume restore shop/data", "gitswarm volume ls"}}, // an empty volume is not set aside
 	{prefix: "gitswarm volume restore", before: []string{"gitswarm volume backups shop/data"}},
 }
 
