@@ -98,7 +98,8 @@ func (c *Cluster) Within(what func() error) error { return c.wires.within(what) 
 
 func (c *Cluster) layBridge() error {
 	return errors.Join(
-		c.wires.do("ip", "link", "add", "br0", "type", "bridge"),
+		// A bridge without an address takes that of a port, and changes it when that host is unplugged.
+		c.wires.do("ip", "link", "add", "br0", "address", "02:01:00:00:00:01", "type", "bridge"),
 		c.wires.do("ip", "addr", "add", switchHost+"/24", "dev", "br0"),
 		c.wires.do("ip", "link", "set", "br0", "up"),
 	)
