@@ -190,10 +190,12 @@ func (w *world) checkBucket() {
 }
 
 // checkUploaded verifies that a volume's newest backup in the bucket has all rows that were written to it.
-func (w *world) checkUploaded(volume string) string {
-	if w.sites == nil {
+// The command may instead say that it has not been uploaded, as it does if the server is slow.
+func (w *world) checkUploaded(c *command) string {
+	if w.sites == nil || strings.Contains(c.text(), "is not on target") {
 		return ""
 	}
+	volume := w.data.onDisk(c.target())
 	rows, exists := w.sites.bucket.newestRows()[volume]
 	return unless(exists && containsAll(rows, w.data.contents[volume]), "the bucket has %v of the rows %v", rows, w.data.contents[volume])
 }

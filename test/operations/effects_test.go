@@ -189,7 +189,7 @@ var effects = map[string]func(*world, *command) string{
 	"volume backup": func(w *world, c *command) string {
 		w.checkStillRunning()
 		w.data.backups = append(w.data.backups, w.data.contents[w.data.onDisk(c.target())])
-		return unless(backupID.MatchString(w.quietly("volume", "backups", c.target()).stdout), "no backup is listed") + w.checkUploaded(w.data.onDisk(c.target()))
+		return unless(backupID.MatchString(w.quietly("volume", "backups", c.target()).stdout), "no backup is listed") + w.checkUploaded(c)
 	},
 	"volume restore": func(w *world, c *command) string {
 		w.checkStillRunning()
