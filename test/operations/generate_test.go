@@ -212,7 +212,8 @@ func (g *generator) chooseSubset() {
 	for _, feature := range slices.Concat(features[""], features["app"], features["db"]) {
 		needsNodes := slices.Contains([]string{"backup", "standby", "failover"}, feature) && len(g.nodes) == 1
 		needsGit := slices.Contains([]string{"encrypted", "secret", "privileged", "canary", "files"}, feature) && g.local
-		if g.chance(30) && g.cluster.hasFeature(feature) && !needsNodes && !needsGit {
+		unsaved := feature == "host" && g.sites != nil && g.chance(70) // a restore cannot bring back a stack with a host directory
+		if g.chance(30) && g.cluster.hasFeature(feature) && !needsNodes && !needsGit && !unsaved {
 			g.features = append(g.features, feature)
 		}
 	}
