@@ -44,7 +44,9 @@ func (t Targets) takeOver(ctx context.Context, client *offsite.Target) error {
 		rival = max(rival, marker.Epoch)
 	}
 	if rival > cluster.Epoch {
-		cluster.Epoch, cluster.SupersededBy = rival.Next(t.Store.Now(), strings.ToLower(rand.Text()[:6]), false), ""
+		now := t.Store.Now()
+		cluster.Epoch, cluster.SupersededBy = rival.Next(now, strings.ToLower(rand.Text()[:6]), false), ""
+		cluster.RestoredFrom = now // so the rival's volumes are not taken for later generations of this cluster's
 		if _, err := t.Store.Propose(ctx, store.Command{PutCluster: &cluster}); err != nil {
 			return err
 		}
