@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -106,12 +107,14 @@ func (m *Controller) importFrom(ctx context.Context, node swarm.NodeID) error {
 	if err != nil {
 		return fmt.Errorf("read backup manifests: %w", err)
 	}
+	cluster, _ := view.Cluster()
 	var unknown []swarm.Backup
 	for _, name := range slices.Sorted(maps.Keys(stored)) {
 		backup := stored[name]
 		record, err := findBackup(view, backup.Volume, backup.ID)
 		switch {
 		case record.Failure == swarm.BackupCorrupt && record.Node == node:
+		case err != nil && ownership.Diverged(cluster, view.CopiesOf(backup.Volume), backup):
 		case err != nil || record.Problem != "": // it may have been running when the state was saved
 			if _, ok := view.BackupTarget(backup.Offsite.Target); !ok {
 				backup.Offsite = swarm.OffsiteCopy{}

@@ -83,6 +83,35 @@ func TestBackupRecordsFollowFilesOnNodes(t *testing.T) {
 	})
 }
 
+func TestBackupsOfASupersededSiteAreNotImportedWhenItsNodeJoins(t *testing.T) {
+	inCluster(t, dumps(), func(c *cluster) {
+		c.stepDown()
+		nodes := manifestAgents{c.agents, c.TempDir()}
+		c.Nodes = nodes
+		restored := c.Store.Now().Add(-time.Hour)
+		epoch := swarm.Epoch("").Next(restored, "new", false)
+		c.do(store.Command{PutCluster: &swarm.Cluster{SecretName: []byte("secret"), Epoch: epoch, RestoredFrom: restored.Add(-time.Hour)}})
+		c.do(store.Command{PutVolume: &swarm.KeptVolume{
+			ID: "shop/files", Node: "n1", Stamp: swarm.VolumeStamp{UID: "uid", Generation: 2, Since: restored, Epoch: epoch},
+		}})
+		dir := filepath.Join(nodes.files("n2").Dir, "shop", "files")
+		c.want("create directory", os.MkdirAll(dir, 0o700), nil)
+		for id, began := range map[string]time.Time{"before": restored.Add(-time.Minute), "after": restored.Add(time.Minute)} {
+			c.want("create file", os.WriteFile(filepath.Join(dir, id), nil, 0o600), nil)
+			c.storeManifest(c.Context(), swarm.Backup{
+				Volume: "shop/files", ID: id, Node: "n2", Began: began, Ended: began, Stamp: swarm.VolumeStamp{UID: "uid", Generation: 1},
+			})
+		}
+		c.lead()
+		c.awaitImports(c.Context())
+		var imported []string
+		for _, b := range c.Store.View().BackupsOf("shop/files") {
+			imported = append(imported, b.ID)
+		}
+		c.want("imported backups", strings.Join(imported, " "), "before")
+	})
+}
+
 func TestBackupOfOlderBuildKeepsItsRecordWhileItsDiskIsUnmounted(t *testing.T) {
 	inCluster(t, dumps(), func(c *cluster) {
 		c.stepDown()

@@ -143,6 +143,7 @@ func TestBackupTargets(t *testing.T) {
 		{"a corrupt copy is uploaded again", "s3://backups/again", testCorruptCopyIsUploadedAgain},
 		{"an error page is no loss", "s3://backups/proxy", testErrorPageIsNoLoss},
 		{"a second cluster may read but not delete", "s3://backups/shared", testSecondCluster},
+		{"the old site does not count a restored copy's data as its own", "s3://backups/rival", testRivalCopy},
 		{"a locked backup stays restorable", "s3://locked", testObjectLock},
 		{"backups from an outage are uploaded", "s3://backups/outage", testLateUpload},
 		{"a new target gets the newest backup of each volume", "s3://backups/first", testFirstUpload},
@@ -223,6 +224,38 @@ func testSecondCluster(c *bucketCluster) {
 	}
 	other.backUp("c")
 	other.wantReadable("bc")
+}
+
+func testRivalCopy(c *bucketCluster) {
+	ctx := c.Context()
+	own := swarm.VolumeStamp{UID: "u", Generation: 1, Since: c.Store.Now().Add(-time.Hour)}
+	c.do(store.Command{PutVolume: &swarm.KeptVolume{ID: "shop/data", Node: "n1", Stamp: own}})
+	c.backUp("a")
+
+	// The copy restores the volume, claims the bucket and backs up.
+	forked := own.Next(c.Store.Now())
+	forked.Epoch = own.Epoch.Next(own.Since, "copy", false)
+	client, err := c.backupTargets().Open(ctx, "s3")
+	c.must(err)
+	defer client.Close()
+	for id, stamp := range map[string]swarm.VolumeStamp{"b": own, "c": forked} {
+		backup := c.upload(id)
+		backup.Epoch, backup.Stamp = stamp.Epoch, stamp
+		c.must(client.PutManifest(ctx, backup))
+	}
+	c.must(client.Claim(ctx, c.Store.View().ClusterID(), forked.Epoch))
+	c.wantReadable("ab")
+
+	staging := newBucketCluster(c.T, c.s3, c.url)
+	staging.must(staging.add(control.BackupTargetChange{Key: c.key, ReadOnly: new(true)}))
+	staging.wantReadable("abc")
+
+	_, err = c.BackupTargets().Set(ctx, control.BackupTargetChange{Name: "s3", TakeOver: true}, "ana")
+	c.must(err)
+	c.wantReadable("ab")
+	if cluster, _ := c.Store.View().Cluster(); cluster.Continues(forked) {
+		c.Error("after the takeover, the volume would switch to the copy's files if their node joined")
+	}
 }
 
 func testObjectLock(c *bucketCluster) {

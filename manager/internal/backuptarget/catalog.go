@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/offsite"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -24,7 +25,7 @@ var ErrUnreadable = errors.New("some backups on the target are unreadable")
 // Import makes the cluster's records agree with a target's contents, and returns the number of
 // backups that it added. It adds the backups that have a manifest but no record, or the record of
 // a failure. It marks the off-site copies that no longer exist, and those that exist after all. It
-// ignores running backups, and never changes the bucket.
+// ignores running backups and those of diverged data, and never changes the bucket.
 func (t Targets) Import(ctx context.Context, name string) (imported int, err error) {
 	target, _ := t.Store.View().BackupTarget(name) // Open reports a missing one
 	client, err := t.Open(ctx, name)
@@ -33,6 +34,9 @@ func (t Targets) Import(ctx context.Context, name string) (imported int, err err
 	}
 	defer client.Close()
 	c := &catalog{Targets: t, target: target, client: client}
+	if c.marker, err = client.Marker(ctx); !errors.Is(err, fs.ErrNotExist) && offsite.IsStorageError(err) {
+		return 0, err
+	}
 	volumes, err := c.volumes(ctx)
 	for _, volume := range volumes {
 		if err == nil {
@@ -50,6 +54,7 @@ type catalog struct {
 	Targets
 	target     swarm.BackupTarget
 	client     *offsite.Target
+	marker     offsite.Marker
 	imported   int
 	unreadable error // an example
 }
@@ -193,8 +198,14 @@ func (c *catalog) readManifests(ctx context.Context, volume swarm.VolumeID, ids 
 
 func (c *catalog) record(ctx context.Context, found []swarm.Backup, records map[string]swarm.Backup) error {
 	added := store.ImportBackups{Target: c.target.Name}
+	view := c.Store.View()
+	cluster, _ := view.Cluster()
 	for _, backup := range found {
-		record := records[backup.ID]
+		record, known := records[backup.ID]
+		// A rehearsal or a staging cluster, which does not own the target, wants all of its backups.
+		if !known && c.marker.Cluster == cluster.ID && ownership.Diverged(cluster, view.CopiesOf(backup.Volume), backup) {
+			continue
+		}
 		if backup.Lost() {
 			if c.isNewsOfLoss(backup, records) {
 				added.Backups = append(added.Backups, backup)
