@@ -62,7 +62,7 @@ func load(cfg Config, from io.Reader, now time.Time, plan func(*View) (Site, err
 	}
 	exported := newView(db)
 	awaitVolumeReports(db, cfg.Node)
-	view := afresh(db, cfg.Node, now)
+	view := afresh(db, cfg.Node, now, fromBackup)
 	if plan != nil {
 		site, err := plan(exported)
 		if err != nil {
@@ -92,9 +92,17 @@ func awaitVolumeReports(db *memdb.MemDB, self swarm.NodeID) {
 	txn.Commit()
 }
 
+// startMode is the way in which a cluster starts again with one manager.
+type startMode int
+
+const (
+	fromBackup   startMode = iota // a restore, which supersedes every other copy of the cluster
+	fromOwnStore                  // a forced new cluster
+)
+
 // afresh makes a state one that a manager goes on from alone, whatever its
 // cluster did after it was written.
-func afresh(db *memdb.MemDB, node swarm.NodeID, now time.Time) *View {
+func afresh(db *memdb.MemDB, node swarm.NodeID, now time.Time, how startMode) *View {
 	txn := db.Txn(true)
 	old, _ := get[meta](txn, tableMeta, tableMeta)
 	ch := &change{txn: txn, meta: old, index: beyond(old.Index, now), now: old.Now}
@@ -111,8 +119,14 @@ func afresh(db *memdb.MemDB, node swarm.NodeID, now time.Time) *View {
 		put(txn, tableNodes, other)
 	}
 	if cluster, known := get[swarm.Cluster](txn, tableCluster, tableCluster); known {
-		cluster.Epoch = cluster.Epoch.Next(ch.now, epochSuffix(node), cluster.Rehearsal)
-		cluster.RestoredFrom, cluster.SupersededBy = old.Now, ""
+		if how == fromBackup || cluster.SupersededBy == "" {
+			began := ch.now
+			if how == fromOwnStore {
+				began = old.Now // outranks the lost managers, but no copy that was restored since
+			}
+			cluster.Epoch = cluster.Epoch.Next(began, epochSuffix(node), cluster.Rehearsal)
+			cluster.RestoredFrom, cluster.SupersededBy = old.Now, ""
+		}
 		put(txn, tableCluster, cluster)
 	}
 	ch.event(swarm.Event{Kind: "operator", Node: node, Text: fmt.Sprintf(

@@ -37,7 +37,7 @@ func recoverAlone(cfg Config, now time.Time) error {
 		if err != nil {
 			return err
 		}
-		return goOnAlone(cfg, afresh(db, cfg.Node, now), log, snaps)
+		return goOnAlone(cfg, afresh(db, cfg.Node, now, fromOwnStore), log, snaps)
 	})
 }
 
