@@ -218,7 +218,16 @@ SELECT format($do$DO $$ BEGIN PERFORM %s.timescaledb_post_restore();
 SQL
 }
 
-load() { sql --set VERBOSITY=terse --output /dev/null; }
+load() { pipe keep_search_path run_dump; }
+
+run_dump() { sql --set VERBOSITY=terse --output /dev/null; }
+
+# pg_dump empties search_path, which breaks functions that rely on it when an index, a constraint or a
+# materialized view calls them. No row of data is in the range, because COPY doubles backslashes.
+keep_search_path() {
+	call="SELECT pg_catalog.set_config('search_path',"
+	LC_ALL=C sed "/^\\\\connect /,/^$call/s/^$call '', false);\$/$call 'pg_catalog, ' || current_setting('search_path'), false);/"
+}
 
 query() {
 	connect

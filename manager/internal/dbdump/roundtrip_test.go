@@ -65,6 +65,19 @@ func TestRestoreReproducesUnusualStates(t *testing.T) {
 				second.createCollection('series', {timeseries: {timeField: 't'}}); second.series.insertOne({t: new Date()});`,
 			state: "; printjson(db.getCollectionInfos({name: 'item'})[0].options)",
 		},
+		"functions that rely on search_path": {
+			servers: "postgres,postgres 18 busybox",
+			seed: `\connect shop
+				CREATE SCHEMA lib; ALTER DATABASE shop SET search_path = public, lib; SET search_path = public, lib;
+				CREATE FUNCTION lib.inner_length(text) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT length($1)';
+				CREATE FUNCTION size(text) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT inner_length($1)';
+				CREATE TABLE script (line text CHECK (size(line) > 0)); GRANT SELECT ON script TO readers; GRANT USAGE ON SCHEMA lib TO readers;
+				INSERT INTO script VALUES ('\connect shop'), ($$SELECT pg_catalog.set_config('search_path', '', false);$$);
+				SELECT 'CREATE INDEX ON script (size(line))', 'CREATE MATERIALIZED VIEW sizes AS SELECT size(line) FROM script'
+					WHERE current_setting('server_version_num')::int < 170000 \gexec
+`,
+			state: "\n\\connect shop\nSELECT line, size(line) FROM script ORDER BY 2; SELECT matviewname, ispopulated FROM pg_matviews ORDER BY 1;",
+		},
 		"database with a default role": {
 			servers: "postgres,postgres 18 busybox",
 			seed: "CREATE DATABASE app OWNER readers; ALTER DATABASE app SET role = readers;\n\\connect app\n" +
