@@ -239,6 +239,9 @@ func (c *Controller) Progress(ctx context.Context) (recovery.Progress, error) {
 		}
 	}
 	err = t.eachService(ctx, view, func(stack swarm.StackName, _ *swarm.Stack, service swarm.Service) {
+		if warning := recovery.Unrestored(stack, service); warning != "" {
+			p.Warnings = append(p.Warnings, warning)
+		}
 		if recovery.LacksNode(service, nodes) && !slices.Contains(p.Stopped, string(stack)) {
 			p.Unplaced = append(p.Unplaced, recovery.Unplaced{Service: string(swarm.NewServiceID(stack, service.Name)), Constraints: service.Constraints})
 		}
