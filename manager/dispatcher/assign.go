@@ -345,7 +345,7 @@ func (v volumesToRemove) tell(s *session, a *swarm.Assignment) {
 	if s.level < swarm.EpochLevel {
 		a.Stamps = slices.Clone(a.Stamps)
 		for i := range a.Stamps {
-			a.Stamps[i].Unsynced = false
+			a.Stamps[i].Unsynced, a.Stamps[i].Stamp.Epoch = false, ""
 		}
 	}
 	if s.level < swarm.OwnershipLevel {

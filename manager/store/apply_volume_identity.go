@@ -68,6 +68,9 @@ func (ch *change) reconcileWithReport(v swarm.KeptVolume) swarm.KeptVolume {
 	unstamped := v.Stamp.UID == "" || v.StampState == swarm.StampNew
 	switch {
 	case disk.Stamp.UID != "" && (unstamped || disk.Stamp.Satisfies(v.Stamp)):
+		if disk.Stamp.Satisfies(v.Stamp) { // a node with an older build drops the epoch
+			disk.Stamp.Epoch = max(disk.Stamp.Epoch, v.Stamp.Epoch)
+		}
 		v.Stamp, v.StampState = disk.Stamp, swarm.StampWritten
 	case v.Stamp.UID == "":
 		v.Stamp, v.StampState = ch.newStamp(v), swarm.StampNew

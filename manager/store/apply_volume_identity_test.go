@@ -183,3 +183,16 @@ func TestSupersededSiteCannotOvertakeAVolume(t *testing.T) {
 		t.Errorf("records are %+v and %+v", v, l.volumeOn("n3"))
 	}
 }
+
+func TestRecordKeepsTheEpochThatAnOlderNodeDrops(t *testing.T) {
+	l, _ := withStampedVolume(t)
+	epoch := swarm.Epoch("").Next(noon, "b", false)
+	l.do(Command{PutCluster: &swarm.Cluster{Epoch: epoch}})
+	l.do(Command{MoveVolumes: move("n1", "n2", 1)}, Command{MoveVolumes: ended(move("n1", "n2", 1), "")})
+	disk := swarm.VolumeCopy{ID: "shop/data", Stamp: l.volumeOn("n2").Stamp}
+	disk.Stamp.Epoch = ""
+	l.reportCopies("n2", disk)
+	if v := l.volumeOn("n2"); v.Stamp.Epoch != epoch || v.StampState != swarm.StampWritten || v.Fault != "" {
+		t.Errorf("record is %+v", v)
+	}
+}
