@@ -11,6 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/usage"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -58,7 +59,8 @@ func otherWork(view *store.View, stack swarm.StackName, volume swarm.VolumeID, o
 	case node.Availability == swarm.NodeDrained:
 		return "a drain of its node"
 	case slices.ContainsFunc(view.Volumes(), func(v swarm.KeptVolume) bool {
-		return v.Moving() && (v.ID == volume || v.Node == on || v.Move.To == on)
+		hold := ownership.HoldOn(v, nil)
+		return hold.Relocates() && (v.ID == volume || v.Node == on || hold.To == on)
 	}):
 		return "a volume move"
 	case slices.ContainsFunc(view.StateBackups(), func(b swarm.StateBackup) bool {
