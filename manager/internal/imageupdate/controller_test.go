@@ -19,6 +19,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/internal/site"
 	"github.com/gitswarm/gitswarm/manager/forge"
 	"github.com/gitswarm/gitswarm/manager/forge/forgetest"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -307,4 +308,6 @@ func TestRehearsalNeverPushes(t *testing.T) {
 	}
 }
 
-func (*harness) CheckCurrent(context.Context) error { return nil }
+func (h *harness) CheckCurrent(ctx context.Context) error {
+	return (&site.Fence{Store: h.Store}).Check(ctx)
+}
