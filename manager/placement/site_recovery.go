@@ -31,6 +31,9 @@ func blockInRehearsal(w *scheduler.Wanted, view *store.View, service swarm.Servi
 // site recovery may still restore it. Other services are pinned to the lost node by the volume's
 // record.
 func blockUntilRecovered(w *scheduler.Wanted, view *store.View, id swarm.VolumeID) {
+	if r, _ := view.Restoring(id); r.Phase == swarm.RestoreResuming {
+		return // the data is back, and the restore waits for the service
+	}
 	for _, record := range view.StateBackups() {
 		if slices.Contains(record.Recovering, id) || slices.Contains(record.Recovery.Unlisted, record.Target) {
 			w.Blocked = "volume " + view.VolumeName(id).Shown() + " has not been restored yet. To see why, run `gitswarm restore --follow`"
