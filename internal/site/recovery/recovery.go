@@ -147,6 +147,8 @@ func (in Input) decide(v Facts) (progress LostVolume, start swarm.Backup) {
 		return v.using(last.Backup, LostVolume{State: Restored, Detail: last.Staging.Warning}), start
 	case v.PerNode && in.newestBackup(v).ID == "" && len(in.Recovery.Unlisted) == 0:
 		return LostVolume{State: Resolved, Detail: "starts empty on each new node: its service is global, and it has no off-site backup"}, start
+	case !v.Mounted && len(v.Records) > 0 && !v.Records[0].Created.After(in.Recovery.State): // a newer one waits for its stack
+		return LostVolume{State: Resolved, Detail: "not restored, because no service mounts it; its backups are kept"}, start
 	case v.Done || len(v.Records) == 0:
 		return LostVolume{State: Resolved, Detail: "no longer needs a restore"}, start
 	}
@@ -195,7 +197,8 @@ func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 		}, true
 	case !v.Mounted:
 		return v.using(backup.ID, LostVolume{
-			State: Waiting, Detail: "no deployed service mounts it", Remedy: "it is restored when its stack arrives from git",
+			State: Waiting, Detail: "no deployed service mounts it",
+			Remedy: "it is restored when its stack arrives from git; if that was removed since: gitswarm volume release " + name,
 		}), true
 	}
 	return LostVolume{}, false
