@@ -16,7 +16,11 @@ func Diverged(cluster swarm.Cluster, records []swarm.KeptVolume, backup swarm.Ba
 		if !v.Current() || v.Stamp.UID == "" {
 			continue
 		}
-		if v.Stamp.Epoch == backup.Stamp.Epoch || !v.Stamp.Since.Before(backup.Began) {
+		since := v.Stamp.Since
+		if v.Stamp.Epoch > backup.Epoch { // later moves and restores do not change when the two parted
+			since = v.Stamp.Epoch.Began()
+		}
+		if v.Stamp.Epoch == backup.Stamp.Epoch || !since.Before(backup.Began) {
 			return false
 		}
 		diverged = true

@@ -28,6 +28,7 @@ func TestDiverged(t *testing.T) {
 		{"it was made before a takeover", tookOver, original, backup(restored, 6), true},
 		{"it was made after a takeover", tookOver, original, backup(restored, 9), true},
 		{"the new site finds the old site's backup", newSite, restored, backup(original, 6), true},
+		{"the volume has moved since", newSite, restored.Next(hour(7)), backup(original, 6), true},
 		{"it was made before the state backup", newSite, restored, backup(original, 1), false},
 		{"it was made before the restore", newSite, restored, backup(original, 3), false},
 		{"the volume has not been restored yet", newSite, original, backup(original, 6), false},
