@@ -207,6 +207,8 @@ func (p *protected) checkLocation(of series) DataCheck {
 		return passed
 	case p.hasTarget(b.Offsite.Target): // the upload is pending, or checkUpload reports it
 		return DataCheck{}
+	case p.SupersededBy != "": // which has its own check
+		return DataCheck{}
 	case len(p.Nodes) == 1 && of.policy.Target == swarm.NoBackupTarget: // the user chose this
 		return DataCheck{Event: swarm.NewsHealthy, Silent: true}
 	default:
