@@ -88,7 +88,7 @@ func TestIncrementalBackupsInADamagedBucket(t *testing.T) {
 	t.Parallel()
 	s3 := seaweed.StartForTest(t)
 
-	t.Run("locked versions are restored, and backups go on", func(t *testing.T) {
+	t.Run("locked versions are restored, and backups continue", func(t *testing.T) {
 		s := newSnapshots(t, s3, "locked")
 		s.must(s3.CreateLockedBucket(t.Context(), s.bucket))
 		first := s.backUp("1")

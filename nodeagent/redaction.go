@@ -65,7 +65,7 @@ func secretsOf(spec *swarm.TaskSpec, contents map[swarm.Digest][]byte) (values r
 
 func addEnv(values *redact.Values, env map[string]string) {
 	for name, value := range env {
-		// Of a URL, only the password is a credential. The redactor finds it by itself.
+		// Of a URL, only the password is a credential. The redactor extracts it.
 		if values.Private = append(values.Private, value); envfile.Sensitive(name, value) && !strings.Contains(value, "://") {
 			values.Secret = append(values.Secret, value)
 		}

@@ -6,9 +6,9 @@ import (
 )
 
 const (
-	// patience is how long failing services get once data and images are back, and again whenever
+	// failureGrace is how long failing services get once data and images are back, and again whenever
 	// one more of them serves.
-	patience = time.Minute
+	failureGrace = time.Minute
 	// steadyTime is how long all services must serve. One without a health check is healthy for a
 	// moment before it crashes.
 	steadyTime = 3 * time.Second
@@ -45,8 +45,8 @@ type Watch struct {
 	fewest                    int       // services that did not serve, since busy
 }
 
-// Recent returns the time after which a failure is no longer put down to a dependency that was starting.
-func (w *Watch) Recent() time.Time { return w.busy.Add(patience / 2) }
+// Recent returns the time after which a failure is no longer attributed to a dependency that was starting.
+func (w *Watch) Recent() time.Time { return w.busy.Add(failureGrace / 2) }
 
 // Observe reports whether the recovery is over: nothing is being restored, and each service serves,
 // needs an operator, or has failed for long enough.
@@ -61,5 +61,5 @@ func (w *Watch) Observe(now time.Time, busy bool, services []LostService) (over 
 	if busy || p.HasService(Pending) || p.HasService(Failed) {
 		w.failing = now
 	}
-	return !p.HasService(Pending) && (now.Sub(w.failing) >= steadyTime || now.Sub(w.progressed) >= patience)
+	return !p.HasService(Pending) && (now.Sub(w.failing) >= steadyTime || now.Sub(w.progressed) >= failureGrace)
 }
