@@ -62,6 +62,16 @@ func TestACopySurvivesPowerFailures(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root")
 	}
+	// A mount namespace that another process creates would copy the mounts, and keep the failed file
+	// system alive across a reboot.
+	if variable := "IN_OWN_MOUNT_NAMESPACE"; os.Getenv(variable) == "" {
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+		child.Env, child.SysProcAttr = append(os.Environ(), variable+"=1"), &unix.SysProcAttr{Unshareflags: unix.CLONE_NEWNS}
+		if output, err := child.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, output)
+		}
+		return
+	}
 	for _, fileSystem := range []string{"ext4", "xfs"} {
 		t.Run(fileSystem, func(t *testing.T) {
 			from, to := newLoopDisk(t, fileSystem), newLoopDisk(t, fileSystem)
