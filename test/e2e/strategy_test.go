@@ -275,8 +275,13 @@ volumes: {data: {}}
 	expect(t, "what it had written", w.in("shop/db", "cat", "/data/rows"), "66")
 
 	count = counted(t, w, 1)
-	w.wait(w.push(stack("v3", "\n    x-gitswarm: {overlap: true}")), 0)
-	if fewest, most := count(); fewest != 1 || most != 2 {
+	commit := w.push(stack("v3", `
+    x-gitswarm: {overlap: true}
+    healthcheck: {test: [CMD, /app, cat, /data/ready], start_period: 10m, start_interval: 200ms}`))
+	w.untilContainers(2) // the overlap lasts until the new container is healthy
+	w.in("shop/db", "write", "/data/ready", "yes")
+	w.wait(commit, 0)
+	if fewest, most := count(); fewest != 1 || most > 2 {
 		t.Errorf("with overlap: true there were %d to %d containers, want 1 to 2", fewest, most)
 	}
 }
