@@ -67,7 +67,7 @@ demo-build: setup compile ## build from source on three nodes: a code change, a 
 	@go run ./test/demo/build
 
 .PHONY: demo-recovery
-demo-recovery: setup-data compile ## fail over PostgreSQL under writes, then follow the runbook for a lost site (needs root; about 4 minutes)
+demo-recovery: setup-data compile ## fail over PostgreSQL under writes, then follow the runbook for a lost site (needs root; about 3 minutes)
 	@go run ./test/demo/recovery
 
 .PHONY: demo-postgres-ha
