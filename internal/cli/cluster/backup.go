@@ -150,7 +150,9 @@ func restoreCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore FILE|s3://BUCKET/PREFIX", Short: "Restore a cluster from a backup on a new host", Args: flags.check,
 		Long: "Restore a cluster from a backup, for disaster recovery. Run this command on a host that is not in a\n" +
-			"cluster. The host becomes the only manager, and the other nodes in the backup are listed as down.\n\n" +
+			"cluster. The host becomes the only manager, and the other nodes in the backup are listed as down.\n" +
+			"The restored cluster supersedes the original, which stops writing to its backup targets and repositories.\n" +
+			"To test a backup, pass --rehearsal.\n\n" +
 			"A file contains the cluster state only. After the restore, nodes that still have their data reconnect\n" +
 			"automatically. You must join any other node to the cluster again.\n\n" +
 			"From a backup target, the command restores the newest intact state, the images and every volume that\n" +
