@@ -10,10 +10,14 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/internal/usage"
+	"github.com/gitswarm/gitswarm/manager/dispatcher"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
+
+// Without this, automatic drills would silently skip their memory check.
+var _ memoryMeter = (*dispatcher.Dispatcher)(nil)
 
 func automatic(policy swarm.BackupPolicy, on bool) swarm.BackupPolicy {
 	policy.Verify.Automatic = &on
