@@ -124,7 +124,7 @@ test: ## unit tests and the core end-to-end tests (skips what needs root without
 	@scripts/stages test-unit+test-e2e-core
 
 .PHONY: ci
-ci: ## what .ci/run runs: make lint, make test and all other checks that every change must pass (needs root; under 45 minutes)
+ci: ## what .ci/run runs: make lint, make test and all other checks that every change must pass (needs root; about an hour)
 	@unshare --net --mount mount -t tmpfs probe /tmp || { echo "make ci needs root with namespaces and mounts; tests would be skipped otherwise" >&2; exit 1; }
 	@scripts/stages setup-data lint-scripts verify docs vet cross lint test $(CI_TESTS)
 
