@@ -64,7 +64,7 @@ func TestShutdownStopsDependentsFirstAndBootRestartsThem(t *testing.T) {
 }
 
 func TestShutdownWaitsForTheLastSyncAndBootRestartsTasks(t *testing.T) {
-	for name, synced := range map[string]bool{"the leader syncs": true, "nobody does": false} {
+	for name, synced := range map[string]bool{"the leader syncs": true, "no sync starts": false} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(n *node) {
 				assignment := one(web, n.manager.spec(swarm.TaskSpec{}), swarm.DesiredRun)

@@ -108,7 +108,7 @@ func (s Snapshot) copyOptions(v swarm.KeptVolume, lastResort Option) []Option {
 	return options
 }
 
-// standbyAge says how much a failover to a volume's standby copy can lose: "5m old".
+// standbyAge describes how much a failover to a volume's standby copy can lose: "5m old".
 func (s Snapshot) standbyAge(v swarm.KeptVolume) string {
 	if v.StandbyComplete() {
 		return "complete, so no writes are lost"

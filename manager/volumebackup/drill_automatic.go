@@ -17,7 +17,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// An automatic drill runs although nobody scheduled or requested it. It therefore needs ample room,
+// An automatic drill is neither scheduled nor requested by a user. It therefore needs ample room,
 // yields to all other work, and does not blame a backup for what the missing network may have caused.
 
 const (

@@ -19,7 +19,7 @@ import (
 // This file records what reading a backup reveals about its copies. See DESIGN.md.
 
 // lossError is a failure to read a backup because a copy is missing or corrupt. The backup's record
-// says so already.
+// is already marked.
 type lossError struct{ error }
 
 // Unwrap returns the cause.
@@ -117,8 +117,8 @@ func (m *Controller) amendIfKept(ctx context.Context, amend store.AmendBackup) e
 	return nil
 }
 
-// explainFailure classifies a failure of stage. If the backup is at fault, it says what to restore
-// instead.
+// explainFailure classifies a failure of stage. If the backup is at fault, the error names
+// the backup to restore instead.
 func (t *term) explainFailure(ctx context.Context, job restoreJob, cause error) (swarm.RestoreFailure, error) {
 	_, environment := errors.AsType[environmentError](cause)
 	_, lost := errors.AsType[lossError](cause)

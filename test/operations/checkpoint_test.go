@@ -62,7 +62,7 @@ func (o observation) isSteady(stack string) bool {
 	return o.atRest(stack) || o.inCanary(stack) || o.stack(stack).Stopped != nil && len(o.of(stack)) == 0
 }
 
-// revision describes what status says that a stack runs.
+// revision describes the revision that status reports for a stack.
 func (o observation) revision(stack string) string {
 	st := o.stack(stack)
 	text := st.Running
@@ -72,7 +72,7 @@ func (o observation) revision(stack string) string {
 	return text
 }
 
-// replicas describes what the kernel says that a stack runs.
+// replicas describes a stack's containers as read from the kernel.
 func (o observation) replicas(stack string) (specs []string) {
 	for _, c := range o.of(stack) {
 		specs = append(specs, c.spec())

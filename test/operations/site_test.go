@@ -111,7 +111,7 @@ func (w *world) siteStep(verb, option string) {
 }
 
 // ensureCheckpoint makes a state backup unless the test knows what the newest one holds. It does not
-// if the cluster made it by itself, perhaps in the middle of a step.
+// if the cluster made it automatically, perhaps in the middle of a step.
 func (w *world) ensureCheckpoint() bool {
 	s, label := w.sites, w.label
 	if s.checkpoint == nil || s.checkpoint.id != s.bucket.newestState() {
@@ -375,7 +375,7 @@ func (w *world) returnSite() {
 	w.check(nil)
 }
 
-// useOldSite verifies that a superseded site serves, keeps its backups to itself, and says why.
+// useOldSite verifies that a superseded site serves, stores its backups on nodes, and reports why.
 func (w *world) useOldSite(old *lostSite) {
 	manager, missing := old.hosts[0], ""
 	serves := func(now snapshot) bool {
