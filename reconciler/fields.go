@@ -67,6 +67,7 @@ var composeKeys = map[string]string{
 
 	"RollbackOnErrors": "rollback_on_errors",
 	"LeaderLock":       "x-gitswarm.leader_lock",
+	"Quorum":           "x-gitswarm.quorum",
 	"ImageUpdate":      "x-gitswarm.update",
 
 	"KnownAs": "name",

@@ -73,6 +73,8 @@ type Backup struct {
 	Drill   Drill         `cbor:"23,keyasint,omitzero"` // the latest restore drill of this backup
 
 	Warning string `cbor:"30,keyasint,omitempty" json:",omitempty"` // what a built-in command could not cover
+
+	Slots SlotSet `cbor:"31,keyasint,omitempty" json:",omitempty"` // KeptVolume.Slots when the backup began
 }
 
 // BackupFailure classifies a failed backup. It is empty for any other cause.

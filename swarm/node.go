@@ -56,7 +56,10 @@ type NodeCopy struct {
 // Level is what this build knows of the log's commands and of assignments. It grows
 // by one with each release that adds a command or a field of one of them; managers
 // tell each other by NodeDescription.Level.
-const Level = 23
+const Level = 24
+
+// ReplicaLevel is the first data level at which volumes belong to slots and services form quorum groups.
+const ReplicaLevel = 24
 
 // EpochLevel is the first data level at which a restored cluster has an Epoch.
 const EpochLevel = 23

@@ -41,6 +41,10 @@ type StackRecord struct {
 	AutomaticDrills bool                      `cbor:"131,keyasint,omitempty" json:",omitempty"`
 	Drills          map[VolumeID]DrillHistory `cbor:"132,keyasint,omitempty" json:",omitempty"`
 
+	// KeepsSpread lets stateless replicas that share a node separate without a rebalance. It is set when a
+	// revision is accepted, so that an upgrade moves no replica.
+	KeepsSpread bool `cbor:"133,keyasint,omitempty" json:",omitempty"`
+
 	Updates StackUpdates `cbor:"235,keyasint,omitzero"` // written by the image update controller
 
 	Applied *Applied       `cbor:"140,keyasint,omitempty"` // nil while the stack follows its repository

@@ -127,6 +127,7 @@ type Service struct {
 	RollbackOnErrors *bool  `cbor:"171,keyasint,omitempty"` // x-gitswarm.rollback_on_errors; nil selects the default
 
 	LeaderLock string `cbor:"301,keyasint,omitempty" json:",omitempty"` // x-gitswarm.leader_lock: the replica that locks this key is replaced last
+	Quorum     string `cbor:"302,keyasint,omitempty" json:",omitempty"` // x-gitswarm.quorum: the name of its group within the stack; true gives the service's own name
 
 	// UnsetEnv names the variables that Compose lists without a value, sorted. Task.UnsetEnv has those
 	// that the image may set, so that the others replace no container.

@@ -24,6 +24,10 @@ type KeptVolume struct {
 	StampState StampState  `cbor:"161,keyasint,omitempty"`
 	Fault      VolumeFault `cbor:"162,keyasint,omitempty"` // from the node's last report; while it is set, tasks that use the volume are not scheduled
 
+	// Slots are the replicas whose data this copy holds. The numbers apply to every service that mounts
+	// the volume. It is empty until a replica has used the copy, and for a global service.
+	Slots SlotSet `cbor:"180,keyasint,omitempty" json:",omitempty"`
+
 	Standby  StandbyCopy `cbor:"170,keyasint,omitzero"`
 	Failover Failover    `cbor:"171,keyasint,omitzero"`
 }
@@ -85,6 +89,9 @@ type VolumeMove struct {
 	Synced  bool `cbor:"8,keyasint,omitempty"`  // the files go from node to node as a standby copy; false for nodes below RecoveryLevel
 	Precopy bool `cbor:"9,keyasint,omitempty"`  // the services have not been asked to stop yet
 	Drain   bool `cbor:"10,keyasint,omitempty"` // started by a drain of the source node
+
+	// Slots is set if only these replicas move, and the copy on the source node stays in use by others.
+	Slots SlotSet `cbor:"11,keyasint,omitempty" json:",omitempty"`
 }
 
 // VolumeRequest is a request to a node to send or receive a volume's files.

@@ -289,6 +289,12 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.SiteRecovery]("Failing"):        swarm.EpochLevel,
 		fieldOf[UpdateBuilds]("Replace"):              swarm.EpochLevel,
 
+		fieldOf[swarm.Service]("Quorum"):          swarm.ReplicaLevel,
+		fieldOf[swarm.KeptVolume]("Slots"):        swarm.ReplicaLevel,
+		fieldOf[swarm.VolumeMove]("Slots"):        swarm.ReplicaLevel,
+		fieldOf[swarm.Backup]("Slots"):            swarm.ReplicaLevel,
+		fieldOf[swarm.StackRecord]("KeepsSpread"): swarm.ReplicaLevel,
+
 		fieldOf[swarm.Route]("IdleTimeout"):    swarm.IngressLevel,
 		fieldOf[swarm.Route]("MinUploadRate"):  swarm.IngressLevel,
 		fieldOf[swarm.Route]("ConnectTimeout"): swarm.IngressLevel,
