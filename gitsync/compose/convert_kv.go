@@ -44,6 +44,7 @@ func (c *conversion) keyValueStore(stack *swarm.Stack) {
 			c.checkKVAddress(service)
 		}
 		c.leaderLock(service)
+		c.quorum(service)
 	}
 	if !used {
 		return

@@ -265,6 +265,7 @@ var validValues = map[string][]string{
 	"services.*.x-gitswarm.progress_deadline":              {`5m`, `90s`},
 	"services.*.x-gitswarm.rollback_group":                 {`group`},
 	"services.*.x-gitswarm.leader_lock":                    {`service/db/leader`},
+	"services.*.x-gitswarm.quorum":                         {`true`, `db`},
 	"services.*.x-gitswarm.rollback_on_errors":             booleans,
 	"services.*.x-gitswarm.canary.weight":                  {`25`, `5%`},
 	"services.*.x-gitswarm.canary.duration":                {`90s`},

@@ -254,6 +254,7 @@ func lifecycleKeys() []Row {
 		honoured("services.*.x-gitswarm.kv", "").of("false"),
 		refused("services.*.x-gitswarm.kv", "must be true or false"),
 		honoured("services.*.x-gitswarm.leader_lock", "a key in the key-value store; the replica that holds its lock is [replaced last](../concepts/rolling-updates.md#replace-the-leader-last)"),
+		honoured("services.*.x-gitswarm.quorum", "true if the replicas form a quorum, or a name that several services share; members are kept apart and stop one at a time"),
 		honoured("services.*.x-gitswarm.progress_deadline", "time limit for a new task to become healthy; default: 10 min"),
 		honoured("services.*.x-gitswarm.rollback_group", "services in a group are rolled back together, independently of other services"),
 		honoured("services.*.x-gitswarm.rollback_on_errors", "if true, a rollout fails when new replicas fail significantly more HTTP requests than old ones; default: true with a canary, otherwise the cluster's setting"),
