@@ -120,6 +120,10 @@ type AssignedService struct {
 	// are Backends. Internal names and VIPs lead to them; published ports and routes do not.
 	Starting []Backend `cbor:"180,keyasint,omitempty"`
 
+	// Named are the live tasks that are not Backends, by task. Their own names resolve, but the service's
+	// names do not lead to them. Slot and Hostname are empty where another task has that name.
+	Named []Backend `cbor:"181,keyasint,omitempty"`
+
 	Split *TrafficSplit `cbor:"170,keyasint,omitempty"` // of a service with Routes, during a rollout
 
 	TakesPorts bool `cbor:"61,keyasint,omitempty"` // see StackRecord.TakesPorts

@@ -12,6 +12,7 @@ import (
 // service is an AssignedService plus the networks on which it has an address.
 type service struct {
 	swarm.AssignedService
+	unlisted []unlistedTask
 	on       map[swarm.NetworkID]bool
 	names    []string // additional DNS names, on every network in on
 	stopping swarm.Stopping
@@ -116,6 +117,9 @@ func (s *service) add(t swarm.Task, facts Facts, serving bool, nets networkView)
 		})
 		return
 	}
+	if len(t.Addresses) > 0 && nets.up(t.Node) {
+		s.unlisted = append(s.unlisted, newUnlistedTask(t, facts.Hostname))
+	}
 	if (t.Status.State == swarm.TaskStarting || t.Status.Unready) && t.Desired == swarm.DesiredRun && nets.up(t.Node) {
 		s.Starting = append(s.Starting, swarm.Backend{Task: t.ID, Slot: t.Slot, Node: t.Node, Addresses: t.Addresses, Hostname: facts.Hostname})
 	}
@@ -140,6 +144,8 @@ func (s *service) sort() {
 	slices.SortFunc(s.Backends, byTask)
 	slices.SortFunc(s.Others, byTask)
 	slices.SortFunc(s.Starting, byTask)
+	s.Named = namedTasks(s.Backends, s.unlisted)
+	slices.SortFunc(s.Named, byTask)
 	if len(s.Backends) > 0 {
 		s.Starting = nil
 	}

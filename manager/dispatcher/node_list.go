@@ -97,6 +97,9 @@ func (s *session) compatibleNodes(nodes []swarm.AssignedNode) []swarm.AssignedNo
 // that the node's agent does not support.
 func (s *session) partOf(b *stackIndex, stack swarm.StackName) swarm.Assignment {
 	part := b.parts[stack].part(s.node, b.isOn(s.node))
+	if s.level < swarm.ReplicaLevel {
+		part = withoutNamedTasks(part)
+	}
 	if s.level < swarm.ComposeLevel {
 		part = withoutComposeFields(part)
 	}

@@ -36,9 +36,11 @@ func compareID(a, b swarm.AssignedService) int { return cmp.Compare(a.ID, b.ID) 
 // sameNames reports whether two versions of a service produce the same DNS records.
 func sameNames(a, b swarm.AssignedService) bool {
 	return a.Mode == b.Mode && slices.Equal(a.VIPs, b.VIPs) && slices.Equal(a.Aliases, b.Aliases) && slices.Equal(a.PortNames, b.PortNames) &&
-		slices.EqualFunc(a.Backends, b.Backends, func(a, b swarm.Backend) bool {
-			return a.Task == b.Task && a.Slot == b.Slot && a.Hostname == b.Hostname && slices.Equal(a.Addresses, b.Addresses)
-		})
+		slices.EqualFunc(a.Backends, b.Backends, sameTaskNames) && slices.EqualFunc(a.Named, b.Named, sameTaskNames)
+}
+
+func sameTaskNames(a, b swarm.Backend) bool {
+	return a.Task == b.Task && a.Slot == b.Slot && a.Hostname == b.Hostname && slices.Equal(a.Addresses, b.Addresses)
 }
 
 // Merge applies removals and additions to a list of services and returns the result, sorted by ID.

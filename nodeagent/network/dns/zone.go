@@ -104,6 +104,7 @@ const (
 	otherService
 	otherAlias
 	hostname
+	unlistedHostname // of a task that takes no connections for its service
 )
 
 // newZone computes what an endpoint can look up: the services that share a
@@ -218,30 +219,43 @@ func (z *Zone) addService(c Container, on map[swarm.NetworkID]bool, s swarm.Assi
 	}
 }
 
-// addTasks adds the names of each backend and returns their addresses.
+// addTasks adds the names of the service's tasks, and returns the addresses of its backends.
 func (z *Zone) addTasks(c Container, s swarm.AssignedService, plain rank) []netip.Addr {
-	stack := strings.ToLower(string(s.ID.Stack()))
 	var all []netip.Addr
+	backends := make(map[swarm.TaskID]bool, len(s.Backends)) // starting tasks can be in both lists
 	for _, b := range s.Backends {
-		own := z.shared(c, b.Addresses)
-		if len(own) == 0 {
-			continue
-		}
-		all = append(all, own...)
-		one := &answer{addresses: own, all: b.Addresses, ttl: taskTTL}
-		add := func(name string, r rank) { z.add(name, meaning{one, r, s.ID}) }
-		host := strings.ToLower(b.Task.Hostname())
-		add(host, hostname)
-		if b.Slot > 0 {
-			host = strings.ToLower(swarm.SlotName(s.ID.Name(), b.Slot)) + "." + stack
-			add(strings.TrimSuffix(host, "."+stack), plain)
-		}
-		z.hold(c, b.Addresses, owner{host, s.PortNames})
-		if b.Hostname != "" {
-			add(strings.ToLower(b.Hostname), hostname)
+		backends[b.Task] = true
+		all = append(all, z.addTask(c, s, b, plain, hostname)...)
+	}
+	for _, b := range s.Named {
+		if !backends[b.Task] {
+			z.addTask(c, s, b, plain, unlistedHostname)
 		}
 	}
 	return all
+}
+
+// addTask adds the names of one task, with the given ranks for its slot and its hostname, and returns
+// its addresses.
+func (z *Zone) addTask(c Container, s swarm.AssignedService, b swarm.Backend, slotRank, hostnameRank rank) []netip.Addr {
+	own := z.shared(c, b.Addresses)
+	if len(own) == 0 {
+		return nil
+	}
+	one := &answer{addresses: own, all: b.Addresses, ttl: taskTTL}
+	add := func(name string, r rank) { z.add(name, meaning{one, r, s.ID}) }
+	host := strings.ToLower(b.Task.Hostname())
+	add(host, hostname)
+	if b.Slot > 0 {
+		slot := strings.ToLower(swarm.SlotName(s.ID.Name(), b.Slot))
+		add(slot, slotRank)
+		host = slot + "." + strings.ToLower(string(s.ID.Stack()))
+	}
+	z.hold(c, b.Addresses, owner{host, s.PortNames})
+	if b.Hostname != "" {
+		add(strings.ToLower(b.Hostname), hostnameRank)
+	}
+	return own
 }
 
 // hold notes who has the addresses that the endpoint can meet.
@@ -279,7 +293,7 @@ func (z *Zone) find(name string) (found answer, known bool) {
 
 // choose returns the best of the meanings, or the sum of those that are as good.
 func (z *Zone) choose(all []meaning) (found answer) {
-	best := hostname
+	best := unlistedHostname
 	for _, m := range all {
 		best = min(best, m.rank)
 	}
@@ -354,14 +368,11 @@ func reachable(on map[swarm.NetworkID]bool, s swarm.AssignedService) bool {
 			return true
 		}
 	}
-	for _, b := range s.Backends {
-		for _, a := range b.Addresses {
-			if on[a.Network] {
-				return true
-			}
-		}
+	attached := func(b swarm.Backend) bool {
+		return slices.ContainsFunc(b.Addresses, func(a swarm.Address) bool { return on[a.Network] })
 	}
-	return slices.ContainsFunc(s.Aliases, func(a swarm.Alias) bool { return on[a.Network] })
+	return slices.ContainsFunc(s.Backends, attached) || slices.ContainsFunc(s.Named, attached) ||
+		slices.ContainsFunc(s.Aliases, func(a swarm.Alias) bool { return on[a.Network] })
 }
 
 // shared returns the first of the addresses that is on a network of the

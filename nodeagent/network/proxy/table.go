@@ -91,11 +91,16 @@ func dnsFields(services []swarm.AssignedService) []swarm.AssignedService {
 	all := make([]swarm.AssignedService, len(services))
 	for i, s := range services {
 		all[i] = swarm.AssignedService{ID: s.ID, Mode: s.Mode, VIPs: s.VIPs, Aliases: s.Aliases, PortNames: s.PortNames}
-		for _, b := range s.Backends {
-			all[i].Backends = append(all[i].Backends, swarm.Backend{Task: b.Task, Slot: b.Slot, Addresses: b.Addresses, Hostname: b.Hostname})
-		}
+		all[i].Backends, all[i].Named = taskNames(s.Backends), taskNames(s.Named)
 	}
 	return all
+}
+
+func taskNames(tasks []swarm.Backend) (names []swarm.Backend) {
+	for _, b := range tasks {
+		names = append(names, swarm.Backend{Task: b.Task, Slot: b.Slot, Addresses: b.Addresses, Hostname: b.Hostname})
+	}
+	return names
 }
 
 // decodeTable decodes either a full table or a delta, which it applies to the previous table. It
