@@ -9,7 +9,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/manager/cluster"
+	"github.com/gitswarm/gitswarm/manager/internal/disruption"
 	"github.com/gitswarm/gitswarm/manager/sources"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -167,6 +169,7 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 		return time.Time{}, fmt.Errorf("advance %s: %w", name, err)
 	}
 	decide.Volumes = append(decide.Volumes, seeded...)
+	disruption.Guard(quorum.Stack{Record: stack.Record, Accepted: stack.Accepted, Healthy: stack.Healthy, Tasks: stack.Tasks}, &decide)
 	askAt = decision.AskAt
 	if backingUp {
 		askAt = pollBackups(askAt, now)

@@ -72,7 +72,7 @@ func (ch *change) command(c Command) error {
 	case c.UpdateBuilds != nil:
 		return ch.updateBuilds(*c.UpdateBuilds)
 	case c.Decide != nil:
-		return ch.decide(*c.Decide)
+		return ch.decideIfUndisturbed(*c.Decide)
 	case c.ReportStatus != nil:
 		return ch.reportStatus(*c.ReportStatus)
 	case c.PutNode != nil:

@@ -172,6 +172,9 @@ type Decide struct {
 	Endpoints     []swarm.Endpoint         `cbor:"4,keyasint,omitempty"` // new or changed
 	DropEndpoints []swarm.ServiceID        `cbor:"5,keyasint,omitempty"`
 	Volumes       []swarm.KeptVolume       `cbor:"6,keyasint,omitempty"` // new or changed
+
+	// Undisturbed voids the decision if one of these tasks has ended, or was asked to stop or reload.
+	Undisturbed []swarm.TaskID `cbor:"7,keyasint,omitempty"`
 }
 
 // ReportStatus is what agents said of their tasks.

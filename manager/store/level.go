@@ -87,6 +87,8 @@ func (c Command) spares(field string) bool {
 		return true
 	case fieldOf[swarm.Task]("Lineage"), fieldOf[swarm.Task]("ExclusiveLineage"), fieldOf[swarm.Desire]("Lineage"):
 		return true // under an older leader, a replica's next task starts with new anonymous volumes
+	case fieldOf[Decide]("Undisturbed"): // the budget is then checked only in the proposer's view
+		return true
 	case fieldOf[Operate]("PastBlocked"): // the variables then stay as they are
 		return true
 	case fieldOf[swarm.Problem]("Volumes"): // a refused commit then protects only its own stack's volumes

@@ -294,6 +294,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.VolumeMove]("Slots"):        swarm.ReplicaLevel,
 		fieldOf[swarm.Backup]("Slots"):            swarm.ReplicaLevel,
 		fieldOf[swarm.StackRecord]("KeepsSpread"): swarm.ReplicaLevel,
+		fieldOf[Decide]("Undisturbed"):            swarm.ReplicaLevel,
 
 		fieldOf[swarm.Route]("IdleTimeout"):    swarm.IngressLevel,
 		fieldOf[swarm.Route]("MinUploadRate"):  swarm.IngressLevel,
