@@ -11,14 +11,19 @@ import (
 // blocked says which dependency the service's next step waits for, or "". On
 // the way forward that is what the service depends on; on the way back, what
 // depends on it.
-func (s *judgement) blocked(sv *service) string {
+func (s *judgement) blocked(sv *service) string { return s.blockedExcept(sv, noService) }
+
+func noService(*service) bool { return false }
+
+// blockedExcept is blocked, but does not wait for the services that ignored accepts.
+func (s *judgement) blockedExcept(sv *service, ignored func(*service) bool) string {
 	if sv.want == nil {
 		return ""
 	}
 	if sv.back {
-		return s.blockedBack(sv)
+		return s.blockedBack(sv, ignored)
 	}
-	other, dependency := s.unmet(sv, s.waived)
+	other, dependency := s.unmetExcept(sv, s.waived, ignored)
 	if other == nil || sv.policy().OnFailure == swarm.FailureContinue && s.stalled(sv, other) {
 		return ""
 	}
@@ -31,9 +36,13 @@ func (s *judgement) blocked(sv *service) string {
 // unmet returns the first service that sv has to wait for, or nil. It skips the optional dependencies
 // that waived accepts.
 func (s *comparison) unmet(sv *service, waived func(sv, other *service) bool) (*service, swarm.Dependency) {
+	return s.unmetExcept(sv, waived, noService)
+}
+
+func (s *comparison) unmetExcept(sv *service, waived func(sv, other *service) bool, ignored func(*service) bool) (*service, swarm.Dependency) {
 	for _, dependency := range s.dependencies(s.content(s.rollout.To))[sv.name] {
 		other := s.service(dependency.Service)
-		if other == nil || other.want == nil {
+		if other == nil || other.want == nil || ignored(other) {
 			continue
 		}
 		waits := !s.met(other, dependency.Condition) || sv.changed() && s.awaitsPromotion(other)
@@ -60,6 +69,9 @@ func (s *judgement) stalled(sv, other *service) bool {
 	if s.endedForGood(other) {
 		return true
 	}
+	if s.reaches(other, s.isRolling) { // each member has its own deadline, and waiting for the budget has none
+		return false
+	}
 	runs := func(st *replica) bool {
 		t := s.keeper(st, other.goal())
 		return t != nil && s.tolerated(st) == nil && (t.healthy() || s.isNew(other, t) || s.arrives(other, t))
@@ -76,7 +88,7 @@ func (s *judgement) stalled(sv, other *service) bool {
 			}
 			for _, t := range st.tasks {
 				if s.isNew(each, t) && (t.healthy() || each.ends && t.Status.State == swarm.TaskComplete) {
-					progress = later(progress, t.Status.Since)
+					progress = later(progress, later(t.Status.Since, t.Status.Reloaded))
 				}
 			}
 		}
@@ -129,9 +141,9 @@ func words(condition swarm.Condition) string {
 	return "to start"
 }
 
-func (s *judgement) blockedBack(sv *service) string {
+func (s *judgement) blockedBack(sv *service, ignored func(*service) bool) string {
 	for _, other := range s.services {
-		if other == sv || !other.back || other.want == nil || !s.dependsOn(other, sv) {
+		if other == sv || !other.back || other.want == nil || !s.dependsOn(other, sv) || ignored(other) {
 			continue
 		}
 		for _, st := range other.replicas {

@@ -56,9 +56,14 @@ func (s *comparison) diff(sv *service, heeds func(*comparison, *replica) bool) [
 	var last []swarm.Step
 	leader := s.leader(sv, sv.replicas)
 	for _, st := range sv.replicas {
-		switch step, ok := s.diffReplica(st); {
+		step, ok := s.diffReplica(st)
+		g := st.withPeers()
+		if g != nil && step.Verb != swarm.Start {
+			step.Why += oneAtATime(g)
+		}
+		switch {
 		case !ok || !heeds(s, st):
-		case st == leader:
+		case st == leader, g != nil && s.leadsGroup(g, st):
 			step.Why += "; last, because it holds the leader lock"
 			last = append(last, step)
 		default:
@@ -72,6 +77,9 @@ func (s *comparison) diff(sv *service, heeds func(*comparison, *replica) bool) [
 			if !sv.keepsUnwanted() {
 				why += s.deletedData(sv.name)
 			}
+			if g := st.withPeers(); g != nil {
+				why += oneAtATime(g)
+			}
 			steps = append(steps, swarm.Step{
 				Verb: swarm.Stop, Stack: stack, Service: sv.name, Slot: st.slot, Node: st.node, Task: t.ID, Why: why,
 			})
@@ -80,6 +88,8 @@ func (s *comparison) diff(sv *service, heeds func(*comparison, *replica) bool) [
 	s.planCanary(sv, steps)
 	return s.withPreStart(sv, s.withDefinition(sv, steps))
 }
+
+func oneAtATime(g *quorumGroup) string { return "; one at a time in quorum group " + g.Name }
 
 // deletedData completes the reason for removing a service or replica that has data in an anonymous volume.
 func (s *comparison) deletedData(name string) string {

@@ -93,6 +93,8 @@ func (s *comparison) startsFirst(st *replica, g target) bool {
 // may end by themselves and one that has volumes must ask for it by its order.
 func (s *comparison) movesFirst(st *replica, g target) bool {
 	switch {
+	case st.service.inQuorum:
+		return false
 	case s.order(st, g) == swarm.StartFirst:
 		return true
 	case g.def.Restart.Condition != swarm.RestartAny && g.def.Restart.Condition != "":
@@ -169,6 +171,9 @@ func (s *comparison) waitsForSuccessor(t *task) bool {
 // evict moves a task on its way out. That its node may not keep it is no
 // failure of its own.
 func (s *changes) evict(t *task) {
+	if !s.mayDisrupt(t) {
+		return
+	}
 	if t.holding() && t.unwelcome != "" {
 		t.Excused = t.unwelcome
 		s.happened("task", t.replica, "left node "+string(t.Node)+": "+t.unwelcome)
@@ -222,6 +227,9 @@ func (s *changes) waitsForTurn(st *replica, g target) bool {
 	moves := mover != nil || g.anywhere && st.any(func(t *task) bool { return t.unwelcome != "" && s.waitsForSuccessor(t) })
 	if !moves || st.moving() {
 		return false
+	}
+	if st.service.inQuorum {
+		return s.memberWaitsToMove(st)
 	}
 	sv, limit := st.service, st.service.policy().Parallelism
 	busy := sv.moves

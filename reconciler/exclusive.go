@@ -79,19 +79,19 @@ func (s *situation) writeSameData(a, b *swarm.Service) bool {
 // stopFormerWriters stops what formerWriters and directoryWriters return before a new task starts writing
 // to their data. This is an exception to the rules that removals come last, and that replicas take turns.
 func (s *changes) stopFormerWriters(st *replica, g target, keeper *task) {
-	if keeper.Desired >= swarm.DesiredRun || !s.ready(keeper) {
+	if keeper.Desired >= swarm.DesiredRun || !s.ready(keeper) || !s.withinBudget(st) {
 		return
 	}
 	for _, t := range s.directoryWriters(st.service, g) {
 		if !t.Job { // a job runs to completion
 			s.touch()
-			s.push(t, swarm.DesiredStop)
+			s.forceOut(t, swarm.DesiredStop) // members that share a directory cannot stop in turn
 		}
 	}
 	for _, former := range s.formerWriters(st.service, g) {
 		if former.any((*task).live) {
 			s.touch()
-			s.discard(former)
+			s.discardNow(former)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package reconciler
 
 import (
+	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -23,6 +24,9 @@ func Interrupted(view View) (services []string) {
 }
 
 func (s *comparison) replacesAllAtOnce(sv *service) bool {
+	if slices.ContainsFunc(sv.replicas, func(st *replica) bool { return st.withPeers() != nil }) {
+		return false
+	}
 	held, replaced := 0, 0
 	for _, st := range sv.replicas {
 		if st.any((*task).holding) {

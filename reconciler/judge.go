@@ -107,6 +107,9 @@ func (s *judgement) overtime(st *replica) *failure {
 	if !last.began() {
 		first = later(first, s.stepProgress(sv))
 	}
+	if sv.inQuorum {
+		first = s.memberTrial(st, last, first)
+	}
 	due := s.deadlineFrom(first).Add(deadline(sv))
 	s.ask(due)
 	if s.now.Before(due) {
@@ -214,7 +217,7 @@ func (s *step) judgeService(sv *service) *failure {
 	if policy.OnFailure == swarm.FailureContinue {
 		return nil
 	}
-	if s.awaitsPromotion(sv) { // the canary stands for all replicas
+	if s.awaitsPromotion(sv) || sv.inQuorum { // a canary stands for all replicas, and a failed member holds up the others
 		policy.MaxFailureRatio = 0
 	}
 	if first == nil || float64(count)/float64(max(1, s.rollout.Dirty[sv.name])) <= policy.MaxFailureRatio {

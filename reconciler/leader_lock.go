@@ -21,6 +21,18 @@ func (s *situation) leader(sv *service, replicas []*replica) *replica {
 	return nil
 }
 
+// leadsGroup reports whether the replica holds the leader lock of any service in the group. Locks belong
+// to the owner of a network namespace, so a member leads if its owner does.
+func (s *situation) leadsGroup(g *quorumGroup, st *replica) bool {
+	return slices.ContainsFunc(g.replicas, func(keyed *replica) bool {
+		if keyed.service.want == nil {
+			return false
+		}
+		holder := s.leader(keyed.service, g.replicas)
+		return holder != nil && (holder == st || s.id(holder) == g.Owners[s.id(st)])
+	})
+}
+
 // deferLeader removes the leader from the replicas that are due, unless it is the last one, no other
 // replica is being replaced, and all of them could take over.
 func (s *comparison) deferLeader(sv *service, due []*replica, busy int) []*replica {
@@ -42,7 +54,7 @@ func (s *comparison) unhealthyFollower(sv *service) *replica {
 
 // leaderWait reports which unhealthy replica keeps the leader from being replaced, or returns "".
 func (s *comparison) leaderWait(sv *service) string {
-	if sv.want == nil {
+	if sv.want == nil || sv.inQuorum {
 		return ""
 	}
 	leader, follower := s.leader(sv, sv.replicas), s.unhealthyFollower(sv)

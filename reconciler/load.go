@@ -24,6 +24,8 @@ type situation struct {
 	refuge   bool                                           // a node takes new tasks: where none does, no task is given up for lost
 	edges    map[*swarm.Stack]map[string][]swarm.Dependency // see dependencies
 
+	quorums []*quorumGroup // by name
+
 	leavesWorkTree bool // see mayRunWorkTree
 
 	spreadOnly bool // a rebalance moves no replica only to even out the load; see Moves
@@ -143,6 +145,7 @@ func (s *situation) load() {
 		s.sortTasks(sv, tasks[name])
 		s.services = append(s.services, sv)
 	}
+	s.loadGroups()
 }
 
 // content returns the stack that was rendered so, if the view has it.
@@ -236,7 +239,7 @@ func (s *situation) replicasByNode(sv *service, replicas map[swarm.Replica]*repl
 }
 
 // replicasBySlot takes from replicas as many as are wanted, by the order of
-// shrink; what is missing gets the lowest free numbers.
+// keptFirst; what is missing gets the lowest free numbers.
 func (s *situation) replicasBySlot(sv *service, replicas map[swarm.Replica]*replica) {
 	wanted := sv.want.Replicas
 	if scale, ok := s.view.Record.Scale[sv.name]; ok {
@@ -254,7 +257,7 @@ func (s *situation) replicasBySlot(sv *service, replicas map[swarm.Replica]*repl
 		}
 	}
 	if len(taken) > wanted {
-		taken = s.shrink(sv, taken)[:wanted]
+		taken = s.keptFirst(sv, taken)[:wanted]
 	}
 
 	used := make(map[int]bool)

@@ -30,7 +30,9 @@ func (s *changes) tend(st *replica, g target, fresh bool) {
 		return
 	}
 	if t := s.reloadable(st, g); t != nil {
-		s.reload(st, t, g)
+		if s.mayDisrupt(t) {
+			s.reload(st, t, g)
+		}
 		return
 	}
 	s.cancel(st, g)
@@ -105,6 +107,7 @@ func (s *changes) exchange(st *replica, g target, keeper *task) {
 			s.push(t, swarm.DesiredRemove) // as the replica's last task, it would hide how the keeper ends
 		case !t.holding(), newer, t.unplaced(): // it goes already, its turn was taken back, or it never got anywhere
 			s.push(t, swarm.DesiredStop)
+		case !s.mayDisrupt(t):
 		case t.unwelcome != "" && s.leftover(t) && !keeper.healthy(): // it can not move
 			s.evict(t)
 		case waits && keeper.Node != "": // it serves until the pre_start steps have succeeded
@@ -151,6 +154,9 @@ func (s *judgement) replaces(st *replica, t, keeper *task, first bool) bool {
 // order is what the target's content says. On the way back, stop-first holds if
 // either content asks for it: the one that goes may share its data with the other.
 func (s *comparison) order(st *replica, g target) swarm.Order {
+	if st.service.inQuorum { // two containers would claim one identity
+		return swarm.StopFirst
+	}
 	if !st.service.back {
 		return g.def.OrderOf(g.def.Update)
 	}
@@ -188,7 +194,7 @@ func (s *changes) raise(st *replica, g target, keeper *task, first bool) {
 		if t == keeper || first && t.holding() || !t.live() {
 			continue
 		}
-		if !s.overdue(st, t) {
+		if st.service.inQuorum || !s.overdue(st, t) {
 			return
 		}
 	}
@@ -225,8 +231,15 @@ func grace(sv *service) time.Duration {
 }
 
 // push moves a task one step on its way out, to DesiredStop or DesiredRemove.
-// One that serves is drained first.
+// One that serves is drained first. A member of a quorum group stays until the budget lets it go.
 func (s *changes) push(t *task, last swarm.Desired) {
+	if s.mayDisrupt(t) {
+		s.forceOut(t, last)
+	}
+}
+
+// forceOut is push without regard to the budget.
+func (s *changes) forceOut(t *task, last swarm.Desired) {
 	switch {
 	case !t.live() || t.Desired >= last:
 		return

@@ -31,7 +31,7 @@ func (s *step) progress() {
 		s.succeed()
 		return
 	}
-	s.show(waits)
+	s.show(cmp.Or(s.budgetWait(), waits))
 }
 
 // noteJobs remembers which jobs the rollout has completed.
@@ -122,7 +122,10 @@ func (s *comparison) refusal() string {
 // the others as they are. It returns what the service waits for.
 func (s *step) roll(sv *service, blocked string) string {
 	turns := map[*replica]bool{}
-	if blocked == "" {
+	switch {
+	case sv.inQuorum:
+		turns = s.memberTurns(sv)
+	case blocked == "":
 		turns = s.turns(sv)
 	}
 	waits := false

@@ -137,6 +137,14 @@ func (s *step) sweep() bool {
 // What a revision that failed had added, or what an idle preview had, keeps its logs:
 // somebody will ask.
 func (s *changes) discard(st *replica) bool {
+	if s.leavesLater(st) {
+		return false
+	}
+	return s.discardNow(st)
+}
+
+// discardNow is discard without regard to the order in which members leave.
+func (s *changes) discardNow(st *replica) bool {
 	if s.view.Record.IsIdle() || st.service.back || s.rollout.Phase == swarm.PhaseRolledBack && st.service.to != nil {
 		s.pushAll(st)
 		return !st.any((*task).live)

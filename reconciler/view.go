@@ -125,6 +125,8 @@ type replica struct {
 	node    swarm.NodeID
 	tasks   []*task // oldest first
 	late    bool    // its node joined after the rollout began: it never fails the revision
+
+	groups []*quorumGroup // those that lose a member when it stops
 }
 
 // name is the replica in the words of people.
@@ -181,6 +183,7 @@ type service struct {
 	kept       []*replica     // of nodes that take nothing new now: left as they are
 	extra      []*replica     // that must go
 	moves      int            // replicas that are on their way to another node, see evict.go
+	inQuorum   bool           // its replicas are members of a quorum group, or own the namespaces of members
 }
 
 // all returns every replica.

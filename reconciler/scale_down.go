@@ -1,0 +1,48 @@
+package reconciler
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// keptFirst orders replicas by how long a smaller service keeps them. Interchangeable replicas go by their
+// state and node (shrink). If they have an identity, the highest slots go whatever their state, so that
+// 1..N remain: the others know them by these numbers.
+func (s *situation) keptFirst(sv *service, replicas []*replica) []*replica {
+	member := sv.want.Quorum != "" || sv.to != nil && sv.to.Quorum != ""
+	if _, alone := sv.want.WritesAlone(); !member && (alone || !hasIdentity(sv.want)) {
+		return s.shrink(sv, replicas)
+	}
+	slices.SortFunc(replicas, func(a, b *replica) int {
+		return cmp.Or(cmp.Compare(number(s.vacated(a)), number(s.vacated(b))), byReplica(a, b))
+	})
+	return replicas
+}
+
+// hasIdentity reports whether a service's replicas differ by their data, or by what templates tell them.
+func hasIdentity(def *swarm.Service) bool { return mountsVolume(def) || usesSlot(def.Task) }
+
+func usesSlot(spec swarm.TaskSpec) bool {
+	return spec.Templates && !reflect.DeepEqual(spec.For(swarm.TemplateValues{Slot: 1}), spec.For(swarm.TemplateValues{Slot: 2}))
+}
+
+// vacated reports whether a replica was scaled away earlier, and only its last task remains. Earlier
+// releases left such gaps between slots, and closing one would replace a replica that runs.
+func (s *situation) vacated(st *replica) bool {
+	last := st.newest(func(t *task) bool { return t.Desired < swarm.DesiredRemove })
+	return last.asked() && !st.any((*task).holding) && s.stoppedTask(st) == nil
+}
+
+// leavesLater reports whether a member that serves must let one with a higher name or slot leave first.
+func (s *situation) leavesLater(st *replica) bool {
+	return st.any((*task).available) && slices.ContainsFunc(st.groups, func(g *quorumGroup) bool {
+		return slices.ContainsFunc(g.replicas[slices.Index(g.replicas, st)+1:], func(higher *replica) bool {
+			// Another service's members leave only as a rollout ends, and not before their dependents.
+			leaves := higher.service == st.service || !s.rollout.Phase.Ended() && st.service.want == nil && !s.needed(higher.service)
+			return leaves && !higher.wanted() && higher.any((*task).available)
+		})
+	})
+}
