@@ -42,8 +42,12 @@ func (a *advancer) follow(ctx context.Context) error {
 	defer a.updates.gate.Wait()
 	defer a.copies.running.Wait()
 	defer cancel()
+	storesSlots := a.store.Speaks(swarm.ReplicaLevel)
 	for {
 		changes, changed := touched.Take()
+		if !storesSlots && a.store.Speaks(swarm.ReplicaLevel) { // the last manager was upgraded
+			storesSlots, changes.Everything = true, true
+		}
 		for _, batch := range a.queue.Next(a.store.View(), changes, a.store.Now()) {
 			if a.queue.OnlyWaits(batch[0]) && a.placer.RollingBeside(batch[0]) >= placement.MaxRolling {
 				continue // the limit on concurrent rollouts is reached; skipping keeps a long queue cheap
@@ -162,7 +166,7 @@ func (a *advancer) noteRevoked(ctx context.Context, view *store.View, stack *rec
 // networks and endpoints, assigns a node and addresses to each new task, and retries scheduling of
 // unplaced tasks.
 func (a *advancer) assignResources(ctx context.Context, view *store.View, stackView reconciler.View, decision swarm.Decision) (store.Decide, error) {
-	decide := store.Decide{Decision: decision}
+	decide := store.Decide{Decision: decision, Volumes: a.placer.AdoptSlots(view, stackView)}
 	if stackView.Record.Leaves() {
 		return decide, nil
 	}

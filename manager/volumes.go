@@ -161,15 +161,20 @@ func checkNotHeld(view *store.View, volume swarm.KeptVolume) error {
 	return view.HoldOn(volume).Err(view.VolumeName(volume.ID).Shown(), func(id swarm.NodeID) string { return hostname(view, id) })
 }
 
-// leftByScaleDown reports whether a volume belongs to a replica that no longer exists. The oldest
-// volume of a name never does, because the first replica returns to it.
+// leftByScaleDown reports whether a volume belongs to a replica that no longer exists. The copy of
+// the first replica never does. Without recorded slots, that is the oldest.
 func (s *clusterState) leftByScaleDown(view *store.View, volume swarm.KeptVolume) bool {
 	kept, _ := placement.VolumesNamed(view, volume.ID)
-	older := func(v swarm.KeptVolume) bool { return v.Created.Before(volume.Created) }
+	precedes := func(v swarm.KeptVolume) bool {
+		if volume.Slots == "" {
+			return v.Created.Before(volume.Created)
+		}
+		return v.Node != volume.Node && !volume.Slots.Has(1)
+	}
 	wants := func(task swarm.Task) bool {
 		return task.Run == nil && task.Desired <= swarm.DesiredRun && slices.Contains(s.mountedBy(view, task), volume.ID)
 	}
-	return volume.Current() && slices.ContainsFunc(kept, older) && !slices.ContainsFunc(view.TasksOn(volume.Node), wants)
+	return volume.Current() && slices.ContainsFunc(kept, precedes) && !slices.ContainsFunc(view.TasksOn(volume.Node), wants)
 }
 
 // idleVolumeOn is volumeOn for a volume that no operation may hold.

@@ -62,10 +62,15 @@ func withVolumeGroup(w *scheduler.Wanted, view *store.View, stackView reconciler
 	if ids = slices.Compact(slices.Sorted(slices.Values(ids))); len(group) < 2 || len(ids) == 0 {
 		return
 	}
+	sharesNewVolume := slices.ContainsFunc(w.NewVolumes, func(id swarm.VolumeID) bool { return isShared(stackView, service, id) })
 	for _, id := range ids {
 		kept, former := VolumesNamed(view, id)
 		if len(kept) == 0 {
 			kept = swarm.UnrecordedCopies(id, stackView.Nodes, former)
+		} else if own := copiesOfSlot(kept, w.Slot); len(own) > 0 {
+			kept = own
+		} else if w.Slot > 1 { // an additional replica does not join the copies of the others
+			kept = slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool { return v.Slots != "" && !sharesNewVolume })
 		}
 		kept = slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool { // a released volume must still be able to start
 			node := nodeIn(stackView.Nodes, v.Node)

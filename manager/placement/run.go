@@ -49,7 +49,7 @@ func (p *Placer) AssignRun(view *store.View, stackView reconciler.View, service 
 	}
 	task.Addresses = addresses
 	if !task.ForRestore() {
-		decide.Volumes = append(decide.Volumes, newVolumes(view, service, *task)...)
+		decide.Volumes = append(decide.Volumes, newVolumes(view, stackView, service, *task)...)
 	}
 	return nil
 }
@@ -59,6 +59,9 @@ func withRunData(wanted *scheduler.Wanted, view *store.View, stackView reconcile
 	for _, id := range MountedVolumes(wanted.Service.Stack(), service) {
 		kept, dropped := VolumesNamed(view, id)
 		wanted.Dropped = append(wanted.Dropped, dropped...)
+		if first := copiesOfSlot(kept, 1); len(first) > 0 && len(kept) > 1 {
+			wanted.Home = first[0].Node
+		}
 		if !pinToData(wanted, stackView, service, id, kept, slices.Concat(kept, dropped)) {
 			wanted.NewVolumes = append(wanted.NewVolumes, id)
 		}

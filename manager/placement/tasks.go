@@ -74,7 +74,7 @@ func (p *Placer) placeTasks(view *store.View, stackView reconciler.View, decide 
 			})
 		}
 		if placed.Node != "" && placement.Node != "" { // a global service's task has a node even if it is rejected
-			decide.Volumes = append(decide.Volumes, volumesOf(view, stackView, placed)...)
+			decide.Volumes = append(decide.Volumes, p.volumesOf(view, stackView, placed)...)
 		}
 	}
 }
@@ -140,11 +140,6 @@ func ServiceOf(stackView reconciler.View, task swarm.Task) (swarm.Service, bool)
 		}
 	}
 	return swarm.Service{}, false
-}
-
-// lastNode returns the node that a task's slot (replica number) was last assigned to, or "".
-func lastNode(tasks []swarm.Task, slotTask swarm.Task) swarm.NodeID {
-	return lastTask(tasks, slotTask).Node
 }
 
 // lastTask returns the most recent task in the same slot that was assigned to a node, or the zero

@@ -1,8 +1,9 @@
 package placement
 
 import (
-	"cmp"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -32,102 +33,64 @@ func VolumesNamed(view *store.View, id swarm.VolumeID) (kept, dropped []swarm.Ke
 	return kept, dropped
 }
 
-// volumesOf returns the volume records to write for a task. These cover the named volumes that are
-// new on the task's node, and the orphaned volumes that the task puts back into use.
-func volumesOf(view *store.View, stackView reconciler.View, task swarm.Task) []swarm.KeptVolume {
+// volumesOf returns the volume records to write for a task that has just got its node.
+func (p *Placer) volumesOf(view *store.View, stackView reconciler.View, task swarm.Task) []swarm.KeptVolume {
 	service, found := ServiceOf(stackView, task)
 	if !found {
 		return nil
 	}
-	return newVolumes(view, withPreStartVolumes(stackView, service), task)
+	if !p.store.Speaks(swarm.ReplicaLevel) {
+		task.Slot = 0
+	}
+	return newVolumes(view, stackView, withPreStartVolumes(stackView, service), task)
 }
 
-func newVolumes(view *store.View, service swarm.Service, task swarm.Task) []swarm.KeptVolume {
+// newVolumes returns the records of the named volumes that are new on a task's node, that it puts back
+// into use, or that gain its slot.
+func newVolumes(view *store.View, stackView reconciler.View, service swarm.Service, task swarm.Task) []swarm.KeptVolume {
 	var volumes []swarm.KeptVolume
 	for _, id := range MountedVolumes(task.Service.Stack(), service) {
-		existing := view.VolumesOf(swarm.ServiceID(id).Stack())
-		idx := slices.IndexFunc(existing, func(v swarm.KeptVolume) bool { return v.ID == id && v.Node == task.Node })
+		var slots swarm.SlotSet
+		existing := view.CopiesOf(id)
+		if kept, _ := VolumesNamed(view, id); task.Run == nil && !task.Job && ownsVolume(stackView, id) && !isSoleSurvivor(stackView, task, kept) {
+			slots = swarm.NewSlotSet(task.Slot)
+		}
+		idx := slices.IndexFunc(existing, func(v swarm.KeptVolume) bool { return v.Node == task.Node })
 		if idx < 0 {
-			userCreated := func(v swarm.KeptVolume) bool { return v.ID == id && v.Asked } // recreated after being lost or released
-			volumes = append(volumes, swarm.KeptVolume{ID: id, Node: task.Node, Created: task.Created, Asked: slices.ContainsFunc(existing, userCreated)})
-		} else if kept := existing[idx]; !kept.Orphan.IsZero() {
-			kept.Orphan = swarm.KeptVolume{}.Orphan
+			asked := slices.ContainsFunc(existing, func(v swarm.KeptVolume) bool { return v.Asked }) // recreated after being lost or released
+			volumes = append(volumes, swarm.KeptVolume{ID: id, Node: task.Node, Created: task.Created, Asked: asked, Slots: slots})
+		} else if kept := existing[idx]; !kept.Orphan.IsZero() || slots.Without(kept.Slots) != "" {
+			kept.Orphan, kept.Slots = time.Time{}, slots
 			volumes = append(volumes, kept)
 		}
 	}
 	return volumes
 }
 
-// usableVolumes returns the copies of a volume that a task may use:
-//   - A replica keeps the copy on the node where it last ran, and follows it if it moves or fails over.
-//   - A new replica may take any copy that no other replica of its service uses. If there is none,
-//     it creates its own.
-//   - If other services mount the volume too, replicas share the existing copies.
-//   - The first replica gets the original, not a copy left behind by an additional replica.
-func usableVolumes(stackView reconciler.View, service swarm.Service, task swarm.Task, id swarm.VolumeID, kept, dropped []swarm.KeptVolume) []swarm.KeptVolume {
-	last := lastNode(stackView.Tasks, task)
-	for _, volume := range kept {
-		if volume.Node == last {
-			return []swarm.KeptVolume{volume}
-		}
-	}
-	for _, volume := range kept {
-		continues := func(old swarm.KeptVolume) bool {
-			return old.Node == last && old.Moved() && old.Stamp.UID == volume.Stamp.UID && (old.Stamp.UID != "" || old.Move.To == volume.Node)
-		}
-		if last != "" && (volume.Failover.From == last || slices.ContainsFunc(dropped, continues)) {
-			return []swarm.KeptVolume{volume}
-		}
-	}
-	if !isShared(stackView, service, id) {
-		kept = slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool {
-			return slices.ContainsFunc(stackView.Tasks, func(t swarm.Task) bool {
-				return t.Service == task.Service && t.Slot != task.Slot && t.Node == v.Node && t.Status.State.Live()
-			})
-		})
-	}
-	if task.Slot > 1 || len(kept) < 2 {
-		return kept
-	}
-	return originals(stackView, id, kept)
-}
-
-// originals selects the copies of a volume that are most likely the original. It prefers copies
-// that a service's first replica is using, and among those the ones with the oldest data. The task
-// history cannot be used for this, because it is lost when a service is scaled to 0 or renamed.
-func originals(stackView reconciler.View, id swarm.VolumeID, kept []swarm.KeptVolume) []swarm.KeptVolume {
-	inUse := slices.DeleteFunc(slices.Clone(kept), func(v swarm.KeptVolume) bool {
-		return !slices.ContainsFunc(stackView.Tasks, func(t swarm.Task) bool {
-			if t.Node != v.Node || t.Slot > 1 || t.Run != nil || !t.Status.State.Live() {
-				return false
-			}
-			service, _ := ServiceOf(stackView, t)
-			return slices.Contains(MountedVolumes(t.Service.Stack(), service), id)
-		})
-	})
-	if len(inUse) > 0 {
-		kept = inUse
-	}
-	byAge := func(a, b swarm.KeptVolume) int { // unlike the record, the stamp survives restores
-		return cmp.Or(a.Stamp.Created, a.Created).Compare(cmp.Or(b.Stamp.Created, b.Created))
-	}
-	oldest := slices.MinFunc(kept, byAge)
-	return slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool { return byAge(v, oldest) > 0 })
-}
-
-// isShared reports whether services other than service can mount the volume.
+// isShared reports whether a new replica must use an existing copy of one of its stack's volumes, because
+// other services mount it too. Members of a quorum group, and replicas with a directory each, share nothing.
 func isShared(stackView reconciler.View, service swarm.Service, id swarm.VolumeID) bool {
-	if !ownsVolume(stackView, id) {
-		return true
-	}
+	others, whole := false, false
 	for _, stack := range stacksOf(stackView) {
 		for _, other := range stack.Services {
-			if swarm.DeclaredService(other.Name) != service.Name && slices.Contains(MountedVolumes(stackView.Record.Name, other), id) {
-				return true
+			if !slices.Contains(MountedVolumes(stackView.Record.Name, other), id) {
+				continue
 			}
+			if other.Quorum != "" && other.Replicas > 1 {
+				return false
+			}
+			others = others || swarm.DeclaredService(other.Name) != service.Name
+			whole = whole || !MountsBySlot(stackView.Record.Name, other, id)
 		}
 	}
-	return false
+	return others && whole
+}
+
+// MountsBySlot reports whether each replica of a service mounts only its own directory of a volume.
+func MountsBySlot(stack swarm.StackName, service swarm.Service, id swarm.VolumeID) bool {
+	return !slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool {
+		return m.Kind == swarm.MountVolume && swarm.NewVolumeID(stack, m.Source) == id && !strings.Contains(m.Subpath, ".Task.Slot")
+	})
 }
 
 // ownsVolume reports whether a volume is the stack's own, and not an external one.
@@ -158,7 +121,7 @@ func seedNode(view *store.View, stackView reconciler.View, service swarm.Service
 // inheritedVolumes returns the volumes that a newer revision added and seeded with the data of the
 // replica's container. It applies during a rollback to a revision that does not have those volumes.
 func inheritedVolumes(view *store.View, stackView reconciler.View, service swarm.Service, task swarm.Task) []swarm.KeptVolume {
-	last := lastNode(stackView.Tasks, task)
+	last := lastTask(stackView.Tasks, task).Node
 	node, known := view.Node(last)
 	if !known || !TakesTasks(node) {
 		return nil

@@ -53,6 +53,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 			w.Volumes = append(w.Volumes, swarm.KeptVolume{ID: id, Node: node})
 		} else {
 			w.NewVolumes = append(w.NewVolumes, id)
+			w.Failing = append(w.Failing, idleCopyNodes(stackView, task, kept)...) // they come last too
 		}
 	}
 	blockInRehearsal(&w, view, service, task)

@@ -174,10 +174,14 @@ func (ch *change) allocate(d Decide) error {
 	return nil
 }
 
-// keep writes a volume; the time it was made stays.
+// keep writes a volume; the time it was made stays. Its slots are added to the recorded ones.
 func (ch *change) keep(v swarm.KeptVolume) {
 	old, known := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(v.ID, v.Node))
+	if known && v.Slots != "" { // the copy may have been released since the decision was taken
+		v.Dropped, v.Aside = old.Dropped, old.Aside
+	}
 	if known {
+		v.Slots = old.Slots.With(v.Slots.List()...)
 		v.Created, v.Move, v.Asked, v.Held = old.Created, old.Move, old.Asked, old.Held
 		v.Stamp, v.StampState, v.Fault = old.Stamp, old.StampState, old.Fault
 		v.Standby, v.Failover = old.Standby, old.Failover

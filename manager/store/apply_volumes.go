@@ -96,7 +96,7 @@ func (ch *change) returnVolumes(m MoveVolumes) error {
 		move.Problem = m.Move.Problem
 		v.Move, v.Standby = &move, swarm.StandbyCopy{}
 		if dest, exists := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(id, move.To)); exists {
-			v.Orphan = dest.Orphan
+			v.Orphan, v.Slots = dest.Orphan, dest.Slots
 			if dest.Stamp.UID != "" {
 				v.Stamp = dest.Stamp
 			}
@@ -169,7 +169,7 @@ func (ch *change) recordMove(v swarm.KeptVolume) {
 		dest.Dropped, dest.Stamp, dest.Aside = ch.now, v.Stamp, v.Move.Synced && v.Standby.Node == dest.Node
 	} else {
 		ch.nextGeneration(&dest, v.Stamp)
-		dest.Standby, dest.Failover = standbyAfterMove(v, dest), v.Failover
+		dest.Standby, dest.Failover, dest.Slots = standbyAfterMove(v, dest), v.Failover, v.Slots
 	}
 	put(ch.txn, tableVolumes, ch.reconcileWithReport(dest))
 	ch.marks.node(dest.Node)

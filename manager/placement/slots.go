@@ -1,0 +1,175 @@
+package placement
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/reconciler"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A copy of a volume belongs to the slots in KeptVolume.Slots. A slot is recorded when its task is
+// placed. Tasks that were placed below swarm.ReplicaLevel are recorded by AdoptSlots.
+
+// usableVolumes returns the copies of a volume that a task may use. If there are none, it creates its own.
+//   - A replica returns to the copy that has its slot.
+//   - A new replica takes a copy that belongs to no slot.
+//   - If other services mount the volume too, a new replica shares the existing copies. So does a job.
+func usableVolumes(stackView reconciler.View, service swarm.Service, task swarm.Task, id swarm.VolumeID, kept, dropped []swarm.KeptVolume) []swarm.KeptVolume {
+	owned := ownsVolume(stackView, id)
+	if own := copiesOfSlot(kept, task.Slot); len(own) == 1 && owned {
+		return own
+	}
+	kept = withAdoptedSlots(stackView, kept, dropped, volumeUsers(stackView)[id])
+	usable := copiesOfSlot(kept, task.Slot)
+	switch {
+	case !owned: // the slots are those of another stack
+		usable = kept
+	case len(usable) > 0: // an older release may have separated two services' replicas of one slot
+	case service.Mode.Job() || isShared(stackView, service, id):
+		usable = kept
+	default:
+		usable = slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool { return v.Slots != "" })
+	}
+	if at := successor(usable, dropped, lastTask(stackView.Tasks, task).Node); at >= 0 {
+		return usable[at : at+1]
+	}
+	if task.Slot > 1 || len(usable) < 2 {
+		return usable
+	}
+	if first := copiesOfSlot(usable, 1); len(first) > 0 {
+		usable = first
+	}
+	return oldest(usable)
+}
+
+func copiesOfSlot(copies []swarm.KeptVolume, slot int) []swarm.KeptVolume {
+	return slices.DeleteFunc(slices.Clone(copies), func(v swarm.KeptVolume) bool { return !v.Slots.Has(slot) })
+}
+
+// oldest returns the copies with the oldest data. Unlike the record, the stamp survives restores.
+func oldest(copies []swarm.KeptVolume) []swarm.KeptVolume {
+	byAge := func(a, b swarm.KeptVolume) int {
+		return cmp.Or(a.Stamp.Created, a.Created).Compare(cmp.Or(b.Stamp.Created, b.Created))
+	}
+	first := slices.MinFunc(copies, byAge)
+	return slices.DeleteFunc(copies, func(v swarm.KeptVolume) bool { return byAge(v, first) > 0 })
+}
+
+// idleCopyNodes returns the nodes on which a new replica would start on the data of a replica that was
+// scaled away. Lower slots do not count, because they are filled first.
+func idleCopyNodes(stackView reconciler.View, task swarm.Task, kept []swarm.KeptVolume) (nodes []swarm.NodeID) {
+	for _, v := range kept {
+		inUse := func(t swarm.Task) bool { return t.Service == task.Service && t.Node == v.Node && t.Status.State.Live() }
+		if slots := v.Slots.List(); len(slots) > 0 && slots[0] > task.Slot && !slices.ContainsFunc(stackView.Tasks, inUse) {
+			nodes = append(nodes, v.Node)
+		}
+	}
+	return nodes
+}
+
+// AdoptSlots returns the records that give a stack's volumes the slots that only its tasks imply so far.
+// They must be written no later than a decision that forgets tasks.
+func (p *Placer) AdoptSlots(view *store.View, stackView reconciler.View) (records []swarm.KeptVolume) {
+	users := volumeUsers(stackView)
+	if len(users) == 0 || !p.store.Speaks(swarm.ReplicaLevel) {
+		return nil
+	}
+	for _, id := range slices.Sorted(maps.Keys(users)) {
+		kept, dropped := VolumesNamed(view, id)
+		for i, v := range withAdoptedSlots(stackView, kept, dropped, users[id]) {
+			if v.Slots = v.Slots.Without(kept[i].Slots); v.Slots != "" {
+				records = append(records, v)
+			}
+		}
+	}
+	return records
+}
+
+// isSoleSurvivor reports whether a task is the only replica of its service and has the only copy, but not
+// slot 1. Older releases left such replicas after scaling down. Their slot is not recorded, because the
+// service comes back from zero replicas as slot 1 and must find its data.
+func isSoleSurvivor(stackView reconciler.View, task swarm.Task, kept []swarm.KeptVolume) bool {
+	service, _ := stackView.Accepted.Service(task.Service.Name())
+	return task.Slot > 1 && len(kept) == 1 && kept[0].Slots == "" && service.Replicas <= 1 && stackView.Record.Scale[service.Name] <= 1 &&
+		!slices.ContainsFunc(stackView.Tasks, func(t swarm.Task) bool {
+			return t.Service == task.Service && t.Slot != task.Slot && t.Run == nil && t.Status.State.Live()
+		})
+}
+
+// withAdoptedSlots returns the copies with the slots that their users imply. A live task has the copy on
+// its node. A slot without any copy has the one that its newest task used.
+func withAdoptedSlots(stackView reconciler.View, kept, dropped []swarm.KeptVolume, users []swarm.Task) []swarm.KeptVolume {
+	kept = slices.Clone(kept)
+	if len(users) == 1 && isSoleSurvivor(stackView, users[0], kept) {
+		return kept
+	}
+	for _, task := range users {
+		has := func(v swarm.KeptVolume) bool { return v.Slots.Has(task.Slot) }
+		at := successor(kept, dropped, task.Node)
+		if at < 0 || has(kept[at]) {
+			continue
+		}
+		if uses := task.Status.State.Live() && task.Node == kept[at].Node; uses || !slices.ContainsFunc(kept, has) {
+			kept[at].Slots = kept[at].Slots.With(task.Slot)
+		}
+	}
+	return kept
+}
+
+// successor returns the index of the copy that is on a node, or has moved or failed over from it, or -1.
+func successor(kept, dropped []swarm.KeptVolume, node swarm.NodeID) int {
+	if at := slices.IndexFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == node }); at >= 0 || node == "" {
+		return at
+	}
+	return slices.IndexFunc(kept, func(v swarm.KeptVolume) bool {
+		return v.Failover.From == node || slices.ContainsFunc(dropped, func(old swarm.KeptVolume) bool {
+			return old.Node == node && old.Moved() && old.Stamp.UID == v.Stamp.UID && (old.Stamp.UID != "" || old.Move.To == v.Node)
+		})
+	})
+}
+
+// volumeUsers returns, for each of a stack's own volumes, the newest placed task of each replica that
+// mounts it. Live tasks come first.
+func volumeUsers(stackView reconciler.View) map[swarm.VolumeID][]swarm.Task {
+	mounted := make(map[swarm.ServiceID][]swarm.VolumeID)
+	for _, stack := range stacksOf(stackView) {
+		for i := range stack.Services {
+			for _, id := range MountedVolumes(stackView.Record.Name, stack.Services[i]) {
+				service := swarm.NewServiceID(stackView.Record.Name, swarm.DeclaredService(stack.Services[i].Name))
+				if ownsVolume(stackView, id) && !slices.Contains(mounted[service], id) {
+					mounted[service] = append(mounted[service], id)
+				}
+			}
+		}
+	}
+	if len(mounted) == 0 {
+		return nil
+	}
+	newest := make(map[swarm.Replica]*swarm.Task)
+	for i := range stackView.Tasks {
+		t := &stackView.Tasks[i]
+		if t.Slot == 0 || t.Run != nil || t.Job || t.Node == "" || mounted[t.Service] == nil {
+			continue
+		}
+		if last := newest[t.Replica()]; last == nil || !t.Created.Before(last.Created) {
+			newest[t.Replica()] = t
+		}
+	}
+	users := make(map[swarm.VolumeID][]swarm.Task)
+	for _, t := range slices.SortedFunc(maps.Values(newest), func(a, b *swarm.Task) int {
+		return cmp.Or(number(b.Status.State.Live())-number(a.Status.State.Live()), cmp.Compare(a.Service, b.Service), a.Slot-b.Slot)
+	}) {
+		ids := mounted[t.Service]
+		if service, found := ServiceOf(stackView, *t); found { // its own revision may mount fewer
+			own := MountedVolumes(stackView.Record.Name, withPreStartVolumes(stackView, service))
+			ids = slices.DeleteFunc(own, func(id swarm.VolumeID) bool { return !slices.Contains(ids, id) })
+		}
+		for _, id := range ids {
+			users[id] = append(users[id], *t)
+		}
+	}
+	return users
+}
