@@ -28,6 +28,9 @@ type Cluster struct {
 	services map[swarm.ServiceID]taskCounts
 	runs     taskCounts
 
+	// During a trial: the tasks that hold a node, less those that services counts there.
+	surplus map[serviceOnNode]int
+
 	// Made by settle from the nodes alone, and from how many tasks they have.
 	settled bool
 	order   []*nodeUsage // the nodes by id; a node's rank is its place here
@@ -39,10 +42,19 @@ type Cluster struct {
 // taskCounts is how many tasks of one kind each node has; never 0.
 type taskCounts map[*nodeUsage]int
 
+type serviceOnNode struct {
+	service swarm.ServiceID
+	node    *nodeUsage
+}
+
 // placed is an occupant and its node.
 type placed struct {
 	Occupant
 	node *nodeUsage
+
+	// Set during a trial only.
+	released  bool // it holds no capacity
+	uncounted bool // it counts neither for spread nor for load
 }
 
 // matchesKept is how many different sets of constraints are remembered.
@@ -150,6 +162,21 @@ func (c *Cluster) take(task *placed) {
 		c.runs[task.node]++
 		return
 	}
+	c.count(task)
+}
+
+func (c *Cluster) leave(task *placed) {
+	task.node.leave(task)
+	if task.Run {
+		if c.runs[task.node]--; c.runs[task.node] == 0 {
+			delete(c.runs, task.node)
+		}
+		return
+	}
+	c.uncount(task)
+}
+
+func (c *Cluster) count(task *placed) {
 	c.move(task.node, +1)
 	here := c.services[task.Service]
 	if here == nil {
@@ -162,22 +189,53 @@ func (c *Cluster) take(task *placed) {
 	here[task.node]++
 }
 
-func (c *Cluster) leave(task *placed) {
-	task.node.leave(task)
-	if task.Run {
-		if c.runs[task.node]--; c.runs[task.node] == 0 {
-			delete(c.runs, task.node)
-		}
-		return
-	}
+func (c *Cluster) uncount(task *placed) {
 	c.move(task.node, -1)
 	here := c.services[task.Service]
-	if here[task.node]--; here[task.node] == 0 {
+	switch tasks := here[task.node]; {
+	case tasks > 1:
+		here[task.node] = tasks - 1
+	case len(here) > 1:
 		delete(here, task.node)
-	}
-	if len(here) == 0 {
+	default:
 		delete(c.services, task.Service)
 	}
+}
+
+func (c *Cluster) setReleased(task *placed, released bool) {
+	if task.released == released {
+		return
+	}
+	if task.released = released; released {
+		task.node.leave(task)
+		c.addSurplus(task, -1)
+	} else {
+		task.node.take(task)
+		c.addSurplus(task, +1)
+	}
+}
+
+func (c *Cluster) setUncounted(task *placed, uncounted bool) {
+	if task.uncounted == uncounted || task.Run {
+		return
+	}
+	if task.uncounted = uncounted; uncounted {
+		c.uncount(task)
+		c.addSurplus(task, +1)
+	} else {
+		c.count(task)
+		c.addSurplus(task, -1)
+	}
+}
+
+func (c *Cluster) addSurplus(task *placed, by int) {
+	if task.Run {
+		return
+	}
+	if c.surplus == nil {
+		c.surplus = make(map[serviceOnNode]int)
+	}
+	c.surplus[serviceOnNode{task.Service, task.node}] += by
 }
 
 // move counts a task of a node, or no longer.

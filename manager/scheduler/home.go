@@ -1,21 +1,17 @@
 package scheduler
 
-import (
-	"slices"
-
-	"github.com/gitswarm/gitswarm/swarm"
-)
+import "github.com/gitswarm/gitswarm/swarm"
 
 // home tries to place a task on its preferred node, and returns that node if the task fits. The
 // task may fit only after the node has reported its state and the task's predecessors have stopped.
 // In that case home returns a reason to wait. If both results are zero, the task is scheduled
 // normally.
-func (s *search) home(w *Wanted, t *trial) (*nodeUsage, string) {
+func (s *search) home(w *Wanted) (*nodeUsage, string) {
 	r := s.cluster.usage[w.Home]
 	if r == nil || !r.known {
 		return nil, ""
 	}
-	replicas := s.cluster.services[w.Service][r]
+	replicas := s.holding(r)
 	rejected := s.demand.refuses(r, replicas)
 	if rejected.text == "" {
 		s.begun, s.areas, s.area, s.why = false, nil, nil, "" // the cached search does not account for this task
@@ -27,7 +23,7 @@ func (s *search) home(w *Wanted, t *trial) (*nodeUsage, string) {
 		projected.node.State = swarm.NodeReady
 	}
 	for _, id := range w.Earlier {
-		if task := s.cluster.tasks[id]; task != nil && task.node == r && !slices.Contains(t.gone, task) {
+		if task := s.cluster.tasks[id]; task != nil && task.node == r && !task.released {
 			projected.leave(task)
 			replicas--
 		}

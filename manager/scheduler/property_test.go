@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	layouts "github.com/gitswarm/gitswarm/internal/spread"
 	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -53,6 +54,12 @@ func (w *world) drawWanted(t *rapid.T) []scheduler.Wanted {
 		HostPorts:    rapid.SampledFrom([][]swarm.Port{nil, nil, {{Published: 80}}, {{Published: 80, Protocol: swarm.UDP}}}).Draw(t, "ports"),
 		Failing:      rapid.SampledFrom([][]swarm.NodeID{nil, nil, {"b"}, {"a", "c"}}).Draw(t, "failing"),
 		Volumes:      rapid.SampledFrom([][]swarm.KeptVolume{nil, nil, nil, {{ID: "shop/data", Node: "b"}, {ID: "shop/data", Node: "c"}}}).Draw(t, "volumes"),
+	}
+	if rapid.IntRange(0, 3).Draw(t, "group") == 0 {
+		one.Peers = []swarm.ServiceID{one.Service, "shop/peer"}
+		if one.Service == "shop/web" {
+			one.Peers[1] = "shop/db"
+		}
 	}
 	if rapid.IntRange(0, 3).Draw(t, "generic") == 0 {
 		one.Reservations.Generic = []swarm.GenericResource{{Kind: "gpu", Count: rapid.Int64Range(1, 2).Draw(t, "gpus")}}
@@ -198,9 +205,7 @@ func (w *world) best(one scheduler.Wanted, there map[swarm.TaskID]scheduler.Occu
 		return cmp.Or(
 			compareBool(b == one.Home, a == one.Home),
 			compareBool(slices.Contains(one.Failing, a), slices.Contains(one.Failing, b)),
-			c.compareBranches(one, a, b),
-			cmp.Compare(c.count(func(o scheduler.Occupant) bool { return o.Node == a && o.Service == one.Service }),
-				c.count(func(o scheduler.Occupant) bool { return o.Node == b && o.Service == one.Service })),
+			c.compareSpread(one, a, b),
 			cmp.Compare(c.count(func(o scheduler.Occupant) bool { return o.Node == a }), c.count(func(o scheduler.Occupant) bool { return o.Node == b })),
 			cmp.Compare(a, b))
 	})
@@ -237,28 +242,25 @@ func compareBool(a, b bool) int {
 	return 1
 }
 
-// compareBranches compares where the branches of two nodes part.
-func (w *world) compareBranches(one scheduler.Wanted, a, b swarm.NodeID) int {
-	for level := range one.Spread {
-		of := func(id swarm.NodeID) string {
-			var path []string
-			for _, key := range one.Spread[:level+1] {
-				value, _ := swarm.NodeValue(w.nodes[id], key)
-				path = append(path, value)
-			}
-			return fmt.Sprint(path)
-		}
-		tasks := func(id swarm.NodeID) int {
-			return w.count(func(o scheduler.Occupant) bool {
-				n, known := w.nodes[o.Node]
-				return known && n.State != swarm.NodeDown && n.Availability != swarm.NodeDrained && o.Service == one.Service && of(o.Node) == of(id)
-			})
-		}
-		if of(a) != of(b) {
-			return cmp.Or(cmp.Compare(tasks(a), tasks(b)), cmp.Compare(of(a), of(b)))
+// compareSpread compares two nodes as package spread does, then by the names of their branches.
+func (w *world) compareSpread(one scheduler.Wanted, a, b swarm.NodeID) int {
+	layout := layouts.NewLayout(one.Spread, len(one.Peers) > 0)
+	for _, o := range w.tasks {
+		n, known := w.nodes[o.Node]
+		if known && n.State != swarm.NodeDown && n.Availability != swarm.NodeDrained && (o.Service == one.Service || slices.Contains(one.Peers, o.Service)) {
+			layout.Add(&n, 1)
 		}
 	}
-	return 0
+	x, y := w.nodes[a], w.nodes[b]
+	order := layout.Compare(&x, &y)
+	for _, key := range one.Spread {
+		if len(one.Peers) == 0 {
+			left, _ := swarm.NodeValue(x, key)
+			right, _ := swarm.NodeValue(y, key)
+			order = cmp.Or(order, cmp.Compare(left, right))
+		}
+	}
+	return order
 }
 
 func (w *world) count(ok func(scheduler.Occupant) bool) int {

@@ -19,6 +19,7 @@ type search struct {
 	areas   []ranks    // still to be searched: nodes where the service does well, then those where it keeps failing
 	area    *openNodes // that is searched; nil before the first, and behind the last
 	why     string     // why no node fits, once that is so
+	waits   bool       // the task got no node although one fits, see Replacement.Waits
 }
 
 func (c *Cluster) search(w *Wanted, t *trial) *search {
@@ -31,6 +32,9 @@ func (c *Cluster) search(w *Wanted, t *trial) *search {
 	s.demand = newDemand(s.wanted)
 	return s
 }
+
+// follows reports whether the search is bound to new volumes of other tasks, which differ by replica.
+func (s *search) follows() bool { return s.wanted != s.asked }
 
 // place answers on one task, and takes what it gives.
 func (s *search) place(w *Wanted, t *trial) Placement {
@@ -58,7 +62,7 @@ func (s *search) place(w *Wanted, t *trial) Placement {
 	t.take(task)
 	t.noteGroups(w, r.node.ID)
 	for _, id := range w.NewVolumes {
-		t.volumes = append(t.volumes, newVolume{swarm.KeptVolume{ID: id, Node: r.node.ID}, w.Service})
+		t.volumes = append(t.volumes, newVolume{swarm.KeptVolume{ID: id, Node: r.node.ID}, w.Service, w.Slot})
 	}
 	return Placement{Task: w.Task, Node: r.node.ID, Generic: given}
 }
@@ -78,17 +82,35 @@ func (s *search) pick(w *Wanted, t *trial) (*nodeUsage, string) {
 		w = &near
 	}
 	if w.Home != "" {
-		if r, why := s.home(w, t); r != nil || why != "" {
+		if r, why := s.home(w); r != nil || why != "" {
 			return r, why
 		}
 	}
+	r := s.next()
+	switch {
+	case r == nil:
+		return nil, s.why
+	case w.Replaces != nil:
+		return s.stay(w, r)
+	}
+	return r, ""
+}
+
+// next returns the best node that takes one more task. If there is none, it sets why.
+func (s *search) next() *nodeUsage {
 	if !s.begun {
 		s.begin()
+	}
+	if len(s.wanted.Peers) > 0 {
+		if r := s.member(); r != nil {
+			return r
+		}
+		s.areas = nil
 	}
 	for s.why == "" {
 		if s.area != nil {
 			if r := s.area.next(); r != nil {
-				return r, ""
+				return r
 			}
 		}
 		if len(s.areas) == 0 {
@@ -97,7 +119,15 @@ func (s *search) pick(w *Wanted, t *trial) (*nodeUsage, string) {
 		}
 		s.area, s.areas = newOpenNodes(s, s.areas[0]), s.areas[1:]
 	}
-	return nil, s.why
+	return nil
+}
+
+// holding returns the number of the service's tasks that count towards MaxPerNode on a node.
+func (s *search) holding(r *nodeUsage) int {
+	if s.wanted.MaxPerNode == 0 {
+		return 0
+	}
+	return s.cluster.services[s.wanted.Service][r] + s.cluster.surplus[serviceOnNode{s.wanted.Service, r}]
 }
 
 // boundNode returns the node of a task that can be on no other.
@@ -106,9 +136,8 @@ func (s *search) boundNode(w *Wanted) (*nodeUsage, string) {
 	if r == nil || !r.known {
 		return nil, "node " + string(w.Node) + " has left the cluster"
 	}
-	there := s.cluster.services[w.Service][r]
-	if why := s.demand.refuses(r, there); why.text != "" {
-		return nil, tally{why, 1}.cause()
+	if why := s.demand.refuses(r, s.holding(r)); why.text != "" {
+		return nil, why.cause()
 	}
 	return r, ""
 }
@@ -165,9 +194,8 @@ func (c *Cluster) match(d demand) ranks {
 
 func (s *search) explain() string {
 	refusals := make([]refusal, 0, len(s.cluster.order))
-	here := s.cluster.services[s.wanted.Service]
 	for _, r := range s.cluster.order {
-		refusals = append(refusals, s.demand.refuses(r, here[r]))
+		refusals = append(refusals, s.demand.refuses(r, s.holding(r)))
 	}
 	return explain(refusals)
 }

@@ -133,22 +133,58 @@ func (l *branchState) fewest() *branchState {
 	return best
 }
 
-// next returns the best node that takes one more task, or nil.
-func (g *openNodes) next() *nodeUsage { return g.in(g.root) }
+// next returns the best node that takes one more task, or nil. It counts that task.
+func (g *openNodes) next() *nodeUsage {
+	r := g.in(g.root)
+	if r != nil {
+		g.fresh.drop(r.rank)
+		g.root.count(r.rank, 1)
+	}
+	return r
+}
 
+// in returns the best node of a branch, or nil.
 func (g *openNodes) in(l *branchState) *nodeUsage {
 	if len(l.branch.parts) == 0 {
 		return g.leaf(l)
 	}
 	for part := l.fewest(); part != nil; part = l.fewest() {
 		if r := g.in(part); r != nil {
-			l.tasks++
-			return r
+			return g.breakTie(l, part, r)
 		}
 	}
 	l.spent = true
 	return nil
 }
+
+// breakTie returns r, the best node of a part, unless a part with as many tasks has one with a better
+// spread at the levels below.
+func (g *openNodes) breakTie(l, part *branchState, r *nodeUsage) *nodeUsage {
+	if part.tasks == 0 || len(part.parts) > 0 && part.partOf(r).tasks == 0 || g.fresh.has(r.rank) && len(part.parts) == 0 {
+		return r // nothing is better
+	}
+	for i := range l.parts {
+		if other := &l.parts[i]; other != part && !other.spent && other.tasks == part.tasks {
+			if o := g.in(other); o != nil && g.compare(other, o, part, r) < 0 {
+				part, r = other, o
+			}
+		}
+	}
+	return r
+}
+
+// compare is spread.Layout.Compare for node x of branch a and node y of branch b.
+func (g *openNodes) compare(a *branchState, x *nodeUsage, b *branchState, y *nodeUsage) int {
+	for len(a.branch.parts) > 0 {
+		if a, b = a.partOf(x), b.partOf(y); a.tasks != b.tasks {
+			return cmp.Compare(a.tasks, b.tasks)
+		}
+	}
+	here := g.search.cluster.services[g.search.wanted.Service]
+	return cmp.Compare(here[x], here[y])
+}
+
+func (l *branchState) partOf(r *nodeUsage) *branchState { return &l.partStates()[l.part[r.rank]] }
 
 // leaf returns the best node of a leaf: one without tasks of the service while
 // there is any, else the one with the fewest.
@@ -159,17 +195,13 @@ func (g *openNodes) leaf(l *branchState) *nodeUsage {
 			l.used = g.occupied(l)
 			break
 		}
-		g.fresh.drop(rank)
-		if r := g.search.cluster.order[rank]; g.takes(r, 0) {
-			l.tasks++
+		if r := g.search.cluster.order[rank]; g.takes(r) {
 			return r
 		}
 	}
 	for l.used.Len() > 0 {
 		heap.Fix(l.used, 0) // it may have been taken since
-		r := l.used.nodes[0]
-		if g.takes(r, l.used.service[r]) {
-			l.tasks++
+		if r := l.used.nodes[0]; g.takes(r) {
 			return r
 		}
 		heap.Pop(l.used)
@@ -179,11 +211,12 @@ func (g *openNodes) leaf(l *branchState) *nodeUsage {
 }
 
 // takes asks whether a node takes one more task. If not, it is not asked again.
-func (g *openNodes) takes(r *nodeUsage, there int) bool {
-	if g.search.demand.lacks(r, there).text == "" {
+func (g *openNodes) takes(r *nodeUsage) bool {
+	if g.search.demand.lacks(r, g.search.holding(r)).text == "" {
 		return true
 	}
 	g.open.drop(r.rank)
+	g.fresh.drop(r.rank)
 	return false
 }
 
