@@ -1,8 +1,8 @@
 package placement
 
 import (
-	"maps"
 	"slices"
+	"sync"
 
 	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -23,6 +23,7 @@ func (p *Placer) NoRoomBeside(view *store.View, stackView reconciler.View) map[s
 			continue
 		}
 		wanted := []scheduler.Wanted{wantedOf(view, stackView, task)}
+		p.protectSpread(wanted, stackView, []swarm.Task{task}, nil)
 		withOld, _ := p.occupancy.placeOver(wanted, nil)
 		withoutOld, _ := p.occupancy.placeOver(wanted, map[swarm.TaskID]bool{old.ID: true})
 		if withOld[0].Node != "" || withoutOld[0].Node == "" {
@@ -57,54 +58,35 @@ func replacedBy(tasks []swarm.Task, next swarm.Task) (swarm.Task, bool) {
 	return swarm.Task{}, false
 }
 
-// planTrial is a simulated rollout. It holds the tasks that a plan would start and the tasks that
-// would be stopped first.
+// planTrial is a simulated rollout. It holds the tasks that a plan would start and stop.
 type planTrial struct {
 	wanted      []scheduler.Wanted
-	steps       []int // plan step index for each entry in wanted
-	stopped     map[swarm.TaskID]bool
-	overlapping map[swarm.ServiceID][]swarm.TaskID // old tasks that keep running while a new one starts
-	removed     map[swarm.TaskID]bool              // subset of stopped that belongs to removed services
+	steps       []int                              // plan step index for each entry in wanted
+	stopped     map[swarm.TaskID]bool              // old tasks that stop before a new one starts
+	overlapping map[swarm.ServiceID][]swarm.TaskID // old tasks that keep running while a new one starts, in order
 }
 
-// tryPlan simulates scheduling the tasks that a plan would start. If a service lacks the capacity
-// for a start-first update, it falls back to stop-first. The noRoom result maps the index of each
-// affected step to the reason.
-func (p *Placer) tryPlan(view *store.View, stackView reconciler.View, plan swarm.Plan) (t planTrial, placements []scheduler.Placement, noRoom map[int]string) {
-	t = p.wantedSteps(view, stackView, plan)
-	placements, _ = p.occupancy.placeOver(t.wanted, t.stopped)
-	stopFirst := make(map[swarm.ServiceID]bool)
-	for p.fallBackToStopFirst(&t, placements, stopFirst) {
-		placements, _ = p.occupancy.placeOver(t.wanted, t.stopped)
+// tryPlan simulates scheduling the tasks that a plan would start. A replica that lacks the capacity
+// for a start-first update falls back to stop-first, see scheduler.Placement.NoRoom.
+func (p *Placer) tryPlan(view *store.View, stackView reconciler.View, plan swarm.Plan) (planTrial, []scheduler.Placement) {
+	t := p.wantedSteps(view, stackView, plan)
+	placements, _ := p.occupancy.placeOver(t.wanted, t.stopped)
+	unplaced := func(placement scheduler.Placement) bool { return placement.Node == "" }
+	if len(t.overlapping) == 0 || !slices.ContainsFunc(placements, unplaced) || !p.store.Speaks(store.NoRoomLevel) {
+		return t, placements
 	}
 
-	noRoom = make(map[int]string)
-	for i, w := range t.wanted {
-		if step := t.steps[i]; stopFirst[w.Service] && plan.Steps[step].Verb == swarm.Replace {
-			if alone, _ := p.occupancy.placeOver(t.wanted[i:i+1], t.removed); alone[0].Node == "" {
-				noRoom[step] = alone[0].Reason
-			}
-		}
-	}
-	return t, placements, noRoom
-}
-
-// fallBackToStopFirst marks the old tasks of services that could not be placed as stopped, and
-// reports whether there were any.
-func (p *Placer) fallBackToStopFirst(t *planTrial, placements []scheduler.Placement, stopFirst map[swarm.ServiceID]bool) bool {
-	more := false
-	for i, placement := range placements {
-		service := t.wanted[i].Service
-		if placement.Node != "" || len(t.overlapping[service]) == 0 || !p.store.Speaks(store.NoRoomLevel) {
-			continue
-		}
-		for _, task := range t.overlapping[service] {
+	// In a real rollout, a task can also wait for the capacity that later steps free.
+	for _, tasks := range t.overlapping {
+		for _, task := range tasks {
 			t.stopped[task] = true
 		}
-		delete(t.overlapping, service)
-		stopFirst[service], more = true, true
 	}
-	return more
+	eventual, _ := p.occupancy.placeOver(t.wanted, t.stopped)
+	for i := range eventual {
+		eventual[i].NoRoom = placements[i].NoRoom
+	}
+	return t, eventual
 }
 
 // wantedSteps returns the tasks that a plan would start and stop.
@@ -119,16 +101,14 @@ func (p *Placer) wantedSteps(view *store.View, stackView reconciler.View, plan s
 			}
 		}
 	}
-	t.removed = maps.Clone(t.stopped)
 
+	startFirst, fallsBack := reconciler.PlannedStartFirst(stackView), p.store.Speaks(store.NoRoomLevel)
 	for i, step := range plan.Steps {
 		service, found := stackView.Accepted.Service(step.Service)
-		id, policy := swarm.NewServiceID(stackView.Record.Name, service.Name), service.Update
-		switch {
-		case step.Task == "":
-		case step.Verb == swarm.Replace && service.OrderOf(policy) == swarm.StartFirst && (policy.Parallelism == 0 || len(t.overlapping[id]) < policy.Parallelism):
-			t.overlapping[id] = append(t.overlapping[id], step.Task)
-		default:
+		id := swarm.NewServiceID(stackView.Record.Name, service.Name)
+		_, first := startFirst[service.Name]
+		overlaps := first && step.Verb == swarm.Replace
+		if step.Task != "" && !overlaps && step.Verb != swarm.ReloadFiles {
 			t.stopped[step.Task] = true
 		}
 		if !found || step.Verb != swarm.Start && step.Verb != swarm.Replace {
@@ -138,9 +118,17 @@ func (p *Placer) wantedSteps(view *store.View, stackView reconciler.View, plan s
 		if service.Mode.PerNode() {
 			task.Node = step.Node
 		}
-		t.wanted = append(t.wanted, wantedBy(view, stackView, service, task))
-		t.steps = append(t.steps, i)
+		w := wantedBy(view, stackView, service, task)
+		if overlaps {
+			w.Replaces = &scheduler.Replacement{Task: step.Task, Waits: fallsBack, FallsBack: fallsBack}
+			if earlier, window := t.overlapping[id], service.Update.Parallelism; window > 0 && len(earlier) >= window {
+				w.Replaces.After = earlier[len(earlier)-window]
+			}
+			t.overlapping[id] = append(t.overlapping[id], step.Task)
+		}
+		t.wanted, t.steps = append(t.wanted, w), append(t.steps, i)
 	}
+	discountSuperseded(t.wanted, stackView.Tasks, nil)
 	return t
 }
 
@@ -148,27 +136,26 @@ func (p *Placer) wantedSteps(view *store.View, stackView reconciler.View, plan s
 // If a new task replaces an attempt that was just rejected, the result also includes the original
 // task that both were meant to replace.
 func stoppedFirst(stackView reconciler.View, created, waiting []swarm.Task) map[swarm.TaskID]bool {
-	gone := make(map[swarm.TaskID]bool)
+	gone, overlaps := make(map[swarm.TaskID]bool), overlapTest(stackView)
 	for _, task := range created {
-		if task.Replaces != "" && !overlapsPredecessor(stackView, task) {
+		if task.Replaces != "" && !overlaps(task) {
 			gone[task.Replaces] = true
 		}
 	}
 	for _, task := range slices.Concat(created, waiting) {
-		if old, ok := replacedBy(stackView.Tasks, task); ok && !overlapsPredecessor(stackView, task) {
+		if old, ok := replacedBy(stackView.Tasks, task); ok && !overlaps(task) {
 			gone[old.ID] = true
 		}
 	}
 	return gone
 }
 
-// overlapsPredecessor reports whether a new task runs alongside the task it replaces for a while
-// (start-first).
-func overlapsPredecessor(stackView reconciler.View, task swarm.Task) bool {
-	service, _ := ServiceOf(stackView, task)
-	policy := service.Update
-	if stackView.Record.Rollout.Phase == swarm.PhaseRollingBack {
-		policy = service.Rollback
+// overlapTest returns a function that reports whether a new task runs alongside the task it replaces
+// for a while (start-first).
+func overlapTest(stackView reconciler.View) func(swarm.Task) bool {
+	startFirst := sync.OnceValue(func() map[string]swarm.Digest { return reconciler.StartFirst(stackView) })
+	return func(task swarm.Task) bool {
+		spec, first := startFirst()[task.Service.Name()]
+		return first && spec == task.Spec && task.NoRoom == ""
 	}
-	return service.OrderOf(policy) == swarm.StartFirst && task.NoRoom == ""
 }

@@ -75,15 +75,15 @@ func (p *Placer) RollingBeside(stack swarm.StackName) int { return p.occupancy.r
 // PlacePlan fills in the node that each step of plan would be scheduled on. It returns the reason
 // for the first task that cannot be scheduled, or "".
 func (p *Placer) PlacePlan(view *store.View, stackView reconciler.View, plan *swarm.Plan) (refusal string) {
-	simulated, placements, noRoom := p.tryPlan(view, stackView, *plan)
+	simulated, placements := p.tryPlan(view, stackView, *plan)
 	for i, placement := range placements {
 		if placement.Node == "" && refusal == "" {
 			refusal = placement.Why
 		}
-		plan.Steps[simulated.steps[i]].Node = placement.Node
-	}
-	for i, reason := range noRoom {
-		plan.Steps[i].Why += "; it stops before its replacement starts because no node has capacity for both: " + reason
+		step := &plan.Steps[simulated.steps[i]]
+		if step.Node = placement.Node; placement.NoRoom != "" {
+			step.Why += "; it stops before its replacement starts because no node has capacity for both: " + placement.NoRoom
+		}
 	}
 	return refusal
 }

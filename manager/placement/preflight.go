@@ -123,7 +123,7 @@ func (p *Placer) missingVolumes(view *store.View, stackView reconciler.View) []s
 // schedules every new task as if the tasks being replaced were gone, then allocates addresses for
 // the additional tasks. If trial is nil, addresses are not checked.
 func (p *Placer) unplaced(view *store.View, stackView reconciler.View, trial *store.Decide) []string {
-	simulated, placements, _ := p.tryPlan(view, stackView, reconciler.DiffContent(stackView))
+	simulated, placements := p.tryPlan(view, stackView, reconciler.DiffContent(stackView))
 	for _, placement := range placements {
 		if placement.Node == "" {
 			return []string{placement.Why}

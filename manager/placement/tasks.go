@@ -41,7 +41,8 @@ func (p *Placer) placeTasks(view *store.View, stackView reconciler.View, decide 
 	}
 	pending := slices.Clone(created)
 	for _, task := range stackView.Tasks {
-		if WaitsForNode(task) {
+		cancels := func(d swarm.Desire) bool { return d.Task == task.ID && d.Desired >= swarm.DesiredStop }
+		if WaitsForNode(task) && !slices.ContainsFunc(decide.Decision.Desire, cancels) {
 			pending = append(pending, task)
 		}
 	}
@@ -58,6 +59,7 @@ func (p *Placer) placeTasks(view *store.View, stackView reconciler.View, decide 
 	for _, task := range pending {
 		wanted = append(wanted, wantedOf(view, stackView, task))
 	}
+	p.protectSpread(wanted, stackView, pending, decide.Decision.Desire)
 	placements, victims := p.occupancy.placeOver(wanted, stoppedFirst(stackView, created, pending[len(created):]))
 	for _, task := range victims {
 		decide.Decision.Desire = append(decide.Decision.Desire, swarm.Desire{Task: task, Desired: swarm.DesiredStop, Excused: "preempted by a production task"})

@@ -66,6 +66,7 @@ func wantedBy(view *store.View, stackView reconciler.View, service swarm.Service
 		awaitAnonymousVolumeNode(&w, stackView, service, task)
 		withVolumeGroup(&w, view, stackView, service)
 		nearSharedPaths(&w, stackView, service)
+		withSpread(&w, stackView, service)
 	}
 	return w
 }
