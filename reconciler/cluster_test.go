@@ -137,6 +137,7 @@ func (c *cluster) settle() {
 		if c.check != nil {
 			c.check(c, d)
 		}
+		c.watchBudget(d)
 		c.apply(d)
 		acted := c.act()
 		if c.observe != nil {

@@ -14,7 +14,10 @@ func (s *situation) leader(sv *service, replicas []*replica) *replica {
 		return nil
 	}
 	for _, st := range replicas {
-		if st.any(func(t *task) bool { return t.ID == holder && t.staying() && t.healthy() }) {
+		leads := func(t *task) bool { // a member of a quorum group also leads while it waits to leave its node
+			return t.ID == holder && t.healthy() && (t.staying() || sv.inQuorum && t.holding())
+		}
+		if st.any(leads) {
 			return st
 		}
 	}

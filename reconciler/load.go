@@ -182,6 +182,9 @@ func (s *situation) setWanted(sv *service) {
 	default:
 		sv.want = sv.to
 	}
+	if sv.want == nil && sv.from != nil && sv.from.Quorum != "" && s.content(s.rollout.To) == nil {
+		sv.want = sv.from // the target was superseded during a suspension: no member is known to leave
+	}
 	sv.ends = s.ends(sv)
 }
 

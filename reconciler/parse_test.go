@@ -102,6 +102,12 @@ func set(t *testing.T, service *swarm.Service, key, value string) error {
 		service.RollbackGroup = value
 	case "leader_lock":
 		service.LeaderLock = value
+	case "quorum":
+		service.Quorum = value
+	case "network_of":
+		service.Task.NetworkOf = value
+	case "hostname":
+		service.Task.Hostname, service.Task.Templates = value, strings.Contains(value, "{{")
 	case "reversible":
 		service.Reversible = value == "true"
 	case "route":

@@ -190,8 +190,8 @@ func describe(c *cluster) string {
 			continue
 		}
 		for _, service := range stack.Services {
-			text += fmt.Sprintf("%s %s %s x%d restart=%+v update=%+v rollback=%+v depends=%+v group=%q\n", service.Name, service.Task.Image,
-				service.Mode, service.Replicas, service.Restart, service.Update, service.Rollback, service.DependsOn, service.RollbackGroup)
+			text += fmt.Sprintf("%s %s %s x%d restart=%+v update=%+v rollback=%+v depends=%+v group=%q quorum=%q\n", service.Name, service.Task.Image,
+				service.Mode, service.Replicas, service.Restart, service.Update, service.Rollback, service.DependsOn, service.RollbackGroup, service.Quorum)
 		}
 		text += "--\n"
 	}
@@ -202,7 +202,9 @@ func describe(c *cluster) string {
 }
 
 // disturb does one thing that people, nodes or commits may do.
-func disturb(t *rapid.T, c *cluster, i int) {
+func disturb(t *rapid.T, c *cluster, i int) { disturbWith(t, c, i, drawStack) }
+
+func disturbWith(t *rapid.T, c *cluster, i int, drawStack func(*rapid.T, int) *swarm.Stack) {
 	name := rapid.SampledFrom(serviceNames).Draw(t, "service")
 	node := c.nodes[rapid.SampledFrom([]swarm.NodeID{"n1", "n2", "n3"}).Draw(t, "node")]
 	c.record.Version++

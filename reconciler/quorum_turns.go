@@ -92,7 +92,7 @@ func (s *judgement) waitsForDependency(st *replica) bool {
 		return s.blockedExcept(sv, func(other *service) bool { return s.arePeers(st, other) }) != ""
 	case sv.back:
 		return false
-	case s.isAwaited(st), s.view.Healthy != nil && s.hasOwn(st):
+	case s.isAwaited(st), s.view.Healthy != nil && st.any((*task).began):
 		return s.blockedExcept(sv, s.behind(st)) != ""
 	}
 	return s.blocked(sv) != ""
@@ -109,7 +109,13 @@ func (s *situation) arePeers(st *replica, other *service) bool {
 // isAwaited reports whether the rollout cannot stop a member because the given one is unavailable.
 func (s *comparison) isAwaited(st *replica) bool {
 	return slices.ContainsFunc(st.groups, func(g *quorumGroup) bool {
-		return slices.ContainsFunc(g.replicas, func(other *replica) bool { return s.awaitsStop(other) && s.blocker(g, other) == st })
+		return slices.ContainsFunc(g.replicas, func(other *replica) bool {
+			if !s.awaitsStop(other) {
+				return false
+			}
+			first := s.blocker(g, other)
+			return first == st || first != nil && st.any((*task).began)
+		})
 	})
 }
 

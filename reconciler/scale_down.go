@@ -36,13 +36,17 @@ func (s *situation) vacated(st *replica) bool {
 	return last.asked() && !st.any((*task).holding) && s.stoppedTask(st) == nil
 }
 
-// leavesLater reports whether a member that serves must let one with a higher name or slot leave first.
+// leavesLater reports whether a member must let one with a higher slot or name leave first. Within a
+// service that holds even for an unavailable member, or scaling up again would find a gap.
 func (s *situation) leavesLater(st *replica) bool {
-	return st.any((*task).available) && slices.ContainsFunc(st.groups, func(g *quorumGroup) bool {
+	return slices.ContainsFunc(st.groups, func(g *quorumGroup) bool {
 		return slices.ContainsFunc(g.replicas[slices.Index(g.replicas, st)+1:], func(higher *replica) bool {
-			// Another service's members leave only as a rollout ends, and not before their dependents.
-			leaves := higher.service == st.service || !s.rollout.Phase.Ended() && st.service.want == nil && !s.needed(higher.service)
-			return leaves && !higher.wanted() && higher.any((*task).available)
+			if higher.wanted() || !higher.any((*task).holding) {
+				return false
+			}
+			// Removed services leave as a rollout ends, and not before their dependents.
+			removed := !s.rollout.Phase.Ended() && st.service.want == nil && higher.service.want == nil && !s.needed(higher.service)
+			return higher.service == st.service || removed && st.any((*task).available)
 		})
 	})
 }

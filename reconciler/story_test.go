@@ -231,7 +231,7 @@ func (s *story) node(t *testing.T, rest string) {
 	case "active", "paused", "drained":
 		c.nodes[id].Availability = swarm.Availability(word)
 	case "ready", "down", "unknown":
-		c.nodes[id].State = swarm.NodeState(word)
+		c.nodes[id].State, c.nodes[id].Since = swarm.NodeState(word), c.now
 	default:
 		t.Fatalf("unknown node word %q", word)
 	}
