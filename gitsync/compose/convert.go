@@ -64,6 +64,7 @@ func (c *conversion) stack() (rendered, error) {
 	}
 	c.analysis(stack)
 	c.keyValueStore(stack)
+	c.quorumGroups(stack)
 	c.imageUpdates(stack)
 	c.leftOut()
 	stack.Networks = c.networks()

@@ -44,7 +44,6 @@ func (c *conversion) keyValueStore(stack *swarm.Stack) {
 			c.checkKVAddress(service)
 		}
 		c.leaderLock(service)
-		c.quorum(service)
 	}
 	if !used {
 		return
