@@ -9,6 +9,7 @@ package previews
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -122,6 +123,10 @@ func (b *builder) applyLimits(service *swarm.Service) {
 		service.Mode, service.Replicas = swarm.Replicated, 1
 	case service.Mode == swarm.GlobalJob:
 		service.Mode, service.Replicas = swarm.ReplicatedJob, 1
+	}
+	if service.Quorum != "" && service.Replicas > most {
+		b.warn(service.Name, "x-gitswarm.quorum", fmt.Sprintf("the preview runs %d of its %d members, which may not form a quorum; "+
+			"raise previews.replicas in gitswarm.yaml", most, service.Replicas))
 	}
 	service.Replicas = min(service.Replicas, most)
 	service.Schedule, service.Backup, service.Rebalance = swarm.Schedule{}, nil, false

@@ -247,6 +247,13 @@ volumes: {data: {}}
 	}
 }
 
+func TestCappedQuorumIsReported(t *testing.T) {
+	result := preview(t, rules(), "services: {db: {image: db, deploy: {replicas: 3}, x-gitswarm: {quorum: true}}}")
+	if len(result.Warned) != 1 || result.Warned[0].Rule != "services.db.x-gitswarm.quorum" {
+		t.Errorf("got warnings %+v; want one about the quorum", result.Warned)
+	}
+}
+
 func TestImageOverride(t *testing.T) {
 	loaded := load(t, "services: {web: {image: web:1}, db: {image: db:1}}")
 	allowed := rules()
