@@ -290,6 +290,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 		delete(stackView.Record.Scale, service)
 	}
 	plan.Plan, plan.Interrupted = reconciler.Diff(stackView), reconciler.Interrupted(stackView)
+	plan.Findings = append(slices.Clip(plan.Findings), c.quorumHints(stackView, plan.Plan)...)
 
 	refusal := p.placer.PlacePlan(p.view, stackView, &plan.Plan)
 	obstacles := p.placer.Obstacles(p.view, stackView, declared)

@@ -2,59 +2,174 @@ package quorum
 
 import (
 	"maps"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
+var (
+	// clusterSetting matches options and variables that only the member of a cluster has.
+	clusterSetting = regexp.MustCompile(`replset|replica_set|cluster[-_]enabled[ =]+(yes|true)|erlang[._]cookie|wsrep|galera|broker_id|` +
+		`quorum|initial[-_]cluster|seed_hosts|_seeds|zoo_my_id|zoo_server|zookeeper_server|bootstrap[-_]expect|patroni_scope|redis_nodes|\{\d+\.\.\.\d+\}`)
+
+	// clusteredImage matches applications of which a file rarely has several independent instances. Their
+	// peers are often listed in a configuration file, which is not read here.
+	clusteredImage = regexp.MustCompile(`^(cp-|mariadb-|redis-)?(etcd|zookeeper|kafka|rabbitmq|elasticsearch|opensearch|cockroach|` +
+		`cassandra|scylla|galera|patroni|spilo.*|sentinel|cluster|percona-xtradb-cluster|clickhouse-keeper)$`)
+
+	replicaSetName = regexp.MustCompile(`(?:replset|replica_set_name)[ ="']+([\w-]+)`)
+	memberSuffix   = regexp.MustCompile(`[-_.]([a-z]|one|two|three|four|five|primary|secondary|master|slave|replica|arbiter|seed|node|bootstrap)$`)
+	number         = regexp.MustCompile(`[-_.]?\d+`)
+	hostList       = regexp.MustCompile(`[\w-]+(,[\w-]+)+`)
+	hostName       = regexp.MustCompile(`[\w-]+:?`)
+)
+
 // Candidates returns the sets of services that look like the members of one cluster but are in no
-// group. Such services have the same image and one replica, keep data, and either have numbered names
-// (mongo1, mongo2) or mention each other. The sets and their names are sorted.
+// group. The sets and their names are sorted.
+//
+// Such services have the same image and one replica. Similar names are not enough, because db1, db2 and
+// db3 may be independent: they must also refer to each other or be configured for clustering. Two services
+// count only if each refers to the other.
 func Candidates(stack *swarm.Stack) (sets [][]string) {
 	if stack == nil {
 		return nil
 	}
 	byImage := make(map[string][]*swarm.Service)
 	for i := range stack.Services {
-		if service := &stack.Services[i]; service.Quorum == "" && service.Mode == swarm.Replicated && service.Replicas == 1 &&
-			service.Schedule.Line == "" && keepsData(service) {
-			byImage[service.Task.Image] = append(byImage[service.Task.Image], service)
+		if service := &stack.Services[i]; couldJoin(service) && service.Replicas == 1 {
+			byImage[repository(service)] = append(byImage[repository(service)], service)
 		}
 	}
-	for _, image := range slices.Sorted(maps.Keys(byImage)) {
-		var set []string
-		for _, service := range byImage[image] {
-			if slices.ContainsFunc(byImage[image], func(other *swarm.Service) bool { return arePeers(service, other) }) {
-				set = append(set, service.Name)
+	for _, services := range byImage {
+		if len(services) < 2 {
+			continue
+		}
+		var rest []*candidate
+		for _, service := range services {
+			rest = append(rest, newCandidate(service))
+		}
+		for len(rest) > 0 {
+			var set []*candidate
+			if set, rest = connected(rest); len(set) > 2 || len(set) == 2 && set[0].refersTo(set[1]) && set[1].refersTo(set[0]) {
+				sets = append(sets, names(set))
 			}
 		}
-		if len(set) > 1 {
-			sets = append(sets, set)
-		}
 	}
+	slices.SortFunc(sets, slices.Compare)
 	return sets
 }
 
-func keepsData(service *swarm.Service) bool {
-	_, anonymous := service.AnonymousData()
-	return anonymous || service.WritesFolders() || slices.ContainsFunc(service.Task.Mounts, isNamedVolume)
+func couldJoin(service *swarm.Service) bool {
+	return service.Quorum == "" && service.Mode == swarm.Replicated && service.Schedule.Line == "" && service.PreStart == nil
 }
 
-func isNamedVolume(m swarm.Mount) bool { return m.Kind == swarm.MountVolume && m.Source != "" }
+// repository returns the service's image without its tag and digest.
+func repository(service *swarm.Service) string {
+	dir, name := path.Split(service.Task.Image)
+	name, _, _ = strings.Cut(strings.ReplaceAll(name, "@", ":"), ":")
+	return dir + name
+}
 
-// arePeers excludes services that share a volume, such as an application and its worker.
-func arePeers(a, b *swarm.Service) bool {
-	shared := slices.ContainsFunc(a.Task.Mounts, func(m swarm.Mount) bool {
-		return isNamedVolume(m) && slices.ContainsFunc(b.Task.Mounts, func(o swarm.Mount) bool { return isNamedVolume(o) && o.Source == m.Source })
+// candidate is a service with what the comparison needs of it, in lower case.
+type candidate struct {
+	*swarm.Service
+	stem       string          // its name without number or role: mongo for mongo1 and mongo-primary
+	words      map[string]bool // possible host names in its command and environment, with and without a following colon
+	listed     map[string]bool // the items of comma-separated lists there
+	clustered  bool
+	replicaSet string // MongoDB's; the shards of one cluster are separate quorums
+}
+
+func newCandidate(service *swarm.Service) *candidate {
+	texts := slices.Concat(service.Task.Entrypoint, service.Task.Command)
+	for _, name := range slices.Sorted(maps.Keys(service.Task.Env)) {
+		texts = append(texts, name+"="+service.Task.Env[name])
+	}
+	for _, name := range slices.Sorted(maps.Keys(service.Env)) { // a sealed spec hides even the values that are not secret
+		texts = append(texts, name+"="+service.Env[name].Value)
+	}
+	text := strings.ToLower(strings.Join(texts, " "))
+	c := &candidate{
+		Service: service, stem: stem(service.Name), words: make(map[string]bool), listed: make(map[string]bool),
+		clustered: clusterSetting.MatchString(text) || clusteredImage.MatchString(path.Base(repository(service))),
+	}
+	for _, word := range hostName.FindAllString(text, -1) {
+		c.words[word], c.words[strings.TrimSuffix(word, ":")] = true, true
+	}
+	for _, list := range hostList.FindAllString(text, -1) {
+		for item := range strings.SplitSeq(list, ",") {
+			c.listed[item] = true
+		}
+	}
+	if match := replicaSetName.FindStringSubmatch(text); match != nil {
+		c.replicaSet = match[1]
+	}
+	return c
+}
+
+func stem(name string) string {
+	return memberSuffix.ReplaceAllString(number.ReplaceAllString(strings.ToLower(name), ""), "")
+}
+
+// refersTo reports whether the command or environment has one of the other service's host names. A name
+// without number or role, such as postgres, could be a user or a database, and counts only before a port
+// or in a list.
+func (c *candidate) refersTo(other *candidate) bool {
+	hosts := slices.Concat([]string{other.Name, other.Task.Hostname}, other.Names)
+	for _, network := range other.Task.Networks {
+		hosts = append(hosts, network.Aliases...)
+	}
+	return slices.ContainsFunc(hosts, func(host string) bool {
+		host, _, _ = strings.Cut(strings.ToLower(host), ".")
+		return c.words[host+":"] || c.listed[host] || c.words[host] && stem(host) != host
 	})
-	return a != b && !shared && (stem(a.Name) == stem(b.Name) || mentions(a, b.Name) && mentions(b, a.Name))
 }
 
-// stem returns a service's name without its number.
-func stem(name string) string { return strings.TrimRight(name, "0123456789-_") }
+func arePeers(a, b *candidate) bool {
+	refer := a.refersTo(b) || b.refersTo(a)
+	switch {
+	case a.replicaSet != "" && b.replicaSet != "":
+		return a.replicaSet == b.replicaSet
+	case a.stem == b.stem:
+		return refer || a.clustered && b.clustered
+	}
+	// An application and its worker also share an image and refer to each other, but share their data too.
+	return refer && (a.clustered && b.clustered || a.refersTo(b) && b.refersTo(a) && hasOwnData(a.Service, b.Service))
+}
 
-func mentions(service *swarm.Service, name string) bool {
-	texts := slices.Concat(service.Task.Entrypoint, service.Task.Command, slices.Collect(maps.Values(service.Task.Env)))
-	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, name) })
+// hasOwnData reports whether two services keep separate data at the same path.
+func hasOwnData(a, b *swarm.Service) bool {
+	return slices.ContainsFunc(a.Task.Mounts, func(m swarm.Mount) bool {
+		return writes(m) && slices.ContainsFunc(b.Task.Mounts, func(o swarm.Mount) bool { return writes(o) && o.Target == m.Target && o.Source != m.Source })
+	})
+}
+
+func writes(m swarm.Mount) bool {
+	return !m.ReadOnly && (m.Kind == swarm.MountVolume || m.Kind == swarm.MountBind)
+}
+
+// connected splits off the first candidate and all that are its peers, directly or not.
+func connected(all []*candidate) (set, rest []*candidate) {
+	set, rest = []*candidate{all[0]}, all[1:]
+	for i := 0; i < len(set); i++ {
+		rest = slices.DeleteFunc(rest, func(other *candidate) bool {
+			peer := arePeers(set[i], other)
+			if peer {
+				set = append(set, other)
+			}
+			return peer
+		})
+	}
+	return set, rest
+}
+
+func names(set []*candidate) (names []string) {
+	for _, c := range set {
+		names = append(names, c.Name)
+	}
+	slices.Sort(names)
+	return names
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
+	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/policy/rulefile"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -176,7 +177,8 @@ func (v *validation) judge(ctx context.Context, root string, found gitsync.Disco
 	}
 	judged, err := compose.JudgeBy(ctx, compose.Limits{}, newWorkTree(root), projects,
 		func(stack swarm.Stack, place func(string, string) (string, int)) []swarm.Finding {
-			return append(found.Rules.Offences(stack, time.Now(), place), ungranted(builtin, stack, place)...)
+			hints := quorum.Hints(&stack, func(service *swarm.Service) int { return service.Replicas }, place)
+			return slices.Concat(found.Rules.Offences(stack, time.Now(), place), ungranted(builtin, stack, place), hints)
 		})
 	if err != nil {
 		return err

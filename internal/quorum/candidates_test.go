@@ -1,0 +1,98 @@
+package quorum
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// stackOf builds services with one image and a volume each. In command, # is the service's number from 1.
+func stackOf(image, command string, names ...string) *swarm.Stack {
+	stack := new(swarm.Stack)
+	for i, name := range names {
+		stack.Services = append(stack.Services, swarm.Service{
+			Name: name, Mode: swarm.Replicated, Replicas: 1, Update: swarm.RolloutPolicy{Parallelism: 1},
+			Task: swarm.TaskSpec{
+				Image: image, Command: strings.Fields(strings.ReplaceAll(command, "#", fmt.Sprint(i+1))),
+				Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: name, Target: "/data"}},
+			},
+		})
+	}
+	return stack
+}
+
+func edited(stack *swarm.Stack, edit func(i int, service *swarm.Service)) *swarm.Stack {
+	for i := range stack.Services {
+		edit(i, &stack.Services[i])
+	}
+	return stack
+}
+
+func TestCandidatesAreClustersAndNotIndependentServices(t *testing.T) {
+	sharedVolume := func(_ int, s *swarm.Service) { s.Task.Mounts[0].Source = "shared" }
+	for name, test := range map[string]struct {
+		stack *swarm.Stack
+		want  string
+	}{
+		"peer list":     {stackOf("app:1", "--peers m1,m2,m3", "m1", "m2", "m3"), "[[m1 m2 m3]]"},
+		"any names":     {stackOf("app:1", "red:7000 green:7000 blue:7000", "red", "green", "blue"), "[[blue green red]]"},
+		"bare names":    {stackOf("app:1", "PEERS=red,green,blue", "red", "green", "blue"), "[[blue green red]]"},
+		"seed":          {stackOf("app:1", "--join crdb-a", "crdb-a", "crdb-b", "crdb-c"), "[[crdb-a crdb-b crdb-c]]"},
+		"mongo":         {stackOf("mongo:7", "mongod --replSet rs0", "mongo-primary", "mongo-secondary", "arbiter"), "[[arbiter mongo-primary mongo-secondary]]"},
+		"kafka":         {stackOf("confluentinc/cp-kafka:7", "KAFKA_BROKER_ID=#", "broker-1", "broker-2", "broker-3"), "[[broker-1 broker-2 broker-3]]"},
+		"minio":         {stackOf("minio/minio", "server http://minio{1...3}/data", "minio1", "minio2", "minio3"), "[[minio1 minio2 minio3]]"},
+		"redis cluster": {stackOf("redis", "redis-server --cluster-enabled yes", "redis-1", "redis-2", "redis-3"), "[[redis-1 redis-2 redis-3]]"},
+		"rabbitmq":      {stackOf("registry:5000/rabbitmq:4@sha256:1", "", "rabbit1", "rabbit2", "rabbit3"), "[[rabbit1 rabbit2 rabbit3]]"},
+		"shared certs":  {edited(stackOf("es", "discovery.seed_hosts=es01,es02", "es01", "es02", "es03"), sharedVolume), "[[es01 es02 es03]]"},
+		"two":           {stackOf("app", "gcomm://node1,node2", "node1", "node2"), "[[node1 node2]]"},
+		"sealed": {edited(stackOf("app", "", "n1", "n2", "n3"), func(_ int, s *swarm.Service) {
+			s.Env = map[string]swarm.EnvEntry{"PASSWORD": {Secret: "x"}, "PEERS": {Value: "n1,n2,n3"}}
+		}), "[[n1 n2 n3]]"},
+		"shards": {edited(stackOf("mongo", "", "s1a", "s1b", "s1c", "s2a", "s2b", "s2c"), func(i int, s *swarm.Service) {
+			s.Task.Command = []string{"--replSet", fmt.Sprint("shard", i/3)}
+		}), "[[s1a s1b s1c] [s2a s2b s2c]]"},
+
+		"independent postgres": {stackOf("postgres:17", "POSTGRES_DB=db#", "db1", "db2", "db3"), "[]"},
+		"user named postgres":  {stackOf("postgres:17", "POSTGRES_USER=postgres", "postgres", "postgres2", "postgres3"), "[]"},
+		"independent redis":    {stackOf("redis", "redis-server --cluster-enabled no", "redis", "redis-cache", "redis-queue"), "[]"},
+		"primary and replica":  {stackOf("postgres", "--host pg-primary", "pg-primary", "pg-replica"), "[]"},
+		"app and workers":      {edited(stackOf("app", "web:80 worker:81 cron:82", "web", "worker", "cron"), sharedVolume), "[]"},
+		"already a group":      {edited(stackOf("etcd", "", "e1", "e2", "e3"), func(_ int, s *swarm.Service) { s.Quorum = "e" }), "[]"},
+	} {
+		if got := fmt.Sprint(Candidates(test.stack)); got != test.want {
+			t.Errorf("%s: got %s, want %s", name, got, test.want)
+		}
+	}
+}
+
+func TestHintsNameOnlyWhatStopsTogether(t *testing.T) {
+	all := func(s *swarm.Service) int { return s.Replicas }
+	members := func() *swarm.Stack { return stackOf("etcd", "", "etcd1", "etcd2", "etcd3") }
+	replicated := func(parallelism int, subpath string) *swarm.Stack {
+		return edited(stackOf("app", "", "db"), func(_ int, s *swarm.Service) {
+			s.Replicas, s.Update.Parallelism, s.Task.Templates, s.Task.Mounts[0].Subpath = 3, parallelism, true, subpath
+		})
+	}
+	for name, test := range map[string]struct {
+		stack    *swarm.Stack
+		affected func(*swarm.Service) int
+		want     string
+	}{
+		"services":    {members(), all, "x-gitswarm: {quorum: etcd}"},
+		"one changes": {members(), func(s *swarm.Service) int { return strings.Count(s.Name, "2") }, ""},
+		"chain": {edited(members(), func(i int, s *swarm.Service) {
+			s.DependsOn = []swarm.Dependency{{Service: fmt.Sprint("etcd", i), Condition: swarm.ServiceHealthy}}
+		}), all, ""},
+		"replicas":      {replicated(0, "data-{{.Task.Slot}}"), all, "x-gitswarm: {quorum: true}"},
+		"one at a time": {replicated(1, "data-{{.Task.Slot}}"), all, ""},
+		"shared data":   {replicated(2, ""), all, ""},
+	} {
+		hints := Hints(test.stack, test.affected, func(string, string) (string, int) { return "compose.yaml", 1 })
+		if test.want == "" && len(hints) > 0 ||
+			test.want != "" && (len(hints) != 1 || !strings.HasSuffix(hints[0].Text, test.want) || !strings.Contains(hints[0].Text, "stop together")) {
+			t.Errorf("%s: got %v, want %q", name, hints, test.want)
+		}
+	}
+}
