@@ -52,7 +52,7 @@ func (g Group) Blocker(replica swarm.Replica, tasks []swarm.Task, up func(swarm.
 	at := slices.IndexFunc(unavailable, func(member swarm.Replica) bool {
 		switch {
 		case slices.Contains(g.leaving, member):
-			return anyTask(tasks, member, func(t swarm.Task) bool { return t.Desired > swarm.DesiredRun && up(t.Node) })
+			return anyTask(tasks, member, func(t swarm.Task) bool { return t.Desired > swarm.DesiredRun })
 		case slices.Contains(g.joining, member):
 			return short || anyTask(tasks, member, func(t swarm.Task) bool { return t.Desired >= swarm.DesiredRun && t.Node != "" })
 		}
