@@ -10,7 +10,8 @@ import (
 // time of its own: it begins each term with what the leader's wall clock says,
 // unless the log was further already, and goes on by clocks that nobody sets.
 type clock struct {
-	wall func() time.Time // nil is time.Now
+	wall    func() time.Time // nil is time.Now
+	stopped bool             // only reach moves it; see Fork
 
 	mu   sync.Mutex
 	then time.Time // the cluster's
@@ -27,6 +28,9 @@ func (c *clock) now() time.Time {
 func (c *clock) reckon() time.Time {
 	if c.then.IsZero() {
 		return c.walls()
+	}
+	if c.stopped {
+		return c.then
 	}
 	return c.then.Add(time.Since(c.at))
 }

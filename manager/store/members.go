@@ -51,6 +51,9 @@ func (s *Store) member(server raft.Server) Member {
 
 // servers are raft's members, also those of a change that is under way.
 func (s *Store) servers() []raft.Server {
+	if s.fork != nil {
+		return s.fork.servers
+	}
 	return s.raft.GetConfiguration().Configuration().Servers // never fails, raft keeps a copy
 }
 

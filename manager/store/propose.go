@@ -51,6 +51,9 @@ func (s *Store) Propose(ctx context.Context, c Command) (uint64, error) {
 }
 
 func (s *Store) propose(ctx context.Context, c Command, entry []byte) (uint64, error) {
+	if s.fork != nil {
+		return s.fork.apply(c)
+	}
 	for {
 		index, err := s.attempt(ctx, c, entry)
 		again := errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrUncertain) ||

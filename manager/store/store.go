@@ -79,6 +79,8 @@ type Store struct {
 	endWaits  func()        // closes closed, once
 	err       error         // of Close
 
+	fork *Fork // nil unless this is the store of a Fork, which has no Raft
+
 	admission atomic.Pointer[func(context.Context, Command) error] // see Admit
 
 	trailingLogs uint64      // as configured
