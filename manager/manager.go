@@ -114,7 +114,8 @@ type Manager struct {
 	watches *sources.Watches
 	pusher  *imagepush.Pusher
 
-	upgrading chan struct{} // of capacity 1: whoever upgrades nodes holds it
+	upgrading  chan struct{} // of capacity 1: whoever upgrades nodes holds it
+	predicting chan struct{} // of capacity 1: PlanOutage holds it, which bounds the memory and CPU of simulations
 }
 
 // builtin are the rules that every manager judges by. They are compiled once in
@@ -142,7 +143,7 @@ func New(config Config) (*Manager, error) {
 	m := &Manager{
 		renderer: &renderer{clusterState: state, rules: rules, loader: compose.Loader{Limits: config.Limits}},
 		shared:   cluster.New(config.Store), nodes: members.NewNodes(config.Store),
-		repositories: repositories, watches: watches, upgrading: make(chan struct{}, 1),
+		repositories: repositories, watches: watches, upgrading: make(chan struct{}, 1), predicting: make(chan struct{}, 1),
 	}
 	config.Store.SetAdmission(m.admit)
 	m.pusher = &imagepush.Pusher{Store: config.Store, Images: state.images}

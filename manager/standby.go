@@ -23,13 +23,20 @@ func (l *leader) keepStandbyCopies(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	controller := standby.New(standby.Config{
-		Store: l.store, Agents: agents, Content: l.content, Log: l.log,
-		Users: l.mountedOn, Writes: l.writesTo, Spec: l.specOf, Unsuited: l.unsuitedFor, Pull: l.pullImage,
-	})
+	config := l.standbyConfig()
+	config.Agents = agents
+	controller := standby.New(config)
 	l.standby.Store(controller)
 	defer l.standby.CompareAndSwap(controller, nil)
 	return controller.Run(ctx)
+}
+
+// standbyConfig returns the standby controller's dependencies, except for Agents.
+func (s *clusterState) standbyConfig() standby.Config {
+	return standby.Config{
+		Store: s.store, Content: s.content, Log: s.log,
+		Users: s.mountedOn, Writes: s.writesTo, Spec: s.specOf, Unsuited: s.unsuitedFor, Pull: s.pullImage,
+	}
 }
 
 // specOf returns the spec that a task runs with.

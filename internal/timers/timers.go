@@ -50,6 +50,15 @@ func (a *Timers[K]) Due(now time.Time) (key K) {
 	return key
 }
 
+// Next returns the earliest deadline, or false if there is none.
+func (a *Timers[K]) Next() (time.Time, bool) {
+	a.dropStale()
+	if len(a.queue) == 0 {
+		return time.Time{}, false
+	}
+	return a.queue[0].at, true
+}
+
 // Fires returns a channel that receives a value when the earliest deadline is reached. The delay is
 // computed from the given time. Fires returns nil if there are no deadlines. Each call resets the
 // timer of the previous call.
