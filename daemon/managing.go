@@ -150,6 +150,7 @@ func (m *runningManager) openAPI(d *daemon) *api.Server {
 		Nodes: m.Leader, Keys: m.Leader, Upkeep: m.Leader, Users: m.Leader, Registries: m.Leader, Secrets: m.Secrets, Backups: m.Backups, Hosts: m.Hosts, Previews: m.Previews, Webhooks: m.Leader, Notifications: m.News,
 		Machine: d, Node: m.now.node(), Managers: managers{m.Store},
 		Runs:    m.Leader,
+		Outages: m.Leader,
 		KV:      operator.New(m.Store, m.KV),
 		Unheard: m.Dispatcher.Unheard,
 		Behind:  m.Store.Behind,

@@ -52,6 +52,7 @@ type world struct {
 	tasks int
 	lines []swarm.LogLine // what the world's containers wrote
 
+	on      swarm.NodeID   // gets new tasks and volumes; worldNode unless set
 	skipped swarm.Revision // that the newest commit followed before it was read
 }
 
@@ -96,7 +97,7 @@ func (w *world) serve(t testing.TB) (stop func()) {
 		View: view, Changes: changes, Blobs: w.blobs, Explain: daemon.ExplainStore, Scratch: t.TempDir(),
 		Sources: fakeManager, Rollouts: fakeManager, Stacks: fakeManager, Volumes: fakeManager, Networks: fakeManager, Planner: fakeManager, Streams: fakeManager,
 		Nodes: fakeManager, Keys: fakeManager, Upkeep: fakeManager, Users: fakeManager, Forges: w.forge.issuer.Client().Transport, Hosts: fakeHosts{}, Previews: fakeManager, Webhooks: fakeManager, Notifications: notify.New(notify.Config{Store: w.store, Log: slog.New(slog.DiscardHandler)}), Machine: &w.place, Node: worldNode,
-		Version: api.Version{Version: "v0.0.0-test", Go: "go1"}, KV: operator.New(w.store, w.kv),
+		Version: api.Version{Version: "v0.0.0-test", Go: "go1"}, KV: operator.New(w.store, w.kv), Outages: w,
 	})
 	listener, err := unixsocket.Listen(strings.TrimPrefix(w.host, "unix://"))
 	must(t, err)
@@ -254,7 +255,7 @@ func (w *world) command(ts *testscript.TestScript, neg bool, args []string) {
 	case "phase": // STACK PHASE WHY
 		w.phase(args[0], swarm.Phase(args[1]), args[2])
 	case "volume": // STACK/NAME
-		w.decide(swarm.StackName(strings.Split(args[0], "/")[0]), swarm.Decision{}, []swarm.KeptVolume{{ID: swarm.VolumeID(args[0]), Node: worldNode, Created: time.Now()}})
+		w.decide(swarm.StackName(strings.Split(args[0], "/")[0]), swarm.Decision{}, []swarm.KeptVolume{{ID: swarm.VolumeID(args[0]), Node: cmp.Or(w.on, worldNode), Created: time.Now()}})
 	case "orphan": // STACK/NAME
 		w.decide(swarm.StackName(strings.Split(args[0], "/")[0]), swarm.Decision{}, []swarm.KeptVolume{{ID: swarm.VolumeID(args[0]), Node: worldNode, Created: time.Now(), Orphan: time.Now()}})
 	case "attach": // STACK/SERVICE NETWORK ADDRESS
@@ -268,6 +269,10 @@ func (w *world) command(ts *testscript.TestScript, neg bool, args []string) {
 			ID: swarm.NodeID(args[0]), Availability: swarm.NodeActive, State: swarm.NodeReady, Role: args[2], Since: time.Now(),
 			Description: swarm.NodeDescription{Hostname: args[1], OS: "linux", Arch: "amd64", Build: "b81e004", Address: "10.0.0.9:2377"},
 		}})
+	case "on": // ID
+		w.on = swarm.NodeID(args[0])
+	case "label": // ID NAME VALUE
+		w.do(store.Command{By: "Ana", PutNode: &swarm.Node{ID: swarm.NodeID(args[0]), Labels: map[string]string{args[1]: args[2]}}})
 	case "place": // MEMBERSHIP
 		w.place.become(api.Membership(args[0]), "")
 	case "asked": // TEXT: what the machine was asked last
@@ -352,7 +357,7 @@ func (w *world) newTask(record swarm.StackRecord, service swarm.Service, slot in
 	w.tasks++
 	id := swarm.NewServiceID(record.Name, service.Name)
 	return swarm.Task{
-		ID: swarm.TaskID(fmt.Sprintf("%s.%d.t%03d", id, slot, w.tasks)), Service: id, Slot: slot, Node: worldNode,
+		ID: swarm.TaskID(fmt.Sprintf("%s.%d.t%03d", id, slot, w.tasks)), Service: id, Slot: slot, Node: cmp.Or(w.on, worldNode),
 		Spec: service.Spec, Generation: record.Generation[service.Name], Revision: record.Accepted.Revision,
 		Rollout: record.Rollout.ID + 1, Desired: desired,
 	}

@@ -54,6 +54,7 @@ type Config struct {
 	Webhooks   Webhooks
 	Backups    Backups  // optional: without it there are none
 	Hosts      Hosts    // optional: without it host names have no certificates
+	Outages    Outages  // optional: without it outages cannot be planned
 	Previews   Previews // optional: without it there are none
 
 	Notifications Notifications // optional: without it there is no news

@@ -27,7 +27,7 @@ func commandsByOperation() map[string][]string {
 		"list-networks": {"network ls"}, "get-network": {"network inspect"}, "check-path": {"network check (without a test from inside a replica)"}, "get-cluster": {"cluster inspect"}, "list-registries": {"registry ls"},
 		"list-routes": {"route ls"}, "find-route": {"route check"}, "list-certificates": {"cert ls"}, "get-root": {"cert root"}, "set-certificate": {"cert set"}, "remove-certificate": {"cert rm"}, "replace-certificate": nil, "retry-certificates": {"cert retry"},
 
-		"plan": {"plan"}, "plan-tree": {"plan DIRECTORY"}, "sync-source": {"source sync"}, "apply": {"apply"}, "up": {"up"}, "down": {"down"}, "get-local": nil,
+		"plan": {"plan"}, "plan-outage": {"plan --without"}, "plan-tree": {"plan DIRECTORY"}, "sync-source": {"source sync"}, "apply": {"apply"}, "up": {"up"}, "down": {"down"}, "get-local": nil,
 		"list-previews": {"preview ls"}, "apply-preview": {"preview apply"}, "extend-preview": {"preview extend"}, "remove-preview": {"preview rm"},
 
 		"approve": {"approve"}, "retry": {"retry"}, "rollback": {"rollback"}, "promote": {"promote"}, "expedite": {"expedite"}, "redeploy": {"redeploy"}, "restart": {"restart"}, "scale": {"scale"},

@@ -36,6 +36,7 @@ type TreeQuery struct {
 
 func (s *Server) planRoutes(to router) {
 	add(to, acting("plan", "/v1/plan", "Show what a commit would change, using the real scheduler"), s.planCommit)
+	add(to, reading("plan-outage", "/v1/plan/outage", "Show what would happen if nodes failed now, using the real scheduler"), s.planOutage)
 
 	tree := acting("plan-tree", "/v1/plan/tree", "Show what a directory, uploaded as a tar archive, would change")
 	tree.MaxBodyBytes = upload.MaxBytes

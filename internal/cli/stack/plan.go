@@ -20,7 +20,7 @@ import (
 func planCommand(a *cli.App) *cobra.Command {
 	var exitCode bool
 	var source, stack, environment, against string
-	var profiles []string
+	var profiles, without []string
 	cmd := &cobra.Command{
 		Use:   "plan [PATH|REF]",
 		Short: "Show what a commit or directory would change (dry run)",
@@ -28,27 +28,27 @@ func planCommand(a *cli.App) *cobra.Command {
 			"cluster's scheduler computes the plan, but nothing is deployed.\n\n" +
 			"Use -o markdown to format the plan as a pull request comment. With --against main, the plan shows the\n" +
 			"result of merging into main, even if main has newer commits than the branch.\n\n" +
+			"With --without, it shows what would happen if nodes failed now: which services stop or lose their quorum,\n" +
+			"where replicas restart, and how much data is lost. REPLICAS counts those that run now, right after the\n" +
+			"failure, and once the cluster has reacted.\n\n" +
 			"The exit code is 0 unless the command fails. With --exit-code, it is 0 for no changes, 1 for changes and\n" +
-			"2 for an error.",
-		Example: "  gitswarm plan\n  gitswarm plan feature/resize\n  gitswarm plan . --exit-code\n  gitswarm plan refs/pull/42/head --against main -o markdown",
-		Args:    cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			plan, err := fetchPlan(cmd.Context(), a, append(args, "")[0], url.Values{
-				"against": {against}, "source": {source}, "stack": {stack}, "environment": {environment}, "profiles": {strings.Join(profiles, ",")},
-			})
-			if err == nil {
-				err = a.Show(plan, func(bool) {
-					if a.Output == "markdown" {
-						fmt.Fprint(a.Stdout, markdown.Plan(plan))
-						return
-					}
-					WritePlan(a, plan)
+			"2 for an error. With --without, 1 means that a quorum is lost, a service stays down or data needs recovery.",
+		Example: "  gitswarm plan\n  gitswarm plan feature/resize\n  gitswarm plan . --exit-code\n  gitswarm plan refs/pull/42/head --against main -o markdown\n" +
+			"  gitswarm plan --without w2\n  gitswarm plan --without zone=a --exit-code",
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			var clean bool
+			if !cmd.Flags().Changed("without") {
+				clean, err = planChanges(cmd.Context(), a, append(args, "")[0], url.Values{
+					"against": {against}, "source": {source}, "stack": {stack}, "environment": {environment}, "profiles": {strings.Join(profiles, ",")},
 				})
+			} else if err = checkOutageArgs(a, cmd, args, without); err == nil {
+				clean, err = planOutage(cmd.Context(), a, without, stack)
 			}
 			switch {
 			case err != nil && exitCode:
 				return &cli.ExitError{Code: 2, Err: err}
-			case err == nil && exitCode && (plan.Changes > 0 || cannot(plan)):
+			case err == nil && exitCode && !clean:
 				return &cli.ExitError{Code: 1}
 			}
 			return err
@@ -60,7 +60,23 @@ func planCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringVar(&against, "against", "", "plan the result of merging the branch or commit into this base branch")
 	cmd.Flags().StringVar(&environment, "environment", "", "environment in gitswarm.yaml, when planning a directory")
 	cmd.Flags().StringSliceVar(&profiles, "profile", nil, "Compose profiles to enable instead of those that the stacks select")
+	cmd.Flags().StringSliceVar(&without, "without", nil, "simulate the failure of a node, or of all nodes with LABEL=VALUE; repeatable")
 	return a.OutputFlag(cmd, "json", "yaml", "wide", "markdown")
+}
+
+// planChanges shows the plan of a commit or directory, and reports whether it changes nothing.
+func planChanges(ctx context.Context, a *cli.App, what string, query url.Values) (unchanged bool, err error) {
+	plan, err := fetchPlan(ctx, a, what, query)
+	if err != nil {
+		return false, err
+	}
+	return plan.Changes == 0 && !cannot(plan), a.Show(plan, func(bool) {
+		if a.Output == "markdown" {
+			fmt.Fprint(a.Stdout, markdown.Plan(plan))
+			return
+		}
+		WritePlan(a, plan)
+	})
 }
 
 // cannot reports whether something of the plan would not happen.
