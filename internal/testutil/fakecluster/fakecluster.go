@@ -82,7 +82,7 @@ func (c *Cluster) Server(log *slog.Logger) *api.Server {
 	return api.New(api.Config{
 		View: func() api.View { return c.view() }, Changes: func() api.Changes { return changes{c} }, Blobs: m,
 		Rollouts: m, Stacks: m, Streams: m, Nodes: m, Users: m, Sources: m, Planner: m, Previews: m, Hosts: hosts{}, Node: "node-0001", Forges: c.Forges, Log: log,
-		Backups: lists{resources: c.Resources}, Secrets: lists{resources: c.Resources}, KV: c.KV,
+		Backups: lists{resources: c.Resources}, Secrets: lists{resources: c.Resources}, KV: c.KV, Outages: m,
 		Version: api.Version{Version: "v0.0.0-test", Go: "go1"},
 	})
 }

@@ -6,6 +6,7 @@ import { ActionButton } from "./act.js";
 import { usePolling, useQuery } from "./answer.js";
 import { Problems } from "./problems.js";
 import { Tasks } from "./tasks.js";
+import { Outage } from "./outage.js";
 import { Nodes } from "./machines.js";
 import { bytes } from "./bytes.js";
 import { binarySteps } from "./chart.js";
@@ -38,6 +39,7 @@ export function NodePage({ names: [name] }) {
       ${(node.availability === "active" ? ["drain", "pause"] : ["activate"]).map((verb) => html`<${ActionButton} key=${verb} showCommand command="gitswarm node ${verb} ${name}" />`)}
     </div>`}
     ${node && html`<${NodeUsage} node=${node} />`}
+    ${node && html`<${Outage} key=${node.id} node=${node} />`}
     <section aria-labelledby="tasks"><h2 id="tasks">Tasks</h2>
       ${problem ? html`<${ErrorMessage} problem=${problem} />` : html`<${Tasks} tasks=${tasks} />`}
     </section>`;
