@@ -56,7 +56,9 @@ func (r *rules) follow(ctx context.Context, name string, s *store.Store) {
 			seen = now.Index()
 			r.compare(name, s, seen)
 			r.judging.Lock()
-			r.story.goOn(now)
+			if r.story != nil {
+				r.story.goOn(now)
+			}
 			r.judging.Unlock()
 		}
 		select {
