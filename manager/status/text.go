@@ -41,6 +41,9 @@ func (s Snapshot) progress(r swarm.StackRecord, stack Stack) string {
 	if why := r.Rollout.Why; why != "" && r.Rollout.Phase == swarm.PhaseProgressing {
 		parts = append(parts, why)
 	}
+	if r.Rollout.Phase == swarm.PhaseRollingBack { // its Why is the failure, not what it waits for
+		parts = append(parts, s.awaitedMembers(r)...)
+	}
 	if len(parts) == 0 {
 		parts = []string{"all replicas replaced, monitoring"}
 	}
