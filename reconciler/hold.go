@@ -50,7 +50,7 @@ func (s *changes) leaveRest(sv *service) {
 	}
 	for _, st := range sv.extra {
 		switch {
-		case !st.any((*task).staying) && st.any((*task).asked) && !s.leavesLater(st):
+		case s.beganToLeave(st):
 			s.clear(st)
 		case sv.back, s.rollout.Phase == swarm.PhaseFailed, s.abandoned(st): // added by what failed: it is not started again
 			s.pushGoers(st)

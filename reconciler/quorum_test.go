@@ -91,12 +91,12 @@ func (c *cluster) watchBudget(d swarm.Decision) {
 	}
 }
 
-// drawGroup draws a stack in which every service that can be is a member of one group.
-func drawGroup(t *rapid.T, version int) *swarm.Stack {
+// drawGroup draws a stack in which every service but the outsider is a member of one group.
+func drawGroup(t *rapid.T, version int, outsider string) *swarm.Stack {
 	stack := drawStack(t, version)
 	for i := range stack.Services {
 		service := &stack.Services[i]
-		if service.Name != "b" || service.Mode == swarm.Replicated && rapid.Bool().Draw(t, "member") {
+		if service.Name != outsider {
 			service.Mode, service.Quorum, service.RollbackGroup = swarm.Replicated, "q", ""
 			service.Restart.Condition, service.Restart.MaxAttempts, service.MaxPerNode = swarm.RestartAny, 0, 0
 		}
@@ -115,10 +115,12 @@ func TestQuorumGroupKeepsItsBudgetAndNeverDeadlocks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := newCluster("n1", "n2", "n3")
 		c.acts, c.observe = drawActs(t, 4, false), watchRules()
-		c.accept("v1", drawGroup(t, 1))
+		outsider := rapid.SampledFrom([]string{"", "b"}).Draw(t, "outsider")
+		draw := func(t *rapid.T, version int) *swarm.Stack { return drawGroup(t, version, outsider) }
+		c.accept("v1", draw(t, 1))
 		c.run(time.Duration(rapid.IntRange(0, 30).Draw(t, "begin"))*time.Second, nil)
 		for i := range rapid.IntRange(1, 8).Draw(t, "actions") {
-			disturbWith(t, c, i, drawGroup)
+			disturbWith(t, c, i, draw)
 			c.run(time.Duration(rapid.IntRange(0, 20).Draw(t, "pause"))*time.Second, nil)
 		}
 
@@ -127,7 +129,7 @@ func TestQuorumGroupKeepsItsBudgetAndNeverDeadlocks(t *testing.T) {
 		}
 		c.record.Suspended, c.obstacles = "", nil
 		clear(c.tight)
-		good := drawGroup(t, 1)
+		good := draw(t, 1)
 		for i := range good.Services {
 			service := &good.Services[i]
 			service.Task.Image, service.MaxPerNode = strings.Replace(service.Task.Image, ":1", ":good", 1), 0

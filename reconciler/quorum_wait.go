@@ -38,8 +38,11 @@ func (s *changes) describeBlocker(g *quorumGroup, st *replica) (state, remedy st
 		case swarm.NodeUnknown:
 			return "", ""
 		case swarm.NodeDown:
-			return "whose node " + node.Description.Hostname + " is down",
-				fmt.Sprintf("start the node, or run `gitswarm node rm --force %s` if it is permanently lost", node.ID)
+			remedy = fmt.Sprintf("run `gitswarm node rm --force %s`", node.ID)
+			if st.service.want != nil && mountsVolume(st.service.want) {
+				remedy = fmt.Sprintf("`gitswarm status %s` lists the ways to recover its volume", s.view.Record.Name)
+			}
+			return "whose node " + node.Description.Hostname + " is down", "start the node; if it is permanently lost, " + remedy
 		}
 	}
 	id := s.id(st).Service

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -33,20 +34,32 @@ func usesSlot(spec swarm.TaskSpec) bool {
 // releases left such gaps between slots, and closing one would replace a replica that runs.
 func (s *situation) vacated(st *replica) bool {
 	last := st.newest(func(t *task) bool { return t.Desired < swarm.DesiredRemove })
-	return last.asked() && !st.any((*task).holding) && s.stoppedTask(st) == nil
+	return quorum.Vacates(s.view.Record, last.Task) && !st.any((*task).holding) && s.stoppedTask(st) == nil
+}
+
+// beganToLeave reports whether a replica that is not wanted has been asked to go. A member that has merely
+// failed keeps its slot until its turn.
+func (s *situation) beganToLeave(st *replica) bool {
+	if st.any((*task).staying) || !st.any((*task).asked) {
+		return false
+	}
+	return !st.service.inQuorum || st.tasks[len(st.tasks)-1].asked() && !s.leavesLater(st)
 }
 
 // leavesLater reports whether a member must let one with a higher slot or name leave first. Within a
 // service that holds even for an unavailable member, or scaling up again would find a gap.
 func (s *situation) leavesLater(st *replica) bool {
+	sv := st.service
+	if sv.inQuorum && slices.ContainsFunc(sv.extra, func(other *replica) bool { return other.slot > st.slot && other.any((*task).holding) }) {
+		return true
+	}
+	// Removed services leave as a rollout ends, and not before their dependents.
+	if sv.want != nil || s.rollout.Phase.Ended() || !st.any((*task).available) {
+		return false
+	}
 	return slices.ContainsFunc(st.groups, func(g *quorumGroup) bool {
-		return slices.ContainsFunc(g.replicas[slices.Index(g.replicas, st)+1:], func(higher *replica) bool {
-			if higher.wanted() || !higher.any((*task).holding) {
-				return false
-			}
-			// Removed services leave as a rollout ends, and not before their dependents.
-			removed := !s.rollout.Phase.Ended() && st.service.want == nil && higher.service.want == nil && !s.needed(higher.service)
-			return higher.service == st.service || removed && st.any((*task).available)
+		return slices.ContainsFunc(g.replicas, func(other *replica) bool {
+			return other.service.name > sv.name && other.service.want == nil && other.any((*task).holding) && !s.needed(other.service)
 		})
 	})
 }

@@ -195,7 +195,7 @@ func (s Stack) slots(id swarm.ServiceID, wanted int) (kept, leaving []int) {
 	}
 	var vacated []int
 	for _, slot := range slices.Sorted(maps.Keys(newest)) {
-		if task := newest[slot]; used[slot] || task.Desired <= swarm.DesiredRun || task.Excused != "" {
+		if used[slot] || !Vacates(s.Record, *newest[slot]) {
 			kept = append(kept, slot)
 		} else {
 			vacated = append(vacated, slot)
@@ -210,4 +210,15 @@ func (s Stack) slots(id swarm.ServiceID, wanted int) (kept, leaving []int) {
 	kept = kept[:max(wanted, 0)]
 	slices.Sort(kept)
 	return kept, slices.DeleteFunc(slices.Sorted(maps.Keys(live)), func(slot int) bool { return slices.Contains(kept, slot) })
+}
+
+// Vacates reports whether a slot whose newest task this is has been given up: the task was asked to stop
+// and has no successor, or it ended in a revision that was rolled back.
+func Vacates(record swarm.StackRecord, task swarm.Task) bool {
+	if task.Desired > swarm.DesiredRun && task.Excused == "" {
+		return true
+	}
+	return !task.Status.State.Live() && slices.ContainsFunc(record.History, func(ended swarm.Ended) bool {
+		return ended.Phase == swarm.PhaseRolledBack && ended.To.Revision == task.Revision
+	})
 }
