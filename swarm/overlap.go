@@ -12,11 +12,12 @@ import (
 // OrderOf returns the update order to use for the service. This is normally the order in the
 // policy. A single-replica service that writes local data is always updated stop-first, because its
 // application may not tolerate a second writer. A service is assumed to tolerate one if it has
-// several replicas, runs on every node or sets Overlap. Anonymous volumes belong to one replica, so
-// only Overlap lets two containers share those.
+// several replicas, runs on every node or sets Overlap. Anonymous volumes and slot directories belong
+// to one replica, so only Overlap lets two containers share those.
 func (s *Service) OrderOf(policy RolloutPolicy) Order {
 	_, alone := s.WritesAlone()
-	if _, anonymous := s.WritesAnonymousDataAlone(); alone || anonymous {
+	_, bySlot := s.WritesSlotDirectoryAlone()
+	if _, anonymous := s.WritesAnonymousDataAlone(); alone || anonymous || bySlot {
 		return StopFirst
 	}
 	return policy.Order
@@ -31,6 +32,16 @@ func (s *Service) WritesAlone() (Mount, bool) {
 	}
 	for _, mount := range s.Task.Mounts {
 		if writesData(mount) && (!mount.WorkTree || slices.Contains(s.DataPaths(), mount.Target)) {
+			return mount, true
+		}
+	}
+	return Mount{}, false
+}
+
+// WritesSlotDirectoryAlone is like WritesAlone for a directory that {{.Task.Slot}} gives to each replica.
+func (s *Service) WritesSlotDirectoryAlone() (Mount, bool) {
+	for _, mount := range s.Task.Mounts {
+		if !s.Overlap && writesData(mount) && strings.Contains(mount.Source+mount.Subpath, ".Task.Slot") {
 			return mount, true
 		}
 	}

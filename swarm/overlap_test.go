@@ -6,6 +6,7 @@ func TestSingleWriterUpdatesStopFirst(t *testing.T) {
 	volume := Mount{Kind: MountVolume, Source: "data", Target: "/data"}
 	read := volume
 	read.ReadOnly = true
+	bySlot := TaskSpec{Mounts: []Mount{{Kind: MountVolume, Source: "data", Subpath: "data-{{.Task.Slot}}", Target: "/data"}}}
 	bind := func(source, target string) Mount { return Mount{Kind: MountBind, Source: source, Target: target} }
 	for name, c := range map[string]struct {
 		service Service
@@ -14,6 +15,8 @@ func TestSingleWriterUpdatesStopFirst(t *testing.T) {
 		"one replica with a volume": {Service{Mode: Replicated, Replicas: 1}, StopFirst},
 		"replica count unset":       {Service{Mode: Replicated}, StopFirst},
 		"multiple replicas":         {Service{Mode: Replicated, Replicas: 2}, StartFirst},
+		"a directory for each slot": {Service{Mode: Replicated, Replicas: 2, Task: bySlot}, StopFirst},
+		"the same, with overlap":    {Service{Mode: Replicated, Replicas: 2, Task: bySlot, Overlap: true}, StartFirst},
 		"global service":            {Service{Mode: Global}, StartFirst},
 		"overlap allowed":           {Service{Mode: Replicated, Replicas: 1, Overlap: true}, StartFirst},
 		"read-only volume":          {Service{Task: TaskSpec{Mounts: []Mount{read}}}, StartFirst},

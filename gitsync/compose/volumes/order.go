@@ -13,6 +13,9 @@ import (
 func SayStopFirst(stack swarm.Stack, warn func(service, key, format string, args ...any)) {
 	for _, service := range stack.Services {
 		mount, exclusive := service.WritesAlone()
+		if !exclusive {
+			mount, exclusive = service.WritesSlotDirectoryAlone()
+		}
 		if !exclusive || service.Mode.Job() {
 			continue
 		}
