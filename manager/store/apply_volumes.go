@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -15,13 +16,14 @@ type MoveVolumes struct {
 	Return  bool             `cbor:"4,keyasint,omitempty"` // undo a completed move: release the destination's copies and use those left on Node
 }
 
-// putVolume records a volume created by an operator. It fails if the volume already exists.
+// putVolume records a volume created by an operator. It fails if the volume already exists, unless
+// the record is a further copy, for other slots.
 func (ch *change) putVolume(volume swarm.KeptVolume) error {
 	if volume.ID == "" {
 		return errors.New("put volume: id is required")
 	}
 	for _, v := range list[swarm.KeptVolume](ch.txn, tableVolumes, byIDPrefix, string(swarm.ServiceID(volume.ID).Stack())+"/") {
-		if v.ID == volume.ID {
+		if v.ID == volume.ID && (volume.Slots == "" || v.Slots.Without(volume.Slots) != v.Slots) {
 			return fmt.Errorf("put volume %s: already exists: %w", volume.ID, ErrStale)
 		}
 	}
@@ -156,6 +158,8 @@ func (ch *change) recordMove(v swarm.KeptVolume) {
 		text += "started moving to " + nameOf(node) + ch.byWhom()
 	case v.Move.Problem != "":
 		text += "could not be moved to " + nameOf(node) + ": " + v.Move.Problem
+	case splits(v):
+		text += "was split: slot " + string(v.Move.Slots) + " has its own copy on " + nameOf(node)
 	default:
 		text += "was moved to " + nameOf(node)
 	}
@@ -167,12 +171,23 @@ func (ch *change) recordMove(v swarm.KeptVolume) {
 	dest := swarm.KeptVolume{ID: v.ID, Node: v.Move.To, Created: v.Created, Orphan: v.Orphan, Asked: v.Asked}
 	if v.Move.Problem != "" {
 		dest.Dropped, dest.Stamp, dest.Aside = ch.now, v.Stamp, v.Move.Synced && v.Standby.Node == dest.Node
+	} else if splits(v) {
+		// Both copies stay in use, so the new one needs a UID of its own: a later generation would supersede the other.
+		dest.Stamp, dest.StampState, dest.Slots = ch.newStamp(dest), swarm.StampPending, v.Move.Slots
+		dest.Stamp.Created = cmp.Or(v.Stamp.Created, v.Created) // a later time would mean that it started empty
+		v.Slots, v.Move = v.Slots.Without(dest.Slots), nil
+		put(ch.txn, tableVolumes, v)
 	} else {
 		ch.nextGeneration(&dest, v.Stamp)
 		dest.Standby, dest.Failover, dest.Slots = standbyAfterMove(v, dest), v.Failover, v.Slots
 	}
 	put(ch.txn, tableVolumes, ch.reconcileWithReport(dest))
 	ch.marks.node(dest.Node)
+}
+
+// splits reports whether a move leaves the copy on its source node in use by other slots.
+func splits(v swarm.KeptVolume) bool {
+	return v.Move.Slots != "" && v.Slots.Without(v.Move.Slots) != ""
 }
 
 // standbyAfterMove returns the standby state of a volume that has moved. A copy on a third node stays

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/manager/internal/disruption"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -66,10 +66,10 @@ func (m *Mover) catchUp(ctx context.Context, move Move, tracker *progressTracker
 		if err := m.converge(ctx, move, tracker); err != nil {
 			return err
 		}
-		if !isBusy(m.Store.View(), move, m.Users) {
+		if !m.isBusy(ctx, move) {
 			return m.Prepare(ctx, move) // the stack may have changed
 		}
-		for isBusy(m.Store.View(), move, m.Users) {
+		for m.isBusy(ctx, move) {
 			if err := sleep.For(ctx, retryDelay); err != nil {
 				return err
 			}
@@ -111,23 +111,25 @@ func isSourceFull(err error, move Move) bool {
 	return ok && failed.Failure == swarm.SyncNoSpace && failed.Node == move.Node
 }
 
-// isBusy reports whether stopping the services now would make them wait for something else: a job, a
-// backup, or the removal of an old copy on the destination.
-func isBusy(view *store.View, move Move, users func(*store.View, swarm.NodeID, []swarm.VolumeID) []swarm.Task) bool {
+// isBusy reports whether the services must wait for something else before they stop: a job, a backup,
+// the removal of an old copy on the destination, or another member of their quorum group.
+func (m *Mover) isBusy(ctx context.Context, move Move) bool {
+	view := m.Store.View()
+	users := m.affected(view, move)
 	moves := func(v swarm.KeptVolume) bool { return slices.Contains(move.Volumes, v.ID) }
 	backedUp := func(v swarm.KeptVolume) bool {
 		return moves(v) && (v.Held || slices.ContainsFunc(view.BackupsOf(v.ID), func(b swarm.Backup) bool { return b.Ended.IsZero() }))
 	}
 	return slices.ContainsFunc(view.VolumesOn(move.Node), backedUp) ||
 		slices.ContainsFunc(view.VolumesOn(move.To), func(v swarm.KeptVolume) bool { return moves(v) && !v.Dropped.IsZero() }) ||
-		slices.ContainsFunc(users(view, move.Node, move.Volumes), func(t swarm.Task) bool { return t.Job })
+		slices.ContainsFunc(users, func(t swarm.Task) bool { return t.Job }) || disruption.Check(ctx, view, m.Contents, users) != nil
 }
 
 // cutOver sends the remaining changes of volumes that are no longer in use, and makes the copies the
 // destination's volumes.
 func (m *Mover) cutOver(ctx context.Context, move Move) {
 	err := m.resume(ctx, move, func() error { return m.transferRest(ctx, move) })
-	if isSourceFull(err, move) {
+	if isSourceFull(err, move) && move.Slots == "" {
 		m.copy(ctx, move)
 		return
 	}
@@ -144,7 +146,11 @@ func (m *Mover) transferRest(ctx context.Context, move Move) error {
 	if err == nil && taken.IsZero() {
 		var result swarm.SyncResult
 		tracker := &progressTracker{mover: m, move: move, reportedAt: time.Now()}
-		result, err = m.sync(ctx, move, swarm.SyncFinal, func(p swarm.SyncProgress) { tracker.progress(ctx, true, min(p.Done, move.Size)) })
+		mode := swarm.SyncFinal
+		if move.Slots != "" { // other replicas still use the volumes
+			mode = swarm.SyncConsistent
+		}
+		result, err = m.sync(ctx, move, mode, func(p swarm.SyncProgress) { tracker.progress(ctx, true, min(p.Done, move.Size)) })
 		taken = result.Taken
 	}
 	if err == nil {

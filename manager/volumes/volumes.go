@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/internal/disruption"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -44,6 +45,8 @@ type Config struct {
 	Prepare func(context.Context, Move) error
 	// Arriving is called just before a synced move is recorded as complete. Optional.
 	Arriving func(context.Context, Move)
+	// Contents loads a rendered stack, for its quorum groups. Optional.
+	Contents func(context.Context, swarm.Digest) (*swarm.Stack, error)
 }
 
 // A Mover executes the volume moves recorded in the Raft log. It lives for one leader term.
@@ -63,8 +66,13 @@ func New(config Config) *Mover {
 	if config.Arriving == nil {
 		config.Arriving = func(context.Context, Move) {}
 	}
+	if config.Contents == nil {
+		config.Contents = noGroups
+	}
 	return &Mover{Config: config, copies: make(map[string]context.CancelFunc), precopies: make(chan struct{}, maxPrecopies), started: config.Store.Now()}
 }
+
+func noGroups(context.Context, swarm.Digest) (*swarm.Stack, error) { return nil, nil }
 
 // Move is a group of volumes that move together from one node to another.
 type Move struct {
@@ -76,6 +84,11 @@ type Move struct {
 }
 
 func (m Move) key() string { return fmt.Sprint(m.Node, m.Began.UnixNano()) }
+
+// Affected returns those of the volumes' users that the move stops.
+func (m Move) Affected(users []swarm.Task) []swarm.Task {
+	return slices.DeleteFunc(users, func(t swarm.Task) bool { return m.Slots != "" && !m.Slots.Has(t.Slot) })
+}
 
 // stage identifies the part of a move that one goroutine carries out.
 func (m Move) stage() string { return fmt.Sprint(m.key(), m.Precopy) }
@@ -136,7 +149,7 @@ func (m *Mover) step(ctx context.Context) error {
 	}
 	var errs []error
 	for _, v := range view.MovedVolumes() { // a task uses such an old copy only if a node reported newer data after a cluster restore
-		errs = append(errs, m.stop(ctx, view, m.Users(view, v.Node, []swarm.VolumeID{v.ID}), Move{VolumeMove: *v.Move}))
+		errs = append(errs, m.stop(ctx, view, m.Users(view, v.Node, []swarm.VolumeID{v.ID}), v.Move.To, noGroups))
 	}
 	for _, move := range moves {
 		errs = append(errs, m.advance(ctx, view, move))
@@ -146,7 +159,7 @@ func (m *Mover) step(ctx context.Context) error {
 
 // advance starts the next stage of a move, if it is due.
 func (m *Mover) advance(ctx context.Context, view *store.View, move Move) error {
-	users := m.Users(view, move.Node, move.Volumes)
+	users := m.affected(view, move)
 	run, needed := m.copy, []swarm.NodeID{move.Node, move.To}
 	switch _, canSync := m.Agents.(Syncer); {
 	case move.Synced && !canSync:
@@ -166,7 +179,7 @@ func (m *Mover) advance(ctx context.Context, view *store.View, move Move) error 
 		return nil
 	}
 	if len(users) > 0 && !move.Precopy {
-		return m.stop(ctx, view, users, move)
+		return m.stop(ctx, view, users, move.To, m.Contents)
 	}
 	copyCtx, cancel := context.WithCancel(ctx)
 	m.copies[move.stage()] = cancel
@@ -198,30 +211,27 @@ func withHostnames(view *store.View, move Move, problem string) string {
 	return problem
 }
 
+func (m *Mover) affected(view *store.View, move Move) []swarm.Task {
+	return move.Affected(m.Users(view, move.Node, move.Volumes))
+}
+
 // stop drains the tasks that use the volumes, without counting that as a failure. Jobs are left to
-// finish.
-func (m *Mover) stop(ctx context.Context, view *store.View, users []swarm.Task, move Move) error {
-	decisions := make(map[swarm.StackName]*swarm.Decision)
-	for _, task := range users {
-		name := task.Service.Stack()
-		record, found := view.Stack(name)
-		if !found || task.Job || task.Excused != "" || task.Desired > swarm.DesiredRun {
-			continue
-		}
-		decision := decisions[name]
-		if decision == nil {
-			decision = &swarm.Decision{Stack: name, Version: record.Version}
-			decisions[name] = decision
-		}
-		decision.Desire = append(decision.Desire, swarm.Desire{Task: task.ID, Desired: swarm.DesiredDrain, Excused: "volume moves"})
-		decision.Events = append(decision.Events, swarm.Event{
-			Kind: "task", Stack: name, Service: task.Service.Name(), Task: task.ID, Node: task.Node,
-			Text: swarm.SlotName(task.Service.Name(), task.Slot) + " stops while its volume moves to node " + string(move.To),
-		})
+// finish. It does nothing while a quorum group cannot spare one of the tasks.
+func (m *Mover) stop(ctx context.Context, view *store.View, users []swarm.Task, to swarm.NodeID, contents disruption.Contents) error {
+	decides, err := disruption.Drain(ctx, view, contents, users, "volume moves")
+	if _, blocked := errors.AsType[*disruption.BlockedError](err); blocked {
+		return nil
 	}
-	var errs []error
-	for _, decision := range decisions {
-		_, err := m.Store.Propose(ctx, store.Command{Decide: &store.Decide{Decision: *decision}})
+	errs := []error{err}
+	for _, decide := range decides {
+		for _, desire := range decide.Decision.Desire {
+			task, _ := view.Task(desire.Task)
+			decide.Decision.Events = append(decide.Decision.Events, swarm.Event{
+				Kind: "task", Stack: decide.Decision.Stack, Service: task.Service.Name(), Task: task.ID, Node: task.Node,
+				Text: swarm.SlotName(task.Service.Name(), task.Slot) + " stops while its volume moves to node " + string(to),
+			})
+		}
+		_, err := m.Store.Propose(ctx, store.Command{Decide: &decide})
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
