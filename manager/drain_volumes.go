@@ -19,6 +19,7 @@ import (
 type drainMove struct {
 	volumes []swarm.VolumeID
 	tasks   []swarm.Task // one for each service
+	from    swarm.NodeID
 	to      swarm.NodeID
 	err     error
 }
@@ -34,14 +35,23 @@ func (m *Manager) PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid [
 		}
 		return nil
 	}
-	for _, move := range m.planDrain(ctx, view, node, accept) {
-		if move.err != nil {
-			continue
+	var earlier []drainMove
+	for _, other := range avoid[:max(slices.Index(avoid, node), 0)] { // they are drained in this order
+		earlier = append(earlier, m.planDrain(ctx, view, other, earlier, accept)...)
+	}
+	for _, move := range m.planDrain(ctx, view, node, earlier, accept) {
+		if move.err == nil {
+			moves = append(moves, strings.Join(shownNames(view, move.volumes), " and ")+" to "+hostname(view, move.to))
 		}
-		moves = append(moves, strings.Join(shownNames(view, move.volumes), " and ")+" to "+hostname(view, move.to))
 		for _, task := range m.mountedOn(view, node, move.volumes) {
 			replica := fmt.Sprintf("%s/%s: its volume ", task.Service.Stack(), swarm.SlotName(task.Service.Name(), task.Slot))
-			remaining = slices.DeleteFunc(remaining, func(stop string) bool { return strings.HasPrefix(stop, replica) })
+			switch at := slices.IndexFunc(remaining, func(stop string) bool { return strings.HasPrefix(stop, replica) }); {
+			case at < 0:
+			case move.err == nil:
+				remaining = slices.Delete(remaining, at, at+1)
+			case errors.Is(move.err, errGathers):
+				remaining[at] = replica + "stays on this node, because " + move.err.Error()
+			}
 		}
 	}
 	return moves, remaining
@@ -61,7 +71,7 @@ func (m *Manager) MoveVolumesOff(ctx context.Context, node swarm.NodeID, by stri
 			To: move.to, Began: m.store.Now(), Size: size, Synced: true, Precopy: true, Drain: true,
 		}}})
 	}
-	for _, move := range m.planDrain(ctx, view, node, begin) {
+	for _, move := range m.planDrain(ctx, view, node, nil, begin) {
 		names := strings.Join(shownNames(view, move.volumes), " and ")
 		if move.err != nil {
 			lines = append(lines, fmt.Sprintf("not moving %s: %v", names, move.err))
@@ -87,8 +97,8 @@ func (m *Manager) CancelDrainMoves(ctx context.Context, node swarm.NodeID, by st
 }
 
 // planDrain chooses a destination for each group of volumes that services mount on a node. A
-// destination is chosen only if accept returns nil for it.
-func (m *Manager) planDrain(ctx context.Context, view *store.View, node swarm.NodeID, accept func(drainMove) error) (moves []drainMove) {
+// destination is chosen only if accept returns nil for it. The earlier moves are those of other nodes.
+func (m *Manager) planDrain(ctx context.Context, view *store.View, node swarm.NodeID, earlier []drainMove, accept func(drainMove) error) (moves []drainMove) {
 	if record, _ := view.Node(node); record.State != swarm.NodeReady || !m.canSync(view, node) {
 		return nil
 	}
@@ -101,9 +111,9 @@ func (m *Manager) planDrain(ctx context.Context, view *store.View, node swarm.No
 		if err != nil || len(services) == 0 { // a global service has its own volume on each node
 			continue
 		}
-		move := drainMove{volumes: []swarm.VolumeID{volume.ID}}
+		move := drainMove{volumes: []swarm.VolumeID{volume.ID}, from: node}
 		if move.err = m.describeDrainMove(ctx, view, volume, &move); move.err == nil {
-			move.to, move.err = m.chooseDestination(ctx, view, volume, move, moves, accept)
+			move.to, move.err = m.chooseDestination(ctx, view, volume, move, slices.Concat(earlier, moves), accept)
 		}
 		moves = append(moves, move)
 	}
@@ -120,18 +130,25 @@ func (m *Manager) describeDrainMove(ctx context.Context, view *store.View, volum
 		return err
 	}
 	move.volumes, move.tasks = group, firstReplicas(services)
+	for i := range move.tasks {
+		move.tasks[i].Slot = append(volume.Slots.List(), 1)[0]
+	}
 	for _, service := range services {
 		if service.WritesFolders() {
 			return fmt.Errorf("service %s/%s also writes to bind mounts on this node", service.stack, service.Name)
 		}
 	}
-	_, err = m.checkMovable(view, volume.Node, group)
+	_, err = m.checkMovable(ctx, view, volumes.Move{Node: volume.Node, Volumes: group})
 	return err
 }
 
-// chooseDestination returns the first node that can take a move in addition to the earlier ones. The
-// standby node comes first, then the others by load.
+// chooseDestination returns the first node that can take a move in addition to the earlier ones. Nodes
+// are ordered by the spread of the replicas. Among equals the standby node comes first, then the others by load.
 func (m *Manager) chooseDestination(ctx context.Context, view *store.View, volume swarm.KeptVolume, move drainMove, earlier []drainMove, accept func(drainMove) error) (swarm.NodeID, error) {
+	peers, err := m.peersOf(ctx, view, move, earlier)
+	if err != nil {
+		return "", err
+	}
 	load := m.placer.Load()
 	for _, other := range earlier {
 		load[other.to] += len(other.tasks)
@@ -140,10 +157,14 @@ func (m *Manager) chooseDestination(ctx context.Context, view *store.View, volum
 	nodes := slices.DeleteFunc(view.Nodes(), func(n swarm.Node) bool {
 		return n.ID == volume.Node || !placement.TakesTasks(n) || !m.canSync(view, n.ID)
 	})
-	slices.SortStableFunc(nodes, func(a, b swarm.Node) int { return cmp.Compare(load[a.ID], load[b.ID]) })
+	slices.SortStableFunc(nodes, func(a, b swarm.Node) int { return cmp.Or(peers.compare(&a, &b), cmp.Compare(load[a.ID], load[b.ID])) })
 
-	var first error
+	var first, crowded error
 	for _, node := range nodes {
+		if peers.gathers(node.ID) || move.meetsCopy(view, node.ID, earlier) {
+			crowded = errGathers
+			continue
+		}
 		tasks, ids := slices.Clone(move.tasks), slices.Clone(move.volumes)
 		for _, other := range earlier {
 			if other.to == node.ID {
@@ -160,7 +181,7 @@ func (m *Manager) chooseDestination(ctx context.Context, view *store.View, volum
 		}
 		first = cmp.Or(first, err)
 	}
-	return "", cmp.Or(first, errors.New("no other node accepts replicas"))
+	return "", cmp.Or(crowded, first, errors.New("no other node accepts replicas"))
 }
 
 // precopyingTasks returns the tasks that a synced move stops when their volumes have been copied.
@@ -173,7 +194,7 @@ func (s *clusterState) precopyingTasks(view *store.View) map[swarm.TaskID]bool {
 		if tasks == nil {
 			tasks = make(map[swarm.TaskID]bool)
 		}
-		for _, task := range s.mountedOn(view, move.Node, move.Volumes) {
+		for _, task := range move.Affected(s.mountedOn(view, move.Node, move.Volumes)) {
 			tasks[task.ID] = true
 		}
 	}

@@ -35,6 +35,7 @@ func (l *leader) moveVolumes(ctx context.Context) error {
 	}
 	return volumes.New(volumes.Config{
 		Store: l.store, Agents: agents, Users: l.mountedOn, Log: l.log, Prepare: l.prepareMove, Arriving: l.reviveOnSwitchover,
+		Contents: l.content,
 	}).Run(ctx)
 }
 
@@ -42,15 +43,11 @@ func (l *leader) moveVolumes(ctx context.Context) error {
 // with other volumes on the same node, those move too. MoveVolume returns all volumes that will
 // move. All checks run before any task is stopped.
 func (m *Manager) MoveVolume(ctx context.Context, id swarm.VolumeID, from, to swarm.NodeID, by string) ([]swarm.VolumeID, error) {
-	moved, err := m.beginMove(ctx, id, from, to, by)
-	if err != nil {
-		return nil, fmt.Errorf("move volume %s: %w", m.store.View().VolumeName(id).Shown(), err)
-	}
-	return moved, nil
+	return m.MoveSlot(ctx, id, 0, from, to, by)
 }
 
-// beginMove runs the pre-flight checks for a volume move and proposes it.
-func (m *Manager) beginMove(ctx context.Context, id swarm.VolumeID, from, to swarm.NodeID, by string) ([]swarm.VolumeID, error) {
+// beginMove runs the pre-flight checks for a volume move and proposes it. Slot 0 moves the whole copy.
+func (m *Manager) beginMove(ctx context.Context, id swarm.VolumeID, slot int, from, to swarm.NodeID, by string) ([]swarm.VolumeID, error) {
 	agents, ok := m.config.Agents.(volumeAgents)
 	if !ok {
 		return nil, errNoMoves
@@ -60,21 +57,19 @@ func (m *Manager) beginMove(ctx context.Context, id swarm.VolumeID, from, to swa
 	if err != nil {
 		return nil, err
 	}
-	group, users, err := m.checkMove(ctx, view, volume, to)
+	move, users, err := m.checkMove(ctx, view, volume, slot, to)
 	if err != nil {
 		return nil, err
 	}
-	size, err := checkFreeSpace(ctx, view, agents, group, volume.Node, to)
+	move.Size, err = checkFreeSpace(ctx, view, agents, move.Volumes, volume.Node, to)
 	if err == nil {
 		err = m.pullImages(ctx, view, users, to)
 	}
 	if err != nil {
 		return nil, err
 	}
-	synced := m.canSync(view, volume.Node, to)
-	return group, m.propose(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{
-		Node: volume.Node, Volumes: group, Move: swarm.VolumeMove{To: to, Began: m.store.Now(), Size: size, Synced: synced, Precopy: synced},
-	}})
+	move.Began, move.Precopy = m.store.Now(), move.Synced
+	return move.Volumes, m.propose(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: move.Node, Volumes: move.Volumes, Move: move.VolumeMove}})
 }
 
 // canSync reports whether the nodes can copy volumes to each other while services run.
@@ -87,21 +82,29 @@ func (s *clusterState) canSync(view *store.View, nodes ...swarm.NodeID) bool {
 	})
 }
 
-// checkMove runs the checks of a move that need no request to a node. It returns the volumes that move
-// together and the tasks that use them.
-func (s *clusterState) checkMove(ctx context.Context, view *store.View, volume swarm.KeptVolume, to swarm.NodeID) ([]swarm.VolumeID, []swarm.Task, error) {
+// checkMove runs the checks of a move that need no request to a node. It returns the move and the tasks
+// that it stops.
+func (s *clusterState) checkMove(ctx context.Context, view *store.View, volume swarm.KeptVolume, slot int, to swarm.NodeID) (move volumes.Move, users []swarm.Task, err error) {
+	move.Node, move.To, move.Synced = volume.Node, to, s.canSync(view, volume.Node, to)
+	if slot != 0 && !volume.Slots.Has(slot) {
+		return move, nil, fmt.Errorf("the copy on %s has no data of replica %d; see `gitswarm volume ls`", hostname(view, volume.Node), slot)
+	}
 	if err := cmp.Or(checkMoveNodes(view, volume.Node, to), s.checkLeftWorkTree(ctx, view, volume.ID)); err != nil {
-		return nil, nil, err
+		return move, nil, err
 	}
-	group, _, err := s.volumeGroup(ctx, view, volume.Node, volume.ID)
-	if err != nil {
-		return nil, nil, err
+	if move.Volumes, _, err = s.volumeGroup(ctx, view, volume.Node, volume.ID); err != nil {
+		return move, nil, err
 	}
-	users, err := s.checkMovable(view, volume.Node, group)
-	if err != nil {
-		return nil, nil, err
+	if move.Slots, err = s.splitSlots(ctx, view, volume.Node, move.Volumes, slot); err != nil {
+		return move, nil, err
 	}
-	return group, users, s.checkDestination(ctx, view, users, group, to, s.canSync(view, volume.Node, to))
+	if move.Slots != "" && !move.Synced {
+		return move, nil, errCannotSplit
+	}
+	if users, err = s.checkMovable(ctx, view, move); err != nil {
+		return move, nil, err
+	}
+	return move, users, s.checkDestination(ctx, view, users, move.Volumes, to, move.Synced)
 }
 
 // checkLeftWorkTree refuses to move a volume of a stack that still runs a working tree. After a switch to git
@@ -151,7 +154,7 @@ func (s *clusterState) prepareMove(ctx context.Context, move volumes.Move) error
 	if slices.ContainsFunc(group, func(id swarm.VolumeID) bool { return !slices.Contains(move.Volumes, id) }) {
 		return errors.New("its services have started to use another volume; start the move again")
 	}
-	users := s.mountedOn(view, move.Node, move.Volumes)
+	users := move.Affected(s.mountedOn(view, move.Node, move.Volumes))
 	slices.SortStableFunc(users, func(a, b swarm.Task) int {
 		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Slot, b.Slot))
 	})
@@ -260,7 +263,7 @@ func checkNameFree(view *store.View, id swarm.VolumeID, node swarm.NodeID) error
 		case volume.Moved():
 			return fmt.Errorf("node %[1]s still has the old copy of %[2]s from an earlier move; delete it with `gitswarm volume rm %[2]s --node %[1]s`", hostname(view, node), view.VolumeName(id).Shown())
 		default:
-			return fmt.Errorf("node %s already has its own volume %s", hostname(view, node), view.VolumeName(id).Shown())
+			return fmt.Errorf("node %s already has its own volume %s; choose a node without one, see `gitswarm volume ls`", hostname(view, node), view.VolumeName(id).Shown())
 		}
 	}
 	return nil
@@ -300,15 +303,15 @@ func firstReplicas(services []stackService) (tasks []swarm.Task) {
 	return tasks
 }
 
-// checkMovable returns the tasks that use a group of volumes, or an error if a move would disturb
-// something else that is in progress.
-func (s *clusterState) checkMovable(view *store.View, node swarm.NodeID, group []swarm.VolumeID) ([]swarm.Task, error) {
-	for _, volume := range view.VolumesOn(node) {
-		if err := checkIdle(view, volume); err != nil && slices.Contains(group, volume.ID) {
+// checkMovable returns the tasks that a move stops, or an error if it would disturb something else that
+// is in progress, or cost a quorum group several members.
+func (s *clusterState) checkMovable(ctx context.Context, view *store.View, move volumes.Move) ([]swarm.Task, error) {
+	for _, volume := range view.VolumesOn(move.Node) {
+		if err := checkIdle(view, volume); err != nil && slices.Contains(move.Volumes, volume.ID) {
 			return nil, err
 		}
 	}
-	users := s.mountedOn(view, node, group)
+	users := move.Affected(s.mountedOn(view, move.Node, move.Volumes))
 	for _, task := range users {
 		if _, replica := s.serviceOfTask(view, task); task.Job || !replica {
 			return nil, fmt.Errorf("task %s is using the volume, and a move would interrupt it; wait until it finishes", task.ID)
@@ -317,7 +320,7 @@ func (s *clusterState) checkMovable(view *store.View, node swarm.NodeID, group [
 			return nil, fmt.Errorf("a rollout of stack %[1]s is in progress; wait for it with `gitswarm status %[1]s --wait`", record.Name)
 		}
 	}
-	return users, nil
+	return users, s.checkOneMember(ctx, view, users)
 }
 
 // stackService is a service and the name of its stack.
@@ -456,8 +459,13 @@ func checkFreeSpace(ctx context.Context, view *store.View, agents volumeAgents, 
 
 // StopMove cancels a volume move. The volume's services run on its current node.
 func (m *Manager) StopMove(ctx context.Context, id swarm.VolumeID, by string) error {
+	return m.StopMoveFrom(ctx, id, "", by)
+}
+
+// StopMoveFrom is like StopMove for the copy on one node. If the node is empty, any copy will do.
+func (m *Manager) StopMoveFrom(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) error {
 	for _, move := range volumes.Underway(m.store.View().MovingVolumes()) {
-		if slices.Contains(move.Volumes, id) {
+		if slices.Contains(move.Volumes, id) && (node == "" || node == move.Node) {
 			return m.cancelMove(ctx, move, by)
 		}
 	}

@@ -148,9 +148,9 @@ func (m *Manager) failOver(ctx context.Context, id swarm.VolumeID, node swarm.No
 	case options.Lossless && !plan.Lossless():
 		return none, fmt.Errorf("its data on %s has become unavailable, so writes would be lost; run the command again to see which", hostname(view, volume.Node))
 	case plan.Switchover && options.DryRun:
-		_, _, err = m.checkMove(ctx, view, volume, plan.To)
+		_, _, err = m.checkMove(ctx, view, volume, 0, plan.To)
 	case plan.Switchover:
-		_, err = m.beginMove(ctx, id, volume.Node, plan.To, by)
+		_, err = m.beginMove(ctx, id, 0, volume.Node, plan.To, by)
 	case !options.DryRun && held != ownership.Failover: // otherwise the request joins the one in progress
 		err = controller.Begin(ctx, group, plan, operator(by))
 	}

@@ -44,3 +44,15 @@ func (p *Placer) Unsuited(view *store.View, tasks []swarm.Task, volumes []swarm.
 	}
 	return "", nil
 }
+
+// BelongsToSlots reports whether a stack owns a volume and each of its replicas can have a copy of its own.
+func BelongsToSlots(stackView reconciler.View, id swarm.VolumeID) bool {
+	for _, stack := range stacksOf(stackView) {
+		for _, service := range stack.Services {
+			if service.PreStart == nil && slices.Contains(MountedVolumes(stackView.Record.Name, service), id) {
+				return ownsVolume(stackView, id) && !isShared(stackView, service, id)
+			}
+		}
+	}
+	return false
+}
