@@ -64,12 +64,10 @@ func (s *Server) getNode(ctx context.Context, in *struct {
 	if err != nil {
 		return nil, err
 	}
-	nodes, err := s.listNodes(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
-	for _, node := range nodes.Body {
+	snapshot := s.snapshot(ctx)
+	for _, node := range snapshot.NodesOf(s.leader()) {
 		if node.ID == string(named.ID) {
+			node.Waits = snapshot.DrainWaits(named.ID, s.nodeIDs(in.With))
 			if drains, can := s.Nodes.(drainPlanner); can {
 				node.MustStop = drains.MustStop(ctx, named.ID)
 				if mover, can := s.Nodes.(drainMover); can && in.KeepVolumes {

@@ -35,10 +35,10 @@ func (s *Server) volumeRoutes(to router) {
 
 // volumeMover is an optional extension of Volumes. It moves volumes between nodes.
 type volumeMover interface {
-	// MoveVolume starts moving a volume and returns all volumes that move together. The source node
-	// may be empty if only one node has a volume with this name.
-	MoveVolume(ctx context.Context, volume swarm.VolumeID, from, to swarm.NodeID, by string) ([]swarm.VolumeID, error)
-	StopMove(ctx context.Context, volume swarm.VolumeID, by string) error
+	// MoveSlot starts moving a volume, or one replica's data if slot is not 0, and returns all volumes that
+	// move together. The source node may be empty if only one node has a volume with this name.
+	MoveSlot(ctx context.Context, volume swarm.VolumeID, slot int, from, to swarm.NodeID, by string) ([]swarm.VolumeID, error)
+	StopMoveFrom(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) error
 }
 
 // volumeCreator is implemented by a Volumes that can create external volumes.
@@ -81,6 +81,7 @@ type moveBody struct {
 	Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
 	From   string `json:"from,omitempty" maxLength:"255" doc:"node ID or hostname; optional if only one node has the volume"`
 	To     string `json:"to" minLength:"1" maxLength:"255" doc:"node ID or hostname"`
+	Slot   int    `json:"slot,omitempty" minimum:"0" doc:"move only this replica's data; others that use the same copy stay"`
 }
 
 var errCannotMove = errors.New("this daemon cannot move volumes")
@@ -100,7 +101,7 @@ func (s *Server) moveVolume(ctx context.Context, in *struct{ Body moveBody }) (*
 			return nil, err
 		}
 	}
-	moved, err := volumes.MoveVolume(ctx, s.volumeID(in.Body.Volume), from.ID, to.ID, access.By(ctx))
+	moved, err := volumes.MoveSlot(ctx, s.volumeID(in.Body.Volume), in.Body.Slot, from.ID, to.ID, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -136,14 +137,21 @@ func (s *Server) stopMove(ctx context.Context, in *struct{ Body volumeBody }) (*
 	if !ok {
 		return nil, errCannotMove
 	}
+	var from swarm.Node
+	if in.Body.Node != "" {
+		var err error
+		if from, err = s.node(in.Body.Node); err != nil {
+			return nil, err
+		}
+	}
 	id, services := s.volumeID(in.Body.Volume), "are restarting"
 	if slices.ContainsFunc(s.View().Volumes(), func(v swarm.KeptVolume) bool {
 		hold := ownership.HoldOn(v, nil)
-		return v.ID == id && hold.Operation == ownership.Move && !hold.Exclusive
+		return v.ID == id && cmp.Or(from.ID, v.Node) == v.Node && hold.Operation == ownership.Move && !hold.Exclusive
 	}) {
 		services = "keep running"
 	}
-	if err := volumes.StopMove(ctx, id, access.By(ctx)); err != nil {
+	if err := volumes.StopMoveFrom(ctx, id, from.ID, access.By(ctx)); err != nil {
 		return nil, err
 	}
 	return answer(Done{Text: fmt.Sprintf("canceled the move of volume %s; it stays on its node and its services %s", in.Body.Volume, services)})

@@ -20,6 +20,7 @@ type Volume struct {
 	Removal  *time.Time `json:"removal,omitempty" doc:"when it will be removed"`
 	Dropped  *time.Time `json:"dropped,omitempty" doc:"when it was released or deleted; its node is removing it"`
 	Pins     []string   `json:"pins,omitempty" doc:"replicas that the volume pins to its node"`
+	Slots    []int      `json:"slots,omitempty" doc:"numbers of the replicas whose data this copy holds, whether they run or not"`
 	Services []string   `json:"services,omitempty" doc:"services that mount the volume; listed as STACK/SERVICE if they belong to another stack"`
 	Unused   bool       `json:"unused,omitempty" doc:"no Compose file or container refers to it, or it has moved to another node"`
 
@@ -81,6 +82,8 @@ type VolumeMove struct {
 	Ended    *time.Time `json:"ended,omitempty"`
 	Problem  string     `json:"problem,omitempty" doc:"why the move failed"`
 	Precopy  bool       `json:"precopy,omitempty" doc:"the files are being copied while the services still run"`
+	Slots    []int      `json:"slots,omitempty" doc:"present if only these replicas move, and others keep using the copy"`
+	Waiting  string     `json:"waiting,omitempty" doc:"the member of a quorum group that must serve before the services can stop"`
 }
 
 // HasName reports whether name is the volume's current or first name.
@@ -130,13 +133,14 @@ func (s Snapshot) volumeOf(volume swarm.KeptVolume, references *ownership.Refere
 	if move := volume.Move; move != nil {
 		view.Move = &VolumeMove{
 			To: string(move.To), Hostname: s.Hostname(move.To), Began: move.Began, Size: move.Size, Copied: move.Copied, Checked: move.Checked,
-			Ended: optionalTime(move.Ended), Problem: move.Problem, Precopy: move.Precopy,
+			Ended: optionalTime(move.Ended), Problem: move.Problem, Precopy: move.Precopy, Slots: move.Slots.List(), Waiting: s.moveWait(volume),
 		}
 	}
 	if !volume.Dropped.IsZero() {
 		view.Pins, view.FailedOver = nil, !volume.Standby.Promotion.Began.IsZero()
 	}
 	if volume.Current() {
+		view.Slots = volume.Slots.List()
 		view.Standby, view.Failover = s.standbyOf(volume), s.failoverOf(volume.Failover)
 		view.Protection = s.protectionOfVolume(volume.ID, volume.Asked)
 	}

@@ -31,6 +31,8 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 			"Some replicas are stopped instead of moved. If a volume that stays, a host port or max_replicas_per_node\n" +
 			"prevents a replica from running elsewhere, gitswarm will stop it until you run `gitswarm node activate`. If a\n" +
 			"replica still runs an older revision because the newer one failed there, gitswarm will stop it permanently.\n\n" +
+			"A member of a quorum group stops only while the other members are healthy. If every other node has a member,\n" +
+			"it stays with its volume and is stopped until the node is activated. So is a service that looks like one.\n\n" +
 			"Before it drains the node, the command lists the volumes that move and the replicas that will be stopped.\n" +
 			"It also lists replicas that write to bind mounts, because their data stays on the node, and those that\n" +
 			"lose the data in an anonymous volume. On a terminal, the command then prompts for confirmation;\n" +
@@ -88,6 +90,7 @@ func awaitEmpty(ctx context.Context, a *cli.App, nodes []string, timeout time.Du
 	}
 	ends := time.Now().Add(timeout)
 	for _, name := range nodes {
+		var waits []string
 		for watched := make(map[string]bool); ; {
 			var node api.Node
 			if err := client.Get(ctx, "/v1/nodes/"+url.PathEscape(name), url.Values{"keepVolumes": {"true"}}, &node); err != nil {
@@ -99,6 +102,15 @@ func awaitEmpty(ctx context.Context, a *cli.App, nodes []string, timeout time.Du
 			}
 			if node.Tasks == 0 && moving == 0 && (node.FloatingIP == nil || !node.FloatingIP.Busy) {
 				break
+			}
+			for _, wait := range node.Waits {
+				if !slices.Contains(waits, wait) {
+					fmt.Fprintf(a.Stderr, "%s: %s\n", name, wait)
+				}
+			}
+			if waits = node.Waits; time.Now().After(ends) && len(waits) > 0 {
+				stack, _, _ := strings.Cut(waits[0], "/")
+				return &cli.ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("drain %s: timed out while %s (see `gitswarm status %s`)", name, waits[0], stack)}
 			}
 			if time.Now().After(ends) && moving > 0 {
 				return &cli.ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("drain %s: timed out with %s still moving (see `gitswarm volume ls`)",
@@ -157,7 +169,7 @@ func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Val
 		if found = append(found, node); node.Availability == "drained" {
 			node.MustStop = nil
 		}
-		harmed += len(node.Moves) + len(node.MustStop) + len(node.LeftBehind)
+		harmed += len(node.Moves) + len(node.MustStop) + len(node.LeftBehind) + len(node.Waits)
 		warn := func(what string, replicas []string) {
 			if len(replicas) > 0 {
 				fmt.Fprintf(a.Stderr, "%s draining %s %s:\n  %s\n", a.Paint.Yellow("warning:"), name, what, strings.Join(replicas, "\n  "))
@@ -165,6 +177,7 @@ func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Val
 		}
 		warn("moves these volumes, and stops their services briefly", node.Moves)
 		warn("stops these replicas, which cannot run on another node, until "+name+" is activated", node.MustStop)
+		warn("stops these members of quorum groups only once the others are healthy", node.Waits)
 		warn("moves these replicas away from their data in bind mounts or anonymous volumes on "+name, node.LeftBehind)
 	}
 	if harmed > 0 && !yes && a.Interactive() && !a.Confirm("Drain anyway?") {

@@ -81,7 +81,7 @@ func failOver(ctx context.Context, a *cli.App, request failoverRequest, yes bool
 		return err
 	}
 	if plan.Switchover {
-		return followMove(ctx, a, client, plan.Volumes[0], timeout)
+		return followMove(ctx, a, client, moveSource{volume: plan.Volumes[0]}, timeout)
 	}
 	fmt.Fprintln(a.Stderr, "failing over; this waits for any lease of the old node to expire")
 	volume, err := awaitFailover(ctx, a, plan)

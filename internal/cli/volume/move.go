@@ -22,33 +22,41 @@ func moveCommand(a *cli.App) *cobra.Command {
 	var stop bool
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use: "move STACK/VOLUME NODE", Short: "Migrate a volume and its services to another node",
+		Use: "move STACK/VOLUME|STACK/SERVICE.SLOT NODE", Short: "Migrate a volume and its services to another node",
 		Long: "Migrate a volume to another node. gitswarm copies the files while the services that use the volume\n" +
 			"run. It then stops the services, sends what has changed, and starts them on the new node. If that node has\n" +
 			"a standby copy, only the changes are sent. If the services mount other volumes, gitswarm moves those too.\n\n" +
+			"To move the data of one replica, name the replica. If other replicas use the same copy, they stay and keep\n" +
+			"running. A member of a quorum group stops only while the other members are healthy.\n\n" +
 			"The old node retains its copy for one day. `gitswarm volume ls` lists the copy, and\n" +
 			"`gitswarm volume rm STACK/VOLUME --node NODE` deletes it sooner.\n\n" +
 			"If you press Ctrl-C, a disk fills up or a node is lost, gitswarm cancels the move, and the services\n" +
 			"run on the original node with all of their data. If you close the terminal, the move continues, and\n" +
 			"you can follow its progress with `gitswarm volume ls`.",
-		Example: "  gitswarm volume move shop/db-data w2\n  gitswarm volume move shop/db-data --cancel",
+		Example: "  gitswarm volume move shop/db-data w2\n  gitswarm volume move shop/db.2 w3\n  gitswarm volume move shop/db-data --cancel",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := a.Client()
 			if err != nil {
 				return err
 			}
+			source, err := findSource(cmd.Context(), a, args[0], from)
 			switch {
+			case err != nil:
+				return err
 			case stop && len(args) == 1:
-				return cancelMove(cmd.Context(), a, client, args[0])
+				return cancelMove(cmd.Context(), a, client, source)
 			case stop:
 				return errors.New("--cancel takes only the volume, not a node")
 			case len(args) == 1:
 				return fmt.Errorf("a target node is required to move %s; run `gitswarm node ls` to list the nodes", args[0])
 			}
-			body := map[string]string{"volume": args[0], "to": args[1]}
-			if from != "" {
-				body["from"] = from
+			body := map[string]any{"volume": source.volume, "to": args[1]}
+			if source.node != "" {
+				body["from"] = source.node
+			}
+			if source.slot != 0 {
+				body["slot"] = source.slot
 			}
 			fmt.Fprintf(a.Stderr, "checking capacity and pulling images on %s\n", args[1])
 			var done api.Done
@@ -56,7 +64,7 @@ func moveCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			fmt.Fprintln(a.Stderr, done.Text)
-			return followMove(cmd.Context(), a, client, args[0], timeout)
+			return followMove(cmd.Context(), a, client, source, timeout)
 		},
 	}
 	cmd.Flags().StringVar(&from, "from", "", "source node, if several nodes have a volume with this name")
@@ -65,9 +73,13 @@ func moveCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-func cancelMove(ctx context.Context, a *cli.App, client *cli.Client, volume string) error {
+func cancelMove(ctx context.Context, a *cli.App, client *cli.Client, source moveSource) error {
+	body := map[string]string{"volume": source.volume}
+	if source.node != "" {
+		body["node"] = source.node
+	}
 	var done api.Done
-	if err := client.Post(ctx, "/v1/volumes/stop-move", map[string]string{"volume": volume}, &done); err != nil {
+	if err := client.Post(ctx, "/v1/volumes/stop-move", body, &done); err != nil {
 		return err
 	}
 	fmt.Fprintln(a.Stdout, done.Text)
@@ -79,16 +91,22 @@ const cancelTimeout = 10 * time.Second
 
 // followMove prints the progress of a move until the volume's services run on the target node.
 // Canceling ctx cancels the move.
-func followMove(ctx context.Context, a *cli.App, client *cli.Client, name string, timeout time.Duration) error {
-	live := cli.IsTerminal(a.Stderr)
+func followMove(ctx context.Context, a *cli.App, client *cli.Client, source moveSource, timeout time.Duration) error {
+	name, live := source.volume, cli.IsTerminal(a.Stderr)
 	last := ""
 	for {
-		volume, err := movingVolume(ctx, a, name)
+		volume, err := movingVolume(ctx, a, source)
+		if err == nil && volume.Move == nil {
+			if live {
+				fmt.Fprintln(a.Stderr)
+			}
+			return finishSplit(ctx, a, volume, source.slot, timeout)
+		}
 		interrupted := ctx.Err() != nil
 		if err == nil && volume.Move.Ended == nil {
 			if text := moveProgress(*volume.Move); live {
 				fmt.Fprintf(a.Stderr, "\r\033[K%s: %s", name, text)
-			} else if stage := moveStage(*volume.Move); stage != last {
+			} else if stage := moveStage(*volume.Move) + volume.Move.Waiting; stage != last {
 				fmt.Fprintf(a.Stderr, "%s: %s\n", name, text)
 				last = stage
 			}
@@ -101,7 +119,7 @@ func followMove(ctx context.Context, a *cli.App, client *cli.Client, name string
 		case interrupted:
 			ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), cancelTimeout)
 			defer stop()
-			if err := cancelMove(ctx, a, client, name); err != nil {
+			if err := cancelMove(ctx, a, client, source); err != nil {
 				return err
 			}
 			return context.Canceled
@@ -134,6 +152,12 @@ func finishMove(ctx context.Context, a *cli.App, volume api.Volume, timeout time
 	return awaitServices(ctx, a, moved[0], timeout)
 }
 
+// finishSplit reports that a replica has its own copy, and waits for it to start.
+func finishSplit(ctx context.Context, a *cli.App, volume api.Volume, slot int, timeout time.Duration) error {
+	fmt.Fprintf(a.Stdout, "replica %d has its own copy of volume %s on %s\n", slot, volume.ID, nodeName(volume))
+	return awaitServices(ctx, a, volume, timeout)
+}
+
 // awaitServices waits until the services of a volume are healthy.
 func awaitServices(ctx context.Context, a *cli.App, volume api.Volume, timeout time.Duration) error {
 	if len(volume.Services) == 0 || strings.Contains(strings.Join(volume.Services, ""), "/") { // shared by several stacks
@@ -142,15 +166,26 @@ func awaitServices(ctx context.Context, a *cli.App, volume api.Volume, timeout t
 	return cli.AwaitGoal(ctx, a, api.Goal{Stack: swarm.ServiceID(volume.ID).Stack(), Services: volume.Services, Accepted: true}, timeout)
 }
 
-// movingVolume returns the named volume. If several nodes have a volume with that name, it returns
-// the one whose move started last.
-func movingVolume(ctx context.Context, a *cli.App, name string) (api.Volume, error) {
-	volumes, err := selectVolumes(ctx, a, func(v api.Volume) bool { return v.HasName(name) && v.Move != nil })
+// movingVolume returns the copy that moves. If several could be meant, it returns the one whose move
+// started last. A split leaves no move on record, so after one it returns the slot's new copy.
+func movingVolume(ctx context.Context, a *cli.App, source moveSource) (api.Volume, error) {
+	volumes, err := selectVolumes(ctx, a, func(v api.Volume) bool { return v.HasName(source.volume) })
 	if err != nil {
 		return api.Volume{}, err
 	}
+	var split api.Volume
+	if at := slices.IndexFunc(volumes, func(v api.Volume) bool { return v.Node != source.node && slices.Contains(v.Slots, source.slot) }); at >= 0 {
+		split = volumes[at]
+		split.Move = nil
+	}
+	volumes = slices.DeleteFunc(volumes, func(v api.Volume) bool {
+		return v.Move == nil || source.node != "" && source.node != v.Hostname && !strings.HasPrefix(v.Node, source.node)
+	})
+	if len(volumes) == 0 && split.ID != "" {
+		return split, nil
+	}
 	if len(volumes) == 0 {
-		return api.Volume{}, fmt.Errorf("volume %s no longer exists on its node (see `gitswarm events`)", name)
+		return api.Volume{}, fmt.Errorf("volume %s no longer exists on its node (see `gitswarm events`)", source.volume)
 	}
 	return slices.MaxFunc(volumes, func(v, w api.Volume) int { return v.Move.Began.Compare(w.Move.Began) }), nil
 }
@@ -169,6 +204,9 @@ func moveStage(move api.VolumeMove) string {
 }
 
 func moveProgress(move api.VolumeMove) string {
+	if move.Waiting != "" {
+		return move.Waiting
+	}
 	switch moveStage(move) {
 	case "precopy":
 		return fmt.Sprintf("%s of %s copied while its services run", bytesize.Text(move.Copied), bytesize.Text(move.Size))

@@ -80,7 +80,7 @@ func listCommand(a *cli.App) *cobra.Command {
 				now := time.Now()
 				list := a.Table("VOLUME", "NODE", "CREATED", "REPLICAS", "IDENTITY", "NEWEST COPY", "NOTE")
 				for _, volume := range volumes {
-					list.Add(volume.ID, cli.OrDash(volume.Hostname), cli.Ago(now, volume.Created), cli.OrDash(strings.Join(volume.Pins, ", ")),
+					list.Add(volume.ID, cli.OrDash(volume.Hostname), cli.Ago(now, volume.Created), cli.OrDash(replicasOf(volume)),
 						cli.OrDash(formatIdentity(volume.UID, volume.Generation)), newestCopy(volume, now), cli.OrDash(statusNote(volume, now)))
 				}
 				list.Write(a.Stdout)

@@ -48,6 +48,7 @@ function ConfirmDialog({ action, command, onConfirm, onCancel }) {
     <p>${action.confirmText}</p>
     <${AffectedReplicas} warning="No other node can run these replicas. They will be down until you activate this node:" replicas=${node.mustStop} />
     <${AffectedReplicas} warning="These replicas will move without their data, which remains in these directories on this node:" replicas=${node.leftBehind} />
+    <${AffectedReplicas} warning="These replicas keep running until the rest of their quorum group is healthy:" replicas=${node.waits} />
     ${warnings?.map((warning) => html`<p class="wait" key=${warning}>${warning}</p>`)}
     <p><code>${command}</code></p>
     <form method="dialog"><button>Cancel</button><button type="button" class="main ${action.danger ? "danger" : ""}" disabled=${!warnings} onClick=${onConfirm}>${action.name}</button></form>

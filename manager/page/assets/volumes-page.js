@@ -28,6 +28,7 @@ const columns = {
   State: (volume) => statesOf(volume).map((word) => html`<${StatusBadge} word=${word} /> `),
   Node: (volume) => volume.mounts ?? html`<a href=${linkTo("machines", volume.hostname ?? volume.node)}>${volume.hostname ?? volume.node}</a>`,
   "Used by": (volume) => isCurrent(volume) && volume.services?.join(", "),
+  Slots: (volume) => volume.slots?.join(", "),
   "Newest backup": ({ protection }) => describeCopy(protection?.backup, protection?.wantsBackup),
   "Standby copy": ({ protection }) => describeCopy(protection?.standby, protection?.wantsStandby),
   "Last restored": ({ protection }) => (protection?.neverRestored ? html`never restored${detail(protection.drillSkipped)}` : age(protection?.verified)),
