@@ -99,14 +99,20 @@ func Drain(ctx context.Context, view *store.View, contents Contents, tasks []swa
 }
 
 func checkStack(stack quorum.Stack, tasks []swarm.Task, up func(swarm.NodeID) bool) error {
-	given := func(member swarm.Replica) bool {
-		return slices.ContainsFunc(tasks, func(task swarm.Task) bool { return task.Run == nil && task.Replica() == member })
-	}
 	for _, group := range stack.Groups() {
-		blockers := slices.DeleteFunc(group.Unavailable(stack.Tasks, up), given)
 		for _, task := range tasks {
-			if len(blockers) > 0 && quorum.Serves(task, up) && slices.Contains(group.Members, task.Replica()) {
-				return &BlockedError{Group: group.Name, Member: task.Replica(), Blocker: blockers[0]}
+			if task.Run != nil || !store.Undisturbed(task) || !group.Involves(task.Replica()) {
+				continue
+			}
+			assumed := slices.Clone(stack.Tasks)
+			for _, other := range tasks {
+				if other.Run == nil && other.Replica() != task.Replica() { // it stops too, so it counts as serving
+					other.Desired, other.Reload, other.Status = swarm.DesiredRun, nil, swarm.TaskStatus{State: swarm.TaskHealthy}
+					assumed = append(assumed, other)
+				}
+			}
+			if blocker, blocked := group.Blocker(task.Replica(), assumed, up); blocked {
+				return &BlockedError{Group: group.Name, Member: task.Replica(), Blocker: blocker}
 			}
 		}
 	}
@@ -130,7 +136,7 @@ func Guard(stack quorum.Stack, decide *store.Decide) {
 		var affected bool
 		for _, task := range stack.Tasks {
 			switch {
-			case task.Run != nil || !store.Undisturbed(task) || !slices.Contains(group.Members, task.Replica()):
+			case task.Run != nil || !store.Undisturbed(task) || !group.Involves(task.Replica()):
 			case disturbs[task.ID]:
 				affected = true
 			default:
