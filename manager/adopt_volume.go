@@ -33,13 +33,17 @@ func (m *Manager) AdoptVolume(ctx context.Context, id swarm.VolumeID, node swarm
 // copy that is faulty or on a lost node can be released.
 func (m *Manager) displacedBy(view *store.View, id swarm.VolumeID, node swarm.NodeID) (swarm.NodeID, error) {
 	record, _ := view.Node(node)
-	if _, exists := record.Description.Volumes.Find(id); !exists || isLost(view, node) {
+	disk, exists := record.Description.Volumes.Find(id)
+	if !exists || isLost(view, node) {
 		return "", fmt.Errorf("node %s reports no files for this volume; run `gitswarm volume ls` to see which nodes do", hostname(view, node))
 	}
 	kept, former := placement.VolumesNamed(view, id)
 	if slices.ContainsFunc(former, func(v swarm.KeptVolume) bool { return v.Node == node && !v.Dropped.IsZero() }) {
 		return "", fmt.Errorf("node %s is deleting the volume's files", hostname(view, node))
 	}
+	kept = slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool { // the copies of other replicas stay
+		return v.Node != node && v.Slots != "" && disk.Slots != "" && !v.Slots.Overlaps(disk.Slots)
+	})
 	for _, v := range kept {
 		if view.HoldOn(v).Operation == ownership.Failover { // an adoption overtakes it, and loses no writes
 			continue

@@ -9,12 +9,13 @@ import (
 )
 
 // volumeSwapper is a Runtime that can replace a volume's contents during a restore. All of its
-// methods are idempotent.
+// methods can be repeated after they have succeeded.
 type volumeSwapper interface {
 	SetAside(ctx context.Context, id swarm.VolumeID, name string) error
 	PutBack(ctx context.Context, id swarm.VolumeID, name string) error
 	ForgetAside(id swarm.VolumeID, name string) error
 	SwitchToStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error
+	CompleteStaged(ctx context.Context, id swarm.VolumeID, restore string, restored []string) error
 	DiscardStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error
 }
 
@@ -35,6 +36,8 @@ func (a *Agent) swapVolume(ctx context.Context, request swarm.BackupRequest) err
 			return errNoUndo
 		}
 		return volumes.SwitchToStaged(ctx, request.Volume, request.ID, request.Stamp)
+	case swarm.CompleteStaged:
+		return volumes.CompleteStaged(ctx, request.Volume, request.ID, request.Directories)
 	case swarm.DiscardStaged:
 		return volumes.DiscardStaged(ctx, request.Volume, request.ID, request.Stamp)
 	case swarm.SetAside:

@@ -74,7 +74,7 @@ type Backup struct {
 
 	Warning string `cbor:"30,keyasint,omitempty" json:",omitempty"` // what a built-in command could not cover
 
-	Slots SlotSet `cbor:"31,keyasint,omitempty" json:",omitempty"` // KeptVolume.Slots when the backup began
+	Slots SlotSet `cbor:"31,keyasint,omitempty" json:",omitempty"` // the replicas whose data it holds; empty in backups by older builds
 }
 
 // BackupFailure classifies a failed backup. It is empty for any other cause.
@@ -120,4 +120,6 @@ type BackupRequest struct {
 	Stamp    VolumeStamp `cbor:"20,keyasint,omitzero"`  // with SwitchToStaged: the new stamp of the volume
 	Manifest []byte      `cbor:"21,keyasint,omitempty"` // with StoreManifest: one line that only managers interpret
 	Undo     string      `cbor:"22,keyasint,omitempty"` // with SwitchToStaged: see Staging.Undo
+
+	Directories []string `cbor:"23,keyasint,omitempty"` // with CompleteStaged: the top-level directories that are restored
 }

@@ -91,6 +91,9 @@ type Restore struct {
 	After  VolumeStamp `cbor:"161,keyasint,omitzero"` // the volume's stamp if the restore succeeds
 
 	Staging Staging `cbor:"170,keyasint,omitzero"`
+
+	// Slots are the replicas that get the restored data. If it is empty, the restore replaces all copies.
+	Slots SlotSet `cbor:"180,keyasint,omitempty" json:",omitempty"`
 }
 
 // Staging is the state of a restore into a new generation of the volume.
@@ -145,6 +148,7 @@ func (r Restore) StagedVolume() VolumeID {
 const (
 	SwitchToStaged BackupTask = "switch"     // make the staged copy the volume, and set the previous contents aside under ID
 	DiscardStaged  BackupTask = "discard"    // delete the staged copy
+	CompleteStaged BackupTask = "complete"   // copy all but BackupRequest.Directories from the volume to the staged copy
 	ListAside      BackupTask = "list aside" // stream the volume's AsideCopy list
 )
 

@@ -72,6 +72,17 @@ func (s SlotSet) List() (slots []int) {
 // With returns the set with the given slots added.
 func (s SlotSet) With(slots ...int) SlotSet { return NewSlotSet(append(s.List(), slots...)...) }
 
+// Overlaps reports whether the sets have a slot in common.
+func (s SlotSet) Overlaps(other SlotSet) bool { return slices.ContainsFunc(s.List(), other.Has) }
+
+// First returns the lowest slot, or 0 if the set is empty.
+func (s SlotSet) First() int {
+	for first := range s.ranges {
+		return first
+	}
+	return 0
+}
+
 // Without returns the set with the slots of other removed.
 func (s SlotSet) Without(other SlotSet) SlotSet {
 	return NewSlotSet(slices.DeleteFunc(s.List(), other.Has)...)

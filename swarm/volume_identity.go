@@ -89,6 +89,7 @@ type VolumeCopy struct {
 	Stamp   VolumeStamp `cbor:"2,keyasint,omitzero"`
 	MovedTo NodeID      `cbor:"3,keyasint,omitempty"`                   // node to which the volume was moved; if set, these files are stale
 	Project string      `cbor:"4,keyasint,omitempty" json:",omitempty"` // see AssignedVolume
+	Slots   SlotSet     `cbor:"5,keyasint,omitempty" json:",omitempty"` // likewise
 }
 
 // AsideCopy is data of a volume that its node has set aside, and keeps for SetAsideFor.
@@ -98,6 +99,7 @@ type AsideCopy struct {
 	Reason AsideReason `cbor:"3,keyasint,omitempty"`
 	Since  time.Time   `cbor:"4,keyasint,omitzero"`
 	Stamp  VolumeStamp `cbor:"5,keyasint,omitzero"`
+	Slots  SlotSet     `cbor:"6,keyasint,omitempty" json:",omitempty"`
 }
 
 // AsideReason records why data was set aside.
@@ -146,6 +148,9 @@ type AssignedVolume struct {
 
 	// Unsynced is set while the volume's standby copy may lack writes. A host shutdown waits for it.
 	Unsynced bool `cbor:"6,keyasint,omitempty" json:",omitempty"`
+
+	// Slots is KeptVolume.Slots. The node stores it with the files, which can outlive their record.
+	Slots SlotSet `cbor:"7,keyasint,omitempty" json:",omitempty"`
 }
 
 // Assigned returns the volume in the form that is sent to its node.
@@ -220,7 +225,7 @@ func UnrecordedCopies(id VolumeID, nodes []Node, records []KeptVolume) []KeptVol
 		disk, _ := nodes[i].Description.Volumes.Find(id)
 		recorded := func(v KeptVolume) bool { return v.ID == id && v.Node == nodes[i].ID }
 		if disk.Stamp.UID != "" && !slices.ContainsFunc(records, recorded) {
-			found = append(found, KeptVolume{ID: id, Node: nodes[i].ID, Created: disk.Stamp.Created, Stamp: disk.Stamp})
+			found = append(found, KeptVolume{ID: id, Node: nodes[i].ID, Created: disk.Stamp.Created, Stamp: disk.Stamp, Slots: disk.Slots})
 		}
 	}
 	all := slices.Concat(found, records)

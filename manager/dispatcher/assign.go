@@ -314,6 +314,7 @@ func volumesToRemoveOn(view cluster, node swarm.NodeID) (volumes volumesToRemove
 		written := volume.Stamp.UID != "" && volume.StampState == swarm.StampWritten
 		if (!volume.Held || written) && (!volume.Moving() || volume.Move.Synced) {
 			assigned := volume.Assigned()
+			assigned.Slots = volume.Slots
 			assigned.Unsynced = volume.Current() && volume.Standby.Usable() && !volume.StandbyComplete()
 			if record, _ := view.Stack(view.VolumeOwner(volume.ID)); record.Applied.Local() {
 				assigned.Project = record.Applied.Dir
@@ -342,8 +343,13 @@ func (v volumesToRemove) tell(s *session, a *swarm.Assignment) {
 	if s.level >= swarm.VolumeIdentityLevel {
 		a.Stamps = v.stamps
 	}
-	if s.level < swarm.EpochLevel {
+	if s.level < swarm.ReplicaLevel {
 		a.Stamps = slices.Clone(a.Stamps)
+		for i := range a.Stamps {
+			a.Stamps[i].Slots = ""
+		}
+	}
+	if s.level < swarm.EpochLevel {
 		for i := range a.Stamps {
 			a.Stamps[i].Unsynced, a.Stamps[i].Stamp.Epoch = false, ""
 		}

@@ -31,6 +31,12 @@ func pinToData(w *scheduler.Wanted, stackView reconciler.View, service swarm.Ser
 	found := slices.DeleteFunc(swarm.UnrecordedCopies(id, nodes, records), func(v swarm.KeptVolume) bool {
 		return slices.ContainsFunc(records, func(r swarm.KeptVolume) bool { return r.Stamp.UID == v.Stamp.UID }) // a cloned disk
 	})
+	if own := copiesOfSlot(found, w.Slot); len(own) > 0 {
+		found = own
+	} else if w.Slot > 0 && !service.Mode.Job() && !isShared(stackView, service, id) && ownsVolume(stackView, id) {
+		found = slices.DeleteFunc(found, func(v swarm.KeptVolume) bool { return v.Slots != "" })
+	}
+	known := slices.ContainsFunc(records, func(v swarm.KeptVolume) bool { return v.Slots == "" || w.Slot == 0 || v.Slots.Has(w.Slot) })
 	switch {
 	case len(found) > 1 && service.Replicas <= 1:
 		var names []string
@@ -42,7 +48,7 @@ func pinToData(w *scheduler.Wanted, stackView reconciler.View, service swarm.Ser
 		w.Blocked = fmt.Sprintf("volume %s is on %s, which is down. %s", name.Shown(), hostnameIn(nodes, found[0].Node), startOrRemove(found[0].Node))
 	case len(found) > 0:
 		w.Volumes = append(w.Volumes, found...)
-	case len(records) > 0 || stackView.Record.Preview != nil:
+	case known || stackView.Record.Preview != nil:
 		return false
 	default:
 		reason := AwaitedNode(nodes, name)

@@ -69,7 +69,7 @@ func (ch *change) completeFailover(volumes []swarm.KeptVolume, c CompleteFailove
 			return fmt.Errorf("fail over volume %s: node %s has a volume with that name: %w", old.ID, ch.hostname(to), ErrStale)
 		}
 		next := swarm.KeptVolume{
-			ID: old.ID, Node: to, Created: old.Created, Orphan: old.Orphan, Asked: old.Asked,
+			ID: old.ID, Node: to, Created: old.Created, Orphan: old.Orphan, Asked: old.Asked, Slots: old.Slots,
 			Standby:  swarm.StandbyCopy{Policy: old.Standby.Policy},
 			Failover: swarm.Failover{From: old.Node, To: to, At: ch.now, Loss: c.Loss, By: old.Standby.Promotion.By},
 		}

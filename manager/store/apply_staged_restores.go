@@ -21,7 +21,9 @@ func (ch *change) beginStaged(r swarm.Restore) error {
 	case len(current) > 0 || taken:
 		return fmt.Errorf("put restore %s of volume %s: the volume has changed nodes: %w", r.ID, r.Volume, ErrStale)
 	default:
-		ch.writeVolume(swarm.KeptVolume{ID: r.Volume, Node: r.Node, Created: ch.now, Asked: ch.operatorCreated(r.Volume), Held: true, Stamp: r.After})
+		ch.writeVolume(swarm.KeptVolume{
+			ID: r.Volume, Node: r.Node, Created: ch.now, Asked: ch.operatorCreated(r.Volume), Held: true, Stamp: r.After, Slots: r.Slots,
+		})
 	}
 	return nil
 }
@@ -79,15 +81,19 @@ func (ch *change) switchBlocker(r swarm.Restore) (string, swarm.RestoreFailure) 
 	if v, _ := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(r.Volume, r.To)); !v.Dropped.IsZero() {
 		return "the node is deleting an old copy of the volume; run the restore again", ""
 	}
-	if r.Staging.OnlyIfLost && ch.dataAvailable(r.Volume) {
+	if v, _ := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(r.Volume, r.To)); r.To != r.Node && v.Current() && ownership.Remaining(r, v) != "" {
+		return "another replica has created its copy on the node; run the restore again", swarm.RestoreInterrupted
+	}
+	if r.Staging.OnlyIfLost && ch.dataAvailable(r) {
 		return "a node is back with the volume's data, which stays in use", swarm.RestoreNotNeeded
 	}
 	return "", ""
 }
 
-// dataAvailable reports whether a reachable node has the volume's recorded data, or newer data.
-func (ch *change) dataAvailable(id swarm.VolumeID) bool {
-	current := ch.currentCopies(id)
+// dataAvailable reports whether a reachable node has the recorded data that a restore replaces, or newer data.
+func (ch *change) dataAvailable(r swarm.Restore) bool {
+	id := r.Volume
+	current := slices.DeleteFunc(ch.replacedBy(r), func(v swarm.KeptVolume) bool { return r.Slots != "" && !v.Slots.Overlaps(r.Slots) })
 	return slices.ContainsFunc(list[swarm.Node](ch.txn, tableNodes, byID), func(node swarm.Node) bool {
 		disk, exists := ch.reportOf(node.ID).Find(id)
 		return node.State == swarm.NodeReady && exists && disk.MovedTo == "" && slices.ContainsFunc(current, func(v swarm.KeptVolume) bool {
@@ -108,15 +114,23 @@ func (ch *change) holdCopies(r swarm.Restore, held bool) {
 	}
 }
 
-// switchToStaged makes the restored copy the volume. Other nodes set their copies aside.
+// switchToStaged makes the restored copy the volume. Other nodes set their copies aside, unless
+// replicas that were not restored still need them.
 func (ch *change) switchToStaged(r swarm.Restore) {
 	restored := swarm.KeptVolume{
 		ID: r.Volume, Node: r.To, Created: ch.now, Asked: ch.operatorCreated(r.Volume), Stamp: r.After, StampState: swarm.StampPending,
+		Slots: r.Slots,
 	}
 	if r.Staging.Undo != "" {
 		ch.reviveDeleted(&restored)
 	}
 	for _, v := range ch.replacedBy(r) {
+		if rest := ownership.Remaining(r, v); rest != "" && v.Node != r.To {
+			v.Held, v.Slots = false, rest
+			ch.writeVolume(v)
+			continue
+		}
+		restored.Slots = restored.Slots.With(v.Slots.List()...)
 		_, known := get[swarm.Node](ch.txn, tableNodes, string(v.Node))
 		v.Standby.Promotion = swarm.Promotion{} // the restore has overtaken any failover
 		ch.redirectFormer(v.ID, v.Node, r.To)
@@ -154,10 +168,6 @@ func (ch *change) replacedBy(r swarm.Restore) []swarm.KeptVolume {
 func (ch *change) replacing(id swarm.VolumeID) bool {
 	r, restoring := ch.view().Restoring(id)
 	return restoring && (!r.Staged() || r.Phase <= swarm.RestoreSwitching)
-}
-
-func (ch *change) currentCopies(id swarm.VolumeID) []swarm.KeptVolume {
-	return slices.DeleteFunc(ch.copiesOf(id), func(v swarm.KeptVolume) bool { return !v.Current() })
 }
 
 func (ch *change) operatorCreated(id swarm.VolumeID) bool {

@@ -71,6 +71,9 @@ func (ch *change) reconcileWithReport(v swarm.KeptVolume) swarm.KeptVolume {
 		if disk.Stamp.Satisfies(v.Stamp) { // a node with an older build drops the epoch
 			disk.Stamp.Epoch = max(disk.Stamp.Epoch, v.Stamp.Epoch)
 		}
+		if v.Stamp.UID == "" { // the files are older than their record
+			v.Slots = v.Slots.With(ch.unclaimedSlots(disk).List()...)
+		}
 		v.Stamp, v.StampState = disk.Stamp, swarm.StampWritten
 	case v.Stamp.UID == "":
 		v.Stamp, v.StampState = ch.newStamp(v), swarm.StampNew
@@ -80,6 +83,17 @@ func (ch *change) reconcileWithReport(v swarm.KeptVolume) swarm.KeptVolume {
 		v.Fault = v.Assigned().Check(disk, exists)
 	}
 	return v
+}
+
+// unclaimedSlots returns the slots that are stored with a node's files, and that no current copy has.
+func (ch *change) unclaimedSlots(disk swarm.VolumeCopy) swarm.SlotSet {
+	slots := disk.Slots
+	for _, v := range ch.copiesOf(disk.ID) {
+		if v.Current() {
+			slots = slots.Without(v.Slots)
+		}
+	}
+	return slots
 }
 
 // newStamp returns an identity for a volume that has none. The UID is a hash instead of a random
@@ -145,8 +159,9 @@ func (ch *change) followNewerCopy(node swarm.Node, disk swarm.VolumeCopy) {
 		return
 	}
 	newer := swarm.KeptVolume{ID: disk.ID, Node: node.ID, Created: disk.Stamp.Created, Asked: record.Asked || external, Stamp: disk.Stamp}
+	newer.Slots = ch.unclaimedSlots(disk)
 	for _, v := range older {
-		newer.Asked = newer.Asked || v.Asked
+		newer.Asked, newer.Slots = newer.Asked || v.Asked, newer.Slots.With(v.Slots.List()...)
 		v.Move, v.Held, v.Fault = &swarm.VolumeMove{To: node.ID, Began: disk.Stamp.Since, Ended: ch.now}, false, ""
 		ch.writeVolume(v)
 	}
@@ -175,7 +190,14 @@ func (ch *change) adoptVolume(adopt AdoptVolume) error {
 		stamp = ch.newStamp(v)
 		stamp.Created = ch.now // these files may be unrelated to the data in earlier backups
 	}
+	if !v.Current() { // the slots have gone on with the move
+		v.Slots = ""
+	}
+	v.Slots = v.Slots.With(ch.unclaimedSlots(disk).List()...)
 	for _, old := range records {
+		if old.Node == adopt.Instead && old.Current() {
+			v.Slots = v.Slots.With(old.Slots.List()...)
+		}
 		stamp.Generation, v.Asked = max(stamp.Generation, old.Stamp.Generation), v.Asked || old.Asked
 		if replaced := old.Node == adopt.Instead || old.Node == adopt.Node; replaced && old.Current() && old.Stamp.UID != stamp.UID {
 			stamp.Replaces = old.Stamp.UID

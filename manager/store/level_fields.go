@@ -294,6 +294,10 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.VolumeMove]("Slots"):        swarm.ReplicaLevel,
 		fieldOf[swarm.Backup]("Slots"):            swarm.ReplicaLevel,
 		fieldOf[swarm.StackRecord]("KeepsSpread"): swarm.ReplicaLevel,
+		fieldOf[swarm.Restore]("Slots"):           swarm.ReplicaLevel,
+		fieldOf[swarm.VolumeCopy]("Slots"):        swarm.ReplicaLevel,
+		fieldOf[swarm.AsideCopy]("Slots"):         swarm.ReplicaLevel,
+		fieldOf[swarm.AssignedVolume]("Slots"):    swarm.ReplicaLevel,
 		fieldOf[Decide]("Undisturbed"):            swarm.ReplicaLevel,
 
 		fieldOf[swarm.Route]("IdleTimeout"):    swarm.IngressLevel,

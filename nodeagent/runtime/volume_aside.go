@@ -52,7 +52,7 @@ func (v *volumeStore) asideEntries() ([]asideEntry, error) {
 			}
 		}
 		found, readErr := readVolumeDir(id, dir)
-		entry.Stamp, entry.empty = found.stamp(), readErr == nil && (!found.exists || found.empty)
+		entry.Stamp, entry.Slots, entry.empty = found.stamp(), found.Slots, readErr == nil && (!found.exists || found.empty)
 		entries = append(entries, entry)
 	}
 	slices.SortStableFunc(entries, func(a, b asideEntry) int { return b.Since.Compare(a.Since) })

@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,10 +10,13 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
+	"github.com/gitswarm/gitswarm/nodeagent/runtime/copytree"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -82,6 +86,41 @@ func (p switchPaths) exchange(atomic bool) error {
 		return err
 	}
 	return os.Rename(p.staged, p.volume)
+}
+
+// CompleteStaged prepares the restore of only some top-level directories of a volume: it makes the rest
+// of the staged copy equal to the volume, which is not changed. Neither may be mounted by a live container.
+func (v *volumeStore) CompleteStaged(ctx context.Context, id swarm.VolumeID, restore string, restored []string) error {
+	return v.modifyStaged(ctx, id, restore, string(swarm.Restore{Volume: id, ID: restore}.StagedVolume()), func(p switchPaths) error {
+		if err := v.checkUnused(ctx, id); err != nil {
+			return err
+		}
+		volume, staged, merged := filepath.Join(p.volume, dataDir), filepath.Join(p.staged, dataDir), filepath.Join(p.staged, "merged")
+		entries, err := os.ReadDir(staged)
+		if err != nil {
+			return err
+		}
+		entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !slices.Contains(restored, e.Name()) })
+		if len(entries) == 0 {
+			return fmt.Errorf("the backup has no directory %s", strings.Join(restored, " or "))
+		}
+		var skip []string
+		for _, name := range restored {
+			skip = append(skip, filepath.Join(volume, name))
+		}
+		if err := cmp.Or(os.RemoveAll(merged), copytree.CopyExcept(ctx, volume, merged, skip)); err != nil {
+			return err
+		}
+		for _, entry := range entries {
+			if err := os.Rename(filepath.Join(staged, entry.Name()), filepath.Join(merged, entry.Name())); err != nil {
+				return err
+			}
+		}
+		if err := os.RemoveAll(staged); err != nil {
+			return err
+		}
+		return os.Rename(merged, staged)
+	})
 }
 
 // DiscardStaged deletes the staged copy of a restore. The stamp is the one for SwitchToStaged. If

@@ -105,3 +105,35 @@ func TestSwitchFailsWithoutStagedCopy(t *testing.T) {
 	}
 	f.want("old", "")
 }
+
+func TestRestoreOfOneDirectoryKeepsTheOthers(t *testing.T) {
+	f := newStagedFixture(t)
+	for dir, names := range map[string][]string{f.volume: {"data-1", "data-2"}, f.staged: {"data-1", "data-2", "data-3"}} {
+		for _, name := range names {
+			f.must(os.Mkdir(filepath.Join(dir, dataDir, name), 0o700))
+			f.must(os.Link(filepath.Join(dir, dataDir, "rows"), filepath.Join(dir, dataDir, name, "rows")))
+		}
+	}
+	if f.CompleteStaged(t.Context(), "shop/data", "1", []string{"data-4"}) == nil {
+		t.Error("a backup without the directory was accepted")
+	}
+	f.must(f.CompleteStaged(t.Context(), "shop/data", "1", []string{"data-2"}))
+	f.must(f.SwitchToStaged(t.Context(), "shop/data", "1", f.stamp))
+	for name, want := range map[string]string{"data-1": "old", "data-2": "new", "data-3": ""} {
+		if got, _ := os.ReadFile(filepath.Join(f.volume, dataDir, name, "rows")); string(got) != want {
+			t.Errorf("%s holds %q, want %q", name, got, want)
+		}
+	}
+	f.want("old", "old")
+}
+
+func TestSlotsStayWithFilesThatAreSetAside(t *testing.T) {
+	f := newStagedFixture(t)
+	disk, _, err := f.StampVolume(swarm.AssignedVolume{ID: "shop/data", Stamp: swarm.VolumeStamp{UID: "u"}, State: swarm.StampNew, Slots: "2"})
+	f.must(err)
+	f.must(f.SwitchToStaged(t.Context(), "shop/data", "1", f.stamp))
+	aside, err := f.AsideCopies()
+	if disk.Slots != "2" || err != nil || len(aside) != 1 || aside[0].Slots != "2" {
+		t.Errorf("reported %+v, set aside %+v, %v", disk, aside, err)
+	}
+}

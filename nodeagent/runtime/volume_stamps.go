@@ -33,14 +33,15 @@ const (
 
 // diskStamp is the content of stampFile.
 type diskStamp struct {
-	UID        string       `json:"uid"`
-	Generation uint64       `json:"generation"`
-	Created    time.Time    `json:"created"`
-	Since      time.Time    `json:"since"`
-	Replaces   string       `json:"replaces,omitempty"`
-	Epoch      swarm.Epoch  `json:"epoch,omitempty"`
-	MovedTo    swarm.NodeID `json:"moved_to,omitempty"`
-	Project    string       `json:"project,omitempty"`
+	UID        string        `json:"uid"`
+	Generation uint64        `json:"generation"`
+	Created    time.Time     `json:"created"`
+	Since      time.Time     `json:"since"`
+	Replaces   string        `json:"replaces,omitempty"`
+	Epoch      swarm.Epoch   `json:"epoch,omitempty"`
+	MovedTo    swarm.NodeID  `json:"moved_to,omitempty"`
+	Project    string        `json:"project,omitempty"`
+	Slots      swarm.SlotSet `json:"slots,omitempty"`
 	// Filled is the creation time of the data directory. It is recorded only while the directory
 	// contains files. If the directory is later found empty, this time shows whether it was
 	// replaced or the application deleted the files.
@@ -70,7 +71,7 @@ func (d diskVolume) copy(id swarm.VolumeID) swarm.VolumeCopy {
 	if d.swapped() {
 		return swarm.VolumeCopy{ID: id}
 	}
-	return swarm.VolumeCopy{ID: id, Stamp: d.stamp(), MovedTo: d.MovedTo, Project: d.Project}
+	return swarm.VolumeCopy{ID: id, Stamp: d.stamp(), MovedTo: d.MovedTo, Project: d.Project, Slots: d.Slots}
 }
 
 func (d diskVolume) swapped() bool {
@@ -131,7 +132,7 @@ func (v *volumeStore) StampVolume(want swarm.AssignedVolume) (disk swarm.VolumeC
 	if want.MovedTo != "" && !next.stamp().Supersedes(want.Stamp) {
 		next.MovedTo = want.MovedTo
 	}
-	next.Project = cmp.Or(found.Project, want.Project)
+	next.Project, next.Slots = cmp.Or(found.Project, want.Project), cmp.Or(want.Slots, next.Slots)
 	if next.Filled = next.birth; next.empty {
 		next.Filled = 0
 	}
@@ -169,7 +170,7 @@ func (v *volumeStore) ReportVolumes() (swarm.VolumeReport, error) {
 		if err != nil && !errors.Is(err, unix.ENOTDIR) {
 			errs = append(errs, err)
 		} else if found.exists {
-			size += len(found.Project)
+			size += len(found.Project) + len(found.Slots)
 			report.Copies = append(report.Copies, found.copy(swarm.VolumeID(name)))
 		}
 	}

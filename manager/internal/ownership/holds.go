@@ -73,13 +73,16 @@ func NeedsCopyOn(v swarm.KeptVolume, node swarm.NodeID) bool {
 // Successor returns the record of the copy that has taken the place of data that a node set aside,
 // or the zero value. The copy of another replica is not a successor.
 func Successor(aside swarm.AsideCopy, node swarm.NodeID, records []swarm.KeptVolume) swarm.KeptVolume {
-	current := slices.DeleteFunc(slices.Clone(records), func(v swarm.KeptVolume) bool { return !v.Current() })
+	current := slices.DeleteFunc(slices.Clone(records), func(v swarm.KeptVolume) bool {
+		return !v.Current() || aside.Slots != "" && v.Slots != "" && !v.Slots.Overlaps(aside.Slots)
+	})
 	for _, succeeds := range []func(swarm.KeptVolume) bool{
 		func(v swarm.KeptVolume) bool { return v.Node == node },
 		func(v swarm.KeptVolume) bool {
 			uid := aside.Stamp.UID
 			return uid != "" && (v.Stamp.UID == uid || v.Stamp.Replaces == uid)
 		},
+		func(v swarm.KeptVolume) bool { return v.Slots.Overlaps(aside.Slots) },
 		func(v swarm.KeptVolume) bool { // it started empty afterwards
 			return len(current) == 1 && cmp.Or(v.Stamp.Created, v.Created).After(aside.Since)
 		},
@@ -91,12 +94,21 @@ func Successor(aside swarm.AsideCopy, node swarm.NodeID, records []swarm.KeptVol
 	return swarm.KeptVolume{}
 }
 
-// ReplacedBy selects the records whose data a restore replaces. An undo concerns one copy, and leaves
-// those of other replicas alone.
+// ReplacedBy selects the records whose data a restore replaces, wholly or in part. An undo, and a restore
+// with slots, leave the copies of other replicas alone.
 func ReplacedBy(r swarm.Restore, records []swarm.KeptVolume) []swarm.KeptVolume {
+	all := r.Staging.Undo == "" && r.Slots == ""
 	return slices.DeleteFunc(slices.Clone(records), func(v swarm.KeptVolume) bool {
-		return !v.Current() || r.Staging.Undo != "" && v.Node != r.Node && v.Node != r.To
+		return !v.Current() || !all && v.Node != r.Node && v.Node != r.To && !v.Slots.Overlaps(r.Slots)
 	})
+}
+
+// Remaining returns the slots whose data stays in a copy when a restore replaces the rest of it.
+func Remaining(r swarm.Restore, v swarm.KeptVolume) swarm.SlotSet {
+	if r.Slots == "" {
+		return ""
+	}
+	return v.Slots.Without(r.Slots)
 }
 
 // Err returns why another operation cannot start, and what to do about it. It returns nil if
