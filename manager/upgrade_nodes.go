@@ -2,9 +2,14 @@ package manager
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/manager/internal/disruption"
 	"github.com/gitswarm/gitswarm/manager/upgrade"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // Upgrade performs a rolling upgrade of the nodes' daemons to the build on their disks, one node at
@@ -24,6 +29,18 @@ func (m *Manager) Upgrade(ctx context.Context, request control.Upgrading, by str
 			cluster, _ := m.store.View().Cluster()
 			return upgrade.Cluster{Nodes: m.store.View().Nodes(), Members: m.store.Members(), Leader: leader.Node, Autolock: cluster.UnlockKey != nil}
 		},
+		Budget:   m.checkSpare,
 		HandOver: func(ctx context.Context) error { return m.store.HandOver(ctx, "") },
 	})
+}
+
+// checkSpare returns an error if a quorum group with a member on the node lacks another member.
+func (m *Manager) checkSpare(ctx context.Context, node swarm.NodeID) error {
+	view := m.store.View()
+	err := disruption.Check(ctx, view, m.content, slices.DeleteFunc(view.TasksOn(node), func(t swarm.Task) bool { return !t.Status.State.Live() }))
+	if blocked, ok := errors.AsType[*disruption.BlockedError](err); ok {
+		member := blocked.Blocker
+		return fmt.Errorf("quorum group %s lacks its member %s (see `gitswarm ps %s`)", blocked.Group, swarm.SlotName(member.Service.Name(), member.Slot), member.Service)
+	}
+	return nil // a stack that cannot be read must not prevent the upgrade that may repair it
 }

@@ -22,6 +22,7 @@ const (
 	requestTimeout        = 30 * time.Second // for a node to read two binaries and run one
 	connectTimeout        = 20 * time.Second // to reach a node, whose session may be moving to another manager
 	restartTimeout        = 2 * time.Minute  // for a daemon to restart with the new build
+	budgetTimeout         = 2 * time.Minute  // for the quorum groups of a node to become whole
 	pollInterval          = 250 * time.Millisecond
 	lockedHintDelay       = 10 * time.Second // before suggesting that a manager needs unlocking; its tasks are rescheduled soon after this delay
 	maxConcurrentRequests = 16               // during the initial survey
@@ -37,6 +38,9 @@ type Config struct {
 	HandOver func(context.Context) error // transfers leadership to another manager
 	Emit     func(string) error          // reports progress to the user
 	Now      func() time.Time
+
+	// Budget returns an error if a quorum group could not spare its members on a node now. It may be nil.
+	Budget func(context.Context, swarm.NodeID) error
 }
 
 // Agents is the interface to the nodes' daemons.
@@ -58,12 +62,15 @@ type Cluster struct {
 // rejects the build. Progress is read from the nodes, so running it again after an interruption
 // resumes the upgrade.
 func Run(ctx context.Context, config Config) error {
-	u := upgrade{config}
+	u := upgrade{Config: config}
 	return u.run(ctx)
 }
 
 // upgrade is an upgrade in progress.
-type upgrade struct{ Config }
+type upgrade struct {
+	Config
+	overdrawn bool // a wait for the budget has timed out
+}
 
 // target is a node and its response about the build.
 type target struct {
@@ -211,6 +218,9 @@ func (u *upgrade) step(ctx context.Context, c target) error {
 	if c.node.ID == u.Self && successors(cluster) > 0 {
 		return u.handOver(ctx, name)
 	}
+	if err := u.awaitBudget(ctx, c.node); err != nil {
+		return err
+	}
 	if text := quorumWarning(cluster, c.node); text != "" {
 		if err := u.Emit(text); err != nil {
 			return err
@@ -227,6 +237,40 @@ func (u *upgrade) step(ctx context.Context, c target) error {
 		return err
 	}
 	return u.Emit(fmt.Sprintf("%s runs %s", name, c.resp.Version))
+}
+
+// awaitBudget waits until the quorum groups with a member on the node are whole. Containers keep running
+// while a daemon restarts, but nothing supervises them, and a daemon that does not return takes its node
+// down. Nodes that were selected by name are upgraded after the timeout, so a lost member is no dead end.
+func (u *upgrade) awaitBudget(ctx context.Context, node swarm.Node) error {
+	if u.Budget == nil {
+		return nil
+	}
+	name := nameOf(node)
+	for began, told := u.Now(), false; ; told = true {
+		blocked := u.Budget(ctx, node.ID)
+		if blocked == nil {
+			return nil
+		}
+		if u.overdrawn = u.overdrawn || u.Now().Sub(began) > budgetTimeout; u.overdrawn && len(u.Nodes) > 0 {
+			return u.Emit(fmt.Sprintf("%s is upgraded although %v", name, blocked))
+		}
+		if u.overdrawn {
+			return fmt.Errorf("upgrade: %s and the nodes after it were not upgraded: %w; "+
+				"bring that member back, or accept the risk with `gitswarm upgrade --node %[1]s`", name, blocked)
+		}
+		if !told {
+			if err := u.Emit(fmt.Sprintf("%s waits up to %s: %v", name, budgetTimeout, blocked)); err != nil {
+				return err
+			}
+		}
+		if err := sleep.For(ctx, pollInterval); err != nil {
+			return err
+		}
+		if u.Cluster().Leader != u.Self {
+			return control.ErrGoOn
+		}
+	}
 }
 
 // successors returns the number of other managers that could become the leader.

@@ -23,6 +23,7 @@ type fleet struct {
 	cluster Cluster
 	said    []string
 	mostOff int
+	budget  func(context.Context, swarm.NodeID) error
 }
 
 type fleetNode struct {
@@ -120,7 +121,7 @@ func (f *fleet) look() Cluster {
 func (f *fleet) upgrade(request control.Upgrading) error {
 	for {
 		err := Run(f.t.Context(), Config{
-			Upgrading: request, Self: f.cluster.Leader, Agents: f, Cluster: f.look, Now: time.Now,
+			Upgrading: request, Self: f.cluster.Leader, Agents: f, Cluster: f.look, Now: time.Now, Budget: f.budget,
 			Emit: func(line string) error {
 				f.said = append(f.said, line)
 				return nil
@@ -328,4 +329,24 @@ func TestSaysWhenAManagerIsNeededForTheQuorum(t *testing.T) {
 			t.Errorf("%s: %q", c.claim, text)
 		}
 	}
+}
+
+func TestUpgradeWaitsUntilTheQuorumGroupsOfANodeAreWhole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, whole := newFleet(t, "x", "y"), time.Now().Add(time.Hour)
+		f.budget = func(_ context.Context, node swarm.NodeID) error {
+			if node != "b" && time.Now().Before(whole) {
+				return errors.New("a member is down")
+			}
+			return nil
+		}
+		f.refused(control.Upgrading{}, "gitswarm upgrade --node x")
+		if err := f.upgrade(control.Upgrading{Nodes: []swarm.NodeID{"x"}}); err != nil || f.begun() != "x" {
+			t.Errorf("with --node x: %v after %q was begun", err, f.begun())
+		}
+		whole = time.Now().Add(time.Minute)
+		if err := f.upgrade(control.Upgrading{}); err != nil || time.Now().Before(whole) || len(f.begun()) != 5 {
+			t.Errorf("with a member that returns: %v after %q was begun", err, f.begun())
+		}
+	})
 }
