@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/manager/internal/disruption"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -87,7 +88,11 @@ func checkSource(view *store.View, g Group) error {
 func (c *Controller) chooseNew(ctx context.Context, view *store.View, g Group, m *memory) (swarm.NodeID, error) {
 	var reasons []string
 	size := int64(-1)
-	for _, node := range candidates(view, g, m) {
+	members, err := c.otherMembers(ctx, view, g)
+	if err != nil {
+		return "", err
+	}
+	for _, node := range candidates(view, g, m, members) {
 		reason, err := c.unsuitable(ctx, view, g, node)
 		if err == nil && reason == "" && node.ID != g.standby().Node {
 			if size < 0 {
@@ -120,9 +125,30 @@ func adviceOnDuplicates(view *store.View, g Group) string {
 	return ""
 }
 
+// otherMembers counts, by node, the other members of the quorum groups that the group's services are in.
+func (c *Controller) otherMembers(ctx context.Context, view *store.View, g Group) (map[swarm.NodeID]int, error) {
+	members := make(map[swarm.NodeID]int)
+	for _, service := range g.Services {
+		if service.Quorum == "" {
+			continue
+		}
+		stack, err := disruption.Load(ctx, view, c.Content, service.Stack)
+		if err != nil {
+			return nil, err
+		}
+		group, _ := stack.GroupOf(swarm.Replica{Service: service.ID(), Slot: 1})
+		for _, task := range stack.Tasks {
+			if task.Run == nil && task.Status.State.Live() && slices.Contains(group.Members, task.Replica()) {
+				members[task.Node]++
+			}
+		}
+	}
+	return members, nil
+}
+
 // candidates returns the other nodes, best first: those without repeated failures, with disk space,
-// and with the fewest copies.
-func candidates(view *store.View, g Group, m *memory) []swarm.Node {
+// with the fewest other members, and with the fewest copies.
+func candidates(view *store.View, g Group, m *memory, members map[swarm.NodeID]int) []swarm.Node {
 	copies := make(map[swarm.NodeID]int)
 	for _, v := range view.Volumes() {
 		if v.Current() && !slices.Contains(g.IDs(), v.ID) {
@@ -134,6 +160,7 @@ func candidates(view *store.View, g Group, m *memory) []swarm.Node {
 		return cmp.Or(
 			cmp.Compare(m.failed[a.ID]/maxFailures, m.failed[b.ID]/maxFailures),
 			cmp.Compare(min(len(a.Description.LowSpace), 1), min(len(b.Description.LowSpace), 1)),
+			cmp.Compare(members[a.ID], members[b.ID]),
 			cmp.Compare(copies[a.ID], copies[b.ID]),
 		)
 	})
