@@ -39,7 +39,7 @@ func (m *Manager) PullImage(ctx context.Context, node swarm.NodeID, service swar
 func (m *Manager) StartRestoreTask(ctx context.Context, r swarm.Restore, service swarm.Service, idle bool) (id swarm.TaskID, err error) {
 	task := swarm.Task{
 		ID: swarm.TaskID(fmt.Sprintf("%s.run.%s", r.Service, randomHex(4))), Service: r.Service, Node: r.To, Job: true, Desired: swarm.DesiredRun,
-		Run: &swarm.Run{Of: service.Spec, By: "restore", Restore: r.Key()},
+		Slot: r.Slots.First(), Run: &swarm.Run{Of: service.Spec, By: "restore", Restore: r.Key()},
 	}
 	if r.Staging.Drill {
 		task.Run.By, service.Reservations = "restore drill", swarm.Resources{}

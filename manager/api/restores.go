@@ -21,6 +21,16 @@ type RestorePlan struct {
 	Node   string      `json:"node" doc:"hostname of the node that the volume would be restored to"`
 	Newer  []NewerCopy `json:"newer" doc:"copies of the backup's volume that have more recent data"`
 	Note   string      `json:"note,omitempty" doc:"why the newest backup was not selected"`
+
+	Replicas string        `json:"replicas,omitempty" doc:"numbers of the replicas that would get the data, such as 2 or 1-3"`
+	Next     []RestoreStep `json:"next,omitempty" doc:"further restores that the request needs; each takes a request of its own"`
+	Waits    string        `json:"waits,omitempty" doc:"why the restore would wait before it stops the service"`
+}
+
+// RestoreStep is the restore of some replicas from one backup.
+type RestoreStep struct {
+	Replicas string `json:"replicas"`
+	Backup   Backup `json:"backup"`
 }
 
 // NewerCopy is a copy of a volume that has more recent data than a backup.
@@ -46,6 +56,7 @@ type volumeRestoreBody struct {
 	Node   string `json:"node,omitempty" maxLength:"255" doc:"node ID or hostname; defaults to the volume's current node"`
 
 	From         string `json:"from,omitempty" maxLength:"512" doc:"STACK/VOLUME whose backup is restored; defaults to volume"`
+	Replicas     string `json:"replicas,omitempty" maxLength:"512" pattern:"^[1-9][0-9]{0,3}([-,][1-9][0-9]{0,3})*$" doc:"numbers of the replicas to restore, as in the plan; defaults to those of the backup"`
 	SkipVerify   bool   `json:"skip_verify,omitempty" doc:"switch to the restored data without starting the service on it first"`
 	AllowPreview bool   `json:"allow_preview,omitempty" doc:"allow restoring another volume's backup into a preview"`
 }
@@ -75,6 +86,7 @@ func (s *Server) listRestores(ctx context.Context, in *struct {
 func (s *Server) restoreRequest(in volumeRestoreBody) (control.RestoreRequest, error) {
 	request := control.RestoreRequest{
 		Volume: s.volumeID(in.Volume), Backup: in.Backup, SkipVerify: in.SkipVerify, AllowPreview: in.AllowPreview,
+		Slots: swarm.NewSlotSet(swarm.SlotSet(in.Replicas).List()...),
 	}
 	if in.From != "" {
 		request.From = s.volumeID(in.From)
@@ -123,6 +135,10 @@ func (s *Server) planRestore(ctx context.Context, in *struct{ Body volumeRestore
 	snap := s.snapshot(ctx).Snapshot
 	restore := status.RestoreOf(snap, plan.Restore)
 	view := RestorePlan{Volume: restore.Volume, Backup: status.BackupOf(snap, plan.Backup), Node: restore.Node, Newer: []NewerCopy{}}
+	view.Replicas, view.Waits = restore.Replicas, plan.Waits
+	for _, step := range plan.Next {
+		view.Next = append(view.Next, RestoreStep{Replicas: string(step.Slots), Backup: status.BackupOf(snap, step.Backup)})
+	}
 	if request.Backup == "" {
 		view.Note = restore.Note
 	}

@@ -27,7 +27,7 @@ func (p *Placer) PlaceRestore(view *store.View, stackView reconciler.View, servi
 		if r.To == "" || r.To != r.Node { // on its own node, the service has its resources already
 			wanted.Reservations, wanted.HostPorts = service.Reservations, service.Task.HostPorts
 		}
-		withRestoredVolume(&wanted, view, stackView, service, r.Volume)
+		withRestoredVolume(&wanted, view, stackView, service, r)
 	}
 	placement := p.occupancy.place([]scheduler.Wanted{wanted}, nil)[0]
 	if placement.Node == "" {
@@ -39,7 +39,8 @@ func (p *Placer) PlaceRestore(view *store.View, stackView reconciler.View, servi
 // withRestoredVolume adds what the services that share the volume need of its node: their
 // constraints, and the nodes on which their other volumes are or are being restored. If those are
 // lost, it prefers their standby node, so that they can still fail over.
-func withRestoredVolume(w *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service, volume swarm.VolumeID) {
+func withRestoredVolume(w *scheduler.Wanted, view *store.View, stackView reconciler.View, service swarm.Service, r swarm.Restore) {
+	volume := r.Volume
 	current, former := VolumesNamed(view, volume)
 	w.Dropped = slices.DeleteFunc(former, func(v swarm.KeptVolume) bool {
 		return v.Dropped.IsZero() && len(current) > 0 // the switch sets aside a copy that a move left
@@ -49,8 +50,8 @@ func withRestoredVolume(w *scheduler.Wanted, view *store.View, stackView reconci
 		for _, id := range MountedVolumes(stackView.Record.Name, *member) {
 			kept, _ := VolumesNamed(view, id)
 			for _, v := range kept {
-				switch node := cmp.Or(restoringOn(view, id), v.Node); {
-				case id == volume:
+				switch node := cmp.Or(restoringOn(view, v), v.Node); {
+				case id == volume, r.Slots != "" && v.Slots != "" && !v.Slots.Overlaps(r.Slots):
 				case nodeIn(stackView.Nodes, node).State == swarm.NodeReady:
 					w.Volumes = append(w.Volumes, swarm.KeptVolume{ID: id, Node: node})
 				case v.Standby.Usable() && w.Node == "":
@@ -61,9 +62,9 @@ func withRestoredVolume(w *scheduler.Wanted, view *store.View, stackView reconci
 	}
 }
 
-// restoringOn returns the node to which a restore in progress takes a volume, or "".
-func restoringOn(view *store.View, id swarm.VolumeID) swarm.NodeID {
-	if r, restoring := view.Restoring(id); restoring && r.Phase <= swarm.RestoreSwitching {
+// restoringOn returns the node to which a restore in progress takes a copy, or "".
+func restoringOn(view *store.View, v swarm.KeptVolume) swarm.NodeID {
+	if r, restoring := view.Restoring(v.ID); restoring && r.Phase <= swarm.RestoreSwitching && (r.Slots == "" || r.Slots.Overlaps(v.Slots)) {
 		return r.To
 	}
 	return ""

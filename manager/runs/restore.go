@@ -3,6 +3,7 @@ package runs
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -30,7 +31,7 @@ func RestoreSpec(id swarm.TaskID, service swarm.Service, r swarm.Restore, idle b
 	}
 	spec.HostNet, spec.NetworkOf, spec.Leased = false, "", false // clients could reach it in either network
 	spec.KV = false                                              // a staged copy must not join the cluster that the real service is part of
-	spec.ExtraHosts = slices.Concat(ownNames(service, r.Service.Stack()), spec.ExtraHosts)
+	spec.ExtraHosts = slices.Concat(ownNames(service, r.Service.Stack(), max(r.Slots.First(), 1)), spec.ExtraHosts)
 	if r.Staging.Drill { // it runs next to the real service, and must not compete with it
 		spec.Networks, spec.Devices, spec.GPUs, spec.HostPID, spec.HostIPC, spec.OOMScoreAdj = nil, nil, swarm.GPUs{}, false, false, 1000
 	}
@@ -53,8 +54,8 @@ func RestoreSpec(id swarm.TaskID, service swarm.Service, r swarm.Restore, idle b
 
 // ownNames maps the names of a service to the loopback address. A command that connects to the
 // service by name then reaches the restore's task, and never a replica.
-func ownNames(service swarm.Service, stack swarm.StackName) []swarm.Host {
-	names := slices.Concat([]string{service.Name, "tasks." + service.Name, swarm.SlotName(service.Name, 1)}, service.Names)
+func ownNames(service swarm.Service, stack swarm.StackName, slot int) []swarm.Host {
+	names := slices.Concat([]string{service.Name, "tasks." + service.Name, swarm.SlotName(service.Name, slot), service.Name + "-" + strconv.Itoa(slot)}, service.Names)
 	for _, network := range service.Task.Networks {
 		names = append(names, network.Aliases...)
 	}

@@ -36,6 +36,7 @@ type Backup struct {
 
 	NeverRestored bool   `json:"neverRestored,omitempty" doc:"no backup of the volume has passed a drill or been restored yet"`
 	Warning       string `json:"warning,omitempty" doc:"what the built-in command could not cover"`
+	Replicas      string `json:"replicas,omitempty" doc:"numbers of the replicas whose data it holds, such as 2 or 1-3"`
 }
 
 // OffsiteCopy is the API view of a backup's copy on a backup target.
@@ -62,7 +63,7 @@ func BackupOf(s Snapshot, b swarm.Backup) Backup {
 	view := Backup{
 		Volume: s.shown(b.Volume), ID: b.ID, Service: string(b.Service), Node: string(b.Node), Hostname: s.Hostname(b.Node),
 		Began: b.Began, Ended: optionalTime(b.Ended), Size: b.Size, Digest: string(b.Digest), By: b.By, Problem: b.Problem,
-		UID: b.Stamp.UID, Generation: b.Stamp.Generation,
+		UID: b.Stamp.UID, Generation: b.Stamp.Generation, Replicas: string(b.Slots),
 		Type: string(b.Type), Files: b.Files, Failure: string(b.Failure),
 		Usable: s.usable(b), Where: s.backupLocation(b), Note: s.backupNote(b), Warning: b.Warning,
 	}
@@ -119,7 +120,8 @@ func (s Snapshot) readable(b swarm.Backup) bool {
 // besideVolume reports whether a backup's only copy would be lost together with its volume.
 func (s Snapshot) besideVolume(b swarm.Backup) bool {
 	return !b.Offsite.Stored() && slices.ContainsFunc(s.Volumes, func(v swarm.KeptVolume) bool {
-		return v.ID == b.Volume && v.Current() && v.Node == b.Node && (v.Node == b.From || v.Node == s.currentVolume(v.ID).Node)
+		return v.ID == b.Volume && v.Current() && v.Node == b.Node &&
+			(v.Slots.Overlaps(b.Slots) || b.Slots == "" && (v.Node == b.From || v.Node == s.currentVolume(v.ID).Node))
 	})
 }
 
@@ -141,5 +143,5 @@ func (s Snapshot) backupLocation(b swarm.Backup) string {
 // before the volume was recreated empty.
 func (s Snapshot) hasBackupBeforeReset(b swarm.Backup) bool {
 	started := b.Identity(s.Volumes).Created
-	return slices.ContainsFunc(s.backupsOf(b.Volume), func(old swarm.Backup) bool { return old.Good() && old.Began.Before(started) })
+	return slices.ContainsFunc(s.backupsOfSlots(b.Volume, b.Slots), func(old swarm.Backup) bool { return old.Good() && old.Began.Before(started) })
 }

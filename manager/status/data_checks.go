@@ -71,10 +71,10 @@ func (p *protected) checks() []DataCheck {
 	}
 	add(CheckRestore, p.checkRestore())
 	if len(p.backedUpBy) > 0 {
-		add(CheckBackup, p.checkPolicies(p.checkLastBackup))
-		add(CheckBackupSchedule, p.checkPolicies(p.checkSchedule))
-		add(CheckUpload, p.checkPolicies(p.checkUpload))
-		add(CheckBackupLocation, p.checkPolicies(p.checkLocation))
+		add(CheckBackup, p.checkParts((*protected).checkLastBackup))
+		add(CheckBackupSchedule, p.checkParts((*protected).checkSchedule))
+		add(CheckUpload, p.checkParts((*protected).checkUpload))
+		add(CheckBackupLocation, p.checkParts((*protected).checkLocation))
 		add(CheckDrill, p.checkPolicies(p.checkDrill))
 	}
 	if len(p.standbyOf) > 0 {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -49,6 +50,24 @@ func (p *protected) checkPolicies(check func(series) DataCheck) (result DataChec
 			return c
 		}
 		if result.Event == "" {
+			result = c
+		}
+	}
+	return result
+}
+
+// checkParts is checkPolicies for each part of the volume that is backed up separately.
+func (p *protected) checkParts(check func(*protected, series) DataCheck) (result DataCheck) {
+	parts := p.parts(p.backedUpBy[0])
+	for i, part := range parts {
+		c := part.checkPolicies(func(of series) DataCheck { return check(part, of) })
+		if c.failing() {
+			if len(parts) > 1 {
+				c.Text = volumeslots.Describe(part.slots) + ": " + c.Text
+			}
+			return c
+		}
+		if i == 0 || c.Event == "" {
 			result = c
 		}
 	}
@@ -110,7 +129,11 @@ func (p *protected) checkSchedule(of series) DataCheck {
 	if !exists {
 		since = latest(since, p.volume.Created)
 	}
-	if !p.overdue(of, since, 0, !exists && of.policy.Dumps()) { // the first dump is due at once
+	first := !exists && of.policy.Dumps() // the first dump is due at once
+	if earlier := volumeslots.LastUnslotted(p.backupsOf(p.id)); !exists && p.slots != "" && earlier.ID != "" {
+		since, first = latest(since, earlier.Began), false
+	}
+	if !p.overdue(of, since, 0, first) {
 		return DataCheck{}
 	}
 	if isRunning && p.Now.Sub(running.Began) > minBackupGrace/2 {

@@ -6,6 +6,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -43,6 +44,7 @@ type protected struct {
 	id      swarm.VolumeID
 	volume  swarm.KeptVolume // its current record; zero if it has none
 	backups []swarm.Backup   // oldest first
+	slots   swarm.SlotSet    // set if volume and backups are those of only these replicas
 
 	backedUpBy []swarm.Service // services whose backup policy names the volume
 	standbyOf  []swarm.Service // services that mount the volume and have a standby policy
@@ -132,6 +134,49 @@ func (s Snapshot) backupsOf(id swarm.VolumeID) []swarm.Backup {
 	return s.Backups[from:to]
 }
 
+// backupsOfSlots returns the backups of a volume that hold data of the slots, or all if there are no slots.
+func (s Snapshot) backupsOfSlots(id swarm.VolumeID, slots swarm.SlotSet) []swarm.Backup {
+	return volumeslots.Backups(s.backupsOf(id), s.Volumes, slots)
+}
+
+// parts returns the volume once for each part that a service backs up separately, with that part's copy
+// and backups.
+func (p *protected) parts(service swarm.Service) []*protected {
+	records := slices.DeleteFunc(slices.Clone(p.Volumes), func(v swarm.KeptVolume) bool { return v.ID != p.id })
+	if p.owner(p.id) != p.stack.Name || len(volumeslots.Recorded(records).List()) < 2 {
+		return []*protected{p}
+	}
+	var parts []*protected
+	for _, part := range volumeslots.Parts(records, p.stack, service, p.Tasks[p.stack.Name]) {
+		own := *p
+		own.slots, own.backups = part.Slots, volumeslots.Backups(p.backups, records, part.Slots)
+		if at := slices.IndexFunc(records, func(v swarm.KeptVolume) bool { return v.Node == part.Node }); at >= 0 {
+			own.volume = records[at]
+		}
+		parts = append(parts, &own)
+	}
+	return parts
+}
+
+// leastRecent returns the newest matching backup of the part whose backups are least recent, or nil if a
+// part has none.
+func (p *protected) leastRecent(matches func(swarm.Backup) bool) (least *Copy) {
+	parts := []*protected{p}
+	if len(p.backedUpBy) > 0 {
+		parts = p.parts(p.backedUpBy[0])
+	}
+	for _, part := range parts {
+		newest := p.backupCopy(part.backups, matches)
+		if newest == nil {
+			return nil
+		}
+		if least == nil || newest.Taken.Before(least.Taken) {
+			least = newest
+		}
+	}
+	return least
+}
+
 // newestWhere returns the newest backup that matches.
 func newestWhere(backups []swarm.Backup, matches func(swarm.Backup) bool) (swarm.Backup, bool) {
 	for _, b := range slices.Backward(backups) {
@@ -156,8 +201,8 @@ func (s Snapshot) ProtectionOf(r swarm.StackRecord) []Protection {
 func (p *protected) view() Protection {
 	view := Protection{
 		Volume: p.shown(p.id), WantsBackup: len(p.backedUpBy) > 0, WantsStandby: len(p.standbyOf) > 0,
-		Backup:  p.backupCopy(p.backups, p.usable),
-		Offsite: p.backupCopy(p.backups, func(b swarm.Backup) bool { return p.usable(b) && b.Offsite.Stored() }),
+		Backup:  p.leastRecent(p.usable),
+		Offsite: p.leastRecent(func(b swarm.Backup) bool { return p.usable(b) && b.Offsite.Stored() }),
 		Standby: p.standbyCopy(p.volume),
 	}
 	view.Newest = view.Backup

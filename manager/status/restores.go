@@ -27,6 +27,8 @@ type Restore struct {
 
 	Undo string `json:"undo,omitempty" doc:"ID of the data that was set aside and is brought back instead of a backup"`
 
+	Replicas string `json:"replicas,omitempty" doc:"numbers of the replicas that get the data, such as 2 or 1-3"`
+
 	Step    string `json:"step,omitempty" doc:"what the restore is doing; absent once it has ended"`
 	Warning string `json:"warning,omitempty" doc:"a problem after the data was restored"`
 	Failure string `json:"failure,omitempty" enum:"canceled,interrupted,backup-lost,not-needed,inconclusive" doc:"kind of problem; absent for other causes"`
@@ -34,15 +36,15 @@ type Restore struct {
 
 // RestoreOf returns the API view of a restore.
 func RestoreOf(s Snapshot, r swarm.Restore) Restore {
-	note := ""
-	if newest, _ := newestWhere(s.backupsOf(cmp.Or(r.Staging.Source, r.Volume)), swarm.Backup.Good); r.Backup != "" && newest.ID > r.Backup && s.hasBackupBeforeReset(newest) {
+	note, backups := "", s.backupsOfSlots(cmp.Or(r.Staging.Source, r.Volume), r.Slots)
+	if newest, _ := newestWhere(backups, swarm.Backup.Good); r.Backup != "" && newest.ID > r.Backup && s.hasBackupBeforeReset(newest) {
 		note = fmt.Sprintf("skipped the newer backup %s, which was taken after the volume started empty; to restore it, pass --backup %[1]s", newest.ID)
 	}
-	if lost, ok := newestWhere(s.backupsOf(cmp.Or(r.Staging.Source, r.Volume)), swarm.Backup.Lost); ok && note == "" && r.Backup != "" && lost.ID > r.Backup {
+	if lost, ok := newestWhere(backups, swarm.Backup.Lost); ok && note == "" && r.Backup != "" && lost.ID > r.Backup {
 		note = fmt.Sprintf("skipped the newer backup %s: %s", lost.ID, lost.Problem)
 	}
 	view := Restore{
-		Note: note, Undo: r.Staging.Undo,
+		Note: note, Undo: r.Staging.Undo, Replicas: string(r.Slots),
 		Volume: s.shown(r.Volume), ID: r.ID, Backup: r.Backup, Phase: r.Phase.String(), Since: r.Since,
 		Node: s.Hostname(r.To), Problem: r.Problem, By: r.By,
 		Began: optionalTime(r.Staging.Began), Drill: r.Staging.Drill, Warning: r.Staging.Warning, Failure: string(r.Staging.Failure),

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -37,14 +38,23 @@ func (ch *change) putBackup(next swarm.Backup) error {
 	if next.Ended.IsZero() {
 		return nil
 	}
-	text := fmt.Sprintf("volume %s was backed up", ch.shown(next.Volume))
+	name := ch.shownPart(next.Volume, next.Slots)
+	text := fmt.Sprintf("volume %s was backed up", name)
 	if next.Problem != "" {
-		text = fmt.Sprintf("volume %s was not backed up: %s", ch.shown(next.Volume), next.Problem)
+		text = fmt.Sprintf("volume %s was not backed up: %s", name, next.Problem)
 	} else if next.Warning != "" {
 		text += ", with a warning: " + next.Warning
 	}
 	ch.event(swarm.Event{Kind: "backup", Stack: next.Service.Stack(), Node: next.Node, Text: text})
 	return nil
+}
+
+// shownPart returns a volume's name for an event, with the replicas unless it has no others.
+func (ch *change) shownPart(id swarm.VolumeID, slots swarm.SlotSet) string {
+	if slots == "" || volumeslots.Recorded(ch.copiesOf(id)).Without(slots) == "" {
+		return ch.shown(id)
+	}
+	return ch.shown(id) + " of " + volumeslots.Describe(slots)
 }
 
 // AmendBackup changes the parts of a finished backup's record that are set.

@@ -117,7 +117,7 @@ func (ch *change) restoreEvent(r swarm.Restore) {
 	default:
 		return
 	}
-	ch.event(swarm.Event{Kind: "backup", Stack: r.Service.Stack(), Node: r.To, Text: "volume " + ch.shown(r.Volume) + " " + text})
+	ch.event(swarm.Event{Kind: "backup", Stack: r.Service.Stack(), Node: r.To, Text: "volume " + ch.shownPart(r.Volume, r.Slots) + " " + text})
 }
 
 // dropRestore removes the record of a finished restore, after the volume's previous data has been

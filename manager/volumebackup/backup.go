@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -21,22 +23,84 @@ const (
 // everything written before the call. A dump that is already running could miss recent writes, so
 // Begin waits for it to end. Concurrent callers then share the next dump. Begin also waits for a
 // service that is starting.
+//
+// If replicas have data of their own, Begin backs up one after the other. It returns when the backup of
+// the last one has begun, or, after a failure, when all have been tried.
 func (m *Controller) Begin(ctx context.Context, volume swarm.VolumeID, by string) (backup swarm.Backup, err error) {
-	err = m.awaitDump(ctx, volume)
-	for began := time.Now(); err == nil; err = sleep.For(ctx, time.Second) {
-		canWait := time.Since(began) < maxRequestWait
-		err = m.runOnLeader(ctx, func(ctx context.Context, t *term) (err error) {
-			backup, err = t.beginRequested(ctx, volume, by, canWait)
-			return err
-		})
-		if err == nil {
-			return backup, nil
+	found := make(chan []target, 1)
+	err = m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
+		view := t.Store.View()
+		s, err := t.target(ctx, view, volume)
+		found <- s.parts(view)
+		return err
+	})
+	if err == nil {
+		backup, err = m.beginEach(ctx, <-found, by)
+	}
+	if err != nil {
+		return swarm.Backup{}, fmt.Errorf("back up volume %s: %w", m.Store.View().VolumeName(volume).Shown(), err)
+	}
+	return backup, nil
+}
+
+func (m *Controller) beginEach(ctx context.Context, parts []target, by string) (backup swarm.Backup, err error) {
+	if len(parts) == 1 {
+		return m.beginPart(ctx, parts[0], by, maxRequestWait)
+	}
+	var errs []error
+	for i, s := range parts {
+		wait := maxRequestWait
+		if backup.Good() && backup.Files { // the previous member of a quorum group has to start again
+			wait = maxPostponement
 		}
-		if _, transient := errors.AsType[transientError](err); !transient || !canWait {
+		if backup, err = m.beginPart(ctx, s, by, wait); err == nil && (i < len(parts)-1 || len(errs) > 0) {
+			if backup, err = m.awaitEnd(ctx, backup); backup.Problem != "" {
+				err = errors.New(backup.Problem)
+			}
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", volumeslots.Describe(s.part.Slots), err))
+		}
+		if ctx.Err() != nil || backup.Failure == swarm.BackupCanceled {
 			break
 		}
 	}
-	return swarm.Backup{}, fmt.Errorf("back up volume %s: %w", m.Store.View().VolumeName(volume).Shown(), err)
+	return backup, errors.Join(errs...)
+}
+
+// errOtherPart means that a backup waits for that of another replica of its volume.
+var errOtherPart = errors.New("another backup of the volume is running")
+
+func (m *Controller) beginPart(ctx context.Context, s target, by string, maxWait time.Duration) (swarm.Backup, error) {
+	err := m.awaitDump(ctx, s.volume)
+	for began := time.Now(); err == nil; err = sleep.For(ctx, time.Second) {
+		canWait, begun := time.Since(began) < maxWait, make(chan swarm.Backup, 1)
+		err = m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
+			backup, err := t.beginRequested(ctx, s.volume, s.part.Slots, by, canWait)
+			begun <- backup
+			return err
+		})
+		_, transient := errors.AsType[transientError](err)
+		switch {
+		case err == nil:
+			return <-begun, nil
+		case errors.Is(err, errTurn), errors.Is(err, errOtherPart):
+			began, maxWait = time.Now(), maxPostponement
+		case !transient || !canWait:
+			return swarm.Backup{}, err
+		}
+	}
+	return swarm.Backup{}, err
+}
+
+// awaitEnd returns the final record of a backup.
+func (m *Controller) awaitEnd(ctx context.Context, backup swarm.Backup) (_ swarm.Backup, err error) {
+	for err == nil && backup.Ended.IsZero() {
+		if err = sleep.For(ctx, dumpPollInterval); err == nil {
+			backup, err = findBackup(m.Store.View(), backup.Volume, backup.ID)
+		}
+	}
+	return backup, err
 }
 
 // awaitDump blocks until the volume's running dump, if any, has ended. It does not wait for a file
@@ -58,19 +122,28 @@ func (m *Controller) awaitDump(ctx context.Context, volume swarm.VolumeID) error
 	}
 }
 
-func (t *term) beginRequested(ctx context.Context, volume swarm.VolumeID, by string, canWait bool) (swarm.Backup, error) {
+func (t *term) beginRequested(ctx context.Context, volume swarm.VolumeID, slots swarm.SlotSet, by string, canWait bool) (swarm.Backup, error) {
 	view := t.Store.View()
 	s, err := t.target(ctx, view, volume)
 	if err != nil {
 		return swarm.Backup{}, err
 	}
-	if current, running := Running(view.BackupsOf(volume)); running {
+	parts := s.parts(view)
+	at := slices.IndexFunc(parts, func(s target) bool { return len(parts) == 1 || s.part.Slots.Overlaps(slots) })
+	if at < 0 {
+		return swarm.Backup{}, errNoVolume
+	}
+	s = parts[at]
+	if current, running := Running(s.own(view, view.BackupsOf(volume))); running {
 		return current, nil
+	}
+	if _, running := Running(view.BackupsOf(volume)); running {
+		return swarm.Backup{}, errOtherPart
 	}
 	if isRestoring(view, volume) {
 		return swarm.Backup{}, errors.New("the volume is being restored; see `gitswarm events`")
 	}
-	from, err := t.findSource(view, s, t.Store.Now(), canWait)
+	from, err := t.findSource(ctx, view, s, t.Store.Now(), canWait)
 	if err != nil {
 		return swarm.Backup{}, err
 	}
@@ -102,7 +175,7 @@ func (t *term) newBackup(view *store.View, s target, from swarm.Task, by string)
 	now := t.Store.Now()
 	backup := swarm.Backup{
 		Volume: s.volume, ID: nextFreeID(view, s.volume, now), Service: s.service, From: from.Node, Began: now, By: by,
-		Files: !s.policy.Dumps(),
+		Files: !s.policy.Dumps(), Slots: s.part.Slots,
 	}
 	if cluster, _ := view.Cluster(); t.Store.Speaks(swarm.EpochLevel) {
 		backup.Epoch = cluster.Epoch
@@ -132,7 +205,7 @@ func (t *term) begin(ctx context.Context, s target, from swarm.Task, by string) 
 		}
 		return backup, err
 	}
-	limit := timeout(s.policy, view.BackupsOf(s.volume))
+	limit := timeout(s.policy, s.own(view, view.BackupsOf(s.volume)))
 	writing, cancel := context.WithCancelCause(ctx)
 	t.cancels.Store(backup.Volume, cancel)
 	result := backup

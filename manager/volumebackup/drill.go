@@ -96,7 +96,7 @@ func (t *term) reconcileDrills(ctx context.Context, targets []target) error {
 		if placement.IsRolling(record) { // the new image may not stay
 			image = history.Image
 		}
-		newest := backups[len(backups)-1]
+		s, newest := leastDrilled(view, s, backups)
 		due := drillDue(every, history, image, view.BackupsOf(s.volume), newest, now)
 		if due.Before(earliest) && (every > 0 || atRest(view, s, now)) {
 			next, backup, earliest = s, newest, due
@@ -116,6 +116,24 @@ func (t *term) reconcileDrills(ctx context.Context, targets []target) error {
 		return fmt.Errorf("start restore drill of volume %s: %w", view.VolumeName(next.volume).Shown(), err)
 	}
 	return nil
+}
+
+// leastDrilled returns the part of a volume that has gone longest without a drill, and the newest of the given
+// backups that belongs to it. The drills of a volume thus take turns among its replicas.
+func leastDrilled(view *store.View, whole target, backups []swarm.Backup) (target, swarm.Backup) {
+	chosen, newest := whole, backups[len(backups)-1]
+	var oldest *time.Time
+	for _, s := range whole.parts(view) {
+		own := s.own(view, backups)
+		if len(own) == 0 {
+			continue
+		}
+		last := slices.MaxFunc(own, func(a, b swarm.Backup) int { return a.Drill.Began.Compare(b.Drill.Began) }).Drill.Began
+		if oldest == nil || last.Before(*oldest) {
+			chosen, newest, oldest = s, own[len(own)-1], &last
+		}
+	}
+	return chosen, newest
 }
 
 // imageOf identifies the image of a service, also if its tag was moved.

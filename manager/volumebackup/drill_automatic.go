@@ -38,8 +38,8 @@ func drillsAutomatically(record swarm.StackRecord, s target) bool {
 // atRest reports whether an automatic drill of a volume may start. A service that does not work on
 // its own data would not work on a copy either.
 func atRest(view *store.View, s target, now time.Time) bool {
-	node := volumeNode(view, s.volume)
-	_, healthy := healthyTask(view, s.service, now)
+	node := cmp.Or(s.part.Node, volumeNode(view, s.volume))
+	_, healthy := healthyTask(view, s, now)
 	cluster, _ := view.Cluster()
 	return (healthy || !s.policy.Dumps() || s.spec.Mode.Job() || s.spec.Schedule.Line != "") && !cluster.Rehearsal &&
 		nodeReady(view, node) && otherWork(view, s.service.Stack(), s.volume, node, now) == ""

@@ -4,9 +4,11 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -28,6 +30,27 @@ func recordOn(view *store.View, id swarm.VolumeID, node swarm.NodeID) swarm.Kept
 		}
 	}
 	return swarm.KeptVolume{}
+}
+
+// expiredBySlot applies the retention policy to the backups of each replica separately. A backup that
+// holds the data of several replicas stays while one of them retains it.
+func expiredBySlot(policy swarm.BackupPolicy, backups []swarm.Backup, records []swarm.KeptVolume, now time.Time) (expired []swarm.Backup) {
+	bySlot := make(map[int][]swarm.Backup)
+	retainedBy := make(map[string]int) // number of slots, by backup ID
+	for _, b := range backups {
+		for _, slot := range volumeslots.OfBackup(b, records).List() {
+			bySlot[slot] = append(bySlot[slot], b)
+			retainedBy[b.ID]++
+		}
+	}
+	for _, slot := range slices.Sorted(maps.Keys(bySlot)) {
+		for _, b := range expiredBySeries(policy, bySlot[slot], records, now) {
+			if retainedBy[b.ID]--; retainedBy[b.ID] == 0 {
+				expired = append(expired, b)
+			}
+		}
+	}
+	return expired
 }
 
 // expiredBySeries applies the retention policy to each series of backups separately. As a result,
@@ -85,9 +108,7 @@ func defaultBackup(backups []swarm.Backup, records []swarm.KeptVolume, readable 
 func stampRestore(r *swarm.Restore, from swarm.Backup, records []swarm.KeptVolume) {
 	r.After = from.Identity(records)
 	if r.After.UID == "" {
-		var uid [8]byte
-		_, _ = rand.Read(uid[:]) // never fails
-		r.After.UID = hex.EncodeToString(uid[:])
+		r.After.UID = newUID()
 	}
 	for _, v := range records {
 		r.After.Generation = max(r.After.Generation, v.Stamp.Generation)
@@ -101,4 +122,10 @@ func stampRestore(r *swarm.Restore, from swarm.Backup, records []swarm.KeptVolum
 			r.Before = v.Stamp
 		}
 	}
+}
+
+func newUID() string {
+	var uid [8]byte
+	_, _ = rand.Read(uid[:]) // never fails
+	return hex.EncodeToString(uid[:])
 }

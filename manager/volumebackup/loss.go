@@ -147,7 +147,7 @@ func (t *term) explainFailure(ctx context.Context, job restoreJob, cause error) 
 // offerNext returns the command that restores a volume from the best substitute for a backup: its
 // other copy, the newest older backup, or else the oldest newer one.
 func offerNext(view *store.View, volume swarm.VolumeID, lost swarm.Backup) string {
-	backups := slices.DeleteFunc(view.BackupsOf(lost.Volume), func(b swarm.Backup) bool { return !readable(view, b) })
+	backups := slices.DeleteFunc(siblings(view, lost), func(b swarm.Backup) bool { return !readable(view, b) })
 	if len(backups) == 0 {
 		return "no other backup can be read now"
 	}

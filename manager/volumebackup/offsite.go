@@ -173,7 +173,7 @@ func (t *term) writeOffsite(ctx context.Context, backup *swarm.Backup, dump *swa
 
 // previousSize returns the size of the volume's newest full backup of the same kind, or 0.
 func previousSize(view *store.View, backup swarm.Backup) int64 {
-	for _, b := range slices.Backward(view.BackupsOf(backup.Volume)) {
+	for _, b := range slices.Backward(siblings(view, backup)) {
 		if b.Offsite.Stored() && b.Files == backup.Files && b.Offsite.Snapshot == "" {
 			return b.Offsite.Size
 		}

@@ -62,12 +62,12 @@ func awaitsUpload(backup swarm.Backup, target string) bool {
 	return backup.Good() && backup.Offsite.Target == target && !backup.Offsite.Stored() && backup.Node != ""
 }
 
-// firstUploads returns the newest backup of each volume that uses a target, if it was made without
+// firstUploads returns the newest backup of each copy of a volume that uses a target, if it was made without
 // one. Otherwise a new target would have no data until the next scheduled backup.
 func (t *term) firstUploads(ctx context.Context, view *store.View, target string) (first []swarm.Backup) {
 	all, _ := t.targets(ctx, view) // reconcile reports the error
-	for _, s := range all {
-		backups := slices.DeleteFunc(view.BackupsOf(s.volume), func(b swarm.Backup) bool { return !b.Good() || b.Service != s.service })
+	for _, s := range inTurn(view, all) {
+		backups := slices.DeleteFunc(s.own(view, view.BackupsOf(s.volume)), func(b swarm.Backup) bool { return !b.Good() || b.Service != s.service })
 		if n := len(backups); n > 0 && awaitsUpload(backups[n-1], "") && offsiteTarget(view, s.service, s.policy) == target {
 			first = append(first, backups[n-1])
 		}

@@ -15,6 +15,9 @@ import (
 // besideVolume reports whether a backup's only copy would be lost together with its volume.
 func besideVolume(view *store.View, b swarm.Backup) bool {
 	kept, _ := placement.VolumesNamed(view, b.Volume)
+	if b.Slots != "" {
+		kept = slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool { return v.Slots != "" && !v.Slots.Overlaps(b.Slots) })
+	}
 	if len(kept) == 1 {
 		return !b.Offsite.Stored() && b.Node == kept[0].Node
 	}

@@ -35,7 +35,7 @@ func irreplaceable(view *store.View, b swarm.Backup) bool {
 		return false
 	}
 	records := recordsOf(view, b.Volume)
-	return !slices.ContainsFunc(view.BackupsOf(b.Volume), func(newer swarm.Backup) bool {
+	return !slices.ContainsFunc(siblings(view, b), func(newer swarm.Backup) bool {
 		sameData := newer.Identity(records).Created.Equal(b.Identity(records).Created)
 		asSafe := besideVolume(view, b) || !besideVolume(view, newer)
 		return newer.ID > b.ID && sameData && readable(view, newer) && !newer.Drill.Failed() && asSafe
@@ -52,7 +52,7 @@ func (t *term) applyRetention(ctx context.Context, s target, volumeOf map[swarm.
 	if record, _ := view.Stack(s.service.Stack()); record.IsStopped() {
 		now = record.Stop.At // no new backups replace those that would age out
 	}
-	for _, expired := range expiredBySeries(s.policy, backups, recordsOf(view, s.volume), now) {
+	for _, expired := range expiredBySlot(s.policy, backups, recordsOf(view, s.volume), now) {
 		view = t.Store.View() // deleting takes time, during which a restore may start or a node may fail
 		b, err := findBackup(view, s.volume, expired.ID)
 		if err != nil || inUse(view, b) || irreplaceable(view, b) {

@@ -63,10 +63,18 @@ func (m *Controller) PlanRestore(ctx context.Context, request control.RestoreReq
 	err := m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
 		view := t.Store.View()
 		job, err := t.planRestore(ctx, view, request)
-		if err == nil {
-			plans <- control.RestorePlan{Restore: job.Restore, Backup: job.backup, Newer: newerCopies(view, job.backup)}
+		if err != nil {
+			return err
 		}
-		return err
+		plan := control.RestorePlan{Restore: job.Restore, Backup: job.backup, Newer: newerCopies(view, job.backup)}
+		for _, step := range job.next {
+			plan.Next = append(plan.Next, control.RestoreStep{Slots: step.slots, Backup: step.backup})
+		}
+		if err := t.checkRestoreBudget(ctx, view, job.Restore); err != nil {
+			plan.Waits = err.Error()
+		}
+		plans <- plan
+		return nil
 	})
 	if err != nil {
 		return control.RestorePlan{}, fmt.Errorf("restore volume %s: %w", m.Store.View().VolumeName(request.Volume).Shown(), err)
@@ -82,6 +90,9 @@ func (m *Controller) BeginRestore(ctx context.Context, request control.RestoreRe
 		job, err := t.planRestore(ctx, t.Store.View(), request)
 		if err != nil {
 			return err
+		}
+		if len(job.next) > 0 {
+			return errors.New("its replicas are restored one at a time; name a backup and its replicas, or run `gitswarm volume restore`")
 		}
 		job.By = by
 		begun <- job.Restore
@@ -288,29 +299,6 @@ func (t *term) pruneRestores(ctx context.Context, view *store.View, now time.Tim
 }
 
 const restoreStopReason = "volume is being restored"
-
-// stopUsers drains the tasks that mount volume on node, and reports whether none are left.
-func (t *term) stopUsers(ctx context.Context, view *store.View, volume swarm.VolumeID, node swarm.NodeID, reason string) (free bool, err error) {
-	users := slices.DeleteFunc(t.users(view, node, []swarm.VolumeID{volume}), swarm.Task.ForRestore)
-	decisions := make(map[swarm.StackName]*swarm.Decision)
-	for _, task := range users {
-		name := task.Service.Stack()
-		record, found := view.Stack(name)
-		if !found || task.Job || task.Excused != "" || task.Desired > swarm.DesiredRun {
-			continue // exits on its own or is already stopping
-		}
-		if decisions[name] == nil {
-			decisions[name] = &swarm.Decision{Stack: name, Version: record.Version}
-		}
-		decisions[name].Desire = append(decisions[name].Desire, swarm.Desire{Task: task.ID, Desired: swarm.DesiredDrain, Excused: reason})
-	}
-	var errs []error
-	for _, decision := range decisions {
-		_, err := t.propose(ctx, store.Command{Decide: &store.Decide{Decision: *decision}})
-		errs = append(errs, err)
-	}
-	return len(users) == 0, errors.Join(errs...)
-}
 
 // checkNoJobs returns an error if a job or one-off command has the volume mounted. Such tasks are
 // never stopped and may run indefinitely. Services would stay down for as long as the operation

@@ -21,13 +21,13 @@ func (t *term) stepInPlace(ctx context.Context, view *store.View, r swarm.Restor
 		if !nodeReady(view, r.Node) {
 			return t.abort(ctx, r, fmt.Errorf("node %s is unreachable", hostname(view, r.Node)))
 		}
-		if free, err := t.stopUsers(ctx, view, r.Volume, r.Node, restoreStopReason); !free || err != nil {
+		if free, err := t.stopUsers(ctx, view, r.Volume, r.Node, restoreStopReason, false); !free || err != nil {
 			return err
 		}
 		if err := t.Nodes.ServeBackup(ctx, r.Node, swarm.BackupRequest{Volume: r.Volume, ID: r.ID, Task: swarm.SetAside}); err != nil {
 			return t.abort(ctx, r, err) // the node may have set the data aside despite the error
 		}
-		if from, err := selectBackup(view, r.Volume, r.Backup); err != nil {
+		if from, err := selectBackup(view, r.Volume, r.Backup, ""); err != nil {
 			return t.abort(ctx, r, err)
 		} else if from.Files {
 			return t.setPhase(ctx, r, swarm.RestoreCopying, nil)
@@ -42,14 +42,14 @@ func (t *term) stepInPlace(ctx context.Context, view *store.View, r swarm.Restor
 
 	case swarm.RestoreStarting:
 		now := t.Store.Now()
-		task, healthy := healthyTask(view, r.Service, now)
+		task, healthy := healthyTask(view, target{service: r.Service}, now)
 		if !healthy && now.Sub(r.Since) > startTimeout {
 			return t.abort(ctx, r, fmt.Errorf("service %s did not become healthy within %s", r.Service, startTimeout))
 		}
 		if !healthy {
 			return nil
 		}
-		if from, err := selectBackup(view, r.Volume, r.Backup); err != nil {
+		if from, err := selectBackup(view, r.Volume, r.Backup, ""); err != nil {
 			return t.abort(ctx, r, err)
 		} else if from.Files {
 			return t.setPhase(ctx, r, swarm.RestoreDone, nil)
@@ -83,7 +83,7 @@ func (t *term) rollBack(ctx context.Context, view *store.View, r swarm.Restore) 
 		return t.setPhase(ctx, r, swarm.RestoreFailed, cause)
 	}
 	if r.To == r.Node || nodeReady(view, r.To) { // otherwise the copy on the unreachable target is never used again
-		if free, err := t.stopUsers(ctx, view, r.Volume, r.To, restoreStopReason); !free || err != nil {
+		if free, err := t.stopUsers(ctx, view, r.Volume, r.To, restoreStopReason, false); !free || err != nil {
 			return err
 		}
 	}
@@ -151,7 +151,7 @@ func (t *term) copyFiles(ctx context.Context, r swarm.Restore) error {
 
 // withBackup calls use with the restore's backup, and limits the time that it takes.
 func (t *term) withBackup(ctx context.Context, r swarm.Restore, use func(context.Context, swarm.Backup) error) error {
-	backup, err := selectBackup(t.Store.View(), r.Volume, r.Backup)
+	backup, err := selectBackup(t.Store.View(), r.Volume, r.Backup, "")
 	if err != nil {
 		return err
 	}

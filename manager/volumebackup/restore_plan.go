@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
@@ -27,6 +28,9 @@ type restoreJob struct {
 	service swarm.Service // its Backup has the commands for this backup
 	exits   bool          // the service is a job, so its program must not run
 	boot    string        // swarm.NodeDescription.Instance of its node at the start
+
+	directories []string      // set if only these are restored, because other replicas share the copy
+	next        []restoreStep // the further restores that the request asks for
 }
 
 // planRestore checks a request and decides what to restore where.
@@ -35,13 +39,18 @@ func (t *term) planRestore(ctx context.Context, view *store.View, request contro
 	if err := checkIdle(view, volume); err != nil {
 		return job, err
 	}
-	backup, err := selectBackup(view, source, request.Backup)
+	l, err := t.layoutOf(ctx, view, volume)
+	if err != nil {
+		return job, err
+	}
+	steps, err := t.planSteps(ctx, view, l, request)
 	if errors.Is(err, errNoBackup) && len(view.BackupsOf(source)) == 0 && len(view.Backups()) > 0 {
 		err = fmt.Errorf("%w, and pass --from if they are listed under another name", err)
 	}
 	if err != nil {
 		return job, err
 	}
+	backup := steps[0].backup
 	s, err := t.restoreTarget(ctx, view, volume, backup)
 	if err != nil {
 		return job, err
@@ -52,7 +61,8 @@ func (t *term) planRestore(ctx context.Context, view *store.View, request contro
 	if job, err = t.newJob(ctx, view, s, backup); err != nil {
 		return job, err
 	}
-	job.Staging.SkipVerify, job.Staging.OnlyIfLost = request.SkipVerify, request.OnlyIfLost
+	job.Slots, job.next, job.Staging.OnlyIfLost = steps[0].slots, steps[1:], request.OnlyIfLost
+	job.Staging.SkipVerify = job.Staging.SkipVerify || request.SkipVerify
 	if source != volume {
 		job.Staging.Source = source
 	}
@@ -62,12 +72,24 @@ func (t *term) planRestore(ctx context.Context, view *store.View, request contro
 	if job.To = request.Node; job.To == "" && nodeReady(view, job.Node) {
 		job.To = job.Node
 	}
-	if err := t.place(ctx, view, &job); err != nil {
+	if job.Slots == "" {
+		err = t.place(ctx, view, &job)
+	} else {
+		err = t.placeSlots(ctx, view, l, &job)
+	}
+	if err != nil {
 		return job, err
 	}
 	job.Node = cmp.Or(job.Node, job.To)
+	if job.directories != nil { // the copy keeps its identity
+		backup = swarm.Backup{Stamp: recordOn(view, volume, job.To).Stamp}
+	}
 	stampStaged(view, &job.Restore, backup)
-	return job, nil
+	err = t.checkRestoreBudget(ctx, view, job.Restore)
+	if _, transient := errors.AsType[transientError](err); transient { // see awaitIdle
+		err = nil
+	}
+	return job, err
 }
 
 // planDrill decides where to run a drill of a backup.
@@ -80,8 +102,12 @@ func (t *term) planDrill(ctx context.Context, view *store.View, s target, backup
 		return job, err
 	}
 	job.Staging.Drill = true
-	if kept, _ := placement.VolumesNamed(view, s.volume); len(kept) > 0 {
-		job.Node = kept[0].Node
+	kept, _ := placement.VolumesNamed(view, s.volume)
+	if backup.Slots != "" || volumeslots.Recorded(kept) != "" {
+		job.Slots = volumeslots.OfBackup(backup, recordsOf(view, s.volume))
+	}
+	if len(kept) > 0 {
+		job.Node = cmp.Or(layout{copies: kept}.copyOf(job.Slots.First()).Node, kept[0].Node)
 	}
 	return job, t.place(ctx, view, &job)
 }
@@ -113,6 +139,8 @@ func (t *term) newJob(ctx context.Context, view *store.View, s target, backup sw
 	if t.Store.Speaks(swarm.EpochLevel) {
 		job.Staging.Image = imageOf(s.spec)
 	}
+	// A member cannot become healthy while its peers cannot reach it. The files are checked against their digest.
+	job.Staging.SkipVerify = backup.Files && s.spec.Quorum != "" && len(policy.Verify.Command) == 0
 	return job, nil
 }
 
@@ -190,13 +218,14 @@ func checkIdle(view *store.View, volume swarm.VolumeID) error {
 	return fmt.Errorf("a restore of the volume is in progress; wait for it, or run `gitswarm volume restore %s --cancel`", view.VolumeName(volume).Shown())
 }
 
-// currentNode returns the node that has the volume, even if it is lost, or "" if the volume has no
-// record.
+// currentNode returns the node that has the data which a restore replaces, even if it is lost, or "" if
+// that data has no record.
 func (t *term) currentNode(view *store.View, r swarm.Restore) (swarm.NodeID, error) {
 	kept, _ := placement.VolumesNamed(view, r.Volume)
+	kept = ownership.ReplacedBy(r, kept)
 	reachable := slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return nodeReady(view, v.Node) })
 	running := func(task swarm.Task) bool {
-		return task.Service == r.Service && !task.ForRestore() && task.Status.State.Live() && nodeReady(view, task.Node)
+		return task.Service == r.Service && !task.ForRestore() && concerns(r, task) && task.Status.State.Live() && nodeReady(view, task.Node)
 	}
 	switch {
 	case len(kept) == 0 && slices.ContainsFunc(view.Tasks(r.Service.Stack()), running):
@@ -214,6 +243,9 @@ func (t *term) currentNode(view *store.View, r swarm.Restore) (swarm.NodeID, err
 	return kept[0].Node, nil
 }
 
+// concerns reports whether a restore replaces the data of a task's slot.
+func concerns(r swarm.Restore, task swarm.Task) bool { return r.Slots == "" || r.Slots.Has(task.Slot) }
+
 // place sets the node of a job, or checks the one that it has.
 func (t *term) place(ctx context.Context, view *store.View, job *restoreJob) (err error) {
 	if node, _ := view.Node(job.To); job.To != "" && node.Description.Level < swarm.RecoveryLevel {
@@ -228,11 +260,27 @@ func (t *term) place(ctx context.Context, view *store.View, job *restoreJob) (er
 // stampStaged sets the stamp that the volume gets at the switch. Its generation is higher than that
 // of any copy that a node may have. Data from another volume does not bring its identity along.
 func stampStaged(view *store.View, r *swarm.Restore, backup swarm.Backup) {
-	records := recordsOf(view, r.Volume)
+	replaced := ownership.ReplacedBy(*r, view.CopiesOf(r.Volume))
+	var records, staying []swarm.KeptVolume
+	for _, v := range recordsOf(view, r.Volume) {
+		if v.Current() && v.Node != r.To && (!slices.Contains(replaced, v) || ownership.Remaining(*r, v) != "") {
+			staying = append(staying, v)
+		} else {
+			records = append(records, v)
+		}
+	}
 	if r.Staging.Source != "" {
 		backup = swarm.Backup{Stamp: recordOn(view, r.Volume, r.Node).Stamp}
 	}
 	stampRestore(r, backup, records)
+	for _, v := range staying { // the restored copy must not supersede those of other replicas
+		if v.Stamp.UID == r.After.UID {
+			r.After.UID = newUID()
+		}
+		if v.Stamp.UID == r.After.Replaces {
+			r.After.Replaces = ""
+		}
+	}
 	r.After.Created = cmp.Or(r.After.Created, recordOn(view, r.Volume, r.Node).Created, r.Staging.Began)
 	for _, node := range view.Nodes() {
 		disk, _ := node.Description.Volumes.Find(r.Volume)
@@ -249,11 +297,13 @@ func stampStaged(view *store.View, r *swarm.Restore, backup swarm.Backup) {
 
 var errNoBackup = errors.New("no readable backup found; see `gitswarm volume backups`")
 
-// selectBackup returns the backup with the given ID, or the default backup if id is empty.
-func selectBackup(view *store.View, volume swarm.VolumeID, id string) (swarm.Backup, error) {
+// selectBackup returns the backup with the given ID, or, if id is empty, the default backup of the
+// given slots.
+func selectBackup(view *store.View, volume swarm.VolumeID, id string, slots swarm.SlotSet) (swarm.Backup, error) {
 	backups := view.BackupsOf(volume)
 	if id == "" {
-		return defaultBackup(backups, recordsOf(view, volume), func(b swarm.Backup) bool { return readable(view, b) }, view.Now())
+		records := recordsOf(view, volume)
+		return defaultBackup(volumeslots.Backups(backups, records, slots), records, func(b swarm.Backup) bool { return readable(view, b) }, view.Now())
 	}
 	at := slices.IndexFunc(backups, func(b swarm.Backup) bool { return b.ID == id })
 	switch {
@@ -284,7 +334,9 @@ func newerCopies(view *store.View, backup swarm.Backup) (found []control.NewerCo
 		}
 	}
 	records := recordsOf(view, backup.Volume)
-	for _, v := range records {
+	slots := volumeslots.OfBackup(backup, records)
+	foreign := func(v swarm.KeptVolume) bool { return v.Slots != "" && !v.Slots.Overlaps(slots) }
+	for _, v := range slices.DeleteFunc(slices.Clone(records), foreign) {
 		if v.Current() && v.Fault == "" {
 			add(control.NewerCopy{Kind: control.CopyVolume, Node: v.Node})
 		}
@@ -295,11 +347,11 @@ func newerCopies(view *store.View, backup swarm.Backup) (found []control.NewerCo
 			add(control.NewerCopy{Kind: control.CopyMoved, Node: v.Node, Taken: v.Move.Ended})
 		}
 	}
-	for _, v := range swarm.UnrecordedCopies(backup.Volume, view.Nodes(), records) {
+	for _, v := range slices.DeleteFunc(swarm.UnrecordedCopies(backup.Volume, view.Nodes(), records), foreign) {
 		add(control.NewerCopy{Kind: control.CopyUnrecorded, Node: v.Node})
 	}
 	listed := make(map[bool]bool)
-	for _, b := range slices.Backward(view.BackupsOf(backup.Volume)) {
+	for _, b := range slices.Backward(siblings(view, backup)) {
 		if reachable := readable(view, b); b.Good() && !listed[reachable] {
 			listed[reachable] = true
 			add(control.NewerCopy{Kind: control.CopyBackup, Node: b.Node, Backup: b.ID, Taken: b.Began, Reachable: reachable})

@@ -15,7 +15,6 @@ import (
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
-	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -60,6 +59,7 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 		{swarm.RestorePreparing, true, t.prepare},
 		{swarm.RestoreHolding, !drill, t.stopVolume},
 		{swarm.RestoreLoading, !job.backup.Files, t.load},
+		{swarm.RestoreLoading, job.directories != nil, t.completeStaged},
 		{swarm.RestoreVerifying, !job.Staging.SkipVerify, t.verify},
 	} {
 		if !step.needed {
@@ -176,20 +176,23 @@ func (t *term) prepare(ctx context.Context, job *restoreJob) error {
 	if job.Staging.Drill {
 		return nil
 	}
-	return t.awaitIdle(ctx, job.Volume, job.Node)
+	return t.awaitIdle(ctx, job.Restore)
 }
 
-// awaitIdle cancels a running backup of the volume, and waits for it and for any job that has
-// started meanwhile.
-func (t *term) awaitIdle(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID) error {
+// awaitIdle cancels a running backup of the volume, and waits for it, for any job that has started
+// meanwhile, and for the disruption budget.
+func (t *term) awaitIdle(ctx context.Context, r swarm.Restore) error {
 	return retryFor(ctx, stopTimeout, func() error {
-		if backup, running := t.cancelBackup(volume, "by a restore"); running {
+		if backup, running := t.cancelBackup(r.Volume, "by a restore"); running {
 			return fmt.Errorf("backup %s did not stop", backup.ID)
 		}
-		if view := t.Store.View(); nodeReady(view, node) {
-			return t.checkNoJobs(view, volume, node)
+		view := t.Store.View()
+		if nodeReady(view, r.Node) {
+			if err := t.checkNoJobs(view, r.Volume, r.Node); err != nil {
+				return err
+			}
 		}
-		return nil
+		return t.checkRestoreBudget(ctx, view, r)
 	})
 }
 
@@ -202,11 +205,9 @@ func (t *term) stopVolume(ctx context.Context, job *restoreJob) error {
 // reachable node.
 func (t *term) stopAllUsers(ctx context.Context, r swarm.Restore) error {
 	view := t.Store.View()
-	for _, v := range ownership.ReplacedBy(r, view.CopiesOf(r.Volume)) {
-		if !nodeReady(view, v.Node) {
-			continue
-		}
-		if free, err := t.stopUsers(ctx, view, r.Volume, v.Node, restoreStopReason); !free || err != nil {
+	budgeted := r.Phase == swarm.RestoreHolding && !r.Staging.OnlyIfLost
+	for _, v := range replacedOnReadyNodes(view, r) {
+		if free, err := t.stopUsers(ctx, view, r.Volume, v.Node, restoreStopReason, budgeted); !free || err != nil {
 			return cmp.Or(err, fmt.Errorf("the tasks that use the volume on %s did not stop", hostname(view, v.Node)))
 		}
 	}

@@ -112,7 +112,7 @@ func (n *stagingNodes) reconcile(ctx context.Context) {
 				c.endTask(task.ID, swarm.TaskStopped)
 			}
 		}
-		last, _ := newestReplica(view, "shop/db")
+		last, _ := newestReplica(view, swarm.Restore{Service: "shop/db"})
 		replace := !last.Status.State.Live() && last.Excused != "" || !nodeReady(view, last.Node)
 		for _, v := range view.VolumesOf("shop") {
 			if replace && v.Current() && !v.Held && v.Fault == "" && nodeReady(view, v.Node) {

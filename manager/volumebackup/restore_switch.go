@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/revive"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -130,9 +131,9 @@ func (t *term) awaitService(ctx context.Context, r swarm.Restore, timeout time.D
 	progress := time.Now()
 	return retryFor(ctx, timeout, func() error {
 		view := t.Store.View()
-		task, found := newestReplica(view, r.Service)
+		task, found := newestReplica(view, r)
 		switch state := task.Status.State; {
-		case !found || task.Job || !t.wantsReplicas(ctx, view, r):
+		case !found || task.Job || !t.wantsReplicas(ctx, view, r) || othersLost(view, r):
 			return nil
 		case task.Desired == swarm.DesiredRun && task.Excused == "" && (state == swarm.TaskHealthy || state == swarm.TaskComplete):
 			return nil
@@ -151,9 +152,9 @@ func (t *term) awaitService(ctx context.Context, r swarm.Restore, timeout time.D
 	})
 }
 
-func newestReplica(view *store.View, service swarm.ServiceID) (newest swarm.Task, found bool) {
-	for _, task := range view.Tasks(service.Stack()) {
-		if task.Service == service && task.Run == nil && !task.Created.Before(newest.Created) {
+func newestReplica(view *store.View, r swarm.Restore) (newest swarm.Task, found bool) {
+	for _, task := range view.Tasks(r.Service.Stack()) {
+		if task.Service == r.Service && task.Run == nil && concerns(r, task) && !task.Created.Before(newest.Created) {
 			newest, found = task, true
 		}
 	}
@@ -168,7 +169,8 @@ func (t *term) wantsReplicas(ctx context.Context, view *store.View, r swarm.Rest
 		if replicas, scaled := record.Scale[s.Name]; scaled {
 			s.Replicas = replicas
 		}
-		return s.Name == r.Service.Name() && (s.Replicas > 0 || s.Mode.PerNode())
+		wanted := r.Slots == "" || r.Slots.Overlaps(volumeslots.Wanted(record, s, view.Tasks(record.Name)))
+		return s.Name == r.Service.Name() && (s.Replicas > 0 && wanted || s.Mode.PerNode())
 	})
 }
 

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/cron"
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/placement"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -25,13 +27,15 @@ func (t *term) reconcile(ctx context.Context) error {
 	for _, s := range targets {
 		volumeOf[s.service] = s.volume
 	}
-	postponed := make(map[swarm.ServiceID]postponement)
-	for _, s := range targets {
+	postponed := make(map[scheduled]postponement)
+	for _, s := range inTurn(view, targets) {
 		wait, err := t.beginIfDue(ctx, s, volumeOf)
 		if wait != nil {
-			postponed[s.service] = *wait
+			postponed[scheduled{s.service, s.part.Slots}] = *wait
 		}
 		errs = append(errs, err)
+	}
+	for _, s := range targets {
 		t.background(ctx, "retention of "+string(s.service), func(ctx context.Context) error {
 			return errors.Join(t.applyRetention(ctx, s, volumeOf), t.relocate(ctx, s.volume))
 		})
@@ -45,6 +49,32 @@ func (t *term) reconcile(ctx context.Context) error {
 	return errors.Join(append(errs, t.reconcileDrills(ctx, targets))...)
 }
 
+// inTurn returns the parts of the targets, first those whose last backup began longest ago. The copies of
+// a volume and the members of a quorum group are backed up one at a time, and none may starve.
+func inTurn(view *store.View, targets []target) (parts []target) {
+	last := make(map[scheduled]time.Time)
+	for _, whole := range targets {
+		for _, s := range whole.parts(view) {
+			parts = append(parts, s)
+			for _, b := range s.own(view, view.BackupsOf(s.volume)) {
+				if !neverStarted(b) {
+					last[scheduled{s.service, s.part.Slots}] = b.Began
+				}
+			}
+		}
+	}
+	slices.SortStableFunc(parts, func(a, b target) int {
+		return last[scheduled{a.service, a.part.Slots}].Compare(last[scheduled{b.service, b.part.Slots}])
+	})
+	return parts
+}
+
+// scheduled identifies the backups that one service makes of one part of its volume.
+type scheduled struct {
+	service swarm.ServiceID
+	slots   swarm.SlotSet
+}
+
 // postponement is the state of a scheduled backup that is due but cannot start.
 type postponement struct {
 	began    time.Time
@@ -55,10 +85,11 @@ type postponement struct {
 // recorded as failed. While it is postponed, beginIfDue returns the state of the wait.
 func (t *term) beginIfDue(ctx context.Context, s target, volumeOf map[swarm.ServiceID]swarm.VolumeID) (*postponement, error) {
 	view, now := t.Store.View(), t.Store.Now() // a fresh view: stacks that share a volume take turns
-	if _, running := Running(view.BackupsOf(s.volume)); running || s.policy.Schedule == "" || isRestoring(view, s.volume) {
+	all := ownBackups(view, s, volumeOf)
+	backups := s.own(view, all)
+	if _, running := Running(backups); running || s.policy.Schedule == "" || isRestoring(view, s.volume) {
 		return nil, nil
 	}
-	backups := ownBackups(view, s, volumeOf)
 	record, _ := view.Stack(s.service.Stack())
 	final := func(b swarm.Backup) bool { return b.Good() && b.Began.After(record.Stop.At) }
 	if record.IsStopped() && (s.policy.Dumps() || slices.ContainsFunc(backups, final)) {
@@ -66,9 +97,12 @@ func (t *term) beginIfDue(ctx context.Context, s target, volumeOf map[swarm.Serv
 		return nil, nil
 	}
 	plan := schedule{s.policy, cron.NextBehind(t.Store.Behind())}
-	wait, waiting := t.postponed[s.service]
+	wait, waiting := t.postponed[scheduled{s.service, s.part.Slots}]
 	if !waiting {
 		wait = postponement{began: now, deployed: record.Rollout.Began}
+	}
+	if earlier := volumeslots.LastUnslotted(all).Began; earlier.After(wait.deployed) && !earlier.After(now) && !s.policy.Dumps() {
+		wait.deployed = earlier
 	}
 	replace := s.policy.Dumps() && len(backups) > 0 && lostWithNode(view, backups[len(backups)-1])
 	if due := plan.due(backups, wait.deployed, now); !replace && (due.IsZero() || due.After(now)) {
@@ -76,7 +110,11 @@ func (t *term) beginIfDue(ctx context.Context, s target, volumeOf map[swarm.Serv
 	}
 
 	canWait := now.Sub(wait.began) < plan.maxWait(now)
-	from, blocked := t.findSource(view, s, now, canWait)
+	from, blocked := t.findSource(ctx, view, s, now, canWait)
+	if _, running := Running(view.BackupsOf(s.volume)); running || errors.Is(blocked, errTurn) {
+		wait.began = now // standing in line is no failure
+		return &wait, nil
+	}
 	if blocked == nil && placement.IsRolling(record) && (canWait || !s.policy.Dumps()) {
 		blocked = fmt.Errorf("a file backup stops the service, and a rollout of stack %[1]s is in progress; see `gitswarm status %[1]s`", record.Name)
 	}

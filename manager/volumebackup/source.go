@@ -20,28 +20,30 @@ import (
 // transientError is a reason not to start a backup that usually passes within seconds.
 type transientError struct{ error }
 
+func (e transientError) Unwrap() error { return e.error }
+
 var errNoVolume = errors.New("no node has the volume; see `gitswarm volume ls`")
 
 // findSource returns the task from which a backup can be taken now, or why there is none. If the
 // backup needs no running replica, only the task's Node may be set. While the caller can wait, a
 // file backup does not stop a service that is still starting.
-func (t *term) findSource(view *store.View, s target, now time.Time, canWait bool) (swarm.Task, error) {
-	task, healthy := healthyTask(view, s.service, now)
+func (t *term) findSource(ctx context.Context, view *store.View, s target, now time.Time, canWait bool) (swarm.Task, error) {
+	task, healthy := healthyTask(view, s, now)
 	starting := !healthy && slices.ContainsFunc(view.Tasks(s.service.Stack()), func(task swarm.Task) bool {
-		return task.Service == s.service && isReplica(task) && nodeReady(view, task.Node)
+		return s.covers(task) && nodeReady(view, task.Node)
 	})
 	if starting && (canWait || s.policy.Dumps()) {
 		return task, transientError{fmt.Errorf("service %s, which runs the backup command, must be healthy for at least %s; see `gitswarm ps %[1]s`", s.service, minHealthyTime)}
 	}
 	if !healthy {
-		task.Node = volumeNode(view, s.volume)
+		task.Node = cmp.Or(s.part.Node, volumeNode(view, s.volume))
 	}
 	if err := checkVolume(view, s.volume, task.Node); err != nil {
 		return task, err
 	}
 	switch {
 	case !s.policy.Dumps():
-		return task, t.checkNoJobs(view, s.volume, task.Node)
+		return task, cmp.Or(t.checkNoJobs(view, s.volume, task.Node), t.checkBudget(ctx, view, s.volume, task.Node))
 	case healthy:
 		return task, nil
 	case s.spec.Schedule.Line != "" || s.spec.Mode.Job():
@@ -89,7 +91,7 @@ const stopTimeout = 10 * time.Minute
 // awaitStopped stops the tasks that mount the volume of a file backup.
 func (t *term) awaitStopped(ctx context.Context, backup swarm.Backup) error {
 	for began := time.Now(); ; {
-		free, err := t.stopUsers(ctx, t.Store.View(), backup.Volume, backup.From, "volume is being backed up")
+		free, err := t.stopUsers(ctx, t.Store.View(), backup.Volume, backup.From, "volume is being backed up", true)
 		if free {
 			return nil
 		}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -34,6 +35,12 @@ func (m *Controller) readBackup(ctx context.Context, backup swarm.Backup, to io.
 func ownBackups(view *store.View, s target, volumeOf map[swarm.ServiceID]swarm.VolumeID) []swarm.Backup {
 	backups := excludeOtherServices(view.BackupsOf(s.volume), s.service, volumeOf)
 	return slices.DeleteFunc(backups, func(b swarm.Backup) bool { return isForeign(view, b) })
+}
+
+// siblings returns the backups that hold data of the same replicas as b, including b, oldest first.
+func siblings(view *store.View, b swarm.Backup) []swarm.Backup {
+	records := view.CopiesOf(b.Volume)
+	return volumeslots.Backups(view.BackupsOf(b.Volume), records, volumeslots.OfBackup(b, records))
 }
 
 // lostWithNode reports whether a backup's only copy was on a node that has left the cluster.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -22,6 +23,30 @@ type target struct {
 	policy  swarm.BackupPolicy // with the commands of its Type filled in
 	mounted bool               // the service mounts it as a node-local volume
 	spec    swarm.Service      // of the revision that runs
+
+	part volumeslots.Part // set by parts
+}
+
+// parts returns a target for each part of the volume that is backed up separately, by ascending slot.
+func (s target) parts(view *store.View) (parts []target) {
+	record, _ := view.Stack(s.service.Stack())
+	if view.VolumeOwner(s.volume) != record.Name || s.spec.Backup == nil { // slots are those of the owner's replicas
+		return []target{s}
+	}
+	for _, s.part = range volumeslots.Parts(view.CopiesOf(s.volume), record, s.spec, view.Tasks(record.Name)) {
+		parts = append(parts, s)
+	}
+	return parts
+}
+
+// covers reports whether a task is a replica of the target's service that uses its part.
+func (s target) covers(task swarm.Task) bool {
+	return task.Service == s.service && isReplica(task) && (s.part.Slots == "" || s.part.Slots.Has(task.Slot) && task.Node == s.part.Node)
+}
+
+// own selects the backups of the target's part.
+func (s target) own(view *store.View, backups []swarm.Backup) []swarm.Backup {
+	return volumeslots.Backups(backups, view.CopiesOf(s.volume), s.part.Slots)
 }
 
 // targets returns the backup targets of all stacks, sorted by volume. If some stacks cannot be
@@ -41,7 +66,9 @@ func (t *term) targets(ctx context.Context, view *store.View) ([]target, error) 
 			if service.Backup != nil {
 				id := swarm.NewVolumeID(record.Name, service.Backup.Volume)
 				mounted := slices.Contains(placement.MountedVolumes(record.Name, service), id)
-				found = append(found, target{id, swarm.NewServiceID(record.Name, service.Name), dbdump.Resolve(*service.Backup), mounted, service})
+				found = append(found, target{
+					volume: id, service: swarm.NewServiceID(record.Name, service.Name), policy: dbdump.Resolve(*service.Backup), mounted: mounted, spec: service,
+				})
 			}
 		}
 	}
@@ -104,11 +131,11 @@ func isReplica(task swarm.Task) bool {
 	return task.Run == nil && task.Status.State.Live() && task.Desired <= swarm.DesiredRun && task.Excused == ""
 }
 
-// healthyTask returns the lowest-numbered replica of service that has been healthy for
+// healthyTask returns the lowest-numbered replica of a target that has been healthy for
 // minHealthyTime.
-func healthyTask(view *store.View, service swarm.ServiceID, now time.Time) (swarm.Task, bool) {
-	tasks := slices.DeleteFunc(view.Tasks(service.Stack()), func(t swarm.Task) bool {
-		healthy := t.Service == service && isReplica(t) && t.Status.State == swarm.TaskHealthy && t.Desired == swarm.DesiredRun
+func healthyTask(view *store.View, s target, now time.Time) (swarm.Task, bool) {
+	tasks := slices.DeleteFunc(view.Tasks(s.service.Stack()), func(t swarm.Task) bool {
+		healthy := s.covers(t) && t.Status.State == swarm.TaskHealthy && t.Desired == swarm.DesiredRun
 		return !healthy || !nodeReady(view, t.Node) || now.Sub(t.Status.Healthy) < minHealthyTime
 	})
 	if len(tasks) == 0 {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/dispatcher"
 	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
@@ -161,6 +162,13 @@ func (t *term) planUndo(ctx context.Context, view *store.View, volume swarm.Volu
 		Volume: volume, ID: nextFreeID(view, volume, now), Node: cmp.Or(replaced.Node, from.node), To: from.node,
 		Phase: swarm.RestorePreparing, Since: now, Staging: swarm.Staging{Began: now, Undo: from.ID},
 	}
+	if other := recordOn(view, volume, from.node); other.Current() && other.Slots != "" && other.Node != replaced.Node {
+		return job, fmt.Errorf("node %s now has the copy of %s; move that away first: gitswarm volume move %s NODE --from %[1]s",
+			hostname(view, from.node), volumeslots.Describe(other.Slots), view.VolumeName(volume).Shown())
+	}
+	if t.Store.Speaks(swarm.ReplicaLevel) {
+		job.Slots = cmp.Or(replaced.Slots, from.Slots)
+	}
 	owner := view.VolumeOwner(volume)
 	services, err := t.mountingServices(ctx, view, owner, volume)
 	if err != nil {
@@ -184,7 +192,7 @@ func (t *term) planUndo(ctx context.Context, view *store.View, volume swarm.Volu
 
 // stageUndo stops the services that use the volume, and begins the switch.
 func (t *term) stageUndo(ctx context.Context, job *restoreJob) error {
-	if err := t.awaitIdle(ctx, job.Volume, job.Node); err != nil {
+	if err := t.awaitIdle(ctx, job.Restore); err != nil {
 		return err
 	}
 	if err := t.enter(ctx, job, swarm.RestoreHolding); err != nil {

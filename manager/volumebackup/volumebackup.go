@@ -110,7 +110,7 @@ type term struct {
 	retryAt sync.Map // time.Time before which failed periodic work is not repeated, by key
 	drills  sync.Map // time.Time of this leader's last attempt at a drill that has no result, by swarm.VolumeID
 
-	postponed map[swarm.ServiceID]postponement // used only on the Lead goroutine
+	postponed map[scheduled]postponement // used only on the Lead goroutine
 }
 
 // Lead runs scheduled and requested backups and restores until ctx is done. The next leader retries

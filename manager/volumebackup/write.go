@@ -77,7 +77,7 @@ var errNoStorage = errors.New("no node is available to store the backup; see `gi
 // again for the next best node.
 func (t *term) writeToCluster(ctx context.Context, backup *swarm.Backup, dump *swarm.ExecRequest) error {
 	view := t.Store.View()
-	nodes := t.storageNodes(ctx, view, backup.From, expectedSize(view.BackupsOf(backup.Volume)))
+	nodes := t.storageNodes(ctx, view, backup.From, expectedSize(siblings(view, *backup)))
 	err := errNoStorage
 	for _, c := range nodes[:min(len(nodes), maxAttempts)] {
 		if backup.Node != c.node { // the record names the node, so that an interrupted write is cleaned up

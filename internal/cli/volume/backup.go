@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,7 +13,9 @@ import (
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 func backupsCommand(a *cli.App) *cobra.Command {
@@ -58,7 +61,14 @@ func listBackups(ctx context.Context, client *cli.Client, volume ...string) ([]a
 
 func showBackups(a *cli.App, backups []api.Backup) {
 	now := time.Now()
-	list := a.Table("VOLUME", "BACKUP", "AGE", "SIZE", "LOCATION", "IDENTITY", "DRILL", "NOTE")
+	replicated := slices.ContainsFunc(backups, func(b api.Backup) bool { return ofReplicas(b.Replicas) != "" })
+	row := func(replicas string, cells ...string) []string {
+		if replicated {
+			return slices.Insert(cells, 2, replicas)
+		}
+		return cells
+	}
+	list := a.Table(row("REPLICA", "VOLUME", "BACKUP", "AGE", "SIZE", "LOCATION", "IDENTITY", "DRILL", "NOTE")...)
 	for _, backup := range backups {
 		size, note := bytesize.Text(backup.Size), backup.Note
 		switch {
@@ -67,10 +77,18 @@ func showBackups(a *cli.App, backups []api.Backup) {
 		case backup.Problem != "":
 			size, note = "", "failed: "+backup.Problem
 		}
-		list.Add(backup.Volume, backup.ID, cli.Ago(now, backup.Began), cli.OrDash(size), cli.OrDash(location(backup)),
-			cli.OrDash(formatIdentity(backup.UID, backup.Generation)), drillColumn(backup), cli.OrDash(note))
+		list.Add(row(cli.OrDash(backup.Replicas), backup.Volume, backup.ID, cli.Ago(now, backup.Began), cli.OrDash(size), cli.OrDash(location(backup)),
+			cli.OrDash(formatIdentity(backup.UID, backup.Generation)), drillColumn(backup), cli.OrDash(note))...)
 	}
 	list.Write(a.Stdout)
+}
+
+// ofReplicas returns a phrase to follow a volume's name, or "" for the first replica, which is usually the only one.
+func ofReplicas(replicas string) string {
+	if replicas == "" || replicas == "1" {
+		return ""
+	}
+	return " of " + volumeslots.Describe(swarm.SlotSet(replicas))
 }
 
 // location returns where a backup is stored. Older managers report only the node.
@@ -98,6 +116,7 @@ func backupCommand(a *cli.App) *cobra.Command {
 		Long: "Back up a volume now, using the `x-gitswarm: {backup: …}` settings of the service that mounts it, and\n" +
 			"wait until the backup is stored on another node or a backup target. If the settings include no dump\n" +
 			"command or database type, gitswarm will stop the service during the backup.\n\n" +
+			"If replicas have their own copies, gitswarm backs up one after the other while the command runs.\n\n" +
 			"If a dump is already running, gitswarm waits for it to finish before it starts the new backup. Once the\n" +
 			"new backup has started, it continues even if you interrupt the command. To stop it, use --cancel.",
 		Example: "  gitswarm volume backup shop/data\n  gitswarm volume backup shop/data --cancel",
@@ -134,14 +153,31 @@ func backUp(ctx context.Context, a *cli.App, volume string) error {
 	if backup.Problem != "" {
 		return fmt.Errorf("back up volume %s: %s", backup.Volume, backup.Problem)
 	}
-	if offsite := backup.Offsite; offsite != nil && offsite.Uploaded == nil {
-		fmt.Fprintf(a.Stderr, "warning: the backup is not on target %s yet: %s\n", offsite.Target, offsite.Problem)
-	}
-	if backup.Warning != "" {
-		fmt.Fprintln(a.Stderr, "warning:", backup.Warning)
+	made := append(otherReplicas(ctx, client, backup, earlier), backup)
+	for _, b := range made {
+		if offsite := b.Offsite; offsite != nil && offsite.Uploaded == nil {
+			fmt.Fprintf(a.Stderr, "warning: the backup is not on target %s yet: %s\n", offsite.Target, offsite.Problem)
+		}
+		if b.Warning != "" {
+			fmt.Fprintln(a.Stderr, "warning:", b.Warning)
+		}
 	}
 	return a.Show(backup, func(bool) {
-		fmt.Fprintf(a.Stdout, "backup %s of volume %s is on %s: %s\n", backup.ID, backup.Volume, location(backup), bytesize.Text(backup.Size))
+		for _, b := range made {
+			fmt.Fprintf(a.Stdout, "backup %s of volume %s%s is on %s: %s\n", b.ID, b.Volume, ofReplicas(b.Replicas), location(b), bytesize.Text(b.Size))
+		}
+	})
+}
+
+// otherReplicas returns the backups that the request for last has made before it.
+func otherReplicas(ctx context.Context, client *cli.Client, last api.Backup, earlier []api.Backup) []api.Backup {
+	if ofReplicas(last.Replicas) == "" {
+		return nil
+	}
+	all, _ := listBackups(ctx, client, last.Volume) // they are only shown; the request has reported any failure
+	return slices.DeleteFunc(all, func(b api.Backup) bool {
+		return b.Replicas == last.Replicas || b.ID > last.ID || b.By != last.By || b.Ended == nil || b.Problem != "" ||
+			slices.ContainsFunc(earlier, func(old api.Backup) bool { return old.ID == b.ID })
 	})
 }
 

@@ -23,6 +23,7 @@ type restoreRequest struct {
 	Backup       string `json:"backup,omitempty"`
 	Node         string `json:"node,omitempty"`
 	From         string `json:"from,omitempty"`
+	Replicas     string `json:"replicas,omitempty"`
 	SkipVerify   bool   `json:"skip_verify,omitempty"`
 	AllowPreview bool   `json:"allow_preview,omitempty"`
 }
@@ -39,6 +40,8 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"copy replace the volume, and the node keeps the previous contents for one day. If the restore fails or\n" +
 			"is canceled, the volume is unchanged. If the volume's node is lost, the service moves to another node.\n" +
 			"The restore continues even if you interrupt the command.\n\n" +
+			"If replicas have their own copies, each gets its own backup, one after the other while the command runs. If\n" +
+			"some have lost their data, only those are restored. --backup restores the replicas that the backup belongs to.\n\n" +
 			"If a service started again with an empty volume, for example after `gitswarm volume release`, the newest\n" +
 			"backups do not contain the earlier data. For one day, the command therefore selects the latest backup of\n" +
 			"the earlier data by default. To restore a newer backup, select it with --backup. After that day, if there\n" +
@@ -79,28 +82,47 @@ func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun 
 		return a.Show(plan, func(bool) { showRestorePlan(a.Stdout, "would restore", plan, time.Now()) })
 	default:
 		showRestorePlan(a.Stderr, "restoring", plan, time.Now())
-		request.Backup = plan.Backup.ID
+		request.Backup, request.Replicas = plan.Backup.ID, plan.Replicas
 	}
-
-	var restore api.Restore
-	if err := client.Post(ctx, "/v1/volumes/restores", request, &restore); err != nil {
+	restore, err := restoreOnce(ctx, a, client, request)
+	done := []api.Restore{restore}
+	for i := 0; err == nil && i < len(plan.Next); i++ {
+		request.Backup, request.Replicas = plan.Next[i].Backup.ID, plan.Next[i].Replicas
+		fmt.Fprintf(a.Stderr, "restoring %s%s\n", plan.Volume, ofReplicas(request.Replicas))
+		if restore, err = restoreOnce(ctx, a, client, request); err != nil {
+			err = fmt.Errorf("%w\nthe earlier replicas are restored; to continue, run `gitswarm volume restore %s --backup %s`", err, plan.Volume, request.Backup)
+		}
+		done = append(done, restore)
+	}
+	if err != nil {
 		return err
+	}
+	return a.Show(restore, func(bool) {
+		for _, r := range done {
+			fmt.Fprintf(a.Stdout, "volume %s%s restored from backup %s\n", r.Volume, ofReplicas(r.Replicas), r.Backup)
+		}
+		if slices.ContainsFunc(plan.Newer, func(c api.NewerCopy) bool { return c.Kind == "volume" && c.Reachable }) {
+			fmt.Fprintf(a.Stderr, "to bring the previous data back within a day, run `gitswarm volume undo %s`%s\n",
+				restore.Volume, cli.Pick(len(done) > 1, " with --node for each replica's node", ""))
+		}
+	})
+}
+
+// restoreOnce runs one restore to its end.
+func restoreOnce(ctx context.Context, a *cli.App, client *cli.Client, request restoreRequest) (restore api.Restore, err error) {
+	if err := client.Post(ctx, "/v1/volumes/restores", request, &restore); err != nil {
+		return restore, err
 	}
 	if restore, err = awaitRestore(ctx, a, client, restore); err != nil {
-		return err
+		return restore, err
 	}
 	if restore.Phase == "failed" {
-		return fmt.Errorf("restore volume %s: %s", restore.Volume, restore.Problem)
+		return restore, fmt.Errorf("restore volume %s%s: %s", restore.Volume, ofReplicas(restore.Replicas), restore.Problem)
 	}
 	if restore.Warning != "" {
 		fmt.Fprintln(a.Stderr, "warning:", restore.Warning)
 	}
-	return a.Show(restore, func(bool) {
-		fmt.Fprintf(a.Stdout, "volume %s restored from backup %s\n", restore.Volume, restore.Backup)
-		if slices.ContainsFunc(plan.Newer, func(c api.NewerCopy) bool { return c.Kind == "volume" && c.Reachable }) {
-			fmt.Fprintf(a.Stderr, "to bring the previous data back within a day, run `gitswarm volume undo %s`\n", restore.Volume)
-		}
-	})
+	return restore, nil
 }
 
 func showRestorePlan(w io.Writer, verb string, plan api.RestorePlan, now time.Time) {
@@ -109,7 +131,7 @@ func showRestorePlan(w io.Writer, verb string, plan api.RestorePlan, now time.Ti
 		name += " of " + backup.Volume
 	}
 	fmt.Fprintf(w, "%s %s on %s from backup %s, taken %s (%s, on %s)\n",
-		verb, plan.Volume, plan.Node, name, cli.Ago(now, backup.Began), bytesize.Text(backup.Size), cli.OrDash(backup.Where))
+		verb, plan.Volume+ofReplicas(plan.Replicas), plan.Node, name, cli.Ago(now, backup.Began), bytesize.Text(backup.Size), cli.OrDash(backup.Where))
 	if plan.Note != "" {
 		fmt.Fprintln(w, plan.Note)
 	}
@@ -121,6 +143,12 @@ func showRestorePlan(w io.Writer, verb string, plan api.RestorePlan, now time.Ti
 	}
 	if len(plan.Newer) == 0 {
 		fmt.Fprintln(w, "no newer copy exists")
+	}
+	if plan.Waits != "" {
+		fmt.Fprintln(w, "the restore has to wait:", plan.Waits)
+	}
+	for _, step := range plan.Next {
+		fmt.Fprintf(w, "then %s%s from backup %s, taken %s\n", plan.Volume, ofReplicas(step.Replicas), step.Backup.ID, cli.Ago(now, step.Backup.Began))
 	}
 	if backup.Volume != plan.Volume { // the lines above are about the source
 		fmt.Fprintf(w, "the restore replaces any current data of %s, and sets it aside for a day\n", plan.Volume)

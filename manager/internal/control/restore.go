@@ -12,6 +12,7 @@ type RestoreRequest struct {
 	From   swarm.VolumeID // volume that the backup belongs to; defaults to Volume
 	Backup string         // defaults to the newest readable backup
 	Node   swarm.NodeID   // defaults to the volume's node, or to any suitable node if that is lost
+	Slots  swarm.SlotSet  // defaults to the replicas that Backup holds, or else to those that lost their data, or else to all
 
 	SkipVerify   bool // see swarm.Staging
 	OnlyIfLost   bool // see swarm.Staging
@@ -30,6 +31,14 @@ type RestorePlan struct {
 	Restore swarm.Restore
 	Backup  swarm.Backup
 	Newer   []NewerCopy
+	Next    []RestoreStep // further restores, for the other replicas that the request concerns
+	Waits   string        // why the restore cannot stop its service yet
+}
+
+// RestoreStep is the restore of some replicas from one backup.
+type RestoreStep struct {
+	Slots  swarm.SlotSet
+	Backup swarm.Backup
 }
 
 // NewerCopy is a copy of a volume's data that is more recent than the backup to be restored.

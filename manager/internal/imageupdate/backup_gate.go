@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -55,7 +56,7 @@ func (g *BackupGate) Hold(ctx context.Context, view *store.View, stack reconcile
 	}
 	var backups []swarm.Backup
 	for _, volume := range volumes {
-		backups = append(backups, view.BackupsOf(volume)...)
+		backups = append(backups, completeRounds(view, stack, volume)...)
 	}
 	wait, start := versions.BackupStep(volumes, backups, record.Rollout.Began, now)
 	if start != "" {
@@ -64,6 +65,27 @@ func (g *BackupGate) Hold(ctx context.Context, view *store.View, stack reconcile
 		}
 	}
 	return wait
+}
+
+// completeRounds returns the backups of a volume that count. If its replicas are backed up one after the
+// other, the successful ones count only once each replica has one from after the rollout began.
+func completeRounds(view *store.View, stack reconciler.View, volume swarm.VolumeID) []swarm.Backup {
+	backups, records, name := view.BackupsOf(volume), view.CopiesOf(volume), stack.Record.Name
+	if stack.Healthy == nil || view.VolumeOwner(volume) != name {
+		return backups
+	}
+	recent := func(b swarm.Backup) bool { return b.Good() && !b.Began.Before(stack.Record.Rollout.Began) }
+	for _, service := range stack.Healthy.Services {
+		if service.Backup == nil || swarm.NewVolumeID(name, service.Backup.Volume) != volume {
+			continue
+		}
+		for _, part := range volumeslots.Parts(records, stack.Record, service, stack.Tasks) {
+			if part.Slots != "" && !slices.ContainsFunc(volumeslots.Backups(backups, records, part.Slots), recent) {
+				return slices.DeleteFunc(backups, swarm.Backup.Good)
+			}
+		}
+	}
+	return backups
 }
 
 // begin starts a backup unless that was just tried, and returns why the last attempt could not start.

@@ -1,0 +1,102 @@
+package volumebackup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gitswarm/gitswarm/internal/quorum"
+	"github.com/gitswarm/gitswarm/manager/internal/disruption"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// File backups and restores stop the users of a copy. They check the disruption budget of quorum groups
+// before they hold the copy, because a held copy keeps a crashed member from restarting.
+
+// errTurn means that a backup waits for that of another member, which has its own time limit.
+var errTurn = errors.New("another member of its quorum group is being backed up")
+
+// replicasOn returns the live tasks that use a volume's copy on a node, except those of restores.
+func (t *term) replicasOn(view *store.View, volume swarm.VolumeID, node swarm.NodeID) []swarm.Task {
+	return slices.DeleteFunc(t.users(view, node, []swarm.VolumeID{volume}), swarm.Task.ForRestore)
+}
+
+// checkBudget returns an error if the users of a copy must not be stopped now. It is a transientError if
+// waiting can help.
+func (t *term) checkBudget(ctx context.Context, view *store.View, volume swarm.VolumeID, node swarm.NodeID) error {
+	users := t.replicasOn(view, volume, node)
+	stack, err := disruption.Load(ctx, view, t.contents, view.VolumeOwner(volume))
+	if err != nil {
+		return err
+	}
+	for _, group := range stack.Groups() {
+		members := serving(view, group, users)
+		if len(members) > 1 {
+			return fmt.Errorf("%s and %s of quorum group %s share the copy on %s and would stop together; "+
+				"run them on different nodes, or run `gitswarm stop %s` first",
+				memberName(members[0]), memberName(members[1]), group.Name, hostname(view, node), stack.Record.Name)
+		}
+		if len(members) == 1 && t.backsUpMember(view, stack, group) {
+			return transientError{errTurn}
+		}
+	}
+	if err := disruption.Check(ctx, view, t.contents, users); err != nil {
+		return transientError{err}
+	}
+	return nil
+}
+
+// serving returns the members of a group that need one of the tasks that serve.
+func serving(view *store.View, group quorum.Group, tasks []swarm.Task) []swarm.Replica {
+	return slices.DeleteFunc(slices.Clone(group.Members), func(member swarm.Replica) bool {
+		return !slices.ContainsFunc(tasks, func(task swarm.Task) bool {
+			return quorum.Serves(task, disruption.Up(view)) && (task.Replica() == member || task.Replica() == group.Owners[member])
+		})
+	})
+}
+
+func memberName(member swarm.Replica) string {
+	return swarm.SlotName(member.Service.Name(), member.Slot)
+}
+
+// backsUpMember reports whether a file backup has stopped a member of a group, or is about to.
+func (t *term) backsUpMember(view *store.View, stack quorum.Stack, group quorum.Group) bool {
+	return slices.ContainsFunc(view.VolumesOwnedBy(stack.Record.Name), func(v swarm.KeptVolume) bool {
+		b, running := Running(view.BackupsOf(v.ID))
+		if !running || !b.Files || b.From != v.Node {
+			return false
+		}
+		return slices.ContainsFunc(group.Members, func(member swarm.Replica) bool { return member.Service == b.Service }) ||
+			len(serving(view, group, t.replicasOn(view, v.ID, v.Node))) > 0
+	})
+}
+
+// checkRestoreBudget is checkBudget for the copies that a restore replaces. A site recovery has no quorum to
+// protect, and may have to put several members on one node.
+func (t *term) checkRestoreBudget(ctx context.Context, view *store.View, r swarm.Restore) error {
+	for _, v := range replacedOnReadyNodes(view, r) {
+		if err := t.checkBudget(ctx, view, r.Volume, v.Node); err != nil && !r.Staging.OnlyIfLost {
+			if _, blocked := errors.AsType[*disruption.BlockedError](err); blocked {
+				err = fmt.Errorf("%w, or run `gitswarm stop %s` to accept an outage", err, view.VolumeOwner(r.Volume))
+			}
+			return err
+		}
+	}
+	return nil
+}
+
+// stopUsers drains the tasks that mount volume on node, and reports whether none are left.
+func (t *term) stopUsers(ctx context.Context, view *store.View, volume swarm.VolumeID, node swarm.NodeID, reason string, budgeted bool) (free bool, err error) {
+	users, contents := t.replicasOn(view, volume, node), t.contents
+	if !budgeted {
+		contents = func(context.Context, swarm.Digest) (*swarm.Stack, error) { return nil, nil } // a stack without groups
+	}
+	decides, err := disruption.Drain(ctx, view, contents, users, reason)
+	for _, decide := range decides {
+		_, failed := t.propose(ctx, store.Command{Decide: &decide})
+		err = errors.Join(err, failed)
+	}
+	return len(users) == 0, err
+}
