@@ -53,7 +53,7 @@ func (m *Manager) restoreLostVolume(ctx context.Context, backup swarm.Backup) er
 	if !ok {
 		return errors.New("this manager does not restore volumes")
 	}
-	request := control.RestoreRequest{Volume: backup.Volume, Backup: backup.ID, OnlyIfLost: true, SkipVerify: backup.Files}
+	request := control.RestoreRequest{Volume: backup.Volume, Backup: backup.ID, Slots: backup.Slots, OnlyIfLost: true, SkipVerify: backup.Files}
 	_, err := restores.BeginRestore(ctx, request, sitebackup.By)
 	if errors.Is(err, volumebackup.ErrNoNode) {
 		return sitebackup.NoNodeError{Err: err}

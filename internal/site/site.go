@@ -79,10 +79,10 @@ type term struct {
 	imagesPruned sync.Map // target → time.Time
 
 	mu       sync.Mutex
-	busy     map[string]bool            // targets with a running upload or import
-	refusals map[swarm.VolumeID]failure // of restores that did not start
-	imports  map[string]failure         // by target
-	warnings []string                   // from imports
+	busy     map[string]bool    // targets with a running upload or import
+	refusals map[part]failure   // of restores that did not start
+	imports  map[string]failure // by target
+	warnings []string           // from imports
 	watch    recovery.Watch
 }
 
@@ -90,6 +90,12 @@ type term struct {
 type failure struct {
 	err         error
 	since, last time.Time
+}
+
+// part is the data that one restore brings back.
+type part struct {
+	volume swarm.VolumeID
+	slots  swarm.SlotSet
 }
 
 // note records the result of an attempt in a map of failures.
@@ -108,7 +114,7 @@ func note[K comparable](failures map[K]failure, key K, err error, now time.Time)
 
 // Lead runs until ctx is done. The next leader continues from the records in the store.
 func (c *Controller) Lead(ctx context.Context) error {
-	t := &term{Controller: c, busy: map[string]bool{}, refusals: map[swarm.VolumeID]failure{}, imports: map[string]failure{}}
+	t := &term{Controller: c, busy: map[string]bool{}, refusals: map[part]failure{}, imports: map[string]failure{}}
 	c.term.Store(t)
 	defer c.term.Store(nil)
 	defer t.running.Wait()

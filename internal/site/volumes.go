@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -51,16 +52,20 @@ func (t *term) advanceRecovery(ctx context.Context) error {
 	}
 	// A refusal from before this manager's own node is ready would later read as a missing node.
 	hasNode := slices.ContainsFunc(view.Nodes(), func(n swarm.Node) bool { return n.State == swarm.NodeReady })
+	started := make(map[swarm.VolumeID]bool)
 	for _, backup := range plan.Start {
 		if plan.Capacity == 0 || !hasNode {
 			break
 		}
+		if started[backup.Volume] {
+			continue
+		}
 		err := t.Restore(ctx, backup)
-		if err == nil {
+		if started[backup.Volume] = err == nil; err == nil {
 			plan.Capacity--
 		}
 		t.mu.Lock()
-		note(t.refusals, backup.Volume, err, t.Store.Now())
+		note(t.refusals, part{backup.Volume, backup.Slots}, err, t.Store.Now())
 		t.mu.Unlock()
 	}
 	return t.update(ctx, record.Target, func(current *swarm.StateBackup) { // an import may have added volumes
@@ -107,7 +112,13 @@ func (t *term) importBackups(ctx context.Context, record swarm.StateBackup, targ
 	var added []swarm.VolumeID
 	for _, b := range slices.Backward(t.Store.View().Backups()) {
 		newer := b.Began.After(record.Recovery.State) && b.Began.Before(record.Recovery.Began)
-		if !newer || !b.Offsite.Stored() || slices.Contains(record.Recovery.Volumes, b.Volume) || slices.Contains(added, b.Volume) {
+		if !newer || !b.Offsite.Stored() {
+			continue
+		}
+		if slices.Contains(record.Recovery.Volumes, b.Volume) || slices.Contains(added, b.Volume) {
+			if err := t.recordReplicas(ctx, b); err != nil {
+				return err
+			}
 			continue
 		}
 		if lost, err := t.recordVolume(ctx, b); err != nil {
@@ -130,17 +141,36 @@ func (t *term) recordVolume(ctx context.Context, b swarm.Backup) (lost bool, err
 	view := t.Store.View()
 	kept, dropped := placement.VolumesNamed(view, b.Volume)
 	if len(kept) > 0 { // recorded by an import that was interrupted, or in use
-		node, _ := view.Node(kept[0].Node)
-		return kept[0].Node == b.From && node.State != swarm.NodeReady, nil
+		node, _ := view.Node(b.From)
+		return slices.ContainsFunc(kept, func(v swarm.KeptVolume) bool { return v.Node == b.From }) && node.State != swarm.NodeReady, nil
 	}
 	if len(dropped) > 0 || len(swarm.UnrecordedCopies(b.Volume, view.Nodes(), nil)) > 0 || b.From == "" {
 		return false, nil
 	}
-	volume := swarm.KeptVolume{ID: b.Volume, Node: b.From, Created: b.Stamp.Created, Stamp: b.Stamp, Asked: b.Volume.Shown() != string(b.Volume)}
-	if _, err := t.Store.Propose(ctx, store.Command{By: By, PutVolume: &volume}); err != nil {
-		return false, fmt.Errorf("record volume %s: %w", b.Volume.Shown(), err)
+	return true, t.recordCopy(ctx, b)
+}
+
+// recordReplicas is recordVolume for the replicas of a lost volume that were added after the state was backed up.
+func (t *term) recordReplicas(ctx context.Context, b swarm.Backup) error {
+	view := t.Store.View()
+	kept, dropped := placement.VolumesNamed(view, b.Volume)
+	known := volumeslots.Recorded(slices.Concat(kept, swarm.UnrecordedCopies(b.Volume, view.Nodes(), slices.Concat(kept, dropped))))
+	b.Slots = b.Slots.Without(known)
+	if known == "" || b.Slots == "" || slices.ContainsFunc(dropped, func(v swarm.KeptVolume) bool { return v.Node == b.From }) {
+		return nil
 	}
-	return true, nil
+	return t.recordCopy(ctx, b)
+}
+
+// recordCopy records the copy that a backup was taken from.
+func (t *term) recordCopy(ctx context.Context, b swarm.Backup) error {
+	volume := swarm.KeptVolume{
+		ID: b.Volume, Node: b.From, Created: b.Stamp.Created, Stamp: b.Stamp, Slots: b.Slots, Asked: b.Volume.Shown() != string(b.Volume),
+	}
+	if _, err := t.Store.Propose(ctx, store.Command{By: By, PutVolume: &volume}); err != nil {
+		return fmt.Errorf("record volume %s: %w", b.Volume.Shown(), err)
+	}
+	return nil
 }
 
 // By is the author of a recovery's changes in the event log.
@@ -154,8 +184,12 @@ func union(a, b []swarm.VolumeID) []swarm.VolumeID {
 func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBackup) (recovery.Plan, error) {
 	mounted, perNode := make(map[swarm.VolumeID]bool), make(map[swarm.VolumeID]bool)
 	images := make(map[swarm.VolumeID]recovery.Image)
+	wanted, shared := make(map[swarm.VolumeID]swarm.SlotSet), make(map[swarm.VolumeID]bool)
 	err := t.eachService(ctx, view, func(stack swarm.StackName, content *swarm.Stack, service swarm.Service) {
 		for _, id := range placement.MountedVolumes(stack, service) {
+			owner, _ := view.Stack(stack)
+			wanted[id] = wanted[id].With(volumeslots.Wanted(owner, service, view.Tasks(stack)).List()...)
+			shared[id] = shared[id] || volumeslots.Directories(id, stack, []swarm.Service{service}, "1") == nil
 			if image := t.Image(view, content, service); image.Lost && service.Backup != nil {
 				images[id] = image
 			}
@@ -176,11 +210,14 @@ func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBac
 	for _, id := range record.Recovery.Volumes {
 		facts := recovery.Facts{
 			ID: id, Name: view.VolumeName(id), Backups: view.BackupsOf(id), Restores: restores[id], Mounted: mounted[id], PerNode: perNode[id],
-			Done: !slices.Contains(record.Recovering, id), Image: images[id],
+			Done: !slices.Contains(record.Recovering, id), Image: images[id], Wanted: wanted[id], BySlot: mounted[id] && !shared[id],
+			Refusals: make(map[swarm.SlotSet]recovery.Refusal),
 		}
 		facts.Records, facts.Former = placement.VolumesNamed(view, id)
-		if f, refused := t.refusals[id]; refused {
-			facts.Refusal = recovery.Refusal{Since: f.since, Text: f.err.Error(), NoNode: lacksNode(f.err)}
+		for refused, f := range t.refusals {
+			if refused.volume == id {
+				facts.Refusals[refused.slots] = recovery.Refusal{Since: f.since, Text: f.err.Error(), NoNode: lacksNode(f.err)}
+			}
 		}
 		in.Volumes = append(in.Volumes, facts)
 	}

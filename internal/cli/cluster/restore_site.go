@@ -178,17 +178,17 @@ func isRestarting(err error) bool {
 // for the summary.
 func writeChanges(w io.Writer, progress recovery.Progress, shown map[string]recovery.LostVolume) {
 	for _, v := range progress.Volumes {
-		if old := shown[v.Volume]; old.State == v.State && (old.Detail == v.Detail || v.State == recovery.Resolved) {
+		if old := shown[v.Name()]; old.State == v.State && (old.Detail == v.Detail || v.State == recovery.Resolved) {
 			continue
 		}
-		shown[v.Volume] = v
+		shown[v.Name()] = v
 		switch v.State {
 		case recovery.Restored:
-			fmt.Fprintf(w, "%s: restored from backup %s, taken %s\n", v.Volume, v.Backup, cli.Ago(time.Now(), v.Taken))
+			fmt.Fprintf(w, "%s: restored from backup %s, taken %s\n", v.Name(), v.Backup, cli.Ago(time.Now(), v.Taken))
 			fallthrough
 		case recovery.Pending, recovery.Restoring, recovery.Resolved:
 			if v.Detail != "" {
-				fmt.Fprintf(w, "%s: %s\n", v.Volume, v.Detail)
+				fmt.Fprintf(w, "%s: %s\n", v.Name(), v.Detail)
 			}
 		}
 	}
@@ -241,7 +241,7 @@ func (r siteReport) write(a *cli.App) {
 			restored++
 		case recovery.Failed, recovery.Waiting:
 			kind := cli.Pick(v.State == recovery.Failed, "FAIL", "WAIT")
-			fmt.Fprintf(w, "%s volume %s is not restored: %s\n  → %s\n", a.Paint.Problem(kind), v.Volume, v.Detail, v.Remedy)
+			fmt.Fprintf(w, "%s volume %s is not restored: %s\n  → %s\n", a.Paint.Problem(kind), v.Name(), v.Detail, v.Remedy)
 		}
 	}
 	writeServices(a, p)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -61,6 +62,16 @@ type LostVolume struct {
 	Taken  time.Time `json:"taken,omitzero" doc:"when the backup began"`
 	Detail string    `json:"detail,omitempty"`
 	Remedy string    `json:"remedy,omitempty"`
+
+	Replicas string `json:"replicas,omitempty" doc:"set if the volume is listed once for each replica or copy, such as 2 or 1-3"`
+}
+
+// Name returns the volume's name, with the replicas if it is listed more than once.
+func (v LostVolume) Name() string {
+	if v.Replicas == "" {
+		return v.Volume
+	}
+	return v.Volume + " of " + volumeslots.Describe(swarm.SlotSet(v.Replicas))
 }
 
 // Unplaced is a service whose placement constraints no available node meets.
@@ -72,16 +83,20 @@ type Unplaced struct {
 // Facts is what the cluster knows about one lost volume.
 type Facts struct {
 	ID       swarm.VolumeID
-	Name     swarm.VolumeID     // optional; differs from ID after a rename
-	Records  []swarm.KeptVolume // the current ones
-	Former   []swarm.KeptVolume // the released ones, and those left by a move
-	Backups  []swarm.Backup     // oldest first
-	Restores []swarm.Restore    // oldest first
-	Mounted  bool               // by a service
-	PerNode  bool               // by a global service
-	Refusal  Refusal
-	Image    Image // of the service that the restore runs
-	Done     bool  // it has left StateBackup.Recovering
+	Name     swarm.VolumeID            // optional; differs from ID after a rename
+	Records  []swarm.KeptVolume        // the current ones
+	Former   []swarm.KeptVolume        // the released ones, and those left by a move
+	Backups  []swarm.Backup            // oldest first
+	Restores []swarm.Restore           // oldest first
+	Mounted  bool                      // by a service
+	PerNode  bool                      // by a global service
+	Wanted   swarm.SlotSet             // the replicas that its services have
+	BySlot   bool                      // each replica has its own directory
+	Refusals map[swarm.SlotSet]Refusal // by the Slots of the backup in Plan.Start
+	Image    Image                     // of the service that the restore runs
+	Done     bool                      // it has left StateBackup.Recovering
+
+	slots swarm.SlotSet // set if the facts are about only these replicas; see parts
 }
 
 func (v Facts) shown() string { return cmp.Or(v.Name, v.ID).Shown() }
@@ -105,7 +120,7 @@ type Input struct {
 // Plan is the next step of a recovery.
 type Plan struct {
 	Volumes  []LostVolume
-	Start    []swarm.Backup   // backups that can be restored now
+	Start    []swarm.Backup   // backups that can be restored now, one per volume at a time; Slots are the replicas to restore
 	Capacity int              // how many of those restores may start
 	Lost     []swarm.VolumeID // the new value of StateBackup.Recovering
 }
@@ -114,18 +129,24 @@ type Plan struct {
 func Decide(in Input) Plan {
 	var plan Plan
 	running := 0
-	for _, v := range in.Volumes {
-		progress, start := in.decide(v)
-		progress.Volume = v.shown()
-		plan.Volumes = append(plan.Volumes, progress)
-		if progress.State == Restoring {
-			running++
-		}
-		if progress.State != Restored && progress.State != Resolved {
-			plan.Lost = append(plan.Lost, v.ID)
-		}
-		if start.ID != "" {
-			plan.Start = append(plan.Start, start)
+	for _, whole := range in.Volumes {
+		busy := slices.ContainsFunc(whole.Restores, func(r swarm.Restore) bool { return !r.Staging.Drill && !r.Phase.Ended() })
+		for _, v := range in.parts(whole) {
+			progress, start := in.decide(v)
+			if busy && v.slots != "" && start.ID != "" {
+				progress, start = v.using(start.ID, LostVolume{State: Pending, Detail: "waiting for the restore of another replica"}), swarm.Backup{}
+			}
+			progress.Volume, progress.Replicas = v.shown(), string(v.slots)
+			plan.Volumes = append(plan.Volumes, progress)
+			if progress.State == Restoring {
+				running++
+			}
+			if progress.State != Restored && progress.State != Resolved && !slices.Contains(plan.Lost, v.ID) {
+				plan.Lost = append(plan.Lost, v.ID)
+			}
+			if start.ID != "" {
+				plan.Start = append(plan.Start, start)
+			}
 		}
 	}
 	plan.Capacity = max(maxRunning-running, 0)
@@ -162,6 +183,7 @@ func (in Input) decide(v Facts) (progress LostVolume, start swarm.Backup) {
 	progress, due := in.attempt(v, attempts)
 	if due {
 		start = backup
+		start.Slots = v.slots
 	}
 	return v.using(backup.ID, progress), start
 }
@@ -171,7 +193,8 @@ func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 	name, standby := v.shown(), v.Records[0].Standby
 	unlisted := slices.IndexFunc(v.Backups, func(b swarm.Backup) bool { return slices.Contains(in.Recovery.Unlisted, b.Offsite.Target) })
 	copies := slices.DeleteFunc(swarm.UnrecordedCopies(v.ID, in.Nodes, slices.Concat(v.Records, v.Former)), func(c swarm.KeptVolume) bool {
-		return !in.ready(c.Node) || c.Stamp.Supersedes(v.Records[0].Stamp) && !in.Cluster.Continues(c.Stamp)
+		return !in.ready(c.Node) || c.Slots != "" && v.slots != "" && !c.Slots.Overlaps(v.slots) ||
+			c.Stamp.Supersedes(v.Records[0].Stamp) && !in.Cluster.Continues(c.Stamp)
 	})
 	switch {
 	case len(copies) > 0: // a host that has kept its disk but has a new node ID
@@ -183,7 +206,7 @@ func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 		// The copy has kept syncing since the state was backed up, so its recorded age says nothing.
 		return LostVolume{
 			State: Waiting, Detail: in.hostname(standby.Node) + " has a standby copy, which may be newer than any backup",
-			Remedy: "gitswarm volume failover " + name,
+			Remedy: "gitswarm volume failover " + v.selector(),
 		}, true
 	case unlisted >= 0:
 		return LostVolume{
@@ -193,12 +216,12 @@ func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 	case backup.ID == "":
 		return LostVolume{
 			State: Waiting, Detail: "it has no off-site backup",
-			Remedy: "start " + in.hostname(v.Records[0].Node) + ", or give its data up, usually for an EMPTY volume: gitswarm volume release " + name,
+			Remedy: "start " + in.hostname(v.Records[0].Node) + ", or give its data up, usually for an EMPTY volume: gitswarm volume release " + v.selector(),
 		}, true
 	case !v.Mounted:
 		return v.using(backup.ID, LostVolume{
 			State: Waiting, Detail: "no deployed service mounts it",
-			Remedy: "it is restored when its stack arrives from git; if that was removed since: gitswarm volume release " + name,
+			Remedy: "it is restored when its stack arrives from git; if that was removed since: gitswarm volume release " + v.selector(),
 		}), true
 	}
 	return LostVolume{}, false
@@ -210,7 +233,7 @@ func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 func (in Input) attempt(v Facts, failed []swarm.Restore) (progress LostVolume, due bool) {
 	again := "gitswarm volume restore " + v.shown() + " (for an older backup, see gitswarm volume backups)"
 	var last swarm.Restore
-	failures := 0
+	failures, refusal := 0, v.Refusals[v.slots]
 	for _, last = range failed {
 		if last.Staging.Failure == "" {
 			failures++
@@ -229,12 +252,12 @@ func (in Input) attempt(v Facts, failed []swarm.Restore) (progress LostVolume, d
 		return LostVolume{State: Pending, Detail: "waiting for its node to reconnect"}, false
 	case failures > 0 && in.Now.Sub(last.Since) < retryDelay:
 		return LostVolume{State: Pending, Detail: fmt.Sprintf("attempt %d of %d failed: %s", failures, maxFailures, last.Problem)}, false
-	case v.Refusal.NoNode && slices.ContainsFunc(in.Nodes, func(n swarm.Node) bool { return n.State == swarm.NodeReady }):
-		return LostVolume{State: Waiting, Detail: v.Refusal.Text, Remedy: "it is restored as soon as a suitable node joins: gitswarm token worker"}, true
-	case v.Refusal.Text != "" && in.Now.Sub(v.Refusal.Since) > refusalGrace:
-		return LostVolume{State: Failed, Detail: v.Refusal.Text, Remedy: again}, true
+	case refusal.NoNode && slices.ContainsFunc(in.Nodes, func(n swarm.Node) bool { return n.State == swarm.NodeReady }):
+		return LostVolume{State: Waiting, Detail: refusal.Text, Remedy: "it is restored as soon as a suitable node joins: gitswarm token worker"}, true
+	case refusal.Text != "" && in.Now.Sub(refusal.Since) > refusalGrace:
+		return LostVolume{State: Failed, Detail: refusal.Text, Remedy: again}, true
 	}
-	return LostVolume{State: Pending, Detail: v.Refusal.Text}, true
+	return LostVolume{State: Pending, Detail: refusal.Text}, true
 }
 
 // newestBackup returns the newest backup that can be read, or the zero value.

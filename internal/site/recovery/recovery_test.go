@@ -68,8 +68,10 @@ func TestDecide(t *testing.T) {
 		{"a volume that was not in use does not wait", func(_ *Input, v *Facts) { v.Mounted = false }, Resolved, "", ""},
 		{"a released volume is left alone", func(_ *Input, v *Facts) { v.Records = nil }, Resolved, "", ""},
 		{"a later node failure restores nothing", func(_ *Input, v *Facts) { v.Done = true }, Resolved, "", ""},
-		{"a missing node is retried", func(_ *Input, v *Facts) { v.Refusal = Refusal{Since: began, Text: "x", NoNode: true} }, Waiting, "2", "joins"},
-		{"a lasting refusal fails", func(_ *Input, v *Facts) { v.Refusal = Refusal{Since: began, Text: "x"} }, Failed, "2", "volume restore"},
+		{"a missing node is retried", func(_ *Input, v *Facts) {
+			v.Refusals = map[swarm.SlotSet]Refusal{"": {Since: began, Text: "x", NoNode: true}}
+		}, Waiting, "2", "joins"},
+		{"a lasting refusal fails", func(_ *Input, v *Facts) { v.Refusals = map[swarm.SlotSet]Refusal{"": {Since: began, Text: "x"}} }, Failed, "2", "volume restore"},
 		{"a running restore is not repeated", func(_ *Input, v *Facts) { v.Restores = attempts(1, swarm.RestoreLoading, "") }, Restoring, "", ""},
 		{"a finished restore ends it", func(_ *Input, v *Facts) { v.Restores = attempts(1, swarm.RestoreDone, "") }, Restored, "", ""},
 		{"a restore from before the loss does not count", func(_ *Input, v *Facts) {
