@@ -157,14 +157,14 @@ func (c *fakeManager) CreateVolume(_ context.Context, name string, node swarm.No
 	return volume, nil
 }
 
-// MoveVolume begins a move that does not end by itself.
-func (c *fakeManager) MoveVolume(_ context.Context, volume swarm.VolumeID, _, to swarm.NodeID, by string) ([]swarm.VolumeID, error) {
+// MoveSlot begins a move that does not end by itself.
+func (c *fakeManager) MoveSlot(_ context.Context, volume swarm.VolumeID, _ int, _, to swarm.NodeID, by string) ([]swarm.VolumeID, error) {
 	move := swarm.VolumeMove{To: to, Began: time.Now(), Size: 1000, Copied: 400}
 	c.do(store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: worldNode, Volumes: []swarm.VolumeID{volume}, Move: move}})
 	return []swarm.VolumeID{volume}, nil
 }
 
-func (c *fakeManager) StopMove(_ context.Context, volume swarm.VolumeID, by string) error {
+func (c *fakeManager) StopMoveFrom(_ context.Context, volume swarm.VolumeID, _ swarm.NodeID, by string) error {
 	for _, moving := range c.store.View().MovingVolumes() {
 		move := *moving.Move
 		move.Ended, move.Problem = time.Now(), "it was called off by "+by
