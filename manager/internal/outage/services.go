@@ -147,6 +147,9 @@ func (c *comparison) obstacle(r replica) string {
 			return status.HostNames(c.after.Nodes).Replace(message)
 		}
 	}
+	if !slices.ContainsFunc(c.after.Nodes, func(n swarm.Node) bool { return n.Takes() }) {
+		return "no replacement starts, because no other node accepts tasks"
+	}
 	return "no replacement starts in the stack's present state; see `gitswarm status " + string(r.Service.Stack()) + "`"
 }
 
