@@ -317,7 +317,8 @@ func compareOutage(t *testing.T, predicted api.Outage, observed []string, volume
 			switch {
 			case r.To != "":
 				fact += " restarts on " + r.To
-			case r.Slot == 0 || predicted.Managers.QuorumLost || strings.Contains(r.Reason, "data directory"): // not the scheduler's reasons
+			case r.Slot == 0, predicted.Managers.QuorumLost, // the scheduler is not asked, or has found a node
+				strings.HasPrefix(r.Reason, "no replacement starts"), strings.HasPrefix(r.Reason, "its data directory"):
 				fact += " waits"
 			default:
 				fact += " waits: " + r.Reason
