@@ -205,10 +205,7 @@ func (p *protected) view() Protection {
 		Offsite: p.leastRecent(func(b swarm.Backup) bool { return p.usable(b) && b.Offsite.Stored() }),
 		Standby: p.standbyCopy(p.volume),
 	}
-	view.Newest = view.Backup
-	if view.Standby != nil && (view.Backup == nil || view.Standby.Complete || view.Standby.Taken.After(view.Backup.Taken)) {
-		view.Newest = view.Standby
-	}
+	view.Newest = newerCopy(view.Standby, view.Backup)
 	tested, _ := lastDrilled(p.backups, func(d swarm.Drill) bool { return !d.Failed() })
 	view.Verified = optionalTime(latest(tested.Drill.Ended, p.stack.Drills[p.id].Restored))
 	view.NeverRestored, view.DrillSkipped = p.neverRestored(p.stack, p.id), p.stack.Drills[p.id].Skipped

@@ -92,7 +92,7 @@ func (c *comparison) usersOf(record swarm.StackRecord, id swarm.VolumeID) (users
 	return users
 }
 
-// loss says which writes a copy lacks.
+// loss describes the writes that are missing from a copy.
 func (c *comparison) loss(of *status.Copy) string {
 	switch {
 	case of == nil:
