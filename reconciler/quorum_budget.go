@@ -74,6 +74,13 @@ func (s *judgement) mayDisrupt(t *task) bool {
 	if t.replica == nil || len(t.replica.groups) == 0 || !t.available() {
 		return true
 	}
+	if slices.ContainsFunc(t.replica.groups, func(g *quorumGroup) bool {
+		return slices.ContainsFunc(g.replicas, func(other *replica) bool {
+			return !other.wanted() && other.any((*task).available) && s.takesOver(t.replica, other) && !s.same(t, t.replica.service.goal())
+		})
+	}) {
+		return false // the removed member goes first, while this one still serves
+	}
 	// Two containers can be left from before the service was in a group.
 	return t.replica.any(func(other *task) bool { return other != t && other.available() }) || s.withinBudget(t.replica)
 }
@@ -85,8 +92,8 @@ func (s *judgement) withinBudget(st *replica) bool {
 		return true
 	}
 	for _, g := range st.groups {
-		if s.blocker(g, st) != nil {
-			return false
+		if blocker := s.blocker(g, st); blocker != nil {
+			return s.takesOver(blocker, st)
 		}
 		for _, other := range g.replicas {
 			if t := other.newest((*task).available); t != nil && other != st && s.now.Before(s.stableAt(t)) {
@@ -96,6 +103,12 @@ func (s *judgement) withinBudget(st *replica) bool {
 		}
 	}
 	return true
+}
+
+// takesOver reports whether an existing member cannot start again until a removed one has released its data.
+func (s *situation) takesOver(member, removed *replica) bool {
+	sv := member.service
+	return sv.from != nil && sv.want != nil && slices.Contains(s.formerWriters(sv, sv.goal()), removed)
 }
 
 // blocker returns the unavailable member that the replica must wait for, or nil.

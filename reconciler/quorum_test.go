@@ -100,6 +100,10 @@ func drawGroup(t *rapid.T, version int, outsider string) *swarm.Stack {
 			service.Mode, service.Quorum, service.RollbackGroup = swarm.Replicated, "q", ""
 			service.Restart.Condition, service.Restart.MaxAttempts, service.MaxPerNode = swarm.RestartAny, 0, 0
 		}
+		if len(service.Task.Mounts) > 0 { // members that hand over data must stop together
+			service.Task.Mounts[0].Source += service.Name
+			service.Spec = swarm.Digest(fmt.Sprintf("%+v", service.Task))
+		}
 		for j, dependency := range service.DependsOn {
 			if other, _ := stack.Service(dependency.Service); other.Quorum != "" && dependency.Condition == swarm.ServiceCompleted {
 				service.DependsOn[j].Condition = swarm.ServiceHealthy

@@ -7,7 +7,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// budgetWait says which unavailable member the rollout waits for, or returns "". A member that is
+// budgetWait reports which unavailable member the rollout waits for, or returns "". A member that is
 // merely starting its new version is the normal course of a rollout, and is not reported.
 func (s *changes) budgetWait() string {
 	for _, g := range s.quorums {

@@ -43,7 +43,7 @@ func (s *situation) beganToLeave(st *replica) bool {
 	if st.any((*task).staying) || !st.any((*task).asked) {
 		return false
 	}
-	return !st.service.inQuorum || st.tasks[len(st.tasks)-1].asked() && !s.leavesLater(st)
+	return !st.service.inQuorum || st.tasks[len(st.tasks)-1].asked()
 }
 
 // leavesLater reports whether a member must let one with a higher slot or name leave first. Within a
