@@ -295,7 +295,7 @@ func TestAnUpgradeWaitsForANodeThatIsOnItsWayToAnotherManager(t *testing.T) {
 func TestAnUpgradeWaitsForTheManagerOfANodeToo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
-		u := upgrade{Config{Self: "a", Agents: f, Cluster: f.look, Now: time.Now}}
+		u := upgrade{Config: Config{Self: "a", Agents: f, Cluster: f.look, Now: time.Now}}
 		f.builds["b"].running = f.builds["b"].there
 		c := target{node: *f.node("b"), resp: f.builds["b"].there}
 		if err := u.checkReady(t.Context(), c); err != nil {

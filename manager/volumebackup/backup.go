@@ -28,12 +28,14 @@ const (
 // the last one has begun, or, after a failure, when all have been tried.
 func (m *Controller) Begin(ctx context.Context, volume swarm.VolumeID, by string) (backup swarm.Backup, err error) {
 	found := make(chan []target, 1)
-	err = m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
-		view := t.Store.View()
-		s, err := t.target(ctx, view, volume)
-		found <- s.parts(view)
-		return err
-	})
+	if err = m.awaitDump(ctx, volume); err == nil {
+		err = m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
+			view := t.Store.View()
+			s, err := t.target(ctx, view, volume)
+			found <- s.parts(view)
+			return err
+		})
+	}
 	if err == nil {
 		backup, err = m.beginEach(ctx, <-found, by)
 	}
@@ -71,8 +73,7 @@ func (m *Controller) beginEach(ctx context.Context, parts []target, by string) (
 // errOtherPart means that a backup waits for that of another replica of its volume.
 var errOtherPart = errors.New("another backup of the volume is running")
 
-func (m *Controller) beginPart(ctx context.Context, s target, by string, maxWait time.Duration) (swarm.Backup, error) {
-	err := m.awaitDump(ctx, s.volume)
+func (m *Controller) beginPart(ctx context.Context, s target, by string, maxWait time.Duration) (_ swarm.Backup, err error) {
 	for began := time.Now(); err == nil; err = sleep.For(ctx, time.Second) {
 		canWait, begun := time.Since(began) < maxWait, make(chan swarm.Backup, 1)
 		err = m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
