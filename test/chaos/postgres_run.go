@@ -109,37 +109,7 @@ func (r *postgresRun) pushEdit(name, after, text string) (commit string, err err
 	return r.stacks.Push("Edit " + name)
 }
 
-func (r *postgresRun) gitswarm(ctx context.Context, args ...string) error {
-	_, err := lab.Typed(ctx)(r.manager().Host, args...)
-	return err
-}
-
-func (r *postgresRun) awaitRollout(ctx context.Context, commit string) error {
-	return r.gitswarm(ctx, "status", databaseStack, "--wait", "--revision", commit, "--timeout", r.recovery.String())
-}
-
-func (r *postgresRun) node(name string) *node {
-	if at := slices.IndexFunc(r.nodes, func(n *node) bool { return n.Name == name }); at >= 0 {
-		return r.nodes[at]
-	}
-	return nil
-}
-
 func (r *postgresRun) primary() *node { return r.node(primaryOf(r.servers).node) }
-
-// await polls a condition until it returns nil, and otherwise records that the cluster did not recover.
-func (r *postgresRun) await(ctx context.Context, condition func() error) error {
-	for deadline := time.Now().Add(r.recovery); ; {
-		err := condition()
-		if err == nil {
-			return nil
-		}
-		if time.Now().After(deadline) || sleep.For(ctx, time.Second) != nil {
-			r.failf(checkRecovery, "after %s: %v", r.recovery, err)
-			return err
-		}
-	}
-}
 
 // awaitComplete waits until the database could survive the next fault: it has a primary and two
 // standbys, one of them synchronous, and gitswarm reports it as healthy.
@@ -266,12 +236,6 @@ func (r *postgresRun) step(ctx context.Context, e event) error {
 		r.expect(checkUpdateOrder, misorderedUpdate(before, r.servers))
 	}
 	return r.audit(ctx)
-}
-
-func (r *postgresRun) expect(c check, violation error) {
-	if violation != nil {
-		r.failf(c, "%v", violation)
-	}
 }
 
 // audit compares the primary's rows with everything that was acknowledged so far.

@@ -185,6 +185,42 @@ func (r *run) skipManager(n *node) {
 	r.managerIndex.Store(int32((slices.Index(r.nodes, n) + 1) % min(len(r.nodes), maxManagers)))
 }
 
+func (r *run) gitswarm(ctx context.Context, args ...string) error {
+	_, err := lab.Typed(ctx)(r.manager().Host, args...)
+	return err
+}
+
+func (r *run) awaitRollout(ctx context.Context, commit string) error {
+	return r.gitswarm(ctx, "status", databaseStack, "--wait", "--revision", commit, "--timeout", r.recovery.String())
+}
+
+func (r *run) node(name string) *node {
+	if at := slices.IndexFunc(r.nodes, func(n *node) bool { return n.Name == name }); at >= 0 {
+		return r.nodes[at]
+	}
+	return nil
+}
+
+// await polls a condition until it returns nil, and otherwise records that the cluster did not recover.
+func (r *run) await(ctx context.Context, condition func() error) error {
+	for deadline := time.Now().Add(r.recovery); ; {
+		err := condition()
+		if err == nil {
+			return nil
+		}
+		if time.Now().After(deadline) || sleep.For(ctx, time.Second) != nil {
+			r.failf(checkRecovery, "after %s: %v", r.recovery, err)
+			return err
+		}
+	}
+}
+
+func (r *run) expect(c check, violation error) {
+	if violation != nil {
+		r.failf(c, "%v", violation)
+	}
+}
+
 var goPanic = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
 
 // checkPanics finds crashes that supervise has hidden by restarting the daemon.
