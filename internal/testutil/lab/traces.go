@@ -94,17 +94,17 @@ type Process struct {
 // Processes lists, by id, the processes that run the executable path inside of
 // a container of the daemon whose folder is dir: their mounts name that folder.
 func Processes(path, dir string) ([]Process, error) {
-	links, err := filepath.Glob("/proc/[0-9]*/exe")
+	dirs, err := filepath.Glob("/proc/[0-9]*") // a pattern that ends in /exe would list each directory
 	if err != nil {
 		return nil, err
 	}
 	var found []Process
-	for _, link := range links {
-		exe, err := os.Readlink(link)
+	for _, proc := range dirs {
+		exe, err := os.Readlink(filepath.Join(proc, "exe"))
 		if err != nil || exe != path {
 			continue // it has ended, or is another program
 		}
-		if p, ours := read(filepath.Dir(link), dir); ours {
+		if p, ours := read(proc, dir); ours {
 			found = append(found, p)
 		}
 	}
