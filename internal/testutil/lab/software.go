@@ -23,6 +23,7 @@ var software embed.FS
 type image struct {
 	name     string
 	packages []string          // Debian packages
+	conda    []string          // for programs that Debian lacks: a conda environment, followed by their names
 	setup    string            // shell command run at build time
 	files    map[string]string // path in the image to file name in software
 	user     string            // user to create, if any
@@ -170,9 +171,20 @@ func (i image) push(ctx context.Context, registry string, transport http.RoundTr
 	if err != nil {
 		return err
 	}
-	packages, err := onceFor(file, func() (v1.Layer, error) { return tarball.LayerFromFile(file, tarball.WithMediaType(types.OCILayer)) })
-	if err != nil {
-		return fmt.Errorf("read %s: %w", file, err)
+	archives := []string{file}
+	if len(i.conda) > 0 {
+		if file, err = condaLayer(ctx, i.conda[0], i.conda[1:]...); err != nil {
+			return err
+		}
+		archives = append(archives, file)
+	}
+	var programs []v1.Layer
+	for _, file := range archives {
+		layer, err := onceFor(file, func() (v1.Layer, error) { return tarball.LayerFromFile(file, tarball.WithMediaType(types.OCILayer)) })
+		if err != nil {
+			return fmt.Errorf("read %s: %w", file, err)
+		}
+		programs = append(programs, layer)
 	}
 	files := map[string]string{
 		"etc/passwd":        "root:x:0:0::/root:/bin/sh\nwww-data:x:33:33::/var/www:/bin/sh\n",
@@ -194,5 +206,5 @@ func (i image) push(ctx context.Context, registry string, transport http.RoundTr
 	if err != nil {
 		return fmt.Errorf("build image %s: %w", i.name, err)
 	}
-	return send(registry, transport, i.name+":debian", i.config, packages, extra)
+	return send(registry, transport, i.name+":debian", i.config, append(programs, extra)...)
 }
