@@ -2,6 +2,7 @@
 services:
   etcd:
     image: quay.io/coreos/etcd:v3.5.21
+    hostname: "etcd-{{.Task.Slot}}" # also its DNS name
     command: [etcd]
     environment:
       ETCD_NAME: "etcd-{{.Task.Slot}}"
