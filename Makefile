@@ -113,7 +113,7 @@ CONCURRENT := ./internal/h2 ./internal/kv/... ./internal/supervisor ./internal/w
 CONTROLLERS := ./manager ./manager/certificates ./manager/internal/builds ./manager/internal/standby ./internal/site
 # The tests that make ci runs after make test. The chaos runs mostly wait, so they share a stage.
 CI_TESTS := test-tools test-operations-short test-differential test-compose-short test-kernel test-builder test-e2e-rest test-demos test-upgrade-short test-page-short race-short+test-chaos
-TAGS := browser,builds,data,docker,h2spec,packages,upgrades,vm,workflows
+TAGS := browser,builds,clustered,data,docker,h2spec,packages,upgrades,vm,workflows
 
 .PHONY: test-short
 test-short: ## the fast unit tests (no root; under 2 minutes)
@@ -137,7 +137,7 @@ test-flaky: setup-data ## repeat the tests of make ci in random order next to bu
 .PHONY: nightly
 nightly: setup-data ## everything that make ci leaves out (needs root; several hours)
 	@scripts/stages --keep-going race test-differential-long test-compose test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
-		test-shares test-data test-sops test-builds test-workflows test-vm demo-preview test-admission chaos soak
+		test-shares test-data test-clustered test-sops test-builds test-workflows test-vm demo-preview test-admission chaos soak
 
 .PHONY: compile-tests
 compile-tests: setup
@@ -199,6 +199,12 @@ test-data: setup-data ## dumps and restores of five real database servers, and t
 	@$(TEST) -timeout 30m -tags data -p 1 ./manager/internal/dbdump ./nodeagent/internal/volumesync ./test/bench/data
 	@$(TEST) -timeout 30m -tags data ./test/e2e -run 'DrillJudges|OffsiteBackupsRestore|SiteIsRestored|PushedImageIsRestored'
 	@$(TEST) -timeout 30m -tags data ./test/chaos -run 'Sabotage'
+
+.PHONY: test-clustered
+test-clustered: setup ## etcd, MongoDB, Galera and RabbitMQ through updates, scaling, drains, reboots and an upgrade (needs root; 5 to 10 minutes each; APP=etcd, NODES=3 or 5, JOBS=4, BINARY)
+	@scripts/setup --clustered
+	@$(if $(filter mongodb,$(or $(APP),mongodb)),scripts/databases mongodb5)
+	go test -tags clustered -count=1 -vet=off -v -timeout 0 -parallel $(or $(JOBS),4) ./test/chaos -run 'ClusteredApplications/$(APP)-$(NODES)' -binary '$(abspath $(BINARY))'
 
 .PHONY: test-builds
 test-builds: setup ## the tests behind the tag "builds": comparison with docker build, and a real Gitea (needs root; installs docker.io)
@@ -290,8 +296,9 @@ soak: setup ## long loops of everything that can fail by chance (needs root; und
 .PHONY: chaos
 chaos: SEEDS = 1
 chaos: ROUNDS = 2
-chaos: setup-data ## real clusters under random operations and faults (needs root; 1 to 2 minutes per run, 10 for postgres-ha; SEED, SEEDS, NODES, DURATION, BINARY, UPGRADE_FROM, SCENARIO, JOBS, ROUNDS)
-	@$(if $(filter cluster floating-ip builds,$(SCENARIO)),:,scripts/setup $(if $(filter postgres-ha,$(SCENARIO)),--pgbench,--databases))
+chaos: setup-data ## real clusters under random operations and faults (needs root; 1 to 2 minutes per run, 10 for postgres-ha and etcd; SEED, SEEDS, NODES, DURATION, BINARY, UPGRADE_FROM, SCENARIO, JOBS, ROUNDS)
+	@$(if $(filter cluster floating-ip builds etcd,$(SCENARIO)),:,scripts/setup $(if $(filter postgres-ha,$(SCENARIO)),--pgbench,--databases))
+	@$(if $(filter etcd,$(or $(SCENARIO),etcd)),scripts/setup --clustered)
 	go run ./test/chaos -seeds $(SEEDS) $(if $(SEED),-seed $(SEED)) $(if $(NODES),-nodes $(NODES)) $(if $(DURATION),-duration $(DURATION)) \
 		$(if $(BINARY),-binary '$(BINARY)') $(if $(UPGRADE_FROM),-upgrade-from '$(UPGRADE_FROM)') \
 		$(if $(SCENARIO),-scenario $(SCENARIO)) $(if $(JOBS),-jobs $(JOBS)) $(if $(ROUNDS),-rounds $(ROUNDS))

@@ -31,6 +31,8 @@ func (s *suite) stageBinaries(ctx context.Context) error {
 	settings, _ := exec.CommandContext(ctx, first, "cluster", "set", "--help").Output()
 	s.floating = strings.Contains(string(settings), "--floating-ip")
 	s.kv = strings.Contains(string(settings), "--kv-write-rate")
+	plan, _ := exec.CommandContext(ctx, first, "plan", "--help").Output()
+	s.quorum = strings.Contains(string(plan), "--without") // released together with quorum groups
 	_, err := os.Stat(filepath.Join(filepath.Dir(first), "gitswarm-builder"))
 	s.builds = err == nil || s.binary == ""
 	if slices.ContainsFunc(s.plan(), func(j job) bool { return j.scenario == buildScenario }) {

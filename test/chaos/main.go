@@ -39,6 +39,7 @@ const (
 	floatingScenario = "floating-ip"
 	buildScenario    = "builds"
 	postgresScenario = "postgres-ha"
+	etcdScenario     = "etcd"
 )
 
 type options struct {
@@ -65,9 +66,9 @@ type options struct {
 // A suite holds what the runs of all seeds share.
 type suite struct {
 	options
-	lab                                             *lab.Lab
-	s3                                              *seaweed.Server
-	routes, backups, failover, floating, builds, kv bool // whether the initial binary supports these features
+	lab                                                     *lab.Lab
+	s3                                                      *seaweed.Server
+	routes, backups, failover, floating, builds, kv, quorum bool // whether the initial binary supports these features
 }
 
 func main() {
@@ -90,9 +91,9 @@ func parseOptions(args []string, usage io.Writer) (options, error) {
 	flags.Uint64Var(&o.seed, "seed", rand.Uint64N(1e6), "first seed (random unless set)")
 	flags.Uint64Var(&o.seeds, "seeds", 1, "number of consecutive seeds")
 	flags.IntVar(&o.jobs, "jobs", 1, "number of runs at a time")
-	flags.StringVar(&o.scenario, "scenario", "", "cluster, data, floating-ip, builds or postgres-ha (default all)")
-	flags.IntVar(&o.rounds, "rounds", 2, "rounds of three faults each in floating-ip, builds and postgres-ha")
-	flags.Func("nodes", "cluster `sizes` that each seed runs on (default 1,5 for cluster; 3 or 4 for data; 5 for floating-ip; 4 for builds; 3 for postgres-ha)", func(list string) error {
+	flags.StringVar(&o.scenario, "scenario", "", "cluster, data, floating-ip, builds, postgres-ha or etcd (default all)")
+	flags.IntVar(&o.rounds, "rounds", 2, "rounds of three faults each in floating-ip, builds, postgres-ha and etcd")
+	flags.Func("nodes", "cluster `sizes` that each seed runs on (default 1,5 for cluster; 3 or 4 for data; 5 for floating-ip; 4 for builds; 3 for postgres-ha and etcd)", func(list string) error {
 		o.nodes = nil
 		for text := range strings.SplitSeq(list, ",") {
 			n, err := strconv.Atoi(text)
@@ -128,8 +129,8 @@ func parseOptions(args []string, usage io.Writer) (options, error) {
 		err = fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	case o.jobs < 1 || o.rounds < 1:
 		err = errors.New("-jobs and -rounds must be at least 1")
-	case !slices.Contains([]string{"", clusterScenario, dataScenario, floatingScenario, buildScenario, postgresScenario}, o.scenario):
-		err = errors.New("-scenario must be cluster, data, floating-ip, builds or postgres-ha")
+	case !slices.Contains([]string{"", clusterScenario, dataScenario, floatingScenario, buildScenario, postgresScenario, etcdScenario}, o.scenario):
+		err = errors.New("-scenario must be cluster, data, floating-ip, builds, postgres-ha or etcd")
 	case !o.includes(clusterScenario) && len(o.nodes) > 0 && slices.Min(o.nodes) < maxManagers:
 		err = fmt.Errorf("the %s scenario needs at least %d nodes", o.scenario, maxManagers)
 	default:
@@ -159,19 +160,28 @@ func durationFlag(target *time.Duration) func(string) error {
 	}
 }
 
+// openSuite sets up a lab with the binaries under test. The caller closes the lab.
+func openSuite(interrupted context.Context, o options, out io.Writer) (s *suite, err error) {
+	s = &suite{options: o}
+	if s.lab, err = lab.NewWithBinary(interrupted, out, o.binary); err != nil {
+		return nil, err
+	}
+	s.lab.WipeWhen(interrupted)
+	if err := s.stageBinaries(context.WithoutCancel(interrupted)); err != nil {
+		return nil, errors.Join(fmt.Errorf("copy the binaries: %w", err), s.lab.Close())
+	}
+	return s, nil
+}
+
 // runSeeds runs each seed of each scenario and returns an error if any run fails. When the
 // context is canceled, the process cleans up and exits.
 func runSeeds(interrupted context.Context, o options, out io.Writer) (err error) {
 	ctx := context.WithoutCancel(interrupted)
-	s := &suite{options: o}
-	if s.lab, err = lab.NewWithBinary(interrupted, out, o.binary); err != nil {
+	s, err := openSuite(interrupted, o, out)
+	if err != nil {
 		return err
 	}
-	s.lab.WipeWhen(interrupted)
 	defer func() { err = errors.Join(err, s.lab.Close()) }()
-	if err := s.stageBinaries(ctx); err != nil {
-		return fmt.Errorf("copy the binaries: %w", err)
-	}
 
 	plan := s.plan()
 	if len(plan) == 0 {
@@ -233,6 +243,11 @@ func (s *suite) plan() (plan []job) {
 				plan = append(plan, job{postgresScenario, seed, nodes})
 			}
 		}
+		for _, nodes := range sizes(clusteredMembers) {
+			if s.includes(etcdScenario) && nodes >= clusteredMembers && s.quorum && s.upgradeFrom == "" {
+				plan = append(plan, job{etcdScenario, seed, nodes})
+			}
+		}
 	}
 	return plan
 }
@@ -292,6 +307,8 @@ func (s *suite) runJob(ctx context.Context, j job, out io.Writer) (*timeline, st
 		runSeed = s.runBuildSeed
 	case postgresScenario:
 		runSeed = s.runPostgresSeed
+	case etcdScenario:
+		runSeed = s.runEtcdSeed
 	}
 	began := time.Now()
 	result, logs := runSeed(ctx, j.seed, j.nodes, live)

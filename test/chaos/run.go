@@ -248,7 +248,7 @@ func (r *run) saveLogs(ctx context.Context, parent string, seed uint64) (dir str
 		files["events.txt"], _ = r.manager().Run(ctx, "events")
 		files["volumes.txt"], _ = r.manager().Run(ctx, "volume", "ls")
 		files["backups.txt"], _ = r.manager().Run(ctx, "volume", "backups")
-		files["database.log"], _ = r.manager().Run(ctx, "logs", databaseStack+"/db")
+		files["database.log"], _ = r.manager().Run(ctx, "logs", databaseStack)
 		for _, stack := range []string{webStack, databaseStack} {
 			files[stack+"-tasks.txt"], _ = r.manager().Run(ctx, "ps", "--all", stack)
 		}
