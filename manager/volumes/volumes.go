@@ -179,7 +179,14 @@ func (m *Mover) advance(ctx context.Context, view *store.View, move Move) error 
 		return nil
 	}
 	if len(users) > 0 && !move.Precopy {
-		return m.stop(ctx, view, users, move.To, m.Contents)
+		err := m.stop(ctx, view, users, move.To, m.Contents)
+		switch _, blocked := errors.AsType[*disruption.BlockedError](err); {
+		case !blocked:
+			return err
+		case move.Slots != "": // the missing member may need the copy that this move has locked
+			return m.end(ctx, move, err.Error())
+		}
+		return nil
 	}
 	copyCtx, cancel := context.WithCancel(ctx)
 	m.copies[move.stage()] = cancel
@@ -216,13 +223,13 @@ func (m *Mover) affected(view *store.View, move Move) []swarm.Task {
 }
 
 // stop drains the tasks that use the volumes, without counting that as a failure. Jobs are left to
-// finish. It does nothing while a quorum group cannot spare one of the tasks.
+// finish. It returns a *disruption.BlockedError while a quorum group cannot spare one of the tasks.
 func (m *Mover) stop(ctx context.Context, view *store.View, users []swarm.Task, to swarm.NodeID, contents disruption.Contents) error {
 	decides, err := disruption.Drain(ctx, view, contents, users, "volume moves")
-	if _, blocked := errors.AsType[*disruption.BlockedError](err); blocked {
-		return nil
+	if err != nil {
+		return err
 	}
-	errs := []error{err}
+	var errs []error
 	for _, decide := range decides {
 		for _, desire := range decide.Decision.Desire {
 			task, _ := view.Task(desire.Task)
