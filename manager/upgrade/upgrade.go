@@ -241,7 +241,7 @@ func (u *upgrade) step(ctx context.Context, c target) error {
 
 // awaitBudget waits until the quorum groups with a member on the node are whole. Containers keep running
 // while a daemon restarts, but nothing supervises them, and a daemon that does not return takes its node
-// down. Nodes that were selected by name are upgraded after the timeout, so a lost member is no dead end.
+// down. Nodes that were selected by name are upgraded after the timeout, in case a member is permanently lost.
 func (u *upgrade) awaitBudget(ctx context.Context, node swarm.Node) error {
 	if u.Budget == nil {
 		return nil

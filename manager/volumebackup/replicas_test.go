@@ -19,8 +19,8 @@ import (
 // replicated is a cluster in which replica N of shop/db has its copy, with "rows N", on node nN. Node n4 is empty.
 type replicated struct {
 	restorable
-	mostDown *atomic.Int64 // replicas that did not serve at the same time
-	broken   *atomic.Int64 // a slot whose tasks do not start
+	maxDown *atomic.Int64 // replicas that did not serve at the same time
+	broken  *atomic.Int64 // a slot whose tasks do not start
 }
 
 // placingNodes places a restore on the first ready node that the service's constraints allow.
@@ -95,7 +95,7 @@ func (c replicated) reconcile(ctx context.Context) {
 				}
 			}
 		}
-		c.mostDown.Store(max(c.mostDown.Load(), down))
+		c.maxDown.Store(max(c.maxDown.Load(), down))
 	}
 }
 
@@ -137,11 +137,11 @@ func TestScheduledBackupsStopOneMemberAtATimeAndAreRetainedPerReplica(t *testing
 	inReplicated(t, withSchedule(archives(), "*/5 * * * *", 2), asQuorum, func(c replicated) {
 		c.advance(19 * time.Minute)
 		c.want("backups", c.backups(), "1=rows 1, 2=rows 2, 3=rows 3, 1=rows 1, 2=rows 2, 3=rows 3")
-		c.want("members down at once", c.mostDown.Load(), int64(1))
+		c.want("members down at once", c.maxDown.Load(), int64(1))
 	})
 }
 
-func TestWaitingInLineIsNoFailure(t *testing.T) {
+func TestQueuedBackupDoesNotFail(t *testing.T) {
 	inReplicated(t, withSchedule(archives(), "30 * * * *", 0), asQuorum, func(c replicated) {
 		release := c.block("pack")
 		c.advance(45 * time.Minute)
@@ -161,7 +161,7 @@ func TestBackupThatWouldCostTheQuorumFailsAndIsMadeLater(t *testing.T) {
 		c.broken.Store(0)
 		c.advance(5 * time.Minute)
 		c.want("backups", c.backups(), "2=rows 2, 1=rows 1, 3=rows 3")
-		c.want("members down at once", c.mostDown.Load(), int64(1))
+		c.want("members down at once", c.maxDown.Load(), int64(1))
 	})
 }
 
@@ -205,7 +205,7 @@ func TestBackupGoesBackToItsOwnReplica(t *testing.T) {
 		c.advance(2 * time.Minute)
 		c.wantPhase(swarm.RestoreDone, "")
 		c.want("copies", c.copies(), "n1:1=newer, n2:2=rows 2, n3:3=newer")
-		c.want("members down at once", c.mostDown.Load(), int64(1))
+		c.want("members down at once", c.maxDown.Load(), int64(1))
 	})
 }
 

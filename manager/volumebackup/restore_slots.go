@@ -135,7 +135,7 @@ func (l layout) steps(view *store.View, slots swarm.SlotSet, source swarm.Volume
 }
 
 // checkAllStopped refuses to restore several members of a quorum group that serve. One at a time, each
-// would be overwritten by the others, and all at once would be an outage that nobody asked for.
+// would be overwritten by the others, and all at once would be an unrequested outage.
 func (t *term) checkAllStopped(ctx context.Context, view *store.View, l layout, steps []restoreStep) error {
 	stack, err := disruption.Load(ctx, view, t.contents, l.stack)
 	var users []swarm.Task

@@ -112,7 +112,7 @@ func (t *term) beginIfDue(ctx context.Context, s target, volumeOf map[swarm.Serv
 	canWait := now.Sub(wait.began) < plan.maxWait(now)
 	from, blocked := t.findSource(ctx, view, s, now, canWait)
 	if _, running := Running(view.BackupsOf(s.volume)); running || errors.Is(blocked, errTurn) {
-		wait.began = now // standing in line is no failure
+		wait.began = now // time in the queue does not count as missed
 		return &wait, nil
 	}
 	if blocked == nil && placement.IsRolling(record) && (canWait || !s.policy.Dumps()) {
