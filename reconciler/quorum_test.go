@@ -44,8 +44,15 @@ func (c *cluster) established(group string) (members []string) {
 			}
 			count = min(count, other.Replicas)
 		}
-		for slot := 1; slot <= count && c.groupOf(service.Name) == group; slot++ {
-			members = append(members, swarm.SlotName(service.Name, slot))
+		var slots []int // those with tasks, which need not be 1..N
+		for _, t := range c.tasks {
+			if t.Service.Name() == service.Name && t.Slot > 0 && t.Desired < swarm.DesiredRemove {
+				slots = append(slots, t.Slot)
+			}
+		}
+		slots = slices.Compact(slices.Sorted(slices.Values(slots)))
+		for i := 0; i < min(count, len(slots)) && c.groupOf(service.Name) == group; i++ {
+			members = append(members, swarm.SlotName(service.Name, slots[i]))
 		}
 	}
 	return members
