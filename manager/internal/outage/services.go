@@ -59,10 +59,18 @@ func (c *comparison) replicasOf(record swarm.StackRecord) (replicas []replica) {
 		}
 		// A rollout or a rebalance may move or remove other replicas in the same time.
 		r.stops = r.from != "" && (runsOn(r.tasks, c.isUp) == "" || r.to == "" && wanted && isWanted(r.later) ||
-			record.Preview != nil && r.to != r.from)
+			record.Preview != nil && r.evicted())
 		replicas = append(replicas, r)
 	}
 	return replicas
+}
+
+// evicted reports whether a running task is stopped for an outside reason. Its successor may get the same node.
+func (r replica) evicted() bool {
+	return slices.ContainsFunc(r.tasks, func(old swarm.Task) bool {
+		return old.Status.State.Running() && old.Desired == swarm.DesiredRun &&
+			slices.ContainsFunc(r.later, func(t swarm.Task) bool { return t.ID == old.ID && t.Excused != "" })
+	})
 }
 
 func byReplica(tasks []swarm.Task) map[swarm.Replica][]swarm.Task {
