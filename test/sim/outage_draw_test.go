@@ -59,7 +59,8 @@ func (d outageDraw) stack(name swarm.StackName, preview bool) *swarm.Stack {
 			group := []string{"", service.Name}[d.IntN(2)]
 			for member := range 3 {
 				service := d.service(fmt.Sprint(service.Name, "-member", member))
-				service.Replicas, service.Quorum, service.Task.Image = 1, group, fmt.Sprint(imageGood, ":member", i)
+				service.Replicas, service.Quorum, service.Task.Image = 1, group, fmt.Sprint(imageGood, "-member", i)
+				service.Task.Command = []string{"--initial-cluster"}
 				addVolume(stack, &service)
 				stack.Services = append(stack.Services, service)
 			}
