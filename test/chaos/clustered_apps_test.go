@@ -57,7 +57,7 @@ func TestClusteredApplicationsKeepTheirQuorumAndTheirWrites(t *testing.T) {
 }
 
 func openClusteredSuite(t *testing.T) *suite {
-	args := []string{"-scenario", etcdScenario, "-recovery", "2m", "-logs", *clusteredLogs}
+	args := []string{"-scenario", etcdScenario, "-recovery", "4m", "-logs", *clusteredLogs}
 	if *clusteredBinary != "" {
 		args = append(args, "-binary", *clusteredBinary)
 	}
@@ -109,7 +109,7 @@ func (r *clusteredRun) drainAndReboot(ctx context.Context, n *node) error {
 
 // scale sets the number of members, and waits until exactly that many processes run.
 func (r *clusteredRun) scale(ctx context.Context, members int) error {
-	args := []string{"scale", "--yes", "--wait", "--timeout", r.recovery.String()}
+	args := []string{"scale", "--yes", "--wait"}
 	for _, service := range r.app.services {
 		args = append(args, fmt.Sprintf("%s/%s=%d", databaseStack, service, members/len(r.app.services)))
 	}

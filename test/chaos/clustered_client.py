@@ -160,9 +160,9 @@ def write(app, name):
             with contextlib.suppress(Exception):
                 client.connection.close()
             client = None
-            time.sleep(0.75)
+            time.sleep(0.5)
         signal.alarm(0)
-        time.sleep(0.25)
+        time.sleep(0.5)
 
 
 app = {"etcd": Etcd, "mongodb": MongoDB, "rabbitmq": RabbitMQ, "galera": Galera}[sys.argv[1]]

@@ -22,7 +22,7 @@ import (
 //go:embed clustered_client.py
 var clusteredClient string
 
-const scanInterval = 500 * time.Millisecond
+const scanInterval = time.Second
 
 // An incarnation is one server process of a member.
 //

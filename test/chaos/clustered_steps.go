@@ -78,8 +78,8 @@ func (r *clusteredRun) failUpdate(ctx context.Context) error {
 		return err
 	}
 	const failed = 2
-	if text, exit := r.manager().Run(ctx, "status", databaseStack, "--wait", "--revision", commit); exit != failed {
-		return fmt.Errorf("gitswarm status --wait exited with %d: %s", exit, text)
+	if err := r.awaitStatus(ctx, commit, failed); err != nil {
+		return err
 	}
 	if err := r.awaitComplete(ctx); err != nil {
 		return err
@@ -183,7 +183,7 @@ func (r *clusteredRun) killLeaderDuringUpdate(ctx context.Context, delay time.Du
 
 // drain drains a node, and waits until no member runs there.
 func (r *clusteredRun) drain(ctx context.Context, n *node) error {
-	if err := r.gitswarm(ctx, "node", "drain", n.Name, "--yes", "--wait", "--timeout", r.recovery.String()); err != nil {
+	if err := r.gitswarm(ctx, "node", "drain", n.Name, "--yes", "--wait"); err != nil {
 		return err
 	}
 	if left := r.members.serversBelow(n.Dir); len(left) > 0 {

@@ -191,7 +191,22 @@ func (r *run) gitswarm(ctx context.Context, args ...string) error {
 }
 
 func (r *run) awaitRollout(ctx context.Context, commit string) error {
-	return r.gitswarm(ctx, "status", databaseStack, "--wait", "--revision", commit, "--timeout", r.recovery.String())
+	return r.awaitStatus(ctx, commit, 0)
+}
+
+// awaitStatus waits for the end of a rollout, and expects an exit code of `status --wait`. It waits
+// in stages, because the lab kills a command that takes many minutes.
+func (r *run) awaitStatus(ctx context.Context, commit string, want int) error {
+	const timedOut = 3
+	for deadline := time.Now().Add(r.recovery); ; {
+		text, exit := r.manager().Run(ctx, "status", databaseStack, "--wait", "--revision", commit, "--timeout", "3m")
+		if exit == want {
+			return nil
+		}
+		if exit != timedOut || time.Now().After(deadline) {
+			return fmt.Errorf("gitswarm status --wait exited with %d instead of %d: %s", exit, want, text)
+		}
+	}
 }
 
 func (r *run) node(name string) *node {

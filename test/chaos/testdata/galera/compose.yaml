@@ -13,7 +13,7 @@ services:
     healthcheck: # a joining member is unhealthy until a donor has connected to it by name
       test: [CMD-SHELL, "mariadb -u root -Ne \"SHOW STATUS LIKE 'wsrep_local_state_comment'\" | grep -E 'Synced|Donor'"]
       start_period: 10m
-      start_interval: 2s
+      start_interval: 4s
       interval: 10s
       retries: 6
     deploy: {replicas: 3}

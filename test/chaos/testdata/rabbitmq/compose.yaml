@@ -9,7 +9,7 @@ x-member: &member
   healthcheck: # the listener opens once the member has joined
     test: [CMD, bash, -c, ": </dev/tcp/127.0.0.1/5672"]
     start_period: 10m
-    start_interval: 2s
+    start_interval: 4s
     interval: 10s
   x-gitswarm: {quorum: rabbit}
 
