@@ -90,7 +90,7 @@ func (t *trial) placeAlone(w *Wanted) Placement {
 
 // stay chooses between the best node that the search found and the node of the replaced task. A replica
 // that has peers moves only if that improves the spread, or if it has no room and an equal node has.
-func (s *search) stay(w *Wanted, best *nodeUsage) (*nodeUsage, string) {
+func (s *search) stay(w *Wanted, t *trial, best *nodeUsage) (*nodeUsage, string) {
 	old := s.cluster.tasks[w.Replaces.Task]
 	if old == nil || old.node == best || !old.node.known || slices.Contains(w.Failing, old.Node) {
 		return best, ""
@@ -108,9 +108,16 @@ func (s *search) stay(w *Wanted, best *nodeUsage) (*nodeUsage, string) {
 	if order == 0 || !w.Replaces.Waits || old.released {
 		return best, ""
 	}
-	freed := old.node.clone()
-	freed.leave(old)
-	if s.demand.refuses(freed, there-1).text != "" {
+	freed, gone := old.node.clone(), make(map[*placed]bool)
+	for _, task := range t.changed { // old, and the superseded tasks
+		if task.node == old.node && task.uncounted && !task.released && !gone[task] {
+			freed.leave(task)
+			if gone[task] = true; task.Service == w.Service {
+				there--
+			}
+		}
+	}
+	if s.demand.refuses(freed, there).text != "" {
 		return best, ""
 	}
 	s.waits = true

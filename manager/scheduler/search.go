@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -91,7 +90,7 @@ func (s *search) pick(w *Wanted, t *trial) (*nodeUsage, string) {
 	case r == nil:
 		return nil, s.why
 	case w.Replaces != nil:
-		return s.stay(w, r)
+		return s.stay(w, t, r)
 	}
 	return r, ""
 }
@@ -145,6 +144,10 @@ func (s *search) boundNode(w *Wanted) (*nodeUsage, string) {
 // begin splits the nodes that suit the tasks.
 func (s *search) begin() {
 	suited := s.pinned(s.cluster.match(s.demand))
+	s.begun, s.areas = true, append(s.areas, suited)
+	if len(s.wanted.Failing) == 0 {
+		return
+	}
 	failing := newRanks(len(s.cluster.order))
 	for _, id := range s.wanted.Failing {
 		if r := s.cluster.usage[id]; r != nil && r.known && suited.has(r.rank) {
@@ -152,11 +155,7 @@ func (s *search) begin() {
 			suited.drop(r.rank)
 		}
 	}
-	s.begun = true
-	s.areas = append(s.areas, suited)
-	if len(s.wanted.Failing) > 0 {
-		s.areas = append(s.areas, failing)
-	}
+	s.areas = append(s.areas, failing)
 }
 
 // pinned returns, of some nodes, those that the task's volumes let it have.
@@ -175,8 +174,14 @@ func (s *search) pinned(nodes ranks) ranks {
 
 // match returns the nodes that take new tasks and are what the tasks ask for.
 func (c *Cluster) match(d demand) ranks {
-	key := strings.Join(d.Constraints, "\x00") + "\x01" + strings.Join(d.Platforms, "\x00")
-	if found := c.matches[key]; found != nil {
+	key := make([]byte, 0, 128) // on the stack
+	for _, texts := range [][]string{d.Constraints, d.Platforms} {
+		for _, text := range texts {
+			key = append(append(key, text...), 0)
+		}
+		key = append(key, 1)
+	}
+	if found := c.matches[string(key)]; found != nil {
 		return found
 	}
 	found := newRanks(len(c.order))
@@ -188,7 +193,7 @@ func (c *Cluster) match(d demand) ranks {
 	if len(c.matches) >= matchesKept {
 		clear(c.matches)
 	}
-	c.matches[key] = found
+	c.matches[string(key)] = found
 	return found
 }
 

@@ -87,18 +87,14 @@ type branchState struct {
 
 func newOpenNodes(s *search, open ranks) *openNodes {
 	g := &openNodes{search: s, open: open, fresh: slices.Clone(open)}
-	here := s.cluster.services[s.wanted.Service]
-	for r := range here {
+	g.root = &branchState{branch: s.cluster.tree(s.wanted.Spread)}
+	branched := len(s.wanted.Spread) > 0
+	for r, tasks := range s.cluster.services[s.wanted.Service] {
 		if r.known {
 			g.fresh.drop(r.rank)
 		}
-	}
-	g.root = &branchState{branch: s.cluster.tree(s.wanted.Spread)}
-	if len(s.wanted.Spread) > 0 {
-		for r, tasks := range here {
-			if r.keepsTasks() {
-				g.root.count(r.rank, tasks)
-			}
+		if branched && r.keepsTasks() {
+			g.root.count(r.rank, tasks)
 		}
 	}
 	return g
