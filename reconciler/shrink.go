@@ -9,7 +9,7 @@ import (
 
 // shrink orders replicas by how long a smaller service keeps them. The first to go
 // are those that go already, then those without a node, then those of the
-// busiest node, of these the ones that do not run, then the highest slots. The holder
+// busiest zone and node, of these the ones that do not run, then the highest slots. The holder
 // of the leader lock goes last.
 //
 // A single writer keeps its lowest slot whatever its state: that replica has the data, and those
@@ -19,18 +19,22 @@ func (s *situation) shrink(sv *service, replicas []*replica) []*replica {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), byReplica(a, b))
 	})
 
-	// A node's second replica goes before any node's first.
-	turn := make(map[*replica]int)
-	taken := make(map[swarm.NodeID]int)
-	for _, st := range replicas {
-		if t := st.newest((*task).staying); t != nil && t.Node != "" {
-			taken[t.Node]++
-			turn[st] = taken[t.Node]
+	// A node's second replica goes before any node's first, and likewise in each failure domain, from
+	// the smallest to the largest.
+	for depth := len(sv.want.Spread) + 1; depth > 0; depth-- {
+		turn := make(map[*replica]int)
+		taken := make(map[string]int)
+		for _, st := range replicas {
+			if t := st.newest((*task).staying); t != nil && t.Node != "" {
+				domain := s.domainOf(t.Node, sv.want.Spread, depth)
+				taken[domain]++
+				turn[st] = taken[domain]
+			}
 		}
+		slices.SortStableFunc(replicas, func(a, b *replica) int {
+			return cmp.Or(cmp.Compare(s.standing(sv, a), s.standing(sv, b)), cmp.Compare(turn[a], turn[b]))
+		})
 	}
-	slices.SortStableFunc(replicas, func(a, b *replica) int {
-		return cmp.Or(cmp.Compare(s.standing(sv, a), s.standing(sv, b)), cmp.Compare(turn[a], turn[b]))
-	})
 	first := s.leader(sv, replicas)
 	if _, alone := sv.want.WritesAlone(); alone {
 		first = slices.MinFunc(replicas, byReplica)
@@ -41,6 +45,20 @@ func (s *situation) shrink(sv *service, replicas []*replica) []*replica {
 		replicas[0] = first
 	}
 	return replicas
+}
+
+// domainOf names the failure domain of a node by the first keys of a spread. Beyond the last key, that is
+// the node itself.
+func (s *situation) domainOf(id swarm.NodeID, keys []string, depth int) (name string) {
+	node := s.node(id)
+	if depth > len(keys) || node == nil {
+		return string(id)
+	}
+	for _, key := range keys[:depth] {
+		value, _ := swarm.NodeValue(*node, key)
+		name += "\x00" + value
+	}
+	return name
 }
 
 // standing sorts replicas by what is decided of them. While a rollout runs, a replica
