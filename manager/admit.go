@@ -128,6 +128,9 @@ func (r *renderer) write(ctx context.Context, p *proposal, command store.Command
 	if accept := command.AcceptStacks; accept != nil && slices.ContainsFunc(p.candidates, func(c *candidate) bool { return c.record.Name == "" }) {
 		accept.AutomaticDrills = r.store.Speaks(swarm.EpochLevel)
 	}
+	if accept := command.AcceptStacks; accept != nil {
+		r.markKeepsSpread(accept, p.candidates)
+	}
 	_, err := r.store.Propose(ctx, command)
 	return err
 }

@@ -154,6 +154,7 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 	stack.Lent = stack.Record.Removing && a.networksInUse(view, name) // by other stacks
 	stack.Crowded = a.placer.NoRoomBeside(view, stack)                // what must stop first, whatever its order
 	stack.Traffic, stack.Unreachable = a.traffic.Totals(name)         // how its new replicas answer requests
+	a.trackSharing(&stack)                                            // replicas that may separate when a node returns
 	stack.OlderManagers = !a.store.Speaks(swarm.IngressLevel)
 	if err := a.addObstacles(ctx, view, &stack); err != nil {
 		return time.Time{}, fmt.Errorf("advance %s: %w", name, err)

@@ -57,3 +57,27 @@ func TestRebalanceStaysPendingForSuspendedStack(t *testing.T) {
 		t.Errorf("moves = %v, pending = %t; want a pending request for wiki although no move is planned", moves, s.record("wiki").Rebalance)
 	}
 }
+
+// The clock of a site is real, so this test waits for the node to become stable.
+func TestReplicasSeparateAfterANodeJoins(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.image("1")
+	s.push(map[string]string{
+		"blog/compose.yaml": served("replicas: 2") + "    x-gitswarm: {rebalance: never}\n",
+		"shop/compose.yaml": served("replicas: 2"),
+	})
+	s.healthy("blog")
+	s.healthy("shop")
+	fewest := s.fewest("shop")
+	s.join("n2")
+	s.until("shop runs on both nodes", func(v *store.View) bool {
+		return maps.Equal(replicas(v, "shop"), map[swarm.NodeID]int{"n1": 1, "n2": 1})
+	})
+	if least := fewest(); least < 2 {
+		t.Errorf("meanwhile only %d of 2 replicas served", least)
+	}
+	if tasks := s.config.Store.View().Tasks("blog"); len(tasks) != 2 { // it is reconciled before shop
+		t.Errorf("a service with rebalance: never has %d tasks", len(tasks))
+	}
+}

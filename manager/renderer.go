@@ -185,6 +185,7 @@ func (r *renderer) storeService(ctx context.Context, c *candidate, service *swar
 		return err
 	}
 	r.dropIdleOptOut(c, service)
+	service.NeverRebalance = service.NeverRebalance && r.keepsSpread(c)
 	c.setHostAccess(service, r.store.View().Grants())
 	guardForwardAuth(service, c.pins)
 	return r.assignSpec(ctx, c.stack, service, c.pins...)

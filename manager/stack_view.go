@@ -42,8 +42,11 @@ func (s *clusterState) viewStack(ctx context.Context, view *store.View, name swa
 	if stackView.Specs, err = s.supersededSpecs(ctx, stackView); err != nil {
 		return reconciler.View{}, false, fmt.Errorf("read stack %s: %w", name, err)
 	}
-	if record.Rebalance || rebalances(healthy) {
+	if record.Rebalance || rebalances(healthy) || reconciler.MaySeparate(stackView) {
 		stackView.Load = s.placer.Load()
+	}
+	stackView.HasRoom = func(service *swarm.Service, slot int, node swarm.NodeID) bool {
+		return s.placer.HasRoom(view, stackView, *service, slot, node)
 	}
 	return stackView, true, nil
 }

@@ -68,6 +68,7 @@ var composeKeys = map[string]string{
 	"RollbackOnErrors": "rollback_on_errors",
 	"LeaderLock":       "x-gitswarm.leader_lock",
 	"Quorum":           "x-gitswarm.quorum",
+	"NeverRebalance":   "rebalance",
 	"ImageUpdate":      "x-gitswarm.update",
 
 	"KnownAs": "name",

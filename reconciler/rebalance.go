@@ -1,11 +1,11 @@
 package reconciler
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/spread"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -13,14 +13,15 @@ import (
 // move: what stood in its way may go.
 const rebalanceWait = 5 * time.Minute
 
+const maxWaitDoublings = 6
+
 // rebalance moves one replica of a stack that is wholly healthy to an emptier
 // node, where that makes the spread better. It is the last thing that a step
 // does, and it does it only where there is nothing else to do: so one replica
 // moves at a time, and each is healthy before the next.
 //
-// Each move makes the sum of the squares of some service's tasks by group of
-// nodes smaller, or, where it leaves that as it is, the sum of the squares of
-// all tasks by node. So the moves end.
+// Each move improves the spread of some set of replicas (spread.Layout.CompareMove), or leaves it as it
+// is and lowers the sum of the squares of all tasks by node. So the moves end.
 func (s *step) rebalance() {
 	if s.view.Record.Suspended != "" || !s.quiet() {
 		return
@@ -45,14 +46,18 @@ func (s *step) rebalance() {
 // there is none, a move that failed lately, if that is why.
 func (s *judgement) nextMove() (next *replica, to swarm.NodeID, failed *task) {
 	for _, sv := range s.services {
-		if !s.rebalances(sv) {
+		if sv.want == nil || sv.ends || !spread.Stateless(sv.want) {
 			continue
 		}
-		if f := s.failedMove(sv); f != nil {
+		requested := sv.want.Rebalance || s.view.Record.Rebalance
+		if !requested && !s.separates(sv) {
+			continue
+		}
+		if f := s.failedMove(sv, requested); f != nil {
 			failed = f
 			continue
 		}
-		if next, to = s.betterPlace(sv); next != nil {
+		if next, to = s.betterPlace(sv, requested); next != nil {
 			return next, to, nil
 		}
 	}
@@ -123,7 +128,7 @@ func Movable(stack *swarm.Stack) (names []string) {
 		return nil
 	}
 	for _, service := range stack.Services {
-		if movable(&service) && !awaited(stack, service.Name) {
+		if spread.Stateless(&service) && !awaited(stack, service.Name) {
 			names = append(names, service.Name)
 		}
 	}
@@ -131,25 +136,20 @@ func Movable(stack *swarm.Stack) (names []string) {
 	return names
 }
 
-func movable(service *swarm.Service) bool {
-	_, hasData := service.AnonymousData()
-	return service.Mode == swarm.Replicated && !mountsVolume(service) && !service.WritesFolders() && !hasData
-}
-
-// rebalances reports whether a rebalance moves the service's replicas now.
-func (s *situation) rebalances(sv *service) bool {
-	return sv.want != nil && !sv.ends && movable(sv.want) && (sv.want.Rebalance || s.view.Record.Rebalance)
-}
-
-// failedMove returns a move of the service that failed lately, or nil.
-func (s *judgement) failedMove(sv *service) *task {
+// failedMove returns a move of the service that failed lately, or nil. Without a request,
+// each further failure doubles the wait.
+func (s *judgement) failedMove(sv *service, requested bool) *task {
 	for _, st := range sv.replicas {
 		keeper := s.keeper(st, sv.goal())
 		for _, t := range st.tasks {
 			if keeper == nil || t.Replaces != keeper.ID || t.Status.State.Live() {
 				continue
 			}
-			if again := t.Status.Since.Add(rebalanceWait); s.now.Before(again) {
+			wait := rebalanceWait
+			if !requested {
+				wait <<= min(failedMoves(st, keeper)-1, maxWaitDoublings)
+			}
+			if again := t.Status.Since.Add(wait); s.now.Before(again) {
 				s.ask(again)
 				return t
 			}
@@ -158,116 +158,61 @@ func (s *judgement) failedMove(sv *service) *task {
 	return nil
 }
 
-// place is a node as one service sees it.
-type place struct {
-	node     *swarm.Node
-	replicas []*replica // of the service, by slot
-	load     int        // tasks of all stacks
-}
-
-// betterPlace returns the replica whose move to another node makes the service's
-// spread better, and that node; nil where none does.
-func (s *comparison) betterPlace(sv *service) (*replica, swarm.NodeID) {
-	var places []*place
-	at := make(map[swarm.NodeID]*place)
-	for i := range s.nodes {
-		if node := &s.nodes[i]; takes(node) && Fits(sv.want, node) {
-			at[node.ID] = &place{node: node, load: s.view.Load[node.ID]}
-			places = append(places, at[node.ID])
-		}
-	}
-	for _, st := range sv.replicas {
-		if keeper := s.keeper(st, sv.goal()); keeper != nil && at[keeper.Node] != nil {
-			at[keeper.Node].replicas = append(at[keeper.Node].replicas, st)
-		}
-	}
-
-	if len(places) < 2 {
+// betterPlace returns the replica whose move to another node improves the spread of the service or of
+// its group, and that node; nil where none does. A requested rebalance also evens out the load.
+func (s *judgement) betterPlace(sv *service, requested bool) (*replica, swarm.NodeID) {
+	search := spread.Search{Load: s.view.Load, EvensLoad: requested && !s.spreadOnly && s.view.Load != nil}
+	layout, own := s.layout(sv)
+	if !search.EvensLoad && !layout.Shared() {
 		return nil, ""
 	}
-	from, to := s.fromTo(sv, places, sv.want.Spread)
+	for i := range s.nodes {
+		if node := &s.nodes[i]; takes(node) {
+			if search.To = append(search.To, node); len(own[node.ID]) > 0 {
+				search.From = append(search.From, node)
+			}
+		}
+	}
+	last := func(node *swarm.Node) *replica { return own[node.ID][len(own[node.ID])-1] }
+	search.Accepts = func(from, to *swarm.Node) bool {
+		there := len(own[to.ID])
+		full := sv.want.MaxPerNode > 0 && there >= sv.want.MaxPerNode || len(sv.want.Task.HostPorts) > 0 && there > 0
+		if full || !Fits(sv.want, to) || !requested && !s.settled(to.ID) {
+			return false
+		}
+		if s.view.HasRoom != nil && !s.view.HasRoom(sv.want, last(from).slot, to.ID) {
+			s.ask(s.now.Add(roomRetry))
+			return false
+		}
+		return true
+	}
+	from, to := layout.BestMove(search)
 	if from == nil {
 		return nil, ""
 	}
-	return from.replicas[len(from.replicas)-1], to.node.ID
+	return last(from), to.ID
 }
 
-// fromTo looks for a move that evens out the groups of the first preference,
-// then within each group those of the next, at last the nodes.
-func (s *comparison) fromTo(sv *service, places []*place, preferences []string) (from, to *place) {
-	if len(preferences) == 0 {
-		return s.betweenNodes(sv, places)
+// layout returns where the replicas of a service and of its group are, and the service's own by node.
+func (s *comparison) layout(sv *service) (*spread.Layout, map[swarm.NodeID][]*replica) {
+	set := spread.Set{Services: []string{sv.name}, Keys: sv.want.Spread}
+	if s.view.Healthy != nil {
+		set = spread.SetOf(s.view.Healthy, sv.want)
 	}
-	groups := make(map[string][]*place)
-	for _, p := range places {
-		value, _ := swarm.NodeValue(*p.node, preferences[0])
-		groups[value] = append(groups[value], p)
-	}
-	names := slices.Sorted(maps.Keys(groups))
-	byCount := func(a, b string) int { return cmp.Compare(count(groups[a]), count(groups[b])) }
-	if len(names) > 1 {
-		most, least := slices.MaxFunc(names, byCount), slices.MinFunc(names, byCount)
-		to = emptiest(sv, groups[least])
-		if to != nil && count(groups[most])-count(groups[least]) > 1 {
-			return busiest(groups[most]), to
+	layout, own := spread.NewLayout(set.Keys, set.Group), make(map[swarm.NodeID][]*replica)
+	for _, peer := range s.services {
+		if !slices.Contains(set.Services, peer.name) {
+			continue
+		}
+		for _, st := range peer.replicas {
+			if keeper := s.keeper(st, peer.goal()); keeper != nil && s.node(keeper.Node) != nil {
+				if layout.Add(s.node(keeper.Node), 1); peer == sv {
+					own[keeper.Node] = append(own[keeper.Node], st)
+				}
+			}
 		}
 	}
-	for _, name := range names {
-		if from, to = s.fromTo(sv, groups[name], preferences[1:]); from != nil {
-			return from, to
-		}
-	}
-	return nil, nil
-}
-
-// betweenNodes looks for a move that evens out the service's replicas by node
-// or, where they are even, all tasks by node.
-func (s *comparison) betweenNodes(sv *service, places []*place) (from, to *place) {
-	from, to = busiest(places), emptiest(sv, places)
-	if from == nil || to == nil {
-		return nil, nil
-	}
-	if len(from.replicas)-len(to.replicas) > 1 {
-		return from, to
-	}
-	if s.spreadOnly || s.view.Load == nil || len(from.replicas)-len(to.replicas) < 1 || from.load-to.load < 2 {
-		return nil, nil
-	}
-	return from, to
-}
-
-func count(places []*place) (replicas int) {
-	for _, p := range places {
-		replicas += len(p.replicas)
-	}
-	return replicas
-}
-
-// busiest returns the place with the most of the service's tasks, then the most
-// at all; nil where none has any.
-func busiest(places []*place) *place {
-	most := slices.MaxFunc(places, byLoad)
-	if len(most.replicas) == 0 {
-		return nil
-	}
-	return most
-}
-
-// emptiest returns the place with the fewest of the service's tasks, then the
-// fewest at all, that takes one more of them; or nil.
-func emptiest(sv *service, places []*place) *place {
-	var least *place
-	for _, p := range places {
-		full := sv.want.MaxPerNode > 0 && len(p.replicas) >= sv.want.MaxPerNode || len(sv.want.Task.HostPorts) > 0 && len(p.replicas) > 0
-		if !full && (least == nil || byLoad(p, least) < 0) {
-			least = p
-		}
-	}
-	return least
-}
-
-func byLoad(a, b *place) int {
-	return cmp.Or(cmp.Compare(len(a.replicas), len(b.replicas)), cmp.Compare(a.load, b.load))
+	return layout, own
 }
 
 // giveUpMove takes a move back that has not ended well in time: the task that holds

@@ -29,6 +29,13 @@ type View struct {
 	// counted. Only a rebalance looks at it.
 	Load map[swarm.NodeID]int
 
+	// HasRoom reports whether the scheduler would accept a replica on a node. If it is nil, every node
+	// has room. Only a rebalance asks.
+	HasRoom func(service *swarm.Service, slot int, node swarm.NodeID) bool
+
+	// Settling says when nodes that have only just begun to take tasks count as stable.
+	Settling map[swarm.NodeID]time.Time
+
 	// Crowded says, of new tasks that no node has room for, why: each would have
 	// room if the one that it replaces were gone.
 	Crowded map[swarm.TaskID]string

@@ -129,6 +129,8 @@ type Service struct {
 	LeaderLock string `cbor:"301,keyasint,omitempty" json:",omitempty"` // x-gitswarm.leader_lock: the replica that locks this key is replaced last
 	Quorum     string `cbor:"302,keyasint,omitempty" json:",omitempty"` // x-gitswarm.quorum: the name of its group within the stack; true gives the service's own name
 
+	NeverRebalance bool `cbor:"303,keyasint,omitempty" json:",omitempty"` // x-gitswarm.rebalance: never; stored only with StackRecord.KeepsSpread
+
 	// UnsetEnv names the variables that Compose lists without a value, sorted. Task.UnsetEnv has those
 	// that the image may set, so that the others replace no container.
 	UnsetEnv []string `cbor:"310,keyasint,omitempty" json:",omitempty"`

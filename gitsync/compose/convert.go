@@ -181,6 +181,7 @@ func (c *conversion) own(service *swarm.Service, from types.ServiceConfig) {
 	service.OnChange = c.onChange(from.Name, own)
 	ofStack := c.extension("x-gitswarm", c.model.Extensions).text("rebalance")
 	service.Rebalance = strings.EqualFold(cmp.Or(own.text("rebalance"), ofStack), "auto")
+	service.NeverRebalance = strings.EqualFold(cmp.Or(own.text("rebalance"), ofStack), "never")
 	service.Reversible = c.isTrue(from.Name, "reversible", own)
 	service.Overlap = c.isTrue(from.Name, "overlap", own)
 }

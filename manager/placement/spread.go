@@ -38,6 +38,13 @@ func withSpread(w *scheduler.Wanted, stackView reconciler.View, service swarm.Se
 	}
 }
 
+// HasRoom reports whether a replica could get a second task on the given node.
+func (p *Placer) HasRoom(view *store.View, stackView reconciler.View, service swarm.Service, slot int, node swarm.NodeID) bool {
+	task := swarm.Task{Service: swarm.NewServiceID(stackView.Record.Name, service.Name), Slot: slot, Node: node}
+	placements, _ := p.occupancy.placeOver([]scheduler.Wanted{wantedBy(view, stackView, service, task)}, nil)
+	return placements[0].Node != ""
+}
+
 // stays reports whether a replica's task is on a node and has not been asked to leave it.
 func stays(task *swarm.Task) bool {
 	return holds(task) && task.Desired <= swarm.DesiredRun && task.Run == nil

@@ -77,6 +77,7 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack, automaticDri
 		}
 	default:
 		record.Path = s.Path
+		record.KeepsSpread = record.KeepsSpread || s.KeepsSpread && s.Head.Revision != record.Accepted.Revision
 		ch.accept(&record, s.Head)
 		if s.Applied != nil && s.Applied.FromDocker || s.Applied.Local() {
 			release(&record, s.Head.Content)

@@ -125,6 +125,8 @@ type AcceptStack struct {
 
 	Released bool `cbor:"240,keyasint,omitempty"` // Head has passed its gate
 
+	KeepsSpread bool `cbor:"130,keyasint,omitempty"` // sets StackRecord.KeepsSpread if Head is a new revision
+
 	Transfer *swarm.Transfer `cbor:"161,keyasint,omitempty"` // that Head needs
 
 	Applied *swarm.Applied `cbor:"140,keyasint,omitempty"` // by hand, and by whom; the command's Source is empty then

@@ -294,6 +294,8 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.VolumeMove]("Slots"):        swarm.ReplicaLevel,
 		fieldOf[swarm.Backup]("Slots"):            swarm.ReplicaLevel,
 		fieldOf[swarm.StackRecord]("KeepsSpread"): swarm.ReplicaLevel,
+		fieldOf[AcceptStack]("KeepsSpread"):       swarm.ReplicaLevel,
+		fieldOf[swarm.Service]("NeverRebalance"):  swarm.ReplicaLevel,
 		fieldOf[swarm.Restore]("Slots"):           swarm.ReplicaLevel,
 		fieldOf[swarm.VolumeCopy]("Slots"):        swarm.ReplicaLevel,
 		fieldOf[swarm.AsideCopy]("Slots"):         swarm.ReplicaLevel,

@@ -32,6 +32,7 @@ type Queue struct {
 	hadActive   bool                        // active > 0 at the last check
 	retryAt     time.Time                   // earliest time to requeue unplaced stacks
 	timerSet    bool                        // unplaced stacks have a deadline at retryAt
+	settling    settling
 }
 
 type stackSet map[swarm.StackName]bool
@@ -41,6 +42,7 @@ func New() *Queue {
 	return &Queue{
 		Deadlines: timers.New[swarm.StackName](), unplaced: make(stackSet), onAnyNode: make(stackSet),
 		waiting: make(stackSet), rolling: make(stackSet), leaving: make(stackSet), nodes: make(map[swarm.NodeID]swarm.Node),
+		settling: settling{until: make(map[swarm.NodeID]time.Time), losses: make(map[swarm.NodeID][]time.Time), sharing: make(stackSet)},
 	}
 }
 
@@ -96,7 +98,7 @@ func (t *Queue) stacks(view *store.View, changes store.Touched, now time.Time) [
 	}
 
 	t.addUnserved(names, view, changes)
-	changed, affected := t.changedNodes(view, changes)
+	changed, affected := t.changedNodes(view, changes, now)
 	all := changes.Everything
 	if len(changed) > 0 || all {
 		all = t.activeChanged() || all
@@ -142,7 +144,7 @@ func (t *Queue) addUnserved(names stackSet, view *store.View, changes store.Touc
 func (t *Queue) track(view *store.View, name swarm.StackName) {
 	record, found := view.Stack(name)
 	if !found {
-		for _, set := range []stackSet{t.unplaced, t.onAnyNode, t.waiting, t.rolling} {
+		for _, set := range []stackSet{t.unplaced, t.onAnyNode, t.waiting, t.rolling, t.settling.sharing} {
 			delete(set, name)
 		}
 		return
@@ -201,13 +203,14 @@ func (t *Queue) NoteStep(view *store.View, name swarm.StackName, requeueAt time.
 
 // changedNodes returns the nodes whose records have changed since the last call. The second result
 // lists those whose change affects their tasks.
-func (t *Queue) changedNodes(view *store.View, changes store.Touched) (changed, affected []swarm.NodeID) {
+func (t *Queue) changedNodes(view *store.View, changes store.Touched, now time.Time) (changed, affected []swarm.NodeID) {
 	touched := changes.Written
 	if changes.Everything {
 		clear(t.nodes)
 		touched, t.active = nil, 0
 		for _, node := range view.Nodes() {
 			t.nodes[node.ID] = node
+			t.noteNode(swarm.Node{}, node, now)
 			t.active += boolToInt(placement.TakesTasks(node))
 		}
 	}
@@ -217,6 +220,7 @@ func (t *Queue) changedNodes(view *store.View, changes store.Touched) (changed, 
 		if reflect.DeepEqual(prev, node) {
 			continue
 		}
+		t.noteNode(prev, node, now)
 		t.active += boolToInt(placement.TakesTasks(node)) - boolToInt(placement.TakesTasks(prev))
 		switch {
 		case found:

@@ -269,7 +269,7 @@ func lifecycleKeys() []Row {
 		honoured("services.*.x-gitswarm.update.backup", "if false, the stack's volumes are not backed up before the image changes"),
 		honoured("services.*.x-gitswarm.reversible", "a completed job does not prevent a rollback"),
 		honoured("services.*.x-gitswarm.overlap", "with order: start-first, allows the old and new containers to write to the same volume concurrently; see [Single-writer volumes](../guides/volumes.md#single-writer-volumes)"),
-		honoured("services.*.x-gitswarm.rebalance", "replicas move, one at a time, to a node that joins or recovers").of("auto"),
+		honoured("services.*.x-gitswarm.rebalance", "replicas also move to even out the load of the nodes. By default, stateless replicas move only to stop sharing a node or zone").of("auto"),
 		honoured("services.*.x-gitswarm.rebalance", "replicas move only when you run `gitswarm rebalance`").of("never"),
 		refused("services.*.x-gitswarm.rebalance", "invalid value; use auto or never"),
 		honoured("services.*.x-gitswarm.backup", "backup policy for the service's volume"),

@@ -56,7 +56,7 @@ func topKeys() []Row {
 		honoured("x-gitswarm", "gitswarm extensions for a stack"),
 		honoured("x-gitswarm.was", "the previous name of a renamed stack, whose volumes, stored variables and keys it takes over"),
 		honoured("x-gitswarm.files", "additional Compose files, relative to the stack's directory; each is merged over the previous ones"),
-		honoured("x-gitswarm.rebalance", "default for services that do not set rebalance: replicas move, one at a time, to a node that joins or recovers").of("auto"),
+		honoured("x-gitswarm.rebalance", "default for services that do not set rebalance: replicas also move to even out the load of the nodes").of("auto"),
 		honoured("x-gitswarm.rebalance", "").of("never"),
 		refused("x-gitswarm.rebalance", "invalid value; use auto or never"),
 		honoured("x-gitswarm.http", "default for services that do not set http: their Traefik labels create no routes").of("false"),
