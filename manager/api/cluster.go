@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -332,14 +333,19 @@ func (s *Server) rebalance(ctx context.Context, in *struct{ Body rebalanceBody }
 	if err != nil {
 		return nil, err
 	}
-	if len(moves) == 0 {
-		return answer(Done{Text: "nothing to rebalance: no replica fits on a better node"})
-	}
 	var services []string
 	for _, service := range slices.Sorted(maps.Keys(moves)) {
 		services = append(services, fmt.Sprintf("%d of %s", moves[service], service))
 	}
-	return answer(Done{Text: "moving replicas one at a time: " + strings.Join(services, ", ")})
+	var lines []string
+	if len(services) > 0 {
+		lines = append(lines, "moving replicas one at a time: "+strings.Join(services, ", "))
+	}
+	if commands := s.snapshot(ctx).VolumeMoves(swarm.StackName(in.Body.Stack)); len(commands) > 0 {
+		lines = append(lines, "replicas with volumes share a node or zone, and rebalance does not move data. To separate them, run one at a time:\n  "+
+			strings.Join(commands, "\n  "))
+	}
+	return answer(Done{Text: cmp.Or(strings.Join(lines, "\n"), "nothing to rebalance: no replica fits on a better node")})
 }
 
 // MissingHeader has how many blobs of the cluster are not in a backup, because no

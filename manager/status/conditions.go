@@ -38,6 +38,11 @@ func (s Snapshot) Conditions() []Condition {
 			found = append(found, Condition{id, "volume_" + string(volume.Fault)})
 		}
 	}
+	for _, risk := range s.risks() {
+		for _, id := range risk.services {
+			found = append(found, Condition{id, risk.reason})
+		}
+	}
 	production := make(map[swarm.StackName]bool, len(s.Stacks))
 	for _, r := range s.Stacks {
 		production[r.Name] = true

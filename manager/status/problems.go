@@ -22,6 +22,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.floatingIPProblems(),
 		s.sourceProblems(),
 		s.stackProblems(stacks),
+		s.redundancyProblems(),
 		s.closedRouteProblems(),
 		s.maintenanceProblems(),
 		s.rereadProblems(),

@@ -11,8 +11,10 @@ func rebalanceCommand(a *cli.App) *cobra.Command {
 		Use: "rebalance [STACK]", Short: "Move replicas to less loaded nodes, one at a time", Args: cobra.MaximumNArgs(1),
 		Long: "Move replicas to less loaded nodes, one at a time, as in a rolling update. Use this after a node joins\n" +
 			"or recovers. If a stack is rolling out or suspended, it is rebalanced once the rollout ends or the\n" +
-			"stack is resumed.\n\n" +
-			"To rebalance a service automatically, set `x-gitswarm: {rebalance: auto}` on the service.",
+			"stack is resumed. Replicas with volumes are not moved: the command prints the `gitswarm volume move`\n" +
+			"commands that would spread them.\n\n" +
+			"Stateless replicas that share a node separate without this command. To also even out the load\n" +
+			"automatically, set `x-gitswarm: {rebalance: auto}` on the service.",
 		Example:           "  gitswarm rebalance\n  gitswarm rebalance shop",
 		ValidArgsFunction: a.CompleteTargets,
 		RunE: func(cmd *cobra.Command, args []string) error {
