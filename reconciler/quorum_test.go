@@ -21,7 +21,8 @@ func (c *cluster) groupOf(name string) (group string) {
 			if service.Quorum == "" {
 				return ""
 			}
-			if r.Content == c.record.Healthy.Content || r.Content == c.record.Accepted.Content { // the reconciler sees no other
+			// The reconciler sees no superseded content, and an accepted one only once its rollout begins.
+			if r.Content == c.record.Healthy.Content || r.Content == c.record.Accepted.Content && r.Content == c.record.Rollout.To.Content {
 				group = service.Quorum
 			}
 		}

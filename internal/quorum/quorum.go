@@ -125,7 +125,7 @@ func (s Stack) target() *swarm.Stack {
 		stays = record.Suspended != "" ||
 			slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == record.Accepted.Content })
 	}
-	if stays || s.Accepted == nil {
+	if stays && s.Healthy != nil || s.Accepted == nil {
 		return s.Healthy
 	}
 	return s.Accepted
