@@ -2,8 +2,8 @@
 x-member: &member
   image: rabbitmq:3.10
   environment:
-    # One scheduler and no busy waiting, because the nodes share a machine.
-    RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: -noinput -setcookie test +S 1:1 +SDcpu 1 +sbwt none +sbwtdcpu none +sbwtdio none
+    # One unbound scheduler and no busy waiting, because the nodes share a machine.
+    RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: -noinput -setcookie test +S 1:1 +stbt u +SDcpu 1 +sbwt none +sbwtdcpu none +sbwtdio none
   configs: [{source: rabbitmq, target: /etc/rabbitmq/rabbitmq.conf}]
   stop_grace_period: 1m
   healthcheck: # the listener opens once the member has joined
