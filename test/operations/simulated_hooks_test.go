@@ -34,6 +34,7 @@ type volumeStore interface {
 
 	AsideCopies() (copies []swarm.AsideCopy, err error)
 	CheckUnused(ctx context.Context, id swarm.VolumeID) error
+	CompleteStaged(ctx context.Context, id swarm.VolumeID, restore string, restored []string) error
 	CopyHostDirectory(ctx context.Context, stack swarm.StackName, c hostmounts.Seed) error
 	CreateVolume(id swarm.VolumeID) (path string, err error)
 	DiscardStaged(ctx context.Context, id swarm.VolumeID, restore string, stamp swarm.VolumeStamp) error
