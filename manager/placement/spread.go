@@ -51,13 +51,12 @@ func stays(task *swarm.Task) bool {
 }
 
 // protectSpread completes the requests for the pending tasks of a decision, which has the given
-// desires. A start-first replacement that has no room on its node falls back to stop-first rather than
-// make the spread worse.
+// desires. A replacement that has no room on its node waits for stopping tasks, or falls back to
+// stop-first, rather than make the spread worse.
 func (p *Placer) protectSpread(wanted []scheduler.Wanted, stackView reconciler.View, pending []swarm.Task, desires []swarm.Desire) {
-	overlaps := overlapTest(stackView)
 	for i, task := range pending {
 		r := wanted[i].Replaces
-		if r == nil || task.Rollout == 0 || !overlaps(task) {
+		if r == nil || task.Rollout == 0 {
 			continue
 		}
 		old, replaces := replacedBy(stackView.Tasks, task)

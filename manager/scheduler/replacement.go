@@ -105,7 +105,7 @@ func (s *search) stay(w *Wanted, t *trial, best *nodeUsage) (*nodeUsage, string)
 	if refused.text == "" {
 		return old.node, ""
 	}
-	if order == 0 || !w.Replaces.Waits || old.released {
+	if order == 0 || !w.Replaces.Waits {
 		return best, ""
 	}
 	freed, gone := old.node.clone(), make(map[*placed]bool)
