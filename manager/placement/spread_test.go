@@ -275,14 +275,14 @@ func TestLookAlikesAreSpreadWhateverTheLoad(t *testing.T) {
 	l.join("n2", "a", 100)
 	l.join("n3", "b", 100)
 	var members []swarm.Service
-	for _, name := range []string{"mongo1", "mongo2"} {
+	for _, name := range []string{"mongo1", "mongo2", "mongo3"} {
 		members = append(members, swarm.Service{Name: name, Mode: swarm.Replicated, Replicas: 1, Task: swarm.TaskSpec{
-			Image: "mongo", Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: name, Target: "/data"}},
+			Image: "mongo", Command: []string{"--replSet", "rs0"}, Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: name, Target: "/data"}},
 		}})
 	}
 	l.commit("v1", append([]swarm.Service{{Name: "busy", Mode: swarm.Replicated, Replicas: 3, Constraints: []string{"node.id==n3"}}}, members...))
 	l.settle()
-	if places := l.places(); places["mongo1.1"] != "n1" || places["mongo2.1"] != "n3" {
+	if places := l.places(); places["mongo1.1"] != "n1" || places["mongo2.1"] != "n3" || places["mongo3.1"] != "n2" {
 		t.Errorf("the replicas are on %v", places)
 	}
 }

@@ -41,7 +41,7 @@ func placedOn(nodes, places string, services ...swarm.Service) Snapshot {
 
 func withData(name, volume string, replicas int, group string) swarm.Service {
 	return swarm.Service{Name: name, Replicas: replicas, Quorum: group, Task: swarm.TaskSpec{
-		Image: "db", Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: volume, Target: "/data"}},
+		Image: "etcd", Mounts: []swarm.Mount{{Kind: swarm.MountVolume, Source: volume, Target: "/data"}},
 	}}
 }
 
