@@ -37,8 +37,11 @@ class Etcd:
             raise RuntimeError(body)
         return body
 
-    def joined(self):
-        return self.request("GET", "/health")[0] == 200
+    def joined(self):  # /health also fails when a member is merely slow, so that proves nothing
+        status, body = self.request("GET", "/health")
+        if status != 200 and self.request("POST", "/v3/maintenance/status", {})[1].get("leader"):
+            raise RuntimeError(body)
+        return status == 200
 
     def prepare(self):
         pass
