@@ -60,7 +60,6 @@ func TestRebalanceStaysPendingForSuspendedStack(t *testing.T) {
 
 // The clock of a site is real, so this test waits for the node to become stable.
 func TestReplicasSeparateAfterANodeJoins(t *testing.T) {
-	t.Parallel()
 	s := newSite(t)
 	s.image("1")
 	s.push(map[string]string{
