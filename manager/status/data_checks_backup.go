@@ -228,6 +228,8 @@ func (p *protected) checkLocation(of series) DataCheck {
 		}
 	case !p.besideVolume(b):
 		return passed
+	case p.slots != "" && b.Slots != "" && p.volume.Node != b.Node: // it is beside another replica's copy
+		return passed
 	case p.hasTarget(b.Offsite.Target): // the upload is pending, or checkUpload reports it
 		return DataCheck{}
 	case p.SupersededBy != "": // which has its own check

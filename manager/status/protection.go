@@ -250,6 +250,22 @@ func (s Snapshot) standbyCopy(v swarm.KeptVolume) *Copy {
 	return &Copy{Kind: "standby", Taken: v.Standby.Taken, Where: s.Hostname(v.Standby.Node), Complete: v.StandbyComplete()}
 }
 
+// protectionOfCopy is protectionOfVolume with the backups and the standby copy of one node's copy, if other
+// replicas have copies elsewhere.
+func (s Snapshot) protectionOfCopy(v swarm.KeptVolume) *Protection {
+	view := s.protectionOfVolume(v.ID, v.Asked)
+	if view == nil || v.Slots == "" || !slices.ContainsFunc(s.Volumes, func(other swarm.KeptVolume) bool {
+		return other.ID == v.ID && other.Node != v.Node && other.Current() && other.Slots != ""
+	}) {
+		return view
+	}
+	backups := s.backupsOfSlots(v.ID, v.Slots)
+	view.Backup, view.Standby = s.backupCopy(backups, s.usable), s.standbyCopy(v)
+	view.Offsite = s.backupCopy(backups, func(b swarm.Backup) bool { return s.usable(b) && b.Offsite.Stored() })
+	view.Newest = newerCopy(view.Standby, view.Backup)
+	return view
+}
+
 // protectionOfVolume returns the protection of a volume as the first stack that protects it sees
 // it, or nil.
 func (s Snapshot) protectionOfVolume(id swarm.VolumeID, shared bool) *Protection {

@@ -142,7 +142,7 @@ func (s Snapshot) volumeOf(volume swarm.KeptVolume, references *ownership.Refere
 	if volume.Current() {
 		view.Slots = volume.Slots.List()
 		view.Standby, view.Failover = s.standbyOf(volume), s.failoverOf(volume.Failover)
-		view.Protection = s.protectionOfVolume(volume.ID, volume.Asked)
+		view.Protection = s.protectionOfCopy(volume)
 	}
 	if volume.Moved() {
 		view.Services, view.Unused, view.Removal = nil, true, optionalTime(volume.Move.Ended.Add(swarm.MovedKept))
