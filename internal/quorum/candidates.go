@@ -18,13 +18,14 @@ var (
 	// clusteredImage matches applications of which a file rarely has several independent instances. Their
 	// peers are often listed in a configuration file, which is not read here.
 	clusteredImage = regexp.MustCompile(`^(cp-|mariadb-|redis-)?(etcd|zookeeper|kafka|rabbitmq|elasticsearch|opensearch|cockroach|` +
-		`cassandra|scylla|galera|patroni|spilo.*|sentinel|cluster|percona-xtradb-cluster|clickhouse-keeper)$`)
+		`mongo|cassandra|scylla|galera|patroni|spilo.*|sentinel|cluster|percona-xtradb-cluster|clickhouse-keeper)$`)
 
 	replicaSetName = regexp.MustCompile(`(?:replset|replica_set_name)[ ="']+([\w-]+)`)
 	memberSuffix   = regexp.MustCompile(`[-_.]([a-z]|one|two|three|four|five|primary|secondary|master|slave|replica|arbiter|seed|node|bootstrap)$`)
 	number         = regexp.MustCompile(`[-_.]?\d+`)
 	hostList       = regexp.MustCompile(`[\w-]+(,[\w-]+)+`)
 	hostName       = regexp.MustCompile(`[\w-]+:?`)
+	hostAfterAt    = regexp.MustCompile(`@([\w-]+)`)
 )
 
 // Candidates returns the sets of services that look like the members of one cluster but are in no
@@ -40,7 +41,8 @@ func Candidates(stack *swarm.Stack) (sets [][]string) {
 	byImage := make(map[string][]*swarm.Service)
 	for i := range stack.Services {
 		if service := &stack.Services[i]; couldJoin(service) && service.Replicas == 1 {
-			byImage[repository(service)] = append(byImage[repository(service)], service)
+			image := imageSource(service)
+			byImage[image] = append(byImage[image], service)
 		}
 	}
 	for _, services := range byImage {
@@ -66,6 +68,15 @@ func couldJoin(service *swarm.Service) bool {
 	return service.Quorum == "" && service.Mode == swarm.Replicated && service.Schedule.Line == "" && service.PreStart == nil
 }
 
+// imageSource identifies where a service's image comes from. Services with the same build give their
+// images different names.
+func imageSource(service *swarm.Service) string {
+	if build := service.Build; build != nil {
+		return strings.Join([]string{build.Context, build.Dockerfile, build.Inline, build.Target}, "\x00")
+	}
+	return repository(service)
+}
+
 // repository returns the service's image without its tag and digest.
 func repository(service *swarm.Service) string {
 	dir, name := path.Split(service.Task.Image)
@@ -78,7 +89,8 @@ type candidate struct {
 	*swarm.Service
 	stem       string          // its name without number or role: mongo for mongo1 and mongo-primary
 	words      map[string]bool // possible host names in its command and environment, with and without a following colon
-	listed     map[string]bool // the items of comma-separated lists there
+	listed     map[string]bool // the items of comma-separated lists there, and the names after an @
+	program    string          // empty if the image decides
 	clustered  bool
 	replicaSet string // MongoDB's; the shards of one cluster are separate quorums
 }
@@ -93,7 +105,7 @@ func newCandidate(service *swarm.Service) *candidate {
 	}
 	text := strings.ToLower(strings.Join(texts, " "))
 	c := &candidate{
-		Service: service, stem: stem(service.Name), words: make(map[string]bool), listed: make(map[string]bool),
+		Service: service, stem: stem(service.Name), program: program(service), words: make(map[string]bool), listed: make(map[string]bool),
 		clustered: clusterSetting.MatchString(text) || clusteredImage.MatchString(path.Base(repository(service))),
 	}
 	for _, word := range hostName.FindAllString(text, -1) {
@@ -104,10 +116,27 @@ func newCandidate(service *swarm.Service) *candidate {
 			c.listed[item] = true
 		}
 	}
+	for _, match := range hostAfterAt.FindAllStringSubmatch(text, -1) {
+		c.listed[match[1]] = true
+	}
 	if match := replicaSetName.FindStringSubmatch(text); match != nil {
 		c.replicaSet = match[1]
 	}
 	return c
+}
+
+// program returns the first word of a service's command line that is not a shell, or "" if the line
+// only passes options to the image's entrypoint.
+func program(service *swarm.Service) string {
+	for word := range strings.FieldsSeq(strings.Join(slices.Concat(service.Task.Entrypoint, service.Task.Command), " ")) {
+		switch name := path.Base(word); {
+		case strings.HasPrefix(word, "--"):
+			return ""
+		case word[0] != '-' && name != "sh" && name != "bash" && name != "exec":
+			return name
+		}
+	}
+	return ""
 }
 
 func stem(name string) string {
@@ -115,8 +144,8 @@ func stem(name string) string {
 }
 
 // refersTo reports whether the command or environment has one of the other service's host names. A name
-// without number or role, such as postgres, could be a user or a database, and counts only before a port
-// or in a list.
+// without number or role, such as postgres, could be a user or a database, and counts only before a port,
+// after an @ or in a list.
 func (c *candidate) refersTo(other *candidate) bool {
 	hosts := slices.Concat([]string{other.Name, other.Task.Hostname}, other.Names)
 	for _, network := range other.Task.Networks {
@@ -129,15 +158,19 @@ func (c *candidate) refersTo(other *candidate) bool {
 }
 
 func arePeers(a, b *candidate) bool {
-	refer := a.refersTo(b) || b.refersTo(a)
+	refer, mutual := a.refersTo(b) || b.refersTo(a), a.refersTo(b) && b.refersTo(a)
 	switch {
 	case a.replicaSet != "" && b.replicaSet != "":
 		return a.replicaSet == b.replicaSet
 	case a.stem == b.stem:
 		return refer || a.clustered && b.clustered
+	case a.program != b.program && !mutual:
+		// A setup script runs in the members' image and refers to them. As a member, it would block the
+		// group's updates once it has exited.
+		return false
 	}
 	// An application and its worker also share an image and refer to each other, but share their data too.
-	return refer && (a.clustered && b.clustered || a.refersTo(b) && b.refersTo(a) && hasOwnData(a.Service, b.Service))
+	return refer && (a.clustered && b.clustered || mutual && hasOwnData(a.Service, b.Service))
 }
 
 // hasOwnData reports whether two services keep separate data at the same path.

@@ -30,6 +30,14 @@ func edited(stack *swarm.Stack, edit func(i int, service *swarm.Service)) *swarm
 	return stack
 }
 
+// withClient adds a service that runs a command in the image of the others.
+func withClient(stack *swarm.Stack, command ...string) *swarm.Stack {
+	client := stackOf(stack.Services[0].Task.Image, "", "setup").Services[0]
+	client.Task.Command, client.Task.Mounts = command, nil
+	stack.Services = append(stack.Services, client)
+	return stack
+}
+
 func TestCandidatesAreClustersAndNotIndependentServices(t *testing.T) {
 	sharedVolume := func(_ int, s *swarm.Service) { s.Task.Mounts[0].Source = "shared" }
 	for name, test := range map[string]struct {
@@ -53,7 +61,17 @@ func TestCandidatesAreClustersAndNotIndependentServices(t *testing.T) {
 		"shards": {edited(stackOf("mongo", "", "s1a", "s1b", "s1c", "s2a", "s2b", "s2c"), func(i int, s *swarm.Service) {
 			s.Task.Command = []string{"--replSet", fmt.Sprint("shard", i/3)}
 		}), "[[s1a s1b s1c] [s2a s2b s2c]]"},
+		"configuration file": {stackOf("mongo", "mongod -f /etc/mongod.conf", "mongo1", "mongo2", "mongo3"), "[[mongo1 mongo2 mongo3]]"},
+		"node name":          {stackOf("bitnami/rabbitmq", "JOIN=rabbit@stats", "stats", "disc", "ram"), "[[disc ram stats]]"},
+		"built": {edited(stackOf("", "PEERS=n1,n2,n3", "n1", "n2", "n3"), func(_ int, s *swarm.Service) {
+			s.Task.Image, s.Build = "stack-"+s.Name, &swarm.BuildSpec{Context: "db"}
+		}), "[[n1 n2 n3]]"},
+		"setup service": {withClient(stackOf("elasticsearch", "", "es01", "es02", "es03"), "bash", "-c", "curl https://es01:9200"), "[[es01 es02 es03]]"},
+		"setup in the same shell": {
+			withClient(stackOf("mongo", "sh -c mongod --replSet rs0", "m1", "m2", "m3"), "sh", "-c", "mongosh --host m1:27017"), "[[m1 m2 m3]]",
+		},
 
+		"independent mongo":    {stackOf("mongo", "", "mongo-users", "mongo-orders", "mongo-carts"), "[]"},
 		"independent postgres": {stackOf("postgres:17", "POSTGRES_DB=db#", "db1", "db2", "db3"), "[]"},
 		"user named postgres":  {stackOf("postgres:17", "POSTGRES_USER=postgres", "postgres", "postgres2", "postgres3"), "[]"},
 		"independent redis":    {stackOf("redis", "redis-server --cluster-enabled no", "redis", "redis-cache", "redis-queue"), "[]"},
