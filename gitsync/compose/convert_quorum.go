@@ -3,6 +3,7 @@ package compose
 import (
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/boolean"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -36,6 +37,9 @@ func (c *conversion) quorum(stack *swarm.Stack, service *swarm.Service) {
 	case own["quorum"] == nil || own["quorum"] == "" || boolean.IsFalse(name):
 	case !quorumName.MatchString(name):
 		c.refuseKey(service.Name, quorumKey, "must be true, or a group name of at most 63 letters, digits, dots, hyphens and underscores")
+	case strings.Trim(name, "0123456789") == "" && !boolean.IsTrue(name):
+		// As a name, it would join unrelated services that state the same size.
+		c.refuseKey(service.Name, quorumKey, "is not a number of members, because the majority follows from the replicas; use true, or a group name")
 	case service.Mode.Job() || service.Schedule.Line != "" || stack.Awaits(service.Name):
 		c.refuseKey(service.Name, quorumKey, "a job cannot be a member of a quorum; remove the key")
 	case service.Mode.PerNode():
