@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -39,7 +40,7 @@ func writersOf(stack *swarm.Stack) (writers []writer) {
 	}
 	for i := range stack.Services {
 		service := &stack.Services[i]
-		if _, alone := service.WritesAlone(); alone && !service.Mode.Job() && service.Schedule.Line == "" && service.PreStart == nil {
+		if singlewriter.Required(service) && !service.Mode.Job() && service.Schedule.Line == "" && service.PreStart == nil {
 			writers = append(writers, writer{swarm.Writer{Stack: stack.Name, Spec: &service.Task}, service})
 		}
 	}

@@ -3,6 +3,7 @@ package reconciler
 import (
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/singlewriter"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -12,10 +13,7 @@ import (
 // swarm.Task.Exclusive.
 
 // exclusive reports whether a task of the service must be the only writer of its data.
-func exclusive(def *swarm.Service) bool {
-	_, ok := def.WritesAlone()
-	return ok
-}
+func exclusive(def *swarm.Service) bool { return singlewriter.Required(def) }
 
 // mayOverlapWriter reports whether a new task could start on the given node while another container
 // is still writing to the same data. An empty node ID means any node.
@@ -31,14 +29,15 @@ func (s *judgement) mayOverlapWriter(st *replica, g target, node swarm.NodeID) b
 	mayReturn := func(t *task) bool {
 		return t.lost && t.Status.State.Live() && s.node(t.Node) != nil && (node == "" || node == t.Node)
 	}
-	return st.any(mayReturn) || slices.ContainsFunc(s.formerWriters(st.service, g), func(former *replica) bool {
+	return st.any(mayReturn) || slices.ContainsFunc(s.formerWriters(st, g), func(former *replica) bool {
 		return former.any(func(t *task) bool { return t.live() && !s.overdue(former, t) || mayReturn(t) })
 	})
 }
 
-// formerWriters returns the replicas of removed services whose data a service takes over. This
+// formerWriters returns the replicas of removed services whose data a replica takes over. This
 // happens, for example, when a database service is renamed and keeps its volume.
-func (s *situation) formerWriters(sv *service, g target) (former []*replica) {
+func (s *situation) formerWriters(successor *replica, g target) (former []*replica) {
+	sv := successor.service
 	before := func(of *service) *swarm.Service {
 		if sv.to == nil || sv.back { // sv is being restored by a rollback
 			return of.to
@@ -58,8 +57,10 @@ func (s *situation) formerWriters(sv *service, g target) (former []*replica) {
 		takesOver = takesOver || def != nil && s.seededVolume(g.def, def, nil) != ""
 		// The mounts of a task from a superseded rollout are not known here. It must go in any case.
 		superseded := func(t *task) bool { return t.Exclusive && t.Status.State.Live() && (def == nil || t.Spec != def.Spec) }
+		bySlot := def != nil && singlewriter.PerReplica(def) && singlewriter.PerReplica(g.def)
 		for _, st := range other.extra {
-			if takesOver || st.any(superseded) {
+			hasOwnSuccessor := bySlot && slices.ContainsFunc(sv.replicas, func(r *replica) bool { return r != successor && r.slot == st.slot })
+			if takesOver && !hasOwnSuccessor || st.any(superseded) {
 				former = append(former, st)
 			}
 		}
@@ -88,7 +89,7 @@ func (s *changes) stopFormerWriters(st *replica, g target, keeper *task) {
 			s.forceOut(t, swarm.DesiredStop) // members that share a directory cannot stop in turn
 		}
 	}
-	for _, former := range s.formerWriters(st.service, g) {
+	for _, former := range s.formerWriters(st, g) {
 		if former.any((*task).live) {
 			s.touch()
 			s.discardNow(former)

@@ -108,7 +108,7 @@ func (s *judgement) withinBudget(st *replica) bool {
 // takesOver reports whether an existing member cannot start again until a removed one has released its data.
 func (s *situation) takesOver(member, removed *replica) bool {
 	sv := member.service
-	return sv.from != nil && sv.want != nil && slices.Contains(s.formerWriters(sv, sv.goal()), removed)
+	return sv.from != nil && sv.want != nil && slices.Contains(s.formerWriters(member, sv.goal()), removed)
 }
 
 // blocker returns the unavailable member that the replica must wait for, or nil.

@@ -154,7 +154,7 @@ func (s *judgement) replaces(st *replica, t, keeper *task, first bool) bool {
 // order is what the target's content says. On the way back, stop-first holds if
 // either content asks for it: the one that goes may share its data with the other.
 func (s *comparison) order(st *replica, g target) swarm.Order {
-	if st.service.inQuorum { // two containers would claim one identity
+	if st.service.inQuorum || exclusive(g.def) { // two containers would claim one identity, or write the same files
 		return swarm.StopFirst
 	}
 	if !st.service.back {
