@@ -15,8 +15,13 @@ func (w *world) check(c *command) {
 	for _, s := range w.cluster.starts() {
 		w.checkWriters(s)
 		w.checkPolicy(s, c)
+		w.checkAuthors(s.container, s.found)
 	}
+	w.checkOverlap()
 	w.checkProgress()
+	w.checkBudget()
+	w.checkSpread()
+	w.overlap = nil
 	w.checkData()
 	if w.sites != nil {
 		w.checkBucket()
@@ -39,11 +44,11 @@ func (w *world) check(c *command) {
 
 // checkWriters verifies that a database did not start on the files of another one. Other services may
 // share a volume.
-func (w *world) checkWriters(s start) {
-	isServer := func(c container) bool { return c.env["ROLE"] == "db" && c.dir != "" && !c.oneOff }
+func (w *world) checkWriters(s event) {
+	isServer := func(c container) bool { return c.env["ROLE"] != "app" && c.dir != "" && !c.oneOff }
 	for _, other := range s.others {
 		sameFiles := other.node == s.node && other.inode == s.inode
-		sameVolume := other.volume == s.volume && !strings.HasPrefix(s.volume, "/")
+		sameVolume := other.files() == s.files() && !strings.HasPrefix(s.volume, "/")
 		sameApplication := other.identity() == s.identity() || other.env["BUILT"]+s.env["BUILT"] == ""
 		deliberate := other.stack() == s.stack() && other.identity() != s.identity() // one Compose file says so
 		if isServer(s.container) && isServer(other) && sameApplication && (sameFiles || sameVolume) && !deliberate {
@@ -54,11 +59,11 @@ func (w *world) checkWriters(s start) {
 
 // checkPolicy verifies that a privileged container had a grant. A replica that already ran may be
 // replaced without one, as after a crash or in an automatic rollback, but not at a user's request.
-func (w *world) checkPolicy(s start, c *command) {
+func (w *world) checkPolicy(s event, c *command) {
 	if !s.privileged || w.grants[s.stack()] || c.is("policy revoke") {
 		return
 	}
-	requested := c.is("restart", "redeploy", "scale", "start", "run") && stackOf(c.target()) == s.stack() && !w.outage
+	requested := c.is("restart", "redeploy", "scale", "start", "run") && stackOf(c.target()) == s.stack() && !w.outage && w.overlap == nil
 	checksRestore := c.is("volume restore", "volume backups verify") && len(w.specs[s.service()]) > 0
 	replica := s.oneOff || checksRestore || slices.Contains(w.specs[s.service()], s.spec()) || !w.before.atRest(s.stack()) && len(w.before.of(s.service())) == 0 && w.isUnchanged(s.stack())
 	if requested || !replica {
@@ -88,7 +93,7 @@ func (w *world) checkProgress() {
 // what it does to one of its stacks waits for approval.
 func (w *world) checkHeld() {
 	for _, st := range w.status.Stacks {
-		changed := w.before.atRest(st.Name) && !w.outage && !slices.Equal(w.before.ids(st.Name), w.ids(st.Name))
+		changed := w.before.atRest(st.Name) && !w.outage && w.overlap == nil && !slices.Equal(w.before.ids(st.Name), w.ids(st.Name))
 		if changed && w.git.closed && w.previous.closed && !strings.HasSuffix(st.Name, stagingSuffix) {
 			w.fail("window", "%s changed outside its deployment window", st.Name)
 		}
@@ -344,7 +349,7 @@ func (w *world) checkSteps(st api.Stack, planned api.PlannedStack, text string) 
 		})
 		replaced := !slices.Equal(w.before.ids(s.ID), w.ids(s.ID))
 		builds := slices.ContainsFunc(planned.Steps, func(step api.Step) bool { return step.Verb == "build" }) // perhaps the same image again
-		if w.before.atRest(st.Name) && !w.outage && replaced != announced && (replaced || !builds) {
+		if w.before.atRest(st.Name) && !w.outage && w.overlap == nil && replaced != announced && (replaced || !builds) {
 			w.fail("plan of steps", "the containers of %s changed: %v, but the plan was %v", s.ID, replaced, planned.Steps)
 		}
 	}

@@ -24,7 +24,10 @@ type cluster interface {
 	// containers lists what runs, without asking gitswarm.
 	containers() []container
 	// starts returns what ran at the moment of each container's start since the last call.
-	starts() []start
+	starts() []event
+	// stops returns the members of quorum groups that have stopped serving since the last call, each
+	// with the containers that served at that moment.
+	stops() []event
 	// registry returns the host of the registry, and push makes a tag in it refer to a version.
 	registry() string
 	push(image, tag, version string)
@@ -56,8 +59,11 @@ func (r result) text() string { return r.stdout + r.stderr }
 // versions are what the images come in. The tag "moving" refers to one of them.
 var versions = []string{"1", "2", "3", "bad"}
 
+// imageNames are the kinds of services: stateless, a database, and a database with replicas.
+var imageNames = []string{"app", "db", "member"}
+
 func pushImages(c cluster) {
-	for _, image := range []string{"app", "db"} {
+	for _, image := range imageNames {
 		for _, version := range versions {
 			c.push(image, version, version)
 		}
@@ -72,6 +78,7 @@ var oneOffCommand = []string{"/busybox", "true"}
 type container struct {
 	id, node   string
 	env        map[string]string
+	slot       string // the replica's number, if the service has replicas or is in a quorum group
 	secret     string // the content of the secret api_key
 	privileged bool
 	oneOff     bool
@@ -79,13 +86,33 @@ type container struct {
 	volume string // what is mounted at /data: STACK/NAME, or a path on the host
 	dir    string // where the test reaches it
 	inode  uint64
+	found  []string // the rows that a member had at its start; set only in events
 
 	source string // where the test reaches /src, if the container has a working tree there
 }
 
 func (c container) service() string  { return c.env["SERVICE"] }
-func (c container) identity() string { return c.env["IDENTITY"] }
+func (c container) identity() string { return c.perReplica(c.env["IDENTITY"]) }
+func (c container) files() string    { return c.perReplica(c.volume) }
+func (c container) isMember() bool   { return c.env["ROLE"] == "member" }
 func (c container) stack() string    { return stackOf(c.service()) }
+
+// perReplica appends "#SLOT" to a name if each replica of the service has its own data.
+func (c container) perReplica(name string) string {
+	if c.isMember() {
+		return name + "#" + c.slot
+	}
+	return name
+}
+
+// withoutSlot reverses perReplica.
+func withoutSlot(name string) string { name, _, _ = strings.Cut(name, "#"); return name }
+
+// takeSlot moves the slot out of the environment, which is then the same for all replicas.
+func (c *container) takeSlot() {
+	c.slot = c.env["SLOT"]
+	delete(c.env, "SLOT")
+}
 
 // spec summarizes what a container was created from.
 func (c container) spec() string {
@@ -100,7 +127,8 @@ func (c *container) mount(source, dir string) {
 	}
 	c.dir, c.inode = dir, info.Sys().(*syscall.Stat_t).Ino
 	if _, name, named := strings.Cut(source, "/volumes/"); named {
-		c.volume = swarm.VolumeID(strings.TrimSuffix(name, "/_data")).Shown()
+		name, _, _ = strings.Cut(name, "/_data")
+		c.volume = swarm.VolumeID(name).Shown()
 	} else if c.env["DATA_DIR"] != "" {
 		c.volume = c.env["DATA_DIR"]
 	} else {
@@ -129,20 +157,20 @@ func parseEnv(list []string) map[string]string {
 
 func stackOf(target string) string { stack, _, _ := strings.Cut(target, "/"); return stack }
 
-// start is a new container and the others that ran at that moment.
-type start struct {
+// event is a container that started or stopped, and the others at that moment.
+type event struct {
 	container
 	others []container
 }
 
-// startLog implements cluster.starts.
-type startLog struct {
-	mu   sync.Mutex
-	seen map[string]bool
-	list []start
+// eventLog implements cluster.starts and cluster.stops.
+type eventLog struct {
+	mu               sync.Mutex
+	seen             map[string]bool
+	started, stopped []event
 }
 
-func (l *startLog) record(running []container) {
+func (l *eventLog) recordStarts(running []container) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.seen == nil {
@@ -151,15 +179,27 @@ func (l *startLog) record(running []container) {
 	for i, c := range running {
 		if !l.seen[c.id] {
 			l.seen[c.id] = true
-			l.list = append(l.list, start{c, slices.Concat(running[:i], running[i+1:])})
+			if c.isMember() {
+				c.found = c.rows()
+			}
+			l.started = append(l.started, event{c, slices.Concat(running[:i], running[i+1:])})
 		}
 	}
 }
 
-func (l *startLog) starts() []start {
+func (l *eventLog) recordStop(c container, serving []container) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	list := l.list
-	l.list = nil
-	return list
+	l.stopped = append(l.stopped, event{c, serving})
+}
+
+func (l *eventLog) starts() []event { return l.take(&l.started) }
+func (l *eventLog) stops() []event  { return l.take(&l.stopped) }
+
+func (l *eventLog) take(list *[]event) []event {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	taken := *list
+	*list = nil
+	return taken
 }

@@ -27,6 +27,14 @@ func (c *command) target() string {
 	return target
 }
 
+// flag returns the value of a flag, or "".
+func (c *command) flag(name string) string {
+	if at := slices.Index(c.operands, name); at >= 0 {
+		return c.operand(at + 1)
+	}
+	return ""
+}
+
 // namedService returns the service that up or down is limited to, or "".
 func (c *command) namedService() string {
 	if strings.HasPrefix(c.operand(0), "-") {
@@ -72,6 +80,9 @@ func (w *world) run(in invocation) *command {
 	c.result = w.cluster.gitswarm(c.invocation)
 	w.logf("  gitswarm %s: exit %d\n%s", strings.Join(c.args, " "), c.exit, indent(c.text()))
 	w.checkSecrecy(c.args, c.text())
+	if c.is("plan") && c.has("--without") {
+		w.checkPrediction(c)
+	}
 	if slices.Contains(readOnly, c.name) {
 		return c
 	}
@@ -81,16 +92,20 @@ func (w *world) run(in invocation) *command {
 		after(w, c)
 	}
 	w.settle()
-	if effect := effects[c.name]; effect != nil && c.exit == 0 {
-		if problem := effect(w, c); problem != "" {
-			w.fail("effect", "gitswarm %s exited with 0, but %s", strings.Join(c.args, " "), problem)
-		}
-	}
+	w.checkEffect(c)
 	if c.is("env set", "env import", "secret set") {
 		w.checkDelivery(c)
 	}
 	w.check(c)
 	return c
+}
+
+func (w *world) checkEffect(c *command) {
+	if effect := effects[c.name]; effect != nil && c.exit == 0 {
+		if problem := effect(w, c); problem != "" {
+			w.fail("effect", "gitswarm %s exited with 0, but %s", strings.Join(c.args, " "), problem)
+		}
+	}
 }
 
 // waitTimeout is short if a canary may make the wait last for an hour.
@@ -118,7 +133,8 @@ func (w *world) expand(c *command) (args []string) {
 		case word == "DBNODE":
 			word = w.databaseNode()
 		case word == "BACKUP":
-			word = backupID.FindString(w.quietly("volume", "backups", args[len(args)-1]).stdout)
+			_, operands := splitCommand(args)
+			word = backupID.FindString(w.quietly("volume", "backups", operands[0]).stdout)
 		}
 		if word == "" {
 			return nil

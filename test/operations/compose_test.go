@@ -86,6 +86,9 @@ func (w *world) compose(name string, st stack) string {
 		s := st.services[serviceName]
 		keys := serviceKeys(name, serviceName, s, top)
 		keys["volumes"] = mounts(st, s, top["volumes"])
+		if shared := sharedVolume(st, s); shared != "" {
+			keys["environment"].(object)["SHARED"] = shared
+		}
 		if backup, ok := keys["x-gitswarm"].(object)["backup"].(object); ok && w.sites != nil {
 			backup["keep"] = keepVolumeBackups
 		}
@@ -164,16 +167,38 @@ func serviceKeys(stackName, name string, s service, top map[string]object) objec
 			top["x-gitswarm"]["kv"] = true
 		}
 	}
+	replicaKeys(s, keys)
 	if s.ownsVolume() && s.has("backup") {
 		own["backup"] = object{"keep": 20}
 	}
-	if s.ownsVolume() && (s.has("standby") || s.has("failover")) {
+	if s.canHaveStandby() && (s.has("standby") || s.has("failover")) {
 		own["standby"] = object{"interval": "20s"}
 	}
-	if s.ownsVolume() && s.has("failover") {
+	if s.canHaveStandby() && s.has("failover") {
 		own["failover"] = object{"max_data_loss": "5m"}
 	}
 	return keys
+}
+
+// replicaKeys adds the keys for replicas, their placement and their quorum group.
+func replicaKeys(s service, keys object) {
+	env, deploy, placement := keys["environment"].(object), keys["deploy"].(object), object{}
+	if s.has("replicas") {
+		deploy["replicas"], env["SLOT"] = json.Number(s["replicas"]), "{{.Task.Slot}}"
+	}
+	if s.has("quorum") {
+		env["QUORUM"], env["SLOT"] = s.quorum(), "{{.Task.Slot}}"
+		keys["x-gitswarm"].(object)["quorum"] = s.quorum()
+	}
+	if s.has("zones") {
+		env["ZONES"], placement["preferences"] = "spread", []object{{"spread": "node.labels.zone"}}
+	}
+	if s.needsOwnNodes() {
+		placement["max_replicas_per_node"] = 1
+	}
+	if len(placement) > 0 {
+		deploy["placement"] = placement
+	}
 }
 
 // mounts returns a service's mounts, and declares their volumes.
@@ -186,6 +211,9 @@ func mounts(st stack, s service, declared object) []string {
 	case s.ownsVolume():
 		if declared[volume] = (object{}); s.has("was") {
 			declared[volume] = object{"x-gitswarm": object{"was": inEnvironment(s["was"])}}
+		}
+		if s.has("slots") {
+			declared[volume].(object)["name"] = s["id"] + "-{{.Task.Slot}}"
 		}
 		if s.has("location") {
 			declared[s["id"]+"-spare"] = object{}
@@ -202,10 +230,18 @@ func mounts(st stack, s service, declared object) []string {
 	if s.has("needy") { // the container exits at its start during an outage of what it depends on
 		list = append(list, hostDir+"/flags:/flags:ro")
 	}
-	for _, name := range sortedKeys(st.services) {
-		if other := st.services[name]; s.has("shares") && other.ownsVolume() {
-			return append(list, other["volume"]+":/shared")
-		}
+	if shared := sharedVolume(st, s); shared != "" {
+		list = append(list, shared+":/shared")
 	}
 	return list
+}
+
+// sharedVolume returns the database's volume that a service mounts too, or "".
+func sharedVolume(st stack, s service) string {
+	for _, name := range sortedKeys(st.services) {
+		if other := st.services[name]; s.has("shares") && other.ownsVolume() && other["image"] == "db" {
+			return other["volume"]
+		}
+	}
+	return ""
 }

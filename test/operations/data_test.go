@@ -3,6 +3,7 @@ package operations
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,11 +16,12 @@ import (
 // data is the model of what databases have written. After each step, each of them writes a row, which
 // is an empty file.
 type data struct {
-	ledgers  map[string]*ledger  // by identity
-	contents map[string][]string // rows by named volume
-	backups  [][]string          // the rows of each backup
-	aside    map[string][]string // what undo brings back
-	shown    map[string]string   // the current names of renamed volumes; all else here uses their names on disk
+	ledgers  map[string]*ledger   // by identity
+	contents map[string][]string  // rows by named volume, and by slot for a member
+	backups  [][]string           // the rows of each backup
+	aside    map[string][]string  // what undo brings back
+	shown    map[string]string    // the current names of renamed volumes; all else here uses their names on disk
+	authors  map[string]container // who wrote each row
 	written  int
 }
 
@@ -31,7 +33,10 @@ type ledger struct {
 }
 
 func newData() data {
-	return data{ledgers: map[string]*ledger{}, contents: map[string][]string{}, aside: map[string][]string{}, shown: map[string]string{}}
+	return data{
+		ledgers: map[string]*ledger{}, contents: map[string][]string{}, aside: map[string][]string{}, shown: map[string]string{},
+		authors: map[string]container{},
+	}
 }
 
 // names reports whether text mentions a volume, and not just one with a longer name.
@@ -49,6 +54,9 @@ func (d *data) onDisk(volume string) string {
 	return volume
 }
 
+// nameOf reverses onDisk.
+func (d *data) nameOf(stored string) string { return cmp.Or(d.shown[stored], stored) }
+
 // confirm allows databases to lose sight of the volumes that a message names.
 func (d *data) confirm(message string) {
 	for _, l := range d.ledgers {
@@ -61,7 +69,21 @@ func (d *data) destroy(volume string) {
 	volume = d.onDisk(volume)
 	d.confirm(volume)
 	d.aside[volume] = d.contents[volume]
-	delete(d.contents, volume)
+	maps.DeleteFunc(d.contents, func(files string, _ []string) bool { return withoutSlot(files) == volume })
+}
+
+// noteBackup records the rows that a backup of a volume has.
+func (d *data) noteBackup(volume string) {
+	volume = d.onDisk(volume)
+	before := len(d.backups)
+	for files, rows := range d.contents {
+		if withoutSlot(files) == volume {
+			d.backups = append(d.backups, rows)
+		}
+	}
+	if len(d.backups) == before {
+		d.backups = append(d.backups, nil)
+	}
 }
 
 // undo exchanges a volume's contents for those that were set aside last.
@@ -93,13 +115,32 @@ func (w *world) checkData() {
 		if slices.Contains(c.rows(), rehearsalRow) {
 			w.fail("rehearsal data", "%s runs on the data of a rehearsal", c.service())
 		}
-		if want := w.data.contents[c.volume]; !containsAll(c.rows(), want) {
-			w.fail("data", "volume %s has %v, but %v were written to it", c.volume, c.rows(), want)
-			delete(w.data.contents, c.volume)
+		w.checkAuthors(c, c.rows())
+		if want := w.data.contents[c.files()]; !containsAll(c.rows(), want) {
+			w.fail(dataCheck(c), "volume %s has %v, but %v were written to it", c.files(), c.rows(), want)
+			delete(w.data.contents, c.files())
 		}
 		// A rollout in progress may still be rolled back automatically, which never waits.
 		if rollout := w.stack(c.stack()).Rollout; len(holders[identity]) == 1 && !w.hasRival(c) && rollout != nil && rollout.Over != nil {
 			w.writeRow(c)
+		}
+	}
+}
+
+// dataCheck returns the name of the check that guards a container's rows.
+func dataCheck(c container) string {
+	if c.isMember() {
+		return "identity"
+	}
+	return "data"
+}
+
+// checkAuthors verifies that a member sees no row of another replica. No command allows that.
+func (w *world) checkAuthors(c container, rows []string) {
+	for _, row := range rows {
+		if author := w.data.authors[row]; c.isMember() && !c.oneOff && author.isMember() && author.slot != c.slot {
+			w.fail("identity", "%s on %s sees the row %s, which %s wrote on %s", c.replica(), c.node, row, author.replica(), author.node)
+			return
 		}
 	}
 }
@@ -133,7 +174,7 @@ func (w *world) checkLedger(identity string, holders []container) {
 	case l.confirmed && !slices.ContainsFunc(holders, func(c container) bool { return w.isSuccessor(c, l.volume) }):
 	case len(holders) > 0:
 		c := holders[0]
-		w.fail("data", "%s wrote %v to %s, and now sees %v in %s on %s", l.service, l.rows, l.volume, c.rows(), c.volume, c.node)
+		w.fail(dataCheck(c), "%s wrote %v to %s, and now sees %v in %s on %s", c.perReplica(l.service), l.rows, l.volume, c.rows(), c.volume, c.node)
 	case !strings.HasPrefix(l.volume, "/") && !w.isShared(l.volume):
 		w.fail("data", "%s was removed, and nobody confirmed a message that names its volume %s", l.service, l.volume)
 	}
@@ -151,7 +192,7 @@ func (w *world) isSuccessor(c container, volume string) bool {
 func (w *world) isDeployed(identity string) bool {
 	for _, st := range w.status.Stacks {
 		for _, s := range st.Services {
-			id, staging := strings.CutSuffix(identity, stagingSuffix)
+			id, staging := strings.CutSuffix(withoutSlot(identity), stagingSuffix)
 			if staging == strings.HasSuffix(st.Name, stagingSuffix) && slices.Contains(w.names[id], strings.Replace(s.ID, stagingSuffix, "", 1)) {
 				return true
 			}
@@ -162,7 +203,7 @@ func (w *world) isDeployed(identity string) bool {
 
 // hasRival reports whether a Compose file puts another database on the same files, so that neither has its own rows.
 func (w *world) hasRival(c container) bool {
-	return slices.ContainsFunc(w.running, func(k container) bool { return k.dir != "" && k.volume == c.volume && k.identity() != c.identity() })
+	return slices.ContainsFunc(w.running, func(k container) bool { return k.dir != "" && k.files() == c.files() && k.identity() != c.identity() })
 }
 
 // asksAbout reports whether a pending approval names a volume.
@@ -196,8 +237,8 @@ func (w *world) writeRow(c container) {
 		l = &ledger{service: c.service(), volume: c.volume}
 		w.data.ledgers[c.identity()] = l
 	}
-	l.rows = append(l.rows, row)
+	l.rows, w.data.authors[row] = append(l.rows, row), c
 	if !strings.HasPrefix(c.volume, "/") {
-		w.data.contents[c.volume] = c.rows()
+		w.data.contents[c.files()] = c.rows()
 	}
 }

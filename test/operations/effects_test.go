@@ -48,6 +48,11 @@ var followUps = map[string]func(*world, *command){
 			w.sites.deleted = append(w.sites.deleted, backupTime.FindString(c.operand(1)))
 		}
 	},
+	"node label": func(w *world, c *command) {
+		if zone, sets := assignments(c)["zone"]; sets && c.exit == 0 {
+			w.zones[c.target()] = zone
+		}
+	},
 	"backup":  (*world).noteStateBackup,
 	"leave":   func(w *world, c *command) { w.retire(c, c.node) },
 	"node rm": func(w *world, c *command) { w.retire(c, c.target()) },
@@ -89,8 +94,8 @@ func (w *world) retire(c *command, node string) {
 			break
 		}
 	}
-	for volume := range w.data.contents {
-		if c.has("--force") && names(c.text(), volume) {
+	for files := range w.data.contents {
+		if volume := withoutSlot(files); c.has("--force") && names(c.text(), volume) {
 			w.data.destroy(volume)
 		}
 	}
@@ -184,17 +189,22 @@ var effects = map[string]func(*world, *command) string{
 	"volume prune": deletesUnusedVolumes, "volume rm": deletesUnusedVolumes,
 	"volume move": func(w *world, c *command) string {
 		w.checkStillRunning()
-		return each(w.running, "is on another node", func(k container) bool { return k.volume != w.data.onDisk(c.target()) || k.node == c.operand(1) })
+		from := c.flag("--from")
+		return each(w.running, "is on another node", func(k container) bool {
+			moves := k.replica() == c.target() || k.volume == w.data.onDisk(c.target()) && (!k.isMember() || k.node == from)
+			return !moves || k.node == c.operand(1)
+		})
 	},
 	"volume backup": func(w *world, c *command) string {
 		w.checkStillRunning()
-		w.data.backups = append(w.data.backups, w.data.contents[w.data.onDisk(c.target())])
+		w.data.noteBackup(c.target())
 		return unless(backupID.MatchString(w.quietly("volume", "backups", c.target()).stdout), "no backup is listed") + w.checkUploaded(c)
 	},
 	"volume restore": func(w *world, c *command) string {
 		w.checkStillRunning()
 		return each(w.running, "does not have the rows of a backup", func(k container) bool {
-			return k.volume != w.data.onDisk(c.target()) || slices.ContainsFunc(w.data.backups, func(rows []string) bool { return rows == nil || slices.Equal(rows, k.rows()) })
+			untouched := k.isMember() && slices.Contains(w.before.ids(k.service()), k.id) // the backup is another replica's
+			return k.volume != w.data.onDisk(c.target()) || untouched || slices.ContainsFunc(w.data.backups, func(rows []string) bool { return rows == nil || slices.Equal(rows, k.rows()) })
 		})
 	},
 	"volume failover": keepsServices, "volume undo": keepsServices, "volume sync": keepsServices, "volume adopt": keepsServices, "rebalance": keepsServices,

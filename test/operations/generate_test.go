@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"regexp"
@@ -9,6 +10,7 @@ import (
 )
 
 // operation is a kind of step. Words in braces are replaced at random; see generator.value.
+// {=KIND} has the same value throughout a template.
 type operation struct {
 	weight   int
 	where    scope
@@ -152,11 +154,19 @@ type generator struct {
 	enabled  []operation // repeated by weight
 	features []string
 	n        int // makes names unique
+
+	replicated bool // the sequence has replicas and quorum groups
 }
 
 // header chooses the cluster for a seed.
 func header(seed uint64, isReal bool) string {
 	switch {
+	case *replicasFlag && isReal:
+		return "nodes 3"
+	case *replicasFlag:
+		return []string{"nodes 1", "nodes 3", "nodes 4", "nodes 3", "nodes 4", "nodes 3", "nodes 2"}[seed%7]
+	case !isReal && seed%4 == 3:
+		return "nodes 4"
 	case isReal && (*recoveryFlag || seed%8 == 3 || seed%8 == 6):
 		return []string{"nodes 1", "nodes 2", "nodes 1", "nodes 1", "nodes 3"}[seed%5] + " offsite" // a restore doubles the hosts
 	case isReal && seed%8 == 0:
@@ -169,6 +179,7 @@ func header(seed uint64, isReal bool) string {
 func generate(w *world, seed uint64, steps int) {
 	g := &generator{world: w, rand: rand.New(rand.NewPCG(seed, 0))}
 	g.chooseSubset()
+	g.chooseReplicas()
 	g.begin()
 	disasters := g.planDisasters(steps)
 	for ; steps >= 0 && !w.done(); steps-- {
@@ -250,6 +261,7 @@ func (g *generator) begin() {
 	if slices.Contains(g.features, "secret") {
 		g.play("gitswarm secret set api_key <{password}")
 	}
+	g.addReplicas()
 	g.step("commit")
 	g.step(g.addSource())
 	if g.chance(50) && !g.done() {
@@ -266,6 +278,7 @@ func (g *generator) react() bool {
 		}
 	}
 	justRan := g.last != nil && strings.Contains(g.script[len(g.script)-1], "gitswarm ")
+	justRan = justRan && !strings.HasPrefix(g.script[len(g.script)-2], "meanwhile ") // its advice may be about the other command, which is over
 	switch {
 	case justRan && g.last.is("apply") && g.last.exit == 6 && g.chance(70):
 		g.step("gitswarm apply TREE --source SOURCE --reason urgent --wait --approve PLAN")
@@ -292,9 +305,12 @@ var variable = regexp.MustCompile(`\{[^}]+\}`)
 // play runs the steps of a template, unless the world lacks something that they need.
 func (g *generator) play(template string) bool {
 	g.n++
-	possible := true
+	possible, chosen := true, map[string]string{}
 	text := variable.ReplaceAllStringFunc(template, func(choices string) string {
-		value := g.value(g.pick(strings.Split(strings.Trim(choices, "{}"), "|")))
+		value := cmp.Or(chosen[choices], g.value(g.pick(strings.Split(strings.Trim(choices, "{=}"), "|"))))
+		if strings.HasPrefix(choices, "{=") {
+			chosen[choices] = value
+		}
 		possible = possible && value != ""
 		return value
 	})
@@ -307,7 +323,7 @@ func (g *generator) play(template string) bool {
 		case isCommit && g.local:
 			g.step("edit " + edit)
 			g.step("in " + g.value("git-stack") + " gitswarm up")
-		case isCommit && g.chance(10): // the next commit has several changes
+		case isCommit && g.overlap == nil && g.chance(10): // the next commit has several changes
 			g.step("edit " + edit)
 		default:
 			g.step(line)
@@ -366,6 +382,8 @@ func (g *generator) value(kind string) string {
 		list = slices.DeleteFunc(g.volumes(), func(string) bool { return kind == "backed-up" && len(g.data.backups) == 0 })
 	case "service", "db", "released", "tagged-stack", "location", "renamed-volume", "owned-volume":
 		list = g.fromServices(kind)
+	case "replicated", "member", "copy", "move", "member-volume", "crowded":
+		list = g.fromReplicas(kind)
 	default:
 		return kind
 	}
@@ -380,7 +398,7 @@ func (g *generator) fromServices(kind string) (list []string) {
 			list = append(list, name)
 		case kind == "released" && !g.tree.listed && g.inputs(g.tree, stackOf(name)) == g.inputs(g.git, stackOf(name)):
 			list = append(list, name+"=REGISTRY/"+s["image"])
-		case kind == "owned-volume" && s.ownsVolume():
+		case kind == "owned-volume" && s.ownsVolume() && s["image"] == "db":
 			list = append(list, stackOf(name)+"/"+s["volume"])
 		case kind == "tagged-stack" && s.has("tagvar"):
 			list = append(list, stackOf(name))

@@ -23,6 +23,7 @@ var (
 	seedsFlag     = flag.Uint64("seeds", 0, "how many seeds to run (default: a few)")
 	stepsFlag     = flag.Int("steps", 12, "operations in a sequence")
 	recoveryFlag  = flag.Bool("recovery", false, "lose and restore the site in every sequence of TestReal")
+	replicasFlag  = flag.Bool("replicas", false, "deploy replicated services and quorum groups in every sequence")
 	scriptFlag    = flag.String("script", "", "run the scripts that match this pattern instead of seeds")
 	shrinkFlag    = flag.Int("shrink", 80, "how many shorter scripts to try for each kind of failure")
 	jobsFlag      = flag.Int("jobs", 2, "sequences that run at once")
@@ -108,7 +109,7 @@ func explore(t *testing.T, run tier, seeds uint64, isReal bool) {
 	fmt.Printf("%s: %d of %d sequences passed\n", t.Name(), passed.Load(), len(order))
 }
 
-// printCounts prints how often each recovery operation ran, and in how many sequences.
+// printCounts prints how often each rare operation ran, and in how many sequences.
 func printCounts(sequences []map[string]int) {
 	total, in := map[string]int{}, map[string]int{}
 	for _, counts := range sequences {

@@ -72,7 +72,7 @@ func TestReal(t *testing.T) {
 // realCluster has a daemon in the namespaces of each of its hosts.
 type realCluster struct {
 	*lab.Cluster
-	startLog
+	eventLog
 	site    atomic.Pointer[[]*lab.Host] // production; the first host is its manager
 	stop    context.CancelFunc
 	watcher sync.WaitGroup
@@ -94,12 +94,23 @@ func newRealCluster(l *lab.Lab, header string) *realCluster {
 		_, err = lab.Typed(ctx)(c.Hosts[0], "cluster", "set", "--heartbeat", "2s", "--api-listen", "127.0.0.1:2380")
 		must(err)
 	}
-	c.watcher.Go(func() {
-		for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
-			c.containers()
-		}
-	})
+	c.watcher.Go(func() { c.watch(ctx) })
 	return c
+}
+
+// watch records starts and stops.
+func (c *realCluster) watch(ctx context.Context) {
+	var before []container
+	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+		now := c.containers()
+		for _, k := range before {
+			if k.group() != "" && !slices.ContainsFunc(now, func(other container) bool { return other.id == k.id }) {
+				// The first scan may have passed a member just before it began to serve.
+				c.recordStop(k, slices.Concat(now, c.containers()))
+			}
+		}
+		before = now
+	}
 }
 
 func (c *realCluster) setSite(hosts []*lab.Host) { c.site.Store(&hosts) }
@@ -163,11 +174,14 @@ func socketOf(h *lab.Host) func(context.Context) (net.Conn, error) {
 func (c *realCluster) registry() string { return c.Registry }
 
 // mainScript is the program of all images. The simulation imitates it in simulatedNode.behave.
-const mainScript = `[ "$VERSION" != bad ] && [ "$MODE" != crash ] && [ ! -e /flags/outage ] && : >/tmp/up && exec /busybox sleep 1d`
+// A member of a quorum group takes a second before it serves, and the test sees it only from then on.
+const mainScript = `[ "$VERSION" != bad ] && [ "$MODE" != crash ] && [ ! -e /flags/outage ] || exit
+[ -z "$QUORUM" ] || /busybox usleep 1000000
+: >/tmp/up && exec /busybox sleep 1d`
 
 func imageConfig(image, version string) lab.ImageConfig {
 	config := lab.ImageConfig{Cmd: []string{"/busybox", "sh", "-c", mainScript}, Env: []string{"VERSION=" + version}}
-	if image == "db" {
+	if image != "app" {
 		config.Volumes = map[string]struct{}{"/data": {}}
 	}
 	return config
@@ -215,17 +229,24 @@ func (c *realCluster) hasFeature(name string) bool {
 	case "source", "directory":
 		return strings.Contains(c.probe("up", "up", "--help").stdout, "--env-file")
 	case "volume was":
-		dir := filepath.Join(c.Hosts[0].Dir, "probe")
-		writeFile(dir+"/compose.yaml", `{services: {db: {image: db, volumes: ["new:/data"]}}, volumes: {new: {x-gitswarm: {was: old}}}}`)
-		r := c.probe(name, "validate", dir)
-		return r.exit == 0 && !strings.Contains(r.text(), "x-gitswarm")
+		return c.accepts(name, `{services: {db: {image: db, volumes: ["new:/data"]}}, volumes: {new: {x-gitswarm: {was: old}}}}`)
+	case "quorum":
+		return c.accepts(name, `{services: {db: {image: db, deploy: {replicas: 3}, x-gitswarm: {quorum: true}}}}`)
 	}
 	return true
 }
 
+// accepts reports whether the binary knows the x-gitswarm keys of a Compose file.
+func (c *realCluster) accepts(feature, file string) bool {
+	dir := filepath.Join(c.Hosts[0].Dir, "probe")
+	writeFile(dir+"/compose.yaml", file)
+	r := c.probe(feature, "validate", dir)
+	return r.exit == 0 && !strings.Contains(r.text(), "x-gitswarm")
+}
+
 func (c *realCluster) containers() []container {
 	running := containersOn(*c.site.Load())
-	c.record(running)
+	c.recordStarts(running)
 	return running
 }
 
@@ -262,6 +283,7 @@ func readProcess(proc string) (c container, ok bool) {
 	}
 	read := func(name string) string { text, _ := os.ReadFile(proc + name); return string(text) }
 	c.env, c.secret = parseEnv(strings.Split(read("/environ"), "\x00")), read("/root/run/secrets/api_key")
+	c.takeSlot()
 	if level := read("/root/files/.level"); level != "" {
 		c.env["LEVEL"] = level
 	}

@@ -15,8 +15,7 @@ func (w *world) recover() {
 	w.lookAround()
 	w.outageStep(false)
 	if w.moving == "bad" {
-		w.cluster.push("app", "moving", "1")
-		w.cluster.push("db", "moving", "1")
+		w.moveTag("1")
 	}
 	if !w.local && !w.canPlace() {
 		w.run(invocation{args: append([]string{"node", "activate"}, w.nodes...)})
@@ -43,7 +42,7 @@ func (w *world) recover() {
 	for range 12 {
 		last := w.last
 		if w.unhealthy() == "" {
-			return
+			break
 		}
 		w.follow("all")
 		suggested := w.suggestions()
@@ -56,6 +55,8 @@ func (w *world) recover() {
 	if problem := w.unhealthy(); problem != "" {
 		w.label = "recover"
 		w.fail("dead end", "%s", problem)
+	} else if !w.done() {
+		w.separate()
 	}
 }
 

@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -10,12 +11,14 @@ import (
 // A service is a set of attributes. Those without a value switch a feature on; see compose.
 //
 //	id      the name that it was created with, which identifies it across renames and moves
-//	image   app or db; a db writes to its volume
+//	image   app, db or member; a db writes to its volume, and each replica of a member to its own
 //	tag     a version, "bad" (exits at once) or "moving"
 //	level   an environment variable that harmless commits change
 //	volume  NAME, STACK/NAME for another stack's volume, /PATH for a host directory, or ./PATH
 //	rival   another database has the volume
 //	was     the volume's previous name
+//	quorum  the name of its group; without a value, its replicas form one
+//	slots   each replica has a directory in the volume; a member without it has one replica per node
 type service map[string]string
 
 func (s service) has(attribute string) bool { _, ok := s[attribute]; return ok }
@@ -24,6 +27,17 @@ func (s service) inWorkTree() bool          { return strings.HasPrefix(s["volume
 
 func (s service) ownsVolume() bool {
 	return s.has("volume") && !s.has("external") && !strings.Contains(s["volume"], "/")
+}
+
+func (s service) canHaveStandby() bool { return s.ownsVolume() && !s.has("replicas") }
+func (s service) needsOwnNodes() bool  { return s["image"] == "member" && !s.has("slots") }
+
+// quorum returns the value of x-gitswarm.quorum, or "".
+func (s service) quorum() string {
+	if !s.has("quorum") {
+		return ""
+	}
+	return cmp.Or(s["quorum"], "true")
 }
 
 // set applies words of the form NAME, NAME=VALUE and NAME-.
@@ -125,8 +139,11 @@ func (r *repository) edit(verb, target string, words []string) {
 		r.invalid = target
 	case verb == "add" && !exists:
 		s = service{"id": name, "image": strings.TrimRight(name, "0123456789"), "tag": "1", "level": "1"}
-		if s["image"] == "db" {
+		if s["image"] != "app" {
 			s["volume"] = name + "-data"
+		}
+		if s["image"] == "member" {
+			s["replicas"] = "3"
 		}
 		s.set(words)
 		r.put(stackName, name, s)
@@ -218,6 +235,15 @@ func (r *repository) repair(volumeExists func(string) bool, removalWaits, circle
 			if s.has("rival") || needsNothing && foreign || s.has("external") && r.staging || foreign && !s.onHost() && (!stays || r.staging || r.borrows(owner) || !volumeExists(s["volume"])) {
 				s.set([]string{"volume=" + s["id"] + "-own", "rival-", "external-"})
 			}
+		}
+	}
+}
+
+// fit reduces the replicas that need a node each to the number of nodes.
+func (r *repository) fit(nodes int) {
+	for _, s := range r.services() {
+		if replicas, _ := strconv.Atoi(s["replicas"]); s.needsOwnNodes() {
+			s["replicas"] = strconv.Itoa(min(replicas, nodes))
 		}
 	}
 }

@@ -96,6 +96,7 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 	for name, value := range c.Spec.Env {
 		k.env[name] = value
 	}
+	k.takeSlot()
 	for _, file := range c.Spec.Files {
 		if file.Name == "api_key" {
 			k.secret = string(c.Files[file.Content])
@@ -108,6 +109,12 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 	if err != nil {
 		return agenttest.Behaviour{Create: err}
 	}
+	for _, mount := range c.Spec.Mounts {
+		if mount.MakeSubpath {
+			dirs[mount.Target] = filepath.Join(dirs[mount.Target], mount.Subpath)
+			must(os.MkdirAll(dirs[mount.Target], 0o755))
+		}
+	}
 	if dir := dirs["/data"]; dir != "" {
 		k.mount(dir, dir)
 	}
@@ -115,10 +122,23 @@ func (n *simulatedNode) behave(c runtime.Container) agenttest.Behaviour {
 	if !k.oneOff && (k.env["VERSION"] == "bad" || k.env["MODE"] == "crash" || dirs["/flags"] != "" && noOutage == nil) {
 		return agenttest.Behaviour{Exits: true, After: 10 * time.Millisecond, Code: 1, Probe: func(int) (int, string) { return 1, "" }}
 	}
+	ready := time.Now()
+	if k.group() != "" {
+		ready = ready.Add(time.Second)
+	}
+	if !k.oneOff {
+		n.cluster.readyAt.Store(k.id, ready)
+	}
+	probe := func(int) (int, string) {
+		if time.Now().Before(ready) {
+			return 1, ""
+		}
+		return 0, ""
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.created[c.ID] = k
-	return agenttest.Behaviour{Exits: k.oneOff, After: 50 * time.Millisecond, Term: time.Second}
+	return agenttest.Behaviour{Exits: k.oneOff, After: 50 * time.Millisecond, Term: time.Second, Probe: probe}
 }
 
 func (n *simulatedNode) PullDirectory(ctx context.Context, root swarm.Digest, get func(context.Context, swarm.Digest) ([]byte, error)) error {
@@ -141,8 +161,29 @@ func (*simulatedNode) SweepDirectories(map[swarm.Digest]bool, time.Time) error {
 func (n *simulatedNode) Start(ctx context.Context, id swarm.TaskID) (int, error) {
 	pid, err := n.Runtime.Start(ctx, id)
 	n.Told() // discard the unused call log
-	n.cluster.record(n.cluster.containers())
+	n.cluster.recordStarts(n.cluster.containers())
 	return pid, err
+}
+
+func (n *simulatedNode) Stop(ctx context.Context, id swarm.TaskID, signal string, grace time.Duration) error {
+	n.endService(id)
+	return n.Runtime.Stop(ctx, id, signal, grace)
+}
+
+func (n *simulatedNode) Remove(ctx context.Context, id swarm.TaskID) error {
+	n.endService(id)
+	return n.Runtime.Remove(ctx, id)
+}
+
+// endService records that a container no longer serves, which is the case from the stop signal on.
+func (n *simulatedNode) endService(id swarm.TaskID) {
+	before := n.cluster.serving()
+	n.cluster.readyAt.Delete(string(id))
+	for _, c := range before {
+		if c.id == string(id) && c.group() != "" {
+			n.cluster.recordStop(c, n.cluster.serving())
+		}
+	}
 }
 
 func (n *simulatedNode) containers() (running []container) {

@@ -97,12 +97,13 @@ func isolateCLI(home string) {
 
 // simulatedCluster has one manager. Its connections are in memory, and its containers are records.
 type simulatedCluster struct {
-	startLog
+	eventLog
 	*images
 	dir      string
 	keyring  *seal.Keyring
 	founding swarm.Cluster
 	nodes    []*simulatedNode
+	readyAt  sync.Map // time.Time by container, until it is told to stop
 
 	agents, control atomic.Pointer[agenttest.Pipe]
 	users           http.Handler
@@ -171,7 +172,7 @@ func (c *simulatedCluster) startManager() {
 		Sources: p.Leader, Rollouts: p.Leader, Stacks: p.Leader, Volumes: p.Leader, Networks: p.Leader, Planner: p.Leader,
 		Nodes: p.Leader, Keys: p.Leader, Upkeep: p.Leader, Users: p.Leader, Registries: p.Leader, Runs: p.Leader, Webhooks: p.Leader,
 		Streams: streams{p.Dispatcher}, Secrets: p.Secrets, Backups: p.Backups, Hosts: p.Hosts, Previews: p.Previews, Notifications: p.News,
-		KV: operator.New(p.Store, p.KV), Unheard: p.Dispatcher.Unheard, Behind: p.Store.Behind,
+		KV: operator.New(p.Store, p.KV), Unheard: p.Dispatcher.Unheard, Behind: p.Store.Behind, Outages: p.Leader,
 		Node: node, Scratch: filepath.Join(c.dir, "scratch"), Spool: c.dir, Log: log,
 	})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -263,6 +264,14 @@ func (c *simulatedCluster) containers() (running []container) {
 		running = append(running, n.containers()...)
 	}
 	return running
+}
+
+// serving lists the containers that are ready and have not been told to stop.
+func (c *simulatedCluster) serving() []container {
+	return slices.DeleteFunc(c.containers(), func(k container) bool {
+		ready, exists := c.readyAt.Load(k.id)
+		return !exists || time.Now().Before(ready.(time.Time))
+	})
 }
 
 func (c *simulatedCluster) hostDirs() (dirs []string) {

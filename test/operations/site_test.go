@@ -318,6 +318,7 @@ func (w *world) restoreSite(gitDown bool) {
 	w.finishRecovery(backups)
 	w.before = observation{}
 	w.cluster.starts() // the replicas of the checkpoint come back whatever the grants say
+	w.cluster.stops()
 	w.check(nil)
 }
 

@@ -39,6 +39,7 @@ type world struct {
 	observation             // after the last step
 	before      observation // after the one before it
 	last        *command    // the last command that the user typed
+	overlap     *overlap    // nil unless another command runs during this step
 
 	outage    bool
 	noSecret  bool                         // api_key was removed
@@ -49,12 +50,14 @@ type world struct {
 	proven    map[string]string            // the inputs with which a stack was last seen healthy
 	specs     map[string][]string          // of the containers that a service was last seen with
 	messages  map[string]string            // shown with each plan ID
+	zones     map[string]string            // the label of each node
+	groups    map[string]string            // the quorum group that each service was last seen in
 	data      data
 
 	script   []string
 	label    string // what the current step is, without its arguments
 	findings []finding
-	counts   map[string]int // of the recovery operations and what they compared
+	counts   map[string]int // of rare operations and what the checks compared
 	log      strings.Builder
 }
 
@@ -85,6 +88,7 @@ func newWorld(c cluster, dir, header string, p pace) *world {
 		commits: map[string]repository{}, names: map[string][]string{}, grants: map[string]bool{},
 		variables: map[string]map[string]string{}, passwords: map[string]string{}, proven: map[string]string{},
 		specs: map[string][]string{}, messages: map[string]string{}, data: newData(), counts: map[string]int{},
+		zones: map[string]string{}, groups: map[string]string{},
 	}
 	w.nodes, w.local = parseHeader(header)
 	w.tree, w.git, w.previous = w.tree.clone(), w.tree.clone(), w.tree.clone()
@@ -146,12 +150,13 @@ func (w *world) step(line string) {
 		w.run(invocation{node: first, args: words[min(3, len(words)):]})
 	case "in":
 		w.run(invocation{dir: filepath.Join(w.checkout(), first), args: words[min(3, len(words)):]})
+	case "meanwhile":
+		w.beginOverlap(first, words[min(3, len(words)):])
+		return
 	case "follow":
 		w.follow(first)
 	case "tag":
-		w.moving = first
-		w.cluster.push("app", "moving", first)
-		w.cluster.push("db", "moving", first)
+		w.moveTag(first)
 		time.Sleep(6 * time.Second) // managers cache a tag for 5 s
 	case "outage":
 		w.outageStep(first == "on")
@@ -169,6 +174,17 @@ func (w *world) step(line string) {
 	default:
 		panic("unknown step: " + line)
 	}
+	if w.overlap != nil { // the step itself did nothing
+		w.settle()
+		w.check(nil)
+	}
+}
+
+func (w *world) moveTag(version string) {
+	w.moving = version
+	for _, image := range imageNames {
+		w.cluster.push(image, "moving", version)
+	}
 }
 
 func (w *world) edit(words []string) {
@@ -183,6 +199,7 @@ func (w *world) edit(words []string) {
 			return slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool { return strings.Contains(p.Text, text) })
 		}
 		w.tree.repair(func(name string) bool { return slices.Contains(volumes, name) }, shows("cannot remove network"), shows("in turn waits"))
+		w.tree.fit(len(w.nodes))
 	case len(words) >= 2:
 		w.tree.edit(words[0], words[1], words[2:])
 	}
@@ -306,6 +323,7 @@ func (w *world) volumes() (names []string) {
 
 // settle waits until the cluster has stopped changing.
 func (w *world) settle() {
+	w.awaitOverlap()
 	w.before = w.observation
 	state, began, since := "", time.Now(), time.Now()
 	for ; ; time.Sleep(w.pace.poll) {
@@ -340,6 +358,12 @@ func (w *world) settle() {
 
 func (w *world) quietPeriod(asBefore bool) time.Duration {
 	wait := w.pace.calm
+	if slices.ContainsFunc(w.running, func(c container) bool { return c.slot != "" }) {
+		wait *= 3 // an operation pauses between two members
+	}
+	if w.maySeparate() {
+		wait = separationDelay + w.pace.calm
+	}
 	for _, st := range w.status.Stacks {
 		switch {
 		case (st.Sync == "rolling" || st.Sync == "building" || st.Removing) && !w.inCanary(st.Name) && !asBefore:
@@ -347,7 +371,7 @@ func (w *world) quietPeriod(asBefore bool) time.Duration {
 		case st.Sync == "failed" || asBefore:
 		case st.Runtime == "degraded" || st.Runtime == "down" || st.Runtime == "unknown" && len(st.Services) > 0,
 			st.Rollout != nil && st.Rollout.Over == nil && !w.inCanary(st.Name):
-			wait = w.pace.degraded
+			wait = max(wait, w.pace.degraded)
 		}
 	}
 	return wait
@@ -363,7 +387,7 @@ func (o observation) summary() string {
 		text.WriteString("\n")
 	}
 	for _, c := range o.running {
-		fmt.Fprintf(&text, "    %s on %s: version %s, level %s, %s (%s)\n", c.service(), c.node, c.env["VERSION"], c.env["LEVEL"], c.volume, c.id)
+		fmt.Fprintf(&text, "    %s on %s: version %s, level %s, %s (%s)\n", c.replica(), c.node, c.env["VERSION"], c.env["LEVEL"], c.volume, c.id)
 	}
 	return text.String()
 }

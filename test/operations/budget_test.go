@@ -1,0 +1,68 @@
+package operations
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// group returns the quorum group of a container as STACK/NAME, or "".
+func (c container) group() string {
+	switch name := c.env["QUORUM"]; name {
+	case "":
+		return ""
+	case "true":
+		return c.service()
+	default:
+		return c.stack() + "/" + name
+	}
+}
+
+// replica names a container's replica as STACK/SERVICE.SLOT, or its service if the slot is not known.
+func (c container) replica() string { return strings.TrimSuffix(c.service()+"."+c.slot, ".") }
+
+// wanted returns the number of replicas that the user has asked for.
+func (o observation) wanted(service string) int {
+	st := o.stack(stackOf(service))
+	for _, s := range st.Services {
+		if s.ID == service && st.Stopped == nil && !st.Removing {
+			return s.Replicas.Of
+		}
+	}
+	return 0
+}
+
+// checkBudget verifies that each member that stopped during the step did so while all others served.
+func (w *world) checkBudget() {
+	before := maps.Clone(w.groups)
+	for _, k := range w.running {
+		w.groups[k.service()] = k.group()
+	}
+	// A step may add the key or remove it, and add members or remove them. Only those that stay count.
+	size := func(service, group string) int {
+		name := strings.Replace(service, stagingSuffix, "", 1)
+		if before[service] != group || w.groups[service] != group || !w.git.services()[name].has("quorum") {
+			return 0
+		}
+		return min(w.before.wanted(service), w.wanted(service))
+	}
+	for _, stop := range w.cluster.stops() {
+		unplanned := w.label == "restart-daemon" || !slices.Contains(w.nodes, stop.node)
+		replaced := slices.ContainsFunc(stop.others, func(k container) bool { return k.replica() == stop.replica() })
+		if unplanned || replaced || size(stop.service(), stop.group()) == 0 {
+			continue
+		}
+		w.counts["stops of members judged"]++
+		served := observation{running: append(stop.others, stop.container)}
+		for _, service := range sortedKeys(w.groups) {
+			serving := map[string]bool{}
+			for _, k := range served.of(service) {
+				serving[k.replica()] = true
+			}
+			if want := size(service, stop.group()); len(serving) < want {
+				w.fail("budget", "%s was stopped on %s while only %v of the %d replicas of %s served", stop.replica(), stop.node, sortedKeys(serving), want, service)
+				return
+			}
+		}
+	}
+}
