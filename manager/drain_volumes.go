@@ -68,7 +68,7 @@ func (m *Manager) MoveVolumesOff(ctx context.Context, node swarm.NodeID, by stri
 			return err
 		}
 		return m.propose(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: node, Volumes: move.volumes, Move: swarm.VolumeMove{
-			To: move.to, Began: m.store.Now(), Size: size, Synced: true, Precopy: true, Drain: true,
+			To: move.to, Began: m.moveClock.next(m.store.Now()), Size: size, Synced: true, Precopy: true, Drain: true,
 		}}})
 	}
 	for _, move := range m.planDrain(ctx, view, node, nil, begin) {

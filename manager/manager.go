@@ -116,6 +116,7 @@ type Manager struct {
 
 	upgrading  chan struct{} // of capacity 1: whoever upgrades nodes holds it
 	predicting chan struct{} // of capacity 1: PlanOutage holds it, which bounds the memory and CPU of simulations
+	moveClock  moveClock
 }
 
 // builtin are the rules that every manager judges by. They are compiled once in

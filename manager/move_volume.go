@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
@@ -68,8 +69,25 @@ func (m *Manager) beginMove(ctx context.Context, id swarm.VolumeID, slot int, fr
 	if err != nil {
 		return nil, err
 	}
-	move.Began, move.Precopy = m.store.Now(), move.Synced
+	move.Began, move.Precopy = m.moveClock.next(m.store.Now()), move.Synced
 	return move.Volumes, m.propose(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: move.Node, Volumes: move.Volumes, Move: move.VolumeMove}})
+}
+
+// moveClock gives each move its own start time, which identifies it. Two moves with the same time would
+// run as one, and stop their services together.
+type moveClock struct {
+	mu   sync.Mutex
+	last time.Time
+}
+
+func (c *moveClock) next(now time.Time) time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !now.After(c.last) {
+		now = c.last.Add(time.Nanosecond)
+	}
+	c.last = now
+	return now
 }
 
 // canSync reports whether the nodes can copy volumes to each other while services run.
