@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/internal/spread"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -22,7 +23,7 @@ type drainPeers []peerSet
 
 type peerSet struct {
 	*spread.Layout      // without the replicas that move
-	group          bool // see spread.Set
+	group          bool // see quorum.SpreadSet
 	before         int  // replicas on the source node before the drain
 	moving         int
 }
@@ -58,7 +59,7 @@ func (m *Manager) peersOf(ctx context.Context, view *store.View, move drainMove,
 		if stack == nil {
 			continue
 		}
-		set := spread.SetOf(stack, &service)
+		set := quorum.SpreadSetOf(stack, &service)
 		peer := peerSet{Layout: spread.NewLayout(set.Keys, set.Group), group: set.Group}
 		for _, name := range set.Services {
 			member, _ := stack.Service(name)

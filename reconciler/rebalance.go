@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/internal/spread"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -195,9 +196,9 @@ func (s *judgement) betterPlace(sv *service, requested bool) (*replica, swarm.No
 
 // layout returns where the replicas of a service and of its group are, and the service's own by node.
 func (s *comparison) layout(sv *service) (*spread.Layout, map[swarm.NodeID][]*replica) {
-	set := spread.Set{Services: []string{sv.name}, Keys: sv.want.Spread}
+	set := quorum.SpreadSet{Services: []string{sv.name}, Keys: sv.want.Spread}
 	if s.view.Healthy != nil {
-		set = spread.SetOf(s.view.Healthy, sv.want)
+		set = quorum.SpreadSetOf(s.view.Healthy, sv.want)
 	}
 	layout, own := spread.NewLayout(set.Keys, set.Group), make(map[swarm.NodeID][]*replica)
 	for _, peer := range s.services {

@@ -1,65 +1,13 @@
-// Package spread defines which replicas are kept apart, and when one arrangement of them is better
-// than another. The scheduler, rebalancing and status share this definition. It knows nothing about
+// Package spread defines when one arrangement of a set of replicas is better than another.
+// The scheduler, rebalancing and status share this definition. It knows nothing about
 // capacity or load, and moves nothing.
 package spread
 
 import (
 	"cmp"
-	"slices"
 
-	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// ZoneKey is the failure domain of a group that has no placement preferences.
-const ZoneKey = "node.labels.zone"
-
-// Set is the services whose replicas are kept apart from each other.
-type Set struct {
-	Services []string // in the stack's order
-	Keys     []string // failure domains, from the largest to the smallest
-
-	// Group is set for a quorum group and for services that look like one. Different nodes then
-	// matter more than different zones: a node fails far more often, and every reboot takes one away.
-	Group bool
-}
-
-// SetOf returns the set that a service of the stack belongs to. The members of a group share the
-// preferences of the first one that has any, so that they agree on what is better.
-func SetOf(stack *swarm.Stack, service *swarm.Service) Set {
-	var lookAlikes []string
-	if service.Quorum == "" {
-		if lookAlikes = lookAlikesOf(stack, service); lookAlikes == nil {
-			return Set{Services: []string{service.Name}, Keys: service.Spread}
-		}
-	}
-	set := Set{Group: true}
-	for i := range stack.Services {
-		member := &stack.Services[i]
-		if service.Quorum != "" && member.Quorum == service.Quorum || slices.Contains(lookAlikes, member.Name) {
-			set.Services = append(set.Services, member.Name)
-			if len(set.Keys) == 0 {
-				set.Keys = member.Spread
-			}
-		}
-	}
-	if len(set.Keys) == 0 {
-		set.Keys = []string{ZoneKey}
-	}
-	return set
-}
-
-func lookAlikesOf(stack *swarm.Stack, service *swarm.Service) []string {
-	if service.Replicas != 1 {
-		return nil
-	}
-	for _, names := range quorum.Candidates(stack) {
-		if slices.Contains(names, service.Name) {
-			return names
-		}
-	}
-	return nil
-}
 
 // Layout counts the replicas of one set by failure domain and by node. Nodes that lack a label
 // form one domain.
@@ -75,7 +23,7 @@ type domain struct {
 	parts    map[string]*domain // by the value of the next key
 }
 
-// NewLayout returns an empty layout. The arguments are those of a Set.
+// NewLayout returns an empty layout. The arguments are those of a quorum.SpreadSet.
 func NewLayout(keys []string, group bool) *Layout {
 	return &Layout{keys: keys, group: group, nodes: make(map[swarm.NodeID]int)}
 }

@@ -3,7 +3,7 @@ package placement
 import (
 	"cmp"
 
-	"github.com/gitswarm/gitswarm/internal/spread"
+	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -28,7 +28,7 @@ func withSpread(w *scheduler.Wanted, stackView reconciler.View, service swarm.Se
 		if !found || own.Spec != service.Spec {
 			continue
 		}
-		if set := spread.SetOf(stack, &own); set.Group {
+		if set := quorum.SpreadSetOf(stack, &own); set.Group {
 			w.Spread = set.Keys
 			for _, name := range set.Services {
 				w.Peers = append(w.Peers, swarm.NewServiceID(w.Service.Stack(), name))

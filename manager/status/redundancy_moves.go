@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/internal/spread"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -85,9 +86,9 @@ func (r *room) fits(service *swarm.Service, node *swarm.Node) bool {
 	return service.Fits(node) && !lacksDevice && need.Memory <= max(free.Memory, 0) && need.NanoCPUs <= max(free.NanoCPUs, 0)
 }
 
-// placedSet is a spread.Set with the nodes of its replicas.
+// placedSet is a quorum.SpreadSet with the nodes of its replicas.
 type placedSet struct {
-	spread.Set
+	quorum.SpreadSet
 	room     *room
 	stack    swarm.StackName
 	content  *swarm.Stack
@@ -120,7 +121,7 @@ func (r *room) setsOf(record swarm.StackRecord) (sets []*placedSet) {
 		if seen[service.Name] || service.Mode != swarm.Replicated || content.Awaits(service.Name) {
 			continue
 		}
-		set := &placedSet{Set: spread.SetOf(content, service), room: r, stack: record.Name, content: content}
+		set := &placedSet{SpreadSet: quorum.SpreadSetOf(content, service), room: r, stack: record.Name, content: content}
 		for _, name := range set.Services {
 			seen[name] = true
 		}
