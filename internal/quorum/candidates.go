@@ -11,14 +11,20 @@ import (
 )
 
 var (
-	// clusterSetting matches options and variables that only the member of a cluster has.
-	clusterSetting = regexp.MustCompile(`replset|replica_set|cluster[-_]enabled[ =]+(yes|true)|erlang[._]cookie|wsrep|galera|broker_id|` +
-		`quorum|initial[-_]cluster|seed_hosts|_seeds|zoo_my_id|zoo_server|zookeeper_server|bootstrap[-_]expect|patroni_scope|redis_nodes|\{\d+\.\.\.\d+\}`)
+	// clusterSettings are parts of the options and variables that only the member of a cluster has.
+	clusterSettings = []string{
+		"replset", "replica_set", "erlang.cookie", "erlang_cookie", "wsrep", "galera", "broker_id", "quorum", "initial-cluster",
+		"initial_cluster", "seed_hosts", "_seeds", "zoo_my_id", "zoo_server", "zookeeper_server", "bootstrap-expect",
+		"bootstrap_expect", "patroni_scope", "redis_nodes",
+	}
+	clusterPattern = regexp.MustCompile(`cluster[-_]enabled[ =]+(yes|true)|\{\d+\.\.\.\d+\}`)
 
-	// clusteredImage matches applications of which a file rarely has several independent instances. Their
+	// clusteredImages are applications of which a file rarely has several independent instances. Their
 	// peers are often listed in a configuration file, which is not read here.
-	clusteredImage = regexp.MustCompile(`^(cp-|mariadb-|redis-)?(etcd|zookeeper|kafka|rabbitmq|elasticsearch|opensearch|cockroach|` +
-		`mongo|cassandra|scylla|galera|patroni|spilo.*|sentinel|cluster|percona-xtradb-cluster|clickhouse-keeper)$`)
+	clusteredImages = []string{
+		"etcd", "zookeeper", "kafka", "rabbitmq", "elasticsearch", "opensearch", "cockroach", "mongo", "cassandra", "scylla",
+		"galera", "patroni", "sentinel", "cluster", "percona-xtradb-cluster", "clickhouse-keeper",
+	}
 
 	replicaSetName = regexp.MustCompile(`(?:replset|replica_set_name)[ ="']+([\w-]+)`)
 	memberSuffix   = regexp.MustCompile(`[-_.]([a-z]|one|two|three|four|five|primary|secondary|master|slave|replica|arbiter|seed|node|bootstrap)$`)
@@ -106,7 +112,7 @@ func newCandidate(service *swarm.Service) *candidate {
 	text := strings.ToLower(strings.Join(texts, " "))
 	c := &candidate{
 		Service: service, stem: stem(service.Name), program: program(service), words: make(map[string]bool), listed: make(map[string]bool),
-		clustered: clusterSetting.MatchString(text) || clusteredImage.MatchString(path.Base(repository(service))),
+		clustered: hasClusterSetting(text) || isClusteredImage(path.Base(repository(service))),
 	}
 	for _, word := range hostName.FindAllString(text, -1) {
 		c.words[word], c.words[strings.TrimSuffix(word, ":")] = true, true
@@ -205,4 +211,15 @@ func names(set []*candidate) (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+func hasClusterSetting(text string) bool {
+	return slices.ContainsFunc(clusterSettings, func(setting string) bool { return strings.Contains(text, setting) }) || clusterPattern.MatchString(text)
+}
+
+func isClusteredImage(name string) bool {
+	for _, vendor := range []string{"cp-", "mariadb-", "redis-"} {
+		name = strings.TrimPrefix(name, vendor)
+	}
+	return slices.Contains(clusteredImages, name) || strings.HasPrefix(name, "spilo")
 }
