@@ -7,6 +7,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/internal/spread"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -74,7 +75,7 @@ func (m *Manager) peersOf(ctx context.Context, view *store.View, move drainMove,
 				to := at.Node
 				if other := slices.IndexFunc(earlier, func(e drainMove) bool { return e.err == nil && e.takes(at) }); other >= 0 {
 					to = earlier[other].to
-				} else if at.Moving() && at.Move.Slots == "" {
+				} else if view.HoldOn(at).Operation == ownership.Move && at.Move.Slots == "" {
 					to = at.Move.To
 				}
 				if node, known := view.Node(to); known {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/quorum"
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -42,7 +43,7 @@ func (s Snapshot) DrainWaits(node swarm.NodeID, with []swarm.NodeID) (waits []st
 // moveWait describes the member of a quorum group that the move of a volume waits for, or returns "".
 func (s Snapshot) moveWait(volume swarm.KeptVolume) string {
 	record, found := s.Record(s.owner(volume.ID))
-	if !found || !volume.Moving() {
+	if !found || ownership.HoldOn(volume, nil).Operation != ownership.Move {
 		return ""
 	}
 	groups, tasks := s.quorumGroupsOf(record), s.Tasks[record.Name]

@@ -32,6 +32,7 @@ func TestWhoeverDeletesAVolumeAsksWhoRefersToIt(t *testing.T) {
 	asking := filesMatching(t, regexp.MustCompile(`\.references\(ctx, `))
 	exempt := []string{
 		"manager/dispatcher/reports.go",    // confirms that a node has carried out a deletion
+		"manager/outage.go",                // does the same for the simulated nodes of a fork
 		"manager/internal/standby/sync.go", // sets aside what an abandoned failover left on the standby node
 	}
 	deleting := filesMatching(t, deletesVolumes)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -47,7 +48,9 @@ func (s Simulation) run(ctx context.Context, do action, g Group, m *memory) erro
 	if do == actionDecide {
 		return c.decide(ctx, g, m)
 	}
-	g.Volumes = slices.DeleteFunc(slices.Clone(g.Volumes), func(v swarm.KeptVolume) bool { return !v.FailingOver() })
+	g.Volumes = slices.DeleteFunc(slices.Clone(g.Volumes), func(v swarm.KeptVolume) bool {
+		return ownership.HoldOn(v, nil).Operation != ownership.Failover
+	})
 	if err := c.tryFailOver(ctx, g, m); err != nil { // nothing changes in a fork that a retry could wait for
 		return c.propose(ctx, store.UpdateStandby{Node: g.Node, Volumes: g.IDs(), Abandon: describe(c.Store.View(), err)})
 	}
