@@ -289,6 +289,7 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.SiteRecovery]("Failing"):        swarm.EpochLevel,
 		fieldOf[UpdateBuilds]("Replace"):              swarm.EpochLevel,
 
+		fieldOf[swarm.AssignedService]("Named"):   swarm.ReplicaLevel,
 		fieldOf[swarm.Service]("Quorum"):          swarm.ReplicaLevel,
 		fieldOf[swarm.KeptVolume]("Slots"):        swarm.ReplicaLevel,
 		fieldOf[swarm.VolumeMove]("Slots"):        swarm.ReplicaLevel,
