@@ -29,7 +29,7 @@ func (c *twoEnvironments) Stacks() []swarm.StackRecord {
 func newTwoEnvironments(role swarm.UserRole, scope swarm.SourceID) (*Server, func(request, body string) (int, string)) {
 	c := &twoEnvironments{}
 	token := c.user("ana", role, scope, time.Now().Add(time.Hour))
-	server := New(Config{View: func() View { return c }, Changes: func() Changes { return still{} }, Planner: c, Previews: struct{ Previews }{}})
+	server := New(Config{View: func() View { return c }, Changes: func() Changes { return still{} }, Planner: c, Outages: struct{ Outages }{}, Previews: struct{ Previews }{}})
 	return server, func(request, body string) (int, string) {
 		method, path, _ := strings.Cut(request, " ")
 		r, w := httptest.NewRequest(method, path, strings.NewReader(body)), httptest.NewRecorder()
@@ -43,7 +43,8 @@ func TestEveryRouteHidesOtherEnvironments(t *testing.T) {
 	server, ask := newTwoEnvironments(swarm.UserOperator, swarm.EnvironmentScope("staging"))
 	inputs := map[string]string{ // a query or body that names production, where the path does not suffice
 		"inspect": "?target=dns", "logs": "?target=dns", "stats": "?target=dns", "wait": "?stack=dns", "plan": "?source=infra", "plan-tree": "?source=infra",
-		"exec": `{"target":"dns/web","args":["sh"]}`, "run": `{"service":"dns/web"}`, "start-run": `{"service":"dns/web"}`,
+		"plan-outage": "?without=n1&stack=dns",
+		"exec":        `{"target":"dns/web","args":["sh"]}`, "run": `{"service":"dns/web"}`, "start-run": `{"service":"dns/web"}`,
 		"scale": `{"replicas":{"web":0}}`, "rollback": `{"to":"abcdef"}`, "expedite": `{"reason":"x"}`, "approve": `{"plan":"p-both"}`,
 		"port-forward": `{"target":"dns/web","port":80}`, "copy-files": `{"target":"dns/web","path":"/"}`,
 		"get-key": "?key=a", "put-keys": `{"keys":[{"key":"a"}]}`, "remove-keys": `{"key":"a"}`,
