@@ -101,8 +101,10 @@ class RabbitMQ:
 
     def read(self):  # without acknowledgements, so the messages return to the queue
         self.channel.basic_qos(prefetch_count=65535)
-        messages = (body for _, _, body in self.channel.consume("writes", inactivity_timeout=5))
-        return [body.decode() for body in itertools.takewhile(bool, messages)]
+        count = self.channel.queue_declare("writes", passive=True).method.message_count  # writes continue
+        values = [body.decode() for _, _, body in itertools.islice(self.channel.consume("writes"), count)]
+        self.connection.close()
+        return values
 
 
 class Galera:
