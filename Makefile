@@ -201,10 +201,10 @@ test-data: setup-data ## dumps and restores of five real database servers, and t
 	@$(TEST) -timeout 30m -tags data ./test/chaos -run 'Sabotage'
 
 .PHONY: test-clustered
-test-clustered: setup ## etcd, MongoDB, Galera and RabbitMQ through updates, scaling, drains, reboots and an upgrade (needs root; 5 to 10 minutes each; APP=etcd, NODES=3 or 5, JOBS=4, BINARY)
+test-clustered: setup ## etcd, MongoDB, Galera and RabbitMQ through updates, scaling, drains, reboots and an upgrade (needs root; 10 to 20 minutes each on a busy machine; APP=etcd, NODES=3 or 5, JOBS=2, BINARY)
 	@scripts/setup --clustered
 	@$(if $(filter mongodb,$(or $(APP),mongodb)),scripts/databases mongodb5)
-	go test -tags clustered -count=1 -vet=off -v -timeout 0 -parallel $(or $(JOBS),4) ./test/chaos -run 'ClusteredApplications/$(APP)-$(NODES)' -binary '$(abspath $(BINARY))'
+	go test -tags clustered -count=1 -vet=off -v -timeout 0 -parallel $(or $(JOBS),2) ./test/chaos -run 'ClusteredApplications/$(APP)-$(NODES)' -binary '$(abspath $(BINARY))'
 
 .PHONY: test-builds
 test-builds: setup ## the tests behind the tag "builds": comparison with docker build, and a real Gitea (needs root; installs docker.io)
