@@ -33,7 +33,7 @@ type View struct {
 	// has room. Only a rebalance asks.
 	HasRoom func(service *swarm.Service, slot int, node swarm.NodeID) bool
 
-	// Settling says when nodes that have only just begun to take tasks count as stable.
+	// Settling has the times at which nodes that have only just begun to take tasks count as stable.
 	Settling map[swarm.NodeID]time.Time
 
 	// Crowded says, of new tasks that no node has room for, why: each would have

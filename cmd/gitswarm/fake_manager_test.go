@@ -157,7 +157,7 @@ func (c *fakeManager) CreateVolume(_ context.Context, name string, node swarm.No
 	return volume, nil
 }
 
-// MoveSlot begins a move that does not end by itself.
+// MoveSlot begins a move that never ends.
 func (c *fakeManager) MoveSlot(_ context.Context, volume swarm.VolumeID, _ int, _, to swarm.NodeID, by string) ([]swarm.VolumeID, error) {
 	move := swarm.VolumeMove{To: to, Began: time.Now(), Size: 1000, Copied: 400}
 	c.do(store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: worldNode, Volumes: []swarm.VolumeID{volume}, Move: move}})

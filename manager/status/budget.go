@@ -65,7 +65,7 @@ func (s Snapshot) quorumGroupsOf(record swarm.StackRecord) []quorum.Group {
 	return stack.Groups()
 }
 
-// budgetWait says which member must serve before a task may stop, or returns "".
+// budgetWait describes which member must serve before a task may stop, or returns "".
 func (s Snapshot) budgetWait(groups []quorum.Group, task swarm.Task, tasks []swarm.Task) string {
 	for _, group := range groups {
 		if blocker, blocked := group.Blocker(task.Replica(), tasks, s.there); blocked && quorum.Serves(task, s.there) {
