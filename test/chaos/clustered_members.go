@@ -7,6 +7,7 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 )
@@ -22,7 +25,10 @@ import (
 //go:embed clustered_client.py
 var clusteredClient string
 
-const scanInterval = time.Second
+const (
+	scanInterval = time.Second           // for new servers
+	exitInterval = 20 * time.Millisecond // etcd restarts in less than a second
+)
 
 // An incarnation is one server process of a member.
 //
@@ -96,8 +102,7 @@ func (w *memberWatch) watch(ctx context.Context) {
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	detach := map[*incarnation]context.CancelFunc{}
-	for previous := time.Now(); sleep.For(ctx, scanInterval) == nil; {
-		began := time.Now()
+	for sleep.For(ctx, scanInterval) == nil {
 		servers := w.serversBelow(filepath.Dir(w.run.nodes[0].Dir))
 		for i, stop := range detach {
 			if _, runs := servers[i.id]; runs {
@@ -108,13 +113,34 @@ func (w *memberWatch) watch(ctx context.Context) {
 			delete(detach, i)
 			w.record(i, "exited", time.Now())
 		}
-		for _, i := range w.locate(servers, previous) {
+		for _, i := range w.locate(servers) {
 			attached, stop := context.WithCancel(ctx)
 			detach[i] = stop
 			clients.Go(func() { w.write(attached, i) })
+			clients.Go(func() { w.awaitExit(attached, i) })
 		}
-		previous = began
 	}
+}
+
+func (w *memberWatch) awaitExit(ctx context.Context, i *incarnation) {
+	executable := filepath.Join("/proc", incarnation{id: i.id}.pid(), "exe")
+	for sleep.For(ctx, exitInterval) == nil {
+		if _, err := os.Readlink(executable); err != nil {
+			w.record(i, "exited", time.Now())
+			return
+		}
+	}
+}
+
+// startOf returns the start time in the ID of a lab.Process, which counts clock ticks since the boot.
+func startOf(id string) time.Time {
+	const tick = 10 * time.Millisecond // USER_HZ
+	var pid, ticks int64
+	_, _ = fmt.Sscanf(id, "%d:%d", &pid, &ticks) // without them, the start is too early, which is safe
+	var uptime unix.Timespec
+	now := time.Now()
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &uptime) // it fails only for an unknown clock
+	return now.Add(time.Duration(ticks)*tick - time.Duration(uptime.Nano()))
 }
 
 // serversBelow maps the IDs of the servers in a directory's containers to their hostnames.
@@ -131,14 +157,14 @@ func (w *memberWatch) serversBelow(dir string) map[string]string {
 }
 
 // locate finds the nodes of new servers, and adds them to the history.
-func (w *memberWatch) locate(servers map[string]string, absentAt time.Time) (added []*incarnation) {
+func (w *memberWatch) locate(servers map[string]string) (added []*incarnation) {
 	for _, n := range w.run.nodes {
 		if len(added) == len(servers) {
 			break
 		}
 		for id := range w.serversBelow(n.Dir) {
 			if member, isNew := servers[id]; isNew {
-				added = append(added, &incarnation{id: id, member: member, node: n.Name, notBefore: absentAt})
+				added = append(added, &incarnation{id: id, member: member, node: n.Name, notBefore: startOf(id)})
 			}
 		}
 	}
