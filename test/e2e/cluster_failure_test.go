@@ -9,7 +9,7 @@ import (
 
 func TestTheTasksOfADeadWorkerRunElsewhereAndItComesBackWithoutGhosts(t *testing.T) {
 	c := calm(t)
-	c.deploy(10, "", "")
+	c.deploySeparating(10, "", "")
 	dead := c.Hosts[4]
 	rest := c.others(dead)
 	lost, kept := running(t, dead), running(t, rest...)
@@ -28,6 +28,7 @@ func TestTheTasksOfADeadWorkerRunElsewhereAndItComesBackWithoutGhosts(t *testing
 	must(t, dead.Boot())
 	must(t, dead.StartDaemon(t.Context()))
 	c.until(dead.Name+" is back", func() bool { return c.node(c.leader(), dead).State == "ready" })
+	c.until(dead.Name+" has its share of the replicas again", func() bool { return len(running(t, dead)) == 10/len(c.Hosts) })
 	c.staysExactly(10)
 }
 

@@ -196,6 +196,12 @@ func (c *cluster) untilPrints(h *lab.Host, want string, args ...string) (output 
 // waits until it is healthy. Lines are added to the service and to its deploy.
 func (c *cluster) deploy(replicas int, service, deploy string) {
 	c.t.Helper()
+	c.deploySeparating(replicas, service+"    x-gitswarm: {rebalance: never}\n", deploy)
+}
+
+// deploySeparating is like deploy, but leaves the default by which replicas move to a node that returns.
+func (c *cluster) deploySeparating(replicas int, service, deploy string) {
+	c.t.Helper()
 	text := fmt.Sprintf("services:\n  web:\n    image: %s/app:v1\n    stop_grace_period: 2s\n    environment: {TEST: %q}\n%s    deploy:\n      replicas: %d\n      update_config: {monitor: 0s, parallelism: 0}\n%s",
 		c.Registry, c.t.Name(), service, replicas, deploy)
 	must(c.t, c.repo.Write(map[string]string{"shop/compose.yaml": text}))
