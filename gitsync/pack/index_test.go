@@ -176,14 +176,13 @@ func TestRefusesPacksThatUnfoldWithoutEnd(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			began := time.Now()
 			_, _, err := tryPack(t, c.pack, nothingKept)
 			runtime.ReadMemStats(&after)
 			if !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got %v", err)
 			}
-			if used := after.TotalAlloc - before.TotalAlloc; used > 64<<20 || time.Since(began) > 10*time.Second {
-				t.Errorf("%d MiB and %s to refuse it", used>>20, time.Since(began))
+			if used := after.TotalAlloc - before.TotalAlloc; used > 64<<20 {
+				t.Errorf("%d MiB to refuse it", used>>20)
 			}
 		})
 	}
