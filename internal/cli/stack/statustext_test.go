@@ -115,7 +115,7 @@ func TestStatusPageIsTheOneThatTheDesignDraws(t *testing.T) {
 	bad := d.rendered("blog", "77aa102", "Bo", "break it", map[string]int{"db": 1, "web": 2})
 	d.task("blog", "db", 1, "b81e004", swarm.TaskHealthy)
 	d.task("blog", "web", 1, "b81e004", swarm.TaskHealthy)
-	d.task("blog", "web", 2, "b81e004", swarm.TaskHealthy)
+	d.task("blog", "web", 2, "b81e004", swarm.TaskHealthy).Node = "m2"
 	why := "web.1 exited 1 after 2s"
 	d.Stacks = append(d.Stacks, swarm.StackRecord{
 		Name: "blog", Source: "stacks", Head: bad, Accepted: bad, Healthy: blog,
