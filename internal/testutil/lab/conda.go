@@ -35,7 +35,7 @@ func condaLayer(ctx context.Context, environment string, programs ...string) (fi
 	if err != nil {
 		return "", fmt.Errorf("find %s, which `scripts/databases %s` installs: %w", strings.Join(programs, " and "), environment, err)
 	}
-	key := sha256.Sum256(fmt.Append(nil, condaScript, programs, installed.ModTime().Unix()))
+	key := sha256.Sum256(fmt.Appendf(nil, "%s %v %d", condaScript, programs, installed.ModTime().Unix()))
 	file = filepath.Join(cache, fmt.Sprintf("%s-%x.tar.gz", environment, key[:8]))
 	if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {
 		return file, err
