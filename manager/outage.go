@@ -90,6 +90,7 @@ type simulation struct {
 	fork       *store.Fork
 	changes    *store.Subscription
 	changed    map[swarm.StackName]bool // stacks that any command has touched
+	unplayed   map[swarm.StackName]bool // stacks that have changed since the nodes last responded
 	unreadable error                    // of a revision that a snapshot needed
 }
 
@@ -109,6 +110,7 @@ func (m *Manager) newSimulation() (*simulation, error) {
 	return &simulation{
 		advancer: newAdvancer(&renderer{clusterState: state, rules: m.rules}),
 		fork:     fork, changes: fork.Store.Subscribe(), changed: make(map[swarm.StackName]bool),
+		unplayed: make(map[swarm.StackName]bool),
 	}, nil
 }
 
@@ -128,7 +130,8 @@ func (s *simulation) run(ctx context.Context) error {
 	return s.runUntil(ctx, began.Add(outageHorizon))
 }
 
-// runUntil is advancer.follow in simulated time. The nodes respond at once.
+// runUntil is advancer.follow in simulated time. The nodes respond in no time, but only once
+// the leader has nothing left to decide: its steps are much faster than a container starts or stops.
 func (s *simulation) runUntil(ctx context.Context, end time.Time) error {
 	for ctx.Err() == nil {
 		index := s.store.View().Index()
@@ -151,8 +154,9 @@ func (s *simulation) runUntil(ctx context.Context, end time.Time) error {
 func (s *simulation) step(ctx context.Context) error {
 	changes, _ := s.changes.Take()
 	for _, name := range changes.Stacks {
-		s.changed[name] = true
+		s.changed[name], s.unplayed[name] = true, true
 	}
+	index := s.store.View().Index()
 	for _, batch := range s.queue.Next(s.store.View(), changes, s.store.Now()) {
 		if err := s.advanceAll(ctx, batch); err != nil {
 			return err
@@ -161,10 +165,14 @@ func (s *simulation) step(ctx context.Context) error {
 	view := s.store.View()
 	if changes.Everything {
 		for record := range view.EachStack() {
-			changes.Stacks = append(changes.Stacks, record.Name)
+			s.unplayed[record.Name] = true
 		}
 	}
-	return s.playNodes(ctx, view, changes.Stacks)
+	if view.Index() > index || s.queue.Unfinished() {
+		return nil
+	}
+	defer clear(s.unplayed)
+	return s.playNodes(ctx, view, slices.Sorted(maps.Keys(s.unplayed)))
 }
 
 // playNodes reports what the nodes that are up do with the tasks of the stacks, and with dropped volumes.
