@@ -160,6 +160,10 @@ type CertificateSettings struct {
 	// External account binding (RFC 8555, section 7.3.4). Both are set or neither.
 	EABKeyID   string `cbor:"5,keyasint,omitempty"`
 	EABHMACKey string `cbor:"6,keyasint,omitempty" json:"-"` // unpadded base64url; never leaves the managers
+
+	// Switched is when an operator last selected another CA. Certificates of other CAs are reissued only
+	// if it is set, so that an upgrade reissues nothing.
+	Switched time.Time `cbor:"7,keyasint,omitzero" json:"-"`
 }
 
 // HostStatus is the user-facing status of a domain's certificate.

@@ -121,6 +121,9 @@ type NodeDescription struct {
 	Builder BuilderStatus `cbor:"210,keyasint,omitzero"`
 
 	FloatingIP *FloatingIPReport `cbor:"230,keyasint,omitempty"`
+
+	Health NodeHealth `cbor:"340,keyasint,omitzero" json:",omitzero"`
+	MTU    OverlayMTU `cbor:"341,keyasint,omitzero" json:",omitzero"`
 }
 
 // Unserved lists the services whose load balancers or routes on a node differ from the

@@ -120,6 +120,10 @@ const (
 	ReceiverWebhook ReceiverKind = "webhook" // JSON over HTTP
 	ReceiverSlack   ReceiverKind = "slack"   // Slack's incoming webhook format, which other chat services also accept
 	ReceiverEmail   ReceiverKind = "email"
+
+	// ReceiverHeartbeat gets no notifications. The leader requests its URL periodically, so that a dead
+	// man's switch can alert when the cluster itself fails. It needs ConditionsLevel.
+	ReceiverHeartbeat ReceiverKind = "heartbeat"
 )
 
 // Told is the cluster's notification state: what has already been notified and what is still

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -89,6 +90,8 @@ type Reach struct {
 type BeatReply struct {
 	Refused bool `cbor:"1,keyasint,omitempty"` // the manager asked does not lead
 	Full    bool `cbor:"2,keyasint,omitempty"` // the leader does not know the sessions: send all of them
+
+	Clock time.Time `cbor:"3,keyasint,omitzero"` // the leader's wall clock
 }
 
 // RelayFrame is one message of the manager that reaches through. Open is set

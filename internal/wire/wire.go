@@ -70,6 +70,8 @@ type FromManager struct {
 	Renew    bool     `cbor:"5,keyasint,omitempty"` // the node's certificate is of another role, or of an authority that goes
 
 	Heartbeat time.Duration `cbor:"6,keyasint,omitempty"` // from now on, instead of Welcome's; 0 means as before
+
+	Clock time.Time `cbor:"7,keyasint,omitzero"` // the leader's wall clock at sending; zero if the manager does not know it
 }
 
 // Welcome answers Hello.

@@ -196,6 +196,10 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.AuthStep]("CORSHosts"):             swarm.IngressLevel,
 		fieldOf[swarm.RedirectStep]("Hosts"):             swarm.IngressLevel,
 
+		fieldOf[swarm.CertificateSettings]("Switched"): swarm.ConditionsLevel,
+		fieldOf[swarm.NodeDescription]("Health"):       swarm.ConditionsLevel,
+		fieldOf[swarm.NodeDescription]("MTU"):          swarm.ConditionsLevel,
+
 		fieldOf[swarm.NodeDescription]("Unserved"): 15,
 		fieldOf[swarm.Route]("GuardHost"):          15,
 		fieldOf[swarm.Task]("Exclusive"):           15,
