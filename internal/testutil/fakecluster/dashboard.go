@@ -13,28 +13,37 @@ import (
 // Connect turns a stack with the services web and db into a site: web gets a route for host, every
 // other service depends on db, and db gets a volume on the node of its task.
 func (c *Cluster) Connect(name swarm.StackName, host string) {
-	record, _ := c.view().Stack(name)
-	content := c.contentOf(record.Healthy.Content)
-	for i := range content.Services {
-		service := &content.Services[i]
-		switch service.Name {
-		case "db":
-			service.Task.Mounts = []swarm.Mount{{Kind: swarm.MountVolume, Source: "data", Target: "/data"}}
-			continue
-		case "web":
-			service.Routes = []swarm.Route{{Name: "web", Rule: swarm.RouteRule{Match: swarm.MatchHost, Values: []string{host}}, TLS: true, Port: 8080}}
+	c.editContent(name, func(content *swarm.Stack) {
+		for i := range content.Services {
+			service := &content.Services[i]
+			switch service.Name {
+			case "db":
+				service.Task.Mounts = []swarm.Mount{{Kind: swarm.MountVolume, Source: "data", Target: "/data"}}
+				continue
+			case "web":
+				service.Routes = []swarm.Route{{Name: "web", Rule: swarm.RouteRule{Match: swarm.MatchHost, Values: []string{host}}, TLS: true, Port: 8080}}
+			}
+			service.DependsOn = []swarm.Dependency{{Service: "db"}}
 		}
-		service.DependsOn = []swarm.Dependency{{Service: "db"}}
-	}
-	to := record.Healthy
-	to.Content = c.put(content)
+	})
 	c.update(func(s *state) {
-		s.updateStack(name, func(r *swarm.StackRecord) { r.Head, r.Accepted, r.Healthy, r.Rollout.To = to, to, to, to })
 		for _, task := range s.tasks[name] {
 			if task.Service.Name() == "db" {
 				s.volumes = append(slices.Clip(s.volumes), swarm.KeptVolume{ID: swarm.NewVolumeID(name, "data"), Node: task.Node})
 			}
 		}
+	})
+}
+
+// editContent changes what a healthy stack runs, without a rollout.
+func (c *Cluster) editContent(name swarm.StackName, edit func(*swarm.Stack)) {
+	record, _ := c.view().Stack(name)
+	to := record.Healthy
+	content := c.contentOf(to.Content)
+	edit(&content)
+	to.Content = c.put(content)
+	c.update(func(s *state) {
+		s.updateStack(name, func(r *swarm.StackRecord) { r.Head, r.Accepted, r.Healthy, r.Rollout.To = to, to, to, to })
 	})
 }
 

@@ -39,6 +39,7 @@ type Cluster struct {
 	blobs      map[swarm.Digest][]byte
 	count      int
 	lines      []swarm.LogLine
+	variables  []api.Variable
 	Operations []string // log of the operations that users requested
 }
 

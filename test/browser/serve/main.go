@@ -19,6 +19,7 @@ import (
 
 func main() {
 	crowd := flag.Bool("crowd", false, "simulate 200 stacks with 5,000 tasks")
+	incident := flag.Bool("incident", false, "simulate a dead node that had a volume")
 	port := flag.Int("port", 0, "port to listen on at 127.0.0.1")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -26,6 +27,8 @@ func main() {
 	cluster := fakecluster.Example(ctx)
 	if *crowd {
 		cluster = fakecluster.Large(40, 200, 5000)
+	} else if *incident {
+		cluster = fakecluster.Incident(ctx)
 	}
 	go func() {
 		for version := 2; ctx.Err() == nil; version++ {
