@@ -16,26 +16,34 @@ const nextRun = ({ starts }) => (starts.waits ? html`<${StatusBadge} word="waiti
 const lastResult = ({ starts }) => (starts.result
   ? html`<${StatusBadge} word=${starts.failed ? "failed" : starts.result} />${detail(starts.failed && starts.result)}` : "no scheduled run yet");
 
+const jobsOf = (stacks) => stacks.flatMap((stack) => stack.services).filter((service) => service.starts);
+
 export function CronPage({ names: [id] }) {
   useTick();
-  const jobs = sortedStacks().flatMap((stack) => stack.services).filter((service) => service.starts);
+  const jobs = jobsOf(sortedStacks());
   if (id) {
     const job = jobs.find((item) => item.id === id);
     return html`<${ListPage} title=${id} back=${["cron", "Cron jobs"]}>
       ${job ? html`<${Job} job=${job} />` : html`<${Notice}>Cron job not found.<//>`}
     <//>`;
   }
-  return html`<${ListPage} title="Cron jobs" intro="Services that run on a schedule. Select one to read its output.">
-    <${Table} rows=${jobs.sort((a, b) => !a.starts.failed - !b.starts.failed)}
-      empty=${html`No cron jobs. To schedule a service, add <code>x-gitswarm: {schedule: "15 3 * * *"}</code> to it.`}
-      columns=${{
-        Job: (job) => html`<a href=${linkTo("cron", job.id)}>${job.id}</a>`,
-        "Last result": lastResult, "Last scheduled": (job) => age(job.starts.last), "Next run": nextRun, Schedule: schedule,
-        Actions: canOperate() && ((job) => html`<${RunNow} job=${job} onStart=${() => location.assign(linkTo("cron", job.id))} />`),
-      }} />
-    <${OperatorsOnly} what="Running a job" />
-  <//>`;
+  return html`<${ListPage} title="Cron jobs" intro="Services that run on a schedule. Select one to read its output."><${Jobs} jobs=${jobs} /><//>`;
 }
+
+export function StackJobs({ stack }) {
+  useTick();
+  return html`<section class="list-page" aria-label="Cron jobs"><${Jobs} jobs=${jobsOf([stack])} /></section>`;
+}
+
+const Jobs = ({ jobs }) => html`
+  <${Table} rows=${jobs.toSorted((a, b) => !a.starts.failed - !b.starts.failed)}
+    empty=${html`No cron jobs. To schedule a service, add <code>x-gitswarm: {schedule: "15 3 * * *"}</code> to it.`}
+    columns=${{
+      Job: (job) => html`<a href=${linkTo("cron", job.id)}>${job.id}</a>`,
+      "Last result": lastResult, "Last scheduled": (job) => age(job.starts.last), "Next run": nextRun, Schedule: schedule,
+      Actions: canOperate() && ((job) => html`<${RunNow} job=${job} onStart=${() => location.assign(linkTo("cron", job.id))} />`),
+    }} />
+  <${OperatorsOnly} what="Running a job" />`;
 
 const RunNow = ({ job, onStart }) => html`<${Operation} name="Run now" subject=${job.id}
   plan=${() => ({ text: "The job will run once with the deployed revision. Its schedule does not change.", command: `gitswarm run --detach ${job.id}` })}

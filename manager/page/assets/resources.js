@@ -1,10 +1,9 @@
-// The first tab of a stack: its resource graph, its replicas and the copies of its volumes.
+// The first tab of a stack: its resource graph and its replicas.
 import { html, ErrorMessage } from "./view.js";
 import { live } from "./live.js";
 import { useQuery } from "./answer.js";
 import { Graph } from "./graph.js";
 import { Replicas } from "./replicas.js";
-import { Volumes } from "./volumes.js";
 
 export function Resources({ stack, changed }) {
   // A volume's health can change without a change to its stack, but not without a problem.
@@ -14,6 +13,5 @@ export function Resources({ stack, changed }) {
     ${problem && problem.status !== 404 && html`<${ErrorMessage} problem=${problem} />`}
     ${resources?.length === 0 && html`<p class="empty">No revision of this stack has been deployed yet.</p>`}
     ${resources?.length > 0 && html`<${Graph} stack=${stack} resources=${resources} />`}
-    <${Replicas} stack=${stack} changed=${changed} />
-    <${Volumes} stacks=${[stack]} />`;
+    <${Replicas} stack=${stack} changed=${changed} />`;
 }

@@ -12,24 +12,38 @@ const base64 = (text) => btoa(Array.from(new TextEncoder().encode(text), (byte) 
 const Name = ({ name }) => html`<code>${name}</code>`;
 const lastChange = { Changed: ({ changed }) => age(changed), "Changed by": ({ by }) => by };
 
+const intro = "Values are stored encrypted and are not shown here. A change rolls out at once.";
+
 export const VariablesPage = ({ names: [stack] }) => html`
-  <${ListPage} title="Variables and secrets" intro="Values are stored encrypted and are not shown here. A change rolls out at once.">
+  <${ListPage} title="Variables and secrets" intro=${intro}>
     <${OperatorsOnly} what="Setting a value" />
-    <section aria-labelledby="variables"><h2 id="variables">Variables</h2><${Variables} initial=${stack ?? ""} /></section>
+    <section aria-labelledby="variables"><h2 id="variables">Variables</h2><${AllVariables} initial=${stack ?? ""} /></section>
     <section aria-labelledby="secrets"><h2 id="secrets">External secrets and configs</h2><${live.viewer.source ? ClusterWideOnly : Secrets} /></section>
   <//>`;
 
-function Variables({ initial }) {
+export const StackVariables = ({ stack }) => html`<section class="list-page" aria-label="Variables">
+  <p class="muted">${intro}</p>
+  <${Variables} stack=${stack.name} />
+  <${OperatorsOnly} what="Setting a value" />
+</section>`;
+
+function AllVariables({ initial }) {
   const [stack, setStack] = useState(initial);
-  const [scope, setScope] = useState("stack");
-  const [variables, problem] = useResource("v1/variables", { stack });
   const stacks = new Set([...sortedStacks().filter(({ preview }) => !preview).map(({ name }) => name), initial].filter(Boolean));
   return html`
     <${Select} label="Stack" value=${stack} options=${[["", "all"], ...stacks]} onChange=${setStack} />
+    <${Variables} stack=${stack} />`;
+}
+
+// Variables lists the variables of a stack, or of all stacks if it is empty.
+function Variables({ stack }) {
+  const [scope, setScope] = useState("stack");
+  const [variables, problem] = useResource("v1/variables", { stack });
+  return html`
     <${Table} rows=${variables} problem=${problem} keyOf=${(variable) => `${variable.stack} ${variable.name} ${variable.preview}`}
       empty=${html`No variables. To store a whole file, run <code>gitswarm env import ${stack || "STACK"} .env</code>.`}
       columns=${{
-        Name, Stack: (variable) => html`<a href=${linkTo("stacks", variable.stack)}>${variable.stack}</a>`,
+        Name, Stack: !stack && ((variable) => html`<a href=${linkTo("stacks", variable.stack)}>${variable.stack}</a>`),
         State: ({ preview, deployed }) => (preview ? "for previews" : deployed ? html`<span class="good">deployed</span>` : html`<${StatusBadge} word="not deployed" />`),
         ...lastChange, Actions: canOperate() && removeVariable,
       }} />

@@ -4,6 +4,7 @@ import { live } from "./live.js";
 import { bytes } from "./bytes.js";
 import { canOperate, OperatorsOnly } from "./operation.js";
 import { age, byName, detail, Facts, linkTo, Notice, ListPage, Table, useResource } from "./list-page.js";
+import { protectionColumns } from "./volumes.js";
 import { BackUp, CancelBackup, CancelRestore, FailOver, Restore, SyncStandby, Undo, Verify } from "./volume-operations.js";
 
 const keyOf = (volume) => `${volume.id} ${volume.node}`;
@@ -22,16 +23,12 @@ function statesOf(volume) {
   return protection?.problems ?? [protection?.newest || volume.mounts ? "ok" : "no copy"];
 }
 
-const describeCopy = (copy, wanted) => (copy ? html`${copy.complete ? "complete" : age(copy.taken)} <span class="muted">on ${copy.where}</span>` : wanted && "none");
-
 const columns = {
   State: (volume) => statesOf(volume).map((word) => html`<${StatusBadge} word=${word} /> `),
   Node: (volume) => volume.mounts ?? html`<a href=${linkTo("machines", volume.hostname ?? volume.node)}>${volume.hostname ?? volume.node}</a>`,
   "Used by": (volume) => isCurrent(volume) && volume.services?.join(", "),
   Slots: (volume) => volume.slots?.join(", "),
-  "Newest backup": ({ protection }) => describeCopy(protection?.backup, protection?.wantsBackup),
-  "Standby copy": ({ protection }) => describeCopy(protection?.standby, protection?.wantsStandby),
-  "Last restored": ({ protection }) => (protection?.neverRestored ? html`never restored${detail(protection.drillSkipped)}` : age(protection?.verified)),
+  ...protectionColumns,
 };
 
 export const VolumesPage = ({ names: [id] }) => (id

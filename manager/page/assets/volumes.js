@@ -1,28 +1,26 @@
-// The newest usable copy of each volume that has backups or a standby copy, like `gitswarm status`.
-import { html, useTick, StatusBadge } from "./view.js";
-import { ago } from "./time.js";
+// The Volumes tab of a stack. Unlike the Volumes page, it needs no cluster-wide access.
+import { html, StatusBadge } from "./view.js";
+import { age, detail, linkTo, Table, useResource } from "./list-page.js";
 
-export function Volumes({ stacks }) {
-  useTick();
-  const byName = new Map(stacks.flatMap((stack) => stack.volumes ?? []).map((volume) => [volume.volume, volume]));
-  if (!byName.size) return null;
-  const volumes = [...byName.values()].sort((a, b) => !a.problems - !b.problems || a.volume.localeCompare(b.volume, "en", { numeric: true }));
-  return html`<section aria-labelledby="volumes">
-    <h2 id="volumes">Backups and standby copies</h2>
-    <table class="volumes">
-      <thead><tr><th>Volume</th><th>State</th><th>Newest backup</th><th>Standby copy</th><th>Last restored</th></tr></thead>
-      <tbody>${volumes.map((volume) => html`<tr key=${volume.volume}>
-        <th scope="row"><a href="#/volumes/${encodeURI(volume.volume)}">${volume.volume}</a></th>
-        <td>${(volume.problems ?? [volume.newest ? "ok" : "no copy"]).map((word) => html`<${StatusBadge} word=${word} /> `)}</td>
-        <td data-label="backup">${describe(volume.backup, volume.wantsBackup)}</td>
-        <td data-label="standby">${describe(volume.standby, volume.wantsStandby)}</td>
-        <td data-label="restored">${volume.neverRestored ? "never restored" : ago(volume.verified) || "–"}</td>
-      </tr>`)}</tbody>
-    </table>
+const describeCopy = (copy, wanted) => (copy ? html`${copy.complete ? "complete" : age(copy.taken)} <span class="muted">on ${copy.where}</span>` : wanted && "none");
+
+export const protectionColumns = {
+  "Newest backup": ({ protection }) => describeCopy(protection?.backup, protection?.wantsBackup),
+  "Standby copy": ({ protection }) => describeCopy(protection?.standby, protection?.wantsStandby),
+  "Last restored": ({ protection }) => (protection?.neverRestored ? html`never restored${detail(protection.drillSkipped)}` : age(protection?.verified)),
+};
+
+export function StackVolumes({ stack, changed }) {
+  const [resources, problem] = useResource(`v1/stacks/${encodeURIComponent(stack.name)}/resources`, {}, changed);
+  const volumes = resources?.filter(({ kind }) => kind === "volume")
+    .map((volume) => ({ ...volume, protection: stack.volumes?.find((item) => item.volume === volume.name) }));
+  return html`<section class="list-page" aria-label="Volumes">
+    <${Table} rows=${volumes} problem=${problem} empty="No service of this stack mounts a named volume." columns=${{
+      Volume: ({ name }) => html`<a href=${linkTo("volumes", name)}>${name}</a>`,
+      State: ({ runtime, protection }) => [runtime, ...protection?.problems ?? []].map((word) => html`<${StatusBadge} word=${word} /> `),
+      Location: (volume) => volume.detail,
+      "Used by": ({ id }) => resources.filter(({ uses }) => uses?.includes(id)).map(({ name }) => name).join(", "),
+      ...protectionColumns,
+    }} />
   </section>`;
-}
-
-function describe(copy, wanted) {
-  if (!copy) return wanted ? "none" : "–";
-  return html`${copy.complete ? "complete" : ago(copy.taken)} <span class="muted">on ${copy.where}</span>`;
 }
