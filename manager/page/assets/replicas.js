@@ -1,12 +1,14 @@
 // The replicas of each service and their progress during a rolling update.
 import { html, ProgressBar, ErrorMessage, useState, useTick, StatusBadge } from "./view.js";
-import { ago, now, shortRevision, formatDuration } from "./time.js";
+import { now, shortRevision, formatDuration } from "./time.js";
 import { useQuery } from "./answer.js";
 import { live } from "./live.js";
 import { hasRole } from "./commands.js";
-import { messageOf } from "./tasks.js";
+import { Message } from "./message.js";
+import { ageOf, messageOf } from "./tasks.js";
 
 const maxVisible = 24; // per service; the rest are collapsed
+const maxNarrow = 30; // characters of a message that fit on one line of a card
 
 export function Replicas({ stack, changed }) {
   const [tasks, problem] = useQuery("v1/tasks", { target: stack.name, all: true }, changed);
@@ -66,15 +68,16 @@ function Replica({ line: attempts, revision }) {
   const [task, previous] = attempts;
   const monitorLeft = task.watchedUntil ? Date.parse(task.watchedUntil) - time : 0;
   const message = messageOf(task);
-  return html`<li class="replica ${task.state}">
+  const failure = previous && !isLive(previous) && previous.state !== "stopped" && !isSteady(task) && previous.message || "";
+  return html`<li class="replica ${task.state} ${message.length > maxNarrow || failure ? "wide" : ""}">
     <div><strong>${task.slot ? `${task.service.split("/")[1]}.${task.slot}` : task.hostname}</strong>
       ${task.slot > 0 && html`<span class="muted"> ${task.hostname ? `on ${task.hostname}` : "unassigned"}</span>`}
       <code class=${task.revision === revision ? "" : "muted"}>${shortRevision(task.revision)}</code></div>
-    <div><${StatusBadge} word=${task.state} /> <span class="muted">${ago(task.since)}${task.desired !== "run" && `, ${task.desired}`}</span></div>
+    <div><${StatusBadge} word=${task.state} /> <span class="muted">${[ageOf(task), task.desired !== "run" && task.desired].filter(Boolean).join(", ")}</span></div>
     ${task.state === "preparing" && task.pulled > 0 && html`<${ProgressBar} part=${task.pulled} of=${100} label="Image pull progress" />`}
-    ${message && html`<p>${message}</p>`}
+    <${Message} text=${message} />
     ${monitorLeft > 0 && html`<p class="muted">monitoring, ${Math.ceil(monitorLeft / 1000)}s left</p>`}
     ${previous && isLive(previous) && previous.state !== "unknown" && html`<p class="muted">${shortRevision(previous.revision)} ${previous.desired === "run" ? "is still serving" : "is stopping"}</p>`}
-    ${previous && !isLive(previous) && previous.state !== "stopped" && !isSteady(task) && previous.message && html`<p class="muted">previous task: ${previous.message}</p>`}
+    <${Message} label="previous task" text=${failure} />
   </li>`;
 }

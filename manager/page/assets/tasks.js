@@ -1,5 +1,6 @@
 // The task table, like `gitswarm ps`.
 import { html, StatusBadge } from "./view.js";
+import { Message } from "./message.js";
 import { ago, shortRevision } from "./time.js";
 
 export function Tasks({ tasks }) {
@@ -11,14 +12,17 @@ export function Tasks({ tasks }) {
       <th scope="row"><a href="#/stacks/${encodeURIComponent(task.service.split("/")[0])}">${nameOf(task)}</a></th>
       <td>${task.hostname || "–"}</td>
       <td><${StatusBadge} word=${task.state} />${task.desired !== "run" && html` <span class="muted">${task.desired}</span>`}</td>
-      <td>${ago(task.since)}</td>
+      <td>${ageOf(task)}</td>
       <td class="revision">${shortRevision(task.revision)}</td>
-      <td class="message">${messageOf(task)}</td>
+      <td class="message"><${Message} text=${messageOf(task)} /></td>
     </tr>`)}</tbody>
   </table>`;
 }
 
 export const nameOf = (task) => task.service + (task.slot ? `.${task.slot}` : "");
+
+// The time of the last report would not say for how long a state has been unknown.
+export const ageOf = (task) => (task.state === "unknown" ? "" : ago(task.since));
 
 export function messageOf(task) {
   if (task.excused) return `${task.message ?? ""} (${task.excused})`.trim();
