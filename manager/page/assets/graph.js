@@ -2,7 +2,7 @@
 import { html, Icon, StatusBadge, toneOf, useState } from "./view.js";
 
 const minColumns = 3;
-const inset = 0.09; // the space on each side of a card, as a share of a column; see .graph li
+const inset = 0.07; // the space on each side of a card, as a share of a column; see .graph li
 const icons = { route: "routes", port: "routes", service: "images", volume: "volumes" };
 
 // layout assigns each resource a column to the right of everything that uses it, and a row next to its
@@ -58,6 +58,9 @@ export function Graph({ stack, resources }) {
   </div></section>`;
 }
 
+// breakable lets a long domain or image name wrap between its parts.
+const breakable = (text) => text.split(/(?<=[.:/])/).map((part) => html`${part}<wbr />`);
+
 function Card({ stack, cell, setActive }) {
   const { kind, name } = cell;
   const service = kind === "service" && stack.services.find((item) => item.id === `${stack.name}/${name}`);
@@ -65,13 +68,13 @@ function Card({ stack, cell, setActive }) {
   const word = job?.failed ? "failed" : cell.runtime;
   const detail = job?.schedule ?? (service ? cell.detail?.split("/").at(-1) : cell.detail);
   const path = job ? `cron/${service.id}` : service ? `stacks/${stack.name}/usage/${name}` : kind === "volume" && `volumes/${name}`;
-  const site = /^https?:\/\//.test(cell.url) && html`<a href=${cell.url} rel="noreferrer" target="_blank">${name}</a>`;
+  const site = /^https?:\/\//.test(cell.url) && html`<a href=${cell.url} rel="noreferrer" target="_blank">${breakable(name)}</a>`;
   return html`<li class=${toneOf(word)} data-resource=${cell.id} style=${{ gridArea: `${cell.row + 1} / ${cell.column + 1}` }}
     onMouseEnter=${() => setActive(cell.id)} onMouseLeave=${() => setActive(null)}>
     <${Icon} name=${job ? "cron" : icons[kind]} />
-    <strong title=${name}>${site || (path ? html`<a href="#/${encodeURI(path)}">${name}</a>` : name)}</strong>
-    <span class="muted" title=${cell.detail}>${job ? "cron job" : kind}${detail && ` · ${detail}`}</span>
-    <span><${StatusBadge} word=${word} /> ${service && !job && html`<span class="muted">${service.replicas.well}/${service.replicas.of}</span>`}</span>
+    <strong>${site || (path ? html`<a href="#/${encodeURI(path)}">${breakable(name)}</a>` : breakable(name))}</strong>
+    ${detail && html`<span class="muted" title=${cell.detail}>${breakable(detail)}</span>`}
+    <span><${StatusBadge} word=${word} /> <span class="muted">${job ? "cron job" : kind}${service && !job && ` ${service.replicas.well}/${service.replicas.of}`}</span></span>
     ${cell.targets.length > 0 && html`<span class="uses muted">uses ${cell.targets.map((target) => target.name).join(", ")}</span>`}
   </li>`;
 }
