@@ -8,13 +8,15 @@ const maxSteady = 40; // above this count, healthy and synced stacks are collaps
 
 export const isSteady = (stack) => stack.runtime === "healthy" && stack.sync === "synced";
 
+const urgency = (stack) => !isSteady(stack) + (stack.runtime === "down") + ["down", "degraded"].includes(stack.runtime);
+
 export function Stacks({ stacks }) {
   const [search, setSearch] = useState("");
   const [all, setAll] = useState(false);
   const words = search.toLowerCase().split(/\s+/).filter(Boolean);
   const found = [...stacks.values()]
     .filter((stack) => words.every((word) => textOf(stack).includes(word)))
-    .sort((a, b) => isSteady(a) - isSteady(b) || a.name.localeCompare(b.name, "en", { numeric: true }));
+    .sort((a, b) => urgency(b) - urgency(a) || a.name.localeCompare(b.name, "en", { numeric: true }));
   const steady = found.filter(isSteady).length;
   const hide = !all && !words.length && steady > maxSteady;
   const shown = hide ? found.filter((stack) => !isSteady(stack)) : found;
