@@ -24,7 +24,7 @@ export function NodePage({ names: [name] }) {
   const problems = live.cluster.problems.filter((item) => item.kind === "NODE" && item.subject === node?.hostname);
   return html`
     <p class="back"><a href="#/machines">Nodes</a></p>
-    <div class="line"><h1 tabindex="-1">${name}</h1>${node && html`<${StatusBadge} word=${node.state} /><${StatusBadge} word=${node.availability} />`}</div>
+    <div class="line"><h1 tabindex="-1">${name}</h1>${node && html`<${StatusBadge} word=${node.state} />${node.availability !== "active" && html`<${StatusBadge} word=${node.availability} />`}`}</div>
     <${Problems} problems=${problems} of=${node?.hostname} />
     ${node && html`<dl class="facts">
       <div><dt>Role</dt><dd>${node.role}${node.leader && ", leader"}</dd></div>
@@ -36,10 +36,9 @@ export function NodePage({ names: [name] }) {
       ${node.labels && html`<div><dt>Labels</dt><dd>${Object.entries(node.labels).map((pair) => pair.join("=")).join(", ")}</dd></div>`}
     </dl>
     <div class="line tools">
-      ${(node.availability === "active" ? ["drain", "pause"] : ["activate"]).map((verb) => html`<${ActionButton} key=${verb} showCommand command="gitswarm node ${verb} ${name}" />`)}
+      ${(node.availability === "active" ? ["pause", "drain"] : ["activate"]).map((verb) => html`<${ActionButton} key=${verb} showCommand command="gitswarm node ${verb} ${name}" />`)}
     </div>`}
-    ${node && html`<${NodeUsage} node=${node} />`}
-    ${node && html`<${Outage} key=${node.id} node=${node} />`}
+    ${node && node.state !== "down" && html`<${NodeUsage} node=${node} /><${Outage} key=${node.id} node=${node} />`}
     <section aria-labelledby="tasks"><h2 id="tasks">Tasks</h2>
       ${problem ? html`<${ErrorMessage} problem=${problem} />` : html`<${Tasks} tasks=${tasks} />`}
     </section>`;

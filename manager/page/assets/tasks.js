@@ -12,7 +12,7 @@ export function Tasks({ tasks }) {
       <th scope="row"><a href="#/stacks/${encodeURIComponent(task.service.split("/")[0])}">${nameOf(task)}</a></th>
       <td>${task.hostname || "–"}</td>
       <td><${StatusBadge} word=${task.state} />${task.desired !== "run" && html` <span class="muted">${task.desired}</span>`}</td>
-      <td>${ageOf(task)}</td>
+      <td>${ageOf(task) || "–"}</td>
       <td class="revision">${shortRevision(task.revision)}</td>
       <td class="message"><${Message} text=${messageOf(task)} /></td>
     </tr>`)}</tbody>
