@@ -25,6 +25,7 @@ func TestLostVolumeShowsItsCopyAndTheWaysOut(t *testing.T) {
 		v.waitText("Fail over to the standby copy on m1, which is 3h old")
 		v.waitText("gitswarm volume failover shop/data")
 		if title == "shop" {
+			v.do(chromedp.Click(chromedp.CSS(`.tabs a[href$="/volumes"]`)))
 			v.waitText("3h ago on m1")
 		}
 		v.checkAccessibility(page)

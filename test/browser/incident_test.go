@@ -1,0 +1,100 @@
+//go:build browser
+
+package browser
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/fakecluster"
+)
+
+const phoneWidth, desktopWidth = 360, 1440
+
+// waitReadable waits until an element that matches selector shows text, and cuts off none of its
+// content.
+func (v *visitor) waitReadable(selector, text string) {
+	v.Helper()
+	v.wait(stepTimeout, fmt.Sprintf(`[...document.querySelectorAll(%q)].some((each) =>
+		each.checkVisibility() && each.innerText.includes(%q) && each.getBoundingClientRect().right <= innerWidth &&
+		[each, ...each.querySelectorAll(":not(.uses, .unseen)")].every((part) =>
+			part.scrollWidth <= part.clientWidth + 1 && part.scrollHeight <= part.clientHeight + 3))`, selector, text))
+}
+
+// atBothWidths runs check on a phone and on a desktop.
+func (v *visitor) atBothWidths(check func()) {
+	v.Helper()
+	for _, width := range []int64{phoneWidth, desktopWidth} {
+		v.do(setViewport(width, 800, false))
+		check()
+	}
+}
+
+// The subtests share a browser, because starting one takes longer than any of them.
+func TestDeadNode(t *testing.T) {
+	v := visit(t, fakecluster.Incident(t.Context()))
+	v.do(chromedp.WaitVisible("#token"))
+	v.login("operator")
+	on := func(page, claim string, test func(*visitor)) {
+		t.Run(claim, func(t *testing.T) {
+			sub := &visitor{T: t, ctx: v.ctx, url: v.url}
+			sub.show(page, "")
+			test(sub)
+		})
+	}
+	on("stacks/store", "graph cards show whole domains and tags", testGraphCards)
+	on("stacks/store", "a replica shows one line of a traceback", testTraceback)
+	on("stacks/store", "a stack has its variables, volumes and cron jobs", testStackTabs)
+	on("machines/m3", "its page predicts no failure", func(v *visitor) {
+		v.waitFor(".tasks", "store/db.1")
+		v.expectNone("node", ".outage, main .word.good")
+	})
+}
+
+func testGraphCards(v *visitor) {
+	v.atBothWidths(func() {
+		v.waitReadable(".graph li", "checkout.eu-central.store.example.org")
+		v.waitReadable(".graph li", "order-worker:2026.12.30-c41d9e7a")
+		v.waitReadable(".graph li", "on m3, which is down")
+	})
+}
+
+func testTraceback(v *visitor) {
+	v.atBothWidths(func() {
+		v.waitReadable(".replica summary", "unhealthy: OSError: no route to db")
+		v.wait(stepTimeout, `(() => {
+			const card = document.querySelector(".replica.starting");
+			return !card.innerText.includes("psycopg") && card.offsetWidth === card.parentNode.offsetWidth;
+		})()`)
+	})
+	v.do(chromedp.Click(chromedp.CSS(".replica summary")))
+	v.waitText("line 117, in connect\n    raise last_ex")
+	v.checkAccessibility("traceback")
+}
+
+func testStackTabs(v *visitor) {
+	open := func(tab string) { v.do(chromedp.Click(chromedp.CSS(`.tabs a[href$="/` + tab + `"]`))) }
+	open("volumes")
+	v.waitFor(".rows tr:has(.bad)", "store/data")
+	v.waitFor(".rows tr", "ago on m1")
+	v.checkAccessibility("volumes tab")
+
+	open("cron")
+	v.waitFor(".rows tr:has(button)", "store/invoices")
+	v.checkAccessibility("cron tab")
+
+	open("variables")
+	v.waitFor(".rows", "STRIPE_KEY")
+	v.do(chromedp.SetValue(chromedp.CSS("main form input"), hostileText))
+	v.click("Set variable")
+	v.waitFor(".rows", hostileText)
+	v.expectNone("variables tab", "main img")
+	v.checkAccessibility("variables tab")
+
+	v.show("stacks/mail/variables", "No variables.")
+	v.expectNone("a stack without jobs", ".tabs a[href$=cron]")
+	open("volumes")
+	v.waitText("No service of this stack mounts a named volume.")
+}
