@@ -31,6 +31,11 @@ func (s *changes) create(st *replica, g target, notBefore time.Time) {
 	if last := cmp.Or(holder, s.before(st, g)); last != nil {
 		t.Replaces = last.ID
 	}
+	if last := s.lastOf(st, g); last != nil {
+		if t.Restarts = last.Restarts; byItself(last) {
+			t.Restarts++
+		}
+	}
 	for _, other := range st.tasks { // an earlier leader's clock may have been ahead
 		t.Created = later(t.Created, other.Created.Add(1))
 	}

@@ -22,6 +22,18 @@ type Notification struct {
 	Data DataSubject `cbor:"211,keyasint,omitzero"` // set if the notification is about a backup, restore or standby copy
 
 	FloatingIP string `cbor:"230,keyasint,omitempty"` // the address, if the alert is about it
+
+	Problem ProblemSubject `cbor:"330,keyasint,omitzero"` // the problem that began or, with NewsHealthy, ended
+}
+
+// ProblemSubject identifies the problem that a notification is about. None of its fields quotes container output.
+type ProblemSubject struct {
+	Code     string `cbor:"1,keyasint,omitempty"`
+	Severity string `cbor:"2,keyasint,omitempty"`
+	Subject  string `cbor:"3,keyasint,omitempty"`
+	Summary  string `cbor:"4,keyasint,omitempty"` // empty if the other fields of the notification describe the problem
+	Command  string `cbor:"5,keyasint,omitempty"`
+	Affects  string `cbor:"6,keyasint,omitempty"` // its consequences, for people
 }
 
 // DataSubject identifies what a notification about data safety refers to.
@@ -66,6 +78,11 @@ const (
 	NewsUpdateFailed NotificationEvent = "update-failed" // image updates cannot be checked or proposed
 
 	NewsKVLimit NotificationEvent = "kv-limit" // a stack is near a limit of the key-value store, or has exceeded one
+
+	// Problems that have no event of their own are sent under the name of their severity.
+	NewsCritical NotificationEvent = "critical"
+	NewsWarning  NotificationEvent = "warning"
+	NewsInfo     NotificationEvent = "info" // only for receivers that list it
 )
 
 // NewsEvents returns all events in the order in which they are documented.
@@ -75,6 +92,7 @@ func NewsEvents() []NotificationEvent {
 		NewsNodeLost, NewsUnreadable, NewsCronFailed, NewsCronOverdue,
 		NewsBackupFailed, NewsBackupOverdue, NewsBackupAtRisk, NewsDrillFailed, NewsRestoring, NewsRestoreFailed,
 		NewsStandbyStale, NewsImageAtRisk, NewsFailover, NewsUpdateFailed, NewsKVLimit,
+		NewsCritical, NewsWarning, NewsInfo,
 	}
 }
 

@@ -144,6 +144,9 @@ type Task struct {
 	// ExclusiveLineage is set if the node must not start the task while another one uses those volumes,
 	// see Service.WritesAnonymousDataAlone.
 	ExclusiveLineage bool `cbor:"321,keyasint,omitempty" json:",omitempty"`
+
+	// Restarts is how often restart_policy has restarted the replica since it was last deployed.
+	Restarts int `cbor:"330,keyasint,omitempty" json:",omitempty"`
 }
 
 // Claims is what a task holds of its node until it has ended, whatever becomes
@@ -234,6 +237,8 @@ type TaskStatus struct {
 	Reloaded time.Time `cbor:"141,keyasint,omitzero"`  // when Reloads last grew
 
 	OOMKills int `cbor:"190,keyasint,omitempty"` // processes that the OOM killer ended while the container kept running
+
+	LastOOMKill time.Time `cbor:"330,keyasint,omitzero" json:",omitzero"` // when the leader saw OOMKills grow
 
 	Output string `cbor:"240,keyasint,omitempty"` // of a pre_start task that has ended; at most MaxPreStartOutput bytes
 

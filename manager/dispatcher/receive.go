@@ -98,7 +98,11 @@ func (d *Dispatcher) handle(s *session, m wire.FromAgent) bool {
 
 	for _, r := range m.Reports {
 		if task, known := view.Task(r.Task); known && task.Node == s.node && isNews(task.Status, r.Status) {
-			d.reports.report(r.Task, sanitized(r.Status))
+			status := sanitized(r.Status)
+			if status.OOMKills > task.Status.OOMKills {
+				status.LastOOMKill = time.Now().UTC()
+			}
+			d.reports.report(r.Task, status)
 		}
 	}
 	if m.Papers != nil {

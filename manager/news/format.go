@@ -213,6 +213,10 @@ func phrase(event swarm.NotificationEvent, plural bool) string {
 		swarm.NewsStandbyStale:  {"standby copy is stale", "standby copies are stale"},
 		swarm.NewsImageAtRisk:   {"too few copies", "too few copies"},
 		swarm.NewsFailover:      {"failed over", "failed over"},
+
+		swarm.NewsCritical: {"critical problem", "critical problems"},
+		swarm.NewsWarning:  {"warning", "warnings"},
+		swarm.NewsInfo:     {"notice", "notices"},
 	}[event]
 	if plural {
 		return forms[1]

@@ -300,6 +300,9 @@ func merge(old, report swarm.TaskStatus, now time.Time) swarm.TaskStatus {
 	next.Since, next.Started, next.Healthy = old.Since, old.Started, old.Healthy
 	next.Drained = old.Drained || report.Drained
 	next.OOM, next.OOMKills = old.OOM || report.OOM, max(old.OOMKills, report.OOMKills)
+	if next.OOMKills == old.OOMKills {
+		next.LastOOMKill = old.LastOOMKill
+	}
 	if next.Reloads, next.Reloaded = max(old.Reloads, report.Reloads), old.Reloaded; next.Reloads > old.Reloads {
 		next.Reloaded = now
 	}

@@ -317,6 +317,10 @@ var since = sync.OnceValue(func() map[string]int {
 
 		fieldOf[swarm.GenericResource]("Numbered"): 11,
 
+		fieldOf[swarm.Notification]("Problem"):   swarm.ConditionsLevel,
+		fieldOf[swarm.Task]("Restarts"):          swarm.ConditionsLevel,
+		fieldOf[swarm.TaskStatus]("LastOOMKill"): swarm.ConditionsLevel,
+
 		// These are only in snapshots.
 		fieldOf[meta]("Audits"):                        swarm.VariablesLevel,
 		fieldOf[row]("Registry"):                       8,
