@@ -145,7 +145,7 @@ func (s Snapshot) BlockingBuild(r swarm.StackRecord) (Build, bool) {
 // buildProblem returns the status line of a stack that awaits a build.
 func (s Snapshot) buildProblem(r swarm.StackRecord) Problem {
 	name := string(r.Name)
-	problem := Problem{Kind: "ROLL", Subject: name, Text: r.Problem.Text, Command: "gitswarm logs --build -f " + name}
+	problem := Problem{Code: codeBuildRunning, Since: r.Problem.Since, Subject: name, Text: r.Problem.Text, Command: "gitswarm logs --build -f " + name}
 	build, found := s.BlockingBuild(r)
 	switch {
 	case found:
@@ -156,12 +156,12 @@ func (s Snapshot) buildProblem(r swarm.StackRecord) Problem {
 	problem.Text = shortCommit(r.Head.Revision) + " " + problem.Text
 	switch {
 	case r.Problem.Kind == swarm.ProblemBuildFailed:
-		problem.Kind, problem.Command = "FAIL", "gitswarm logs --build "+name
+		problem.Code, problem.Command = codeBuildFailed, "gitswarm logs --build "+name
 		if len(build.Services) > 0 {
 			problem.Command += "/" + build.Services[0]
 		}
 	case build.Error != "" && (build.State == swarm.BuildQueued || build.State == swarm.BuildCopying):
-		problem.Kind, problem.Command = "WAIT", "gitswarm node ls"
+		problem.Code, problem.Command = codeBuildBlocked, "gitswarm node ls"
 	}
 	return problem
 }

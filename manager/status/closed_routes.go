@@ -38,7 +38,7 @@ func closedRoutes(service swarm.ServiceID, names []string, reason string) Proble
 	if len(names) > 1 {
 		subject = fmt.Sprintf("routes %s of %s are closed", FirstFew(names), service.Name())
 	}
-	return Problem{Kind: "DENY", Subject: string(service.Stack()), Text: subject + ": " + reason, Command: "gitswarm route ls"}
+	return Problem{Code: codeRouteClosed, Service: service, Subject: string(service.Stack()), Text: subject + ": " + reason, Command: "gitswarm route ls"}
 }
 
 // forwardAuthProblem explains why a route's forward auth service is unreachable, or returns "". If

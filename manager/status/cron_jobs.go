@@ -105,7 +105,7 @@ func (s Snapshot) hungCronProblems() []Problem {
 		for _, job := range s.CronJobs(r) {
 			if job.State == CronHung {
 				found = append(found, Problem{
-					Kind: "WAIT", Subject: string(r.Name), Command: "gitswarm logs " + string(job.Service),
+					Code: codeCronOverdue, Service: job.Service, Since: job.Since, Subject: string(r.Name), Command: "gitswarm logs " + string(job.Service),
 					Text: fmt.Sprintf("cron job %s is overdue: %s", job.Service.Name(), job.Reason),
 				})
 			}

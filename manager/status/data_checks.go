@@ -84,6 +84,13 @@ func (p *protected) checks() []DataCheck {
 	return all
 }
 
+var dataCodes = map[swarm.NotificationEvent]Code{
+	swarm.NewsBackupFailed: codeBackupFailed, swarm.NewsBackupOverdue: codeBackupOverdue, swarm.NewsBackupAtRisk: codeBackupAtRisk,
+	swarm.NewsDrillFailed: codeDrillFailed, swarm.NewsRestoring: codeRestoreRunning, swarm.NewsRestoreFailed: codeRestoreFailed,
+	swarm.NewsStandbyStale: codeStandbyStale, swarm.NewsFailover: codeFailedOver,
+	swarm.NewsImageAtRisk: codeImageAtRisk, swarm.NewsKVLimit: codeKVLimit,
+}
+
 // dataProblems turns the failing checks into lines of the status page.
 func (s Snapshot) dataProblems() []Problem {
 	var found []Problem
@@ -94,20 +101,15 @@ func (s Snapshot) dataProblems() []Problem {
 		if !c.failing() || c.Kind == CheckBackupSchedule && checks[i-1].failing() {
 			continue
 		}
-		problem := Problem{Kind: "FAIL", Subject: cmp.Or(c.Image, s.shown(c.Volume), string(c.Stack)), Text: c.Text, Command: c.Command}
-		switch c.Event {
-		case swarm.NewsRestoring:
-			problem.Kind = "WAIT"
-		case swarm.NewsBackupAtRisk, swarm.NewsStandbyStale, swarm.NewsFailover, swarm.NewsImageAtRisk, swarm.NewsKVLimit:
-			problem.Kind = "WARN"
-		}
+		problem := Problem{Code: dataCodes[c.Event], Stack: c.Stack, Subject: cmp.Or(c.Image, s.shown(c.Volume), string(c.Stack)), Text: c.Text, Command: c.Command}
 		if c.Kind == CheckStateBackup {
 			problem.Subject = "cluster state"
 		}
 		if c.Cause != "" {
 			problem.Text += ": " + names.Replace(c.Cause)
 		}
-		if !slices.Contains(found, problem) { // stacks can share a volume
+		same := func(p Problem) bool { return p.Subject == problem.Subject && p.Text == problem.Text }
+		if !slices.ContainsFunc(found, same) { // stacks can share a volume
 			found = append(found, problem)
 		}
 	}

@@ -96,14 +96,14 @@ func (s Snapshot) supersededCheck(target string) DataCheck {
 func (s Snapshot) recoveryProblems() (found []Problem) {
 	if s.Rehearsal {
 		found = append(found, Problem{
-			Kind: "HOLD", Subject: "cluster",
+			Code: codeClusterRehearsal, Subject: "cluster",
 			Text: "this is a rehearsal of a restore: backup targets are read-only, and alerts, cron jobs and certificate renewals are off",
 		})
 	}
 	for _, state := range s.StateBackups {
 		if n := len(state.Recovering); n > 0 && !s.Restricted {
 			found = append(found, Problem{
-				Kind: "WAIT", Subject: "cluster", Command: "gitswarm restore --follow",
+				Code: codeClusterRestoring, Since: state.Recovery.Began, Subject: "cluster", Command: "gitswarm restore --follow",
 				Text: fmt.Sprintf("being restored from %s: %d of %d volumes are not back yet", state.Target, n, max(len(state.Recovery.Volumes), n)),
 			})
 		}

@@ -13,7 +13,7 @@ func detached(r swarm.StackRecord, source swarm.Source) bool {
 
 // detachedProblem suggests no command: one way out needs a URL, and the other deletes data.
 func detachedProblem(r swarm.StackRecord) Problem {
-	return Problem{Kind: "HOLD", Subject: string(r.Name), Text: "its source was removed, so no commit is deployed; " + attachRemedy(r)}
+	return Problem{Code: codeSourceRemoved, Subject: string(r.Name), Text: "its source was removed, so no commit is deployed; " + attachRemedy(r)}
 }
 
 func attachRemedy(r swarm.StackRecord) string {

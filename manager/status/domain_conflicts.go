@@ -26,5 +26,5 @@ func (s Snapshot) domainConflictProblems(r swarm.StackRecord) []Problem {
 	if more := len(texts) - 1; more > 0 {
 		texts[0] += fmt.Sprintf(" (+%d more)", more)
 	}
-	return []Problem{{Kind: "WAIT", Subject: string(r.Name), Text: texts[0], Command: "gitswarm route ls"}}
+	return []Problem{{Code: codeDomainConflict, Subject: string(r.Name), Text: texts[0], Command: "gitswarm route ls"}}
 }

@@ -98,9 +98,11 @@ func (s Snapshot) isSettledVoter(node swarm.NodeID) bool {
 }
 
 func (f *FloatingIP) add(state Runtime, text, command string) {
-	p := Problem{Kind: "WARN", Subject: f.Address, Text: "floating IP " + text, Command: command}
+	p := Problem{Code: codeFloatingIPDegraded, Subject: f.Address, Text: "floating IP " + text, Command: command}
 	if state == RuntimeDown {
-		p.Kind = "DOWN"
+		p.Code = codeFloatingIPDown
+	}
+	if p.complete(); state == RuntimeDown {
 		f.State, f.Problems = state, slices.Insert(f.Problems, 0, p)
 	} else if f.Problems = append(f.Problems, p); f.State != RuntimeDown {
 		f.State = state

@@ -27,12 +27,12 @@ func holdProblem(r swarm.StackRecord) Problem {
 	if r.Head.Content == "" {
 		what += ", which removes the stack,"
 	}
-	problem := Problem{Kind: "WAIT", Text: what + " is held: " + r.Problem.Text, Command: planCommand}
+	problem := Problem{Code: codeCommitHeld, Since: r.Problem.Since, Text: what + " is held: " + r.Problem.Text, Command: planCommand}
 	if hold := r.Problem.Hold; hold.After != "" {
 		problem.Command = "gitswarm status " + string(hold.After)
 	}
 	if r.Problem.Hold.Blocked {
-		problem.Kind = "HOLD"
+		problem.Code = codeCommitBlocked
 	}
 	return problem
 }

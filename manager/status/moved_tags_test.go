@@ -22,7 +22,10 @@ func TestMovedTagIsReportedWithRemedy(t *testing.T) {
 		if len(problems) != want {
 			t.Fatalf("registry digest %q: got problems %+v", digest, problems)
 		}
-		if wantProblem := (Problem{Kind: "HOLD", Subject: "shop", Text: "a newer image is available for web:1", Command: "gitswarm redeploy shop --pull"}); want == 1 && problems[0] != wantProblem {
+		if wantProblem := (Problem{
+			ID: "image-outdated:shop", Code: codeImageOutdated, Severity: Info, Stack: "shop",
+			Kind: "HOLD", Subject: "shop", Text: "a newer image is available for web:1", Command: "gitswarm redeploy shop --pull",
+		}); want == 1 && problems[0] != wantProblem {
 			t.Errorf("unexpected problem %+v", problems[0])
 		}
 	}

@@ -43,7 +43,7 @@ func (s nodeProblems) unknownNodes() []Problem {
 	if len(unknown) > 1 {
 		text += fmt.Sprintf(" (+%d more)", len(unknown)-1)
 	}
-	return []Problem{{Kind: "NODE", Subject: s.Hostname(unknown[0].ID), Text: text, Command: "gitswarm node ls"}}
+	return []Problem{{Code: codeNodeUnknown, Subject: s.Hostname(unknown[0].ID), Text: text, Command: "gitswarm node ls"}}
 }
 
 // diskSpaceProblem reports a nearly full disk before it causes a deployment to fail.
@@ -54,7 +54,7 @@ func (s nodeProblems) diskSpaceProblem(node swarm.Node) []Problem {
 	}
 	name := s.Hostname(node.ID)
 	text := "is low on disk space: " + free + ". A full disk stops a manager and makes image pulls fail"
-	return []Problem{{Kind: "NODE", Subject: name, Text: text, Command: "gitswarm image prune --node " + name}}
+	return []Problem{{Code: codeDiskLow, Subject: name, Text: text, Command: "gitswarm image prune --node " + name}}
 }
 
 // rejectionTTL is how long status keeps reporting that a node failed to prepare a task. It is
@@ -96,7 +96,7 @@ func (s Snapshot) rejectionProblems() []Problem {
 	for _, id := range slices.Sorted(maps.Keys(texts)) {
 		slices.Sort(texts[id])
 		name := s.Hostname(id)
-		found = append(found, Problem{Kind: "NODE", Subject: name, Text: "could not start " + FirstFew(texts[id]), Command: "gitswarm node ps " + name + " -a"})
+		found = append(found, Problem{Code: codeTaskRejected, Subject: name, Text: "could not start " + FirstFew(texts[id]), Command: "gitswarm node ps " + name + " -a"})
 	}
 	return found
 }
@@ -140,7 +140,11 @@ func (s nodeProblems) downNode(node swarm.Node) Problem {
 	if node.Role == swarm.RoleManager {
 		text += "; " + s.quorumSummary()
 	}
-	return Problem{Kind: "NODE", Subject: name, Text: text, Command: "gitswarm node inspect " + name}
+	code := codeNodeDown
+	if node.Availability == swarm.NodeDrained {
+		code = codeNodeOff
+	}
+	return Problem{Code: code, Since: node.Since, Subject: name, Text: text, Command: "gitswarm node inspect " + name}
 }
 
 // displacedFrom counts the replicas that were on a node that is down, and how many of them now run
@@ -206,7 +210,7 @@ func (s nodeProblems) drainProblem(node swarm.Node) []Problem {
 	if len(remaining) == 1 {
 		text = "is drained but still runs 1 task: " + remaining[0]
 	}
-	return []Problem{{Kind: "NODE", Subject: subject, Text: text, Command: "gitswarm node ps " + subject}}
+	return []Problem{{Code: codeNodeDraining, Subject: subject, Text: text, Command: "gitswarm node ps " + subject}}
 }
 
 // portProblem reports published ports that another process on the node is listening on. This can
@@ -231,5 +235,5 @@ func (s nodeProblems) portProblem(node swarm.Node) []Problem {
 		return nil
 	}
 	text := fmt.Sprintf("has another process listening on port %s. Stop that process or publish a different port", FirstFew(taken))
-	return []Problem{{Kind: "NODE", Subject: s.Hostname(node.ID), Text: text}}
+	return []Problem{{Code: codePortInUse, Subject: s.Hostname(node.ID), Text: text}}
 }

@@ -91,18 +91,6 @@ func (c *Count) count(well bool) {
 // Full reports whether none is missing.
 func (c Count) Full() bool { return c.Well >= c.Of }
 
-// Problem is one line of the page's top: what is wrong, and what to type.
-type Problem struct {
-	Kind    string `json:"kind" enum:"NODE,GIT,FAIL,DENY,DOWN,WARN,ASK,WAIT,HOLD,ROLL"`
-	Subject string `json:"subject" doc:"a stack, node or source"`
-	Text    string `json:"text"`
-	Command string `json:"command,omitempty" doc:"suggested command to run next"`
-
-	Environment string `json:"environment,omitempty" doc:"present if the subject is a source"`
-
-	Advice *Advice `json:"advice,omitempty" doc:"present if there are several ways out"`
-}
-
 // Stack is a stack as users see it.
 type Stack struct {
 	Name      string        `json:"name"`

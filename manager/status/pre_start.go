@@ -57,7 +57,7 @@ func (s Snapshot) preStartProblems(r swarm.StackRecord) []Problem {
 		}
 		if slices.ContainsFunc(tasks, waits) && !slices.ContainsFunc(tasks, newer) {
 			text := step.Run.Step + " failed and will be retried: " + cmp.Or(step.Excused, step.Status.Summary())
-			return []Problem{{Kind: "FAIL", Subject: string(r.Name), Text: text, Command: "gitswarm logs " + string(step.ID)}}
+			return []Problem{{Code: codePreStartFailed, Service: step.Service, Subject: string(r.Name), Text: text, Command: "gitswarm logs " + string(step.ID)}}
 		}
 	}
 	return nil

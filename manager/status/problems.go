@@ -8,12 +8,37 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
+// Problem is one condition of the cluster: what is wrong, and what to type. Status, alerts, metrics and the web
+// UI all present the same list of problems.
+//
+// A function that derives a problem sets Code, Subject and Text, and whichever of the optional fields it knows.
+// The list fills in ID, Kind and Severity.
+type Problem struct {
+	Kind    string `json:"kind" enum:"NODE,GIT,FAIL,DENY,DOWN,WARN,ASK,WAIT,HOLD,ROLL"`
+	Subject string `json:"subject" doc:"a stack, node, source, volume or domain"`
+	Text    string `json:"text"`
+	Command string `json:"command,omitempty" doc:"suggested command to run next"`
+
+	Environment string `json:"environment,omitempty" doc:"present if the subject is a source"`
+
+	Advice *Advice `json:"advice,omitempty" doc:"present if there are several ways out"`
+
+	ID       string    `json:"id,omitempty" doc:"stays the same for as long as the problem lasts"`
+	Code     Code      `json:"code,omitempty" doc:"see the reference of problem codes"`
+	Severity Severity  `json:"severity,omitempty" enum:"critical,warning,info"`
+	Since    time.Time `json:"since,omitzero" required:"false" doc:"when it began, if the cluster has recorded that"`
+	Cause    string    `json:"cause,omitempty" doc:"id of the problem that this one is a consequence of"`
+
+	Stack   swarm.StackName `json:"stack,omitempty" doc:"the stack that it concerns"`
+	Service swarm.ServiceID `json:"service,omitempty" doc:"the service that it concerns, as STACK/SERVICE"`
+	Node    string          `json:"node,omitempty" doc:"hostname of the node that it concerns"`
+}
+
 // kindOrder is how bad the kinds of problems are, the worst first.
 var kindOrder = []string{"NODE", "GIT", "FAIL", "DENY", "DOWN", "ASK", "WARN", "WAIT", "HOLD", "ROLL"}
 
-// problems lists what a person should know first, worst first, then by subject.
-// Each line of the sum is one kind of thing: a new problem is added to one of
-// these functions, or as a function of its own here.
+// problems derives the list of problems, worst first, each followed by its consequences. A new kind of problem
+// needs a code (see define) and a line here.
 func (s Snapshot) problems(stacks []Stack) []Problem {
 	found := slices.Concat(
 		nodeProblems{s}.all(),
@@ -37,11 +62,65 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		cronProblems(stacks),
 		s.hungCronProblems(),
 	)
+	for i := range found {
+		found[i].complete()
+	}
 	slices.SortStableFunc(found, func(a, b Problem) int {
 		return slices.Index(kindOrder, a.Kind) - slices.Index(kindOrder, b.Kind)
 	})
-	return found
+	return groupByCause(found)
 }
+
+// complete fills in the fields that follow from the others.
+func (p *Problem) complete() {
+	definition := p.Code.Definition()
+	p.ID, p.Kind, p.Severity = problemID(p.Code, p.Subject), definition.Kind, definition.Severity
+	if p.Service != "" {
+		p.Stack = p.Service.Stack()
+	}
+	if p.Kind == "NODE" && p.Node == "" {
+		p.Node = p.Subject
+	}
+}
+
+// problemID returns the ID of a problem, for the Cause of its consequences.
+func problemID(code Code, subject string) string { return string(code) + ":" + subject }
+
+// groupByCause moves each consequence behind its root cause, and points its Cause there. A Cause that is not in
+// the list is cleared. Problems with the same code and subject get a number, so that IDs are unique.
+func groupByCause(all []Problem) []Problem {
+	causes, seen := map[string]string{}, map[string]int{}
+	for i := range all {
+		p := &all[i]
+		if seen[p.ID]++; seen[p.ID] > 1 {
+			p.ID = fmt.Sprintf("%s#%d", p.ID, seen[p.ID])
+		}
+		causes[p.ID] = p.Cause
+	}
+	consequences := map[string][]Problem{} // by root cause; the roots themselves are under ""
+	for _, p := range all {
+		root := ""
+		for id, depth := p.Cause, 0; depth < maxCauseDepth; depth++ {
+			next, listed := causes[id]
+			if !listed {
+				break
+			}
+			root, id = id, next
+		}
+		if _, caused := causes[causes[root]]; caused { // a cycle must not hide its problems
+			root = ""
+		}
+		p.Cause = root
+		consequences[root] = append(consequences[root], p)
+	}
+	var grouped []Problem
+	for _, root := range consequences[""] {
+		grouped = append(append(grouped, root), consequences[root.ID]...)
+	}
+	return grouped
+}
+
+const maxCauseDepth = 8
 
 func (s Snapshot) sourceProblems() []Problem {
 	var found []Problem
@@ -57,9 +136,9 @@ func sourceProblem(source swarm.Source, now time.Time) (Problem, bool) {
 	problem := Problem{Subject: string(source.ID), Command: "gitswarm source inspect " + string(source.ID)}
 	switch {
 	case source.Suspended != "":
-		problem.Kind, problem.Text = "HOLD", "source suspended: "+source.Suspended
+		problem.Code, problem.Text = codeSourceSuspended, "source suspended: "+source.Suspended
 	case source.Status.Problem != "":
-		problem.Kind = "GIT"
+		problem.Code, problem.Since = codeSourceUnreadable, source.Status.Since
 		problem.Text = source.Status.Problem
 		if !source.Status.Since.IsZero() {
 			problem.Text = fmt.Sprintf("failing for %s: %s", Ago(now.Sub(source.Status.Since)), source.Status.Problem)

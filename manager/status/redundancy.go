@@ -71,15 +71,15 @@ func (s Snapshot) quorumRisks(r swarm.StackRecord, up func(swarm.NodeID) bool) (
 			continue
 		}
 		counts := fmt.Sprintf("%d of %d members are available (missing: %s)", available, len(established), replicaNames(missing))
-		risk := risk{Problem: Problem{Subject: string(r.Name), Command: "gitswarm ps " + string(r.Name)}, services: servicesOf(group.Members)}
+		risk := risk{Problem: Problem{Subject: string(r.Name), Stack: r.Name, Command: "gitswarm ps " + string(r.Name)}, services: servicesOf(group.Members)}
 		planned := isRolling(r) || s.onlyPlannedStops(r, s.stackOf(r))
 		switch {
 		case planned && len(missing) == 1:
 			continue
 		case available < majority:
-			risk.Kind, risk.reason, risk.Text = "DOWN", reasonQuorumLost, "group "+group.Name+" has lost its quorum: "+counts
+			risk.Code, risk.reason, risk.Text = codeQuorumLost, reasonQuorumLost, "group "+group.Name+" has lost its quorum: "+counts
 		default:
-			risk.Kind, risk.reason, risk.Text = "WARN", reasonNoSpare, "group "+group.Name+" has no member to spare: "+counts
+			risk.Code, risk.reason, risk.Text = codeQuorumNoSpare, reasonNoSpare, "group "+group.Name+" has no member to spare: "+counts
 		}
 		found = append(found, risk)
 	}
@@ -134,14 +134,14 @@ func (p *placedSet) sharing(key, value string, crowd []placedReplica) (risk, boo
 		return risk{}, false
 	}
 
-	r := risk{Problem: Problem{Kind: "WARN", Subject: string(p.stack)}, reason: reasonSharedNode}
+	r := risk{Problem: Problem{Code: codeSharedNode, Stack: p.stack, Subject: string(p.stack)}, reason: reasonSharedNode}
 	var members []swarm.Replica
 	for _, replica := range crowd {
 		members = append(members, replica.Replica)
 	}
 	r.services = servicesOf(members)
 	if r.Text = replicaNames(members) + " share the same node, " + p.room.shot.Hostname(crowd[0].node.ID); !onNode {
-		r.reason, r.Text = reasonSharedZone, replicaNames(members)+" share the same "+key[strings.LastIndex(key, ".")+1:]+", "+value
+		r.Code, r.reason, r.Text = codeSharedZone, reasonSharedZone, replicaNames(members)+" share the same "+key[strings.LastIndex(key, ".")+1:]+", "+value
 	}
 	switch {
 	case group != "":

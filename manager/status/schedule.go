@@ -99,9 +99,9 @@ func cronProblems(stacks []Stack) []Problem {
 			switch starts := service.Starts; {
 			case starts == nil:
 			case starts.Waits != "":
-				found = append(found, Problem{Kind: "WAIT", Subject: stack.Name, Text: fmt.Sprintf("cron job %s cannot start: %s", name, starts.Waits), Command: "gitswarm inspect " + service.ID})
+				found = append(found, Problem{Code: codeCronBlocked, Service: swarm.ServiceID(service.ID), Subject: stack.Name, Text: fmt.Sprintf("cron job %s cannot start: %s", name, starts.Waits), Command: "gitswarm inspect " + service.ID})
 			case starts.Failed:
-				found = append(found, Problem{Kind: "FAIL", Subject: stack.Name, Text: fmt.Sprintf("cron job %s failed: %s", name, starts.Result), Command: "gitswarm logs " + service.ID})
+				found = append(found, Problem{Code: codeCronFailed, Service: swarm.ServiceID(service.ID), Subject: stack.Name, Text: fmt.Sprintf("cron job %s failed: %s", name, starts.Result), Command: "gitswarm logs " + service.ID})
 			}
 		}
 	}

@@ -12,7 +12,10 @@ import (
 func (s Snapshot) stackProblems(stacks []Stack) []Problem {
 	var found []Problem
 	for i, record := range s.Stacks {
-		found = append(found, s.problemsOf(record, stacks[i])...)
+		for _, problem := range s.problemsOf(record, stacks[i]) {
+			problem.Stack = record.Name
+			found = append(found, problem)
+		}
 	}
 	return found
 }
@@ -42,15 +45,18 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 	if why, command := UndeployedVariables(r, source); stack.Detached && !r.Removing {
 		found = append(found, detachedProblem(r))
 	} else if why != "" && r.Applied.Local() { // an applied stack has its own line
-		found = append(found, Problem{Kind: "HOLD", Subject: stack.Name, Text: why, Command: command})
+		found = append(found, Problem{Code: codeVariablesPending, Subject: stack.Name, Text: why, Command: command})
 	}
 
 	settled := stack.Sync != Rolling && stack.Sync != Failed && stack.Sync != Paused
 	first := slices.IndexFunc(stack.Services, lacksReplicas)
 	if settled && (stack.Runtime == RuntimeDown || stack.Runtime == RuntimeDegraded) && first >= 0 {
-		problem := Problem{Kind: "DOWN", Subject: stack.Name, Text: downText(stack), Command: s.downCommand(stack.Services[first])}
+		problem := Problem{Code: codeStackDegraded, Subject: stack.Name, Text: downText(stack), Command: s.downCommand(stack.Services[first])}
+		if problem.Service = swarm.ServiceID(stack.Services[first].ID); stack.Runtime == RuntimeDown {
+			problem.Code = codeStackDown
+		}
 		if s.onlyPlannedStops(r, stack) {
-			problem.Kind, problem.Command = "WAIT", "gitswarm volume ls"
+			problem.Code, problem.Command = codePlannedStop, "gitswarm volume ls"
 			problem.Text = "a service was stopped to back up, restore or move its volume, and starts again by itself"
 		}
 		found = append(found, problem)
@@ -75,7 +81,7 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 	name := stack.Name
 	switch stack.Sync {
 	case Rolling:
-		return Problem{Kind: "ROLL", Text: s.progress(r, stack), Command: promoteCommand(r)}, true
+		return Problem{Code: codeRolloutRunning, Since: r.Rollout.Began, Text: s.progress(r, stack), Command: promoteCommand(r)}, true
 	case RolledBack:
 		return rolledBackProblem(r, stack), true
 	case Failed:
@@ -84,25 +90,25 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 		if !r.Rollout.Turned.IsZero() { // the rollback failed
 			failing = r.Rollout.From
 		}
-		return Problem{Kind: "FAIL", Text: text, Command: logsCommand(r, failing.Revision)}, true
+		return Problem{Code: codeRolloutFailed, Since: r.Rollout.Over, Text: text, Command: logsCommand(r, failing.Revision)}, true
 	case Paused:
 		if r.Rollout.From.Content == r.Rollout.To.Content { // a rollback would leave the revision that works
 			text := fmt.Sprintf("%s paused: %s", cmp.Or(r.Rollout.Operator, "restart"), r.Rollout.Why)
-			return Problem{Kind: "HOLD", Text: text, Command: "gitswarm retry " + name}, true
+			return Problem{Code: codeRolloutPaused, Since: r.Rollout.Over, Text: text, Command: "gitswarm retry " + name}, true
 		}
 		command := "gitswarm rollback " + name
 		if r.Healthy.Content == "" { // it would go back to nothing
 			command = logsCommand(r, r.Rollout.To.Revision)
 		}
 		text := fmt.Sprintf("%s paused: %s", shortCommit(r.Rollout.To.Revision), r.Rollout.Why)
-		return Problem{Kind: "HOLD", Text: text, Command: command}, true
+		return Problem{Code: codeRolloutPaused, Since: r.Rollout.Over, Text: text, Command: command}, true
 	case Refused:
 		return refusedProblem(r), true
 	case Suspended:
 		if r.Applied != nil && r.Suspended == "" {
-			return Problem{Kind: "HOLD", Text: heldBack(r), Command: r.EndHold()}, true
+			return Problem{Code: codeStackSuspended, Text: heldBack(r), Command: r.EndHold()}, true
 		}
-		return Problem{Kind: "HOLD", Text: "suspended: " + r.Suspended, Command: "gitswarm resume " + name}, r.Suspended != ""
+		return Problem{Code: codeStackSuspended, Text: "suspended: " + r.Suspended, Command: "gitswarm resume " + name}, r.Suspended != ""
 	case Waiting:
 		return waitProblem(r), !awaitsStart(r)
 	}
@@ -115,7 +121,7 @@ func headProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 	failed := stack.Sync == RolledBack || stack.Sync == Failed || stack.Sync == Paused
 	earlier := failed || stack.Sync == Rolling || awaitsStart(r)
 	if failed && (r.Problem == nil || r.Problem.Kind == swarm.ProblemQuarantine) && r.Applied != nil && !r.Applied.Local() { // git may no longer have the stack
-		return Problem{Kind: "HOLD", Text: heldBack(r), Command: r.EndHold()}, true
+		return Problem{Code: codeStackSuspended, Text: heldBack(r), Command: r.EndHold()}, true
 	}
 	if r.Problem == nil || !earlier && (stack.Sync != Suspended || r.Problem.Kind != swarm.ProblemApproval) {
 		return Problem{}, false // a plan may hold other stacks too, so its reason is shown during a suspension
@@ -127,7 +133,7 @@ func headProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 		return waitProblem(r), true
 	case swarm.ProblemApplied:
 		if r.Applied != nil {
-			return Problem{Kind: "HOLD", Text: heldBack(r), Command: r.EndHold()}, true
+			return Problem{Code: codeStackSuspended, Text: heldBack(r), Command: r.EndHold()}, true
 		}
 	}
 	return Problem{}, false
@@ -135,10 +141,10 @@ func headProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 
 func refusedProblem(r swarm.StackRecord) Problem {
 	if onlyVariablesChanged(r) {
-		return variablesProblem(r, "DENY", "refused", refusal(r.Problem))
+		return variablesProblem(r, codeCommitRefused, "refused", refusal(r.Problem))
 	}
 	text := fmt.Sprintf("%s refused: %s", shortCommit(r.Head.Revision), refusal(r.Problem))
-	return Problem{Kind: "DENY", Text: text, Command: "gitswarm inspect " + string(r.Name)}
+	return Problem{Code: codeCommitRefused, Since: cmp.Or(r.Problem, &swarm.Problem{}).Since, Text: text, Command: "gitswarm inspect " + string(r.Name)}
 }
 
 // heldBack: "applied by ana: git is down; main@3f2c91a is waiting".
@@ -159,13 +165,13 @@ func rolledBackProblem(r swarm.StackRecord, stack Stack) Problem {
 	runs := shortCommit(swarm.Revision(stack.Revision))
 	if byPerson, ok := strings.CutPrefix(why, swarm.ManualRollback); ok {
 		text := fmt.Sprintf("%s rolled back%s; now running %s", shortCommit(bad), byPerson, runs)
-		return Problem{Kind: "HOLD", Text: text, Command: "gitswarm retry " + stack.Name}
+		return Problem{Code: codeRolledBackManually, Since: r.Rollout.Over, Text: text, Command: "gitswarm retry " + stack.Name}
 	}
 	if onlyVariablesChanged(r) && r.Head.Content != "" {
-		return variablesProblem(r, "FAIL", "rolled back", why)
+		return variablesProblem(r, codeRolledBack, "rolled back", why)
 	}
 	text := fmt.Sprintf("%s rolled back to %s: %s", shortCommit(bad), runs, why)
-	return Problem{Kind: "FAIL", Text: text, Command: logsCommand(r, bad)}
+	return Problem{Code: codeRolledBack, Since: r.Rollout.Over, Text: text, Command: logsCommand(r, bad)}
 }
 
 func waitProblem(r swarm.StackRecord) Problem {
@@ -174,21 +180,21 @@ func waitProblem(r swarm.StackRecord) Problem {
 	case r.Problem != nil && r.Problem.Kind == swarm.ProblemApproval:
 		command := "gitswarm approve " + r.Problem.Plan
 		why := strings.TrimSuffix(r.Problem.Text, "; run `"+command+"`") // the command is shown next to the text
-		return Problem{Kind: "ASK", Command: command, Text: fmt.Sprintf("%s needs approval: %s", shortCommit(r.Head.Revision), why)}
+		return Problem{Code: codeApprovalNeeded, Since: r.Problem.Since, Command: command, Text: fmt.Sprintf("%s needs approval: %s", shortCommit(r.Head.Revision), why)}
 	case r.Held():
 		return holdProblem(r)
 	case r.Problem != nil:
 		text := fmt.Sprintf("%s is waiting: %s", shortCommit(r.Head.Revision), refusal(r.Problem))
-		return Problem{Kind: "WAIT", Text: text, Command: inspect}
+		return Problem{Code: codeCommitWaiting, Since: r.Problem.Since, Text: text, Command: inspect}
 	case r.Rollout.Why != "":
 		return rolloutWaitProblem(r)
 	}
-	return Problem{Kind: "WAIT", Text: "no revision has been accepted yet", Command: inspect}
+	return Problem{Code: codeCommitWaiting, Text: "no revision has been accepted yet", Command: inspect}
 }
 
 func rolloutWaitProblem(r swarm.StackRecord) Problem {
 	text := fmt.Sprintf("%s is waiting: %s", shortCommit(r.Accepted.Revision), r.Rollout.Why)
-	return Problem{Kind: "WAIT", Subject: string(r.Name), Text: text, Command: "gitswarm inspect " + string(r.Name)}
+	return Problem{Code: codeCommitWaiting, Since: r.Rollout.Began, Subject: string(r.Name), Text: text, Command: "gitswarm inspect " + string(r.Name)}
 }
 
 // refusal is a problem's first finding, or its text.
@@ -243,7 +249,7 @@ func behindProblems(stack Stack) []Problem {
 	for _, service := range stack.Services {
 		if behind := service.Replicas.Well - service.Current.Well; behind > 0 && service.Message != "" {
 			text := fmt.Sprintf("%s: %d of %d replicas not replaced: %s", swarm.ServiceID(service.ID).Name(), behind, service.Replicas.Of, service.Message)
-			found = append(found, Problem{Kind: "FAIL", Subject: stack.Name, Text: text, Command: "gitswarm logs " + service.ID})
+			found = append(found, Problem{Code: codeReplicasOutdated, Service: swarm.ServiceID(service.ID), Subject: stack.Name, Text: text, Command: "gitswarm logs " + service.ID})
 		}
 	}
 	return found

@@ -47,7 +47,7 @@ func TestManualRollbackIsNotReportedAsFailure(t *testing.T) {
 	good, bad := rendered("aaaa"), rendered("bbbb")
 	for why, want := range map[string]string{"rolled back by ana": "HOLD", "rolled back": "HOLD", "web.1 exited 1": "FAIL"} {
 		record := swarm.StackRecord{Head: bad, Accepted: good, Quarantine: []swarm.Quarantined{{Content: bad.Key(), Why: why}}}
-		if got := rolledBackProblem(record, Stack{Name: "shop"}); got.Kind != want {
+		if got := rolledBackProblem(record, Stack{Name: "shop"}); got.Code.Definition().Kind != want {
 			t.Errorf("%q: got %+v, want kind %s", why, got, want)
 		}
 	}

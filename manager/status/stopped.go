@@ -60,7 +60,7 @@ func (s Snapshot) stoppedProblem(r swarm.StackRecord) Problem {
 	if awaitsStart(r) {
 		text += "; " + shortCommit(Target(r).Revision) + " is deployed when it starts"
 	}
-	return Problem{Kind: "HOLD", Subject: string(r.Name), Text: text, Command: "gitswarm start " + string(r.Name)}
+	return Problem{Code: codeStackStopped, Since: r.Stop.At, Subject: string(r.Name), Text: text, Command: "gitswarm start " + string(r.Name)}
 }
 
 // judgeStopped ends a wait for a stopped stack. A wait for the whole cluster ignores the stack

@@ -33,12 +33,16 @@ func (s Snapshot) lostVolumeProblems() []Problem {
 		if references == nil {
 			references = s.references()
 		}
-		if _, restoring := ownership.Restoring(s.Restores, v.ID); restoring || len(references.Services(v.ID)) == 0 {
+		users := references.Services(v.ID)
+		if _, restoring := ownership.Restoring(s.Restores, v.ID); restoring || len(users) == 0 {
 			continue
 		}
-		problem := Problem{Kind: "DOWN", Subject: s.shown(v.ID), Text: "is on " + s.describeLost(v.Node)}
+		problem := Problem{
+			Code: codeVolumeUnavailable, Subject: s.shown(v.ID), Text: "is on " + s.describeLost(v.Node),
+			Stack: users[0].Stack(), Since: s.node(v.Node).Since, Cause: s.lostNodeCause(v.Node),
+		}
 		if s.holdOn(v).Operation == ownership.Failover {
-			problem.Kind = "WAIT"
+			problem.Code = codeFailoverRunning
 			problem.Text += fmt.Sprintf("; failing over to the standby copy on %s, which is %s", s.Hostname(v.Standby.Node), s.standbyAge(v))
 			found = append(found, problem)
 			continue

@@ -17,7 +17,7 @@ func (s Snapshot) volumeProblems() []Problem {
 			continue
 		}
 		if view := s.VolumeOf(volume); len(view.Services) > 0 {
-			problem := Problem{Kind: "FAIL", Subject: view.ID}
+			problem := Problem{Code: codeVolumeFaulty, Stack: swarm.ServiceID(view.Services[0]).Stack(), Node: view.Hostname, Subject: view.ID}
 			problem.Text, problem.Command, problem.Advice = s.volumeRemedy(volume)
 			problem.Text = "on " + view.Hostname + " " + volume.Fault.Describe() + ". " + problem.Text
 			found = append(found, problem)
