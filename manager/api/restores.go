@@ -44,7 +44,7 @@ type NewerCopy struct {
 
 // restorer is a Backups that supports staged restores and downloads.
 type restorer interface {
-	PlanRestore(ctx context.Context, request control.RestoreRequest) (control.RestorePlan, error)
+	PlanRestore(ctx context.Context, request control.RestoreRequest) (control.PlannedRestore, error)
 	BeginRestore(ctx context.Context, request control.RestoreRequest, by string) (swarm.Restore, error)
 	CancelRestore(ctx context.Context, volume swarm.VolumeID, by string) error
 	OpenBackup(ctx context.Context, volume swarm.VolumeID, id string) (swarm.Backup, io.ReadCloser, error)

@@ -57,18 +57,18 @@ func (m *Controller) Restore(ctx context.Context, volume swarm.VolumeID, backup 
 }
 
 // PlanRestore returns what BeginRestore would do, and changes nothing.
-func (m *Controller) PlanRestore(ctx context.Context, request control.RestoreRequest) (control.RestorePlan, error) {
+func (m *Controller) PlanRestore(ctx context.Context, request control.RestoreRequest) (control.PlannedRestore, error) {
 	m.awaitImports(ctx)
-	plans := make(chan control.RestorePlan, 1)
+	plans := make(chan control.PlannedRestore, 1)
 	err := m.runOnLeader(ctx, func(ctx context.Context, t *term) error {
 		view := t.Store.View()
 		job, err := t.planRestore(ctx, view, request)
 		if err != nil {
 			return err
 		}
-		plan := control.RestorePlan{Restore: job.Restore, Backup: job.backup, Newer: newerCopies(view, job.backup)}
+		plan := control.PlannedRestore{Restore: job.Restore, Backup: job.backup, Newer: newerCopies(view, job.backup)}
 		for _, step := range job.next {
-			plan.Next = append(plan.Next, control.RestoreStep{Slots: step.slots, Backup: step.backup})
+			plan.Next = append(plan.Next, control.PlannedStep{Slots: step.slots, Backup: step.backup})
 		}
 		if err := t.checkRestoreBudget(ctx, view, job.Restore); err != nil {
 			plan.Waits = err.Error()
@@ -77,7 +77,7 @@ func (m *Controller) PlanRestore(ctx context.Context, request control.RestoreReq
 		return nil
 	})
 	if err != nil {
-		return control.RestorePlan{}, fmt.Errorf("restore volume %s: %w", m.Store.View().VolumeName(request.Volume).Shown(), err)
+		return control.PlannedRestore{}, fmt.Errorf("restore volume %s: %w", m.Store.View().VolumeName(request.Volume).Shown(), err)
 	}
 	return <-plans, nil
 }

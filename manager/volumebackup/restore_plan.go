@@ -325,8 +325,8 @@ func selectBackup(view *store.View, volume swarm.VolumeID, id string, slots swar
 
 // newerCopies returns the copies of a backup's volume that have more recent data. Of the backups,
 // it returns only the newest that is readable and the newest that is not.
-func newerCopies(view *store.View, backup swarm.Backup) (found []control.NewerCopy) {
-	add := func(c control.NewerCopy) {
+func newerCopies(view *store.View, backup swarm.Backup) (found []control.DataCopy) {
+	add := func(c control.DataCopy) {
 		_, member := view.Node(c.Node)
 		if (member || c.Reachable) && (c.Taken.IsZero() || c.Taken.After(backup.Began)) {
 			c.Reachable = c.Reachable || nodeReady(view, c.Node)
@@ -338,23 +338,23 @@ func newerCopies(view *store.View, backup swarm.Backup) (found []control.NewerCo
 	foreign := func(v swarm.KeptVolume) bool { return v.Slots != "" && !v.Slots.Overlaps(slots) }
 	for _, v := range slices.DeleteFunc(slices.Clone(records), foreign) {
 		if v.Current() && v.Fault == "" {
-			add(control.NewerCopy{Kind: control.CopyVolume, Node: v.Node})
+			add(control.DataCopy{Kind: control.CopyVolume, Node: v.Node})
 		}
 		if v.Current() && v.Standby.Usable() {
-			add(control.NewerCopy{Kind: control.CopyStandby, Node: v.Standby.Node, Taken: v.Standby.Taken})
+			add(control.DataCopy{Kind: control.CopyStandby, Node: v.Standby.Node, Taken: v.Standby.Taken})
 		}
 		if v.Moved() && v.Dropped.IsZero() {
-			add(control.NewerCopy{Kind: control.CopyMoved, Node: v.Node, Taken: v.Move.Ended})
+			add(control.DataCopy{Kind: control.CopyMoved, Node: v.Node, Taken: v.Move.Ended})
 		}
 	}
 	for _, v := range slices.DeleteFunc(swarm.UnrecordedCopies(backup.Volume, view.Nodes(), records), foreign) {
-		add(control.NewerCopy{Kind: control.CopyUnrecorded, Node: v.Node})
+		add(control.DataCopy{Kind: control.CopyUnrecorded, Node: v.Node})
 	}
 	listed := make(map[bool]bool)
 	for _, b := range slices.Backward(siblings(view, backup)) {
 		if reachable := readable(view, b); b.Good() && !listed[reachable] {
 			listed[reachable] = true
-			add(control.NewerCopy{Kind: control.CopyBackup, Node: b.Node, Backup: b.ID, Taken: b.Began, Reachable: reachable})
+			add(control.DataCopy{Kind: control.CopyBackup, Node: b.Node, Backup: b.ID, Taken: b.Began, Reachable: reachable})
 		}
 	}
 	return found

@@ -476,7 +476,7 @@ func TestPlanListsNewerCopies(t *testing.T) {
 		plan, err := c.PlanRestore(c.Context(), control.RestoreRequest{Volume: "shop/data"})
 		c.want("error", err, nil)
 		c.want("backup", plan.Backup.ID, "1")
-		want := []control.NewerCopy{{Kind: control.CopyVolume, Node: "n1"}, {Kind: control.CopyBackup, Node: "n1", Backup: "2", Taken: c.lastBackup().Began}}
+		want := []control.DataCopy{{Kind: control.CopyVolume, Node: "n1"}, {Kind: control.CopyBackup, Node: "n1", Backup: "2", Taken: c.lastBackup().Began}}
 		c.want("newer copies", fmt.Sprint(plan.Newer), fmt.Sprint(want))
 		c.want("records", len(c.Restores()), 0)
 	})

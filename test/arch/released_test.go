@@ -30,10 +30,17 @@ func TestReleasedNamesStay(t *testing.T) {
 // qualified matches a qualified name in api/go.txt, such as swarm.Task or nodeagent/network.Config.
 var qualified = regexp.MustCompile(`\w[\w/.-]*\.\w+`)
 
+// relocated has the internal types that appear in released signatures under a former name. Other
+// modules cannot name such types, so moving them breaks nothing.
+var relocated = strings.NewReplacer(
+	"manager/internal/control.RestorePlan", "manager/internal/control.PlannedRestore",
+)
+
 // resolve replaces type aliases in line with their targets, so that a moved type compares equal.
 func resolve(line string, aliases map[string]string) string {
 	head, signature, _ := strings.Cut(line, " ") // the declared name is not resolved
-	for range 3 {                                // an alias may refer to another alias
+	signature = relocated.Replace(signature)
+	for range 3 { // an alias may refer to another alias
 		signature = qualified.ReplaceAllStringFunc(signature, func(name string) string {
 			if target, ok := aliases[name]; ok {
 				return target

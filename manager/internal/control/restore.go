@@ -26,23 +26,23 @@ type AsideRequest struct {
 	ID     string       // optional: see swarm.AsideCopy
 }
 
-// RestorePlan is what a RestoreRequest would do.
-type RestorePlan struct {
+// PlannedRestore is what a RestoreRequest would do.
+type PlannedRestore struct {
 	Restore swarm.Restore
 	Backup  swarm.Backup
-	Newer   []NewerCopy
-	Next    []RestoreStep // further restores, for the other replicas that the request concerns
+	Newer   []DataCopy
+	Next    []PlannedStep // further restores, for the other replicas that the request concerns
 	Waits   string        // why the restore cannot stop its service yet
 }
 
-// RestoreStep is the restore of some replicas from one backup.
-type RestoreStep struct {
+// PlannedStep is the restore of some replicas from one backup.
+type PlannedStep struct {
 	Slots  swarm.SlotSet
 	Backup swarm.Backup
 }
 
-// NewerCopy is a copy of a volume's data that is more recent than the backup to be restored.
-type NewerCopy struct {
+// DataCopy is a copy of a volume's data that is more recent than the backup to be restored.
+type DataCopy struct {
 	Kind      CopyKind
 	Node      swarm.NodeID // empty for a backup that is only stored off-site
 	Backup    string       // with CopyBackup
@@ -50,7 +50,7 @@ type NewerCopy struct {
 	Reachable bool
 }
 
-// CopyKind says how a NewerCopy came to be.
+// CopyKind says how a DataCopy came to be.
 type CopyKind string
 
 // The kinds of copies.
