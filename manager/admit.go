@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy/rulefile"
 	"github.com/gitswarm/gitswarm/swarm"

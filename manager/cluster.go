@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/admission"
 	"github.com/gitswarm/gitswarm/manager/backup"
 	"github.com/gitswarm/gitswarm/manager/cluster"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/members"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/gitsync"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"

@@ -67,7 +67,7 @@
 //   - login: single sign-on with OpenID Connect
 //
 // Only front ends depend on package api. The other packages take request and result types from
-// manager/internal/control, and errors from manager/api/failure.
+// internal/control, and errors from manager/api/failure.
 //
 // DESIGN.md in this directory explains how nodes join, upgrade and leave. reconciler/DESIGN.md
 // explains rollouts.

@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/feedback"
 	"github.com/gitswarm/gitswarm/manager/forge/forgetest"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/imageedit"
 	"github.com/gitswarm/gitswarm/manager/api/markdown"
 	"github.com/gitswarm/gitswarm/manager/forge"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/imageupdate"
 	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
 	"github.com/gitswarm/gitswarm/manager/sources"

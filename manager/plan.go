@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/commitfiles"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/pullrequests"
 	"github.com/gitswarm/gitswarm/manager/sources"
 	"github.com/gitswarm/gitswarm/manager/status"

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/pullrequests"
 	"github.com/gitswarm/gitswarm/manager/secrets"
 	"github.com/gitswarm/gitswarm/manager/store"

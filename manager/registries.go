@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/blobs"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	registries "github.com/gitswarm/gitswarm/manager/registry"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"

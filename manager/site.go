@@ -7,11 +7,11 @@ import (
 	"io"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	sitebackup "github.com/gitswarm/gitswarm/internal/site"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/internal/backuptarget"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/volumebackup"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/internal/standby"
 	"github.com/gitswarm/gitswarm/manager/placement"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/disruption"
 	"github.com/gitswarm/gitswarm/manager/upgrade"
 	"github.com/gitswarm/gitswarm/swarm"

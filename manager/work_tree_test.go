@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/develop"
 	"github.com/gitswarm/gitswarm/internal/develop/hostmounts"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

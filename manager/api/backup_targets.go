@@ -9,9 +9,9 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/duration"
 	"github.com/gitswarm/gitswarm/manager/api/access"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 )
 
 // backupTargetOwner is a Backups that supports backup targets.

@@ -7,7 +7,7 @@ import (
 	"github.com/docker/go-units"
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

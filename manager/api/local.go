@@ -4,9 +4,9 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/api/upload"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 )
 
 type (

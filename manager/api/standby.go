@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/access"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/envfile"
 	"github.com/gitswarm/gitswarm/manager/api/access"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/certificates"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/policy/rulefile"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/api/markdown"
 	"github.com/gitswarm/gitswarm/manager/forge"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/previews"
 	"github.com/gitswarm/gitswarm/manager/reviews"
 	"github.com/gitswarm/gitswarm/manager/store"

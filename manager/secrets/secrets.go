@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/gitswarm/gitswarm/gitsync"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
 	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/manager/dispatcher"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )

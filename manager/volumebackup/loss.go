@@ -9,9 +9,9 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/offsite"
 	"github.com/gitswarm/gitswarm/internal/restic"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/offsite"
 	"github.com/gitswarm/gitswarm/internal/restic"
 	"github.com/gitswarm/gitswarm/manager/internal/backuptarget"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )

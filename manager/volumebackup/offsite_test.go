@@ -13,12 +13,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/offsite"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 	"github.com/gitswarm/gitswarm/manager/blobs"
 	"github.com/gitswarm/gitswarm/manager/internal/backuptarget"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/dispatcher"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"

@@ -125,7 +125,7 @@ func TestOnlyFrontEndsImportTheControlAPI(t *testing.T) {
 	for _, p := range packages(t) {
 		frontEnd := under(p.name(), "manager/api") || under(p.name(), "manager/dockerapi") || under(p.name(), "manager/page")
 		if under(p.name(), "manager") && !frontEnd && slices.Contains(p.Deps, module+"manager/api") {
-			t.Errorf("%s depends on manager/api: use manager/internal/control for types and manager/api/failure for errors", p.name())
+			t.Errorf("%s depends on manager/api: use internal/control for types and manager/api/failure for errors", p.name())
 		}
 	}
 }

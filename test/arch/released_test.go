@@ -33,7 +33,8 @@ var qualified = regexp.MustCompile(`\w[\w/.-]*\.\w+`)
 // relocated has the internal types that appear in released signatures under a former name. Other
 // modules cannot name such types, so moving them breaks nothing.
 var relocated = strings.NewReplacer(
-	"manager/internal/control.RestorePlan", "manager/internal/control.PlannedRestore",
+	"manager/internal/control.RestorePlan", "internal/control.PlannedRestore",
+	"manager/internal/control.", "internal/control.",
 )
 
 // resolve replaces type aliases in line with their targets, so that a moved type compares equal.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"

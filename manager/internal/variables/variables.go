@@ -12,8 +12,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/envfile"
-	"github.com/gitswarm/gitswarm/manager/internal/control"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/internal/control"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 func TestUpReplacesOnlyTheVariablesOfDotEnv(t *testing.T) {
