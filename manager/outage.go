@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control/outageplan"
 	"github.com/gitswarm/gitswarm/manager/internal/outage"
 	"github.com/gitswarm/gitswarm/manager/internal/standby"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -25,26 +26,26 @@ var errOutageTimeout = fmt.Errorf("the simulation took longer than %s; try again
 
 // PlanOutage predicts what would happen if nodes failed now. It changes nothing, and holds no lock that
 // the leader needs.
-func (m *Manager) PlanOutage(ctx context.Context, request outage.Request) (outage.Prediction, error) {
+func (m *Manager) PlanOutage(ctx context.Context, request outageplan.Request) (outageplan.Prediction, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, outageTimeout, errOutageTimeout)
 	defer cancel()
 	select {
 	case m.predicting <- struct{}{}:
 		defer func() { <-m.predicting }()
 	case <-ctx.Done():
-		return outage.Prediction{}, fmt.Errorf("plan outage: %w", context.Cause(ctx))
+		return outageplan.Prediction{}, fmt.Errorf("plan outage: %w", context.Cause(ctx))
 	}
 	report, err := m.planOutage(ctx, request)
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 	if err != nil {
-		return outage.Prediction{}, fmt.Errorf("plan outage: %w", err)
+		return outageplan.Prediction{}, fmt.Errorf("plan outage: %w", err)
 	}
 	return report, nil
 }
 
-func (m *Manager) planOutage(ctx context.Context, request outage.Request) (none outage.Prediction, err error) {
+func (m *Manager) planOutage(ctx context.Context, request outageplan.Request) (none outageplan.Prediction, err error) {
 	sim, err := m.newSimulation()
 	if err != nil {
 		return none, err

@@ -22,3 +22,9 @@ type ImagePusher interface {
 	WriteBlob(ctx context.Context, scope swarm.SourceID, name string, blob swarm.ImageBlob, content io.Reader) error
 	Remove(ctx context.Context, name string) error
 }
+
+// ImagePush is a request to store an image in the cluster.
+type ImagePush struct {
+	Name      string   `json:"name" maxLength:"400" doc:"STACK/NAME[:TAG]; the default tag is the start of the digest"`
+	Manifests [][]byte `json:"manifests" minItems:"1" maxItems:"33" doc:"one image manifest, or an index followed by all of its manifests"`
+}

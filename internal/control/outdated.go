@@ -23,3 +23,8 @@ type OutdatedImage struct {
 func (i OutdatedImage) Current() bool {
 	return i.MovedTo == "" && i.Patch == "" && i.Minor == "" && i.Major == "" && i.Error == ""
 }
+
+// SigningKey is the key that signs the commits of image updates.
+type SigningKey struct {
+	PublicKey string `json:"publicKey" doc:"in OpenSSH format"`
+}

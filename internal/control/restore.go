@@ -3,6 +3,7 @@ package control
 import (
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -61,3 +62,37 @@ const (
 	CopyMoved      CopyKind = "moved"      // left behind by a move
 	CopyUnrecorded CopyKind = "unrecorded" // on a node's disk, but unknown to the cluster
 )
+
+// Response headers of a backup download.
+const (
+	BackupIDHeader     = "Gitswarm-Backup"
+	BackupDigestHeader = "Gitswarm-Digest" // of the response body; absent if only its files have digests
+)
+
+// RestorePlan describes what a restore would do.
+type RestorePlan struct {
+	Volume string        `json:"volume"`
+	Backup status.Backup `json:"backup"`
+	Node   string        `json:"node" doc:"hostname of the node that the volume would be restored to"`
+	Newer  []NewerCopy   `json:"newer" doc:"copies of the backup's volume that have more recent data"`
+	Note   string        `json:"note,omitempty" doc:"why the newest backup was not selected"`
+
+	Replicas string        `json:"replicas,omitempty" doc:"numbers of the replicas that would get the data, such as 2 or 1-3"`
+	Next     []RestoreStep `json:"next,omitempty" doc:"further restores that the request needs; each takes a request of its own"`
+	Waits    string        `json:"waits,omitempty" doc:"why the restore would wait before it stops the service"`
+}
+
+// RestoreStep is the restore of some replicas from one backup.
+type RestoreStep struct {
+	Replicas string        `json:"replicas"`
+	Backup   status.Backup `json:"backup"`
+}
+
+// NewerCopy is a copy of a volume that has more recent data than a backup.
+type NewerCopy struct {
+	Kind      string     `json:"kind" enum:"volume,backup,standby,moved,unrecorded"`
+	Node      string     `json:"node,omitempty" doc:"hostname; unset for a backup that is only stored off-site"`
+	Backup    string     `json:"backup,omitempty" doc:"backup ID"`
+	Taken     *time.Time `json:"taken,omitempty" doc:"time of its data; unset for the kinds volume and unrecorded"`
+	Reachable bool       `json:"reachable"`
+}

@@ -16,12 +16,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Response headers of a backup download.
-const (
-	BackupIDHeader     = "Gitswarm-Backup"
-	BackupDigestHeader = "Gitswarm-Digest" // of the response body; absent if only its files have digests
-)
-
 func (s *Server) backupDownloadRoute(to router) {
 	op := reading("download-volume-backup", "/v1/volumes/backups/download", "Download a volume backup")
 	op.Responses = map[string]*huma.Response{"200": {

@@ -17,20 +17,6 @@ import (
 
 const minBuildBytes, maxBuildBytes = 64 << 20, 1 << 40
 
-// BuildSettings are the limits of image builds, with defaults filled in.
-type BuildSettings struct {
-	BuildCPUs    float64  `json:"buildCpus,omitempty" doc:"omitted if a build may use all idle CPUs"`
-	BuildMemory  int64    `json:"buildMemory,omitempty" doc:"bytes; omitted if a build may use half of the node's memory"`
-	BuildPids    int64    `json:"buildPids,omitempty" doc:"processes and threads"`
-	BuildDisk    int64    `json:"buildDisk,omitempty" doc:"bytes that one build may write"`
-	BuildTimeout string   `json:"buildTimeout,omitempty"`
-	BuildCache   int64    `json:"buildCache,omitempty" doc:"bytes of build cache per node"`
-	BuildNodes   string   `json:"buildNodes,omitempty" doc:"label that selects the nodes that build; defaults to all nodes"`
-	BuildAllow   []string `json:"buildAllow,omitempty" doc:"private CIDRs that builds may connect to"`
-
-	BuildWriteRate int64 `json:"buildWriteRate,omitempty" doc:"bytes per second that a build may write while the node's disk is busy"`
-}
-
 func buildSettingsOf(s swarm.BuildSettings) BuildSettings {
 	s = s.Defaulted()
 	return BuildSettings{

@@ -40,11 +40,6 @@ type Hosts interface {
 	Root() []byte
 }
 
-// RootCertificate is the root certificate of the cluster's own CA for HTTPS routes.
-type RootCertificate struct {
-	PEM string `json:"pem"`
-}
-
 type certificateBody struct {
 	PEM     string   `json:"pem,omitempty" maxLength:"1048576" doc:"certificate, chain and private key"`
 	Secrets []string `json:"secrets,omitempty" maxItems:"10" doc:"secrets to read the PEM data from instead: NAME for an external secret, or STACK/NAME. The certificate is updated when they change"`
@@ -56,29 +51,6 @@ type hostParam struct {
 
 type retryBody struct {
 	Hosts []string `json:"hosts,omitempty" maxItems:"1000" doc:"defaults to all hosts whose order failed"`
-}
-
-// Route is the API representation of an HTTP route to a service.
-type Route struct {
-	Service string `json:"service"`
-	Name    string `json:"name" doc:"unique within the stack"`
-	Rule    string `json:"rule" doc:"rule that requests must match"`
-	HTTP    bool   `json:"http" doc:"served over HTTP"`
-	HTTPS   bool   `json:"https" doc:"served over HTTPS"`
-	Port    uint16 `json:"port,omitempty" doc:"port that the replicas listen on"`
-	Problem string `json:"problem,omitempty" doc:"why the route rejects all requests"`
-
-	Maintenance bool `json:"maintenance,omitempty" doc:"the route is in maintenance mode"`
-	ErrorPage   bool `json:"errorPage,omitempty" doc:"the route has a custom error page"`
-}
-
-// HostName describes a domain served over HTTPS and its certificate.
-type HostName struct {
-	Host    string     `json:"host"`
-	Issuer  string     `json:"issuer,omitempty" doc:"URL of the issuing CA, or 'cluster' if self-signed, or 'own' if supplied by an operator"`
-	Expires *time.Time `json:"expires,omitempty"`
-	Problem string     `json:"problem,omitempty" doc:"why the CA has not issued a certificate, and how to fix it"`
-	Retry   *time.Time `json:"retry,omitempty" doc:"time of the next automatic retry"`
 }
 
 func (s *Server) certificateRoutes(to router) {

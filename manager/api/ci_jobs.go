@@ -9,26 +9,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Audience returns the audience (the "aud" claim) that the ID tokens of CI jobs must have. It
-// includes the cluster ID, so that a token sent to one cluster cannot be replayed against another.
-func Audience(cluster string) string { return "gitswarm:" + cluster }
-
-// TrustedJobs identifies the CI jobs of a repository that may authenticate with OIDC ID tokens.
-type TrustedJobs struct {
-	Forge        string `json:"forge"`
-	Issuer       string `json:"issuer"`
-	Repository   string `json:"repository"`
-	Ref          string `json:"ref,omitempty" doc:"jobs on other refs are rejected"`
-	RepositoryID string `json:"repository_id,omitempty" doc:"the forge's repository ID, pinned by the first job"`
-}
-
-// Trusted is the response to trust-jobs. It holds the settings that the CI jobs need to connect.
-type Trusted struct {
-	Token
-	Audience string `json:"audience" doc:"audience that the jobs' ID tokens must have"`
-	Pin      string `json:"pin,omitempty" doc:"fingerprint of the cluster's CA"`
-}
-
 // pinRepositoryTimeout is how long a CI job's request waits while the ID of the job's repository is
 // saved in the Raft log.
 const pinRepositoryTimeout = 10 * time.Second

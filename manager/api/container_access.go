@@ -14,23 +14,6 @@ import (
 
 const maxCopyPath = 4096
 
-// PortForwardRequest asks for a tunnel to a TCP port of a running task.
-type PortForwardRequest struct {
-	Target string `json:"target" minLength:"1" maxLength:"512" doc:"as for /v1/exec"`
-	Port   uint16 `json:"port" minimum:"1"`
-}
-
-// CopyRequest asks for files to be copied from or to a running task.
-type CopyRequest struct {
-	Target     string `json:"target" minLength:"1" maxLength:"512" doc:"as for /v1/exec"`
-	Path       string `json:"path" minLength:"1" maxLength:"4096" doc:"relative to the container's root"`
-	Upload     bool   `json:"upload,omitempty" doc:"copy to the container instead of from it"`
-	Name       string `json:"name,omitempty" maxLength:"4096" doc:"an upload's only top-level entry, which becomes path unless that is a directory"`
-	KeepOwner  bool   `json:"keepOwner,omitempty" doc:"apply the user and group IDs of an upload"`
-	FollowLink bool   `json:"followLink,omitempty" doc:"if path is a symbolic link, download its target"`
-	Sync       bool   `json:"sync,omitempty" doc:"on a local cluster, an upload to / that later containers of the same definition get too; a character device removes a file or an empty directory. Without upload, later containers of the stack no longer get earlier uploads, and stdout lists the tasks that have them"`
-}
-
 func (s *Server) containerAccessRoutes(to router) {
 	s.upgradeRoute(to, huma.Operation{
 		OperationID: "port-forward", Path: "/v1/port-forward", Summary: "Connect to a TCP port of a task",

@@ -21,19 +21,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// ExecRequest asks for a process in a running task.
-type ExecRequest struct {
-	Target     string   `json:"target" minLength:"1" maxLength:"512" doc:"STACK/SERVICE, STACK/SERVICE.SLOT or a task ID; the first healthy replica is used"`
-	Args       []string `json:"args" minItems:"1" maxItems:"1024"`
-	Env        []string `json:"env,omitempty" maxItems:"1024" doc:"K=V"`
-	User       string   `json:"user,omitempty" maxLength:"255"`
-	WorkingDir string   `json:"workingDir,omitempty" maxLength:"4096"`
-	TTY        bool     `json:"tty,omitempty"`
-	Stdin      bool     `json:"stdin,omitempty"`
-	Rows       uint16   `json:"rows,omitempty"`
-	Cols       uint16   `json:"cols,omitempty"`
-}
-
 func (s *Server) execRoute(to router) {
 	s.upgradeRoute(to, huma.Operation{
 		OperationID: "exec", Path: "/v1/exec", Summary: "Run a process in a task",

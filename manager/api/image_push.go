@@ -19,15 +19,6 @@ const (
 	blobIdleTimeout   = time.Minute
 )
 
-// PushedImage is the state of an image upload.
-type PushedImage = control.PushedImage
-
-// ImagePush is a request to store an image in the cluster.
-type ImagePush struct {
-	Name      string   `json:"name" maxLength:"400" doc:"STACK/NAME[:TAG]; the default tag is the start of the digest"`
-	Manifests [][]byte `json:"manifests" minItems:"1" maxItems:"33" doc:"one image manifest, or an index followed by all of its manifests"`
-}
-
 type imageNameQuery struct {
 	Name string `query:"name" required:"true" maxLength:"400" doc:"STACK/NAME:TAG"`
 }

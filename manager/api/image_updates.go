@@ -5,18 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// OutdatedImage compares the image that a service runs with its registry.
-type OutdatedImage = control.OutdatedImage
-
-// SigningKey is the key that signs the commits of image updates.
-type SigningKey struct {
-	PublicKey string `json:"publicKey" doc:"in OpenSSH format"`
-}
 
 // imageUpdater is an optional extension of Rollouts.
 type imageUpdater interface {

@@ -20,15 +20,6 @@ type Nodes interface {
 	RemoveNode(ctx context.Context, node swarm.NodeID, force bool, by string) error
 }
 
-// Addresses are where a machine is reached and listens. Empty fields have
-// defaults: the address of the route to the others, port 2377, and Advertise's
-// host for DataPath.
-type Addresses struct {
-	Advertise string // host[:port] that other machines dial
-	Listen    string // host[:port] to listen on
-	DataPath  string // address that containers' traffic goes to
-}
-
 // Beginning has the settings of a new cluster.
 type Beginning struct {
 	Addresses

@@ -24,16 +24,6 @@ type KV interface {
 // Keyspace is a stack's usage of the key-value store.
 type Keyspace = status.Keyspace
 
-// KVSession is a session of the key-value store.
-type KVSession struct {
-	ID    string   `json:"id"`
-	Name  string   `json:"name,omitempty"`
-	Task  string   `json:"task,omitempty" doc:"task that created the session"`
-	Node  string   `json:"node,omitempty" doc:"hostname of that task's node"`
-	TTL   string   `json:"ttl,omitempty"`
-	Locks []string `json:"locks,omitempty" doc:"keys that the session has locked; only in the list of sessions"`
-}
-
 // KeyspaceParam selects a keyspace. It is exported because huma ignores unexported embedded fields.
 type KeyspaceParam struct {
 	Stack string `path:"stack" maxLength:"255" pattern:"^[a-z0-9][a-z0-9_-]*$" patternDescription:"a stack name"`

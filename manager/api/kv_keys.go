@@ -19,48 +19,6 @@ import (
 
 const maxPutKeysBody = 16 << 20
 
-// KVKey describes a key without its value.
-type KVKey struct {
-	Key         string     `json:"key"`
-	Size        int        `json:"size" doc:"bytes of the value"`
-	Flags       uint64     `json:"flags"`
-	ModifyIndex uint64     `json:"modifyIndex"`
-	Lock        *KVSession `json:"lock,omitempty" doc:"session that holds the key's lock"`
-}
-
-// KVValue is a key with its value.
-type KVValue struct {
-	KVKey
-	Value []byte `json:"value"`
-}
-
-// KVKeys is one page of a stack's keys.
-type KVKeys struct {
-	Keys   []KVKey  `json:"keys" doc:"sorted by key"`
-	Total  int      `json:"total" doc:"number of matching keys on this page and the following ones"`
-	Locked int      `json:"locked" doc:"how many of those are locked"`
-	Usage  Keyspace `json:"usage"`
-}
-
-// KVPair is a key to write.
-type KVPair struct {
-	Key   string `json:"key"`
-	Flags uint64 `json:"flags,omitempty"`
-	Value []byte `json:"value,omitempty"`
-}
-
-// PutKeysRequest writes keys in order. It is not atomic: after a failure, the first ones may be written.
-type PutKeysRequest struct {
-	Keys []KVPair `json:"keys" minItems:"1" maxItems:"10000"`
-	CAS  *uint64  `json:"cas,omitempty" doc:"write a single key only if this is its modify index; 0 means that it must not exist"`
-}
-
-// RemoveKeysRequest deletes keys.
-type RemoveKeysRequest struct {
-	Key     string `json:"key"`
-	Recurse bool   `json:"recurse,omitempty" doc:"key is a prefix, and the empty one matches all keys"`
-}
-
 func kvKeyOf(keyspace *kv.Keyspace, entry *kv.Entry) KVKey {
 	return KVKey{
 		Key: entry.Key, Size: len(entry.Value), Flags: entry.Flags, ModifyIndex: entry.ModifyIndex,
@@ -172,7 +130,7 @@ func (s *Server) putKeys(ctx context.Context, in *struct {
 	if err != nil {
 		return nil, err
 	}
-	requests, err := in.Body.transactions(keyspace.Stack)
+	requests, err := transactionsOf(in.Body, keyspace.Stack)
 	if err != nil {
 		return nil, err
 	}
@@ -201,8 +159,8 @@ func (s *Server) putKeys(ctx context.Context, in *struct {
 	return answer(done)
 }
 
-// transactions splits the request into valid transactions.
-func (r PutKeysRequest) transactions(stack swarm.StackName) (requests []kv.Request, _ error) {
+// transactionsOf splits the request into valid transactions.
+func transactionsOf(r PutKeysRequest, stack swarm.StackName) (requests []kv.Request, _ error) {
 	if r.CAS != nil && len(r.Keys) > 1 {
 		return nil, Invalid("cas applies to a single key", "send one request for each key")
 	}

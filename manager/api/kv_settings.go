@@ -11,15 +11,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// KVLimits are each stack's limits in the key-value store, with defaults filled in.
-type KVLimits struct {
-	KVValueSize int64 `json:"kvValueSize,omitempty" doc:"bytes of one value"`
-	KVTotalSize int64 `json:"kvTotalSize,omitempty" doc:"bytes of all keys and values"`
-	KVWriteRate int   `json:"kvWriteRate,omitempty" doc:"writes per second"`
-	KVSessions  int   `json:"kvSessions,omitempty"`
-	KVWatches   int   `json:"kvWatches,omitempty" doc:"concurrent blocking queries"`
-}
-
 func kvLimitsOf(l swarm.KVLimits) KVLimits {
 	l = l.WithDefaults()
 	return KVLimits{KVValueSize: l.ValueSize, KVTotalSize: l.TotalSize, KVWriteRate: l.WriteRate, KVSessions: l.Sessions, KVWatches: l.Watches}

@@ -4,24 +4,8 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/api/upload"
-)
-
-type (
-	// UpRequest deploys a working tree to the local cluster.
-	UpRequest = control.UpRequest
-	// LocalTree is a working tree on the host of the local cluster.
-	LocalTree = control.LocalTree
-	// UpResult describes an accepted UpRequest.
-	UpResult = control.UpResult
-	// DownRequest removes a stack from the local cluster.
-	DownRequest = control.DownRequest
-	// DownResult describes a completed DownRequest.
-	DownResult = control.DownResult
-	// LocalCluster describes a cluster that `gitswarm up` created.
-	LocalCluster = control.LocalCluster
 )
 
 // localManager is an optional extension of Planner. Each method fails unless `gitswarm up` created

@@ -11,23 +11,11 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/manager/api/access"
-	"github.com/gitswarm/gitswarm/manager/api/forward"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // maxBackupBytes bounds a backup that is restored.
 const maxBackupBytes = 64 << 30
-
-// Codes of failures, for programs.
-const (
-	CodeNoCluster = "no-cluster" // this machine is in none
-	CodeLocked    = "locked"     // this manager waits for its unlock key
-	CodeJoining   = "joining"    // this machine waits for the managers
-	CodeRemoved   = "removed"    // the cluster has removed this machine
-	CodeWorker    = "worker"     // this machine is none of the managers
-	CodeNoQuorum  = forward.CodeNoQuorum
-	CodeNoLeader  = forward.CodeNoLeader
-)
 
 // refusal says why this machine does not answer for the cluster.
 func refusal(p Standing) error {
@@ -43,46 +31,8 @@ func membershipCodes() map[Membership]string {
 	}
 }
 
-// Reach is where a machine is reached and listens.
-type Reach struct {
-	Advertise string `json:"advertise,omitempty" maxLength:"255" doc:"host[:port] that other nodes connect to"`
-	Listen    string `json:"listen,omitempty" maxLength:"255" doc:"host[:port] to listen on; defaults to port 2377 on all addresses"`
-	DataPath  string `json:"dataPath,omitempty" maxLength:"255" doc:"address for container traffic; defaults to the advertise address"`
-}
-
-func (r Reach) addresses() Addresses {
+func addressesOf(r Reach) Addresses {
 	return Addresses{Advertise: r.Advertise, Listen: r.Listen, DataPath: r.DataPath}
-}
-
-// BeginRequest asks this machine to begin a cluster.
-type BeginRequest struct {
-	Reach
-	Autolock         bool     `json:"autolock,omitempty"`
-	ForceNew         bool     `json:"forceNew,omitempty" doc:"force a new single-manager cluster from this manager's state"`
-	Local            bool     `json:"local,omitempty" doc:"let gitswarm up and gitswarm down manage the cluster"`
-	CertExpiry       string   `json:"certExpiry,omitempty" maxLength:"32" doc:"duration, such as 2160h"`
-	TaskHistory      int      `json:"taskHistory,omitempty" minimum:"0" maximum:"1000"`
-	SnapshotInterval uint64   `json:"snapshotInterval,omitempty" maximum:"10000000" doc:"number of Raft log entries between snapshots"`
-	Heartbeat        string   `json:"heartbeat,omitempty" maxLength:"32" doc:"duration, such as 800ms"`
-	AddressPool      []string `json:"addressPool,omitempty" maxItems:"16" doc:"CIDR"`
-	DataPort         uint16   `json:"dataPort,omitempty" doc:"UDP port for container traffic between nodes; defaults to 4789"`
-	WireGuardPort    uint16   `json:"wireguardPort,omitempty" doc:"UDP port for encrypted networks; the next port is also used; defaults to 23770"`
-}
-
-// Beginner is the answer about a cluster that began.
-type Beginner struct {
-	Cluster   string `json:"cluster"`
-	Node      string `json:"node"`
-	Address   string `json:"address" doc:"host:port that other nodes connect to"`
-	UnlockKey string `json:"unlockKey,omitempty" doc:"shown once"`
-}
-
-// JoinRequest asks this machine to join a cluster.
-type JoinRequest struct {
-	Reach
-	Token        string `json:"token" minLength:"1" maxLength:"512"`
-	Manager      string `json:"manager" minLength:"1" maxLength:"255" doc:"host[:port] of any manager"`
-	Availability string `json:"availability,omitempty" enum:"active,paused,drained"`
 }
 
 type (
@@ -144,7 +94,7 @@ func (s *Server) begin(ctx context.Context, in *struct{ Body BeginRequest }) (*b
 		return nil, err
 	}
 	begun, err := machine.Begin(ctx, Beginning{
-		Addresses: r.addresses(), Settings: settings, Autolock: r.Autolock, ForceNew: r.ForceNew,
+		Addresses: addressesOf(r.Reach), Settings: settings, Autolock: r.Autolock, ForceNew: r.ForceNew,
 	}, access.By(ctx))
 	if err != nil {
 		return nil, err
@@ -163,7 +113,7 @@ func (s *Server) join(ctx context.Context, in *struct{ Body JoinRequest }) (*bod
 	}
 	r := in.Body
 	err = machine.Join(ctx, Joining{
-		Addresses: r.addresses(), Token: strings.TrimSpace(r.Token), Manager: r.Manager, Availability: swarm.Availability(r.Availability),
+		Addresses: addressesOf(r.Reach), Token: strings.TrimSpace(r.Token), Manager: r.Manager, Availability: swarm.Availability(r.Availability),
 	}, access.By(ctx))
 	if err != nil {
 		return nil, err

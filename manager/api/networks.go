@@ -12,22 +12,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// NetworkRequest asks for a network that stacks share.
-type NetworkRequest struct {
-	Name       string            `json:"name" minLength:"1" maxLength:"63" doc:"name that stacks refer to under networks: with external: true"`
-	Subnet     string            `json:"subnet,omitempty" maxLength:"64" doc:"CIDR; defaults to a free subnet from the cluster's address pool"`
-	IPRange    string            `json:"ipRange,omitempty" maxLength:"64" doc:"CIDR within the subnet from which container addresses are allocated"`
-	Gateway    string            `json:"gateway,omitempty" maxLength:"64"`
-	Reserved   []string          `json:"reserved,omitempty" maxItems:"1000" doc:"addresses in the subnet that are never allocated to containers"`
-	Internal   bool              `json:"internal,omitempty" doc:"block traffic to and from other networks"`
-	Encrypted  bool              `json:"encrypted,omitempty" doc:"encrypt traffic between nodes"`
-	Strict     bool              `json:"strict,omitempty" doc:"services accept connections only from those in their allow: list"`
-	Attachable bool              `json:"attachable,omitempty" doc:"stored, but has no effect"`
-	MTU        int               `json:"mtu,omitempty"`
-	Labels     map[string]string `json:"labels,omitempty" maxProperties:"100"`
-	IPv6       *NetworkIPv6      `json:"ipv6,omitempty" doc:"give containers an IPv6 address in addition to IPv4; unset fields are allocated automatically"`
-}
-
 type oneNetwork struct {
 	Network string `path:"network" maxLength:"255" doc:"NAME, or STACK_NAME for a network that belongs to a stack"`
 }

@@ -7,16 +7,16 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/control/outageplan"
 	"github.com/gitswarm/gitswarm/manager/api/access"
-	"github.com/gitswarm/gitswarm/manager/internal/outage"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 type (
 	// OutageRequest selects the nodes whose failure is planned.
-	OutageRequest = outage.Request
+	OutageRequest = outageplan.Request
 	// Outage is what would happen if some nodes failed now.
-	Outage = outage.Prediction
+	Outage = outageplan.Prediction
 )
 
 // Outages predicts the effects of node failures.

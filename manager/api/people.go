@@ -8,14 +8,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// TrustedPeople log in at the cluster's OpenID provider.
-type TrustedPeople struct {
-	Email  string `json:"email,omitempty" doc:"email address verified by the provider"`
-	Domain string `json:"domain,omitempty" doc:"domain of a verified email address"`
-	Group  string `json:"group,omitempty" doc:"group name as reported by the provider"`
-	Issuer string `json:"issuer" doc:"OIDC issuer that the rule applies to; users of other providers do not match"`
-}
-
 type peopleBody struct {
 	Kind   string `json:"kind" enum:"email,domain,group"`
 	Value  string `json:"value" minLength:"1" maxLength:"255" doc:"an email address (ana@example.org), a domain (example.org) or a group name as reported by the provider"`

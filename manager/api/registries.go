@@ -4,34 +4,12 @@ import (
 	"context"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// Registry is how the cluster reaches a container registry, as users see it.
-type Registry struct {
-	Host       string    `json:"host"`
-	Username   string    `json:"username,omitempty"`
-	Credential bool      `json:"credential" doc:"whether a password or token is stored"`
-	PlainHTTP  bool      `json:"plainHttp,omitempty"`
-	Authority  bool      `json:"authority,omitempty" doc:"whether custom CA certificates are configured"`
-	Mirror     string    `json:"mirror,omitempty" doc:"HOST[:PORT][/PATH] of the mirror that images are pulled from"`
-	Changed    time.Time `json:"changed"`
-}
-
-// RegistryRequest says how a registry is reached. What is left out stays.
-type RegistryRequest struct {
-	Host      string  `json:"host" minLength:"1" maxLength:"255" doc:"HOST[:PORT]; docker.io is Docker Hub"`
-	Username  string  `json:"username,omitempty" maxLength:"255" doc:"if empty, the password is used as an identity token"`
-	Password  *string `json:"password,omitempty" maxLength:"65536" doc:"password or token; never returned"`
-	PlainHTTP *bool   `json:"plainHttp,omitempty" doc:"connect without TLS"`
-	Authority string  `json:"authority,omitempty" maxLength:"262144" doc:"PEM CA certificates to trust for this registry in addition to the system roots"`
-	Mirror    *string `json:"mirror,omitempty" maxLength:"1024" doc:"HOST[:PORT][/PATH] of a mirror to pull images from; empty pulls from the registry directly"`
-}
 
 func (s *Server) registryRoutes(to router) {
 	add(to, reading("list-registries", "/v1/registries", "List container registries, without their credentials"), s.listRegistries)

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"io"
-	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/access"
@@ -13,34 +12,6 @@ import (
 
 // Restore describes the restore of a volume from a backup.
 type Restore = status.Restore
-
-// RestorePlan describes what a restore would do.
-type RestorePlan struct {
-	Volume string      `json:"volume"`
-	Backup Backup      `json:"backup"`
-	Node   string      `json:"node" doc:"hostname of the node that the volume would be restored to"`
-	Newer  []NewerCopy `json:"newer" doc:"copies of the backup's volume that have more recent data"`
-	Note   string      `json:"note,omitempty" doc:"why the newest backup was not selected"`
-
-	Replicas string        `json:"replicas,omitempty" doc:"numbers of the replicas that would get the data, such as 2 or 1-3"`
-	Next     []RestoreStep `json:"next,omitempty" doc:"further restores that the request needs; each takes a request of its own"`
-	Waits    string        `json:"waits,omitempty" doc:"why the restore would wait before it stops the service"`
-}
-
-// RestoreStep is the restore of some replicas from one backup.
-type RestoreStep struct {
-	Replicas string `json:"replicas"`
-	Backup   Backup `json:"backup"`
-}
-
-// NewerCopy is a copy of a volume that has more recent data than a backup.
-type NewerCopy struct {
-	Kind      string     `json:"kind" enum:"volume,backup,standby,moved,unrecorded"`
-	Node      string     `json:"node,omitempty" doc:"hostname; unset for a backup that is only stored off-site"`
-	Backup    string     `json:"backup,omitempty" doc:"backup ID"`
-	Taken     *time.Time `json:"taken,omitempty" doc:"time of its data; unset for the kinds volume and unrecorded"`
-	Reachable bool       `json:"reachable"`
-}
 
 // restorer is a Backups that supports staged restores and downloads.
 type restorer interface {

@@ -15,26 +15,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// RunRequest is a request to run a one-off task of a service alongside its replicas.
-type RunRequest struct {
-	Service    string   `json:"service" minLength:"3" maxLength:"512" doc:"STACK/SERVICE"`
-	Args       []string `json:"args,omitempty" maxItems:"1024" doc:"arguments to the entrypoint; defaults to the service's command"`
-	Entrypoint []string `json:"entrypoint,omitempty" maxItems:"1024" doc:"defaults to the service's entrypoint; a single empty string clears it"`
-	Env        []string `json:"env,omitempty" maxItems:"1024" doc:"K=V"`
-	User       string   `json:"user,omitempty" maxLength:"255"`
-	WorkingDir string   `json:"workingDir,omitempty" maxLength:"4096"`
-	TTY        bool     `json:"tty,omitempty"`
-	Stdin      bool     `json:"stdin,omitempty"`
-	Rows       uint16   `json:"rows,omitempty"`
-	Cols       uint16   `json:"cols,omitempty"`
-	Seconds    int      `json:"seconds,omitempty" minimum:"0" maximum:"31536000" doc:"timeout in seconds; 0 means no timeout. Applies only to detached tasks"`
-}
-
-// RunStarted identifies a detached one-off task.
-type RunStarted struct {
-	ID string `json:"id"`
-}
-
 // Runs starts one-off tasks.
 type Runs interface {
 	StartRun(ctx context.Context, order RunOrder, by string) (swarm.TaskID, error)

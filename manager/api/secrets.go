@@ -12,13 +12,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// SecretRequest sets the content of an external secret or config.
-type SecretRequest struct {
-	Name    string `json:"name" minLength:"1" maxLength:"255" pattern:"^[a-zA-Z0-9][a-zA-Z0-9._-]*$"`
-	Kind    string `json:"kind,omitempty" enum:"secret,config" doc:"defaults to secret"`
-	Content []byte `json:"content,omitempty" doc:"base64-encoded and non-empty; never returned"`
-}
-
 // Secrets manages the secrets and encryption keys stored in the cluster.
 type Secrets interface {
 	Secrets() []Secret // sorted by kind and name

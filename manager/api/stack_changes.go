@@ -15,18 +15,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Done is the response to an operation that changes the cluster.
-type Done struct {
-	Text     string   `json:"text" doc:"human-readable result"`
-	Stacks   []string `json:"stacks,omitempty" doc:"affected stacks"`
-	Revision string   `json:"revision,omitempty"`
-
-	Warnings []string `json:"warnings,omitempty" doc:"possible adverse effects of the change"`
-
-	Rollback bool   `json:"rollback,omitempty" doc:"the approved plan is a rollback"`
-	After    uint64 `json:"after,omitempty" doc:"the last rollout before an approved rollback or retry"`
-}
-
 type (
 	onStack[T any] struct {
 		Stack string `path:"stack" maxLength:"255"`

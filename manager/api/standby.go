@@ -12,9 +12,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// FailoverPlan describes a failover of volumes to their standby copies.
-type FailoverPlan = control.FailoverPlan
-
 // standbyKeeper is an optional extension of Volumes. It manages copies of volumes on other nodes.
 type standbyKeeper interface {
 	SyncVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID) (swarm.StandbyCopy, error)

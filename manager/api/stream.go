@@ -15,11 +15,6 @@ import (
 // lineTimeout is how long a client may take to read a line of a stream.
 const lineTimeout = 30 * time.Second
 
-// Broken is the last line of a stream that broke.
-type Broken struct {
-	Error *Failure `json:"error"`
-}
-
 type (
 	eventQuery struct {
 		Stack  string `query:"stack" maxLength:"255"`
@@ -78,7 +73,7 @@ func addStream[I any](to router, id, path, summary string, line any, prepare fun
 			stream.SetHeader("Content-Type", "application/x-ndjson")
 			emit := lines(stream)
 			if err := run(stream.Context(), emit); err != nil && stream.Context().Err() == nil {
-				_ = emit(Broken{failure.Of(err, http.StatusInternalServerError)}) // the client is gone if this fails
+				_ = emit(Broken{Error: failure.Of(err, http.StatusInternalServerError)}) // the client is gone if this fails
 			}
 		}}, nil
 	})

@@ -20,30 +20,6 @@ const (
 	longestToken = 2 * 365 * 24 * time.Hour
 )
 
-// Token is a user's right to use this API remotely, as users see it.
-type Token struct {
-	ID      string    `json:"id"`
-	Name    string    `json:"name"`
-	Role    string    `json:"role"`
-	Source  string    `json:"source,omitempty" doc:"source that the token is restricted to, or env:NAME"`
-	Created time.Time `json:"created"`
-	Expires time.Time `json:"expires,omitzero"`
-	Expired bool      `json:"expired,omitempty"`
-
-	Environment string `json:"environment,omitempty" doc:"environment that the token is restricted to"`
-
-	Jobs   *TrustedJobs   `json:"jobs,omitempty" doc:"CI jobs that authenticate without a secret; this token does not expire"`
-	People *TrustedPeople `json:"people,omitempty" doc:"users who log in through the OpenID provider; this token does not expire"`
-}
-
-// MadeToken is a token that was made.
-type MadeToken struct {
-	Token
-	Secret  string `json:"secret" doc:"the full token; shown only once"`
-	Pin     string `json:"pin,omitempty" doc:"fingerprint of the cluster's CA"`
-	Command string `json:"command" doc:"command to run on the client"`
-}
-
 type tokenBody struct {
 	Name   string `json:"name" minLength:"1" maxLength:"64" pattern:"^[^\\x00-\\x1f\\x7f]+$" doc:"name of the token's owner, shown in events"`
 	Role   string `json:"role" enum:"viewer,ci,operator,admin"`

@@ -4,20 +4,10 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/envfile"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
-)
-
-type (
-	// Variable describes a stored variable without its value.
-	Variable = control.Variable
-	// VariablesRequest changes the stored variables of a stack.
-	VariablesRequest = control.VariablesRequest
-	// VariablesResult is the result of a VariablesRequest.
-	VariablesResult = control.VariablesResult
 )
 
 // variableStore is an optional extension of Stacks.

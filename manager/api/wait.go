@@ -13,12 +13,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// WaitLine is one line of the wait stream: either a progress update or the final outcome.
-type WaitLine struct {
-	Pending []string `json:"pending,omitempty"`
-	Outcome *Outcome `json:"outcome,omitempty"`
-}
-
 const (
 	waitDebounce      = 50 * time.Millisecond // minimum interval between status computations
 	waitDelayFactor   = 10                    // also wait this many times the duration of the last check, to limit CPU use with thousands of stacks

@@ -21,16 +21,6 @@ type Webhooks interface {
 	Announce(swarm.SourceID)
 }
 
-// Webhook holds the paths and secrets of a source's push webhook.
-type Webhook struct {
-	Path string `json:"path" doc:"path on the user API; it contains the secret, which can only trigger a fetch"`
-
-	SignedPath   string `json:"signedPath" doc:"path for git servers that sign requests with the secret; not itself secret"`
-	Secret       string `json:"secret" doc:"secret that git servers sign requests with, or that GitLab sends as a token"`
-	SigningToken string `json:"signingToken" doc:"the secret in the format of signing_token in GitLab's API"`
-	Forge        string `json:"forge,omitempty" doc:"github, gitlab, gitea, forgejo or bitbucket, if it can be inferred from the repository URL"`
-}
-
 const (
 	signedWebhookPath = "/v1/webhooks/{source}"
 	webhookPath       = signedWebhookPath + "/{secret}"

@@ -8,16 +8,9 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// ProviderSettings is the API representation of the OIDC settings. It contains no secrets.
-type ProviderSettings struct {
-	OIDCIssuer   string `json:"oidcIssuer,omitempty" doc:"OpenID provider for logging in to the web UI"`
-	OIDCClientID string `json:"oidcClientId,omitempty" doc:"the cluster's client ID at the provider"`
-	OIDCGroups   string `json:"oidcGroups,omitempty" doc:"claim that lists a user's groups; defaults to groups"`
-	OIDCScopes   string `json:"oidcScopes,omitempty" doc:"space-separated scopes requested in addition to openid; defaults to email, profile and groups"`
-}
 
 // Shown returns the settings without the client secret.
 func Shown(s swarm.LoginSettings) ProviderSettings {
@@ -77,3 +70,6 @@ func (f *Flow) Changed(ctx context.Context, current swarm.LoginSettings, change 
 	}
 	return &next, nil
 }
+
+// ProviderSettings describes the identity provider in the control API.
+type ProviderSettings = control.ProviderSettings

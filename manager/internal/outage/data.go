@@ -4,36 +4,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/control/outageplan"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// AffectedData is data that is stored on a node that fails.
-type AffectedData struct {
-	Kind     string       `json:"kind" enum:"volume,anonymous-volume,bind-mount,image"`
-	Name     string       `json:"name" doc:"name of the volume or image, or REPLICA:PATH"`
-	Node     string       `json:"node" doc:"hostname of the node"`
-	Recovery Recovery     `json:"recovery" enum:"failover,members,rebuild,per-node,standby,backup,none"`
-	Copy     *status.Copy `json:"copy,omitempty" doc:"newest copy that survives; later writes are lost"`
-	Summary  string       `json:"summary"`
-}
-
-// Recovery is how data comes back if its node does not.
-type Recovery string
-
-// The kinds of recovery.
-const (
-	ByFailover Recovery = "failover" // automatically, from the standby copy
-	ByMembers  Recovery = "members"  // a majority of its quorum group survives
-	ByRebuild  Recovery = "rebuild"  // an image is built or loaded again
-	PerNode    Recovery = "per-node" // it belongs to a global service, so no other node needs it
-	ByStandby  Recovery = "standby"  // with `gitswarm volume failover`
-	ByBackup   Recovery = "backup"   // with `gitswarm volume restore`
-	Lost       Recovery = "none"
-)
-
-func (r Recovery) automatic() bool { return r != ByStandby && r != ByBackup && r != Lost }
 
 // addVolumes adds the named volumes, except those of previews and of removed stacks.
 func (c *comparison) addVolumes() {
@@ -48,22 +23,22 @@ func (c *comparison) addVolumes() {
 		if record.Preview != nil || c.request.Shows != nil && (!owned || !c.request.Shows(record)) {
 			continue
 		}
-		d := AffectedData{Kind: "volume", Name: names.Of(v.ID).Shown(), Node: c.before.Hostname(v.Node), Copy: during.NewestCopy(v)}
+		d := outageplan.AffectedData{Kind: "volume", Name: names.Of(v.ID).Shown(), Node: c.before.Hostname(v.Node), Copy: during.NewestCopy(v)}
 		later := c.recordAfter(v)
 		switch {
 		case later.Failover.From == v.Node:
 			d.Copy = during.StandbyCopy(v)
-			d.Recovery, d.Summary = ByFailover, c.loss(d.Copy)+"; fails over to "+c.after.Hostname(later.Node)
+			d.Recovery, d.Summary = outageplan.ByFailover, c.loss(d.Copy)+"; fails over to "+c.after.Hostname(later.Node)
 		case d.Copy == nil:
-			d.Recovery, d.Summary = Lost, "everything; no standby copy or backup survives"
+			d.Recovery, d.Summary = outageplan.Lost, "everything; no standby copy or backup survives"
 		case d.Copy.Kind == "standby":
-			d.Recovery = ByStandby
+			d.Recovery = outageplan.ByStandby
 			d.Summary = fmt.Sprintf("%s; `gitswarm volume failover` uses the standby copy on %s", c.loss(d.Copy), d.Copy.Where)
 			if later.Standby.Waiting != "" {
 				d.Summary += " (not automatic: " + later.Standby.Waiting + ")"
 			}
 		default:
-			d.Recovery = ByBackup
+			d.Recovery = outageplan.ByBackup
 			d.Summary = fmt.Sprintf("%s; `gitswarm volume restore` uses the backup on %s", c.loss(d.Copy), d.Copy.Where)
 		}
 		c.addData(d, record.Name, c.usersOf(record, v.ID))
@@ -104,16 +79,16 @@ func (c *comparison) loss(of *status.Copy) string {
 }
 
 // addData adds an entry. Data that its users do not need from this node requires no recovery.
-func (c *comparison) addData(d AffectedData, stack swarm.StackName, users []swarm.Service) {
+func (c *comparison) addData(d outageplan.AffectedData, stack swarm.StackName, users []swarm.Service) {
 	all := func(is func(swarm.Service) bool) bool {
 		return len(users) > 0 && !slices.ContainsFunc(users, func(s swarm.Service) bool { return !is(s) })
 	}
 	switch {
-	case d.Recovery == ByFailover:
+	case d.Recovery == outageplan.ByFailover:
 	case all(func(s swarm.Service) bool { return s.Mode.PerNode() }):
-		d.Recovery, d.Summary = PerNode, "this node's own data of a global service"
+		d.Recovery, d.Summary = outageplan.PerNode, "this node's own data of a global service"
 	case all(func(s swarm.Service) bool { return c.keepsQuorum(swarm.NewServiceID(stack, s.Name)) }):
-		d.Recovery, d.Summary = ByMembers, "this member's copy; a majority of its quorum group survives"
+		d.Recovery, d.Summary = outageplan.ByMembers, "this member's copy; a majority of its quorum group survives"
 	}
 	c.report.Data = append(c.report.Data, d)
 }
@@ -132,7 +107,7 @@ func (c *comparison) addLocalData(replicas []replica) {
 		}
 		add := func(kind, path, summary string) {
 			name := string(r.Service.Stack()) + "/" + swarm.SlotName(r.Service.Name(), r.Slot) + ":" + path
-			d := AffectedData{Kind: kind, Name: name, Node: c.before.Hostname(last.Node), Recovery: Lost, Summary: summary}
+			d := outageplan.AffectedData{Kind: kind, Name: name, Node: c.before.Hostname(last.Node), Recovery: outageplan.Lost, Summary: summary}
 			c.addData(d, r.Service.Stack(), []swarm.Service{r.service})
 		}
 		if mount, has := r.service.AnonymousData(); has {
@@ -155,15 +130,19 @@ func (c *comparison) addImages() {
 		if at < 0 || slices.ContainsFunc(image.Nodes, c.isUp) || !slices.ContainsFunc(image.Services, shown) {
 			continue
 		}
-		d := AffectedData{Kind: "image", Name: image.Name(), Node: c.before.Hostname(image.Nodes[at]), Recovery: ByRebuild}
+		d := outageplan.AffectedData{Kind: "image", Name: image.Name(), Node: c.before.Hostname(image.Nodes[at]), Recovery: outageplan.ByRebuild}
 		switch {
 		case !image.Pushed:
 			d.Summary = "the stored copies; it is rebuilt from git"
 		case len(c.before.BackupTargets) > 0:
 			d.Summary = "the stored copies; it is loaded from a backup target, if the last backup has it"
 		default:
-			d.Recovery, d.Summary = Lost, "the stored copies; it must be pushed again, unless another node runs it"
+			d.Recovery, d.Summary = outageplan.Lost, "the stored copies; it must be pushed again, unless another node runs it"
 		}
 		c.report.Data = append(c.report.Data, d)
 	}
+}
+
+func automatic(r outageplan.Recovery) bool {
+	return r != outageplan.ByStandby && r != outageplan.ByBackup && r != outageplan.Lost
 }

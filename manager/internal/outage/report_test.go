@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control/outageplan"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -31,7 +32,7 @@ func shop(services ...swarm.Service) status.Snapshot {
 }
 
 // without compares a cluster with one in which nodes are down and nothing has reacted. The manager is w3.
-func without(before status.Snapshot, nodes ...swarm.NodeID) Prediction {
+func without(before status.Snapshot, nodes ...swarm.NodeID) outageplan.Prediction {
 	after := before
 	after.Nodes = slices.Clone(before.Nodes)
 	for i := range after.Nodes {
@@ -39,7 +40,7 @@ func without(before status.Snapshot, nodes ...swarm.NodeID) Prediction {
 			after.Nodes[i].State = swarm.NodeDown
 		}
 	}
-	return Compare(Request{Nodes: nodes}, ManagersOf([]swarm.NodeID{"w3"}, after.Nodes), before, after)
+	return Compare(outageplan.Request{Nodes: nodes}, ManagersOf([]swarm.NodeID{"w3"}, after.Nodes), before, after)
 }
 
 func TestVolumeFallsBackToTheNewestCopyThatSurvives(t *testing.T) {
@@ -62,7 +63,7 @@ func TestBackupOfAnotherReplicaDoesNotCount(t *testing.T) {
 	s := shop()
 	s.Volumes = []swarm.KeptVolume{{ID: "shop/data", Node: "w1", Slots: "1"}, {ID: "shop/data", Node: "w2", Slots: "2"}}
 	s.Backups = []swarm.Backup{{Volume: "shop/data", From: "w2", Slots: "2", Node: "w3", Began: noon, Ended: noon}}
-	for node, want := range map[swarm.NodeID]Recovery{"w1": Lost, "w2": ByBackup} {
+	for node, want := range map[swarm.NodeID]outageplan.Recovery{"w1": outageplan.Lost, "w2": outageplan.ByBackup} {
 		if p := without(s, node); len(p.Data) != 1 || p.Data[0].Recovery != want {
 			t.Errorf("without %s: %+v, want the recovery %q", node, p.Data, want)
 		}
@@ -90,7 +91,7 @@ func TestDataOutsideNamedVolumesIsReported(t *testing.T) {
 
 func TestLeasedServiceStopsWithTheManagersQuorum(t *testing.T) {
 	p := without(shop(swarm.Service{Name: "db", Task: swarm.TaskSpec{Leased: true}}, swarm.Service{Name: "web"}), "w3")
-	if len(p.Services) != 1 || p.Services[0].Service != "shop/db" || p.Services[0].Outcome != Down || !strings.Contains(p.Services[0].Summary, "lease") {
+	if len(p.Services) != 1 || p.Services[0].Service != "shop/db" || p.Services[0].Outcome != outageplan.Down || !strings.Contains(p.Services[0].Summary, "lease") {
 		t.Errorf("services = %+v, want only shop/db, down for lack of a lease", p.Services)
 	}
 }

@@ -7,27 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/control/outageplan"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// AffectedService is a service that loses running replicas.
-type AffectedService struct {
-	Service swarm.ServiceID `json:"service"`
-	Preview bool            `json:"preview,omitempty" doc:"it belongs to a preview"`
-	Availability
-	Replicas []AffectedReplica `json:"replicas" doc:"the replicas that stop"`
-	Summary  string            `json:"summary"`
-}
-
-// AffectedReplica is a replica that stops.
-type AffectedReplica struct {
-	Slot      int    `json:"slot,omitempty" doc:"absent for a global service"`
-	From      string `json:"from" doc:"hostname of its node"`
-	To        string `json:"to,omitempty" doc:"hostname of the node on which it restarts; absent if it does not"`
-	Reason    string `json:"reason,omitempty" doc:"why it does not restart"`
-	Preempted bool   `json:"preempted,omitempty" doc:"its node stays up, but production needs the capacity"`
-}
 
 // A replica is a slot, or the node of a global service, before and after the outage.
 type replica struct {
@@ -99,33 +82,26 @@ func isWanted(tasks []swarm.Task) bool {
 
 func (c *comparison) addServices(record swarm.StackRecord, replicas []replica) {
 	for len(replicas) > 0 {
-		s := AffectedService{Service: replicas[0].Service, Preview: record.Preview != nil}
+		s := outageplan.AffectedService{Service: replicas[0].Service, Preview: record.Preview != nil}
 		for ; len(replicas) > 0 && replicas[0].Service == s.Service; replicas = replicas[1:] {
 			if r := replicas[0]; r.from != "" {
-				s.Availability.add(r)
+				add(&s.Availability, r)
 				if r.stops {
 					s.Replicas = append(s.Replicas, c.describeReplica(r, s.Preview))
 				}
 			}
 		}
 		if len(s.Replicas) > 0 {
-			s.judge(1)
-			s.Summary = s.summary()
+			judge(&s.Availability, 1)
+			s.Summary = summary(s)
 			c.report.Services = append(c.report.Services, s)
 		}
 	}
 }
 
-// add counts a replica that is available before the outage.
-func (a *Availability) add(r replica) {
-	a.Before++
-	a.During += count(!r.stops)
-	a.After += count(!r.stops || r.to != "")
-}
-
-func (c *comparison) describeReplica(r replica, preview bool) AffectedReplica {
+func (c *comparison) describeReplica(r replica, preview bool) outageplan.AffectedReplica {
 	quorumLost := c.report.Managers.QuorumLost
-	described := AffectedReplica{Slot: r.Slot, From: c.before.Hostname(r.from), Preempted: preview && !quorumLost && !c.fails(r.from)}
+	described := outageplan.AffectedReplica{Slot: r.Slot, From: c.before.Hostname(r.from), Preempted: preview && !quorumLost && !c.fails(r.from)}
 	switch {
 	case r.to != "":
 		described.To = c.after.Hostname(r.to)
@@ -161,8 +137,15 @@ func (c *comparison) obstacle(r replica) string {
 	return "no replacement starts in the stack's present state; see `gitswarm status " + string(r.Service.Stack()) + "`"
 }
 
+// add counts a replica that is available before the outage.
+func add(a *outageplan.Availability, r replica) {
+	a.Before++
+	a.During += count(!r.stops)
+	a.After += count(!r.stops || r.to != "")
+}
+
 // summary names up to a few replicas for each thing that happens to them.
-func (s AffectedService) summary() string {
+func summary(s outageplan.AffectedService) string {
 	var parts, reasons []string
 	waiting := make(map[string][]string)
 	for _, r := range s.Replicas {
