@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"runtime/debug"
 
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -16,8 +16,8 @@ var Release string
 
 // Version returns the version of this binary, including its release tag and the commit it was built
 // from.
-func Version() api.Version {
-	built := api.Version{Version: cmp.Or(Release, "devel"), Go: runtime.Version(), Level: swarm.Level}
+func Version() control.Version {
+	built := control.Version{Version: cmp.Or(Release, "devel"), Go: runtime.Version(), Level: swarm.Level}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return built

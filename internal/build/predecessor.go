@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -24,7 +24,7 @@ const (
 )
 
 // Query runs the gitswarm binary at path and returns its version.
-func Query(ctx context.Context, path string) (api.Version, error) {
+func Query(ctx context.Context, path string) (control.Version, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, path, "version", "-o", "json")
@@ -32,13 +32,13 @@ func Query(ctx context.Context, path string) (api.Version, error) {
 	cmd.Dir, cmd.WaitDelay = "/", time.Second
 	output, err := cmd.Output()
 	if err != nil {
-		return api.Version{}, fmt.Errorf("query version of %s: %w", path, errors.Join(err, ctx.Err()))
+		return control.Version{}, fmt.Errorf("query version of %s: %w", path, errors.Join(err, ctx.Err()))
 	}
 	var versions struct {
-		Client api.Version `json:"client"`
+		Client control.Version `json:"client"`
 	}
 	if err := json.Unmarshal(output, &versions); err != nil {
-		return api.Version{}, fmt.Errorf("query version of %s: %w", path, err)
+		return control.Version{}, fmt.Errorf("query version of %s: %w", path, err)
 	}
 	return versions.Client, nil
 }
@@ -50,7 +50,7 @@ func Query(ctx context.Context, path string) (api.Version, error) {
 // before an upgrade. Such a daemon rejects a binary that is more than one data level (state format
 // version) ahead. ForCaller therefore reports the daemon's level plus one, which this build also
 // supports.
-func ForCaller(ctx context.Context) api.Version {
+func ForCaller(ctx context.Context) control.Version {
 	version := Version()
 	if !slices.Equal(os.Environ(), []string{noDaemon}) {
 		return version

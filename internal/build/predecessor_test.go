@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 		if level, old := strings.CutPrefix(filepath.Base(own), "level-"); old {
 			version.Level, _ = strconv.Atoi(level)
 		}
-		_ = json.NewEncoder(os.Stdout).Encode(map[string]api.Version{"client": version})
+		_ = json.NewEncoder(os.Stdout).Encode(map[string]control.Version{"client": version})
 	case "daemon", "script":
 		cmd := exec.Command(os.Args[2], "version", "-o", "json")
 		cmd.Env, cmd.Stdout = os.Args[3:], os.Stdout
@@ -67,7 +67,7 @@ func TestForCallerLowersLevelOnlyForOldDaemon(t *testing.T) {
 			t.Fatal(err)
 		}
 		text, err := exec.Command(parent, append([]string{c.command, own}, c.env...)...).Output()
-		var got map[string]api.Version
+		var got map[string]control.Version
 		if err != nil || json.Unmarshal(text, &got) != nil || got["client"].Level != c.want {
 			t.Errorf("%s of level %d with %q got %s (%v), want level %d", c.command, c.level, c.env, text, err, c.want)
 		}

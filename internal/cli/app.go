@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // App holds the I/O streams and global flags that all commands share.
@@ -83,7 +83,7 @@ func (a *App) CompleteTargets(cmd *cobra.Command, args []string, prefix string) 
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), 2*time.Second)
 	defer cancel()
-	var status api.Status
+	var status status.Status
 	client, err := a.Client()
 	if err != nil || client.Get(ctx, "/v1/status", nil, &status) != nil {
 		return nil, none

@@ -12,8 +12,8 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/contexts"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
-	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 // askAuthority asks a manager which roots its cluster trusts. The certificates
@@ -28,7 +28,7 @@ func askAuthority(ctx context.Context, transport http.RoundTripper, base *url.UR
 		return nil, nil, (&Client{host: base.String()}).unreachable(err)
 	}
 	defer answer.Body.Close()
-	var authority api.Authority
+	var authority control.Authority
 	if err := json.NewDecoder(io.LimitReader(answer.Body, maxLine)).Decode(&authority); err != nil {
 		return nil, nil, fmt.Errorf("fetch CA certificate from %s: %w", base, err)
 	}
@@ -53,7 +53,7 @@ func FetchAuthority(ctx context.Context, host, pin string) (string, error) {
 	for _, c := range shown { // a root that was replaced is among them for a while
 		known = append(known, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
 	}
-	pinned, err := api.Pinned(known, pin)
+	pinned, err := control.Pinned(known, pin)
 	if err != nil {
 		return "", fmt.Errorf("fetch CA certificate from %s: %w: the CA was rotated (`gitswarm ca rotate`), the pin is for another cluster, or the connection is being intercepted; run `gitswarm cluster inspect` on a manager to get the current pin", base, err)
 	}
@@ -66,7 +66,7 @@ func FetchAuthority(ctx context.Context, host, pin string) (string, error) {
 
 // notePin says once that a pin is about to be worth nothing.
 func notePin(a *App, pin, believed string) {
-	if pins := api.Pins([]byte(believed)); !slices.Contains(pins, pin) && !a.pinNoted {
+	if pins := control.Pins([]byte(believed)); !slices.Contains(pins, pin) && !a.pinNoted {
 		a.pinNoted = true
 		fmt.Fprintf(a.Stderr, "the CA pinned by GITSWARM_CA_PIN was rotated; the old pin works only until the managers renew their certificates → GITSWARM_CA_PIN=%s\n",
 			pins[len(pins)-1])
@@ -77,7 +77,7 @@ func notePin(a *App, pin, believed string) {
 // once for each command and only while that is, or was, being replaced.
 func (c *Client) followAuthority(ctx context.Context, answer *http.Response) {
 	const direct = 2 // certificates: the manager's, and the root
-	if c.saved.CA == "" || answer.TLS == nil || len(answer.TLS.VerifiedChains[0]) == direct && len(api.Pins([]byte(c.saved.CA))) == 1 {
+	if c.saved.CA == "" || answer.TLS == nil || len(answer.TLS.VerifiedChains[0]) == direct && len(control.Pins([]byte(c.saved.CA))) == 1 {
 		return
 	}
 	kept := c.saved

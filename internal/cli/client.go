@@ -19,8 +19,9 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/contexts"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/shorten"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/api/forward"
 	"github.com/gitswarm/gitswarm/manager/api/frames"
 )
@@ -75,8 +76,8 @@ func (c *Client) Call(ctx context.Context, method, path string, query url.Values
 // Send returns an answer that is no error; the caller closes its body.
 func (c *Client) Send(ctx context.Context, method, path string, query url.Values, in io.Reader, header http.Header) (*http.Response, error) {
 	address := url.URL{Scheme: c.base.Scheme, Host: c.base.Host, RawQuery: query.Encode()}
-	if name := c.app.Environment; name != "" && api.FiltersByEnvironment(method, path) {
-		address.RawQuery = strings.TrimPrefix(address.RawQuery+"&"+url.Values{api.EnvironmentFilter: {name}}.Encode(), "&")
+	if name := c.app.Environment; name != "" && control.FiltersByEnvironment(method, path) {
+		address.RawQuery = strings.TrimPrefix(address.RawQuery+"&"+url.Values{control.EnvironmentFilter: {name}}.Encode(), "&")
 	}
 	request, err := http.NewRequestWithContext(ctx, method, address.JoinPath(path).String(), in) // callers have escaped the path
 	if err != nil {
@@ -131,10 +132,10 @@ func (c *Client) noteStale(answer *http.Response) {
 }
 
 func refusal(answer *http.Response) error {
-	failed := new(api.Failure)
+	failed := new(failure.Failure)
 	data, err := io.ReadAll(io.LimitReader(answer.Body, maxLine))
 	if err != nil || json.Unmarshal(data, failed) != nil || failed.Status == 0 {
-		return &api.Failure{Status: answer.StatusCode, Detail: fmt.Sprintf("daemon returned %s: %s", answer.Status, FirstLine(data))}
+		return &failure.Failure{Status: answer.StatusCode, Detail: fmt.Sprintf("daemon returned %s: %s", answer.Status, FirstLine(data))}
 	}
 	return failed
 }
@@ -212,7 +213,7 @@ func (c *Client) StreamFrom(ctx context.Context, method, path string, query url.
 	lines := bufio.NewScanner(answer.Body)
 	lines.Buffer(make([]byte, 64<<10), maxLine)
 	for lines.Scan() {
-		var broken api.Broken
+		var broken control.Broken
 		if bytes.HasPrefix(lines.Bytes(), []byte(`{"error":`)) && json.Unmarshal(lines.Bytes(), &broken) == nil && broken.Error != nil {
 			return broken.Error
 		}

@@ -9,7 +9,7 @@ import (
 	"net/url"
 
 	"github.com/gitswarm/gitswarm/internal/contexts"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 // ResolveHost returns the address to use for target. An HTTPS address without a port means port 2380.
@@ -56,7 +56,7 @@ func publicAuthority(ctx context.Context, base *url.URL, roots *x509.CertPool) s
 // PublicHost returns the address of the remote API to give to users, CI jobs and git servers, and
 // whether that is the API's domain, which needs no CA pin.
 func (c *Client) PublicHost(ctx context.Context) (host string, isDomain bool) {
-	var cluster api.Cluster
+	var cluster control.Cluster
 	_ = c.Get(ctx, "/v1/cluster", nil, &cluster) // without the settings, the defaults apply
 	if cluster.APIDomain != "" {
 		return cluster.APIDomain, true

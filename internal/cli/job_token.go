@@ -13,7 +13,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 // jobToken fetches and caches the OIDC ID token of the GitHub or Forgejo Actions job that runs this
@@ -106,5 +106,5 @@ func audienceFromCA(caPEM string) string {
 	if err != nil || len(root.Subject.Organization) == 0 {
 		return ""
 	}
-	return api.Audience(root.Subject.Organization[0])
+	return control.Audience(root.Subject.Organization[0])
 }

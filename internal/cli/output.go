@@ -12,7 +12,10 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/danielgtaylor/huma/v2/yaml"
+
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -145,7 +148,10 @@ func (a *App) Encode(value any, format string) error {
 			fmt.Fprintln(a.Stdout, "---")
 		}
 		a.yamlWritten = true
-		return api.WriteYAML(a.Stdout, &data)
+		if err := yaml.Convert(a.Stdout, &data); err != nil {
+			return fmt.Errorf("write response as YAML: %w", err)
+		}
+		return nil
 	}
 	_, err := a.Stdout.Write(data.Bytes())
 	return err
@@ -156,7 +162,7 @@ func Ago(now, then time.Time) string {
 	if then.IsZero() {
 		return "-"
 	}
-	return api.Ago(now.Sub(then)) + " ago"
+	return status.Ago(now.Sub(then)) + " ago"
 }
 
 // TimeLeft formats the time until an expiry. It allows for the time that has passed since the expiry
@@ -168,7 +174,7 @@ func TimeLeft(d time.Duration) string {
 	case d >= time.Hour:
 		d = d.Round(time.Minute)
 	}
-	return api.Ago(d)
+	return status.Ago(d)
 }
 
 // Elapsed formats the duration between two times, such as "12s". It returns "-" if there is no end
@@ -177,7 +183,7 @@ func Elapsed(began time.Time, ended *time.Time) string {
 	if ended == nil {
 		return "-"
 	}
-	return api.Ago(ended.Sub(began))
+	return status.Ago(ended.Sub(began))
 }
 
 // Plural formats a count with its noun, such as "1 stack" or "2 stacks".
@@ -214,7 +220,7 @@ func FormatLabels(labels map[string]string) string {
 // ForEach runs an action for each name and prints the results. With a single name, it returns the
 // action's error. With several names, it prints each error and continues, then returns exit code 1
 // if any action failed.
-func ForEach(a *App, names []string, act func(name string) (api.Done, error)) error {
+func ForEach(a *App, names []string, act func(name string) (control.Done, error)) error {
 	failed := false
 	for _, name := range names {
 		done, err := act(name)

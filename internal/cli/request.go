@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 // Get calls Client.Get on a new client. Like Post and Call, it is for a single request. A command
@@ -45,13 +45,13 @@ func (a *App) List(cmd *cobra.Command, path string, into any, text func(wide boo
 }
 
 // ShowDone prints the result of an action with Show.
-func (a *App) ShowDone(done api.Done) error {
+func (a *App) ShowDone(done control.Done) error {
 	return a.Show(done, func(bool) { fmt.Fprintln(a.Stdout, done.Text) })
 }
 
 // PostAndShow posts a request as JSON and prints the result.
 func PostAndShow(a *App, cmd *cobra.Command, path string, request any) error {
-	var done api.Done
+	var done control.Done
 	if err := a.Post(cmd.Context(), path, request, &done); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func PostAndShow(a *App, cmd *cobra.Command, path string, request any) error {
 
 // CallAndShow sends a request without a body and prints the result.
 func CallAndShow(a *App, cmd *cobra.Command, method, path string, query url.Values) error {
-	var done api.Done
+	var done control.Done
 	if err := a.Call(cmd.Context(), method, path, query, nil, "", &done); err != nil {
 		return err
 	}

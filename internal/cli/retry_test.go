@@ -7,7 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/api/forward"
 )
 
 func TestRequestsAreRetriedOnlyDuringAShortOutage(t *testing.T) {
@@ -17,7 +18,7 @@ func TestRequestsAreRetriedOnlyDuringAShortOutage(t *testing.T) {
 		succeed bool
 	}{
 		"restart":     {ErrUnreachable, 5 * time.Second, true},
-		"election":    {&api.Failure{Code: api.CodeNoLeader}, 5 * time.Second, true},
+		"election":    {&failure.Failure{Code: forward.CodeNoLeader}, 5 * time.Second, true},
 		"long outage": {ErrUnreachable, time.Hour, false},
 		"other error": {fs.ErrNotExist, time.Millisecond, false},
 	} {

@@ -15,8 +15,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/api/forward"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -29,7 +32,7 @@ const restartTimeout = 10 * time.Second
 // AwaitGoal waits until the goal is reached or the timeout expires, and prints progress to stderr.
 // If the outcome is not healthy, it returns an ExitError with the matching exit code. It reconnects
 // if the daemon restarts.
-func AwaitGoal(ctx context.Context, a *App, goal api.Goal, timeout time.Duration) error {
+func AwaitGoal(ctx context.Context, a *App, goal status.Goal, timeout time.Duration) error {
 	client, err := a.Client()
 	if err != nil {
 		return err
@@ -47,14 +50,14 @@ func AwaitGoal(ctx context.Context, a *App, goal api.Goal, timeout time.Duration
 			if err := writeOutcome(a, a.Stdout, outcome); err != nil {
 				return err
 			}
-			if outcome.Code != api.CodeHealthy {
+			if outcome.Code != status.CodeHealthy {
 				return &ExitError{Code: outcome.Code}
 			}
 			return nil
 		case !lost || !reached && !starting:
 			return err
 		case time.Now().After(deadline):
-			return &ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("wait: timed out: %w", err)}
+			return &ExitError{Code: status.CodeTimeout, Err: fmt.Errorf("wait: timed out: %w", err)}
 		}
 		if IsTransient(err) {
 			progress.line("the cluster is not available yet, retrying: " + err.Error())
@@ -67,7 +70,7 @@ func AwaitGoal(ctx context.Context, a *App, goal api.Goal, timeout time.Duration
 	}
 }
 
-func awaitGoalOnce(ctx context.Context, a *App, c *Client, goal api.Goal, remaining time.Duration, progress *progress) (api.Outcome, error) {
+func awaitGoalOnce(ctx context.Context, a *App, c *Client, goal status.Goal, remaining time.Duration, progress *progress) (status.Outcome, error) {
 	query := url.Values{"seconds": {strconv.Itoa(max(int(remaining.Seconds()+0.5), 1))}}
 	if goal.Stack != "" {
 		query.Set("stack", string(goal.Stack))
@@ -97,9 +100,9 @@ func awaitGoalOnce(ctx context.Context, a *App, c *Client, goal api.Goal, remain
 		query.Set("after", strconv.FormatUint(goal.After, 10))
 	}
 
-	var outcome *api.Outcome
+	var outcome *status.Outcome
 	err := c.Stream(ctx, "/v1/wait", query, func(data []byte) error {
-		var line api.WaitLine
+		var line control.WaitLine
 		if err := json.Unmarshal(data, &line); err != nil {
 			return fmt.Errorf("read progress: %w", err)
 		}
@@ -115,7 +118,7 @@ func awaitGoalOnce(ctx context.Context, a *App, c *Client, goal api.Goal, remain
 	if err == nil {
 		err = ErrStreamEnded
 	}
-	return api.Outcome{}, err
+	return status.Outcome{}, err
 }
 
 func joinStackNames(stacks []swarm.StackName) string {
@@ -129,8 +132,8 @@ func joinStackNames(stacks []swarm.StackName) string {
 // IsTransient reports whether err is a transient API error: the cluster has no leader or no quorum, or
 // the local manager is still starting.
 func IsTransient(err error) bool {
-	var failed *api.Failure
-	return errors.As(err, &failed) && slices.Contains([]string{api.CodeNoLeader, api.CodeNoQuorum, api.CodeJoining}, failed.Code)
+	var failed *failure.Failure
+	return errors.As(err, &failed) && slices.Contains([]string{forward.CodeNoLeader, forward.CodeNoQuorum, control.CodeJoining}, failed.Code)
 }
 
 // progress prints each distinct line once. It writes to stderr so that scripts can parse stdout.
@@ -154,10 +157,10 @@ func ActOnStack(ctx context.Context, a *App, stack, verb string, in any, wait Wa
 	if err != nil {
 		return err
 	}
-	goal := api.Goal{Stack: swarm.StackName(stack), Services: services, Accepted: verb != "retry" && verb != "resume" && verb != "expedite"}
+	goal := status.Goal{Stack: swarm.StackName(stack), Services: services, Accepted: verb != "retry" && verb != "resume" && verb != "expedite"}
 	goal.IgnoreBuilds = wait.IgnoreBuilds
 	if wait.Wait && verb != "resume" { // resume reports the outcome of the latest commit, even if that rollout already finished
-		var before api.Stack
+		var before status.Stack
 		if err := client.Get(ctx, "/v1/stacks/"+url.PathEscape(stack), nil, &before); err != nil {
 			return err
 		}
@@ -170,7 +173,7 @@ func ActOnStack(ctx context.Context, a *App, stack, verb string, in any, wait Wa
 		}
 	}
 
-	var done api.Done
+	var done control.Done
 	if err := client.Post(ctx, "/v1/stacks/"+url.PathEscape(stack)+"/"+verb, in, &done); err != nil {
 		return err
 	}
@@ -196,12 +199,12 @@ func (f *WaitFlags) Add(cmd *cobra.Command) {
 }
 
 // writeOutcome prints the result of a wait.
-func writeOutcome(a *App, w io.Writer, outcome api.Outcome) error {
+func writeOutcome(a *App, w io.Writer, outcome status.Outcome) error {
 	if a.Output == "json" || a.Output == "yaml" {
 		return a.Encode(outcome, a.Output)
 	}
 	word := a.Paint.State(outcome.Word)
-	if outcome.Code != api.CodeHealthy {
+	if outcome.Code != status.CodeHealthy {
 		word = a.Paint.Red(outcome.Word)
 	}
 	fmt.Fprintf(w, "%s  %s\n", word, outcome.Text)

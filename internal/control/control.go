@@ -1,6 +1,6 @@
-// Package control defines the requests and results that pass between the control API and the
-// packages that carry them out, so that neither has to import the other. Package api exports them
-// under aliases.
+// Package control defines the control API's requests and responses. Its clients, its server and the
+// packages that carry requests out share them, so that none has to import another. Views of the
+// cluster's state are in manager/status. Package api exports the released types under aliases.
 //
 // The CLI links this package, so it must not import the store, gitsync or policy. The names of the
 // types with JSON tags are schema names in the OpenAPI document.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 // Printer prints log lines. After a reconnect to the daemon, it skips lines that it has already
@@ -30,7 +30,7 @@ type Printer struct {
 
 // Print prints one JSON-encoded log line received from the daemon.
 func (p *Printer) Print(data []byte) error {
-	var line api.LogLine
+	var line control.LogLine
 	if err := json.Unmarshal(data, &line); err != nil {
 		return fmt.Errorf("read log line: %w", err)
 	}

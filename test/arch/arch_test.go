@@ -43,7 +43,7 @@ var homes = map[string][]string{
 	"github.com/mholt/acmez/v3":              {"manager/certificates"},
 	"golang.zx2c4.com/wireguard":             {"nodeagent/network", "nodeagent/network/proxy"},
 	"cel.dev/cel-go":                         {"policy"},
-	"github.com/danielgtaylor/huma":          {"manager/api", "manager/api/failure"},
+	"github.com/danielgtaylor/huma":          {"manager/api", "manager/api/failure", "internal/cli"},
 	"github.com/coreos/go-oidc/v3":           {"manager/api/idtoken"},
 	"github.com/spf13/cobra":                 {"cmd/...", "internal/cli", "internal/cli/...", "internal/migrate", "internal/migrate/cutover"},
 	"google.golang.org/grpc":                 {"internal/wire", "nodeagent/runtime"},
@@ -126,6 +126,16 @@ func TestOnlyFrontEndsImportTheControlAPI(t *testing.T) {
 		frontEnd := under(p.name(), "manager/api") || under(p.name(), "manager/dockerapi") || under(p.name(), "manager/page")
 		if under(p.name(), "manager") && !frontEnd && slices.Contains(p.Deps, module+"manager/api") {
 			t.Errorf("%s depends on manager/api: use internal/control for types and manager/api/failure for errors", p.name())
+		}
+	}
+}
+
+// Indirect imports count too: they would link the server into gitswarm-client.
+func TestTheCLIDoesNotImportTheAPIServer(t *testing.T) {
+	for _, p := range packages(t) {
+		client := p.name() == "cmd/gitswarm-client" || under(p.name(), "internal/cli") || under(p.name(), "internal/migrate")
+		if client && slices.Contains(p.Deps, module+"manager/api") {
+			t.Errorf("%s depends on manager/api: use the types of internal/control and manager/status", p.name())
 		}
 	}
 }

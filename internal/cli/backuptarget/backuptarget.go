@@ -17,7 +17,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 const route = "/v1/backup-targets"
@@ -52,9 +52,9 @@ func (f *targetFlags) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.stateInterval, "state-interval", "", "time between backups of the cluster's state (default 1h)")
 }
 
-func (f *targetFlags) request(cmd *cobra.Command, name string) (api.BackupTargetRequest, error) {
+func (f *targetFlags) request(cmd *cobra.Command, name string) (control.BackupTargetRequest, error) {
 	authority, err := cli.ReadSmallFile(f.caFile)
-	return api.BackupTargetRequest{
+	return control.BackupTargetRequest{
 		Name: name, Authority: authority, StateInterval: f.stateInterval, TakeOver: f.takeOver,
 		Endpoint: ifChanged(cmd, "endpoint", f.endpoint), Region: ifChanged(cmd, "region", f.region),
 		Default: ifChanged(cmd, "default", f.isDefault), ReadOnly: ifChanged(cmd, "read-only", f.readOnly),
@@ -121,7 +121,7 @@ func setCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if reflect.DeepEqual(request, api.BackupTargetRequest{Name: args[0]}) {
+			if reflect.DeepEqual(request, control.BackupTargetRequest{Name: args[0]}) {
 				return errors.New("nothing to set; see `gitswarm backup-target set --help`")
 			}
 			return send(a, cmd, request)
@@ -131,8 +131,8 @@ func setCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(cmd)
 }
 
-func send(a *cli.App, cmd *cobra.Command, request api.BackupTargetRequest) error {
-	var response api.BackupTargetResponse
+func send(a *cli.App, cmd *cobra.Command, request control.BackupTargetRequest) error {
+	var response control.BackupTargetResponse
 	if err := a.Post(cmd.Context(), route, request, &response); err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func listCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "ls", Short: "List backup targets", Example: "  gitswarm backup-target ls", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			targets := []api.BackupTarget{}
+			targets := []control.BackupTarget{}
 			return a.List(cmd, route, &targets, func(bool) {
 				table := a.Table("NAME", "LOCATION", "ENDPOINT", "BACKUPS", "SIZE", "STATE BACKUP", "NOTE")
 				for _, target := range targets {
@@ -165,7 +165,7 @@ func listCommand(a *cli.App) *cobra.Command {
 	})
 }
 
-func note(target api.BackupTarget) string {
+func note(target control.BackupTarget) string {
 	var notes []string
 	if target.ReadOnly {
 		notes = append(notes, "read-only")
@@ -189,7 +189,7 @@ func keyCommand(a *cli.App) *cobra.Command {
 		Use: "key NAME", Short: "Print the key that decrypts a target's backups", Args: cobra.ExactArgs(1),
 		Example: "  gitswarm backup-target key offsite > backup.key",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var key api.BackupKey
+			var key control.BackupKey
 			if err := a.Call(cmd.Context(), http.MethodPost, route+"/"+url.PathEscape(args[0])+"/key", nil, nil, "", &key); err != nil {
 				return err
 			}

@@ -17,8 +17,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
-	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 // leastKey is how long the key of a backup is at least.
@@ -113,7 +113,7 @@ func backupCommand(a *cli.App) *cobra.Command {
 				return fmt.Errorf("save backup: %w", err)
 			}
 			fmt.Fprintf(a.Stdout, "%s: %s; store its key separately\n", args[0], bytesize.Text(size))
-			if missing := answer.Header.Get(api.MissingHeader); missing != "" {
+			if missing := answer.Header.Get(control.MissingHeader); missing != "" {
 				fmt.Fprintf(a.Stderr, "the backup is incomplete: no reachable manager has these blobs: %s (start the other managers and back up again)\n", missing)
 			}
 			return nil
@@ -204,7 +204,7 @@ func restoreFile(ctx context.Context, a *cli.App, name string, flags *restoreFla
 		return err
 	}
 	defer answer.Body.Close()
-	var begun api.Beginner
+	var begun control.Beginner
 	if err := json.NewDecoder(io.LimitReader(answer.Body, cli.MaxAnswer)).Decode(&begun); err != nil {
 		return fmt.Errorf("read daemon response: %w", err)
 	}

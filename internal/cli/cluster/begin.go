@@ -12,7 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // beginFlags say how a cluster begins.
@@ -55,8 +56,8 @@ func (f *beginFlags) given(cmd *cobra.Command) string {
 	return ""
 }
 
-func (f *beginFlags) request() api.BeginRequest {
-	request := api.BeginRequest{
+func (f *beginFlags) request() control.BeginRequest {
+	request := control.BeginRequest{
 		Reach: f.reach(), Autolock: f.autolock, ForceNew: f.forceNew, TaskHistory: f.taskHistory,
 		SnapshotInterval: f.snapshotInterval, AddressPool: f.addressPool, DataPort: f.dataPort, WireGuardPort: f.wireguardPort,
 	}
@@ -71,13 +72,13 @@ func (f *beginFlags) request() api.BeginRequest {
 
 // beginCluster begins a cluster if this machine is in none, or anew if that is
 // forced. It returns nil where there is nothing to begin.
-func beginCluster(ctx context.Context, a *cli.App, cmd *cobra.Command, flags beginFlags, repo string) (*api.Beginner, error) {
+func beginCluster(ctx context.Context, a *cli.App, cmd *cobra.Command, flags beginFlags, repo string) (*control.Beginner, error) {
 	client, err := a.Client()
 	if err != nil {
 		return nil, err
 	}
 	client.AwaitStart(ctx)
-	var place api.Place
+	var place status.Place
 	if err := client.Get(ctx, "/v1/machine", nil, &place); err != nil {
 		return nil, err
 	}
@@ -100,7 +101,7 @@ func beginCluster(ctx context.Context, a *cli.App, cmd *cobra.Command, flags beg
 	default:
 		return nil, nil
 	}
-	var begun api.Beginner
+	var begun control.Beginner
 	if err := client.Post(ctx, "/v1/machine/begin", flags.request(), &begun); err != nil {
 		return nil, err
 	}
@@ -111,7 +112,7 @@ func beginCluster(ctx context.Context, a *cli.App, cmd *cobra.Command, flags beg
 }
 
 // writeBegun says what began and how other machines join.
-func writeBegun(a *cli.App, w io.Writer, begun api.Beginner) {
+func writeBegun(a *cli.App, w io.Writer, begun control.Beginner) {
 	fmt.Fprintf(w, "cluster %s: this node is manager %s at %s\n", begun.Cluster, begun.Node, cli.OrDash(begun.Address))
 	if begun.UnlockKey != "" {
 		fmt.Fprintf(w, "unlock key: %s\n%s\n", begun.UnlockKey, keepKey)

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 func addBuildFlags(f *pflag.FlagSet) {
@@ -22,7 +22,7 @@ func addBuildFlags(f *pflag.FlagSet) {
 	f.StringSlice("build-allow", nil, "private IPv4 addresses or CIDRs that builds may connect to, such as a package mirror; empty for none")
 }
 
-func buildLimitsOf(s api.BuildSettings) string {
+func buildLimitsOf(s control.BuildSettings) string {
 	if s.BuildTimeout == "" { // an older manager
 		return "-"
 	}
@@ -41,6 +41,6 @@ func buildLimitsOf(s api.BuildSettings) string {
 	return limits
 }
 
-func buildAccessOf(s api.BuildSettings) string {
+func buildAccessOf(s control.BuildSettings) string {
 	return strings.Join(append([]string{"public addresses"}, s.BuildAllow...), ", ")
 }

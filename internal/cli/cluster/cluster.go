@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 func clusterCommand(a *cli.App) *cobra.Command {
@@ -30,13 +31,13 @@ func clusterInspectCommand(a *cli.App) *cobra.Command {
 			"explains what to do about nodes that are down.",
 		Example: "  gitswarm cluster inspect\n  gitswarm cluster inspect -o yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var cluster api.Cluster
+			var cluster control.Cluster
 			return a.List(cmd, "/v1/cluster", &cluster, func(bool) { writeCluster(a, cluster) })
 		},
 	})
 }
 
-func writeCluster(a *cli.App, cluster api.Cluster) {
+func writeCluster(a *cli.App, cluster control.Cluster) {
 	name := cli.OrDash(cluster.ID)
 	if cluster.Epoch != "" {
 		name += " (epoch " + cluster.Epoch + ")"
@@ -82,7 +83,7 @@ func writeCluster(a *cli.App, cluster api.Cluster) {
 	writeAwaited(a, cluster.Awaited)
 }
 
-func floatingIPOf(cluster api.Cluster) string {
+func floatingIPOf(cluster control.Cluster) string {
 	if cluster.FloatingIP == "" {
 		return cli.OrDash("")
 	}
@@ -90,7 +91,7 @@ func floatingIPOf(cluster api.Cluster) string {
 }
 
 // signerOf is who signs the certificates of host names.
-func signerOf(cluster api.Cluster) string {
+func signerOf(cluster control.Cluster) string {
 	if cluster.ACMEURL == "off" || cluster.ACMEURL == "" && cluster.ACMEEmail == "" {
 		return "the cluster"
 	}
@@ -105,7 +106,7 @@ func signerOf(cluster api.Cluster) string {
 }
 
 // writeAwaited says which nodes keep a rotation of the authority from ending.
-func writeAwaited(a *cli.App, nodes []api.Awaited) {
+func writeAwaited(a *cli.App, nodes []status.Awaited) {
 	if len(nodes) == 0 {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 func clusterSetCommand(a *cli.App) *cobra.Command {
@@ -32,7 +32,7 @@ func clusterSetCommand(a *cli.App) *cobra.Command {
 			if len(request) == 0 {
 				return errors.New("cluster set: no settings given (see `gitswarm cluster set --help`)")
 			}
-			var configured api.Configured
+			var configured control.Configured
 			if err := a.Post(cmd.Context(), "/v1/cluster", request, &configured); err != nil {
 				return err
 			}

@@ -9,12 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/cli/stack"
-
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/cli/stack"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -93,23 +92,23 @@ func initCommand(a *cli.App) *cobra.Command {
 }
 
 // prepare does everything that can fail before the cluster is changed.
-func (f *sourceFlags) prepare(ctx context.Context, a *cli.App) (api.SourceRequest, error) {
+func (f *sourceFlags) prepare(ctx context.Context, a *cli.App) (control.SourceRequest, error) {
 	if err := f.resolveCheckout(ctx, a); err != nil {
-		return api.SourceRequest{}, err
+		return control.SourceRequest{}, err
 	}
 	return f.request()
 }
 
 // request reads the files that the flags name.
-func (f sourceFlags) request() (api.SourceRequest, error) {
+func (f sourceFlags) request() (control.SourceRequest, error) {
 	token, err1 := cli.ReadSmallFile(f.tokenFile)
 	key, err2 := cli.ReadSmallFile(f.sshKey)
 	hosts, err3 := cli.ReadSmallFile(f.knownHosts)
 	appKey, err4 := cli.ReadSmallFile(f.appKey)
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
-		return api.SourceRequest{}, err
+		return control.SourceRequest{}, err
 	}
-	return api.SourceRequest{
+	return control.SourceRequest{
 		URL: f.repo, Branch: f.branch, Path: f.path, Environment: f.environment, Approved: f.yes,
 		PollSeconds: int(f.poll.Seconds()), Username: f.user, Password: strings.TrimSpace(token), SSHKey: key, KnownHosts: hosts,
 		GitHubAppID: f.appID, GitHubAppKey: appKey, CredentialFrom: f.credentialFrom,
@@ -119,14 +118,14 @@ func (f sourceFlags) request() (api.SourceRequest, error) {
 // began is what `init` and `source add` show: the cluster if it just began,
 // and the source.
 type began struct {
-	Cluster *api.Beginner `json:"cluster,omitempty"`
-	api.Source
-	Plan *api.Plan `json:"plan,omitempty"` // absent with --yes
+	Cluster *control.Beginner `json:"cluster,omitempty"`
+	status.Source
+	Plan *control.Plan `json:"plan,omitempty"` // absent with --yes
 }
 
 // addSource adds a source and shows what it holds. If that fails, it removes the cluster in begun,
 // provided that it is fresh and not a recovered one.
-func addSource(ctx context.Context, a *cli.App, flags sourceFlags, request api.SourceRequest, begun *api.Beginner, fresh bool) error {
+func addSource(ctx context.Context, a *cli.App, flags sourceFlags, request control.SourceRequest, begun *control.Beginner, fresh bool) error {
 	client, err := a.Client()
 	if err != nil {
 		return err
@@ -149,11 +148,11 @@ func addSource(ctx context.Context, a *cli.App, flags sourceFlags, request api.S
 		return err
 	}
 
-	var page api.Status
+	var page status.Status
 	if err := client.Get(ctx, "/v1/status", nil, &page); err != nil {
 		return err
 	}
-	var plan api.Plan
+	var plan control.Plan
 	result := began{Cluster: begun, Source: source}
 	if !flags.yes {
 		result.Plan = &plan
@@ -164,12 +163,12 @@ func addSource(ctx context.Context, a *cli.App, flags sourceFlags, request api.S
 	if err := a.Show(result, func(bool) { writeFound(a, source, page, plan, flags.yes) }); err != nil || !flags.wait.Wait {
 		return err
 	}
-	return cli.AwaitGoal(ctx, a, api.Goal{Source: swarm.SourceID(source.ID)}, flags.wait.Timeout)
+	return cli.AwaitGoal(ctx, a, status.Goal{Source: swarm.SourceID(source.ID)}, flags.wait.Timeout)
 }
 
 // watchSource adds the source and waits for its repository's first answer.
-func watchSource(ctx context.Context, a *cli.App, c *cli.Client, request api.SourceRequest) (api.Source, error) {
-	var source api.Source
+func watchSource(ctx context.Context, a *cli.App, c *cli.Client, request control.SourceRequest) (status.Source, error) {
+	var source status.Source
 	if err := c.Post(ctx, "/v1/sources", request, &source); err != nil {
 		return source, err
 	}
@@ -184,7 +183,7 @@ func watchSource(ctx context.Context, a *cli.App, c *cli.Client, request api.Sou
 }
 
 // writeFound prints what a new source holds and how to go on.
-func writeFound(a *cli.App, source api.Source, page api.Status, plan api.Plan, approved bool) {
+func writeFound(a *cli.App, source status.Source, page status.Status, plan control.Plan, approved bool) {
 	fmt.Fprintf(a.Stdout, "source %s: %s, %s: %s\n", status.SourceLabel(source.ID, source.Environment),
 		cli.ShortRevision(source.Head), cli.Plural(len(source.Stacks), "stack"), cli.OrDash(strings.Join(source.Stacks, ", ")))
 	writePassedOver(a, source)
@@ -223,7 +222,7 @@ func writeFound(a *cli.App, source api.Source, page api.Status, plan api.Plan, a
 const fewPassedOver = 10
 
 // writePassedOver names the files that look like stacks and are none.
-func writePassedOver(a *cli.App, source api.Source) {
+func writePassedOver(a *cli.App, source status.Source) {
 	for i, finding := range source.PassedOver {
 		if i == fewPassedOver {
 			fmt.Fprintf(a.Stdout, "… and %d more → gitswarm source inspect %s\n", len(source.PassedOver)-i, source.ID)
@@ -238,7 +237,7 @@ func writePassedOver(a *cli.App, source api.Source) {
 }
 
 // plansToApprove lists the plans that a source's stacks wait for.
-func plansToApprove(page api.Status, source string) []string {
+func plansToApprove(page status.Status, source string) []string {
 	var plans []string
 	listed := map[string]bool{}
 	for _, stack := range page.Stacks {

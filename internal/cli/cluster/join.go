@@ -7,7 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // reachFlags say where this machine is reached and listens.
@@ -19,8 +20,8 @@ func (f *reachFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.dataPath, "data-path", "", "address for overlay network traffic between nodes (default: the --advertise address)")
 }
 
-func (f reachFlags) reach() api.Reach {
-	return api.Reach{Advertise: f.advertise, Listen: f.listen, DataPath: f.dataPath}
+func (f reachFlags) reach() control.Reach {
+	return control.Reach{Advertise: f.advertise, Listen: f.listen, DataPath: f.dataPath}
 }
 
 func joinCommand(a *cli.App) *cobra.Command {
@@ -53,8 +54,8 @@ func joinCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			client.AwaitStart(cmd.Context())
-			var place api.Place
-			err = client.Post(cmd.Context(), "/v1/machine/join", api.JoinRequest{
+			var place status.Place
+			err = client.Post(cmd.Context(), "/v1/machine/join", control.JoinRequest{
 				Reach: flags.reach(), Token: token, Manager: args[0], Availability: availability,
 			}, &place)
 			if err != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 func addKVFlags(f *pflag.FlagSet) {
@@ -17,7 +17,7 @@ func addKVFlags(f *pflag.FlagSet) {
 	f.String("kv-watches", "", "maximum number of concurrent blocking queries of each stack; '' for 1000")
 }
 
-func kvLimitsOf(l api.KVLimits) string {
+func kvLimitsOf(l control.KVLimits) string {
 	if l.KVTotalSize == 0 { // an older manager
 		return "-"
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 func addRemoteAPIFlags(f *pflag.FlagSet) {
@@ -18,7 +18,7 @@ func addRemoteAPIFlags(f *pflag.FlagSet) {
 	f.String("login-header", "", "header in which the authenticating proxy passes the user name (default: X-Forwarded-User)")
 }
 
-func apiListenOf(s api.RemoteSettings) string {
+func apiListenOf(s control.RemoteSettings) string {
 	text := cmp.Or(s.APIListen, "off")
 	if len(s.APIOverrides) > 0 {
 		text += " (overridden by api_listen: " + cli.FormatLabels(s.APIOverrides) + ")"
@@ -26,7 +26,7 @@ func apiListenOf(s api.RemoteSettings) string {
 	return text
 }
 
-func loginProxiesOf(s api.RemoteSettings) string {
+func loginProxiesOf(s control.RemoteSettings) string {
 	if len(s.LoginProxies) == 0 {
 		return "-"
 	}
@@ -34,7 +34,7 @@ func loginProxiesOf(s api.RemoteSettings) string {
 }
 
 // writeDomainAdvice says what remains to be done after the API got a domain.
-func writeDomainAdvice(a *cli.App, c api.Cluster) {
+func writeDomainAdvice(a *cli.App, c control.Cluster) {
 	fmt.Fprintf(a.Stdout, "\nPoint the DNS records of %s at the ingress nodes, then open https://%[1]s\n", c.APIDomain)
 	if c.ACMEURL == "off" || c.ACMEURL+c.ACMEEmail == "" {
 		fmt.Fprintln(a.Stdout, "ACME is off, so clients do not trust its certificate → gitswarm cluster set --acme-email ADDRESS")

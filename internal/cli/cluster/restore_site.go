@@ -16,9 +16,11 @@ import (
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/backuptarget"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 const (
@@ -67,7 +69,7 @@ func (f *restoreFlags) check(cmd *cobra.Command, args []string) error {
 
 // siteReport is the output of a site restore.
 type siteReport struct {
-	*api.SiteRestored
+	*control.SiteRestored
 	Recovery recovery.Progress `json:"recovery"`
 }
 
@@ -76,7 +78,7 @@ func restoreSite(ctx context.Context, a *cli.App, location string, flags *restor
 	if err != nil {
 		return err
 	}
-	source := api.BucketSource{
+	source := control.BucketSource{
 		URL: location, Endpoint: access.Bucket.Endpoint, Region: access.Bucket.Region, CA: string(access.Bucket.Authority),
 		AccessKey: access.AccessKey, SecretKey: access.SecretKey,
 	}
@@ -91,8 +93,8 @@ func restoreSite(ctx context.Context, a *cli.App, location string, flags *restor
 	if flags.list {
 		return listStates(ctx, a, source)
 	}
-	request := api.SiteRestoreRequest{Reach: flags.reach(), Source: source, State: flags.state, Rehearsal: flags.rehearsal, WaitForNodes: flags.waitForNodes.String()}
-	var restored api.SiteRestored
+	request := control.SiteRestoreRequest{Reach: flags.reach(), Source: source, State: flags.state, Rehearsal: flags.rehearsal, WaitForNodes: flags.waitForNodes.String()}
+	var restored control.SiteRestored
 	if err := client.Post(ctx, "/v1/machine/restore-site", request, &restored); err != nil {
 		return err
 	}
@@ -120,8 +122,8 @@ func readTargetKey(a *cli.App, file string) (string, error) {
 	return backuptarget.FindKey(cmp.Or(file, "standard input"), text)
 }
 
-func listStates(ctx context.Context, a *cli.App, source api.BucketSource) error {
-	var states []api.BucketState
+func listStates(ctx context.Context, a *cli.App, source control.BucketSource) error {
+	var states []control.BucketState
 	if err := a.Post(ctx, "/v1/machine/bucket-states", source, &states); err != nil {
 		return err
 	}
@@ -170,8 +172,8 @@ func followRecovery(ctx context.Context, a *cli.App, report siteReport) error {
 
 // isRestarting reports whether an error can be due to a daemon restart or a leader election.
 func isRestarting(err error) bool {
-	failed, answered := errors.AsType[*api.Failure](err)
-	return !answered || failed.Status == http.StatusServiceUnavailable || failed.Code == api.CodeJoining || failed.Code == api.CodeLocked
+	failed, answered := errors.AsType[*failure.Failure](err)
+	return !answered || failed.Status == http.StatusServiceUnavailable || failed.Code == control.CodeJoining || failed.Code == control.CodeLocked
 }
 
 // writeChanges prints the volumes whose progress has changed. Those that need attention are left
@@ -271,11 +273,11 @@ func outcomeOf(p recovery.Progress) error {
 	}
 	switch {
 	case has(recovery.Failed) || len(p.Problems) > 0:
-		return &cli.ExitError{Code: api.CodeError, Err: errors.New("the cluster was restored, but some of its volumes were not")}
+		return &cli.ExitError{Code: status.CodeError, Err: errors.New("the cluster was restored, but some of its volumes were not")}
 	case has(recovery.Waiting) || len(p.Unplaced) > 0 || p.HasService(recovery.Waiting): // other services may fail for lack of these
-		return &cli.ExitError{Code: api.CodeHeld}
+		return &cli.ExitError{Code: status.CodeHeld}
 	case len(p.Services) > 0:
-		return &cli.ExitError{Code: api.CodeError, Err: errors.New("the cluster was restored, but some of its services do not serve")}
+		return &cli.ExitError{Code: status.CodeError, Err: errors.New("the cluster was restored, but some of its services do not serve")}
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 func sourceCommand(a *cli.App) *cobra.Command {
@@ -31,14 +31,14 @@ func sourceListCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "ls", Short: "List sources", Example: "  gitswarm source ls -o wide", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			sources := []api.Source{}
+			sources := []status.Source{}
 			return a.List(cmd, "/v1/sources", &sources, func(wide bool) { writeSources(a, sources, wide) })
 		},
 	})
 }
 
-func writeSources(a *cli.App, sources []api.Source, wide bool) {
-	named := slices.ContainsFunc(sources, func(s api.Source) bool { return s.Environment != "" })
+func writeSources(a *cli.App, sources []status.Source, wide bool) {
+	named := slices.ContainsFunc(sources, func(s status.Source) bool { return s.Environment != "" })
 	heads := []string{"SOURCE", "HEAD", "SEEN", "STACKS", "PROBLEM", "URL"}
 	if wide {
 		heads = append(heads, "BRANCH", "PATH", "ENVIRONMENT", "POLL", "APPROVED")
@@ -113,7 +113,7 @@ func sourceSyncCommand(a *cli.App) *cobra.Command {
 }
 
 func sourceAnswer(a *cli.App, cmd *cobra.Command, method, path string) error {
-	var source api.Source
+	var source status.Source
 	if err := a.Call(cmd.Context(), method, path, nil, nil, "", &source); err != nil {
 		return err
 	}
@@ -122,9 +122,9 @@ func sourceAnswer(a *cli.App, cmd *cobra.Command, method, path string) error {
 
 // showAnswer shows a source, and fails if its repository was asked and has a
 // problem.
-func showAnswer(a *cli.App, source api.Source, asked bool) error {
+func showAnswer(a *cli.App, source status.Source, asked bool) error {
 	a.Output = cmp.Or(a.Output, "yaml")
-	if err := a.Show(source, func(wide bool) { writeSources(a, []api.Source{source}, wide) }); err != nil {
+	if err := a.Show(source, func(wide bool) { writeSources(a, []status.Source{source}, wide) }); err != nil {
 		return err
 	}
 	if asked && source.Problem != "" {

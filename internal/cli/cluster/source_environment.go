@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // inherit fills in the flags of a new environment from the oldest source, unless --repo is given.
@@ -19,14 +19,14 @@ func (f *sourceFlags) inherit(cmd *cobra.Command, a *cli.App) error {
 	if f.environment == "" {
 		return errors.New("pass --repo URL to add a repository, or --env NAME to add an environment of the current one")
 	}
-	var sources []api.Source
+	var sources []status.Source
 	if err := a.Get(cmd.Context(), "/v1/sources", nil, &sources); err != nil {
 		return err
 	}
-	if len(sources) == 0 || slices.ContainsFunc(sources, func(s api.Source) bool { return s.URL != sources[0].URL }) {
+	if len(sources) == 0 || slices.ContainsFunc(sources, func(s status.Source) bool { return s.URL != sources[0].URL }) {
 		return errors.New("the cluster does not watch exactly one repository; pass --repo URL")
 	}
-	from := slices.MinFunc(sources, func(a, b api.Source) int { return a.Created.Compare(b.Created) })
+	from := slices.MinFunc(sources, func(a, b status.Source) int { return a.Created.Compare(b.Created) })
 	f.repo = from.URL
 	if from.Credential {
 		f.credentialFrom = from.ID

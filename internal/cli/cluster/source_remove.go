@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 func sourceRemoveCommand(a *cli.App) *cobra.Command {
@@ -41,7 +41,7 @@ func purgeSource(ctx context.Context, a *cli.App, id string, yes bool) error {
 	if err != nil {
 		return err
 	}
-	var purge api.SourcePurge
+	var purge control.SourcePurge
 	path := "/v1/sources/" + url.PathEscape(id) + "/purge"
 	if err := client.Post(ctx, path, map[string]bool{"dryRun": true}, &purge); err != nil {
 		return err
@@ -62,7 +62,7 @@ func purgeSource(ctx context.Context, a *cli.App, id string, yes bool) error {
 	})
 }
 
-func writePurge(w io.Writer, id string, purge api.SourcePurge) {
+func writePurge(w io.Writer, id string, purge control.SourcePurge) {
 	fmt.Fprintf(w, "this removes source %s\n", id)
 	for _, group := range []struct {
 		what  string

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/webhook"
 )
 
@@ -28,7 +28,7 @@ func sourceWebhookCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var hook api.Webhook
+			var hook control.Webhook
 			if err := client.Get(cmd.Context(), "/v1/sources/"+url.PathEscape(args[0])+"/webhook", nil, &hook); err != nil {
 				return err
 			}

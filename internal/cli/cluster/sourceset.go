@@ -7,7 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 func sourceSetCommand(a *cli.App) *cobra.Command {
@@ -27,7 +28,7 @@ func sourceSetCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			update.Discovery = discovery
-			if update == (api.SourceUpdate{}) {
+			if update == (control.SourceUpdate{}) {
 				return errors.New("source set: nothing to change; pass --branch, --path, --environment, --poll, --discovery or a credential")
 			}
 			return changeSource(a, cmd, "/v1/sources/"+url.PathEscape(args[0]), update)
@@ -39,12 +40,12 @@ func sourceSetCommand(a *cli.App) *cobra.Command {
 }
 
 // update is what the flags change.
-func (f sourceFlags) update(cmd *cobra.Command) (api.SourceUpdate, error) {
+func (f sourceFlags) update(cmd *cobra.Command) (control.SourceUpdate, error) {
 	request, err := f.request()
 	if err != nil {
-		return api.SourceUpdate{}, err
+		return control.SourceUpdate{}, err
 	}
-	update := api.SourceUpdate{
+	update := control.SourceUpdate{
 		Username: request.Username, Password: request.Password, SSHKey: request.SSHKey, KnownHosts: request.KnownHosts,
 		GitHubAppID: request.GitHubAppID, GitHubAppKey: request.GitHubAppKey,
 	}
@@ -61,8 +62,8 @@ func (f sourceFlags) update(cmd *cobra.Command) (api.SourceUpdate, error) {
 	return update, nil
 }
 
-func changeSource(a *cli.App, cmd *cobra.Command, path string, update api.SourceUpdate) error {
-	var source api.Source
+func changeSource(a *cli.App, cmd *cobra.Command, path string, update control.SourceUpdate) error {
+	var source status.Source
 	if err := a.Post(cmd.Context(), path, update, &source); err != nil {
 		return err
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
-	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 // maxSecret bounds a key that is typed or read from standard input.
@@ -58,7 +58,7 @@ func unlockCommand(a *cli.App) *cobra.Command {
 			if key == "" {
 				return errors.New("unlock: a key is required (run `gitswarm unlock-key` on an unlocked manager to show it)")
 			}
-			var done api.Done
+			var done control.Done
 			if err := client.Post(cmd.Context(), "/v1/machine/unlock", map[string]any{"key": key}, &done); err != nil {
 				return err
 			}
@@ -75,7 +75,7 @@ func unlockKeyCommand(a *cli.App) *cobra.Command {
 			"manager is down during the rotation, you may still need the old key to unlock that manager.",
 		Example: "  gitswarm unlock-key\n  gitswarm unlock-key --rotate",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var key api.UnlockKey
+			var key control.UnlockKey
 			if err := a.Post(cmd.Context(), "/v1/cluster/unlock-key", map[string]any{"rotate": rotate}, &key); err != nil {
 				return err
 			}

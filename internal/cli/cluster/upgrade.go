@@ -12,8 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 )
 
 // upgradeSilence is how long an upgrade may say nothing new: a daemon has two
@@ -69,7 +70,7 @@ func upgradeAll(ctx context.Context, a *cli.App, request any) error {
 	for {
 		done := false
 		err := client.StreamFrom(ctx, http.MethodPost, "/v1/cluster/upgrade", nil, request, func(data []byte) error {
-			var line api.UpgradeLine
+			var line control.UpgradeLine
 			if err := json.Unmarshal(data, &line); err != nil {
 				return fmt.Errorf("read progress: %w", err)
 			}
@@ -96,7 +97,7 @@ func upgradeAll(ctx context.Context, a *cli.App, request any) error {
 // passing reports whether a daemon that is being replaced, or a leader that
 // is, may be why something failed.
 func passing(err error) bool {
-	var failed *api.Failure
+	var failed *failure.Failure
 	if errors.As(err, &failed) {
 		return failed.Status == http.StatusBadGateway || failed.Status == http.StatusServiceUnavailable
 	}

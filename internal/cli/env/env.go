@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -27,7 +28,7 @@ func Command(a *cli.App) *cobra.Command {
 }
 
 // changeCommand completes a command whose first argument is a stack. Fill gets the other arguments.
-func changeCommand(a *cli.App, cmd *cobra.Command, request *api.VariablesRequest, fill func(args []string) error) *cobra.Command {
+func changeCommand(a *cli.App, cmd *cobra.Command, request *control.VariablesRequest, fill func(args []string) error) *cobra.Command {
 	var wait cli.WaitFlags
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := checkStack(args[0]); err != nil {
@@ -36,14 +37,14 @@ func changeCommand(a *cli.App, cmd *cobra.Command, request *api.VariablesRequest
 		if err := fill(args[1:]); err != nil {
 			return err
 		}
-		var done api.Done
+		var done control.Done
 		if err := a.Post(cmd.Context(), "/v1/stacks/"+url.PathEscape(args[0])+"/variables", request, &done); err != nil {
 			return err
 		}
 		if err := a.ShowDone(done); err != nil || !wait.Wait || len(done.Stacks) == 0 {
 			return err
 		}
-		return cli.AwaitGoal(cmd.Context(), a, api.Goal{Stack: swarm.StackName(args[0]), Variables: true}, wait.Timeout)
+		return cli.AwaitGoal(cmd.Context(), a, status.Goal{Stack: swarm.StackName(args[0]), Variables: true}, wait.Timeout)
 	}
 	if !request.Revert {
 		cmd.Flags().BoolVar(&request.Preview, "preview", false, "change the separate variables of the stack's previews")
@@ -53,7 +54,7 @@ func changeCommand(a *cli.App, cmd *cobra.Command, request *api.VariablesRequest
 }
 
 func importCommand(a *cli.App) *cobra.Command {
-	var request api.VariablesRequest
+	var request control.VariablesRequest
 	cmd := &cobra.Command{
 		Use: "import STACK FILE", Short: "Store the variables of a .env file", Args: cobra.ExactArgs(2),
 		Long: "Store the variables of a file in Compose's .env syntax. If FILE is -, the command reads standard input.\n" +
@@ -68,7 +69,7 @@ func importCommand(a *cli.App) *cobra.Command {
 }
 
 func setCommand(a *cli.App) *cobra.Command {
-	var request api.VariablesRequest
+	var request control.VariablesRequest
 	return changeCommand(a, &cobra.Command{
 		Use: "set STACK NAME[=VALUE]…", Short: "Set variables", Args: cobra.MinimumNArgs(2),
 		Long: "Set variables in one change. For a NAME without a value, the command prompts for the value or reads it from\n" +
@@ -81,7 +82,7 @@ func setCommand(a *cli.App) *cobra.Command {
 }
 
 func removeCommand(a *cli.App) *cobra.Command {
-	var request api.VariablesRequest
+	var request control.VariablesRequest
 	return changeCommand(a, &cobra.Command{
 		Use: "rm STACK NAME…", Aliases: []string{"unset"}, Short: "Remove variables", Args: cobra.MinimumNArgs(2),
 		Long:    "Remove stored variables. If the stack still requires one, the change is refused and the stack keeps running.",
@@ -93,7 +94,7 @@ func removeCommand(a *cli.App) *cobra.Command {
 }
 
 func exposeCommand(a *cli.App) *cobra.Command {
-	var request api.VariablesRequest
+	var request control.VariablesRequest
 	return changeCommand(a, &cobra.Command{
 		Use: "expose STACK NAME…", Short: "Mark variables as not secret", Args: cobra.MinimumNArgs(2),
 		Long: "Allow variables in keys that every viewer can see, such as image, ports and build.args. You need this only\n" +
@@ -111,7 +112,7 @@ func revertCommand(a *cli.App) *cobra.Command {
 		Long: "Restore the variables of the stack's last healthy revision. To undo a change that was deployed successfully,\n" +
 			"use `gitswarm rollback`.",
 		Example: "  gitswarm env revert shop",
-	}, &api.VariablesRequest{Revert: true}, func([]string) error { return nil })
+	}, &control.VariablesRequest{Revert: true}, func([]string) error { return nil })
 }
 
 func listCommand(a *cli.App) *cobra.Command {
@@ -120,11 +121,11 @@ func listCommand(a *cli.App) *cobra.Command {
 		Use: "ls [STACK]", Short: "List stored variables (values are not shown)", Args: cobra.MaximumNArgs(1),
 		Example: "  gitswarm env ls\n  gitswarm env ls shop --preview", ValidArgsFunction: a.CompleteTargets,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			list := []api.Variable{}
+			list := []control.Variable{}
 			if err := a.Get(cmd.Context(), "/v1/variables", url.Values{"stack": args}, &list); err != nil {
 				return err
 			}
-			list = slices.DeleteFunc(list, func(v api.Variable) bool { return preview && !v.Preview })
+			list = slices.DeleteFunc(list, func(v control.Variable) bool { return preview && !v.Preview })
 			return a.Show(list, func(bool) { writeList(a, list) })
 		},
 	}
@@ -132,7 +133,7 @@ func listCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(cmd)
 }
 
-func writeList(a *cli.App, list []api.Variable) {
+func writeList(a *cli.App, list []control.Variable) {
 	table := a.Table("STACK", "NAME", "VISIBILITY", "STATE", "CHANGED", "BY")
 	for _, v := range list {
 		visibility, state := "hidden", "not deployed"

@@ -8,8 +8,9 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/envfile"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -38,15 +39,15 @@ func Stored(ctx context.Context, client *cli.Client) (map[swarm.StackName]map[st
 
 // listWithPublicValues also works with an earlier release that cannot list public values, unless there
 // are some. Stand-ins for those would make valid images and ports look unknown.
-func listWithPublicValues(ctx context.Context, client *cli.Client) (list []api.Variable, err error) {
+func listWithPublicValues(ctx context.Context, client *cli.Client) (list []control.Variable, err error) {
 	err = client.Get(ctx, "/v1/variables", url.Values{"public": {"true"}}, &list)
-	if failure, ok := errors.AsType[*api.Failure](err); !ok || failure.Status != http.StatusUnprocessableEntity {
+	if failed, ok := errors.AsType[*failure.Failure](err); !ok || failed.Status != http.StatusUnprocessableEntity {
 		return list, err
 	}
 	if err := client.Get(ctx, "/v1/variables", nil, &list); err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(list, func(v api.Variable) bool { return v.Exposed && !v.Preview }) {
+	if slices.ContainsFunc(list, func(v control.Variable) bool { return v.Exposed && !v.Preview }) {
 		return nil, err
 	}
 	return list, nil

@@ -10,16 +10,15 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // Environment is an environment as a cluster runs it.
 type Environment struct {
 	Name    string
-	Sources []api.Source
-	Stacks  []api.Stack
-	Cluster api.Status // everything that the caller may see
+	Sources []status.Source
+	Stacks  []status.Stack
+	Cluster status.Status // everything that the caller may see
 }
 
 // Load looks up an environment in the cluster.
@@ -41,11 +40,11 @@ func Load(ctx context.Context, a *cli.App, name string) (e Environment, err erro
 }
 
 func (e Environment) has(source string) bool {
-	return slices.ContainsFunc(e.Sources, func(s api.Source) bool { return s.ID == source })
+	return slices.ContainsFunc(e.Sources, func(s status.Source) bool { return s.ID == source })
 }
 
 // Source returns the environment's source with the given ID, or its only one if id is empty.
-func (e Environment) Source(id string) (api.Source, error) {
+func (e Environment) Source(id string) (status.Source, error) {
 	var choices []string
 	for _, source := range e.Sources {
 		if source.ID == id || id == "" && len(e.Sources) == 1 {
@@ -54,46 +53,46 @@ func (e Environment) Source(id string) (api.Source, error) {
 		choices = append(choices, source.ID+" ("+source.URL+")")
 	}
 	if id != "" {
-		return api.Source{}, fmt.Errorf("source %s is not in environment %s; pass only one of them", id, e.Name)
+		return status.Source{}, fmt.Errorf("source %s is not in environment %s; pass only one of them", id, e.Name)
 	}
-	return api.Source{}, fmt.Errorf("environment %s has %d sources; select one by its ID: %s", e.Name, len(choices), strings.Join(choices, ", "))
+	return status.Source{}, fmt.Errorf("environment %s has %d sources; select one by its ID: %s", e.Name, len(choices), strings.Join(choices, ", "))
 }
 
 // Stack returns the stack that a name means in the environment. Stack names are unique in a cluster,
 // so shop usually runs as shop-staging. The first rule that matches anything must match one stack.
-func (e Environment) Stack(name string) (api.Stack, error) {
+func (e Environment) Stack(name string) (status.Stack, error) {
 	qualified := []string{name + "-" + e.Name, name + "_" + e.Name, e.Name + "-" + name, e.Name + "_" + name}
-	for _, matches := range []func(api.Stack) bool{
-		func(s api.Stack) bool { return s.Name == name },
-		func(s api.Stack) bool { return slices.Contains(qualified, s.Name) },
-		func(s api.Stack) bool { return s.Preview == nil && path.Base(s.Path) == name },
+	for _, matches := range []func(status.Stack) bool{
+		func(s status.Stack) bool { return s.Name == name },
+		func(s status.Stack) bool { return slices.Contains(qualified, s.Name) },
+		func(s status.Stack) bool { return s.Preview == nil && path.Base(s.Path) == name },
 		e.counterpartOf(name),
 	} {
 		switch found := filter(e.Stacks, matches); {
 		case len(found) == 1:
 			return found[0], nil
 		case len(found) > 1:
-			return api.Stack{}, fmt.Errorf("stack %q is ambiguous in environment %s; use one of: %s", name, e.Name, names(found))
+			return status.Stack{}, fmt.Errorf("stack %q is ambiguous in environment %s; use one of: %s", name, e.Name, names(found))
 		}
 	}
-	return api.Stack{}, fmt.Errorf("stack %q not found in environment %s; its stacks: %s", name, e.Name, names(e.Stacks))
+	return status.Stack{}, fmt.Errorf("stack %q not found in environment %s; its stacks: %s", name, e.Name, names(e.Stacks))
 }
 
 // counterpartOf matches the stacks from the same repository and directory as the named stack of
 // another environment. It matches none if that environment runs several stacks from the directory.
-func (e Environment) counterpartOf(name string) func(api.Stack) bool {
+func (e Environment) counterpartOf(name string) func(status.Stack) bool {
 	urls := map[string]string{}
 	for _, source := range e.Cluster.Sources {
 		urls[source.ID] = source.URL
 	}
-	for _, other := range filter(e.Cluster.Stacks, func(s api.Stack) bool { return s.Name == name }) {
-		if len(filter(e.Cluster.Stacks, func(s api.Stack) bool { return s.Source == other.Source && s.Path == other.Path })) == 1 {
-			return func(s api.Stack) bool {
+	for _, other := range filter(e.Cluster.Stacks, func(s status.Stack) bool { return s.Name == name }) {
+		if len(filter(e.Cluster.Stacks, func(s status.Stack) bool { return s.Source == other.Source && s.Path == other.Path })) == 1 {
+			return func(s status.Stack) bool {
 				return s.Preview == nil && s.Path == other.Path && urls[s.Source] == urls[other.Source]
 			}
 		}
 	}
-	return func(api.Stack) bool { return false }
+	return func(status.Stack) bool { return false }
 }
 
 // target replaces the stack at the start of an argument such as shop/web=3.
@@ -103,11 +102,11 @@ func (e Environment) target(arg string) (string, error) {
 	return stack.Name + arg[end:], err
 }
 
-func filter(stacks []api.Stack, keep func(api.Stack) bool) []api.Stack {
-	return slices.DeleteFunc(slices.Clone(stacks), func(s api.Stack) bool { return !keep(s) })
+func filter(stacks []status.Stack, keep func(status.Stack) bool) []status.Stack {
+	return slices.DeleteFunc(slices.Clone(stacks), func(s status.Stack) bool { return !keep(s) })
 }
 
-func names(stacks []api.Stack) string {
+func names(stacks []status.Stack) string {
 	var all []string
 	for _, stack := range stacks {
 		all = append(all, stack.Name)

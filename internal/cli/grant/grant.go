@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 // PolicyCommand returns `gitswarm policy` with the given `policy test` subcommand.
@@ -56,7 +56,7 @@ func post(a *cli.App, cmd *cobra.Command, path string, args []string) error {
 	}
 	stack, service, _ := strings.Cut(args[0], "/")
 	request := map[string]string{"stack": stack, "service": service, "rule": args[1], "value": append(args, "")[2]}
-	var done api.Done
+	var done control.Done
 	if err := a.Post(cmd.Context(), path, request, &done); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func listCommand(a *cli.App) *cobra.Command {
 			"under allow: in the leader's configuration file.",
 		Example: "  gitswarm policy ls",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var grants []api.Grant
+			var grants []control.Grant
 			return a.List(cmd, "/v1/grants", &grants, func(bool) {
 				list := a.Table("GRANTED TO", "RULE", "VALUE", "ORIGIN", "BY", "AGE")
 				for _, g := range grants {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -40,7 +40,7 @@ func listCommand(a *cli.App) *cobra.Command {
 			"  unused    nothing needs it",
 		Example: "  gitswarm image ls",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var nodes []api.NodeImages
+			var nodes []control.NodeImages
 			if err := a.Get(cmd.Context(), "/v1/images", url.Values{"node": {node}}, &nodes); err != nil {
 				return err
 			}
@@ -51,7 +51,7 @@ func listCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(cmd)
 }
 
-func writeTable(a *cli.App, nodes []api.NodeImages, wide bool) {
+func writeTable(a *cli.App, nodes []control.NodeImages, wide bool) {
 	now := time.Now()
 	table := a.Table("NODE", "IMAGE", "DIGEST", "SIZE", "USE", "LAST USED", "SERVICES")
 	for _, node := range nodes {
@@ -88,7 +88,7 @@ func pruneCommand(a *cli.App) *cobra.Command {
 			"not been used for 7 days.",
 		Example: "  gitswarm image prune\n  gitswarm image prune --all",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var nodes []api.NodeImages
+			var nodes []control.NodeImages
 			if err := a.Post(cmd.Context(), "/v1/images/prune", map[string]any{"node": node, "all": all}, &nodes); err != nil {
 				return err
 			}
@@ -100,7 +100,7 @@ func pruneCommand(a *cli.App) *cobra.Command {
 	return a.OutputFlag(cmd, "json", "yaml")
 }
 
-func writeRemoved(a *cli.App, nodes []api.NodeImages) {
+func writeRemoved(a *cli.App, nodes []control.NodeImages) {
 	count := 0
 	for _, node := range nodes {
 		for _, image := range node.Images {
@@ -112,7 +112,7 @@ func writeRemoved(a *cli.App, nodes []api.NodeImages) {
 }
 
 // nodeErrors joins the errors of the nodes on which the request failed.
-func nodeErrors(nodes []api.NodeImages) error {
+func nodeErrors(nodes []control.NodeImages) error {
 	var errs []error
 	for _, node := range nodes {
 		if node.Error != "" {

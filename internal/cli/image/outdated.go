@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 func outdatedCommand(a *cli.App) *cobra.Command {
@@ -23,7 +23,7 @@ func outdatedCommand(a *cli.App) *cobra.Command {
 			"Registry responses are reused for 15 minutes. The command fails if an image could not be checked.",
 		Example: "  gitswarm image outdated\n  gitswarm image outdated shop --refresh",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var images []api.OutdatedImage
+			var images []control.OutdatedImage
 			query := url.Values{"stack": {strings.Join(args, "")}, "all": {strconv.FormatBool(all)}, "refresh": {strconv.FormatBool(refresh)}}
 			if err := a.Get(cmd.Context(), "/v1/images/outdated", query, &images); err != nil {
 				return err
@@ -42,7 +42,7 @@ func outdatedCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(cmd)
 }
 
-func writeOutdated(a *cli.App, images []api.OutdatedImage, wide bool) {
+func writeOutdated(a *cli.App, images []control.OutdatedImage, wide bool) {
 	if len(images) == 0 {
 		fmt.Fprintln(a.Stdout, "all images are up to date")
 		return
@@ -76,7 +76,7 @@ func signingKeyCommand(a *cli.App) *cobra.Command {
 			"To register the key with a forge, omit the first word.",
 		Example: "  gitswarm image signing-key",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var key api.SigningKey
+			var key control.SigningKey
 			if err := a.Get(cmd.Context(), "/v1/images/signing-key", nil, &key); err != nil {
 				return err
 			}

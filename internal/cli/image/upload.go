@@ -14,9 +14,10 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/imagearchive"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -32,7 +33,7 @@ type upload struct {
 }
 
 type pushResult struct {
-	api.PushedImage
+	control.PushedImage
 	Uploaded int64 `json:"uploaded"` // bytes, before compression for the transfer
 }
 
@@ -40,8 +41,8 @@ type pushResult struct {
 // connection, a leader or a node, the next round sends what is still missing.
 func (u *upload) run(ctx context.Context) (pushResult, error) {
 	for round := 1; ; round++ {
-		var state api.PushedImage
-		err := u.client.Post(ctx, "/v1/images/pushed", api.ImagePush{Name: u.name, Manifests: u.image.Manifests}, &state)
+		var state control.PushedImage
+		err := u.client.Post(ctx, "/v1/images/pushed", control.ImagePush{Name: u.name, Manifests: u.image.Manifests}, &state)
 		switch {
 		case err == nil && len(state.Missing) == 0:
 			return pushResult{state, u.uploaded}, nil
@@ -66,7 +67,7 @@ func (u *upload) run(ctx context.Context) (pushResult, error) {
 }
 
 func retryable(err error) bool {
-	failed, ok := errors.AsType[*api.Failure](err)
+	failed, ok := errors.AsType[*failure.Failure](err)
 	return errors.Is(err, cli.ErrUnreachable) || ok && failed.Status >= http.StatusBadGateway
 }
 

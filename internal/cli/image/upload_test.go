@@ -16,7 +16,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -38,7 +38,7 @@ func TestUploadResumes(t *testing.T) {
 			}
 			missing = slices.DeleteFunc(missing, func(d swarm.Digest) bool { return string(d) == path.Base(r.URL.Path) })
 		}
-		json.NewEncoder(w).Encode(api.PushedImage{Missing: missing})
+		json.NewEncoder(w).Encode(control.PushedImage{Missing: missing})
 	})}
 	listener, err := net.Listen("unix", dir+"/api")
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
-	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 const exportFormat = `expected the output of kv export, such as [{"key": "a/b", "flags": 0, "value": "BASE64"}]`
@@ -20,7 +20,7 @@ var ignoredFields = []string{"namespace", "partition", "createindex", "modifyind
 
 // filePair is a key with the line on which its object begins.
 type filePair struct {
-	api.KVPair
+	control.KVPair
 	line int
 }
 
@@ -59,7 +59,7 @@ func parseExport(data []byte) (pairs []filePair, _ error) {
 }
 
 // parsePair reads the next element of an array whose syntax is valid.
-func parsePair(decoder *json.Decoder) (pair api.KVPair, _ error) {
+func parsePair(decoder *json.Decoder) (pair control.KVPair, _ error) {
 	if token, _ := decoder.Token(); token != json.Delim('{') {
 		return pair, errors.New("not a JSON object; " + exportFormat)
 	}

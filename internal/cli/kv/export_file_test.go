@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
 )
 
@@ -46,12 +46,12 @@ func TestInvalidExportIsReportedWithItsLine(t *testing.T) {
 }
 
 func TestImportShrinksKeysBeforeItGrowsOthers(t *testing.T) {
-	full := api.KVKeys{
-		Keys:  []api.KVKey{{Key: "z", Size: 871}},
-		Usage: api.Keyspace{Size: 1000, Limits: status.KeyspaceLimits{ValueSize: 900, TotalSize: 1000}},
+	full := control.KVKeys{
+		Keys:  []control.KVKey{{Key: "z", Size: 871}},
+		Usage: status.Keyspace{Size: 1000, Limits: status.KeyspaceLimits{ValueSize: 900, TotalSize: 1000}},
 	}
 	for size, want := range map[int]string{742: "z a", 743: "--kv-total-size 1m", 901: "line 7: the value of key \"a\" has 901 bytes"} {
-		ordered, _, err := planImport([]filePair{{api.KVPair{Key: "a", Value: make([]byte, size)}, 7}, {api.KVPair{Key: "z"}, 8}}, full)
+		ordered, _, err := planImport([]filePair{{control.KVPair{Key: "a", Value: make([]byte, size)}, 7}, {control.KVPair{Key: "z"}, 8}}, full)
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = ordered[0].Key + " " + ordered[1].Key

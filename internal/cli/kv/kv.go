@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/kv"
-	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -96,7 +96,7 @@ func getCommand(a *cli.App) *cobra.Command {
 			if err := checkKey(args[1]); err != nil {
 				return err
 			}
-			var entry api.KVValue
+			var entry control.KVValue
 			if err := a.Get(cmd.Context(), pathOf(args[0], "keys/value"), url.Values{"key": {args[1]}}, &entry); err != nil {
 				return err
 			}
@@ -112,7 +112,7 @@ func getCommand(a *cli.App) *cobra.Command {
 }
 
 func putCommand(a *cli.App) *cobra.Command {
-	var pair api.KVPair
+	var pair control.KVPair
 	var file string
 	var cas uint64
 	cmd := &cobra.Command{
@@ -130,11 +130,11 @@ func putCommand(a *cli.App) *cobra.Command {
 			if pair.Value, err = readValue(a, args[1:], file, cmd.Flags().Changed("file")); err != nil {
 				return err
 			}
-			request := api.PutKeysRequest{Keys: []api.KVPair{pair}}
+			request := control.PutKeysRequest{Keys: []control.KVPair{pair}}
 			if cmd.Flags().Changed("cas") {
 				request.CAS = &cas
 			}
-			var done api.Done
+			var done control.Done
 			if err := a.Post(cmd.Context(), pathOf(args[0], "keys"), request, &done); err != nil {
 				return err
 			}
@@ -164,7 +164,7 @@ func readValue(a *cli.App, args []string, file string, fromFile bool) ([]byte, e
 	return value, err
 }
 
-func showDone(a *cli.App, done api.Done) error {
+func showDone(a *cli.App, done control.Done) error {
 	for _, warning := range done.Warnings {
 		fmt.Fprintln(a.Stderr, "warning:", warning)
 	}

@@ -12,7 +12,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 func listCommand(a *cli.App) *cobra.Command {
@@ -30,7 +31,7 @@ func listCommand(a *cli.App) *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				var keyspaces []api.Keyspace
+				var keyspaces []status.Keyspace
 				return a.List(cmd, "/v1/keyspaces", &keyspaces, func(bool) { writeKeyspaces(a, keyspaces) })
 			}
 			client, err := a.Client()
@@ -49,10 +50,10 @@ func listCommand(a *cli.App) *cobra.Command {
 }
 
 // listKeys reads all pages.
-func listKeys(ctx context.Context, client *cli.Client, stack string, query url.Values) (api.KVKeys, error) {
-	all := api.KVKeys{Keys: []api.KVKey{}}
+func listKeys(ctx context.Context, client *cli.Client, stack string, query url.Values) (control.KVKeys, error) {
+	all := control.KVKeys{Keys: []control.KVKey{}}
 	for {
-		var page api.KVKeys
+		var page control.KVKeys
 		if err := client.Get(ctx, pathOf(stack, "keys"), query, &page); err != nil {
 			return all, err
 		}
@@ -63,7 +64,7 @@ func listKeys(ctx context.Context, client *cli.Client, stack string, query url.V
 	}
 }
 
-func writeKeyspaces(a *cli.App, keyspaces []api.Keyspace) {
+func writeKeyspaces(a *cli.App, keyspaces []status.Keyspace) {
 	table, now := a.Table("STACK", "KEYS", "SIZE", "LOCKS", "SESSIONS", "WATCHES", "NOTE"), time.Now()
 	for _, k := range keyspaces {
 		note := "-"
@@ -81,7 +82,7 @@ func writeKeyspaces(a *cli.App, keyspaces []api.Keyspace) {
 	table.Write(a.Stdout)
 }
 
-func writeKeys(a *cli.App, keys []api.KVKey) {
+func writeKeys(a *cli.App, keys []control.KVKey) {
 	table := a.Table("KEY", "SIZE", "FLAGS", "INDEX", "LOCKED BY")
 	for _, key := range keys {
 		table.Add(quoteIfNeeded(key.Key), bytesize.Text(int64(key.Size)), fmt.Sprint(key.Flags), fmt.Sprint(key.ModifyIndex), holderOf(key.Lock))
@@ -89,7 +90,7 @@ func writeKeys(a *cli.App, keys []api.KVKey) {
 	table.Write(a.Stdout)
 }
 
-func holderOf(session *api.KVSession) string {
+func holderOf(session *control.KVSession) string {
 	if session == nil {
 		return "-"
 	}

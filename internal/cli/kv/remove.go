@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 func removeCommand(a *cli.App) *cobra.Command {
@@ -19,7 +19,7 @@ func removeCommand(a *cli.App) *cobra.Command {
 			"locked, the command asks for confirmation. Deleting a locked key lets another client acquire its lock at once.",
 		Example: "  gitswarm kv rm shop config/color\n  gitswarm kv rm shop cache/ --recurse --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			stack, request := args[0], api.RemoveKeysRequest{Key: optional(args, 1), Recurse: recurse || all}
+			stack, request := args[0], control.RemoveKeysRequest{Key: optional(args, 1), Recurse: recurse || all}
 			switch {
 			case all && len(args) > 1:
 				return errors.New("pass either KEY or --all")
@@ -30,12 +30,12 @@ func removeCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 			}
-			var matches api.KVKeys
+			var matches control.KVKeys
 			if err := a.Get(cmd.Context(), pathOf(stack, "keys"), url.Values{"prefix": {request.Key}, "limit": {"10"}}, &matches); err != nil {
 				return err
 			}
 			if request.Recurse && matches.Total == 0 {
-				return a.ShowDone(api.Done{Text: "no keys to delete"})
+				return a.ShowDone(control.Done{Text: "no keys to delete"})
 			}
 			if !yes {
 				if err := confirmRemoval(a, request, matches); err != nil {
@@ -52,7 +52,7 @@ func removeCommand(a *cli.App) *cobra.Command {
 }
 
 // confirmRemoval gets the first of the keys that begin with the request's key.
-func confirmRemoval(a *cli.App, request api.RemoveKeysRequest, matches api.KVKeys) error {
+func confirmRemoval(a *cli.App, request control.RemoveKeysRequest, matches control.KVKeys) error {
 	var what string
 	switch {
 	case request.Recurse:

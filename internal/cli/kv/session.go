@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 func sessionCommand(a *cli.App) *cobra.Command {
@@ -17,7 +17,7 @@ func sessionCommand(a *cli.App) *cobra.Command {
 		Use: "ls STACK", Short: "List a stack's sessions and their locks", Args: stackAnd(0, 0), ValidArgsFunction: a.CompleteTargets,
 		Example: "  gitswarm kv session ls shop",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var sessions []api.KVSession
+			var sessions []control.KVSession
 			return a.List(cmd, pathOf(args[0], "sessions"), &sessions, func(bool) { writeSessions(a, sessions) })
 		},
 	}), a.OutputFlag(&cobra.Command{
@@ -32,7 +32,7 @@ func sessionCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-func writeSessions(a *cli.App, sessions []api.KVSession) {
+func writeSessions(a *cli.App, sessions []control.KVSession) {
 	table := a.Table("SESSION", "NAME", "TASK", "NODE", "TTL", "LOCKS")
 	for _, s := range sessions {
 		locks := cli.OrDash(quoteIfNeeded(optional(s.Locks, 0)))

@@ -13,8 +13,9 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/kv"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -91,12 +92,12 @@ func importCommand(a *cli.App) *cobra.Command {
 }
 
 // currentKeys returns a stack's keys and limits, also if the stack does not exist yet.
-func currentKeys(ctx context.Context, client *cli.Client, stack string) (api.KVKeys, error) {
+func currentKeys(ctx context.Context, client *cli.Client, stack string) (control.KVKeys, error) {
 	current, err := listKeys(ctx, client, stack, url.Values{})
-	if failed, ok := errors.AsType[*api.Failure](err); !ok || failed.Status != http.StatusNotFound {
+	if failed, ok := errors.AsType[*failure.Failure](err); !ok || failed.Status != http.StatusNotFound {
 		return current, err
 	}
-	var cluster api.Cluster
+	var cluster control.Cluster
 	if client.Get(ctx, "/v1/cluster", nil, &cluster) != nil || cluster.KVTotalSize == 0 {
 		return current, err // the token is limited to other stacks, or the managers are older
 	}
@@ -104,13 +105,13 @@ func currentKeys(ctx context.Context, client *cli.Client, stack string) (api.KVK
 	return current, nil
 }
 
-func sizeOf(pair api.KVPair) int64 { return (&kv.Entry{Key: pair.Key, Value: pair.Value}).Size() }
+func sizeOf(pair control.KVPair) int64 { return (&kv.Entry{Key: pair.Key, Value: pair.Value}).Size() }
 
 // planImport checks the limits and counts the keys that exist. It puts the keys that do not grow first,
 // so that an import whose result fits also fits at every step.
-func planImport(pairs []filePair, current api.KVKeys) (ordered []api.KVPair, replaced int, _ error) {
+func planImport(pairs []filePair, current control.KVKeys) (ordered []control.KVPair, replaced int, _ error) {
 	limits, total := current.Usage.Limits, current.Usage.Size
-	var growing []api.KVPair
+	var growing []control.KVPair
 	valueSizes := make(map[string]int, len(current.Keys))
 	for _, key := range current.Keys {
 		valueSizes[key.Key] = key.Size
@@ -139,14 +140,14 @@ func planImport(pairs []filePair, current api.KVKeys) (ordered []api.KVPair, rep
 }
 
 // writeBatches returns the response to the last request.
-func writeBatches(ctx context.Context, client *cli.Client, stack string, pairs []api.KVPair) (done api.Done, _ error) {
+func writeBatches(ctx context.Context, client *cli.Client, stack string, pairs []control.KVPair) (done control.Done, _ error) {
 	for written := 0; written < len(pairs); {
 		end := written
 		for size := int64(0); end < len(pairs) && size < importBatchSize; end++ {
 			size += sizeOf(pairs[end])
 		}
-		if err := client.Post(ctx, pathOf(stack, "keys"), api.PutKeysRequest{Keys: pairs[written:end]}, &done); err != nil {
-			if failed, ok := errors.AsType[*api.Failure](err); ok && written == 0 && failed.Status == http.StatusForbidden {
+		if err := client.Post(ctx, pathOf(stack, "keys"), control.PutKeysRequest{Keys: pairs[written:end]}, &done); err != nil {
+			if failed, ok := errors.AsType[*failure.Failure](err); ok && written == 0 && failed.Status == http.StatusForbidden {
 				return done, err
 			}
 			// The cause is not wrapped, because a canceled command prints no error.

@@ -11,7 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -51,7 +52,7 @@ func addCommand(a *cli.App) *cobra.Command {
 			if add.client, err = a.Client(); err != nil {
 				return err
 			}
-			var nodes []api.Node // query the cluster first, so that nothing is installed if there is none
+			var nodes []status.Node // query the cluster first, so that nothing is installed if there is none
 			if err := add.client.Get(cmd.Context(), "/v1/nodes", nil, &nodes); err != nil {
 				return err
 			}
@@ -130,7 +131,7 @@ func (a *provisioner) probeHost(ctx context.Context) error {
 }
 
 // membership returns the cluster membership reported by the remote daemon.
-func (a *provisioner) membership(ctx context.Context) (place api.Place, err error) {
+func (a *provisioner) membership(ctx context.Context) (place status.Place, err error) {
 	text, err := a.remote.run(ctx, nil, a.facts.asRoot("gitswarm machine show -o json"))
 	if err != nil {
 		return place, fmt.Errorf("query the remote daemon: %w (if the host has an older version, upgrade it or run `gitswarm join` there)", err)
@@ -147,7 +148,7 @@ func (a *provisioner) join(ctx context.Context) error {
 	if text, err := a.remote.run(ctx, nil, a.facts.asRoot("gitswarm doctor")); err != nil {
 		return fmt.Errorf("the host cannot run containers yet; fix these problems and run the command again:\n%s", strings.TrimSpace(text))
 	}
-	var token api.JoinToken
+	var token control.JoinToken
 	if err := a.client.Post(ctx, "/v1/cluster/join-token", map[string]any{"role": a.role, "rotate": false}, &token); err != nil {
 		return err
 	}
@@ -168,12 +169,12 @@ func (a *provisioner) join(ctx context.Context) error {
 
 // reportResult prints the host's role in the cluster, or returns an error if it is in another
 // cluster or has a different role than requested.
-func (a *provisioner) reportResult(ctx context.Context, place api.Place) error {
-	var nodes []api.Node
+func (a *provisioner) reportResult(ctx context.Context, place status.Place) error {
+	var nodes []status.Node
 	if err := a.client.Get(ctx, "/v1/nodes", nil, &nodes); err != nil {
 		return err
 	}
-	i := slices.IndexFunc(nodes, func(node api.Node) bool { return node.ID == place.Node })
+	i := slices.IndexFunc(nodes, func(node status.Node) bool { return node.ID == place.Node })
 	switch {
 	case place.Membership != swarm.RoleWorker && place.Membership != swarm.RoleManager:
 		return errors.New(place.Text)

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // Command returns the `gitswarm machine` command.
@@ -25,7 +25,7 @@ func showCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "show", Short: "Show this host's cluster membership", Example: "  gitswarm machine show -o json", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var place api.Place
+			var place status.Place
 			return a.List(cmd, "/v1/machine", &place, func(bool) { fmt.Fprintln(a.Stdout, place.Text) })
 		},
 	})

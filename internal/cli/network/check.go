@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 func checkCommand(a *cli.App) *cobra.Command {
@@ -45,7 +45,7 @@ func checkPath(ctx context.Context, a *cli.App, query url.Values) error {
 	if err != nil {
 		return err
 	}
-	var path api.Path
+	var path status.Path
 	if err := client.Get(ctx, "/v1/path", query, &path); err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func checkPath(ctx context.Context, a *cli.App, query url.Values) error {
 }
 
 // WritePath prints the result of each hop in path, followed by the verdict and a suggested fix.
-func WritePath(a *cli.App, path api.Path) {
+func WritePath(a *cli.App, path status.Path) {
 	for _, hop := range path.Hops {
 		word, took := a.Paint.Green("ok")+"  ", ""
 		if !hop.OK {

@@ -12,7 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -34,13 +35,13 @@ func listCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "ls", Short: "List networks and the stacks that use them", Example: "  gitswarm network ls -o wide", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			networks := []api.Network{}
+			networks := []status.Network{}
 			return a.List(cmd, "/v1/networks", &networks, func(wide bool) { writeNetworks(a, networks, wide) })
 		},
 	})
 }
 
-func writeNetworks(a *cli.App, networks []api.Network, wide bool) {
+func writeNetworks(a *cli.App, networks []status.Network, wide bool) {
 	heads := []string{"NETWORK", "SUBNET", "STACKS", "NOTE"}
 	if wide {
 		heads = append(heads, "VNI", "GATEWAY", "IP RANGE", "LABELS")
@@ -57,7 +58,7 @@ func writeNetworks(a *cli.App, networks []api.Network, wide bool) {
 }
 
 // noteOf: "internal, encrypted, of source stacks".
-func noteOf(network api.Network) string {
+func noteOf(network status.Network) string {
 	var notes []string
 	if network.Internal {
 		notes = append(notes, "internal")
@@ -84,9 +85,9 @@ func inspectCommand(a *cli.App) *cobra.Command {
 			"stack's own network as STACK/NETWORK.",
 		Example: "  gitswarm network inspect proxy\n  gitswarm network inspect shop/default -o yaml",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var network api.Network
+			var network status.Network
 			return a.List(cmd, pathOf(args[0]), &network, func(bool) {
-				writeNetworks(a, []api.Network{network}, true)
+				writeNetworks(a, []status.Network{network}, true)
 				fmt.Fprintln(a.Stdout)
 				services := a.Table("SERVICE", "VIRTUAL ADDRESS")
 				for _, service := range network.Services {
@@ -113,7 +114,7 @@ func pathOf(name string) string {
 const notAttached = "only stack services can attach to networks"
 
 func createCommand(a *cli.App) *cobra.Command {
-	var request api.NetworkRequest
+	var request control.NetworkRequest
 	var labels, subnets, ranges, gateways, reserved []string
 	var six bool
 	cmd := &cobra.Command{
@@ -137,7 +138,7 @@ func createCommand(a *cli.App) *cobra.Command {
 			for _, address := range reserved {
 				request.Reserved = append(request.Reserved, address[strings.Index(address, "=")+1:])
 			}
-			var ipv6 api.NetworkIPv6
+			var ipv6 status.NetworkIPv6
 			err := errors.Join(byFamily("--subnet", subnets, &request.Subnet, &ipv6.Subnet),
 				byFamily("--ip-range", ranges, &request.IPRange, &ipv6.IPRange), byFamily("--gateway", gateways, &request.Gateway, &ipv6.Gateway))
 			if err != nil {
@@ -145,13 +146,13 @@ func createCommand(a *cli.App) *cobra.Command {
 			}
 			if six {
 				request.IPv6 = &ipv6
-			} else if ipv6 != (api.NetworkIPv6{}) {
+			} else if ipv6 != (status.NetworkIPv6{}) {
 				return errors.New("an IPv6 address requires --ipv6")
 			}
 			if request.Attachable {
 				fmt.Fprintln(a.Stderr, "--attachable has no effect: "+notAttached)
 			}
-			var network api.Network
+			var network status.Network
 			if err := a.Post(cmd.Context(), "/v1/networks", request, &network); err != nil {
 				return err
 			}
@@ -198,14 +199,14 @@ func both(four, six string) string {
 	return four + ", " + six
 }
 
-func subnetsOf(network api.Network) string {
+func subnetsOf(network status.Network) string {
 	if network.IPv6 == nil {
 		return network.Subnet
 	}
 	return both(network.Subnet, network.IPv6.Subnet)
 }
 
-func gatewaysOf(network api.Network) string {
+func gatewaysOf(network status.Network) string {
 	if network.IPv6 == nil {
 		return network.Gateway
 	}
@@ -223,7 +224,7 @@ func removeCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cli.ForEach(a, args, func(name string) (done api.Done, err error) {
+			return cli.ForEach(a, args, func(name string) (done control.Done, err error) {
 				return done, client.Call(cmd.Context(), http.MethodDelete, pathOf(name), nil, nil, "", &done)
 			})
 		},

@@ -11,8 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -67,15 +68,15 @@ func nodeDrainCommand(a *cli.App) *cobra.Command {
 }
 
 // pauseTogether pauses nodes that are drained together, so that no volume moves from one to another.
-func pauseTogether(ctx context.Context, a *cli.App, nodes []api.Node) error {
-	if len(nodes) < 2 || !slices.ContainsFunc(nodes, func(n api.Node) bool { return len(n.Moves)+len(n.MustStop) > 0 }) {
+func pauseTogether(ctx context.Context, a *cli.App, nodes []status.Node) error {
+	if len(nodes) < 2 || !slices.ContainsFunc(nodes, func(n status.Node) bool { return len(n.Moves)+len(n.MustStop) > 0 }) {
 		return nil
 	}
 	for _, node := range nodes {
 		if node.Availability != string(swarm.NodeActive) {
 			continue
 		}
-		if err := a.Post(ctx, "/v1/nodes/"+node.ID+"/availability", map[string]any{"availability": swarm.NodePaused}, &api.Done{}); err != nil {
+		if err := a.Post(ctx, "/v1/nodes/"+node.ID+"/availability", map[string]any{"availability": swarm.NodePaused}, &control.Done{}); err != nil {
 			return err
 		}
 	}
@@ -92,7 +93,7 @@ func awaitEmpty(ctx context.Context, a *cli.App, nodes []string, timeout time.Du
 	for _, name := range nodes {
 		var waits []string
 		for watched := make(map[string]bool); ; {
-			var node api.Node
+			var node status.Node
 			if err := client.Get(ctx, "/v1/nodes/"+url.PathEscape(name), url.Values{"keepVolumes": {"true"}}, &node); err != nil {
 				return err
 			}
@@ -110,17 +111,17 @@ func awaitEmpty(ctx context.Context, a *cli.App, nodes []string, timeout time.Du
 			}
 			if waits = node.Waits; time.Now().After(ends) && len(waits) > 0 {
 				stack, _, _ := strings.Cut(waits[0], "/")
-				return &cli.ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("drain %s: timed out while %s (see `gitswarm status %s`)", name, waits[0], stack)}
+				return &cli.ExitError{Code: status.CodeTimeout, Err: fmt.Errorf("drain %s: timed out while %s (see `gitswarm status %s`)", name, waits[0], stack)}
 			}
 			if time.Now().After(ends) && moving > 0 {
-				return &cli.ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("drain %s: timed out with %s still moving (see `gitswarm volume ls`)",
+				return &cli.ExitError{Code: status.CodeTimeout, Err: fmt.Errorf("drain %s: timed out with %s still moving (see `gitswarm volume ls`)",
 					name, cli.Plural(moving, "volume"))}
 			}
 			if time.Now().After(ends) && node.Tasks == 0 {
-				return &cli.ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("drain %s: timed out while it still serves connections to the floating IP (see `gitswarm node ls`)", name)}
+				return &cli.ExitError{Code: status.CodeTimeout, Err: fmt.Errorf("drain %s: timed out while it still serves connections to the floating IP (see `gitswarm node ls`)", name)}
 			}
 			if time.Now().After(ends) {
-				return &cli.ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("drain %s: timed out with %s still running (see `gitswarm node ps %s`)",
+				return &cli.ExitError{Code: status.CodeTimeout, Err: fmt.Errorf("drain %s: timed out with %s still running (see `gitswarm node ps %s`)",
 					name, cli.Plural(node.Tasks, "task"), name)}
 			}
 			if err := sleep.For(ctx, cli.WatchInterval); err != nil {
@@ -134,7 +135,7 @@ func awaitEmpty(ctx context.Context, a *cli.App, nodes []string, timeout time.Du
 // countMoves returns the number of volumes that are moving off a node. It warns about a move that has
 // failed since an earlier call, which added the volume to watched.
 func countMoves(ctx context.Context, a *cli.App, client *cli.Client, node string, watched map[string]bool) (int, error) {
-	var volumes []api.Volume
+	var volumes []status.Volume
 	if err := client.Get(ctx, "/v1/volumes", nil, &volumes); err != nil {
 		return 0, err
 	}
@@ -155,14 +156,14 @@ func countMoves(ctx context.Context, a *cli.App, client *cli.Client, node string
 
 // confirmDrain names what a drain of the nodes moves, stops or parts from its data, and asks
 // where a person can answer. It returns the nodes that exist.
-func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Values, yes bool) (found []api.Node, err error) {
+func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Values, yes bool) (found []status.Node, err error) {
 	client, err := a.Client()
 	if err != nil {
 		return nil, err
 	}
 	harmed := 0
 	for _, name := range nodes {
-		var node api.Node
+		var node status.Node
 		if err := client.Get(ctx, "/v1/nodes/"+url.PathEscape(name), query, &node); err != nil {
 			continue // the drain itself says what is wrong with it
 		}

@@ -12,13 +12,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/cli/stack"
-
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/cli/stack"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -43,18 +44,18 @@ func nodeListCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "ls", Short: "List nodes", Example: "  gitswarm node ls -o wide", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			nodes := []api.Node{}
+			nodes := []status.Node{}
 			return a.List(cmd, "/v1/nodes", &nodes, func(wide bool) { writeNodes(a, nodes, wide) })
 		},
 	})
 }
 
-func writeNodes(a *cli.App, nodes []api.Node, wide bool) {
+func writeNodes(a *cli.App, nodes []status.Node, wide bool) {
 	heads := []string{"ID", "HOSTNAME", "STATUS", "AVAILABILITY", "ROLE", "TASKS", "VERSION", "ADDRESS"}
 	if wide {
 		heads = append(heads, "SINCE", "CPUS", "MEMORY", "PLATFORM", "LABELS")
 	}
-	floating := slices.ContainsFunc(nodes, func(n api.Node) bool { return n.FloatingIP != nil })
+	floating := slices.ContainsFunc(nodes, func(n status.Node) bool { return n.FloatingIP != nil })
 	if floating {
 		heads = append(heads, "FLOATING IP")
 	}
@@ -79,7 +80,7 @@ func writeNodes(a *cli.App, nodes []api.Node, wide bool) {
 }
 
 // nodeRole is leader, manager or worker.
-func nodeRole(node api.Node) string {
+func nodeRole(node status.Node) string {
 	if node.Leader {
 		return "leader"
 	}
@@ -104,7 +105,7 @@ func nodeTasksCommand(a *cli.App) *cobra.Command {
 }
 
 // tasksOn lists the tasks of nodes, node by node.
-func tasksOn(ctx context.Context, a *cli.App, nodes []string, all bool) ([]api.Task, error) {
+func tasksOn(ctx context.Context, a *cli.App, nodes []string, all bool) ([]status.Task, error) {
 	client, err := a.Client()
 	if err != nil {
 		return nil, err
@@ -112,13 +113,13 @@ func tasksOn(ctx context.Context, a *cli.App, nodes []string, all bool) ([]api.T
 	if len(nodes) == 0 {
 		nodes = []string{""}
 	}
-	tasks := []api.Task{}
+	tasks := []status.Task{}
 	for _, node := range nodes {
 		query := url.Values{"all": {strconv.FormatBool(all)}}
 		if node != "" {
 			query.Set("node", node)
 		}
-		var found []api.Task
+		var found []status.Task
 		if err := client.Get(ctx, "/v1/tasks", query, &found); err != nil {
 			return nil, err
 		}
@@ -151,7 +152,7 @@ func nodeInspectCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			return a.Show(value, func(wide bool) {
-				var listed []api.Node
+				var listed []status.Node
 				for _, node := range nodes {
 					listed = append(listed, node.Node)
 				}
@@ -169,9 +170,9 @@ func nodeInspectCommand(a *cli.App) *cobra.Command {
 
 // inspectedNode is a node with those that it reaches on encrypted networks.
 type inspectedNode struct {
-	api.Node
-	Peers        []api.Peer `json:"peers,omitempty"`
-	PeersProblem string     `json:"peersProblem,omitempty"` // why it does not tell them
+	status.Node
+	Peers        []control.Peer `json:"peers,omitempty"`
+	PeersProblem string         `json:"peersProblem,omitempty"` // why it does not tell them
 }
 
 func inspectNode(ctx context.Context, c *cli.Client, name string) (node inspectedNode, err error) {
@@ -180,7 +181,7 @@ func inspectNode(ctx context.Context, c *cli.Client, name string) (node inspecte
 		return node, err
 	}
 	err = c.Get(ctx, path+"/peers", nil, &node.Peers)
-	var failed *api.Failure
+	var failed *failure.Failure
 	switch {
 	case ctx.Err() != nil:
 		return node, ctx.Err()
@@ -191,7 +192,7 @@ func inspectNode(ctx context.Context, c *cli.Client, name string) (node inspecte
 	return node, nil
 }
 
-func writeNodeFacts(a *cli.App, node api.Node) {
+func writeNodeFacts(a *cli.App, node status.Node) {
 	fmt.Fprintf(a.Stdout, "\n%s  %s since %s, joined %s, %s/%s, %.3g CPUs, %s\n", a.Paint.Bold(cli.OrDash(node.Hostname)),
 		a.Paint.State(node.State), cli.Ago(time.Now(), node.Since), cli.Ago(time.Now(), node.Joined), node.OS, node.Arch,
 		float64(node.NanoCPUs)/1e9, bytesize.Text(node.Memory))
@@ -208,7 +209,7 @@ func writeNodeFacts(a *cli.App, node api.Node) {
 	}
 }
 
-func floatingIPFact(node api.Node) string {
+func floatingIPFact(node status.Node) string {
 	f := node.FloatingIP
 	if f == nil {
 		return ""
@@ -242,7 +243,7 @@ func postEach(ctx context.Context, a *cli.App, nodes []string, path string, body
 	if err != nil {
 		return err
 	}
-	return cli.ForEach(a, nodes, func(name string) (done api.Done, err error) {
+	return cli.ForEach(a, nodes, func(name string) (done control.Done, err error) {
 		return done, client.Post(ctx, "/v1/nodes/"+url.PathEscape(name)+path, body, &done)
 	})
 }
@@ -324,7 +325,7 @@ func nodeRemoveCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			query := url.Values{"force": {strconv.FormatBool(force)}}
-			return cli.ForEach(a, args, func(name string) (done api.Done, err error) {
+			return cli.ForEach(a, args, func(name string) (done control.Done, err error) {
 				slow := time.AfterFunc(3*time.Second, func() { // the manager cannot tell a live node from one that has just left
 					fmt.Fprintf(a.Stderr, "waiting to see whether %s is down\n", name)
 				})

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -25,7 +25,7 @@ func Command(a *cli.App) *cobra.Command {
 }
 
 func addCommand(a *cli.App) *cobra.Command {
-	var request api.ReceiverRequest
+	var request control.ReceiverRequest
 	var headers, body, password string
 	cmd := &cobra.Command{
 		Use: "add NAME URL", Short: "Send alerts to Slack, a webhook or email", Args: cobra.ExactArgs(2),
@@ -72,7 +72,7 @@ func addCommand(a *cli.App) *cobra.Command {
 
 // readRequestFiles fills in the headers, body template and password of request from the named
 // files.
-func readRequestFiles(request *api.ReceiverRequest, headers, body, password string) (err error) {
+func readRequestFiles(request *control.ReceiverRequest, headers, body, password string) (err error) {
 	text, err := cli.ReadSmallFile(headers)
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func listCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "ls", Short: "List notification receivers and their delivery problems", Example: "  gitswarm notify ls", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			receivers := []api.Receiver{}
+			receivers := []control.Receiver{}
 			return a.List(cmd, "/v1/notifications", &receivers, func(bool) {
 				list := a.Table("NAME", "KIND", "TO", "EVENTS", "STACKS", "PROBLEM")
 				for _, r := range receivers {

@@ -14,7 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -34,7 +36,7 @@ func Command(a *cli.App) *cobra.Command {
 }
 
 func applyCommand(a *cli.App) *cobra.Command {
-	var request api.PreviewRequest
+	var request control.PreviewRequest
 	var images, variables []string
 	var wait cli.WaitFlags
 	cmd := &cobra.Command{
@@ -89,14 +91,14 @@ func sourceFlag(cmd *cobra.Command, source *string) {
 	cmd.Flags().StringVar(source, "source", "", "source that the pull request belongs to (default: the only source)")
 }
 
-func apply(ctx context.Context, a *cli.App, request api.PreviewRequest, wait cli.WaitFlags) error {
-	var preview api.Preview
+func apply(ctx context.Context, a *cli.App, request control.PreviewRequest, wait cli.WaitFlags) error {
+	var preview control.Preview
 	err := a.Post(ctx, "/v1/previews", request, &preview)
-	if failed, ok := errors.AsType[*api.Failure](err); ok {
+	if failed, ok := errors.AsType[*failure.Failure](err); ok {
 		switch failed.Code {
-		case api.CodeNotApplied:
-			return &cli.ExitError{Code: api.CodeRefused, Err: err}
-		case api.CodeUnchanged: // not an error, because CI runs this for every pull request
+		case control.CodeNotApplied:
+			return &cli.ExitError{Code: status.CodeRefused, Err: err}
+		case control.CodeUnchanged: // not an error, because CI runs this for every pull request
 			fmt.Fprintln(a.Stderr, "no preview is needed:", failed)
 			return nil
 		}
@@ -124,7 +126,7 @@ func apply(ctx context.Context, a *cli.App, request api.PreviewRequest, wait cli
 	if err != nil || !wait.Wait {
 		return err
 	}
-	goal := api.Goal{Accepted: true}
+	goal := status.Goal{Accepted: true}
 	for _, stack := range preview.Stacks {
 		goal.Stacks = append(goal.Stacks, swarm.StackName(stack))
 	}
@@ -137,7 +139,7 @@ func listCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "ls", Short: "List previews", Example: "  gitswarm preview ls", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			previews := []api.Preview{}
+			previews := []control.Preview{}
 			return a.List(cmd, "/v1/previews", &previews, func(bool) {
 				list := a.Table("NAME", "RUNTIME", "REVISION", "EXPIRES IN", "STACKS", "ADDRESSES")
 				for _, p := range previews {
@@ -157,7 +159,7 @@ func removeCommand(a *cli.App) *cobra.Command {
 			"does not exist, because it may already have expired.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := callAndShow(a, cmd, http.MethodDelete, "/v1/previews/"+url.PathEscape(args[0]), url.Values{}, source)
-			if failed, ok := errors.AsType[*api.Failure](err); ok && failed.Code == api.CodeMissing {
+			if failed, ok := errors.AsType[*failure.Failure](err); ok && failed.Code == control.CodeMissing {
 				fmt.Fprintln(a.Stderr, "nothing to remove:", failed)
 				return nil
 			}

@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
-	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 // Command returns the `gitswarm registry` command.
@@ -44,9 +44,9 @@ func (f *registryFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.plainHTTP, "plain-http", false, "use an insecure registry without TLS; passwords and images are sent unencrypted")
 }
 
-func (f *registryFlags) request(cmd *cobra.Command, host string) (api.RegistryRequest, error) {
+func (f *registryFlags) request(cmd *cobra.Command, host string) (control.RegistryRequest, error) {
 	authority, err := cli.ReadSmallFile(f.caFile)
-	request := api.RegistryRequest{Host: host, Authority: authority}
+	request := control.RegistryRequest{Host: host, Authority: authority}
 	if cmd.Flags().Changed("plain-http") {
 		request.PlainHTTP = &f.plainHTTP
 	}
@@ -168,7 +168,7 @@ func registryListCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "ls", Short: "List configured registries (passwords are not shown)", Example: "  gitswarm registry ls", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			registries := []api.Registry{}
+			registries := []control.Registry{}
 			return a.List(cmd, "/v1/registries", &registries, func(bool) {
 				list := a.Table("REGISTRY", "USER", "NOTE", "CHANGED")
 				for _, registry := range registries {
@@ -180,14 +180,14 @@ func registryListCommand(a *cli.App) *cobra.Command {
 	})
 }
 
-func registryUser(registry api.Registry) string {
+func registryUser(registry control.Registry) string {
 	if registry.Credential && registry.Username == "" {
 		return "(token)"
 	}
 	return registry.Username
 }
 
-func registryNote(registry api.Registry) string {
+func registryNote(registry control.Registry) string {
 	var notes []string
 	if registry.PlainHTTP {
 		notes = append(notes, "without TLS")

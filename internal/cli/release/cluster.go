@@ -13,7 +13,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/env"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -23,7 +23,7 @@ const lookupTimeout = 15 * time.Second
 
 // cluster is what the cluster adds to the files in git. It is zero if no cluster is accessible.
 type cluster struct {
-	status    api.Status
+	status    status.Status
 	variables map[swarm.StackName]map[string]string
 }
 
@@ -40,12 +40,12 @@ func (r *release) readCluster(ctx context.Context) {
 	if err == nil {
 		c.variables, err = env.Stored(ctx, client)
 	}
-	failure, _ := errors.AsType[*api.Failure](err)
+	failed, _ := errors.AsType[*failure.Failure](err)
 	switch {
 	case err == nil:
 		r.cluster = c
-	case failure != nil && failure.Status == http.StatusNotFound: // an earlier release, which stores no variables
-	case failure != nil && failure.Status == http.StatusUnprocessableEntity:
+	case failed != nil && failed.Status == http.StatusNotFound: // an earlier release, which stores no variables
+	case failed != nil && failed.Status == http.StatusUnprocessableEntity:
 		fmt.Fprintln(r.app.Stderr, "warning: cannot check whether a stored variable overrides the image, because the manager runs an older version; run `gitswarm upgrade`")
 	case cmp.Or(r.app.Host, r.app.Context, os.Getenv("GITSWARM_HOST"), os.Getenv("GITSWARM_CONTEXT")) != "":
 		fmt.Fprintln(r.app.Stderr, "warning: cannot check whether a stored variable overrides the image:", err)
@@ -67,7 +67,7 @@ func (r *release) storedVariables(environment string, stack swarm.StackName) map
 // checkSources fails if no commit can reach one of the stacks.
 func (r *release) checkSources() error {
 	for _, target := range r.targets {
-		if slices.ContainsFunc(r.cluster.status.Stacks, func(s api.Stack) bool { return s.Name == string(target.Stack) && s.Sync == status.Detached }) {
+		if slices.ContainsFunc(r.cluster.status.Stacks, func(s status.Stack) bool { return s.Name == string(target.Stack) && s.Sync == status.Detached }) {
 			return fmt.Errorf("nothing was pushed, because the source of %[1]s was removed; run `gitswarm status %[1]s`", target.Stack)
 		}
 	}
@@ -83,7 +83,7 @@ func (r *release) checkRunning(ctx context.Context) error {
 			return fmt.Errorf("check the image of %s/%s: %w", target.Stack, target.Service, err)
 		}
 		if service, _ := d.service(target.Service); service.Image != target.Image {
-			return &cli.ExitError{Code: api.CodeSuperseded, Err: fmt.Errorf(
+			return &cli.ExitError{Code: status.CodeSuperseded, Err: fmt.Errorf(
 				"%s/%s runs %s, although git has %s; look for a variable that overrides it with `gitswarm env ls %[1]s`",
 				target.Stack, target.Service, cmp.Or(service.Image, "nothing"), target.Image)}
 		}

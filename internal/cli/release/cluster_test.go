@@ -11,8 +11,10 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/imageedit"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // serve returns the address of a daemon that responds with handler.
@@ -35,11 +37,11 @@ func TestAnOlderManagerListsVariables(t *testing.T) {
 			switch {
 			case r.URL.Query().Has("public"):
 				w.WriteHeader(http.StatusUnprocessableEntity)
-				json.NewEncoder(w).Encode(api.Failure{Status: http.StatusUnprocessableEntity, Detail: "unknown query parameter"})
+				json.NewEncoder(w).Encode(failure.Failure{Status: http.StatusUnprocessableEntity, Detail: "unknown query parameter"})
 			case r.URL.Path == "/v1/variables":
-				json.NewEncoder(w).Encode([]api.Variable{{Stack: "shop", Name: "TAG", Exposed: exposed}})
+				json.NewEncoder(w).Encode([]control.Variable{{Stack: "shop", Name: "TAG", Exposed: exposed}})
 			default:
-				json.NewEncoder(w).Encode(api.Status{})
+				json.NewEncoder(w).Encode(status.Status{})
 			}
 		})
 		var stderr strings.Builder
@@ -60,7 +62,7 @@ func TestAHealthyStackWithAnotherImageIsNoSuccess(t *testing.T) {
 		t.Errorf("the image that runs: %v", err)
 	}
 	r.targets[0].Image = "app:v2"
-	if exit, ok := errors.AsType[*cli.ExitError](r.checkRunning(t.Context())); !ok || exit.Code != api.CodeSuperseded {
-		t.Errorf("another image: got %v, want exit code %d", exit, api.CodeSuperseded)
+	if exit, ok := errors.AsType[*cli.ExitError](r.checkRunning(t.Context())); !ok || exit.Code != status.CodeSuperseded {
+		t.Errorf("another image: got %v, want exit code %d", exit, status.CodeSuperseded)
 	}
 }

@@ -13,15 +13,15 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli/environment"
 	"github.com/gitswarm/gitswarm/internal/gitrepo"
 	"github.com/gitswarm/gitswarm/internal/imageedit"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // deployment is a stack in one environment.
 type deployment struct {
-	api.Stack
+	status.Stack
 	env    environment.Environment
-	source api.Source
+	source status.Source
 }
 
 func findDeployment(ctx context.Context, a *cli.App, env, stack string) (d deployment, err error) {
@@ -38,13 +38,13 @@ func findDeployment(ctx context.Context, a *cli.App, env, stack string) (d deplo
 	return d, err
 }
 
-func (d deployment) service(name string) (api.Service, bool) {
+func (d deployment) service(name string) (status.Service, bool) {
 	for _, service := range d.Services {
 		if swarm.ServiceID(service.ID).Name() == name {
 			return service, true
 		}
 	}
-	return api.Service{}, false
+	return status.Service{}, false
 }
 
 // promotion is a release whose images come from another environment.
@@ -105,7 +105,7 @@ func promote(ctx context.Context, a *cli.App, o promoteOptions, args []string) e
 	return (&release{options: o.options, app: a, targets: targets, promotion: p}).run(ctx)
 }
 
-func branchOf(source api.Source) string {
+func branchOf(source status.Source) string {
 	return cmp.Or(swarm.Revision(source.Head).Branch(), source.Branch)
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/imageedit"
-	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -64,8 +63,10 @@ func (p *promotion) targets() (targets []imageedit.Target, skipped []string, err
 }
 
 // obstacle returns why a service's image cannot be promoted, or "".
-func (p *promotion) obstacle(from, to api.Service) string {
-	runs := func(s api.Service) bool { return s.Manifest == from.Manifest && (s.Replicas.Of > 0 || s.Starts != nil) }
+func (p *promotion) obstacle(from, to status.Service) string {
+	runs := func(s status.Service) bool {
+		return s.Manifest == from.Manifest && (s.Replicas.Of > 0 || s.Starts != nil)
+	}
 	switch {
 	case from.ID == "":
 		return "there is no such service in " + p.from.env.Name
@@ -86,7 +87,7 @@ func (p *promotion) obstacle(from, to api.Service) string {
 	return ""
 }
 
-func isBuilt(service api.Service) bool {
+func isBuilt(service status.Service) bool {
 	id := swarm.ServiceID(service.ID)
 	return service.Image == swarm.BuiltImageName(id.Stack(), id.Name())
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/root"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -29,9 +29,9 @@ func setUpEnvironments(t *testing.T) {
 
 func digest(digit string) string { return "sha256:" + strings.Repeat(digit, 64) }
 
-func healthyStack(name, source, version string) api.Stack {
-	one := api.Count{Well: 1, Of: 1}
-	return api.Stack{Name: name, Source: source, Runtime: api.RuntimeHealthy, Sync: api.Synced, Running: "next@abc", Services: []api.Service{
+func healthyStack(name, source, version string) status.Stack {
+	one := status.Count{Well: 1, Of: 1}
+	return status.Stack{Name: name, Source: source, Runtime: status.RuntimeHealthy, Sync: status.Synced, Running: "next@abc", Services: []status.Service{
 		{ID: name + "/web", Image: "app:v" + version, Manifest: digest(version), Replicas: one},
 		{ID: name + "/db", Image: "db:1", Manifest: digest("d"), Replicas: one},
 	}}
@@ -39,9 +39,9 @@ func healthyStack(name, source, version string) api.Stack {
 
 func TestPromotionDependsOnWhatRuns(t *testing.T) {
 	setUpEnvironments(t)
-	var cluster api.Status
-	var from, to *api.Stack
-	var stored []api.Variable
+	var cluster status.Status
+	var from, to *status.Stack
+	var stored []control.Variable
 	daemon := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		json.NewEncoder(w).Encode(map[string]any{"/v1/status": cluster, "/v1/variables": stored}[r.URL.Path])
 	}))
@@ -69,7 +69,7 @@ func TestPromotionDependsOnWhatRuns(t *testing.T) {
 		{"shop", func() { from.Services[0].Replicas.Of = 0 }, "no replicas in staging"},
 		{"shop", func() { from.Services[0].Image = "mock:1" }, "mock:1 is not a version of app:v1"},
 		{"shop/db", func() {
-			from.Services[1].Manifest, stored = digest("e"), []api.Variable{{Stack: "shop", Name: "DB", Public: new("1")}}
+			from.Services[1].Manifest, stored = digest("e"), []control.Variable{{Stack: "shop", Name: "DB", Public: new("1")}}
 		}, "gitswarm env set shop DB=1@" + digest("e")},
 		{"shop", built, "give each environment a branch"},
 		{"shop", func() { built(); ownBranch() }, "into main instead"},
@@ -80,8 +80,8 @@ func TestPromotionDependsOnWhatRuns(t *testing.T) {
 		{"shop", func() {}, "app:v2@" + digest("2") + " (gitswarm.yaml:1)\npushed"},
 		{"shop", func() {}, "nothing to commit"},
 	} {
-		cluster.Sources = []api.Source{{ID: "s", Environment: "staging", URL: url, Head: head}, {ID: "p", Environment: "production", URL: url, Head: head}}
-		cluster.Stacks = []api.Stack{healthyStack("shop-staging", "s", "2"), healthyStack("shop", "p", "1")}
+		cluster.Sources = []status.Source{{ID: "s", Environment: "staging", URL: url, Head: head}, {ID: "p", Environment: "production", URL: url, Head: head}}
+		cluster.Stacks = []status.Stack{healthyStack("shop-staging", "s", "2"), healthyStack("shop", "p", "1")}
 		from, to, stored = &cluster.Stacks[0], &cluster.Stacks[1], nil
 		test.arrange()
 		var out bytes.Buffer

@@ -17,9 +17,9 @@ import (
 	"github.com/gitswarm/gitswarm/internal/gitrepo"
 	"github.com/gitswarm/gitswarm/internal/imageedit"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/commitfiles"
 	"github.com/gitswarm/gitswarm/manager/forge"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -173,7 +173,7 @@ func (r *release) resolveTargets(commit *gitsync.Commit) {
 	r.environment = found.Environment
 	e := environment.Environment{Name: r.environment}
 	for _, stack := range found.Stacks {
-		e.Stacks = append(e.Stacks, api.Stack{Name: string(stack.Name), Path: stack.Dir})
+		e.Stacks = append(e.Stacks, status.Stack{Name: string(stack.Name), Path: stack.Dir})
 	}
 	for i, target := range r.targets {
 		if stack, err := e.Stack(string(target.Stack)); err == nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 const mergePollInterval = 5 * time.Second
@@ -48,7 +48,7 @@ func (r *release) await(ctx context.Context, done result) (err error) {
 
 func superseded(err error) bool {
 	exit, ok := errors.AsType[*cli.ExitError](err)
-	return ok && exit.Code == api.CodeSuperseded
+	return ok && exit.Code == status.CodeSuperseded
 }
 
 // newestCommit returns the head of the branch, provided that it has the release's images.
@@ -59,7 +59,7 @@ func (r *release) newestCommit(ctx context.Context) (string, error) {
 	}
 	if len(e.Changes) > 0 {
 		err := fmt.Errorf("superseded: %s sets %s to %s", e.parent.Revision.Short(), serviceName(e.Changes[0]), e.Changes[0].Old)
-		return "", &cli.ExitError{Code: api.CodeSuperseded, Err: err}
+		return "", &cli.ExitError{Code: status.CodeSuperseded, Err: err}
 	}
 	return e.parent.Revision.Commit(), nil
 }
@@ -71,7 +71,7 @@ func (r *release) awaitStacks(ctx context.Context, commit string, deadline time.
 		if i > 0 && target.Stack == r.targets[i-1].Stack {
 			continue
 		}
-		if err := cli.AwaitGoal(ctx, r.app, api.Goal{Stack: target.Stack, Revision: commit}, time.Until(deadline)); err != nil {
+		if err := cli.AwaitGoal(ctx, r.app, status.Goal{Stack: target.Stack, Revision: commit}, time.Until(deadline)); err != nil {
 			return err
 		}
 	}
@@ -87,10 +87,10 @@ func (r *release) awaitMerge(ctx context.Context, number int, deadline time.Time
 		case pull.Merged:
 			return nil
 		case !pull.Open:
-			return &cli.ExitError{Code: api.CodeRefused, Err: fmt.Errorf("pull request %d was closed without being merged", number)}
+			return &cli.ExitError{Code: status.CodeRefused, Err: fmt.Errorf("pull request %d was closed without being merged", number)}
 		}
 		if time.Now().After(deadline) {
-			return &cli.ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("timed out: pull request %d has not been merged", number)}
+			return &cli.ExitError{Code: status.CodeTimeout, Err: fmt.Errorf("timed out: pull request %d has not been merged", number)}
 		}
 		if err := sleep.For(ctx, min(mergePollInterval, time.Until(deadline))); err != nil {
 			return err

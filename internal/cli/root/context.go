@@ -12,7 +12,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/contexts"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 )
 
 func contextCommand(a *cli.App) *cobra.Command {
@@ -103,7 +104,7 @@ func addContext(ctx context.Context, a *cli.App, added contexts.Context, pin str
 	if err != nil {
 		return err
 	}
-	var version api.Version
+	var version control.Version
 	if err := client.Get(ctx, "/v1/version", nil, &version); err != nil {
 		return err
 	}
@@ -124,8 +125,8 @@ func addContext(ctx context.Context, a *cli.App, added contexts.Context, pin str
 
 // isWorker is false for a host that is in no cluster yet, so that `init` can be run through a context.
 func isWorker(ctx context.Context, client *cli.Client) bool {
-	failed, ok := errors.AsType[*api.Failure](client.Get(ctx, "/v1/sources", nil, new(any)))
-	return ok && failed.Code == api.CodeWorker
+	failed, ok := errors.AsType[*failure.Failure](client.Get(ctx, "/v1/sources", nil, new(any)))
+	return ok && failed.Code == control.CodeWorker
 }
 
 func contextListCommand(a *cli.App) *cobra.Command {

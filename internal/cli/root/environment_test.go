@@ -11,14 +11,15 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // echoDaemon serves a status and local, and fails every other request with that request as the message.
-func echoDaemon(t *testing.T, local ...api.LocalCluster) (host string) {
-	status := api.Status{
-		Sources: []api.Source{{ID: "src-p"}, {ID: "src-s", Environment: "staging"}, {ID: "src-1", Environment: "qa"}, {ID: "src-2", Environment: "qa"}},
-		Stacks: []api.Stack{
+func echoDaemon(t *testing.T, local ...control.LocalCluster) (host string) {
+	page := status.Status{
+		Sources: []status.Source{{ID: "src-p"}, {ID: "src-s", Environment: "staging"}, {ID: "src-1", Environment: "qa"}, {ID: "src-2", Environment: "qa"}},
+		Stacks: []status.Stack{
 			{Name: "shop", Source: "src-p", Path: "a"}, {Name: "shop-staging", Source: "src-s", Path: "b"}, {Name: "qa-shop", Source: "src-2"},
 			{Name: "site", Source: "src-p", Path: "blog"}, {Name: "stg", Source: "src-s", Path: "blog"},
 			{Name: "acme", Source: "src-p", Path: "tenant"}, {Name: "bolt", Source: "src-p", Path: "tenant"},
@@ -31,7 +32,7 @@ func echoDaemon(t *testing.T, local ...api.LocalCluster) (host string) {
 	}
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.RequestURI == "/v1/status" {
-			json.NewEncoder(w).Encode(status)
+			json.NewEncoder(w).Encode(page)
 			return
 		}
 		if r.RequestURI == "/v1/local" && len(local) > 0 {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/environment"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 // Inside the directory of a project that `gitswarm up` runs, commands take a service without its stack,
@@ -50,9 +50,9 @@ func acceptProjectNames(a *cli.App, root *cobra.Command) {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
 			elsewhere := cmd.Flags().Changed("context") || environment.Selected(cmd)
 			qualified = args
-			var local api.LocalCluster
+			var local control.LocalCluster
 			if complete := len(args) == 0 && (!form.optional || validate(cmd, args) == nil); !complete && !elsewhere {
-				qualified = form.qualify(args, func() api.LocalCluster {
+				qualified = form.qualify(args, func() control.LocalCluster {
 					local = localCluster(cmd.Context(), a)
 					return local
 				})
@@ -71,7 +71,7 @@ func acceptProjectNames(a *cli.App, root *cobra.Command) {
 	}
 }
 
-func missingService(local api.LocalCluster, name string) error {
+func missingService(local control.LocalCluster, name string) error {
 	switch stack := projectHere(local, true); {
 	case slices.Contains(local.Stacks, name):
 		return nil // the daemon explains
@@ -82,7 +82,7 @@ func missingService(local api.LocalCluster, name string) error {
 }
 
 // qualify adds the stack to the targets that lack one. It calls describe only if there may be any.
-func (f targetForm) qualify(args []string, describe func() api.LocalCluster) []string {
+func (f targetForm) qualify(args []string, describe func() control.LocalCluster) []string {
 	bare := map[int]string{} // service names, by argument
 	for i, arg := range args {
 		target, separated := arg, true
@@ -123,7 +123,7 @@ func (f targetForm) qualify(args []string, describe func() api.LocalCluster) []s
 // projectHere returns the project whose directory is closest above COMPOSE_FILE or the current directory.
 // Failing that, orBelow accepts one in a subdirectory, as after `up -f docker/dev.yml`. If there are
 // several, COMPOSE_PROJECT_NAME must choose.
-func projectHere(local api.LocalCluster, orBelow bool) string {
+func projectHere(local control.LocalCluster, orBelow bool) string {
 	here, err := os.Getwd()
 	if files := filepath.SplitList(os.Getenv("COMPOSE_FILE")); len(files) > 0 && exists(files[0]) {
 		here, err = filepath.Abs(filepath.Dir(files[0]))
@@ -157,7 +157,7 @@ func projectHere(local api.LocalCluster, orBelow bool) string {
 const localTimeout = 3 * time.Second
 
 // localCluster describes the cluster if `gitswarm up` created it, and is zero otherwise.
-func localCluster(ctx context.Context, a *cli.App) (local api.LocalCluster) {
+func localCluster(ctx context.Context, a *cli.App) (local control.LocalCluster) {
 	socket, isLocal := a.LocalSocket()
 	if !isLocal || !mayBeProject(socket) {
 		return local

@@ -10,7 +10,7 @@ import (
 	"testing/fstest"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 func TestServiceOfTheProjectNeedsNoStackUnlessAStackHasItsName(t *testing.T) {
@@ -19,7 +19,7 @@ func TestServiceOfTheProjectNeedsNoStackUnlessAStackHasItsName(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Chdir(dir)
-	local := api.LocalCluster{
+	local := control.LocalCluster{
 		Stacks: []string{"blog", "shop"}, Dirs: map[string]string{"blog": "/elsewhere", "shop": filepath.Dir(dir)},
 		URLs: map[string][]string{"shop/web": nil, "shop/db": nil, "shop/blog": nil, "blog/proxy": nil},
 	}
@@ -29,7 +29,7 @@ func TestServiceOfTheProjectNeedsNoStackUnlessAStackHasItsName(t *testing.T) {
 		"exec db db":  "shop/db db", "restart web db": "shop/web shop/db", "scale web=2": "shop/web=2", "cp web db:/tmp": "web shop/db:/tmp",
 	} {
 		words := strings.Fields(line)
-		if got := strings.Join(targetForms[words[0]].qualify(words[1:], func() api.LocalCluster { return local }), " "); got != want {
+		if got := strings.Join(targetForms[words[0]].qualify(words[1:], func() control.LocalCluster { return local }), " "); got != want {
 			t.Errorf("%s: got %q, want %q", line, got, want)
 		}
 	}
@@ -43,7 +43,7 @@ func TestCommandsFindTheProjectThatUpStarted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("GITSWARM_HOST", echoDaemon(t, api.LocalCluster{
+	t.Setenv("GITSWARM_HOST", echoDaemon(t, control.LocalCluster{
 		Stacks: []string{"shop", "web"}, Dirs: map[string]string{"shop": home + "/shop/docker", "web": home + "/web"},
 		URLs: map[string][]string{"shop/db": nil, "web/db": nil, "web/web": nil},
 	}))

@@ -11,7 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // Run builds the command tree, executes it and returns the exit code. SIGINT and SIGTERM cancel the
@@ -43,8 +45,8 @@ func ExitCode(ctx context.Context, a *cli.App, err error) int {
 		return 0
 	}
 	code := 1
-	if failed, ok := errors.AsType[*api.Failure](err); ok && failed.Code == api.CodeNotApproved {
-		code = api.CodeHeld
+	if failed, ok := errors.AsType[*failure.Failure](err); ok && failed.Code == control.CodeNotApproved {
+		code = status.CodeHeld
 	}
 	var exit *cli.ExitError
 	if errors.As(err, &exit) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/build"
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 func versionCommand(a *cli.App) *cobra.Command {
@@ -15,8 +15,8 @@ func versionCommand(a *cli.App) *cobra.Command {
 		Use: "version", Short: "Show the client and daemon versions", Example: "  gitswarm version -o json", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			versions := struct {
-				Client api.Version  `json:"client"`
-				Daemon *api.Version `json:"daemon,omitempty"`
+				Client control.Version  `json:"client"`
+				Daemon *control.Version `json:"daemon,omitempty"`
 			}{Client: build.ForCaller(cmd.Context())}
 			client, err := a.Client()
 			if err != nil {
@@ -25,7 +25,7 @@ func versionCommand(a *cli.App) *cobra.Command {
 				}
 				return err
 			}
-			var daemon api.Version
+			var daemon control.Version
 			unreachable := client.Get(cmd.Context(), "/v1/version", nil, &daemon)
 			if unreachable == nil {
 				versions.Daemon = &daemon
@@ -43,7 +43,7 @@ func versionCommand(a *cli.App) *cobra.Command {
 }
 
 // VersionLine formats a version with its build ID and Go version.
-func VersionLine(v api.Version) string {
+func VersionLine(v control.Version) string {
 	line := v.Version
 	if v.Build != "" {
 		line += " " + v.Build

@@ -14,7 +14,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/network"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // Command returns the `gitswarm route` command.
@@ -24,7 +25,7 @@ func Command(a *cli.App) *cobra.Command {
 		Use: "ls", Short: "List HTTP routes and the services behind them", Args: cobra.NoArgs,
 		Example: "  gitswarm route ls",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var routes []api.Route
+			var routes []control.Route
 			return a.List(cmd, "/v1/routes", &routes, func(bool) {
 				list := a.Table("SERVICE", "RULE", "SCHEMES", "PROBLEM")
 				for _, r := range routes {
@@ -46,7 +47,7 @@ func Command(a *cli.App) *cobra.Command {
 			"The exit code is 0 if a service handles the URL and 1 otherwise.",
 		Example: "  gitswarm route check https://shop.example.org/cart",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var path api.Path
+			var path status.Path
 			if err := a.Get(cmd.Context(), "/v1/routes/find", url.Values{"url": args}, &path); err != nil {
 				return err
 			}
@@ -69,7 +70,7 @@ func CertificateCommand(a *cli.App) *cobra.Command {
 			"show a warning.",
 		Example: "  gitswarm cert ls",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var certificates []api.HostName
+			var certificates []control.HostName
 			return a.List(cmd, "/v1/certificates", &certificates, func(bool) {
 				list := a.Table("HOST", "ISSUER", "EXPIRES", "NEXT ATTEMPT", "PROBLEM")
 				for _, c := range certificates {
@@ -78,7 +79,7 @@ func CertificateCommand(a *cli.App) *cobra.Command {
 						expires = c.Expires.Format(time.DateOnly)
 					}
 					if c.Retry != nil {
-						next = "in " + api.Ago(max(time.Until(*c.Retry), 0))
+						next = "in " + status.Ago(max(time.Until(*c.Retry), 0))
 					}
 					list.Add(c.Host, cmp.Or(c.Issuer, "-"), expires, next, cli.OrDash(c.Problem))
 				}
@@ -93,7 +94,7 @@ func CertificateCommand(a *cli.App) *cobra.Command {
 			"uses this root only for domains, not to identify nodes.",
 		Example: "  gitswarm cert root > root.pem\n  curl --cacert root.pem https://shop.example.org",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var root api.RootCertificate
+			var root control.RootCertificate
 			return a.List(cmd, "/v1/certificates/root", &root, func(bool) { fmt.Fprint(a.Stdout, root.PEM) })
 		},
 	}))

@@ -12,8 +12,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/sops"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/gitrepo"
-	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 // encryptFlags choose the recipients and the format of a new encrypted file.
@@ -168,7 +168,7 @@ func clusterRecipient(ctx context.Context, a *cli.App, environment string) ([]st
 		query.Set("environment", environment)
 		label = "environment " + environment
 	}
-	var keys []api.Recipient
+	var keys []control.Recipient
 	err := a.Call(ctx, http.MethodGet, "/v1/recipients", query, nil, "", &keys)
 	if err == nil && len(keys) == 0 {
 		err = errors.New("it has none")

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 // Command returns the `gitswarm secret` command.
@@ -69,7 +69,7 @@ func secretRotateCommand(a *cli.App) *cobra.Command {
 // showRecipients prints the age public keys of the given environment, or of the cluster if no
 // environment is given. If the method is POST, it generates a new key first.
 func showRecipients(a *cli.App, cmd *cobra.Command, method, environment string) error {
-	var keys []api.Recipient
+	var keys []control.Recipient
 	query := url.Values{}
 	if environment != "" {
 		query.Set("environment", environment)
@@ -96,7 +96,7 @@ func showRecipients(a *cli.App, cmd *cobra.Command, method, environment string) 
 	})
 }
 
-func describeOldKey(old api.Recipient, current string) string {
+func describeOldKey(old control.Recipient, current string) string {
 	if len(old.Files) == 0 {
 		return "No files need the old key " + old.Recipient + "; it will be deleted automatically."
 	}
@@ -113,7 +113,7 @@ func secretSetCommand(a *cli.App) *cobra.Command {
 			"then get a rolling update, one replica at a time.",
 		Example: "  gitswarm secret set db_password < password.txt\n  openssl rand -hex 32 | gitswarm secret set session_key\n  gitswarm secret set --config nginx.conf < nginx.conf",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request := api.SecretRequest{Name: args[0], Kind: secretKind(config)}
+			request := control.SecretRequest{Name: args[0], Kind: secretKind(config)}
 			var err error
 			if request.Content, err = cli.ReadSecret(a, args[0]); err != nil {
 				return err
@@ -136,7 +136,7 @@ func secretListCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "ls", Short: "List external secrets and configs (values are not shown)", Example: "  gitswarm secret ls", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			secrets := []api.Secret{}
+			secrets := []control.Secret{}
 			return a.List(cmd, "/v1/secrets", &secrets, func(bool) {
 				list := a.Table("NAME", "KIND", "BYTES", "CHANGED", "BY")
 				for _, secret := range secrets {

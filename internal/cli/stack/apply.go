@@ -12,8 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -86,10 +88,10 @@ func packStacks(ctx context.Context, a *cli.App, source, name string) (archive *
 }
 
 func apply(ctx context.Context, a *cli.App, query url.Values, archive *bytes.Buffer, wait cli.WaitFlags) error {
-	var done api.Done
+	var done control.Done
 	err := a.Call(ctx, http.MethodPost, "/v1/apply", query, archive, "application/x-tar", &done)
-	if failed, ok := errors.AsType[*api.Failure](err); ok {
-		codes := map[string]int{api.CodeNotApplied: api.CodeRefused, api.CodeNotApproved: api.CodeHeld}
+	if failed, ok := errors.AsType[*failure.Failure](err); ok {
+		codes := map[string]int{control.CodeNotApplied: status.CodeRefused, control.CodeNotApproved: status.CodeHeld}
 		if code, known := codes[failed.Code]; known {
 			return &cli.ExitError{Code: code, Err: err}
 		}
@@ -100,7 +102,7 @@ func apply(ctx context.Context, a *cli.App, query url.Values, archive *bytes.Buf
 	if err := a.ShowDone(done); err != nil || !wait.Wait {
 		return err
 	}
-	goal := api.Goal{Accepted: true}
+	goal := status.Goal{Accepted: true}
 	for _, name := range done.Stacks {
 		goal.Stacks = append(goal.Stacks, swarm.StackName(name))
 	}

@@ -4,7 +4,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -23,14 +24,14 @@ func approveCommand(a *cli.App) *cobra.Command {
 		Example: "  gitswarm approve 7f3a9c --wait",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var done api.Done
+			var done control.Done
 			if err := a.Post(cmd.Context(), "/v1/approve", map[string]string{"plan": args[0]}, &done); err != nil {
 				return err
 			}
 			if err := a.ShowDone(done); err != nil || !wait.Wait {
 				return err
 			}
-			goal := api.Goal{Accepted: done.Rollback, After: done.After}
+			goal := status.Goal{Accepted: done.Rollback, After: done.After}
 			for _, stack := range done.Stacks {
 				goal.Stacks = append(goal.Stacks, swarm.StackName(stack))
 			}

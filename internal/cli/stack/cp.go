@@ -13,13 +13,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/filecopy"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 func cpCommand(a *cli.App) *cobra.Command {
-	var request api.CopyRequest
+	var request control.CopyRequest
 	cmd := &cobra.Command{
 		Use:   "cp [STACK/SERVICE:]SRC [STACK/SERVICE:]DEST",
 		Short: "Copy files from or to a running container",
@@ -73,7 +74,7 @@ func splitCopyPath(arg string) (target, path string) {
 	return target, path
 }
 
-func copyFromContainer(ctx context.Context, a *cli.App, client *cli.Client, request api.CopyRequest, dest string) error {
+func copyFromContainer(ctx context.Context, a *cli.App, client *cli.Client, request control.CopyRequest, dest string) error {
 	if dest == "-" && cli.IsTerminal(a.Stdout) {
 		return errors.New("refusing to write a tar archive to a terminal; redirect the output")
 	}
@@ -95,13 +96,13 @@ func copyFromContainer(ctx context.Context, a *cli.App, client *cli.Client, requ
 	if err = filecopy.Local.Unpack(stream, dest, filecopy.Name(request.Path), keepOwner); err == nil {
 		_, err = io.Copy(io.Discard, stream)
 	}
-	if failed, ok := errors.AsType[*api.Failure](err); ok {
+	if failed, ok := errors.AsType[*failure.Failure](err); ok {
 		return failed
 	}
 	return err
 }
 
-func copyToContainer(ctx context.Context, a *cli.App, client *cli.Client, request api.CopyRequest, source string) error {
+func copyToContainer(ctx context.Context, a *cli.App, client *cli.Client, request control.CopyRequest, source string) error {
 	if source != "-" {
 		request.Name = filecopy.Name(source)
 	}

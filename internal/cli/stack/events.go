@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 func eventsCommand(a *cli.App) *cobra.Command {
@@ -47,7 +47,7 @@ func eventsCommand(a *cli.App) *cobra.Command {
 }
 
 func writeEvent(a *cli.App, line []byte) error {
-	var event api.Event
+	var event control.Event
 	if err := json.Unmarshal(line, &event); err != nil {
 		return fmt.Errorf("read event: %w", err)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/console"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/frames"
 )
 
@@ -81,7 +81,7 @@ func runInReplica(ctx context.Context, a *cli.App, target string, command []stri
 		}
 	}
 	interactive := cli.IsTerminal(a.Stdin) && cli.IsTerminal(a.Stdout)
-	request := api.ExecRequest{
+	request := control.ExecRequest{
 		Target: target, Args: command, Env: flags.env, User: flags.user, WorkingDir: flags.dir,
 		TTY: (flags.tty || interactive) && !flags.noTTY, Stdin: flags.attachesStdin(a),
 	}

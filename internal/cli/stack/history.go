@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 func historyCommand(a *cli.App) *cobra.Command {
@@ -32,7 +32,7 @@ func historyCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			path, rollouts := "/v1/stacks/"+url.PathEscape(args[0])+"/history", []api.Rollout{}
+			path, rollouts := "/v1/stacks/"+url.PathEscape(args[0])+"/history", []status.Rollout{}
 			if err := client.Get(cmd.Context(), path, nil, &rollouts); err != nil {
 				return err
 			}
@@ -46,7 +46,7 @@ func historyCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(cmd)
 }
 
-func writeHistory(a *cli.App, rollouts []api.Rollout, wide bool) {
+func writeHistory(a *cli.App, rollouts []status.Rollout, wide bool) {
 	list := a.Table("WHEN", "REVISION", "RESULT", "DURATION", "CHANGE", "REASON")
 	for _, rollout := range rollouts {
 		when, revision := cli.Ago(time.Now(), rollout.Began), cli.ShortRevision(rollout.Revision)
@@ -60,7 +60,7 @@ func writeHistory(a *cli.App, rollouts []api.Rollout, wide bool) {
 }
 
 // writePreStart prints the pre_start output of the newest rollout that has any, or of all of them.
-func writePreStart(a *cli.App, rollouts []api.Rollout, all bool) {
+func writePreStart(a *cli.App, rollouts []status.Rollout, all bool) {
 	for _, rollout := range rollouts {
 		for _, run := range rollout.PreStart {
 			fmt.Fprintf(a.Stdout, "\n%s  %s on %s: %s\n", a.Paint.Bold(cli.ShortRevision(rollout.Revision)), run.Step, run.Hostname, run.Message)
@@ -76,11 +76,11 @@ func writePreStart(a *cli.App, rollouts []api.Rollout, all bool) {
 
 // comparedRollout is an entry of `history --diff`.
 type comparedRollout struct {
-	api.Rollout
-	Diff api.Diff `json:"diff"`
+	status.Rollout
+	Diff status.Diff `json:"diff"`
 }
 
-func showDiffs(ctx context.Context, a *cli.App, client *cli.Client, path string, rollouts []api.Rollout) error {
+func showDiffs(ctx context.Context, a *cli.App, client *cli.Client, path string, rollouts []status.Rollout) error {
 	all := make([]comparedRollout, len(rollouts))
 	for i, rollout := range rollouts {
 		all[i].Rollout = rollout
@@ -100,7 +100,7 @@ func showDiffs(ctx context.Context, a *cli.App, client *cli.Client, path string,
 	})
 }
 
-func writeDiff(a *cli.App, diff api.Diff) {
+func writeDiff(a *cli.App, diff status.Diff) {
 	switch {
 	case diff.Missing != "":
 		fmt.Fprintf(a.Stdout, "  %s\n", diff.Missing)

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 func inspectCommand(a *cli.App) *cobra.Command {
@@ -25,7 +25,7 @@ func inspectCommand(a *cli.App) *cobra.Command {
 			if revision != "" {
 				query.Set("revision", revision)
 			}
-			var found api.Inspection
+			var found status.Inspection
 			if err := a.Get(cmd.Context(), "/v1/inspect", query, &found); err != nil {
 				return err
 			}

@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/duration"
 	"github.com/gitswarm/gitswarm/internal/logtext"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 type logFlags struct {
@@ -128,7 +128,7 @@ func printLogs(ctx context.Context, a *cli.App, targets []string, flags logFlags
 // onlyFrom passes on the log lines of the given services, replicas or tasks.
 func onlyFrom(targets []string, emit func([]byte) error) func([]byte) error {
 	return func(data []byte) error {
-		var line api.LogLine
+		var line control.LogLine
 		if err := json.Unmarshal(data, &line); err != nil {
 			return fmt.Errorf("read log line: %w", err)
 		}

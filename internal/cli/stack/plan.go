@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/markdown"
 )
 
@@ -80,7 +80,7 @@ func planChanges(ctx context.Context, a *cli.App, what string, query url.Values)
 }
 
 // cannot reports whether something of the plan would not happen.
-func cannot(plan api.Plan) bool {
+func cannot(plan control.Plan) bool {
 	if len(plan.Conflicts) > 0 {
 		return true
 	}
@@ -89,13 +89,13 @@ func cannot(plan api.Plan) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(plan.Stacks, func(stack api.PlannedStack) bool { return stack.Problem != nil })
+	return slices.ContainsFunc(plan.Stacks, func(stack control.PlannedStack) bool { return stack.Problem != nil })
 }
 
 // fetchPlan asks for the plan of a folder if there is one of that name, and of a
 // commit otherwise.
-func fetchPlan(ctx context.Context, a *cli.App, what string, query url.Values) (api.Plan, error) {
-	var plan api.Plan
+func fetchPlan(ctx context.Context, a *cli.App, what string, query url.Values) (control.Plan, error) {
+	var plan control.Plan
 	client, err := a.Client()
 	if err != nil {
 		return plan, err

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control/outageplan"
 )
 
 // checkOutageArgs rejects what selects a commit, because --without plans no commit.
@@ -43,14 +43,14 @@ func planOutage(ctx context.Context, a *cli.App, without []string, stack string)
 	if stack != "" {
 		query.Set("stack", stack)
 	}
-	var outage api.Outage
+	var outage outageplan.Prediction
 	if err := client.Call(ctx, http.MethodGet, "/v1/plan/outage", query, nil, "", &outage); err != nil {
 		return false, err
 	}
 	return outage.Survives, a.Show(outage, func(wide bool) { writeOutage(a, outage, wide) })
 }
 
-func writeOutage(a *cli.App, outage api.Outage, wide bool) {
+func writeOutage(a *cli.App, outage outageplan.Prediction, wide bool) {
 	nodes := strings.Join(outage.Nodes, ", ")
 	verdict := a.Paint.Green("The cluster survives the loss of " + nodes + ".")
 	if !outage.Survives {

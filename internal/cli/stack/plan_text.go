@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // WritePlan prints a summary of plan, followed by its steps grouped by stack.
-func WritePlan(a *cli.App, plan api.Plan) {
+func WritePlan(a *cli.App, plan control.Plan) {
 	subject := "the directory"
 	if plan.Revision != "" {
 		subject = cli.ShortRevision(plan.Revision)
@@ -54,7 +54,7 @@ func WritePlan(a *cli.App, plan api.Plan) {
 	}
 	writePlannedNetworks(a, plan.Networks)
 	for _, stack := range plan.Stacks {
-		stack.Findings = slices.DeleteFunc(slices.Clone(stack.Findings), func(f api.Finding) bool { return f.Class == string(swarm.Audited) })
+		stack.Findings = slices.DeleteFunc(slices.Clone(stack.Findings), func(f status.Finding) bool { return f.Class == string(swarm.Audited) })
 		if len(stack.Steps) == 0 && stack.Problem == nil && len(stack.Findings) == 0 {
 			continue
 		}
@@ -82,7 +82,7 @@ func WritePlan(a *cli.App, plan api.Plan) {
 
 // WriteExposure prints what a deployment without a plan must not hide: a stack's warnings, such as
 // that of an override file, and its ports.
-func WriteExposure(a *cli.App, stack api.Stack) {
+func WriteExposure(a *cli.App, stack status.Stack) {
 	writeFindings(a.Stdout, a.Paint, stack.Warnings)
 	for _, service := range stack.Services {
 		for _, port := range service.Published {
@@ -101,7 +101,7 @@ func writePorts(a *cli.App, changes []status.PortChange) {
 	}
 }
 
-func writePlannedNetworks(a *cli.App, networks []api.PlannedNetwork) {
+func writePlannedNetworks(a *cli.App, networks []control.PlannedNetwork) {
 	if len(networks) > 0 {
 		fmt.Fprintf(a.Stdout, "\n%s\n", a.Paint.Bold("shared networks"))
 	}
@@ -114,7 +114,7 @@ func writePlannedNetworks(a *cli.App, networks []api.PlannedNetwork) {
 	}
 }
 
-func writeSteps(a *cli.App, steps []api.Step) {
+func writeSteps(a *cli.App, steps []control.Step) {
 	verbWidth, targetWidth := 0, 0
 	for _, step := range steps {
 		verbWidth, targetWidth = max(verbWidth, len(step.Verb)), max(targetWidth, len(step.Target))

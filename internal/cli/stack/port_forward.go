@@ -17,9 +17,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/tunnel"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 )
 
 const (
@@ -86,7 +87,7 @@ func forwardPorts(ctx context.Context, a *cli.App, target string, ip netip.Addr,
 			return fmt.Errorf("%w; choose another local port with LOCAL:%d, or any free one with :%[2]d", err, remote)
 		}
 		context.AfterFunc(ctx, func() { listener.Close() })
-		f := &portForwarder{app: a, client: client, listener: listener, request: api.PortForwardRequest{Target: target, Port: remote}}
+		f := &portForwarder{app: a, client: client, listener: listener, request: control.PortForwardRequest{Target: target, Port: remote}}
 		if err := f.connect(ctx); err != nil {
 			return err
 		}
@@ -105,7 +106,7 @@ type portForwarder struct {
 	app      *cli.App
 	client   *cli.Client
 	listener *net.TCPListener
-	request  api.PortForwardRequest
+	request  control.PortForwardRequest
 
 	mu      sync.Mutex
 	current *replicaTunnel // nil if reconnecting failed
@@ -159,7 +160,7 @@ func (f *portForwarder) forward(ctx context.Context, local tunnel.Conn) error {
 }
 
 func mayRecover(err error) bool {
-	if failed, ok := errors.AsType[*api.Failure](err); ok {
+	if failed, ok := errors.AsType[*failure.Failure](err); ok {
 		return failed.Status != http.StatusUnauthorized && failed.Status != http.StatusForbidden && failed.Status != http.StatusNotFound
 	}
 	return errors.Is(err, cli.ErrUnreachable)

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -35,7 +35,7 @@ func psCommand(a *cli.App) *cobra.Command {
 			if node != "" {
 				query.Set("node", node)
 			}
-			tasks := []api.Task{}
+			tasks := []status.Task{}
 			if err := client.Get(cmd.Context(), "/v1/tasks", query, &tasks); err != nil {
 				return err
 			}
@@ -48,7 +48,7 @@ func psCommand(a *cli.App) *cobra.Command {
 }
 
 // TaskTable lists tasks; wide adds ids, images and addresses.
-func TaskTable(a *cli.App, now time.Time, tasks []api.Task, wide bool) *cli.Table {
+func TaskTable(a *cli.App, now time.Time, tasks []status.Task, wide bool) *cli.Table {
 	heads := []string{"TASK", "NODE", "STATE", "DESIRED", "SINCE", "REVISION", "MESSAGE"}
 	if wide {
 		heads = append(heads[:6:6], "IMAGE", "SPEC", "ADDRESSES", "MESSAGE")

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/console"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 // exitTimeout is the exit code for a command killed by --timeout. It matches timeout(1).
@@ -53,7 +53,7 @@ func runCommand(a *cli.App) *cobra.Command {
 					flags.env[i] += "=" + value
 				}
 			}
-			request := api.RunRequest{Service: args[0], Args: command, Env: flags.env, User: flags.user, WorkingDir: flags.dir}
+			request := control.RunRequest{Service: args[0], Args: command, Env: flags.env, User: flags.user, WorkingDir: flags.dir}
 			if cmd.Flags().Changed("entrypoint") {
 				request.Entrypoint = []string{flags.entrypoint}
 			}
@@ -72,7 +72,7 @@ func runCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-func runDetached(ctx context.Context, a *cli.App, request api.RunRequest, flags runFlags) error {
+func runDetached(ctx context.Context, a *cli.App, request control.RunRequest, flags runFlags) error {
 	if flags.stdin || flags.tty {
 		return errors.New("--detach cannot be combined with --interactive or --tty")
 	}
@@ -83,7 +83,7 @@ func runDetached(ctx context.Context, a *cli.App, request api.RunRequest, flags 
 	if console.HasInput(a.Stdin) {
 		fmt.Fprintln(a.Stderr, "warning: a detached command gets no standard input; replace --detach with -i to pass it")
 	}
-	var started api.RunStarted
+	var started control.RunStarted
 	if err := a.Post(ctx, "/v1/runs", request, &started); err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func runDetached(ctx context.Context, a *cli.App, request api.RunRequest, flags 
 	return nil
 }
 
-func runAttached(ctx context.Context, a *cli.App, request api.RunRequest, flags runFlags) error {
+func runAttached(ctx context.Context, a *cli.App, request control.RunRequest, flags runFlags) error {
 	client, err := a.Client()
 	if err != nil {
 		return err

@@ -14,7 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 )
 
 func scaleCommand(a *cli.App) *cobra.Command {
@@ -52,9 +53,9 @@ func confirmScale(ctx context.Context, a *cli.App, stack string, replicas map[st
 	if slices.Max(slices.Collect(maps.Values(replicas))) == 0 {
 		return nil
 	}
-	var tried api.Done
+	var tried control.Done
 	err := a.Post(ctx, "/v1/stacks/"+url.PathEscape(stack)+"/scale", map[string]any{"replicas": replicas, "dry_run": true}, &tried)
-	if failure, ok := errors.AsType[*api.Failure](err); ok && failure.Status == http.StatusUnprocessableEntity {
+	if failed, ok := errors.AsType[*failure.Failure](err); ok && failed.Status == http.StatusUnprocessableEntity {
 		return nil // an older daemon rejects dry_run as an unknown field; an invalid request is rejected again
 	}
 	if err != nil {

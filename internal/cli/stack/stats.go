@@ -10,8 +10,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 // statsEvery is how far apart two samples are: CPU use is what lies between.
@@ -45,7 +45,7 @@ func printStats(ctx context.Context, a *cli.App, target string, once bool) error
 	if target != "" {
 		query.Set("target", target)
 	}
-	before := []api.Usage{}
+	before := []control.Usage{}
 	if err := client.Get(ctx, "/v1/stats", query, &before); err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func printStats(ctx context.Context, a *cli.App, target string, once bool) error
 		if err := sleep.For(ctx, statsEvery); err != nil {
 			return nil
 		}
-		var now []api.Usage
+		var now []control.Usage
 		if err := client.Get(ctx, "/v1/stats", query, &now); err != nil {
 			return err
 		}
@@ -72,8 +72,8 @@ func printStats(ctx context.Context, a *cli.App, target string, once bool) error
 	}
 }
 
-func writeStats(a *cli.App, before, now []api.Usage) {
-	earlier := map[string]api.Usage{}
+func writeStats(a *cli.App, before, now []control.Usage) {
+	earlier := map[string]control.Usage{}
 	for _, usage := range before {
 		earlier[usage.Task] = usage
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -46,7 +46,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 		case wait.Wait && watch:
 			return fmt.Errorf("--wait and --watch are mutually exclusive")
 		case wait.Wait:
-			return cli.AwaitGoal(cmd.Context(), a, api.Goal{Stack: swarm.StackName(stack), Revision: revision}, wait.Timeout)
+			return cli.AwaitGoal(cmd.Context(), a, status.Goal{Stack: swarm.StackName(stack), Revision: revision}, wait.Timeout)
 		case watch:
 			return cli.Watch(cmd.Context(), a, func() error { return showStatus(cmd.Context(), a, stack, all) })
 		}
@@ -64,23 +64,23 @@ func showStatus(ctx context.Context, a *cli.App, stack string, all bool) error {
 	if err != nil {
 		return err
 	}
-	var page api.Status
+	var page status.Status
 	if err := client.Get(ctx, "/v1/status", nil, &page); err != nil {
 		return err
 	}
 	if stack == "" || page.Machine != nil {
 		err := a.Show(page, func(wide bool) { writeStatus(a, a.Stdout, page, all || wide) })
 		if err == nil && page.Leaderless != nil {
-			return &cli.ExitError{Code: api.CodeError}
+			return &cli.ExitError{Code: status.CodeError}
 		}
 		return err
 	}
 
-	var one api.Stack
+	var one status.Stack
 	if err := client.Get(ctx, "/v1/stacks/"+url.PathEscape(stack), nil, &one); err != nil {
 		return err
 	}
-	var tasks []api.Task
+	var tasks []status.Task
 	if err := client.Get(ctx, "/v1/tasks", url.Values{"target": {stack}}, &tasks); err != nil {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -23,7 +22,7 @@ const (
 // writeStatus prints the page: the cluster in one line, then problems with what
 // to type, then the stacks. Those that are healthy and synced are counted
 // alone unless all is set or they are few.
-func writeStatus(a *cli.App, w io.Writer, page api.Status, all bool) {
+func writeStatus(a *cli.App, w io.Writer, page status.Status, all bool) {
 	if page.Machine != nil {
 		fmt.Fprintln(w, page.Machine.Text)
 		return
@@ -48,7 +47,7 @@ func writeStatus(a *cli.App, w io.Writer, page api.Status, all bool) {
 		return
 	}
 
-	named := slices.ContainsFunc(page.Stacks, func(s api.Stack) bool { return s.Environment != "" })
+	named := slices.ContainsFunc(page.Stacks, func(s status.Stack) bool { return s.Environment != "" })
 	row := func(environment string, cells ...string) []string {
 		if named {
 			return slices.Insert(cells, len(cells)-1, environment)
@@ -92,11 +91,11 @@ func inEnvironment(name string) string {
 	return " in " + name
 }
 
-func isCalm(stack api.Stack) bool {
-	return stack.Runtime == api.RuntimeHealthy && stack.Sync == api.Synced
+func isCalm(stack status.Stack) bool {
+	return stack.Runtime == status.RuntimeHealthy && stack.Sync == status.Synced
 }
 
-func noStacks(page api.Status) string {
+func noStacks(page status.Status) string {
 	if len(page.Sources) == 0 {
 		return "no repository is configured yet → gitswarm init --repo URL"
 	}
@@ -104,8 +103,8 @@ func noStacks(page api.Status) string {
 }
 
 // statusHead: "40/40 stacks healthy   3/3 managers   8/9 nodes   git main@3f2c91a seen 12s ago".
-func statusHead(paint cli.Palette, page api.Status) string {
-	shown := func(c api.Count, text string) string {
+func statusHead(paint cli.Palette, page status.Status) string {
+	shown := func(c status.Count, text string) string {
 		text = count(c) + " " + text
 		if !c.Full() {
 			return paint.Yellow(text)
@@ -118,7 +117,7 @@ func statusHead(paint cli.Palette, page api.Status) string {
 	return strings.Join(append(parts, gitHead(page)), "   ")
 }
 
-func gitHead(page api.Status) string {
+func gitHead(page status.Status) string {
 	switch len(page.Sources) {
 	case 0:
 		return "git: no source"
@@ -152,7 +151,7 @@ func brief(text string) string {
 }
 
 // writeProblems prints one line each, with the commands below one another.
-func writeProblems(w io.Writer, paint cli.Palette, problems []api.Problem) {
+func writeProblems(w io.Writer, paint cli.Palette, problems []status.Problem) {
 	texts := make([]string, len(problems))
 	width := 0
 	for i, problem := range problems {
@@ -235,7 +234,7 @@ func restored(now time.Time, volume status.Protection) string {
 }
 
 // lastRollout: "2m ago, refused main@77aa102", "by Ana: raise web to 5".
-func lastRollout(now time.Time, stack api.Stack) string {
+func lastRollout(now time.Time, stack status.Stack) string {
 	rollout := stack.Rollout
 	if stack.Removing {
 		return "being removed"
@@ -264,7 +263,7 @@ func lastRollout(now time.Time, stack api.Stack) string {
 }
 
 // whose: "by Ana: raise web to 5", or what an operator asked for.
-func whose(rollout api.Rollout) string {
+func whose(rollout status.Rollout) string {
 	switch {
 	case rollout.Operator != "":
 		return rollout.Operator
@@ -274,13 +273,13 @@ func whose(rollout api.Rollout) string {
 	return rollout.Subject
 }
 
-func count(c api.Count) string { return fmt.Sprintf("%d/%d", c.Well, c.Of) }
+func count(c status.Count) string { return fmt.Sprintf("%d/%d", c.Well, c.Of) }
 
 // writeStack prints one stack: what git says, what runs, and why they differ.
-func writeStack(a *cli.App, w io.Writer, page api.Status, stack api.Stack, tasks []api.Task) {
+func writeStack(a *cli.App, w io.Writer, page status.Status, stack status.Stack, tasks []status.Task) {
 	fmt.Fprintf(w, "%s   %s   %s   %s\n", a.Paint.Bold(stack.Name)+inEnvironment(stack.Environment), a.Paint.State(string(stack.Runtime)),
 		a.Paint.State(string(stack.Sync)), lastRollout(page.Now, stack))
-	var own []api.Problem
+	var own []status.Problem
 	for _, problem := range page.Problems {
 		owner, _, _ := strings.Cut(problem.Subject, "/") // volumes are named STACK/VOLUME
 		shared := slices.ContainsFunc(stack.Volumes, func(v status.Protection) bool { return v.Volume == problem.Subject })
@@ -316,7 +315,7 @@ func writeStack(a *cli.App, w io.Writer, page api.Status, stack api.Stack, tasks
 }
 
 // writeStarts lists the services that start by the clock.
-func writeStarts(a *cli.App, w io.Writer, now time.Time, services []api.Service) {
+func writeStarts(a *cli.App, w io.Writer, now time.Time, services []status.Service) {
 	list := a.Table("SERVICE", "SCHEDULE", "NEXT START", "LAST START", "RESULT")
 	some := false
 	for _, service := range services {
@@ -327,7 +326,7 @@ func writeStarts(a *cli.App, w io.Writer, now time.Time, services []api.Service)
 		some = true
 		next, last := "-", "-"
 		if starts.Next != nil {
-			next = "in " + api.Ago(starts.Next.Sub(now))
+			next = "in " + status.Ago(starts.Next.Sub(now))
 		}
 		if starts.Last != nil {
 			last = cli.Ago(now, *starts.Last)
@@ -341,7 +340,7 @@ func writeStarts(a *cli.App, w io.Writer, now time.Time, services []api.Service)
 }
 
 // writeFindings prints what is to say about the compose file: "compose.yaml:12: …".
-func writeFindings(w io.Writer, paint cli.Palette, findings []api.Finding) {
+func writeFindings(w io.Writer, paint cli.Palette, findings []status.Finding) {
 	for _, finding := range findings {
 		place := finding.File
 		if finding.Line > 0 {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -34,7 +34,7 @@ func golden(t *testing.T, name, got string) {
 
 // drawing builds a snapshot from nouns.
 type drawing struct {
-	api.Snapshot
+	status.Snapshot
 	contents map[swarm.Digest]*swarm.Stack
 	tasks    int
 }
@@ -93,7 +93,7 @@ func (d *drawing) healthy(name string, over time.Duration) *swarm.StackRecord {
 
 func render(d *drawing, all bool) string {
 	var out bytes.Buffer
-	writeStatus(&cli.App{}, &out, api.NewStatus(d.Snapshot), all)
+	writeStatus(&cli.App{}, &out, status.New(d.Snapshot), all)
 	return out.String()
 }
 
@@ -144,15 +144,15 @@ func TestStatusPageSaysWhatManagersAndDrainedNodesNeed(t *testing.T) {
 	d.Nodes[3].Availability = swarm.NodeDrained
 	d.healthy("shop", time.Hour)
 	d.task("shop", "web", 1, "3f2c91a", swarm.TaskHealthy).Node = "w1"
-	page := api.NewStatus(d.Snapshot)
+	page := status.New(d.Snapshot)
 	var out bytes.Buffer
 	writeStatus(&cli.App{}, &out, page, true)
 
-	page.Leaderless = &api.Leaderless{
+	page.Leaderless = &status.Leaderless{
 		Text:   "quorum lost: 2 of 3 managers do not answer: m2 (10.0.0.2:2377), m3 (10.0.0.3:2377); running containers go on, nothing is changed",
 		Remedy: "start them, or their links; if they are lost for good, docs/guides/disaster-recovery.md: gitswarm init --force-new-cluster",
 	}
-	page.Managers = api.Count{Well: 1, Of: 3}
+	page.Managers = status.Count{Well: 1, Of: 3}
 	fmt.Fprintln(&out)
 	writeStatus(&cli.App{}, &out, page, true)
 	golden(t, "status-cluster.txt", out.String())
@@ -298,9 +298,9 @@ func TestAProblemKeepsWhatAProgramSaidLast(t *testing.T) {
 }
 
 func TestTheStatusOfAStackShowsTheProblemsOfItsVolumes(t *testing.T) {
-	page := api.Status{Problems: []api.Problem{{Kind: "FAIL", Subject: "shop/data"}, {Kind: "FAIL", Subject: "shopping/cart"}}}
+	page := status.Status{Problems: []status.Problem{{Kind: "FAIL", Subject: "shop/data"}, {Kind: "FAIL", Subject: "shopping/cart"}}}
 	var out bytes.Buffer
-	writeStack(&cli.App{}, &out, page, api.Stack{Name: "shop", Source: "stacks"}, nil)
+	writeStack(&cli.App{}, &out, page, status.Stack{Name: "shop", Source: "stacks"}, nil)
 	if !strings.Contains(out.String(), "shop/data") || strings.Contains(out.String(), "shopping/cart") {
 		t.Errorf("the page is\n%s", &out)
 	}

@@ -10,8 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 const stopPollInterval = 250 * time.Millisecond
@@ -74,7 +75,7 @@ func awaitStopped(ctx context.Context, a *cli.App, name string, timeout time.Dur
 		return err
 	}
 	for began := time.Now(); ; {
-		var stack api.Stack
+		var stack status.Stack
 		err := cli.RetryDuringOutage(ctx, func() error { return client.Get(ctx, "/v1/stacks/"+url.PathEscape(name), nil, &stack) })
 		switch {
 		case err != nil:
@@ -86,10 +87,10 @@ func awaitStopped(ctx context.Context, a *cli.App, name string, timeout time.Dur
 				fmt.Fprintf(a.Stderr, "%s %s is down, so its containers may run until it reconnects → gitswarm node inspect %[2]s\n",
 					a.Paint.Yellow("warning:"), node)
 			}
-			return a.ShowDone(api.Done{Text: name + " is stopped", Stacks: []string{name}})
+			return a.ShowDone(control.Done{Text: name + " is stopped", Stacks: []string{name}})
 		case timeout > 0 && time.Since(began) > timeout:
 			left := cli.Plural(stack.Stopped.Stopping, "container")
-			return &cli.ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("timed out with %s still running; see `gitswarm ps %s`", left, name)}
+			return &cli.ExitError{Code: status.CodeTimeout, Err: fmt.Errorf("timed out with %s still running; see `gitswarm ps %s`", left, name)}
 		}
 		if err := sleep.For(ctx, stopPollInterval); err != nil {
 			return err

@@ -9,7 +9,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
 	"github.com/gitswarm/gitswarm/internal/gitrepo"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -24,7 +24,7 @@ func packUpload(ctx context.Context, a *cli.App, source, dir, top string) (*byte
 	if err != nil {
 		return nil, err
 	}
-	var sources []api.Source
+	var sources []status.Source
 	if err := a.Get(ctx, "/v1/sources", nil, &sources); err != nil {
 		return nil, err
 	}

@@ -12,8 +12,9 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/environment"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/duration"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -37,7 +38,7 @@ func joinTokenCommand(a *cli.App, role string) *cobra.Command {
 			"not affected.",
 		Example: "  gitswarm token " + role + "\n  ssh w2 $(gitswarm token " + role + ")\n  gitswarm token " + role + " --rotate",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var token api.JoinToken
+			var token control.JoinToken
 			if err := a.Post(cmd.Context(), "/v1/cluster/join-token", map[string]any{"role": role, "rotate": rotate}, &token); err != nil {
 				return err
 			}
@@ -85,7 +86,7 @@ func userTokenCommand(a *cli.App) *cobra.Command {
 			if source != "" {
 				request["source"] = source
 			}
-			var made api.MadeToken
+			var made control.MadeToken
 			if err := client.Post(cmd.Context(), "/v1/tokens", request, &made); err != nil {
 				return err
 			}
@@ -93,7 +94,7 @@ func userTokenCommand(a *cli.App) *cobra.Command {
 				fmt.Fprintln(a.Stdout, made.Secret)
 				if !quiet {
 					fmt.Fprintf(a.Stderr, "token for %s, valid for %s; it will not be shown again. To use it, save it to FILE on the client and run:\n  %s\n",
-						made.Name, api.Ago(life), made.Command)
+						made.Name, status.Ago(life), made.Command)
 				}
 			})
 		},
@@ -122,12 +123,12 @@ func tokenListCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			tokens := []api.Token{}
+			tokens := []control.Token{}
 			if err := client.Get(cmd.Context(), "/v1/tokens", nil, &tokens); err != nil {
 				return err
 			}
-			var cluster api.Cluster // names the provider that people log in at now
-			if slices.ContainsFunc(tokens, func(t api.Token) bool { return t.People != nil }) {
+			var cluster control.Cluster // names the provider that people log in at now
+			if slices.ContainsFunc(tokens, func(t control.Token) bool { return t.People != nil }) {
 				if err := client.Get(cmd.Context(), "/v1/cluster", nil, &cluster); err != nil {
 					return err
 				}
@@ -161,7 +162,7 @@ func tokenRemoveCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cli.ForEach(a, args, func(name string) (done api.Done, err error) {
+			return cli.ForEach(a, args, func(name string) (done control.Done, err error) {
 				return done, client.Call(cmd.Context(), http.MethodDelete, "/v1/tokens/"+url.PathEscape(name), nil, nil, "", &done)
 			})
 		},

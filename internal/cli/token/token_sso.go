@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 // trustUsersCommand returns a command that grants single sign-on access to users of the cluster's
@@ -29,7 +29,7 @@ func trustUsersCommand(a *cli.App, kind, value, subject, example string) *cobra.
 			if source != "" {
 				request["source"] = source
 			}
-			var trusted api.Token
+			var trusted control.Token
 			if err := a.Post(cmd.Context(), "/v1/tokens/people", request, &trusted); err != nil {
 				return err
 			}

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -61,7 +61,7 @@ func trustCommand(a *cli.App, forge ciProvider) *cobra.Command {
 					body[name] = *value
 				}
 			}
-			var trusted api.Trusted
+			var trusted control.Trusted
 			if err := client.Post(cmd.Context(), "/v1/tokens/jobs", body, &trusted); err != nil {
 				return err
 			}

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/api/forward"
 )
 
@@ -26,7 +26,7 @@ var responseHeaders = []string{"Content-Type", "Content-Encoding", "Cache-Contro
 func newAPIProxy(client *cli.Client) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasPrefix(r.URL.Path, "/v1/") {
-			writeError(w, &api.Failure{Status: http.StatusNotFound, Detail: "not found"})
+			writeError(w, &failure.Failure{Status: http.StatusNotFound, Detail: "not found"})
 			return
 		}
 		header := http.Header{}
@@ -74,9 +74,9 @@ func copyAndFlush(w http.ResponseWriter, src io.Reader) {
 // writeError writes err in the API's error format. Errors that did not come from the API become 502
 // Bad Gateway.
 func writeError(w http.ResponseWriter, err error) {
-	failed := new(api.Failure)
+	failed := new(failure.Failure)
 	if !errors.As(err, &failed) {
-		failed = &api.Failure{Status: http.StatusBadGateway, Detail: err.Error()}
+		failed = &failure.Failure{Status: http.StatusBadGateway, Detail: err.Error()}
 	}
 	failed.Title = http.StatusText(failed.Status)
 	w.Header().Set("Content-Type", failed.ContentType(""))

@@ -12,8 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -80,7 +81,7 @@ func poll(ctx context.Context, timeout time.Duration, done func() bool) error {
 	return nil
 }
 
-func (h *host) membership(ctx context.Context) (place api.Place, err error) {
+func (h *host) membership(ctx context.Context) (place status.Place, err error) {
 	err = h.client.Client.Get(ctx, "/v1/machine", nil, &place) // a stopped daemon is an answer too
 	return place, err
 }
@@ -107,28 +108,28 @@ func (h *host) ensureCluster(ctx context.Context) (created bool, err error) {
 	case err != nil:
 		return false, err
 	case place.Membership == "none":
-		if err := h.client.Post(ctx, "/v1/machine/begin", api.BeginRequest{Local: true}, &api.Beginner{}); err != nil {
+		if err := h.client.Post(ctx, "/v1/machine/begin", control.BeginRequest{Local: true}, &control.Beginner{}); err != nil {
 			return false, errors.Join(err, h.stopDaemon(context.WithoutCancel(ctx)))
 		}
 		return true, nil
 	case place.Membership != "manager":
 		return false, fmt.Errorf("up and down work only on a local single-node cluster: %s", place.Text)
 	}
-	if err := h.client.Get(ctx, "/v1/local", nil, &api.LocalCluster{}); err != nil {
+	if err := h.client.Get(ctx, "/v1/local", nil, &control.LocalCluster{}); err != nil {
 		return false, err
 	}
-	var version api.Version
+	var version control.Version
 	if err = h.client.Get(ctx, "/v1/version", nil, &version); err == nil && version.Level < swarm.ComposeLevel {
 		err = errors.New("the daemon runs an older version, which cannot mount the working tree → gitswarm upgrade")
 	}
 	return false, err
 }
 
-func (h *host) removeClusterIfEmpty(ctx context.Context) (local api.LocalCluster, removed bool, err error) {
+func (h *host) removeClusterIfEmpty(ctx context.Context) (local control.LocalCluster, removed bool, err error) {
 	if err := h.client.Get(ctx, "/v1/local", nil, &local); err != nil || len(local.Stacks)+len(local.Stored) > 0 {
 		return local, false, err
 	}
-	if err := h.client.Post(ctx, "/v1/machine/leave", map[string]any{"force": true}, &api.Done{}); err != nil {
+	if err := h.client.Post(ctx, "/v1/machine/leave", map[string]any{"force": true}, &control.Done{}); err != nil {
 		return local, false, err
 	}
 	return local, true, h.stopDaemon(ctx)

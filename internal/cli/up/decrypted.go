@@ -10,7 +10,8 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync/sops"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -37,7 +38,7 @@ func (d *deployer) restartUndecrypted(ctx context.Context, s *snapshot) (bool, e
 }
 
 // replacedIn returns the container's paths of the encrypted files that were written since a task was created.
-func (s *snapshot) replacedIn(task api.Task) (targets []string) {
+func (s *snapshot) replacedIn(task status.Task) (targets []string) {
 	if !isRunning(task) || task.Created.After(s.taken) {
 		return nil
 	}
@@ -54,9 +55,9 @@ func (s *snapshot) replacedIn(task api.Task) (targets []string) {
 	return targets
 }
 
-func (h *host) isEncryptedIn(ctx context.Context, task api.Task, file string) bool {
+func (h *host) isEncryptedIn(ctx context.Context, task status.Task, file string) bool {
 	var archive bytes.Buffer
-	if h.attach(ctx, "/v1/copy", api.CopyRequest{Target: task.ID, Path: file}, nil, &archive) != nil {
+	if h.attach(ctx, "/v1/copy", control.CopyRequest{Target: task.ID, Path: file}, nil, &archive) != nil {
 		return false // another mount hides it, or the container has exited
 	}
 	content := tar.NewReader(&archive)

@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -46,7 +47,7 @@ func (h *host) requestDiscard(ctx context.Context, stack swarm.StackName) ([]str
 		target = tasks[at]
 	}
 	var ids strings.Builder
-	err := h.attach(ctx, "/v1/copy", api.CopyRequest{Target: target.ID, Path: "/", Sync: true}, nil, &ids)
+	err := h.attach(ctx, "/v1/copy", control.CopyRequest{Target: target.ID, Path: "/", Sync: true}, nil, &ids)
 	return strings.Fields(ids.String()), err
 }
 
@@ -59,7 +60,7 @@ func (d *deployer) restartOutdated(ctx context.Context, stack swarm.StackName, r
 	tasks, err := d.replicas(ctx, string(stack))
 	var services []string
 	for i, task := range tasks {
-		last := !slices.ContainsFunc(tasks[i+1:], func(t api.Task) bool { return t.Service == task.Service })
+		last := !slices.ContainsFunc(tasks[i+1:], func(t status.Task) bool { return t.Service == task.Service })
 		if slices.Contains(d.outdated, task.ID) && isRunning(task) == running && (running || last) {
 			services = append(services, swarm.ServiceID(task.Service).Name())
 		}

@@ -13,13 +13,13 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 // DownCommand returns the `gitswarm down` command.
 func DownCommand(a *cli.App, daemon func() (Daemon, error)) *cobra.Command {
 	var flags projectFlags
-	var request api.DownRequest
+	var request control.DownRequest
 	cmd := &cobra.Command{
 		Use:   "down [SERVICE…]",
 		Short: "Remove what gitswarm up started",
@@ -101,7 +101,7 @@ func (p *project) declaredVolumes(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-func (h *host) down(ctx context.Context, request api.DownRequest) error {
+func (h *host) down(ctx context.Context, request control.DownRequest) error {
 	out := h.app.Stdout
 	unlock, err := h.lock(ctx)
 	if err != nil {
@@ -116,7 +116,7 @@ func (h *host) down(ctx context.Context, request api.DownRequest) error {
 	if err != nil {
 		return err
 	}
-	var result api.DownResult
+	var result control.DownResult
 	if err := h.client.Post(ctx, "/v1/local/down", request, &result); err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (h *host) down(ctx context.Context, request api.DownRequest) error {
 		if !request.Purge {
 			break
 		}
-		if err := h.client.Post(ctx, "/v1/volumes/aside/purge", map[string]string{"volume": volume}, &api.Done{}); err != nil {
+		if err := h.client.Post(ctx, "/v1/volumes/aside/purge", map[string]string{"volume": volume}, &control.Done{}); err != nil {
 			return err
 		}
 	}

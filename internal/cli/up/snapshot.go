@@ -20,9 +20,9 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/gitsync/sops"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/develop"
 	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
-	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -107,8 +107,8 @@ func (s *snapshot) load(ctx context.Context) (compose.Loaded, error) {
 }
 
 // tree returns the snapshot as the manager takes it.
-func (s *snapshot) tree() *api.LocalTree {
-	tree := &api.LocalTree{
+func (s *snapshot) tree() *control.LocalTree {
+	tree := &control.LocalTree{
 		Root: s.root, Home: s.shell["HOME"], Services: s.services, Shell: s.used, SkipDotEnv: s.skipDotEnv,
 		DataDirs: s.dataDirs, Encrypted: s.encrypted,
 	}

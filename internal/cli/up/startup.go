@@ -11,7 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -51,7 +51,7 @@ func (d *deployer) awaitStartup(ctx context.Context, s *snapshot, wait func(cont
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return &cli.ExitError{Code: api.CodeTimeout, Err: fmt.Errorf("timed out while containers keep exiting → gitswarm logs %s", s.Name)}
+			return &cli.ExitError{Code: status.CodeTimeout, Err: fmt.Errorf("timed out while containers keep exiting → gitswarm logs %s", s.Name)}
 		}
 		if err := sleep.For(ctx, young); err != nil {
 			return err
@@ -60,16 +60,16 @@ func (d *deployer) awaitStartup(ctx context.Context, s *snapshot, wait func(cont
 }
 
 // replicas returns the tasks of a stack or service, without one-off commands, oldest first.
-func (h *host) replicas(ctx context.Context, target string) (tasks []api.Task, err error) {
+func (h *host) replicas(ctx context.Context, target string) (tasks []status.Task, err error) {
 	err = h.client.Client.Get(ctx, "/v1/tasks", url.Values{"target": {target}, "all": {"true"}}, &tasks)
-	slices.SortStableFunc(tasks, func(a, b api.Task) int { return a.Created.Compare(b.Created) })
-	return slices.DeleteFunc(tasks, func(t api.Task) bool { return t.RunBy != "" }), err
+	slices.SortStableFunc(tasks, func(a, b status.Task) int { return a.Created.Compare(b.Created) })
+	return slices.DeleteFunc(tasks, func(t status.Task) bool { return t.RunBy != "" }), err
 }
 
 // neverRan checks the exit code too, because a quick exit can be reported before the start.
-func neverRan(task api.Task) bool { return task.Started == nil && task.Exit == nil }
+func neverRan(task status.Task) bool { return task.Started == nil && task.Exit == nil }
 
-func isRunning(task api.Task) bool {
+func isRunning(task status.Task) bool {
 	return task.State == swarm.TaskStarting.String() || task.State == swarm.TaskHealthy.String()
 }
 
@@ -92,7 +92,7 @@ func (d *deployer) youngest(ctx context.Context, s *snapshot) (remaining time.Du
 // crashLoop returns an error if a service keeps exiting and no rollback will come of it: during the first
 // deployment, or because of a mounted file while nothing is being deployed.
 func (d *deployer) crashLoop(ctx context.Context, s *snapshot) error {
-	var stack api.Stack
+	var stack status.Stack
 	if d.client.Client.Get(ctx, "/v1/stacks/"+string(s.Name), nil, &stack) != nil || stack.Head != stack.Accepted || stack.Rollout == nil {
 		return nil // the wait reports what is wrong with the daemon
 	}
@@ -102,15 +102,15 @@ func (d *deployer) crashLoop(ctx context.Context, s *snapshot) error {
 		if rolling := stack.Rollout.Over == nil; rolling && (stack.Running != "" || !slices.Contains(s.outline.NoRestart, name)) {
 			continue // the rollout decides
 		}
-		own := slices.DeleteFunc(slices.Clone(tasks), func(t api.Task) bool { return t.Service != id })
+		own := slices.DeleteFunc(slices.Clone(tasks), func(t status.Task) bool { return t.Service != id })
 		if slices.ContainsFunc(own, isRunning) {
 			continue
 		}
-		crashes := slices.DeleteFunc(own, func(t api.Task) bool {
+		crashes := slices.DeleteFunc(own, func(t status.Task) bool {
 			return t.State != swarm.TaskFailed.String() || t.Exit == nil || t.Since.Before(s.taken)
 		})
 		if len(crashes) >= maxCrashes {
-			return &cli.ExitError{Code: api.CodeFailed, Err: fmt.Errorf("%s keeps exiting with code %d → gitswarm logs %s", name, *crashes[len(crashes)-1].Exit, id)}
+			return &cli.ExitError{Code: status.CodeFailed, Err: fmt.Errorf("%s keeps exiting with code %d → gitswarm logs %s", name, *crashes[len(crashes)-1].Exit, id)}
 		}
 	}
 	return nil

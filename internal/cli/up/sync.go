@@ -16,10 +16,11 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/console"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/develop"
 	"github.com/gitswarm/gitswarm/internal/filecopy"
-	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/api/frames"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -58,7 +59,7 @@ func (h *host) deliver(ctx context.Context, service swarm.ServiceID, d *delivery
 		return false, err
 	}
 	tasks = slices.DeleteFunc(tasks, neverRan)
-	running := slices.DeleteFunc(slices.Clone(tasks), func(t api.Task) bool { return !isRunning(t) })
+	running := slices.DeleteFunc(slices.Clone(tasks), func(t status.Task) bool { return !isRunning(t) })
 	if len(running) == 0 {
 		// The files may be the fix for a container that exits too soon to get them while it runs.
 		if len(tasks) == 0 || d.keptBy != "" {
@@ -96,12 +97,12 @@ func (h *host) deliver(ctx context.Context, service swarm.ServiceID, d *delivery
 
 func (h *host) restart(ctx context.Context, stack swarm.StackName, services ...string) error {
 	fmt.Fprintf(h.app.Stderr, "restarting %s\n", strings.Join(services, ", "))
-	return h.client.Post(ctx, "/v1/stacks/"+string(stack)+"/restart", map[string]any{"services": services}, &api.Done{})
+	return h.client.Post(ctx, "/v1/stacks/"+string(stack)+"/restart", map[string]any{"services": services}, &control.Done{})
 }
 
 // runCommand runs the command of a sync+exec rule. A failure is reported, and not retried.
-func (h *host) runCommand(ctx context.Context, task api.Task, command *develop.WatchExec) {
-	request := api.ExecRequest{Target: task.ID, Args: command.Command, Env: command.Env, User: command.User, WorkingDir: command.WorkingDir}
+func (h *host) runCommand(ctx context.Context, task status.Task, command *develop.WatchExec) {
+	request := control.ExecRequest{Target: task.ID, Args: command.Command, Env: command.Env, User: command.User, WorkingDir: command.WorkingDir}
 	if err := h.attach(ctx, "/v1/exec", request, nil, h.app.Stderr); err != nil && ctx.Err() == nil {
 		fmt.Fprintf(h.app.Stderr, "%s run %s in %s: %v\n", h.app.Paint.Red("error:"), command.Command[0], swarm.ServiceID(task.Service).Name(), err)
 	}
@@ -133,7 +134,7 @@ func (h *host) syncFiles(ctx context.Context, task string, files syncedFiles) (e
 		packErr = packFiles(w, files)
 		w.CloseWithError(packErr)
 	})
-	err = h.attach(ctx, "/v1/copy", api.CopyRequest{Target: task, Path: "/", Upload: true, Sync: true}, archive, h.app.Stderr)
+	err = h.attach(ctx, "/v1/copy", control.CopyRequest{Target: task, Path: "/", Upload: true, Sync: true}, archive, h.app.Stderr)
 	archive.Close()
 	if packer.Wait(); packErr != nil && !errors.Is(packErr, io.ErrClosedPipe) {
 		return packErr
@@ -141,7 +142,7 @@ func (h *host) syncFiles(ctx context.Context, task string, files syncedFiles) (e
 	return err
 }
 
-// packFiles writes the archive of a sync; see api.CopyRequest. Removals come first, and a directory's
+// packFiles writes the archive of a sync; see control.CopyRequest. Removals come first, and a directory's
 // after those of its contents, because the node removes only empty directories.
 func packFiles(w io.Writer, files syncedFiles) error {
 	archive := tar.NewWriter(w)

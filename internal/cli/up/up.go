@@ -16,7 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -88,7 +90,7 @@ func (d *deployer) run(ctx context.Context) error {
 }
 
 // submit creates the cluster if there is none, and has it deploy the working tree.
-func (d *deployer) submit(ctx context.Context, s *snapshot) (result api.UpResult, err error) {
+func (d *deployer) submit(ctx context.Context, s *snapshot) (result control.UpResult, err error) {
 	unlock, err := d.lock(ctx)
 	if err != nil {
 		return result, err
@@ -115,8 +117,8 @@ func (d *deployer) submit(ctx context.Context, s *snapshot) (result api.UpResult
 	for _, warning := range slices.Concat(s.submoduleWarnings(), s.warnings, result.Warnings) {
 		fmt.Fprintln(d.app.Stderr, d.app.Paint.Yellow("warning:"), warning)
 	}
-	if failed, ok := errors.AsType[*api.Failure](err); ok {
-		if code, known := map[string]int{api.CodeNotApplied: api.CodeRefused, api.CodeNotApproved: api.CodeHeld}[failed.Code]; known {
+	if failed, ok := errors.AsType[*failure.Failure](err); ok {
+		if code, known := map[string]int{control.CodeNotApplied: status.CodeRefused, control.CodeNotApproved: status.CodeHeld}[failed.Code]; known {
 			err = &cli.ExitError{Code: code, Err: err}
 		}
 	}
@@ -126,13 +128,13 @@ func (d *deployer) submit(ctx context.Context, s *snapshot) (result api.UpResult
 // post deploys a snapshot. If it did not load here, the cluster may have the key or the variable that is
 // missing, and tells which files it needs. Otherwise it reports the problem, with the values from .env
 // masked. It also has to tell if services are left out, because it keeps those that already run.
-func (d *deployer) post(ctx context.Context, s *snapshot) (result api.UpResult, err error) {
-	request := api.UpRequest{
+func (d *deployer) post(ctx context.Context, s *snapshot) (result control.UpResult, err error) {
+	request := control.UpRequest{
 		Stack: string(s.Name), HostDir: s.hostDir(), Dir: s.Dir, Files: s.Files, Profiles: s.Profiles,
 		Approve: d.approve, Variables: s.variables,
 	}
 	if s.partial {
-		var described api.UpResult
+		var described control.UpResult
 		request.Tree = s.tree()
 		request.Tree.Describe = true
 		if err := d.client.Post(ctx, "/v1/local/up", request, &described); err != nil {
@@ -150,8 +152,8 @@ func (d *deployer) post(ctx context.Context, s *snapshot) (result api.UpResult, 
 }
 
 // await shows the progress of the build and the rollout, and then the URLs.
-func (d *deployer) await(ctx context.Context, s *snapshot, result api.UpResult) error {
-	goal := api.Goal{Stack: s.Name, After: result.After, Accepted: true}
+func (d *deployer) await(ctx context.Context, s *snapshot, result control.UpResult) error {
+	goal := status.Goal{Stack: s.Name, After: result.After, Accepted: true}
 	var outcome strings.Builder
 	app := *d.app
 	app.Stdout = &outcome
@@ -171,13 +173,13 @@ func (d *deployer) await(ctx context.Context, s *snapshot, result api.UpResult) 
 	if exit, ok := errors.AsType[*cli.ExitError](err); ok && exit.Err != nil {
 		outcome.Reset() // it may say that the stack was healthy for a moment
 	}
-	var local api.LocalCluster
+	var local control.LocalCluster
 	localErr := d.client.Get(ctx, "/v1/local", nil, &local) // a wait for a removed stack can succeed or fail
 	if ctx.Err() == nil && (errors.Is(localErr, errClusterRemoved) || localErr == nil && !slices.Contains(local.Stacks, string(s.Name))) {
-		return &cli.ExitError{Code: api.CodeSuperseded, Err: fmt.Errorf("%s was removed by `gitswarm down` before it became healthy", s.Name)}
+		return &cli.ExitError{Code: status.CodeSuperseded, Err: fmt.Errorf("%s was removed by `gitswarm down` before it became healthy", s.Name)}
 	}
 	fmt.Fprint(d.app.Stdout, outcome.String())
-	var stack api.Stack
+	var stack status.Stack
 	if d.client.Get(ctx, "/v1/stacks/"+string(s.Name), nil, &stack) == nil && err != nil &&
 		stack.Rollout != nil && stack.Rollout.ID > result.After && stack.Rollout.FailedBy != "" {
 		fmt.Fprintf(d.app.Stdout, "for the containers' output, run: gitswarm logs %s --revision %.7s\n", s.Name, swarm.Revision(stack.Rollout.Revision).Commit())
@@ -194,7 +196,7 @@ func (d *deployer) await(ctx context.Context, s *snapshot, result api.UpResult) 
 	return nil
 }
 
-func writeURLs(w io.Writer, local api.LocalCluster, stack swarm.StackName) {
+func writeURLs(w io.Writer, local control.LocalCluster, stack swarm.StackName) {
 	for _, id := range slices.Sorted(maps.Keys(local.URLs)) {
 		if service := swarm.ServiceID(id); service.Stack() == stack && len(local.URLs[id]) > 0 {
 			fmt.Fprintf(w, "  %s  %s\n", service.Name(), strings.Join(local.URLs[id], "  "))

@@ -13,7 +13,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // The outcome of a wait depends on how far a concurrent `gitswarm down` has got.
@@ -23,13 +24,13 @@ func TestRemovalIsReportedWhateverTheWaitSaw(t *testing.T) {
 		stacks []string
 		want   int
 	}{
-		{api.CodeHealthy, nil, api.CodeSuperseded},
-		{1, nil, api.CodeSuperseded}, // stack not found
-		{api.CodeTimeout, []string{"shop"}, api.CodeTimeout},
+		{status.CodeHealthy, nil, status.CodeSuperseded},
+		{1, nil, status.CodeSuperseded}, // stack not found
+		{status.CodeTimeout, []string{"shop"}, status.CodeTimeout},
 	} {
 		responses := map[string]any{
-			"/v1/wait":  api.WaitLine{Outcome: &api.Outcome{Code: tt.wait}},
-			"/v1/local": api.LocalCluster{Stacks: tt.stacks},
+			"/v1/wait":  control.WaitLine{Outcome: &status.Outcome{Code: tt.wait}},
+			"/v1/local": control.LocalCluster{Stacks: tt.stacks},
 		}
 		socket := filepath.Join(t.TempDir(), "s")
 		listener, err := net.Listen("unix", socket)
@@ -47,7 +48,7 @@ func TestRemovalIsReportedWhateverTheWaitSaw(t *testing.T) {
 		}
 		d := deployer{host: &host{app: app, client: client{daemon, func(context.Context) bool { return true }}}}
 
-		err = d.await(t.Context(), &snapshot{project: &project{Found: gitsync.Found{Name: "shop"}}}, api.UpResult{})
+		err = d.await(t.Context(), &snapshot{project: &project{Found: gitsync.Found{Name: "shop"}}}, control.UpResult{})
 		if exit, ok := errors.AsType[*cli.ExitError](err); !ok || exit.Code != tt.want {
 			t.Errorf("wait ended with %d, stacks %v: got %#v, want exit code %d", tt.wait, tt.stacks, err, tt.want)
 		}

@@ -10,7 +10,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -65,7 +66,7 @@ func (d *deployer) watchTree(ctx context.Context, s *snapshot) error {
 // fixableByEditing reports whether the cluster refused the project's files or variables.
 func fixableByEditing(err error) bool {
 	_, refused := errors.AsType[*cli.ExitError](err)
-	failed, ok := errors.AsType[*api.Failure](err)
+	failed, ok := errors.AsType[*failure.Failure](err)
 	return refused || ok && failed.Status == http.StatusUnprocessableEntity
 }
 
@@ -73,7 +74,7 @@ func fixableByEditing(err error) bool {
 // a bad change would have nothing to roll back to.
 func (d *deployer) awaitRollbackTarget(ctx context.Context, name swarm.StackName) error {
 	for {
-		var stack api.Stack
+		var stack status.Stack
 		if err := d.client.Get(ctx, "/v1/stacks/"+string(name), nil, &stack); err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -50,18 +50,18 @@ func backupsCommand(a *cli.App) *cobra.Command {
 }
 
 // listBackups returns the backups of the given volume, or of all volumes if none is given.
-func listBackups(ctx context.Context, client *cli.Client, volume ...string) ([]api.Backup, error) {
+func listBackups(ctx context.Context, client *cli.Client, volume ...string) ([]status.Backup, error) {
 	query := url.Values{}
 	for _, name := range volume {
 		query.Set("volume", name)
 	}
-	backups := []api.Backup{}
+	backups := []status.Backup{}
 	return backups, client.Get(ctx, "/v1/volumes/backups", query, &backups)
 }
 
-func showBackups(a *cli.App, backups []api.Backup) {
+func showBackups(a *cli.App, backups []status.Backup) {
 	now := time.Now()
-	replicated := slices.ContainsFunc(backups, func(b api.Backup) bool { return ofReplicas(b.Replicas) != "" })
+	replicated := slices.ContainsFunc(backups, func(b status.Backup) bool { return ofReplicas(b.Replicas) != "" })
 	row := func(replicas string, cells ...string) []string {
 		if replicated {
 			return slices.Insert(cells, 2, replicas)
@@ -92,10 +92,10 @@ func ofReplicas(replicas string) string {
 }
 
 // location returns where a backup is stored. Older managers report only the node.
-func location(backup api.Backup) string { return cmp.Or(backup.Where, backup.Hostname) }
+func location(backup status.Backup) string { return cmp.Or(backup.Where, backup.Hostname) }
 
 // drillColumn returns the outcome of a backup's latest restore drill.
-func drillColumn(backup api.Backup) string {
+func drillColumn(backup status.Backup) string {
 	switch drill := backup.Drill; {
 	case drill == nil && backup.NeverRestored:
 		return "never restored"
@@ -143,7 +143,7 @@ func backUp(ctx context.Context, a *cli.App, volume string) error {
 			fmt.Fprintf(a.Stderr, "waiting for backup %s, which is in progress; to stop it, run `gitswarm volume backup %s --cancel`\n", b.ID, volume)
 		}
 	}
-	var backup api.Backup
+	var backup status.Backup
 	if err := client.Post(ctx, "/v1/volumes/backups", map[string]string{"volume": volume}, &backup); err != nil {
 		return err
 	}
@@ -170,19 +170,19 @@ func backUp(ctx context.Context, a *cli.App, volume string) error {
 }
 
 // otherReplicas returns the backups that the request for last has made before it.
-func otherReplicas(ctx context.Context, client *cli.Client, last api.Backup, earlier []api.Backup) []api.Backup {
+func otherReplicas(ctx context.Context, client *cli.Client, last status.Backup, earlier []status.Backup) []status.Backup {
 	if ofReplicas(last.Replicas) == "" {
 		return nil
 	}
 	all, _ := listBackups(ctx, client, last.Volume) // they are only shown; the request has reported any failure
-	return slices.DeleteFunc(all, func(b api.Backup) bool {
+	return slices.DeleteFunc(all, func(b status.Backup) bool {
 		return b.Replicas == last.Replicas || b.ID > last.ID || b.By != last.By || b.Ended == nil || b.Problem != "" ||
-			slices.ContainsFunc(earlier, func(old api.Backup) bool { return old.ID == b.ID })
+			slices.ContainsFunc(earlier, func(old status.Backup) bool { return old.ID == b.ID })
 	})
 }
 
 // awaitBackup polls until backup has finished and returns its final state.
-func awaitBackup(ctx context.Context, client *cli.Client, backup api.Backup) (api.Backup, error) {
+func awaitBackup(ctx context.Context, client *cli.Client, backup status.Backup) (status.Backup, error) {
 	for backup.Ended == nil {
 		if err := sleep.For(ctx, 500*time.Millisecond); err != nil {
 			return backup, err

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 func createCommand(a *cli.App) *cobra.Command {
@@ -40,7 +40,7 @@ func createCommand(a *cli.App) *cobra.Command {
 			if len(options) > 0 {
 				body["driver_opts"] = options
 			}
-			var done api.Done
+			var done control.Done
 			if err := client.Post(cmd.Context(), "/v1/volumes/create", body, &done); err != nil {
 				return err
 			}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
-	"github.com/gitswarm/gitswarm/manager/api"
 )
 
 func downloadCommand(a *cli.App) *cobra.Command {
@@ -43,9 +43,9 @@ func downloadCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			defer response.Body.Close()
-			id, size := response.Header.Get(api.BackupIDHeader), int64(0)
+			id, size := response.Header.Get(control.BackupIDHeader), int64(0)
 			err = writeOutput(output, a.Stdout, func(w io.Writer) (err error) {
-				size, err = copyVerified(w, response.Body, response.Header.Get(api.BackupDigestHeader))
+				size, err = copyVerified(w, response.Body, response.Header.Get(control.BackupDigestHeader))
 				return err
 			})
 			if err != nil {

@@ -11,8 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 func syncCommand(a *cli.App) *cobra.Command {
@@ -61,7 +62,7 @@ func failOver(ctx context.Context, a *cli.App, request failoverRequest, yes bool
 	if err != nil {
 		return err
 	}
-	var plan api.FailoverPlan
+	var plan control.FailoverPlan
 	if err := client.Post(ctx, failoverPath, failoverRequest{Volume: request.Volume, Node: request.Node, DryRun: true}, &plan); err != nil {
 		return err
 	}
@@ -93,24 +94,24 @@ func failOver(ctx context.Context, a *cli.App, request failoverRequest, yes bool
 }
 
 // awaitFailover waits for the end of a failover and returns the volume on its new node.
-func awaitFailover(ctx context.Context, a *cli.App, plan api.FailoverPlan) (api.Volume, error) {
+func awaitFailover(ctx context.Context, a *cli.App, plan control.FailoverPlan) (status.Volume, error) {
 	for {
-		volumes, err := selectVolumes(ctx, a, func(v api.Volume) bool { return v.ID == plan.Volumes[0] && v.Dropped == nil && !v.Unrecorded })
-		old := slices.IndexFunc(volumes, func(v api.Volume) bool { return v.Node == plan.From })
-		promoted := slices.IndexFunc(volumes, func(v api.Volume) bool { return v.Node == plan.To && v.Failover != nil })
+		volumes, err := selectVolumes(ctx, a, func(v status.Volume) bool { return v.ID == plan.Volumes[0] && v.Dropped == nil && !v.Unrecorded })
+		old := slices.IndexFunc(volumes, func(v status.Volume) bool { return v.Node == plan.From })
+		promoted := slices.IndexFunc(volumes, func(v status.Volume) bool { return v.Node == plan.To && v.Failover != nil })
 		switch {
 		case errors.Is(err, cli.ErrUnreachable) || cli.IsTransient(err): // the failover continues; reconnect
 		case err != nil:
-			return api.Volume{}, err
+			return status.Volume{}, err
 		case old < 0 && promoted >= 0:
 			return volumes[promoted], nil
 		case old < 0 || volumes[old].Standby == nil:
-			return api.Volume{}, fmt.Errorf("volume %s did not fail over; see `gitswarm events`", plan.Volumes[0])
+			return status.Volume{}, fmt.Errorf("volume %s did not fail over; see `gitswarm events`", plan.Volumes[0])
 		case !volumes[old].Standby.FailingOver:
-			return api.Volume{}, fmt.Errorf("volume %s did not fail over: %s", plan.Volumes[0], cmp.Or(volumes[old].Standby.Waiting, "see `gitswarm events`"))
+			return status.Volume{}, fmt.Errorf("volume %s did not fail over: %s", plan.Volumes[0], cmp.Or(volumes[old].Standby.Waiting, "see `gitswarm events`"))
 		}
 		if err := sleep.For(ctx, cli.WatchInterval); err != nil {
-			return api.Volume{}, err
+			return status.Volume{}, err
 		}
 	}
 }

@@ -12,8 +12,9 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -59,7 +60,7 @@ func moveCommand(a *cli.App) *cobra.Command {
 				body["slot"] = source.slot
 			}
 			fmt.Fprintf(a.Stderr, "checking capacity and pulling images on %s\n", args[1])
-			var done api.Done
+			var done control.Done
 			if err := client.Post(cmd.Context(), "/v1/volumes/move", body, &done); err != nil {
 				return err
 			}
@@ -78,7 +79,7 @@ func cancelMove(ctx context.Context, a *cli.App, client *cli.Client, source move
 	if source.node != "" {
 		body["node"] = source.node
 	}
-	var done api.Done
+	var done control.Done
 	if err := client.Post(ctx, "/v1/volumes/stop-move", body, &done); err != nil {
 		return err
 	}
@@ -136,7 +137,7 @@ func followMove(ctx context.Context, a *cli.App, client *cli.Client, source move
 }
 
 // finishMove reports the result of a move and waits for the volume's services to start.
-func finishMove(ctx context.Context, a *cli.App, volume api.Volume, timeout time.Duration) error {
+func finishMove(ctx context.Context, a *cli.App, volume status.Volume, timeout time.Duration) error {
 	move := volume.Move
 	if move.Problem != "" && move.Precopy {
 		return fmt.Errorf("volume %s was not moved; it stays on %s: %s", volume.ID, nodeName(volume), move.Problem)
@@ -145,7 +146,7 @@ func finishMove(ctx context.Context, a *cli.App, volume api.Volume, timeout time
 		return fmt.Errorf("volume %s was not moved; its services are restarting on %s: %s", volume.ID, nodeName(volume), move.Problem)
 	}
 	fmt.Fprintf(a.Stdout, "volume %s is on %s; %s keeps the old copy for one day\n", volume.ID, move.Hostname, nodeName(volume))
-	moved, err := selectVolumes(ctx, a, func(v api.Volume) bool { return v.ID == volume.ID && v.Node == move.To })
+	moved, err := selectVolumes(ctx, a, func(v status.Volume) bool { return v.ID == volume.ID && v.Node == move.To })
 	if err != nil || len(moved) == 0 {
 		return err
 	}
@@ -153,45 +154,45 @@ func finishMove(ctx context.Context, a *cli.App, volume api.Volume, timeout time
 }
 
 // finishSplit reports that a replica has its own copy, and waits for it to start.
-func finishSplit(ctx context.Context, a *cli.App, volume api.Volume, slot int, timeout time.Duration) error {
+func finishSplit(ctx context.Context, a *cli.App, volume status.Volume, slot int, timeout time.Duration) error {
 	fmt.Fprintf(a.Stdout, "replica %d has its own copy of volume %s on %s\n", slot, volume.ID, nodeName(volume))
 	return awaitServices(ctx, a, volume, timeout)
 }
 
 // awaitServices waits until the services of a volume are healthy.
-func awaitServices(ctx context.Context, a *cli.App, volume api.Volume, timeout time.Duration) error {
+func awaitServices(ctx context.Context, a *cli.App, volume status.Volume, timeout time.Duration) error {
 	if len(volume.Services) == 0 || strings.Contains(strings.Join(volume.Services, ""), "/") { // shared by several stacks
 		return nil
 	}
-	return cli.AwaitGoal(ctx, a, api.Goal{Stack: swarm.ServiceID(volume.ID).Stack(), Services: volume.Services, Accepted: true}, timeout)
+	return cli.AwaitGoal(ctx, a, status.Goal{Stack: swarm.ServiceID(volume.ID).Stack(), Services: volume.Services, Accepted: true}, timeout)
 }
 
 // movingVolume returns the copy that moves. If several could be meant, it returns the one whose move
 // started last. A split leaves no move on record, so after one it returns the slot's new copy.
-func movingVolume(ctx context.Context, a *cli.App, source moveSource) (api.Volume, error) {
-	volumes, err := selectVolumes(ctx, a, func(v api.Volume) bool { return v.HasName(source.volume) })
+func movingVolume(ctx context.Context, a *cli.App, source moveSource) (status.Volume, error) {
+	volumes, err := selectVolumes(ctx, a, func(v status.Volume) bool { return v.HasName(source.volume) })
 	if err != nil {
-		return api.Volume{}, err
+		return status.Volume{}, err
 	}
-	var split api.Volume
-	if at := slices.IndexFunc(volumes, func(v api.Volume) bool { return v.Node != source.node && slices.Contains(v.Slots, source.slot) }); at >= 0 {
+	var split status.Volume
+	if at := slices.IndexFunc(volumes, func(v status.Volume) bool { return v.Node != source.node && slices.Contains(v.Slots, source.slot) }); at >= 0 {
 		split = volumes[at]
 		split.Move = nil
 	}
-	volumes = slices.DeleteFunc(volumes, func(v api.Volume) bool {
+	volumes = slices.DeleteFunc(volumes, func(v status.Volume) bool {
 		return v.Move == nil || source.node != "" && source.node != v.Hostname && !strings.HasPrefix(v.Node, source.node)
 	})
 	if len(volumes) == 0 && split.ID != "" {
 		return split, nil
 	}
 	if len(volumes) == 0 {
-		return api.Volume{}, fmt.Errorf("volume %s no longer exists on its node (see `gitswarm events`)", source.volume)
+		return status.Volume{}, fmt.Errorf("volume %s no longer exists on its node (see `gitswarm events`)", source.volume)
 	}
-	return slices.MaxFunc(volumes, func(v, w api.Volume) int { return v.Move.Began.Compare(w.Move.Began) }), nil
+	return slices.MaxFunc(volumes, func(v, w status.Volume) int { return v.Move.Began.Compare(w.Move.Began) }), nil
 }
 
 // moveStage returns the current stage of move: "precopy", "stopping", "copied" or "checked".
-func moveStage(move api.VolumeMove) string {
+func moveStage(move status.VolumeMove) string {
 	switch {
 	case move.Precopy:
 		return "precopy"
@@ -203,7 +204,7 @@ func moveStage(move api.VolumeMove) string {
 	return "stopping"
 }
 
-func moveProgress(move api.VolumeMove) string {
+func moveProgress(move status.VolumeMove) string {
 	if move.Waiting != "" {
 		return move.Waiting
 	}

@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 func inspectCommand(a *cli.App) *cobra.Command {
@@ -20,7 +21,7 @@ func inspectCommand(a *cli.App) *cobra.Command {
 			"output is YAML, or JSON with -o json.",
 		Example: "  gitswarm volume inspect shop/data",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			volumes, err := selectVolumes(cmd.Context(), a, func(v api.Volume) bool { return v.HasName(args[0]) })
+			volumes, err := selectVolumes(cmd.Context(), a, func(v status.Volume) bool { return v.HasName(args[0]) })
 			if err != nil {
 				return err
 			}
@@ -52,7 +53,7 @@ func pruneCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var aside []api.AsideCopy
+			var aside []status.AsideCopy
 			if purge {
 				if aside, err = asideCopies(cmd.Context(), a); err != nil {
 					return err
@@ -75,20 +76,20 @@ func pruneCommand(a *cli.App) *cobra.Command {
 
 // isPrunable reports whether prune should delete v. The copy that a move leaves on the old node is
 // not pruned although it is unused, because it is the fallback if the new node is lost.
-func isPrunable(v api.Volume) bool {
+func isPrunable(v status.Volume) bool {
 	moved := v.Move != nil && v.Move.Ended != nil && v.Move.Problem == ""
 	return v.Unused && v.Dropped == nil && !moved
 }
 
-func selectVolumes(ctx context.Context, a *cli.App, match func(api.Volume) bool) ([]api.Volume, error) {
-	var volumes []api.Volume
+func selectVolumes(ctx context.Context, a *cli.App, match func(status.Volume) bool) ([]status.Volume, error) {
+	var volumes []status.Volume
 	if err := a.Get(ctx, "/v1/volumes", nil, &volumes); err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(volumes, func(v api.Volume) bool { return !match(v) }), nil
+	return slices.DeleteFunc(volumes, func(v status.Volume) bool { return !match(v) }), nil
 }
 
-func confirmPrune(a *cli.App, volumes []api.Volume, aside []api.AsideCopy, yes bool) error {
+func confirmPrune(a *cli.App, volumes []status.Volume, aside []status.AsideCopy, yes bool) error {
 	if yes {
 		return nil
 	}
@@ -109,14 +110,14 @@ func confirmPrune(a *cli.App, volumes []api.Volume, aside []api.AsideCopy, yes b
 
 // pruneVolumes deletes the volumes one at a time. If one cannot be deleted, for example because
 // another stack uses it, pruneVolumes prints the error and continues.
-func pruneVolumes(ctx context.Context, a *cli.App, volumes []api.Volume, aside []api.AsideCopy, purge bool) error {
+func pruneVolumes(ctx context.Context, a *cli.App, volumes []status.Volume, aside []status.AsideCopy, purge bool) error {
 	client, err := a.Client()
 	if err != nil {
 		return err
 	}
 	failed := 0
 	post := func(name, path string, request any) {
-		var done api.Done
+		var done control.Done
 		if err := client.Post(ctx, path, request, &done); err != nil {
 			failed++
 			fmt.Fprintf(a.Stderr, "cannot delete %s: %v\n", name, err)
@@ -140,6 +141,6 @@ func pruneVolumes(ctx context.Context, a *cli.App, volumes []api.Volume, aside [
 	return nil
 }
 
-func nodeName(volume api.Volume) string {
+func nodeName(volume status.Volume) string {
 	return cmp.Or(volume.Hostname, volume.Node)
 }

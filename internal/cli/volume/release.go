@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 func releaseCommand(a *cli.App) *cobra.Command {
@@ -36,14 +36,14 @@ func releaseCommand(a *cli.App) *cobra.Command {
 
 // confirmRelease says what a release gives up and which copies could be used instead, and prompts.
 func confirmRelease(ctx context.Context, a *cli.App, name, node string) error {
-	copies, err := selectVolumes(ctx, a, func(v api.Volume) bool { return v.HasName(name) && v.Dropped == nil && !v.Unrecorded })
-	at := slices.IndexFunc(copies, func(v api.Volume) bool { return !isMoved(v) && (node == "" || node == v.Node || node == v.Hostname) })
+	copies, err := selectVolumes(ctx, a, func(v status.Volume) bool { return v.HasName(name) && v.Dropped == nil && !v.Unrecorded })
+	at := slices.IndexFunc(copies, func(v status.Volume) bool { return !isMoved(v) && (node == "" || node == v.Node || node == v.Hostname) })
 	if err != nil || at < 0 {
 		return err // if there is no such volume, the release says so
 	}
 	volume, now := copies[at], time.Now()
 	outcome := "with an EMPTY volume"
-	old := slices.IndexFunc(copies, func(v api.Volume) bool { return isMoved(v) && v.Move.To == volume.Node })
+	old := slices.IndexFunc(copies, func(v status.Volume) bool { return isMoved(v) && v.Move.To == volume.Node })
 	if old >= 0 && nodeName(copies[old]) != copies[old].Node { // a node that was removed has no hostname
 		outcome = fmt.Sprintf("with the OLD data that a move left on %s %s", nodeName(copies[old]), cli.Ago(now, *copies[old].Move.Ended))
 	}
@@ -59,4 +59,6 @@ func confirmRelease(ctx context.Context, a *cli.App, name, node string) error {
 }
 
 // isMoved reports whether v is the copy that a move left behind.
-func isMoved(v api.Volume) bool { return v.Move != nil && v.Move.Ended != nil && v.Move.Problem == "" }
+func isMoved(v status.Volume) bool {
+	return v.Move != nil && v.Move.Ended != nil && v.Move.Problem == ""
+}

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // moveSource is what `volume move` moves.
@@ -25,8 +25,8 @@ func findSource(ctx context.Context, a *cli.App, name, from string) (moveSource,
 	if dot < 0 || err != nil || slot < 1 {
 		return moveSource{volume: name, node: from}, nil
 	}
-	volumes, err := selectVolumes(ctx, a, func(v api.Volume) bool { return v.Mounts == "" })
-	if err != nil || slices.ContainsFunc(volumes, func(v api.Volume) bool { return v.HasName(name) }) {
+	volumes, err := selectVolumes(ctx, a, func(v status.Volume) bool { return v.Mounts == "" })
+	if err != nil || slices.ContainsFunc(volumes, func(v status.Volume) bool { return v.HasName(name) }) {
 		return moveSource{volume: name, node: from}, err
 	}
 	stack, service, _ := strings.Cut(name[:dot], "/")
@@ -49,7 +49,7 @@ func findSource(ctx context.Context, a *cli.App, name, from string) (moveSource,
 }
 
 // replicasOf returns the REPLICAS column: the replicas that use a copy, and the slots that will return to it.
-func replicasOf(volume api.Volume) string {
+func replicasOf(volume status.Volume) string {
 	names := slices.Clone(volume.Pins)
 	for _, slot := range volume.Slots {
 		if !slices.ContainsFunc(volume.Pins, func(pin string) bool { return strings.HasSuffix(pin, "."+strconv.Itoa(slot)) }) {

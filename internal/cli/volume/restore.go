@@ -13,8 +13,10 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // restoreRequest omits the options that are not set, because an older daemon would reject them.
@@ -72,10 +74,10 @@ func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun 
 	if err != nil {
 		return err
 	}
-	var plan api.RestorePlan
+	var plan control.RestorePlan
 	err = client.Post(ctx, "/v1/volumes/restores/plan", request, &plan)
-	switch failure, _ := errors.AsType[*api.Failure](err); {
-	case failure != nil && failure.Status == http.StatusNotFound && !dryRun: // an older daemon; any other cause recurs below
+	switch failed, _ := errors.AsType[*failure.Failure](err); {
+	case failed != nil && failed.Status == http.StatusNotFound && !dryRun: // an older daemon; any other cause recurs below
 	case err != nil:
 		return err
 	case dryRun:
@@ -85,7 +87,7 @@ func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun 
 		request.Backup, request.Replicas = plan.Backup.ID, plan.Replicas
 	}
 	restore, err := restoreOnce(ctx, a, client, request)
-	done := []api.Restore{restore}
+	done := []status.Restore{restore}
 	for i := 0; err == nil && i < len(plan.Next); i++ {
 		request.Backup, request.Replicas = plan.Next[i].Backup.ID, plan.Next[i].Replicas
 		fmt.Fprintf(a.Stderr, "restoring %s%s\n", plan.Volume, ofReplicas(request.Replicas))
@@ -101,7 +103,7 @@ func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun 
 		for _, r := range done {
 			fmt.Fprintf(a.Stdout, "volume %s%s restored from backup %s\n", r.Volume, ofReplicas(r.Replicas), r.Backup)
 		}
-		if slices.ContainsFunc(plan.Newer, func(c api.NewerCopy) bool { return c.Kind == "volume" && c.Reachable }) {
+		if slices.ContainsFunc(plan.Newer, func(c control.NewerCopy) bool { return c.Kind == "volume" && c.Reachable }) {
 			fmt.Fprintf(a.Stderr, "to bring the previous data back within a day, run `gitswarm volume undo %s`%s\n",
 				restore.Volume, cli.Pick(len(done) > 1, " with --node for each replica's node", ""))
 		}
@@ -109,7 +111,7 @@ func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun 
 }
 
 // restoreOnce runs one restore to its end.
-func restoreOnce(ctx context.Context, a *cli.App, client *cli.Client, request restoreRequest) (restore api.Restore, err error) {
+func restoreOnce(ctx context.Context, a *cli.App, client *cli.Client, request restoreRequest) (restore status.Restore, err error) {
 	if err := client.Post(ctx, "/v1/volumes/restores", request, &restore); err != nil {
 		return restore, err
 	}
@@ -125,7 +127,7 @@ func restoreOnce(ctx context.Context, a *cli.App, client *cli.Client, request re
 	return restore, nil
 }
 
-func showRestorePlan(w io.Writer, verb string, plan api.RestorePlan, now time.Time) {
+func showRestorePlan(w io.Writer, verb string, plan control.RestorePlan, now time.Time) {
 	backup, name := plan.Backup, plan.Backup.ID
 	if backup.Volume != plan.Volume {
 		name += " of " + backup.Volume
@@ -156,7 +158,7 @@ func showRestorePlan(w io.Writer, verb string, plan api.RestorePlan, now time.Ti
 }
 
 // describeNewerCopy says where a copy is, and how to use it instead of the backup.
-func describeNewerCopy(c api.NewerCopy, plan api.RestorePlan, now time.Time) string {
+func describeNewerCopy(c control.NewerCopy, plan control.RestorePlan, now time.Time) string {
 	source, age, where := plan.Backup.Volume, "", " on "+c.Node
 	if c.Taken != nil {
 		age = cli.Ago(now, *c.Taken)
@@ -172,7 +174,7 @@ func describeNewerCopy(c api.NewerCopy, plan api.RestorePlan, now time.Time) str
 		what, advice = fmt.Sprintf("backup %s from %s%s", c.Backup, age, where), "to restore it, pass --backup "+c.Backup
 	case "standby":
 		what, advice = "the standby copy from "+age+where, "to use it, run `gitswarm volume failover "+source+"`"
-		if slices.ContainsFunc(plan.Newer, func(c api.NewerCopy) bool { return c.Kind == "volume" && c.Reachable }) {
+		if slices.ContainsFunc(plan.Newer, func(c control.NewerCopy) bool { return c.Kind == "volume" && c.Reachable }) {
 			advice = "the next sync replaces it with the restored data"
 		}
 	case "moved":
@@ -196,7 +198,7 @@ const restoreOutage = time.Minute
 
 // awaitRestore polls until restore has finished and returns its final state. It prints each step to
 // stderr.
-func awaitRestore(ctx context.Context, a *cli.App, client *cli.Client, restore api.Restore) (api.Restore, error) {
+func awaitRestore(ctx context.Context, a *cli.App, client *cli.Client, restore status.Restore) (status.Restore, error) {
 	for shown, seen := "", time.Now(); restore.Phase != "done" && restore.Phase != "failed"; {
 		if step := cli.Pick(restore.Step != "", restore.Step, restore.Phase); step != shown {
 			shown = step
@@ -205,9 +207,9 @@ func awaitRestore(ctx context.Context, a *cli.App, client *cli.Client, restore a
 		if err := sleep.For(ctx, 500*time.Millisecond); err != nil {
 			return restore, err
 		}
-		var restores []api.Restore
+		var restores []status.Restore
 		err := client.Get(ctx, "/v1/volumes/restores", nil, &restores)
-		switch at := slices.IndexFunc(restores, func(r api.Restore) bool { return r.Volume == restore.Volume && r.ID == restore.ID }); {
+		switch at := slices.IndexFunc(restores, func(r status.Restore) bool { return r.Volume == restore.Volume && r.ID == restore.ID }); {
 		case at >= 0:
 			restore, seen = restores[at], time.Now()
 		case time.Since(seen) > restoreOutage:

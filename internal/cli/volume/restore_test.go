@@ -5,11 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
 )
 
 func TestRestoreFromAnotherVolumeSaysWhichDataItReplaces(t *testing.T) {
-	plan := api.RestorePlan{Volume: "staging/data"}
+	plan := control.RestorePlan{Volume: "staging/data"}
 	plan.Backup.Volume = "shop/data"
 	var out strings.Builder
 	showRestorePlan(&out, "restoring", plan, time.Now())

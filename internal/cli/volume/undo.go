@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // asideRequest selects data that was set aside.
@@ -46,7 +47,7 @@ func runUndo(ctx context.Context, a *cli.App, request asideRequest) error {
 	if err != nil {
 		return err
 	}
-	var restore api.Restore
+	var restore status.Restore
 	if err := client.Post(ctx, "/v1/volumes/undo", request, &restore); err != nil {
 		return err
 	}
@@ -63,9 +64,9 @@ func runUndo(ctx context.Context, a *cli.App, request asideRequest) error {
 }
 
 // asideCopies returns the data that can be brought back. An older daemon has none.
-func asideCopies(ctx context.Context, a *cli.App) (copies []api.AsideCopy, err error) {
+func asideCopies(ctx context.Context, a *cli.App) (copies []status.AsideCopy, err error) {
 	err = a.Get(ctx, "/v1/volumes/aside", nil, &copies)
-	if failure, ok := errors.AsType[*api.Failure](err); ok && failure.Status == http.StatusNotFound {
+	if failed, ok := errors.AsType[*failure.Failure](err); ok && failed.Status == http.StatusNotFound {
 		return nil, nil
 	}
 	return copies, err
@@ -83,7 +84,7 @@ func showAside(ctx context.Context, a *cli.App, now time.Time) {
 	fmt.Fprintln(a.Stderr, "\nSet aside; `gitswarm volume undo VOLUME [ID]` brings it back:")
 	list := a.Table("VOLUME", "NODE", "REASON", "IDENTITY", "KEPT FOR", "ID")
 	for _, c := range copies {
-		list.Add(c.Volume, c.Hostname, c.Reason+" "+cli.Ago(now, c.Since), cli.OrDash(formatIdentity(c.UID, c.Generation)), api.Ago(max(c.Until.Sub(now), 0)), c.ID)
+		list.Add(c.Volume, c.Hostname, c.Reason+" "+cli.Ago(now, c.Since), cli.OrDash(formatIdentity(c.UID, c.Generation)), status.Ago(max(c.Until.Sub(now), 0)), c.ID)
 	}
 	list.Write(a.Stderr)
 }

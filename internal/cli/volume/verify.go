@@ -12,7 +12,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // drillCleanupWait is how long the command waits for the scratch copy of a failed drill to be
@@ -36,7 +36,7 @@ func verifyCommand(a *cli.App) *cobra.Command {
 			if len(args) > 1 {
 				request["backup"] = args[1]
 			}
-			var drill api.Restore
+			var drill status.Restore
 			if err := client.Post(cmd.Context(), "/v1/volumes/backups/verify", request, &drill); err != nil {
 				return err
 			}
@@ -59,16 +59,16 @@ func verifyCommand(a *cli.App) *cobra.Command {
 }
 
 // awaitDrill polls until the drill is over, and returns its last known state.
-func awaitDrill(ctx context.Context, client *cli.Client, drill api.Restore) (api.Restore, error) {
+func awaitDrill(ctx context.Context, client *cli.Client, drill status.Restore) (status.Restore, error) {
 	for lastClean := time.Now(); time.Since(lastClean) < drillCleanupWait; {
 		if err := sleep.For(ctx, 500*time.Millisecond); err != nil {
 			return drill, err
 		}
-		var restores []api.Restore
+		var restores []status.Restore
 		if err := client.Get(ctx, "/v1/volumes/restores", url.Values{"drills": {"true"}}, &restores); err != nil {
 			return drill, fmt.Errorf("wait for the drill, whose result will appear in `gitswarm volume backups %s`: %w", drill.Volume, err)
 		}
-		at := slices.IndexFunc(restores, func(r api.Restore) bool { return r.Volume == drill.Volume && r.ID == drill.ID })
+		at := slices.IndexFunc(restores, func(r status.Restore) bool { return r.Volume == drill.Volume && r.ID == drill.ID })
 		if at < 0 { // the record is deleted after the scratch copy
 			break
 		}
@@ -80,10 +80,10 @@ func awaitDrill(ctx context.Context, client *cli.Client, drill api.Restore) (api
 }
 
 // drillResult returns the backup that a finished drill tested, or an error unless it passed.
-func drillResult(ctx context.Context, client *cli.Client, drill api.Restore) (api.Backup, error) {
+func drillResult(ctx context.Context, client *cli.Client, drill status.Restore) (status.Backup, error) {
 	backups, err := listBackups(ctx, client, drill.Volume)
 	if err != nil {
-		return api.Backup{}, err
+		return status.Backup{}, err
 	}
 	for _, backup := range backups {
 		if backup.ID == drill.Backup && backup.Problem != "" {
@@ -97,5 +97,5 @@ func drillResult(ctx context.Context, client *cli.Client, drill api.Restore) (ap
 		}
 		return backup, nil
 	}
-	return api.Backup{}, fmt.Errorf("the drill of backup %s ended without a result: %s", drill.Backup, cmp.Or(drill.Problem, "see `gitswarm events` for the reason"))
+	return status.Backup{}, fmt.Errorf("the drill of backup %s ended without a result: %s", drill.Backup, cmp.Or(drill.Problem, "see `gitswarm events` for the reason"))
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -75,7 +75,7 @@ func listCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "ls", Short: "List volumes and their nodes", Example: "  gitswarm volume ls", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			volumes := []api.Volume{}
+			volumes := []status.Volume{}
 			return a.List(cmd, "/v1/volumes", &volumes, func(bool) {
 				now := time.Now()
 				list := a.Table("VOLUME", "NODE", "CREATED", "REPLICAS", "IDENTITY", "NEWEST COPY", "NOTE")
@@ -91,7 +91,7 @@ func listCommand(a *cli.App) *cobra.Command {
 }
 
 // newestCopy returns the NEWEST COPY column, such as "backup on w2, 3h ago".
-func newestCopy(volume api.Volume, now time.Time) string {
+func newestCopy(volume status.Volume, now time.Time) string {
 	switch p := volume.Protection; {
 	case p == nil:
 		return "-"
@@ -105,7 +105,7 @@ func newestCopy(volume api.Volume, now time.Time) string {
 }
 
 // protectionNote describes a restore, a failover or a problem with the volume's copies.
-func protectionNote(volume api.Volume, now time.Time) string {
+func protectionNote(volume status.Volume, now time.Time) string {
 	var notes []string
 	if volume.Standby != nil && volume.Standby.FailingOver {
 		return "failing over to " + volume.Standby.Hostname
@@ -119,14 +119,14 @@ func protectionNote(volume api.Volume, now time.Time) string {
 		}
 	}
 	if f := volume.Failover; f != nil && f.KeptUntil != nil && f.KeptUntil.After(now) {
-		notes = append(notes, fmt.Sprintf("%s keeps the data from before the failover for %s", f.Hostname, api.Ago(f.KeptUntil.Sub(now))))
+		notes = append(notes, fmt.Sprintf("%s keeps the data from before the failover for %s", f.Hostname, status.Ago(f.KeptUntil.Sub(now))))
 	}
 	return strings.Join(notes, "; ")
 }
 
 // statusNote returns the NOTE column for volume, which describes a fault, restore, move or pending removal.
 // It returns "" if there is nothing to report.
-func statusNote(volume api.Volume, now time.Time) string {
+func statusNote(volume status.Volume, now time.Time) string {
 	move, protection := volume.Move, protectionNote(volume, now)
 	switch {
 	case protection != "" && (volume.Fault == "" && !moving(volume) || volume.Protection != nil && volume.Protection.Restore != nil):
@@ -146,21 +146,21 @@ func statusNote(volume api.Volume, now time.Time) string {
 	case move != nil && move.Problem == "" && volume.Removal.Before(now):
 		return fmt.Sprintf("moved to %s %s; this copy is removed once that node has the volume and is ready", move.Hostname, cli.Ago(now, *move.Ended))
 	case move != nil && move.Problem == "":
-		return fmt.Sprintf("moved to %s %s; this copy is removed in %s", move.Hostname, cli.Ago(now, *move.Ended), api.Ago(volume.Removal.Sub(now)))
+		return fmt.Sprintf("moved to %s %s; this copy is removed in %s", move.Hostname, cli.Ago(now, *move.Ended), status.Ago(volume.Removal.Sub(now)))
 	case volume.Orphan != nil && volume.Removal == nil:
 		return "stack removed " + cli.Ago(now, *volume.Orphan) + "; kept because another stack refers to it"
 	case volume.Orphan != nil && volume.Removal != nil && volume.Keys > 0:
 		return fmt.Sprintf("stack removed %s; the volume and the stack's %s are removed in %s",
-			cli.Ago(now, *volume.Orphan), cli.Plural(volume.Keys, "key"), api.Ago(volume.Removal.Sub(now)))
+			cli.Ago(now, *volume.Orphan), cli.Plural(volume.Keys, "key"), status.Ago(volume.Removal.Sub(now)))
 	case volume.Orphan != nil && volume.Removal != nil:
-		return fmt.Sprintf("stack removed %s; the volume is removed in %s", cli.Ago(now, *volume.Orphan), api.Ago(volume.Removal.Sub(now)))
+		return fmt.Sprintf("stack removed %s; the volume is removed in %s", cli.Ago(now, *volume.Orphan), status.Ago(volume.Removal.Sub(now)))
 	case move != nil && now.Sub(*move.Ended) < swarm.MovedKept:
 		return "did not move to " + move.Hostname + ": " + move.Problem
 	}
 	return ""
 }
 
-func moving(volume api.Volume) bool { return volume.Move != nil && volume.Move.Ended == nil }
+func moving(volume status.Volume) bool { return volume.Move != nil && volume.Move.Ended == nil }
 
 func actionCommand(a *cli.App, name, verb, summary, long string) *cobra.Command {
 	var node string

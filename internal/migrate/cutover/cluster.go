@@ -18,11 +18,13 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/env"
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/errtext"
 	"github.com/gitswarm/gitswarm/internal/migrate/docker"
 	"github.com/gitswarm/gitswarm/internal/migrate/translate"
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -76,8 +78,8 @@ func (m *migration) open(ctx context.Context, a *cli.App, back bool) error {
 // never can, and an earlier release lacks the route (404) or its public parameter (422).
 func storedVariables(ctx context.Context, client *cli.Client, stack string) (map[string]compose.StoredVariable, error) {
 	all, err := env.Stored(ctx, client)
-	if failure, ok := errors.AsType[*api.Failure](err); ok &&
-		(failure.Code == api.CodeWorker || failure.Status == http.StatusNotFound || failure.Status == http.StatusUnprocessableEntity) {
+	if failed, ok := errors.AsType[*failure.Failure](err); ok &&
+		(failed.Code == control.CodeWorker || failed.Status == http.StatusNotFound || failed.Status == http.StatusUnprocessableEntity) {
 		return nil, nil
 	}
 	if err != nil {
@@ -236,7 +238,7 @@ func (m *migration) loadProject(ctx context.Context, dir string, project compose
 }
 
 // nodes lists the nodes of the gitswarm cluster.
-func (m *migration) nodes(ctx context.Context) (all []api.Node, err error) {
+func (m *migration) nodes(ctx context.Context) (all []status.Node, err error) {
 	out, err := m.run(ctx, "node", "ls", "-o", "json")
 	if err != nil {
 		return nil, err
@@ -249,10 +251,10 @@ func (m *migration) nodes(ctx context.Context) (all []api.Node, err error) {
 
 // warnNonMembers warns about Swarm nodes that are not in the gitswarm cluster and will therefore
 // stop serving the stack's published ports.
-func (m *migration) warnNonMembers(nodes []api.Node) {
+func (m *migration) warnNonMembers(nodes []status.Node) {
 	var others []string
 	for address, hostname := range m.ingressNodes {
-		if !slices.ContainsFunc(nodes, func(n api.Node) bool {
+		if !slices.ContainsFunc(nodes, func(n status.Node) bool {
 			host, _, err := net.SplitHostPort(n.Address)
 			if err != nil { // no port
 				host = n.Address
@@ -292,16 +294,16 @@ func (m *migration) createVolumes(ctx context.Context) error {
 
 // listVolumes lists gitswarm's volumes, excluding dropped ones and stale copies left behind by a
 // volume move.
-func (m *migration) listVolumes(ctx context.Context) ([]api.Volume, error) {
+func (m *migration) listVolumes(ctx context.Context) ([]status.Volume, error) {
 	out, err := m.run(ctx, "volume", "ls", "-o", "json")
 	if err != nil {
 		return nil, err
 	}
-	var all []api.Volume
+	var all []status.Volume
 	if err := json.Unmarshal([]byte(out), &all); err != nil {
 		return nil, fmt.Errorf("parse the volume list: %w", err)
 	}
-	return slices.DeleteFunc(all, func(v api.Volume) bool {
+	return slices.DeleteFunc(all, func(v status.Volume) bool {
 		return v.Dropped != nil || v.Move != nil && v.Move.Ended != nil && v.Move.Problem == ""
 	}), nil
 }
@@ -338,12 +340,12 @@ func (m *migration) fetchVolume(ctx context.Context, volume string) error {
 }
 
 // tasks lists the stack's live tasks in gitswarm.
-func (m *migration) tasks(ctx context.Context) (found []api.Task, err error) {
+func (m *migration) tasks(ctx context.Context) (found []status.Task, err error) {
 	out, err := m.run(ctx, "ps", "-o", "json")
 	if err != nil {
 		return nil, err
 	}
-	var all []api.Task
+	var all []status.Task
 	if err := json.Unmarshal([]byte(out), &all); err != nil {
 		return nil, fmt.Errorf("parse the task list: %w", err)
 	}
@@ -359,7 +361,7 @@ func (m *migration) tasks(ctx context.Context) (found []api.Task, err error) {
 	return found, nil
 }
 
-func namesOf(tasks []api.Task) string {
+func namesOf(tasks []status.Task) string {
 	var ids []string
 	for _, task := range tasks {
 		ids = append(ids, task.ID)

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 func TestFetchVolumeRetriesUntilStaleCopyIsRemoved(t *testing.T) {
@@ -71,7 +71,7 @@ func TestInvalidStackNameIsRejected(t *testing.T) {
 func TestWarnsAboutNodesOutsideCluster(t *testing.T) {
 	var out strings.Builder
 	m := &migration{out: &out, ingressNodes: map[string]string{"10.0.0.1": "old", "10.0.0.12": "one", "10.0.0.13": "two", "fd00::1": "three"}}
-	m.warnNonMembers([]api.Node{{Hostname: "a", Address: "10.0.0.12:2378"}, {Hostname: "b", Address: "10.0.0.13"}, {Hostname: "c", Address: "[fd00::1]:2378"}})
+	m.warnNonMembers([]status.Node{{Hostname: "a", Address: "10.0.0.12:2378"}, {Hostname: "b", Address: "10.0.0.13"}, {Hostname: "c", Address: "[fd00::1]:2378"}})
 	if !strings.HasSuffix(out.String(), "ports: old\n") {
 		t.Errorf("got output %q, want only node old listed", &out)
 	}

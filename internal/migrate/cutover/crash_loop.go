@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -53,10 +53,10 @@ func (m *migration) detectCrashLoop(ctx context.Context) error {
 // attempts holds the IDs of the tasks seen for each replica, keyed by service and replica number.
 type attempts map[string]map[string]bool
 
-func replicaOf(t api.Task) string { return fmt.Sprintf("%s.%d", t.Service, t.Slot) }
+func replicaOf(t status.Task) string { return fmt.Sprintf("%s.%d", t.Service, t.Slot) }
 
 // newAttempts starts tracking the replicas whose containers are waiting for their data.
-func newAttempts(tasks []api.Task) attempts {
+func newAttempts(tasks []status.Task) attempts {
 	a := attempts{}
 	for _, task := range tasks {
 		if task.State == swarm.TaskPrepared.String() {
@@ -66,7 +66,7 @@ func newAttempts(tasks []api.Task) attempts {
 	return a
 }
 
-func (a attempts) add(tasks []api.Task) error {
+func (a attempts) add(tasks []status.Task) error {
 	for _, task := range tasks {
 		ids := a[replicaOf(task)]
 		if ids == nil {

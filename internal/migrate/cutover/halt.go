@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -53,6 +53,6 @@ func (m *migration) stopAll(ctx context.Context, flags ...string) (sawStopping b
 }
 
 // isStopping reports whether the desired state of t requires it to stop.
-func isStopping(t api.Task) bool {
+func isStopping(t status.Task) bool {
 	return t.Desired != swarm.DesiredPrepare.String() && t.Desired != swarm.DesiredRun.String()
 }

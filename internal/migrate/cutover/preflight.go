@@ -13,7 +13,7 @@ import (
 	docker "github.com/moby/moby/api/types/swarm"
 	dockervolume "github.com/moby/moby/api/types/volume"
 
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -186,7 +186,7 @@ func checkMountsAll(desired swarm.Stack, volumes []volume) error {
 
 // checkPlacement rejects services that write to host directories but could be scheduled on another
 // node, where gitswarm would create empty directories for them.
-func checkPlacement(desired swarm.Stack, volumes []volume, nodes []api.Node, localNode string) error {
+func checkPlacement(desired swarm.Stack, volumes []volume, nodes []status.Node, localNode string) error {
 	for _, s := range desired.Services {
 		idx := slices.IndexFunc(s.Task.Mounts, func(m swarm.Mount) bool {
 			probe := swarm.Service{Task: swarm.TaskSpec{Mounts: []swarm.Mount{m}}}
@@ -210,8 +210,8 @@ func checkPlacement(desired swarm.Stack, volumes []volume, nodes []api.Node, loc
 }
 
 // eligibleNodes returns the nodes that satisfy the placement constraints of s.
-func eligibleNodes(s swarm.Service, nodes []api.Node) []api.Node {
-	return slices.DeleteFunc(slices.Clone(nodes), func(n api.Node) bool {
+func eligibleNodes(s swarm.Service, nodes []status.Node) []status.Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n status.Node) bool {
 		node := swarm.Node{ID: swarm.NodeID(n.ID), Role: n.Role, Labels: n.Labels, Description: swarm.NodeDescription{
 			Hostname: n.Hostname, OS: n.OS, Arch: n.Arch, Labels: n.EngineLabels, Address: n.Address, DataPath: n.DataPath,
 		}}
@@ -231,10 +231,10 @@ func (e *remoteVolumeError) Error() string {
 
 // checkAllOnNode returns an error unless all volumes are still on the given node. After a volume
 // moves, the files on its old node are stale and must not be copied.
-func checkAllOnNode(node string, existing []api.Volume, stack string, volumes []volume) error {
+func checkAllOnNode(node string, existing []status.Volume, stack string, volumes []volume) error {
 	for _, v := range volumes {
 		id := stack + "/" + v.name
-		idx := slices.IndexFunc(existing, func(known api.Volume) bool { return known.ID == id })
+		idx := slices.IndexFunc(existing, func(known status.Volume) bool { return known.ID == id })
 		if idx < 0 {
 			return fmt.Errorf("volume %s not found in gitswarm; nothing was copied", id)
 		}

@@ -15,7 +15,7 @@ import (
 	dockervolume "github.com/moby/moby/api/types/volume"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -143,9 +143,9 @@ func TestHostDirWritersMustBePinned(t *testing.T) {
 
 func TestReverseRejectsMovedVolume(t *testing.T) {
 	copied := []volume{{name: "data"}}
-	checkError(t, checkAllOnNode("w1", []api.Volume{{ID: "shop/data", Node: "w1"}}, "shop", copied), "")
-	checkError(t, checkAllOnNode("w1", []api.Volume{{ID: "shop/data", Node: "w2"}}, "shop", copied), "volume shop/data is on")
-	checkError(t, checkAllOnNode("w1", []api.Volume{{ID: "shop/data", Node: "w1", Move: &api.VolumeMove{To: "w2"}}}, "shop", copied), "is being moved")
+	checkError(t, checkAllOnNode("w1", []status.Volume{{ID: "shop/data", Node: "w1"}}, "shop", copied), "")
+	checkError(t, checkAllOnNode("w1", []status.Volume{{ID: "shop/data", Node: "w2"}}, "shop", copied), "volume shop/data is on")
+	checkError(t, checkAllOnNode("w1", []status.Volume{{ID: "shop/data", Node: "w1", Move: &status.VolumeMove{To: "w2"}}}, "shop", copied), "is being moved")
 	checkError(t, checkAllOnNode("w1", nil, "shop", copied), "not found in gitswarm")
 }
 

@@ -17,7 +17,7 @@ import (
 	docker "github.com/moby/moby/api/types/swarm"
 	dockervolume "github.com/moby/moby/api/types/volume"
 
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // fakeMigration migrates a stack whose database, db, stores its rows in a volume. It fakes both
@@ -73,7 +73,7 @@ func (g *fakeMigration) gitswarm(_ context.Context, args ...string) (string, err
 	}
 	out := "[]"
 	if args[0] == "volume" {
-		text, _ := json.Marshal([]api.Volume{{ID: "shop/data", Node: "w1"}})
+		text, _ := json.Marshal([]status.Volume{{ID: "shop/data", Node: "w1"}})
 		out = string(text)
 	}
 	return out, g.fail[args[0]]

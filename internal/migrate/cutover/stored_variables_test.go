@@ -12,19 +12,20 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/contexts"
-	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 )
 
 func TestFailureToReadStoredVariablesIsReportedIfTheStackNeedsThem(t *testing.T) {
 	for name, c := range map[string]struct {
-		response api.Failure
+		response failure.Failure
 		want     string // substring of the error
 	}{
-		"worker":              {api.Failure{Status: http.StatusConflict, Code: api.CodeWorker}, ""},
-		"no route":            {api.Failure{Status: http.StatusNotFound}, ""},
-		"no public parameter": {api.Failure{Status: http.StatusUnprocessableEntity}, ""},
-		"locked manager":      {api.Failure{Status: http.StatusConflict, Code: api.CodeLocked, Detail: "locked"}, "read stored variables: locked"},
-		"server error":        {api.Failure{Status: http.StatusInternalServerError, Detail: "broken"}, "read stored variables: broken"},
+		"worker":              {failure.Failure{Status: http.StatusConflict, Code: control.CodeWorker}, ""},
+		"no route":            {failure.Failure{Status: http.StatusNotFound}, ""},
+		"no public parameter": {failure.Failure{Status: http.StatusUnprocessableEntity}, ""},
+		"locked manager":      {failure.Failure{Status: http.StatusConflict, Code: control.CodeLocked, Detail: "locked"}, "read stored variables: locked"},
+		"server error":        {failure.Failure{Status: http.StatusInternalServerError, Detail: "broken"}, "read stored variables: broken"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
