@@ -32,16 +32,19 @@ func (v *visitor) atBothWidths(check func()) {
 	}
 }
 
-// The subtests share a browser, because starting one takes longer than any of them.
+// subtest runs a subtest in the same browser, because starting one takes longer than most tests.
+func (v *visitor) subtest(claim string, test func(*visitor)) {
+	v.Run(claim, func(t *testing.T) { test(&visitor{T: t, ctx: v.ctx, url: v.url}) })
+}
+
 func TestDeadNode(t *testing.T) {
 	v := visit(t, fakecluster.Incident(t.Context()))
 	v.do(chromedp.WaitVisible("#token"))
 	v.login("operator")
 	on := func(page, claim string, test func(*visitor)) {
-		t.Run(claim, func(t *testing.T) {
-			sub := &visitor{T: t, ctx: v.ctx, url: v.url}
-			sub.show(page, "")
-			test(sub)
+		v.subtest(claim, func(v *visitor) {
+			v.show(page, "")
+			test(v)
 		})
 	}
 	on("stacks/store", "graph cards show whole domains and tags", testGraphCards)

@@ -4,7 +4,7 @@ import { live } from "./live.js";
 import { ago } from "./time.js";
 import { ActionButton } from "./act.js";
 import { usePolling, useQuery } from "./answer.js";
-import { Problems } from "./problems.js";
+import { Problems, selectProblems } from "./problems.js";
 import { Tasks } from "./tasks.js";
 import { Outage } from "./outage.js";
 import { Nodes } from "./machines.js";
@@ -13,15 +13,18 @@ import { binarySteps } from "./chart.js";
 import { percent } from "./meters.js";
 import { Charts } from "./usage.js";
 
+// Older clusters send only the subject.
+const nodeOf = ({ node, kind, subject }) => node ?? (kind === "NODE" && subject);
+
 export const NodesPage = () => html`
   <h1 tabindex="-1">Nodes</h1>
-  <${Problems} problems=${live.cluster.problems.filter((problem) => problem.kind === "NODE")} />
+  <${Problems} problems=${selectProblems(nodeOf)} />
   <section><h2 class="unseen">Usage and tasks</h2><${Nodes} meters /></section>`;
 
 export function NodePage({ names: [name] }) {
   const node = [...live.nodes.values()].find((item) => item.hostname === name || item.id === name);
   const [tasks, problem] = useQuery("v1/tasks", { node: name }, live.tasks.get(name));
-  const problems = live.cluster.problems.filter((item) => item.kind === "NODE" && item.subject === node?.hostname);
+  const problems = selectProblems((item) => node && nodeOf(item) === node.hostname);
   return html`
     <p class="back"><a href="#/machines">Nodes</a></p>
     <div class="line"><h1 tabindex="-1">${name}</h1>${node && html`<${StatusBadge} word=${node.state} />${node.availability !== "active" && html`<${StatusBadge} word=${node.availability} />`}`}</div>

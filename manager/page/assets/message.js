@@ -1,15 +1,5 @@
 // A task's message, which can hold a whole traceback.
-import { html } from "./view.js";
-
-const maxSummary = 160; // characters
-
-// summarize returns a message's prefix and its last line that has a letter, like swarm.TaskStatus.Summary.
-function summarize(text) {
-  const [first, ...rest] = text.split("\n");
-  const last = rest.findLast((line) => /\p{L}/u.test(line));
-  const summary = last ? `${first.split(": ")[0]}: ${last.trim()}` : first.trim();
-  return summary.length > maxSummary ? `${summary.slice(0, maxSummary)}…` : summary;
-}
+import { html, summarize } from "./view.js";
 
 // Message shows one line, which expands to the full text if there is more.
 export function Message({ text = "", label }) {

@@ -1,10 +1,8 @@
 // What the failure of a node would do, like `gitswarm plan --without`.
-import { html, Command, ErrorMessage, Shape } from "./view.js";
+import { html, Command, ErrorMessage, StatusBadge } from "./view.js";
 import { usePolling } from "./answer.js";
 
 const tones = { down: "bad", interrupted: "wait", degraded: "wait", recovers: "good" };
-
-const Badge = ({ tone, children }) => html`<span class="word ${tone}"><${Shape} tone=${tone} />${children}</span>`;
 
 const Table = ({ label, heads, rows }) => rows.length > 0 && html`<table class="tasks" aria-label=${label}>
   <thead><tr>${heads.map((head) => html`<th>${head}</th>`)}</tr></thead>
@@ -25,10 +23,10 @@ export function Outage({ node }) {
 }
 
 function Report({ outage: { survives, managers, services, groups, data } }) {
-  const outcome = (item) => html`<${Badge} tone=${tones[item.outcome]}>${item.outcome}<//>`;
+  const outcome = (item) => html`<${StatusBadge} tone=${tones[item.outcome]} word=${item.outcome} />`;
   return html`
     <p>
-      <${Badge} tone=${survives ? "good" : "bad"}>${survives ? "The cluster survives it" : "The cluster needs an operator"}<//>
+      <${StatusBadge} tone=${survives ? "good" : "bad"} word=${survives ? "The cluster survives it" : "The cluster needs an operator"} />
       ${" "}${managers.summary}${services.length + data.length === 0 && " No running replica and no data is affected."}
     </p>
     <${Table} label="Services" heads=${["Service", "Outcome", "Replicas now → during → after", "Details"]}

@@ -2,7 +2,7 @@
 import { html } from "./view.js";
 import { live } from "./live.js";
 import { ago, shortRevision } from "./time.js";
-import { Problems } from "./problems.js";
+import { Problems, selectProblems } from "./problems.js";
 import { Nodes } from "./machines.js";
 import { Stacks } from "./stacks.js";
 
@@ -14,7 +14,7 @@ export function Overview() {
   return html`
     <div class="line title"><h1 tabindex="-1">Stacks</h1><${Summary} cluster=${cluster} /></div>
     ${cluster.leaderless && html`<p class="missing" role="alert">${cluster.leaderless.text} <span class="muted">→ ${cluster.leaderless.remedy}</span></p>`}
-    <${Problems} problems=${cluster.problems} />
+    <${Problems} problems=${selectProblems()} />
     <${Stacks} stacks=${live.stacks} />
     <section aria-labelledby="machines"><h2 id="machines">Nodes</h2><${Nodes} meters=${live.nodes.size <= maxMetered} /></section>`;
 }

@@ -1,56 +1,81 @@
-// The problem list, most severe first: a headline, a safe action and details on request.
-import { html, Command, StatusBadge, useState } from "./view.js";
+// The cluster's problems, with consequences under their cause. Nothing here depends on a problem's code.
+import { html, Command, StatusBadge, summarize, useState } from "./view.js";
 import { live } from "./live.js";
+import { ago, formatDateTime } from "./time.js";
 import { ActionButton } from "./act.js";
 import { actionFor, linkFor } from "./commands.js";
 
-const maxVisible = 5; // so that the stacks stay on the first screen
+const maxCauses = 5, maxConsequences = 3; // so that the stacks stay on the first screen
 const labels = { NODE: "Node", GIT: "Git", FAIL: "Failed", DENY: "Refused", DOWN: "Down", WARN: "Warning", ASK: "Approval", WAIT: "Waiting", HOLD: "On hold", ROLL: "Rolling" };
+const tones = { critical: "bad", warning: "wait", info: "calm" };
 
-export function Problems({ problems, of }) {
-  const [all, setAll] = useState(false);
-  const shown = all ? problems : problems.slice(0, maxVisible);
-  const seen = {}; // keys must not depend on other problems, or open details would close
-  const keyOf = ({ kind, subject, command }, id = kind + subject + command) => id + (seen[id] = (seen[id] ?? 0) + 1);
-  return problems.length > 0 && html`<section class="problems" aria-label="Needs attention">
-    <ul>${shown.map((problem) => html`<${Problem} key=${keyOf(problem)} of=${of} ...${problem} />`)}</ul>
-    ${shown.length < problems.length && html`<button class="plain" onClick=${() => setAll(true)}>Show all ${problems.length} problems</button>`}
-  </section>`;
+// stackOf returns the name of the stack that a problem concerns. Older clusters send only the subject.
+export const stackOf = ({ stack, kind, subject }) => stack ?? (kind === "NODE" ? undefined : live.stacks.get(subject.split("/")[0])?.name);
+
+// selectProblems returns the problems that match, each with its consequences, and the causes of those that match.
+export function selectProblems(matches = () => true) {
+  const all = live.cluster.problems, ids = new Set(all.map(({ id }) => id));
+  const isRoot = ({ cause }) => !cause || !ids.has(cause); // a user with limited access may not see the cause
+  return all.filter(isRoot).flatMap((root) => {
+    const consequences = all.filter((item) => item.cause && item.cause === root.id && (matches(root) || matches(item)));
+    return matches(root) || consequences.length ? [{ ...root, consequences }] : [];
+  });
 }
 
-function Problem(problem) {
-  const { kind, subject, text, command = "", advice, of } = problem;
+// Problems lists the result of selectProblems. It omits the subject that is named by of.
+export const Problems = ({ problems, of }) => problems.length > 0 && html`<section class="problems" aria-label="Problems of ${of ?? "the cluster"}">
+  <${List} problems=${problems} of=${of} max=${maxCauses} noun="problems" />
+</section>`;
+
+const needsDecision = ({ advice, consequences }) => Boolean(advice || consequences?.some(needsDecision));
+
+// List puts the problems that offer a recovery first, and never hides them.
+function List({ problems, of, max, noun }) {
+  const [all, setAll] = useState(false);
+  const shown = problems.toSorted((a, b) => needsDecision(b) - needsDecision(a)).filter((problem, i) => all || i < max || needsDecision(problem));
+  return html`<ul>
+    ${shown.map((problem) => html`<${Problem} key=${problem.id} problem=${problem} of=${of} />`)}
+    ${shown.length < problems.length && html`<li><button class="plain" onClick=${() => setAll(true)}>Show all ${problems.length} ${noun}</button></li>`}
+  </ul>`;
+}
+
+function Problem({ problem, of }) {
+  const { kind, code, severity, since, subject, text, command = "", advice, consequences } = problem;
   const [open, setOpen] = useState(false);
   const action = actionFor(command), safe = action && !action.danger;
   const [path, name] = pageFor(problem) ?? [];
   const here = location.hash === `#/${path}` || path === `stacks/${of}`;
-  return html`<li>
-    <${StatusBadge} word=${kind} label=${labels[kind]} />
-    <div class="headline ${open ? "open" : ""}">${subject !== of && html`<strong><${Subject} name=${subject} /></strong> `}${open ? text : text.split(/; |\. (?=[A-Z])|\n/)[0]}</div>
+  return html`<li data-code=${code} class=${severity}><div class="problem">
+    <span><${StatusBadge} word=${kind} label=${kind === "DOWN" && severity === "warning" ? "Degraded" : labels[kind]} tone=${tones[severity]} /></span>
+    <div class="headline">${subject !== of && html`<strong><${Subject} ...${problem} /></strong> `}${open ? text : summarize(text)}</div>
+    <time class="muted" datetime=${since}>${ago(since)}</time>
     <div class="help">
-      ${safe ? html`<${ActionButton} command=${command} />` : path && !here && html`<a class="action" href="#/${path}">${name}</a>`}
+      ${safe ? html`<${ActionButton} command=${command} />` : path && !here && html`<a class="action ${advice ? "main" : ""}" href="#/${path}">${name}</a>`}
       <button class="plain" aria-expanded=${open} aria-label="Details of ${subject}" onClick=${() => setOpen(!open)}>Details</button>
     </div>
     ${open && html`<div class="details">
       ${advice && html`<ol class="options">${advice.options.map((option) => html`<li>${option.text} ${option.command && html`<${Command} text=${option.command} />`}</li>`)}</ol>`}
       ${command && html`<div class="help">${!safe && html`<${ActionButton} command=${command} />`}<${Command} text=${command} /></div>`}
+      ${code && html`<p class="muted"><code>${code}</code>, ${severity}${since && ` since ${formatDateTime(since)}`}</p>`}
     </div>`}
-  </li>`;
+  </div>${consequences?.length > 0 && html`<${List} problems=${consequences} of=${of} max=${maxConsequences} noun="consequences" />`}</li>`;
 }
 
 // pageFor returns the path and link text of the page on which a problem can be examined or solved.
-function pageFor({ subject, command = "", advice }) {
-  const stack = live.stacks.has(subject) && `stacks/${encodeURIComponent(subject)}`;
+function pageFor(problem) {
+  const { subject, command = "", advice } = problem;
+  const name = stackOf(problem), stack = name && `stacks/${encodeURIComponent(name)}`;
   if (advice) return [`volumes/${encodeURI(subject)}`, "Recover volume"];
   if (command.startsWith("gitswarm approve")) return [stack ? `${stack}/changes` : `plan/${encodeURIComponent(subject)}`, "Review"];
-  const [, id, owner] = /^gitswarm logs (([^\s/]+)\/\S+)/.exec(command) ?? [];
+  const [, id, owner] = /^gitswarm logs ((\w[^\s/]*)\S*)/.exec(command) ?? [];
   if (live.stacks.get(owner)?.services.some((service) => service.id === id && service.starts)) return [`cron/${encodeURI(id)}`, "View job"];
   return linkFor(command) ?? (stack ? [stack, "View stack"] : null);
 }
 
-// Subject links to the stack or node with the given name, and names a source by its environment.
-function Subject({ name }) {
-  if (live.stacks.has(name)) return html`<a href="#/stacks/${encodeURIComponent(name)}">${name}</a>`;
-  if ([...live.nodes.values()].some((node) => node.hostname === name)) return html`<a href="#/machines/${encodeURIComponent(name)}">${name}</a>`;
-  return live.sources.get(name)?.environment ?? name;
+// Subject links to a stack or node, and names a source by its environment.
+function Subject(problem) {
+  const { subject } = problem;
+  if (subject === stackOf(problem)) return html`<a href="#/stacks/${encodeURIComponent(subject)}">${subject}</a>`;
+  if ([...live.nodes.values()].some((node) => node.hostname === subject)) return html`<a href="#/machines/${encodeURIComponent(subject)}">${subject}</a>`;
+  return live.sources.get(subject)?.environment ?? subject;
 }

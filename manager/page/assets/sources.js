@@ -6,6 +6,7 @@ import { shortRevision } from "./time.js";
 import { ActionButton } from "./act.js";
 import { hasRole } from "./commands.js";
 import { Commit, repositoryURL } from "./links.js";
+import { Problems, selectProblems } from "./problems.js";
 import { Operation, OperatorsOnly } from "./operation.js";
 import { age, byName, Facts, linkTo, Notice, ListPage, sortedStacks } from "./list-page.js";
 
@@ -31,20 +32,19 @@ function Source({ source }) {
   const pending = sortedStacks().filter((stack) => stack.source === source.id && stack.problem?.plan);
   const plans = [...new Set(pending.map((stack) => stack.problem.plan))];
   const state = source.problem ? "failed" : source.suspended ? "suspended" : plans.length || !source.head ? "waiting" : "synced";
-  const warnings = [source.suspended, source.unreported, source.unreviewed];
+  const problems = selectProblems(({ subject, kind }) => subject === source.id && kind !== "ASK"); // approvals are listed below
   return html`<section class="card" aria-label="Source ${source.id}">
     <div class="line">
       <h2>${nameOf(source)} <${StatusBadge} word=${state} /></h2>
       <${Operation} name="Sync now" subject=${nameOf(source)} role="ci" run=${() => sync(source)} />
     </div>
-    ${source.problem && html`<p class="bad">${source.problem}</p>`}
+    <${Problems} problems=${problems} of=${source.id} />
     <${Facts} of=${{
       Repository: html`<${ExternalLink} url=${repositoryURL(source.url) || source.url} />`, Branch: source.branch, Directory: source.path,
       "Newest commit": source.head && html`<${Commit} stack=${{ source: source.id }} revision=${source.head} />`,
       "Last response": age(source.seen), "Poll interval": source.poll, ID: source.environment && source.id,
       Stacks: source.stacks?.length > 0 && source.stacks.map((name, i) => html`${i > 0 && ", "}<a href=${linkTo("stacks", name)}>${name}</a>`),
     }} />
-    ${warnings.filter(Boolean).map((text) => html`<p class="wait">${text}</p>`)}
     ${source.passedOver?.map(({ file, text }) => html`<p class="muted">Skipped ${file}: ${text}</p>`)}
     ${plans.map((plan) => html`<${Approval} key=${plan} plan=${plan} stacks=${pending.filter((stack) => stack.problem.plan === plan)} />`)}
   </section>`;

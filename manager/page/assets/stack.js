@@ -3,7 +3,7 @@ import { html, StatusBadge } from "./view.js";
 import { live } from "./live.js";
 import { Commit, environmentOf, PullRequest, Sites } from "./links.js";
 import { lastRollout } from "./stacks.js";
-import { Problems } from "./problems.js";
+import { Problems, selectProblems, stackOf } from "./problems.js";
 import { Rollout } from "./rollout.js";
 import { StackActions } from "./acts.js";
 import { useComponent } from "./lazy.js";
@@ -14,10 +14,8 @@ export function Stack({ names: [name, at = "", argument] }) {
   const tab = tabs.find((item) => item.at === at) ?? tabs[0];
   const content = useComponent(tab);
   if (!stack) return html`<h1 tabindex="-1">${name}</h1><p>Stack not found. See <a href="#/">all stacks</a>.</p>`;
-  const concerns = (subject) => subject === name || subject === stack.source || subject.startsWith(`${name}/`) // the prefix matches volumes
-    || stack.volumes?.some((volume) => volume.volume === subject);
-  const omitted = stack.sync === "building" ? ["NODE"] : ["NODE", "ROLL"]; // a rollout has its own section
-  const problems = live.cluster.problems.filter((problem) => !omitted.includes(problem.kind) && concerns(problem.subject));
+  const concerns = (problem) => stackOf(problem) === name || problem.subject === stack.source || stack.volumes?.some(({ volume }) => volume === problem.subject);
+  const problems = selectProblems((problem) => concerns(problem) && (problem.kind !== "ROLL" || stack.sync === "building")); // a rollout has its own section
   return html`
     <p class="back"><a href="#/">Stacks</a>${environmentOf(stack) && html`<span class="muted"> / ${environmentOf(stack)}</span>`}</p>
     <div class="line">

@@ -24,12 +24,12 @@ export function memo(component) {
 const shapes = {
   good: "M2.5 6.5 5 9l4.5-6",
   busy: "M6 2.2a3.8 3.8 0 1 0 3.8 3.8",
-  wait: "M4 3v6M8 3v6",
+  wait: "M6 2.3v4.2M6 9.5v.1",
   bad: "M3 3l6 6M9 3l-6 6",
   calm: "M3 6h6",
 };
 
-export const Shape = ({ tone }) => html`
+const Shape = ({ tone }) => html`
   <svg class="shape" viewBox="0 0 12 12" aria-hidden="true"><path d=${shapes[tone]} /></svg>`;
 
 const icons = {
@@ -68,8 +68,18 @@ export function toneOf(word) {
   return "calm";
 }
 
-export const StatusBadge = ({ word, label = word }) => html`
-  <span class="word ${toneOf(word)}"><${Shape} tone=${toneOf(word)} />${label}</span>`;
+export const StatusBadge = ({ word, label = word, tone = toneOf(word) }) => html`
+  <span class="word ${tone}"><${Shape} tone=${tone} />${label}</span>`;
+
+const maxSummary = 200; // characters
+
+// summarize returns a message's prefix and its last line that has a letter, like swarm.TaskStatus.Summary.
+export function summarize(text) {
+  const [first, ...rest] = text.split("\n");
+  const last = rest.findLast((line) => /\p{L}/u.test(line));
+  const summary = last ? `${first.split(": ")[0]}: ${last.trim()}` : first.trim();
+  return summary.length > maxSummary ? `${summary.slice(0, maxSummary)}…` : summary;
+}
 
 // Command shows a CLI command with a copy button.
 export function Command({ text }) {

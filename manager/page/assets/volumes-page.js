@@ -2,6 +2,7 @@
 import { html, Command, ErrorMessage, StatusBadge } from "./view.js";
 import { live } from "./live.js";
 import { bytes } from "./bytes.js";
+import { Problems, selectProblems } from "./problems.js";
 import { canOperate, OperatorsOnly } from "./operation.js";
 import { age, byName, detail, Facts, linkTo, Notice, ListPage, Table, useResource } from "./list-page.js";
 import { protectionColumns } from "./volumes.js";
@@ -60,8 +61,8 @@ function Volume({ id }) {
   return html`
     ${!copies.length && html`<${Notice}>No node has a current copy of this volume.<//>`}
     ${copies.map((copy) => html`<${Summary} key=${keyOf(copy)} volume=${copy} />`)}
-    ${problems.map((item) => (item.advice
-      ? html`<${Recovery} key="recovery" volume=${volume} problem=${item} />` : html`<p class="wait tools">${id} ${item.text}</p>`))}
+    ${problems.map((item) => item.advice && html`<${Recovery} key="recovery" volume=${volume} problem=${item} />`)}
+    <${Problems} problems=${selectProblems(({ subject, advice }) => subject === id && !advice)} of=${id} />
     <${OperatorsOnly} what="Backing up, restoring or failing over" />
     <${SetAside} id=${id} />
     <${Restores} volume=${volume} />
