@@ -60,6 +60,8 @@ type kind struct {
 	failure    string
 	permission string // token permission required for statuses
 	pulls      pullPaths
+
+	redirectsOnlyReads bool // other requests for a moved repository get status 405
 }
 
 func bearer(secret string) (string, string) { return "Authorization", "Bearer " + secret }
@@ -70,10 +72,10 @@ func token(secret string) (string, string)  { return "Authorization", "token " +
 const gitlabStatusPermission = "the api scope and a role that can merge into the branch (Maintainer if it is protected, otherwise Developer)"
 
 var kinds = map[string]kind{
-	"github":  {bearer, "/commits/%s/status?per_page=%d&page=%d", "failure", "\"Commit statuses: write\", or the scope repo:status", githubPulls},
-	"gitlab":  {bearer, "/repository/commits/%s/statuses?per_page=%d&page=%d", "failed", gitlabStatusPermission, gitlabPulls},
-	"gitea":   {token, "/commits/%s/status?limit=%d&page=%d", "failure", "the scope write:repository", giteaPulls},
-	"forgejo": {token, "/commits/%s/status?limit=%d&page=%d", "failure", "the scope write:repository", forgejoPulls},
+	"github":  {bearer, "/commits/%s/status?per_page=%d&page=%d", "failure", "\"Commit statuses: write\", or the scope repo:status", githubPulls, false},
+	"gitlab":  {bearer, "/repository/commits/%s/statuses?per_page=%d&page=%d", "failed", gitlabStatusPermission, gitlabPulls, true},
+	"gitea":   {token, "/commits/%s/status?limit=%d&page=%d", "failure", "the scope write:repository", giteaPulls, false},
+	"forgejo": {token, "/commits/%s/status?limit=%d&page=%d", "failure", "the scope write:repository", forgejoPulls, false},
 }
 
 // ErrUnknown is returned when the forge type cannot be detected from the host name and must be
@@ -84,7 +86,11 @@ var ErrUnknown = errors.New("cannot detect the forge type; set `forge:` to githu
 // well-known hosts such as github.com.
 func At(web *url.URL, forge string) (*Repository, error) {
 	known := map[string]string{"github.com": "github", "gitlab.com": "gitlab", "gitea.com": "gitea", "codeberg.org": "forgejo"}
-	forge = cmp.Or(forge, known[strings.ToLower(web.Hostname())])
+	hostname := strings.ToLower(web.Hostname())
+	if strings.HasSuffix(hostname, ".ghe.com") { // GitHub Enterprise Cloud with data residency
+		known[hostname] = "github"
+	}
+	forge = cmp.Or(forge, known[hostname])
 	kind, ok := kinds[forge]
 	if !ok {
 		return nil, fmt.Errorf("%s: %w", web.Host, ErrUnknown)
@@ -100,7 +106,7 @@ func At(web *url.URL, forge string) (*Repository, error) {
 	r := &Repository{kind: kind}
 	switch {
 	case forge == "gitlab":
-		if known[strings.ToLower(web.Hostname())] != "" {
+		if known[hostname] != "" {
 			prefixLen = 0
 		}
 		for prefix := range min(prefixLen, maxPrefix) + 1 { // GitLab groups nest, so the URL does not show where the base path ends
@@ -110,8 +116,8 @@ func At(web *url.URL, forge string) (*Repository, error) {
 		r.api, r.fallbacks = r.fallbacks[0], r.fallbacks[1:]
 	case forge == "gitea" || forge == "forgejo":
 		r.api = base + "/api/v1/repos/" + path
-	case strings.EqualFold(web.Hostname(), "github.com"):
-		r.api = "https://api.github.com/repos/" + path
+	case known[hostname] == "github":
+		r.api = "https://api." + hostname + "/repos/" + path
 	default:
 		r.api = base + "/api/v3/repos/" + path
 	}

@@ -68,6 +68,7 @@ func TestStatusIsFoundOnLastPage(t *testing.T) {
 func TestForgeIsDetectedFromHost(t *testing.T) {
 	for address, want := range map[string]string{
 		"https://github.com/team/stacks":          "https://api.github.com/repos/team/stacks",
+		"https://Acme.ghe.com/team/stacks":        "https://api.acme.ghe.com/repos/team/stacks",
 		"https://gitlab.com/group/sub/stacks":     "https://gitlab.com/api/v4/projects/group%2Fsub%2Fstacks",
 		"https://codeberg.org/team/stacks":        "https://codeberg.org/api/v1/repos/team/stacks",
 		"https://git.example.org:8443/team/stack": "",

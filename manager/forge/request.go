@@ -77,6 +77,8 @@ func (r *Repository) send(ctx context.Context, req request, read func(*http.Resp
 	switch {
 	case resp.StatusCode == http.StatusNotModified:
 		return errNotModified
+	case isRedirect(resp):
+		return redirectError(resp)
 	case resp.StatusCode/100 != 2:
 		return responseError(resp.Request, resp, req.permission)
 	}
@@ -90,7 +92,7 @@ func (r *Repository) send(ctx context.Context, req request, read func(*http.Resp
 // URL that serves the API is used for all later requests. If no candidate serves the API, locate
 // returns the first candidate's response.
 func (r *Repository) locate(ctx context.Context, req request, body []byte) (*http.Response, error) {
-	first, err := r.do(ctx, r.api, req, body)
+	first, err := r.follow(ctx, r.api, req, body)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +100,7 @@ func (r *Repository) locate(ctx context.Context, req request, body []byte) (*htt
 		r.fallbacks = nil
 	}
 	for _, api := range r.fallbacks {
-		resp, err := r.do(ctx, api, req, body)
+		resp, err := r.follow(ctx, api, req, body)
 		if err != nil {
 			continue
 		}
@@ -115,7 +117,7 @@ func (r *Repository) locate(ctx context.Context, req request, body []byte) (*htt
 // isAPI reports whether resp could come from the forge's API rather than from another site on the
 // same host.
 func isAPI(resp *http.Response) bool {
-	return resp.StatusCode != http.StatusNotFound && resp.StatusCode != http.StatusMethodNotAllowed &&
+	return resp.StatusCode != http.StatusNotFound && resp.StatusCode != http.StatusMethodNotAllowed && !isRedirect(resp) &&
 		!strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html")
 }
 
@@ -131,7 +133,9 @@ func (r *Repository) do(ctx context.Context, api string, req request, body []byt
 	if req.etag != "" {
 		httpReq.Header.Set("If-None-Match", req.etag)
 	}
-	client := http.Client{Transport: r.Client}
+	client := http.Client{ // it would follow a redirect with a GET
+		Transport: r.Client, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 	resp, err := client.Do(httpReq)
 	if err == nil && resp.Request == nil { // custom transports may not set it
 		resp.Request = httpReq
