@@ -3,12 +3,14 @@ package notify
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -51,6 +53,10 @@ func redact(text string, r swarm.Receiver) string {
 	if u, err := url.Parse(r.URL); err == nil {
 		password, _ := u.User.Password()
 		secrets = append(secrets, u.RequestURI(), u.RawQuery, strings.Trim(u.Path, "/"), password)
+		if u.User != nil && r.Kind != swarm.ReceiverEmail { // a token may take the place of the user
+			encoded := base64.StdEncoding.EncodeToString([]byte(u.User.Username() + ":" + password))
+			secrets = slices.Concat([]string{encoded}, secrets, []string{u.User.Username()})
+		}
 	}
 	for _, header := range r.Headers {
 		_, token, _ := strings.Cut(header.Value, " ") // "Bearer …"
@@ -94,6 +100,11 @@ func newRequest(ctx context.Context, r swarm.Receiver, m message) (*http.Request
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "gitswarm")
 	req.Header.Set("Webhook-Id", m.ID)
+	if user := req.URL.User; user != nil { // unlike an http.Client, a transport ignores it
+		password, _ := user.Password()
+		req.SetBasicAuth(user.Username(), password)
+		req.URL.User = nil
+	}
 	for _, header := range r.Headers {
 		req.Header.Set(header.Name, header.Value)
 	}

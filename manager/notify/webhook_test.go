@@ -254,3 +254,19 @@ func TestOptionsOfOtherReceiverKindAreRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestUserAndPasswordOfURLAreSentAndRedacted(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		user, password, _ := r.BasicAuth()
+		if user != "alerts" || password != "s3/cret" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+		fmt.Fprint(w, user, " ", password, " ", r.Header.Get("Authorization"))
+	}))
+	defer server.Close()
+	r := withDefaults(swarm.Receiver{Name: "ops", URL: strings.Replace(server.URL, "://", "://alerts:s3%2Fcret@", 1)})
+	result, err := New(Config{Log: slog.New(slog.DiscardHandler)}).send(t.Context(), r, testMessage(r, time.Now()))
+	if err != nil || !strings.HasSuffix(result, "200 OK: ••• ••• Basic •••") {
+		t.Errorf("got %q, %v, want a success without the credentials", result, err)
+	}
+}
