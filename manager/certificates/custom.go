@@ -25,6 +25,9 @@ const customPrefix = "own:"
 // DNS name is the same.
 func (r *Renewer) Set(ctx context.Context, files []byte, by string) (swarm.HostCertificate, error) {
 	c, err := r.importPEM(ctx, files)
+	if errors.As(err, new(notYetValidError)) {
+		err = fmt.Errorf("%w: run this command again after that time", err)
+	}
 	if err != nil {
 		return swarm.HostCertificate{}, fmt.Errorf("set a certificate: %w", err)
 	}
@@ -160,12 +163,21 @@ func (r *Renewer) importPEM(ctx context.Context, files []byte) (swarm.HostCertif
 		return swarm.HostCertificate{}, errors.New("the certificate has no DNS subject alternative names, which browsers require")
 	case !pair.Leaf.NotAfter.After(time.Now()):
 		return swarm.HostCertificate{}, fmt.Errorf("the certificate expired on %s", pair.Leaf.NotAfter.Format(time.DateOnly))
+	case pair.Leaf.NotBefore.After(time.Now()):
+		return swarm.HostCertificate{}, notYetValidError{pair.Leaf.NotBefore}
 	}
 	digest, err := r.Blobs.PutSecret(ctx, content)
 	return swarm.HostCertificate{
 		ID: customPrefix + names[0], Names: names, Content: digest, Issuer: swarm.IssuerOwn,
 		Since: wallClock(), Expires: pair.Leaf.NotAfter, Renew: pair.Leaf.NotAfter,
 	}, err
+}
+
+// notYetValidError rejects a certificate that clients would reject until the given time.
+type notYetValidError struct{ from time.Time }
+
+func (e notYetValidError) Error() string {
+	return "the certificate is not valid before " + e.from.UTC().Format(time.RFC3339)
 }
 
 // decodeText converts a text file to UTF-8 without a byte order mark. It returns file unchanged if

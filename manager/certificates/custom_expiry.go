@@ -47,6 +47,9 @@ func (s snapshot) without(gone func(swarm.HostCertificate) bool) snapshot {
 // changes.
 func (p *planner) expireCustom() {
 	for _, c := range p.certs {
+		if c.Secret != "" && c.Problem != nil {
+			p.wakeAt(c.Problem.Retry) // its successor becomes valid
+		}
 		switch {
 		case p.shouldExpire(c):
 			if c.Renew = (time.Time{}); c.Expires.After(p.now) {

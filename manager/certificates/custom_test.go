@@ -22,6 +22,11 @@ import (
 // customCertificate returns a PEM key and certificate for host, issued by an unrelated CA.
 func customCertificate(t *testing.T, host string) []byte {
 	t.Helper()
+	return customCertificateFrom(t, host, time.Now().Add(-backdate))
+}
+
+func customCertificateFrom(t *testing.T, host string, notBefore time.Time) []byte {
+	t.Helper()
 	key, err := newKey()
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +35,7 @@ func customCertificate(t *testing.T, host string) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	content, err := newLeaf(store.Issuer{Key: key, Root: root}, host, time.Now())
+	content, err := newLeaf(store.Issuer{Key: key, Root: root}, host, notBefore.Add(backdate))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -265,5 +270,43 @@ func TestExecProviderIsLegoCompatible(t *testing.T) {
 	got, _ := os.ReadFile(log)
 	if want := "--zone=x present _acme-challenge.example.org. v1\n--zone=x present _acme-challenge.example.org. bad\n--zone=x cleanup _acme-challenge.example.org. v1\n"; string(got) != want {
 		t.Errorf("got calls\n%swant\n%s", got, want)
+	}
+}
+
+func TestCertificateThatIsNotValidYetDoesNotReplaceAValidOne(t *testing.T) {
+	const host = "shop.example.org"
+	c := newCluster(t, 1, host)
+	c.startAll(1)
+	m := c.leader()
+	setSecret := func(files []byte) {
+		t.Helper()
+		content, err := m.blobs.PutSecret(t.Context(), files)
+		if err == nil {
+			_, err = m.store.Propose(t.Context(), store.Command{PutSecret: &store.ExternalSecret{Kind: swarm.FileSecret, Name: "tls", Content: content}})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	setSecret(customCertificate(t, host))
+	first, err := m.renewer.SetFromSecrets(t.Context(), []string{"tls"}, "ana")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	later := customCertificateFrom(t, host, time.Now().Add(48*time.Hour))
+	if _, err := m.renewer.Set(t.Context(), later, "ana"); err == nil || !strings.Contains(err.Error(), "not valid before") {
+		t.Errorf("Set returned %v", err)
+	}
+	setSecret(later)
+	c.waitFor("the successor is noticed", func() bool { return m.best(host).Problem != nil })
+	if m.best(host).Content != first.Content {
+		t.Error("the valid certificate was replaced")
+	}
+
+	setSecret(customCertificateFrom(t, host, time.Now().Add(3*time.Second)))
+	c.waitFor("the successor is served", func() bool { return m.best(host).Content != first.Content })
+	if pair, _ := c.served(host); pair.Leaf.NotBefore.After(time.Now()) || m.best(host).Problem != nil {
+		t.Errorf("serving a certificate that is valid from %s, with problem %v", pair.Leaf.NotBefore, m.best(host).Problem)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -95,21 +96,22 @@ func combinedDigest(contents []swarm.Digest) swarm.Digest {
 	return codec.DigestBytes(fmt.Append(nil, contents))
 }
 
-// reloadSecrets reloads certificates whose secrets have changed. If a secret is missing, the last
-// certificate stays in use.
+// reloadSecrets reloads certificates whose secrets have changed. If a secret is missing or invalid, the
+// last certificate stays in use. A successor that is not valid yet is loaded at its Problem's Retry time.
 func (t *term) reloadSecrets(ctx context.Context, view *store.View) error {
 	for _, old := range view.Certificates() {
 		if old.Secret == "" {
 			continue
 		}
 		contents, err := t.secretDigests(ctx, view, old.Secret)
-		if err != nil || combinedDigest(contents) == old.From {
+		successorDue := old.Problem != nil && !old.Problem.Retry.IsZero() && !old.Problem.Retry.After(wallClock())
+		if err != nil || combinedDigest(contents) == old.From && !successorDue {
 			continue
 		}
 		next, err := t.readSecrets(ctx, old.Secret, contents)
 		if err != nil {
 			next = old
-			next.From, next.Problem = combinedDigest(contents), &swarm.CertificateProblem{Reason: fmt.Sprintf("secret %s is invalid: %s", old.Secret, err), Since: wallClock()}
+			next.From, next.Problem = combinedDigest(contents), secretProblem(old.Secret, err, wallClock())
 		}
 		next.ID, next.Version = old.ID, old.Version
 		if _, err := t.Store.Propose(ctx, store.Command{PutCertificate: &next}); err != nil && !errors.Is(err, store.ErrStale) {
@@ -117,4 +119,11 @@ func (t *term) reloadSecrets(ctx context.Context, view *store.View) error {
 		}
 	}
 	return nil
+}
+
+func secretProblem(secret string, err error, now time.Time) *swarm.CertificateProblem {
+	if early, ok := errors.AsType[notYetValidError](err); ok {
+		return &swarm.CertificateProblem{Reason: fmt.Sprintf("secret %s is not in use yet: %s", secret, err), Since: now, Retry: early.from}
+	}
+	return &swarm.CertificateProblem{Reason: fmt.Sprintf("secret %s is invalid: %s", secret, err), Since: now}
 }

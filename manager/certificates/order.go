@@ -322,6 +322,9 @@ func (o *ordering) storeCertificate(ctx context.Context, key []byte, chain acme.
 			return fmt.Errorf("the new certificate is not valid for %s", name)
 		}
 	}
+	if err := o.awaitValidity(ctx, pair.Leaf); err != nil {
+		return err
+	}
 	next := o.certificate
 	if next.Content, err = o.Blobs.PutSecret(ctx, content); err != nil {
 		return fmt.Errorf("store the new certificate: %w", err)
@@ -332,6 +335,19 @@ func (o *ordering) storeCertificate(ctx context.Context, key []byte, chain acme.
 	next.Names, next.Expires, next.Renew = o.names, pair.Leaf.NotAfter, renewalTime(pair.Leaf, chain.RenewalInfo)
 	next.Order, next.Problem = nil, nil
 	return o.put(ctx, next)
+}
+
+// awaitValidity keeps a valid certificate in use until its successor is valid too. A CA's clock may be
+// ahead. After an error, the order is resumed with backoff.
+func (o *ordering) awaitValidity(ctx context.Context, leaf *x509.Certificate) error {
+	switch wait := leaf.NotBefore.Sub(wallClock()); {
+	case wait <= 0 || !o.certificate.Signed(wallClock()):
+		return nil
+	case wait > time.Minute:
+		return fmt.Errorf("%w: check the clocks of the CA and the managers", notYetValidError{leaf.NotBefore})
+	default:
+		return sleep.For(ctx, wait)
+	}
 }
 
 // renewalTime returns when to renew a certificate. By default, that is after two thirds of its

@@ -46,7 +46,7 @@ func (s snapshot) retryable(hosts []string) ([]swarm.HostCertificate, error) {
 	var waiting []swarm.HostCertificate
 	for _, c := range s.certs {
 		selected := len(hosts) == 0 || slices.ContainsFunc(hosts, func(host string) bool { return slices.Contains(c.Names, host) })
-		if selected && !slices.ContainsFunc(c.Names, s.lacksHTTP) && c.Problem != nil && c.Problem.Retry.After(s.now) && c.Problem.Domain == "" {
+		if selected && c.Issuer != swarm.IssuerOwn && !slices.ContainsFunc(c.Names, s.lacksHTTP) && c.Problem != nil && c.Problem.Retry.After(s.now) && c.Problem.Domain == "" {
 			waiting = append(waiting, c)
 		}
 	}
