@@ -38,7 +38,8 @@ type authority struct {
 	useDNS         bool   // use DNS-01 challenges for all names, not only wildcards
 	public         bool   // the CA issues only for public DNS names
 
-	binding acme.EAB // external account binding; zero if there is none
+	binding  acme.EAB  // external account binding; zero if there is none
+	switched time.Time // see swarm.CertificateSettings.Switched
 
 	orders          rateLimit // new orders per account
 	perDomain       rateLimit // new certificates per registered domain
@@ -54,7 +55,7 @@ type rateLimit struct {
 // newAuthority returns the CA that the cluster settings select. Setting an email address or a
 // directory accepts the CA's terms of service; until then, ACME is disabled.
 func newAuthority(s swarm.CertificateSettings) authority {
-	a := authority{directory: s.Directory, email: s.Email, roots: s.Roots, useDNS: s.DNS}
+	a := authority{directory: s.Directory, email: s.Email, roots: s.Roots, useDNS: s.DNS, switched: s.Switched}
 	a.binding = acme.EAB{KeyID: s.EABKeyID, MACKey: s.EABHMACKey}
 	switch {
 	case s.Directory == Off:

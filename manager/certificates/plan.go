@@ -61,6 +61,7 @@ func decide(s snapshot) plan {
 	if s.authority.directory == "" {
 		return p.plan
 	}
+	p.forgetFormerFailures()
 	if s.blockedUntil.After(s.now) {
 		p.wakeAt(s.blockedUntil)
 		return p.plan
@@ -244,6 +245,9 @@ func (p *planner) renewals() (due []request) {
 			p.reserve(names)
 		}
 		at := c.Renew
+		if p.authority.supersedes(c) {
+			at = p.now
+		}
 		if c.Problem != nil && c.Problem.Retry.After(at) {
 			at = c.Problem.Retry
 		}

@@ -34,6 +34,9 @@ func (s *Controller) Configure(ctx context.Context, change control.Change, by st
 			err = changeFloatingIP(&settings.FloatingIP, change, s.store.View())
 		}
 		err = cmp.Or(err, changeGrants(&settings, change, s.store.View(), by), changeAPI(&settings.API, change.API, s.store.View()))
+		if switchesCA(c.Settings.Certificates, settings.Certificates, change) && s.store.Speaks(swarm.ConditionsLevel) {
+			settings.Certificates.Switched = time.Now().UTC()
+		}
 		c.Settings = settings
 		switch {
 		case change.Autolock == nil:
@@ -49,6 +52,12 @@ func (s *Controller) Configure(ctx context.Context, change control.Change, by st
 		return "", fmt.Errorf("update cluster settings: %w", err)
 	}
 	return unlockKey, nil
+}
+
+// switchesCA reports whether a change selects another ACME CA. Naming the current one counts if an older
+// version selected it, because the certificates of its predecessor are then still in use.
+func switchesCA(old, next swarm.CertificateSettings, change control.Change) bool {
+	return !certificates.SameAuthority(old, next) || change.Certificates.Authority != nil && old.Switched.IsZero()
 }
 
 func applyChange(s swarm.ClusterSettings, change control.Change) (swarm.ClusterSettings, error) {
