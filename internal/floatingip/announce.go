@@ -33,12 +33,20 @@ func (l link) sendGratuitousARP(ip netip.Addr) error {
 		return err
 	}
 	defer unix.Close(fd)
+	return l.sendARPRequest(fd, ip, ip)
+}
+
+func (l link) sendARPRequest(fd int, sender, target netip.Addr) error {
 	header := []byte{0, unix.ARPHRD_ETHER, unix.ETH_P_IP >> 8, 0, macLength, 4, 0, arpRequest}
-	packet := slices.Concat(header, []byte(l.mac), ip.AsSlice(), make([]byte, macLength), ip.AsSlice())
-	return unix.Sendto(fd, packet, 0, &unix.SockaddrLinklayer{
+	packet := slices.Concat(header, []byte(l.mac), sender.AsSlice(), make([]byte, macLength), target.AsSlice())
+	return unix.Sendto(fd, packet, 0, l.arpBroadcast())
+}
+
+func (l link) arpBroadcast() *unix.SockaddrLinklayer {
+	return &unix.SockaddrLinklayer{
 		Protocol: binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_ARP)),
 		Ifindex:  l.index, Halen: macLength, Addr: [8]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff},
-	})
+	}
 }
 
 // sendUnsolicitedAdvertisement follows RFC 4861, section 7.2.6. The kernel adds the checksum.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"github.com/gitswarm/gitswarm/internal/floatingip/election"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -36,6 +37,9 @@ type observations struct {
 	failedAt  time.Time
 	routed    bool
 	idle      bool
+
+	uplink             election.Uplink
+	members, witnesses []string // see election.Node.Neighbors
 }
 
 func (h *health) update(change func(*observations)) {
@@ -62,6 +66,12 @@ func (h *health) checkLink(s *settings) {
 	if !errors.Is(err, netlink.ErrDumpInterrupted) {
 		h.update(func(o *observations) { o.link, o.linkErr = found, err })
 	}
+}
+
+func (h *health) checkUplink(p *uplinkProber, ip netip.Addr) {
+	seen := h.get()
+	uplink := p.probe(seen.link, ip, seen.members, seen.witnesses)
+	h.update(func(o *observations) { o.uplink = uplink })
 }
 
 func (h *health) checkRouter(ctx context.Context, current func() *settings) {

@@ -82,14 +82,19 @@ func selectDevice(ip netip.Addr, options Options, own []netlink.Addr) (netlink.L
 	if len(options.Command) == 0 {
 		return nil, errors.New("the address is in none of the node's subnets. Set floating_ip_command or floating_ip_interface")
 	}
-	internet := net.ParseIP("2001:db8::1") // documentation addresses find the default route; nothing is sent
-	if ip.Is4() {
-		internet = net.ParseIP("198.51.100.1")
-	}
-	if routes, _ := netlink.RouteGet(internet); len(routes) > 0 {
+	if routes, _ := netlink.RouteGet(internetAddress(ip)); len(routes) > 0 {
 		return netlink.LinkByIndex(routes[0].LinkIndex)
 	}
 	return nil, errors.New("the node has no default route. Set floating_ip_interface")
+}
+
+// internetAddress returns a documentation address in ip's family, which finds the default route.
+// Nothing is sent to it.
+func internetAddress(ip netip.Addr) net.IP {
+	if ip.Is4() {
+		return net.ParseIP("198.51.100.1")
+	}
+	return net.ParseIP("2001:db8::1")
 }
 
 // kernelAddress is deprecated from the start and has no subnet, so the kernel does not select it as

@@ -50,6 +50,8 @@ func (m *member) run(ctx context.Context) {
 	workers.Go(func() { m.receive(inbox) })
 	workers.Go(func() { repeat(ctx, func() { m.health.checkLink(m.settings.Load()) }) })
 	workers.Go(func() { repeat(ctx, func() { m.health.checkRouter(ctx, m.settings.Load) }) })
+	var uplink uplinkProber
+	workers.Go(func() { repeat(ctx, func() { m.health.checkUplink(&uplink, m.settings.Load().ip) }) })
 	tick := time.NewTicker(stepInterval)
 	defer tick.Stop()
 	for {
@@ -96,7 +98,12 @@ func (m *member) step() {
 	node.Configure(s.Config, now)
 	messages := node.Step(election.Local{
 		LinkUp: seen.link.index != 0, Healthy: problem == "", Routed: seen.routed, Idle: seen.idle, NextHop: seen.link.own.String(),
+		Uplink: seen.uplink,
 	}, now)
+	m.health.update(func(o *observations) { o.members, o.witnesses = node.Neighbors(now) })
+	if problem == "" && node.CutOff(now) {
+		problem = "it is cut off from the address's network, which other nodes reach. Check its cable, switch port or VLAN"
+	}
 	report := node.Report(now)
 	report.Problem = problem
 	m.report.Store(&report)

@@ -49,6 +49,8 @@ type Body struct {
 	Eligible bool                 `cbor:"6,keyasint"` // of the recipient, whose daemon may be down
 	Routed   bool                 `cbor:"7,keyasint"` // see Local
 	NextHop  string               `cbor:"8,keyasint"` // see Local
+
+	Uplink Uplink `cbor:"9,keyasint,omitzero"`
 }
 
 // Local is what a node observes of itself.
@@ -58,6 +60,7 @@ type Local struct {
 	Routed  bool   // as the holder, it has directed the traffic to itself
 	Idle    bool   // no connection to the address is open
 	NextHop string // its own address on the link of the floating IP
+	Uplink  Uplink
 }
 
 // Peer is what a node remembers of another member.
@@ -80,6 +83,7 @@ type Node struct {
 	Since      Time // when Role began
 	EpochSince Time // when Config.Epoch arrived
 	Unhealthy  Time // the last time that it could not have served
+	Outranked  Time // since when an eligible node has had a better Uplink; zero if none has
 	Unrouted   Time // the last time that no other node received the traffic
 	Backoff    Time // no campaign begins before it
 	Reclaim    Time // until then, it takes the address back if its successor turns out to be unfit too
@@ -143,6 +147,8 @@ func (n *Node) Step(local Local, now Time) map[swarm.NodeID]Message {
 	if now-n.EpochSince >= epochGrace {
 		n.MinEpoch = n.Config.Epoch
 	}
+	n.compareUplinks(local.Uplink, now)
+	local.Healthy = local.Healthy && !n.CutOff(now)
 	if !local.LinkUp || !local.Healthy {
 		n.Unhealthy = now
 	}
@@ -251,7 +257,7 @@ func (n *Node) messages(local Local, now Time) map[swarm.NodeID]Message {
 	due := map[swarm.NodeID]Message{}
 	body := Body{
 		Version: n.Config.Version, Epoch: n.Config.Epoch, Role: n.Role, Able: n.able(now),
-		Routed: local.Routed, NextHop: local.NextHop,
+		Routed: local.Routed, NextHop: local.NextHop, Uplink: local.Uplink,
 	}
 	for id, p := range n.Peers {
 		member, _ := n.Config.Member(id)

@@ -24,6 +24,7 @@ type machine struct {
 	offset Time
 	drift  float64
 	lease  Time
+	uplink Uplink
 
 	off, paused, daemonDown, unhealthy bool
 	side                               int // of a partition
@@ -138,7 +139,7 @@ func (s *simulation) step(m *machine) {
 		m.node = New(m.record.ID, m.config, s.clock(m))
 	}
 	m.node.Configure(m.config, s.clock(m))
-	messages := m.node.Step(Local{LinkUp: true, Healthy: !m.unhealthy, Routed: true, Idle: true}, s.clock(m))
+	messages := m.node.Step(Local{LinkUp: true, Healthy: !m.unhealthy, Routed: true, Idle: true, Uplink: m.uplink}, s.clock(m))
 	m.lease = m.node.Lease
 	for _, to := range s.machines {
 		message, due := messages[to.record.ID]
@@ -297,4 +298,36 @@ func TestTwoNodesFailOverOnlyWithoutQuorum(t *testing.T) {
 	s.heal()
 	s.run(time.Second)
 	s.holder()
+}
+
+func TestAddressLeavesAHolderOnlyForABetterUplink(t *testing.T) {
+	connected, cut := Uplink{Gateway: Responds, AnyHost: Responds}, Uplink{Gateway: Silent, AnyHost: Silent}
+	noGateway := Uplink{Gateway: Silent, AnyHost: Responds}
+	for name, c := range map[string]struct {
+		holder, others Uplink
+		lasts          time.Duration
+		moves          bool
+	}{
+		"the holder is cut off":          {cut, connected, time.Minute, true},
+		"it has lost only the gateway":   {noGateway, connected, time.Minute, true},
+		"on a link without a gateway":    {Uplink{AnyHost: Silent}, Uplink{AnyHost: Responds}, time.Minute, true},
+		"it is cut off briefly":          {cut, connected, cutOffAfter / 2, false},
+		"all nodes are cut off":          {cut, cut, time.Minute, false},
+		"the gateway ignores probes":     {noGateway, noGateway, time.Minute, false},
+		"only the others have a gateway": {Uplink{AnyHost: Responds}, connected, time.Minute, false},
+		"the others run an older build":  {cut, Uplink{}, time.Minute, false},
+	} {
+		s := simulate(t, 1, 3)
+		old := s.holder()
+		for _, m := range s.machines {
+			m.uplink = c.others
+		}
+		old.uplink = c.holder
+		s.run(c.lasts)
+		next := s.holder()
+		old.uplink = c.others
+		if s.run(time.Minute); (next != old) != c.moves || s.holder() != next || s.vacant > HeartbeatInterval {
+			t.Errorf("%s: moved %v, stayed %v, vacant for %s", name, next != old, s.holder() == next, s.vacant)
+		}
+	}
 }

@@ -1,0 +1,55 @@
+package election
+
+import "time"
+
+// cutOffAfter is how long another node must have had the better uplink. It covers the difference
+// between the times at which two nodes notice the same change.
+const cutOffAfter = 3 * time.Second
+
+// Probe is the result of asking hosts on the link for their hardware address.
+type Probe uint8
+
+// The results. Older builds send NotProbed.
+const (
+	NotProbed Probe = iota
+	Silent
+	Responds
+)
+
+// Uplink is what a node reaches on the link of the floating IP.
+type Uplink struct {
+	Gateway Probe  `cbor:"1,keyasint,omitempty"`
+	AnyHost Probe  `cbor:"2,keyasint,omitempty"` // the gateway, a member or a witness
+	Witness string `cbor:"3,keyasint,omitempty"` // a host other than a member that the node has heard from; all members probe it
+}
+
+// worseThan needs a comparison because silence alone proves nothing: the network may ignore probes,
+// or be down for all nodes.
+func (u Uplink) worseThan(other Uplink) bool {
+	return u.Gateway == Silent && other.Gateway == Responds || u.AnyHost == Silent && other.AnyHost == Responds
+}
+
+func (n *Node) compareUplinks(own Uplink, now Time) {
+	for _, m := range n.Config.Members {
+		if p := n.Peers[m.Node]; m.Eligible && p != nil && p.live(now) && own.worseThan(p.Last.Body.Uplink) {
+			if n.Outranked == 0 {
+				n.Outranked = now
+			}
+			return
+		}
+	}
+	n.Outranked = 0
+}
+
+// CutOff reports whether the node has lost a network that another eligible node still reaches.
+func (n *Node) CutOff(now Time) bool { return n.Outranked != 0 && now-n.Outranked >= cutOffAfter }
+
+// Neighbors returns the other members' addresses on the link, and their witnesses.
+func (n *Node) Neighbors(now Time) (members, witnesses []string) {
+	for _, m := range n.Config.Members {
+		if p := n.Peers[m.Node]; p != nil && p.live(now) {
+			members, witnesses = append(members, p.Last.Body.NextHop), append(witnesses, p.Last.Body.Uplink.Witness)
+		}
+	}
+	return members, witnesses
+}
