@@ -87,6 +87,7 @@ type Network struct {
 	undone bool                           // the last Set failed in part: what differs is nobody else's doing
 
 	underlay        underlay                   // of the last Set
+	fits            room                       // the MTUs that the last Set derived
 	relays          map[swarm.NodeID]relayMode // as the probes want them
 	optionalFailure string                     // see setOptionalLinks
 	peersChanged    chan struct{}              // wakes Probe
@@ -96,6 +97,7 @@ type Network struct {
 	reports      sync.Mutex         // guards the rest
 	told         []swarm.NodeKey    // see Keys
 	paths        []swarm.PathReport // see Paths
+	mtu          swarm.OverlayMTU
 	repairReport repairReport
 	changedBy    string // the program that changed our tables since the last Check
 }
@@ -237,6 +239,7 @@ func (n *Network) set(ctx context.Context, cfg Config) (Reached, error) {
 	g.program, g.api, failed = program, cmp.Or(n.options.API, cfg.API), errors.Join(failed, err)
 	var turns dns.Changes
 	n.want = lay(n.names, cfg, g, n.options.MTU, host, n.want, &turns)
+	n.fits = g.room(n.options.MTU, host)
 	if n.frameless {
 		n.want.host.Frames = nil
 	}

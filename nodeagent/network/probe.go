@@ -181,6 +181,7 @@ func (p *prober) round(ctx context.Context) (suspect bool) {
 	p.vxlan = paths
 	p.network.setRelays(ctx, relays)
 	p.network.setPaths(reports)
+	p.searchMTUs(ctx, g, targets)
 	return suspect
 }
 

@@ -55,6 +55,11 @@ func openProbeSockets(host string, n names) (*probeSockets, error) {
 		if s.out, err = net.ListenUDP("udp", nil); err != nil {
 			return err
 		}
+		if raw, err := s.out.SyscallConn(); err == nil { // as in the tunnels, routers may fragment large packets
+			_ = raw.Control(func(fd uintptr) {
+				_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_DONT)
+			})
+		}
 		return s.out.SetReadBuffer(1) // the socket is only used for sending
 	})
 	if err != nil {

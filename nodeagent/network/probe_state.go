@@ -54,6 +54,7 @@ type vxlanPath struct {
 	misses, hits int // consecutive rounds without and with a direct reply
 	relayMisses  int // consecutive rounds without a reply through the relay
 	relay        relayMode
+	mtu          mtuSearch
 }
 
 // observe records the result of a round and advances the relay state.

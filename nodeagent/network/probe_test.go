@@ -264,3 +264,39 @@ func TestProbePeersAreBoundedAndSymmetric(t *testing.T) {
 		}
 	}
 }
+
+func TestPathThatDropsLargePacketsIsMeasured(t *testing.T) {
+	t.Parallel()
+	m := newDualStackShop(t)
+	probers := m.probers()
+	await := func(want map[swarm.NodeID]int) {
+		t.Helper()
+		m.eventually(func() string {
+			for range 2 * mtuRestRounds {
+				probers[0].round(t.Context())
+				if got := m.hosts[0].network.OverlayMTU(); got.Default == 1450 && maps.Equal(got.Paths, want) {
+					return ""
+				}
+			}
+			return fmt.Sprintf("got %+v, want limits %v", m.hosts[0].network.OverlayMTU(), want)
+		})
+	}
+	m.block("ip daddr " + hostAt(1) + " ip length > 1400 drop")
+	await(map[swarm.NodeID]int{swarm.NodeID(nodeAt(1)): 1400 - overhead4})
+	m.block()
+	await(nil)
+}
+
+func TestLostProbesAreNotTakenForASmallMTU(t *testing.T) {
+	for lostFrom := range 9 { // the first probe, and one of the bisection
+		var s mtuSearch
+		for round := range 100 {
+			if size := s.next(1450); size > 0 {
+				s.observe(size, round > 0 && round != lostFrom)
+			}
+			if s.limit != 0 {
+				t.Fatalf("losing probes 0 and %d gave a limit of %d", lostFrom, s.limit)
+			}
+		}
+	}
+}
