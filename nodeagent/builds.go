@@ -51,6 +51,14 @@ func (b *Builder) Status() swarm.BuilderStatus {
 	return b.runner.Status()
 }
 
+// Throttle returns the resource for which the running build has been throttled for a while, if any.
+func (b *Builder) Throttle() swarm.BuildThrottle {
+	if b.custom != nil {
+		return ""
+	}
+	return b.runner.Throttle()
+}
+
 // ClearCache removes the build cache, except for the part that a running build uses.
 func (b *Builder) ClearCache() { b.freeCache(func() bool { return true }) }
 

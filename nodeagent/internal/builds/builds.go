@@ -44,6 +44,8 @@ type Runner struct {
 	caches   caches
 	slot     chan struct{}
 	mismatch atomic.Pointer[versionMismatch]
+
+	throttles throttleReport
 }
 
 // versionMismatch remembers a builder of another release until its file is replaced.
@@ -101,7 +103,8 @@ func (r *Runner) Run(ctx context.Context, job Job) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, job.Settings.Timeout, timeoutFailure(job.Settings.Timeout))
 	defer cancel()
 
-	s := &sandbox{config: r.config, caches: r.caches, job: job, stopThrottle: func() {}}
+	defer r.throttles.reset()
+	s := &sandbox{config: r.config, caches: r.caches, job: job, throttles: &r.throttles, stopThrottle: func() {}}
 	if err = s.open(ctx, builder); err == nil {
 		err = s.run(ctx)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/buildproto"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 const (
@@ -38,6 +39,7 @@ type sandbox struct {
 	process *process
 	network *network.BuildNetwork
 
+	throttles    *throttleReport
 	stopThrottle func() // returns once the limit is lifted; may be called more than once
 
 	running      []buildproto.Step
@@ -84,7 +86,7 @@ func (s *sandbox) startThrottle() {
 	throttle := writeThrottle{cgroup: s.cgroup, device: s.disk.device, marker: s.caches.throttled(), rate: s.job.Settings.WriteRate}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { throttle.run(ctx) })
+	running.Go(func() { throttle.run(ctx, s.throttles) })
 	s.stopThrottle = func() {
 		cancel()
 		running.Wait()
@@ -209,6 +211,7 @@ func (s *sandbox) monitor(cancel context.CancelCauseFunc) {
 		if err := cmp.Or(s.exceeded(), s.network.Check(), guard.update(time.Now())); err != nil {
 			cancel(err)
 		}
+		s.throttles.observe(swarm.ThrottledCPU, guard.active, time.Now())
 		if node := readCapacity(s.config.Dir); node.freeDisk < node.diskReserve()/2 { // others have written too
 			cancel(lowDiskFailure())
 			s.process.cmd.Process.Kill()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 const (
@@ -22,7 +23,10 @@ const (
 	// maxDirtySeconds bounds a throttled build's unwritten data, for which its cleanup has to wait.
 	maxDirtySeconds = 2
 
-	flushField = 15 // of a disk's stat file, see Documentation/block/stat.rst in Linux
+	// Fields of a disk's stat file, see Documentation/block/stat.rst in Linux.
+	writtenField = 6
+	flushField   = 15
+	sectorSize   = 512
 )
 
 // writeThrottle limits a build's write rate while other programs commit to the node's disks. Their
@@ -39,14 +43,20 @@ type writeThrottle struct {
 	windowStart time.Time
 	flushes     int64           // the count at windowStart
 	limited     map[string]bool // the cgroup files that hold the limit; nil while there is none
+
+	measured time.Time
+	written  int64 // bytes, at measured
+	binding  bool  // the build wrote at about the limit before that
 }
 
 // run follows the disks until ctx ends, and then lifts the limit.
-func (t *writeThrottle) run(ctx context.Context) {
+func (t *writeThrottle) run(ctx context.Context, report *throttleReport) {
 	resetDevice(t.cgroup, t.device) // in case a crashed daemon's marker was deleted with its data
 	defer t.lift()
 	for ctx.Err() == nil {
-		t.update(time.Now(), countFlushes())
+		now := time.Now()
+		t.update(now, countFlushes())
+		report.observe(swarm.ThrottledDisk, t.holdsBack(now), now)
 		_ = sleep.For(ctx, monitorInterval)
 	}
 }
@@ -62,6 +72,16 @@ func (t *writeThrottle) update(now time.Time, flushes int64) {
 	if busy || t.limited != nil {
 		t.apply()
 	}
+}
+
+// holdsBack reports whether the limit slows the build down. Most builds write less than it allows.
+func (t *writeThrottle) holdsBack(now time.Time) bool {
+	if elapsed := now.Sub(t.measured); elapsed >= flushWindow {
+		written := readDiskStat(deviceFile(t.device, "stat"), writtenField) * sectorSize
+		t.binding = float64(written-t.written)/elapsed.Seconds() >= 0.8*float64(t.rate)
+		t.measured, t.written = now, written
+	}
+	return t.binding && t.limited != nil
 }
 
 // apply also covers the steps that have started since the last call. It leaves existing limits alone,
@@ -141,11 +161,16 @@ func setWriteLimit(file, device string, rate int64) {
 func countFlushes() (total int64) {
 	files, _ := filepath.Glob("/sys/block/*/stat") // the pattern is valid
 	for _, file := range files {
-		text, _ := os.ReadFile(file)
-		if fields := strings.Fields(string(text)); len(fields) > flushField {
-			n, _ := strconv.ParseInt(fields[flushField], 10, 64)
-			total += n
-		}
+		total += readDiskStat(file, flushField)
 	}
 	return total
+}
+
+// readDiskStat returns 0 if the file or the field is missing.
+func readDiskStat(file string, field int) (n int64) {
+	text, _ := os.ReadFile(file)
+	if fields := strings.Fields(string(text)); len(fields) > field {
+		n, _ = strconv.ParseInt(fields[field], 10, 64)
+	}
+	return n
 }
