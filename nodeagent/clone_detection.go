@@ -155,7 +155,7 @@ func (a *Agent) describe() swarm.NodeDescription {
 	description := a.config.Describe()
 	description.HostPorts, description.Unserved = a.hostPorts.get(), a.served.get()
 	description.Volumes, description.Restarting = a.volumeReport(), a.restarting.Load()
-	description.Halted = a.halted.Load()
+	description.Halted, description.Health.ClockOffset = a.halted.Load(), a.link.clock.get()
 	a.identity.mu.Lock()
 	defer a.identity.mu.Unlock()
 	description.Instance = a.identity.instance

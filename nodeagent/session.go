@@ -205,6 +205,7 @@ func (a *Agent) hear(ctx context.Context, stream wire.Stream[wire.FromAgent, wir
 			return fmt.Errorf("receive from manager: %w", err)
 		}
 		heard.Add(1)
+		a.link.clock.observe(m.Clock, time.Now())
 		if m.Delta != nil {
 			err := a.take(*m.Delta)
 			if errors.Is(err, wire.ErrMisfit) {
@@ -236,6 +237,7 @@ func (a *Agent) hear(ctx context.Context, stream wire.Stream[wire.FromAgent, wir
 // link is the agent's way to a manager, for whoever needs one.
 type link struct {
 	leaderLevel atomic.Int64 // as of the last welcome
+	clock       clockOffset
 
 	mu      sync.Mutex
 	client  *wire.Client

@@ -280,7 +280,7 @@ func (p *puppet) hear() {
 		if m.Managers != nil {
 			p.managers = m.Managers
 		}
-		if reflect.ValueOf(*m).IsZero() {
+		if reflect.DeepEqual(*m, wire.FromManager{Clock: m.Clock}) {
 			p.signs++
 		}
 		if m.Heartbeat > 0 {

@@ -106,6 +106,7 @@ type Dispatcher struct {
 	changed  chan struct{} // closed and replaced whenever a session begins on any manager
 	unsent   pendingBeat   // for the next heartbeat to the leader
 	term     *term         // nil while another leads
+	clock    clockReading
 }
 
 // agentSettings are sent to every agent.

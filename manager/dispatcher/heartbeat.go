@@ -100,7 +100,9 @@ func (d *Dispatcher) sendHeartbeat(ctx context.Context, leader swarm.NodeID, add
 	}
 	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
 	defer cancel()
+	sent := time.Now()
 	reply, err := d.config.Peers.Beat(ctx, address, message)
+	d.noteLeaderClock(reply.Clock, sent)
 	if err == nil && !reply.Refused && !reply.Full {
 		return
 	}
@@ -176,5 +178,5 @@ func (d *Dispatcher) Beat(ctx context.Context, beat wire.Beat) (wire.BeatReply, 
 		d.wakeWaiting()
 	}
 	d.reportDrained()
-	return wire.BeatReply{Full: !known}, nil
+	return wire.BeatReply{Full: !known, Clock: time.Now()}, nil
 }

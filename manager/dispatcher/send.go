@@ -17,6 +17,7 @@ func (d *Dispatcher) send(ctx context.Context, s *session, stream agentStream) e
 	for {
 		messages := d.nextMessages(s)
 		for _, m := range messages {
+			m.Clock = d.leaderClock()
 			if err := stream.Send(&m); err != nil {
 				return err
 			}
@@ -29,7 +30,7 @@ func (d *Dispatcher) send(ctx context.Context, s *session, stream agentStream) e
 			return context.Cause(ctx)
 		case <-s.wake:
 		case <-quiet.C:
-			if err := stream.Send(&wire.FromManager{}); err != nil {
+			if err := stream.Send(&wire.FromManager{Clock: d.leaderClock()}); err != nil {
 				return err
 			}
 			quiet.Reset(d.heartbeat())
