@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/daemon/doctor"
+	"github.com/gitswarm/gitswarm/daemon/internal/pressure"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/usage"
@@ -122,6 +123,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 	requests := accesslog.New(d.config.accessDir(), d.config.Log)
 	builder := nodeagent.NewBuilder(containers, links, d.config.Log)
 	history := &usage.Recorder{Bounds: router.Bounds()}
+	resources := &pressure.Monitor{Dir: d.config.DataDir}
 	luck := rand.Float64() // once: RenewAt is asked again and again
 	agent := nodeagent.New(nodeagent.Config{
 		Node: now.node(), Dir: filepath.Join(d.config.DataDir, "agent"), Runtime: containers, Network: links, Router: routes, HTTP: http, Requests: requests, Keys: d.config.hostKeysDir(),
@@ -160,6 +162,8 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 			description.Paths, description.FloatingIP = links.Paths(), floating.Report()
 			description.Builder = builder.Status()
 			description.API = d.apiStatus()
+			description.MTU, description.Health = links.OverlayMTU(), resources.Health()
+			description.Health.ManagerError, description.Health.BuildThrottle = d.managerError(), builder.Throttle()
 			return description
 		},
 		Boot:       filepath.Join(d.config.RunDir, instanceFile),

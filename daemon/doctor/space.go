@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"github.com/gitswarm/gitswarm/daemon/internal/pressure"
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"golang.org/x/sys/unix"
 )
@@ -16,10 +17,8 @@ func LowSpace(dir string) string {
 	return lowSpaceMessage(dir, int64(fs.Bavail)*fs.Bsize, int64(fs.Ffree), int64(fs.Files))
 }
 
-const minFreeInodePercent = 2
-
 func lowSpaceMessage(dir string, free, inodes, allInodes int64) string {
-	if allInodes > 0 && 100*inodes < minFreeInodePercent*allInodes {
+	if pressure.LowInodes(inodes, allInodes) {
 		return "almost no inodes are free on " + dir
 	}
 	threshold := int64(leastFreeBytes)
