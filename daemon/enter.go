@@ -44,7 +44,7 @@ func (d *daemon) Standing() api.Standing {
 	case d.manager() == nil:
 		s.Membership, s.Why = api.IsJoining, "its manager is starting"
 		if err := d.whyStuck(); err != nil {
-			s.Why = "its manager failed to start: " + err.Error()
+			s.Why, s.Failed = "its manager failed to start: "+err.Error(), true
 		}
 	default:
 		s.Membership = api.IsManager

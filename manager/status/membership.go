@@ -26,6 +26,7 @@ type Standing struct {
 	Node       swarm.NodeID // empty for InNone
 	Managers   []string     // known manager addresses, as host:port
 	Why        string       // what the node is waiting for; set only for IsJoining
+	Failed     bool         // its manager failed to start, and Why has the error
 }
 
 // Place is the API view of a host's cluster membership.
@@ -35,6 +36,7 @@ type Place struct {
 	Node       string   `json:"node,omitempty"`
 	Managers   []string `json:"managers,omitempty" doc:"host:port"`
 	Why        string   `json:"why,omitempty" doc:"what the node is waiting for"`
+	Failed     bool     `json:"failed,omitempty" doc:"its manager failed to start"`
 	Text       string   `json:"text" doc:"human-readable description with a suggested action"`
 }
 
@@ -45,7 +47,7 @@ func (s Standing) Place() Place {
 		text += " → " + remedy
 	}
 	return Place{
-		Membership: string(s.Membership), Cluster: s.Cluster, Node: string(s.Node), Managers: s.Managers, Why: s.Why, Text: text,
+		Membership: string(s.Membership), Cluster: s.Cluster, Node: string(s.Node), Managers: s.Managers, Why: s.Why, Failed: s.Failed, Text: text,
 	}
 }
 

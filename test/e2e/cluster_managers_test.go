@@ -141,6 +141,7 @@ func TestANodeWhoseManagerLostItsLogRunsWhatTheOthersAssign(t *testing.T) {
 	}
 	must(t, broken.StartDaemon(t.Context()))
 	c.untilPrints(broken, "its manager failed to start: open store", "status")
+	c.on(broken, 1, "status")
 	c.until("its agent is back", func() bool { return c.node(leader, broken).State == "ready" })
 	c.on(leader, 0, "scale", "shop/web=15")
 	c.expectExactly(15, "every replica runs once", c.Hosts...)

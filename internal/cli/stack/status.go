@@ -32,7 +32,8 @@ func statusCommand(a *cli.App) *cobra.Command {
 			"  5 superseded by a newer commit\n" +
 			"  6 waiting for `gitswarm approve` or `gitswarm resume`\n\n" +
 			"Without --wait, the exit code is 0 if the daemon responded. However, if the cluster has no leader, the\n" +
-			"exit code is 1, and the output shows the last known state, marked as such.",
+			"exit code is 1, and the output shows the last known state, marked as such. It is also 1 on a node whose\n" +
+			"manager failed to start.",
 		Example: "  gitswarm status\n  gitswarm status shop\n  gitswarm status --watch\n" +
 			"  gitswarm status shop --wait --revision $(git rev-parse HEAD)",
 		Args:              cobra.MaximumNArgs(1),
@@ -70,7 +71,7 @@ func showStatus(ctx context.Context, a *cli.App, stack string, all bool) error {
 	}
 	if stack == "" || page.Machine != nil {
 		err := a.Show(page, func(wide bool) { writeStatus(a, a.Stdout, page, all || wide) })
-		if err == nil && page.Leaderless != nil {
+		if err == nil && (page.Leaderless != nil || page.Machine != nil && page.Machine.Failed) {
 			return &cli.ExitError{Code: status.CodeError}
 		}
 		return err
