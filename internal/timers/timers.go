@@ -23,12 +23,12 @@ func New[K cmp.Ordered]() *Timers[K] {
 
 // Set replaces the deadline for key. The zero time removes it.
 func (a *Timers[K]) Set(key K, at time.Time) {
-	if at.IsZero() {
-		delete(a.at, key)
-		return
+	delete(a.at, key)
+	a.dropStale() // a deadline that is renewed often must not grow the heap
+	if !at.IsZero() {
+		a.at[key] = at
+		heap.Push(&a.queue, timer[K]{key, at})
 	}
-	a.at[key] = at
-	heap.Push(&a.queue, timer[K]{key, at})
 }
 
 // SetIfEarlier sets the deadline for a key, unless the key already has an earlier deadline.
