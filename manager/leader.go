@@ -6,9 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/quorum"
 	"github.com/gitswarm/gitswarm/manager/cluster"
 	"github.com/gitswarm/gitswarm/manager/internal/disruption"
@@ -26,17 +25,16 @@ import (
 type leader struct {
 	*clusterState
 	watches *sources.Watches
-	site    controller // backs up the state, and recovers a lost site
-	fence   controller // notices that the cluster was restored elsewhere
-	commits *accepter  // the first half of the route
-	stacks  *advancer  // the second half
+	siteControl
+	commits *accepter // the first half of the route
+	stacks  *advancer // the second half
 }
 
 // lead carries every commit and every status along the route, until ctx ends
 // or leadership is lost.
 func (m *Manager) lead(ctx context.Context) error {
 	l := &leader{
-		clusterState: m.clusterState, watches: m.watches, site: m.site.Lead, fence: m.fence.Lead,
+		clusterState: m.clusterState, watches: m.watches, siteControl: m.siteControl,
 		commits: newAccepter(m.renderer, m.watches), stacks: newAdvancer(m.renderer),
 	}
 	return l.lead(ctx)
@@ -53,37 +51,29 @@ func (l *leader) lead(ctx context.Context) error {
 		return err
 	}
 	l.registry.ForgetAll() // tags may have moved since this manager led before
-	group, ctx := errgroup.WithContext(ctx)
-	for _, run := range append(l.controllers(), l.optionalControllers()...) {
-		group.Go(func() error { return run(ctx) })
-	}
-	return group.Wait()
+	return controller.Run(ctx, l.log, append(l.controllers(), l.optionalControllers()...)...)
 }
-
-// A controller is a control loop that runs on the leader until ctx is canceled. An error from one
-// controller stops all of them.
-type controller func(ctx context.Context) error
 
 // controllers returns the controllers that every leader runs. The first three are the path of a
 // commit.
-func (l *leader) controllers() []controller {
-	return []controller{
-		l.watches.Lead,   // fetches commits
-		l.commits.follow, // calls accept
-		l.stacks.follow,  // calls advance
-		l.runBuilds,      // builds the images that accepted commits lack
-		l.collectTraffic,
-		l.commits.releaseHolds,
-		l.moveVolumes,
-		l.keepStandbyCopies,
-		l.images.Run,
-		l.site,
-		l.fence,
-		l.followRuns,
-		l.cleanUpHourly,
-		l.voters().Lead,
-		func(ctx context.Context) error { return cluster.ReconcileFloatingIP(ctx, l.store, l.log) },
-		l.keepTime,
+func (l *leader) controllers() []controller.Controller {
+	return []controller.Controller{
+		controller.Wrap("sources", l.watches.Lead),   // fetches commits
+		controller.Wrap("commits", l.commits.follow), // calls accept
+		controller.Wrap("stacks", l.stacks.follow),   // calls advance
+		controller.Wrap("builds", l.runBuilds),       // builds the images that accepted commits lack
+		controller.Wrap("traffic", l.collectTraffic),
+		controller.Wrap("holds", l.commits.releaseHolds),
+		controller.Wrap("volume-moves", l.moveVolumes),
+		controller.Wrap("standby", l.keepStandbyCopies),
+		controller.Wrap("images", l.images.Run),
+		controller.Wrap("site", l.site.Lead),        // backs up the state, and recovers a lost site
+		controller.Wrap("site-fence", l.fence.Lead), // notices that the cluster was restored elsewhere
+		controller.Wrap("runs", l.followRuns),
+		controller.Wrap("cleanup", l.cleanUpHourly),
+		controller.Wrap("managers", l.voters().Lead),
+		controller.Wrap("floating-ip", func(ctx context.Context) error { return cluster.ReconcileFloatingIP(ctx, l.store, l.log) }),
+		controller.Wrap("clock", l.keepTime),
 	}
 }
 

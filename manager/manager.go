@@ -8,6 +8,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/develop/hostmounts"
 	"github.com/gitswarm/gitswarm/manager/admission"
 	"github.com/gitswarm/gitswarm/manager/allocator"
@@ -161,26 +162,27 @@ func (m *Manager) Run(ctx context.Context) {
 }
 
 // optionalControllers returns the controllers of the optional features that are set in Config.
-func (l *leader) optionalControllers() (all []controller) {
+func (l *leader) optionalControllers() (all []controller.Controller) {
 	c := &l.config
+	add := func(name string, lead func(context.Context) error) { all = append(all, controller.Wrap(name, lead)) }
 	if c.Backups != nil {
-		all = append(all, func(ctx context.Context) error { return c.Backups.Lead(ctx, l.content, l.mountedOn) })
+		add("backups", func(ctx context.Context) error { return c.Backups.Lead(ctx, l.content, l.mountedOn) })
 	}
 	if c.Hosts != nil {
-		all = append(all, c.Hosts.Lead)
+		add("certificates", c.Hosts.Lead)
 	}
 	if cluster, _ := l.store.View().Cluster(); cluster.Rehearsal {
 		return all // the original cluster reports to forges and sends the alerts
 	}
-	all = append(all, l.updates.controller.Lead)
+	add("image-updates", l.updates.controller.Lead)
 	if c.Feedback != nil {
-		all = append(all, func(ctx context.Context) error { return c.Feedback.Lead(ctx, l.content) })
+		add("commit-statuses", func(ctx context.Context) error { return c.Feedback.Lead(ctx, l.content) })
 	}
 	if c.Reviews != nil {
-		all = append(all, func(ctx context.Context) error { return c.Reviews.Lead(ctx, l.content) })
+		add("pull-requests", func(ctx context.Context) error { return c.Reviews.Lead(ctx, l.content) })
 	}
 	if c.Previews != nil {
-		all = append(all, c.Previews.Lead)
+		add("previews", c.Previews.Lead)
 	}
 	return all
 }
