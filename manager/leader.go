@@ -69,7 +69,7 @@ func (l *leader) controllers() []controller.Controller {
 		controller.Wrap("images", l.images.Run),
 		controller.Wrap("site", l.site.Lead),        // backs up the state, and recovers a lost site
 		controller.Wrap("site-fence", l.fence.Lead), // notices that the cluster was restored elsewhere
-		controller.Wrap("runs", l.followRuns),
+		l.runsController(),
 		controller.Wrap("cleanup", l.cleanUpHourly),
 		controller.Wrap("managers", l.voters().Lead),
 		controller.Wrap("floating-ip", func(ctx context.Context) error { return cluster.ReconcileFloatingIP(ctx, l.store, l.log) }),

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/cron"
-	"github.com/gitswarm/gitswarm/internal/timers"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/runs"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -195,57 +195,37 @@ func (m *Manager) EndRun(id swarm.TaskID) {
 	}
 }
 
-// followRuns is the leader's control loop for cron jobs and one-off tasks. It starts, stops and
-// prunes runs when they are due.
-func (s *clusterState) followRuns(ctx context.Context) error {
-	touched := s.store.Subscribe()
-	defer touched.Close()
-	deadlines := timers.New[swarm.StackName]()
-	for {
-		changes, changed := touched.Take()
-		names := s.stacksWithRuns(changes)
-		for name := deadlines.Due(s.store.Now()); name != ""; name = deadlines.Due(s.store.Now()) {
-			names[name] = true
-		}
-		for _, name := range slices.Sorted(maps.Keys(names)) {
-			requeueAt, err := s.advanceRuns(ctx, name)
-			switch {
-			case ctx.Err() != nil:
-				return nil
-			case errors.Is(err, store.ErrNotLeader):
-				return err
-			case err != nil:
-				s.log.Error("failed to reconcile runs of stack; retrying", "stack", name, "err", err)
-				requeueAt = s.store.Now().Add(retryDelay)
-			}
-			deadlines.Set(name, requeueAt)
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
-		case <-deadlines.Fires(s.store.Now()):
-		}
+// runsController starts, stops and prunes cron jobs and one-off tasks. Its keys are stack names.
+func (s *clusterState) runsController() controller.Controller {
+	reconcile := func(ctx context.Context, r controller.Request) (time.Time, error) {
+		return s.advanceRuns(ctx, swarm.StackName(r.Key))
 	}
+	return controller.Controller{Name: "runs", Store: s.store, Keys: s.stacksWithRuns, Reconcile: reconcile}
 }
 
 // stacksWithRuns returns the stacks whose runs may need attention. These are the stacks that
 // changed, and the stacks that have a run on a node that changed.
-func (s *clusterState) stacksWithRuns(changes store.Touched) map[swarm.StackName]bool {
-	view, names := s.store.View(), make(map[swarm.StackName]bool)
-	for _, name := range changes.Stacks {
-		names[name] = true
-	}
-	if changes.Everything {
-		for _, record := range view.Stacks() {
-			names[record.Name] = true
-		}
+func (s *clusterState) stacksWithRuns(changes store.Touched) (names []string) {
+	view := s.store.View()
+	for _, name := range changedStacks(view, changes) {
+		names = append(names, string(name))
 	}
 	for _, id := range changes.Written {
 		for _, task := range view.TasksOn(id) {
 			if task.Run != nil {
-				names[task.Service.Stack()] = true
+				names = append(names, string(task.Service.Stack()))
 			}
+		}
+	}
+	return names
+}
+
+// changedStacks returns the stacks that changed, some possibly twice.
+func changedStacks(view *store.View, changes store.Touched) []swarm.StackName {
+	names := slices.Clip(changes.Stacks)
+	if changes.Everything {
+		for record := range view.EachStack() {
+			names = append(names, record.Name)
 		}
 	}
 	return names
