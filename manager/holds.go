@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/internal/holds"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -24,53 +25,36 @@ import (
 // next window, this also notices when the clock is set.
 const holdCheckInterval = time.Second
 
-// releaseHolds is the controller that accepts held commits once their rules allow it.
-func (r *renderer) releaseHolds(ctx context.Context) error {
-	touched := r.store.Subscribe()
-	defer touched.Close()
-	held := make(map[swarm.StackName]time.Time) // the value is the end of the backoff after an error
-	for {
-		changes, changed := touched.Take()
-		names := changes.Stacks
-		if changes.Everything {
-			for _, record := range r.store.View().Stacks() {
-				names = append(names, record.Name)
-			}
+// holdsController accepts held commits once their rules allow it. Any change may release any of them.
+func (r *renderer) holdsController() controller.Controller {
+	held := make(map[swarm.StackName]bool)
+	reconcile := func(ctx context.Context, request controller.Request) (requeueAt time.Time, _ error) {
+		for _, name := range changedStacks(r.store.View(), request.Changes) {
+			held[name] = true
 		}
-		for _, name := range names {
-			if _, known := held[name]; !known {
-				held[name] = time.Time{}
-			}
+		if r.checkHeld(ctx, held); len(held) > 0 {
+			requeueAt = r.store.Now().Add(holdCheckInterval)
 		}
-		if err := r.checkHeld(ctx, held); err != nil {
-			return err
-		}
-		var tick <-chan time.Time
-		if len(held) > 0 {
-			tick = time.After(holdCheckInterval)
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
-		case <-tick:
-		}
+		return requeueAt, nil
 	}
+	return controller.Controller{Name: "holds", Store: r.store, Reconcile: reconcile}
 }
 
-// checkHeld updates the given stacks and forgets those that are not held. The only error that it
-// returns is store.ErrNotLeader.
-func (r *renderer) checkHeld(ctx context.Context, held map[swarm.StackName]time.Time) error {
+// checkHeld updates the given stacks and forgets those that are not held.
+func (r *renderer) checkHeld(ctx context.Context, held map[swarm.StackName]bool) {
 	opens := make(map[*swarm.DeployRules]time.Time)
 	for _, name := range slices.Sorted(maps.Keys(held)) {
 		view := r.store.View()
 		record, _ := view.Stack(name)
 		if !record.Held() {
 			delete(held, name)
-			continue
 		}
 		source, watched := view.Source(record.Source)
-		if !watched || source.Suspended != "" || record.Frozen() || time.Now().Before(held[name]) {
+		if !record.Held() || !watched || source.Suspended != "" || record.Frozen() {
+			controller.Report(ctx, string(name), nil)
+			continue
+		}
+		if controller.BackingOff(ctx, string(name)) || ctx.Err() != nil { // recording a failure is itself a change
 			continue
 		}
 		rules := source.Status.Rules
@@ -78,17 +62,10 @@ func (r *renderer) checkHeld(ctx context.Context, held map[swarm.StackName]time.
 			opens[rules] = holds.NextWindow(rules, r.now())
 		}
 		problem := holds.Environment{Rules: rules, Opens: opens[rules], Stack: view.Stack}.Check(name)
-		switch err := r.updateHold(ctx, record, problem); {
-		case ctx.Err() != nil:
-			return nil
-		case errors.Is(err, store.ErrNotLeader):
-			return err
-		case err != nil && !errors.Is(err, store.ErrStale): // a stale record has changed, which brings it back
-			r.log.Error("failed to release held commit; retrying", "stack", name, "err", err)
-			held[name] = time.Now().Add(retryDelay)
+		if err := r.updateHold(ctx, record, problem); !errors.Is(err, store.ErrStale) { // its change brings it back
+			controller.Report(ctx, string(name), err)
 		}
 	}
-	return nil
 }
 
 // updateHold records why a commit is held, or releases it if problem is nil.

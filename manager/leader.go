@@ -63,7 +63,7 @@ func (l *leader) controllers() []controller.Controller {
 		controller.Wrap("stacks", l.stacks.follow),   // calls advance
 		controller.Wrap("builds", l.runBuilds),       // builds the images that accepted commits lack
 		controller.Wrap("traffic", l.collectTraffic),
-		controller.Wrap("holds", l.commits.releaseHolds),
+		l.commits.holdsController(),
 		controller.Wrap("volume-moves", l.moveVolumes),
 		controller.Wrap("standby", l.keepStandbyCopies),
 		controller.Wrap("images", l.images.Run),
