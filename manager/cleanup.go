@@ -17,27 +17,12 @@ import (
 // cleanupInterval is how often the leader runs garbage collection.
 const cleanupInterval = time.Hour
 
-// cleanUpHourly runs periodic garbage collection. It:
+// cleanUp runs periodic garbage collection. It:
 //   - deletes orphaned volumes and keyspaces, and the old copies of moved volumes, after their retention period
 //   - deletes the git objects of removed sources
 //   - rotates old keys
 //
 // Blobs are not included, because each manager collects its own; see KeepBlobs.
-func (l *leader) cleanUpHourly(ctx context.Context) error {
-	tick := time.NewTicker(cleanupInterval)
-	defer tick.Stop()
-	for {
-		if err := l.cleanUp(ctx); err != nil && ctx.Err() == nil {
-			l.log.Warn("hourly cleanup failed", "err", err)
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-	}
-}
-
 func (l *leader) cleanUp(ctx context.Context) error {
 	view := l.store.View()
 	if err := l.expireVolumes(ctx, view); err != nil {

@@ -2,7 +2,6 @@ package manager
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -17,21 +16,10 @@ const (
 // It opens the term anew for that: windows and deadlines that are open begin
 // again, instead of ending at once.
 func (l *leader) keepTime(ctx context.Context) error {
-	tick := time.NewTicker(clockEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-		behind := l.store.Behind()
-		if behind < clockApart {
-			continue
-		}
-		l.log.Warn("clock jumped forward; restarting the timeouts of running rollouts", "by", behind)
-		if err := l.propose(ctx, store.Command{Lead: &store.Lead{Node: l.config.Node}}); errors.Is(err, store.ErrNotLeader) {
-			return err
-		}
+	behind := l.store.Behind()
+	if behind < clockApart {
+		return nil
 	}
+	l.log.Warn("clock jumped forward; restarting the timeouts of running rollouts", "by", behind)
+	return l.propose(ctx, store.Command{Lead: &store.Lead{Node: l.config.Node}})
 }

@@ -1,7 +1,6 @@
 package manager
 
 import (
-	"context"
 	"log/slog"
 	"path/filepath"
 	"sync/atomic"
@@ -33,16 +32,11 @@ func TestARolloutHasItsTimeAnewWhenTheClockIsPutForward(t *testing.T) {
 			Stack: "shop", Version: record.Version, Rollout: &swarm.Rollout{ID: 1, Phase: swarm.PhaseProgressing, Began: state.Now()},
 		}}}))
 
-		ctx, cancel := context.WithCancel(t.Context())
-		ended := make(chan error, 1)
-		go func() { ended <- m.keepTime(ctx) }()
 		skew.Store(int64(3 * time.Hour))
-		time.Sleep(clockEvery + time.Second)
+		must(t, m.keepTime(t.Context()))
 		record, _ = state.View().Stack("shop")
 		if since := state.Now().Sub(record.Rollout.Opened); state.Behind() > clockApart || since > time.Minute {
 			t.Errorf("the cluster's time is %s behind; the rollout's windows count from %s ago", state.Behind(), since)
 		}
-		cancel()
-		must(t, <-ended)
 	})
 }

@@ -70,10 +70,10 @@ func (l *leader) controllers() []controller.Controller {
 		controller.Wrap("site", l.site.Lead),        // backs up the state, and recovers a lost site
 		controller.Wrap("site-fence", l.fence.Lead), // notices that the cluster was restored elsewhere
 		l.runsController(),
-		controller.Wrap("cleanup", l.cleanUpHourly),
+		controller.Poll("cleanup", cleanupInterval, l.cleanUp),
 		controller.Wrap("managers", l.voters().Lead),
 		controller.Wrap("floating-ip", func(ctx context.Context) error { return cluster.ReconcileFloatingIP(ctx, l.store, l.log) }),
-		controller.Wrap("clock", l.keepTime),
+		controller.PollLater("clock", clockEvery, l.keepTime),
 	}
 }
 
