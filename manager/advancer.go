@@ -2,11 +2,11 @@ package manager
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/internal/traffic"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -24,6 +24,8 @@ type advancer struct {
 	traffic    *traffic.Collector
 	copies     *hostCopies
 	unreported map[swarm.StackName]time.Time // when each stack went down or recovered; the entry is removed once an event reports it
+
+	storesSlots bool // all managers support swarm.ReplicaLevel
 }
 
 func newAdvancer(renderer *renderer) *advancer {
@@ -36,47 +38,36 @@ func newAdvancer(renderer *renderer) *advancer {
 // follow reconciles every stack that a Raft log entry changed or whose deadline has passed. Stacks
 // that are waiting for capacity are requeued when some may have been freed.
 func (a *advancer) follow(ctx context.Context) error {
-	touched := a.store.Subscribe()
-	defer touched.Close()
-	ctx, cancel := context.WithCancel(ctx)
 	defer a.updates.gate.Wait()
 	defer a.copies.running.Wait()
-	defer cancel()
-	storesSlots := a.store.Speaks(swarm.ReplicaLevel)
-	for {
-		changes, changed := touched.Take()
-		if !storesSlots && a.store.Speaks(swarm.ReplicaLevel) { // the last manager was upgraded
-			storesSlots, changes.Everything = true, true
+	a.storesSlots = a.store.Speaks(swarm.ReplicaLevel)
+	return controller.Run(ctx, a.log, controller.Controller{Name: "stacks", Store: a.store, Reconcile: a.reconcile})
+}
+
+// reconcile is one pass over the queue, which has its own deadlines because it orders and batches stacks.
+func (a *advancer) reconcile(ctx context.Context, r controller.Request) (requeueAt time.Time, _ error) {
+	if !a.storesSlots && a.store.Speaks(swarm.ReplicaLevel) { // the last manager was upgraded
+		a.storesSlots, r.Changes.Everything = true, true
+	}
+	for _, batch := range a.queue.Next(a.store.View(), r.Changes, a.store.Now()) {
+		if a.queue.OnlyWaits(batch[0]) && a.placer.RollingBeside(batch[0]) >= placement.MaxRolling {
+			continue // the limit on concurrent rollouts is reached; skipping keeps a long queue cheap
 		}
-		for _, batch := range a.queue.Next(a.store.View(), changes, a.store.Now()) {
-			if a.queue.OnlyWaits(batch[0]) && a.placer.RollingBeside(batch[0]) >= placement.MaxRolling {
-				continue // the limit on concurrent rollouts is reached; skipping keeps a long queue cheap
-			}
-			if err := a.advanceAll(ctx, batch); err != nil || ctx.Err() != nil {
-				return err
-			}
-		}
-		if err := a.dropUnusedNetworks(ctx); errors.Is(err, store.ErrNotLeader) {
-			return err
-		} else if err != nil && ctx.Err() == nil {
-			a.log.Error("failed to remove unused networks", "err", err)
-		}
-		if a.queue.Unfinished() {
-			continue
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
-		case <-a.queue.Deadlines.Fires(a.store.Now()):
+		if a.advanceAll(ctx, batch); ctx.Err() != nil {
+			return requeueAt, nil
 		}
 	}
+	controller.Report(ctx, "unused networks", a.dropUnusedNetworks(ctx)) // the next pass retries
+	requeueAt, _ = a.queue.Deadlines.Next()
+	if a.queue.Unfinished() {
+		requeueAt = a.store.Now()
+	}
+	return requeueAt, nil
 }
 
 // advanceAll advances each stack in the batch by one step. The stacks of a batch do not compete for
-// resources, so they run concurrently and share Raft log writes. The only error returned is
-// store.ErrNotLeader.
-func (a *advancer) advanceAll(ctx context.Context, batch []swarm.StackName) error {
+// resources, so they run concurrently and share Raft log writes.
+func (a *advancer) advanceAll(ctx context.Context, batch []swarm.StackName) {
 	a.allocating.Lock()
 	view := a.store.View()
 	if len(batch) > 1 { // only stacks being removed share a batch; one that was added back is requeued separately
@@ -94,24 +85,18 @@ func (a *advancer) advanceAll(ctx context.Context, batch []swarm.StackName) erro
 	a.allocating.Unlock()
 
 	for i, name := range batch {
-		switch err := errs[i]; {
-		case ctx.Err() != nil:
-			return nil
-		case errors.Is(err, store.ErrNotLeader):
-			return err
-		case errors.Is(err, store.ErrStale): // the record changed concurrently, which requeues the stack
-		case err != nil:
-			a.log.Error("failed to reconcile stack; retrying", "stack", name, "err", err)
-			requeueAt[i] = a.store.Now().Add(retryDelay)
+		if delay := controller.Report(ctx, string(name), errs[i]); ctx.Err() != nil {
+			return
+		} else if delay > 0 {
+			requeueAt[i] = a.store.Now().Add(delay)
 		}
 		record, _ := a.store.View().Stack(name)
 		a.traffic.Track(name, record)
 		a.queue.NoteStep(a.store.View(), name, requeueAt[i], a.dependsOnAllNodes(ctx, name))
 		if a.placer.Lacks(name) { // the current holder may release what the stack lacks
-			a.queue.Deadlines.SetIfEarlier(name, a.store.Now().Add(retryDelay))
+			a.queue.Deadlines.SetIfEarlier(name, a.store.Now().Add(controller.MaxBackoff))
 		}
 	}
-	return nil
 }
 
 // addObstacles keeps a rollout from beginning while another stack still writes its data, or if a grant
