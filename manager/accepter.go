@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
-	"github.com/gitswarm/gitswarm/internal/timers"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/sources"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -18,6 +18,8 @@ import (
 type accepter struct {
 	*renderer
 	watches    *sources.Watches
+	latest     map[swarm.SourceID]gitsync.Report // the last report that had a commit
+	prewarm    *time.Timer
 	caches     map[swarm.SourceID]*sourceCache
 	unreadable map[swarm.SourceID]string // error from reading each source's latest commit
 	regranted  bool                      // the grants changed at the start of this term, so policy is re-evaluated for all stacks
@@ -25,66 +27,82 @@ type accepter struct {
 
 func newAccepter(renderer *renderer, watches *sources.Watches) *accepter {
 	return &accepter{
-		renderer: renderer, watches: watches,
+		renderer: renderer, watches: watches, latest: make(map[swarm.SourceID]gitsync.Report),
 		caches: make(map[swarm.SourceID]*sourceCache), unreadable: make(map[swarm.SourceID]string),
 	}
 }
 
-// follow processes fetch reports one at a time and retries stacks that are waiting.
+// follow processes fetch reports one at a time and retries stacks that are waiting. The keys of its
+// controller are source IDs.
 func (a *accepter) follow(ctx context.Context) error {
-	lastReport := make(map[swarm.SourceID]gitsync.Report) // latest report that had a commit, replayed on retries
-	retries := timers.New[swarm.SourceID]()
-	prepare := time.After(prewarmDelay)
 	defer a.loader.Close()
+	a.prewarm = time.NewTimer(prewarmDelay)
+	calls := make(chan controller.Call)
+	return controller.Run(ctx, a.log,
+		controller.Controller{Name: "commits", Deferred: true, Calls: calls, Reconcile: a.reconcile},
+		controller.Wrap("commits", func(ctx context.Context) error { return a.forward(ctx, calls) }))
+}
+
+// forward turns the events of the watches into calls.
+func (a *accepter) forward(ctx context.Context, calls chan<- controller.Call) error {
 	for {
-		var report gitsync.Report
+		var call controller.Call
 		select {
 		case <-ctx.Done():
 			return nil
-		case report = <-a.watches.Answers():
+		case report := <-a.watches.Answers():
+			call = func(ctx context.Context) string { return a.receive(ctx, report) }
 		case source := <-a.watches.Retries():
-			report = lastReport[source]
-		case <-retries.Fires(time.Now()):
-			report = lastReport[retries.Due(time.Now())]
-		case <-prepare:
-			if len(a.store.View().Sources()) > 0 { // without a source there is no commit to load
-				a.loader.Prepare(ctx)
-			}
+			call = func(context.Context) string { return string(source) }
+		case <-a.prewarm.C:
+			call = a.prepareLoader
 		}
-		if report.Source == "" {
-			continue
-		}
-		if report.Commit != nil {
-			lastReport[report.Source] = gitsync.Report{Source: report.Source, Commit: report.Commit}
-		}
-
-		switch err := a.accept(ctx, report); {
-		case ctx.Err() != nil:
-			return nil
-		case errors.Is(err, store.ErrNotLeader):
-			return err
-		case errors.Is(err, store.ErrStale): // lost a race with an operator
-			retries.Set(report.Source, time.Now())
-		case err != nil:
-			a.log.Error("failed to process commit; retrying", "source", report.Source, "err", err)
-			retries.Set(report.Source, time.Now().Add(retryDelay))
-		case report.Commit != nil:
-			retries.Set(report.Source, a.nextRetry(report.Source))
-		}
-		a.watches.Processed(report)
-		if report.Commit != nil {
-			prepare = time.After(prewarmDelay)
+		select {
+		case <-ctx.Done():
+		case calls <- call:
 		}
 	}
+}
+
+// receive returns the source if its latest commit must be processed.
+func (a *accepter) receive(ctx context.Context, report gitsync.Report) string {
+	if report.Commit != nil {
+		a.latest[report.Source] = report
+		return string(report.Source)
+	}
+	defer a.watches.Processed(report)
+	if err := a.accept(ctx, report); err != nil { // a success says nothing about a commit that keeps failing
+		controller.Report(ctx, string(report.Source), err)
+		return string(report.Source)
+	}
+	return ""
+}
+
+func (a *accepter) reconcile(ctx context.Context, r controller.Request) (time.Time, error) {
+	source := swarm.SourceID(r.Key)
+	report, fetched := a.latest[source]
+	if !fetched {
+		return time.Time{}, nil
+	}
+	a.latest[source] = gitsync.Report{Source: source, Commit: report.Commit} // a retry is not a fetch
+	err := a.accept(ctx, report)
+	if ctx.Err() == nil && !errors.Is(err, store.ErrNotLeader) {
+		a.watches.Processed(report)
+	}
+	a.prewarm.Reset(prewarmDelay)
+	return a.nextRetry(source), err
+}
+
+func (a *accepter) prepareLoader(ctx context.Context) (noKey string) {
+	if len(a.store.View().Sources()) > 0 { // without a source there is no commit to load
+		a.loader.Prepare(ctx)
+	}
+	return ""
 }
 
 // prewarmDelay is how long after a commit the loader process for the next commit is started. The
 // delay leaves the CPU to the rollout that has just begun.
 const prewarmDelay = 3 * time.Second
-
-// retryDelay is how long the leader waits before it retries a step that failed with an internal
-// error, such as a full disk or an unreadable blob.
-const retryDelay = 5 * time.Second
 
 // nextRetry returns when to retry the source's waiting stacks, or the zero time if there are none.
 // A stack waits when it needs something outside its own files, such as a registry or a secret.

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/develop/hostmounts"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -150,7 +151,7 @@ func (a *advancer) awaitHostCopies(ctx context.Context, name swarm.StackName, co
 			delete(a.copies.byStack, name)
 			return ""
 		}
-		c.result, c.retry, c.why = nil, now.Add(retryDelay), err.Error()
+		c.result, c.retry, c.why = nil, now.Add(controller.MaxBackoff), err.Error()
 	default:
 	}
 	return c.why

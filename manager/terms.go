@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/store"
 )
 
@@ -44,7 +45,7 @@ func inTerms(ctx context.Context, leading <-chan bool, leads func() bool, lead f
 			current, ended, again = nil, nil, time.After(termAgain)
 			if ofTerm(err) {
 				failed(err)
-				again = time.After(retryDelay)
+				again = time.After(controller.MaxBackoff)
 			}
 		case <-again:
 			if again = nil; current == nil && leads() {
