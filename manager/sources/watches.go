@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -45,25 +46,16 @@ type watch struct {
 // Lead watches every source of the cluster until ctx is done, starting and stopping watches as
 // sources are added, changed or removed.
 func (s *Watches) Lead(ctx context.Context) error {
-	touched := s.config.Store.Subscribe()
-	defer touched.Close()
 	var watches sync.WaitGroup
 	defer watches.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	defer s.stopAll()
-
-	for first := true; ; first = false {
-		changes, changed := touched.Take()
-		if first || changes.Everything || len(changes.Sources) > 0 {
+	reconcile := func(ctx context.Context, r controller.Request) (never time.Time, _ error) {
+		if r.Changes.Everything || len(r.Changes.Sources) > 0 {
 			s.syncWatches(ctx, s.config.Store.View().Sources(), &watches)
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
-		}
+		return never, nil
 	}
+	return controller.Run(ctx, nil, controller.Controller{Name: "sources", Store: s.config.Store, Reconcile: reconcile})
 }
 
 // syncWatches starts, restarts and stops watches to match sources.
