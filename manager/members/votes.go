@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -38,38 +39,17 @@ type Voters struct {
 // leads, until ctx ends: a node that is to be a manager becomes a voter once its manager
 // answers, and one that is not any more leaves. It also ends rotations of the authority.
 func (v Voters) Lead(ctx context.Context) error {
-	touched := v.Store.Subscribe()
-	defer touched.Close()
-	tick := time.NewTicker(memberEvery)
-	defer tick.Stop()
-	due := true
-	said := "" // the last complaint: a manager that is away is worth one line
-	for {
-		news, changed := touched.Take()
-		var err error
-		if due || concernsMembers(v.Store.View(), v.Store.Members(), news) {
-			err = errors.Join(v.matchMembers(ctx), v.FinishRotation(ctx))
+	c := controller.Poll("managers", memberEvery, func(ctx context.Context) error {
+		return errors.Join(v.matchMembers(ctx), v.FinishRotation(ctx))
+	})
+	c.Store, c.Explained = v.Store, true // a manager that does not respond is a condition of its node
+	c.Keys = func(changes store.Touched) []string {
+		if concernsMembers(v.Store.View(), v.Store.Members(), changes) {
+			return []string{controller.All}
 		}
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case errors.Is(err, store.ErrNotLeader):
-			return err
-		case err != nil && err.Error() != said:
-			said = err.Error()
-			v.Log.Warn("failed to add or remove managers; retrying", "err", err)
-		case err == nil && due:
-			said = ""
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
-			due = false
-		case <-tick.C:
-			due = true
-		}
+		return nil
 	}
+	return controller.Run(ctx, v.Log, c)
 }
 
 // concernsMembers reports whether news are of a manager, by its role or by its
