@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/floatingip/election"
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -72,27 +72,17 @@ func parseFloatingIP(text string, nodes []swarm.Node, networks []swarm.Allocated
 // ReconcileFloatingIP keeps the members of the floating IP's election in line with the settings and
 // the nodes, until ctx is canceled. It runs on the leader.
 func ReconcileFloatingIP(ctx context.Context, state *store.Store, log *slog.Logger) error {
-	changes := state.Subscribe()
-	defer changes.Close()
-	for ; ctx.Err() == nil; _ = sleep.For(ctx, floatingIPSpacing) {
-		_, changed := changes.Take()
+	reconcile := func(ctx context.Context, _ controller.Request) (requeueAt time.Time, err error) {
 		view := state.View()
-		var recheck <-chan time.Time
-		if c, _ := view.Cluster(); c.Settings.FloatingIP.Address != "" || c.FloatingIP.Address != "" {
-			recheck = time.After(floatingIPRecheck)
-			if next := election.NextConfig(c, view.Nodes(), state.Now()); !reflect.DeepEqual(next, c.FloatingIP) {
-				c.FloatingIP = next
-				_, err := state.Propose(ctx, store.Command{PutCluster: &c})
-				if err != nil && !errors.Is(err, store.ErrStale) && ctx.Err() == nil {
-					log.Warn("failed to update the members of the floating IP; retrying", "err", err)
-				}
-			}
+		c, _ := view.Cluster()
+		if c.Settings.FloatingIP.Address == "" && c.FloatingIP.Address == "" {
+			return requeueAt, nil
 		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-recheck:
+		if next := election.NextConfig(c, view.Nodes(), state.Now()); !reflect.DeepEqual(next, c.FloatingIP) {
+			c.FloatingIP = next
+			_, err = state.Propose(ctx, store.Command{PutCluster: &c})
 		}
+		return state.Now().Add(floatingIPRecheck), err
 	}
-	return nil
+	return controller.Run(ctx, log, controller.Controller{Name: "floating-ip", Store: state, Debounce: floatingIPSpacing, Reconcile: reconcile})
 }
