@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -28,7 +28,7 @@ type Nodes interface {
 
 // Collector polls the nodes while any rollout has an analysis.
 type Collector struct {
-	wake chan struct{}
+	wake controller.Signal
 
 	mu          sync.Mutex
 	stacks      map[swarm.StackName]map[analysis]counters
@@ -45,7 +45,7 @@ type counters map[swarm.NodeID]map[uint64]swarm.Traffic
 
 // NewCollector returns a Collector that tracks nothing.
 func NewCollector() *Collector {
-	return &Collector{wake: make(chan struct{}, 1), stacks: map[swarm.StackName]map[analysis]counters{}}
+	return &Collector{wake: controller.NewSignal(), stacks: map[swarm.StackName]map[analysis]counters{}}
 }
 
 // Track starts or stops collecting for a stack, as its record requires. The zero record stands for
@@ -66,11 +66,10 @@ func (c *Collector) Track(stack swarm.StackName, record swarm.StackRecord) {
 			tracked[key] = counters{}
 		}
 	}
-	c.stacks[stack] = tracked
-	select {
-	case c.wake <- struct{}{}:
-	default:
+	if len(c.stacks) == 0 { // otherwise it is polling already
+		c.wake.Notify()
 	}
+	c.stacks[stack] = tracked
 }
 
 // Totals returns the cluster-wide counts of a stack by service, and the nodes that missed the last
@@ -91,21 +90,17 @@ func (c *Collector) Totals(stack swarm.StackName) (map[string]swarm.TrafficRepor
 
 // Run polls the nodes until ctx is done.
 func (c *Collector) Run(ctx context.Context, nodes Nodes) error {
-	for ctx.Err() == nil {
+	reconcile := func(ctx context.Context, _ controller.Request) (requeueAt time.Time, _ error) {
 		c.mu.Lock()
 		stacks := slices.Sorted(maps.Keys(c.stacks))
 		c.mu.Unlock()
 		if len(stacks) > 0 {
 			c.record(nodes.Traffic(ctx, stacks))
-			_ = sleep.For(ctx, pollInterval)
-			continue
+			requeueAt = time.Now().Add(pollInterval)
 		}
-		select {
-		case <-ctx.Done():
-		case <-c.wake:
-		}
+		return requeueAt, nil
 	}
-	return nil
+	return controller.Run(ctx, nil, controller.Controller{Name: "traffic", Wake: c.wake, Deferred: true, Reconcile: reconcile})
 }
 
 func (c *Collector) record(reports map[swarm.NodeID][]swarm.TrafficReport, unreachable map[swarm.NodeID]bool) {
