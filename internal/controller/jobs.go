@@ -2,7 +2,12 @@ package controller
 
 import (
 	"context"
+	"errors"
+	"log/slog"
 	"sync"
+
+	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/manager/store"
 )
 
 // Jobs keeps slow work, such as requests to nodes and buckets, off a controller's goroutine. At most
@@ -41,4 +46,16 @@ func (j *Jobs) Unlock(key string) { j.keys.Delete(key) }
 func (j *Jobs) Busy(key string) bool {
 	_, busy := j.keys.Load(key)
 	return busy
+}
+
+// Persist records the result of a job: it calls propose until that succeeds, the result is stale, or
+// the term is over.
+func Persist(ctx context.Context, log *slog.Logger, propose func() error) {
+	for ; ctx.Err() == nil; _ = sleep.For(ctx, minBackoff) {
+		err := propose()
+		if err == nil || ctx.Err() != nil || errors.Is(err, store.ErrStale) {
+			return
+		}
+		log.Warn("failed to record a result; will retry", "err", err)
+	}
 }

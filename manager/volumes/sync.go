@@ -33,7 +33,7 @@ type Syncer interface {
 func (m *Mover) resume(ctx context.Context, move Move, try func() error) error {
 	for {
 		err := try()
-		if err == nil || move.Began.After(m.started) || m.Store.Now().Sub(m.started) > reconnectTimeout || sleep.For(ctx, retryDelay) != nil {
+		if err == nil || move.Began.After(m.started) || m.Store.Now().Sub(m.started) > reconnectTimeout || sleep.For(ctx, pollInterval) != nil {
 			return err
 		}
 	}
@@ -50,7 +50,7 @@ func (m *Mover) precopy(ctx context.Context, move Move) {
 		}
 		stopping := tracker.snapshot()
 		stopping.Precopy = false
-		if m.propose(ctx, stopping) == nil || sleep.For(ctx, retryDelay) != nil {
+		if m.propose(ctx, stopping) == nil || sleep.For(ctx, pollInterval) != nil {
 			return
 		}
 	}
@@ -70,7 +70,7 @@ func (m *Mover) catchUp(ctx context.Context, move Move, tracker *progressTracker
 			return m.Prepare(ctx, move) // the stack may have changed
 		}
 		for m.isBusy(ctx, move) {
-			if err := sleep.For(ctx, retryDelay); err != nil {
+			if err := sleep.For(ctx, pollInterval); err != nil {
 				return err
 			}
 		}

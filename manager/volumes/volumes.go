@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/internal/disruption"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -24,7 +24,7 @@ import (
 
 const (
 	progressInterval = 2 * time.Second // between progress entries in the Raft log
-	retryDelay       = time.Second     // after an error that does not fail the move itself
+	pollInterval     = time.Second     // while a move waits for its nodes or for another operation
 )
 
 // Agents is the interface to the nodes' daemons.
@@ -112,29 +112,10 @@ func Underway(volumes []swarm.KeptVolume) []Move {
 // Run executes moves until ctx is done. Copies in progress are then canceled, and the next leader
 // restarts them.
 func (m *Mover) Run(ctx context.Context) error {
-	touched := m.Store.Subscribe()
-	defer touched.Close()
-	ctx, cancel := context.WithCancel(ctx)
 	defer m.done.Wait()
-	defer cancel()
-	for {
-		_, changed := touched.Take()
-		var retry <-chan time.Time
-		if err := m.step(ctx); errors.Is(err, store.ErrNotLeader) {
-			return err
-		} else if err != nil && ctx.Err() == nil {
-			if !errors.Is(err, store.ErrStale) { // ErrStale is a concurrent change and needs only a retry
-				m.Log.Error("volume move failed to advance; retrying", "err", err)
-			}
-			retry = time.After(retryDelay)
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
-		case <-retry:
-		}
-	}
+	c := controller.Poll("volume-moves", 0, m.step)
+	c.Store = m.Store
+	return controller.Run(ctx, m.Log, c)
 }
 
 // step advances each move as far as possible without blocking.
@@ -265,14 +246,8 @@ func (m *Mover) finish(ctx context.Context, move Move, cause error) {
 	if cause != nil {
 		problem = withHostnames(m.Store.View(), move, cause.Error())
 	}
-	for ctx.Err() == nil { // if ctx is done, the move was canceled or the next leader restarts it
-		err := m.end(ctx, move, problem)
-		if err == nil || ctx.Err() != nil || errors.Is(err, store.ErrStale) || errors.Is(err, store.ErrNotLeader) {
-			return
-		}
-		m.Log.Error("failed to record end of volume move; retrying", "volume", move.Volumes[0], "err", err)
-		_ = sleep.For(ctx, retryDelay) // the loop condition checks ctx
-	}
+	// If ctx is done first, the move was canceled or the next leader restarts it.
+	controller.Persist(ctx, m.Log.With("volume", move.Volumes[0]), func() error { return m.end(ctx, move, problem) })
 }
 
 // end records that a move has finished. An empty problem means success.
