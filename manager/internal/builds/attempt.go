@@ -69,12 +69,12 @@ func (c *Controller) start(ctx context.Context, build swarm.Build, nodes []swarm
 		if c.report(ctx, recordErr); recordErr != nil || err != nil && !interrupted && !a.final(err) {
 			delay := backoff.Delay(time.Second, maxBackoff, build.Attempts)
 			a.retryAt = time.Now().Add(delay)
-			time.AfterFunc(delay, c.poke)
+			time.AfterFunc(delay, c.wake.Notify)
 		}
 		c.logs.Delete(build.ID)
 		a.log.close()
 		a.done.Store(true)
-		c.poke()
+		c.wake.Notify()
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/buildproto"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/dispatcher"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
@@ -67,7 +68,7 @@ type Config struct {
 // A Controller runs the build queue for one leader term.
 type Controller struct {
 	Config
-	wake    chan struct{} // capacity 1
+	wake    controller.Signal
 	writing chan struct{} // a lock that is held while a record is read, changed and proposed
 	workers sync.WaitGroup
 	logs    sync.Map // *buildLog of running attempts, by build ID
@@ -83,44 +84,29 @@ type Controller struct {
 // New returns a Controller.
 func New(config Config) *Controller {
 	return &Controller{
-		Config: config, wake: make(chan struct{}, 1), writing: make(chan struct{}, 1),
+		Config: config, wake: controller.NewSignal(), writing: make(chan struct{}, 1),
 		attempts: map[string]*attempt{}, notified: map[swarm.StackName]uint64{},
 	}
 }
 
 // Run carries out the builds that stacks need until ctx is canceled.
 func (c *Controller) Run(ctx context.Context) error {
-	changes := c.Store.Subscribe()
-	defer changes.Close()
 	defer c.workers.Wait()
-	tick := time.NewTicker(sweepInterval)
-	defer tick.Stop()
-	for {
-		touched, changed := changes.Take()
-		if view := c.Store.View(); c.concerned(view, touched) {
-			c.report(ctx, c.reconcile(ctx, view))
+	reconcile := func(ctx context.Context, r controller.Request) (never time.Time, err error) {
+		if r.Resync {
+			controller.Report(ctx, "sweep", c.sweep(ctx, c.Store.View()))
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
-		case <-c.wake:
-		case <-tick.C:
-			c.report(ctx, c.sweep(ctx, c.Store.View()))
+		if view := c.Store.View(); c.concerned(view, r.Changes) {
+			err = c.reconcile(ctx, view)
 		}
+		return never, err
 	}
+	return controller.Run(ctx, c.Log, controller.Controller{Name: "builds", Store: c.Store, Resync: sweepInterval, Wake: c.wake, Reconcile: reconcile})
 }
 
 func (c *Controller) report(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrStale) {
 		c.Log.Warn("failed to update builds; retrying", "err", err)
-	}
-}
-
-func (c *Controller) poke() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
 	}
 }
 
