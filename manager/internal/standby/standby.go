@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/backoff"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -66,7 +66,7 @@ type Controller struct {
 	images  imagePuller
 	sweeper sweeper
 	seeding chan struct{} // semaphore for syncs that copy everything
-	calls   chan func()   // run by the loop
+	calls   chan controller.Call
 	stopped chan struct{}
 	jobs    sync.WaitGroup
 
@@ -79,7 +79,7 @@ type Controller struct {
 // New returns a Controller.
 func New(config Config) *Controller {
 	return &Controller{
-		Config: config, seeding: make(chan struct{}, maxSeeding), calls: make(chan func()), stopped: make(chan struct{}),
+		Config: config, seeding: make(chan struct{}, maxSeeding), calls: make(chan controller.Call), stopped: make(chan struct{}),
 		index:    index{stacks: make(map[swarm.StackName]indexedStack), unread: make(map[swarm.StackName]bool)},
 		recorded: make(map[swarm.VolumeID]bool), groups: make(map[string]*groupState),
 	}
@@ -121,27 +121,10 @@ type memory struct {
 
 // Run maintains the copies until ctx is done.
 func (c *Controller) Run(ctx context.Context) error {
-	touched := c.Store.Subscribe()
-	defer touched.Close()
 	defer c.jobs.Wait()
 	defer close(c.stopped)
-	c.jobs.Go(func() { c.sweepNodes(ctx) })
-	for {
-		changes, changed := touched.Take()
-		var due <-chan time.Time
-		if at := c.step(ctx, changes); !at.IsZero() {
-			due = time.After(at.Sub(c.Store.Now()))
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
-			_ = sleep.For(ctx, stepSpacing) // the next select sees ctx
-		case call := <-c.calls:
-			call()
-		case <-due:
-		}
-	}
+	return controller.Run(ctx, c.Log, c.sweepController(),
+		controller.Controller{Name: "standby", Store: c.Store, Debounce: stepSpacing, Calls: c.calls, Reconcile: c.step})
 }
 
 var errStopped = errors.New("this manager is no longer the leader; try again")
@@ -150,7 +133,7 @@ var errStopped = errors.New("this manager is no longer the leader; try again")
 func (c *Controller) inLoop(ctx context.Context, call func()) error {
 	done := make(chan struct{})
 	select {
-	case c.calls <- func() { call(); close(done) }:
+	case c.calls <- func(context.Context) string { call(); close(done); return controller.All }:
 		<-done
 		return nil
 	case <-c.stopped:
@@ -167,13 +150,10 @@ func (c *Controller) GroupOf(ctx context.Context, volume swarm.KeptVolume) (g Gr
 }
 
 // step starts and cancels jobs without blocking. It returns when the next job is due, or zero.
-func (c *Controller) step(ctx context.Context, changes store.Touched) (next time.Time) {
+func (c *Controller) step(ctx context.Context, r controller.Request) (next time.Time, err error) {
 	view, now := c.Store.View(), c.Store.Now()
-	if err := c.index.update(ctx, view, changes, c.Content); err != nil && ctx.Err() == nil {
-		c.Log.Warn("failed to read standby policies; retrying", "err", err)
-		next = now.Add(retryDelay)
-	}
-	groups := c.findGroups(view, changes.Everything)
+	err = c.index.update(ctx, view, r.Changes, c.Content) // the other groups go on
+	groups := c.findGroups(view, r.Changes.Everything)
 	c.sweeper.observe(view, groups)
 	for key, state := range c.groups {
 		if _, exists := groups[key]; !exists {
@@ -194,7 +174,7 @@ func (c *Controller) step(ctx context.Context, changes store.Touched) (next time
 			next = at
 		}
 	}
-	return next
+	return next, err
 }
 
 func (c *Controller) stateOf(key string) *groupState {

@@ -8,8 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/backoff"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -97,36 +96,31 @@ func (s *sweeper) isWanted(id swarm.VolumeID) bool {
 	return s.wanted[id]
 }
 
-// sweepNodes removes copies that are no longer needed, until ctx is done. It retries a node with backoff.
-func (c *Controller) sweepNodes(ctx context.Context) {
+// sweepController removes copies that are no longer needed. It retries a node with backoff.
+func (c *Controller) sweepController() controller.Controller {
 	full := time.Now().Add(firstFullSweep)
 	if wasRestored(c.Store.View()) { // a lost volume may need a copy that the records lack
 		full = time.Now()
 	}
-	type retry struct {
-		failures int
-		at       time.Time
-	}
-	retries := map[swarm.NodeID]retry{}
-	for sleep.For(ctx, sweepInterval) == nil {
+	var retries controller.Retries[swarm.NodeID]
+	return controller.PollLater("standby-cleanup", sweepInterval, func(ctx context.Context) error {
 		all := time.Now().After(full)
 		if all {
 			full = time.Now().Add(fullSweepInterval)
 		}
 		for _, node := range c.sweeper.take(c.Store.View(), all) {
-			last := retries[node]
-			if time.Now().Before(last.at) {
+			if retries.Waiting(node) {
 				c.sweeper.markDirty(node)
 				continue
 			}
-			delete(retries, node)
-			if err := c.sweep(ctx, node); err != nil && ctx.Err() == nil {
+			err := c.sweep(ctx, node)
+			if retries.Record(node, err, sweepInterval, maxSweepBackoff); err != nil && ctx.Err() == nil {
 				c.Log.Warn("failed to remove unused standby copies; retrying", "node", node, "err", err)
-				retries[node] = retry{last.failures + 1, time.Now().Add(backoff.Delay(sweepInterval, maxSweepBackoff, last.failures))}
 				c.sweeper.markDirty(node)
 			}
 		}
-	}
+		return nil
+	})
 }
 
 func (c *Controller) sweep(ctx context.Context, node swarm.NodeID) error {
