@@ -2,14 +2,13 @@ package clusterimages
 
 import (
 	"context"
+	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/gitswarm/gitswarm/internal/backoff"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -30,9 +29,7 @@ type term struct {
 	retained  uint64 // index of the view for which usage was last recorded
 	checked   map[swarm.NodeID]nodeCheck
 	repairs   errgroup.Group
-
-	mu      sync.Mutex
-	retries map[swarm.Digest]retry
+	retries   controller.Retries[swarm.Digest]
 }
 
 type nodeCheck struct {
@@ -41,35 +38,27 @@ type nodeCheck struct {
 	instance string
 }
 
-type retry struct {
-	failures int
-	at       time.Time
-}
-
 // Run maintains the images until ctx is done.
 func (c *Controller) Run(ctx context.Context) error {
 	if c.Agents == nil {
 		return nil
 	}
-	t := &term{Controller: c, checked: make(map[swarm.NodeID]nodeCheck), retries: make(map[swarm.Digest]retry)}
+	t := &term{Controller: c, checked: make(map[swarm.NodeID]nodeCheck)}
 	t.repairs.SetLimit(maxRepairs)
-	var registryImages sync.WaitGroup
-	defer registryImages.Wait()
-	registryImages.Go(func() { c.keepSpares(ctx) })
-	registryImages.Go(func() { c.restorePulledImages(ctx) })
-	for sleep.For(ctx, pollInterval) == nil {
-		if len(c.Store.View().ClusterImages()) == 0 {
-			continue
-		}
-		if err := t.retain(ctx); err != nil && ctx.Err() == nil {
-			c.Log.Warn("failed to determine which images are in use; retrying", "err", err)
-		}
-		t.checkHolders(ctx)
-		t.forgetFailedRestores()
-		t.startRepairs(ctx)
-		t.removeRestoredBlobs()
+	err := controller.Run(ctx, c.Log, controller.PollLater("images", pollInterval, t.reconcile), c.spareController(), c.restoreController())
+	return errors.Join(err, t.repairs.Wait())
+}
+
+func (t *term) reconcile(ctx context.Context) error {
+	if len(t.Store.View().ClusterImages()) == 0 {
+		return nil
 	}
-	return t.repairs.Wait()
+	err := t.retain(ctx)
+	t.checkHolders(ctx)
+	t.forgetFailedRestores()
+	t.startRepairs(ctx)
+	t.removeRestoredBlobs()
+	return err
 }
 
 // checkHolders asks nodes whether they still have their copies: periodically, and whenever they
@@ -113,27 +102,25 @@ func (t *term) startRepairs(ctx context.Context) {
 	view := t.Store.View()
 	images := slices.DeleteFunc(view.ClusterImages(), func(image swarm.ClusterImage) bool { return !needsRepair(view, image) })
 	slices.SortStableFunc(images, func(a, b swarm.ClusterImage) int { return len(b.Services) - len(a.Services) })
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	previous := t.retries
-	t.retries = make(map[swarm.Digest]retry)
 	for _, image := range images {
-		last := previous[image.Manifest]
-		t.retries[image.Manifest] = last
-		if _, busy := t.copying.Load(image.Manifest); busy || time.Now().Before(last.at) {
+		if _, busy := t.copying.Load(image.Manifest); busy || t.retries.Waiting(image.Manifest) {
 			continue
 		}
 		t.repairs.TryGo(func() error {
-			if err := t.Replicate(ctx, image.Manifest); err != nil && ctx.Err() == nil && last.failures == 0 {
+			err := t.Replicate(ctx, image.Manifest)
+			view, outcome := t.Store.View(), err
+			if after, _ := view.ClusterImage(image.Manifest); err == nil && needsRepair(view, after) {
+				outcome = errTooFewCopies
+			}
+			if _, repeated := t.retries.Record(image.Manifest, outcome, pollInterval, maxRetryDelay); err != nil && ctx.Err() == nil && !repeated {
 				t.Log.Warn("failed to add a copy of an image; retrying", "image", image.Name(), "digest", image.Manifest, "err", err)
 			}
-			t.mu.Lock()
-			defer t.mu.Unlock()
-			t.retries[image.Manifest] = retry{last.failures + 1, time.Now().Add(backoff.Delay(pollInterval, maxRetryDelay, last.failures))}
 			return nil
 		})
 	}
 }
+
+var errTooFewCopies = errors.New("the image still has too few copies")
 
 func needsRepair(view *store.View, image swarm.ClusterImage) bool {
 	if lasting := len(lastingHolders(view, image.Manifest)); lasting >= swarm.ImageCopies {

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/offsite"
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -177,17 +177,17 @@ func (t *term) removeRestoredBlobs() {
 	os.RemoveAll(t.RestoredDir)
 }
 
-// restorePulledImages stands in for unavailable registries until ctx is done.
-func (c *Controller) restorePulledImages(ctx context.Context) {
+// restoreController stands in for unavailable registries.
+func (c *Controller) restoreController() controller.Controller {
 	type attempt struct {
 		node     swarm.NodeID
 		manifest swarm.Digest
 	}
 	var tried map[attempt]time.Time
-	for sleep.For(ctx, pollInterval) == nil {
+	return controller.PollLater("image-restores", pollInterval, func(ctx context.Context) error {
 		view := c.Store.View()
 		if !keepsPulled(view) {
-			continue
+			return nil
 		}
 		var loads errgroup.Group
 		loads.SetLimit(maxRepairs)
@@ -201,11 +201,9 @@ func (c *Controller) restorePulledImages(ctx context.Context) {
 				}
 			}
 		}
-		if err := loads.Wait(); err != nil && ctx.Err() == nil {
-			c.Log.Warn("failed to restore a registry image from a backup target; retrying", "err", err)
-		}
 		tried = recent
-	}
+		return loads.Wait()
+	})
 }
 
 // wantPulled returns the nodes that should get a registry image from a backup unless they have it:

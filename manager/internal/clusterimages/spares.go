@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/backoff"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/internal/imagepeers"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -26,17 +26,19 @@ type soleUse struct {
 }
 
 type spare struct {
-	retry
-	node swarm.NodeID // empty if the last attempt failed
+	failures int
+	at       time.Time    // of the next attempt
+	node     swarm.NodeID // empty if the last attempt failed
 }
 
-// keepSpares copies each registry image that runs on only one node to a second node, so that its
+// spareController copies each registry image that runs on only one node to a second node, so that its
 // replicas can be rescheduled while the registry is unavailable. A spare copy is only a cache: it
 // is not recorded, and gives way under disk pressure.
-func (c *Controller) keepSpares(ctx context.Context) {
+func (c *Controller) spareController() controller.Controller {
 	spares := make(map[swarm.Digest]spare)
 	var uses map[swarm.Digest]soleUse
-	for index := uint64(0); sleep.For(ctx, sparePollInterval) == nil; {
+	var index uint64
+	return controller.PollLater("spare-images", sparePollInterval, func(ctx context.Context) error {
 		if view := c.Store.View(); view.Index() != index && len(view.Nodes()) > 1 {
 			uses, index = c.soleUses(ctx, view), view.Index()
 			maps.DeleteFunc(spares, func(manifest swarm.Digest, _ spare) bool { return uses[manifest].name == "" })
@@ -47,13 +49,14 @@ func (c *Controller) keepSpares(ctx context.Context) {
 			if time.Now().Before(last.at) && (last.node == "" || node.StoresImages() && node.ID != use.task.Node) {
 				continue
 			}
-			next := spare{retry{at: time.Now().Add(spareRefresh)}, c.placeSpare(ctx, manifest, use)}
+			next := spare{at: time.Now().Add(spareRefresh), node: c.placeSpare(ctx, manifest, use)}
 			if next.node == "" {
-				next.retry = retry{last.failures + 1, time.Now().Add(backoff.Delay(sparePollInterval, spareRefresh, last.failures))}
+				next.failures, next.at = last.failures+1, time.Now().Add(backoff.Delay(sparePollInterval, spareRefresh, last.failures))
 			}
 			spares[manifest] = next
 		}
-	}
+		return nil
+	})
 }
 
 // soleUses ignores previews, jobs and stacks that are being rolled out.
