@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/forge"
 	"github.com/gitswarm/gitswarm/manager/internal/imageupdate/versions"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -63,13 +64,13 @@ type Edit struct {
 type Controller struct {
 	Config
 	lookups *lookups
-	wake    chan struct{}
+	wake    controller.Signal
 }
 
 // New returns a Controller. It proposes nothing until Lead is called.
 func New(config Config) *Controller {
 	return &Controller{
-		Config: config, wake: make(chan struct{}, 1),
+		Config: config, wake: controller.NewSignal(),
 		lookups: &lookups{registry: config.Registry, hosts: make(map[string]*host)},
 	}
 }
@@ -91,25 +92,21 @@ type schedule struct {
 
 // Lead proposes updates until ctx is canceled.
 func (c *Controller) Lead(ctx context.Context) error {
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
 	var schedules map[target]schedule
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-c.wake:
+	reconcile := func(ctx context.Context, r controller.Request) (never time.Time, _ error) {
+		if r.Woken {
 			for t, s := range schedules {
 				s.next, s.forgeDue = time.Time{}, time.Time{}
 				schedules[t] = s
 			}
-		case <-tick.C:
 		}
 		if c.Store.Speaks(swarm.BuildLevel) {
 			schedules = c.reconcileAll(ctx, schedules)
 		}
 		c.lookups.evict(time.Now())
+		return never, nil
 	}
+	return controller.Run(ctx, c.Log, controller.Controller{Name: "image-updates", Resync: pollInterval, Deferred: true, Wake: c.wake, Reconcile: reconcile})
 }
 
 func (c *Controller) reconcileAll(ctx context.Context, before map[target]schedule) map[target]schedule {

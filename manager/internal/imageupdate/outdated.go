@@ -44,10 +44,7 @@ func (c *Controller) Outdated(ctx context.Context, name swarm.StackName, refresh
 	}
 	group.Wait()
 	if refresh {
-		select {
-		case c.wake <- struct{}{}:
-		default:
-		}
+		c.wake.Notify()
 	}
 	return images, ctx.Err()
 }
