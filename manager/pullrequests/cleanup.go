@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/previews"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -19,15 +20,8 @@ const cleanupInterval = 5 * time.Second
 // idle previews. It does not remove the previews of closed pull requests; feedback.Reviewer does
 // that by calling EndPreview.
 func (r *Runner) Lead(ctx context.Context) error {
-	tick := time.NewTicker(cleanupInterval)
-	defer tick.Stop()
 	hosts, watch := map[string]bool{}, new(previews.Watch)
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	return controller.Run(ctx, r.Log, controller.PollLater("previews", cleanupInterval, func(ctx context.Context) error {
 		view := r.Store.View()
 		if expired := previews.Expired(view.Previews(), time.Now()); len(expired) > 0 {
 			names, err := r.removeStacks(ctx, expired, "")
@@ -38,7 +32,8 @@ func (r *Runner) Lead(ctx context.Context) error {
 			_, err := r.Store.Propose(ctx, store.Command{DropCertificate: &certificate})
 			r.logRemoval(ctx, err, "certificate", certificate.Names)
 		}
-	}
+		return nil
+	}))
 }
 
 // logRemoval logs the result of a removal. A conflict with a concurrent change is not logged; the
