@@ -18,7 +18,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -81,8 +81,8 @@ type term struct {
 
 	mu        sync.Mutex
 	inFlight  map[string][]string // names being ordered, by certificate ID
-	orderDone chan struct{}       // signaled when an order ends; capacity 1
-	clients   map[string]client   // keyed by directory URL
+	orderDone controller.Signal
+	clients   map[string]client // keyed by directory URL
 }
 
 // wallClock returns the real time, which certificates and CAs use. The cluster's clock may run
@@ -96,30 +96,17 @@ const minReconcileInterval = time.Second
 // Lead orders and renews certificates until ctx is done. The next leader resumes any unfinished
 // orders.
 func (r *Renewer) Lead(ctx context.Context, hosts Hosts) error {
-	t := &term{Renewer: r, inFlight: make(map[string][]string), orderDone: make(chan struct{}, 1), clients: make(map[string]client)}
+	t := &term{Renewer: r, inFlight: make(map[string][]string), orderDone: controller.NewSignal(), clients: make(map[string]client)}
 	defer t.running.Wait()
-	t.running.Go(func() { t.pollRenewalInfo(ctx) })
-	changes := r.Store.Subscribe()
-	defer changes.Close()
-	for {
-		_, changed := changes.Take()
+	reconcile := func(ctx context.Context, _ controller.Request) (time.Time, error) {
 		nextRun, err := t.reconcile(ctx, hosts)
-		if err != nil && ctx.Err() == nil {
-			r.Log.Warn("failed to reconcile certificates; retrying", "err", err)
-			nextRun = wallClock().Add(10 * time.Second)
+		if err != nil {
+			return time.Time{}, err
 		}
-		timer := time.NewTimer(max(nextRun.Sub(wallClock()), minReconcileInterval))
-		select {
-		case <-ctx.Done():
-		case <-timer.C:
-		case <-changed:
-		case <-t.orderDone:
-		}
-		timer.Stop()
-		if sleep.For(ctx, minReconcileInterval) != nil {
-			return nil
-		}
+		return r.Store.Now().Add(max(nextRun.Sub(wallClock()), minReconcileInterval)), nil
 	}
+	return controller.Run(ctx, r.Log, controller.PollLater("renewal-info", renewalInfoInterval, t.pollRenewalInfo),
+		controller.Controller{Name: "certificates", Store: r.Store, Wake: t.orderDone, Debounce: minReconcileInterval, Reconcile: reconcile})
 }
 
 // reconcile runs one reconciliation pass and returns when the next one is due.

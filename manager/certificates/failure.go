@@ -35,10 +35,7 @@ func (t *term) startOrder(ctx context.Context, authority authority, request requ
 		t.mu.Lock()
 		delete(t.inFlight, id)
 		t.mu.Unlock()
-		select {
-		case t.orderDone <- struct{}{}:
-		default:
-		}
+		t.orderDone.Notify()
 	})
 }
 

@@ -371,18 +371,17 @@ func renewalTime(leaf *x509.Certificate, info *acme.RenewalInfo) time.Time {
 // renewal, for example before a mass revocation.
 const renewalInfoInterval = 6 * time.Hour
 
-// pollRenewalInfo schedules earlier renewals when the CA requests them. It runs until ctx is done.
-func (t *term) pollRenewalInfo(ctx context.Context) {
-	for sleep.For(ctx, renewalInfoInterval) == nil {
-		authority := t.authorityFor(t.Settings(t.Store.View()))
-		for _, c := range t.Store.View().Certificates() {
-			if c.Issuer == authority.directory && c.Unused.IsZero() && c.Order == nil {
-				if err := t.checkRenewalInfo(ctx, authority, c); err != nil && ctx.Err() == nil {
-					t.Log.Debug("failed to get certificate renewal information", "host", c.Names[0], "err", err)
-				}
+// pollRenewalInfo schedules earlier renewals when the CA requests them.
+func (t *term) pollRenewalInfo(ctx context.Context) error {
+	authority := t.authorityFor(t.Settings(t.Store.View()))
+	for _, c := range t.Store.View().Certificates() {
+		if c.Issuer == authority.directory && c.Unused.IsZero() && c.Order == nil {
+			if err := t.checkRenewalInfo(ctx, authority, c); err != nil && ctx.Err() == nil {
+				t.Log.Debug("failed to get certificate renewal information", "host", c.Names[0], "err", err)
 			}
 		}
 	}
+	return nil
 }
 
 func (t *term) checkRenewalInfo(ctx context.Context, authority authority, c swarm.HostCertificate) error {
