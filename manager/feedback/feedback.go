@@ -18,9 +18,9 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/codec"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/githubapp"
 	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/forge"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -83,11 +83,8 @@ type report struct {
 
 // Lead reports commit statuses until ctx is canceled.
 func (r *Reporter) Lead(ctx context.Context, contents func(context.Context, swarm.Digest) (*swarm.Stack, error)) error {
-	sub := r.Store.Subscribe()
-	defer sub.Close()
 	reports := make(map[swarm.SourceID]*report)
-	for {
-		_, changed := sub.Take()
+	reconcile := func(ctx context.Context, _ controller.Request) (requeueAt time.Time, _ error) {
 		inProgress := false
 		for _, source := range r.Store.View().Sources() {
 			rep := reports[source.ID]
@@ -109,19 +106,12 @@ func (r *Reporter) Lead(ctx context.Context, contents func(context.Context, swar
 				r.updateStatus(ctx, source, rep, contents)
 			}
 		}
-
-		var recheck <-chan time.Time
 		if inProgress {
-			recheck = time.After(statusInterval)
+			requeueAt = r.Store.Now().Add(statusInterval)
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-changed:
-		case <-recheck:
-		}
-		_ = sleep.For(ctx, debounceDelay) // cancellation is handled by the select above
+		return requeueAt, nil
 	}
+	return controller.Run(ctx, r.Log, controller.Controller{Name: "commit-statuses", Store: r.Store, Debounce: debounceDelay, Reconcile: reconcile})
 }
 
 // newReport starts a report for the source's head commit. The rate limit backoff carries over from

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/forge"
 	"github.com/gitswarm/gitswarm/manager/reviews"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -31,7 +32,8 @@ type Reviewer struct {
 	Planner  control.Planner // required
 	Previews Previews        // required
 
-	announced chan swarm.SourceID
+	announced sync.Map // sources whose pull requests must be listed again
+	wake      controller.Signal
 }
 
 // Previews starts and removes preview environments.
@@ -45,20 +47,17 @@ func NewReviewer(config Config, previews Previews) *Reviewer {
 	if config.Client == nil {
 		config.Client = http.DefaultTransport
 	}
-	return &Reviewer{Config: config, Previews: previews, announced: make(chan swarm.SourceID, 16)}
+	return &Reviewer{Config: config, Previews: previews, wake: controller.NewSignal()}
 }
 
 // Announce signals that a webhook arrived for source. It does not block.
 func (r *Reviewer) Announce(source swarm.SourceID) {
-	select {
-	case r.announced <- source:
-	default: // the next periodic listing picks up the change
-	}
+	r.announced.Store(source, true)
+	r.wake.Notify()
 }
 
 // repoState is the leader's in-memory state for one source's repository.
 type repoState struct {
-	wake      chan struct{}          // signaled when a webhook arrives
 	head      swarm.Revision         // head of the tracked branch
 	tree      *gitsync.Tree          // tree of head
 	config    *gitsync.OnPullRequest // pull_requests setting at head; nil if absent
@@ -85,50 +84,31 @@ type pullState struct {
 // Lead reconciles pull requests until ctx is canceled. Each source has its own goroutine, so a slow
 // forge does not delay other sources.
 func (r *Reviewer) Lead(ctx context.Context, contents func(context.Context, swarm.Digest) (*swarm.Stack, error)) error {
-	var sources sync.WaitGroup
-	defer sources.Wait()
-	known := make(map[swarm.SourceID]*repoState)
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for {
+	var rounds controller.Jobs
+	defer rounds.Wait()
+	known := make(map[swarm.SourceID]*repoState) // a removed source stays, because it may be added again
+	reconcile := func(ctx context.Context, request controller.Request) (never time.Time, _ error) {
 		for _, source := range r.Store.View().Sources() {
-			if known[source.ID] == nil {
-				repo := &repoState{wake: make(chan struct{}, 1), pulls: make(map[int]*pullState)}
-				known[source.ID] = repo
-				sources.Go(func() { r.watchSource(ctx, source.ID, repo, contents) })
+			repo := cmp.Or(known[source.ID], &repoState{pulls: make(map[int]*pullState)})
+			known[source.ID] = repo
+			if _, announced := r.announced.Load(source.ID); announced || !request.Woken {
+				rounds.Start(ctx, string(source.ID), func(ctx context.Context) error { r.catchUp(ctx, source.ID, repo, contents); return nil })
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case source := <-r.announced:
-			if repo := known[source]; repo != nil {
-				select {
-				case repo.wake <- struct{}{}:
-				default: // a wakeup is already pending
-				}
-			}
-		case <-tick.C:
-		}
+		return never, nil
 	}
+	return controller.Run(ctx, r.Log, controller.Controller{Name: "pull-requests", Resync: pollInterval, Wake: r.wake, Reconcile: reconcile})
 }
 
-// watchSource reconciles one source's pull requests until ctx is canceled. It keeps running if the
-// source is removed, because the source may be added again.
-func (r *Reviewer) watchSource(ctx context.Context, id swarm.SourceID, repo *repoState, contents func(context.Context, swarm.Digest) (*swarm.Stack, error)) {
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for {
+// catchUp runs a round for a source, and another whenever a webhook arrived during the last one.
+func (r *Reviewer) catchUp(ctx context.Context, id swarm.SourceID, repo *repoState, contents func(context.Context, swarm.Digest) (*swarm.Stack, error)) {
+	for again := true; again && ctx.Err() == nil; _, again = r.announced.Load(id) {
+		if _, announced := r.announced.LoadAndDelete(id); announced {
+			repo.lastList = time.Time{}
+		}
 		source, watched := r.Store.View().Source(id)
 		if watched && source.Suspended == "" && source.Status.Head != "" && r.Store.Speaks(store.ReviewsLevel) {
 			r.reconcile(ctx, source, repo, contents)
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-repo.wake:
-			repo.lastList = time.Time{}
-		case <-tick.C:
 		}
 	}
 }
