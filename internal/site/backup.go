@@ -35,13 +35,11 @@ func (t *term) startDueBackups(ctx context.Context) {
 		if target.ReadOnly || !due(target, recordOf(view, target.Name), t.digest, now) {
 			continue
 		}
-		t.start(target.Name, func() {
+		t.jobs.Start(ctx, target.Name, func(ctx context.Context) error {
 			if !due(target, recordOf(t.Store.View(), target.Name), digestOf(t.Store.View()), t.Store.Now()) {
-				return // a backup ended after the view was taken, or the digest was outdated
+				return nil // a backup ended after the view was taken, or the digest was outdated
 			}
-			if err := t.backUp(ctx, target.Name); err != nil && ctx.Err() == nil {
-				t.Log.Warn("failed to back up the cluster's state; will retry", "target", target.Name, "err", err)
-			}
+			return t.backUp(ctx, target.Name)
 		})
 	}
 }
@@ -111,12 +109,12 @@ func (c *Controller) BackUp(ctx context.Context, target string) (swarm.StateBack
 	}
 	ctx, stop := c.Store.WhileLeader(ctx)
 	defer stop()
-	for !t.lock(target) { // a running backup may have missed the caller's last change
+	for !t.jobs.TryLock(target) { // a running backup may have missed the caller's last change
 		if sleep.For(ctx, 100*time.Millisecond) != nil {
 			return swarm.StateBackup{}, context.Cause(ctx)
 		}
 	}
-	defer t.unlock(target)
+	defer t.jobs.Unlock(target)
 	if err := t.backUp(ctx, target); err != nil {
 		return swarm.StateBackup{}, fmt.Errorf("back up the cluster's state to %s: %w", target, err)
 	}

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/offsite"
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/store"
 )
 
@@ -38,10 +38,10 @@ type Fence struct {
 
 // Lead claims the targets for the cluster's epoch, and keeps checking them until ctx is done.
 func (f *Fence) Lead(ctx context.Context) error {
-	for ; ctx.Err() == nil; _ = sleep.For(ctx, fenceInterval) {
+	return controller.Run(ctx, nil, controller.Poll("site-fence", fenceInterval, func(ctx context.Context) error {
 		_ = f.Check(ctx) // status reports the result
-	}
-	return nil
+		return nil
+	}))
 }
 
 // Check returns an error if the cluster is a rehearsal or has been superseded.

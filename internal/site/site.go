@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/offsite"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -71,7 +72,7 @@ func New(config Config) *Controller { return &Controller{Config: config} }
 // term holds a Controller's state for one leadership term.
 type term struct {
 	*Controller
-	running sync.WaitGroup
+	jobs controller.Jobs // uploads and imports, by target, so that a target that hangs delays no other
 
 	digest   swarm.Digest // of the state; see digestOf
 	digested time.Time
@@ -79,7 +80,6 @@ type term struct {
 	imagesPruned sync.Map // target → time.Time
 
 	mu       sync.Mutex
-	busy     map[string]bool    // targets with a running upload or import
 	refusals map[part]failure   // of restores that did not start
 	imports  map[string]failure // by target
 	warnings []string           // from imports
@@ -114,51 +114,17 @@ func note[K comparable](failures map[K]failure, key K, err error, now time.Time)
 
 // Lead runs until ctx is done. The next leader continues from the records in the store.
 func (c *Controller) Lead(ctx context.Context) error {
-	t := &term{Controller: c, busy: map[string]bool{}, refusals: map[part]failure{}, imports: map[string]failure{}}
+	t := &term{Controller: c, refusals: map[part]failure{}, imports: map[string]failure{}}
 	c.term.Store(t)
 	defer c.term.Store(nil)
-	defer t.running.Wait()
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for {
-		if view := c.Store.View(); len(view.BackupTargets()) > 0 && c.Store.Speaks(swarm.RecoveryLevel) {
-			if err := t.advanceRecovery(ctx); err != nil && ctx.Err() == nil {
-				c.Log.Warn("failed to continue the site recovery; retrying", "err", err)
-			}
+	defer t.jobs.Wait()
+	return controller.Run(ctx, c.Log, controller.Poll("site", pollInterval, func(ctx context.Context) (err error) {
+		if len(c.Store.View().BackupTargets()) > 0 && c.Store.Speaks(swarm.RecoveryLevel) {
+			err = t.advanceRecovery(ctx)
 			t.startDueBackups(ctx)
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-	}
-}
-
-// lock reserves a target for one operation. It returns false if another one is running.
-func (t *term) lock(target string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	busy := t.busy[target]
-	t.busy[target] = true
-	return !busy
-}
-
-func (t *term) unlock(target string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	delete(t.busy, target)
-}
-
-// start runs an operation on a target in the background, unless the target is busy. A target that
-// hangs therefore never delays another one.
-func (t *term) start(target string, operation func()) {
-	if t.lock(target) {
-		t.running.Go(func() {
-			defer t.unlock(target)
-			operation()
-		})
-	}
+		return err
+	}))
 }
 
 // recordOf returns the record of a target, which is empty before the first backup.

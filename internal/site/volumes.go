@@ -87,11 +87,12 @@ func (t *term) startImports(ctx context.Context, view *store.View, record swarm.
 		if t.Store.Now().Sub(last) < importRetryDelay {
 			continue
 		}
-		t.start(name, func() {
+		t.jobs.Start(ctx, name, func(ctx context.Context) error {
 			err := t.importBackups(ctx, record, name)
 			t.mu.Lock()
 			defer t.mu.Unlock()
 			note(t.imports, name, err, t.Store.Now())
+			return nil // the recovery's progress shows the error
 		})
 	}
 }
