@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -202,7 +203,7 @@ func (t *term) begin(ctx context.Context, s target, from swarm.Task, by string) 
 	}
 	if err := t.put(ctx, backup); err != nil {
 		if errors.Is(err, store.ErrUncertain) { // the record may have been committed, so mark it as ended
-			t.running.Go(func() { t.finish(ctx, backup, err) })
+			t.jobs.Go(func() { t.finish(ctx, backup, err) })
 		}
 		return backup, err
 	}
@@ -210,7 +211,7 @@ func (t *term) begin(ctx context.Context, s target, from swarm.Task, by string) 
 	writing, cancel := context.WithCancelCause(ctx)
 	t.cancels.Store(backup.Volume, cancel)
 	result := backup
-	t.running.Go(func() {
+	t.jobs.Go(func() {
 		defer cancel(nil)
 		writing, stop := context.WithTimeoutCause(writing, limit, backupError{swarm.BackupTimedOut,
 			fmt.Errorf("timed out after %s; if the backup needs longer, raise timeout: in x-gitswarm.backup", limit)})
@@ -247,21 +248,5 @@ func (m *Controller) ended(backup swarm.Backup, cause error) swarm.Backup {
 func (t *term) finish(ctx context.Context, backup swarm.Backup, cause error) {
 	backup = t.ended(backup, cause)
 	t.storeManifest(ctx, backup)
-	t.retryUntilRecorded(ctx, backup.Volume, func() error { return t.put(ctx, backup) })
-}
-
-// retryUntilRecorded calls the given function until it succeeds in storing the result of a
-// long-running step. The volume stays locked until then. If ctx is done first, the next leader
-// cleans up.
-func (t *term) retryUntilRecorded(ctx context.Context, volume swarm.VolumeID, record func() error) {
-	for ctx.Err() == nil {
-		err := record()
-		if err == nil || errors.Is(err, store.ErrStale) {
-			return
-		}
-		if ctx.Err() == nil {
-			t.Log.Error("failed to record backup or restore result; retrying", "volume", volume, "err", err)
-		}
-		_ = sleep.For(ctx, time.Second) // the loop condition checks ctx
-	}
+	controller.Persist(ctx, t.Log.With("volume", backup.Volume), func() error { return t.put(ctx, backup) })
 }

@@ -72,7 +72,7 @@ func (t *term) beginRequestedDrill(ctx context.Context, volume swarm.VolumeID, i
 func (t *term) reconcileDrills(ctx context.Context, targets []target) error {
 	view, now := t.Store.View(), t.Store.Now()
 	busy := slices.ContainsFunc(view.Restores(), func(r swarm.Restore) bool { return r.Phase < swarm.RestoreDone })
-	if _, measuring := t.busy.Load(automaticDrillKey); busy || measuring || !t.Store.Speaks(swarm.RecoveryLevel) {
+	if busy || t.jobs.Busy(automaticDrillKey) || !t.Store.Speaks(swarm.RecoveryLevel) {
 		return nil // a drill must not slow down a real restore either
 	}
 	var next target

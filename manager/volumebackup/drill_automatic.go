@@ -80,7 +80,7 @@ func (t *term) beginAutomaticDrill(ctx context.Context, s target, backup swarm.B
 	// A file backup is checked against its digests. Whether the service starts without a network
 	// would say nothing about it.
 	job.Staging.Automatic, job.Staging.SkipVerify = true, backup.Files
-	t.background(ctx, automaticDrillKey, func(ctx context.Context) error {
+	t.jobs.Start(ctx, automaticDrillKey, func(ctx context.Context) error {
 		if err := cmp.Or(checkContained(job), t.checkRoom(ctx, job)); err != nil {
 			return t.recordSkipped(ctx, s.service.Stack(), s.volume, err)
 		}

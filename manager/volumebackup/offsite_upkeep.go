@@ -49,7 +49,7 @@ func (t *term) upkeep(ctx context.Context, key string, interval time.Duration, w
 	if !t.offsite.due(key, time.Now()) {
 		return
 	}
-	t.background(ctx, key, func(ctx context.Context) error {
+	t.jobs.Start(ctx, key, func(ctx context.Context) error {
 		err := work(ctx)
 		t.offsite.finished(key, time.Now(), interval, err)
 		return err

@@ -33,14 +33,14 @@ func (t *term) relocate(ctx context.Context, volume swarm.VolumeID) error {
 	}
 	for _, b := range slices.Backward(view.BackupsOf(volume)) {
 		key := "move " + string(volume) + " " + b.ID
-		if !b.Good() || !besideVolume(view, b) || !nodeReady(view, b.Node) || inUse(view, b) || t.backingOff(key) {
+		if !b.Good() || !besideVolume(view, b) || !nodeReady(view, b.Node) || inUse(view, b) || t.retries.Waiting(key) {
 			continue
 		}
 		if Choose(view.Nodes(), b.Node, nil) == b.Node {
 			return nil
 		}
 		if err := t.moveBackup(ctx, view, b); err != nil {
-			t.backOff(key)
+			t.retries.Record(key, err, retryDelay, retryDelay)
 			return fmt.Errorf("move backup %s of volume %s off the volume's node: %w", b.ID, volume, err)
 		}
 		return nil

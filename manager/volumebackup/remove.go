@@ -77,7 +77,7 @@ func (t *term) applyRetention(ctx context.Context, s target, volumeOf map[swarm.
 // that is locked or unreachable does not hold up the deletion of the other.
 func (t *term) deleteCopies(ctx context.Context, view *store.View, b swarm.Backup) (gone bool, err error) {
 	offsiteGone, key := b.Offsite.Target == "", "delete from "+b.Offsite.Target+" "+string(b.Volume)
-	if !offsiteGone && !b.Offsite.Locked.After(t.Store.Now()) && !t.backingOff(key) {
+	if !offsiteGone && !b.Offsite.Locked.After(t.Store.Now()) && !t.retries.Waiting(key) {
 		deleting, cancel := context.WithTimeout(ctx, deleteTimeout)
 		defer cancel()
 		err = t.deleteOffsite(deleting, b)
@@ -85,7 +85,7 @@ func (t *term) deleteCopies(ctx context.Context, view *store.View, b swarm.Backu
 		if locked, ok := errors.AsType[*offsite.LockedError](err); ok && locked.Until.After(t.Store.Now()) {
 			err = nil
 		} else if err != nil {
-			t.backOff(key)
+			t.retries.Record(key, err, retryDelay, retryDelay)
 		}
 	}
 	fileGone := t.deleteFile(ctx, view, b)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -123,13 +124,13 @@ func (t *term) launch(ctx context.Context, job restoreJob) error {
 	node, _ := t.Store.View().Node(job.To)
 	job.boot = node.Description.Instance
 	t.restores.cancels.Store(job.Key(), cancel)
-	t.background(ctx, "restore "+job.Key(), func(ctx context.Context) error {
+	t.jobs.Start(ctx, "restore "+job.Key(), func(ctx context.Context) error {
 		defer t.restores.cancels.Delete(job.Key())
 		defer cancel()
 		if cause := t.stage(staging, &job); cause != nil && staging.Err() == nil {
 			kind, cause := t.explainFailure(staging, job, cause)
 			if staging.Err() == nil {
-				t.retryUntilRecorded(ctx, job.Volume, func() error { return t.failRestore(ctx, job.Restore, kind, cause) })
+				controller.Persist(ctx, t.Log.With("volume", job.Volume), func() error { return t.failRestore(ctx, job.Restore, kind, cause) })
 			}
 		}
 		return t.conclude(ctx, job.Restore)
@@ -215,7 +216,7 @@ func (t *term) advanceRestores(ctx context.Context) error {
 				errs = append(errs, err)
 			}
 		}
-		t.background(ctx, "restore "+r.Key(), func(ctx context.Context) error { return t.conclude(ctx, r) })
+		t.jobs.Start(ctx, "restore "+r.Key(), func(ctx context.Context) error { return t.conclude(ctx, r) })
 	}
 	return errors.Join(errs...)
 }

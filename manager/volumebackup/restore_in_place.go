@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -36,7 +37,7 @@ func (t *term) stepInPlace(ctx context.Context, view *store.View, r swarm.Restor
 
 	case swarm.RestoreCopying:
 		if _, started := t.restores.filling.LoadOrStore(r.Key(), true); !started {
-			t.running.Go(func() { t.finishRestore(ctx, r, swarm.RestoreStarting, t.copyFiles(ctx, r)) })
+			t.jobs.Go(func() { t.finishRestore(ctx, r, swarm.RestoreStarting, t.copyFiles(ctx, r)) })
 		}
 		return nil
 
@@ -59,7 +60,7 @@ func (t *term) stepInPlace(ctx context.Context, view *store.View, r swarm.Restor
 		}
 		r.Phase = swarm.RestoreFilling
 		t.restores.filling.Store(r.Key(), true)
-		t.running.Go(func() { t.finishRestore(ctx, r, swarm.RestoreDone, t.runRestoreCommand(ctx, r, task)) })
+		t.jobs.Go(func() { t.finishRestore(ctx, r, swarm.RestoreDone, t.runRestoreCommand(ctx, r, task)) })
 		return nil
 
 	case swarm.RestoreFilling:
@@ -121,7 +122,7 @@ func (m *Controller) abort(ctx context.Context, r swarm.Restore, cause error) er
 // finishRestore records the phase that follows a long-running step, or aborts the restore if the
 // step failed.
 func (t *term) finishRestore(ctx context.Context, r swarm.Restore, next swarm.RestorePhase, cause error) {
-	t.retryUntilRecorded(ctx, r.Volume, func() error {
+	controller.Persist(ctx, t.Log.With("volume", r.Volume), func() error {
 		if cause != nil {
 			return t.abort(ctx, r, cause)
 		}

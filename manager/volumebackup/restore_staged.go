@@ -48,7 +48,7 @@ func (t *term) stage(ctx context.Context, job *restoreJob) error {
 	if job.Staging.Automatic {
 		reserve = free / 2
 	}
-	t.running.Go(func() { stop(t.watchSpace(ctx, node, staged, reserve)) })
+	t.jobs.Go(func() { stop(t.watchSpace(ctx, node, staged, reserve)) })
 
 	drill := job.Staging.Drill
 	for _, step := range []struct {

@@ -42,7 +42,7 @@ func newFixture(t *testing.T) *fixture {
 		contents:   func(context.Context, swarm.Digest) (*swarm.Stack, error) { return s.stack, nil },
 		users:      func(*store.View, swarm.NodeID, []swarm.VolumeID) []swarm.Task { return nil },
 	}
-	t.Cleanup(s.running.Wait)
+	t.Cleanup(s.jobs.Wait)
 	s.node("n1", swarm.NodeReady)
 	s.node("n2", swarm.NodeReady)
 	s.do(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{Name: "shop"}}}})
@@ -98,7 +98,7 @@ func TestFailedProposalDoesNotLeaveVolumeHeld(t *testing.T) {
 		if (err != nil) != (failing == 1) {
 			t.Errorf("proposal %d failed: begin returned %v", failing, err)
 		}
-		s.running.Wait()
+		s.jobs.Wait()
 		if _, running := Running(s.Store.View().BackupsOf("shop/data")); running || s.held() {
 			t.Errorf("proposal %d failed: running = %t, held = %t; want neither", failing, running, s.held())
 		}

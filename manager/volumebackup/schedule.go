@@ -36,7 +36,7 @@ func (t *term) reconcile(ctx context.Context) error {
 		errs = append(errs, err)
 	}
 	for _, s := range targets {
-		t.background(ctx, "retention of "+string(s.service), func(ctx context.Context) error {
+		t.jobs.Start(ctx, "retention of "+string(s.service), func(ctx context.Context) error {
 			return errors.Join(t.applyRetention(ctx, s, volumeOf), t.relocate(ctx, s.volume))
 		})
 	}
@@ -45,7 +45,7 @@ func (t *term) reconcile(ctx context.Context) error {
 		t.startImports(ctx)
 	}
 	t.reconcileOffsite(ctx)
-	t.background(ctx, "old restores", func(ctx context.Context) error { return t.pruneRestores(ctx, view, t.Store.Now()) })
+	t.jobs.Start(ctx, "old restores", func(ctx context.Context) error { return t.pruneRestores(ctx, view, t.Store.Now()) })
 	return errors.Join(append(errs, t.reconcileDrills(ctx, targets))...)
 }
 

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -78,22 +79,17 @@ type Users = func(view *store.View, node swarm.NodeID, volumes []swarm.VolumeID)
 type Controller struct {
 	Config
 
-	requests    chan leaderRequest
+	calls       chan controller.Call
+	current     *term                                                // used only on the Lead goroutine
 	propose     func(context.Context, store.Command) (uint64, error) // Store.Propose; replaced in tests
 	offsite     offsiteState
 	importRound atomic.Int64 // incremented to have the backups of every node listed again
 	imported    sync.Map     // importRound at the start of each node's last import, by swarm.NodeID
 }
 
-// leaderRequest is an operation to run on the Lead goroutine.
-type leaderRequest struct {
-	begin  func(context.Context, *term) error
-	result chan<- error // capacity 1
-}
-
 // New returns a Controller. It starts no backups until Lead is called.
 func New(config Config) *Controller {
-	return &Controller{Config: config, requests: make(chan leaderRequest), propose: config.Store.Propose}
+	return &Controller{Config: config, calls: make(chan controller.Call), propose: config.Store.Propose}
 }
 
 // term holds a Controller's state for one leadership term.
@@ -101,15 +97,15 @@ type term struct {
 	*Controller
 	contents Contents
 	users    Users
-	running  sync.WaitGroup
+	jobs     controller.Jobs
 
 	restores restoreWorkers
 
-	busy    sync.Map // keys of the work that background is running
 	cancels sync.Map // context.CancelCauseFunc of each running backup, by swarm.VolumeID
-	retryAt sync.Map // time.Time before which failed periodic work is not repeated, by key
 	drills  sync.Map // time.Time of this leader's last attempt at a drill that has no result, by swarm.VolumeID
 
+	retries   controller.Retries[string] // of periodic work
+	scheduled time.Time                  // when the schedules were last due
 	postponed map[scheduled]postponement // used only on the Lead goroutine
 }
 
@@ -117,31 +113,30 @@ type term struct {
 // an interrupted backup, and resumes or fails an interrupted restore.
 func (m *Controller) Lead(ctx context.Context, contents Contents, users Users) error {
 	t := &term{Controller: m, contents: contents, users: users}
-	defer t.running.Wait()
+	defer t.jobs.Wait()
 	if err := t.failInterrupted(ctx); err != nil {
 		return err
 	}
-	t.reconcileOffsite(ctx)
-	due, restore := time.NewTicker(scheduleInterval), time.NewTicker(restorePollInterval)
-	defer due.Stop()
-	defer restore.Stop()
-	for {
-		var err error
-		select {
-		case <-ctx.Done():
-			return nil
-		case req := <-m.requests:
-			req.result <- req.begin(ctx, t)
-		case <-restore.C:
-			t.cancelStranded(t.Store.View())
-			err = t.advanceRestores(ctx)
-		case <-due.C:
-			err = t.reconcile(ctx)
-		}
-		if err != nil && ctx.Err() == nil {
-			m.Log.Warn("failed to reconcile volume backups; retrying", "err", err)
-		}
+	m.current = t
+	c := controller.Poll("backups", restorePollInterval, t.tick)
+	c.Calls = m.calls
+	return controller.Run(ctx, m.Log, c)
+}
+
+// tick advances the restores and, less often, the schedules. The first tick starts neither, so that nodes
+// can find a new leader first.
+func (t *term) tick(ctx context.Context) error {
+	if t.scheduled.IsZero() {
+		t.scheduled = time.Now()
+		t.reconcileOffsite(ctx)
+		return nil
 	}
+	if elapsed := time.Since(t.scheduled).Round(restorePollInterval); elapsed >= scheduleInterval {
+		t.scheduled = t.scheduled.Add(elapsed.Truncate(scheduleInterval))
+		controller.Report(ctx, "schedules", t.reconcile(ctx))
+	}
+	t.cancelStranded(t.Store.View())
+	return t.advanceRestores(ctx)
 }
 
 // runOnLeader runs the given function on the Lead goroutine and returns its result. It fails if
@@ -151,7 +146,7 @@ func (m *Controller) runOnLeader(ctx context.Context, begin func(context.Context
 	defer stop()
 	result := make(chan error, 1)
 	select {
-	case m.requests <- leaderRequest{begin, result}:
+	case m.calls <- func(ctx context.Context) string { result <- begin(ctx, m.current); return "" }:
 	case <-leading.Done():
 		return context.Cause(leading)
 	}
