@@ -197,10 +197,15 @@ func (l *loop) reconcile(ctx context.Context, request Request, now func() time.T
 
 // Report records the result of work on a key, and returns how long to wait before a retry, or zero if
 // there is no need to schedule one. The result of Reconcile is reported for it; call Report for the
-// items of a pass that fail independently. The context must come from Reconcile or a Call.
+// items of a pass that fail independently. Outside a controller, as in a simulation, it records nothing.
 func Report(ctx context.Context, key string, err error) (retryAfter time.Duration) {
-	l := ctx.Value(loopKey{}).(*loop)
-	if errors.Is(err, store.ErrNotLeader) {
+	l, running := ctx.Value(loopKey{}).(*loop)
+	switch {
+	case !running && err != nil:
+		return MaxBackoff
+	case !running:
+		return 0
+	case errors.Is(err, store.ErrNotLeader):
 		l.stop(err)
 	}
 	if ctx.Err() != nil {
