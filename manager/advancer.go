@@ -53,8 +53,8 @@ func (a *advancer) reconcile(ctx context.Context, r controller.Request) (requeue
 		if a.queue.OnlyWaits(batch[0]) && a.placer.RollingBeside(batch[0]) >= placement.MaxRolling {
 			continue // the limit on concurrent rollouts is reached; skipping keeps a long queue cheap
 		}
-		if a.advanceAll(ctx, batch); ctx.Err() != nil {
-			return requeueAt, nil
+		if err := a.advanceAll(ctx, batch); err != nil {
+			return requeueAt, err
 		}
 	}
 	controller.Report(ctx, "unused networks", a.dropUnusedNetworks(ctx)) // the next pass retries
@@ -66,8 +66,8 @@ func (a *advancer) reconcile(ctx context.Context, r controller.Request) (requeue
 }
 
 // advanceAll advances each stack in the batch by one step. The stacks of a batch do not compete for
-// resources, so they run concurrently and share Raft log writes.
-func (a *advancer) advanceAll(ctx context.Context, batch []swarm.StackName) {
+// resources, so they run concurrently and share Raft log writes. It fails only if ctx is done.
+func (a *advancer) advanceAll(ctx context.Context, batch []swarm.StackName) error {
 	a.allocating.Lock()
 	view := a.store.View()
 	if len(batch) > 1 { // only stacks being removed share a batch; one that was added back is requeued separately
@@ -86,7 +86,7 @@ func (a *advancer) advanceAll(ctx context.Context, batch []swarm.StackName) {
 
 	for i, name := range batch {
 		if delay := controller.Report(ctx, string(name), errs[i]); ctx.Err() != nil {
-			return
+			return ctx.Err()
 		} else if delay > 0 {
 			requeueAt[i] = a.store.Now().Add(delay)
 		}
@@ -97,6 +97,7 @@ func (a *advancer) advanceAll(ctx context.Context, batch []swarm.StackName) {
 			a.queue.Deadlines.SetIfEarlier(name, a.store.Now().Add(controller.MaxBackoff))
 		}
 	}
+	return nil
 }
 
 // addObstacles keeps a rollout from beginning while another stack still writes its data, or if a grant
