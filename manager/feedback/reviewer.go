@@ -191,11 +191,9 @@ func (r *Reviewer) review(ctx context.Context, pass *round) error {
 		if err = pass.execute(ctx, actions[0]); err != nil {
 			break
 		}
-		select {
-		case <-pass.repo.wake:
+		if _, announced := r.announced.LoadAndDelete(pass.source.ID); announced {
 			pass.repo.lastList, done = time.Time{}, map[string]bool{}
 			err = pass.listOpen(ctx)
-		default:
 		}
 	}
 	pass.repo.prunePulls(pass.source.Reviews)
