@@ -13,10 +13,11 @@ import (
 
 // serveRequests runs the request loop of Lead, without scheduled backups.
 func (s *fixture) serveRequests() {
+	s.current = s.term
 	for {
 		select {
-		case request := <-s.requests:
-			request.result <- request.begin(s.Context(), s.term)
+		case call := <-s.calls:
+			call(s.Context())
 		case <-s.Context().Done():
 			return
 		}
