@@ -15,6 +15,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/tokenbucket"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -119,10 +120,7 @@ func Change(s swarm.CertificateSettings, directory, email, roots *string, useDNS
 // fullAfter returns when the bucket will be full again after n tokens are taken. The full argument
 // is when it would have been full otherwise.
 func (l rateLimit) fullAfter(full, now time.Time, n int) time.Time {
-	if full.Before(now) {
-		full = now
-	}
-	return full.Add(time.Duration(n) * l.interval)
+	return tokenbucket.Bucket{FullAt: full}.Take(now, time.Duration(n)*l.interval).FullAt
 }
 
 // available returns the number of tokens in the bucket and, if it is empty, when the next token is
@@ -131,8 +129,8 @@ func (l rateLimit) available(full, now time.Time) (tokens int, next time.Time) {
 	if l.burst == 0 {
 		return maxInt, time.Time{}
 	}
-	taken := int((full.Sub(now) + l.interval - 1) / l.interval)
-	return l.burst - max(taken, 0), full.Add(-time.Duration(l.burst-1) * l.interval)
+	taken := int((tokenbucket.Bucket{FullAt: full}.Used(now) + l.interval - 1) / l.interval)
+	return l.burst - taken, full.Add(-time.Duration(l.burst-1) * l.interval)
 }
 
 const maxInt = int(^uint(0) >> 1)
@@ -156,8 +154,8 @@ type throttledTransport struct {
 	base     http.RoundTripper
 	interval time.Duration
 
-	mu   sync.Mutex
-	next time.Time
+	mu     sync.Mutex
+	bucket tokenbucket.Bucket
 }
 
 // retryAfterKey is the context key for a *time.Time in which throttledTransport stores the server's
@@ -184,11 +182,8 @@ func (p *throttledTransport) RoundTrip(req *http.Request) (*http.Response, error
 func (p *throttledTransport) reserve(now time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.next.Before(now) {
-		p.next = now
-	}
-	wait := p.next.Sub(now)
-	p.next = p.next.Add(p.interval)
+	wait := p.bucket.Used(now)
+	p.bucket = p.bucket.Take(now, p.interval)
 	return wait
 }
 

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"maps"
 	"math"
 	"net/netip"
 	"strconv"
@@ -8,18 +9,18 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/netutil/clientkey"
+	"github.com/gitswarm/gitswarm/internal/tokenbucket"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// rateLimiter is the per-client rate limiting middleware. It is a token bucket that stores one
-// timestamp per client (GCRA).
+// rateLimiter is the per-client rate limiting middleware. It has a token bucket for each client.
 type rateLimiter struct {
 	requestOnly
 	interval time.Duration // time to refill one token; 0 disables the limit
 	burst    int64         // bucket size
 
 	mu        sync.Mutex
-	clients   map[netip.Addr]time.Time // when each client's bucket will be full again
+	clients   map[netip.Addr]tokenbucket.Bucket
 	lastPrune time.Time
 }
 
@@ -32,7 +33,7 @@ func newRateLimiter(cfg *swarm.RateStep) (middleware, error) {
 		period = time.Second
 	}
 	interval := max(1, period/time.Duration(cfg.Average))
-	return &rateLimiter{interval: interval, burst: max(1, cfg.Burst), clients: map[netip.Addr]time.Time{}}, nil
+	return &rateLimiter{interval: interval, burst: max(1, cfg.Burst), clients: map[netip.Addr]tokenbucket.Bucket{}}, nil
 }
 
 func (s *rateLimiter) onRequest(x *exchange) *response {
@@ -53,21 +54,13 @@ func (s *rateLimiter) take(client netip.Addr, now time.Time) (wait time.Duration
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if now.Sub(s.lastPrune) > time.Minute { // a full bucket is equivalent to no entry
-		for addr, fullAt := range s.clients {
-			if fullAt.Before(now) {
-				delete(s.clients, addr)
-			}
-		}
+		maps.DeleteFunc(s.clients, func(_ netip.Addr, b tokenbucket.Bucket) bool { return b.FullAt.Before(now) })
 		s.lastPrune = now
 	}
-	fullAt := s.clients[client]
-	if fullAt.Before(now) {
-		fullAt = now
-	}
-	fullAt = fullAt.Add(s.interval)
-	if wait = fullAt.Sub(now) - time.Duration(s.burst)*s.interval; wait > 0 {
+	bucket := s.clients[client]
+	if wait = bucket.Used(now) - time.Duration(s.burst-1)*s.interval; wait > 0 {
 		return wait
 	}
-	s.clients[client] = fullAt
+	s.clients[client] = bucket.Take(now, s.interval)
 	return 0
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/tokenbucket"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -63,7 +64,7 @@ type quotas struct {
 
 type quota struct {
 	Stats
-	writes, reads rateLimiter
+	writes, reads tokenbucket.Bucket
 }
 
 func (q *quota) reject(err *kv.Error) error {
@@ -127,7 +128,7 @@ func (s *Server) throttleWrite(ctx context.Context, c *call) error {
 		return err
 	}
 	cost := max(len(c.Ops), 1) + sizeOf(c.Ops)/writeUnit + visited/scanUnit
-	return s.throttle(ctx, c, c.stack, float64(cost), func(q *quota) *rateLimiter { return &q.writes }, "writes")
+	return s.throttle(ctx, c, c.stack, float64(cost), func(q *quota) *tokenbucket.Bucket { return &q.writes }, "writes")
 }
 
 // throttleRead delays a large response until the caller's rate limit allows it.
@@ -135,21 +136,24 @@ func (s *Server) throttleRead(ctx context.Context, c *call, size int64) error {
 	if size <= freeReadSize {
 		return nil
 	}
-	return s.throttle(ctx, c, c.task.Service.Stack(), float64(size)/readBytesPerWrite, func(q *quota) *rateLimiter { return &q.reads }, "reads")
+	return s.throttle(ctx, c, c.task.Service.Stack(), float64(size)/readBytesPerWrite, func(q *quota) *tokenbucket.Bucket { return &q.reads }, "reads")
 }
 
-func (s *Server) throttle(ctx context.Context, c *call, stack swarm.StackName, cost float64, limiter func(*quota) *rateLimiter, action string) (err error) {
+func (s *Server) throttle(ctx context.Context, c *call, stack swarm.StackName, cost float64, limiter func(*quota) *tokenbucket.Bucket, action string) (err error) {
 	if c.operator {
 		return nil
 	}
 	rate := c.view.KVLimits().WriteRate
 	var delay time.Duration
 	s.quotas.update(stack, func(q *quota) {
-		switch delay = limiter(q).reserve(time.Now(), time.Duration(cost/float64(rate)*float64(time.Second))); {
-		case delay > maxDelay:
+		bucket, now := limiter(q), time.Now()
+		if delay = bucket.Used(now) - burst; delay > maxDelay {
 			err = q.reject(kv.Errorf(kv.Throttled,
 				"rate limit exceeded: stack %s %s too much; retry later, or raise the limit with `gitswarm cluster set --kv-write-rate` (now %d per second)", stack, action, rate))
-		case delay > 0:
+			return
+		}
+		*bucket = bucket.Take(now, time.Duration(cost/float64(rate)*float64(time.Second))) // a request of any cost gets through
+		if delay > 0 {
 			q.Delayed++
 		}
 	})
@@ -157,21 +161,4 @@ func (s *Server) throttle(ctx context.Context, c *call, stack swarm.StackName, c
 		return err
 	}
 	return sleep.For(ctx, time.Until(time.Now().Add(delay+releaseInterval-1).Truncate(releaseInterval)))
-}
-
-// rateLimiter is a token bucket that can go into debt, so that a request of any cost gets through.
-type rateLimiter struct {
-	paidUntil time.Time // when the requests so far will have been paid for
-}
-
-// reserve returns how long a request must wait. Unless that exceeds maxDelay, its cost is charged.
-func (l *rateLimiter) reserve(now time.Time, cost time.Duration) time.Duration {
-	if oldest := now.Add(-burst); l.paidUntil.Before(oldest) {
-		l.paidUntil = oldest
-	}
-	delay := l.paidUntil.Sub(now)
-	if delay <= maxDelay {
-		l.paidUntil = l.paidUntil.Add(cost)
-	}
-	return delay
 }
