@@ -156,7 +156,7 @@ func TestFailingControllerBacksOffAndIsReportedWhileOthersRun(t *testing.T) {
 		}
 		time.Sleep(40 * time.Second)
 		synctest.Wait()
-		if s := b.status("broken"); s.Error != errBroken.Error() || s.FailingFor != time.Minute {
+		if s := b.status("broken"); s.Error != errBroken.Error() || !s.Since.Equal(b.began) {
 			b.Errorf("after a minute: %+v", s)
 		}
 		if sound, explained := b.status("sound"), b.status("explained"); sound.Reconciles != 60 || explained.Error != "" {

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -45,7 +46,7 @@ type Status struct {
 
 	// These describe the key that has been failing longest. They are zero if none is failing.
 	Key, Error string
-	FailingFor time.Duration
+	Since      time.Time
 }
 
 // Status returns the state of each controller that has run on this manager, sorted by name.
@@ -54,12 +55,10 @@ func (m *Monitor) Status() (all []Status) {
 		s := value.(*stats)
 		status := Status{Name: name.(string), Reconciles: s.reconciles.Load(), Errors: s.errors.Load(), Busy: time.Duration(s.busy.Load())}
 		s.failures.mu.Lock()
-		now := time.Now()
 		for key, f := range s.failures.failures {
-			lasted := now.Sub(f.since)
-			first := lasted > status.FailingFor || lasted == status.FailingFor && key < status.Key
-			if first && f.count >= failingCount && lasted >= failingTime && !f.forgotten() && !s.explained.Load() {
-				status.Key, status.Error, status.FailingFor = key, f.message, lasted
+			first := status.Key == "" || cmp.Or(f.since.Compare(status.Since), strings.Compare(key, status.Key)) < 0
+			if first && f.count >= failingCount && time.Since(f.since) >= failingTime && !f.forgotten() && !s.explained.Load() {
+				status.Key, status.Error, status.Since = key, f.message, f.since
 			}
 		}
 		s.failures.mu.Unlock()
