@@ -38,6 +38,12 @@ func (s *clusterState) checkMove(ctx context.Context, view *store.View, volume s
 	if users, err = s.checkMovable(ctx, view, move); err != nil {
 		return move, nil, err
 	}
+	// A drain does not make this check: its node takes no new task, so the rollout would wait for the move.
+	for _, task := range users {
+		if record, _ := view.Stack(task.Service.Stack()); placement.IsRolling(record) {
+			return move, nil, fmt.Errorf("a rollout of stack %[1]s is in progress; wait for it with `gitswarm status %[1]s --wait`", record.Name)
+		}
+	}
 	return move, users, s.checkDestination(ctx, view, users, move.Volumes, to, move.Synced)
 }
 
@@ -173,9 +179,6 @@ func (s *clusterState) checkMovable(ctx context.Context, view *store.View, move 
 	for _, task := range users {
 		if _, replica := s.serviceOfTask(view, task); task.Job || !replica {
 			return nil, fmt.Errorf("task %s is using the volume, and a move would interrupt it; wait until it finishes", task.ID)
-		}
-		if record, _ := view.Stack(task.Service.Stack()); placement.IsRolling(record) {
-			return nil, fmt.Errorf("a rollout of stack %[1]s is in progress; wait for it with `gitswarm status %[1]s --wait`", record.Name)
 		}
 	}
 	return users, s.checkOneMember(ctx, view, users)
