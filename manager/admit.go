@@ -130,6 +130,7 @@ func (r *renderer) write(ctx context.Context, p *proposal, command store.Command
 	}
 	if accept := command.AcceptStacks; accept != nil {
 		r.markKeepsSpread(accept, p.candidates)
+		accept.LogKeys = r.store.Speaks(swarm.ConditionsLevel)
 	}
 	_, err := r.store.Propose(ctx, command)
 	return err

@@ -55,6 +55,8 @@ type AssignedTask struct {
 	Lineage          TaskID `cbor:"320,keyasint,omitempty"` // see Task.Lineage
 	ExclusiveLineage bool   `cbor:"321,keyasint,omitempty"` // see Task.ExclusiveLineage
 
+	LogOwner LogOwner `cbor:"350,keyasint,omitzero"`
+
 	// Depth is the length of the longest depends_on chain that starts at its service. When a
 	// node shuts down, the deepest tasks of a stack stop first.
 	Depth int `cbor:"190,keyasint,omitempty"`

@@ -45,6 +45,10 @@ type StackRecord struct {
 	// revision is accepted, so that an upgrade moves no replica.
 	KeepsSpread bool `cbor:"133,keyasint,omitempty" json:",omitempty"`
 
+	// LogKey identifies the stack in the logs that nodes keep. It survives a rename, and a later stack
+	// of the same name gets another one. For stacks of earlier releases it is empty, and Name stands in.
+	LogKey string `cbor:"350,keyasint,omitempty" json:",omitempty"`
+
 	Updates StackUpdates `cbor:"235,keyasint,omitzero"` // written by the image update controller
 
 	Applied *Applied       `cbor:"140,keyasint,omitempty"` // nil while the stack follows its repository

@@ -12,6 +12,18 @@ type LogQuery struct {
 	// Access asks for Exchanges in place of what tasks wrote: "shop" for those of a stack,
 	// "shop/web" for those of a service, "" for all.
 	Access []string `cbor:"41,keyasint,omitempty"`
+
+	// Nodes below ConditionsLevel ignore the remaining fields.
+
+	Node     NodeID        `cbor:"350,keyasint,omitempty"` // ask only this node, whether or not it has any of Tasks
+	Stacks   []LogSelector `cbor:"351,keyasint,omitempty"` // logs to read besides those of Tasks; not with Follow
+	Revision Revision      `cbor:"352,keyasint,omitempty"` // limits Stacks; the branch is optional, and the commit is a prefix
+	Until    time.Time     `cbor:"353,keyasint,omitzero"`  // inclusive; not with Follow
+	Grep     string        `cbor:"354,keyasint,omitempty"` // only lines that match this RE2 expression
+
+	// After holds the time of the last line that the caller has of a task. With Follow, it replaces
+	// Since and Tail for that task.
+	After map[TaskID]time.Time `cbor:"355,keyasint,omitempty"`
 }
 
 // LogLine is one line that a task wrote.
@@ -22,6 +34,8 @@ type LogLine struct {
 	Text   []byte    `cbor:"4,keyasint,omitempty"`  // without the newline; at most 16 KiB, longer lines come in parts
 	Part   bool      `cbor:"40,keyasint,omitempty"` // the line goes on in the next one of the same task and stream
 	Node   NodeID    `cbor:"41,keyasint,omitempty"` // of an Exchange: that answered; Text is the Exchange as JSON
+
+	Gap *LogGap `cbor:"350,keyasint,omitempty"` // instead of a line; only for a query with Stacks
 }
 
 // Exchange is a request that came by host name, with its answer.

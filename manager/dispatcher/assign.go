@@ -107,6 +107,7 @@ func newStackParts(view cluster, stack swarm.StackName, facts func(swarm.Digest)
 			told.Stopping.Grace = -1
 		}
 		told.TakesPorts, told.GivesPorts = record.TakesPorts(), record.GivesPorts()
+		told.LogOwner = record.LogOwner()
 		s.tasks[task.Node] = append(s.tasks[task.Node], told)
 		if task.Desired == swarm.DesiredDrain && task.Status.State.Live() && !task.Status.Drained {
 			s.draining = append(s.draining, task.ID)
@@ -123,7 +124,7 @@ func newStackParts(view cluster, stack swarm.StackName, facts func(swarm.Digest)
 		}
 	}
 	for _, run := range runs {
-		s.addRun(run, view, facts)
+		s.addRun(run, record.LogOwner(), view, facts)
 	}
 	s.completeServices(view, record)
 	s.splitTraffic(record.Rollout, tasks, down, facts)
@@ -152,11 +153,12 @@ func (s *stackParts) completeServices(view cluster, record swarm.StackRecord) {
 
 // addRun tells of a task that is no replica: its service has nothing of it, but others
 // know by its address that it is of that service.
-func (s *stackParts) addRun(run swarm.Task, view cluster, facts func(swarm.Digest) Facts) {
+func (s *stackParts) addRun(run swarm.Task, owner swarm.LogOwner, view cluster, facts func(swarm.Digest) Facts) {
 	if run.Node == "" {
 		return
 	}
 	told, known := assigned(run, false), Facts{}
+	told.LogOwner = owner
 	if run.Status.State.Live() {
 		known = facts(run.Spec)
 	}

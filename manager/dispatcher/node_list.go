@@ -97,6 +97,9 @@ func (s *session) compatibleNodes(nodes []swarm.AssignedNode) []swarm.AssignedNo
 // that the node's agent does not support.
 func (s *session) partOf(b *stackIndex, stack swarm.StackName) swarm.Assignment {
 	part := b.parts[stack].part(s.node, b.isOn(s.node))
+	if s.level < swarm.ConditionsLevel {
+		part = withoutLogOwners(part)
+	}
 	if s.level < swarm.ReplicaLevel {
 		part = withoutNamedTasks(part)
 	}
@@ -140,6 +143,15 @@ func (s *session) partOf(b *stackIndex, stack swarm.StackName) swarm.Assignment 
 				}
 			}
 		}
+	}
+	return part
+}
+
+// withoutLogOwners returns part with all LogOwner fields cleared.
+func withoutLogOwners(part swarm.Assignment) swarm.Assignment {
+	part.Tasks = slices.Clone(part.Tasks) // shared with other sessions
+	for i := range part.Tasks {
+		part.Tasks[i].LogOwner = swarm.LogOwner{}
 	}
 	return part
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -21,7 +22,7 @@ func (ch *change) acceptStacks(a AcceptStacks) error {
 		if s.Name == "" {
 			return errors.New("accept stacks: stack name is required")
 		}
-		if err := ch.acceptStack(a.Source, s, a.AutomaticDrills); err != nil {
+		if err := ch.acceptStack(a.Source, s, a.AutomaticDrills, a.LogKeys); err != nil {
 			return fmt.Errorf("accept stacks: %w", err)
 		}
 	}
@@ -30,7 +31,7 @@ func (ch *change) acceptStacks(a AcceptStacks) error {
 
 // acceptStack writes one stack of a commit. A stack that has not been accepted
 // under its new name yet takes over the record of its former one.
-func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack, automaticDrills bool) error {
+func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack, automaticDrills, logKeys bool) error {
 	record, known := get[swarm.StackRecord](ch.txn, tableStacks, string(s.Name))
 	if s.Version != 0 && s.Version != record.Version {
 		return fmt.Errorf("stack %q: current version is %d, got %d: %w", s.Name, record.Version, s.Version, ErrStale)
@@ -42,6 +43,9 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack, automaticDri
 	if s.Was != "" && s.Transfer == nil && record.Transfer == nil && s.Problem == nil && gate == nil && record.Accepted.Content == "" {
 		if former, there := ch.rename(s.Was, s.Name); there {
 			record, known = former, true
+			if logKeys {
+				record.LogKey = cmp.Or(record.LogKey, string(s.Was))
+			}
 		}
 	}
 	if !known {
@@ -51,6 +55,9 @@ func (ch *change) acceptStack(source swarm.SourceID, s AcceptStack, automaticDri
 		record = swarm.StackRecord{Name: s.Name, Source: source, Path: s.Path, AutomaticDrills: automaticDrills && s.Preview == nil}
 		if s.Applied != nil {
 			record.Source = s.Applied.Source
+		}
+		if logKeys {
+			record.LogKey = fmt.Sprintf("%s@%d", s.Name, ch.index)
 		}
 	}
 

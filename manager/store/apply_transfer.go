@@ -132,6 +132,9 @@ func (ch *change) takeOver(record *swarm.StackRecord, t swarm.Transfer) {
 	}
 	former.Source, former.Path, former.Warnings, former.Inputs = record.Source, record.Path, record.Warnings, record.Inputs
 	former.Gate, former.Applied, former.Transfer = record.Gate, record.Applied, nil
+	if former.LogKey == "" && record.LogKey != "" { // its logs are stored under its name
+		former.LogKey = string(t.From)
+	}
 	former.History = slices.Clone(former.History)
 	revisions := []*swarm.Rendered{&former.Accepted, &former.Healthy, &former.Rollout.From, &former.Rollout.To}
 	for i := range former.History {

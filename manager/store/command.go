@@ -105,6 +105,7 @@ type AcceptStacks struct {
 	Stacks []AcceptStack      `cbor:"3,keyasint,omitempty"` // by name
 
 	AutomaticDrills bool `cbor:"130,keyasint,omitempty"` // for the stacks that the command creates
+	LogKeys         bool `cbor:"350,keyasint,omitempty"` // stacks that the command creates or renames get a LogKey
 }
 
 // AcceptStack is one stack of a commit. With a Problem, Head is kept and

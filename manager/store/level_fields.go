@@ -273,6 +273,10 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[swarm.VolumeStamp]("Epoch"):    swarm.EpochLevel,
 		fieldOf[swarm.Backup]("Epoch"):         swarm.EpochLevel,
 
+		fieldOf[swarm.AssignedTask]("LogOwner"): swarm.ConditionsLevel,
+		fieldOf[AcceptStacks]("LogKeys"):        swarm.ConditionsLevel,
+		fieldOf[swarm.StackRecord]("LogKey"):    swarm.ConditionsLevel,
+
 		fieldOf[AmendBackup]("Loss"):                  swarm.EpochLevel,
 		fieldOf[AmendBackup]("Problem"):               swarm.EpochLevel,
 		fieldOf[swarm.OffsiteCopy]("Corrupt"):         swarm.EpochLevel,
