@@ -145,7 +145,7 @@ func (s Snapshot) BlockingBuild(r swarm.StackRecord) (Build, bool) {
 // buildProblem returns the status line of a stack that awaits a build.
 func (s Snapshot) buildProblem(r swarm.StackRecord) Problem {
 	name := string(r.Name)
-	problem := Problem{Code: codeBuildRunning, Since: r.Problem.Since, Subject: name, Text: r.Problem.Text, Command: "gitswarm logs --build -f " + name}
+	problem := Problem{Code: codeBuildRunning, Since: r.Problem.Since, newestCommit: true, Subject: name, Text: r.Problem.Text, Command: "gitswarm logs --build -f " + name}
 	build, found := s.BlockingBuild(r)
 	switch {
 	case found:
@@ -162,6 +162,9 @@ func (s Snapshot) buildProblem(r swarm.StackRecord) Problem {
 		}
 	case build.Error != "" && (build.State == swarm.BuildQueued || build.State == swarm.BuildCopying):
 		problem.Code, problem.Command = codeBuildBlocked, "gitswarm node ls"
+		if record, ok := s.build(build.ID); ok {
+			problem.Since = record.Queued
+		}
 	}
 	return problem
 }

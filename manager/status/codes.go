@@ -33,7 +33,13 @@ type Definition struct {
 	Delay time.Duration           // how long a problem lasts before its alert; defaults to defaultAlertDelay
 }
 
-const defaultAlertDelay = 30 * time.Second
+const (
+	defaultAlertDelay = 30 * time.Second
+	immediately       = -1 // as a Delay
+
+	// WaitingAlertDelay is how long a commit or a cron job may wait for a resource without an alert.
+	WaitingAlertDelay = 5 * time.Minute
+)
 
 // definitions is filled by define during package initialization, and is read-only afterwards.
 var definitions = map[Code]Definition{}

@@ -16,7 +16,7 @@ var (
 		Remedy:  "Start and activate it after the maintenance, or remove it.",
 	})
 	codeNodeUnknown = define(Definition{
-		Code: "node-unknown", Kind: "NODE", Severity: Warning,
+		Code: "node-unknown", Kind: "NODE", Severity: Warning, Delay: WaitingAlertDelay,
 		Meaning: "The node has not reported to the current leader yet.",
 		Remedy:  "Wait. After an election, each node reports or is marked as down within the heartbeat timeout.",
 	})
@@ -64,6 +64,11 @@ var (
 		Code: "path-blocked", Kind: "NODE", Severity: Critical, Event: swarm.NewsDegraded,
 		Meaning: "Container traffic between two nodes is dropped.",
 		Remedy:  "Open the UDP port that the message names in every firewall between the nodes.",
+	})
+	codePathProbing = define(Definition{
+		Code: "path-probing", Kind: "WAIT", Severity: Info,
+		Meaning: "A path between two nodes that the stack needs has begun to lose probes.",
+		Remedy:  "Wait a few seconds. The path either recovers or is reported as `path-blocked`.",
 	})
 	codeSubnetOverlap = define(Definition{
 		Code: "subnet-overlap", Kind: "NODE", Severity: Warning,

@@ -1,11 +1,18 @@
 package status
 
-import "github.com/gitswarm/gitswarm/swarm"
+import (
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// updateAlertDelay outlasts a registry's hourly rate limit.
+const updateAlertDelay = 2 * time.Hour
 
 // The codes of problems with sources, commits and services.
 var (
 	codeSourceUnreadable = define(Definition{
-		Code: "source-unreadable", Kind: "GIT", Severity: Warning, Event: swarm.NewsUnreadable,
+		Code: "source-unreadable", Kind: "GIT", Severity: Warning, Event: swarm.NewsUnreadable, Delay: WaitingAlertDelay,
 		Meaning: "The repository cannot be fetched, or its newest commit is invalid as a whole.",
 		Remedy: "Check the URL, the credentials and `gitswarm.yaml` with `gitswarm source inspect`. What runs " +
 			"is not affected.",
@@ -31,12 +38,12 @@ var (
 		Remedy:  "Check the API token with `gitswarm source inspect`.",
 	})
 	codeCommitRefused = define(Definition{
-		Code: "commit-refused", Kind: "DENY", Severity: Warning, Event: swarm.NewsRefused,
+		Code: "commit-refused", Kind: "DENY", Severity: Warning, Event: swarm.NewsRefused, Delay: immediately,
 		Meaning: "The newest commit is invalid, or policy denies it.",
 		Remedy:  "Fix the file and line that `gitswarm inspect` shows, and push.",
 	})
 	codeApprovalNeeded = define(Definition{
-		Code: "approval-needed", Kind: "ASK", Severity: Warning, Event: swarm.NewsApproval,
+		Code: "approval-needed", Kind: "ASK", Severity: Warning, Event: swarm.NewsApproval, Delay: immediately,
 		Meaning: "The newest commit needs an approval.",
 		Remedy:  "Review it with `gitswarm plan`, then run `gitswarm approve`.",
 	})
@@ -46,17 +53,17 @@ var (
 		Remedy:  "Review the difference, then approve it or push a commit.",
 	})
 	codeCommitWaiting = define(Definition{
-		Code: "commit-waiting", Kind: "WAIT", Severity: Warning, Event: swarm.NewsWaiting,
-		Meaning: "A commit waits for an image, a secret, capacity or a port.",
+		Code: "commit-waiting", Kind: "WAIT", Severity: Warning, Event: swarm.NewsWaiting, Delay: WaitingAlertDelay,
+		Meaning: "A commit waits for an image, a secret, capacity, a port or another stack.",
 		Remedy:  "Provide what the message names. The rollout then starts by itself.",
 	})
 	codeCommitHeld = define(Definition{
 		Code: "commit-held", Kind: "WAIT", Severity: Info,
-		Meaning: "A commit waits for a deployment window or for another stack.",
+		Meaning: "A commit waits for a deployment window.",
 		Remedy:  "Wait, or deploy it now with `gitswarm expedite`.",
 	})
 	codeCommitBlocked = define(Definition{
-		Code: "commit-blocked", Kind: "HOLD", Severity: Warning, Event: swarm.NewsWaiting,
+		Code: "commit-blocked", Kind: "HOLD", Severity: Warning, Event: swarm.NewsWaiting, Delay: WaitingAlertDelay,
 		Meaning: "A commit waits for another stack that needs a commit or an operator.",
 		Remedy:  "Fix that stack first.",
 	})
@@ -66,12 +73,12 @@ var (
 		Remedy:  "Follow the build with `gitswarm logs --build -f`.",
 	})
 	codeBuildBlocked = define(Definition{
-		Code: "build-blocked", Kind: "WAIT", Severity: Warning, Event: swarm.NewsWaiting,
+		Code: "build-blocked", Kind: "WAIT", Severity: Warning, Event: swarm.NewsWaiting, Delay: WaitingAlertDelay,
 		Meaning: "A build cannot start, or its image cannot be copied.",
 		Remedy:  "Check with `gitswarm node ls` that a node can build.",
 	})
 	codeBuildFailed = define(Definition{
-		Code: "build-failed", Kind: "FAIL", Severity: Warning, Event: swarm.NewsFailed,
+		Code: "build-failed", Kind: "FAIL", Severity: Warning, Event: swarm.NewsFailed, Delay: immediately,
 		Meaning: "A build failed, so nothing was changed.",
 		Remedy:  "Read `gitswarm logs --build` and push a fix.",
 	})
@@ -81,7 +88,7 @@ var (
 		Remedy:  "Wait for it with `gitswarm status --wait`.",
 	})
 	codeRolledBack = define(Definition{
-		Code: "rolled-back", Kind: "FAIL", Severity: Warning, Event: swarm.NewsRolledBack,
+		Code: "rolled-back", Kind: "FAIL", Severity: Warning, Event: swarm.NewsRolledBack, Delay: immediately,
 		Meaning: "A rollout failed, and the last healthy revision runs again.",
 		Remedy:  "Read the failed revision's logs and push a fix, or run `gitswarm retry`.",
 	})
@@ -91,12 +98,12 @@ var (
 		Remedy:  "Push a fix, or run `gitswarm retry`.",
 	})
 	codeRolloutFailed = define(Definition{
-		Code: "rollout-failed", Kind: "FAIL", Severity: Critical, Event: swarm.NewsFailed,
+		Code: "rollout-failed", Kind: "FAIL", Severity: Critical, Event: swarm.NewsFailed, Delay: immediately,
 		Meaning: "A rollout failed and was not rolled back.",
 		Remedy:  "Read the failed revision's logs and push a fix.",
 	})
 	codeRolloutPaused = define(Definition{
-		Code: "rollout-paused", Kind: "HOLD", Severity: Warning, Event: swarm.NewsFailed,
+		Code: "rollout-paused", Kind: "HOLD", Severity: Warning, Event: swarm.NewsFailed, Delay: immediately,
 		Meaning: "A rollout failed and is paused.",
 		Remedy:  "Push a fix, or run `gitswarm rollback` or `gitswarm retry`.",
 	})
@@ -139,6 +146,11 @@ var (
 		Code: "planned-stop", Kind: "WAIT", Severity: Info,
 		Meaning: "A service is stopped while its volume is backed up, restored or moved.",
 		Remedy:  "Wait. It starts again by itself.",
+	})
+	codeAwaitingWriter = define(Definition{
+		Code: "awaiting-writer", Kind: "WAIT", Severity: Info,
+		Meaning: "A replica cannot start until the previous writer of its data has stopped.",
+		Remedy:  "Wait. If the old container's node is down, bring it back or remove it.",
 	})
 	codeRouteClosed = define(Definition{
 		Code: "route-closed", Kind: "DENY", Severity: Critical, Event: swarm.NewsDegraded,
@@ -201,7 +213,7 @@ var (
 		Remedy:  "Merge or close it.",
 	})
 	codeImageUpdateFailed = define(Definition{
-		Code: "image-update-failed", Kind: "WARN", Severity: Warning, Event: swarm.NewsUpdateFailed,
+		Code: "image-update-failed", Kind: "WARN", Severity: Warning, Event: swarm.NewsUpdateFailed, Delay: updateAlertDelay,
 		Meaning: "Image updates cannot be checked or proposed.",
 		Remedy:  "Fix what `gitswarm image outdated --refresh` reports.",
 	})

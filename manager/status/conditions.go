@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -14,54 +15,42 @@ type Condition struct {
 	Reason  string
 }
 
-var cronReasons = map[CronState]string{
-	CronFailed: "cron_failed", CronHung: "cron_overdue", CronLate: "cron_overdue", CronBlocked: "cron_overdue",
-}
-
 // Conditions returns the conditions of all services except previews, sorted and without duplicates.
-func (s Snapshot) Conditions() []Condition {
-	s, _ = s.split()
-	var found []Condition
-	for _, node := range s.Nodes {
-		if node.State == swarm.NodeDown {
-			continue
-		}
-		for _, id := range node.Description.Unserved.Services {
-			found = append(found, Condition{id, "unserved"})
-		}
-	}
-	for _, volume := range s.Volumes {
-		if volume.Fault == "" || volume.Moved() {
-			continue
-		}
-		for _, id := range s.references().Services(volume.ID) {
-			found = append(found, Condition{id, "volume_" + string(volume.Fault)})
-		}
-	}
-	for _, risk := range s.risks() {
-		for _, id := range risk.services {
-			found = append(found, Condition{id, risk.reason})
-		}
-	}
-	production := make(map[swarm.StackName]bool, len(s.Stacks))
-	for _, r := range s.Stacks {
-		production[r.Name] = true
-		for _, job := range s.CronJobs(r) {
-			if reason := cronReasons[job.State]; reason != "" {
-				found = append(found, Condition{job.Service, reason})
-			}
-		}
-		for _, task := range s.Tasks[r.Name] {
-			if awaitsWriter(task, s.Tasks[r.Name]) {
-				found = append(found, Condition{task.Service, "awaiting_writer"})
+func (s Snapshot) Conditions() []Condition { return New(s).Conditions() }
+
+// Conditions presents the page's problems under the reasons that were released before problems had codes.
+func (s Status) Conditions() (found []Condition) {
+	for _, p := range s.Problems {
+		for _, id := range cmp.Or(p.origin, &origin{}).services {
+			if slices.ContainsFunc(s.Stacks, func(stack Stack) bool { return stack.Name == string(id.Stack()) }) {
+				found = append(found, Condition{id, p.origin.reason})
 			}
 		}
 	}
-	found = slices.DeleteFunc(found, func(c Condition) bool { return !production[c.Service.Stack()] })
 	slices.SortFunc(found, func(a, b Condition) int {
 		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Reason, b.Reason))
 	})
 	return slices.Compact(found)
+}
+
+// writerGrace is longer than a container usually takes to stop.
+const writerGrace = 30 * time.Second
+
+// writerProblems reports the replicas that have been waiting for their predecessors to stop.
+func (s Snapshot) writerProblems() (found []Problem) {
+	for _, r := range s.Stacks {
+		for _, task := range s.Tasks[r.Name] {
+			if awaitsWriter(task, s.Tasks[r.Name]) && s.Now.Sub(task.Created) > writerGrace {
+				found = append(found, Problem{
+					Code: codeAwaitingWriter, Subject: string(r.Name), Service: task.Service, Since: task.Created,
+					Text: s.nameOf(task) + " starts when its predecessor has stopped", Command: "gitswarm ps " + string(task.Service),
+					Cause:  s.replicaCause(byReplica(s.Tasks[r.Name], task.Service)[task.Replica()]),
+					origin: &origin{reason: "awaiting_writer", services: []swarm.ServiceID{task.Service}},
+				})
+			}
+		}
+	}
+	return found
 }
 
 // awaitsWriter reports whether a single-writer task cannot start because an older task is still

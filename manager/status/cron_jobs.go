@@ -98,17 +98,25 @@ func (s Snapshot) cronJob(id swarm.ServiceID, due swarm.Due) CronJob {
 	return job
 }
 
-// hungCronProblems reports cron jobs that are still running when their next run is due.
-func (s Snapshot) hungCronProblems() []Problem {
-	var found []Problem
+// cronProblems reports cron jobs that failed, are overdue or cannot start. They do not affect the health of
+// their stacks.
+func (s Snapshot) cronProblems() (found []Problem) {
 	for _, r := range s.Stacks {
 		for _, job := range s.CronJobs(r) {
-			if job.State == CronHung {
-				found = append(found, Problem{
-					Code: codeCronOverdue, Service: job.Service, Since: job.Since, Subject: string(r.Name), Command: "gitswarm logs " + string(job.Service),
-					Text: fmt.Sprintf("cron job %s is overdue: %s", job.Service.Name(), job.Reason),
-				})
+			p := Problem{Subject: string(r.Name), Service: job.Service, Since: job.Since, Command: "gitswarm logs " + string(job.Service)}
+			p.origin = &origin{reason: "cron_overdue", services: []swarm.ServiceID{job.Service}}
+			switch job.State {
+			case CronFailed:
+				p.Code, p.Text, p.origin.reason = codeCronFailed, "failed: "+job.Reason, "cron_failed"
+			case CronHung, CronLate:
+				p.Code, p.Text = codeCronOverdue, "is overdue: "+job.Reason
+			case CronBlocked:
+				p.Code, p.Text, p.Command = codeCronBlocked, job.Reason, "gitswarm inspect "+string(job.Service)
+			default:
+				continue
 			}
+			p.Text = "cron job " + job.Service.Name() + " " + p.Text
+			found = append(found, p)
 		}
 	}
 	return found

@@ -45,8 +45,8 @@ func TestCronJobStateFollowsRuns(t *testing.T) {
 		if got := snap.CronJobs(record)[0]; got.State != test.want || !got.Recheck.Equal(test.recheck) {
 			t.Errorf("%s: got %+v, want state %d and recheck at %s", name, got, test.want, test.recheck)
 		}
-		if problems := snap.hungCronProblems(); (len(problems) == 1) != (test.want == CronHung) {
-			t.Errorf("%s: hungCronProblems() = %+v", name, problems)
+		if problems := snap.cronProblems(); (len(problems) == 1) != (test.want > CronOK) {
+			t.Errorf("%s: cronProblems() = %+v", name, problems)
 		}
 	}
 }

@@ -102,6 +102,7 @@ func (s Snapshot) dataProblems() []Problem {
 			continue
 		}
 		problem := Problem{Code: dataCodes[c.Event], Stack: c.Stack, Subject: cmp.Or(c.Image, s.shown(c.Volume), string(c.Stack)), Text: c.Text, Command: c.Command}
+		problem.Cause, problem.origin = s.dataCause(c), &origin{check: c}
 		if c.Kind == CheckStateBackup {
 			problem.Subject = "cluster state"
 		}

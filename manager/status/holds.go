@@ -27,9 +27,12 @@ func holdProblem(r swarm.StackRecord) Problem {
 	if r.Head.Content == "" {
 		what += ", which removes the stack,"
 	}
-	problem := Problem{Code: codeCommitHeld, Since: r.Problem.Since, Text: what + " is held: " + r.Problem.Text, Command: planCommand}
+	problem := Problem{Code: codeCommitHeld, Since: r.Problem.Since, newestCommit: true, Text: what + " is held: " + r.Problem.Text, Command: planCommand}
+	if r.Problem.Hold.Opens.IsZero() {
+		problem.Code = codeCommitWaiting
+	}
 	if hold := r.Problem.Hold; hold.After != "" {
-		problem.Command = "gitswarm status " + string(hold.After)
+		problem.Code, problem.Command = codeCommitWaiting, "gitswarm status "+string(hold.After)
 	}
 	if r.Problem.Hold.Blocked {
 		problem.Code = codeCommitBlocked

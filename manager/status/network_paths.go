@@ -118,6 +118,20 @@ func (s Snapshot) evaluatePaths(sum *tally, r swarm.StackRecord, service swarm.S
 	sum.waits = append(sum.waits, text)
 }
 
+// probingProblems explains why the health of a stack is unknown although its nodes report.
+func (s Snapshot) probingProblems(r swarm.StackRecord) []Problem {
+	content, _ := s.ContentOf(Target(r))
+	if content == nil {
+		return nil
+	}
+	for _, service := range content.Services {
+		if count := s.count(r, service, s.Tasks[r.Name]); count.probing {
+			return []Problem{{Code: codePathProbing, Subject: string(r.Name), Text: count.waits[len(count.waits)-1]}}
+		}
+	}
+	return nil
+}
+
 // pathsNeeded returns a function that reports whether a service depends on a network path. A
 // service needs the paths to the containers of its stack that share a network with it. If it has
 // published ports or routes, it also needs the paths from every node.

@@ -41,7 +41,7 @@ func TestBlockedPathDegradesDependentStack(t *testing.T) {
 			"page: degraded", "NODE n1: cannot exchange container traffic with n2: VXLAN packets are dropped. Open 4789/udp",
 			"status --wait: 2, ", "4789/udp between n1 and n2 is blocked",
 		}},
-		{"undecided", to("n2", swarm.PathUnknown), nil, []string{"page: unknown", "1/1 unknown\nstatus --wait: goes on"}},
+		{"undecided", to("n2", swarm.PathUnknown), nil, []string{"page: unknown", "1/1 unknown\n  WAIT shop: db: 4789/udp between n1 and n2 is being probed → \nstatus --wait: goes on"}},
 		{"relayed", to("n2", swarm.PathRelayed), nil, []string{"page: healthy", "1/1 healthy\nstatus --wait: 0"}},
 		{"not needed", to("n3", swarm.PathBlocked), nil, []string{"page: healthy", "Open 4789/udp", "status --wait: 0"}},
 		{"needed by a published port", to("n3", swarm.PathBlocked),

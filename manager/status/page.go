@@ -66,6 +66,9 @@ func (s Snapshot) StackOf(r swarm.StackRecord) Stack {
 	if stack.Runtime == RuntimeHealthy && slices.ContainsFunc(stack.Volumes, func(v Protection) bool { return v.Restore != nil }) {
 		stack.Runtime = RuntimeDegraded // its containers are healthy, but do not have the data that the operator asked for
 	}
+	if stack.Runtime == RuntimeHealthy && slices.ContainsFunc(s.crashProblems(r), func(p Problem) bool { return p.Code == codeCrashLoop }) {
+		stack.Runtime = RuntimeDegraded // it is between two crashes
+	}
 	return stack
 }
 
@@ -107,6 +110,9 @@ func (s Snapshot) stackOf(r swarm.StackRecord) Stack {
 		stack.Replicas.Of += service.Replicas.Of
 	}
 	stack.Runtime = runtimeOf(stack.Services, known)
+	if stack.Runtime == RuntimeDegraded && servesNothing(content.Services, stack.Services) {
+		stack.Runtime = RuntimeDown
+	}
 	stack.Preview, stack.URLs = previewOf(r, content), content.URLs()
 	s.markStopped(r, &stack)
 	if r.Preview != nil && r.AwaitsBuild() { // `preview apply` prints the URLs before the build ends

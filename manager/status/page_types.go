@@ -12,7 +12,7 @@ type Runtime string
 const (
 	RuntimeHealthy  Runtime = "healthy"  // every wanted replica is healthy
 	RuntimeDegraded Runtime = "degraded" // some are not
-	RuntimeDown     Runtime = "down"     // none is
+	RuntimeDown     Runtime = "down"     // it serves nothing
 	RuntimeUnknown  Runtime = "unknown"  // its nodes have not answered, or nothing was ever accepted
 	RuntimeIdle     Runtime = "idle"     // a preview's that nobody asks for: the next request starts it
 	RuntimeStopped  Runtime = "stopped"  // by `gitswarm stop`

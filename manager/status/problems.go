@@ -32,6 +32,35 @@ type Problem struct {
 	Stack   swarm.StackName `json:"stack,omitempty" doc:"the stack that it concerns"`
 	Service swarm.ServiceID `json:"service,omitempty" doc:"the service that it concerns, as STACK/SERVICE"`
 	Node    string          `json:"node,omitempty" doc:"hostname of the node that it concerns"`
+
+	origin       *origin // nil for most codes
+	newestCommit bool
+}
+
+// origin is what released alerts and metrics need to know about a problem beyond its exported fields. It is
+// behind a pointer so that Problem stays comparable.
+type origin struct {
+	check    DataCheck
+	reason   string // in gitswarm_service_problems
+	services []swarm.ServiceID
+}
+
+// AboutNewestCommit reports whether the problem keeps a stack's newest commit from being rolled out.
+func (p Problem) AboutNewestCommit() bool { return p.newestCommit }
+
+// IsDataCheck reports whether the problem is a failing DataCheck.
+func (p Problem) IsDataCheck() bool { return p.origin != nil && p.origin.check.Kind != "" }
+
+// Reports reports whether the problem presents a check. Stacks that share a volume share its problems, and a
+// failed backup also stands for the overdue one.
+func (p Problem) Reports(c DataCheck) bool {
+	if !p.IsDataCheck() {
+		return false
+	}
+	own := p.origin.check
+	sameKind := own.Kind == c.Kind && own.Event == c.Event || own.Kind == CheckBackup && c.Kind == CheckBackupSchedule
+	return sameKind && own.Volume == c.Volume && own.Target == c.Target && own.Image == c.Image &&
+		(own.Stack == c.Stack || c.Volume != "" || c.Image != "")
 }
 
 // kindOrder is how bad the kinds of problems are, the worst first.
@@ -59,8 +88,8 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.lostVolumeProblems(),
 		s.dataProblems(),
 		s.recoveryProblems(),
-		cronProblems(stacks),
-		s.hungCronProblems(),
+		s.cronProblems(),
+		s.writerProblems(),
 	)
 	for i := range found {
 		found[i].complete()

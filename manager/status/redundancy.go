@@ -29,6 +29,7 @@ type risk struct {
 
 func (s Snapshot) redundancyProblems() (found []Problem) {
 	for _, risk := range s.risks() {
+		risk.origin = &origin{reason: risk.reason, services: risk.services}
 		found = append(found, risk.Problem)
 	}
 	return found
@@ -72,6 +73,7 @@ func (s Snapshot) quorumRisks(r swarm.StackRecord, up func(swarm.NodeID) bool) (
 		}
 		counts := fmt.Sprintf("%d of %d members are available (missing: %s)", available, len(established), replicaNames(missing))
 		risk := risk{Problem: Problem{Subject: string(r.Name), Stack: r.Name, Command: "gitswarm ps " + string(r.Name)}, services: servicesOf(group.Members)}
+		risk.Cause = s.membersCause(missing)
 		planned := isRolling(r) || s.onlyPlannedStops(r, s.stackOf(r))
 		switch {
 		case planned && len(missing) == 1:

@@ -145,6 +145,29 @@ func runtimeOf(services []Service, known bool) Runtime {
 	return RuntimeDegraded
 }
 
+// servesNothing reports whether no client gets a response from a stack, although some of its replicas are
+// healthy. Clients use its routes, or else its published ports, or else any service that is not a job.
+func servesNothing(services []swarm.Service, shown []Service) bool {
+	for _, isEntry := range []func(swarm.Service) bool{
+		func(s swarm.Service) bool { return len(s.Routes) > 0 },
+		func(s swarm.Service) bool { return len(s.Ports) > 0 },
+		func(s swarm.Service) bool { return !s.Mode.Job() && s.Schedule.Line == "" },
+	} {
+		entries, dead := 0, 0
+		for i, service := range services {
+			if isEntry(service) && shown[i].Replicas.Of > 0 {
+				open := slices.ContainsFunc(service.Routes, func(r swarm.Route) bool { return r.Closed == "" })
+				entries++
+				dead += number(shown[i].Runtime == RuntimeDown || len(service.Routes) > 0 && !open && len(service.Ports) == 0)
+			}
+		}
+		if entries > 0 {
+			return dead == entries
+		}
+	}
+	return false
+}
+
 // graceOf is how long the containers of a service may take to stop.
 func graceOf(service swarm.Service) time.Duration {
 	_, grace := service.Stopping.Of(service.Task)

@@ -2,7 +2,6 @@ package status
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -87,23 +86,4 @@ func withNextRun(s Snapshot, record *swarm.StackRecord, task swarm.Task, message
 		return next
 	}
 	return message + "; " + next
-}
-
-// cronProblems reports cron jobs whose last run failed or whose next run cannot start. They do not
-// affect the health of their stacks.
-func cronProblems(stacks []Stack) []Problem {
-	var found []Problem
-	for _, stack := range stacks {
-		for _, service := range stack.Services {
-			name := swarm.ServiceID(service.ID).Name()
-			switch starts := service.Starts; {
-			case starts == nil:
-			case starts.Waits != "":
-				found = append(found, Problem{Code: codeCronBlocked, Service: swarm.ServiceID(service.ID), Subject: stack.Name, Text: fmt.Sprintf("cron job %s cannot start: %s", name, starts.Waits), Command: "gitswarm inspect " + service.ID})
-			case starts.Failed:
-				found = append(found, Problem{Code: codeCronFailed, Service: swarm.ServiceID(service.ID), Subject: stack.Name, Text: fmt.Sprintf("cron job %s failed: %s", name, starts.Result), Command: "gitswarm logs " + service.ID})
-			}
-		}
-	}
-	return found
 }

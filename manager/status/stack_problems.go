@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -48,18 +49,24 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 		found = append(found, Problem{Code: codeVariablesPending, Subject: stack.Name, Text: why, Command: command})
 	}
 
+	crashes := s.crashProblems(r)
+	found = append(found, crashes...)
 	settled := stack.Sync != Rolling && stack.Sync != Failed && stack.Sync != Paused
 	first := slices.IndexFunc(stack.Services, lacksReplicas)
 	if settled && (stack.Runtime == RuntimeDown || stack.Runtime == RuntimeDegraded) && first >= 0 {
 		problem := Problem{Code: codeStackDegraded, Subject: stack.Name, Text: downText(stack), Command: s.downCommand(stack.Services[first])}
+		problem.Since, problem.Cause = s.outageStart(r, stack.Services[first]), s.outageCause(r, stack, crashes)
 		if problem.Service = swarm.ServiceID(stack.Services[first].ID); stack.Runtime == RuntimeDown {
 			problem.Code = codeStackDown
 		}
 		if s.onlyPlannedStops(r, stack) {
-			problem.Code, problem.Command = codePlannedStop, "gitswarm volume ls"
+			problem.Code, problem.Cause, problem.Command = codePlannedStop, "", "gitswarm volume ls"
 			problem.Text = "a service was stopped to back up, restore or move its volume, and starts again by itself"
 		}
 		found = append(found, problem)
+	}
+	if stack.Runtime == RuntimeUnknown {
+		found = append(found, s.probingProblems(r)...)
 	}
 	if stack.Runtime == RuntimeHealthy && arrived(r) {
 		found = append(found, behindProblems(stack)...)
@@ -69,6 +76,27 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 		found = append(found, s.preStartProblems(r)...)
 	}
 	return found
+}
+
+// outageStart returns when the first of a service's missing replicas stopped serving, as far as its tasks tell.
+func (s Snapshot) outageStart(r swarm.StackRecord, service Service) (start time.Time) {
+	for _, history := range byReplica(s.Tasks[r.Name], swarm.ServiceID(service.ID)) {
+		at := history[0].Created
+		for _, task := range history {
+			switch {
+			case s.unobserved(task):
+				at = s.node(task.Node).Since
+			case serves(task):
+				at = time.Time{}
+			case !task.Status.Healthy.IsZero():
+				at = task.Status.Since
+			}
+		}
+		if !at.IsZero() && (start.IsZero() || at.Before(start)) {
+			start = at
+		}
+	}
+	return start
 }
 
 // arrived reports whether no rollout changes the stack: it is to be what last worked.
@@ -144,7 +172,7 @@ func refusedProblem(r swarm.StackRecord) Problem {
 		return variablesProblem(r, codeCommitRefused, "refused", refusal(r.Problem))
 	}
 	text := fmt.Sprintf("%s refused: %s", shortCommit(r.Head.Revision), refusal(r.Problem))
-	return Problem{Code: codeCommitRefused, Since: cmp.Or(r.Problem, &swarm.Problem{}).Since, Text: text, Command: "gitswarm inspect " + string(r.Name)}
+	return Problem{Code: codeCommitRefused, Since: r.Problem.Since, newestCommit: true, Text: text, Command: "gitswarm inspect " + string(r.Name)}
 }
 
 // heldBack: "applied by ana: git is down; main@3f2c91a is waiting".
@@ -180,12 +208,12 @@ func waitProblem(r swarm.StackRecord) Problem {
 	case r.Problem != nil && r.Problem.Kind == swarm.ProblemApproval:
 		command := "gitswarm approve " + r.Problem.Plan
 		why := strings.TrimSuffix(r.Problem.Text, "; run `"+command+"`") // the command is shown next to the text
-		return Problem{Code: codeApprovalNeeded, Since: r.Problem.Since, Command: command, Text: fmt.Sprintf("%s needs approval: %s", shortCommit(r.Head.Revision), why)}
+		return Problem{Code: codeApprovalNeeded, Since: r.Problem.Since, newestCommit: true, Command: command, Text: fmt.Sprintf("%s needs approval: %s", shortCommit(r.Head.Revision), why)}
 	case r.Held():
 		return holdProblem(r)
 	case r.Problem != nil:
 		text := fmt.Sprintf("%s is waiting: %s", shortCommit(r.Head.Revision), refusal(r.Problem))
-		return Problem{Code: codeCommitWaiting, Since: r.Problem.Since, Text: text, Command: inspect}
+		return Problem{Code: codeCommitWaiting, Since: r.Problem.Since, newestCommit: true, Text: text, Command: inspect}
 	case r.Rollout.Why != "":
 		return rolloutWaitProblem(r)
 	}

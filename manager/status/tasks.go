@@ -27,6 +27,7 @@ type Task struct {
 	Excused  string     `json:"excused,omitempty"`
 	Pulled   int        `json:"pulled,omitempty" doc:"percent"`
 	OOM      bool       `json:"oom,omitempty"`
+	Restarts int        `json:"restarts,omitempty" doc:"of its replica after it ended by itself, since the replica was last deployed"`
 	Replaces string     `json:"replaces,omitempty"`
 	IPs      []string   `json:"ips,omitempty"`
 	RunBy    string     `json:"runBy,omitempty" doc:"who started this one-off task with run; absent for replicas"`
@@ -69,7 +70,7 @@ func (s Snapshot) taskOf(task swarm.Task) Task {
 		Revision: string(task.Revision), Spec: string(task.Spec),
 		Since: task.Status.Since, Created: task.Created, Started: optionalTime(task.Status.Started),
 		Exit: task.Status.Exit, Excused: task.Excused,
-		Pulled: task.Status.Pulled, OOM: task.Status.OOM, Replaces: string(task.Replaces),
+		Pulled: task.Status.Pulled, OOM: task.Status.OOM, Restarts: task.Restarts, Replaces: string(task.Replaces),
 	}
 	if task.Run != nil {
 		view.RunBy = cmp.Or(task.Run.By, task.Run.Step, "schedule")

@@ -18,6 +18,7 @@ func (s Snapshot) volumeProblems() []Problem {
 		}
 		if view := s.VolumeOf(volume); len(view.Services) > 0 {
 			problem := Problem{Code: codeVolumeFaulty, Stack: swarm.ServiceID(view.Services[0]).Stack(), Node: view.Hostname, Subject: view.ID}
+			problem.origin = &origin{reason: "volume_" + string(volume.Fault), services: s.references().Services(volume.ID)}
 			problem.Text, problem.Command, problem.Advice = s.volumeRemedy(volume)
 			problem.Text = "on " + view.Hostname + " " + volume.Fault.Describe() + ". " + problem.Text
 			found = append(found, problem)

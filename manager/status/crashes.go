@@ -1,0 +1,123 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+var (
+	codeCrashLoop = define(Definition{
+		Code: "crash-loop", Kind: "FAIL", Severity: Warning, Delay: time.Second,
+		Meaning: "A replica keeps crashing and being restarted.",
+		Remedy:  "Read the service's logs from before each exit. The problem ends when the replica stays up.",
+	})
+	codeOOMKilled = define(Definition{
+		Code: "oom-killed", Kind: "FAIL", Severity: Warning, Delay: time.Second,
+		Meaning: "The kernel's OOM killer ended a process of the service in the last 10 minutes.",
+		Remedy:  "Raise the service's memory limit, or reduce what it or the node's other processes use.",
+	})
+)
+
+const (
+	crashLoopCount  = 3 // crashes of one replica within crashLoopWindow
+	crashLoopWindow = time.Hour
+	minStableRun    = 30 * time.Second
+	oomWindow       = 10 * time.Minute
+)
+
+// crashProblems reports the services of a stack that crash repeatedly or run out of memory. A rollout judges
+// its tasks itself, and the failures of a revision that no longer runs are history.
+func (s Snapshot) crashProblems(r swarm.StackRecord) (found []Problem) {
+	tasks := s.Tasks[r.Name]
+	suspect := func(t swarm.Task) bool { return crashed(t) || !t.Status.LastOOMKill.IsZero() }
+	if !slices.ContainsFunc(tasks, suspect) || isRolling(r) || r.IsStopped() || r.Removing {
+		return nil
+	}
+	content, _ := s.ContentOf(Target(r))
+	if content == nil {
+		return nil
+	}
+	for _, service := range content.Services {
+		id := swarm.NewServiceID(r.Name, service.Name)
+		current := slices.DeleteFunc(slices.Clone(tasks), func(t swarm.Task) bool {
+			return t.Service != id || t.Spec != service.Spec || t.Generation != r.Generation[service.Name] || t.Job || t.Run != nil
+		})
+		oom, killed := s.oomProblem(current)
+		if killed {
+			found = append(found, oom)
+		}
+		if loop, ok := s.crashLoopProblem(id, current); ok {
+			if killed {
+				loop.Cause = problemID(codeOOMKilled, oom.Subject)
+			} else {
+				loop.Cause = s.dependencyCause(r, content, service, 0)
+			}
+			found = append(found, loop)
+		}
+	}
+	return found
+}
+
+// crashed reports whether a task ran and then failed by itself.
+func crashed(t swarm.Task) bool {
+	return t.Status.State == swarm.TaskFailed && endedByItself(t) && t.Status.Cause != swarm.CauseEnvironment
+}
+
+// crashLoopProblem describes the replica of a service that has crashed most often.
+func (s Snapshot) crashLoopProblem(id swarm.ServiceID, tasks []swarm.Task) (Problem, bool) {
+	var worst []swarm.Task
+	for _, history := range byReplica(tasks, id) {
+		crashes := s.recentCrashes(history)
+		if len(crashes) > len(worst) || len(crashes) == len(worst) && len(worst) > 0 && crashes[0].ID < worst[0].ID {
+			worst = crashes
+		}
+	}
+	if len(worst) < crashLoopCount {
+		return Problem{}, false
+	}
+	first, last := worst[0], worst[len(worst)-1]
+	return Problem{
+		Code: codeCrashLoop, Subject: string(id), Service: id, Since: first.Status.Since, Command: "gitswarm logs " + string(id),
+		Text: fmt.Sprintf("keeps crashing (%d times in %s): %s %s", len(worst), s.age(first.Status.Since), s.nameOf(last), shortMessage(last)),
+	}, true
+}
+
+// recentCrashes returns a replica's crashes within crashLoopWindow, oldest first. It returns none once the replica
+// has run twice as long as any of the tasks that crashed: between two crashes, it only looks healthy.
+func (s Snapshot) recentCrashes(history []swarm.Task) (crashes []swarm.Task) {
+	stableAfter := minStableRun
+	for _, t := range history {
+		if crashed(t) && s.Now.Sub(t.Status.Since) < crashLoopWindow {
+			crashes = append(crashes, t)
+			if !t.Status.Started.IsZero() {
+				stableAfter = max(stableAfter, 2*t.Status.Since.Sub(t.Status.Started))
+			}
+		}
+	}
+	newest := history[len(history)-1]
+	if newest.Desired == swarm.DesiredRemove || serves(newest) && s.Now.Sub(newest.Status.Healthy) >= stableAfter {
+		return nil
+	}
+	return crashes
+}
+
+// oomProblem describes the most recent OOM kill among the tasks of a service.
+func (s Snapshot) oomProblem(tasks []swarm.Task) (problem Problem, found bool) {
+	for _, t := range tasks {
+		at, victim := t.Status.LastOOMKill, "a process of "+s.nameOf(t)
+		if t.Status.OOM && crashed(t) {
+			at, victim = t.Status.Since, s.nameOf(t)
+		}
+		if s.Now.Sub(at) < oomWindow && at.After(problem.Since) {
+			found, problem = true, Problem{
+				Code: codeOOMKilled, Subject: string(t.Service), Service: t.Service, Node: s.Hostname(t.Node), Since: at,
+				Text:    fmt.Sprintf("ran out of memory: the kernel killed %s %s ago", victim, s.age(at)),
+				Command: "gitswarm stats " + string(t.Service),
+			}
+		}
+	}
+	return problem, found
+}
