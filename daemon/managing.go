@@ -99,6 +99,7 @@ func (d *daemon) openManager(ctx context.Context, now membership) (_ *runningMan
 		return nil, err
 	}
 	m.api = m.openAPI(d)
+	m.News.Snapshot = m.api.Snapshot
 	m.docker = m.forDocker()
 	return m, nil
 }

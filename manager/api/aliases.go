@@ -131,6 +131,9 @@ func NewStatus(s Snapshot) Status { return status.New(s) }
 // Page is what an admin reads of the cluster now, for those within this process.
 func (s *Server) Page(ctx context.Context) Status { return status.New(s.snapshot(ctx).Snapshot) }
 
+// Snapshot is what Page is computed from. Alerts use it, so that they know everything that status does.
+func (s *Server) Snapshot(ctx context.Context) Snapshot { return s.snapshot(ctx).Snapshot }
+
 // Conditions lists what is wrong with services now, for those within this process.
 func (s *Server) Conditions(ctx context.Context) []status.Condition {
 	return s.snapshot(ctx).Conditions()

@@ -2,32 +2,10 @@ package news
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// dataPrefix starts the subject of every observation about data safety.
-const dataPrefix = "data "
-
-// observeData returns the alert state of a data safety check. A check that keeps failing in the same
-// way is reported only once.
-func observeData(c status.DataCheck) observation {
-	s := observation{
-		subject: fmt.Sprintf("%s%s of %s%s in %s", dataPrefix, c.Kind, c.Volume, c.Target+c.Image, c.Stack),
-		inFlux:  c.Event == "", silent: c.Silent, notBefore: c.NotBefore,
-	}
-	s.notification = swarm.Notification{
-		Event: c.Event, Stack: c.Stack,
-		Data: swarm.DataSubject{Kind: string(c.Kind), Volume: c.Volume.Shown(), Target: c.Target, Image: c.Image},
-	}
-	if c.Event != swarm.NewsHealthy {
-		s.state = strings.TrimSpace(string(c.Event) + " " + c.Instance)
-		s.notification.Why, s.notification.Data.Detail = c.Cause, c.Text+"; run: "+c.Command
-	}
-	return s
-}
 
 // dataRecoveries has the sentence for each kind of check that passes again.
 var dataRecoveries = map[status.DataKind]string{

@@ -33,6 +33,7 @@ type group struct {
 	names              []string // subjects of all notifications
 	reasons            []string
 	details            []string // of notifications about data safety, each with its subject
+	affects            []string
 }
 
 // Compose formats the notifications in an outbox as one message. Failure reasons can quote
@@ -48,6 +49,9 @@ func Compose(box swarm.Outbox, reasons bool) Message {
 		}
 		m.Lines = append(m.Lines, g.sentence())
 		m.Lines = append(m.Lines, g.detailLines()...)
+		for _, affected := range g.affects[:min(len(g.affects), maxReasons)] {
+			m.Lines = append(m.Lines, "  affects "+affected)
+		}
 		for _, reason := range g.reasons {
 			if reasons {
 				m.Lines = append(m.Lines, "  "+reason)
@@ -85,6 +89,9 @@ func groupNotifications(all []swarm.Notification) []*group {
 			name = cmp.Or(n.Data.Volume+n.Data.Target+n.Data.Image, name)
 		}
 		kind := kindOf(n) + n.Data.Kind
+		if n.Problem.Summary != "" {
+			kind, name = n.Problem.Code, n.Problem.Subject
+		}
 		key := swarm.Notification{Event: n.Event, Revision: n.Revision, Plan: n.Plan, Again: n.Again, Node: kind, Environment: n.Environment}
 		subject := [2]string{kind, name}
 		idx, exists := found[key]
@@ -96,6 +103,9 @@ func groupNotifications(all []swarm.Notification) []*group {
 		g := groups[idx]
 		if !slices.Contains(g.names, name) {
 			g.names = append(g.names, name)
+			if n.Problem.Affects != "" {
+				g.affects = append(g.affects, n.Problem.Affects)
+			}
 			if n.Data.Detail != "" {
 				g.details = append(g.details, name+": "+n.Data.Detail)
 			}
@@ -135,6 +145,9 @@ func truncate(reason string) string {
 // sentence describes the group, for example "stacks shop and blog were rolled back: main@3f2c91a by
 // Ana".
 func (g *group) sentence() string {
+	if g.Problem.Summary != "" {
+		return g.problemSentence()
+	}
 	names := g.names
 	kind := kindOf(g.Notification)
 	if len(names) > 1 {
@@ -174,6 +187,22 @@ func (g *group) sentence() string {
 		text += "; to approve, run: gitswarm approve " + g.Plan
 	}
 	return text
+}
+
+// problemSentence describes a group by the meaning of its code, for example "w2: disk-low: The node is low on
+// disk space. Run: gitswarm image prune --node w2".
+func (g *group) problemSentence() string {
+	subjects, command := joinNames(g.names), cmp.Or(g.Problem.Command, "gitswarm status")
+	if more := len(g.names) - maxNames; more > 0 {
+		subjects = fmt.Sprintf("%s and %d more", strings.Join(g.names[:maxNames], ", "), more)
+	}
+	switch {
+	case g.Event == swarm.NewsHealthy:
+		return fmt.Sprintf("%s: %s is resolved", subjects, g.Problem.Code)
+	case len(g.names) > 1:
+		command = "gitswarm status"
+	}
+	return fmt.Sprintf("%s: %s: %s Run: %s", subjects, g.Problem.Code, g.Problem.Summary, command)
 }
 
 // joinNames formats names as "a, b and c".

@@ -12,9 +12,13 @@ func TestOnlyAWaitForAnotherStackAlerts(t *testing.T) {
 		{Opens: time.Unix(1, 0)}:     swarm.NewsHealthy,
 		{After: "db", Blocked: true}: swarm.NewsWaiting,
 	} {
-		r := swarm.StackRecord{Problem: &swarm.Problem{Kind: swarm.ProblemHeld, Hold: hold}, Rollout: swarm.Rollout{Phase: swarm.PhaseHealthy}}
-		if got := observeCommit(r).notification.Event; got != want {
-			t.Errorf("%+v: event %q, want %q", hold, got, want)
+		healthy := swarm.Rendered{Revision: "main@sha1:1", Content: "1"}
+		r := swarm.StackRecord{
+			Accepted: healthy, Healthy: healthy, Rollout: swarm.Rollout{To: healthy, Phase: swarm.PhaseHealthy},
+			Problem: &swarm.Problem{Kind: swarm.ProblemHeld, Hold: hold},
+		}
+		if _, got, _ := Find(Situation{Stacks: []swarm.StackRecord{r}}, nil); len(got) != 1 || got[0].Event != want {
+			t.Errorf("%+v: got %+v, want %q", hold, got, want)
 		}
 	}
 }

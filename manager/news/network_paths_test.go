@@ -16,7 +16,8 @@ func TestBlockedPathAndRecoveryAreReportedOnce(t *testing.T) {
 	}{
 		{swarm.PathUnknown, swarm.NodeReady, ""},
 		{swarm.PathBlocked, swarm.NodeUnknown, ""},
-		{swarm.PathBlocked, swarm.NodeReady, "node n1 cannot exchange container traffic with other nodes\n  n1: packets to n2 are dropped. Open 4789/udp between the nodes"},
+		{swarm.PathBlocked, swarm.NodeReady, "node n1 cannot exchange container traffic with other nodes\n  " +
+			"n1: cannot exchange container traffic with n2: VXLAN packets are dropped. Open 4789/udp between the nodes in every firewall"},
 		{swarm.PathUnknown, swarm.NodeReady, ""},
 		{swarm.PathBlocked, swarm.NodeReady, ""},
 		{swarm.PathRelayed, swarm.NodeReady, "node n1 became reachable again"},

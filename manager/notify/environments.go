@@ -3,12 +3,12 @@ package notify
 import (
 	"cmp"
 
+	"github.com/gitswarm/gitswarm/manager/news"
 	"github.com/gitswarm/gitswarm/manager/store"
-	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // nameEnvironments sets the environment of notifications about a stack or source.
-func nameEnvironments(view *store.View, notifications []swarm.Notification) {
+func nameEnvironments(view *store.View, notifications []news.Alert) {
 	for i, n := range notifications {
 		record, _ := view.Stack(n.Stack)
 		source, _ := view.Source(cmp.Or(n.Source, record.Of()))

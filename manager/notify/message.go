@@ -42,6 +42,12 @@ type item struct {
 
 	FloatingIP  string `json:"floatingIp,omitempty"`
 	Environment string `json:"environment,omitempty"`
+
+	Code     string `json:"code,omitempty"`
+	Severity string `json:"severity,omitempty"`
+	Subject  string `json:"subject,omitempty"`
+	Command  string `json:"command,omitempty"`
+	Affects  string `json:"affects,omitempty"`
 }
 
 func newMessage(r swarm.Receiver, box swarm.Outbox) message {
@@ -54,6 +60,7 @@ func newMessage(r swarm.Receiver, box swarm.Outbox) message {
 		entry := item{
 			n.At.UTC(), n.Event, n.Stack, n.Node, n.Source, n.Revision, n.Author, n.Why, n.Plan, n.CronJob,
 			n.Data.Kind, n.Data.Volume, n.Data.Target, n.Data.Image, n.Data.Detail, n.FloatingIP, n.Environment,
+			n.Problem.Code, n.Problem.Severity, n.Problem.Subject, n.Problem.Command, n.Problem.Affects,
 		}
 		if !r.Reasons {
 			entry.Reason = ""

@@ -34,6 +34,8 @@ const (
 	maxBackoff   = time.Hour
 	drainTimeout = time.Second      // time left for in-flight deliveries when leadership is lost
 	startupDelay = 3 * drainTimeout // delay before a new leader's first message
+
+	checkInterval = 10 * time.Second // a backup becomes overdue, and a certificate expires, without any change
 )
 
 // Config configures a Notifier.
@@ -44,12 +46,16 @@ type Config struct {
 	Log    *slog.Logger      // required
 
 	Keyspaces func() []status.Keyspace // optional: usage of the key-value store, sorted by stack
+
+	// Snapshot returns what `gitswarm status` is computed from. Without it, alerts cover only the replicated state.
+	Snapshot func(context.Context) status.Snapshot
 }
 
 // A Notifier sends notifications while its manager is the leader.
 type Notifier struct {
 	Config
 	changed chan struct{} // capacity 1; wakes the Lead loop
+	tracker news.Tracker  // only used by evaluate
 
 	mu         sync.Mutex
 	deliveries map[string]*deliveryState // by receiver name
@@ -80,7 +86,7 @@ func (n *Notifier) Lead(ctx context.Context) error { return n.LeadWith(ctx, nil)
 // stacks from contents.
 func (n *Notifier) LeadWith(ctx context.Context, contents Contents) error {
 	n.mu.Lock()
-	n.deliveries = make(map[string]*deliveryState)
+	n.deliveries, n.tracker = make(map[string]*deliveryState), news.Tracker{}
 	n.mu.Unlock()
 	var wg sync.WaitGroup
 	sendCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -97,16 +103,18 @@ func (n *Notifier) LeadWith(ctx context.Context, contents Contents) error {
 	for ctx.Err() == nil {
 		_, changed := sub.Take()
 		var recheckC <-chan time.Time
+		began := time.Now()
 		if nextRun := n.evaluate(ctx, sendCtx, contents, &wg); !nextRun.IsZero() {
 			recheckC = time.After(nextRun.Sub(n.Store.Now()))
 		}
+		pause := max(debounce, min(10*time.Since(began), checkInterval)) // bounds the CPU share in a large cluster
 		select {
 		case <-ctx.Done():
 		case <-changed:
 		case <-n.changed:
 		case <-recheckC:
 		}
-		_ = sleep.For(ctx, debounce) // the loop condition handles cancellation
+		_ = sleep.For(ctx, pause) // the loop condition handles cancellation
 	}
 	return nil
 }
@@ -121,23 +129,17 @@ func (n *Notifier) evaluate(ctx, sendCtx context.Context, contents Contents, wg 
 	}
 	now := n.Store.Now()
 	notified := view.Told()
-	situation := situationOf(view, now)
-	var recheck time.Time
-	if n.Store.Speaks(cronAlertLevel) {
-		situation.CronJobs, recheck = cronJobs(view, situation, n.Store.Behind())
-	}
-	recheck = sooner(recheck, n.addDataChecks(ctx, view, contents, &situation))
-	states, found, nextRun := news.Find(situation, notified.States)
+	states, found, nextRun := n.tracker.Evaluate(n.situation(ctx, contents), notified.States)
 	if n.Store.Speaks(swarm.VariablesLevel) {
 		nameEnvironments(view, found)
 	}
-	nextRun = sooner(nextRun, recheck)
+	nextRun = sooner(nextRun, now.Add(checkInterval))
 	next := swarm.Told{States: states, Boxes: make(map[string]swarm.Outbox), Version: notified.Version}
 	for _, r := range receivers {
 		box := news.DropExpired(notified.Boxes[r.Name], now)
-		for _, notification := range found {
-			if news.Concerns(r, notification) {
-				box = news.Enqueue(box, notification)
+		for _, alert := range found {
+			if alert.Concerns(r) {
+				box = news.Enqueue(box, alert.Notification)
 			}
 		}
 		if len(box.News) != len(notified.Boxes[r.Name].News) || box.More != notified.Boxes[r.Name].More {
@@ -162,11 +164,6 @@ func (n *Notifier) evaluate(ctx, sendCtx context.Context, contents Contents, wg 
 		}
 	}
 	return nextRun
-}
-
-func situationOf(view *store.View, now time.Time) news.Situation {
-	cluster, _ := view.Cluster()
-	return news.Situation{Now: now, Stacks: view.Stacks(), Nodes: view.Nodes(), Sources: view.Sources(), Builds: view.Builds(), FloatingIP: cluster.FloatingIP}
 }
 
 // sooner returns the earlier of two times, where zero means never.

@@ -48,7 +48,9 @@ func (n *Notifier) SetReceiver(ctx context.Context, r swarm.Receiver, by string)
 	view := n.Store.View()
 	if len(view.Receivers()) == 0 { // first receiver: record the current state as the baseline
 		notified := view.Told()
-		states, _, _ := news.Find(situationOf(view, n.Store.Now()), notified.States)
+		situation := n.situation(ctx, nil)
+		situation.Coded, situation.CronJobs = false, nil // such problems are still news to the first receiver
+		states, _, _ := new(news.Tracker).Evaluate(situation, notified.States)
 		if err := n.saveState(ctx, swarm.Told{States: states, Version: notified.Version}); err != nil {
 			return fmt.Errorf("initialize notifications: %w", err)
 		}
