@@ -66,7 +66,6 @@ var (
 	runtimes = figure("stacks_running", "Number of stacks by runtime state, as shown by `gitswarm status`.", "runtime")
 	audited  = figure("stacks_audited", "Number of stacks that violate a policy rule whose effect is audit.", "rule")
 	replicas = figure("service_replicas", "Number of replicas of a service by state: healthy or wanted.", "service", "state")
-	problems = figure("service_problems", "1 for each reason that a service needs attention.", "service", "reason")
 	netPaths = figure("network_paths", "Number of paths between nodes that do not work as configured, by state: blocked, relayed or unknown.", "state")
 	leads    = figure("leader", "1 if this manager is the leader, 0 otherwise.")
 
@@ -85,11 +84,12 @@ func figure(name, help string, labels ...string) *prometheus.Desc {
 
 // Describe implements prometheus.Collector.
 func (m meters) Describe(to chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{nodesIn, tasksIn, stacksIn, runtimes, audited, replicas, problems, netPaths, leads, connections, received, sent, dropped, refused, queries, failures} {
+	for _, desc := range []*prometheus.Desc{nodesIn, tasksIn, stacksIn, runtimes, audited, replicas, netPaths, leads, connections, received, sent, dropped, refused, queries, failures} {
 		to <- desc
 	}
 	to <- floatingIPHeld
 	to <- floatingIPHealthy
+	describeProblems(to)
 	describeRoutes(to)
 	describeTasks(to)
 	describeAnalyses(to)
@@ -199,6 +199,7 @@ func (m meters) ofStacks(to chan<- prometheus.Metric) {
 	defer cancel()
 	counts := map[api.Runtime]int{api.RuntimeHealthy: 0, api.RuntimeDegraded: 0, api.RuntimeDown: 0, api.RuntimeUnknown: 0, api.RuntimeStopped: 0}
 	page := manager.api.Page(ctx)
+	collectProblems(to, page)
 	collectVolumes(to, page)
 	collectImageCopies(to, page)
 	for _, stack := range page.Stacks {
@@ -213,9 +214,6 @@ func (m meters) ofStacks(to chan<- prometheus.Metric) {
 	}
 	for runtime, n := range counts {
 		to <- prometheus.MustNewConstMetric(runtimes, prometheus.GaugeValue, float64(n), string(runtime))
-	}
-	for _, condition := range manager.api.Conditions(ctx) {
-		to <- prometheus.MustNewConstMetric(problems, prometheus.GaugeValue, 1, string(condition.Service), condition.Reason)
 	}
 }
 

@@ -1,0 +1,207 @@
+package daemon
+
+import (
+	"errors"
+	"time"
+
+	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// A problemScenario raises the problem with one code.
+type problemScenario struct {
+	raise func(*problemCluster)
+	fix   func(*problemCluster) // applied to a new cluster; only needed if the problem's subject must remain
+}
+
+func always(change func(*problemCluster)) problemScenario { return problemScenario{raise: change} }
+
+func freshBackup(c *problemCluster)  { c.backUp(time.Minute) }
+func freshStandby(c *problemCluster) { c.keepStandby(0) }
+func cronSucceeds(c *problemCluster) { c.runCronJob(swarm.TaskComplete, time.Minute) }
+func heldAddress(c *problemCluster)  { c.addFloatingIP(swarm.FloatingIPReport{Holder: "w2"}) }
+
+func pushedImage(nodes ...swarm.NodeID) func(*problemCluster) {
+	return func(c *problemCluster) {
+		c.Images = []swarm.ClusterImage{{Repository: "web", Pushed: true, Nodes: nodes, Services: []swarm.ServiceID{"shop/web"}}}
+	}
+}
+
+func withSessions(n int) func(*problemCluster) {
+	return func(c *problemCluster) {
+		c.Keyspaces = []status.Keyspace{{Stack: "shop", Deployed: true, Sessions: n, Limits: status.KeyspaceLimits{Sessions: 10}}}
+	}
+}
+
+func restoreIn(phase swarm.RestorePhase) func(*problemCluster) {
+	return func(c *problemCluster) {
+		freshBackup(c)
+		c.Restores = []swarm.Restore{{Volume: "shop/data", ID: "r", Backup: "b", Service: "shop/db", Phase: phase, Since: c.Now}}
+	}
+}
+
+func drillWith(problem string) func(*problemCluster) {
+	return func(c *problemCluster) {
+		c.backUp(time.Minute).Drill = swarm.Drill{Began: c.Now, Ended: c.Now, Problem: problem}
+	}
+}
+
+func withRoute(route swarm.Route) problemScenario {
+	return always(func(c *problemCluster) {
+		c.Endpoints = []swarm.Endpoint{{Service: "shop/web", Routes: []swarm.Route{route}}}
+	})
+}
+
+func buildIn(build swarm.Build) problemScenario {
+	return always(func(c *problemCluster) {
+		build.ID, c.web().BuildID, c.push(swarm.ProblemBuilding).Builds = "b", "b", []string{"b"}
+		c.Build = func(string) (swarm.Build, bool) { return build, true }
+	})
+}
+
+func pathIn(state swarm.PathState) problemScenario {
+	return always(func(c *problemCluster) {
+		c.reports().Paths = []swarm.PathReport{{Node: "w2", State: state, Port: 4789}}
+		c.task(0).Addresses, c.task(1).Addresses = []swarm.Address{{Network: "shop/default"}}, []swarm.Address{{Network: "shop/default"}}
+	})
+}
+
+// problemScenarios needs an entry for every code.
+var problemScenarios = map[status.Code]problemScenario{
+	// Nodes and the network.
+	"node-down":     always(func(c *problemCluster) { c.lose(3) }),
+	"node-off":      always(func(c *problemCluster) { c.lose(3).Availability = swarm.NodeDrained }),
+	"node-unknown":  always(func(c *problemCluster) { c.Nodes[0].State = swarm.NodeUnknown }),
+	"node-draining": always(func(c *problemCluster) { c.Nodes[0].Availability = swarm.NodeDrained }),
+	"node-cloned":   always(func(c *problemCluster) { c.Nodes[0].Copy.Seen = c.Now }),
+	"node-unserved": always(func(c *problemCluster) { c.reports().Unserved.Services = []swarm.ServiceID{"shop/web"} }),
+	"disk-low":      always(func(c *problemCluster) { c.reports().LowSpace = "1 GiB free" }),
+	"task-rejected": always(func(c *problemCluster) {
+		c.addTask("web", 1, "w1", swarm.TaskRejected, time.Minute).Status.Cause = swarm.CauseEnvironment
+	}),
+	"port-in-use": always(func(c *problemCluster) {
+		ports := []swarm.Port{{Published: 8080, Protocol: swarm.TCP}}
+		c.Ports, c.reports().BusyPorts = map[swarm.ServiceID][]swarm.Port{"shop/web": ports}, ports
+	}),
+	"http-port-in-use": always(func(c *problemCluster) { c.reports().HostPorts = []swarm.HostPort{{Taken: "nginx has it"}} }),
+	"api-port-in-use":  always(func(c *problemCluster) { c.reports().API.Error = "address in use" }),
+	"path-blocked":     pathIn(swarm.PathBlocked),
+	"path-probing":     pathIn(swarm.PathUnknown),
+	"subnet-overlap": always(func(c *problemCluster) {
+		c.Networks, c.reports().HostRoutes = []swarm.AllocatedNetwork{{ID: "shop/default", Subnet: "10.0.0.0/24"}}, []string{"10.0.0.0/16"}
+	}),
+	"floating-ip-down": {func(c *problemCluster) { c.addFloatingIP(swarm.FloatingIPReport{Epoch: 1}) }, heldAddress},
+	"floating-ip-degraded": {func(c *problemCluster) {
+		heldAddress(c)
+		c.reports().FloatingIP.Problem = "quota"
+	}, heldAddress},
+
+	// Sources and commits.
+	"source-unreadable": always(func(c *problemCluster) { c.Sources[0].Status.Problem = "timed out" }),
+	"source-suspended":  always(func(c *problemCluster) { c.Sources[0].Suspended = "why" }),
+	"source-removed":    always(func(c *problemCluster) { c.Sources = nil }),
+	"forge-unavailable": always(func(c *problemCluster) { c.Sources[0].Unreported = "no token" }),
+	"files-skipped": always(func(c *problemCluster) {
+		c.Sources[0].Status.PassedOver = []swarm.Finding{{Class: swarm.Warned, File: "old/compose.yaml"}}
+	}),
+	"commit-refused":      always(func(c *problemCluster) { c.push(swarm.ProblemPolicy) }),
+	"approval-needed":     always(func(c *problemCluster) { c.push(swarm.ProblemApproval) }),
+	"commit-waiting":      always(func(c *problemCluster) { c.push(swarm.ProblemWaiting) }),
+	"commit-held":         always(func(c *problemCluster) { c.push(swarm.ProblemHeld).Hold.Opens = c.Now.Add(time.Hour) }),
+	"commit-blocked":      always(func(c *problemCluster) { c.push(swarm.ProblemHeld).Hold = swarm.Hold{After: "db", Blocked: true} }),
+	"stack-reinterpreted": always(func(c *problemCluster) { c.stack().Reread = &swarm.Reread{Why: "why"} }),
+	"build-running":       buildIn(swarm.Build{State: swarm.BuildRunning}),
+	"build-blocked":       buildIn(swarm.Build{State: swarm.BuildQueued, Error: "no node"}),
+	"build-failed":        always(func(c *problemCluster) { c.push(swarm.ProblemBuildFailed) }),
+	"rollout-running":     always(func(c *problemCluster) { c.roll(swarm.PhaseProgressing) }),
+	"rollout-failed":      always(func(c *problemCluster) { c.roll(swarm.PhaseFailed) }),
+	"rollout-paused":      always(func(c *problemCluster) { c.roll(swarm.PhasePaused) }),
+	"rolled-back":         always(func(c *problemCluster) { c.roll(swarm.PhaseRolledBack) }),
+	"rolled-back-manually": always(func(c *problemCluster) {
+		c.push(swarm.ProblemQuarantine)
+		c.stack().Quarantine = []swarm.Quarantined{{Content: secondCommit.Content, Revision: secondCommit.Revision, Why: swarm.ManualRollback}}
+	}),
+	"stack-suspended": always(func(c *problemCluster) { c.stack().Suspended = "why" }),
+	"stack-stopped":   always(func(c *problemCluster) { c.stack().Stop.At = c.ago(time.Hour) }),
+	"variables-pending": always(func(c *problemCluster) {
+		c.stack().VariablesPending, c.stack().Applied = true, &swarm.Applied{Dir: "/src"}
+	}),
+	"image-outdated": always(func(c *problemCluster) {
+		c.web().Image.Manifest, c.Tag = "old", func(string) (swarm.Digest, bool) { return "new", true }
+	}),
+	"image-update-pending": always(func(c *problemCluster) { c.Sources[0].Proposals = []swarm.UpdateProposal{{Stack: "shop", Number: 7}} }),
+	"image-update-failed":  always(func(c *problemCluster) { c.stack().Updates.Problem = "denied" }),
+
+	// Services.
+	"stack-degraded": always(func(c *problemCluster) { c.task(1).Status.State = swarm.TaskFailed }),
+	"stack-down": always(func(c *problemCluster) { // although db is healthy
+		c.web().Routes = []swarm.Route{{Name: "site"}}
+		c.task(1).Status.State, c.task(2).Status.State = swarm.TaskFailed, swarm.TaskFailed
+	}),
+	"crash-loop": always(func(c *problemCluster) {
+		for i := range 3 {
+			c.addTask("web", 1, "w2", swarm.TaskFailed, time.Duration(3-i)*time.Minute)
+		}
+		c.task(1).Status.State = swarm.TaskFailed
+		c.addTask("web", 1, "w2", swarm.TaskHealthy, 15*time.Second)
+	}),
+	"oom-killed": always(func(c *problemCluster) { c.task(1).Status.LastOOMKill = c.ago(time.Minute) }),
+	"replicas-outdated": always(func(c *problemCluster) {
+		c.task(1).Spec = "earlier"
+		c.addTask("web", 1, "w2", swarm.TaskFailed, time.Minute).Status.Message = "exited 1"
+	}),
+	"pre-start-failed": always(func(c *problemCluster) {
+		c.addTask("web", 1, "w2", swarm.TaskPrepared, time.Minute).Desired = swarm.DesiredPrepare
+		c.addTask("web", 1, "w2", swarm.TaskFailed, time.Minute).Run = &swarm.Run{Step: "migrate", Of: "web"}
+	}),
+	"planned-stop": always(func(c *problemCluster) {
+		c.task(0).Status.State, c.task(0).Excused = swarm.TaskStopped, "stopped for a backup"
+		c.addTask("db", 1, "w1", swarm.TaskStarting, time.Second)
+	}),
+	"awaiting-writer":   always(func(c *problemCluster) { c.addTask("db", 1, "w1", swarm.TaskPrepared, time.Minute).Exclusive = true }),
+	"route-closed":      withRoute(swarm.Route{Name: "site", Closed: "why"}),
+	"route-maintenance": withRoute(swarm.Route{Name: "site", Maintenance: swarm.Maintenance{Enabled: true}}),
+	"domain-conflict": always(func(c *problemCluster) {
+		c.Hosts = func(swarm.ServiceID, []swarm.Route) error { return errors.New("blog has the domain") }
+	}),
+	"quorum-no-spare": always(func(c *problemCluster) { c.makeQuorumGroup(1) }),
+	"quorum-lost":     always(func(c *problemCluster) { c.makeQuorumGroup(2) }),
+	"shared-node":     always(func(c *problemCluster) { c.task(2).Node = "w2" }),
+	"shared-zone": always(func(c *problemCluster) {
+		c.makeQuorumGroup(0)
+		c.Nodes = append(c.Nodes, swarm.Node{ID: "w4", State: swarm.NodeReady, Availability: swarm.NodeActive})
+		for i, zone := range []string{"a", "b", "b", "c"} {
+			c.Nodes[i].Labels = map[string]string{"zone": zone}
+		}
+	}),
+	"cron-failed":  {func(c *problemCluster) { c.runCronJob(swarm.TaskFailed, 0) }, cronSucceeds},
+	"cron-overdue": {func(c *problemCluster) { c.runCronJob(swarm.TaskHealthy, 25*time.Hour) }, cronSucceeds},
+	"cron-blocked": {func(c *problemCluster) {
+		c.stack().Due = map[string]swarm.Due{"tidy": {At: c.ago(time.Hour), Why: "no node"}}
+	}, cronSucceeds},
+
+	// Data.
+	"volume-faulty":      always(func(c *problemCluster) { c.Volumes[0].Fault = swarm.VolumeMissing }),
+	"volume-unavailable": always(func(c *problemCluster) { c.Volumes[0].Node = "removed" }),
+	"failover-running": always(func(c *problemCluster) {
+		c.keepStandby(0)
+		c.Volumes[0].Node, c.Volumes[0].Standby.Promotion.Began = "removed", c.Now
+	}),
+	"failed-over": {func(c *problemCluster) {
+		c.keepStandby(0)
+		c.Volumes[0].Failover = swarm.Failover{From: "w2", To: "w1", At: c.Now.Truncate(24 * time.Hour)}
+	}, freshStandby},
+	"standby-stale":   {func(c *problemCluster) { c.keepStandby(time.Hour) }, freshStandby},
+	"backup-failed":   {func(c *problemCluster) { c.backUp(time.Minute).Problem = "exited 1" }, freshBackup},
+	"backup-overdue":  {func(c *problemCluster) { c.backUp(72 * time.Hour) }, freshBackup},
+	"backup-at-risk":  {func(c *problemCluster) { c.backUp(time.Minute).Node = "w1" }, freshBackup},
+	"drill-failed":    {drillWith("no such table"), drillWith("")},
+	"restore-running": {restoreIn(swarm.RestoreLoading), restoreIn(swarm.RestoreDone)},
+	"restore-failed":  {restoreIn(swarm.RestoreFailed), restoreIn(swarm.RestoreDone)},
+	"image-at-risk":   {pushedImage("w1"), pushedImage("w1", "w2")},
+	"kv-limit":        {withSessions(10), withSessions(1)},
+	"cluster-restoring": always(func(c *problemCluster) {
+		c.StateBackups = []swarm.StateBackup{{Target: "s3", Recovering: []swarm.VolumeID{"shop/data"}}}
+	}),
+	"cluster-rehearsal": always(func(c *problemCluster) { c.Rehearsal = true }),
+}
