@@ -53,6 +53,13 @@ func TaskTable(a *cli.App, now time.Time, tasks []status.Task, wide bool) *cli.T
 	if wide {
 		heads = append(heads[:6:6], "IMAGE", "SPEC", "ADDRESSES", "MESSAGE")
 	}
+	restarted := false
+	for _, task := range tasks {
+		restarted = restarted || task.Restarts > 0
+	}
+	if restarted {
+		heads = append(heads[:len(heads)-1], "RESTARTS", "MESSAGE")
+	}
 	list := a.Table(heads...)
 	for _, task := range tasks {
 		message := task.Message
@@ -65,6 +72,9 @@ func TaskTable(a *cli.App, now time.Time, tasks []status.Task, wide bool) *cli.T
 		cells := []string{task.ID, cli.OrDash(task.Hostname), task.State, task.Desired, cli.Ago(now, task.Since), cli.OrDash(cli.ShortRevision(task.Revision))}
 		if wide {
 			cells = append(cells, cli.OrDash(task.Image), cli.ShortDigest(task.Spec), cli.OrDash(strings.Join(task.IPs, ",")))
+		}
+		if restarted {
+			cells = append(cells, strconv.Itoa(task.Restarts))
 		}
 		list.Add(append(cells, cli.OrDash(message))...)
 	}

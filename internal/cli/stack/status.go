@@ -47,7 +47,9 @@ func statusCommand(a *cli.App) *cobra.Command {
 		case wait.Wait && watch:
 			return fmt.Errorf("--wait and --watch are mutually exclusive")
 		case wait.Wait:
-			return cli.AwaitGoal(cmd.Context(), a, status.Goal{Stack: swarm.StackName(stack), Revision: revision}, wait.Timeout)
+			err := cli.AwaitGoal(cmd.Context(), a, status.Goal{Stack: swarm.StackName(stack), Revision: revision}, wait.Timeout)
+			showRemainingProblems(cmd.Context(), a, stack, err)
+			return err
 		case watch:
 			return cli.Watch(cmd.Context(), a, func() error { return showStatus(cmd.Context(), a, stack, all) })
 		}

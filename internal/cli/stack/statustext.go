@@ -150,24 +150,30 @@ func brief(text string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(first, "…"), " ") + " … " + cli.FirstLine([]byte(last))
 }
 
-// writeProblems prints one line each, with the commands below one another.
+// writeProblems prints one line each, with the commands below one another. Consequences are indented.
 func writeProblems(w io.Writer, paint cli.Palette, problems []status.Problem) {
 	texts := make([]string, len(problems))
 	width := 0
+	indent := func(p status.Problem) string {
+		if p.Cause != "" && slices.ContainsFunc(problems, func(cause status.Problem) bool { return cause.ID == p.Cause }) {
+			return "  "
+		}
+		return ""
+	}
 	for i, problem := range problems {
 		join := ": "
 		if problem.Kind == "NODE" {
 			join = " "
 		}
 		texts[i] = status.SourceLabel(problem.Subject, problem.Environment) + join + brief(problem.Text)
-		if n := utf8.RuneCountInString(texts[i]); n <= widestProblem && problem.Command != "" {
+		if n := len(indent(problem)) + utf8.RuneCountInString(texts[i]); n <= widestProblem && problem.Command != "" {
 			width = max(width, n)
 		}
 	}
 	for i, problem := range problems {
-		line := fmt.Sprintf("%s  %s", paint.Problem(problem.Kind), texts[i])
+		line := fmt.Sprintf("%s%s  %s", indent(problem), paint.Problem(problem.Kind), texts[i])
 		if problem.Command != "" {
-			line += strings.Repeat(" ", max(width-utf8.RuneCountInString(texts[i]), 0)) + "  → " + paint.Cyan(problem.Command)
+			line += strings.Repeat(" ", max(width-len(indent(problem))-utf8.RuneCountInString(texts[i]), 0)) + "  → " + paint.Cyan(problem.Command)
 		}
 		fmt.Fprintln(w, line)
 		if problem.Advice != nil {
@@ -279,15 +285,7 @@ func count(c status.Count) string { return fmt.Sprintf("%d/%d", c.Well, c.Of) }
 func writeStack(a *cli.App, w io.Writer, page status.Status, stack status.Stack, tasks []status.Task) {
 	fmt.Fprintf(w, "%s   %s   %s   %s\n", a.Paint.Bold(stack.Name)+inEnvironment(stack.Environment), a.Paint.State(string(stack.Runtime)),
 		a.Paint.State(string(stack.Sync)), lastRollout(page.Now, stack))
-	var own []status.Problem
-	for _, problem := range page.Problems {
-		owner, _, _ := strings.Cut(problem.Subject, "/") // volumes are named STACK/VOLUME
-		shared := slices.ContainsFunc(stack.Volumes, func(v status.Protection) bool { return v.Volume == problem.Subject })
-		if (owner == stack.Name || shared) && problem.Kind != "NODE" || problem.Subject == stack.Source {
-			own = append(own, problem)
-		}
-	}
-	writeProblems(w, a.Paint, own)
+	writeProblems(w, a.Paint, problemsOf(stack, page.Problems))
 
 	fmt.Fprintf(w, "\nhead      %s\naccepted  %s\nrunning   %s\n", cli.OrDash(cli.ShortRevision(stack.Head)), cli.OrDash(cli.ShortRevision(stack.Accepted)), cli.OrDash(cli.ShortRevision(stack.Running)))
 	if stack.Why != "" {
@@ -312,6 +310,18 @@ func writeStack(a *cli.App, w io.Writer, page status.Status, stack status.Stack,
 		fmt.Fprintln(w)
 		TaskTable(a, page.Now, tasks, false).Write(w)
 	}
+}
+
+// problemsOf returns the problems of a stack and of its source, with their causes.
+func problemsOf(stack status.Stack, all []status.Problem) []status.Problem {
+	own := func(p status.Problem) bool {
+		owner, _, _ := strings.Cut(p.Subject, "/") // volumes are named STACK/VOLUME
+		shared := slices.ContainsFunc(stack.Volumes, func(v status.Protection) bool { return v.Volume == p.Subject })
+		return (owner == stack.Name || shared) && p.Kind != "NODE" || string(p.Stack) == stack.Name || p.Subject == stack.Source
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(p status.Problem) bool {
+		return !own(p) && !slices.ContainsFunc(all, func(other status.Problem) bool { return p.ID != "" && other.Cause == p.ID && own(other) })
+	})
 }
 
 // writeStarts lists the services that start by the clock.
