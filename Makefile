@@ -296,12 +296,12 @@ soak: setup ## long loops of everything that can fail by chance (needs root; und
 .PHONY: chaos
 chaos: SEEDS = 1
 chaos: ROUNDS = 2
-chaos: setup-data ## real clusters under random operations and faults (needs root; 1 to 2 minutes per run, 10 for postgres-ha and etcd; SEED, SEEDS, NODES, DURATION, BINARY, UPGRADE_FROM, SCENARIO, JOBS, ROUNDS)
+chaos: setup-data ## real clusters under random operations and faults (needs root; 1 to 2 minutes per run, 10 for postgres-ha and etcd; SEED, SEEDS, NODES, DURATION, BINARY, UPGRADE_FROM, SCENARIO, JOBS, ROUNDS, FAULT_FREE)
 	@$(if $(filter cluster floating-ip builds etcd,$(SCENARIO)),:,scripts/setup $(if $(filter postgres-ha,$(SCENARIO)),--pgbench,--databases))
 	@$(if $(filter etcd,$(or $(SCENARIO),etcd)),scripts/setup --clustered)
 	go run ./test/chaos -seeds $(SEEDS) $(if $(SEED),-seed $(SEED)) $(if $(NODES),-nodes $(NODES)) $(if $(DURATION),-duration $(DURATION)) \
 		$(if $(BINARY),-binary '$(BINARY)') $(if $(UPGRADE_FROM),-upgrade-from '$(UPGRADE_FROM)') \
-		$(if $(SCENARIO),-scenario $(SCENARIO)) $(if $(JOBS),-jobs $(JOBS)) $(if $(ROUNDS),-rounds $(ROUNDS))
+		$(if $(SCENARIO),-scenario $(SCENARIO)) $(if $(JOBS),-jobs $(JOBS)) $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(FAULT_FREE),-fault-free)
 
 .PHONY: simulate
 simulate: ## simulate SEEDS clusters with faults in virtual time (default 10000)
@@ -448,5 +448,5 @@ verify: ## format, tidy and regenerate; fails if that changes anything
 	go -C builder mod tidy
 	go -C test/conformance mod tidy
 	go -C test/traefik mod tidy
-	go test -vet=off ./gitsync/compose ./gitsync/compose/routes ./manager/api ./manager/claims ./policy ./internal/schema ./cmd/gitswarm -run TestTheManual -update
+	go test -vet=off ./gitsync/compose ./gitsync/compose/routes ./manager/api ./manager/claims ./manager/status ./policy ./internal/schema ./cmd/gitswarm -run TestTheManual -update
 	git diff --exit-code

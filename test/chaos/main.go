@@ -53,6 +53,7 @@ type options struct {
 	duration    time.Duration
 	recovery    time.Duration
 	without     []kind
+	faultFree   bool
 	logs        string
 	verbose     bool
 
@@ -118,6 +119,7 @@ func parseOptions(args []string, usage io.Writer) (options, error) {
 		}
 		return nil
 	})
+	flags.BoolVar(&o.faultFree, "fault-free", false, "inject no faults, and fail if status reports a warning; only for -scenario cluster")
 	flags.StringVar(&o.logs, "logs", os.TempDir(), "`directory` for the logs of failed runs")
 	flags.BoolVar(&o.verbose, "v", false, "print the timeline as it happens")
 	if err := flags.Parse(args); err != nil {
@@ -131,6 +133,8 @@ func parseOptions(args []string, usage io.Writer) (options, error) {
 		err = errors.New("-jobs and -rounds must be at least 1")
 	case !slices.Contains([]string{"", clusterScenario, dataScenario, floatingScenario, buildScenario, postgresScenario, etcdScenario}, o.scenario):
 		err = errors.New("-scenario must be cluster, data, floating-ip, builds, postgres-ha or etcd")
+	case o.faultFree && o.scenario != clusterScenario:
+		err = errors.New("-fault-free needs -scenario cluster")
 	case !o.includes(clusterScenario) && len(o.nodes) > 0 && slices.Min(o.nodes) < maxManagers:
 		err = fmt.Errorf("the %s scenario needs at least %d nodes", o.scenario, maxManagers)
 	default:
@@ -338,6 +342,9 @@ func (o options) repeatCommand(j job) string {
 	}
 	if o.upgradeFrom != "" {
 		line += " -upgrade-from " + o.upgradeFrom
+	}
+	if o.faultFree {
+		line += " -fault-free"
 	}
 	for _, k := range o.without {
 		line += " -without " + string(k)

@@ -42,6 +42,7 @@ func (p path) String() string { return fmt.Sprintf("%s by %s through %s", p.stac
 type round struct {
 	began    time.Time
 	status   *statusPage
+	probed   []path
 	broken   map[path]error
 	versions map[string]bool // versions of web that responded
 }
@@ -83,6 +84,8 @@ func (c *statusChecker) observe(now round, lastDisturbance time.Time) (overdue [
 // observe probes all paths and compares the results with status until ctx is done.
 func (r *run) observe(ctx context.Context) {
 	var checker statusChecker
+	var alarms alarmChecker
+	causes := newCauseChecker()
 	for sleep.For(ctx, probeInterval) == nil {
 		now := r.probe(ctx)
 		if ctx.Err() != nil {
@@ -91,6 +94,14 @@ func (r *run) observe(ctx context.Context) {
 		if overdue := checker.observe(now, *r.lastDisturbance.Load()); len(overdue) > 0 {
 			r.failf(checkStatus, "status has reported healthy for %s, but %s fails: %v (%d paths in total)",
 				statusGrace, overdue[0], now.broken[overdue[0]], len(overdue))
+		}
+		for _, p := range causes.observe(now, *r.lastDisturbance.Load()) {
+			r.failf(checkCause, "%s has failed for %s, but status names no cause: %v", p, explanationLimit, now.broken[p])
+		}
+		if r.faultFree {
+			for _, p := range alarms.observe(now) {
+				r.failf(checkAlarm, "there is no fault, but status reports %s: %s", p.ID, p.Text)
+			}
 		}
 		r.state("paths", now.summary(), "")
 		r.lastRound.Store(&now)
@@ -110,6 +121,7 @@ func (r *run) probe(ctx context.Context) round {
 	var probes sync.WaitGroup
 	for _, n := range r.nodes {
 		for _, p := range r.pathsThrough(n) {
+			now.probed = append(now.probed, p)
 			probes.Go(func() {
 				versions, err := r.probePath(ctx, n, p)
 				mu.Lock()

@@ -31,6 +31,8 @@ type run struct {
 	ledger   ledger
 	recovery time.Duration
 
+	faultFree bool
+
 	upgrading       sync.Mutex
 	managerIndex    atomic.Int32 // the manager that commands are sent to
 	lastDisturbance atomic.Pointer[time.Time]
@@ -40,7 +42,10 @@ type run struct {
 // runSeed runs a seed. If it fails, the logs are saved in a new directory.
 func (s *suite) runSeed(ctx context.Context, seed uint64, nodes int, live io.Writer) (result *timeline, logs string) {
 	events := newSchedule(seed, nodes, s.duration, s.upgradeFrom != "").without(s.without)
-	r := &run{timeline: newTimeline(live), recovery: s.recovery}
+	if s.faultFree { // a drain stops the database, whose volume stays on its node
+		events = events.without(append([]kind{opBadRelease, opDrain}, faults...))
+	}
+	r := &run{timeline: newTimeline(live), recovery: s.recovery, faultFree: s.faultFree}
 	return r.execute(ctx, s, seed, nodes, func() error {
 		err := r.setUp(ctx, s, events.main)
 		if err == nil {

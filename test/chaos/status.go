@@ -38,7 +38,10 @@ func (s stackStatus) serves() bool {
 	return s.Runtime == "healthy" || s.Runtime == "degraded" && s.Working.Of > 0 && s.Working.Well == s.Working.Of
 }
 
-type problem struct{ Kind, Subject, Text, Command string }
+type problem struct {
+	Kind, Subject, Text, Command string
+	ID, Code, Severity, Stack    string // empty in builds without problem codes
+}
 
 // query runs a command on n and decodes its JSON output. The exit code is ignored, because `status`
 // prints valid output and exits with 1 when there is no leader.

@@ -20,6 +20,8 @@ const (
 	checkCorrupt    check = "corrupt-copy"
 	checkBackups    check = "last-backup-deleted"
 	checkStatus     check = "healthy-but-not-serving"
+	checkCause      check = "unexplained-outage"
+	checkAlarm      check = "false-alarm"
 	checkRecovery   check = "no-recovery"
 	checkUpgrade    check = "upgrade-fails"
 	checkPanic      check = "daemon-panic"
