@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/internal/crash"
 	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/internal/security/tmpfs"
@@ -77,7 +78,7 @@ func (d *daemon) DataDirectories() []string {
 	return nodeagent.DataDirectories(d.currentAgent())
 }
 
-var _ api.VolumeHost = (*daemon)(nil)
+var _ backend.Machine = (*daemon)(nil)
 
 // forget removes all that this machine has of its cluster. Half of it would be
 // another machine than before: what is begun here the next start completes.

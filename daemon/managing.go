@@ -17,7 +17,6 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/assemble"
-	"github.com/gitswarm/gitswarm/internal/kv/operator"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/wire"
@@ -145,16 +144,9 @@ func (m *runningManager) assemble(d *daemon) (*assemble.Parts, error) {
 // openAPI makes the control API of a manager.
 func (m *runningManager) openAPI(d *daemon) *api.Server {
 	view, changes := StoreView(m.Store)
-	return api.New(api.Config{
-		View: view, Changes: changes, Blobs: m.Blobs, Explain: ExplainStore,
-		Sources: m.Leader, Rollouts: m.Leader, Stacks: m.Leader, Volumes: m.Leader, Networks: m.Leader, Planner: m.Leader, Streams: streams{m.Dispatcher},
-		Nodes: m.Leader, Keys: m.Leader, Upkeep: m.Leader, Users: m.Leader, Registries: m.Leader, Secrets: m.Secrets, Backups: m.Backups, Hosts: m.Hosts, Previews: m.Previews, Webhooks: m.Leader, Notifications: m.News,
+	return m.API(api.Config{
+		View: view, Changes: changes, Explain: ExplainStore,
 		Machine: d, Node: m.now.node(), Managers: managers{m.Store},
-		Runs:    m.Leader,
-		Outages: m.Leader,
-		KV:      operator.New(m.Store, m.KV),
-		Unheard: m.Dispatcher.Unheard,
-		Behind:  m.Store.Behind,
 		Proxy:   m.config.LoginProxy,
 		Pass:    forward.NewTransport(m.dial(identity.ProtocolAPI)),
 		Version: versionOf(m.now.node()), Scratch: filepath.Join(m.config.RunDir, "scratch"), Spool: m.config.DataDir, Log: m.config.Log,

@@ -12,8 +12,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-var _ control.SourcePurger = (*Manager)(nil)
-
 // PurgeSource removes a source with its stacks and everything that only it uses, and returns when the
 // containers are gone. It also takes a source that was removed earlier, so calling it again completes
 // an interrupted purge.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -90,11 +89,6 @@ func hostname(view *store.View, id swarm.NodeID) string {
 func (m *Manager) RemoveVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) error {
 	return m.removeVolume(ctx, id, node, false, by)
 }
-
-var (
-	_ control.VolumePurger = (*Manager)(nil)
-	_ control.VolumeNamer  = (*store.View)(nil)
-)
 
 // PurgeVolume is like RemoveVolume, but deletes the data and its standby copy at once.
 func (m *Manager) PurgeVolume(ctx context.Context, id swarm.VolumeID, node swarm.NodeID, by string) error {

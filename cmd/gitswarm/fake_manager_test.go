@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/manager/allocator"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -24,6 +25,7 @@ import (
 // fakeManager is what stands behind the API in a world: it proposes what operators
 // ask, as the manager does, and its containers are processes of this machine.
 type fakeManager struct {
+	backend.Unsupported
 	*world
 	handedOver atomic.Bool // in the middle of an upgrade
 }

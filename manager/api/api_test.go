@@ -19,12 +19,14 @@ import (
 	"testing/fstest"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/manager/api/upload"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // blank is a cluster that holds nothing and can do nothing but plan.
 type blank struct {
+	backend.EmptyView
 	asked   PlanRequest
 	planned []string // the files of its folder
 }

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
@@ -26,16 +25,12 @@ type applyQuery struct {
 }
 
 func (s *Server) applyTree(ctx context.Context, in *applyQuery) (*body[Done], error) {
-	manager, ok := s.Planner.(Applier)
-	if !ok {
-		return nil, Fail(http.StatusNotImplemented, "this manager does not support apply", "push a commit instead")
-	}
 	dir, remove, err := upload.Receive(s.Scratch, in.RawBody)
 	if err != nil {
 		return nil, err
 	}
 	defer remove()
-	applied, err := manager.Apply(ctx, ApplyRequest{
+	applied, err := s.applier().Apply(ctx, ApplyRequest{
 		Dir: dir, Path: in.Path, Reason: in.Reason, Approve: in.Approve,
 		Source: swarm.SourceID(in.Source), Environment: in.Environment, Stack: swarm.StackName(in.Stack), FromDocker: in.FromDocker,
 	}, access.By(ctx))

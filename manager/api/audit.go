@@ -15,22 +15,16 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/api/forward"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// auditor is an optional extension of Users. It stores audit events.
-type auditor interface {
-	Audit(context.Context, swarm.Event) error
-}
-
 const (
 	auditTimeout   = 5 * time.Second
 	maxAuditDetail = 200 // characters
 )
-
-var errNoAudit = errors.New("this daemon cannot record audit events")
 
 // unaudited lists the POST operations that only read, or that are one step of an audited operation.
 var unaudited = []string{"plan", "plan-tree", "plan-volume-restore", "trace-path", "upload-image-blob"}
@@ -116,7 +110,7 @@ func (s *Server) auditRequest(ctx context.Context, operation string, input any) 
 // audit is like recordAudit, but writes to the daemon's log if the event cannot be stored. Operators
 // must be able to work during an upgrade, or when a manager's disk is full.
 func (s *Server) audit(ctx context.Context, operation string, service swarm.ServiceID, details ...string) {
-	if err := s.recordAudit(ctx, operation, service, details...); err != nil && !errors.Is(err, errNoAudit) {
+	if err := s.recordAudit(ctx, operation, service, details...); err != nil && !errors.Is(err, backend.ErrUnsupported) {
 		s.Log.Warn("failed to record audit event", "operation", operation, "by", access.By(ctx), "stack", service.Stack(), "err", err)
 	}
 }
@@ -124,10 +118,6 @@ func (s *Server) audit(ctx context.Context, operation string, service swarm.Serv
 // recordAudit stores an event such as "restart services=web by ana", even if the client has
 // disconnected. The service, or its name, may be empty.
 func (s *Server) recordAudit(ctx context.Context, operation string, service swarm.ServiceID, details ...string) error {
-	recorder, ok := s.Users.(auditor)
-	if !ok {
-		return errNoAudit
-	}
 	if lost := forward.Leaderless(ctx); lost != nil {
 		return errors.New(lost.Text)
 	}
@@ -142,7 +132,7 @@ func (s *Server) recordAudit(ctx context.Context, operation string, service swar
 	by := cmp.Or(access.By(ctx), "unknown")
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), auditTimeout)
 	defer cancel()
-	return recorder.Audit(ctx, swarm.Event{
+	return s.users().Audit(ctx, swarm.Event{
 		Kind: "audit", By: by, Stack: service.Stack(), Service: service.Name(), Text: strings.Join(words, " ") + " by " + by,
 	})
 }

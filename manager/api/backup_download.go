@@ -29,11 +29,7 @@ func (s *Server) downloadBackup(ctx context.Context, in *struct {
 	Volume string `query:"volume" required:"true" maxLength:"512" doc:"STACK/VOLUME"`
 	Backup string `query:"backup" maxLength:"64" doc:"backup ID; defaults to the latest successful backup"`
 }) (*huma.StreamResponse, error) {
-	backups, ok := s.Backups.(restorer)
-	if !ok {
-		return nil, errNoBackups
-	}
-	backup, content, err := backups.OpenBackup(ctx, s.volumeID(in.Volume), in.Backup)
+	backup, content, err := s.backups().OpenBackup(ctx, s.volumeID(in.Volume), in.Backup)
 	if err != nil {
 		return nil, NotFound(err.Error(), "")
 	}

@@ -14,13 +14,6 @@ import (
 	"github.com/gitswarm/gitswarm/manager/api/access"
 )
 
-// backupTargetOwner is a Backups that supports backup targets.
-type backupTargetOwner interface {
-	BackupTargets() control.BackupTargets
-}
-
-var errNoBackupTargets = Conflict("this manager does not support backup targets", "try another manager")
-
 func (s *Server) backupTargetRoutes(to router) {
 	add(to, reading("list-backup-targets", "/v1/backup-targets", "List backup targets, without their credentials"), s.listBackupTargets)
 	add(to, acting("set-backup-target", "/v1/backup-targets", "Add or update a backup target; access is verified first"), s.setBackupTarget)
@@ -33,11 +26,7 @@ func (s *Server) backupTargetRoutes(to router) {
 
 func (s *Server) listBackupTargets(context.Context, *none) (*body[[]BackupTarget], error) {
 	targets := []BackupTarget{}
-	owner, ok := s.Backups.(backupTargetOwner)
-	if !ok {
-		return answer(targets)
-	}
-	for _, usage := range owner.BackupTargets().List() {
+	for _, usage := range s.backups().BackupTargets().List() {
 		t := usage.Target
 		target := BackupTarget{
 			Name: t.Name, URL: usage.URL, Endpoint: t.Location.Endpoint, Region: t.Location.Region, Recipient: t.Recipient,
@@ -56,10 +45,6 @@ func (s *Server) listBackupTargets(context.Context, *none) (*body[[]BackupTarget
 }
 
 func (s *Server) setBackupTarget(ctx context.Context, in *struct{ Body BackupTargetRequest }) (*body[BackupTargetResponse], error) {
-	owner, ok := s.Backups.(backupTargetOwner)
-	if !ok {
-		return nil, errNoBackupTargets
-	}
 	r := in.Body
 	change := control.BackupTargetChange{
 		Name: r.Name, URL: r.URL, Key: r.Key, Endpoint: r.Endpoint, Region: r.Region, Authority: []byte(r.Authority),
@@ -76,7 +61,7 @@ func (s *Server) setBackupTarget(ctx context.Context, in *struct{ Body BackupTar
 		}
 		change.StateInterval = &interval
 	}
-	result, err := owner.BackupTargets().Set(ctx, change, access.By(ctx))
+	result, err := s.backups().BackupTargets().Set(ctx, change, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -111,11 +96,7 @@ func describeBackupTarget(result control.BackupTargetResult, added bool) string 
 func (s *Server) getBackupKey(ctx context.Context, in *struct {
 	Target string `path:"target" maxLength:"63"`
 }) (*body[BackupKey], error) {
-	owner, ok := s.Backups.(backupTargetOwner)
-	if !ok {
-		return nil, errNoBackupTargets
-	}
-	key, err := owner.BackupTargets().Key(ctx, in.Target)
+	key, err := s.backups().BackupTargets().Key(ctx, in.Target)
 	if err != nil {
 		return nil, err
 	}
@@ -126,15 +107,11 @@ func (s *Server) removeBackupTarget(ctx context.Context, in *struct {
 	Target string `path:"target" maxLength:"63"`
 	Force  bool   `query:"force" doc:"remove it even if it holds backups"`
 }) (*body[Done], error) {
-	owner, ok := s.Backups.(backupTargetOwner)
-	if !ok {
-		return nil, errNoBackupTargets
-	}
-	if err := owner.BackupTargets().Remove(ctx, in.Target, in.Force, access.By(ctx)); err != nil {
+	if err := s.backups().BackupTargets().Remove(ctx, in.Target, in.Force, access.By(ctx)); err != nil {
 		return nil, err
 	}
 	text, hasDefault := "removed backup target "+in.Target+"; its backups remain in the bucket", false
-	for _, usage := range owner.BackupTargets().List() {
+	for _, usage := range s.backups().BackupTargets().List() {
 		hasDefault = hasDefault || usage.Target.Default
 	}
 	if !hasDefault {

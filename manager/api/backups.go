@@ -25,11 +25,6 @@ type Backups interface {
 	Restore(ctx context.Context, volume swarm.VolumeID, backup string, to swarm.NodeID, by string) (swarm.Restore, error)
 }
 
-// backupCanceler is implemented by Backups that can stop a running backup.
-type backupCanceler interface {
-	CancelBackup(ctx context.Context, volume swarm.VolumeID, by string) (swarm.Backup, error)
-}
-
 type (
 	volumeBackupBody struct {
 		Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
@@ -73,11 +68,7 @@ func (s *Server) backUpVolume(ctx context.Context, in *struct{ Body volumeBackup
 }
 
 func (s *Server) cancelBackup(ctx context.Context, in *struct{ Body volumeBackupBody }) (*body[Done], error) {
-	canceler, ok := s.Backups.(backupCanceler)
-	if !ok {
-		return nil, errNoBackups
-	}
-	backup, err := canceler.CancelBackup(ctx, s.volumeID(in.Body.Volume), access.By(ctx))
+	backup, err := s.backups().CancelBackup(ctx, s.volumeID(in.Body.Volume), access.By(ctx))
 	if err != nil {
 		return nil, err
 	}

@@ -17,18 +17,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// buildRecords is an optional extension of View.
-type buildRecords interface {
-	Build(id string) (swarm.Build, bool)
-	Builds() []swarm.Build // newest first
-}
-
-// buildLogger is an optional extension of Rollouts.
-type buildLogger interface {
-	// BuildLog writes a build's output. With follow, it returns when the build has ended.
-	BuildLog(ctx context.Context, id string, follow bool, w io.Writer) error
-}
-
 // maxBuildLogLine is the length in bytes at which a line of build output is split.
 const maxBuildLogLine = 64 << 10
 
@@ -47,8 +35,7 @@ func (s *Server) buildLogs(ctx context.Context, query logQuery) (func(context.Co
 	if err != nil {
 		return nil, err
 	}
-	logger, ok := s.Rollouts.(buildLogger)
-	if !ok || len(builds) == 0 {
+	if len(builds) == 0 {
 		return nil, NotFound("no builds found for "+query.Target,
 			fmt.Sprintf("run `gitswarm status %s` to list the stack's builds", target.stack))
 	}
@@ -62,7 +49,7 @@ func (s *Server) buildLogs(ctx context.Context, query logQuery) (func(context.Co
 			service := swarm.NewServiceID(target.stack, cmp.Or(target.service, cmp.Or(build.Services...)))
 			group.Go(func() error {
 				return eachLine(
-					func(w io.Writer) error { return logger.BuildLog(ctx, build.ID, query.Follow, w) },
+					func(w io.Writer) error { return s.rollouts().BuildLog(ctx, build.ID, query.Follow, w) },
 					func(text []byte) error { return send(swarm.LogLine{Task: swarm.TaskID(service), Text: text}) })
 			})
 		}
@@ -120,11 +107,9 @@ func (s *Server) buildsAt(snap lookup, record swarm.StackRecord, revision string
 	if rendered, ok := status.FindRevision(record, revision); ok {
 		return snap.BuildsAt(record.Name, rendered)
 	}
-	if records, ok := s.View().(buildRecords); ok { // a commit that failed to build is not in the history
-		for _, build := range records.Builds() {
-			if build.Source == record.Of() && build.For(record.Name) && status.Matches(build.Revision, revision) {
-				builds = append(builds, snap.BuildOf(record.Name, build))
-			}
+	for _, build := range records(s.View()).Builds() { // a commit that failed to build is not in the history
+		if build.Source == record.Of() && build.For(record.Name) && status.Matches(build.Revision, revision) {
+			builds = append(builds, snap.BuildOf(record.Name, build))
 		}
 	}
 	return builds

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -34,7 +35,10 @@ func (building) Builds() []swarm.Build {
 	}
 }
 
-type buildOutput struct{ Rollouts }
+type buildOutput struct {
+	Rollouts
+	backend.Unsupported
+}
 
 func (buildOutput) BuildLog(_ context.Context, id string, _ bool, w io.Writer) error {
 	_, err := io.WriteString(w, strings.Repeat("x", 2*maxBuildLogLine)+"\r\noutput of "+id)

@@ -20,12 +20,8 @@ func (s *Server) buildRoutes(to router) {
 
 func (s *Server) listBuilds(ctx context.Context, _ *none) (*body[[]stackBuild], error) {
 	builds := []stackBuild{}
-	records, ok := s.View().(buildRecords)
-	if !ok {
-		return answer(builds)
-	}
 	snap := s.snapshot(ctx)
-	for _, build := range records.Builds() {
+	for _, build := range records(s.View()).Builds() {
 		for _, stack := range snap.Stacks {
 			if len(builds) == maxListedBuilds {
 				return answer(builds)

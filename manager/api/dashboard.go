@@ -9,11 +9,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// usageHistories is an optional extension of Streams.
-type usageHistories interface {
-	UsageHistories(context.Context, []swarm.Node, usage.Query) []usage.History
-}
-
 type (
 	stackUsage struct {
 		Services map[string][]usage.ServicePoint `json:"services" doc:"by service name, oldest first"`
@@ -52,7 +47,7 @@ func (s *Server) stackUsage(ctx context.Context, in *stackParam) (*body[stackUsa
 		return nil, snap.noStack(name)
 	}
 	// Any node's reverse proxy may have served the stack, wherever its tasks run.
-	now, histories := time.Now().UTC(), s.histories(ctx, snap.Nodes, usage.Query{Stack: in.Stack, Samples: usage.MaxSamples})
+	now, histories := time.Now().UTC(), s.streams().UsageHistories(ctx, snap.Nodes, usage.Query{Stack: in.Stack, Samples: usage.MaxSamples})
 	out := stackUsage{Services: map[string][]usage.ServicePoint{}}
 	for _, history := range histories {
 		if len(history.Samples) == 0 {
@@ -75,15 +70,8 @@ func (s *Server) nodeUsage(ctx context.Context, in *nodeUsageQuery) (*body[nodeU
 		nodes, query.Samples = []swarm.Node{node}, usage.MaxSamples
 	}
 	now, out := time.Now().UTC(), nodeUsage{Nodes: map[string][]usage.NodePoint{}}
-	for i, history := range s.histories(ctx, nodes, query) {
+	for i, history := range s.streams().UsageHistories(ctx, nodes, query) {
 		out.Nodes[string(nodes[i].ID)] = usage.NodeSeries(history, now)
 	}
 	return answer(out)
-}
-
-func (s *Server) histories(ctx context.Context, nodes []swarm.Node, query usage.Query) []usage.History {
-	if streams, ok := s.Streams.(usageHistories); ok {
-		return streams.UsageHistories(ctx, nodes, query)
-	}
-	return make([]usage.History, len(nodes))
 }

@@ -5,13 +5,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/status"
-	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// backupVerifier is the part of Backups that runs restore drills.
-type backupVerifier interface {
-	Verify(ctx context.Context, volume swarm.VolumeID, backup, by string) (swarm.Restore, error)
-}
 
 type verifyBackupBody struct {
 	Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
@@ -23,11 +17,7 @@ func (s *Server) drillRoutes(to router) {
 }
 
 func (s *Server) verifyBackup(ctx context.Context, in *struct{ Body verifyBackupBody }) (*body[Restore], error) {
-	verifier, ok := s.Backups.(backupVerifier)
-	if !ok {
-		return nil, errNoBackups
-	}
-	drill, err := verifier.Verify(ctx, s.volumeID(in.Body.Volume), in.Body.Backup, access.By(ctx))
+	drill, err := s.backups().Verify(ctx, s.volumeID(in.Body.Volume), in.Body.Backup, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}

@@ -2,17 +2,10 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
-	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// expediter is a Rollouts that supports held commits.
-type expediter interface {
-	Expedite(ctx context.Context, stack swarm.StackName, reason, by string) (swarm.Revision, error)
-}
 
 type expediteBody struct {
 	Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"recorded in the stack's events"`
@@ -23,11 +16,7 @@ func (s *Server) expedite(ctx context.Context, in *onStack[expediteBody]) (*body
 	if err != nil {
 		return nil, err
 	}
-	rollouts, ok := s.Rollouts.(expediter)
-	if !ok {
-		return nil, errors.New("expedite: this manager does not support held commits")
-	}
-	revision, err := rollouts.Expedite(ctx, stack, in.Body.Reason, access.By(ctx))
+	revision, err := s.rollouts().Expedite(ctx, stack, in.Body.Reason, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}

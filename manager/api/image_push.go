@@ -9,7 +9,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -59,20 +58,8 @@ func (s *Server) imagePushRoutes(to router) {
 	}, s.removeImage)
 }
 
-func (s *Server) imagePusher() (control.ImagePusher, error) {
-	manager, ok := s.Planner.(interface{ ImagePusher() control.ImagePusher })
-	if !ok {
-		return nil, Fail(http.StatusNotImplemented, "this manager does not store images", "push the image to a registry instead")
-	}
-	return manager.ImagePusher(), nil
-}
-
 func (s *Server) pushImage(ctx context.Context, in *struct{ Body ImagePush }) (*body[PushedImage], error) {
-	pusher, err := s.imagePusher()
-	if err != nil {
-		return nil, err
-	}
-	pushed, err := pusher.Push(ctx, s.imageScope(ctx, in.Body.Name), in.Body.Name, in.Body.Manifests)
+	pushed, err := s.planner().ImagePusher().Push(ctx, s.imageScope(ctx, in.Body.Name), in.Body.Name, in.Body.Manifests)
 	if err != nil {
 		return nil, err
 	}
@@ -83,32 +70,25 @@ func (s *Server) pushImage(ctx context.Context, in *struct{ Body ImagePush }) (*
 }
 
 func (s *Server) uploadImageBlob(ctx context.Context, in *imageBlobInput) (*body[Done], error) {
-	pusher, err := s.imagePusher()
-	if err != nil {
-		return nil, err
-	}
 	if in.Size > maxImageBlobBytes {
 		return nil, Fail(http.StatusRequestEntityTooLarge, "a layer is larger than 32 GiB", "keep large data in a volume")
 	}
 	var content io.Reader = in
 	if in.Encoding == "gzip" {
+		var err error
 		if content, err = gzip.NewReader(in); err != nil {
 			return nil, Invalid("decompress the request: "+err.Error(), "")
 		}
 	}
 	blob := swarm.ImageBlob{Digest: swarm.Digest(in.Digest), Size: in.Size}
-	if err := pusher.WriteBlob(ctx, s.imageScope(ctx, in.Name), in.Name, blob, content); err != nil {
+	if err := s.planner().ImagePusher().WriteBlob(ctx, s.imageScope(ctx, in.Name), in.Name, blob, content); err != nil {
 		return nil, err
 	}
 	return answer(Done{Text: "stored " + in.Digest})
 }
 
 func (s *Server) removeImage(ctx context.Context, in *imageNameQuery) (*body[Done], error) {
-	pusher, err := s.imagePusher()
-	if err != nil {
-		return nil, err
-	}
-	if err := pusher.Remove(ctx, in.Name); err != nil {
+	if err := s.planner().ImagePusher().Remove(ctx, in.Name); err != nil {
 		return nil, err
 	}
 	s.Log.Info("image removed", "image", in.Name, "by", access.By(ctx))

@@ -9,19 +9,11 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// imageUpdater is an optional extension of Rollouts.
-type imageUpdater interface {
-	OutdatedImages(ctx context.Context, stack swarm.StackName, refresh bool) ([]OutdatedImage, error)
-	SigningKey(context.Context) (string, error)
-}
-
 type outdatedQuery struct {
 	Stack   string `query:"stack" maxLength:"255" doc:"defaults to all stacks"`
 	All     bool   `query:"all" doc:"include images that are up to date"`
 	Refresh bool   `query:"refresh" doc:"ignore cached registry responses"`
 }
-
-var errNoImageUpdates = Conflict("this daemon does not support image updates", "run `gitswarm upgrade`")
 
 func (s *Server) imageUpdateRoutes(to router) {
 	add(to, reading("list-outdated-images", "/v1/images/outdated", "List newer versions and moved tags of running images"), s.listOutdatedImages)
@@ -29,15 +21,11 @@ func (s *Server) imageUpdateRoutes(to router) {
 }
 
 func (s *Server) listOutdatedImages(ctx context.Context, in *outdatedQuery) (*body[[]OutdatedImage], error) {
-	updater, ok := s.Rollouts.(imageUpdater)
-	if !ok {
-		return nil, errNoImageUpdates
-	}
 	stack := swarm.StackName(in.Stack)
 	if _, found := s.View().Stack(stack); stack != "" && !found {
 		return nil, failure.NotFound(fmt.Sprintf("stack %q not found", stack), "gitswarm status -a")
 	}
-	images, err := updater.OutdatedImages(ctx, stack, in.Refresh)
+	images, err := s.rollouts().OutdatedImages(ctx, stack, in.Refresh)
 	if err != nil {
 		return nil, err
 	}
@@ -48,11 +36,7 @@ func (s *Server) listOutdatedImages(ctx context.Context, in *outdatedQuery) (*bo
 }
 
 func (s *Server) getSigningKey(ctx context.Context, _ *none) (*body[SigningKey], error) {
-	updater, ok := s.Rollouts.(imageUpdater)
-	if !ok {
-		return nil, errNoImageUpdates
-	}
-	key, err := updater.SigningKey(ctx)
+	key, err := s.rollouts().SigningKey(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -13,19 +12,6 @@ import (
 
 // maxImageRequests is the maximum number of nodes that list or prune images concurrently.
 const maxImageRequests = 32
-
-// imageStreams is an optional extension of Streams. It queries the image stores of the nodes.
-type imageStreams interface {
-	Images(context.Context, swarm.NodeID, swarm.ImageRequest) ([]swarm.NodeImage, error)
-}
-
-// clusterImages returns the built and pushed images, if the view knows them.
-func clusterImages(view View) []swarm.ClusterImage {
-	if records, ok := view.(interface{ ClusterImages() []swarm.ClusterImage }); ok {
-		return records.ClusterImages()
-	}
-	return nil
-}
 
 type imagesQuery struct {
 	Node string `query:"node" maxLength:"255" doc:"node ID or hostname; defaults to all nodes"`
@@ -51,10 +37,6 @@ func (s *Server) imageRoutes(to router) {
 // requestImages sends an image request to one node, or to all nodes if no node is named. A failure
 // on one node does not affect the others.
 func (s *Server) requestImages(ctx context.Context, name string, request swarm.ImageRequest) (*body[[]NodeImages], error) {
-	streams, ok := s.Streams.(imageStreams)
-	if !ok {
-		return nil, errors.New("this daemon does not support image management")
-	}
 	nodes := s.View().Nodes()
 	if name != "" {
 		node, err := s.node(name)
@@ -65,7 +47,7 @@ func (s *Server) requestImages(ctx context.Context, name string, request swarm.I
 	}
 
 	tags := make(map[swarm.Digest][]string)
-	for _, image := range clusterImages(s.View()) {
+	for _, image := range records(s.View()).ClusterImages() {
 		tags[image.Manifest] = image.Tags
 	}
 	results := make([]NodeImages, len(nodes))
@@ -79,7 +61,7 @@ func (s *Server) requestImages(ctx context.Context, name string, request swarm.I
 			continue
 		}
 		group.Go(func() error {
-			images, err := streams.Images(ctx, node.ID, request)
+			images, err := s.streams().Images(ctx, node.ID, request)
 			if err != nil {
 				result.Error = s.withHostnames(err).Error()
 			}

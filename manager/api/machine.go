@@ -130,13 +130,10 @@ func (s *Server) leave(ctx context.Context, in *struct{ Body leaveBody }) (*body
 	if standing.Membership == InNone {
 		return nil, refusal(standing)
 	}
-	var volumes []swarm.VolumeID
-	var dirs []string
-	if host, ok := machine.(VolumeHost); ok {
-		dirs = host.DataDirectories()
-		if volumes, err = host.Volumes(); err != nil && !in.Body.Force {
-			return nil, Conflict("cannot tell whether this node has volumes: "+err.Error(), "to leave anyway, run gitswarm leave --force")
-		}
+	dirs := s.fullMachine().DataDirectories()
+	volumes, err := s.fullMachine().Volumes()
+	if err != nil && !in.Body.Force {
+		return nil, Conflict("cannot tell whether this node has volumes: "+err.Error(), "to leave anyway, run gitswarm leave --force")
 	}
 	if len(volumes) > 0 && !in.Body.Force && standing.Membership == IsWorker {
 		return nil, strandsVolumes("this node", standing.Node, volumes, "gitswarm leave --force")
@@ -159,14 +156,6 @@ func (s *Server) leave(ctx context.Context, in *struct{ Body leaveBody }) (*body
 		text += fmt.Sprintf("\nwarning: the data in %s stays on this host, and its service may start without it on another node", dir)
 	}
 	return answer(Done{Text: text})
-}
-
-// VolumeHost is a Machine that stores volumes.
-type VolumeHost interface {
-	// Volumes returns the volumes that the cluster would lose if this node left.
-	Volumes() ([]swarm.VolumeID, error)
-	// DataDirectories returns the host directories that databases on this node write.
-	DataDirectories() []string
 }
 
 // strandsVolumes refuses to take a live node out of the cluster while it has volumes.

@@ -68,15 +68,13 @@ func (s *Server) getNode(ctx context.Context, in *struct {
 	for _, node := range snapshot.NodesOf(s.leader()) {
 		if node.ID == string(named.ID) {
 			node.Waits = snapshot.DrainWaits(named.ID, s.nodeIDs(in.With))
-			if drains, can := s.Nodes.(drainPlanner); can {
-				node.MustStop = drains.MustStop(ctx, named.ID)
-				if mover, can := s.Nodes.(drainMover); can && in.KeepVolumes {
-					node.MustStop = mover.PlanKeptVolumes(ctx, named.ID, node.MustStop)
-				} else if can {
-					node.Moves, node.MustStop = mover.PlanDrainMoves(ctx, named.ID, s.nodeIDs(in.With), node.MustStop)
-				}
-				node.LeftBehind = drains.LeftBehind(ctx, named.ID, node.MustStop)
+			node.MustStop = s.nodes().MustStop(ctx, named.ID)
+			if in.KeepVolumes {
+				node.MustStop = s.nodes().PlanKeptVolumes(ctx, named.ID, node.MustStop)
+			} else {
+				node.Moves, node.MustStop = s.nodes().PlanDrainMoves(ctx, named.ID, s.nodeIDs(in.With), node.MustStop)
 			}
+			node.LeftBehind = s.nodes().LeftBehind(ctx, named.ID, node.MustStop)
 			return answer(node)
 		}
 	}
@@ -91,21 +89,6 @@ func (s *Server) nodeIDs(names []string) (ids []swarm.NodeID) {
 		}
 	}
 	return ids
-}
-
-// drainPlanner says what a drain would end.
-type drainPlanner interface {
-	MustStop(ctx context.Context, node swarm.NodeID) []string
-	LeftBehind(ctx context.Context, node swarm.NodeID, stops []string) []string
-}
-
-// drainMover moves or keeps the volumes of a node that is drained.
-type drainMover interface {
-	PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid []swarm.NodeID, stops []string) (moves, remaining []string)
-	MoveVolumesOff(ctx context.Context, node swarm.NodeID, by string) (lines []string)
-	PlanKeptVolumes(ctx context.Context, node swarm.NodeID, stops []string) []string
-	DrainKeepingVolumes(ctx context.Context, node swarm.NodeID, by string) error
-	CancelDrainMoves(ctx context.Context, node swarm.NodeID, by string) error
 }
 
 // peersTime is how long a node may take to report its peers.
@@ -207,18 +190,17 @@ func (s *Server) setAvailability(ctx context.Context, in *onNode[availabilityBod
 	}
 	var moves []string
 	done, err := s.onNode(in.Node, text, func(node swarm.NodeID) error {
-		mover, can := s.Nodes.(drainMover)
-		if can && wanted == swarm.NodeDrained {
+		if wanted == swarm.NodeDrained {
 			if in.Body.KeepVolumes {
-				return mover.DrainKeepingVolumes(ctx, node, access.By(ctx))
+				return s.nodes().DrainKeepingVolumes(ctx, node, access.By(ctx))
 			}
-			moves = mover.MoveVolumesOff(ctx, node, access.By(ctx))
+			moves = s.nodes().MoveVolumesOff(ctx, node, access.By(ctx))
 		}
 		err := s.Nodes.SetAvailability(ctx, node, wanted, access.By(ctx))
-		if err != nil || !can || wanted == swarm.NodeDrained {
+		if err != nil || wanted == swarm.NodeDrained {
 			return err
 		}
-		return mover.CancelDrainMoves(ctx, node, access.By(ctx))
+		return s.nodes().CancelDrainMoves(ctx, node, access.By(ctx))
 	})
 	if err != nil {
 		return nil, err

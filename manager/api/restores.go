@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"io"
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/access"
@@ -12,14 +11,6 @@ import (
 
 // Restore describes the restore of a volume from a backup.
 type Restore = status.Restore
-
-// restorer is a Backups that supports staged restores and downloads.
-type restorer interface {
-	PlanRestore(ctx context.Context, request control.RestoreRequest) (control.PlannedRestore, error)
-	BeginRestore(ctx context.Context, request control.RestoreRequest, by string) (swarm.Restore, error)
-	CancelRestore(ctx context.Context, volume swarm.VolumeID, by string) error
-	OpenBackup(ctx context.Context, volume swarm.VolumeID, id string) (swarm.Backup, io.ReadCloser, error)
-}
 
 type volumeRestoreBody struct {
 	Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
@@ -75,15 +66,7 @@ func (s *Server) restoreVolume(ctx context.Context, in *struct{ Body volumeResto
 	if err != nil {
 		return nil, err
 	}
-	var restore swarm.Restore
-	switch backups, ok := s.Backups.(restorer); {
-	case ok:
-		restore, err = backups.BeginRestore(ctx, request, access.By(ctx))
-	case s.Backups != nil && request.From == "":
-		restore, err = s.Backups.Restore(ctx, request.Volume, request.Backup, request.Node, access.By(ctx))
-	default:
-		err = errNoBackups
-	}
+	restore, err := s.backups().BeginRestore(ctx, request, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -91,15 +74,11 @@ func (s *Server) restoreVolume(ctx context.Context, in *struct{ Body volumeResto
 }
 
 func (s *Server) planRestore(ctx context.Context, in *struct{ Body volumeRestoreBody }) (*body[RestorePlan], error) {
-	backups, ok := s.Backups.(restorer)
-	if !ok {
-		return nil, errNoBackups
-	}
 	request, err := s.restoreRequest(in.Body)
 	if err != nil {
 		return nil, err
 	}
-	plan, err := backups.PlanRestore(ctx, request)
+	plan, err := s.backups().PlanRestore(ctx, request)
 	if err != nil {
 		return nil, err
 	}
@@ -124,11 +103,7 @@ func (s *Server) planRestore(ctx context.Context, in *struct{ Body volumeRestore
 }
 
 func (s *Server) cancelRestore(ctx context.Context, in *struct{ Body volumeBackupBody }) (*body[Done], error) {
-	backups, ok := s.Backups.(restorer)
-	if !ok {
-		return nil, errNoBackups
-	}
-	if err := backups.CancelRestore(ctx, s.volumeID(in.Body.Volume), access.By(ctx)); err != nil {
+	if err := s.backups().CancelRestore(ctx, s.volumeID(in.Body.Volume), access.By(ctx)); err != nil {
 		return nil, err
 	}
 	return answer(Done{Text: "canceled the restore of volume " + in.Body.Volume})

@@ -43,7 +43,7 @@ func (s *Server) startRun(ctx context.Context, in *struct{ Body RunRequest }) (*
 		name, value, _ := strings.Cut(entry, "=")
 		order.Once.Env[name] = value
 	}
-	if _, err := s.wake(ctx, order.Service.Stack()); err != nil {
+	if _, err := s.previews().WakePreview(ctx, order.Service.Stack(), access.By(ctx)); err != nil {
 		return nil, err
 	}
 	id, err := s.Runs.StartRun(ctx, order, access.By(ctx))
@@ -85,7 +85,7 @@ func (s *Server) run(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	order.Attached, order.Once.Waits = true, true
-	if _, err := s.wake(r.Context(), order.Service.Stack()); err != nil {
+	if _, err := s.previews().WakePreview(r.Context(), order.Service.Stack(), access.By(r.Context())); err != nil {
 		failure.Refuse(w, s.Explain(err))
 		return
 	}

@@ -9,26 +9,11 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
-	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// siteMachine is a Machine that can restore a cluster from a backup target.
-type siteMachine interface {
-	RestoreSite(context.Context, SiteRestoring) (SiteRestored, error)
-	BucketStates(context.Context, BucketSource) ([]BucketState, error)
-}
-
-// siteUpkeep is an Upkeep that backs up the state to backup targets.
-type siteUpkeep interface {
-	BackUpState(ctx context.Context, target string) ([]swarm.StateBackup, error)
-	Recovery(context.Context) (recovery.Progress, error)
-}
 
 type stateBackupBody struct {
 	Target string `json:"target,omitempty" maxLength:"255" doc:"defaults to all writable targets"`
 }
-
-var errNoSite = Conflict("this daemon does not support backup targets", "run `gitswarm upgrade`")
 
 func (s *Server) siteRoutes(to router) {
 	add(to, acting("restore-from-bucket", "/v1/machine/restore-site", "Restore a cluster and its volumes from a backup target"), s.restoreSite)
@@ -38,10 +23,6 @@ func (s *Server) siteRoutes(to router) {
 }
 
 func (s *Server) restoreSite(ctx context.Context, in *struct{ Body SiteRestoreRequest }) (*body[SiteRestored], error) {
-	machine, ok := s.Machine.(siteMachine)
-	if !ok {
-		return nil, errNoSite
-	}
 	r := SiteRestoring{Addresses: addressesOf(in.Body.Reach), Source: in.Body.Source, State: in.Body.State, Rehearsal: in.Body.Rehearsal}
 	if text := in.Body.WaitForNodes; text != "" {
 		var err error
@@ -49,7 +30,7 @@ func (s *Server) restoreSite(ctx context.Context, in *struct{ Body SiteRestoreRe
 			return nil, Fail(http.StatusBadRequest, fmt.Sprintf("invalid time to wait for nodes: %q", text), "use a duration such as 2m")
 		}
 	}
-	restored, err := machine.RestoreSite(ctx, r)
+	restored, err := s.fullMachine().RestoreSite(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -57,11 +38,7 @@ func (s *Server) restoreSite(ctx context.Context, in *struct{ Body SiteRestoreRe
 }
 
 func (s *Server) listBucketStates(ctx context.Context, in *struct{ Body BucketSource }) (*body[[]BucketState], error) {
-	machine, ok := s.Machine.(siteMachine)
-	if !ok {
-		return nil, errNoSite
-	}
-	states, err := machine.BucketStates(ctx, in.Body)
+	states, err := s.fullMachine().BucketStates(ctx, in.Body)
 	if err != nil {
 		return nil, err
 	}
@@ -69,11 +46,7 @@ func (s *Server) listBucketStates(ctx context.Context, in *struct{ Body BucketSo
 }
 
 func (s *Server) backUpState(ctx context.Context, in *struct{ Body stateBackupBody }) (*body[Done], error) {
-	upkeep, ok := s.Upkeep.(siteUpkeep)
-	if !ok {
-		return nil, errNoSite
-	}
-	records, err := upkeep.BackUpState(ctx, in.Body.Target)
+	records, err := s.upkeep().BackUpState(ctx, in.Body.Target)
 	if err != nil {
 		return nil, err
 	}
@@ -85,11 +58,7 @@ func (s *Server) backUpState(ctx context.Context, in *struct{ Body stateBackupBo
 }
 
 func (s *Server) getRecovery(ctx context.Context, _ *none) (*body[recovery.Progress], error) {
-	upkeep, ok := s.Upkeep.(siteUpkeep)
-	if !ok {
-		return nil, errNoSite
-	}
-	progress, err := upkeep.Recovery(ctx)
+	progress, err := s.upkeep().Recovery(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -33,23 +33,15 @@ func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 	if s.Behind != nil {
 		snap.NextRun = cron.NextBehind(s.Behind())
 	}
-	if tags, ok := s.Rollouts.(interface {
-		Tag(image string) (swarm.Digest, bool)
-	}); ok {
-		snap.Tag = tags.Tag
-	}
+	snap.Tag = s.rollouts().Tag
 	snap.Volumes, snap.Rehearsal = view.Volumes(), s.cluster().Rehearsal
 	snap.SupersededBy = s.cluster().SupersededBy
-	snap.VolumeNames = volumeNames(view)
+	snap.VolumeNames = records(view).VolumeNames()
 	snap.FloatingIP = s.cluster().FloatingIP
-	snap.Images = clusterImages(view)
+	snap.Images = records(view).ClusterImages()
 	snap.Keyspaces = s.keyspaces(ctx)
-	if offsite, ok := view.(offsiteRecords); ok {
-		snap.BackupTargets, snap.StateBackups = offsite.BackupTargets(), offsite.StateBackups()
-	}
-	if records, ok := view.(buildRecords); ok {
-		snap.Build = records.Build
-	}
+	snap.BackupTargets, snap.StateBackups = records(view).BackupTargets(), records(view).StateBackups()
+	snap.Build = records(view).Build
 	if s.Backups != nil {
 		snap.Backups, snap.Restores = s.Backups.Backups(), s.Backups.Restores()
 	}
@@ -73,12 +65,6 @@ func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 		snap.Ports[endpoint.Service] = endpoint.Ports
 	}
 	return restrictTo(access.CallerOf(ctx), snap)
-}
-
-// offsiteRecords is an optional extension of View.
-type offsiteRecords interface {
-	BackupTargets() []swarm.BackupTarget
-	StateBackups() []swarm.StateBackup
 }
 
 // later returns the cluster time or the local time, whichever is later. Ages cannot be computed

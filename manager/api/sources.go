@@ -9,7 +9,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/shellwords"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -113,11 +112,7 @@ func (s *Server) purgeSource(ctx context.Context, in *struct {
 		DryRun bool `json:"dryRun,omitempty" doc:"list what would be removed, and change nothing"`
 	}
 }) (*body[SourcePurge], error) {
-	purger, ok := s.Sources.(control.SourcePurger)
-	if !ok {
-		return nil, Conflict("this manager does not purge sources", "")
-	}
-	purge, err := purger.PurgeSource(ctx, swarm.SourceID(in.Source), in.Body.DryRun, access.By(ctx))
+	purge, err := s.fullSources().PurgeSource(ctx, swarm.SourceID(in.Source), in.Body.DryRun, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}

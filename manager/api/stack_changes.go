@@ -115,15 +115,9 @@ const tagCheckTimeout = 3 * time.Second
 // or "" if there are none. The hint is needed because a retry deploys the same image digests as the
 // original rollout.
 func (s *Server) newerImagesHint(ctx context.Context, stack swarm.StackName) string {
-	tags, ok := s.Rollouts.(interface {
-		Moved(context.Context, swarm.StackName) ([]string, error)
-	})
-	if !ok {
-		return ""
-	}
 	ctx, cancel := context.WithTimeout(ctx, tagCheckTimeout)
 	defer cancel()
-	moved, err := tags.Moved(ctx, stack)
+	moved, err := s.rollouts().Moved(ctx, stack)
 	if err != nil || len(moved) == 0 {
 		return "" // an unreachable registry must not fail the request
 	}
@@ -167,11 +161,6 @@ func rollbackWarnings(record swarm.StackRecord) []string {
 		record.Head.Revision.Short(), record.Name)}
 }
 
-// rebuilder is a Rollouts that can force builds. Rollouts, which is released, cannot gain a method.
-type rebuilder interface {
-	Rebuild(ctx context.Context, stack swarm.StackName, services []string, pull bool, by string) error
-}
-
 func (s *Server) redeploy(ctx context.Context, in *onStack[redeployBody]) (*body[Done], error) {
 	return s.applyToStack(ctx, in.Stack, in.Body.Services, servicesText(in.Stack, in.Body.Services)+" being redeployed",
 		func(stack swarm.StackName) error {
@@ -181,11 +170,7 @@ func (s *Server) redeploy(ctx context.Context, in *onStack[redeployBody]) (*body
 			if !in.Body.NoCache {
 				return s.Rollouts.Redeploy(ctx, stack, in.Body.Services, in.Body.Pull, access.By(ctx))
 			}
-			manager, ok := s.Rollouts.(rebuilder)
-			if !ok {
-				return Conflict("this manager cannot build images", "")
-			}
-			return manager.Rebuild(ctx, stack, in.Body.Services, in.Body.Pull, access.By(ctx))
+			return s.rollouts().Rebuild(ctx, stack, in.Body.Services, in.Body.Pull, access.By(ctx))
 		})
 }
 

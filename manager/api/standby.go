@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -12,29 +11,14 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// standbyKeeper is an optional extension of Volumes. It manages copies of volumes on other nodes.
-type standbyKeeper interface {
-	SyncVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID) (swarm.StandbyCopy, error)
-	FailOverVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, options control.FailoverOptions, by string) (FailoverPlan, error)
-	// RemoveCopy deletes a standby copy or unrecorded files, and says which. It returns "" if the node
-	// has neither.
-	RemoveCopy(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) (string, error)
-}
-
-var errNoStandby = errors.New("this daemon cannot keep standby copies")
-
 func isFormer(v swarm.KeptVolume) bool { return !v.Current() }
 
 func (s *Server) syncVolume(ctx context.Context, in *struct{ Body volumeBody }) (*body[Done], error) {
-	keeper, ok := s.Volumes.(standbyKeeper)
-	if !ok {
-		return nil, errNoStandby
-	}
 	volume, err := s.volume(in.Body, isFormer)
 	if err != nil {
 		return nil, err
 	}
-	standby, err := keeper.SyncVolume(ctx, volume.ID, volume.Node)
+	standby, err := s.volumes().SyncVolume(ctx, volume.ID, volume.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -57,16 +41,12 @@ type failoverBody struct {
 }
 
 func (s *Server) failOverVolume(ctx context.Context, in *struct{ Body failoverBody }) (*body[FailoverPlan], error) {
-	keeper, ok := s.Volumes.(standbyKeeper)
-	if !ok {
-		return nil, errNoStandby
-	}
 	volume, err := s.volume(volumeBody{Volume: in.Body.Volume, Node: in.Body.Node}, isFormer)
 	if err != nil {
 		return nil, err
 	}
 	options := control.FailoverOptions{DryRun: in.Body.DryRun, Lossless: in.Body.Lossless}
-	plan, err := keeper.FailOverVolume(ctx, volume.ID, volume.Node, options, access.By(ctx))
+	plan, err := s.volumes().FailOverVolume(ctx, volume.ID, volume.Node, options, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -82,8 +62,7 @@ func (s *Server) failOverVolume(ctx context.Context, in *struct{ Body failoverBo
 
 // removeCopy deletes a copy that has no volume record. It returns "" if the request names none.
 func (s *Server) removeCopy(ctx context.Context, request volumeBody) (text string, err error) {
-	keeper, ok := s.Volumes.(standbyKeeper)
-	if !ok || request.Node == "" {
+	if request.Node == "" {
 		return "", nil
 	}
 	node, err := s.node(request.Node)
@@ -91,7 +70,7 @@ func (s *Server) removeCopy(ctx context.Context, request volumeBody) (text strin
 		return "", nil //nolint:nilerr // the caller reports that the volume was not found
 	}
 	id := s.volumeID(request.Volume)
-	what, err := keeper.RemoveCopy(ctx, id, node.ID, access.By(ctx))
+	what, err := s.volumes().RemoveCopy(ctx, id, node.ID, access.By(ctx))
 	if err != nil || what == "" {
 		return "", err
 	}

@@ -2,17 +2,11 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// stopper is an optional extension of Stacks.
-type stopper interface {
-	SetStopped(ctx context.Context, stack swarm.StackName, stopped bool, by string) error
-}
 
 func (s *Server) stopStack(ctx context.Context, in *stackParam) (*body[Done], error) {
 	return s.setStopped(ctx, in.Stack, true, fmt.Sprintf("stopping %s; its volumes are kept → gitswarm start %[1]s", in.Stack))
@@ -28,15 +22,13 @@ func (s *Server) setStopped(ctx context.Context, name string, stopped bool, text
 		return nil, err
 	}
 	record, _ := s.View().Stack(stack)
-	switch stacks, ok := s.Stacks.(stopper); {
+	switch {
 	case stopped && record.IsStopped():
 		text = name + " is already stopped"
 	case !stopped && !record.IsStopped() && !record.IsIdle():
 		text = name + " is not stopped"
-	case !ok:
-		return nil, errors.New("this manager cannot stop stacks")
 	default:
-		if err := stacks.SetStopped(ctx, stack, stopped, access.By(ctx)); err != nil {
+		if err := s.stacks().SetStopped(ctx, stack, stopped, access.By(ctx)); err != nil {
 			return nil, err
 		}
 	}

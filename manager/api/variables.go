@@ -4,18 +4,12 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/internal/envfile"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// variableStore is an optional extension of Stacks.
-type variableStore interface {
-	Variables(ctx context.Context, include func(swarm.StackName, swarm.SourceID) bool) ([]Variable, error)
-	ExposedVariables(ctx context.Context, stack swarm.StackName) (map[string]string, error)
-	ChangeVariables(ctx context.Context, stack swarm.StackName, request VariablesRequest, by string) (VariablesResult, error)
-}
 
 func (s *Server) variableRoutes(to router) {
 	add(to, reading("list-variables", "/v1/variables", "List stored variables, without their values"), s.listVariables)
@@ -28,15 +22,11 @@ func (s *Server) listVariables(ctx context.Context, in *struct {
 	Stack  string `query:"stack" maxLength:"255" doc:"defaults to all stacks"`
 	Public bool   `query:"public" doc:"include the values that a stack uses in public keys, such as image"`
 }) (*body[[]Variable], error) {
-	store, ok := s.Stacks.(variableStore)
-	if !ok {
-		return answer([]Variable{})
-	}
-	list, err := store.Variables(ctx, func(stack swarm.StackName, source swarm.SourceID) bool {
+	list, err := s.stacks().Variables(ctx, func(stack swarm.StackName, source swarm.SourceID) bool {
 		return (in.Stack == "" || in.Stack == string(stack)) && access.CallerOf(ctx).Sees(source)
 	})
 	if err == nil && in.Public {
-		err = addPublicValues(ctx, store, list)
+		err = addPublicValues(ctx, s.stacks(), list)
 	}
 	if err != nil {
 		return nil, err
@@ -45,7 +35,7 @@ func (s *Server) listVariables(ctx context.Context, in *struct {
 }
 
 // addPublicValues completes a list that is sorted by stack.
-func addPublicValues(ctx context.Context, store variableStore, list []Variable) (err error) {
+func addPublicValues(ctx context.Context, store backend.Stacks, list []Variable) (err error) {
 	var values map[string]string
 	for i, v := range list {
 		if i == 0 || v.Stack != list[i-1].Stack {
@@ -70,11 +60,7 @@ func (s *Server) changeVariables(ctx context.Context, in *struct {
 			return nil, err
 		}
 	}
-	store, ok := s.Stacks.(variableStore)
-	if !ok {
-		return nil, Conflict("this manager does not store variables", "")
-	}
-	result, err := store.ChangeVariables(ctx, swarm.StackName(in.Stack), in.Body, access.By(ctx))
+	result, err := s.stacks().ChangeVariables(ctx, swarm.StackName(in.Stack), in.Body, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}

@@ -19,8 +19,6 @@ type asideBody struct {
 	ID     string `json:"id,omitempty" maxLength:"64" doc:"selects one of several copies"`
 }
 
-var errNoUndo = Conflict("this manager cannot bring back or purge volumes", "try another manager")
-
 func (s *Server) undoRoutes(to router) {
 	add(to, reading("list-aside", "/v1/volumes/aside", "List the data of volumes that is set aside, newest first"), s.listAside)
 	add(to, acting("undo-volume", "/v1/volumes/undo", "Bring back data that was set aside; the list of restores shows progress"), s.undoVolume)
@@ -31,31 +29,27 @@ func (s *Server) listAside(ctx context.Context, _ *none) (*body[[]AsideCopy], er
 	return answer(s.snapshot(ctx).AsideCopies())
 }
 
-func (s *Server) asideRequest(in asideBody) (control.Undoer, control.AsideRequest, error) {
+func (s *Server) asideRequest(in asideBody) (control.AsideRequest, error) {
 	request := control.AsideRequest{Volume: s.volumeID(in.Volume), ID: in.ID}
-	backups, ok := s.Backups.(control.Undoer)
-	if !ok {
-		return nil, request, errNoUndo
-	}
 	if in.Node == "" {
-		return backups, request, nil
+		return request, nil
 	}
 	node, err := s.node(in.Node)
 	request.Node = node.ID
-	return backups, request, err
+	return request, err
 }
 
 func (s *Server) undoVolume(ctx context.Context, in *struct{ Body asideBody }) (*body[Restore], error) {
 	// Whoever uses a former name expects to fill a gap, not to replace the data of a running service.
-	if name := volumeNames(s.View()).Of(s.volumeID(in.Body.Volume)); name != swarm.NewExternalVolumeID(in.Body.Volume) {
+	if name := s.volumeNames().Of(s.volumeID(in.Body.Volume)); name != swarm.NewExternalVolumeID(in.Body.Volume) {
 		return nil, Conflict(fmt.Sprintf("volume %s has become %s, whose current data an undo would replace", in.Body.Volume, name.Shown()),
 			"if `gitswarm volume ls` shows data that was set aside for it, undo it under the new name")
 	}
-	backups, request, err := s.asideRequest(in.Body)
+	request, err := s.asideRequest(in.Body)
 	if err != nil {
 		return nil, err
 	}
-	restore, err := backups.BeginUndo(ctx, request, access.By(ctx))
+	restore, err := s.backups().BeginUndo(ctx, request, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -70,11 +64,11 @@ func (s *Server) purgeAside(ctx context.Context, in *struct{ Body asideBody }) (
 }
 
 func (s *Server) purge(ctx context.Context, in asideBody) (purged int, err error) {
-	backups, request, err := s.asideRequest(in)
+	request, err := s.asideRequest(in)
 	if err != nil {
 		return 0, err
 	}
-	return backups.PurgeAside(ctx, request)
+	return s.backups().PurgeAside(ctx, request)
 }
 
 // undoHint explains how to bring back the data that a node is about to set aside. It must be called

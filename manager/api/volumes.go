@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -33,22 +32,6 @@ func (s *Server) volumeRoutes(to router) {
 	s.undoRoutes(to)
 }
 
-// volumeMover is an optional extension of Volumes. It moves volumes between nodes.
-type volumeMover interface {
-	// MoveSlot starts moving a volume, or one replica's data if slot is not 0, and returns all volumes that
-	// move together. The source node may be empty if only one node has a volume with this name.
-	MoveSlot(ctx context.Context, volume swarm.VolumeID, slot int, from, to swarm.NodeID, by string) ([]swarm.VolumeID, error)
-	StopMoveFrom(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) error
-}
-
-// volumeCreator is implemented by a Volumes that can create external volumes.
-type volumeCreator interface {
-	// CreateVolume creates a volume on the given node, or on the least loaded node if none is
-	// given. If driver options (driver_opts) are given, the volume is backed by the mount that they
-	// describe.
-	CreateVolume(ctx context.Context, name string, node swarm.NodeID, opts map[string]string, by string) (swarm.KeptVolume, error)
-}
-
 type newVolumeBody struct {
 	Name       string            `json:"name" minLength:"1" maxLength:"255" doc:"name that stacks refer to with external: true"`
 	Node       string            `json:"node,omitempty" maxLength:"255" doc:"node ID or hostname; defaults to the least loaded node"`
@@ -56,10 +39,6 @@ type newVolumeBody struct {
 }
 
 func (s *Server) createVolume(ctx context.Context, in *struct{ Body newVolumeBody }) (*body[Done], error) {
-	volumes, ok := s.Volumes.(volumeCreator)
-	if !ok {
-		return nil, errors.New("this daemon cannot create volumes")
-	}
 	var node swarm.Node
 	if in.Body.Node != "" {
 		var err error
@@ -67,7 +46,7 @@ func (s *Server) createVolume(ctx context.Context, in *struct{ Body newVolumeBod
 			return nil, err
 		}
 	}
-	created, err := volumes.CreateVolume(ctx, in.Body.Name, node.ID, in.Body.DriverOpts, access.By(ctx))
+	created, err := s.volumes().CreateVolume(ctx, in.Body.Name, node.ID, in.Body.DriverOpts, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -84,13 +63,7 @@ type moveBody struct {
 	Slot   int    `json:"slot,omitempty" minimum:"0" doc:"move only this replica's data; others that use the same copy stay"`
 }
 
-var errCannotMove = errors.New("this daemon cannot move volumes")
-
 func (s *Server) moveVolume(ctx context.Context, in *struct{ Body moveBody }) (*body[Done], error) {
-	volumes, ok := s.Volumes.(volumeMover)
-	if !ok {
-		return nil, errCannotMove
-	}
 	to, err := s.node(in.Body.To)
 	if err != nil {
 		return nil, err
@@ -101,7 +74,7 @@ func (s *Server) moveVolume(ctx context.Context, in *struct{ Body moveBody }) (*
 			return nil, err
 		}
 	}
-	moved, err := volumes.MoveSlot(ctx, s.volumeID(in.Body.Volume), in.Body.Slot, from.ID, to.ID, access.By(ctx))
+	moved, err := s.volumes().MoveSlot(ctx, s.volumeID(in.Body.Volume), in.Body.Slot, from.ID, to.ID, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -133,10 +106,6 @@ func (s lookup) anonymousDataLeftBy(moved []swarm.VolumeID) string {
 }
 
 func (s *Server) stopMove(ctx context.Context, in *struct{ Body volumeBody }) (*body[Done], error) {
-	volumes, ok := s.Volumes.(volumeMover)
-	if !ok {
-		return nil, errCannotMove
-	}
 	var from swarm.Node
 	if in.Body.Node != "" {
 		var err error
@@ -151,7 +120,7 @@ func (s *Server) stopMove(ctx context.Context, in *struct{ Body volumeBody }) (*
 	}) {
 		services = "keep running"
 	}
-	if err := volumes.StopMoveFrom(ctx, id, from.ID, access.By(ctx)); err != nil {
+	if err := s.volumes().StopMoveFrom(ctx, id, from.ID, access.By(ctx)); err != nil {
 		return nil, err
 	}
 	return answer(Done{Text: fmt.Sprintf("canceled the move of volume %s; it stays on its node and its services %s", in.Body.Volume, services)})
@@ -162,24 +131,12 @@ func (s *Server) listVolumes(ctx context.Context, _ *none) (*body[[]Volume], err
 	return answer(append(snap.VolumesOf(), snap.UnrecordedVolumes()...))
 }
 
-// volumeAdopter is an optional extension of Volumes. It turns untracked files on a node into a
-// volume.
-type volumeAdopter interface {
-	// AdoptVolume makes the files on the given node the volume's data. If this abandons a copy of
-	// the volume on another node, it returns that node.
-	AdoptVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) (swarm.NodeID, error)
-}
-
 type adoptBody struct {
 	Volume string `json:"volume" minLength:"1" maxLength:"512" doc:"STACK/VOLUME"`
 	Node   string `json:"node" minLength:"1" maxLength:"255" doc:"ID or hostname of the node that has the files"`
 }
 
 func (s *Server) adoptVolume(ctx context.Context, in *struct{ Body adoptBody }) (*body[Done], error) {
-	volumes, ok := s.Volumes.(volumeAdopter)
-	if !ok {
-		return nil, errors.New("this daemon cannot adopt volumes")
-	}
 	node, err := s.node(in.Body.Node)
 	if err != nil { // a node that has rejoined shares its hostname with its former self
 		up := slices.DeleteFunc(slices.Clone(s.View().Nodes()), func(n swarm.Node) bool { return n.State == swarm.NodeDown })
@@ -190,7 +147,7 @@ func (s *Server) adoptVolume(ctx context.Context, in *struct{ Body adoptBody }) 
 	if err != nil {
 		return nil, err
 	}
-	previous, err := volumes.AdoptVolume(ctx, s.volumeID(in.Body.Volume), node.ID, access.By(ctx))
+	previous, err := s.volumes().AdoptVolume(ctx, s.volumeID(in.Body.Volume), node.ID, access.By(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -259,8 +216,8 @@ func (s *Server) removeData(ctx context.Context, request volumeBody, purge bool)
 		return "", "", nil
 	}
 	remove := s.Volumes.RemoveVolume
-	if purger, ok := s.Volumes.(control.VolumePurger); purge && ok {
-		remove = purger.PurgeVolume
+	if purge {
+		remove = s.volumes().PurgeVolume
 	}
 	if !volume.Moved() {
 		hint = s.undoHint(volume.ID, volume.Node)
@@ -271,20 +228,14 @@ func (s *Server) removeData(ctx context.Context, request volumeBody, purge bool)
 	return fmt.Sprintf("removed volume %s from %s", s.volumeName(volume.ID), s.hostname(volume.Node)), hint, nil
 }
 
-// volumeNames returns the names of transferred volumes. View, which is released, cannot gain a method.
-func volumeNames(view View) ownership.Names {
-	if records, ok := view.(control.VolumeNamer); ok {
-		return records.VolumeNames()
-	}
-	return nil
-}
+func (s *Server) volumeNames() ownership.Names { return records(s.View()).VolumeNames() }
 
 // volumeID returns the volume that a request names. A former name works too.
 func (s *Server) volumeID(name string) swarm.VolumeID {
-	return volumeNames(s.View()).Resolve(swarm.NewExternalVolumeID(name))
+	return s.volumeNames().Resolve(swarm.NewExternalVolumeID(name))
 }
 
-func (s *Server) volumeName(id swarm.VolumeID) string { return volumeNames(s.View()).Of(id).Shown() }
+func (s *Server) volumeName(id swarm.VolumeID) string { return s.volumeNames().Of(id).Shown() }
 
 // isMember reports whether a node is still in the cluster.
 func (s *Server) isMember(id swarm.NodeID) bool {

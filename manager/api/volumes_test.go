@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -18,6 +19,7 @@ func (rejoinedView) Nodes() []swarm.Node {
 }
 
 type fakeAdopter struct {
+	backend.Unsupported
 	Volumes
 	node swarm.NodeID
 }
@@ -38,6 +40,7 @@ func TestAdoptAcceptsHostnameOfRejoinedNode(t *testing.T) {
 
 // fakeWorker is a worker that has the data of some volumes.
 type fakeWorker struct {
+	backend.Unsupported
 	Machine
 	volumes []swarm.VolumeID
 	dirs    []string
@@ -85,7 +88,10 @@ func TestANodeWithADatabaseInAHostDirectoryLeavesOnlyByForce(t *testing.T) {
 }
 
 // renamedView has a volume that was created as shop/data, and is store/data now.
-type renamedView struct{ View }
+type renamedView struct {
+	View
+	backend.EmptyView
+}
 
 func (renamedView) VolumeNames() []swarm.VolumeName {
 	return []swarm.VolumeName{{ID: "shop/data", Name: "store/data", Former: []swarm.VolumeID{"db/data"}}}

@@ -115,13 +115,6 @@ func waitForChangeOrTick(ctx context.Context, changed <-chan struct{}, debounce 
 	return ctx.Err()
 }
 
-// convergenceChecker is an optional extension of Streams. It tracks how much of the cluster state
-// the nodes have applied.
-type convergenceChecker interface {
-	// Follow reports whether every node has applied the state at the given Raft index.
-	Follow(index uint64) bool
-}
-
 const (
 	convergePollInterval = 10 * time.Millisecond
 	convergeTimeout      = 5 * time.Second // stop waiting for slow nodes after this long
@@ -131,11 +124,7 @@ const (
 // Only then do healthy replicas receive traffic. It returns true if it had to wait and the nodes
 // caught up before the timeout.
 func (s *Server) awaitNodes(ctx context.Context, index uint64) (waited bool) {
-	nodes, ok := s.Streams.(convergenceChecker)
-	if !ok {
-		return false
-	}
-	for deadline := time.Now().Add(convergeTimeout); !nodes.Follow(index) && ctx.Err() == nil; waited = true {
+	for deadline := time.Now().Add(convergeTimeout); !s.streams().Follow(index) && ctx.Err() == nil; waited = true {
 		if time.Now().After(deadline) {
 			return false
 		}
@@ -150,14 +139,6 @@ func (s *Server) goalSnapshot(ctx context.Context, goal Goal) Snapshot {
 		return s.snapshot(ctx).Snapshot
 	}
 	return s.snapshot(ctx, goal.Stack).Snapshot
-}
-
-// historySearcher is an optional extension of Sources. It searches a branch's history, including
-// commits that were never synced.
-type historySearcher interface {
-	// WentPast reports whether the match function accepts any ancestor of the head of the source's
-	// branch.
-	WentPast(ctx context.Context, source swarm.SourceID, match func(swarm.Revision) bool) (bool, error)
 }
 
 // pollSources repeatedly fetches the sources that do not have the awaited revision yet. Polling is
@@ -200,11 +181,10 @@ func (s *Server) pendingSources(ctx context.Context, goal Goal) []swarm.Source {
 // it finds the revision, it sends the source's ID on the passed channel. It returns false if the
 // search failed and should be retried.
 func (s *Server) searchHistory(ctx context.Context, source swarm.SourceID, goal Goal, passed chan<- swarm.SourceID) bool {
-	history, ok := s.Sources.(historySearcher)
-	if !ok || !status.Distinct(goal.Revision) {
+	if !status.Distinct(goal.Revision) {
 		return true
 	}
-	found, err := history.WentPast(ctx, source, func(r swarm.Revision) bool { return status.Matches(r, goal.Revision) })
+	found, err := s.fullSources().WentPast(ctx, source, func(r swarm.Revision) bool { return status.Matches(r, goal.Revision) })
 	if err != nil && ctx.Err() == nil {
 		s.Log.Debug("failed to search source history while waiting for a revision", "source", source, "err", err)
 	}

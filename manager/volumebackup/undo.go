@@ -29,8 +29,7 @@ type asideLister interface {
 }
 
 var (
-	_ asideLister    = (*dispatcher.Dispatcher)(nil)
-	_ control.Undoer = (*Controller)(nil)
+	_ asideLister = (*dispatcher.Dispatcher)(nil)
 )
 
 // asideCopy is data that a node has set aside.

@@ -29,7 +29,6 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli/policy"
 	"github.com/gitswarm/gitswarm/internal/cli/release"
 	"github.com/gitswarm/gitswarm/internal/cli/root"
-	"github.com/gitswarm/gitswarm/internal/kv/operator"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/manager"
 	"github.com/gitswarm/gitswarm/manager/api"
@@ -167,12 +166,8 @@ func (c *simulatedCluster) startManager() {
 	}
 	must(err)
 	view, changes := daemon.StoreView(p.Store)
-	server := api.New(api.Config{
-		View: view, Changes: changes, Blobs: p.Blobs, Explain: daemon.ExplainStore,
-		Sources: p.Leader, Rollouts: p.Leader, Stacks: p.Leader, Volumes: p.Leader, Networks: p.Leader, Planner: p.Leader,
-		Nodes: p.Leader, Keys: p.Leader, Upkeep: p.Leader, Users: p.Leader, Registries: p.Leader, Runs: p.Leader, Webhooks: p.Leader,
-		Streams: streams{p.Dispatcher}, Secrets: p.Secrets, Backups: p.Backups, Hosts: p.Hosts, Previews: p.Previews, Notifications: p.News,
-		KV: operator.New(p.Store, p.KV), Unheard: p.Dispatcher.Unheard, Behind: p.Store.Behind, Outages: p.Leader,
+	server := p.API(api.Config{
+		View: view, Changes: changes, Explain: daemon.ExplainStore,
 		Node: node, Scratch: filepath.Join(c.dir, "scratch"), Spool: c.dir, Log: log,
 	})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -191,16 +186,6 @@ func (c *simulatedCluster) startManager() {
 		running.Wait()
 		p.Close()
 	}
-}
-
-type streams struct{ *dispatcher.Dispatcher }
-
-func (s streams) Exec(ctx context.Context, request swarm.ExecRequest) (api.Conversation, error) {
-	process, err := s.Dispatcher.Exec(ctx, request)
-	if err != nil {
-		return nil, err
-	}
-	return process, nil
 }
 
 func (c *simulatedCluster) close() {

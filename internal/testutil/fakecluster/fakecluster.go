@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
+	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -79,7 +80,7 @@ func New(nodes int) *Cluster {
 
 // Server returns a control API server backed by c.
 func (c *Cluster) Server(log *slog.Logger) *api.Server {
-	m := manager{c}
+	m := manager{Cluster: c}
 	return api.New(api.Config{
 		View: func() api.View { return c.view() }, Changes: func() api.Changes { return changes{c} }, Blobs: m,
 		Rollouts: m, Stacks: m, Streams: m, Nodes: m, Users: m, Sources: m, Planner: m, Previews: m, Hosts: hosts{}, Node: "node-0001", Forges: c.Forges, Log: log,
@@ -104,7 +105,7 @@ func (c *Cluster) update(fn func(*state)) {
 func (c *Cluster) view() view {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return view{c.current, c.Login}
+	return view{state: c.current, login: c.Login}
 }
 
 // updateStack applies fn to a stack's record, creating the record if necessary.
@@ -167,6 +168,7 @@ func (changes) Close() {}
 
 // view exposes one state snapshot to the API.
 type view struct {
+	backend.EmptyView
 	state
 	login swarm.LoginSettings
 }

@@ -21,7 +21,7 @@ func Incident(ctx context.Context) *Cluster {
 		{"db", "postgres:17.6-bookworm", 1},
 	}}, 5*time.Hour)
 	c.Connect(name, "checkout.eu-central.store.example.org")
-	_, _ = manager{c}.ChangeVariables(ctx, name, api.VariablesRequest{Set: map[string]string{"STRIPE_KEY": "", "SMTP_URL": ""}}, "cleo") // cannot fail
+	_, _ = manager{Cluster: c}.ChangeVariables(ctx, name, api.VariablesRequest{Set: map[string]string{"STRIPE_KEY": "", "SMTP_URL": ""}}, "cleo") // cannot fail
 
 	standby, nightly := swarm.StandbyPolicy{Interval: time.Minute}, swarm.Schedule{Line: "15 3 * * *"}
 	c.editContent(name, func(content *swarm.Stack) {

@@ -9,13 +9,17 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
+	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // manager implements the backend interfaces of the API.
-type manager struct{ *Cluster }
+type manager struct {
+	*Cluster
+	backend.Unsupported
+}
 
 func (c *Cluster) recordOp(format string, values ...any) {
 	c.mu.Lock()
@@ -230,7 +234,7 @@ func (hosts) Root() []byte { return nil }
 func (hosts) Retry(context.Context, []string) ([]string, error) { return nil, nil }
 
 func (c *Cluster) contentOf(digest swarm.Digest) (stack swarm.Stack) {
-	data, err := manager{c}.Get(context.Background(), digest)
+	data, err := manager{Cluster: c}.Get(context.Background(), digest)
 	if err == nil {
 		err = codec.Decode(data, &stack)
 	}

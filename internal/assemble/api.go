@@ -1,0 +1,45 @@
+package assemble
+
+import (
+	"context"
+
+	"github.com/gitswarm/gitswarm/internal/control/backend"
+	"github.com/gitswarm/gitswarm/internal/kv/operator"
+	"github.com/gitswarm/gitswarm/manager/api"
+	"github.com/gitswarm/gitswarm/manager/dispatcher"
+	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// The control API finds these methods behind its released interfaces. A missing one must not compile.
+var (
+	_ backend.View     = (*store.View)(nil)
+	_ backend.Leader   = Parts{}.Leader
+	_ api.Applier      = Parts{}.Leader
+	_ backend.Streams  = streams{}
+	_ backend.Backups  = Parts{}.Backups
+	_ backend.Previews = Parts{}.Previews
+)
+
+// API returns the manager's control API. It completes c with the manager's components.
+func (p *Parts) API(c api.Config) *api.Server {
+	m := p.Leader
+	c.Sources, c.Rollouts, c.Stacks, c.Volumes, c.Networks, c.Planner, c.Runs = m, m, m, m, m, m, m
+	c.Nodes, c.Keys, c.Upkeep, c.Users, c.Registries, c.Webhooks, c.Outages = m, m, m, m, m, m, m
+	c.Blobs, c.Secrets, c.Backups, c.Hosts = p.Blobs, p.Secrets, p.Backups, p.Hosts
+	c.Previews, c.Notifications, c.KV = p.Previews, p.News, operator.New(p.Store, p.KV)
+	c.Streams, c.Unheard, c.Behind = streams{p.Dispatcher}, p.Dispatcher.Unheard, p.Store.Behind
+	return api.New(c)
+}
+
+// streams adapts the dispatcher to the control API.
+type streams struct{ *dispatcher.Dispatcher }
+
+// Exec runs a process in a task.
+func (s streams) Exec(ctx context.Context, request swarm.ExecRequest) (api.Conversation, error) {
+	process, err := s.Dispatcher.Exec(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	return process, nil
+}

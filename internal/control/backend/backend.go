@@ -1,0 +1,145 @@
+// Package backend lists what the control API needs from a manager beyond the interfaces of
+// manager/api, which are released and cannot gain methods. Each interface here extends the one of
+// the same name. internal/assemble and daemon check the product's types against them at compile time.
+package backend
+
+import (
+	"context"
+	"io"
+
+	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/site/recovery"
+	"github.com/gitswarm/gitswarm/internal/usage"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+// View reads the cluster's state.
+type View interface {
+	Build(id string) (swarm.Build, bool)
+	Builds() []swarm.Build // newest first
+	ClusterImages() []swarm.ClusterImage
+	BackupTargets() []swarm.BackupTarget
+	StateBackups() []swarm.StateBackup
+	VolumeNames() []swarm.VolumeName // of volumes that were renamed or handed over
+}
+
+// Leader is everything that manager.Manager provides.
+type Leader interface {
+	Sources
+	Rollouts
+	Stacks
+	Volumes
+	Planner
+	Nodes
+	Upkeep
+	Users
+}
+
+// Sources purges sources and searches their history.
+type Sources interface {
+	PurgeSource(ctx context.Context, source swarm.SourceID, dryRun bool, by string) (control.SourcePurge, error)
+	// WentPast reports whether match accepts any ancestor of the branch's head, synced or not.
+	WentPast(ctx context.Context, source swarm.SourceID, match func(swarm.Revision) bool) (bool, error)
+}
+
+// Rollouts handles held commits, canaries, builds and image updates.
+type Rollouts interface {
+	Expedite(ctx context.Context, stack swarm.StackName, reason, by string) (swarm.Revision, error)
+	Promote(ctx context.Context, stack swarm.StackName, services []string, by string) ([]string, error)
+	Rebuild(ctx context.Context, stack swarm.StackName, services []string, pull bool, by string) error
+	// BuildLog writes a build's output. With follow, it returns when the build has ended.
+	BuildLog(ctx context.Context, id string, follow bool, w io.Writer) error
+	OutdatedImages(ctx context.Context, stack swarm.StackName, refresh bool) ([]control.OutdatedImage, error)
+	SigningKey(context.Context) (string, error)
+	Tag(image string) (swarm.Digest, bool)
+	Moved(context.Context, swarm.StackName) ([]string, error) // tags that now point to a newer image
+}
+
+// Stacks stops stacks and stores their variables.
+type Stacks interface {
+	SetStopped(ctx context.Context, stack swarm.StackName, stopped bool, by string) error
+	Variables(ctx context.Context, include func(swarm.StackName, swarm.SourceID) bool) ([]control.Variable, error)
+	ExposedVariables(ctx context.Context, stack swarm.StackName) (map[string]string, error)
+	ChangeVariables(ctx context.Context, stack swarm.StackName, request control.VariablesRequest, by string) (control.VariablesResult, error)
+}
+
+// Volumes creates, moves and deletes volumes and their standby copies.
+type Volumes interface {
+	// CreateVolume creates an external volume, by default on the least loaded node. opts are its driver_opts.
+	CreateVolume(ctx context.Context, name string, node swarm.NodeID, opts map[string]string, by string) (swarm.KeptVolume, error)
+	// AdoptVolume makes the files on a node the volume's data. It returns the node whose copy this abandons, if any.
+	AdoptVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) (swarm.NodeID, error)
+	// PurgeVolume deletes a volume without setting its data aside.
+	PurgeVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) error
+	// MoveSlot starts moving a volume, or one replica's data if slot is not 0, and returns all volumes that
+	// move together. from may be empty if only one node has the volume.
+	MoveSlot(ctx context.Context, volume swarm.VolumeID, slot int, from, to swarm.NodeID, by string) ([]swarm.VolumeID, error)
+	StopMoveFrom(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) error
+	SyncVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID) (swarm.StandbyCopy, error)
+	FailOverVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, options control.FailoverOptions, by string) (control.FailoverPlan, error)
+	// RemoveCopy deletes a standby copy or unrecorded files, and says which, or "" if the node has neither.
+	RemoveCopy(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) (string, error)
+}
+
+// Planner takes pushed images and working trees. All but ImagePusher fail unless `gitswarm up` created the cluster.
+type Planner interface {
+	ImagePusher() control.ImagePusher
+	LocalCluster(ctx context.Context) (control.LocalCluster, error)
+	Up(ctx context.Context, request control.UpRequest, dir, by string) (control.UpResult, error)
+	Down(ctx context.Context, request control.DownRequest, by string) (control.DownResult, error)
+}
+
+// Nodes plans drains, and moves or keeps the volumes of a drained node.
+type Nodes interface {
+	MustStop(ctx context.Context, node swarm.NodeID) []string
+	LeftBehind(ctx context.Context, node swarm.NodeID, stops []string) []string
+	PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid []swarm.NodeID, stops []string) (moves, remaining []string)
+	PlanKeptVolumes(ctx context.Context, node swarm.NodeID, stops []string) []string
+	MoveVolumesOff(ctx context.Context, node swarm.NodeID, by string) (lines []string)
+	DrainKeepingVolumes(ctx context.Context, node swarm.NodeID, by string) error
+	CancelDrainMoves(ctx context.Context, node swarm.NodeID, by string) error
+}
+
+// Upkeep backs up the cluster's state to backup targets.
+type Upkeep interface {
+	BackUpState(ctx context.Context, target string) ([]swarm.StateBackup, error)
+	Recovery(context.Context) (recovery.Progress, error)
+}
+
+// Users stores audit events.
+type Users interface {
+	Audit(context.Context, swarm.Event) error
+}
+
+// Streams queries the nodes.
+type Streams interface {
+	Images(context.Context, swarm.NodeID, swarm.ImageRequest) ([]swarm.NodeImage, error)
+	UsageHistories(context.Context, []swarm.Node, usage.Query) []usage.History
+	Follow(index uint64) bool // whether every node has applied the state at this Raft index
+}
+
+// Backups handles backup targets, drills, staged restores, downloads and data that was set aside.
+type Backups interface {
+	BackupTargets() control.BackupTargets
+	CancelBackup(ctx context.Context, volume swarm.VolumeID, by string) (swarm.Backup, error)
+	OpenBackup(ctx context.Context, volume swarm.VolumeID, id string) (swarm.Backup, io.ReadCloser, error)
+	Verify(ctx context.Context, volume swarm.VolumeID, backup, by string) (swarm.Restore, error)
+	PlanRestore(ctx context.Context, request control.RestoreRequest) (control.PlannedRestore, error)
+	BeginRestore(ctx context.Context, request control.RestoreRequest, by string) (swarm.Restore, error)
+	CancelRestore(ctx context.Context, volume swarm.VolumeID, by string) error
+	BeginUndo(ctx context.Context, request control.AsideRequest, by string) (swarm.Restore, error)
+	PurgeAside(ctx context.Context, request control.AsideRequest) (purged int, err error)
+}
+
+// Previews starts previews that were scaled to zero.
+type Previews interface {
+	WakePreview(ctx context.Context, stack swarm.StackName, by string) (wasIdle bool, err error)
+}
+
+// Machine describes this node's data and restores a cluster from a backup target.
+type Machine interface {
+	Volumes() ([]swarm.VolumeID, error) // that the cluster would lose if this node left
+	DataDirectories() []string          // host directories that databases on this node write
+	RestoreSite(context.Context, control.SiteRestoring) (control.SiteRestored, error)
+	BucketStates(context.Context, control.BucketSource) ([]control.BucketState, error)
+}
