@@ -16,6 +16,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	grpcstatus "google.golang.org/grpc/status"
+
 	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent/agenttest"
@@ -346,4 +349,16 @@ func (n *node) is(task swarm.TaskID, want string) {
 // one is the assignment of a single task.
 func one(id swarm.TaskID, spec swarm.Digest, desired swarm.Desired) swarm.Assignment {
 	return swarm.Assignment{Tasks: []swarm.AssignedTask{{ID: id, Service: "shop/web", Slot: 1, Spec: spec, Desired: desired}}}
+}
+
+func (*manager) Registry(context.Context, wire.RegistryRequest) (swarm.RegistryAccess, error) {
+	return swarm.RegistryAccess{}, grpcstatus.Error(codes.Unimplemented, "like the first release")
+}
+
+func (*manager) FindImagePeer(context.Context, wire.ImagePeerRequest) (wire.ImagePeerResponse, error) {
+	return wire.ImagePeerResponse{}, errors.ErrUnsupported
+}
+
+func (*manager) RenewLeases(context.Context, wire.LeaseRequest) (wire.LeaseResponse, error) {
+	return wire.LeaseResponse{}, errors.ErrUnsupported
 }

@@ -33,17 +33,13 @@ type crashRequest struct {
 var crashDescription = grpc.ServiceDesc{
 	ServiceName: crashService,
 	HandlerType: (*CrashServer)(nil),
-	Methods:     []grpc.MethodDesc{{MethodName: "Report", Handler: serveCrash}},
+	Methods:     []grpc.MethodDesc{unary("Report", anybody, serveCrash)},
 }
 
-func serveCrash(server any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) { //nolint:revive // gRPC's signature
-	var request crashRequest
-	if err := decode(&request); err != nil {
-		return nil, err
-	}
+func serveCrash(server CrashServer, ctx context.Context, request crashRequest) (nothing, error) { //nolint:revive // like a method
 	caller, err := Caller(ctx)
 	if err != nil {
-		return nil, status.Error(codes.Unauthenticated, err.Error())
+		return nothing{}, status.Error(codes.Unauthenticated, err.Error())
 	}
 	text := strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) { // a node must not pose as further events
@@ -51,7 +47,7 @@ func serveCrash(server any, ctx context.Context, decode func(any) error, _ grpc.
 		}
 		return r
 	}, shorten.Prefix(request.Text, maxReasonLength))
-	return &nothing{}, server.(CrashServer).RecordCrash(ctx, caller, text)
+	return nothing{}, server.RecordCrash(ctx, caller, text)
 }
 
 // ReportCrash tells a manager that a process on this node has ended unexpectedly. Every user can read

@@ -112,32 +112,21 @@ func (c *Client) Blob(ctx context.Context, session string, digest swarm.Digest) 
 // Registry asks how a registry is reached that the session's tasks have images
 // of. A manager of an older build knows of none.
 func (c *Client) Registry(ctx context.Context, session, host string) (swarm.RegistryAccess, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var access swarm.RegistryAccess
-	stream, err := c.ask(ctx, registryMethod, &RegistryRequest{Session: session, Host: host})
-	if err == nil {
-		err = stream.RecvMsg(&access)
-	}
+	access, err := call[swarm.RegistryAccess](ctx, c, registryMethod, RegistryRequest{Session: session, Host: host})
 	if status.Code(err) == codes.Unimplemented {
 		return swarm.RegistryAccess{}, nil
 	}
 	if err != nil {
-		return swarm.RegistryAccess{}, fmt.Errorf("get access settings for registry %s: %w", host, plain(err))
+		return swarm.RegistryAccess{}, fmt.Errorf("get access settings for registry %s: %w", host, err)
 	}
 	return access, nil
 }
 
 // request asks for a blob, whose pieces the stream gives.
 func (c *Client) request(ctx context.Context, method string, request BlobRequest) (grpc.ClientStream, error) {
-	return c.ask(ctx, method, &request)
-}
-
-// ask sends the one message of a call whose answers the stream gives.
-func (c *Client) ask(ctx context.Context, method string, request any) (grpc.ClientStream, error) {
 	stream, err := c.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, method)
 	if err == nil {
-		err = stream.SendMsg(request)
+		err = stream.SendMsg(&request)
 	}
 	if err == nil {
 		err = stream.CloseSend()

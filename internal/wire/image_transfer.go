@@ -3,10 +3,6 @@ package wire
 import (
 	"context"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -74,54 +70,12 @@ type ImagePeerResponse struct {
 	Peer swarm.NodeID `cbor:"1,keyasint,omitempty"` // empty if there is none
 }
 
-// ImagePeerServer is a Server that finds peers for agents.
-type ImagePeerServer interface {
-	FindImagePeer(context.Context, ImagePeerRequest) (ImagePeerResponse, error)
-}
-
-// ImagePeerConnector is a ManagerServer that serves the requests that other managers forward.
-type ImagePeerConnector interface {
-	ConnectImagePeer(context.Context, ImagePeerRequest) (ImagePeerResponse, error)
-}
-
-// ErrNoImagePeers means that the manager does not support image transfers between nodes.
-var ErrNoImagePeers = status.Error(codes.Unimplemented, "this manager does not support image transfers")
-
 // FindImagePeer asks for a peer. If there is one, the leader has sent this node an ImageReceive.
-func (c *Client) FindImagePeer(ctx context.Context, request ImagePeerRequest) (response ImagePeerResponse, err error) {
-	err = c.invoke(ctx, findImagePeerMethod, &request, &response)
-	return response, err
+func (c *Client) FindImagePeer(ctx context.Context, request ImagePeerRequest) (ImagePeerResponse, error) {
+	return call[ImagePeerResponse](ctx, c, findImagePeerMethod, request)
 }
 
 // ConnectImagePeer forwards an agent's request to the manager, which must be the leader.
-func (c *Client) ConnectImagePeer(ctx context.Context, request ImagePeerRequest) (response ImagePeerResponse, err error) {
-	err = c.invoke(ctx, connectImagePeerMethod, &request, &response)
-	return response, err
-}
-
-func serveFindImagePeer(server any, stream grpc.ServerStream) error {
-	if err := nodeCalls(stream.Context()); err != nil {
-		return err
-	}
-	var request ImagePeerRequest
-	if err := stream.RecvMsg(&request); err != nil {
-		return err
-	}
-	peers, ok := server.(ImagePeerServer)
-	if !ok {
-		return ErrNoImagePeers
-	}
-	response, err := peers.FindImagePeer(stream.Context(), request)
-	if err != nil {
-		return err
-	}
-	return stream.SendMsg(&response)
-}
-
-func connectImagePeer(ctx context.Context, server ManagerServer, request ImagePeerRequest) (ImagePeerResponse, error) {
-	connector, ok := server.(ImagePeerConnector)
-	if !ok {
-		return ImagePeerResponse{}, ErrNoImagePeers
-	}
-	return connector.ConnectImagePeer(ctx, request)
+func (c *Client) ConnectImagePeer(ctx context.Context, request ImagePeerRequest) (ImagePeerResponse, error) {
+	return call[ImagePeerResponse](ctx, c, connectImagePeerMethod, request)
 }

@@ -124,23 +124,12 @@ var joinDescription = grpc.ServiceDesc{
 	ServiceName: joinService,
 	HandlerType: (*any)(nil),
 	Methods: []grpc.MethodDesc{
-		{MethodName: "Authority", Handler: joinCall(joins.authority)},
-		{MethodName: "Join", Handler: joinCall(joins.join)},
-		{MethodName: "Renew", Handler: joinCall(joins.renew)},
-		{MethodName: "RenewByKey", Handler: joinCall(joins.renewByKey)},
-		{MethodName: "Lacks", Handler: joinCall(joins.reportNotReady)},
+		unary("Authority", anybody, joins.authority),
+		unary("Join", anybody, joins.join),
+		unary("Renew", anybody, joins.renew),
+		unary("RenewByKey", anybody, joins.renewByKey),
+		unary("Lacks", anybody, joins.reportNotReady),
 	},
-}
-
-func joinCall[In, Out any](call func(joins, context.Context, In) (Out, error)) grpc.MethodHandler {
-	return func(server any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
-		var in In
-		if err := decode(&in); err != nil {
-			return nil, err
-		}
-		out, err := call(server.(joins), ctx, in)
-		return &out, err
-	}
 }
 
 func (j joins) authority(ctx context.Context, _ nothing) (roots, error) {
@@ -307,8 +296,9 @@ func FollowTrust(ctx context.Context, n *identity.Node, address string) error {
 }
 
 // Renew asks for a certificate of the key of csr.
-func (c *Client) Renew(ctx context.Context, csr []byte) (answer Renewed, err error) {
-	if err := c.invoke(ctx, renewMethod, &renewal{CSR: csr}, &answer); err != nil {
+func (c *Client) Renew(ctx context.Context, csr []byte) (Renewed, error) {
+	answer, err := call[Renewed](ctx, c, renewMethod, renewal{CSR: csr})
+	if err != nil {
 		return answer, fmt.Errorf("renew certificate: %w", err)
 	}
 	return answer, nil
@@ -316,8 +306,8 @@ func (c *Client) Renew(ctx context.Context, csr []byte) (answer Renewed, err err
 
 // Authority asks which roots are trusted, PEM.
 func (c *Client) Authority(ctx context.Context) ([]byte, error) {
-	var answer roots
-	if err := c.invoke(ctx, authorityMethod, &nothing{}, &answer); err != nil {
+	answer, err := call[roots](ctx, c, authorityMethod, nothing{})
+	if err != nil {
 		return nil, fmt.Errorf("fetch root certificates: %w", err)
 	}
 	return answer.Trust, nil

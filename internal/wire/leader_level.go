@@ -22,12 +22,7 @@ func (c *Client) LeaderLevel(ctx context.Context, welcome Welcome) int {
 	if welcome.LeaderLevel > 0 {
 		return welcome.LeaderLevel
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stream, err := c.ask(ctx, registryMethod, &RegistryRequest{})
-	if err == nil {
-		err = stream.RecvMsg(&swarm.RegistryAccess{})
-	}
+	_, err := call[swarm.RegistryAccess](ctx, c, registryMethod, RegistryRequest{})
 	if status.Code(err) == codes.Unimplemented {
 		return firstReleaseLevel
 	}

@@ -3,10 +3,6 @@ package wire
 import (
 	"context"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -27,54 +23,12 @@ type LeaseResponse struct {
 	Granted []swarm.TaskID `cbor:"1,keyasint,omitempty"`
 }
 
-// LeaseServer is a Server that renews leases for agents.
-type LeaseServer interface {
-	RenewLeases(context.Context, LeaseRequest) (LeaseResponse, error)
-}
-
-// LeaseGranter is a ManagerServer that grants the leases that other managers forward.
-type LeaseGranter interface {
-	GrantLeases(context.Context, LeaseRequest) (LeaseResponse, error)
-}
-
-// ErrNoLeases means that the manager does not support leases.
-var ErrNoLeases = status.Error(codes.Unimplemented, "this manager does not support leases")
-
 // RenewLeases asks for leases for this node's tasks.
-func (c *Client) RenewLeases(ctx context.Context, request LeaseRequest) (response LeaseResponse, err error) {
-	err = c.invoke(ctx, renewLeasesMethod, &request, &response)
-	return response, err
+func (c *Client) RenewLeases(ctx context.Context, request LeaseRequest) (LeaseResponse, error) {
+	return call[LeaseResponse](ctx, c, renewLeasesMethod, request)
 }
 
 // GrantLeases forwards an agent's lease request to the manager, which must be the leader.
-func (c *Client) GrantLeases(ctx context.Context, request LeaseRequest) (response LeaseResponse, err error) {
-	err = c.invoke(ctx, grantLeasesMethod, &request, &response)
-	return response, err
-}
-
-func serveRenewLeases(server any, stream grpc.ServerStream) error {
-	if err := nodeCalls(stream.Context()); err != nil {
-		return err
-	}
-	var request LeaseRequest
-	if err := stream.RecvMsg(&request); err != nil {
-		return err
-	}
-	leases, ok := server.(LeaseServer)
-	if !ok {
-		return ErrNoLeases
-	}
-	response, err := leases.RenewLeases(stream.Context(), request)
-	if err != nil {
-		return err
-	}
-	return stream.SendMsg(&response)
-}
-
-func grantLeases(ctx context.Context, server ManagerServer, request LeaseRequest) (LeaseResponse, error) {
-	granter, ok := server.(LeaseGranter)
-	if !ok {
-		return LeaseResponse{}, ErrNoLeases
-	}
-	return granter.GrantLeases(ctx, request)
+func (c *Client) GrantLeases(ctx context.Context, request LeaseRequest) (LeaseResponse, error) {
+	return call[LeaseResponse](ctx, c, grantLeasesMethod, request)
 }

@@ -22,14 +22,14 @@ const maxLocations = 64
 
 const locateMethod = "/" + managersService + "/Locate"
 
-func locate(ctx context.Context, s ManagerServer, told Locations) (Locations, error) {
+func locate(s ManagerServer, ctx context.Context, told Locations) (Locations, error) { //nolint:revive // like a method
 	told.Managers = told.Managers[:min(len(told.Managers), maxLocations)]
 	return s.Locate(ctx, told)
 }
 
 // Locate tells the manager where managers are, and asks it the same.
-func (c *Client) Locate(ctx context.Context, told Locations) (answer Locations, err error) {
-	err = c.invoke(ctx, locateMethod, &told, &answer)
+func (c *Client) Locate(ctx context.Context, told Locations) (Locations, error) {
+	answer, err := call[Locations](ctx, c, locateMethod, told)
 	answer.Managers = answer.Managers[:min(len(answer.Managers), maxLocations)]
 	return answer, err
 }

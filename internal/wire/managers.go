@@ -41,6 +41,9 @@ type ManagerServer interface {
 	Fill(context.Context) (Filled, error)
 	// Locate takes where managers are, and tells the same.
 	Locate(context.Context, Locations) (Locations, error)
+	// GrantLeases and ConnectImagePeer serve, at the leader, what agents ask other managers.
+	GrantLeases(context.Context, LeaseRequest) (LeaseResponse, error)
+	ConnectImagePeer(context.Context, ImagePeerRequest) (ImagePeerResponse, error)
 	// Relay joins the caller to a stream of a node whose session is here.
 	Relay(Stream[UpFrame, RelayFrame]) error
 }
@@ -132,82 +135,55 @@ var managersDescription = grpc.ServiceDesc{
 	ServiceName: managersService,
 	HandlerType: (*ManagerServer)(nil),
 	Methods: []grpc.MethodDesc{
-		{MethodName: "ReadIndex", Handler: unary(func(ctx context.Context, s ManagerServer, _ nothing) (ProposeReply, error) { return s.ReadIndex(ctx) })},
-		{MethodName: "Beat", Handler: unary(func(ctx context.Context, s ManagerServer, b Beat) (BeatReply, error) { return s.Beat(ctx, b) })},
-		{MethodName: "Fill", Handler: unary(func(ctx context.Context, s ManagerServer, _ nothing) (Filled, error) { return s.Fill(ctx) })},
-		{MethodName: "Locate", Handler: unary(locate)},
-		{MethodName: "ConnectImagePeer", Handler: unary(connectImagePeer)},
-		{MethodName: "GrantLeases", Handler: unary(grantLeases)},
+		unary("ReadIndex", managerCalls, func(s ManagerServer, ctx context.Context, _ nothing) (ProposeReply, error) { return s.ReadIndex(ctx) }),
+		unary("Fill", managerCalls, func(s ManagerServer, ctx context.Context, _ nothing) (Filled, error) { return s.Fill(ctx) }),
+		unary("Beat", managerCalls, ManagerServer.Beat),
+		unary("Locate", managerCalls, locate),
+		unary("ConnectImagePeer", managerCalls, ManagerServer.ConnectImagePeer),
+		unary("GrantLeases", managerCalls, ManagerServer.GrantLeases),
 	},
 	Streams: []grpc.StreamDesc{
-		{StreamName: "Propose", Handler: servePropose, ClientStreams: true, ServerStreams: true},
-		{StreamName: "PutBlob", Handler: servePutBlob, ClientStreams: true, ServerStreams: true},
-		{StreamName: "GetBlob", Handler: serveGetBlob, ServerStreams: true},
-		{StreamName: "Relay", Handler: serveRelay, ClientStreams: true, ServerStreams: true},
+		streaming("Propose", managerCalls, servePropose),
+		streaming("PutBlob", managerCalls, servePutBlob),
+		streaming("GetBlob", managerCalls, serveGetBlob),
+		streaming("Relay", managerCalls, serveRelay),
 	},
 }
 
-// unary makes gRPC's handler from a call of one message each way.
-func unary[In, Out any](call func(context.Context, ManagerServer, In) (Out, error)) grpc.MethodHandler {
-	return func(server any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
-		if err := managerCalls(ctx); err != nil {
-			return nil, err
-		}
-		var in In
-		if err := decode(&in); err != nil {
-			return nil, err
-		}
-		out, err := call(ctx, server.(ManagerServer), in)
-		return &out, err
-	}
-}
-
-func servePropose(server any, stream grpc.ServerStream) error {
-	if err := managerCalls(stream.Context()); err != nil {
-		return err
-	}
+func servePropose(server ManagerServer, stream grpc.ServerStream) error {
 	entry, err := readChunks(stream, maxEntry)
 	if err != nil {
 		return err
 	}
-	reply, err := server.(ManagerServer).Propose(stream.Context(), entry)
+	reply, err := server.Propose(stream.Context(), entry)
 	if err != nil {
 		return err
 	}
 	return stream.SendMsg(&reply)
 }
 
-func serveRelay(server any, stream grpc.ServerStream) error {
-	if err := managerCalls(stream.Context()); err != nil {
-		return err
-	}
-	return server.(ManagerServer).Relay(&grpc.GenericServerStream[RelayFrame, UpFrame]{ServerStream: stream})
+func serveRelay(server ManagerServer, stream grpc.ServerStream) error {
+	return server.Relay(&grpc.GenericServerStream[RelayFrame, UpFrame]{ServerStream: stream})
 }
 
-func serveGetBlob(server any, stream grpc.ServerStream) error {
-	if err := managerCalls(stream.Context()); err != nil {
-		return err
-	}
+func serveGetBlob(server ManagerServer, stream grpc.ServerStream) error {
 	var request BlobRequest
 	if err := stream.RecvMsg(&request); err != nil {
 		return err
 	}
 	pieces := bufio.NewWriterSize(chunkWriter{stream}, ChunkSize)
-	if err := server.(ManagerServer).GetBlob(stream.Context(), request.Digest, pieces); err != nil {
+	if err := server.GetBlob(stream.Context(), request.Digest, pieces); err != nil {
 		return err
 	}
 	return pieces.Flush()
 }
 
-func servePutBlob(server any, stream grpc.ServerStream) error {
-	if err := managerCalls(stream.Context()); err != nil {
-		return err
-	}
+func servePutBlob(server ManagerServer, stream grpc.ServerStream) error {
 	var head blobHead
 	if err := stream.RecvMsg(&head); err != nil {
 		return err
 	}
-	if err := server.(ManagerServer).PutBlob(stream.Context(), head.Digest, &chunkReader{from: stream}); err != nil {
+	if err := server.PutBlob(stream.Context(), head.Digest, &chunkReader{from: stream}); err != nil {
 		return err
 	}
 	return stream.SendMsg(&nothing{})
@@ -223,26 +199,19 @@ func (c *Client) Propose(ctx context.Context, entry []byte) (reply ProposeReply,
 }
 
 // ReadIndex asks the manager, which must lead, where the log is.
-func (c *Client) ReadIndex(ctx context.Context) (reply ProposeReply, err error) {
-	return reply, c.invoke(ctx, indexMethod, &nothing{}, &reply)
+func (c *Client) ReadIndex(ctx context.Context) (ProposeReply, error) {
+	return call[ProposeReply](ctx, c, indexMethod, nothing{})
 }
 
 // Beat tells the manager, which should lead, of the agents at this one.
-func (c *Client) Beat(ctx context.Context, beat Beat) (reply BeatReply, err error) {
-	return reply, c.invoke(ctx, beatMethod, &beat, &reply)
-}
-
-func (c *Client) invoke(ctx context.Context, method string, in, out any) error {
-	if err := c.conn.Invoke(ctx, method, in, out); err != nil {
-		return fmt.Errorf("call %s: %w", method, plain(err))
-	}
-	return nil
+func (c *Client) Beat(ctx context.Context, beat Beat) (BeatReply, error) {
+	return call[BeatReply](ctx, c, beatMethod, beat)
 }
 
 // Fill has the manager get the content that the state names, see
 // ManagerServer. Error: ErrUnknown.
-func (c *Client) Fill(ctx context.Context) (filled Filled, err error) {
-	err = c.invoke(ctx, fillMethod, &nothing{}, &filled)
+func (c *Client) Fill(ctx context.Context) (Filled, error) {
+	filled, err := call[Filled](ctx, c, fillMethod, nothing{})
 	if status.Code(err) == codes.Unimplemented {
 		err = fmt.Errorf("%w: %w", ErrUnknown, err)
 	}

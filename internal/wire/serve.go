@@ -33,12 +33,10 @@ type Server interface {
 	Session(Stream[FromManager, FromAgent]) error
 	Blob(context.Context, BlobRequest) ([]byte, error)
 	Attach(Stream[DownFrame, UpFrame]) error
-}
-
-// RegistryServer is a Server that knows how registries are reached. An agent
-// takes one that is none for a manager of an older build.
-type RegistryServer interface {
 	Registry(context.Context, RegistryRequest) (swarm.RegistryAccess, error)
+	NeededImages(ctx context.Context, session string) ([]swarm.NeededImage, error)
+	FindImagePeer(context.Context, ImagePeerRequest) (ImagePeerResponse, error)
+	RenewLeases(context.Context, LeaseRequest) (LeaseResponse, error)
 }
 
 const (
@@ -148,44 +146,37 @@ func answer(ctx context.Context, s *grpc.Server, listener net.Listener) error {
 var description = grpc.ServiceDesc{
 	ServiceName: service,
 	HandlerType: (*Server)(nil),
+	Methods: []grpc.MethodDesc{
+		unary("Registry", nodeCalls, Server.Registry),
+		unary("NeededImages", nodeCalls, serveNeededImages),
+		unary("FindImagePeer", nodeCalls, Server.FindImagePeer),
+		unary("RenewLeases", nodeCalls, Server.RenewLeases),
+	},
 	Streams: []grpc.StreamDesc{
-		{StreamName: "Session", Handler: serveSession, ServerStreams: true, ClientStreams: true},
-		{StreamName: "Blob", Handler: serveBlob, ServerStreams: true},
-		{StreamName: "Attach", Handler: serveAttach, ServerStreams: true, ClientStreams: true},
-		{StreamName: "Registry", Handler: serveRegistry, ServerStreams: true},
-		{StreamName: "NeededImages", Handler: serveNeededImages, ServerStreams: true},
-		{StreamName: "FindImagePeer", Handler: serveFindImagePeer, ServerStreams: true},
-		{StreamName: "RenewLeases", Handler: serveRenewLeases, ServerStreams: true},
+		streaming("Session", nodeCalls, serveSession),
+		streaming("Blob", nodeCalls, serveBlob),
+		streaming("Attach", nodeCalls, serveAttach),
 	},
 }
 
-func serveSession(server any, stream grpc.ServerStream) error {
-	if err := nodeCalls(stream.Context()); err != nil {
-		return err
-	}
-	err := server.(Server).Session(&grpc.GenericServerStream[FromAgent, FromManager]{ServerStream: stream})
+func serveSession(server Server, stream grpc.ServerStream) error {
+	err := server.Session(&grpc.GenericServerStream[FromAgent, FromManager]{ServerStream: stream})
 	if errors.Is(err, ErrRemoved) || errors.Is(err, ErrCopy) {
 		return turnedAway(err)
 	}
 	return err
 }
 
-func serveAttach(server any, stream grpc.ServerStream) error {
-	if err := nodeCalls(stream.Context()); err != nil {
-		return err
-	}
-	return server.(Server).Attach(&grpc.GenericServerStream[UpFrame, DownFrame]{ServerStream: stream})
+func serveAttach(server Server, stream grpc.ServerStream) error {
+	return server.Attach(&grpc.GenericServerStream[UpFrame, DownFrame]{ServerStream: stream})
 }
 
-func serveBlob(server any, stream grpc.ServerStream) error {
-	if err := nodeCalls(stream.Context()); err != nil {
-		return err
-	}
+func serveBlob(server Server, stream grpc.ServerStream) error {
 	var request BlobRequest
 	if err := stream.RecvMsg(&request); err != nil {
 		return err
 	}
-	data, err := server.(Server).Blob(stream.Context(), request)
+	data, err := server.Blob(stream.Context(), request)
 	if Lost(err) { // the managers that have it were not reached
 		return status.Error(codes.Unavailable, err.Error())
 	}
@@ -193,25 +184,6 @@ func serveBlob(server any, stream grpc.ServerStream) error {
 		return err
 	}
 	return sendChunks(stream, data)
-}
-
-func serveRegistry(server any, stream grpc.ServerStream) error {
-	if err := nodeCalls(stream.Context()); err != nil {
-		return err
-	}
-	var request RegistryRequest
-	if err := stream.RecvMsg(&request); err != nil {
-		return err
-	}
-	knowing, ok := server.(RegistryServer)
-	if !ok {
-		return status.Error(codes.Unimplemented, "this manager does not support registry settings")
-	}
-	access, err := knowing.Registry(stream.Context(), request)
-	if err != nil {
-		return err
-	}
-	return stream.SendMsg(&access)
 }
 
 // cborCodec is the wire's only encoding.

@@ -23,7 +23,7 @@ import (
 
 // echo answers Hello with the node's name, gives blobs of any size, and sends
 // attached lines back as standard input.
-type echo struct{}
+type echo struct{ Server }
 
 func (echo) Session(s Stream[FromManager, FromAgent]) error {
 	for {

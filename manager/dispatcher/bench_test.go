@@ -241,7 +241,10 @@ func memory() int64 {
 }
 
 // counting is a manager that counts what agents say.
-type counting struct{ messages atomic.Int64 }
+type counting struct {
+	wire.Server
+	messages atomic.Int64
+}
 
 func (c *counting) Session(s wire.Stream[wire.FromManager, wire.FromAgent]) error {
 	for {

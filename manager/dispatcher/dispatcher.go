@@ -53,6 +53,8 @@ type Blobs interface {
 type Peers interface {
 	Beat(ctx context.Context, address string, beat wire.Beat) (wire.BeatReply, error)
 	Relay(ctx context.Context, address string) (wire.Relayed, error)
+	GrantLeases(ctx context.Context, address string, request wire.LeaseRequest) (wire.LeaseResponse, error)
+	ConnectImagePeer(ctx context.Context, address string, request wire.ImagePeerRequest) (wire.ImagePeerResponse, error)
 }
 
 // Config is what a Dispatcher needs.
@@ -144,13 +146,14 @@ func New(config Config) *Dispatcher {
 		changed:   make(chan struct{}),
 		unsent:    pendingBeat{heard: make(map[swarm.NodeID]bool)},
 	}
-	d.leases.Log, _ = config.Store.(leaseLog)
+	raft := extendStore(config.Store)
+	d.leases.Log = raft
 	d.admission = &admission{
 		local: config.Local, store: config.Store, role: config.Role, log: log,
 		heartbeat: d.heartbeat, firstClaims: make(map[swarm.NodeID]firstAsked),
 	}
 	d.streams = &streams{
-		store: config.Store, peers: config.Peers,
+		store: config.Store, raft: raft, peers: config.Peers,
 		agents: d, authorize: d.authorize, awaited: make(map[string]*attached),
 	}
 	return d

@@ -24,16 +24,6 @@ type imageGrant struct {
 	manifest swarm.Digest
 }
 
-// imageForwarder is a Peers that forwards requests for images.
-type imageForwarder interface {
-	ConnectImagePeer(ctx context.Context, address string, request wire.ImagePeerRequest) (wire.ImagePeerResponse, error)
-}
-
-var (
-	_ wire.ImagePeerServer    = (*Dispatcher)(nil)
-	_ wire.ImagePeerConnector = (*Dispatcher)(nil)
-)
-
 // AllowImage lets a node pull an image from other nodes although none of its tasks uses it.
 func (s *streams) AllowImage(node swarm.NodeID, manifest swarm.Digest) (revoke func()) {
 	grant := &imageGrant{node, manifest}
@@ -52,8 +42,8 @@ func (d *Dispatcher) FindImagePeer(ctx context.Context, request wire.ImagePeerRe
 	}
 	request.Session, request.Node = "", node
 	leader, known := d.config.Store.Leader()
-	if peers, ok := d.config.Peers.(imageForwarder); ok && known && leader.Node != d.config.Local {
-		return peers.ConnectImagePeer(ctx, leader.Address, request)
+	if d.peers != nil && known && leader.Node != d.config.Local {
+		return d.peers.ConnectImagePeer(ctx, leader.Address, request)
 	}
 	return d.ConnectImagePeer(ctx, request)
 }

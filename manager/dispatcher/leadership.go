@@ -78,9 +78,7 @@ func (d *Dispatcher) check(now time.Time) {
 	leads := known && leader.Node == d.config.Local
 	lastContact := d.config.Store.LastContact()
 	view, members := d.config.Store.View(), d.config.Store.Members()
-	if log, ok := d.config.Store.(leaseLog); ok {
-		d.leases.Observe(log.LeaderTerm())
-	}
+	d.leases.Observe(d.raft.LeaderTerm())
 
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -2,7 +2,6 @@ package dispatcher
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -15,26 +14,6 @@ import (
 // ErrNodeBack is returned by Fence if the node asks for a lease before its last one has expired.
 var ErrNodeBack = leases.ErrNodeBack
 
-var errNoLeases = errors.New("this manager cannot grant leases")
-
-// leaseLog is a Store that can back leases.
-type leaseLog interface {
-	leases.Log
-	LeaderTerm() uint64
-	Now() time.Time
-}
-
-// leasePeers are Peers that forward lease requests.
-type leasePeers interface {
-	GrantLeases(ctx context.Context, address string, request wire.LeaseRequest) (wire.LeaseResponse, error)
-}
-
-var (
-	_ leaseLog          = (*store.Store)(nil)
-	_ wire.LeaseServer  = (*Dispatcher)(nil)
-	_ wire.LeaseGranter = (*Dispatcher)(nil)
-)
-
 // RenewLeases serves an agent's lease request, through the leader.
 func (d *Dispatcher) RenewLeases(ctx context.Context, request wire.LeaseRequest) (wire.LeaseResponse, error) {
 	node, live := d.nodeOf(request.Session)
@@ -46,8 +25,8 @@ func (d *Dispatcher) RenewLeases(ctx context.Context, request wire.LeaseRequest)
 	}
 	request = wire.LeaseRequest{Node: node, Tasks: request.Tasks}
 	leader, known := d.config.Store.Leader()
-	if peers, ok := d.config.Peers.(leasePeers); ok && known && leader.Node != d.config.Local {
-		return peers.GrantLeases(ctx, leader.Address, request)
+	if d.peers != nil && known && leader.Node != d.config.Local {
+		return d.peers.GrantLeases(ctx, leader.Address, request)
 	}
 	return d.GrantLeases(ctx, request)
 }
@@ -55,9 +34,6 @@ func (d *Dispatcher) RenewLeases(ctx context.Context, request wire.LeaseRequest)
 // GrantLeases grants a lease to those of a node's tasks whose volumes are still on that node. It
 // fails unless this manager is the leader.
 func (d *Dispatcher) GrantLeases(ctx context.Context, request wire.LeaseRequest) (wire.LeaseResponse, error) {
-	if d.leases.Log == nil {
-		return wire.LeaseResponse{}, errNoLeases
-	}
 	if err := d.leases.Grant(ctx, request.Node); err != nil {
 		return wire.LeaseResponse{}, err
 	}
@@ -99,14 +75,14 @@ func (d *Dispatcher) mayBeWritten(old, live swarm.KeptVolume) bool {
 	if old.Dropped.IsZero() || old.Moved() || old.Dropped.Equal(live.Failover.At) {
 		return false
 	}
-	return d.leases.MayHold(old.Node, d.config.Store.(leaseLog).Now().Sub(old.Dropped))
+	return d.leases.MayHold(old.Node, d.raft.Now().Sub(old.Dropped))
 }
 
 // removedNodeMayWrite reports whether a removed node can still hold a lease. Its records are deleted
 // with it, so it counts as a possible writer of every volume.
 func (d *Dispatcher) removedNodeMayWrite(view *store.View) bool {
 	for node, removed := range view.RemovedNodes() {
-		if d.leases.MayHold(node, d.config.Store.(leaseLog).Now().Sub(removed)) {
+		if d.leases.MayHold(node, d.raft.Now().Sub(removed)) {
 			return true
 		}
 	}
@@ -117,8 +93,5 @@ func (d *Dispatcher) removedNodeMayWrite(view *store.View) bool {
 // commit while the node cannot get a new lease. lastWrite is the latest time at which such a container
 // can have been running. commit must put term into store.Command.Term.
 func (d *Dispatcher) Fence(ctx context.Context, node swarm.NodeID, commit func(lastWrite time.Time, term uint64) error) error {
-	if d.leases.Log == nil {
-		return errNoLeases
-	}
 	return d.leases.Fence(ctx, node, commit)
 }

@@ -21,6 +21,7 @@ const attachTimeout = 5 * time.Second
 // stream is wanted, and dials back.
 type streams struct {
 	store     Store
+	raft      raftLog
 	peers     Peers
 	agents    agents
 	authorize func(context.Context, swarm.NodeID) error

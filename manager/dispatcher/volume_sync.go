@@ -112,10 +112,7 @@ type syncStream struct {
 
 // openSync starts one side of a sync. The stream is closed when ctx is done.
 func (s *streams) openSync(ctx context.Context, node swarm.NodeID, action swarm.StandbyAction, request swarm.SyncRequest) (syncStream, error) {
-	request.Action, request.Now = action, time.Now()
-	if clock, ok := s.store.(interface{ Now() time.Time }); ok {
-		request.Now = clock.Now()
-	}
+	request.Action, request.Now = action, s.raft.Now()
 	return s.openPeerStream(ctx, node, wire.Open{Sync: &request})
 }
 

@@ -17,6 +17,8 @@ var _ wire.ManagerServer = Answers{}
 type Sessions interface {
 	Beat(context.Context, wire.Beat) (wire.BeatReply, error)
 	Relay(wire.Stream[wire.UpFrame, wire.RelayFrame]) error
+	GrantLeases(context.Context, wire.LeaseRequest) (wire.LeaseResponse, error)
+	ConnectImagePeer(context.Context, wire.ImagePeerRequest) (wire.ImagePeerResponse, error)
 }
 
 // Keeper gets the blobs that the state names and this manager lacks; the manager is one.
@@ -42,15 +44,6 @@ func (a Answers) Propose(ctx context.Context, entry []byte) (wire.ProposeReply, 
 func (a Answers) ReadIndex(ctx context.Context) (wire.ProposeReply, error) {
 	index, err := a.Store.ReadIndex(ctx)
 	return reply(index, err)
-}
-
-// GrantLeases serves a lease request that another manager forwards.
-func (a Answers) GrantLeases(ctx context.Context, request wire.LeaseRequest) (wire.LeaseResponse, error) {
-	granter, ok := a.Sessions.(wire.LeaseGranter)
-	if !ok {
-		return wire.LeaseResponse{}, wire.ErrNoLeases
-	}
-	return granter.GrantLeases(ctx, request)
 }
 
 // PutBlob stores a blob that another manager sends.

@@ -14,12 +14,3 @@ func (p *Peers) ConnectImagePeer(ctx context.Context, address string, request wi
 	}
 	return client.ConnectImagePeer(ctx, request)
 }
-
-// ConnectImagePeer serves a request for an image that another manager forwards.
-func (a Answers) ConnectImagePeer(ctx context.Context, request wire.ImagePeerRequest) (wire.ImagePeerResponse, error) {
-	connector, ok := a.Sessions.(wire.ImagePeerConnector)
-	if !ok {
-		return wire.ImagePeerResponse{}, wire.ErrNoImagePeers
-	}
-	return connector.ConnectImagePeer(ctx, request)
-}
