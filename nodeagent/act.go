@@ -138,11 +138,7 @@ func (w *worker) contents(ctx context.Context, of []swarm.File) (_ map[swarm.Dig
 }
 
 func (a *Agent) pullDirectory(ctx context.Context, root swarm.Digest) error {
-	directories, ok := a.config.Runtime.(directoryStore)
-	if !ok {
-		return errors.New("this node's runtime cannot mount directories")
-	}
-	return directories.PullDirectory(ctx, root, func(ctx context.Context, digest swarm.Digest) ([]byte, error) {
+	return a.runtime.PullDirectory(ctx, root, func(ctx context.Context, digest swarm.Digest) ([]byte, error) {
 		return a.blob(ctx, digest, false)
 	})
 }
@@ -153,14 +149,10 @@ func (w *worker) pull(ctx context.Context, spec swarm.TaskSpec) error {
 		return err
 	}
 	defer release()
-	containers, ok := w.agent.config.Runtime.(puller)
-	if !ok {
-		return w.agent.config.Runtime.Pull(ctx, spec.Image, spec.Manifest, w.pulled)
-	}
 	access := func(ctx context.Context) swarm.RegistryAccess {
 		return w.agent.registry(ctx, swarm.RegistryOf(spec.Image))
 	}
-	return containers.PullBy(ctx, access, spec.Image, spec.Manifest, w.pulled)
+	return w.agent.runtime.PullBy(ctx, access, spec.Image, spec.Manifest, w.pulled)
 }
 
 // pulled reports progress, at most twice a second.

@@ -9,14 +9,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// lineageKeeper is a Runtime whose anonymous volumes outlive their containers.
-type lineageKeeper interface {
-	SaveAnonymousVolumes(context.Context, runtime.Container) error
-	PruneAnonymousVolumes(lineages func() []swarm.TaskID) error
-}
-
-var _ lineageKeeper = (*runtime.Runtime)(nil)
-
 // lineageOf returns the ID under which the node keeps a task's anonymous volumes. It is empty for a
 // one-off task, whose volumes end with its container.
 func lineageOf(task swarm.AssignedTask) swarm.TaskID {
@@ -29,10 +21,8 @@ func lineageOf(task swarm.AssignedTask) swarm.TaskID {
 // saveAnonymousVolumes prepares the removal of a container that is created again after a reboot. A
 // failure does not keep the replica down.
 func (a *Agent) saveAnonymousVolumes(ctx context.Context, c runtime.Container) {
-	if keeper, ok := a.config.Runtime.(lineageKeeper); ok {
-		if err := keeper.SaveAnonymousVolumes(ctx, c); err != nil {
-			a.log.Error("failed to save the data in a container's image volumes", "task", c.ID, "err", err)
-		}
+	if err := a.runtime.SaveAnonymousVolumes(ctx, c); err != nil {
+		a.log.Error("failed to save the data in a container's image volumes", "task", c.ID, "err", err)
 	}
 }
 
@@ -41,11 +31,10 @@ func (a *Agent) pruneAnonymousVolumes() {
 	a.mu.Lock()
 	heard := a.heard
 	a.mu.Unlock()
-	keeper, ok := a.config.Runtime.(lineageKeeper)
-	if !ok || !heard {
+	if !heard {
 		return
 	}
-	err := keeper.PruneAnonymousVolumes(func() (lineages []swarm.TaskID) {
+	err := a.runtime.PruneAnonymousVolumes(func() (lineages []swarm.TaskID) {
 		for _, w := range a.everyone() {
 			w.mu.Lock()
 			lineages = append(lineages, cmp.Or(w.task.Lineage, w.id))

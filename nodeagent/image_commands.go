@@ -7,41 +7,13 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/wire"
-	"github.com/gitswarm/gitswarm/nodeagent/internal/imagetransfer"
-	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// blobStore is a Runtime that can exchange images with other nodes.
-type blobStore interface {
-	ImageTraffic() (peers, registries uint64)
-	Downloading(manifest swarm.Digest) (active, fromRegistry bool)
-
-	HasImage(ctx context.Context, manifest swarm.Digest) (bool, error)
-	ImageBlobs(ctx context.Context, manifest swarm.Digest) ([]swarm.ImageBlob, error)
-	ImportImage(ctx context.Context, name string, manifest swarm.Digest) error
-	CacheImage(ctx context.Context, name string, manifest swarm.Digest) error
-	FetchImage(ctx context.Context, access func(context.Context) swarm.RegistryAccess, name string, manifest swarm.Digest) error
-
-	HasBlob(context.Context, swarm.Digest) bool
-	WriteBlob(context.Context, swarm.ImageBlob, io.Reader) error
-	ServeBlob(ctx context.Context, manifest, blob swarm.Digest, offset int64) (io.ReadCloser, error)
-}
-
-// peerPuller is a Runtime that can pull images from other nodes.
-type peerPuller interface {
-	SetImagePeers(imagetransfer.Connector)
-}
-
-var (
-	_ blobStore  = (*runtime.Runtime)(nil)
-	_ peerPuller = (*runtime.Runtime)(nil)
-)
-
 func (a *Agent) serveImageCommand(ctx context.Context, up wire.Attached, command wire.ImageCommand, frames <-chan wire.DownFrame) (err error) {
-	store, ok := a.config.Runtime.(blobStore)
-	if !ok {
-		return errNoImageStore
+	store := a.runtime.blobs
+	if store == nil {
+		return errUnsupported
 	}
 	manager := &syncStream{up: up, frames: frames}
 	defer manager.close()

@@ -12,7 +12,6 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/wire"
-	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -21,18 +20,6 @@ const (
 	diskCheckInterval   = time.Minute
 	neededImagesTimeout = 10 * time.Second
 )
-
-// imageStore is a Runtime that lists and removes images.
-type imageStore interface {
-	Images(context.Context) ([]swarm.NodeImage, error) // least recently used first
-	RemoveImage(context.Context, swarm.NodeImage) (removed bool, err error)
-	DiskPressure(incoming int64) bool
-	SetImageCollector(runtime.ImageCollector)
-}
-
-var _ imageStore = (*runtime.Runtime)(nil)
-
-var errNoImageStore = errors.New("the node has no image store")
 
 // listImages returns the node's images, each with the reason it is retained. Only the managers know
 // which images a rollback needs. If no manager is reachable, listImages fails and no image is
@@ -117,8 +104,8 @@ func (a *Agent) collectImages(ctx context.Context, store imageStore, incoming in
 // runImageGC garbage-collects images periodically, under disk pressure, and when a pull needs
 // space.
 func (a *Agent) runImageGC(ctx context.Context) error {
-	store, ok := a.config.Runtime.(imageStore)
-	if !ok {
+	store := a.runtime.images
+	if store == nil {
 		return nil
 	}
 	store.SetImageCollector(func(ctx context.Context, incoming int64) bool { return a.collectImages(ctx, store, incoming) })
@@ -158,9 +145,9 @@ type imageMeter struct {
 // ImageStats returns the node's image metrics. Image sizes are refreshed at most once per
 // diskCheckInterval, because measuring them requires containerd requests for every layer.
 func (a *Agent) ImageStats(ctx context.Context) (ImageStats, error) {
-	store, ok := a.config.Runtime.(imageStore)
-	if !ok {
-		return ImageStats{}, errNoImageStore
+	store := a.runtime.images
+	if store == nil {
+		return ImageStats{}, errUnsupported
 	}
 	m := &a.images
 	m.mu.Lock()
@@ -176,17 +163,17 @@ func (a *Agent) ImageStats(ctx context.Context) (ImageStats, error) {
 		}
 	}
 	stats := ImageStats{Bytes: m.bytes, Removed: m.removed.Load(), DiskPressure: store.DiskPressure(0)}
-	if blobs, ok := store.(blobStore); ok {
-		stats.FromPeers, stats.FromRegistries = blobs.ImageTraffic()
+	if a.runtime.blobs != nil {
+		stats.FromPeers, stats.FromRegistries = a.runtime.blobs.ImageTraffic()
 	}
 	return stats, nil
 }
 
 // serveImages serves `gitswarm image ls` and `gitswarm image prune`.
-func (a *Agent) serveImages(ctx context.Context, up wire.Attached, request swarm.ImageRequest) (err error) {
-	store, ok := a.config.Runtime.(imageStore)
-	if !ok {
-		return errNoImageStore
+func (a *Agent) serveImages(ctx context.Context, request *swarm.ImageRequest) (_ *swarm.ImageResponse, err error) {
+	store := a.runtime.images
+	if store == nil {
+		return nil, errUnsupported
 	}
 	var response swarm.ImageResponse
 	if request.Prune {
@@ -197,8 +184,5 @@ func (a *Agent) serveImages(ctx context.Context, up wire.Attached, request swarm
 	} else {
 		response.Images, err = a.listImages(ctx, store)
 	}
-	if err != nil {
-		return err
-	}
-	return up.Send(&wire.UpFrame{Images: &response})
+	return &response, err
 }

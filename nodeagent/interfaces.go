@@ -24,36 +24,6 @@ type containers interface {
 	Remove(context.Context, swarm.TaskID) error                                            // again is not an error
 }
 
-// puller is a Runtime that reaches registries as the cluster says, too.
-type puller interface {
-	PullBy(ctx context.Context, access func(context.Context) swarm.RegistryAccess, image string, manifest swarm.Digest, progress func(percent int)) error
-}
-
-// reloader is a Runtime that exchanges files of running containers, too.
-type reloader interface {
-	Reload(ctx context.Context, task swarm.TaskID, files []swarm.File, contents map[swarm.Digest][]byte, signal string) error
-}
-
-// directoryStore is a Runtime that mounts directories of the repository.
-type directoryStore interface {
-	PullDirectory(ctx context.Context, root swarm.Digest, get func(context.Context, swarm.Digest) ([]byte, error)) error
-	SweepDirectories(live map[swarm.Digest]bool, before time.Time) error
-}
-
-// retirer is a Runtime that keeps for a while what given up volumes held, too.
-type retirer interface {
-	RetireVolume(context.Context, swarm.VolumeID) error // removes one, and sets aside what it held; again is not an error
-	ForgetRetired(before time.Time) error               // removes what was set aside before then
-}
-
-var (
-	_ puller   = (*runtime.Runtime)(nil)
-	_ reloader = (*runtime.Runtime)(nil)
-	_ retirer  = (*runtime.Runtime)(nil)
-
-	_ directoryStore = (*runtime.Runtime)(nil)
-)
-
 type observer interface {
 	List(context.Context) ([]runtime.Observed, error)
 	Exits() <-chan runtime.Exit

@@ -8,7 +8,6 @@ import (
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent/converge"
-	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -22,18 +21,10 @@ const (
 	leaseKillTime      = time.Second             // the container must have been killed by the time that the lease ends
 )
 
-// leaseEnforcer is a Runtime that kills a leased container when its lease expires.
-type leaseEnforcer interface {
-	LeaseClock() time.Duration
-	ExtendLease(id swarm.TaskID, expiry time.Duration) error
-}
-
-var _ leaseEnforcer = (*runtime.Runtime)(nil)
-
 // keepLeases renews the leases of this node's containers until ctx is done.
 func (a *Agent) keepLeases(ctx context.Context) error {
-	enforcer, ok := a.config.Runtime.(leaseEnforcer)
-	if !ok {
+	enforcer := a.runtime.leases
+	if enforcer == nil {
 		return nil
 	}
 	for failing := false; ; {
@@ -107,9 +98,9 @@ func (w *worker) awaitLease(ctx context.Context) error {
 	if !w.needsLease() {
 		return nil
 	}
-	enforcer, ok := w.agent.config.Runtime.(leaseEnforcer)
-	if !ok {
-		return errors.New("the node's runtime does not support automatic failover")
+	enforcer := w.agent.runtime.leases
+	if enforcer == nil {
+		return errUnsupported
 	}
 	poke(w.agent.leaseWanted)
 	for began, reported := time.Now(), false; ; {

@@ -152,7 +152,7 @@ func (a *Agent) setNetwork(ctx context.Context) error {
 	if err == nil { // replicas are within reach before they get requests
 		routeErr = a.serveRoutes(ctx, config)
 	}
-	if !slices.Equal(config.Router, a.routerListeners()) {
+	if !slices.Equal(config.Router, a.router.Listeners()) {
 		a.passes.ask()
 	}
 	if a.served.observe(config.Services, err, routeErr, time.Now()) {
@@ -182,7 +182,7 @@ func (a *Agent) networkConfig(workers []*worker) (network.Config, uint64) {
 		Services:  held.Assignment.Services,
 		API:       uint16(a.apiPort.Load()),
 		Upstream:  a.config.Upstream,
-		Router:    a.routerListeners(),
+		Router:    a.router.Listeners(),
 	}
 
 	away := make(map[swarm.TaskID]bool)

@@ -75,6 +75,9 @@ type Agent struct {
 	apiPort atomic.Uint32 // see SetAPIPort
 
 	config    Config
+	runtime   extendedRuntime
+	router    routerExtras
+	conns     connectionCounter
 	log       *slog.Logger
 	keep      *keeper
 	outbox    *outbox
@@ -129,6 +132,9 @@ func New(config Config) *Agent {
 	parallel := cmp.Or(config.Parallel, 8)
 	return &Agent{
 		config:   config,
+		runtime:  extendRuntime(config.Runtime),
+		router:   extend[routerExtras](config.Router, minimal{}),
+		conns:    extend[connectionCounter](config.Network, minimal{}),
 		log:      cmp.Or(config.Log, slog.New(slog.DiscardHandler)),
 		keep:     &keeper{dir: config.Dir},
 		outbox:   newOutbox(),
@@ -159,9 +165,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.mu.Lock()
 	a.workerLife, a.endWorkers = context.WithCancel(ctx)
 	a.mu.Unlock()
-	if puller, ok := a.config.Runtime.(peerPuller); ok {
-		puller.SetImagePeers(a.connectImagePeer)
-	}
+	a.runtime.SetImagePeers(a.connectImagePeer)
 	if err := a.adopt(ctx); err != nil {
 		return err
 	}

@@ -65,8 +65,8 @@ func (c *offsiteCall) run(ctx context.Context) error {
 
 // upload stores the backup's object. An archive is compressed already.
 func (c *offsiteCall) upload(ctx context.Context, write func(io.Writer) error) (err error) {
-	if volumes, ok := c.agent.config.Runtime.(volumeMover); ok && c.request.SizeHint == 0 {
-		c.request.SizeHint, _, _ = volumes.MeasureVolume(ctx, c.request.Backup.Volume) // only an estimate
+	if c.request.SizeHint == 0 {
+		c.request.SizeHint, _, _ = c.agent.runtime.MeasureVolume(ctx, c.request.Backup.Volume) // only an estimate
 	}
 	sum := sha256.New()
 	options := offsite.PutOptions{Compress: !c.request.Backup.Files, SizeHint: c.request.SizeHint}
@@ -78,12 +78,8 @@ func (c *offsiteCall) upload(ctx context.Context, write func(io.Writer) error) (
 }
 
 func (c *offsiteCall) uploadFiles(ctx context.Context) error {
-	volumes, ok := c.agent.config.Runtime.(volumeMover)
-	if !ok {
-		return errors.New("the node's runtime cannot read volumes")
-	}
 	return c.upload(ctx, func(to io.Writer) (err error) {
-		c.response.Tree, err = volumes.PackVolume(ctx, c.request.Backup.Volume, to, nil)
+		c.response.Tree, err = c.agent.runtime.PackVolume(ctx, c.request.Backup.Volume, to, nil)
 		return err
 	})
 }

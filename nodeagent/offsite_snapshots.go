@@ -19,19 +19,8 @@ import (
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent/archive"
-	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// volumeDirs is a Runtime whose volumes external programs can read and create.
-type volumeDirs interface {
-	volumeMover
-	UnusedVolumeDir(ctx context.Context, id swarm.VolumeID) (string, error)
-	ScratchDir() (string, error)
-	InstallVolume(id swarm.VolumeID, dir string) error
-}
-
-var _ volumeDirs = (*runtime.Runtime)(nil)
 
 // pingInterval is the time between checks of the target while restic runs.
 const pingInterval = 15 * time.Second
@@ -66,10 +55,7 @@ func (c *offsiteCall) runRestic(ctx context.Context) error {
 }
 
 func (c *offsiteCall) resticTask(ctx context.Context) error {
-	volumes, ok := c.agent.config.Runtime.(volumeDirs)
-	if !ok {
-		return errors.New("the node's runtime cannot read volumes")
-	}
+	volumes := c.agent.runtime
 	backup := c.request.Backup
 	repository := restic.Repository{
 		URL: c.target.RepositoryURL(backup.Volume), Password: c.request.Password, Access: c.request.Access,
@@ -147,7 +133,7 @@ func (c *offsiteCall) initRepository(ctx context.Context, repository restic.Repo
 }
 
 // extract restores the snapshot into a temporary directory and passes that to use.
-func (c *offsiteCall) extract(ctx context.Context, volumes volumeDirs, repository restic.Repository, use func(dir string) error) error {
+func (c *offsiteCall) extract(ctx context.Context, volumes volumeStore, repository restic.Repository, use func(dir string) error) error {
 	scratch, err := volumes.ScratchDir()
 	if err != nil {
 		return err
@@ -186,7 +172,7 @@ func restoreSnapshot(ctx context.Context, target *offsite.Target, repository res
 
 // packSnapshot sends a snapshot as an archive. It goes through the disk, because the archives that
 // `restic dump` writes lack hard links, holes and most extended attributes.
-func (c *offsiteCall) packSnapshot(ctx context.Context, volumes volumeDirs, repository restic.Repository) error {
+func (c *offsiteCall) packSnapshot(ctx context.Context, volumes volumeStore, repository restic.Repository) error {
 	backup := c.request.Backup
 	if _, free, err := volumes.MeasureVolume(ctx, backup.Volume); err == nil && free < backup.Size {
 		return fmt.Errorf("unpacking the incremental backup needs %s of disk space, but only %s are free; read it with restic instead (see docs/guides/volume-backups.md#off-site-backups)",

@@ -23,7 +23,7 @@ func (r *canceledExec) Exec(_ context.Context, _ swarm.ExecRequest, stream runti
 
 func TestACanceledDumpWritesNothingAfterItReturns(t *testing.T) {
 	exec := new(canceledExec)
-	call := &offsiteCall{agent: &Agent{config: Config{Runtime: exec}}, request: swarm.OffsiteRequest{Exec: new(swarm.ExecRequest)}}
+	call := &offsiteCall{agent: New(Config{Runtime: exec}), request: swarm.OffsiteRequest{Exec: new(swarm.ExecRequest)}}
 	var upload strings.Builder
 	if err := call.dump(t.Context(), &upload); !errors.Is(err, context.Canceled) {
 		t.Fatalf("got %v", err)

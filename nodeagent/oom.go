@@ -5,31 +5,20 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/nodeagent/runtime"
-	"github.com/gitswarm/gitswarm/swarm"
 )
 
 const oomPollInterval = 3 * time.Second
 
-// oomCounter is a Runtime that counts the processes killed by the OOM killer.
-type oomCounter interface {
-	HostOOMKills() int
-	OOMKills() map[swarm.TaskID]int
-}
-
-var _ oomCounter = (*runtime.Runtime)(nil)
-
 // watchOOMKills reports OOM kills in containers that keep running. As long as nothing is killed,
 // each poll reads a single file, regardless of the number of containers.
 func (a *Agent) watchOOMKills(ctx context.Context) error {
-	counter, ok := a.config.Runtime.(oomCounter)
 	// The kernel increments the host's OOM counter just before the cgroup's counter. After the
 	// host's counter changes, the cgroups are therefore read again on the next poll.
 	var last, beforeLast int
-	for ok && sleep.For(ctx, oomPollInterval) == nil {
-		total := counter.HostOOMKills()
+	for sleep.For(ctx, oomPollInterval) == nil {
+		total := a.runtime.HostOOMKills()
 		if total != beforeLast {
-			kills := counter.OOMKills()
+			kills := a.runtime.OOMKills()
 			for _, w := range a.everyone() {
 				w.setOOMKills(kills[w.id])
 			}

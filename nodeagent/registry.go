@@ -28,16 +28,13 @@ func (a *Agent) registry(ctx context.Context, host string) swarm.RegistryAccess 
 }
 
 // pull fetches an image that a task of this node will need.
-func (a *Agent) pull(ctx context.Context, request swarm.PullRequest) error {
+func (a *Agent) pull(ctx context.Context, request *swarm.PullRequest) (pulled bool, err error) {
 	release, err := a.pulls.take(ctx, string(request.Manifest))
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer release()
-	containers, ok := a.config.Runtime.(puller)
-	if !ok {
-		return a.config.Runtime.Pull(ctx, request.Image, request.Manifest, func(int) {})
-	}
 	access := func(context.Context) swarm.RegistryAccess { return request.Access }
-	return containers.PullBy(ctx, access, request.Image, request.Manifest, func(int) {})
+	err = a.runtime.PullBy(ctx, access, request.Image, request.Manifest, func(int) {})
+	return err == nil, err
 }

@@ -2,7 +2,6 @@ package nodeagent
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -43,13 +42,9 @@ func (w *worker) reload(ctx context.Context) error {
 	}
 
 	w.stopProbing()
-	if containers, ok := w.agent.config.Runtime.(reloader); ok {
-		whole, cancel := whole(ctx)
-		defer cancel()
-		err = containers.Reload(whole, w.id, files, contents, task.Reload.Signal)
-	} else {
-		err = errors.New("this node's runtime cannot update files in a running container")
-	}
+	whole, cancel := whole(ctx)
+	defer cancel()
+	err = w.agent.runtime.Reload(whole, w.id, files, contents, task.Reload.Signal)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err != nil {

@@ -20,29 +20,21 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// connectionCounter is a Network that can count the reverse proxy connections to a task.
-type connectionCounter interface {
-	RoutedConnections(task swarm.TaskID, ports []uint16) (int, error)
-}
-
-var _ connectionCounter = (*network.Network)(nil)
-
 // drainPollInterval is how often a draining container is checked for active requests.
 const drainPollInterval = 50 * time.Millisecond
 
 // drainRequests waits for the container's in-flight requests to complete, for at most its stop
 // grace period. The proxies have already stopped sending it new requests.
 func (w *worker) drainRequests(ctx context.Context) {
-	counter, ok := w.agent.config.Network.(connectionCounter)
 	ports := w.routedPorts()
-	if !ok || len(ports) == 0 {
+	if len(ports) == 0 {
 		return
 	}
 	_, grace := w.stopping()
 	ctx, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
 	for {
-		active, err := counter.RoutedConnections(w.id, ports)
+		active, err := w.agent.conns.RoutedConnections(w.id, ports)
 		if err != nil && ctx.Err() == nil {
 			w.agent.log.Warn("failed to count the requests of a stopping task; in-flight requests may fail", "task", w.id, "err", err)
 		}
@@ -72,35 +64,13 @@ type Router interface {
 	Serve(*router.Table) error                                               // returns once the table is in effect
 }
 
-// routeInspector is a Router that can report how it interprets its routing table.
-type routeInspector interface {
-	Find(url string) (swarm.FoundRoute, error) // how a request for url would be routed
-	Faults() ([]string, error)                 // table entries that cannot be used
-}
-
-// previewWatcher is a Router that tracks requests to previews, for scale-to-zero.
-type previewWatcher interface {
-	Waiting() <-chan []swarm.StackName                // idle previews with pending requests
-	Quiet([]swarm.StackName) ([]time.Duration, error) // time since the last request to each stack
-}
-
-var (
-	_ Router         = (*router.Client)(nil)
-	_ routeInspector = (*router.Client)(nil)
-	_ previewWatcher = (*router.Client)(nil)
-)
-
 // reportWaitingPreviews notifies the managers of idle previews that have pending requests.
 func (a *Agent) reportWaitingPreviews(ctx context.Context) error {
-	watcher, ok := a.config.Router.(previewWatcher)
-	if !ok {
-		return nil
-	}
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case previews := <-watcher.Waiting():
+		case previews := <-a.router.Waiting():
 			a.outbox.want(previews)
 		}
 	}
@@ -149,7 +119,7 @@ func (a *Agent) serveRoutes(ctx context.Context, config network.Config) error {
 		return fmt.Errorf("serve routes: %w", err)
 	}
 	a.routing = len(table.Routes) > 0
-	a.faults.logNew(a.config.Router, a.log)
+	a.faults.logNew(a.router, a.log)
 	return missing
 }
 
@@ -176,12 +146,8 @@ func clusterPorts(config network.Config, hostPorts []swarm.HostPort) (ports []sw
 type loggedFaults []string
 
 // logNew logs each of the router's faults once.
-func (t *loggedFaults) logNew(r Router, log *slog.Logger) {
-	inspector, ok := r.(routeInspector)
-	if !ok {
-		return
-	}
-	faults, err := inspector.Faults()
+func (t *loggedFaults) logNew(r routerExtras, log *slog.Logger) {
+	faults, err := r.Faults()
 	if err != nil {
 		return // retried with the next table
 	}

@@ -23,13 +23,6 @@ const (
 	finalSyncPoll        = 100 * time.Millisecond
 )
 
-// shutdownStopper is a Runtime that records that a container was stopped for a host shutdown.
-type shutdownStopper interface {
-	StopForShutdown(ctx context.Context, task swarm.TaskID, signal string, grace time.Duration) error
-}
-
-var _ shutdownStopper = (*runtime.Runtime)(nil)
-
 // AnnounceRestart notifies the leader that the daemon is about to stop while its containers keep running,
 // so that they are not replaced during a restart. It returns when the leader has recorded that, or when
 // ctx is done. It must be called before Run's context is canceled.
@@ -145,15 +138,11 @@ func StopContainers(ctx context.Context, a *Agent) {
 }
 
 func (w *worker) stopForShutdown(ctx context.Context) {
-	stop := w.agent.config.Runtime.Stop
-	if containers, ok := w.agent.config.Runtime.(shutdownStopper); ok {
-		stop = containers.StopForShutdown
-	}
 	w.preStop(ctx)
 	signal, grace := w.stopping()
 	ctx, cancel := context.WithTimeout(ctx, grace+killTimeout)
 	defer cancel()
-	if err := stop(ctx, w.id, signal, grace); err != nil {
+	if err := w.agent.runtime.StopForShutdown(ctx, w.id, signal, grace); err != nil {
 		w.agent.log.Error("failed to stop container for shutdown", "task", w.id, "err", err)
 		return
 	}

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"io"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -83,13 +85,6 @@ func (a *Agent) fill(ctx context.Context, up wire.Attached, open wire.Open, hear
 		return a.serveBuild(ctx, up, heard)
 	case open.Logs != nil:
 		return a.serveLogs(ctx, up, *open.Logs)
-	case open.Pull != nil:
-		if err := a.pull(ctx, *open.Pull); err != nil {
-			return err
-		}
-		return up.Send(&wire.UpFrame{Pulled: true})
-	case open.Images != nil:
-		return a.serveImages(ctx, up, *open.Images)
 	case open.Backup != nil:
 		return a.serveBackup(ctx, up, *open.Backup, heard)
 	case open.Offsite != nil:
@@ -105,48 +100,42 @@ func (a *Agent) fill(ctx context.Context, up wire.Attached, open wire.Open, hear
 		return a.serveSync(ctx, up, *open.Sync, heard)
 	case open.Image != nil:
 		return a.serveImageCommand(ctx, up, *open.Image, heard)
-	case open.Find != "":
-		known, can := a.config.Router.(routeInspector)
-		if !can {
-			return errors.New("the node has no router")
-		}
-		found, err := known.Find(open.Find)
-		if err != nil {
+	}
+	for _, handle := range a.handlers() {
+		if response, err := handle(ctx, open); err != nil {
 			return err
+		} else if response != nil {
+			return up.Send(response)
 		}
-		return up.Send(&wire.UpFrame{Found: &found})
-	case len(open.Quiet) > 0:
-		known, can := a.config.Router.(previewWatcher)
-		if !can {
-			return errors.New("the node has no router")
-		}
-		quiet, err := known.Quiet(open.Quiet)
-		if err != nil {
-			return err
-		}
-		return up.Send(&wire.UpFrame{Quiet: quiet})
-	case open.History != nil && a.config.History != nil:
-		return up.Send(&wire.UpFrame{History: a.config.History.History(*open.History)})
-	case open.Traffic:
-		return up.Send(&wire.UpFrame{Traffic: a.trafficReports()})
-	case open.FarEnds:
-		ends, err := a.config.Network.FarEnds()
-		if err != nil {
-			return err
-		}
-		return up.Send(&wire.UpFrame{FarEnds: ends})
-	case open.Trace != nil:
-		found, err := a.config.Network.Trace(ctx, *open.Trace)
-		if err != nil {
-			return err
-		}
-		return up.Send(&wire.UpFrame{Trace: &found})
-	default:
-		usage, err := a.config.Runtime.Usage(ctx, open.Stats)
-		if err != nil {
-			return err
-		}
-		return up.Send(&wire.UpFrame{Usage: usage})
+	}
+	return up.Send(&wire.UpFrame{}) // the manager concludes that this build is too old
+}
+
+// handlers returns the node's side of the RPCs that have one response.
+func (a *Agent) handlers() []wire.Handler {
+	return []wire.Handler{
+		wire.StatsRPC.Handle(a.config.Runtime.Usage),
+		wire.PullRPC.Handle(a.pull),
+		wire.ImagesRPC.Handle(a.serveImages),
+		wire.TrafficRPC.Handle(a.trafficReports),
+		wire.FarEndsRPC.Handle(func(context.Context, bool) ([]swarm.WireGuardPeer, error) { return a.config.Network.FarEnds() }),
+		wire.QuietRPC.Handle(func(_ context.Context, stacks []swarm.StackName) ([]time.Duration, error) {
+			return a.router.Quiet(stacks)
+		}),
+		wire.FindRouteRPC.Handle(func(_ context.Context, url string) (*swarm.FoundRoute, error) {
+			found, err := a.router.Find(url)
+			return &found, err
+		}),
+		wire.TraceRPC.Handle(func(ctx context.Context, request *swarm.TraceRequest) (*swarm.Trace, error) {
+			trace, err := a.config.Network.Trace(ctx, *request)
+			return &trace, err
+		}),
+		wire.HistoryRPC.Handle(func(_ context.Context, query *usage.Query) (*usage.History, error) {
+			if a.config.History == nil {
+				return nil, nil
+			}
+			return a.config.History.History(*query), nil
+		}),
 	}
 }
 

@@ -83,8 +83,8 @@ func (a *Agent) removeVolumes(ctx context.Context) {
 			continue // the managers take it back when they get the node's report
 		}
 		remove, keeps := a.config.Runtime.RemoveVolume, slices.Contains(aside, volume)
-		if containers, can := a.config.Runtime.(retirer); keeps && can {
-			remove = containers.RetireVolume
+		if keeps {
+			remove = a.runtime.RetireVolume
 		}
 		err := remove(ctx, volume)
 		if errors.Is(err, syscall.ENOSPC) && keeps { // the data would be deleted at once anyway
@@ -140,10 +140,8 @@ func (a *Agent) liveBlobs() map[swarm.Digest]bool {
 }
 
 func (a *Agent) sweepDirectories() {
-	if directories, ok := a.config.Runtime.(directoryStore); ok {
-		if err := directories.SweepDirectories(a.liveBlobs(), time.Now().Add(-blobsKept)); err != nil {
-			a.log.Error("failed to remove unused directories", "err", err)
-		}
+	if err := a.runtime.SweepDirectories(a.liveBlobs(), time.Now().Add(-blobsKept)); err != nil {
+		a.log.Error("failed to remove unused directories", "err", err)
 	}
 }
 

@@ -1,31 +1,20 @@
 package nodeagent
 
 import (
+	"context"
 	"slices"
 
-	"github.com/gitswarm/gitswarm/nodeagent/router"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// trafficCounter is a Router that counts the requests to new and old replicas during rollouts.
-type trafficCounter interface {
-	Traffic() ([]swarm.TrafficReport, error)
-}
-
-var _ trafficCounter = (*router.Client)(nil)
-
 // trafficReports returns what the node's router has counted. A router that is restarting has
 // nothing to report, which must not make the node look unreachable.
-func (a *Agent) trafficReports() []swarm.TrafficReport {
-	counter, ok := a.config.Router.(trafficCounter)
-	if !ok {
-		return nil
-	}
-	reports, err := counter.Traffic()
+func (a *Agent) trafficReports(context.Context, bool) ([]swarm.TrafficReport, error) {
+	reports, err := a.router.Traffic()
 	if err != nil {
 		a.log.Debug("failed to read the request counts of rollouts", "err", err)
 	}
-	return reports
+	return reports, nil
 }
 
 // routedBackends returns the tasks that take a service's HTTP requests. During a rollout, they

@@ -11,18 +11,8 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/wire"
-	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// stamper is a Runtime that stores a stamp next to each volume's files. A stamp identifies the data
-// in a volume; see swarm.VolumeStamp.
-type stamper interface {
-	StampVolume(swarm.AssignedVolume) (disk swarm.VolumeCopy, exists bool, err error)
-	ReportVolumes() (swarm.VolumeReport, error)
-}
-
-var _ stamper = (*runtime.Runtime)(nil)
 
 // volumeScanInterval is how often volumes are scanned to detect missing or replaced ones.
 const volumeScanInterval = 10 * time.Second
@@ -78,8 +68,8 @@ func (a *Agent) keepVolumeStamps(ctx context.Context) error {
 // scanVolumes writes the stamps that the managers assigned and rebuilds the report of the volumes
 // on disk. If the report changed, the agent resends the node's description, which contains it.
 func (a *Agent) scanVolumes() {
-	volumes, ok := a.config.Runtime.(stamper)
-	if !ok {
+	volumes := a.runtime.copies
+	if volumes == nil {
 		return
 	}
 	a.stamps.disk.Lock()
@@ -116,8 +106,8 @@ func (a *Agent) lacksStamps() bool {
 // inspectVolume writes a volume's stamp and returns the volume's expected and actual state. For a
 // volume that is not in the node's assignment, it returns zero values, which pass every check.
 func (a *Agent) inspectVolume(id swarm.VolumeID) (want swarm.AssignedVolume, disk swarm.VolumeCopy, exists bool, err error) {
-	volumes, ok := a.config.Runtime.(stamper)
-	if !ok {
+	volumes := a.runtime.copies
+	if volumes == nil {
 		return want, disk, false, nil
 	}
 	a.stamps.disk.Lock()

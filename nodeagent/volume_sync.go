@@ -31,21 +31,9 @@ const (
 	directRetryTimeout = 500 * time.Millisecond
 )
 
-// standbyRuntime is a Runtime that supports standby copies.
-type standbyRuntime interface {
-	volumesync.Volumes
-	StandbyDir() string
-	CheckUnused(context.Context, swarm.VolumeID) error
-	WhileFrozen(ctx context.Context, volumes []swarm.VolumeID, readOnly func(swarm.TaskID) bool, limit time.Duration,
-		capture func(context.Context) error) (time.Duration, error)
-}
-
-var _ standbyRuntime = (*runtime.Runtime)(nil)
-
 // volumeSyncs is the agent's state for standby copies.
 type volumeSyncs struct {
 	once     sync.Once
-	runtime  standbyRuntime
 	store    *volumesync.Store // nil if the runtime does not support standby copies
 	listener peerconn.Listener
 	sending  atomic.Int32 // syncs from this node that are running
@@ -54,12 +42,11 @@ type volumeSyncs struct {
 
 func (a *Agent) standbyStore() *volumesync.Store {
 	a.syncs.once.Do(func() {
-		var ok bool
-		if a.syncs.runtime, ok = a.config.Runtime.(standbyRuntime); !ok {
+		if a.runtime.copies == nil {
 			return
 		}
 		var err error
-		if a.syncs.store, err = volumesync.Open(a.syncs.runtime.StandbyDir(), a.syncs.runtime); err != nil {
+		if a.syncs.store, err = volumesync.Open(a.runtime.copies.StandbyDir(), a.runtime.copies); err != nil {
 			a.log.Warn("failed to remove the files of an interrupted volume sync", "err", err)
 		}
 	})
@@ -97,7 +84,7 @@ func (a *Agent) serveSync(ctx context.Context, up wire.Attached, request swarm.S
 func (a *Agent) answerSync(ctx context.Context, manager *syncStream, request swarm.SyncRequest) error {
 	store := a.standbyStore()
 	if store == nil {
-		return errors.New("the node's runtime cannot keep standby copies")
+		return errUnsupported
 	}
 	var response swarm.SyncFrame
 	var err error
@@ -173,7 +160,7 @@ func (a *Agent) syncSource(sync swarm.VolumeSync) volumesync.Source {
 		Stamps:     func() ([]swarm.VolumeStamp, error) { return a.sourceStamps(sync.Volumes) },
 		Unused: func(ctx context.Context) error {
 			for _, id := range sync.Volumes {
-				if err := a.syncs.runtime.CheckUnused(ctx, id); err != nil {
+				if err := a.runtime.copies.CheckUnused(ctx, id); err != nil {
 					return fmt.Errorf("volume %s: %w", id.Shown(), err)
 				}
 			}
@@ -182,7 +169,7 @@ func (a *Agent) syncSource(sync swarm.VolumeSync) volumesync.Source {
 		WhileFrozen: func(ctx context.Context, capture func(context.Context) error) (time.Duration, error) {
 			readers := a.readersOf(sync.Volumes)
 			readOnly := func(id swarm.TaskID) bool { return readers[id] }
-			return a.syncs.runtime.WhileFrozen(ctx, sync.Volumes, readOnly, cmp.Or(sync.MaxPause, swarm.DefaultMaxPause), capture)
+			return a.runtime.copies.WhileFrozen(ctx, sync.Volumes, readOnly, cmp.Or(sync.MaxPause, swarm.DefaultMaxPause), capture)
 		},
 	}
 }
@@ -192,9 +179,9 @@ func (a *Agent) syncSource(sync swarm.VolumeSync) volumesync.Source {
 func (a *Agent) sourceStamps(volumes []swarm.VolumeID) (stamps []swarm.VolumeStamp, err error) {
 	for _, id := range volumes {
 		want, disk, exists, err := a.inspectVolume(id)
-		if volumes, ok := a.config.Runtime.(stamper); ok && want.ID == "" {
+		if want.ID == "" {
 			// A new stamp is not assigned during a file backup. A copy without one could not be promoted.
-			disk, exists, err = volumes.StampVolume(swarm.AssignedVolume{ID: id}) // only reads
+			disk, exists, err = a.runtime.copies.StampVolume(swarm.AssignedVolume{ID: id}) // only reads
 			if err == nil && disk.Stamp.UID == "" {
 				return nil, fmt.Errorf("volume %s has no identity yet", id.Shown())
 			}

@@ -4,11 +4,9 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"errors"
 	"io"
 
 	"github.com/gitswarm/gitswarm/internal/wire"
-	"github.com/gitswarm/gitswarm/nodeagent/runtime"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -16,29 +14,11 @@ import (
 // source node packs the volume. The destination unpacks it next to its other volumes and verifies it
 // before putting it in place.
 
-// volumeMover is a Runtime that can transfer volumes to and from other nodes.
-type volumeMover interface {
-	// MeasureVolume returns a volume's size on disk, or zero if it does not exist, and the free
-	// space available for volumes.
-	MeasureVolume(ctx context.Context, id swarm.VolumeID) (size, free int64, err error)
-	// PackVolume writes an archive of a volume that no container is using. It reports progress to
-	// the callback, measured in bytes on disk.
-	PackVolume(ctx context.Context, id swarm.VolumeID, to io.Writer, read func(int64)) (swarm.Digest, error)
-	// UnpackVolume atomically creates a volume from the output of PackVolume. After reading the
-	// whole archive, it calls the digest function to get the digest that PackVolume returned.
-	UnpackVolume(ctx context.Context, id swarm.VolumeID, from io.Reader, digest func() swarm.Digest, checked func(int64)) error
-}
-
-var _ volumeMover = (*runtime.Runtime)(nil)
-
 // progressInterval is the number of bytes verified between progress frames.
 const progressInterval = 64 << 20
 
 func (a *Agent) serveVolume(ctx context.Context, up wire.Attached, request swarm.VolumeRequest, frames <-chan wire.DownFrame) error {
-	volumes, ok := a.config.Runtime.(volumeMover)
-	if !ok {
-		return errors.New("the node's runtime cannot move volumes")
-	}
+	volumes := a.runtime
 	send := func(frame swarm.VolumeFrame) error { return up.Send(&wire.UpFrame{Volume: &frame}) }
 	switch {
 	case request.Measure:
@@ -66,7 +46,7 @@ func (a *Agent) serveVolume(ctx context.Context, up wire.Attached, request swarm
 	return send(swarm.VolumeFrame{Done: out.done, Digest: digest})
 }
 
-func receiveVolume(ctx context.Context, volumes volumeMover, id swarm.VolumeID, send func(swarm.VolumeFrame) error, frames <-chan wire.DownFrame) error {
+func receiveVolume(ctx context.Context, volumes volumeStore, id swarm.VolumeID, send func(swarm.VolumeFrame) error, frames <-chan wire.DownFrame) error {
 	from := &frameReader{frames: frames}
 	checked, reported := int64(0), int64(0)
 	err := volumes.UnpackVolume(ctx, id, from, func() swarm.Digest { return from.digest }, func(read int64) {

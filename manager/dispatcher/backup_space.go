@@ -3,7 +3,6 @@ package dispatcher
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 
 	"github.com/gitswarm/gitswarm/internal/codec"
@@ -28,12 +27,9 @@ func (s *streams) AsideCopies(ctx context.Context, node swarm.NodeID, volume swa
 
 // BackupSpace returns how many bytes of backups a node can still store.
 func (s *streams) BackupSpace(ctx context.Context, node swarm.NodeID) (int64, error) {
-	m, err := s.call(ctx, node, wire.Open{Backup: &swarm.BackupRequest{Task: swarm.MeasureBackups}})
+	measured, err := callNode(ctx, s, node, wire.BackupRPC, &swarm.BackupRequest{Task: swarm.MeasureBackups})
 	if err != nil {
 		return 0, err
 	}
-	if m.Volume == nil {
-		return 0, fmt.Errorf("node %q: %w", node, errNoBackups)
-	}
-	return m.Volume.Free, nil
+	return measured.Free, nil
 }

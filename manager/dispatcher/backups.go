@@ -17,9 +17,6 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// errNoBackups is returned for a node whose build does not support backups.
-var errNoBackups = errors.New("its build does not support backups: run `gitswarm upgrade`")
-
 // KeepBackup atomically stores the reader's data on the backup's node. It reads until EOF and
 // closes the reader.
 func (s *streams) KeepBackup(ctx context.Context, backup swarm.Backup, from io.ReadCloser) (size int64, digest swarm.Digest, err error) {
@@ -63,7 +60,7 @@ func (s *streams) upload(ctx context.Context, node swarm.NodeID, request wire.Op
 	})
 	group.Go(func() error {
 		for resp.Digest == "" { // frames without a digest report progress
-			frame, err := recvVolumeFrame(a, errNoBackups)
+			frame, err := receive(a, wire.BackupRPC)
 			if err != nil {
 				return err
 			}
@@ -92,21 +89,6 @@ func sendAll(a *attached, from io.Reader) (swarm.Digest, error) {
 			return "", err
 		}
 	}
-}
-
-// recvVolumeFrame receives the next volume frame. Any other frame means that the node runs an older
-// build, which is reported as errUnsupported.
-func recvVolumeFrame(a *attached, errUnsupported error) (*swarm.VolumeFrame, error) {
-	m, err := a.recv()
-	switch {
-	case errors.Is(err, io.EOF):
-		return nil, fmt.Errorf("node %q: %w", a.node, io.ErrUnexpectedEOF)
-	case err != nil:
-		return nil, err
-	case m.Volume == nil:
-		return nil, fmt.Errorf("node %q: %w", a.node, errUnsupported)
-	}
-	return m.Volume, nil
 }
 
 // sendError wraps an error returned by Send. It ignores io.EOF, because in that case Recv returns
@@ -138,7 +120,7 @@ func (s *streams) download(ctx context.Context, node swarm.NodeID, request wire.
 	defer a.close()
 	defer context.AfterFunc(ctx, a.close)()
 	for {
-		frame, err := recvVolumeFrame(a, errNoBackups)
+		frame, err := receive(a, wire.BackupRPC)
 		if err != nil {
 			return "", err
 		}
@@ -153,10 +135,7 @@ func (s *streams) download(ctx context.Context, node swarm.NodeID, request wire.
 
 // ServeBackup sends a node a request that transfers no data, and waits for it to complete.
 func (s *streams) ServeBackup(ctx context.Context, node swarm.NodeID, request swarm.BackupRequest) error {
-	m, err := s.call(ctx, node, wire.Open{Backup: &request})
-	if err == nil && m.Volume == nil {
-		err = fmt.Errorf("node %q: %w", node, errNoBackups)
-	}
+	_, err := callNode(ctx, s, node, wire.BackupRPC, &request)
 	return err
 }
 

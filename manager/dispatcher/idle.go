@@ -5,11 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
-	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/previews"
@@ -62,35 +58,22 @@ func (s *streams) Quiet(ctx context.Context, stacks []swarm.StackName) ([]time.D
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	view := s.store.View()
-	var mu sync.Mutex
+	include := func(node swarm.Node) bool { return isReady(node) && servesRoutes(view, node) }
+	read := func(node swarm.NodeID) ([]time.Duration, error) { return callNode(ctx, s, node, wire.QuietRPC, stacks) }
 	var shortest []time.Duration
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(maxConcurrentQueries)
-	for _, node := range view.Nodes() {
-		if node.State != swarm.NodeReady || !servesRoutes(view, node) {
-			continue
+	for _, r := range queryNodes(view.Nodes(), include, read) {
+		if r.err == nil && len(r.value) != len(stacks) {
+			r.err = fmt.Errorf("node %q %w", r.node, errOlderBuild)
 		}
-		group.Go(func() error {
-			m, err := s.call(ctx, node.ID, wire.Open{Quiet: stacks})
-			if err == nil && len(m.Quiet) != len(stacks) {
-				err = fmt.Errorf("node %q runs an older build", node.ID)
-			}
-			if err != nil {
-				return err
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if shortest == nil {
-				shortest = slices.Clone(m.Quiet)
-			}
-			for i, quiet := range m.Quiet {
-				shortest[i] = min(shortest[i], quiet)
-			}
-			return nil
-		})
-	}
-	if err := group.Wait(); err != nil {
-		return nil, fmt.Errorf("query idle time: %w", err)
+		if r.err != nil {
+			return nil, fmt.Errorf("query idle time: %w", r.err)
+		}
+		if shortest == nil {
+			shortest = r.value
+		}
+		for i, quiet := range r.value {
+			shortest[i] = min(shortest[i], quiet)
+		}
 	}
 	if shortest == nil {
 		return nil, errors.New("query idle time: no node serves HTTP routes")

@@ -3,7 +3,6 @@ package dispatcher
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 
@@ -16,19 +15,11 @@ func (s *streams) ImageCommand(ctx context.Context, node swarm.NodeID, command w
 	if command.Action == wire.ImageCopy {
 		defer s.AllowImage(node, command.Manifest)()
 	}
-	return imageResult(s.call(ctx, node, wire.Open{Image: &command}))
-}
-
-func imageResult(frame *wire.UpFrame, err error) (wire.ImageResult, error) {
-	switch {
-	case errors.Is(err, io.EOF):
-		return wire.ImageResult{}, io.ErrUnexpectedEOF
-	case err != nil:
+	result, err := callNode(ctx, s, node, wire.ImageRPC, &command)
+	if err != nil {
 		return wire.ImageResult{}, err
-	case frame.Image == nil:
-		return wire.ImageResult{}, errors.New("the node or its manager runs an older build; run `gitswarm upgrade`")
 	}
-	return *frame.Image, nil
+	return *result, nil
 }
 
 // ReadImageBlob copies a blob of an image from a node, without verifying it.
@@ -65,7 +56,7 @@ func (s *streams) WriteImageBlob(ctx context.Context, node swarm.NodeID, blob sw
 	defer context.AfterFunc(ctx, a.close)()
 	result := make(chan error, 1)
 	go func() { // ends with the stream
-		_, err := imageResult(a.recv())
+		_, err := receive(a, wire.ImageRPC)
 		result <- err
 	}()
 	for left := blob.Size; left > 0 && len(result) == 0; left -= wire.ChunkSize {

@@ -20,14 +20,11 @@ const imagesTimeout = 5 * time.Minute
 func (s *streams) Images(ctx context.Context, node swarm.NodeID, request swarm.ImageRequest) ([]swarm.NodeImage, error) {
 	ctx, cancel := context.WithTimeout(ctx, imagesTimeout)
 	defer cancel()
-	m, err := s.call(ctx, node, wire.Open{Images: &request})
+	response, err := callNode(ctx, s, node, wire.ImagesRPC, &request)
 	if err != nil {
 		return nil, err
 	}
-	if m.Images == nil {
-		return nil, errors.New("the node or its manager runs an older build; run `gitswarm upgrade`")
-	}
-	return m.Images.Images, nil
+	return response.Images, nil
 }
 
 // NeededImages returns the images that the session's node must keep. For each stack with a task or

@@ -138,7 +138,10 @@ func (s *streams) Stats(ctx context.Context, tasks []swarm.TaskID) ([]swarm.Usag
 	)
 	for _, node := range byNode {
 		group.Go(func() error {
-			part, err := s.statsOf(ctx, node.id, node.tasks)
+			part, err := callNode(ctx, s, node.id, wire.StatsRPC, node.tasks)
+			if err != nil {
+				err = fmt.Errorf("read usage: %w", err)
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			usage, errs = append(usage, part...), append(errs, err)
@@ -150,48 +153,26 @@ func (s *streams) Stats(ctx context.Context, tasks []swarm.TaskID) ([]swarm.Usag
 	return usage, errors.Join(errs...)
 }
 
-func (s *streams) statsOf(ctx context.Context, node swarm.NodeID, tasks []swarm.TaskID) ([]swarm.Usage, error) {
-	m, err := s.call(ctx, node, wire.Open{Stats: tasks})
-	if err != nil {
-		return nil, fmt.Errorf("read usage: %w", err)
-	}
-	return m.Usage, nil
-}
-
 // Trace runs a network connectivity trace from a task, on the task's node.
 func (s *streams) Trace(ctx context.Context, request swarm.TraceRequest) (swarm.Trace, error) {
 	task, known := s.store.View().Task(request.Task)
 	if !known || task.Node == "" {
 		return swarm.Trace{}, fmt.Errorf("trace from task %q: the task is not assigned to a node; run `gitswarm ps` to list tasks", request.Task)
 	}
-	m, err := s.call(ctx, task.Node, wire.Open{Trace: &request})
+	trace, err := callNode(ctx, s, task.Node, wire.TraceRPC, &request)
 	if err != nil {
 		return swarm.Trace{}, fmt.Errorf("trace from task %q: %w", request.Task, err)
 	}
-	if m.Trace == nil {
-		return swarm.Trace{}, fmt.Errorf("trace from task %q: node %q runs an older build that does not support tracing; run `gitswarm upgrade`", request.Task, task.Node)
-	}
-	return *m.Trace, nil
-}
-
-// call sends a request to a node and returns its single response.
-func (s *streams) call(ctx context.Context, node swarm.NodeID, request wire.Open) (*wire.UpFrame, error) {
-	a, err := s.open(ctx, node, request, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer a.close()
-	defer context.AfterFunc(ctx, a.close)()
-	return a.recv()
+	return *trace, nil
 }
 
 // FarEnds returns a node's WireGuard peers.
 func (s *streams) FarEnds(ctx context.Context, node swarm.NodeID) ([]swarm.WireGuardPeer, error) {
-	m, err := s.call(ctx, node, wire.Open{FarEnds: true})
+	peers, err := callNode(ctx, s, node, wire.FarEndsRPC, true)
 	if err != nil {
 		return nil, fmt.Errorf("list peers: %w", err)
 	}
-	return m.FarEnds, nil
+	return peers, nil
 }
 
 // nodeTasks is a set of tasks on one node.

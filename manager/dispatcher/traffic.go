@@ -3,10 +3,7 @@ package dispatcher
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -26,28 +23,21 @@ func (s *streams) Traffic(ctx context.Context, stacks []swarm.StackName) (map[sw
 		}
 	}
 	reports, unreachable := map[swarm.NodeID][]swarm.TrafficReport{}, map[swarm.NodeID]bool{}
-	var mu sync.Mutex
-	var group errgroup.Group
-	group.SetLimit(maxConcurrentQueries)
-	for _, node := range view.Nodes() {
-		if node.State == swarm.NodeDown || node.Description.Level < swarm.IngressLevel || !hosts[node.ID] && !servesRoutes(view, node) {
-			continue
-		}
-		group.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, trafficTimeout)
-			defer cancel()
-			m, err := s.call(ctx, node.ID, wire.Open{Traffic: true})
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				unreachable[node.ID] = true
-			} else {
-				reports[node.ID] = m.Traffic
-			}
-			return nil
-		})
+	include := func(node swarm.Node) bool {
+		return node.State != swarm.NodeDown && node.Description.Level >= swarm.IngressLevel && (hosts[node.ID] || servesRoutes(view, node))
 	}
-	_ = group.Wait()
+	read := func(node swarm.NodeID) ([]swarm.TrafficReport, error) {
+		ctx, cancel := context.WithTimeout(ctx, trafficTimeout)
+		defer cancel()
+		return callNode(ctx, s, node, wire.TrafficRPC, true)
+	}
+	for _, r := range queryNodes(view.Nodes(), include, read) {
+		if r.err != nil {
+			unreachable[r.node] = true
+		} else {
+			reports[r.node] = r.value
+		}
+	}
 	return reports, unreachable
 }
 

@@ -3,8 +3,6 @@ package dispatcher
 import (
 	"context"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/gitswarm/gitswarm/internal/usage"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -16,19 +14,13 @@ func (s *streams) UsageHistories(ctx context.Context, nodes []swarm.Node, query 
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	histories := make([]usage.History, len(nodes))
-	var group errgroup.Group
-	group.SetLimit(maxConcurrentQueries)
-	for i, node := range nodes {
-		if node.State != swarm.NodeReady {
-			continue
-		}
-		group.Go(func() error {
-			if m, err := s.call(ctx, node.ID, wire.Open{History: &query}); err == nil && m.History != nil {
-				histories[i] = *m.History
-			}
-			return nil
-		})
+	read := func(node swarm.NodeID) (*usage.History, error) {
+		return callNode(ctx, s, node, wire.HistoryRPC, &query)
 	}
-	_ = group.Wait()
+	for _, r := range queryNodes(nodes, isReady, read) {
+		if r.err == nil {
+			histories[r.index] = *r.value
+		}
+	}
 	return histories
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strconv"
@@ -21,8 +20,6 @@ const (
 	syncStallTimeout   = 15 * time.Minute // without progress; flushing a slow disk can take minutes
 	syncCauseTimeout   = 2 * time.Second  // for the other node to say why it disconnected
 )
-
-var errNoStandby = errors.New("its build does not support standby copies: run `gitswarm upgrade`")
 
 // SyncVolumes updates the standby copies of some volumes on another node. The nodes exchange the
 // data directly if they can, and otherwise through this manager. The progress callback may be nil.
@@ -150,11 +147,11 @@ func (s syncStream) send(frame *swarm.SyncFrame) {
 
 func (s syncStream) next() (*swarm.SyncFrame, error) {
 	silent := time.AfterFunc(syncSilenceTimeout, s.close)
-	m, err := s.recv()
+	frame, err := receive(s.attached, wire.SyncRPC)
 	if !silent.Stop() {
 		return nil, fmt.Errorf("node %q did not respond for %s", s.node, syncSilenceTimeout)
 	}
-	return syncFrame(s.node, m, err)
+	return frame, syncError(s.node, frame, err)
 }
 
 // relayTo forwards the node's data to the other node until the node reports its result. It calls
@@ -176,20 +173,13 @@ func (s syncStream) relayTo(other syncStream, progress func(swarm.SyncProgress))
 	}
 }
 
-// syncFrame interprets a node's response to a swarm.SyncRequest.
-func syncFrame(node swarm.NodeID, m *wire.UpFrame, err error) (*swarm.SyncFrame, error) {
-	switch {
-	case errors.Is(err, io.EOF):
-		return nil, fmt.Errorf("node %q: %w", node, io.ErrUnexpectedEOF)
-	case err != nil:
-		return nil, err
-	case m.Sync == nil:
-		return nil, fmt.Errorf("node %q: %w", node, errNoStandby)
-	case m.Sync.Error != nil:
-		m.Sync.Error.Node = node
-		return nil, fmt.Errorf("node %q: %w", node, m.Sync.Error)
+// syncError returns err, or else the error that the node reports in frame.
+func syncError(node swarm.NodeID, frame *swarm.SyncFrame, err error) error {
+	if err != nil || frame.Error == nil {
+		return err
 	}
-	return m.Sync, nil
+	frame.Error.Node = node
+	return fmt.Errorf("node %q: %w", node, frame.Error)
 }
 
 // InspectStandby describes a node's standby copies of the given volumes, or all of its copies if no
@@ -219,9 +209,8 @@ func (s *streams) RetireStandby(ctx context.Context, node swarm.NodeID, volumes 
 
 func (s *streams) callStandby(ctx context.Context, node swarm.NodeID, volumes []swarm.VolumeID, request swarm.SyncRequest) ([]swarm.StandbyInfo, error) {
 	request.Sync.Volumes = volumes
-	m, err := s.call(ctx, node, wire.Open{Sync: &request})
-	frame, err := syncFrame(node, m, err)
-	if err != nil {
+	frame, err := callNode(ctx, s, node, wire.SyncRPC, &request)
+	if err := syncError(node, frame, err); err != nil {
 		return nil, fmt.Errorf("%s standby copy: %w", request.Action, err)
 	}
 	return frame.Copies, nil

@@ -12,29 +12,20 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// errNoVolumes is returned for a node whose build does not support moving volumes.
-var errNoVolumes = errors.New("its build does not support moving volumes: run `gitswarm upgrade`")
-
 // MeasureVolume returns the size of a volume on a node (zero if it does not exist there) and the
 // free space for volumes, both in bytes.
 func (s *streams) MeasureVolume(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID) (size, free int64, err error) {
-	m, err := s.call(ctx, node, wire.Open{Volume: &swarm.VolumeRequest{Volume: volume, Measure: true}})
-	if err == nil && m.Volume == nil {
-		err = fmt.Errorf("node %q: %w", node, errNoVolumes)
-	}
+	measured, err := callNode(ctx, s, node, wire.VolumeRPC, &swarm.VolumeRequest{Volume: volume, Measure: true})
 	if err != nil {
 		return 0, 0, fmt.Errorf("measure volume %s: %w", volume, err)
 	}
-	return m.Volume.Size, m.Volume.Free, nil
+	return measured.Size, measured.Free, nil
 }
 
 // Pull pulls an image on a node.
 func (s *streams) Pull(ctx context.Context, node swarm.NodeID, request swarm.PullRequest) error {
 	defer s.AllowImage(node, request.Manifest)()
-	m, err := s.call(ctx, node, wire.Open{Pull: &request})
-	if err == nil && !m.Pulled {
-		err = fmt.Errorf("node %q: %w", node, errNoVolumes)
-	}
+	_, err := callNode(ctx, s, node, wire.PullRPC, &request)
 	return err
 }
 
@@ -66,7 +57,7 @@ func (s *streams) CopyVolume(ctx context.Context, volume swarm.VolumeID, from, t
 // forwardVolume relays the volume archive from src to dst.
 func forwardVolume(src, dst *attached, progress func(bool, int64)) error {
 	for {
-		frame, err := recvVolumeFrame(src, errNoVolumes)
+		frame, err := receive(src, wire.VolumeRPC)
 		if err != nil {
 			return err
 		}
@@ -86,7 +77,7 @@ func forwardVolume(src, dst *attached, progress func(bool, int64)) error {
 // awaitCopy waits until dst has stored the volume or reports an error.
 func awaitCopy(dst *attached, progress func(bool, int64)) error {
 	for {
-		frame, err := recvVolumeFrame(dst, errNoVolumes)
+		frame, err := receive(dst, wire.VolumeRPC)
 		if err != nil {
 			return err
 		}
