@@ -1,0 +1,80 @@
+package nodeagent
+
+import (
+	"bytes"
+	"context"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+const (
+	maxBatch      = 256       // lines of one frame
+	maxBatchBytes = 256 << 10 // text of one frame
+	maxLine       = 16 << 10  // bytes of one line
+)
+
+// serveLogs sends the lines that a query asks for in the order of their times,
+// as many in a frame as there are at the moment.
+func (a *Agent) serveLogs(ctx context.Context, up wire.Attached, query swarm.LogQuery) error {
+	var sources []wire.Lines
+	for _, task := range query.Tasks {
+		sources = append(sources, func(ctx context.Context, emit func(swarm.LogLine) error) error {
+			return a.config.Runtime.Logs(ctx, task, query, func(line swarm.LogLine) error {
+				line.Text = bytes.Clone(line.Text[:min(len(line.Text), maxLine)]) // theirs until we return
+				return emit(line)
+			})
+		})
+	}
+
+	if requests := a.config.Requests; requests != nil && len(query.Access) > 0 {
+		sources = append(sources, func(ctx context.Context, emit func(swarm.LogLine) error) error {
+			return requests.Read(ctx, query, emit)
+		})
+	}
+
+	group, ctx := errgroup.WithContext(ctx)
+	lines := make(chan swarm.LogLine, maxBatch)
+	group.Go(func() error {
+		defer close(lines)
+		return wire.MergeLines(ctx, sources, query.Follow, func(line swarm.LogLine, err error) error {
+			if err != nil {
+				return err
+			}
+			select {
+			case lines <- line:
+				return nil
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		})
+	})
+	group.Go(func() error {
+		for line := range lines {
+			if err := up.Send(&wire.UpFrame{Lines: batch(line, lines)}); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return group.Wait()
+}
+
+// batch takes the lines that are ready.
+func batch(first swarm.LogLine, lines <-chan swarm.LogLine) []swarm.LogLine {
+	out, size := []swarm.LogLine{first}, len(first.Text)
+	for len(out) < maxBatch && size < maxBatchBytes {
+		select {
+		case line, ok := <-lines:
+			if !ok {
+				return out
+			}
+			out, size = append(out, line), size+len(line.Text)
+		default:
+			return out
+		}
+	}
+	return out
+}
