@@ -169,6 +169,7 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 		Boot:       filepath.Join(d.config.RunDir, instanceFile),
 		Builder:    builder,
 		History:    history,
+		Logs:       containers,
 		Rebooted:   rebooted,
 		FloatingIP: floating.Set,
 		Log:        d.config.Log,

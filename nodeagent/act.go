@@ -236,6 +236,7 @@ func (w *worker) create(ctx context.Context) error {
 		ID: w.id, Spec: *w.spec, SpecDigest: w.task.Spec, Service: w.task.Service, Slot: w.task.Slot, Files: w.files,
 		NetNS: w.endpoint.NetNS, ResolvConf: w.endpoint.ResolvConf, Hosts: w.endpoint.Hosts, Env: genericEnv(w.task.Generic), Beside: w.beside,
 		GPUs: namesOf(swarm.GPU, w.task.Generic), VolumesOf: w.task.VolumesOf, Lineage: lineageOf(w.task),
+		Revision: w.task.Revision, LogOwner: w.task.LogOwner,
 	}
 	_, c.Secret = secretspec.Ref(w.spec)
 	if w.task.NeedsFiles {

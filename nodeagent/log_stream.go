@@ -3,10 +3,12 @@ package nodeagent
 import (
 	"bytes"
 	"context"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/logstore"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -16,30 +18,20 @@ const (
 	maxLine       = 16 << 10  // bytes of one line
 )
 
+// LogArchive has the logs of containers, including removed ones. It is implemented by runtime.Runtime.
+type LogArchive interface {
+	SearchLogs(ctx context.Context, query swarm.LogQuery, emit func(swarm.LogLine) error) error
+	RelabelLog(task swarm.AssignedTask)
+}
+
 // serveLogs sends the lines that a query asks for in the order of their times,
 // as many in a frame as there are at the moment.
 func (a *Agent) serveLogs(ctx context.Context, up wire.Attached, query swarm.LogQuery) error {
-	var sources []wire.Lines
-	for _, task := range query.Tasks {
-		sources = append(sources, func(ctx context.Context, emit func(swarm.LogLine) error) error {
-			return a.config.Runtime.Logs(ctx, task, query, func(line swarm.LogLine) error {
-				line.Text = bytes.Clone(line.Text[:min(len(line.Text), maxLine)]) // theirs until we return
-				return emit(line)
-			})
-		})
-	}
-
-	if requests := a.config.Requests; requests != nil && len(query.Access) > 0 {
-		sources = append(sources, func(ctx context.Context, emit func(swarm.LogLine) error) error {
-			return requests.Read(ctx, query, emit)
-		})
-	}
-
 	group, ctx := errgroup.WithContext(ctx)
 	lines := make(chan swarm.LogLine, maxBatch)
 	group.Go(func() error {
 		defer close(lines)
-		return wire.MergeLines(ctx, sources, query.Follow, func(line swarm.LogLine, err error) error {
+		return wire.MergeLines(ctx, a.logSources(query), query.Follow, func(line swarm.LogLine, err error) error {
 			if err != nil {
 				return err
 			}
@@ -60,6 +52,42 @@ func (a *Agent) serveLogs(ctx context.Context, up wire.Attached, query swarm.Log
 		return nil
 	})
 	return group.Wait()
+}
+
+// logSources returns the logs to merge for a query.
+func (a *Agent) logSources(query swarm.LogQuery) (sources []wire.Lines) {
+	if requests := a.config.Requests; requests != nil && len(query.Access) > 0 {
+		sources = append(sources, func(ctx context.Context, emit func(swarm.LogLine) error) error {
+			return requests.Read(ctx, query, emit)
+		})
+	}
+	if a.config.Logs != nil && !query.Follow && len(query.Tasks)+len(query.Stacks) > 0 {
+		return append(sources, func(ctx context.Context, emit func(swarm.LogLine) error) error {
+			return a.config.Logs.SearchLogs(ctx, query, copyText(emit))
+		})
+	}
+	for _, task := range query.Tasks {
+		query := query
+		if last, ok := query.After[task]; ok {
+			query.Since, query.Tail = last.Add(time.Nanosecond), -1
+		}
+		sources = append(sources, func(ctx context.Context, emit func(swarm.LogLine) error) error {
+			filter, err := logstore.Grep(query.Grep, copyText(emit))
+			if err != nil {
+				return err
+			}
+			return a.config.Runtime.Logs(ctx, task, query, filter)
+		})
+	}
+	return sources
+}
+
+// copyText passes on lines whose text is valid only during the call.
+func copyText(emit func(swarm.LogLine) error) func(swarm.LogLine) error {
+	return func(line swarm.LogLine) error {
+		line.Text = bytes.Clone(line.Text[:min(len(line.Text), maxLine)])
+		return emit(line)
+	}
 }
 
 // batch takes the lines that are ready.

@@ -64,6 +64,8 @@ type Config struct {
 
 	Builder *Builder // optional: builds images
 
+	Logs LogArchive // optional: without it, only the logs of existing containers can be read
+
 	History *usage.Recorder // optional: recent usage, which managers query
 
 	// FloatingIP, if set, is called after each network update. It must not block.
@@ -278,6 +280,9 @@ func (a *Agent) give(task *swarm.AssignedTask) {
 		w = newWorker(a, task.ID)
 		a.workers[task.ID] = w
 		a.startWorker(w)
+	}
+	if a.config.Logs != nil {
+		a.config.Logs.RelabelLog(*task)
 	}
 	w.assign(*task, networksOf(a.held.Assignment, task.Addresses))
 }

@@ -109,6 +109,7 @@ func (r *Runtime) adoptOne(ctx context.Context, container client.Container) erro
 	}
 	t, unlock := r.lock(id)
 	defer unlock()
+	r.logs.Track(logOriginOf(info), r.logDir(t.cid))
 
 	slot, _ := strconv.Atoi(info.Labels[slotLabel]) // the runtime wrote this label
 	l := &life{container: container, replica: replica{swarm.ServiceID(info.Labels[serviceLabel]), slot}}

@@ -32,6 +32,7 @@ const (
 	slotLabel    = "gitswarm.slot"
 	signalLabel  = "gitswarm.stop-signal" // number
 	groupsLabel  = "gitswarm.groups"      // group_add, separated by spaces
+	logLabel     = "gitswarm.log"         // logstore.Origin as JSON
 )
 
 // Container is what Create makes: a task with all that its spec leaves open.
@@ -52,6 +53,8 @@ type Container struct {
 	GPUs       []string                // names of those that Spec.GPUs stands for
 	Secret     bool                    // the command and the environment of Spec may be on no disk
 	NeedsFiles []swarm.Mount           // bind mounts that were written on another node, and must not be empty here
+	Revision   swarm.Revision          // stored with its log
+	LogOwner   swarm.LogOwner          // likewise; zero if the manager is of an earlier release
 }
 
 // task is a container that is there, was, or is being made.
@@ -171,6 +174,7 @@ func (r *Runtime) create(ctx context.Context, t *task, c Container) error {
 	if err != nil {
 		return err
 	}
+	r.logs.Track(b.logOrigin, r.logDir(b.id))
 	shim, abandon, err := r.launch(b.id)
 	if err != nil {
 		return err
@@ -199,7 +203,7 @@ func (r *Runtime) plan(ctx context.Context, t *task, c Container) (*blueprint, *
 	if (c.Spec.Init || c.Spec.Waits()) && !r.static {
 		return nil, nil, environmentError("run init process: the shim binary is not statically linked: build it with CGO_ENABLED=0")
 	}
-	b := &blueprint{Container: c, id: t.cid, image: im.config, shim: r.shim, seccomp: r.seccomp}
+	b := &blueprint{Container: c, id: t.cid, image: im.config, shim: r.shim, seccomp: r.seccomp, logOrigin: newLogOrigin(c, time.Now())}
 	if b.apparmor, err = r.apparmor.ensure(ctx); err != nil {
 		r.log.Warn("starting container without the default AppArmor profile", "task", c.ID, "err", err)
 	}
@@ -263,6 +267,7 @@ func (b *blueprint) labels() map[string]string {
 		specLabel:    string(b.SpecDigest),
 		serviceLabel: string(b.Service),
 		slotLabel:    strconv.Itoa(b.Slot),
+		logLabel:     encodeLogOrigin(b.logOrigin),
 	}
 	if len(b.Spec.Groups) > 0 {
 		labels[groupsLabel] = strings.Join(b.Spec.Groups, " ")

@@ -16,8 +16,8 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Remove kills the task's container if it is running and deletes it along with its log, files
-// and state. The anonymous volumes of its lineage stay. It is not an error if the task has no container.
+// Remove kills the task's container if it is running and deletes it along with its files and
+// state. Its log is archived, and the anonymous volumes of its lineage stay. It is not an error if the task has no container.
 func (r *Runtime) Remove(ctx context.Context, id swarm.TaskID) error {
 	ctx = r.namespaced(ctx)
 	t, unlock := r.lock(id)
@@ -50,6 +50,7 @@ func (r *Runtime) clear(ctx context.Context, t *task) error {
 		if err := deleteTask(ctx, container); err != nil {
 			return err
 		}
+		r.logs.Finish(t.id) // while the record that describes the log exists
 		if err := container.Delete(ctx); err != nil && !errdefs.IsNotFound(err) {
 			return fmt.Errorf("delete container: %w", err)
 		}

@@ -31,6 +31,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/logstore"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/treestore"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/tasklog"
@@ -77,6 +78,7 @@ type Runtime struct {
 
 	trees      *treestore.Store
 	childShims childShims
+	logs       *logstore.Store
 	forwards   logForwarders
 	apparmor   defaultProfile
 	pauses     pauses
@@ -112,6 +114,8 @@ func Open(ctx context.Context, config Config) (_ *Runtime, err error) {
 	ended := make(chan os.Signal, 1)
 	signal.Notify(ended, syscall.SIGCHLD)
 	r.work.Go(func() { r.childShims.reap(r.ctx, ended) })
+	r.logs = logstore.Open(filepath.Join(config.Dir, "logs"), r.log)
+	r.work.Go(func() { r.logs.Run(r.ctx) })
 	r.childShims.find()
 	r.collectShimCrashes()
 	r.thawAll()

@@ -16,6 +16,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
+	"github.com/gitswarm/gitswarm/nodeagent/internal/logstore"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -44,6 +45,8 @@ type blueprint struct {
 	shm      string                              // folder of the node that is /dev/shm; empty for one of the container's own
 
 	noAccount bool // the image's /etc/passwd lacks the user
+
+	logOrigin logstore.Origin
 }
 
 // spec is the OCI description of the container.
