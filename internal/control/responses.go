@@ -62,6 +62,7 @@ type LogLine struct {
 	Text    string          `json:"text"`
 	Node    string          `json:"node,omitempty" doc:"for access log entries, the node that served the request"`
 	Request *swarm.Exchange `json:"request,omitempty"`
+	Notice  string          `json:"notice,omitempty" doc:"set if this is no log line but says why lines of the node are missing: expired, evicted, rotated, damaged, unreachable or outdated"`
 }
 
 // Usage is the resource usage of a running task.

@@ -24,8 +24,9 @@ type Printer struct {
 	NoPrefix bool                           // omit the origin prefix
 	Stacks   bool                           // include the stack name in the prefix
 
-	width  int
-	newest map[string]time.Time // timestamp of the last printed line, by origin
+	width   int
+	newest  map[string]time.Time // timestamp of the last printed line, by origin
+	noticed map[string]bool
 }
 
 // Print prints one JSON-encoded log line received from the daemon.
@@ -33,6 +34,9 @@ func (p *Printer) Print(data []byte) error {
 	var line control.LogLine
 	if err := json.Unmarshal(data, &line); err != nil {
 		return fmt.Errorf("read log line: %w", err)
+	}
+	if line.Notice != "" {
+		return p.printNotice(line.Text)
 	}
 	origin, name := line.Task, line.Task
 	if r := line.Request; r != nil {
@@ -59,6 +63,19 @@ func (p *Printer) Print(data []byte) error {
 		to = p.Err
 	}
 	_, err := fmt.Fprintln(to, out.String())
+	return err
+}
+
+// printNotice reports once why lines are missing. It is no log line, so it is not part of the JSON.
+func (p *Printer) printNotice(text string) error {
+	if p.noticed[text] {
+		return nil
+	}
+	if p.noticed == nil {
+		p.noticed = map[string]bool{}
+	}
+	p.noticed[text] = true
+	_, err := fmt.Fprintln(p.Err, p.Colour("33", "warning:"), text)
 	return err
 }
 

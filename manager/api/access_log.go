@@ -13,14 +13,21 @@ import (
 )
 
 // accessLog streams the HTTP access log of the reverse proxies on all nodes.
-func (s *Server) accessLog(ctx context.Context, query logQuery) (func(context.Context, emitter) error, error) {
-	targets, err := s.accessLogTargets(ctx, query.Target)
-	if err != nil || len(targets) == 0 {
-		return func(context.Context, emitter) error { return nil }, err
+func (s *Server) accessLog(ctx context.Context, query logQuery, filter func(emitter, LogLine) error) (func(context.Context, emitter) error, error) {
+	var targets []string
+	for _, target := range query.targets() {
+		found, err := s.accessLogTargets(ctx, target)
+		if err != nil {
+			return nil, err
+		}
+		targets = append(targets, found...)
+	}
+	if len(targets) == 0 {
+		return func(context.Context, emitter) error { return nil }, nil
 	}
 	req := swarm.LogQuery{Access: targets, Follow: query.Follow, Since: query.Since, Tail: query.Tail}
 	return func(ctx context.Context, emit emitter) error {
-		return s.Streams.Logs(ctx, req, func(line swarm.LogLine) error { return emit(formatAccessLog(line)) })
+		return s.Streams.Logs(ctx, req, func(line swarm.LogLine) error { return filter(emit, formatAccessLog(line)) })
 	}, nil
 }
 

@@ -25,8 +25,8 @@ func (s *Server) buildLogs(ctx context.Context, query logQuery) (func(context.Co
 	if err != nil {
 		return nil, err
 	}
-	if target.stack == "" || query.Access || query.Tail >= 0 || !query.Since.IsZero() {
-		return nil, Invalid("invalid request for build logs", "name a stack or a service, and omit access, tail and since")
+	if target.stack == "" || query.Access || query.Tail >= 0 || !query.Since.IsZero() || !query.Until.IsZero() || query.Grep != "" {
+		return nil, Invalid("invalid request for build logs", "name a stack or a service, and omit access, tail, since, until and grep")
 	}
 	if query.Follow {
 		s.fetchNewCommit(ctx, target.stack, query.Revision)
@@ -44,7 +44,7 @@ func (s *Server) buildLogs(ctx context.Context, query logQuery) (func(context.Co
 		if !query.Follow {
 			group.SetLimit(1) // one log after the other
 		}
-		send := serial(emitLine(emit))
+		send := serial(func(line swarm.LogLine) error { return emit(formatLine(line)) })
 		for _, build := range builds {
 			service := swarm.NewServiceID(target.stack, cmp.Or(target.service, cmp.Or(build.Services...)))
 			group.Go(func() error {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,15 +14,18 @@ import (
 
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/api/logline"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 type logQuery struct {
-	Target   string    `query:"target" maxLength:"512" doc:"STACK, STACK/SERVICE, STACK/SERVICE.SLOT or a task ID; empty selects all"`
+	Target   string    `query:"target" maxLength:"8192" doc:"STACK, STACK/SERVICE, STACK/SERVICE.SLOT or a task ID, or several separated by commas; empty selects all"`
 	Revision string    `query:"revision" maxLength:"255" doc:"only tasks created by this revision"`
 	Follow   bool      `query:"follow" doc:"keep streaming new lines, including those of new tasks"`
 	Since    time.Time `query:"since" doc:"RFC 3339"`
-	Tail     int       `query:"tail" minimum:"-1" default:"-1" doc:"number of most recent lines per task; -1 means all"`
+	Until    time.Time `query:"until" doc:"RFC 3339, inclusive; not with follow"`
+	Grep     string    `query:"grep" maxLength:"1024" doc:"only lines that match this RE2 regular expression"`
+	Tail     int       `query:"tail" minimum:"-1" default:"-1" doc:"number of most recent lines per task; -1 means all. Removed tasks only fill up their replica's lines to this number"`
 	Access   bool      `query:"access" doc:"return the HTTP access log instead of task output"`
 	Build    bool      `query:"build" doc:"return build output instead of task output; its lines have no timestamps"`
 }
@@ -33,45 +35,44 @@ func (s *Server) logs(ctx context.Context, in *logQuery) (func(context.Context, 
 	if query.Build {
 		return s.buildLogs(ctx, query)
 	}
-	if query.Access {
-		return s.accessLog(ctx, query)
-	}
-	tasks, err := s.loggedTasks(ctx, query)
+	filter, err := query.filter()
 	if err != nil {
 		return nil, err
 	}
-	if len(tasks) == 0 && query.Revision != "" && !query.Follow {
-		return nil, NotFound(fmt.Sprintf("%s has no remaining tasks from revision %s", query.Target, query.Revision),
-			"run `gitswarm ps --all "+query.Target+"` to list the retained tasks")
+	if query.Access {
+		return s.accessLog(ctx, query, filter)
+	}
+	search, err := s.logSearch(ctx, query)
+	if err != nil {
+		return nil, err
 	}
 	return func(ctx context.Context, emit emitter) error {
-		if !query.Follow {
-			if len(tasks) == 0 {
-				return nil
-			}
-			lines := logline.NewJoiner(emitLine(emit))
-			err := s.Streams.Logs(ctx, swarm.LogQuery{Tasks: tasks, Since: query.Since, Tail: query.Tail}, lines.Take)
-			return errors.Join(s.explainLogError(ctx, query, err), lines.End())
+		lines := logline.NewJoiner(func(line swarm.LogLine) error { return filter(emit, formatLine(line)) })
+		if query.Follow && query.Tail == 0 {
+			return errors.Join(s.followLogs(ctx, query, nil, lines.Take), lines.End())
 		}
-		return s.followLogs(ctx, query, emit)
+		last := make(map[swarm.TaskID]time.Time)
+		result, err := search.Run(ctx, s.Streams, func(line swarm.LogLine) error {
+			last[line.Task] = line.At
+			return lines.Take(line)
+		})
+		for _, notice := range result.Notices {
+			text := status.HostNames(search.Nodes).Replace(notice.Text)
+			err = cmp.Or(err, emit(LogLine{Notice: notice.Code, Node: string(notice.Node), Stderr: true, Text: text}))
+		}
+		switch {
+		case err != nil:
+		case query.Follow:
+			err = s.followLogs(ctx, query, last, lines.Take)
+		case result.Failed != nil:
+			err = withDownNodeRemedy(s.withHostnames(result.Failed), search.Tasks, search.Nodes)
+		}
+		return errors.Join(err, lines.End())
 	}, nil
 }
 
-// explainLogError replaces the default advice to read the daemon log if a node of the requested
-// tasks is down, because that log says nothing about it.
-func (s *Server) explainLogError(ctx context.Context, query logQuery, err error) error {
-	if err == nil {
-		return nil
-	}
-	err = s.withHostnames(err)
-	shot, shotErr := s.snapshotOf(ctx, query.Target)
-	if shotErr != nil {
-		return err
-	}
-	tasks, _ := shot.tasksOf(query.Target) // without tasks, the default advice applies
-	return withDownNodeRemedy(err, tasks, s.View().Nodes())
-}
-
+// withDownNodeRemedy replaces the default advice to read the daemon log if a node of the tasks is down,
+// because that log says nothing about it.
 func withDownNodeRemedy(err error, tasks []swarm.Task, nodes []swarm.Node) error {
 	for _, node := range nodes {
 		if node.State == swarm.NodeDown && slices.ContainsFunc(tasks, func(t swarm.Task) bool { return t.Node == node.ID }) {
@@ -82,49 +83,39 @@ func withDownNodeRemedy(err error, tasks []swarm.Task, nodes []swarm.Node) error
 	return err
 }
 
-// loggedTasks lists the tasks whose lines are asked for: all that reached a
-// node, ended ones included.
-func (s *Server) loggedTasks(ctx context.Context, query logQuery) ([]swarm.TaskID, error) {
-	shot, err := s.snapshotOf(ctx, query.Target)
-	if err != nil {
-		return nil, err
-	}
-	tasks, err := shot.tasksOf(query.Target)
-	if err != nil {
-		return nil, err
-	}
-	var ids []swarm.TaskID
-	for _, task := range tasks {
-		ofRevision := query.Revision == "" || Matches(task.Revision, query.Revision)
-		if ofRevision && task.Node != "" && task.Status.State >= swarm.TaskStarting {
-			ids = append(ids, task.ID)
-		}
-	}
-	return ids, nil
-}
-
-// followLogs follows the tasks that are there and, as they come, their
-// successors. One goroutine follows each batch of tasks that came together.
-func (s *Server) followLogs(ctx context.Context, query logQuery, emit emitter) error {
+// followLogs follows the tasks that are there and, as they come, their successors. last has the time
+// of the last line that was already sent of a task. One goroutine follows each batch of tasks that came
+// together.
+func (s *Server) followLogs(ctx context.Context, query logQuery, last map[swarm.TaskID]time.Time, emit func(swarm.LogLine) error) error {
 	group, ctx := errgroup.WithContext(ctx)
-	lines := logline.NewJoiner(emitLine(emit))
-	send := serial(lines.Take)
+	send := serial(func(line swarm.LogLine) error {
+		if sent, ok := last[line.Task]; ok && !line.At.After(sent) { // older nodes ignore LogQuery.After
+			return nil
+		}
+		return emit(line)
+	})
 	changes := s.Changes()
 	defer changes.Close()
 
 	followed := map[swarm.TaskID]bool{}
 	tail := query.Tail
+	if tail > 0 && query.Grep != "" { // while it follows, a node counts lines that do not match too
+		tail = -1
+	}
 	for {
 		changed := changes.Next()
-		tasks, err := s.loggedTasks(ctx, query)
-		if err != nil {
+		tasks, exist := s.followedTasks(ctx, query)
+		if !exist {
 			break // what was asked for is gone; those that are followed end by themselves
 		}
-		batch := swarm.LogQuery{Follow: true, Since: query.Since, Tail: tail}
-		for _, id := range tasks {
-			if !followed[id] {
-				followed[id] = true
-				batch.Tasks = append(batch.Tasks, id)
+		batch := swarm.LogQuery{Follow: true, Since: query.Since, Tail: tail, Grep: query.Grep, After: map[swarm.TaskID]time.Time{}}
+		for _, task := range tasks {
+			if followed[task.ID] {
+				continue
+			}
+			followed[task.ID], batch.Tasks = true, append(batch.Tasks, task.ID)
+			if sent, ok := last[task.ID]; ok {
+				batch.After[task.ID] = sent
 			}
 		}
 		if len(batch.Tasks) > 0 {
@@ -135,17 +126,22 @@ func (s *Server) followLogs(ctx context.Context, query logQuery, emit emitter) e
 			break
 		}
 	}
-	err := group.Wait()
-	return errors.Join(s.withHostnames(err), lines.End())
+	return s.withHostnames(group.Wait())
 }
 
-// emitLine emits lines as clients read them.
-func emitLine(emit emitter) func(swarm.LogLine) error {
-	return func(line swarm.LogLine) error {
-		return emit(LogLine{
-			Task: string(line.Task), At: line.At, Stderr: line.Stderr, Text: strings.ToValidUTF8(string(line.Text), "\uFFFD"),
-		})
+// followedTasks lists the tasks of a query's targets, and reports whether any of those still exists.
+func (s *Server) followedTasks(ctx context.Context, query logQuery) (all []swarm.Task, exist bool) {
+	for _, target := range query.targets() {
+		shot, _ := s.snapshotOf(ctx, target) // logSearch has validated the target
+		tasks, err := shot.loggedTasks(target, query.Revision)
+		all, exist = append(all, tasks...), exist || err == nil
 	}
+	return all, exist
+}
+
+// formatLine converts a line to what clients read.
+func formatLine(line swarm.LogLine) LogLine {
+	return LogLine{Task: string(line.Task), At: line.At, Stderr: line.Stderr, Text: strings.ToValidUTF8(string(line.Text), "\uFFFD")}
 }
 
 // serial lets several goroutines use one emit.

@@ -20,6 +20,9 @@ import (
 // end, emit fails or ctx is done. If some nodes fail, Logs emits the other nodes' lines before it
 // returns the errors.
 func (s *streams) Logs(ctx context.Context, query swarm.LogQuery, emit func(swarm.LogLine) error) error {
+	if query.Node != "" {
+		return s.logsOf(ctx, query.Node, query, emit)
+	}
 	byNode, err := s.byNode(query.Tasks)
 	var (
 		sources []wire.Lines

@@ -111,7 +111,7 @@ func (s *Server) logs(r *request, target string, tty bool) (any, error) {
 	}
 	r.w.Header().Set("Content-Type", media)
 	out := newStream(r.w)
-	details := detailsCache{manager: r.manager}
+	details := detailsCache{manager: r.manager, stack: swarm.ServiceID(target).Stack()}
 	for reader := json.NewDecoder(lines); ; {
 		var line struct {
 			api.LogLine
@@ -124,6 +124,10 @@ func (s *Server) logs(r *request, target string, tty bool) (any, error) {
 		switch {
 		case line.Error != nil:
 			stream, text = frameSystem, fmt.Sprintf("Error grabbing logs: %v\n", line.Error)
+		case line.Notice != "":
+			continue
+		case options.details && details.details(swarm.TaskID(line.Task)) == "": // the docker CLI fails on a task that it cannot inspect
+			continue
 		case line.Stderr && !options.stderr, !line.Stderr && !options.stdout:
 			continue
 		case line.Stderr:
@@ -168,6 +172,7 @@ func (o logOptions) text(line api.LogLine, details *detailsCache) string {
 // a line's node, service and task.
 type detailsCache struct {
 	manager *LocalManager
+	stack   swarm.StackName
 	byTask  map[swarm.TaskID]string
 }
 
@@ -176,7 +181,7 @@ func (n *detailsCache) details(id swarm.TaskID) string {
 		return text
 	}
 	text := ""
-	for task := range n.manager.View().EachTask(swarm.ServiceID(id).Stack()) {
+	for task := range n.manager.View().EachTask(n.stack) {
 		if task.ID == id {
 			text = fmt.Sprintf("com.docker.swarm.node.id=%s,com.docker.swarm.service.id=%s,com.docker.swarm.task.id=%s",
 				translate.NodeID(task.Node), translate.ServiceID(task.Service), translate.TaskID(id))

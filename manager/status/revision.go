@@ -52,6 +52,10 @@ func Matches(revision swarm.Revision, text string) bool {
 	return LeastDigits(text) && strings.HasPrefix(revision.Commit(), digits)
 }
 
+// RevisionPrefix converts text as Matches takes it to a revision with a partial commit ID. Its branch
+// is empty if text has none.
+func RevisionPrefix(text string) swarm.Revision { return swarm.NewRevision(splitRevision(text)) }
+
 func splitRevision(text string) (branch, digits string) {
 	if branch, rest, ok := strings.Cut(text, "@"); ok {
 		return branch, strings.ToLower(strings.TrimPrefix(rest, "sha1:"))
