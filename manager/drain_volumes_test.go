@@ -3,8 +3,10 @@ package manager
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -93,6 +95,26 @@ func TestDrainKeepsServiceRunningWhileItsVolumesAreCopied(t *testing.T) {
 	d.write("n1", "rows")
 	resume <- nil
 	d.servesFrom("w2", "rows")
+}
+
+func TestDrainMovesVolumesDuringARollout(t *testing.T) {
+	s, d := siteWithDisks(t, "")
+	d.write("n1", "rows")
+	slow := strings.NewReplacer("POLICY", "", "monitor: 0s}}", "monitor: 1h}}\n    hostname: other").Replace(standbyStack)
+	s.push(map[string]string{"shop/compose.yaml": slow})
+	s.until("the new replica is monitored", func(v *store.View) bool {
+		record, _ := v.Stack("shop")
+		return placement.IsRolling(record) && slices.ContainsFunc(v.Tasks("shop"), func(task swarm.Task) bool {
+			return task.Revision == record.Accepted.Revision && task.Status.State == swarm.TaskHealthy
+		})
+	})
+	if lines := s.drain("n1"); !slices.Equal(lines, []string{"moving shop/log and shop/store to w2"}) {
+		t.Fatalf("the drain says %q, want a move of both volumes", lines)
+	}
+	d.servesFrom("w2", "rows")
+	if record, _ := s.config.Store.View().Stack("shop"); record.Rollout.Phase != swarm.PhaseProgressing {
+		t.Errorf("the rollout is %s, want it to continue", record.Rollout.Phase)
+	}
 }
 
 func TestDrainStopsServiceWhoseMoveFails(t *testing.T) {
