@@ -10,25 +10,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const solicitTimeout = 300 * time.Millisecond
+const responseTimeout = 300 * time.Millisecond
 
 // solicit asks targets for their hardware addresses, and returns the first that responds, or the zero
 // address. Unlike ping, ARP and NDP are never filtered. The kernel's neighbor cache is left alone.
 func (l link) solicit(targets ...netip.Addr) (netip.Addr, error) {
-	open, senderOf := l.solicitNDP, advertisedAddress
 	if l.own.Is4() {
-		open, senderOf = l.solicitARP, arpSender
+		return firstResponder(targets, l.solicitARP, arpSender)
 	}
-	fd, err := open(targets)
+	return firstResponder(targets, l.solicitNDP, advertisedAddress)
+}
+
+// firstResponder calls send, and reads from the socket that it returns until one of targets responds.
+func firstResponder(targets []netip.Addr, send func([]netip.Addr) (int, error), senderOf func([]byte) netip.Addr) (netip.Addr, error) {
+	fd, err := send(targets)
 	if fd < 0 {
 		return netip.Addr{}, err
 	}
-	socket := os.NewFile(uintptr(fd), "neighbor solicitations")
+	socket := os.NewFile(uintptr(fd), "probes")
 	defer socket.Close()
 	if err == nil {
-		err = socket.SetReadDeadline(time.Now().Add(solicitTimeout))
+		err = socket.SetReadDeadline(time.Now().Add(responseTimeout))
 	}
-	for packet := make([]byte, 64); err == nil; {
+	for packet := make([]byte, 128); err == nil; {
 		var n int
 		n, err = socket.Read(packet)
 		if sender := senderOf(packet[:n]); slices.Contains(targets, sender) {

@@ -17,9 +17,9 @@ const silentAfter = 3
 // uplinkProber finds out what a node reaches on the link of the floating IP. A VM's link stays up
 // whatever happens to the network behind it.
 type uplinkProber struct {
-	gateway, anyHost probeHistory
-	witness          netip.Addr
-	responder        netip.Addr // asked first, so that a round is usually one packet
+	gateway, anyHost, ping probeHistory
+	witness                netip.Addr
+	canPing                bool
 }
 
 type probeHistory struct {
@@ -47,29 +47,33 @@ func (p *uplinkProber) probe(on link, floating netip.Addr, members, witnesses []
 		return election.Uplink{}
 	}
 	var failed error
-	ask := func(targets ...netip.Addr) (responder netip.Addr) {
-		if len(targets) > 0 && targets[0].IsValid() {
-			var err error
-			responder, err = on.solicit(targets...)
-			failed = errors.Join(failed, err)
+	ask := func(by func(...netip.Addr) (netip.Addr, error), targets ...netip.Addr) bool {
+		if len(targets) == 0 {
+			return false
 		}
-		return responder
+		responder, err := by(targets...)
+		failed = errors.Join(failed, err)
+		return responder.IsValid()
 	}
 	gateway, peers := on.gateway(), on.parseNeighbors(members)
-	responder := ask(gateway)
-	p.gateway.observe(gateway.IsValid() && failed == nil, responder.IsValid())
-	p.witness = cmp.Or(responder, on.recentNeighbor(slices.Concat(peers, []netip.Addr{floating})), p.witness)
-	others := slices.Concat(peers, on.parseNeighbors(slices.Concat(witnesses, []string{p.witness.String()})))
-	if !responder.IsValid() && slices.Contains(others, p.responder) {
-		responder = ask(p.responder)
+	routed := gateway.IsValid() && ask(on.solicit, gateway)
+	if p.gateway.observe(gateway.IsValid() && failed == nil, routed); routed {
+		p.witness = gateway
+	} else {
+		p.witness = cmp.Or(on.recentNeighbor(slices.Concat(peers, []netip.Addr{floating})), p.witness)
 	}
-	if !responder.IsValid() {
-		responder = ask(others...)
-	}
-	p.responder = responder
-	p.anyHost.observe((gateway.IsValid() || len(others) > 0) && failed == nil, responder.IsValid())
+	outsiders := on.parseNeighbors(slices.Concat(witnesses, []string{p.witness.String()}))
+	heard := routed || ask(on.solicit, outsiders...) || ask(on.solicit, peers...)
+	p.anyHost.observe((gateway.IsValid() || len(outsiders)+len(peers) > 0) && failed == nil, heard)
 
-	uplink := election.Uplink{Gateway: p.gateway.result, AnyHost: p.anyHost.result}
+	// A member's firewall may ignore ping, so only an outsider's reply, which all members get alike, is
+	// a response. Any reply shows that the node can ping at all.
+	echoed := ask(on.ping, outsiders...)
+	inconclusive := !echoed && ask(on.ping, peers...)
+	p.canPing = p.canPing || echoed || inconclusive
+	p.ping.observe(p.canPing && !inconclusive && failed == nil, echoed)
+
+	uplink := election.Uplink{Gateway: p.gateway.result, AnyHost: p.anyHost.result, Ping: p.ping.result}
 	if p.witness.IsValid() {
 		uplink.Witness = p.witness.String()
 	}

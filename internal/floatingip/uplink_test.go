@@ -40,26 +40,35 @@ func TestUplinkFollowsGatewayAndWitnessWhileTheLinkIsUp(t *testing.T) {
 			shell(t, there+"ip addr add dev peer "+fmt.Sprintf(prefix, 2)+"; "+there+"ip addr add dev peer "+fmt.Sprintf(prefix, 3))
 			shell(t, "ip addr del 2001:db8::1/64 dev eth0; ip addr add 2001:db8:1::1/64 dev eth0 nodad")
 			var p uplinkProber
-			await := func(gateway, anyHost election.Probe, witnesses ...string) {
+			await := func(gateway, anyHost, ping election.Probe, witnesses ...string) {
 				t.Helper()
 				for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 					on, _ := findLink(ip, Options{Interface: "eth0"})
 					got := p.probe(on, ip, []string{"invalid IP"}, witnesses)
-					if got.Gateway == gateway && got.AnyHost == anyHost {
+					if got.Gateway == gateway && got.AnyHost == anyHost && got.Ping == ping {
 						return
 					}
 					if time.Now().After(deadline) {
-						t.Fatalf("got %+v, want gateway %d and any host %d", got, gateway, anyHost)
+						t.Fatalf("got %+v, want gateway %d, any host %d and ping %d", got, gateway, anyHost, ping)
 					}
 				}
 			}
-			await(election.NotProbed, election.Responds, client)
+			filter := there + `nft 'table inet t { chain c { type filter hook input priority 0; icmp type echo-request drop; icmpv6 type echo-request drop; }; }'`
+			shell(t, filter)
+			for range silentAfter + 1 {
+				await(election.NotProbed, election.Responds, election.NotProbed, client)
+			}
+			shell(t, there+"nft delete table inet t")
+			await(election.NotProbed, election.Responds, election.Responds, client)
+			shell(t, filter)
+			await(election.NotProbed, election.Responds, election.Silent, client)
+			shell(t, there+"nft delete table inet t")
 			shell(t, "ip route replace default via "+gateway+" dev eth0 onlink")
-			await(election.Responds, election.Responds)
+			await(election.Responds, election.Responds, election.Responds)
 			shell(t, there+"ip addr flush dev peer scope global; "+there+"ip addr add dev peer "+fmt.Sprintf(prefix, 3))
-			await(election.Silent, election.Responds, client)
+			await(election.Silent, election.Responds, election.Responds, client)
 			shell(t, there+"ip addr flush dev peer")
-			await(election.Silent, election.Silent, client)
+			await(election.Silent, election.Silent, election.Silent, client)
 		})
 	}
 }

@@ -311,6 +311,7 @@ func TestAddressLeavesAHolderOnlyForABetterUplink(t *testing.T) {
 		"the holder is cut off":          {cut, connected, time.Minute, true},
 		"it has lost only the gateway":   {noGateway, connected, time.Minute, true},
 		"on a link without a gateway":    {Uplink{AnyHost: Silent}, Uplink{AnyHost: Responds}, time.Minute, true},
+		"only ARP passes":                {Uplink{AnyHost: Responds, Ping: Silent}, Uplink{AnyHost: Responds, Ping: Responds}, time.Minute, true},
 		"it is cut off briefly":          {cut, connected, cutOffAfter / 2, false},
 		"all nodes are cut off":          {cut, cut, time.Minute, false},
 		"the gateway ignores probes":     {noGateway, noGateway, time.Minute, false},

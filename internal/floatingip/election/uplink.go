@@ -6,7 +6,7 @@ import "time"
 // between the times at which two nodes notice the same change.
 const cutOffAfter = 3 * time.Second
 
-// Probe is the result of asking hosts on the link for their hardware address.
+// Probe is the result of sending requests to hosts on the link.
 type Probe uint8
 
 // The results. Older builds send NotProbed.
@@ -18,15 +18,17 @@ const (
 
 // Uplink is what a node reaches on the link of the floating IP.
 type Uplink struct {
-	Gateway Probe  `cbor:"1,keyasint,omitempty"`
-	AnyHost Probe  `cbor:"2,keyasint,omitempty"` // the gateway, a member or a witness
+	Gateway Probe  `cbor:"1,keyasint,omitempty"` // by ARP or NDP
+	AnyHost Probe  `cbor:"2,keyasint,omitempty"` // likewise: the gateway, a member or a witness
+	Ping    Probe  `cbor:"4,keyasint,omitempty"` // a hypervisor may answer ARP for a network that is gone
 	Witness string `cbor:"3,keyasint,omitempty"` // a host other than a member that the node has heard from; all members probe it
 }
 
 // worseThan needs a comparison because silence alone proves nothing: the network may ignore probes,
 // or be down for all nodes.
 func (u Uplink) worseThan(other Uplink) bool {
-	return u.Gateway == Silent && other.Gateway == Responds || u.AnyHost == Silent && other.AnyHost == Responds
+	lacks := func(own, others Probe) bool { return own == Silent && others == Responds }
+	return lacks(u.Gateway, other.Gateway) || lacks(u.AnyHost, other.AnyHost) || lacks(u.Ping, other.Ping)
 }
 
 func (n *Node) compareUplinks(own Uplink, now Time) {
