@@ -66,16 +66,47 @@ func pathIn(state swarm.PathState) problemScenario {
 	})
 }
 
+func reporting(health swarm.NodeHealth) problemScenario {
+	return always(func(c *problemCluster) {
+		for i := range c.Nodes {
+			c.Nodes[i].Description.Level = swarm.Level
+		}
+		c.Nodes[0].Role, c.reports().Health = swarm.RoleManager, health
+	})
+}
+
+func withCertificate(issuer string, daysLeft int, failure string) problemScenario {
+	return always(func(c *problemCluster) {
+		expires := c.Now.Truncate(24*time.Hour).AddDate(0, 0, daysLeft)
+		host := status.TLSHost{Name: "shop.example.org", Failure: swarm.CertificateProblem{Reason: failure}}
+		host.Served = swarm.HostCertificate{Content: "pem", Issuer: issuer, Expires: expires, Renew: expires.AddDate(0, 0, -30)}
+		if issuer == swarm.IssuerOwn {
+			host.Custom = host.Served
+		}
+		c.TLSHosts = func() []status.TLSHost { return []status.TLSHost{host} }
+	})
+}
+
 // problemScenarios needs an entry for every code.
 var problemScenarios = map[status.Code]problemScenario{
 	// Nodes and the network.
-	"node-down":     always(func(c *problemCluster) { c.lose(3) }),
-	"node-off":      always(func(c *problemCluster) { c.lose(3).Availability = swarm.NodeDrained }),
-	"node-unknown":  always(func(c *problemCluster) { c.Nodes[0].State = swarm.NodeUnknown }),
-	"node-draining": always(func(c *problemCluster) { c.Nodes[0].Availability = swarm.NodeDrained }),
-	"node-cloned":   always(func(c *problemCluster) { c.Nodes[0].Copy.Seen = c.Now }),
-	"node-unserved": always(func(c *problemCluster) { c.reports().Unserved.Services = []swarm.ServiceID{"shop/web"} }),
-	"disk-low":      always(func(c *problemCluster) { c.reports().LowSpace = "1 GiB free" }),
+	"node-down":       always(func(c *problemCluster) { c.lose(3) }),
+	"node-off":        always(func(c *problemCluster) { c.lose(3).Availability = swarm.NodeDrained }),
+	"node-unknown":    always(func(c *problemCluster) { c.Nodes[0].State = swarm.NodeUnknown }),
+	"node-draining":   always(func(c *problemCluster) { c.Nodes[0].Availability = swarm.NodeDrained }),
+	"node-cloned":     always(func(c *problemCluster) { c.Nodes[0].Copy.Seen = c.Now }),
+	"node-unserved":   always(func(c *problemCluster) { c.reports().Unserved.Services = []swarm.ServiceID{"shop/web"} }),
+	"disk-low":        always(func(c *problemCluster) { c.reports().LowSpace = "1 GiB free" }),
+	"disk-filling":    reporting(swarm.NodeHealth{DiskFullIn: time.Hour}),
+	"inodes-low":      reporting(swarm.NodeHealth{LowInodes: true}),
+	"memory-low":      reporting(swarm.NodeHealth{LowMemory: true}),
+	"clock-skew":      reporting(swarm.NodeHealth{ClockOffset: time.Minute}),
+	"manager-failed":  reporting(swarm.NodeHealth{ManagerError: "no space left on device"}),
+	"build-throttled": reporting(swarm.NodeHealth{BuildThrottle: swarm.ThrottledDisk}),
+	"path-mtu": always(func(c *problemCluster) {
+		c.reports().MTU, c.Nodes[1].Description.MTU.Default = swarm.OverlayMTU{Default: 1450, Paths: map[swarm.NodeID]int{"w2": 1250}}, 1450
+		c.Networks, c.task(0).Addresses = []swarm.AllocatedNetwork{{ID: "shop/default"}}, []swarm.Address{{Network: "shop/default"}}
+	}),
 	"task-rejected": always(func(c *problemCluster) {
 		c.addTask("web", 1, "w1", swarm.TaskRejected, time.Minute).Status.Cause = swarm.CauseEnvironment
 	}),
@@ -95,6 +126,12 @@ var problemScenarios = map[status.Code]problemScenario{
 		heldAddress(c)
 		c.reports().FloatingIP.Problem = "quota"
 	}, heldAddress},
+
+	// Certificates.
+	"certificate-expired":        withCertificate(swarm.IssuerOwn, -1, ""),
+	"certificate-expiring":       withCertificate(swarm.IssuerOwn, 10, ""),
+	"certificate-missing":        withCertificate(swarm.IssuerCluster, 90, "the name does not resolve"),
+	"certificate-renewal-failed": withCertificate("https://ca.example.org", 25, "the name does not resolve"),
 
 	// Sources and commits.
 	"source-unreadable": always(func(c *problemCluster) { c.Sources[0].Status.Problem = "timed out" }),

@@ -26,7 +26,6 @@ func (s nodeProblems) all() []Problem {
 		found = append(found, s.portProblem(node)...)
 		found = append(found, s.apiProblem(node)...)
 		found = append(found, s.copyProblem(node)...)
-		found = append(found, s.diskSpaceProblem(node)...)
 	}
 	return slices.Concat(found, s.unknownNodes(), s.hostPortProblems(), s.rejectionProblems())
 }
@@ -44,17 +43,6 @@ func (s nodeProblems) unknownNodes() []Problem {
 		text += fmt.Sprintf(" (+%d more)", len(unknown)-1)
 	}
 	return []Problem{{Code: codeNodeUnknown, Subject: s.Hostname(unknown[0].ID), Text: text, Command: "gitswarm node ls"}}
-}
-
-// diskSpaceProblem reports a nearly full disk before it causes a deployment to fail.
-func (s nodeProblems) diskSpaceProblem(node swarm.Node) []Problem {
-	free := node.Description.LowSpace
-	if free == "" || node.State == swarm.NodeDown {
-		return nil
-	}
-	name := s.Hostname(node.ID)
-	text := "is low on disk space: " + free + ". A full disk stops a manager and makes image pulls fail"
-	return []Problem{{Code: codeDiskLow, Subject: name, Text: text, Command: "gitswarm image prune --node " + name}}
 }
 
 // rejectionTTL is how long status keeps reporting that a node failed to prepare a task. It is

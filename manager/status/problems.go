@@ -71,7 +71,10 @@ var kindOrder = []string{"NODE", "GIT", "FAIL", "DENY", "DOWN", "ASK", "WARN", "
 func (s Snapshot) problems(stacks []Stack) []Problem {
 	found := slices.Concat(
 		nodeProblems{s}.all(),
+		s.healthProblems(),
 		s.pathProblems(),
+		s.mtuProblems(),
+		s.certificateProblems(),
 		s.overlapProblems(),
 		s.floatingIPProblems(),
 		s.sourceProblems(),

@@ -45,7 +45,8 @@ type Snapshot struct {
 	SupersededBy  swarm.Epoch // set if the cluster was restored elsewhere
 	Restricted    bool        // the caller may see only some stacks, and nothing about the cluster's own state
 
-	Build func(id string) (swarm.Build, bool) // optional
+	Build    func(id string) (swarm.Build, bool) // optional
+	TLSHosts func() []TLSHost                    // optional; sorted by name
 
 	steady bool // omit percentages and countdowns, so that a text changes only when the state does
 
