@@ -81,6 +81,9 @@ func (s *Server) setReceiver(ctx context.Context, in *struct{ Body ReceiverReque
 	if err := s.Notifications.SetReceiver(ctx, receiver, access.By(ctx)); err != nil {
 		return nil, err
 	}
+	if receiver.Kind == swarm.ReceiverHeartbeat {
+		return answer(Done{Text: "a heartbeat will be sent to " + r.Name + " every minute; to send one now, run: gitswarm notify test " + r.Name})
+	}
 	return answer(Done{Text: "notifications will be sent to " + r.Name + "; to send a test, run: gitswarm notify test " + r.Name})
 }
 

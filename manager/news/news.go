@@ -91,7 +91,7 @@ func Find(cluster Situation, notified map[string]string) (states map[string]stri
 // Concerns reports whether receiver r subscribes to notification n. A receiver with a stack filter
 // gets only notifications about matching stacks.
 func Concerns(r swarm.Receiver, n swarm.Notification) bool {
-	if len(r.On) > 0 && !slices.Contains(r.On, n.Event) {
+	if r.Kind == swarm.ReceiverHeartbeat || len(r.On) > 0 && !slices.Contains(r.On, n.Event) {
 		return false
 	}
 	if n.Problem.Severity == string(status.Info) && n.Problem.Summary != "" && !slices.Contains(r.On, swarm.NewsInfo) {

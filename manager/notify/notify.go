@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/backoff"
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/manager/news"
@@ -57,6 +58,8 @@ type Notifier struct {
 	changed chan struct{} // capacity 1; wakes the Lead loop
 	tracker news.Tracker  // only used by evaluate
 
+	heartbeatAdded controller.Signal
+
 	mu         sync.Mutex
 	deliveries map[string]*deliveryState // by receiver name
 }
@@ -76,7 +79,10 @@ func New(config Config) *Notifier {
 		config.Client = http.DefaultTransport
 	}
 	config.Client = &retryafter.Transport{Inner: config.Client}
-	return &Notifier{Config: config, changed: make(chan struct{}, 1), deliveries: make(map[string]*deliveryState)}
+	return &Notifier{
+		Config: config, changed: make(chan struct{}, 1), heartbeatAdded: controller.NewSignal(),
+		deliveries: make(map[string]*deliveryState),
+	}
 }
 
 // Lead is LeadWith without the alerts about backups, restores and standby copies.
@@ -97,6 +103,7 @@ func (n *Notifier) LeadWith(ctx context.Context, contents Contents) error {
 		cancel()
 	}()
 
+	wg.Go(func() { n.runHeartbeats(ctx) })
 	sub := n.Store.Subscribe()
 	defer sub.Close()
 	_ = sleep.For(ctx, startupDelay) // the previous leader may still be recording a delivery

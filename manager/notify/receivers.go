@@ -42,7 +42,7 @@ func (n *Notifier) Receivers() []swarm.ReceiverStatus {
 // notified only of changes that happen after this call.
 func (n *Notifier) SetReceiver(ctx context.Context, r swarm.Receiver, by string) error {
 	r = withDefaults(r)
-	if err := validateReceiver(ctx, r); err != nil {
+	if err := cmp.Or(n.validateHeartbeat(r), validateReceiver(ctx, r)); err != nil {
 		return err
 	}
 	view := n.Store.View()
@@ -54,6 +54,9 @@ func (n *Notifier) SetReceiver(ctx context.Context, r swarm.Receiver, by string)
 		if err := n.saveState(ctx, swarm.Told{States: states, Version: notified.Version}); err != nil {
 			return fmt.Errorf("initialize notifications: %w", err)
 		}
+	}
+	if r.Kind == swarm.ReceiverHeartbeat {
+		defer n.heartbeatAdded.Notify()
 	}
 	return n.propose(ctx, store.Command{By: by, PutReceiver: &r})
 }

@@ -70,7 +70,7 @@ func redact(text string, r swarm.Receiver) string {
 	return text
 }
 
-// sendWebhook delivers m in an HTTP POST request.
+// sendWebhook delivers m in an HTTP request.
 func (n *Notifier) sendWebhook(ctx context.Context, r swarm.Receiver, m message) (string, error) {
 	req, err := newRequest(ctx, r, m)
 	if err != nil {
@@ -111,6 +111,8 @@ func newRequest(ctx context.Context, r swarm.Receiver, m message) (*http.Request
 
 	var body []byte
 	switch {
+	case r.Kind == swarm.ReceiverHeartbeat:
+		return asHeartbeat(req), nil
 	case r.Kind == swarm.ReceiverSlack:
 		body, err = json.Marshal(map[string]string{"text": escapeForChat(m.Text)})
 	case r.Body != "":

@@ -33,6 +33,7 @@ func addCommand(a *cli.App) *cobra.Command {
 			"  https://hooks.slack.com/…   Slack; with --kind slack also Mattermost, Rocket.Chat and Discord (append /slack)\n" +
 			"  https://…, http://…         a webhook that receives JSON\n" +
 			"  smtp://USER@HOST:587        email; use smtps://HOST for implicit TLS\n\n" +
+			"With --kind heartbeat, the URL gets no alerts. The leader requests it every minute, for a dead man's switch.\n\n" +
 			"A chat webhook URL is a secret, so keep it off the command line, where other users of the host can see\n" +
 			"it. If you pass - as the URL, the command reads it from standard input instead. gitswarm never displays\n" +
 			"the URL again.\n\n" +
@@ -57,7 +58,7 @@ func addCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&request.Kind, "kind", "", "receiver type: webhook, slack or email (default: detected from the URL)")
+	flags.StringVar(&request.Kind, "kind", "", "receiver type: webhook, slack, email or heartbeat (default: detected from the URL)")
 	flags.StringSliceVar(&request.On, "on", nil, "only send these events, such as rolled-back,failed")
 	flags.StringSliceVar(&request.Stacks, "stack", nil, "only send events for these stacks: a name or a pattern such as 'shop-*'")
 	flags.BoolVar(&request.Reasons, "reasons", false, "include failure reasons, which may quote container output")
@@ -66,7 +67,7 @@ func addCommand(a *cli.App) *cobra.Command {
 	flags.StringVar(&password, "password-file", "", "file containing the SMTP password")
 	flags.StringVar(&request.From, "from", "", "email sender address")
 	flags.StringSliceVar(&request.To, "to", nil, "email recipient addresses")
-	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions([]string{"webhook", "slack", "email"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions([]string{"webhook", "slack", "email", "heartbeat"}, cobra.ShellCompDirectiveNoFileComp))
 	return a.ListFlags(cmd)
 }
 
@@ -112,7 +113,11 @@ func listCommand(a *cli.App) *cobra.Command {
 					if len(r.To) > 0 {
 						to = strings.Join(r.To, ", ")
 					}
-					list.Add(r.Name, r.Kind, to, all(r.On), all(r.Stacks), cli.OrDash(r.Problem))
+					events, stacks := all(r.On), all(r.Stacks)
+					if r.Kind == string(swarm.ReceiverHeartbeat) {
+						events, stacks = "-", "-"
+					}
+					list.Add(r.Name, r.Kind, to, events, stacks, cli.OrDash(r.Problem))
 				}
 				list.Write(a.Stdout)
 			})
