@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"time"
 
@@ -62,17 +63,18 @@ func (n *Network) savePaths(paths []swarm.PathReport) error {
 }
 
 // Probe checks connectivity to other nodes until ctx is canceled. If VXLAN is blocked but WireGuard
-// is not, it relays VXLAN through WireGuard. It calls changed whenever the result of Paths changes.
+// is not, it relays VXLAN through WireGuard. It calls changed whenever the result of Paths or
+// OverlayMTU changes.
 func (n *Network) Probe(ctx context.Context, changed func()) error {
 	p := n.newProber()
 	defer func() { p.sockets.close() }()
 	for {
-		before := n.Paths()
+		before, mtu := n.Paths(), n.OverlayMTU()
 		wait := probeInterval
 		if suspect := p.round(ctx); suspect {
 			wait = 0
 		}
-		if !slices.Equal(before, n.Paths()) {
+		if !slices.Equal(before, n.Paths()) || !reflect.DeepEqual(mtu, n.OverlayMTU()) {
 			changed()
 		}
 		select {
