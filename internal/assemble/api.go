@@ -28,6 +28,7 @@ func (p *Parts) API(c api.Config) *api.Server {
 	c.Nodes, c.Keys, c.Upkeep, c.Users, c.Registries, c.Webhooks, c.Outages = m, m, m, m, m, m, m
 	c.Blobs, c.Secrets, c.Backups, c.Hosts = p.Blobs, p.Secrets, p.Backups, p.Hosts
 	c.Previews, c.Notifications, c.KV = p.Previews, p.News, operator.New(p.Store, p.KV)
+	c.TLSHosts = p.Hosts.TLSHosts
 	c.Streams, c.Unheard, c.Behind = streams{p.Dispatcher}, p.Dispatcher.Unheard, p.Store.Behind
 	return api.New(c)
 }

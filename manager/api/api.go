@@ -25,6 +25,7 @@ import (
 	"github.com/gitswarm/gitswarm/manager/api/idtoken"
 	"github.com/gitswarm/gitswarm/manager/login"
 	"github.com/gitswarm/gitswarm/manager/page"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -69,6 +70,8 @@ type Config struct {
 	Unheard func() map[swarm.NodeID]bool
 	// Behind is optional. It is how far the cluster's time is behind the wall clock.
 	Behind func() time.Duration
+	// TLSHosts is optional. It describes the certificates of the domains that are served over HTTPS.
+	TLSHosts func() []status.TLSHost
 
 	Proxy   page.Proxy        // optional: that knows who asks on the users' port
 	Explain func(error) error // optional: gives an error of the manager the form of Fail

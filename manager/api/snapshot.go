@@ -30,6 +30,7 @@ func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 
 		NextWindow: func(rules *swarm.DeployRules) time.Time { return holds.NextWindow(rules, time.Now()) },
 	}}
+	snap.TLSHosts = s.TLSHosts
 	if s.Behind != nil {
 		snap.NextRun = cron.NextBehind(s.Behind())
 	}
