@@ -19,7 +19,7 @@ const silentAfter = 3
 type uplinkProber struct {
 	gateway, anyHost, ping probeHistory
 	witness                netip.Addr
-	canPing                bool
+	echoed                 netip.Addr // the last host that replied to a ping
 }
 
 type probeHistory struct {
@@ -47,37 +47,41 @@ func (p *uplinkProber) probe(on link, floating netip.Addr, members, witnesses []
 		return election.Uplink{}
 	}
 	var failed error
-	ask := func(by func(...netip.Addr) (netip.Addr, error), targets ...netip.Addr) bool {
-		if len(targets) == 0 {
-			return false
+	ask := func(by func(...netip.Addr) (netip.Addr, error), groups ...[]netip.Addr) (responder netip.Addr) {
+		for _, targets := range groups {
+			if len(targets) > 0 && !responder.IsValid() {
+				var err error
+				responder, err = by(targets...)
+				failed = errors.Join(failed, err)
+			}
 		}
-		responder, err := by(targets...)
-		failed = errors.Join(failed, err)
-		return responder.IsValid()
+		return responder
 	}
 	gateway, peers := on.gateway(), on.parseNeighbors(members)
-	routed := gateway.IsValid() && ask(on.solicit, gateway)
+	routed := gateway.IsValid() && ask(on.solicit, []netip.Addr{gateway}).IsValid()
 	if p.gateway.observe(gateway.IsValid() && failed == nil, routed); routed {
 		p.witness = gateway
 	} else {
 		p.witness = cmp.Or(on.recentNeighbor(slices.Concat(peers, []netip.Addr{floating})), p.witness)
 	}
 	outsiders := on.parseNeighbors(slices.Concat(witnesses, []string{p.witness.String()}))
-	heard := routed || ask(on.solicit, outsiders...) || ask(on.solicit, peers...)
+	heard := routed || ask(on.solicit, outsiders, peers).IsValid()
 	p.anyHost.observe((gateway.IsValid() || len(outsiders)+len(peers) > 0) && failed == nil, heard)
 
-	// A member's firewall may ignore ping, so only an outsider's reply, which all members get alike, is
-	// a response. Any reply shows that the node can ping at all.
-	echoed := ask(on.ping, outsiders...)
-	inconclusive := !echoed && ask(on.ping, peers...)
-	p.canPing = p.canPing || echoed || inconclusive
-	p.ping.observe(p.canPing && !inconclusive && failed == nil, echoed)
-
-	uplink := election.Uplink{Gateway: p.gateway.result, AnyHost: p.anyHost.result, Ping: p.ping.result}
-	if p.witness.IsValid() {
-		uplink.Witness = p.witness.String()
+	echoed := ask(on.ping, outsiders, peers)
+	p.echoed = cmp.Or(echoed, p.echoed)
+	p.ping.observe(p.echoed.IsValid() && failed == nil, echoed.IsValid()) // a node that never got a reply may filter ping
+	return election.Uplink{
+		Gateway: p.gateway.result, AnyHost: p.anyHost.result, Ping: p.ping.result,
+		Witness: textOf(p.witness), Echoed: textOf(p.echoed),
 	}
-	return uplink
+}
+
+func textOf(ip netip.Addr) string {
+	if !ip.IsValid() {
+		return ""
+	}
+	return ip.String()
 }
 
 func (l link) parseNeighbors(texts []string) (all []netip.Addr) {

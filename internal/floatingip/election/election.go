@@ -147,7 +147,7 @@ func (n *Node) Step(local Local, now Time) map[swarm.NodeID]Message {
 	if now-n.EpochSince >= epochGrace {
 		n.MinEpoch = n.Config.Epoch
 	}
-	n.compareUplinks(local.Uplink, now)
+	n.compareUplinks(local, now)
 	local.Healthy = local.Healthy && !n.CutOff(now)
 	if !local.LinkUp || !local.Healthy {
 		n.Unhealthy = now

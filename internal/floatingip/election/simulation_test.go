@@ -139,7 +139,7 @@ func (s *simulation) step(m *machine) {
 		m.node = New(m.record.ID, m.config, s.clock(m))
 	}
 	m.node.Configure(m.config, s.clock(m))
-	messages := m.node.Step(Local{LinkUp: true, Healthy: !m.unhealthy, Routed: true, Idle: true, Uplink: m.uplink}, s.clock(m))
+	messages := m.node.Step(Local{LinkUp: true, Healthy: !m.unhealthy, Routed: true, Idle: true, Uplink: m.uplink, NextHop: "own"}, s.clock(m))
 	m.lease = m.node.Lease
 	for _, to := range s.machines {
 		message, due := messages[to.record.ID]
@@ -312,6 +312,7 @@ func TestAddressLeavesAHolderOnlyForABetterUplink(t *testing.T) {
 		"it has lost only the gateway":   {noGateway, connected, time.Minute, true},
 		"on a link without a gateway":    {Uplink{AnyHost: Silent}, Uplink{AnyHost: Responds}, time.Minute, true},
 		"only ARP passes":                {Uplink{AnyHost: Responds, Ping: Silent}, Uplink{AnyHost: Responds, Ping: Responds}, time.Minute, true},
+		"only the holder answers ping":   {Uplink{Ping: Silent}, Uplink{Ping: Responds, Echoed: "own"}, time.Minute, false},
 		"it is cut off briefly":          {cut, connected, cutOffAfter / 2, false},
 		"all nodes are cut off":          {cut, cut, time.Minute, false},
 		"the gateway ignores probes":     {noGateway, noGateway, time.Minute, false},

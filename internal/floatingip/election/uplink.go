@@ -22,18 +22,21 @@ type Uplink struct {
 	AnyHost Probe  `cbor:"2,keyasint,omitempty"` // likewise: the gateway, a member or a witness
 	Ping    Probe  `cbor:"4,keyasint,omitempty"` // a hypervisor may answer ARP for a network that is gone
 	Witness string `cbor:"3,keyasint,omitempty"` // a host other than a member that the node has heard from; all members probe it
+	Echoed  string `cbor:"5,keyasint,omitempty"` // the last host that replied to a ping
 }
 
-// worseThan needs a comparison because silence alone proves nothing: the network may ignore probes,
-// or be down for all nodes.
-func (u Uplink) worseThan(other Uplink) bool {
+// outranks compares two nodes, because silence alone proves nothing: the network may ignore probes, or
+// be down for all nodes. A ping that the local node itself answered does not count, since the other
+// node's firewall may just not answer in return.
+func (u Uplink) outranks(local Local) bool {
 	lacks := func(own, others Probe) bool { return own == Silent && others == Responds }
-	return lacks(u.Gateway, other.Gateway) || lacks(u.AnyHost, other.AnyHost) || lacks(u.Ping, other.Ping)
+	own := local.Uplink
+	return lacks(own.Gateway, u.Gateway) || lacks(own.AnyHost, u.AnyHost) || lacks(own.Ping, u.Ping) && u.Echoed != local.NextHop
 }
 
-func (n *Node) compareUplinks(own Uplink, now Time) {
+func (n *Node) compareUplinks(local Local, now Time) {
 	for _, m := range n.Config.Members {
-		if p := n.Peers[m.Node]; m.Eligible && p != nil && p.live(now) && own.worseThan(p.Last.Body.Uplink) {
+		if p := n.Peers[m.Node]; m.Eligible && p != nil && p.live(now) && p.Last.Body.Uplink.outranks(local) {
 			if n.Outranked == 0 {
 				n.Outranked = now
 			}
