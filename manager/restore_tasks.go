@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/gitswarm/gitswarm/manager/internal/staging"
 	"github.com/gitswarm/gitswarm/manager/runs"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
+
+var _ staging.Tasks = (*Manager)(nil)
 
 // This file schedules the tasks of restores and drills on behalf of package volumebackup.
 

@@ -109,11 +109,6 @@ func checkContained(job restoreJob) error {
 	return nil
 }
 
-// memoryMeter is a Nodes that can report memory usage.
-type memoryMeter interface {
-	UsageHistories(ctx context.Context, nodes []swarm.Node, query usage.Query) []usage.History
-}
-
 // checkRoom returns an error unless the job's node has twice the disk space and memory that the
 // drill is expected to need.
 func (t *term) checkRoom(ctx context.Context, job restoreJob) error {
@@ -122,8 +117,8 @@ func (t *term) checkRoom(ctx context.Context, job restoreJob) error {
 	if need = 2*need + minFreeSpace; err == nil && free < need {
 		err = fmt.Errorf("node %s has %s of disk space free, and needs %s", hostname(view, job.To), bytesize.Text(free), bytesize.Text(need))
 	}
-	meter, ok := t.Nodes.(memoryMeter)
-	if err != nil || !ok || job.Staging.SkipVerify {
+	meter := t.extensions().memory
+	if err != nil || meter == nil || job.Staging.SkipVerify {
 		return err
 	}
 	latest := func(id swarm.NodeID, stack swarm.StackName) (sample usage.Sample) {

@@ -23,16 +23,9 @@ const (
 	importBatch     = 100 // backups in one log entry
 )
 
-// manifestReader is implemented by Nodes that store manifests.
-type manifestReader interface {
-	// BackupManifests writes the names and manifests of the backups that a node stores, one per line.
-	BackupManifests(ctx context.Context, node swarm.NodeID, to io.Writer) error
-}
-
 // hasManifests reports whether a node can store and return manifests now.
 func (m *Controller) hasManifests(node swarm.Node) bool {
-	_, can := m.Nodes.(manifestReader)
-	return can && node.State == swarm.NodeReady && node.Description.Level >= swarm.RecoveryLevel && m.Store.Speaks(swarm.RecoveryLevel)
+	return m.extensions().manifests != nil && node.State == swarm.NodeReady && node.Description.Level >= swarm.RecoveryLevel && m.Store.Speaks(swarm.RecoveryLevel)
 }
 
 // storeManifest stores a successful backup's record with its file. The backup is usable without it,
@@ -189,7 +182,7 @@ func (m *Controller) readManifests(ctx context.Context, view *store.View, node s
 	var reading sync.WaitGroup
 	defer reading.Wait()
 	defer manifests.Close()
-	reading.Go(func() { output.CloseWithError(m.Nodes.(manifestReader).BackupManifests(ctx, node, output)) })
+	reading.Go(func() { output.CloseWithError(m.extensions().manifests.BackupManifests(ctx, node, output)) })
 
 	backups, listed := make(map[string]swarm.Backup), make(map[string]bool)
 	lines := bufio.NewScanner(manifests)

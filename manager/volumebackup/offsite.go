@@ -11,7 +11,6 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/offsite"
 	"github.com/gitswarm/gitswarm/internal/restic"
-	"github.com/gitswarm/gitswarm/manager/internal/backuptarget"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -37,13 +36,6 @@ func (e damagedError) Error() string { return string(e) }
 
 // Is implements errors.Is.
 func (damagedError) Is(target error) bool { return target == restic.ErrDamaged }
-
-// offsiteNodes is implemented by Nodes that support backup targets.
-type offsiteNodes interface {
-	// Offsite sends a request to a node and waits for the result. The output receives the archive
-	// of swarm.PackSnapshot, and may otherwise be nil.
-	Offsite(ctx context.Context, node swarm.NodeID, request swarm.OffsiteRequest, output io.Writer) (swarm.OffsiteResponse, error)
-}
 
 // connectTimeout limits the check that a target is reachable, which delays a backup's fallback.
 const connectTimeout = 15 * time.Second
@@ -75,10 +67,6 @@ func isForeign(view *store.View, backup swarm.Backup) bool {
 // BackupTargets returns the operations on backup targets.
 func (m *Controller) BackupTargets() control.BackupTargets { return m.backupTargets() }
 
-func (m *Controller) backupTargets() backuptarget.Targets {
-	return backuptarget.Targets{Store: m.Store, Blobs: m.Blobs}
-}
-
 // openForWriting connects to a target. Every failure matches errTargetUnavailable.
 func (m *Controller) openForWriting(ctx context.Context, name string) (*offsite.Target, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout, fmt.Errorf("backup target %s did not respond within %s", name, connectTimeout))
@@ -92,8 +80,8 @@ func (m *Controller) openForWriting(ctx context.Context, name string) (*offsite.
 
 // callOffsite adds a target's credentials to a request and sends it to a node.
 func (m *Controller) callOffsite(ctx context.Context, client *offsite.Target, id swarm.NodeID, request swarm.OffsiteRequest, output io.Writer) (response swarm.OffsiteResponse, err error) {
-	nodes, supported := m.Nodes.(offsiteNodes)
-	if node, known := m.Store.View().Node(id); !supported || known && node.Description.Level < swarm.RecoveryLevel {
+	nodes := m.extensions().offsite
+	if node, known := m.Store.View().Node(id); nodes == nil || known && node.Description.Level < swarm.RecoveryLevel {
 		return response, unavailableError{fmt.Errorf("node %s does not support backup targets; run `gitswarm upgrade`", hostname(m.Store.View(), id))}
 	}
 	request.Access, request.Recipient = client.Access(), client.Recipient()

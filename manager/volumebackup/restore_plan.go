@@ -114,7 +114,7 @@ func (t *term) planDrill(ctx context.Context, view *store.View, s target, backup
 
 // newJob returns a restore of backup into the volume of s that has no node yet.
 func (t *term) newJob(ctx context.Context, view *store.View, s target, backup swarm.Backup) (job restoreJob, err error) {
-	if _, can := t.Runs.(restoreTasks); !can || !t.Store.Speaks(swarm.RecoveryLevel) {
+	if t.tasks() == nil || !t.Store.Speaks(swarm.RecoveryLevel) {
 		return job, errors.New("some managers run an older build; run `gitswarm upgrade`, or `gitswarm node rm` for managers that no longer exist")
 	}
 	if !s.mounted {

@@ -93,17 +93,12 @@ func (t *term) enter(ctx context.Context, job *restoreJob, phase swarm.RestorePh
 	return nil
 }
 
-// volumeMeter is a Nodes that can measure disk usage.
-type volumeMeter interface {
-	MeasureVolume(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID) (size, free int64, err error)
-}
-
 // measureSpace returns how many bytes the staged copy is expected to need, and how many its node has
 // free. Archives are compressed and dumps have no indexes, so the volume's current size is the
 // better estimate, unless it is out of proportion to the backup.
 func (t *term) measureSpace(ctx context.Context, job *restoreJob) (need, free int64, err error) {
-	meter, ok := t.Nodes.(volumeMeter)
-	if !ok {
+	meter := t.extensions().volumes
+	if meter == nil {
 		return 0, 0, nil
 	}
 	size, free, err := meter.MeasureVolume(ctx, job.To, job.Volume)
@@ -142,9 +137,9 @@ func (t *term) checkSpace(ctx context.Context, job *restoreJob) (free int64, err
 // watchSpace returns an error once a node has less than the given number of bytes free, and nil
 // when ctx is done.
 func (t *term) watchSpace(ctx context.Context, node swarm.NodeID, staged swarm.VolumeID, least int64) error {
-	meter, ok := t.Nodes.(volumeMeter)
+	meter := t.extensions().volumes
 	for sleep.For(ctx, spacePollInterval) == nil {
-		if !ok {
+		if meter == nil {
 			continue
 		}
 		// Measuring a volume that does not exist avoids a walk over the files.
@@ -272,8 +267,8 @@ func (job *restoreJob) restores(mount *swarm.Mount) bool {
 func (t *term) checkLoaded(ctx context.Context, job *restoreJob) error {
 	declared := job.service.Image.Volumes
 	at := slices.IndexFunc(declared, func(dir string) bool { return !job.restores(job.service.Task.StorageOf(dir).Mount) })
-	meter, ok := t.Nodes.(volumeMeter)
-	if !ok || at < 0 || job.backup.Size == 0 {
+	meter := t.extensions().volumes
+	if meter == nil || at < 0 || job.backup.Size == 0 {
 		return nil
 	}
 	switch size, _, err := meter.MeasureVolume(ctx, job.To, job.StagedVolume()); {

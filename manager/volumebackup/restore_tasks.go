@@ -18,18 +18,6 @@ const (
 	exitKilled       = 128 + 9 // exit code after SIGKILL
 )
 
-// restoreTasks is a Runs that can run a service on the staged copy of a restore.
-type restoreTasks interface {
-	// PlaceRestore returns a node for the restore, or checks r.To if that is set.
-	PlaceRestore(ctx context.Context, r swarm.Restore, service swarm.Service) (swarm.NodeID, error)
-	PullImage(ctx context.Context, node swarm.NodeID, service swarm.Service) error
-	// StartRestoreTask creates a task on r.To. An idle task does not run the service's program.
-	StartRestoreTask(ctx context.Context, r swarm.Restore, service swarm.Service, idle bool) (swarm.TaskID, error)
-}
-
-// tasks may be called once newJob has succeeded.
-func (t *term) tasks() restoreTasks { return t.Runs.(restoreTasks) }
-
 // finalError is an error that retryFor does not retry.
 type finalError struct{ error }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
-	"github.com/gitswarm/gitswarm/manager/dispatcher"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -22,15 +21,6 @@ import (
 
 // removalTimeout is how long an undo waits for a node to set aside a volume that was just deleted.
 const removalTimeout = 30 * time.Second
-
-// asideLister is implemented by Nodes that can list what they have set aside.
-type asideLister interface {
-	AsideCopies(ctx context.Context, node swarm.NodeID, volume swarm.VolumeID) ([]swarm.AsideCopy, error)
-}
-
-var (
-	_ asideLister = (*dispatcher.Dispatcher)(nil)
-)
 
 // asideCopy is data that a node has set aside.
 type asideCopy struct {
@@ -128,7 +118,7 @@ func (m *Controller) findAside(ctx context.Context, request control.AsideRequest
 
 // listAside falls back to the last report of a node that does not respond.
 func (m *Controller) listAside(ctx context.Context, node swarm.Node, volume swarm.VolumeID) []swarm.AsideCopy {
-	if lister, can := m.Nodes.(asideLister); can && node.State == swarm.NodeReady && node.Description.Level >= swarm.OwnershipLevel {
+	if lister := m.extensions().aside; lister != nil && node.State == swarm.NodeReady && node.Description.Level >= swarm.OwnershipLevel {
 		ctx, cancel := context.WithTimeout(ctx, manifestTimeout)
 		defer cancel()
 		if copies, err := lister.AsideCopies(ctx, node.ID, volume); err == nil {
@@ -176,7 +166,7 @@ func (t *term) planUndo(ctx context.Context, view *store.View, volume swarm.Volu
 	if len(services) > 0 {
 		job.Service, job.service = swarm.NewServiceID(owner, services[0].Name), services[0]
 	}
-	if _, can := t.Runs.(restoreTasks); can && job.Service != "" && job.Node != job.To { // the service has to move
+	if t.tasks() != nil && job.Service != "" && job.Node != job.To { // the service has to move
 		if err := t.place(ctx, view, &job); err != nil {
 			return job, err
 		}

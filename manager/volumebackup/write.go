@@ -19,12 +19,6 @@ const (
 	checkTimeout   = time.Minute // for finding out what a dump leaves out
 )
 
-// spaceMeter is implemented by Nodes that can report the space for backups.
-type spaceMeter interface {
-	// BackupSpace returns how many bytes of backups a node can still store.
-	BackupSpace(ctx context.Context, node swarm.NodeID) (int64, error)
-}
-
 // write takes a backup and stores it. It fills in the record's location, size and digests.
 func (t *term) write(ctx context.Context, backup *swarm.Backup, s target, task swarm.TaskID) error {
 	if backup.Files {
@@ -162,8 +156,8 @@ func (t *term) storageNodes(ctx context.Context, view *store.View, from swarm.No
 
 // freeSpace returns how many bytes of backups a node can still store, or unknownSpace.
 func (t *term) freeSpace(ctx context.Context, node swarm.Node) int64 {
-	meter, ok := t.Nodes.(spaceMeter)
-	if !ok || node.Description.Level < swarm.RecoveryLevel {
+	meter := t.extensions().space
+	if meter == nil || node.Description.Level < swarm.RecoveryLevel {
 		return unknownSpace
 	}
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)

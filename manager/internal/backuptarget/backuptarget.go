@@ -9,6 +9,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/internal/offsite"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/blobs"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -17,16 +18,21 @@ import (
 type Targets struct {
 	Store *store.Store // required
 	Blobs Blobs        // required
+
+	Secrets Secrets // required for Set
 }
 
-// Blobs reads content by digest. For Set, it must also be a secretWriter.
+// Blobs reads content by digest.
 type Blobs interface {
 	Get(ctx context.Context, digest swarm.Digest) ([]byte, error)
 }
 
-type secretWriter interface {
+// Secrets stores content that is secret.
+type Secrets interface {
 	PutSecret(ctx context.Context, data []byte) (swarm.Digest, error)
 }
+
+var _ Secrets = (*blobs.Blobs)(nil)
 
 func (t Targets) get(name string) (swarm.BackupTarget, error) {
 	target, ok := t.Store.View().ConfiguredBackupTarget(name)

@@ -168,18 +168,17 @@ func explain(err error, change control.BackupTargetChange) error {
 
 // save stores a target with the client's credentials and key.
 func (t Targets) save(ctx context.Context, target swarm.BackupTarget, client *offsite.Target, by string) (swarm.BackupTarget, error) {
-	secrets, ok := t.Blobs.(secretWriter)
-	if !ok {
+	if t.Secrets == nil {
 		return target, errors.ErrUnsupported
 	}
 	credential, err := codec.Encode(swarm.Credential{Username: client.Access().AccessKey, Password: client.Access().SecretKey})
 	if err != nil {
 		return target, err
 	}
-	if target.Credential, err = secrets.PutSecret(ctx, credential); err != nil {
+	if target.Credential, err = t.Secrets.PutSecret(ctx, credential); err != nil {
 		return target, fmt.Errorf("store credentials of backup target %s: %w", target.Name, err)
 	}
-	if target.Identity, err = secrets.PutSecret(ctx, []byte(client.Identity())); err != nil {
+	if target.Identity, err = t.Secrets.PutSecret(ctx, []byte(client.Identity())); err != nil {
 		return target, fmt.Errorf("store key of backup target %s: %w", target.Name, err)
 	}
 	target.Recipient = client.Recipient()
