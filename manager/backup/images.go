@@ -43,10 +43,5 @@ func (r *frameReader) imageBlob(to Receiver) error {
 	if err := r.value(kindImage, &digest); err != nil {
 		return err
 	}
-	content := &piecesReader{frames: r, kind: kindData}
-	if images, ok := to.(ImageReceiver); ok {
-		return images.ImageBlob(digest, content)
-	}
-	_, err := io.Copy(io.Discard, content)
-	return err
+	return receiveImage(to, digest, &piecesReader{frames: r, kind: kindData})
 }

@@ -7,12 +7,15 @@ import (
 	"path/filepath"
 
 	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
+	"github.com/gitswarm/gitswarm/manager/backup"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // ImagesDir (inside BlobsDir) holds the blobs of pushed images until the leader has loaded them onto
 // a node. Like a node's images, they are not encrypted.
 const ImagesDir = "restored-images"
+
+var _ backup.ImageReceiver = (*builder)(nil)
 
 // ImageBlob implements backup.ImageReceiver.
 func (b *builder) ImageBlob(digest swarm.Digest, from io.Reader) error {
