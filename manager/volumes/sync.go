@@ -102,7 +102,7 @@ func (m *Mover) converge(ctx context.Context, move Move, tracker *progressTracke
 
 func (m *Mover) sync(ctx context.Context, move Move, mode swarm.SyncMode, progress func(swarm.SyncProgress)) (swarm.SyncResult, error) {
 	request := swarm.VolumeSync{Volumes: move.Volumes, From: move.Node, To: move.To, Mode: mode, MaxPause: move.maxPause}
-	return m.Agents.(Syncer).SyncVolumes(ctx, request, progress)
+	return m.syncer().SyncVolumes(ctx, request, progress)
 }
 
 // isSourceFull reports whether a sync failed because the source has no room for its index.
@@ -141,7 +141,7 @@ func (m *Mover) cutOver(ctx context.Context, move Move) {
 }
 
 func (m *Mover) transferRest(ctx context.Context, move Move) error {
-	syncer := m.Agents.(Syncer)
+	syncer := m.syncer()
 	taken, err := finalCopy(ctx, syncer, move)
 	if err == nil && taken.IsZero() {
 		var result swarm.SyncResult

@@ -142,8 +142,8 @@ func (m *Mover) step(ctx context.Context) error {
 func (m *Mover) advance(ctx context.Context, view *store.View, move Move) error {
 	users := m.affected(view, move)
 	run, needed := m.copy, []swarm.NodeID{move.Node, move.To}
-	switch _, canSync := m.Agents.(Syncer); {
-	case move.Synced && !canSync:
+	switch {
+	case move.Synced && m.syncer() == nil:
 		return m.end(ctx, move, "this manager cannot sync volumes")
 	case move.Precopy:
 		run = m.precopy
