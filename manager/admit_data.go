@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/manager/dispatcher"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy"
@@ -20,8 +19,6 @@ import (
 type measurer interface {
 	Stats(context.Context, []swarm.TaskID) ([]swarm.Usage, error)
 }
-
-var _ measurer = (*dispatcher.Dispatcher)(nil)
 
 // lookTimeout bounds how long a node is asked whether a volume holds data. One
 // that does not answer may hold some.
@@ -163,13 +160,12 @@ func (r *renderer) holdsData(view *store.View, id swarm.VolumeID, evenEmpty bool
 // task that mounts it can tell.
 func (r *renderer) isEmpty(view *store.View, volume swarm.KeptVolume) bool {
 	user := r.userOf(view, volume)
-	agents, can := r.config.Agents.(measurer)
-	if user == "" || !can {
+	if user == "" || r.agents.usage == nil {
 		return false
 	}
 	ctx, stop := context.WithTimeout(context.Background(), lookTimeout)
 	defer stop()
-	usage, err := agents.Stats(ctx, []swarm.TaskID{user})
+	usage, err := r.agents.usage.Stats(ctx, []swarm.TaskID{user})
 	if err != nil {
 		return false
 	}

@@ -19,13 +19,12 @@ import (
 
 // runBuilds runs the build queue for one leader term.
 func (l *leader) runBuilds(ctx context.Context) error {
-	agents, ok := l.config.Agents.(builds.Agents)
-	if !ok {
+	if l.agents.builds == nil {
 		return nil
 	}
 	r := l.commits.renderer
 	controller := builds.New(builds.Config{
-		Store: l.store, Blobs: l.blobs, Git: l.config.Syncer, Agents: agents, Images: l.images, Log: l.log,
+		Store: l.store, Blobs: l.blobs, Git: l.config.Syncer, Agents: l.agents.builds, Images: l.images, Log: l.log,
 		Content: l.content, Retained: contentsOf, Running: status.Running, External: r.external,
 		Base: r.baseImage, Built: l.acceptBuilt, Rebuilt: r.replaceLostImages,
 		Credential: func(ctx context.Context, source swarm.Source) (swarm.Credential, error) {

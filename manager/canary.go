@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/gitswarm/gitswarm/manager/internal/traffic"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -40,9 +39,8 @@ func (m *Manager) Promote(ctx context.Context, name swarm.StackName, services []
 
 // collectTraffic is the controller that fetches the request counts by which rollouts are judged.
 func (l *leader) collectTraffic(ctx context.Context) error {
-	nodes, ok := l.config.Agents.(traffic.Nodes)
-	if !ok {
+	if l.agents.traffic == nil {
 		return nil
 	}
-	return l.stacks.traffic.Run(ctx, nodes)
+	return l.stacks.traffic.Run(ctx, l.agents.traffic)
 }

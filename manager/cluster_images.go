@@ -10,9 +10,8 @@ import (
 )
 
 func (s *clusterState) newImageController() *clusterimages.Controller {
-	agents, _ := s.config.Agents.(clusterimages.Agents)
 	return clusterimages.New(clusterimages.Config{
-		Store: s.store, Agents: agents, Log: s.log, RestoredDir: s.config.RestoredImages,
+		Store: s.store, Agents: s.agents.images, Log: s.log, RestoredDir: s.config.RestoredImages,
 		OpenTarget: backuptarget.Targets{Store: s.store, Blobs: s.blobs}.Open,
 		Revisions:  contentsOf, Content: s.content, Pull: s.pullImage,
 		Fits: func(ctx context.Context, view *store.View, task swarm.Task, node swarm.NodeID) bool {

@@ -63,7 +63,7 @@ func (m *Manager) PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid [
 func (m *Manager) MoveVolumesOff(ctx context.Context, node swarm.NodeID, by string) (lines []string) {
 	view := m.store.View()
 	begin := func(move drainMove) error {
-		size, err := checkFreeSpace(ctx, view, m.config.Agents.(volumeAgents), move.volumes, node, move.to)
+		size, err := m.checkFreeSpace(ctx, view, move.volumes, node, move.to)
 		if err != nil {
 			return err
 		}

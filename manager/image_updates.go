@@ -25,10 +25,11 @@ import (
 type imageUpdates struct {
 	controller *imageupdate.Controller
 	gate       imageupdate.BackupGate
+	forges     forges
 }
 
 func (m *Manager) setUpImageUpdates() {
-	m.updates.gate.Backups, _ = m.config.Backups.(imageupdate.Backups)
+	m.updates.gate.Backups, m.updates.forges = adaptForImageUpdates(m.config)
 	m.updates.controller = imageupdate.New(imageupdate.Config{
 		Store: m.store, Registry: m.registry, Git: m.config.Syncer, Sources: updateSources{m}, Contents: m.content, Log: m.log,
 		Blob: m.blobs.Get, Platform: func() string { return platform(m.placer.Nodes()) },
@@ -99,13 +100,10 @@ func (u updateSources) Credential(ctx context.Context, source swarm.Source) (swa
 func (u updateSources) CheckCurrent(ctx context.Context) error { return u.m.CheckCurrent(ctx) }
 
 func (u updateSources) Forge(ctx context.Context, source swarm.Source, kind, token string) (*forge.Repository, error) {
-	forges, ok := u.m.config.Reviews.(interface {
-		Forge(ctx context.Context, source swarm.Source, section, kind, secret string) (*forge.Repository, error)
-	})
-	if !ok {
+	if u.m.updates.forges == nil {
 		return nil, errors.New("this manager does not open pull requests")
 	}
-	return forges.Forge(ctx, source, "image_updates", kind, token)
+	return u.m.updates.forges.Forge(ctx, source, "image_updates", kind, token)
 }
 
 func (u updateSources) Edit(

@@ -189,26 +189,26 @@ const measureTimeout = 2 * time.Minute
 
 // checkFreeSpace returns the total size of the volumes in bytes, or an error if the destination
 // does not have enough free space for them.
-func checkFreeSpace(ctx context.Context, view *store.View, agents volumeAgents, ids []swarm.VolumeID, from, to swarm.NodeID) (int64, error) {
+func (s *clusterState) checkFreeSpace(ctx context.Context, view *store.View, ids []swarm.VolumeID, from, to swarm.NodeID) (int64, error) {
 	ctx, stop := context.WithTimeout(ctx, measureTimeout)
 	defer stop()
 	total := int64(0)
 	for _, id := range ids {
-		size, _, err := agents.MeasureVolume(ctx, from, id)
+		size, _, err := s.agents.volumes.MeasureVolume(ctx, from, id)
 		if err != nil {
 			return 0, err
 		}
 		total += size
 	}
-	existing, free, err := agents.MeasureVolume(ctx, to, ids[0])
+	existing, free, err := s.agents.volumes.MeasureVolume(ctx, to, ids[0])
 	if err != nil {
 		return 0, err
 	}
 	if existing > 0 && !hasOldCopy(view, ids[0], to) {
 		return 0, fmt.Errorf("node %[1]s has files for volume %[2]s that the cluster has no record of; inspect them under volumes in its data directory, and delete them with `gitswarm volume rm %[2]s --node %[1]s`", hostname(view, to), ids[0].Shown())
 	}
-	if syncer, ok := agents.(volumes.Syncer); ok {
-		copies, _ := syncer.InspectStandby(ctx, to, ids) // an older node has none
+	if s.agents.sync != nil {
+		copies, _ := s.agents.sync.InspectStandby(ctx, to, ids) // an older node has none
 		for _, standby := range copies {
 			if !standby.Promoted {
 				free += standby.Size

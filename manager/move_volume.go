@@ -26,12 +26,11 @@ var errNoMoves = errors.New("this manager is not configured to copy volumes betw
 
 // moveVolumes runs the volume migration controller for one leader term.
 func (l *leader) moveVolumes(ctx context.Context) error {
-	agents, ok := l.config.Agents.(volumeAgents)
-	if !ok {
+	if l.agents.volumes == nil {
 		return nil
 	}
 	return volumes.New(volumes.Config{
-		Store: l.store, Agents: agents, Users: l.mountedOn, Log: l.log, Prepare: l.prepareMove, Arriving: l.reviveOnSwitchover,
+		Store: l.store, Agents: l.agents.volumes, Users: l.mountedOn, Log: l.log, Prepare: l.prepareMove, Arriving: l.reviveOnSwitchover,
 		Contents: l.content,
 	}).Run(ctx)
 }
@@ -45,8 +44,7 @@ func (m *Manager) MoveVolume(ctx context.Context, id swarm.VolumeID, from, to sw
 
 // beginMove runs the pre-flight checks for a volume move and proposes it. Slot 0 moves the whole copy.
 func (m *Manager) beginMove(ctx context.Context, id swarm.VolumeID, slot int, from, to swarm.NodeID, by string) ([]swarm.VolumeID, error) {
-	agents, ok := m.config.Agents.(volumeAgents)
-	if !ok {
+	if m.agents.volumes == nil {
 		return nil, errNoMoves
 	}
 	view := m.store.View()
@@ -58,7 +56,7 @@ func (m *Manager) beginMove(ctx context.Context, id swarm.VolumeID, slot int, fr
 	if err != nil {
 		return nil, err
 	}
-	move.Size, err = checkFreeSpace(ctx, view, agents, move.Volumes, volume.Node, to)
+	move.Size, err = m.checkFreeSpace(ctx, view, move.Volumes, volume.Node, to)
 	if err == nil {
 		err = m.pullImages(ctx, view, users, to)
 	}
@@ -88,9 +86,7 @@ func (c *moveClock) next(now time.Time) time.Time {
 
 // canSync reports whether the nodes can copy volumes to each other while services run.
 func (s *clusterState) canSync(view *store.View, nodes ...swarm.NodeID) bool {
-	_, syncs := s.config.Agents.(volumes.Syncer)
-	_, moves := s.config.Agents.(volumeAgents)
-	return syncs && moves && s.store.Speaks(swarm.RecoveryLevel) && !slices.ContainsFunc(nodes, func(id swarm.NodeID) bool {
+	return s.agents.sync != nil && s.agents.volumes != nil && s.store.Speaks(swarm.RecoveryLevel) && !slices.ContainsFunc(nodes, func(id swarm.NodeID) bool {
 		node, _ := view.Node(id)
 		return node.Description.Level < swarm.RecoveryLevel
 	})
@@ -154,15 +150,14 @@ func (s *clusterState) pullImages(ctx context.Context, view *store.View, tasks [
 }
 
 func (s *clusterState) pullImage(ctx context.Context, node swarm.NodeID, service swarm.Service) error {
-	agents, ok := s.config.Agents.(volumeAgents)
-	if !ok {
+	if s.agents.volumes == nil {
 		return errNoMoves
 	}
 	access, err := RegistryAccess(s.store, s.blobs)(ctx, swarm.RegistryOf(service.Task.Image))
 	if err != nil {
 		return err
 	}
-	return agents.Pull(ctx, node, swarm.PullRequest{Image: service.Task.Image, Manifest: service.Task.Manifest, Access: access})
+	return s.agents.volumes.Pull(ctx, node, swarm.PullRequest{Image: service.Task.Image, Manifest: service.Task.Manifest, Access: access})
 }
 
 // StopMove cancels a volume move. The volume's services run on its current node.

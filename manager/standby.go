@@ -19,22 +19,18 @@ import (
 
 // keepStandbyCopies runs the standby controller for one leader term.
 func (l *leader) keepStandbyCopies(ctx context.Context) error {
-	agents, ok := l.config.Agents.(standby.Agents)
-	if !ok {
+	if l.agents.standby == nil {
 		return nil
 	}
-	config := l.standbyConfig()
-	config.Agents = agents
-	controller := standby.New(config)
+	controller := standby.New(l.standbyConfig())
 	l.standby.Store(controller)
 	defer l.standby.CompareAndSwap(controller, nil)
 	return controller.Run(ctx)
 }
 
-// standbyConfig returns the standby controller's dependencies, except for Agents.
 func (s *clusterState) standbyConfig() standby.Config {
 	return standby.Config{
-		Store: s.store, Content: s.content, Log: s.log,
+		Store: s.store, Agents: s.agents.standby, Content: s.content, Log: s.log,
 		Users: s.mountedOn, Writes: s.writesTo, Spec: s.specOf, Unsuited: s.unsuitedFor, Pull: s.pullImage,
 	}
 }
@@ -237,8 +233,8 @@ func (m *Manager) removeStray(ctx context.Context, view *store.View, id swarm.Vo
 // it returns.
 func (m *Manager) removeStandby(ctx context.Context, volume swarm.KeptVolume, by string) error {
 	ids := []swarm.VolumeID{volume.ID}
-	if agents, ok := m.config.Agents.(standby.Agents); ok && !isLost(m.store.View(), volume.Standby.Node) {
-		if err := agents.RemoveStandby(ctx, volume.Standby.Node, ids); err != nil {
+	if m.agents.standby != nil && !isLost(m.store.View(), volume.Standby.Node) {
+		if err := m.agents.standby.RemoveStandby(ctx, volume.Standby.Node, ids); err != nil {
 			return err
 		}
 	}

@@ -30,6 +30,7 @@ const contentCacheSize = 4000
 // registries and the state derived from them.
 type clusterState struct {
 	config   Config
+	agents   agents
 	store    *store.Store
 	blobs    *blobs.Blobs
 	registry *registry.Client
@@ -69,6 +70,7 @@ func newClusterState(config Config) (*clusterState, error) {
 		return nil, fmt.Errorf("create stack cache: %w", err)
 	}
 	s := &clusterState{allocating: make(lock, 1), admitting: make(lock, 1), config: config, store: config.Store, blobs: config.Blobs, registry: config.Registry, contents: contents, log: config.Log}
+	s.agents = adaptAgents(config.Agents)
 	s.placer = placement.New(placement.Config{Store: config.Store, Pool: config.Pool, Claims: s.claimsOf, Accepted: s.acceptedStacks})
 	s.images = s.newImageController()
 	return s, nil
