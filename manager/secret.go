@@ -18,6 +18,8 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
+var _ compose.Opener = sopsTree{}
+
 // Secrets decrypts repository files that are encrypted for the cluster, and resolves external
 // secrets.
 type Secrets interface {

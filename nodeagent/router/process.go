@@ -94,6 +94,8 @@ func (s *Server) Leave() map[string]supervisor.Socket {
 	return nil
 }
 
+var _ supervisor.Stayer = (*Server)(nil)
+
 // Stays is a marker method. It indicates that the process keeps its connections while draining and
 // therefore still needs table updates.
 func (s *Server) Stays() {}
