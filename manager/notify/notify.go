@@ -55,8 +55,8 @@ type Config struct {
 // A Notifier sends notifications while its manager is the leader.
 type Notifier struct {
 	Config
-	changed chan struct{} // capacity 1; wakes the Lead loop
-	tracker news.Tracker  // only used by evaluate
+	changed controller.Signal
+	tracker news.Tracker // only used by evaluate
 
 	heartbeatAdded controller.Signal
 
@@ -80,7 +80,7 @@ func New(config Config) *Notifier {
 	}
 	config.Client = &retryafter.Transport{Inner: config.Client}
 	return &Notifier{
-		Config: config, changed: make(chan struct{}, 1), heartbeatAdded: controller.NewSignal(),
+		Config: config, changed: controller.NewSignal(), heartbeatAdded: controller.NewSignal(),
 		deliveries: make(map[string]*deliveryState),
 	}
 }
@@ -104,26 +104,19 @@ func (n *Notifier) LeadWith(ctx context.Context, contents Contents) error {
 	}()
 
 	wg.Go(func() { n.runHeartbeats(ctx) })
-	sub := n.Store.Subscribe()
-	defer sub.Close()
 	_ = sleep.For(ctx, startupDelay) // the previous leader may still be recording a delivery
-	for ctx.Err() == nil {
-		_, changed := sub.Take()
-		var recheckC <-chan time.Time
-		began := time.Now()
-		if nextRun := n.evaluate(ctx, sendCtx, contents, &wg); !nextRun.IsZero() {
-			recheckC = time.After(nextRun.Sub(n.Store.Now()))
+	var rested time.Time
+	reconcile := func(ctx context.Context, _ controller.Request) (time.Time, error) {
+		began := n.Store.Now()
+		if began.Before(rested) {
+			return rested.Add(-debounce), nil
 		}
-		pause := max(debounce, min(10*time.Since(began), checkInterval)) // bounds the CPU share in a large cluster
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		case <-n.changed:
-		case <-recheckC:
-		}
-		_ = sleep.For(ctx, pause) // the loop condition handles cancellation
+		nextRun := n.evaluate(ctx, sendCtx, contents, &wg)
+		ended := n.Store.Now()
+		rested = ended.Add(min(10*ended.Sub(began), checkInterval)) // bounds the CPU share in a large cluster
+		return nextRun, nil
 	}
-	return nil
+	return controller.Run(ctx, n.Log, controller.Controller{Name: "alerts", Store: n.Store, Wake: n.changed, Debounce: debounce, Reconcile: reconcile})
 }
 
 // evaluate queues new notifications and starts the deliveries that are due. It returns when to call
@@ -228,10 +221,7 @@ func (n *Notifier) deliver(ctx context.Context, r swarm.Receiver, state *deliver
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	state.inFlight = false
-	select {
-	case n.changed <- struct{}{}:
-	default:
-	}
+	n.changed.Notify()
 	now := n.Store.Now()
 	if err == nil {
 		*state = deliveryState{sent: append(state.sent[max(len(state.sent)-10, 0):], now)}

@@ -68,10 +68,7 @@ func (n *Notifier) RemoveReceiver(ctx context.Context, name, by string) error {
 
 func (n *Notifier) propose(ctx context.Context, c store.Command) error {
 	_, err := n.Store.Propose(ctx, c)
-	select {
-	case n.changed <- struct{}{}:
-	default:
-	}
+	n.changed.Notify()
 	return err
 }
 
