@@ -89,6 +89,9 @@ func withCertificate(issuer string, daysLeft int, failure string) problemScenari
 
 // problemScenarios needs an entry for every code.
 var problemScenarios = map[status.Code]problemScenario{
+	"controller-failing": always(func(c *problemCluster) {
+		c.Controllers = []status.FailingController{{Name: "stacks", Item: "shop", Error: "input/output error"}}
+	}),
 	// Nodes and the network.
 	"node-down":       always(func(c *problemCluster) { c.lose(3) }),
 	"node-off":        always(func(c *problemCluster) { c.lose(3).Availability = swarm.NodeDrained }),

@@ -325,7 +325,7 @@ func TestAStackThatWaitsForItsImageGoesOnWhateverIsAnsweredMeanwhile(t *testing.
 	s.healthy("blog")
 	s.synced() // an answer without news
 	version := s.record("shop").Version
-	for range 3 { // one retry can be queued, so the third call returns after the first retry has ended
+	for range 4 { // two retries can be queued, so the fourth call returns after the first retry has ended
 		must(t, s.manager.watches.Retry(t.Context(), s.source))
 	}
 	if now := s.record("shop").Version; now != version {

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/kv/operator"
 	kvserver "github.com/gitswarm/gitswarm/internal/kv/server"
 	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
@@ -66,12 +67,14 @@ type Parts struct {
 	Previews   *pullrequests.Runner
 	KV         *kvserver.Server
 
+	Controllers *controller.Monitor
+
 	log *slog.Logger
 }
 
 // Manager opens and wires a manager's components. On error, it closes the ones it has opened.
 func Manager(c Config) (_ *Parts, err error) {
-	p := &Parts{Peers: peers.New(c.Peers), log: cmp.Or(c.Log, slog.New(slog.DiscardHandler))}
+	p := &Parts{Peers: peers.New(c.Peers), Controllers: new(controller.Monitor), log: cmp.Or(c.Log, slog.New(slog.DiscardHandler))}
 	defer func() {
 		if err != nil {
 			p.Close()
@@ -174,7 +177,7 @@ func (p *Parts) Run(ctx context.Context, s ServeConfig) error {
 
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return p.waitForStoreFailure(ctx) })
-	group.Go(func() error { p.Leader.Run(ctx); return nil })
+	group.Go(func() error { p.Leader.Run(p.Controllers.Observe(ctx)); return nil })
 	group.Go(func() error { return p.Dispatcher.Run(ctx) })
 	group.Go(func() error { return p.KV.Run(ctx) })
 	group.Go(func() error { p.Peers.Seek(ctx, p.Store, s.Seek); return nil })

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -78,9 +78,19 @@ func (b *bench) logged() int {
 	return len(b.lines)
 }
 
-func (b *bench) status(name string) Status {
-	all := b.Status()
-	return all[slices.IndexFunc(all, func(s Status) bool { return s.Name == name })]
+type outcome struct {
+	Counters
+	status.FailingController
+}
+
+func (b *bench) status(name string) outcome {
+	s := outcome{Counters: b.Counters()[name]}
+	for _, c := range b.Failing() {
+		if c.Name == name {
+			s.FailingController = c
+		}
+	}
+	return s
 }
 
 // failing returns a controller whose passes fail with the error in cause.
@@ -244,11 +254,11 @@ func TestItemsOfAPassFailIndependently(t *testing.T) {
 			return nil
 		}))
 		b.after(10*time.Second, "shop@0s shop@1s shop@3s shop@7s")
-		if time.Sleep(time.Minute); b.status("items").Key != "shop" {
+		if time.Sleep(time.Minute); b.status("items").Item != "shop" {
 			b.Errorf("got %+v", b.status("items"))
 		}
 		gone.Store(true)
-		if time.Sleep(2 * forgetAfter); b.status("items").Key != "" {
+		if time.Sleep(2 * forgetAfter); b.status("items").Item != "" {
 			b.Errorf("an item that is no longer retried still fails: %+v", b.status("items"))
 		}
 	})

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // A key is failing once it has failed this often in a row, for this long.
@@ -38,32 +40,36 @@ func (m *Monitor) statsOf(name string) *stats {
 	return s.(*stats)
 }
 
-// Status is the state of a controller.
-type Status struct {
-	Name               string
+// Counters are the totals of a controller on this manager.
+type Counters struct {
 	Reconciles, Errors int64
 	Busy               time.Duration // spent in Reconcile
-
-	// These describe the key that has been failing longest. They are zero if none is failing.
-	Key, Error string
-	Since      time.Time
 }
 
-// Status returns the state of each controller that has run on this manager, sorted by name.
-func (m *Monitor) Status() (all []Status) {
+// Counters returns the totals of each controller that has run, by name.
+func (m *Monitor) Counters() map[string]Counters {
+	all := make(map[string]Counters)
 	for name, value := range m.byName.Range {
 		s := value.(*stats)
-		status := Status{Name: name.(string), Reconciles: s.reconciles.Load(), Errors: s.errors.Load(), Busy: time.Duration(s.busy.Load())}
+		all[name.(string)] = Counters{s.reconciles.Load(), s.errors.Load(), time.Duration(s.busy.Load())}
+	}
+	return all
+}
+
+// Failing returns the controllers that keep failing, sorted by name, each with the key that began first.
+func (m *Monitor) Failing() (all []status.FailingController) {
+	for name, value := range m.byName.Range {
+		s := value.(*stats)
 		s.failures.mu.Lock()
 		for key, f := range s.failures.failures {
-			first := status.Key == "" || cmp.Or(f.since.Compare(status.Since), strings.Compare(key, status.Key)) < 0
-			if first && f.count >= failingCount && time.Since(f.since) >= failingTime && !f.forgotten() && !s.explained.Load() {
-				status.Key, status.Error, status.Since = key, f.message, f.since
+			if f.count >= failingCount && time.Since(f.since) >= failingTime && !f.forgotten() && !s.explained.Load() {
+				all = append(all, status.FailingController{Name: name.(string), Item: strings.TrimPrefix(key, All), Error: f.message, Since: f.since})
 			}
 		}
 		s.failures.mu.Unlock()
-		all = append(all, status)
 	}
-	slices.SortFunc(all, func(a, b Status) int { return strings.Compare(a.Name, b.Name) })
-	return all
+	slices.SortFunc(all, func(a, b status.FailingController) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), a.Since.Compare(b.Since), strings.Compare(a.Item, b.Item))
+	})
+	return slices.CompactFunc(all, func(a, b status.FailingController) bool { return a.Name == b.Name })
 }

@@ -31,6 +31,9 @@ func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 		NextWindow: func(rules *swarm.DeployRules) time.Time { return holds.NextWindow(rules, time.Now()) },
 	}}
 	snap.TLSHosts = s.TLSHosts
+	if s.Controllers != nil {
+		snap.Controllers = s.Controllers()
+	}
 	if s.Behind != nil {
 		snap.NextRun = cron.NextBehind(s.Behind())
 	}

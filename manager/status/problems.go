@@ -77,6 +77,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.certificateProblems(),
 		s.overlapProblems(),
 		s.floatingIPProblems(),
+		s.controllerProblems(),
 		s.sourceProblems(),
 		s.stackProblems(stacks),
 		s.redundancyProblems(),

@@ -48,6 +48,8 @@ type Snapshot struct {
 	Build    func(id string) (swarm.Build, bool) // optional
 	TLSHosts func() []TLSHost                    // optional; sorted by name
 
+	Controllers []FailingController // by name; only the leader knows them
+
 	steady bool // omit percentages and countdowns, so that a text changes only when the state does
 
 	FloatingIP swarm.FloatingIP
