@@ -100,6 +100,7 @@ func (m meters) Describe(to chan<- *prometheus.Desc) {
 	describeSwarm(to)
 	describeVolumes(to)
 	describeKV(to)
+	describeControllers(to)
 }
 
 // Collect implements prometheus.Collector.
@@ -200,6 +201,7 @@ func (m meters) ofStacks(to chan<- prometheus.Metric) {
 	counts := map[api.Runtime]int{api.RuntimeHealthy: 0, api.RuntimeDegraded: 0, api.RuntimeDown: 0, api.RuntimeUnknown: 0, api.RuntimeStopped: 0}
 	page := manager.api.Page(ctx)
 	collectProblems(to, page)
+	collectControllers(to, manager.Controllers.Counters())
 	collectVolumes(to, page)
 	collectImageCopies(to, page)
 	for _, stack := range page.Stacks {
