@@ -69,8 +69,8 @@
 // Only front ends depend on package api. The other packages take request and result types from
 // internal/control, and errors from manager/api/failure.
 //
-// DESIGN.md in this directory explains how nodes join, upgrade and leave. reconciler/DESIGN.md
-// explains rollouts.
+// DESIGN.md in this directory explains how controllers run, and how nodes join, upgrade and leave.
+// reconciler/DESIGN.md explains rollouts.
 //
 // # Failover
 //
