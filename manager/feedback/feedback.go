@@ -30,7 +30,7 @@ import (
 const (
 	debounceDelay  = time.Second      // store changes within this window are handled together
 	statusInterval = 10 * time.Second // poll interval during a rollout; some outcomes depend only on time
-	retryDelay     = time.Minute      // after a failed request
+	forgeBackoff   = time.Minute      // after a failed request
 )
 
 // Config holds the dependencies of a Reporter or Reviewer.
@@ -169,7 +169,7 @@ func (r *Reporter) updateStatus(ctx context.Context, source swarm.Source, rep *r
 	if busy := rep.rateLimit.observeRateLimit(err, time.Now()); err == nil {
 		return
 	} else if !busy {
-		rep.retryAt = time.Now().Add(retryDelay)
+		rep.retryAt = time.Now().Add(forgeBackoff)
 	}
 	r.Log.Warn("failed to report commit status; will retry", "source", source.ID, "revision", rep.head, "err", err)
 }

@@ -145,7 +145,7 @@ func TestFailedReportIsRecordedAndRetriedWithoutDuplicate(t *testing.T) {
 				h.forge.Refuse(nil)
 				h.fail("HTTP GET", nil)
 				h.take("HTTP")
-				advance(retryDelay - time.Second)
+				advance(forgeBackoff - time.Second)
 				h.wantCalls("HTTP")
 				advance(statusInterval + settle)
 				h.wantStatuses(head, pending)
@@ -175,7 +175,7 @@ func TestRateLimitPausesReportsAndIsNotAnError(t *testing.T) {
 
 		h.forge.Limit(0, time.Now().Add(20*time.Second))
 		h.finishRollout("shop", swarm.PhaseHealthy)
-		advance(20*time.Second + statusInterval + settle) // less than retryDelay
+		advance(20*time.Second + statusInterval + settle) // less than forgeBackoff
 		h.wantStatuses(second, pending, healthy)
 	})
 }

@@ -131,7 +131,7 @@ func (r *Reviewer) reconcile(ctx context.Context, source swarm.Source, repo *rep
 	if busy := repo.rateLimit.observeRateLimit(err, time.Now()); err == nil {
 		return
 	} else if !busy {
-		repo.retryAt = time.Now().Add(retryDelay)
+		repo.retryAt = time.Now().Add(forgeBackoff)
 	}
 	r.Log.Warn("failed to reconcile pull requests; will retry", "source", source.ID, "err", err)
 }

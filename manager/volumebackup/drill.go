@@ -84,7 +84,7 @@ func (t *term) reconcileDrills(ctx context.Context, targets []target) error {
 		if every == 0 && (!drillsAutomatically(record, s) || !t.Store.Speaks(swarm.EpochLevel)) {
 			continue
 		}
-		if tried, ok := t.drills.Load(s.volume); ok && now.Sub(tried.(time.Time)).Abs() < min(retryDelay, cmp.Or(every, retryDelay)) {
+		if tried, ok := t.drills.Load(s.volume); ok && now.Sub(tried.(time.Time)).Abs() < min(failureBackoff, cmp.Or(every, failureBackoff)) {
 			continue
 		}
 		backups := readableBackups(view, s.volume)

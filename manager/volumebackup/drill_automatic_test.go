@@ -116,7 +116,7 @@ func TestAutomaticDrillWaitsForRoom(t *testing.T) {
 		c.want("results without room", c.drillResults(), "-")
 
 		c.nodes.free.Store(1 << 30)
-		c.skip(retryDelay)
+		c.skip(failureBackoff)
 		c.advance(time.Minute)
 		c.want("results", c.drillResults(), "P")
 		c.want("skipped", c.history().Skipped, "")

@@ -13,7 +13,7 @@ import (
 // state and the current time are arguments.
 
 const (
-	retryDelay      = 15 * time.Minute // after a failure, unless the next scheduled run comes first
+	failureBackoff  = 15 * time.Minute // after a failure, unless the next scheduled run comes first
 	maxPostponement = 10 * time.Minute // before a backup that cannot start is recorded as failed
 )
 
@@ -53,7 +53,7 @@ func (s schedule) due(backups []swarm.Backup, since, now time.Time) time.Time {
 		return s.next(since)
 	}
 	last := backups[len(backups)-1]
-	next, retryAt := s.next(last.Began), last.Ended.Add(retryDelay)
+	next, retryAt := s.next(last.Began), last.Ended.Add(failureBackoff)
 	switch {
 	case !now.IsZero() && last.Began.After(now): // recorded by another cluster, whose clock was ahead
 		return now

@@ -40,7 +40,7 @@ func (t *term) relocate(ctx context.Context, volume swarm.VolumeID) error {
 			return nil
 		}
 		if err := t.moveBackup(ctx, view, b); err != nil {
-			t.retries.Record(key, err, retryDelay, retryDelay)
+			t.retries.Record(key, err, failureBackoff, failureBackoff)
 			return fmt.Errorf("move backup %s of volume %s off the volume's node: %w", b.ID, volume, err)
 		}
 		return nil

@@ -85,7 +85,7 @@ func (t *term) deleteCopies(ctx context.Context, view *store.View, b swarm.Backu
 		if locked, ok := errors.AsType[*offsite.LockedError](err); ok && locked.Until.After(t.Store.Now()) {
 			err = nil
 		} else if err != nil {
-			t.retries.Record(key, err, retryDelay, retryDelay)
+			t.retries.Record(key, err, failureBackoff, failureBackoff)
 		}
 	}
 	fileGone := t.deleteFile(ctx, view, b)

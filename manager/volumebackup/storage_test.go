@@ -67,7 +67,7 @@ func TestBackupBesideItsVolumeMovesWhenItCan(t *testing.T) {
 		c.want("file after a failed copy", c.get("n1/"+id), "rows")
 
 		c.fail("read", nil)
-		c.advance(retryDelay)
+		c.advance(failureBackoff)
 		c.want("node", c.lastBackup().Node, swarm.NodeID("n2"))
 		c.want("files", c.get("n1/"+id)+"|"+c.get("n2/"+id), "|rows")
 	})

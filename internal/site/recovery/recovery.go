@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	maxRunning  = 4 // concurrent restores; a new site often has a single node at first
-	maxFailures = 3 // of a volume's restores, before it is left to an operator
-	retryDelay  = 10 * time.Second
+	maxRunning     = 4 // concurrent restores; a new site often has a single node at first
+	maxFailures    = 3 // of a volume's restores, before it is left to an operator
+	restoreBackoff = 10 * time.Second
 	// refusalGrace is how long a restore may be refused before that is reported as a failure. An
 	// operation that was running when the state was backed up has to be aborted first.
 	refusalGrace = 30 * time.Second
@@ -250,7 +250,7 @@ func (in Input) attempt(v Facts, failed []swarm.Restore) (progress LostVolume, d
 		return LostVolume{State: Pending, Detail: "waiting for the image of its service"}, false
 	case in.Now.Before(in.Recovery.After):
 		return LostVolume{State: Pending, Detail: "waiting for its node to reconnect"}, false
-	case failures > 0 && in.Now.Sub(last.Since) < retryDelay:
+	case failures > 0 && in.Now.Sub(last.Since) < restoreBackoff:
 		return LostVolume{State: Pending, Detail: fmt.Sprintf("attempt %d of %d failed: %s", failures, maxFailures, last.Problem)}, false
 	case refusal.NoNode && slices.ContainsFunc(in.Nodes, func(n swarm.Node) bool { return n.State == swarm.NodeReady }):
 		return LostVolume{State: Waiting, Detail: refusal.Text, Remedy: "it is restored as soon as a suitable node joins: gitswarm token worker"}, true

@@ -20,7 +20,7 @@ import (
 const (
 	pollInterval    = 10 * time.Second // for changes of the cluster's state
 	recheckInterval = time.Minute      // for a stack that has not changed; served from the cache
-	retryDelay      = 5 * time.Minute  // after an error
+	failureBackoff  = 5 * time.Minute  // after an error
 	forgeInterval   = 10 * time.Minute // for the state of a pull request that needs no change
 	stackTimeout    = 10 * time.Minute
 )
@@ -124,7 +124,7 @@ func (c *Controller) reconcileAll(ctx context.Context, before map[target]schedul
 			s.version, s.phase, s.next = record.Version, record.Rollout.Phase, time.Now().Add(recheckInterval)
 			if err := c.reconcile(ctx, view, t, &s); err != nil && ctx.Err() == nil {
 				c.Log.Warn("failed to update images; will retry", "stack", t.stack, "err", err)
-				s.next = time.Now().Add(retryDelay)
+				s.next = time.Now().Add(failureBackoff)
 			}
 		}
 		schedules[t] = s

@@ -22,7 +22,7 @@ import (
 
 const (
 	stepSpacing   = 50 * time.Millisecond // changes within this time share a step
-	retryDelay    = time.Second
+	minRetryDelay = time.Second
 	maxRetryDelay = time.Minute
 	callTimeout   = 30 * time.Second // for requests to a node that transfer no files
 )
@@ -286,7 +286,7 @@ func (s *groupState) due(view *store.View, g Group) time.Time {
 	case s.action == actionSync:
 		return s.syncDue(view, g)
 	}
-	return s.ended.Add(backoff.Delay(retryDelay, maxRetryDelay, s.failures))
+	return s.ended.Add(backoff.Delay(minRetryDelay, maxRetryDelay, s.failures))
 }
 
 func (c *Controller) start(ctx context.Context, g Group, state *groupState) {

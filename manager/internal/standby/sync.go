@@ -69,9 +69,9 @@ func (s *groupState) syncDue(view *store.View, g Group) time.Time {
 	case failureOf(s.err) == swarm.SyncPauseTooLong && s.failures > 0 && !s.final: // each attempt freezes the service
 		return s.ended.Add(backoff.Delay(interval/4, interval, s.failures-1))
 	case s.failures > 0:
-		return s.ended.Add(backoff.Delay(retryDelay, min(interval, maxRetryDelay), s.failures-1))
+		return s.ended.Add(backoff.Delay(minRetryDelay, min(interval, maxRetryDelay), s.failures-1))
 	case s.final, taken.IsZero() || g.faulty() || g.any(swarm.KeptVolume.StandbyOutdated) || standby.Policy != g.Policy || standby.Waiting != "":
-		return s.ended.Add(retryDelay)
+		return s.ended.Add(minRetryDelay)
 	}
 	due := s.nextRoutineSync(taken, interval)
 	if node, _ := view.Node(standby.Node); !placement.TakesTasks(node) || standby.Problem != "" { // look for a better node
