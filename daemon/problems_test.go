@@ -216,6 +216,19 @@ func TestConsequenceThatOutlastsItsCauseGetsItsOwnAlert(t *testing.T) {
 	}
 }
 
+func TestCrashLoopDoesNotHideThatTheSiteIsDown(t *testing.T) {
+	leader := newAlertingLeader()
+	leader.watch(problemScenarios["crash-loop"].raise)
+	_, alerts := leader.watch(func(c *problemCluster) {
+		problemScenarios["crash-loop"].raise(c)
+		problemScenarios["stack-down"].raise(c)
+		c.task(len(c.Tasks["shop"]) - 1).Status.State = swarm.TaskFailed
+	})
+	if text := messageFor(swarm.Receiver{}, alerts); !strings.Contains(text, "stack shop is down") {
+		t.Errorf("got %q", text)
+	}
+}
+
 func TestProblemThatComesAndGoesAlertsOnce(t *testing.T) {
 	step := 0
 	_, alerts := newAlertingLeader().watch(func(c *problemCluster) {

@@ -145,10 +145,13 @@ func (e *evaluation) resolveMissing() {
 
 func (e *evaluation) changed(a *alert) bool { return !a.undecided && a.state != e.notified[a.key] }
 
-// causeOf returns the alert that covers a as a consequence, or nil.
+// causeOf returns the alert that covers a as a consequence, or nil. A warning never covers an outage.
 func (e *evaluation) causeOf(a *alert) *alert {
 	cause := e.byProblem[a.problem.Cause]
 	if !e.Coded || cause == nil || cause == a || cause.state == "" || cause.undecided || cause.problem.Severity == status.Info {
+		return nil
+	}
+	if outage := a.problem.Severity == status.Critical || a.Event == swarm.NewsDown; outage && cause.problem.Severity != status.Critical {
 		return nil
 	}
 	return cause

@@ -1,0 +1,52 @@
+package status
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/gitswarm/gitswarm/swarm"
+)
+
+func TestCrashLoopLastsUntilTheReplicaOutlivesItsCrashes(t *testing.T) {
+	for name, c := range map[string]struct {
+		crashes      int
+		run, running time.Duration // of each task that crashed, and of the current one
+		change       func(*swarm.Task)
+		want         bool
+	}{
+		"two crashes":           {crashes: 2, run: 12 * time.Second, running: 6 * time.Second},
+		"between two crashes":   {crashes: 3, run: 12 * time.Second, running: 6 * time.Second, want: true},
+		"stable":                {crashes: 3, run: 12 * time.Second, running: 30 * time.Second},
+		"every ten minutes":     {crashes: 3, run: 10 * time.Minute, running: 15 * time.Minute, want: true},
+		"every hour":            {crashes: 3, run: time.Hour, running: time.Minute},
+		"of an earlier version": {crashes: 3, run: time.Second, change: func(t *swarm.Task) { t.Spec = "earlier" }},
+		"clean exits":           {crashes: 3, run: time.Second, change: func(t *swarm.Task) { t.Status.State = swarm.TaskComplete }},
+		"stopped on purpose":    {crashes: 3, run: time.Second, change: func(t *swarm.Task) { t.Excused = "stopped by operator" }},
+	} {
+		e := newEstate()
+		current := &e.Tasks["shop"][0]
+		current.Created, current.Status.Healthy = noon.Add(-c.running), noon.Add(-c.running)
+		for i := range c.crashes {
+			task, ended := e.Tasks["shop"][0], noon.Add(-c.running-time.Duration(i)*c.run)
+			task.Created, task.Status = ended.Add(-c.run), swarm.TaskStatus{State: swarm.TaskFailed, Started: ended.Add(-c.run), Since: ended}
+			if c.change != nil {
+				c.change(&task)
+			}
+			e.Tasks["shop"] = append(e.Tasks["shop"], task)
+		}
+		page := New(e.Snapshot)
+		got := slices.ContainsFunc(page.Problems, func(p Problem) bool { return p.Code == codeCrashLoop })
+		if got != c.want || (page.Stacks[0].Runtime == RuntimeDegraded) != c.want {
+			t.Errorf("%s: the stack is %s with %+v", name, page.Stacks[0].Runtime, page.Problems)
+		}
+	}
+}
+
+func TestCycleOfCausesHidesNoProblem(t *testing.T) {
+	got := groupByCause([]Problem{{ID: "a", Cause: "b"}, {ID: "b", Cause: "a"}, {ID: "e", Cause: "d"}, {ID: "c"}, {ID: "d", Cause: "c"}})
+	want := []Problem{{ID: "a"}, {ID: "b"}, {ID: "c"}, {ID: "e", Cause: "c"}, {ID: "d", Cause: "c"}}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
