@@ -224,20 +224,15 @@ func (s *simulation) startFailure(view *store.View, task swarm.Task) string {
 
 // snapshot returns what package outage reads of a view, with the tasks of the given stacks.
 func (s *simulation) snapshot(ctx context.Context, view *store.View, now time.Time, stacks map[swarm.StackName]bool) status.Snapshot {
-	snapshot := status.Snapshot{
-		Now: now, Stacks: view.Stacks(), Nodes: view.Nodes(), Tasks: make(map[swarm.StackName][]swarm.Task),
-		Volumes: view.Volumes(), VolumeNames: view.VolumeNames(), Backups: view.Backups(), BackupTargets: view.BackupTargets(),
-		Images: view.ClusterImages(),
-		Content: func(digest swarm.Digest) (*swarm.Stack, bool) {
-			stack, err := s.content(ctx, digest)
-			if err != nil {
-				s.unreadable = fmt.Errorf("read revision %s: %w", digest, err)
-			}
-			return stack, stack != nil
-		},
-	}
-	for name := range stacks {
-		snapshot.Tasks[name] = view.Tasks(name)
+	snapshot := status.Read(view, now, func(digest swarm.Digest) (*swarm.Stack, error) {
+		stack, err := s.content(ctx, digest)
+		if err != nil {
+			s.unreadable = fmt.Errorf("read revision %s: %w", digest, err)
+		}
+		return stack, err
+	}, slices.Collect(maps.Keys(stacks))...)
+	if len(stacks) == 0 {
+		clear(snapshot.Tasks)
 	}
 	return snapshot
 }

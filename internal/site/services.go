@@ -36,19 +36,12 @@ func failingServices(view *store.View) (ids []swarm.ServiceID) {
 
 // services returns the services that do not serve yet, and whether an image is still on its way.
 func (t *term) services(ctx context.Context, view *store.View, record swarm.SiteRecovery) (lost []recovery.LostService, loading bool) {
-	snapshot := status.Snapshot{
-		Now: t.Store.Now(), Stacks: view.Stacks(), Nodes: view.Nodes(), Tasks: make(map[swarm.StackName][]swarm.Task),
-		Content: func(digest swarm.Digest) (*swarm.Stack, bool) {
-			stack, err := t.Content(ctx, digest)
-			return stack, err == nil && stack != nil
-		},
-	}
+	snapshot := status.Read(view, t.Store.Now(), func(digest swarm.Digest) (*swarm.Stack, error) { return t.Content(ctx, digest) })
 	images := make(map[swarm.ServiceID]recovery.Image)
 	for _, stack := range snapshot.Stacks {
 		if stack.Preview != nil || stack.Removing {
 			continue
 		}
-		snapshot.Tasks[stack.Name] = view.Tasks(stack.Name)
 		for _, digest := range status.Running(stack) {
 			content, known := snapshot.Content(digest)
 			for i := 0; known && i < len(content.Services); i++ {

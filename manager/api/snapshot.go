@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control/backend"
 	"github.com/gitswarm/gitswarm/internal/cron"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/internal/holds"
@@ -16,20 +17,13 @@ import (
 // see. It includes the tasks of the given stacks, or of all stacks if none are given.
 func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup {
 	view := s.View()
-	snap := lookup{Snapshot{
-		Now: later(view.Now(), time.Now()), Index: view.Index(),
-		Sources: view.Sources(), Stacks: view.Stacks(), Nodes: s.observedNodes(view),
-		Tasks: map[swarm.StackName][]swarm.Task{},
-		Ports: map[swarm.ServiceID][]swarm.Port{},
-		IPv6:  map[swarm.NetworkID]swarm.IPv6{}, Networks: view.Networks(), Endpoints: view.Endpoints(), Hosts: hostValidator(view),
-		Content: func(digest swarm.Digest) (*swarm.Stack, bool) {
-			stack, err := s.contents.load(ctx, digest)
-			return stack, err == nil
-		},
-		NextRun: cron.Next,
+	load := func(digest swarm.Digest) (*swarm.Stack, error) { return s.contents.load(ctx, digest) }
+	snap := status.Read(replicatedState{view, records(view), s.Backups}, later(view.Now(), time.Now()), load, stacks...)
 
-		NextWindow: func(rules *swarm.DeployRules) time.Time { return holds.NextWindow(rules, time.Now()) },
-	}}
+	// The rest is not replicated, or depends on the clock.
+	snap.Nodes, snap.Hosts, snap.Keyspaces = s.observedNodes(view), hostValidator(view), s.keyspaces(ctx)
+	snap.Tag, snap.NextRun = s.rollouts().Tag, cron.Next
+	snap.NextWindow = func(rules *swarm.DeployRules) time.Time { return holds.NextWindow(rules, time.Now()) }
 	snap.TLSHosts = s.TLSHosts
 	if s.Controllers != nil {
 		snap.Controllers = s.Controllers()
@@ -37,38 +31,33 @@ func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 	if s.Behind != nil {
 		snap.NextRun = cron.NextBehind(s.Behind())
 	}
-	snap.Tag = s.rollouts().Tag
-	snap.Volumes, snap.Rehearsal = view.Volumes(), s.cluster().Rehearsal
-	snap.SupersededBy = s.cluster().SupersededBy
-	snap.VolumeNames = records(view).VolumeNames()
-	snap.FloatingIP = s.cluster().FloatingIP
-	snap.Images = records(view).ClusterImages()
-	snap.Keyspaces = s.keyspaces(ctx)
-	snap.BackupTargets, snap.StateBackups = records(view).BackupTargets(), records(view).StateBackups()
-	snap.Build = records(view).Build
-	if s.Backups != nil {
-		snap.Backups, snap.Restores = s.Backups.Backups(), s.Backups.Restores()
-	}
 	if s.Managers != nil && s.leader() == s.Node {
 		snap.Members = s.Managers.Members()
 	}
-	if len(stacks) == 0 {
-		for _, record := range snap.Stacks {
-			stacks = append(stacks, record.Name)
-		}
+	return restrictTo(access.CallerOf(ctx), lookup{snap})
+}
+
+// replicatedState joins the interfaces over which Config spreads the replicated state.
+type replicatedState struct {
+	View
+	laterRecords
+	backups Backups // may be nil
+}
+
+type laterRecords = backend.View
+
+func (r replicatedState) Backups() []swarm.Backup {
+	if r.backups == nil {
+		return nil
 	}
-	for _, name := range stacks {
-		snap.Tasks[name] = view.Tasks(name)
+	return r.backups.Backups()
+}
+
+func (r replicatedState) Restores() []swarm.Restore {
+	if r.backups == nil {
+		return nil
 	}
-	for _, network := range snap.Networks {
-		if network.IPv6.Enabled {
-			snap.IPv6[network.ID] = network.IPv6
-		}
-	}
-	for _, endpoint := range snap.Endpoints {
-		snap.Ports[endpoint.Service] = endpoint.Ports
-	}
-	return restrictTo(access.CallerOf(ctx), snap)
+	return r.backups.Restores()
 }
 
 // later returns the cluster time or the local time, whichever is later. Ages cannot be computed

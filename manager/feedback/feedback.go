@@ -266,19 +266,14 @@ func (c Config) token(ctx context.Context, source swarm.Source, web *url.URL, ke
 func (r *Reporter) snapshot(ctx context.Context, source swarm.Source, contents func(context.Context, swarm.Digest) (*swarm.Stack, error)) status.Snapshot {
 	view := r.Store.View()
 	source, _ = view.Source(source.ID)
-	snap := status.Snapshot{
-		Now: view.Now(), Sources: []swarm.Source{source}, Nodes: view.Nodes(), Tasks: make(map[swarm.StackName][]swarm.Task),
-		Build: view.Build,
-		Content: func(digest swarm.Digest) (*swarm.Stack, bool) {
-			stack, err := contents(ctx, digest)
-			return stack, err == nil && stack != nil
-		},
-	}
-	for _, record := range view.Stacks() {
+	var records []swarm.StackRecord
+	var names []swarm.StackName
+	for record := range view.EachStack() {
 		if record.Source == source.ID {
-			snap.Stacks = append(snap.Stacks, record)
-			snap.Tasks[record.Name] = view.Tasks(record.Name)
+			records, names = append(records, *record), append(names, record.Name)
 		}
 	}
+	snap := status.Read(view, view.Now(), func(digest swarm.Digest) (*swarm.Stack, error) { return contents(ctx, digest) }, names...)
+	snap.Sources, snap.Stacks = []swarm.Source{source}, records
 	return snap
 }
