@@ -131,11 +131,15 @@ func (s *Store) hold(c *container, file heldFile) bool {
 	return true
 }
 
+// maxPause is about the CPU time that a file takes. On a busy node the work takes longer, and pausing
+// for as long would only lose lines.
+const maxPause = 100 * time.Millisecond
+
 // archiveBacklog archives one file of each container. It pauses for as long as it works, so that
-// containers cannot make the daemon use more than half a core.
+// containers cannot make the daemon use much more than half a core.
 func (s *Store) archiveBacklog(ctx context.Context) {
 	for _, c := range s.tracked() {
-		if start := time.Now(); s.archiveNext(c) && sleep.For(ctx, time.Since(start)) != nil {
+		if start := time.Now(); s.archiveNext(c) && sleep.For(ctx, min(time.Since(start), maxPause)) != nil {
 			return
 		}
 	}
