@@ -398,6 +398,10 @@ bench-images: setup ## a 500 MB image to five nodes, and idle memory, paired wit
 bench-mounts: setup ## directories of up to 100,000 files and 1 GB to three nodes, and a change of one file (needs root and 10 GB of disk; TREES=FILESxBYTES,…)
 	go run ./test/bench/mounts $(if $(TREES),-trees $(TREES))
 
+.PHONY: bench-logs
+bench-logs: setup ## a search of logs on three nodes, paired with zstdgrep, and a service that logs 10 MB/s (needs root and zstdgrep; LOGS_MB=1000)
+	go run ./test/bench/logs -size $(or $(LOGS_MB),1000) -rounds $(ROUNDS)
+
 .PHONY: bench-crowd
 bench-crowd: setup ## three managers with CROWD simulated agents (default 5000), and one change among 100 and 10,000 services (needs root)
 	go run ./test/bench/crowd -agents $(CROWD) -many 1000 -steady 60s
