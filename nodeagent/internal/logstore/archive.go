@@ -145,11 +145,14 @@ func (s *Store) archiveBacklog(ctx context.Context) {
 	}
 }
 
-// flush archives the files that are in the container's backlog now.
+// flush archives the files that are in the container's backlog now. It also waits for the one that has
+// left the backlog and is not yet a segment.
 func (s *Store) flush(c *container) {
+	c.archiving.Lock()
 	s.mu.Lock()
 	count := len(c.backlog)
 	s.mu.Unlock()
+	c.archiving.Unlock()
 	for range count {
 		s.archiveNext(c)
 	}
