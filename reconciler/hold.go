@@ -115,7 +115,7 @@ func (s *comparison) own(st *replica) target {
 			return target{def: def, generation: t.Generation, ends: t.Job, anywhere: true}
 		}
 	}
-	if t.staying() {
+	if t.staying() && !t.obsolete() {
 		def := swarm.Service{Spec: t.Spec}
 		return target{def: &def, generation: t.Generation, ends: t.Job, anywhere: true}
 	}

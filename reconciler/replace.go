@@ -12,6 +12,11 @@ import (
 // nothing, or something else, gets a new task; without, only what ended there
 // is restarted.
 func (s *changes) tend(st *replica, g target, fresh bool) {
+	for _, t := range st.tasks {
+		if t.obsolete() {
+			s.push(t, swarm.DesiredStop)
+		}
+	}
 	if g.def == nil {
 		s.pushGoers(st)
 		return

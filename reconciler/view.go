@@ -118,6 +118,14 @@ func (t *task) unplaced() bool {
 	return t.Status.Message != "" && (t.Node == "" && t.Status.State == swarm.TaskNew || t.Status.State == swarm.TaskRejected && t.Claims == nil)
 }
 
+// obsolete reports whether the task has no node yet and its definition was superseded. It cannot be
+// scheduled, because its volumes and constraints are no longer known.
+func (t *task) obsolete() bool {
+	sv := t.replica.service
+	defines := func(def *swarm.Service) bool { return def != nil && def.Spec == t.Spec }
+	return t.Node == "" && !defines(sv.want) && !defines(sv.to) && !defines(sv.from)
+}
+
 // environment reports whether the task ended, and its content is not to blame.
 func (t *task) environment() bool {
 	ended := t.Status.State == swarm.TaskFailed || t.Status.State == swarm.TaskRejected

@@ -57,7 +57,11 @@ func (p *Placer) placeTasks(view *store.View, stackView reconciler.View, decide 
 	}
 	wanted := make([]scheduler.Wanted, 0, len(pending))
 	for _, task := range pending {
-		wanted = append(wanted, wantedOf(view, stackView, task))
+		w := wantedOf(view, stackView, task)
+		if _, defined := ServiceOf(stackView, task); !defined && task.Run == nil { // its volumes and constraints are unknown
+			w.Blocked = "its revision was superseded"
+		}
+		wanted = append(wanted, w)
 	}
 	p.protectSpread(wanted, stackView, pending, decide.Decision.Desire)
 	placements, victims := p.occupancy.placeOver(wanted, stoppedFirst(stackView, created, pending[len(created):]))
