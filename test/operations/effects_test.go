@@ -33,6 +33,11 @@ var followUps = map[string]func(*world, *command){
 			w.data.destroy(c.target())
 		}
 	},
+	"volume backup": func(w *world, c *command) {
+		if c.exit == 1 && strings.Contains(c.text(), ": replica") { // the other replicas were backed up
+			w.data.noteBackup(c.target())
+		}
+	},
 	"volume release": func(w *world, c *command) {
 		if c.exit == 0 {
 			w.data.destroy(c.target())
