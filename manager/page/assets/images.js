@@ -1,10 +1,10 @@
 // Newer versions of the running images, like `gitswarm image outdated`.
-import { html, ExternalLink, StatusBadge, useState } from "./view.js";
+import { html, StatusBadge, useState } from "./view.js";
 import { getJSON } from "./ask.js";
 import { useQuery } from "./answer.js";
 import { ActionButton } from "./act.js";
 import { Operation } from "./operation.js";
-import { detail, linkTo, ListPage, Table } from "./list-page.js";
+import { detail, ExternalLink, linkTo, ListPage, Table } from "./list-page.js";
 
 const stackOf = (image) => image.service.split("/")[0];
 const newerKinds = (image) => ["patch", "minor", "major"].filter((kind) => image[kind]);

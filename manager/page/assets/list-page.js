@@ -67,3 +67,9 @@ export const Select = ({ label, value, options, onChange, disabled }) => html`<l
     ${options.map((option) => [option].flat()).map(([id, text = id]) => html`<option key=${id} value=${id}>${text}</option>`)}
   </select>
 </label>`;
+
+// ExternalLink links to a service's URL. Only http and https URLs become links.
+export function ExternalLink({ url }) {
+  const known = URL.canParse(url) && ["http:", "https:"].includes(new URL(url).protocol);
+  return known ? html`<a href=${url} rel="noreferrer" target="_blank">${url}</a>` : html`<span>${url}</span>`;
+}

@@ -1,8 +1,9 @@
 // Pull request previews, like `gitswarm preview ls`.
-import { html, ExternalLink, ErrorMessage, StatusBadge } from "./view.js";
+import { html, ErrorMessage, StatusBadge } from "./view.js";
 import { now, formatDuration } from "./time.js";
 import { Commit, PullRequest } from "./links.js";
 import { ActionButton } from "./act.js";
+import { ExternalLink } from "./list-page.js";
 import { usePolling } from "./answer.js";
 
 export function Previews() {

@@ -1,5 +1,5 @@
 // The repositories that the cluster follows, like `gitswarm source ls`, and their pending approvals.
-import { html, ExternalLink, StatusBadge, useTick } from "./view.js";
+import { html, StatusBadge, useTick } from "./view.js";
 import { live } from "./live.js";
 import { mutate } from "./ask.js";
 import { shortRevision } from "./time.js";
@@ -8,7 +8,7 @@ import { hasRole } from "./commands.js";
 import { Commit, repositoryURL } from "./links.js";
 import { Problems, selectProblems } from "./problems.js";
 import { Operation, OperatorsOnly } from "./operation.js";
-import { age, byName, Facts, linkTo, Notice, ListPage, sortedStacks } from "./list-page.js";
+import { age, byName, ExternalLink, Facts, linkTo, ListPage, Notice, sortedStacks } from "./list-page.js";
 
 const nameOf = (source) => source.environment ?? source.id;
 

@@ -112,9 +112,3 @@ export function useTick(seconds = 1) {
 // ErrorMessage shows a request error and its remedy.
 export const ErrorMessage = ({ problem }) => html`
   <p class="missing" role="alert">${problem.message}${problem.remedy && html` <span class="muted">→ ${problem.remedy}</span>`}</p>`;
-
-// ExternalLink links to a service's URL. Only http and https URLs become links.
-export function ExternalLink({ url }) {
-  const known = URL.canParse(url) && ["http:", "https:"].includes(new URL(url).protocol);
-  return known ? html`<a href=${url} rel="noreferrer" target="_blank">${url}</a>` : html`<span>${url}</span>`;
-}
