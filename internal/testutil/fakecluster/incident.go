@@ -47,7 +47,7 @@ func Incident(ctx context.Context) *Cluster {
 				case "db":
 					t.Node = dead.ID
 				case "worker":
-					t.Node = alive
+					t.Node, t.Restarts = alive, 3
 					t.Status = swarm.TaskStatus{State: swarm.TaskStarting, Since: died, Started: died, Message: "unhealthy: " + traceback}
 				}
 			})

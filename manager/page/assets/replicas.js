@@ -5,7 +5,7 @@ import { useQuery } from "./answer.js";
 import { live } from "./live.js";
 import { hasRole } from "./commands.js";
 import { Message } from "./message.js";
-import { ageOf, messageOf } from "./tasks.js";
+import { ageOf, messageOf, restartsOf } from "./tasks.js";
 
 const maxVisible = 24; // per service; the rest are collapsed
 const maxNarrow = 30; // characters of a message that fit on one line of a card
@@ -73,7 +73,7 @@ function Replica({ line: attempts, revision }) {
     <div><strong>${task.slot ? `${task.service.split("/")[1]}.${task.slot}` : task.hostname}</strong>
       ${task.slot > 0 && html`<span class="muted"> ${task.hostname ? `on ${task.hostname}` : "unassigned"}</span>`}
       <code class=${task.revision === revision ? "" : "muted"}>${shortRevision(task.revision)}</code></div>
-    <div><${StatusBadge} word=${task.state} /> <span class="muted">${[ageOf(task), task.desired !== "run" && task.desired].filter(Boolean).join(", ")}</span></div>
+    <div><${StatusBadge} word=${task.state} /> <span class="muted">${[ageOf(task), task.desired !== "run" && task.desired, restartsOf(task)].filter(Boolean).join(", ")}</span></div>
     ${task.state === "preparing" && task.pulled > 0 && html`<${ProgressBar} part=${task.pulled} of=${100} label="Image pull progress" />`}
     <${Message} text=${message} />
     ${monitorLeft > 0 && html`<p class="muted">monitoring, ${Math.ceil(monitorLeft / 1000)}s left</p>`}
