@@ -47,6 +47,11 @@ func TestDeadNode(t *testing.T) {
 			test(v)
 		})
 	}
+	on("", "it is one problem, and its recovery is on the first screen", testOneProblem)
+	on("stacks/store", "a stack shows the cause, and only its own consequences", func(v *visitor) {
+		v.waitFor(`[data-code="node-down"] ul`, "store/data is on m3")
+		v.expectNone("stack", ".problems a[href*=mail], .problems a[href*=billing]")
+	})
 	on("stacks/store", "graph cards show whole domains and tags", testGraphCards)
 	on("stacks/store", "a replica shows one line of a traceback", testTraceback)
 	on("stacks/store", "a stack has its variables, volumes and cron jobs", testStackTabs)
@@ -54,6 +59,20 @@ func TestDeadNode(t *testing.T) {
 		v.waitFor(".tasks", "store/db.1")
 		v.expectNone("node", ".outage, main .word.good")
 	})
+}
+
+func testOneProblem(v *visitor) {
+	v.atBothWidths(func() {
+		v.waitReadable(`[data-code="node-down"] > .problem`, "m3 down")
+		v.waitReadable(".headline", "api.1 exited 1 after 2s")
+		v.wait(stepTimeout, `((first) => first.innerText === "Recover volume" && first.getBoundingClientRect().bottom < innerHeight)(
+			document.querySelector("[data-code=node-down] ul .action"))`)
+	})
+	v.screenshot("page-incident")
+	v.wait(stepTimeout, `[...document.querySelectorAll(".problems > ul > li")].filter((each) => each.innerText.includes("m3")).length === 1`)
+	v.do(chromedp.Click(chromedp.CSS(`[data-code="node-down"] li > .plain`)))
+	v.waitFor(`[data-code="node-down"] ul`, "status-page")
+	v.checkAccessibility("consequences")
 }
 
 func testGraphCards(v *visitor) {
@@ -72,6 +91,7 @@ func testTraceback(v *visitor) {
 			return !card.innerText.includes("psycopg") && card.offsetWidth === card.parentNode.offsetWidth;
 		})()`)
 	})
+	v.waitFor(".replica.starting", "3 restarts")
 	v.do(chromedp.Click(chromedp.CSS(".replica summary")))
 	v.waitText("line 117, in connect\n    raise last_ex")
 	v.checkAccessibility("traceback")
