@@ -48,6 +48,7 @@ func TestDeadNode(t *testing.T) {
 		})
 	}
 	on("", "it is one problem, and its recovery is on the first screen", testOneProblem)
+	on("", "problems and services link to their logs", testLogLinks)
 	on("stacks/store", "a stack shows the cause, and only its own consequences", func(v *visitor) {
 		v.waitFor(`[data-code="node-down"] ul`, "store/data is on m3")
 		v.expectNone("stack", ".problems a[href*=mail], .problems a[href*=billing]")
@@ -73,6 +74,15 @@ func testOneProblem(v *visitor) {
 	v.do(chromedp.Click(chromedp.CSS(`[data-code="node-down"] li > .plain`)))
 	v.waitFor(`[data-code="node-down"] ul`, "status-page")
 	v.checkAccessibility("consequences")
+}
+
+func testLogLinks(v *visitor) {
+	v.click("View logs")
+	v.waitFor(".lines", "password authentication failed")
+	v.show("stacks/shop", "worker")
+	v.click("Logs of worker")
+	v.waitFor(".lines", "worker.1")
+	v.wait(stepTimeout, `!document.querySelector(".lines").innerText.includes("web.1")`)
 }
 
 func testGraphCards(v *visitor) {

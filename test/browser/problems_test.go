@@ -37,11 +37,12 @@ func TestProblemsNeedNoCodeOfTheirOwn(t *testing.T) {
 	v.login("operator")
 
 	v.subtest("every code is shown with its severity", testEveryCode)
-	v.subtest("a code of a later release is text", func(v *visitor) {
+	v.subtest("a code of a later release is text and links to its logs", func(v *visitor) {
 		v.showProblems("stacks/shop", status.Problem{
 			ID: "1", Code: hostileText, Kind: "NEW", Severity: status.Critical, Subject: hostileText, Text: hostileText, Command: hostileText,
 			Stack: "shop", Service: "shop/web", Since: time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC),
 		})
+		v.waitFor(`.problem:has(.bad) a[href="#/stacks/shop/logs/service=web&since=2026-03-01T11%3A55%3A00.000Z"]`, "Logs")
 		v.click("Details of " + hostileText)
 		v.waitFor(".details", hostileText+", critical since")
 		v.expectNone("problem", "main img, a[href^=javascript]")

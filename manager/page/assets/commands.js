@@ -26,14 +26,13 @@ const actions = [
 
 const links = [
   [/^logs --build (?:-f )?([^\s/]+)/, (name) => [`stacks/${name}/builds`, "View build"]],
-  [/^logs ([^\s/]+)\S*(?: --revision (\w+))?/, (name, revision) => [`stacks/${name}/logs${revision ? `/${revision}` : ""}`, "View logs"]],
   [/^(?:inspect|ps|status) ([^\s/]+)/, (name) => [`stacks/${name}`, "View stack"]],
   [/^node (?:inspect|ps) (\S+)/, (name) => [`machines/${name}`, "View node"]],
   [/^(?:route|cert) /, () => ["routes", "View domains"]],
   [/^volume (?:[a-z]+ )+([^\s/]+)\/(\S+)/, (name, volume) => [`volumes/${name}/${volume}`, "View volume"]],
   [/^volume /, () => ["volumes", "View volumes"]],
   [/^source /, () => ["sources", "View sources"]],
-  [/^env \w+ ([^\s/]+)/, (name) => [`variables/${name}`, "View variables"]],
+  [/^env \w+ ([^\s/]+)/, (name) => [`stacks/${name}/variables`, "View variables"]],
   [/^kv ls (\S+)/, (name) => [`stacks/${name}/keys`, "View keys"]],
   [/^preview ls/, () => ["previews", "View previews"]],
 ];
@@ -61,6 +60,12 @@ export function actionFor(command) {
 export function linkFor(command) {
   const [link, params] = find(links, command);
   return link?.(...params.map((item) => item && encodeURIComponent(item)));
+}
+
+// logsPath returns the path of the log view for STACK or STACK/SERVICE. Empty filters are omitted.
+export function logsPath(target, filters) {
+  const [stack, service] = target.split("/");
+  return `stacks/${encodeURIComponent(stack)}/logs/${new URLSearchParams(Object.entries({ service, ...filters }).filter(([, value]) => value))}`.replace(/\/$/, "");
 }
 
 const roles = ["viewer", "ci", "operator", "admin"];

@@ -3,9 +3,10 @@ import { html, Command, StatusBadge, summarize, useState } from "./view.js";
 import { live } from "./live.js";
 import { ago, formatDateTime } from "./time.js";
 import { ActionButton } from "./act.js";
-import { actionFor, linkFor } from "./commands.js";
+import { actionFor, linkFor, logsPath } from "./commands.js";
 
 const maxCauses = 5, maxConsequences = 3; // so that the stacks stay on the first screen
+const logsLead = 5 * 60_000; // milliseconds of logs from before a problem began
 const labels = { NODE: "Node", GIT: "Git", FAIL: "Failed", DENY: "Refused", DOWN: "Down", WARN: "Warning", ASK: "Approval", WAIT: "Waiting", HOLD: "On hold", ROLL: "Rolling" };
 const tones = { critical: "bad", warning: "wait", info: "calm" };
 
@@ -43,7 +44,7 @@ function Problem({ problem, of }) {
   const { kind, code, severity, since, subject, text, command = "", advice, consequences } = problem;
   const [open, setOpen] = useState(false);
   const action = actionFor(command), safe = action && !action.danger;
-  const [path, name] = pageFor(problem) ?? [];
+  const [path, name] = pageFor(problem) ?? [], logs = logsOf(problem);
   const here = location.hash === `#/${path}` || path === `stacks/${of}`;
   return html`<li data-code=${code} class=${severity}><div class="problem">
     <span><${StatusBadge} word=${kind} label=${kind === "DOWN" && severity === "warning" ? "Degraded" : labels[kind]} tone=${tones[severity]} /></span>
@@ -51,6 +52,7 @@ function Problem({ problem, of }) {
     <time class="muted" datetime=${since}>${ago(since)}</time>
     <div class="help">
       ${safe ? html`<${ActionButton} command=${command} />` : path && !here && html`<a class="action ${advice ? "main" : ""}" href="#/${path}">${name}</a>`}
+      ${logs && logs !== path && html`<a href="#/${logs}" aria-label="Logs for ${subject}">Logs</a>`}
       <button class="plain" aria-expanded=${open} aria-label="Details of ${subject}" onClick=${() => setOpen(!open)}>Details</button>
     </div>
     ${open && html`<div class="details">
@@ -61,6 +63,14 @@ function Problem({ problem, of }) {
   </div>${consequences?.length > 0 && html`<${List} problems=${consequences} of=${of} max=${maxConsequences} noun="consequences" />`}</li>`;
 }
 
+// logsOf returns the path of the logs that may explain a problem: those of the failed revision, or those since
+// shortly before the problem began.
+function logsOf(problem) {
+  const [, target = problem.service ?? stackOf(problem), revision] = /^gitswarm logs (\w\S*)(?: --revision (\w+))?/.exec(problem.command) ?? [];
+  const since = problem.since && !revision && new Date(Date.parse(problem.since) - logsLead).toISOString();
+  return target && logsPath(target, { revision, since });
+}
+
 // pageFor returns the path and link text of the page on which a problem can be examined or solved.
 function pageFor(problem) {
   const { subject, command = "", advice } = problem;
@@ -69,6 +79,7 @@ function pageFor(problem) {
   if (command.startsWith("gitswarm approve")) return [stack ? `${stack}/changes` : `plan/${encodeURIComponent(subject)}`, "Review"];
   const [, id, owner] = /^gitswarm logs ((\w[^\s/]*)\S*)/.exec(command) ?? [];
   if (live.stacks.get(owner)?.services.some((service) => service.id === id && service.starts)) return [`cron/${encodeURI(id)}`, "View job"];
+  if (id) return [logsOf(problem), "View logs"];
   return linkFor(command) ?? (stack ? [stack, "View stack"] : null);
 }
 

@@ -3,7 +3,7 @@ import { html, ProgressBar, ErrorMessage, useState, useTick, StatusBadge } from 
 import { now, shortRevision, formatDuration } from "./time.js";
 import { useQuery } from "./answer.js";
 import { live } from "./live.js";
-import { hasRole } from "./commands.js";
+import { hasRole, logsPath } from "./commands.js";
 import { Message } from "./message.js";
 import { ageOf, messageOf, restartsOf } from "./tasks.js";
 
@@ -29,6 +29,7 @@ function Service({ service, revision, tasks = [] }) {
       <span class="image muted">${service.image}</span>
       ${service.published && html`<span class="muted">${service.published.map((port) => port.text).join(", ")}</span>`}
       <span class="help actions">
+        <a href="#/${logsPath(service.id)}" aria-label="Logs of ${name}">Logs</a>
         ${!service.starts && html`<a href="#/stacks/${stack}/usage/${name}" aria-label="Metrics of ${name}">Metrics</a>`}
         ${service.starts && html`<a href="#/cron/${service.id}" aria-label="Runs of ${name}">Runs</a>`}
         ${hasRole(live.viewer, "operator", true) && tasks.some((task) => task.state === "healthy") && html`<a href="#/terminal/${service.id}" aria-label="Terminal in ${name}">Terminal</a>`}
