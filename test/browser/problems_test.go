@@ -48,7 +48,7 @@ func TestProblemsNeedNoCodeOfTheirOwn(t *testing.T) {
 		v.expectNone("problem", "main img, a[href^=javascript]")
 		v.checkAccessibility("problem")
 	})
-	v.subtest("no recovery is behind Show all", func(v *visitor) {
+	v.subtest("recoveries come first, then critical problems", func(v *visitor) {
 		var problems []status.Problem
 		for i := range 7 {
 			problems = append(problems, status.Problem{ID: fmt.Sprint("w", i), Kind: "NODE", Subject: fmt.Sprint("w", i)})
@@ -57,8 +57,10 @@ func TestProblemsNeedNoCodeOfTheirOwn(t *testing.T) {
 			volume := fmt.Sprint("shop/data", i)
 			problems = append(problems, status.Problem{ID: volume, Cause: "w6", Kind: "DOWN", Subject: volume, Advice: &status.Advice{}})
 		}
+		problems[5].Severity = status.Critical
 		v.showProblems("", problems...)
 		v.waitText("Show all 7 problems")
+		v.waitFor(".problems > ul > :nth-child(2)", "w5")
 		v.waitFor(`.problems > ul > :first-child a[href="#/volumes/shop/data4"]`, "Recover volume")
 	})
 	v.subtest("the problems of an older cluster are on their pages", func(v *visitor) {

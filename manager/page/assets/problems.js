@@ -29,11 +29,12 @@ export const Problems = ({ problems, of }) => problems.length > 0 && html`<secti
 </section>`;
 
 const needsDecision = ({ advice, consequences }) => Boolean(advice || consequences?.some(needsDecision));
+const urgency = (problem) => 2 * needsDecision(problem) + (problem.severity === "critical");
 
-// List puts the problems that offer a recovery first, and never hides them.
+// List puts the problems that offer a recovery first, and never hides them. Critical ones come next.
 function List({ problems, of, max, noun }) {
   const [all, setAll] = useState(false);
-  const shown = problems.toSorted((a, b) => needsDecision(b) - needsDecision(a)).filter((problem, i) => all || i < max || needsDecision(problem));
+  const shown = problems.toSorted((a, b) => urgency(b) - urgency(a)).filter((problem, i) => all || i < max || needsDecision(problem));
   return html`<ul>
     ${shown.map((problem) => html`<${Problem} key=${problem.id} problem=${problem} of=${of} />`)}
     ${shown.length < problems.length && html`<li><button class="plain" onClick=${() => setAll(true)}>Show all ${problems.length} ${noun}</button></li>`}
