@@ -1,10 +1,11 @@
 // The replicas of each service and their progress during a rolling update.
-import { html, ProgressBar, ErrorMessage, useState, useTick, StatusBadge } from "./view.js";
+import { html, ErrorMessage, useState, useTick, StatusBadge } from "./view.js";
 import { now, shortRevision, formatDuration } from "./time.js";
 import { useQuery } from "./answer.js";
 import { live } from "./live.js";
 import { hasRole, logsPath } from "./commands.js";
 import { Message } from "./message.js";
+import { ProgressBar } from "./rollout.js";
 import { ageOf, messageOf, restartsOf } from "./tasks.js";
 
 const maxVisible = 24; // per service; the rest are collapsed

@@ -1,10 +1,14 @@
 // The author and progress of the current rollout.
-import { html, ProgressBar, useTick } from "./view.js";
+import { html, useTick } from "./view.js";
 import { shortRevision, formatDuration } from "./time.js";
 import { attribution } from "./stacks.js";
 import { ActionButton } from "./act.js";
 
 const verbs = { progressing: "Rolling out", "rolling-back": "Rolling back", waiting: "Waiting to roll out", paused: "Paused at" };
+
+// ProgressBar shows progress as part out of a total.
+export const ProgressBar = ({ part, of, label }) => html`
+  <progress class="bar" value=${part} max=${of || 1} aria-label=${label}></progress>`;
 
 export function Rollout({ stack }) {
   const time = useTick();

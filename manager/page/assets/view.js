@@ -95,10 +95,6 @@ export function Command({ text }) {
   </span>`;
 }
 
-// ProgressBar shows progress as part out of a total.
-export const ProgressBar = ({ part, of, label }) => html`
-  <progress class="bar" value=${part} max=${of || 1} aria-label=${label}></progress>`;
-
 // useTick re-renders a component at the given interval and returns the current time.
 export function useTick(seconds = 1) {
   const [, tick] = useState(0);
