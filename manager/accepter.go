@@ -71,7 +71,7 @@ func (a *accepter) receive(ctx context.Context, report gitsync.Report) string {
 		return string(report.Source)
 	}
 	defer a.watches.Processed(report)
-	if err := a.accept(ctx, report); err != nil { // a success says nothing about a commit that keeps failing
+	if err := a.accept(ctx, report); err != nil { // a success must not hide a commit that keeps failing
 		controller.Report(ctx, string(report.Source), err)
 		return string(report.Source)
 	}

@@ -109,7 +109,7 @@ func TestDrainMovesVolumesDuringARollout(t *testing.T) {
 		})
 	})
 	if lines := s.drain("n1"); !slices.Equal(lines, []string{"moving shop/log and shop/store to w2"}) {
-		t.Fatalf("the drain says %q, want a move of both volumes", lines)
+		t.Fatalf("the drain reports %q, want a move of both volumes", lines)
 	}
 	d.servesFrom("w2", "rows")
 	if record, _ := s.config.Store.View().Stack("shop"); record.Rollout.Phase != swarm.PhaseProgressing {

@@ -1,4 +1,4 @@
-// Package controller runs the leader's control loops. A controller says what wakes it and how to
+// Package controller runs the leader's control loops. A controller declares what wakes it and how to
 // reconcile one key. This package owns the subscription, deadlines, backoff, lost leadership and
 // metrics. It stores nothing: progress belongs in the Raft log, where the next leader finds it.
 package controller
@@ -196,7 +196,7 @@ func (l *loop) reconcile(ctx context.Context, request Request, now func() time.T
 }
 
 // Report records the result of work on a key, and returns how long to wait before a retry, or zero if
-// there is no need to schedule one. The result of Reconcile is reported for it; call Report for the
+// none needs to be scheduled. The result of Reconcile is reported for it; call Report for the
 // items of a pass that fail independently. Outside a controller, as in a simulation, it records nothing.
 func Report(ctx context.Context, key string, err error) (retryAfter time.Duration) {
 	l, running := ctx.Value(loopKey{}).(*loop)

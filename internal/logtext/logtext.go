@@ -66,7 +66,7 @@ func (p *Printer) Print(data []byte) error {
 	return err
 }
 
-// printNotice reports once why lines are missing. It is no log line, so it is not part of the JSON.
+// printNotice reports once why lines are missing. It is not a log line, so it is not part of the JSON.
 func (p *Printer) printNotice(text string) error {
 	if p.noticed[text] {
 		return nil

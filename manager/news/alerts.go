@@ -39,7 +39,7 @@ type alert struct {
 type Alert struct {
 	swarm.Notification
 
-	cause *swarm.Notification // receivers that got this one have been told about the alert as its consequence
+	cause *swarm.Notification // receivers that got this one have received the alert as its consequence
 	late  bool                // only for those receivers, because the cause is resolved and the alert is not
 }
 

@@ -11,14 +11,14 @@ import (
 // Code identifies a kind of problem. Codes appear in JSON, alerts and metrics, so a released one never changes.
 type Code string
 
-// Severity says how urgently a problem needs a person.
+// Severity is how urgently a problem needs a person.
 type Severity string
 
 // The severities.
 const (
 	Critical Severity = "critical" // clients or data are affected, or soon will be
 	Warning  Severity = "warning"  // something failed or is at risk, but clients are still served
-	Info     Severity = "info"     // work in progress, or a state that somebody asked for
+	Info     Severity = "info"     // work in progress, or a state that an operator requested
 )
 
 // Definition describes a code. The troubleshooting reference is generated from the definitions.

@@ -55,7 +55,7 @@ var (
 	codeCommitWaiting = define(Definition{
 		Code: "commit-waiting", Kind: "WAIT", Severity: Warning, Event: swarm.NewsWaiting, Delay: WaitingAlertDelay,
 		Meaning: "A commit waits for an image, a secret, capacity, a port or another stack.",
-		Remedy:  "Provide what the message names. The rollout then starts by itself.",
+		Remedy:  "Provide what the message names. The rollout then starts automatically.",
 	})
 	codeCommitHeld = define(Definition{
 		Code: "commit-held", Kind: "WAIT", Severity: Info,
@@ -145,7 +145,7 @@ var (
 	codePlannedStop = define(Definition{
 		Code: "planned-stop", Kind: "WAIT", Severity: Info,
 		Meaning: "A service is stopped while its volume is backed up, restored or moved.",
-		Remedy:  "Wait. It starts again by itself.",
+		Remedy:  "Wait. It starts again automatically.",
 	})
 	codeAwaitingWriter = define(Definition{
 		Code: "awaiting-writer", Kind: "WAIT", Severity: Info,

@@ -61,7 +61,7 @@ func (s Snapshot) crashProblems(r swarm.StackRecord) (found []Problem) {
 	return found
 }
 
-// crashed reports whether a task ran and then failed by itself.
+// crashed reports whether a task ran and then failed without being asked to stop.
 func crashed(t swarm.Task) bool {
 	return t.Status.State == swarm.TaskFailed && endedByItself(t) && t.Status.Cause != swarm.CauseEnvironment
 }

@@ -16,7 +16,7 @@ var horizons = []struct{ within, trend time.Duration }{
 
 const (
 	// segments is the number of parts of a trend. The slowest part counts, so that one burst of
-	// writes, such as an image pull, is no trend.
+	// writes, such as an image pull, is not a trend.
 	segments = 4
 
 	// A forecast stays until it has been wrong by a factor of two for holdTime.

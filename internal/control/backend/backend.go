@@ -77,7 +77,7 @@ type Volumes interface {
 	StopMoveFrom(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) error
 	SyncVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID) (swarm.StandbyCopy, error)
 	FailOverVolume(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, options control.FailoverOptions, by string) (control.FailoverPlan, error)
-	// RemoveCopy deletes a standby copy or unrecorded files, and says which, or "" if the node has neither.
+	// RemoveCopy deletes a standby copy or unrecorded files, and returns which, or "" if the node has neither.
 	RemoveCopy(ctx context.Context, volume swarm.VolumeID, node swarm.NodeID, by string) (string, error)
 }
 

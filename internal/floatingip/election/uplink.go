@@ -26,7 +26,7 @@ type Uplink struct {
 }
 
 // outranks compares two nodes, because silence alone proves nothing: the network may ignore probes, or
-// be down for all nodes. A ping that the local node itself answered does not count, since the other
+// be down for all nodes. A ping that the local node itself replied to does not count, since the other
 // node's firewall may just not answer in return.
 func (u Uplink) outranks(local Local) bool {
 	lacks := func(own, others Probe) bool { return own == Silent && others == Responds }

@@ -11,7 +11,7 @@ import (
 // The report ends when the build has run freely for as long.
 const throttleReportAfter = time.Minute
 
-// throttleReport tells why the running build is slow. Throttles come and go within seconds, which is
+// throttleReport records why the running build is slow. Throttles come and go within seconds, which is
 // too often for the node's description.
 type throttleReport struct {
 	mu    sync.Mutex

@@ -58,7 +58,7 @@ func (c *cluster) measureSearch(ctx context.Context, out io.Writer) error {
 	if err := writers.Wait(); err != nil {
 		return err
 	}
-	// A query waits until the rotated files are archived, and says if any was lost.
+	// A query waits until the rotated files are archived, and reports if any was lost.
 	if text, err := c.run(ctx, "logs", "shop", "--grep", "no such line"); err != nil || text != "" {
 		return errors.Join(fmt.Errorf("the logs are incomplete: %s", text), err)
 	}
