@@ -51,7 +51,9 @@ func (w *world) checkWriters(s event) {
 		sameVolume := other.files() == s.files() && !strings.HasPrefix(s.volume, "/")
 		sameApplication := other.identity() == s.identity() || other.env["BUILT"]+s.env["BUILT"] == ""
 		deliberate := other.stack() == s.stack() && other.identity() != s.identity() // one Compose file says so
-		if isServer(s.container) && isServer(other) && sameApplication && (sameFiles || sameVolume) && !deliberate {
+		named := func(c container) bool { return strings.Contains(w.approved, "while "+c.service()+" does too") }
+		approved := s.isMember() && (named(other) || named(s.container)) // a known database is refused instead
+		if isServer(s.container) && isServer(other) && sameApplication && (sameFiles || sameVolume) && !deliberate && !approved {
 			w.fail("writers", "%s started on %s while %s was writing to it", s.id, s.volume, other.id)
 		}
 	}

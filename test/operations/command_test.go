@@ -191,6 +191,7 @@ func (w *world) noteMessage(text string) {
 func (w *world) noteConfirmation(c *command) {
 	if id := planID.FindString(strings.Join(c.operands, " ")); id != "" && c.exit != 1 {
 		w.data.confirm(w.messages[id])
+		w.approved += w.messages[id]
 	}
 	if (c.has("--yes") || c.has("--force")) && c.exit == 0 {
 		w.data.confirm(c.text())

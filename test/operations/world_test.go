@@ -50,6 +50,7 @@ type world struct {
 	proven    map[string]string            // the inputs with which a stack was last seen healthy
 	specs     map[string][]string          // of the containers that a service was last seen with
 	messages  map[string]string            // shown with each plan ID
+	approved  string                       // the messages of all approved plans
 	zones     map[string]string            // the label of each node
 	groups    map[string]string            // the quorum group that each service was last seen in
 	data      data
