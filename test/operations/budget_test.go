@@ -53,11 +53,13 @@ func (w *world) checkBudget() {
 			continue
 		}
 		w.counts["stops of members judged"]++
-		served := observation{running: append(stop.others, stop.container)}
 		for _, service := range sortedKeys(w.groups) {
 			serving := map[string]bool{}
-			for _, k := range served.of(service) {
-				serving[k.replica()] = true
+			for _, k := range append(stop.others, stop.container) {
+				// After a rollback across a rename, the container's environment has the stack's former name.
+				if k.service() == service || strings.HasPrefix(k.id, service+".") {
+					serving[strings.TrimSuffix(service+"."+k.slot, ".")] = true
+				}
 			}
 			if want := size(service, stop.group()); len(serving) < want {
 				w.fail("budget", "%s was stopped on %s while only %v of the %d replicas of %s served", stop.replica(), stop.node, sortedKeys(serving), want, service)
