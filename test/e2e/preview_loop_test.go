@@ -64,8 +64,8 @@ volumes: {data: {}}
 	stayedFlat(t, weights)
 }
 
-// daemonDirs lists the daemon's directories. It omits two that the daemon may create lazily: one
-// for the standby Compose loader and one for TLS keys.
+// daemonDirs lists the daemon's directories. It omits those that the daemon may create lazily: for
+// the standby Compose loader, for TLS keys, and for logs, which outlive their stacks.
 func (w *world) daemonDirs() (paths []string) {
 	w.t.Helper()
 	for _, root := range []string{w.Dir, w.RunDir} {
@@ -73,7 +73,7 @@ func (w *world) daemonDirs() (paths []string) {
 			if err != nil {
 				return nil // removed during the walk
 			}
-			if entry.Name() == "compose" || path == filepath.Join(w.RunDir, "hosts") {
+			if entry.Name() == "compose" || path == filepath.Join(w.RunDir, "hosts") || path == filepath.Join(w.Dir, "logs") {
 				return filepath.SkipDir
 			}
 			if entry.IsDir() {
