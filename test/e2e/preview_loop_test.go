@@ -73,7 +73,7 @@ func (w *world) daemonDirs() (paths []string) {
 			if err != nil {
 				return nil // removed during the walk
 			}
-			if entry.Name() == "compose" || path == filepath.Join(w.RunDir, "hosts") || path == filepath.Join(w.Dir, "logs") {
+			if entry.Name() == "compose" || path == filepath.Join(w.RunDir, "hosts") || path == filepath.Join(w.Dir, "data", "logs") {
 				return filepath.SkipDir
 			}
 			if entry.IsDir() {
