@@ -100,6 +100,11 @@ func containsAll(have, want []string) bool {
 
 // checkData verifies that no database has lost sight of its rows and no volume has lost any.
 func (w *world) checkData() {
+	for _, p := range w.before.status.Problems {
+		if p.Code == "restore-running" { // it waited for its quorum group, and can complete in any later step
+			w.data.destroy(p.Subject)
+		}
+	}
 	w.checkSources()
 	holders := map[string][]container{}
 	for _, c := range w.running {

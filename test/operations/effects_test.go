@@ -29,7 +29,7 @@ var followUps = map[string]func(*world, *command){
 		}
 	},
 	"volume restore": func(w *world, c *command) {
-		if c.exit == 0 || strings.Contains(c.text(), "the restore has to wait") { // it continues without its client
+		if c.exit == 0 {
 			w.data.destroy(c.target())
 		}
 	},
