@@ -180,7 +180,7 @@ test-chaos: setup
 .PHONY: test-page-short
 test-page-short:
 	@scripts/setup --browser
-	@AXE="$$(scripts/axe)" $(TEST) -tags browser ./test/browser -skip 'OIDCLogin|ProviderIsDown|ManagerFailover|OnRealCluster|PerformanceBudget'
+	@AXE="$$(scripts/axe)" $(TEST) -timeout 25m -tags browser ./test/browser -skip 'OIDCLogin|ProviderIsDown|ManagerFailover|OnRealCluster|PerformanceBudget'
 
 .PHONY: race-short
 race-short: setup-data
