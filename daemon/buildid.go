@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/build"
-	"github.com/gitswarm/gitswarm/internal/buildid"
+	"github.com/gitswarm/gitswarm/internal/util/build"
+	"github.com/gitswarm/gitswarm/internal/util/buildid"
 )
 
 // buildID returns a unique identifier for this binary: the content hash at the end of the Go build

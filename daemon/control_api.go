@@ -1,7 +1,7 @@
 package daemon
 
 import (
-	"github.com/gitswarm/gitswarm/internal/build"
+	"github.com/gitswarm/gitswarm/internal/util/build"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/backoff"
-	"github.com/gitswarm/gitswarm/internal/build"
 	"github.com/gitswarm/gitswarm/internal/crash"
+	"github.com/gitswarm/gitswarm/internal/util/backoff"
+	"github.com/gitswarm/gitswarm/internal/util/build"
 	"github.com/gitswarm/gitswarm/internal/wire"
 )
 

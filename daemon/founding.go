@@ -7,10 +7,10 @@ import (
 	"os"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/codec"
-	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/internal/util/codec"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/manager/cluster"
 	"github.com/gitswarm/gitswarm/nodeagent/network/addresses"
 	"github.com/gitswarm/gitswarm/swarm"

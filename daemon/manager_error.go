@@ -1,6 +1,6 @@
 package daemon
 
-import "github.com/gitswarm/gitswarm/internal/shorten"
+import "github.com/gitswarm/gitswarm/internal/util/shorten"
 
 const maxManagerError = 300 // bytes
 

@@ -7,9 +7,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/site/recovery"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 )
 
 // A rehearsal finds a host without volumes and backups, and leaves the host as it was. Whatever

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/security/identity"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -30,9 +30,9 @@ import (
 
 	"github.com/go-git/go-git/v5/plumbing"
 
-	"github.com/gitswarm/gitswarm/internal/netutil/dialguard"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/internal/testhook"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/dialguard"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -1,6 +1,6 @@
 package gitsync
 
-import "github.com/gitswarm/gitswarm/internal/fsutil/worktree"
+import "github.com/gitswarm/gitswarm/internal/util/fsutil/worktree"
 
 // Ignored returns a function that reports whether git ignores a path in the work tree at root.
 // Tracked files are never ignored. If root has no .git, nothing is.

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"syscall"
 
-	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
 )
 
 // guardedTransport goes to a source's host, and to other hosts that its server or its commits name

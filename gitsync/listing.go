@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

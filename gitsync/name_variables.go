@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/gitswarm/gitswarm/internal/interpolate"
+	"github.com/gitswarm/gitswarm/internal/util/interpolate"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

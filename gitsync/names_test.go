@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
 )
 
 func TestAListingMayComeFromAnyEditor(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 	"go.yaml.in/yaml/v4"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
-	"github.com/gitswarm/gitswarm/internal/yamlnode"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/yamlnode"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

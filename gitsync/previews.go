@@ -12,7 +12,7 @@ import (
 	"github.com/docker/go-units"
 	"go.yaml.in/yaml/v4"
 
-	"github.com/gitswarm/gitswarm/internal/duration"
+	"github.com/gitswarm/gitswarm/internal/util/duration"
 )
 
 // Previews is the previews section of gitswarm.yaml, which configures preview environments for pull

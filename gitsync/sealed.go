@@ -13,8 +13,8 @@ import (
 
 	"github.com/go-git/go-billy/v5"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 )
 
 // packContext says what is sealed here: packs and their indexes. An index names

@@ -17,7 +17,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing"
 
 	"github.com/gitswarm/gitswarm/gitsync/pack"
-	"github.com/gitswarm/gitswarm/internal/netutil/dialguard"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/dialguard"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

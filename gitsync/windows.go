@@ -6,7 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/gitswarm/gitswarm/internal/cron"
+	"github.com/gitswarm/gitswarm/internal/util/cron"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

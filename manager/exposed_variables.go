@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/gitswarm/gitswarm/internal/envfile"
+	"github.com/gitswarm/gitswarm/internal/util/envfile"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

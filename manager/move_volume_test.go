@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/errtext"
+	"github.com/gitswarm/gitswarm/internal/util/errtext"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -14,7 +14,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/controller"
-	"github.com/gitswarm/gitswarm/internal/cron"
+	"github.com/gitswarm/gitswarm/internal/util/cron"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/runs"
 	"github.com/gitswarm/gitswarm/manager/status"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/buildproto"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/builds"
 	"github.com/gitswarm/gitswarm/swarm"

@@ -5,8 +5,8 @@ import (
 	"log/slog"
 
 	"github.com/gitswarm/gitswarm/internal/buildproto"
-	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/testhook"
+	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/builds"
 	"github.com/gitswarm/gitswarm/nodeagent/network"

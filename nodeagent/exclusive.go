@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/nodeagent/converge"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/internal/security/secretspec"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/nodeagent/router"
 	"github.com/gitswarm/gitswarm/swarm"
 )

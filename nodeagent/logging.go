@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // logErrorPollInterval is how often log forwarding is checked for errors. Shorter outages are not

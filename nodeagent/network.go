@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/backoff"
+	"github.com/gitswarm/gitswarm/internal/util/backoff"
 	"github.com/gitswarm/gitswarm/nodeagent/converge"
 	"github.com/gitswarm/gitswarm/nodeagent/network"
 	"github.com/gitswarm/gitswarm/swarm"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 const oomPollInterval = 3 * time.Second

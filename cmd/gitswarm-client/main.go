@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gitswarm/gitswarm/internal/build"
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/grant"
 	"github.com/gitswarm/gitswarm/internal/cli/root"
+	"github.com/gitswarm/gitswarm/internal/util/build"
 )
 
 // version is the release, set by the linker: -X main.version=v1.2.3.

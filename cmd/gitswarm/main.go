@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/daemon"
-	"github.com/gitswarm/gitswarm/internal/build"
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/environment"
 	"github.com/gitswarm/gitswarm/internal/cli/policy"
@@ -23,6 +22,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli/validate"
 	"github.com/gitswarm/gitswarm/internal/migrate"
 	"github.com/gitswarm/gitswarm/internal/migrate/cutover"
+	"github.com/gitswarm/gitswarm/internal/util/build"
 )
 
 // version is the release, set by the linker: -X main.version=v1.2.3.

@@ -2,7 +2,7 @@ package doctor
 
 import (
 	"github.com/gitswarm/gitswarm/daemon/internal/pressure"
-	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"golang.org/x/sys/unix"
 )
 

@@ -3,7 +3,7 @@ package doctor
 import (
 	"testing"
 
-	"github.com/gitswarm/gitswarm/internal/bytesize"
+	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 )
 
 func TestLowSpaceMessage(t *testing.T) {

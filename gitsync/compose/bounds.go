@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/interpolate"
-	"github.com/gitswarm/gitswarm/internal/yamlnode"
+	"github.com/gitswarm/gitswarm/internal/util/interpolate"
+	"github.com/gitswarm/gitswarm/internal/util/yamlnode"
 	"github.com/gitswarm/gitswarm/swarm"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/inplace"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/interpolate"
+	"github.com/gitswarm/gitswarm/internal/util/interpolate"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

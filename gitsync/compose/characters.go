@@ -7,7 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
 )
 
 // decode is the text of a file that a person wrote.

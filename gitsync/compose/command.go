@@ -3,7 +3,7 @@ package compose
 import (
 	"slices"
 
-	"github.com/gitswarm/gitswarm/internal/shellwords"
+	"github.com/gitswarm/gitswarm/internal/util/shellwords"
 )
 
 // commandKeys are the keys of a service that are a list of words, or one text

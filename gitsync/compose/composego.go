@@ -10,7 +10,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose/gpus"
 	"github.com/gitswarm/gitswarm/gitsync/compose/inplace"
 	"github.com/gitswarm/gitswarm/gitsync/compose/keys"
-	"github.com/gitswarm/gitswarm/internal/interpolate"
+	"github.com/gitswarm/gitswarm/internal/util/interpolate"
 	"github.com/gitswarm/gitswarm/swarm"
 
 	"github.com/compose-spec/compose-go/v2/loader"

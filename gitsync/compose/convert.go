@@ -12,8 +12,8 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose/backup"
 	"github.com/gitswarm/gitswarm/gitsync/compose/schedules"
 	"github.com/gitswarm/gitswarm/gitsync/compose/volumes"
-	"github.com/gitswarm/gitswarm/internal/boolean"
-	"github.com/gitswarm/gitswarm/internal/duration"
+	"github.com/gitswarm/gitswarm/internal/util/boolean"
+	"github.com/gitswarm/gitswarm/internal/util/duration"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

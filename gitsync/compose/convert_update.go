@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/boolean"
-	"github.com/gitswarm/gitswarm/internal/duration"
+	"github.com/gitswarm/gitswarm/internal/util/boolean"
+	"github.com/gitswarm/gitswarm/internal/util/duration"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 	"github.com/gitswarm/gitswarm/gitsync/compose/keys"
 	"github.com/gitswarm/gitswarm/gitsync/sops"
-	"github.com/gitswarm/gitswarm/internal/interpolate"
+	"github.com/gitswarm/gitswarm/internal/util/interpolate"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

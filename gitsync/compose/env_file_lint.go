@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/envfile"
+	"github.com/gitswarm/gitswarm/internal/util/envfile"
 )
 
 // EnvLint selects warnings about plaintext env files. They are meant for the author of a change, so

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
-	"github.com/gitswarm/gitswarm/internal/envfile"
-	"github.com/gitswarm/gitswarm/internal/interpolate"
+	"github.com/gitswarm/gitswarm/internal/util/envfile"
+	"github.com/gitswarm/gitswarm/internal/util/interpolate"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/gitswarm/gitswarm/internal/yamlnode"
+	"github.com/gitswarm/gitswarm/internal/util/yamlnode"
 )
 
 // errorLocator finds the keys that make compose-go reject a project. compose-go reports one error

@@ -10,7 +10,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v4"
 
-	"github.com/gitswarm/gitswarm/internal/yamlnode"
+	"github.com/gitswarm/gitswarm/internal/util/yamlnode"
 )
 
 // checkDroppedValues reports values that compose-go would silently drop.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/distribution/reference"
-	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
 )
 
 // images refuses names that no registry can have.

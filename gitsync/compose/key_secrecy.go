@@ -7,7 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/gitswarm/gitswarm/internal/yamlnode"
+	"github.com/gitswarm/gitswarm/internal/util/yamlnode"
 )
 
 // A keyPath locates a scalar. Unlike a finding's rule, it is unambiguous if names contain dots.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/composetest"
-	"github.com/gitswarm/gitswarm/internal/sandbox"
+	"github.com/gitswarm/gitswarm/internal/util/sandbox"
 )
 
 // TestMain is also the main of the child: the tests load in the process that

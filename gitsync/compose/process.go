@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
-	"github.com/gitswarm/gitswarm/internal/bytesize"
-	"github.com/gitswarm/gitswarm/internal/sandbox"
+	"github.com/gitswarm/gitswarm/internal/util/bytesize"
+	"github.com/gitswarm/gitswarm/internal/util/sandbox"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
 )
 
 // ErrNotEncrypted indicates that a file was not encrypted by sops or age.

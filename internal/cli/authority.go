@@ -11,7 +11,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/gitswarm/gitswarm/internal/contexts"
+	"github.com/gitswarm/gitswarm/internal/cli/contexts"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 )

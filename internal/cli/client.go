@@ -18,9 +18,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/contexts"
+	"github.com/gitswarm/gitswarm/internal/cli/contexts"
 	"github.com/gitswarm/gitswarm/internal/control"
-	"github.com/gitswarm/gitswarm/internal/shorten"
+	"github.com/gitswarm/gitswarm/internal/util/shorten"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/api/forward"
 	"github.com/gitswarm/gitswarm/manager/api/frames"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/contexts"
+	"github.com/gitswarm/gitswarm/internal/cli/contexts"
 )
 
 // Commands that wait reconnect only after ErrUnreachable.

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/gitswarm/gitswarm/internal/contexts"
+	"github.com/gitswarm/gitswarm/internal/cli/contexts"
 	"github.com/gitswarm/gitswarm/internal/control"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/gitswarm/gitswarm/internal/sshconn"
+	"github.com/gitswarm/gitswarm/internal/cli/internal/sshconn"
 )
 
 // sshDialers maps an address to its *sshconn.Dialer. Many commands create several clients, which

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/internal/timers"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/timers"
 	"github.com/gitswarm/gitswarm/manager/store"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/backoff"
+	"github.com/gitswarm/gitswarm/internal/util/backoff"
 )
 
 // forgetAfter is how long a failure is kept once its retry is due. A key that is not retried is gone.

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/backoff"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/backoff"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 const (

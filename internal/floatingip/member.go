@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/floatingip/election"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

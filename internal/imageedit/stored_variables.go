@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
-	"github.com/gitswarm/gitswarm/internal/envfile"
+	"github.com/gitswarm/gitswarm/internal/util/envfile"
 )
 
 // storedVariables returns what the cluster adds to a stack's files.

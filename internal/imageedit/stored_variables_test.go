@@ -3,7 +3,7 @@ package imageedit
 import (
 	"testing"
 
-	"github.com/gitswarm/gitswarm/internal/interpolate"
+	"github.com/gitswarm/gitswarm/internal/util/interpolate"
 )
 
 func TestEveryRequiredVariableGetsAStandIn(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/boolean"
+	"github.com/gitswarm/gitswarm/internal/util/boolean"
 )
 
 // node is a JSON Schema of draft 7, the version that editors support best.

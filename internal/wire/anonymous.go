@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
-	"github.com/gitswarm/gitswarm/internal/netutil/clientkey"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/clientkey"
 )
 
 // Limits for connections without a client certificate. These are handled by a separate gRPC server

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/gitswarm/gitswarm/internal/security/identity"
-	"github.com/gitswarm/gitswarm/internal/shorten"
+	"github.com/gitswarm/gitswarm/internal/util/shorten"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	timespan "github.com/gitswarm/gitswarm/internal/duration"
+	timespan "github.com/gitswarm/gitswarm/internal/util/duration"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control/backend"
-	"github.com/gitswarm/gitswarm/internal/cron"
+	"github.com/gitswarm/gitswarm/internal/util/cron"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/internal/holds"
 	"github.com/gitswarm/gitswarm/manager/status"

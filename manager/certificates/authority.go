@@ -13,9 +13,9 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
-	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
-	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/internal/tokenbucket"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/tokenbucket"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

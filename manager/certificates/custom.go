@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -18,8 +18,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/gitswarm/gitswarm/internal/shellwords"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/shellwords"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 const (

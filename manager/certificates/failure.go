@@ -12,7 +12,7 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
-	"github.com/gitswarm/gitswarm/internal/shorten"
+	"github.com/gitswarm/gitswarm/internal/util/shorten"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // Follow reports whether every node that is up has applied the cluster state at the given Raft

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/gitswarm/gitswarm/internal/errtext"
+	"github.com/gitswarm/gitswarm/internal/util/errtext"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/swarm"
 )

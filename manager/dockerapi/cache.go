@@ -12,7 +12,7 @@ import (
 
 	docker "github.com/moby/moby/api/types/swarm"
 
-	"github.com/gitswarm/gitswarm/internal/codec"
+	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/manager/dockerapi/translate"
 	"github.com/gitswarm/gitswarm/manager/status"

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
 )
 
 // maxDoublings caps the exponential backoff at 32 minutes.

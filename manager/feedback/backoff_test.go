@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
-	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/manager/forge"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/forge"
 	"github.com/gitswarm/gitswarm/manager/reviews"
 	"github.com/gitswarm/gitswarm/swarm"

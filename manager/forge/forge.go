@@ -15,7 +15,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/shorten"
+	"github.com/gitswarm/gitswarm/internal/util/shorten"
 )
 
 // Commit states supported by all forges.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
 )
 
 const (

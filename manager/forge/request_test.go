@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/manager/forge/forgetest"
 )
 

@@ -18,10 +18,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/backoff"
 	"github.com/gitswarm/gitswarm/internal/controller"
-	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/backoff"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/news"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/dockerconfig"
+	"github.com/gitswarm/gitswarm/internal/util/dockerconfig"
 )
 
 // credentials are those of a docker config.json.

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/net/publicsuffix"
 
-	"github.com/gitswarm/gitswarm/internal/netutil/dialguard"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/dialguard"
 )
 
 // maxAnswer bounds what one answer may hold: manifests are limited to 4 MiB by

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/shellwords"
+	"github.com/gitswarm/gitswarm/internal/util/shellwords"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

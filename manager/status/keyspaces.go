@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/shorten"
+	"github.com/gitswarm/gitswarm/internal/util/shorten"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

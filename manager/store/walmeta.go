@@ -10,9 +10,9 @@ import (
 
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/gitswarm/gitswarm/internal/codec"
-	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/internal/util/codec"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 )
 
 // walMeta keeps what the log must know of its segments, and raft's term and

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/backoff"
+	"github.com/gitswarm/gitswarm/internal/util/backoff"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/cron"
+	"github.com/gitswarm/gitswarm/internal/util/cron"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"

@@ -12,7 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/tree"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/tree"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

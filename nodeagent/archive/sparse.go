@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/tree"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/tree"
 )
 
 // recordHoles is the PAX record that lists a sparse file's holes as byte ranges: "from-to,from-to".

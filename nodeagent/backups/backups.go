@@ -17,7 +17,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

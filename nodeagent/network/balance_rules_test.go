@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/gitswarm/gitswarm/internal/persistent"
+	"github.com/gitswarm/gitswarm/internal/util/persistent"
 	"github.com/gitswarm/gitswarm/nodeagent/network/dns"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/persistent"
+	"github.com/gitswarm/gitswarm/internal/util/persistent"
 )
 
 // addTunnel adds a VXLAN link that has nothing behind it yet.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/persistent"
+	"github.com/gitswarm/gitswarm/internal/util/persistent"
 	"github.com/gitswarm/gitswarm/nodeagent/network/connections"
 	"github.com/gitswarm/gitswarm/nodeagent/network/nft"
 )

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/persistent"
+	"github.com/gitswarm/gitswarm/internal/util/persistent"
 	"github.com/gitswarm/gitswarm/nodeagent/network/dns"
 	"github.com/gitswarm/gitswarm/nodeagent/network/nft"
 	"github.com/gitswarm/gitswarm/swarm"

@@ -14,8 +14,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

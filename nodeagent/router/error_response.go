@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/h2"
-	"github.com/gitswarm/gitswarm/internal/http1"
+	"github.com/gitswarm/gitswarm/internal/util/h2"
+	"github.com/gitswarm/gitswarm/internal/util/http1"
 )
 
 // errorResponse maps a proxy error to an HTTP response. A nil error means that no replica was

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/h2"
-	"github.com/gitswarm/gitswarm/internal/http1"
+	"github.com/gitswarm/gitswarm/internal/util/h2"
+	"github.com/gitswarm/gitswarm/internal/util/http1"
 )
 
 // exchange holds the state of one proxied request and its response.

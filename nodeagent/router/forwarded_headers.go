@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/http1"
+	"github.com/gitswarm/gitswarm/internal/util/http1"
 )
 
 // normalize parses the request target, determines the client IP and sets the X-Forwarded-* and

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/http1"
+	"github.com/gitswarm/gitswarm/internal/util/http1"
 )
 
 // writeInformational forwards a 1xx response. 100 Continue is skipped because sendContinue handles

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/gitswarm/gitswarm/internal/http1"
+	"github.com/gitswarm/gitswarm/internal/util/http1"
 )
 
 // tunnel handles a protocol upgrade such as WebSocket. It forwards the 101 response and copies data

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/h2"
-	"github.com/gitswarm/gitswarm/internal/http1"
+	"github.com/gitswarm/gitswarm/internal/util/h2"
+	"github.com/gitswarm/gitswarm/internal/util/http1"
 )
 
 // http2Client is a client connection that has selected HTTP/2.

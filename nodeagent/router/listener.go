@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/gitswarm/gitswarm/internal/netutil/clientkey"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/clientkey"
 )
 
 // frontend accepts and tracks client connections.

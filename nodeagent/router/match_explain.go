@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/http1"
+	"github.com/gitswarm/gitswarm/internal/util/http1"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -3,7 +3,7 @@ package router
 import (
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/http1"
+	"github.com/gitswarm/gitswarm/internal/util/http1"
 )
 
 // parseTarget splits a request target in origin form ("/a?b"), asterisk form ("*") or absolute form

@@ -9,7 +9,7 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 
-	"github.com/gitswarm/gitswarm/internal/http1"
+	"github.com/gitswarm/gitswarm/internal/util/http1"
 )
 
 // compress is the middleware that gzips compressible responses.

@@ -18,8 +18,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/http1"
-	"github.com/gitswarm/gitswarm/internal/netutil/dialguard"
+	"github.com/gitswarm/gitswarm/internal/util/http1"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/dialguard"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

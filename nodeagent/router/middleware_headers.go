@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/http1"
+	"github.com/gitswarm/gitswarm/internal/util/http1"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/netutil/clientkey"
-	"github.com/gitswarm/gitswarm/internal/tokenbucket"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/clientkey"
+	"github.com/gitswarm/gitswarm/internal/util/tokenbucket"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

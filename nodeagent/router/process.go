@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/codec"
-	"github.com/gitswarm/gitswarm/internal/sandbox"
 	"github.com/gitswarm/gitswarm/internal/supervisor"
+	"github.com/gitswarm/gitswarm/internal/util/codec"
+	"github.com/gitswarm/gitswarm/internal/util/sandbox"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -22,8 +22,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/gitswarm/gitswarm/internal/h2"
-	"github.com/gitswarm/gitswarm/internal/http1"
+	"github.com/gitswarm/gitswarm/internal/util/h2"
+	"github.com/gitswarm/gitswarm/internal/util/http1"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/gitswarm/gitswarm/internal/h2"
+	"github.com/gitswarm/gitswarm/internal/util/h2"
 )
 
 // maxReplayBytes is how much of a streamed body is kept in case the replica refuses the request. A

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/backoff"
+	"github.com/gitswarm/gitswarm/internal/util/backoff"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/h2"
+	"github.com/gitswarm/gitswarm/internal/util/h2"
 )
 
 // transport is the pool of HTTP/2 connections to a replica.

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/gitswarm/gitswarm/internal/buildid"
-	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
+	"github.com/gitswarm/gitswarm/internal/util/buildid"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
 )
 

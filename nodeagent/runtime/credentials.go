@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io/fs"
 
-	"github.com/gitswarm/gitswarm/internal/dockerconfig"
+	"github.com/gitswarm/gitswarm/internal/util/dockerconfig"
 )
 
 // credentials finds user and password of HOST[/PATH] by the docker-style

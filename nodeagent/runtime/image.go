@@ -20,7 +20,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/sys/unix"
 
-	"github.com/gitswarm/gitswarm/internal/netutil/retryafter"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/retryafter"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/containerd/containerd/v2/core/leases"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // layerGCDelay lets a burst of removals share one collection.

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )

@@ -13,7 +13,7 @@ import (
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
-	"github.com/gitswarm/gitswarm/internal/filecopy"
+	"github.com/gitswarm/gitswarm/internal/util/filecopy"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/develop/hostmounts"
-	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

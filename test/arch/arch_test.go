@@ -17,7 +17,7 @@ const module = "github.com/gitswarm/gitswarm/"
 
 // deciding lists the packages that only decide: values and `now` in, values
 // out, so that every decision can be replayed from a test file.
-var deciding = []string{"internal/control/outageplan", "internal/floatingip/election", "internal/migrate/translate", "internal/quorum", "internal/shorten", "internal/singlewriter", "internal/site/recovery", "internal/spread", "internal/volumeslots", "policy", "reconciler", "manager/allocator", "manager/claims", "manager/internal/imageupdate/versions", "manager/internal/outage", "manager/internal/ownership", "manager/news", "manager/previews", "manager/reviews", "manager/runs", "manager/scheduler", "manager/status", "nodeagent/converge"}
+var deciding = []string{"internal/control/outageplan", "internal/floatingip/election", "internal/migrate/translate", "internal/quorum", "internal/util/shorten", "internal/singlewriter", "internal/site/recovery", "internal/spread", "internal/volumeslots", "policy", "reconciler", "manager/allocator", "manager/claims", "manager/internal/imageupdate/versions", "manager/internal/outage", "manager/internal/ownership", "manager/news", "manager/previews", "manager/reviews", "manager/runs", "manager/scheduler", "manager/status", "nodeagent/converge"}
 
 // worldly lists what a deciding package may not reach for.
 var worldly = []string{"os", "net", "net/http", "os/exec", "log", "log/slog", "sync", "sync/atomic", "math/rand", "math/rand/v2", "crypto/rand", "context"}
@@ -25,9 +25,9 @@ var worldly = []string{"os", "net", "net/http", "os/exec", "log", "log/slog", "s
 // homes gives each heavy library the packages that may import it, so that its
 // types never spread and it can be replaced in one place. "/..." stands for all below.
 var homes = map[string][]string{
-	"github.com/go-git/go-git/v5":            {"gitsync", "gitsync/pack", "internal/fsutil/worktree"},
+	"github.com/go-git/go-git/v5":            {"gitsync", "gitsync/pack", "internal/util/fsutil/worktree"},
 	"github.com/fsnotify/fsnotify":           {"gitsync", "nodeagent/runtime/tasklog"},
-	"github.com/compose-spec/compose-go/v2":  {"gitsync/compose", "internal/envfile"},
+	"github.com/compose-spec/compose-go/v2":  {"gitsync/compose", "internal/util/envfile"},
 	"github.com/hashicorp/raft":              {"manager/store"},
 	"github.com/hashicorp/raft-wal":          {"manager/store"},
 	"github.com/hashicorp/go-memdb":          {"manager/store"},
@@ -36,7 +36,7 @@ var homes = map[string][]string{
 	"github.com/containerd/containerd":       {"nodeagent/runtime", "nodeagent/runtime/shim"},
 	"github.com/vishvananda/netlink":         {"internal/floatingip", "nodeagent/network", "nodeagent/network/addresses", "nodeagent/network/balancing", "nodeagent/network/connections", "nodeagent/network/doctor", "nodeagent/network/notifications"},
 	"github.com/google/nftables":             {"internal/floatingip", "nodeagent/network", "nodeagent/network/doctor", "nodeagent/network/nft"},
-	"github.com/libp2p/go-yamux":             {"internal/tunnel"},
+	"github.com/libp2p/go-yamux":             {"internal/util/tunnel"},
 	"github.com/cilium/ebpf":                 {"nodeagent/network/balancing"},
 	"github.com/moby/moby/client":            {"internal/migrate", "internal/migrate/docker", "internal/migrate/cutover"},
 	"github.com/miekg/dns":                   {"nodeagent/network/dns", "nodeagent/network/trace", "manager/certificates", "internal/testutil/acme"},
@@ -47,10 +47,10 @@ var homes = map[string][]string{
 	"github.com/coreos/go-oidc/v3":           {"manager/api/idtoken"},
 	"github.com/spf13/cobra":                 {"cmd/...", "internal/cli", "internal/cli/...", "internal/migrate", "internal/migrate/cutover"},
 	"google.golang.org/grpc":                 {"internal/wire", "nodeagent/runtime"},
-	"github.com/fxamacker/cbor":              {"internal/codec"},
+	"github.com/fxamacker/cbor":              {"internal/util/codec"},
 	"github.com/minio/minio-go/v7":           {"internal/offsite", "internal/testutil/seaweed"},
 	"github.com/wneessen/go-mail":            {"manager/notify"},
-	"github.com/robfig/cron/v3":              {"internal/cron"},
+	"github.com/robfig/cron/v3":              {"internal/util/cron"},
 	"github.com/chromedp":                    {"test/browser"},
 	"github.com/santhosh-tekuri/jsonschema":  {"manager/forge/forgetest"},
 }

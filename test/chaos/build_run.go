@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // Each image has a layer of random data, and the links are slow, so that a fault can hit a transfer.

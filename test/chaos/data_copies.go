@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // absentScans is the number of consecutive scans that must miss a backup. A scan is not atomic, so

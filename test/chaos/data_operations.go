@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // do runs an operation or injects a fault of the data scenario. The clients keep writing.

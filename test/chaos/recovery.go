@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // checkRecovery expects the cluster to recover within the recovery timeout. If it does not, the

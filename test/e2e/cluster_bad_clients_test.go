@@ -18,8 +18,8 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // Host names of two routes. Bad clients target the first, and the second must be unaffected.

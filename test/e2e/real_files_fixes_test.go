@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose"
-	"github.com/gitswarm/gitswarm/internal/shellwords"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/util/shellwords"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

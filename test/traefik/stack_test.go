@@ -7,7 +7,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/routes"
-	"github.com/gitswarm/gitswarm/internal/interpolate"
+	"github.com/gitswarm/gitswarm/internal/util/interpolate"
 )
 
 // readStack extracts the services and their labels from a Compose file.

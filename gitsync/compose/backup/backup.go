@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/boolean"
-	"github.com/gitswarm/gitswarm/internal/cron"
-	"github.com/gitswarm/gitswarm/internal/duration"
-	"github.com/gitswarm/gitswarm/internal/shellwords"
+	"github.com/gitswarm/gitswarm/internal/util/boolean"
+	"github.com/gitswarm/gitswarm/internal/util/cron"
+	"github.com/gitswarm/gitswarm/internal/util/duration"
+	"github.com/gitswarm/gitswarm/internal/util/shellwords"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

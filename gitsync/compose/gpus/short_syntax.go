@@ -6,7 +6,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/inplace"
-	"github.com/gitswarm/gitswarm/internal/yamlnode"
+	"github.com/gitswarm/gitswarm/internal/util/yamlnode"
 )
 
 // AsLists takes the root mapping of a file and returns edits that rewrite the short syntax `gpus:

@@ -13,8 +13,8 @@ import (
 
 	"github.com/docker/go-units"
 
-	"github.com/gitswarm/gitswarm/internal/boolean"
-	"github.com/gitswarm/gitswarm/internal/duration"
+	"github.com/gitswarm/gitswarm/internal/util/boolean"
+	"github.com/gitswarm/gitswarm/internal/util/duration"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

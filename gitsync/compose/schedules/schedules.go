@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/cron"
+	"github.com/gitswarm/gitswarm/internal/util/cron"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/gitrepo"
+	"github.com/gitswarm/gitswarm/internal/cli/internal/gitrepo"
 )
 
 // resolveCheckout replaces a relative --repo, such as ".", with the remote, branch and directory of

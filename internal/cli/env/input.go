@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/envfile"
-	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/envfile"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
 )
 
 // checkStack keeps a value out of the request's URL if the stack was left out.

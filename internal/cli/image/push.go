@@ -14,9 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/imagearchive"
+	"github.com/gitswarm/gitswarm/internal/cli/internal/imagearchive"
+	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 )
 
 func pushCommand(a *cli.App) *cobra.Command {

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/control"
-	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
 )
 
 const exportFormat = `expected the output of kv export, such as [{"key": "a/b", "flags": 0, "value": "BASE64"}]`

@@ -11,7 +11,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/environment"
-	"github.com/gitswarm/gitswarm/internal/gitrepo"
+	"github.com/gitswarm/gitswarm/internal/cli/internal/gitrepo"
 	"github.com/gitswarm/gitswarm/internal/imageedit"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/sshconn"
+	"github.com/gitswarm/gitswarm/internal/cli/internal/sshconn"
 )
 
 // dialStdioCommand is what an ssh:// client runs on the server. It ignores the SSH user's contexts,

@@ -17,7 +17,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gitswarm/gitswarm/internal/build"
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/backuptarget"
 	"github.com/gitswarm/gitswarm/internal/cli/environment"
@@ -29,6 +28,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli/preview"
 	"github.com/gitswarm/gitswarm/internal/cli/ui"
 	"github.com/gitswarm/gitswarm/internal/cli/volume"
+	"github.com/gitswarm/gitswarm/internal/util/build"
 )
 
 // The groups of the help page.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/sops"
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/shellwords"
+	"github.com/gitswarm/gitswarm/internal/util/shellwords"
 )
 
 func editCommand(a *cli.App) *cobra.Command {

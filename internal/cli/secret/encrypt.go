@@ -12,8 +12,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/sops"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/internal/gitrepo"
 	"github.com/gitswarm/gitswarm/internal/control"
-	"github.com/gitswarm/gitswarm/internal/gitrepo"
 )
 
 // encryptFlags choose the recipients and the format of a new encrypted file.

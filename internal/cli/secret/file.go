@@ -9,7 +9,7 @@ import (
 	"os"
 
 	"github.com/gitswarm/gitswarm/gitsync/sops"
-	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 )
 
 const maxFileSize = 16 << 20

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/console"
+	"github.com/gitswarm/gitswarm/internal/cli/internal/console"
 )
 
 // attachesStdin reports whether the command gets standard input. Without a flag, a pipe or file is not

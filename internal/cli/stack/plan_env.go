@@ -10,7 +10,7 @@ import (
 	"path"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/worktree"
 )
 
 // packForPlan archives a directory without the .env files that git ignores, and warns about them. A

@@ -18,8 +18,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/control"
-	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/internal/tunnel"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/tunnel"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/duration"
+	"github.com/gitswarm/gitswarm/internal/util/duration"
 )
 
 // parseTimeRange parses --since and --until. Times without a zone are in the location of now. An empty

@@ -7,8 +7,8 @@ import (
 	"maps"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
-	"github.com/gitswarm/gitswarm/internal/gitrepo"
+	"github.com/gitswarm/gitswarm/internal/cli/internal/gitrepo"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/worktree"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )

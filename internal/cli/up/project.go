@@ -16,7 +16,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
-	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/worktree"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

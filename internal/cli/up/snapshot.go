@@ -22,7 +22,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/develop"
-	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/worktree"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

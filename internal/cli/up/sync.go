@@ -15,10 +15,10 @@ import (
 	"syscall"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/console"
+	"github.com/gitswarm/gitswarm/internal/cli/internal/console"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/develop"
-	"github.com/gitswarm/gitswarm/internal/filecopy"
+	"github.com/gitswarm/gitswarm/internal/util/filecopy"
 	"github.com/gitswarm/gitswarm/manager/api/frames"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/gitswarm/gitswarm/internal/filecopy"
+	"github.com/gitswarm/gitswarm/internal/util/filecopy"
 )
 
 func TestSyncChangesOnlyWhatTheSourceChanged(t *testing.T) {

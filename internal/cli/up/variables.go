@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync/sops"
-	"github.com/gitswarm/gitswarm/internal/envfile"
+	"github.com/gitswarm/gitswarm/internal/util/envfile"
 )
 
 // shellVariables returns the environment, with what sudo has changed or removed set back for the user

@@ -16,8 +16,8 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
-	"github.com/gitswarm/gitswarm/internal/fsutil/worktree"
 	"github.com/gitswarm/gitswarm/internal/quorum"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/worktree"
 	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/policy/rulefile"
 	"github.com/gitswarm/gitswarm/swarm"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/kv"
-	"github.com/gitswarm/gitswarm/internal/sleep"
-	"github.com/gitswarm/gitswarm/internal/tokenbucket"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/tokenbucket"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )

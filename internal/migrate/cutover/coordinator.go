@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // A request is an instruction from the coordinator to the other nodes that hold volumes of the

@@ -7,8 +7,8 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/migrate/cutover/mirror"
+	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 )
 
 // checkSpace returns an error if a disk has too little free space for the copies. Filling it would

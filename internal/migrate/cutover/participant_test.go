@@ -12,7 +12,7 @@ import (
 	docker "github.com/moby/moby/api/types/swarm"
 
 	"github.com/gitswarm/gitswarm/internal/migrate/migrationlock"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // twoNodes is a migration that node w1 coordinates for a stack whose data is on w2.

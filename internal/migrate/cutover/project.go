@@ -22,7 +22,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/migrate/docker"
 	"github.com/gitswarm/gitswarm/internal/migrate/translate"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // A projectEngine is a Docker engine that runs a Compose project. It stops and starts containers

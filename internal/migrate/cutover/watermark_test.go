@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/migrate/migrationlock"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // TestMigrationNeverOverwritesNewerData covers a stack that was started manually in gitswarm after

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/netutil/clientkey"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/clientkey"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // Bounds of connections that have not proved themselves yet. Each holds some

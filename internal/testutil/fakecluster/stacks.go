@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/codec"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/codec"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

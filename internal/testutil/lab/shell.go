@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // Wrappers that simulate a host where gitswarm is installed as a service. The gitswarm wrapper

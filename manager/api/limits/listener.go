@@ -7,7 +7,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/gitswarm/gitswarm/internal/netutil/clientkey"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/clientkey"
 )
 
 // Limits on user connections. Connections beyond maxConns wait in the kernel's accept queue.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // recheckInterval is how often a running request's authorization is rechecked. A request can

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/backoff"
-	"github.com/gitswarm/gitswarm/internal/netutil/clientkey"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/backoff"
+	"github.com/gitswarm/gitswarm/internal/util/netutil/clientkey"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // Limits for throttling failed authentication.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/shorten"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/shorten"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/internal/imagepeers"
 	"github.com/gitswarm/gitswarm/manager/store"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/internal/leases"
 	"github.com/gitswarm/gitswarm/manager/internal/revive"
 	"github.com/gitswarm/gitswarm/manager/status"

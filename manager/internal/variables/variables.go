@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/gitswarm/gitswarm/internal/control"
-	"github.com/gitswarm/gitswarm/internal/envfile"
+	"github.com/gitswarm/gitswarm/internal/util/envfile"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/tasklog"
 	"github.com/gitswarm/gitswarm/swarm"
 )

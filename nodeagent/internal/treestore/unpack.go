@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/internal/filetree"
+	"github.com/gitswarm/gitswarm/internal/util/codec"
 )
 
 // unpack downloads a pack into dir.

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/tree"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/tree"
 )
 
 // A differ makes one pass over a volume. It writes the operations that turn the copy into what a

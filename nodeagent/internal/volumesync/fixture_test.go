@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/tree"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/tree"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

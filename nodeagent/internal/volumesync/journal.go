@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
-	"github.com/gitswarm/gitswarm/internal/fsutil/tree"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/tree"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gitswarm/gitswarm/internal/persistent"
+	"github.com/gitswarm/gitswarm/internal/util/persistent"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"golang.zx2c4.com/wireguard/device"
 
-	"github.com/gitswarm/gitswarm/internal/codec"
 	"github.com/gitswarm/gitswarm/internal/supervisor"
+	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/nodeagent/network/dns"
 	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
 )

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/backoff"
-	"github.com/gitswarm/gitswarm/internal/sleep"
+	"github.com/gitswarm/gitswarm/internal/util/backoff"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/tasklog"
 	"github.com/gitswarm/gitswarm/swarm"
 )

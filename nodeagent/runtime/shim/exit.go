@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 )
 
 const exitFile = "exit"

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/internal/testutil/stats"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 const (

@@ -12,10 +12,10 @@ import (
 	"filippo.io/age"
 	"github.com/prometheus/procfs"
 
-	"github.com/gitswarm/gitswarm/internal/bytesize"
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 	"github.com/gitswarm/gitswarm/internal/testutil/stats"
+	"github.com/gitswarm/gitswarm/internal/util/bytesize"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // A bucket is the backup target of a site.

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/bytesize"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/internal/testutil/stats"
+	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 )
 
 // writerKeys is a service that keeps writing, and logs the time in its volume whenever it does.

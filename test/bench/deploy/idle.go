@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/testutil/harness"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 const (

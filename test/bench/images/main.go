@@ -18,10 +18,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/internal/testutil/narrator"
 	"github.com/gitswarm/gitswarm/internal/testutil/stats"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 const (

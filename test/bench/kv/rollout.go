@@ -7,8 +7,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/testutil/stats"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // writerHeadStart lets the writer use up its burst, so that the rollout sees the sustained limit.

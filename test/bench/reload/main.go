@@ -22,9 +22,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/internal/testutil/stats"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 var (

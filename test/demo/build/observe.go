@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/buildproto"
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // An act is a change to the running stack, with its expected effects.

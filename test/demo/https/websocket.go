@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/net/websocket"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // socket is a WebSocket connection through one node.

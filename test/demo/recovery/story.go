@@ -15,10 +15,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/sleep"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/internal/testutil/narrator"
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 const (

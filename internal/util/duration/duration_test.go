@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/duration"
+	"github.com/gitswarm/gitswarm/internal/util/duration"
 )
 
 func TestParseAcceptsDaysAndGoSyntax(t *testing.T) {

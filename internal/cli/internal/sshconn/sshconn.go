@@ -18,7 +18,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/tunnel"
+	"github.com/gitswarm/gitswarm/internal/util/tunnel"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 
 	"github.com/libp2p/go-yamux/v5"
 
-	"github.com/gitswarm/gitswarm/internal/shorten"
+	"github.com/gitswarm/gitswarm/internal/util/shorten"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/tree"
 	"github.com/gitswarm/gitswarm/internal/migrate/cutover/mirror"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/tree"
 	"github.com/gitswarm/gitswarm/nodeagent/archive"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/copytree"
 )

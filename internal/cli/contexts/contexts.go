@@ -13,8 +13,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
-	"github.com/gitswarm/gitswarm/internal/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
 )
 
 // Context holds the address and credentials of a remote cluster.

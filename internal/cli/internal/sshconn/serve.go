@@ -10,7 +10,7 @@ import (
 	"net"
 	"os"
 
-	"github.com/gitswarm/gitswarm/internal/tunnel"
+	"github.com/gitswarm/gitswarm/internal/util/tunnel"
 )
 
 // Serve is the server's side of a Dialer. It connects to the socket as the SSH user, so the socket's

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/fsutil/atomicfile"
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 )
 
 func TestAFileIsReplacedWholeAndForItsOwnerAlone(t *testing.T) {
