@@ -20,7 +20,7 @@ func (s Snapshot) Conditions() []Condition { return New(s).Conditions() }
 
 // Conditions presents the page's problems under the reasons that were released before problems had codes.
 func (s Status) Conditions() (found []Condition) {
-	for _, p := range s.Problems {
+	for _, p := range slices.Concat(s.Problems, s.briefWaits) {
 		for _, id := range cmp.Or(p.origin, &origin{}).services {
 			if slices.ContainsFunc(s.Stacks, func(stack Stack) bool { return stack.Name == string(id.Stack()) }) {
 				found = append(found, Condition{id, p.origin.reason})
@@ -36,11 +36,12 @@ func (s Status) Conditions() (found []Condition) {
 // writerGrace is longer than a container usually takes to stop.
 const writerGrace = 30 * time.Second
 
-// writerProblems reports the replicas that have been waiting for their predecessors to stop.
-func (s Snapshot) writerProblems() (found []Problem) {
+// writerProblems reports the replicas that have been waiting for their predecessors to stop, either for longer
+// than writerGrace or not. The brief waits are part of every stop-first update, so only Conditions presents them.
+func (s Snapshot) writerProblems(brief bool) (found []Problem) {
 	for _, r := range s.Stacks {
 		for _, task := range s.Tasks[r.Name] {
-			if awaitsWriter(task, s.Tasks[r.Name]) && s.Now.Sub(task.Created) > writerGrace {
+			if awaitsWriter(task, s.Tasks[r.Name]) && brief == (s.Now.Sub(task.Created) <= writerGrace) {
 				found = append(found, Problem{
 					Code: codeAwaitingWriter, Subject: string(r.Name), Service: task.Service, Since: task.Created,
 					Text: s.nameOf(task) + " starts when its predecessor has stopped", Command: "gitswarm ps " + string(task.Service),

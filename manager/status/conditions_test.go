@@ -61,3 +61,20 @@ func TestConditionsListEachServiceProblemOnce(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+func TestStopFirstUpdateIsAwaitingWriterAtOnceButNoProblem(t *testing.T) {
+	e := newEstate()
+	next := e.Tasks["shop"][0]
+	next.Exclusive, next.Created, next.Status = true, noon, swarm.TaskStatus{State: swarm.TaskPrepared}
+	e.Tasks["shop"] = append(e.Tasks["shop"], next)
+	for waited, want := range map[time.Duration]bool{0: false, writerGrace: false, time.Minute: true} {
+		e.Now = noon.Add(waited)
+		page := New(e.Snapshot)
+		if got := page.Conditions(); !slices.Equal(got, []Condition{{next.Service, "awaiting_writer"}}) {
+			t.Errorf("after %s, the conditions are %v", waited, got)
+		}
+		if slices.ContainsFunc(page.Problems, func(p Problem) bool { return p.Code == codeAwaitingWriter }) != want {
+			t.Errorf("after %s, the problems are %+v", waited, page.Problems)
+		}
+	}
+}

@@ -45,6 +45,7 @@ func New(s Snapshot) Status {
 	}
 
 	page.Problems = append(page.Problems, s.problems(page.Stacks)...)
+	page.briefWaits = s.writerProblems(true)
 	names := HostNames(s.Nodes)
 	for i := range page.Problems {
 		s.nameEnvironment(&page.Problems[i])

@@ -59,6 +59,8 @@ type Status struct {
 	Leaderless *Leaderless `json:"leaderless,omitempty" doc:"present only while there is no leader; the status is then stale"`
 
 	FloatingIP *FloatingIP `json:"floatingIp,omitempty"`
+
+	briefWaits []Problem // see writerProblems
 }
 
 // Protected returns the protected volumes of all stacks. A shared volume appears once.

@@ -93,7 +93,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.dataProblems(),
 		s.recoveryProblems(),
 		s.cronProblems(),
-		s.writerProblems(),
+		s.writerProblems(false),
 	)
 	for i := range found {
 		found[i].complete()
