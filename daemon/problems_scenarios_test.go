@@ -92,6 +92,7 @@ var problemScenarios = map[status.Code]problemScenario{
 	"controller-failing": always(func(c *problemCluster) {
 		c.Controllers = []status.FailingController{{Name: "stacks", Item: "shop", Error: "input/output error"}}
 	}),
+	"controller-stuck": always(func(c *problemCluster) { c.Controllers = []status.FailingController{{Name: "stacks", Stuck: true}} }),
 	// Nodes and the network.
 	"node-down":       always(func(c *problemCluster) { c.lose(3) }),
 	"node-off":        always(func(c *problemCluster) { c.lose(3).Availability = swarm.NodeDrained }),

@@ -78,6 +78,9 @@ func (a *accepter) receive(ctx context.Context, report gitsync.Report) string {
 	return ""
 }
 
+// submoduleFetchTime is how long gitsync may fetch a submodule, which happens while a commit is loaded.
+const submoduleFetchTime = 30 * time.Minute
+
 func (a *accepter) reconcile(ctx context.Context, r controller.Request) (time.Time, error) {
 	source := swarm.SourceID(r.Key)
 	report, fetched := a.latest[source]
@@ -85,6 +88,7 @@ func (a *accepter) reconcile(ctx context.Context, r controller.Request) (time.Ti
 		return time.Time{}, nil
 	}
 	a.latest[source] = gitsync.Report{Source: source, Commit: report.Commit} // a retry is not a fetch
+	controller.Step(ctx, submoduleFetchTime)
 	err := a.accept(ctx, report)
 	if ctx.Err() == nil && !errors.Is(err, store.ErrNotLeader) {
 		a.watches.Processed(report)

@@ -49,6 +49,8 @@ type Controller struct {
 
 	// Explained means that other conditions name the causes of its failures, so they raise none.
 	Explained bool
+
+	blocks bool // Reconcile lasts for the whole term
 }
 
 // A Request is the argument of Reconcile.
@@ -92,7 +94,11 @@ func PollLater(name string, interval time.Duration, pass func(context.Context) e
 
 // Wrap returns a controller for a function that blocks until ctx is done, usually because it sets
 // up state and then calls Run. If the function fails, it is restarted with backoff.
-func Wrap(name string, lead func(context.Context) error) Controller { return Poll(name, 0, lead) }
+func Wrap(name string, lead func(context.Context) error) Controller {
+	c := Poll(name, 0, lead)
+	c.blocks = true
+	return c
+}
 
 // Run runs the controllers until ctx is done, or until one of them meets store.ErrNotLeader, which
 // is the only error that it returns. Either cancels the context that Reconcile received.
@@ -164,7 +170,9 @@ func (l *loop) run(ctx context.Context) {
 		case <-l.Wake:
 			request.Woken, keys = true, []string{All}
 		case call := <-l.Calls:
+			l.begin("")
 			keys = []string{call(ctx)}
+			l.end()
 			continue
 		}
 		if l.Debounce > 0 {
@@ -183,7 +191,9 @@ func (l *loop) keysOf(changes store.Touched) []string {
 // reconcile returns the key's next deadline.
 func (l *loop) reconcile(ctx context.Context, request Request, now func() time.Time) time.Time {
 	began := time.Now()
+	l.begin(request.Key)
 	requeueAt, err := l.Reconcile(ctx, request)
+	l.end()
 	delay := Report(ctx, request.Key, err)
 	if ctx.Err() == nil {
 		l.stats.reconciles.Add(1)
@@ -193,6 +203,29 @@ func (l *loop) reconcile(ctx context.Context, request Request, now func() time.T
 		return requeueAt
 	}
 	return now().Add(delay)
+}
+
+// begin and end enclose the work that the Monitor expects to return.
+func (l *loop) begin(key string) {
+	if now := time.Now(); !l.blocks {
+		l.stats.pass.Store(&pass{key: key, began: now, stuckAt: now.Add(stuckAfter)})
+	}
+}
+
+func (l *loop) end() {
+	if !l.blocks { // it may share its name with the controller that it runs
+		l.stats.pass.Store(nil)
+	}
+}
+
+// Step announces that a pass has made progress, and that its next step may take up to timeout. Call it on the
+// controller's goroutine, in passes that can add up to minutes. Outside a controller, it does nothing.
+func Step(ctx context.Context, timeout time.Duration) {
+	if l, running := ctx.Value(loopKey{}).(*loop); running && !l.blocks {
+		if p := l.stats.pass.Load(); p != nil {
+			l.stats.pass.CompareAndSwap(p, &pass{key: p.key, began: p.began, stuckAt: time.Now().Add(timeout + stuckAfter)})
+		}
+	}
 }
 
 // Report records the result of work on a key, and returns how long to wait before a retry, or zero if
@@ -211,6 +244,7 @@ func Report(ctx context.Context, key string, err error) (retryAfter time.Duratio
 	if ctx.Err() != nil {
 		return 0
 	}
+	Step(ctx, 0)
 	base, limit := minBackoff, MaxBackoff
 	stale, polled := errors.Is(err, store.ErrStale), key == All && l.Resync > 0
 	if stale {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -279,6 +280,54 @@ func TestOneJobRunsForEachKey(t *testing.T) {
 		b.stop()
 		if jobs.Wait(); b.status("uploads").Errors != 2 || jobs.Busy("bucket") {
 			b.Errorf("got %+v", b.status("uploads"))
+		}
+	})
+}
+
+func TestPassOrCallThatHangsIsStuckUntilItReturns(t *testing.T) {
+	inBench(t, func(b *bench) {
+		release, calls := make(chan struct{}), make(chan Call)
+		inner := Poll("hangs", 0, func(context.Context) error { <-release; return nil })
+		inner.Calls = calls
+		b.run(Wrap("hangs", func(ctx context.Context) error { return Run(ctx, nil, inner) }))
+		for _, what := range []string{"pass", "call"} {
+			began := time.Now()
+			if b.after(stuckAfter-time.Second, ""); b.Failing() != nil {
+				b.Errorf("a slow %s: got %+v", what, b.Failing())
+			}
+			if b.after(time.Second, ""); !b.status("hangs").Stuck || !b.status("hangs").Since.Equal(began) {
+				b.Errorf("a %s that hangs: got %+v", what, b.Failing())
+			}
+			release <- struct{}{}
+			if b.after(time.Hour, ""); b.Failing() != nil {
+				b.Errorf("after the %s: got %+v", what, b.Failing())
+			}
+			calls <- func(context.Context) string { <-release; return "" }
+		}
+		close(release)
+	})
+}
+
+func TestLongWorkIsStuckOnlyAfterItsTimeout(t *testing.T) {
+	inBench(t, func(b *bench) {
+		var jobs Jobs
+		wait := func(ctx context.Context) error { <-ctx.Done(); return nil }
+		b.run(
+			Wrap("term", wait),
+			Poll("job", time.Second, func(ctx context.Context) error { jobs.Start(ctx, "backup", wait); return nil }),
+			Poll("items", 0, func(ctx context.Context) error {
+				for sleep.For(ctx, time.Minute) == nil {
+					Report(ctx, "shop", nil)
+				}
+				return nil
+			}),
+			Poll("copy", 0, func(ctx context.Context) error { Step(ctx, time.Hour); return wait(ctx) }),
+		)
+		if b.after(time.Hour, ""); b.Failing() != nil {
+			b.Errorf("within the timeout: got %+v", b.Failing())
+		}
+		if b.after(stuckAfter, ""); len(b.Failing()) != 1 || !b.status("copy").Stuck {
+			b.Errorf("after the timeout: got %+v", b.Failing())
 		}
 	})
 }

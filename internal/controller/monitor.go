@@ -18,6 +18,15 @@ const (
 	failingTime  = time.Minute
 )
 
+// stuckAfter is how long a pass may run without progress, beyond the timeout of its current Step.
+const stuckAfter = 10 * time.Minute
+
+// A pass is a call of Reconcile, or a Call, that has not returned.
+type pass struct {
+	key            string
+	began, stuckAt time.Time
+}
+
 // A Monitor collects the results of controllers, across terms. The zero value is ready.
 type Monitor struct{ byName sync.Map }
 
@@ -33,6 +42,7 @@ type stats struct {
 	reconciles, errors, busy atomic.Int64
 	explained                atomic.Bool
 	failures                 Retries[string]
+	pass                     atomic.Pointer[pass] // nil while idle
 }
 
 func (m *Monitor) statsOf(name string) *stats {
@@ -56,10 +66,14 @@ func (m *Monitor) Counters() map[string]Counters {
 	return all
 }
 
-// Failing returns the controllers that keep failing, sorted by name, each with the key that began first.
+// Failing returns the controllers that are stuck or keep failing, sorted by name, each with the key that began first.
 func (m *Monitor) Failing() (all []status.FailingController) {
 	for name, value := range m.byName.Range {
 		s := value.(*stats)
+		if p := s.pass.Load(); p != nil && !time.Now().Before(p.stuckAt) {
+			all = append(all, status.FailingController{Name: name.(string), Item: strings.TrimPrefix(p.key, All), Stuck: true, Since: p.began})
+			continue
+		}
 		s.failures.mu.Lock()
 		for key, f := range s.failures.failures {
 			if f.count >= failingCount && time.Since(f.since) >= failingTime && !f.forgotten() && !s.explained.Load() {

@@ -68,7 +68,7 @@ type Config struct {
 
 	// Unheard is optional. It lists the nodes that the leader has not heard from since its election.
 	Unheard func() map[swarm.NodeID]bool
-	// Controllers is optional. It lists the leader's control loops that keep failing.
+	// Controllers is optional. It lists the leader's control loops that are stuck or keep failing.
 	Controllers func() []status.FailingController
 	// Behind is optional. It is how far the cluster's time is behind the wall clock.
 	Behind func() time.Duration

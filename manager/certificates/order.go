@@ -13,6 +13,7 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
+	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -376,6 +377,7 @@ func (t *term) pollRenewalInfo(ctx context.Context) error {
 	authority := t.authorityFor(t.Settings(t.Store.View()))
 	for _, c := range t.Store.View().Certificates() {
 		if c.Issuer == authority.directory && c.Unused.IsZero() && c.Order == nil {
+			controller.Step(ctx, 0)
 			if err := t.checkRenewalInfo(ctx, authority, c); err != nil && ctx.Err() == nil {
 				t.Log.Debug("failed to get certificate renewal information", "host", c.Names[0], "err", err)
 			}

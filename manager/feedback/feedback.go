@@ -87,6 +87,7 @@ func (r *Reporter) Lead(ctx context.Context, contents func(context.Context, swar
 	reconcile := func(ctx context.Context, _ controller.Request) (requeueAt time.Time, _ error) {
 		inProgress := false
 		for _, source := range r.Store.View().Sources() {
+			controller.Step(ctx, 0)
 			rep := reports[source.ID]
 			if rep == nil || rep.head != source.Status.Head {
 				r.supersede(ctx, source, rep)

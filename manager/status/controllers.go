@@ -14,11 +14,18 @@ var codeControllerFailing = define(Definition{
 	Remedy:  "Read the leader's log with `journalctl -u gitswarm`, and check its disk. The leader keeps retrying.",
 })
 
-// FailingController is a control loop of the leader whose attempts keep failing.
+var codeControllerStuck = define(Definition{
+	Code: "controller-stuck", Kind: "FAIL", Severity: Warning,
+	Meaning: "One of the leader's control loops has made no progress for at least 10 minutes.",
+	Remedy:  "Check the leader's disk and log, then run `systemctl restart gitswarm` on it. Containers keep running.",
+})
+
+// FailingController is a control loop of the leader whose attempts keep failing, or whose attempt does not return.
 type FailingController struct {
 	Name  string
 	Item  string // what it fails on, such as a stack; empty for the whole loop
 	Error string // of the last attempt
+	Stuck bool   // the attempt is still running, so there is no Error
 	Since time.Time
 }
 
@@ -29,13 +36,16 @@ func (s Snapshot) controllerProblems() (problems []Problem) {
 		return nil
 	}
 	for _, c := range s.Controllers {
-		text := "keeps failing"
+		cause, _, _ := strings.Cut(c.Error, "\n")
+		code, text := codeControllerFailing, "keeps failing"
+		if c.Stuck {
+			code, text, cause = codeControllerStuck, "is stuck", "its current pass began "+s.age(c.Since)+" ago"
+		}
 		if c.Item != "" {
 			text += " on " + c.Item
 		}
-		cause, _, _ := strings.Cut(c.Error, "\n")
 		problems = append(problems, Problem{
-			Code: codeControllerFailing, Subject: c.Name + " controller", Since: c.Since, Command: "journalctl -u gitswarm",
+			Code: code, Subject: c.Name + " controller", Since: c.Since, Command: "journalctl -u gitswarm",
 			Text: fmt.Sprintf("%s: %s", text, shorten.Runes(cause, maxControllerError)),
 		})
 	}

@@ -77,6 +77,7 @@ func (t *term) checkHolders(ctx context.Context) {
 		if fresh || node.State != swarm.NodeReady || len(held[node.ID]) == 0 {
 			continue
 		}
+		controller.Step(ctx, checkTimeout)
 		missing, err := t.missingImages(ctx, node.ID, held[node.ID]...)
 		for i := 0; i < len(missing) && err == nil; i++ {
 			t.Log.Warn("a node has lost its copy of an image", "node", node.ID, "digest", missing[i])

@@ -198,6 +198,7 @@ func (c *Controller) restoreController() controller.Controller {
 				if recent[key] = tried[key]; time.Since(tried[key]) >= loadRetryDelay {
 					recent[key] = time.Now()
 					loads.Go(func() error { return c.loadIfAbsent(ctx, node, image) })
+					controller.Step(ctx, copyTimeout)
 				}
 			}
 		}

@@ -49,6 +49,7 @@ func (c *Controller) spareController() controller.Controller {
 			if time.Now().Before(last.at) && (last.node == "" || node.StoresImages() && node.ID != use.task.Node) {
 				continue
 			}
+			controller.Step(ctx, copyTimeout)
 			next := spare{at: time.Now().Add(spareRefresh), node: c.placeSpare(ctx, manifest, use)}
 			if next.node == "" {
 				next.failures, next.at = last.failures+1, time.Now().Add(backoff.Delay(sparePollInterval, spareRefresh, last.failures))

@@ -122,6 +122,7 @@ func (c *Controller) reconcileAll(ctx context.Context, before map[target]schedul
 				s.changed, s.forgeDue = began, time.Time{}
 			}
 			s.version, s.phase, s.next = record.Version, record.Rollout.Phase, time.Now().Add(recheckInterval)
+			controller.Step(ctx, stackTimeout)
 			if err := c.reconcile(ctx, view, t, &s); err != nil && ctx.Err() == nil {
 				c.Log.Warn("failed to update images; will retry", "stack", t.stack, "err", err)
 				s.next = time.Now().Add(failureBackoff)

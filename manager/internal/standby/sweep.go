@@ -113,6 +113,7 @@ func (c *Controller) sweepController() controller.Controller {
 				c.sweeper.markDirty(node)
 				continue
 			}
+			controller.Step(ctx, removeTimeout)
 			err := c.sweep(ctx, node)
 			if retries.Record(node, err, sweepInterval, maxSweepBackoff); err != nil && ctx.Err() == nil {
 				c.Log.Warn("failed to remove unused standby copies; retrying", "node", node, "err", err)
