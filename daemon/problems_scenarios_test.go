@@ -93,6 +93,7 @@ var problemScenarios = map[status.Code]problemScenario{
 		c.Controllers = []status.FailingController{{Name: "stacks", Item: "shop", Error: "input/output error"}}
 	}),
 	"controller-stuck": always(func(c *problemCluster) { c.Controllers = []status.FailingController{{Name: "stacks", Stuck: true}} }),
+	"receiver-failing": always(func(c *problemCluster) { c.Receivers = []status.FailingReceiver{{Name: "ops", Error: "timed out"}} }),
 	// Nodes and the network.
 	"node-down":       always(func(c *problemCluster) { c.lose(3) }),
 	"node-off":        always(func(c *problemCluster) { c.lose(3).Availability = swarm.NodeDrained }),

@@ -30,7 +30,7 @@ func (p *Parts) API(c api.Config) *api.Server {
 	c.Previews, c.Notifications, c.KV = p.Previews, p.News, operator.New(p.Store, p.KV)
 	c.TLSHosts = p.Hosts.TLSHosts
 	c.Streams, c.Unheard, c.Behind = streams{p.Dispatcher}, p.Dispatcher.Unheard, p.Store.Behind
-	c.Controllers = p.Controllers.Failing
+	c.Controllers, c.FailingReceivers = p.Controllers.Failing, p.News.Failing
 	return api.New(c)
 }
 

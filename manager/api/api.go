@@ -70,6 +70,8 @@ type Config struct {
 	Unheard func() map[swarm.NodeID]bool
 	// Controllers is optional. It lists the leader's control loops that are stuck or keep failing.
 	Controllers func() []status.FailingController
+	// FailingReceivers is optional. It lists the receivers to which the leader's deliveries keep failing.
+	FailingReceivers func() []status.FailingReceiver
 	// Behind is optional. It is how far the cluster's time is behind the wall clock.
 	Behind func() time.Duration
 	// TLSHosts is optional. It describes the certificates of the domains that are served over HTTPS.

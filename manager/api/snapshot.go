@@ -28,6 +28,9 @@ func (s *Server) snapshot(ctx context.Context, stacks ...swarm.StackName) lookup
 	if s.Controllers != nil {
 		snap.Controllers = s.Controllers()
 	}
+	if s.FailingReceivers != nil {
+		snap.Receivers = s.FailingReceivers()
+	}
 	if s.Behind != nil {
 		snap.NextRun = cron.NextBehind(s.Behind())
 	}

@@ -94,6 +94,9 @@ func Concerns(r swarm.Receiver, n swarm.Notification) bool {
 	if r.Kind == swarm.ReceiverHeartbeat || len(r.On) > 0 && !slices.Contains(r.On, n.Event) {
 		return false
 	}
+	if n.Problem.Code == "receiver-failing" && n.Problem.Subject == "receiver "+r.Name { // it would arrive once it is over
+		return false
+	}
 	if n.Problem.Severity == string(status.Info) && n.Problem.Summary != "" && !slices.Contains(r.On, swarm.NewsInfo) {
 		return false
 	}

@@ -43,14 +43,14 @@ func (n *Notifier) sendHeartbeats(ctx context.Context) error {
 	defer sending.Wait()
 	for _, r := range receivers {
 		sending.Go(func() {
-			var state deliveryState
-			if _, err := n.send(ctx, r, message{}); err != nil && ctx.Err() == nil {
-				state.lastErr = err.Error()
+			if _, err := n.send(ctx, r, message{}); err == nil {
+				n.forgetFailures(r.Name)
+			} else if ctx.Err() == nil {
 				n.Log.Warn("failed to send a heartbeat", "receiver", r.Name, "err", err)
+				n.mu.Lock()
+				defer n.mu.Unlock()
+				n.stateOf(r.Name).recordFailure(n.Store.Now(), err)
 			}
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			n.deliveries[r.Name] = &state
 		})
 	}
 	return nil

@@ -2,6 +2,7 @@ package notify
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,4 +42,37 @@ func TestHeartbeatTakesNoAlertOptions(t *testing.T) {
 			l.Errorf("got %v", err)
 		}
 	})
+}
+
+func TestHeartbeatThatKeepsFailingAlertsTheOtherReceivers(t *testing.T) {
+	withLeader(t, &fakeWebhook{statusCodes: []int{404, 404, 404}}, func(l *leader) {
+		l.subscribe(swarm.Receiver{Name: "watchdog", Kind: swarm.ReceiverHeartbeat})
+		l.advance(time.Minute)
+		l.want("failing after two heartbeats", len(l.Failing()), 0)
+		l.advance(time.Minute)
+		l.want("failing after three", len(l.Failing()), 1)
+		l.advance(time.Minute)
+		l.want("failing after a success", len(l.Failing()), 0)
+		if !slices.ContainsFunc(l.hook.calls(), func(c call) bool { return c.path == "/to-ops" && strings.Contains(c.body, "receiver watchdog") }) {
+			l.Errorf("ops got no alert: %+v", l.hook.calls())
+		}
+	})
+}
+
+func TestFailingReceiverIsAProblemUntilItIsRepaired(t *testing.T) {
+	for name, repair := range map[string]func(*leader){
+		"tested":      func(l *leader) { _, _ = l.TestReceiver(l.Context(), "ops") },
+		"replaced":    func(l *leader) { l.subscribe(swarm.Receiver{Name: "ops"}) },
+		"removed":     func(l *leader) { _ = l.RemoveReceiver(l.Context(), "ops", "ana") },
+		"not leading": func(l *leader) { l.stop() },
+	} {
+		withLeader(t, &fakeWebhook{statusCodes: []int{500, 500, 500, 500, 500}}, func(l *leader) {
+			l.fail("shop")
+			l.advance(4 * time.Minute)
+			l.want("failing", len(l.Failing()), 1)
+			l.want("queued alerts, none about the receiver itself", l.Receivers()[0].Waiting, 1)
+			repair(l)
+			l.want("failing when "+name, len(l.Failing()), 0)
+		})
+	}
 }

@@ -69,8 +69,24 @@ type deliveryState struct {
 	inFlight bool        // a delivery is in progress
 	sent     []time.Time // times of recent deliveries, oldest first
 	failures int         // consecutive failures
+	since    time.Time   // of the first of those failures
 	lastErr  string      // error of the last failed attempt
 	retryAt  time.Time   // earliest time of the next attempt
+}
+
+func (s *deliveryState) recordFailure(now time.Time, err error) {
+	if s.failures++; s.failures == 1 {
+		s.since = now
+	}
+	s.lastErr = err.Error()
+}
+
+// stateOf returns the state of a receiver. The caller holds n.mu.
+func (n *Notifier) stateOf(name string) *deliveryState {
+	if n.deliveries[name] == nil {
+		n.deliveries[name] = &deliveryState{}
+	}
+	return n.deliveries[name]
 }
 
 // New returns a Notifier with the given configuration.
@@ -91,9 +107,7 @@ func (n *Notifier) Lead(ctx context.Context) error { return n.LeadWith(ctx, nil)
 // LeadWith sends notifications until ctx is canceled. It reads the backup and standby policies of
 // stacks from contents.
 func (n *Notifier) LeadWith(ctx context.Context, contents Contents) error {
-	n.mu.Lock()
-	n.deliveries, n.tracker = make(map[string]*deliveryState), news.Tracker{}
-	n.mu.Unlock()
+	n.tracker = news.Tracker{}
 	var wg sync.WaitGroup
 	sendCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer func() {
@@ -101,6 +115,9 @@ func (n *Notifier) LeadWith(ctx context.Context, contents Contents) error {
 		defer timer.Stop()
 		wg.Wait()
 		cancel()
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		clear(n.deliveries) // the next leader finds out for itself
 	}()
 
 	wg.Go(func() { n.runHeartbeats(ctx) })
@@ -184,11 +201,7 @@ func (n *Notifier) saveState(ctx context.Context, next swarm.Told) error {
 func (n *Notifier) sendIfDue(ctx context.Context, wg *sync.WaitGroup, r swarm.Receiver, box swarm.Outbox, inProgress map[swarm.Revision]bool) time.Time {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	state := n.deliveries[r.Name]
-	if state == nil {
-		state = &deliveryState{}
-		n.deliveries[r.Name] = state
-	}
+	state := n.stateOf(r.Name)
 	if state.inFlight {
 		return time.Time{}
 	}
@@ -227,8 +240,8 @@ func (n *Notifier) deliver(ctx context.Context, r swarm.Receiver, state *deliver
 		*state = deliveryState{sent: append(state.sent[max(len(state.sent)-10, 0):], now)}
 		return
 	}
-	state.retryAt, state.lastErr = now.Add(backoff.Delay(minBackoff, maxBackoff, state.failures)), err.Error()
-	state.failures++
+	state.retryAt = now.Add(backoff.Delay(minBackoff, maxBackoff, state.failures))
+	state.recordFailure(now, err)
 	if busy, ok := errors.AsType[*retryafter.BusyError](err); ok {
 		state.retryAt = now.Add(time.Until(busy.Until))
 	}

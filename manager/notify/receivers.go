@@ -15,6 +15,7 @@ import (
 	"unicode"
 
 	"github.com/gitswarm/gitswarm/manager/news"
+	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -38,6 +39,32 @@ func (n *Notifier) Receivers() []swarm.ReceiverStatus {
 	return all
 }
 
+// failingCount is the number of consecutive failures that make a receiver a problem.
+const failingCount = 3
+
+// Failing returns the receivers to which this leader's deliveries keep failing.
+func (n *Notifier) Failing() (all []status.FailingReceiver) {
+	receivers := n.Store.View().Receivers()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, r := range receivers {
+		if state := n.deliveries[r.Name]; state != nil && state.failures >= failingCount {
+			all = append(all, status.FailingReceiver{Name: r.Name, Error: state.lastErr, Since: state.since})
+		}
+	}
+	return all
+}
+
+// forgetFailures ends the problem and the backoff of a receiver that has responded or was replaced.
+func (n *Notifier) forgetFailures(name string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if state := n.deliveries[name]; state != nil && state.failures > 0 {
+		*state = deliveryState{inFlight: state.inFlight, sent: state.sent}
+		n.changed.Notify()
+	}
+}
+
 // SetReceiver adds a receiver, or replaces an existing receiver with the same name. The receiver is
 // notified only of changes that happen after this call.
 func (n *Notifier) SetReceiver(ctx context.Context, r swarm.Receiver, by string) error {
@@ -58,7 +85,11 @@ func (n *Notifier) SetReceiver(ctx context.Context, r swarm.Receiver, by string)
 	if r.Kind == swarm.ReceiverHeartbeat {
 		defer n.heartbeatAdded.Notify()
 	}
-	return n.propose(ctx, store.Command{By: by, PutReceiver: &r})
+	err := n.propose(ctx, store.Command{By: by, PutReceiver: &r})
+	if err == nil {
+		n.forgetFailures(r.Name)
+	}
+	return err
 }
 
 // RemoveReceiver removes a receiver and discards its pending notifications.
@@ -76,7 +107,11 @@ func (n *Notifier) propose(ctx context.Context, c store.Command) error {
 func (n *Notifier) TestReceiver(ctx context.Context, name string) (string, error) {
 	for _, r := range n.Store.View().Receivers() {
 		if r.Name == name {
-			return n.send(ctx, r, testMessage(r, n.Store.Now()))
+			response, err := n.send(ctx, r, testMessage(r, n.Store.Now()))
+			if err == nil {
+				n.forgetFailures(name)
+			}
+			return response, err
 		}
 	}
 	return "", fmt.Errorf("receiver %q not found: run `gitswarm notify ls` to list receivers", name)

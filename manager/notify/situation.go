@@ -44,7 +44,7 @@ func (n *Notifier) snapshot(ctx context.Context, contents Contents) status.Snaps
 		}
 		return contents(ctx, digest)
 	})
-	snap.NextRun = cron.NextBehind(n.Store.Behind())
+	snap.NextRun, snap.Receivers = cron.NextBehind(n.Store.Behind()), n.Failing()
 	if n.Keyspaces != nil {
 		snap.Keyspaces = n.Keyspaces()
 	}

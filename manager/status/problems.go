@@ -78,6 +78,7 @@ func (s Snapshot) problems(stacks []Stack) []Problem {
 		s.overlapProblems(),
 		s.floatingIPProblems(),
 		s.controllerProblems(),
+		s.receiverProblems(),
 		s.sourceProblems(),
 		s.stackProblems(stacks),
 		s.redundancyProblems(),

@@ -49,6 +49,7 @@ type Snapshot struct {
 	TLSHosts func() []TLSHost                    // optional; sorted by name
 
 	Controllers []FailingController // by name; only the leader knows them
+	Receivers   []FailingReceiver   // likewise
 
 	steady bool // omit percentages and countdowns, so that a text changes only when the state does
 
