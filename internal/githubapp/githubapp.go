@@ -13,6 +13,8 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -27,6 +29,7 @@ const (
 	renewAfter     = 10 * time.Minute
 	requestTimeout = 30 * time.Second
 	maxResponse    = 1 << 20 // bytes
+	maxRedirects   = 3
 )
 
 type token struct {
@@ -77,11 +80,16 @@ type client struct {
 func (c client) newToken(ctx context.Context, repository string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	installation, err := c.call(ctx, http.MethodGet, "/repos/"+repository+"/installation", nil)
+	resource := "/repos/" + repository
+	installation, err := c.call(ctx, http.MethodGet, resource+"/installation", nil)
+	for redirects := 0; installation.movedTo != "" && redirects < maxRedirects; redirects++ {
+		resource = installation.movedTo
+		installation, err = c.call(ctx, http.MethodGet, resource+"/installation", nil)
+	}
 	if err != nil {
 		return "", err
 	}
-	scope, err := json.Marshal(map[string][]string{"repositories": {path.Base(repository)}})
+	scope, err := json.Marshal(scopeOf(resource))
 	if err != nil {
 		return "", err
 	}
@@ -92,11 +100,37 @@ func (c client) newToken(ctx context.Context, repository string) (string, error)
 	return created.Token, err
 }
 
+// scopeOf limits a token to a repository, given as /repos/OWNER/NAME or /repositories/ID. GitHub redirects to
+// the latter after a rename or a transfer, and rejects a former name as a scope.
+func scopeOf(resource string) map[string]any {
+	if id, err := strconv.ParseInt(strings.TrimPrefix(resource, "/repositories/"), 10, 64); err == nil {
+		return map[string]any{"repository_ids": []int64{id}}
+	}
+	return map[string]any{"repositories": []string{path.Base(resource)}}
+}
+
+var installationPath = regexp.MustCompile(`^(/repositories/\d+|/repos/[\w.-]+/[\w.-]+)/installation$`)
+
+// movedTo returns the repository to whose installation a response redirects within the same API, or "".
+func (c client) movedTo(req *http.Request, resp *http.Response) string {
+	to, err := req.URL.Parse(resp.Header.Get("Location"))
+	if err != nil {
+		return ""
+	}
+	rest, sameAPI := strings.CutPrefix(to.String(), c.api)
+	if match := installationPath.FindStringSubmatch(rest); sameAPI && match != nil {
+		return match[1]
+	}
+	return ""
+}
+
 // response has the fields of an installation, a token and an error.
 type response struct {
 	ID      int64  `json:"id"`
 	Token   string `json:"token"`
 	Message string `json:"message"`
+
+	movedTo string // see client.movedTo
 }
 
 // call does not follow redirects, because the JWT is valid for all of the app's installations.
@@ -123,8 +157,8 @@ func (c client) call(ctx context.Context, method, path string, body []byte) (out
 		remedy = "; check the app ID, its private key and this host's clock"
 	case http.StatusNotFound, http.StatusUnprocessableEntity:
 		remedy = "; install the app on the repository"
-	case http.StatusMovedPermanently:
-		remedy = "; the repository was renamed, so use its new URL"
+	case http.StatusMovedPermanently, http.StatusFound, http.StatusTemporaryRedirect, http.StatusPermanentRedirect:
+		out.movedTo, remedy = c.movedTo(req, resp), "; the repository has moved, so use its new URL"
 	}
 	return out, fmt.Errorf("%s returned %d %.200q%s", req.URL.Host, resp.StatusCode, out.Message, remedy)
 }

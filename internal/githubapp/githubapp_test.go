@@ -35,6 +35,26 @@ func TestTokensAreRenewedAndNeverSharedBetweenKeysOrRepositories(t *testing.T) {
 	})
 }
 
+func TestRepositoryIsFollowedOnlyWithinItsAPI(t *testing.T) {
+	app := fakegithub.NewApp(t, "team/stacks", "token")
+	const api, issued, refused = "https://git.example.org/api/v3", "token <nil>", "use its new URL"
+	for name, c := range map[string]struct{ location, want string }{
+		"renamed":       {api + "/repositories/42/installation", issued},
+		"by-name":       {"/api/v3/repos/team/stacks/installation", issued},
+		"not-installed": {api + "/repositories/43/installation", "install the app"},
+		"other-host":    {"https://other.example.org/api/v3/repositories/42/installation", refused},
+		"without-tls":   {"http://git.example.org/api/v3/repositories/42/installation", refused},
+		"login":         {api + "/login", refused},
+		"loop":          {api + "/repos/former/loop/installation", refused},
+	} {
+		app.Redirects = map[string]string{"former/" + name: c.location}
+		credential, err := Resolve(t.Context(), app, &url.URL{Scheme: "https", Host: "git.example.org", Path: "/former/" + name}, app.Credential)
+		if got := fmt.Sprintf("%s %v", credential.Password, err); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
+
 func TestIncompleteAppsAreRejected(t *testing.T) {
 	key := fakegithub.NewApp(t, "", "").Credential.GitHubAppKey
 	for want, credential := range map[string]swarm.Credential{

@@ -28,6 +28,9 @@ type App struct {
 	Credential swarm.Credential
 	Token      string // the token that is issued next
 
+	// Redirects has the Location for each former name of the repository, whose ID is 42.
+	Redirects map[string]string
+
 	repository string
 	key        *rsa.PrivateKey
 }
@@ -39,7 +42,7 @@ func NewApp(t testing.TB, repository, token string) *App {
 		t.Fatal(err)
 	}
 	encoded := pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)})
-	return &App{swarm.Credential{GitHubAppID: "Iv23abc", GitHubAppKey: encoded}, token, repository, key}
+	return &App{Credential: swarm.Credential{GitHubAppID: "Iv23abc", GitHubAppKey: encoded}, Token: token, repository: repository, key: key}
 }
 
 // RoundTrip serves a request without a network.
@@ -54,14 +57,20 @@ func (a *App) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Host == "api.github.com" {
 		root = ""
 	}
-	var scope struct{ Repositories []string }
+	var scope struct {
+		Repositories []string
+		IDs          []int `json:"repository_ids"`
+	}
+	location := a.Redirects[strings.TrimSuffix(strings.TrimPrefix(route, "GET "+root+"/repos/"), "/installation")]
 	switch {
 	case !a.verify(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")):
 		http.Error(w, `{"message": "Bad credentials"}`, http.StatusUnauthorized)
-	case route == "GET "+root+"/repos/"+a.repository+"/installation":
+	case location != "":
+		http.Redirect(w, r, location, http.StatusMovedPermanently)
+	case route == "GET "+root+"/repos/"+a.repository+"/installation", route == "GET "+root+"/repositories/42/installation":
 		fmt.Fprint(w, `{"id": 77}`)
-	case route == "POST "+root+"/app/installations/77/access_tokens" &&
-		json.NewDecoder(r.Body).Decode(&scope) == nil && slices.Equal(scope.Repositories, []string{path.Base(a.repository)}):
+	case route == "POST "+root+"/app/installations/77/access_tokens" && json.NewDecoder(r.Body).Decode(&scope) == nil &&
+		(slices.Equal(scope.Repositories, []string{path.Base(a.repository)}) || scope.Repositories == nil && slices.Equal(scope.IDs, []int{42})):
 		w.WriteHeader(http.StatusCreated)
 		fmt.Fprintf(w, `{"token": %q, "expires_at": %q}`, a.Token, time.Now().Add(time.Hour).Format(time.RFC3339))
 	default:
