@@ -15,7 +15,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/gitswarm/gitswarm/daemon/doctor"
 	"github.com/gitswarm/gitswarm/daemon/internal/pressure"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/usage"
@@ -158,11 +157,11 @@ func (d *daemon) runAgent(ctx context.Context, now membership) error {
 			now, _ := d.membership() // the machine may have another address by now
 			description.Address, description.DataPath, description.Keys = now.place.Advertise, now.place.dataPath(), links.Keys()
 			description.BusyPorts = slices.DeleteFunc(description.BusyPorts, routes.Holds)
-			description.Repair, description.LowSpace = links.Repair(), doctor.LowSpace(d.config.DataDir)
+			description.Repair, description.MTU = links.Repair(), links.OverlayMTU()
 			description.Paths, description.FloatingIP = links.Paths(), floating.Report()
 			description.Builder = builder.Status()
 			description.API = d.apiStatus()
-			description.MTU, description.Health = links.OverlayMTU(), resources.Health()
+			description.Health, description.LowSpace = resources.Health()
 			description.Health.ManagerError, description.Health.BuildThrottle = d.managerError(), builder.Throttle()
 			return description
 		},

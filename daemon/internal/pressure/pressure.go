@@ -6,17 +6,16 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 const (
-	minSampleInterval   = 5 * time.Second
-	minFreeInodePercent = 2
+	minSampleInterval = 5 * time.Second
 
 	// Memory is low once less than both limits has been available for lowMemoryAfter, and until twice
 	// as much is.
@@ -25,36 +24,36 @@ const (
 	lowMemoryAfter   = 30 * time.Second
 )
 
-// LowInodes reports whether a file system has almost no free inodes. Some have no limit, and report 0.
-func LowInodes(free, total int64) bool { return total > 0 && 100*free < minFreeInodePercent*total }
+// dirs are the data directory and those in it that may be mounts of their own, or links to one.
+var dirs = [...]string{".", "volumes", "containerd", "backups", "logs", "raft", "blobs"}
 
-// Monitor follows the memory of the host and the file system of Dir. It is safe for concurrent use.
+// Monitor follows the memory of the host and the file systems of the data directory. It is safe for concurrent use.
 type Monitor struct {
 	Dir string
 
 	mu           sync.Mutex
 	sampled      time.Time
 	enoughMemory time.Time // when memory was last above the limit
-	disk         forecast
+	disks        [len(dirs)]disk
 	health       swarm.NodeHealth
+	lowSpace     string
 }
 
-// sample holds bytes and numbers of inodes. A total is 0 if it could not be read.
 type sample struct {
 	at                      time.Time
-	freeDisk, totalDisk     int64
-	freeInodes, totalInodes int64
-	freeMemory, totalMemory int64
+	disks                   [len(dirs)]diskSample
+	freeMemory, totalMemory int64 // bytes; the total is 0 if it could not be read
 }
 
-// Health takes a sample and returns the fields about pressure. Call it every few seconds.
-func (m *Monitor) Health() swarm.NodeHealth {
+// Health takes a sample and returns the fields about pressure, and swarm.NodeDescription.LowSpace. Both describe
+// the file system that is worst off. Call it every few seconds.
+func (m *Monitor) Health() (health swarm.NodeHealth, lowSpace string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if time.Since(m.sampled) >= minSampleInterval {
-		m.observe(takeSample(m.Dir))
+		m.observe(m.takeSample())
 	}
-	return m.health
+	return m.health, m.lowSpace
 }
 
 func (m *Monitor) observe(s sample) {
@@ -67,16 +66,33 @@ func (m *Monitor) observe(s sample) {
 	}
 	m.sampled = s.at
 	m.health.LowMemory = s.at.Sub(m.enoughMemory) >= lowMemoryAfter
-	if s.totalDisk > 0 {
-		m.health.LowInodes, m.health.DiskFullIn = LowInodes(s.freeInodes, s.totalInodes), m.disk.observe(s.at, s.freeDisk)
-	}
+	m.observeDisks(s)
 }
 
-func takeSample(dir string) sample {
+func (m *Monitor) observeDisks(s sample) {
+	worst := 0
+	for i, current := range s.disks {
+		same := func(other diskSample) bool { return other.device == current.device && other.total == current.total }
+		if current.total > 0 && slices.ContainsFunc(s.disks[:i], same) { // a directory with a quota has its own total
+			m.disks[i] = disk{}
+			continue
+		}
+		limit := int64(minFreeBytes)
+		for i > 0 && limit > current.total/8 { // a small mount for one purpose is not always low
+			limit /= 2
+		}
+		if m.disks[i].observe(s.at, current, limit); m.disks[i].worseThan(&m.disks[worst]) {
+			worst = i
+		}
+	}
+	d := &m.disks[worst]
+	m.health.LowInodes, m.health.DiskFullIn, m.lowSpace = d.lowInodes, d.forecast.within, d.warning(filepath.Join(m.Dir, dirs[worst]))
+}
+
+func (m *Monitor) takeSample() sample {
 	s := sample{at: time.Now()}
-	if fs := new(unix.Statfs_t); unix.Statfs(dir, fs) == nil { // `gitswarm doctor` reports the error
-		s.freeDisk, s.totalDisk = int64(fs.Bavail)*fs.Bsize, int64(fs.Blocks)*fs.Bsize
-		s.freeInodes, s.totalInodes = int64(fs.Ffree), int64(fs.Files)
+	for i, dir := range dirs {
+		s.disks[i] = m.disks[i].sample(func() diskSample { return statDisk(filepath.Join(m.Dir, dir)) })
 	}
 	meminfo, _ := os.ReadFile("/proc/meminfo")
 	read := func(key string, to *int64) bool {
