@@ -17,7 +17,7 @@ func (s Snapshot) closedRouteProblems() []Problem {
 		names := map[string][]string{} // by reason
 		var reasons []string
 		for _, route := range endpoint.Routes {
-			reason := cmp.Or(route.Closed, s.forwardAuthProblem(endpoint.Service, route))
+			reason := s.ClosedReason(endpoint.Service, route)
 			if reason == "" {
 				continue
 			}
@@ -41,10 +41,13 @@ func closedRoutes(service swarm.ServiceID, names []string, reason string) Proble
 	return Problem{Code: codeRouteClosed, Service: service, Subject: string(service.Stack()), Text: subject + ": " + reason, Command: "gitswarm route ls"}
 }
 
-// forwardAuthProblem explains why a route's forward auth service is unreachable, or returns "". If
-// the auth service is in another stack, the proxy can reach it only on a port that one of the auth
-// service's own routes uses.
-func (s Snapshot) forwardAuthProblem(owner swarm.ServiceID, route swarm.Route) string {
+// ClosedReason explains why a route rejects all requests, or returns "". Apart from its own configuration, the
+// reason may be a forward auth service in another stack, which the proxy can reach only on a port that one of
+// that service's own routes uses. It reads only s.Endpoints.
+func (s Snapshot) ClosedReason(owner swarm.ServiceID, route swarm.Route) string {
+	if route.Closed != "" {
+		return route.Closed
+	}
 	for _, step := range route.Steps {
 		if step.Ask == nil {
 			continue

@@ -69,7 +69,7 @@ func (s Snapshot) routeResource(id swarm.ServiceID, route swarm.Route, service R
 	if urls := alone.URLs(); len(urls) > 0 {
 		resource.URL = urls[0]
 	}
-	if reason := cmp.Or(route.Closed, s.forwardAuthProblem(id, route)); reason != "" {
+	if reason := s.ClosedReason(id, route); reason != "" {
 		resource.Runtime, resource.Detail = RuntimeDown, reason
 	}
 	return resource

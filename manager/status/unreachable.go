@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -12,7 +11,7 @@ import (
 // returns "". The second result is true if only a new commit can fix the problem.
 func (s Snapshot) unreachable(id swarm.ServiceID, service swarm.Service) (cause string, final bool) {
 	for _, route := range service.Routes {
-		if reason := cmp.Or(route.Closed, s.forwardAuthProblem(id, route)); reason != "" {
+		if reason := s.ClosedReason(id, route); reason != "" {
 			return closedRoutes(id, []string{route.Name}, reason).Text, route.Closed != ""
 		}
 	}
