@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"pgregory.net/rapid"
 )
@@ -253,6 +254,16 @@ func TestOneFileNeverLeavesALogEmpty(t *testing.T) {
 		dir := written(t, Options{Size: 100, Files: 1}, strings.Repeat("hello\n", 1)+strings.Repeat("x\n", lines))
 		if shown(t, dir, Query{Tail: 1}) != "o x" {
 			t.Errorf("nothing is left of %d lines", lines)
+		}
+	}
+}
+
+func TestALongLineIsSplitBetweenCharacters(t *testing.T) {
+	for padding := range utf8.UTFMax {
+		line := strings.Repeat("x", padding) + strings.Repeat("😀", MaxText)
+		got := shown(t, written(t, Options{}, line+"\n"), Query{Tail: -1})
+		if !utf8.ValidString(got) || strings.NewReplacer("O ", "", "o ", "", "|", "").Replace(got) != line {
+			t.Errorf("with %d bytes of padding, the records are not valid parts of the line", padding)
 		}
 	}
 }

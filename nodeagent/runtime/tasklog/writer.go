@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+	"unicode/utf8"
 )
 
 // The bounds of a task's log unless its Options say otherwise.
@@ -139,7 +140,8 @@ func (w *Writer) write(data []byte, stderr, ended bool) (done int) {
 		next := done + end + 1
 		switch {
 		case end > MaxText || end < 0 && len(data)-done > MaxText:
-			end, next, line.Part = MaxText, done+MaxText, true
+			end = partLength(data[done:])
+			next, line.Part = done+end, true
 		case end < 0 && ended:
 			end, next, line.Part = len(data)-done, len(data), false
 		case end < 0:
@@ -158,6 +160,17 @@ func (w *Writer) write(data []byte, stderr, ended bool) (done int) {
 	}
 	w.flush(lines)
 	return done
+}
+
+// partLength returns how much of a line of more than MaxText bytes goes into one record. It keeps UTF-8
+// characters whole, because logging drivers encode each record on its own.
+func partLength(line []byte) int {
+	for n := MaxText; n > MaxText-utf8.UTFMax; n-- {
+		if utf8.RuneStart(line[n]) {
+			return n
+		}
+	}
+	return MaxText
 }
 
 // Add writes whole lines that have their own times. One that is not later than the line
