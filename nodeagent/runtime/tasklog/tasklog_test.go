@@ -267,3 +267,22 @@ func TestALongLineIsSplitBetweenCharacters(t *testing.T) {
 		}
 	}
 }
+
+func TestTheFirstLineAfterAPowerLossIsKept(t *testing.T) {
+	for name, damage := range map[string]string{"zeros": strings.Repeat("\x00", 4096), "half a record": "18b9c3e1f0a2d400 o tor"} {
+		dir := t.TempDir()
+		before := appendRecord(nil, Line{At: time.Unix(1, 0), Text: []byte("before")})
+		if err := os.WriteFile(filepath.Join(dir, "0000000001.log"), append(before, damage...), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		w, err := Create(dir, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.Add([]Line{{At: time.Unix(2, 0), Text: []byte("after")}})
+		w.Close()
+		if got, want := shown(t, dir, Query{Tail: -1}), "o before|o after"; got != want {
+			t.Errorf("%s: got %.80q, want %q", name, got, want)
+		}
+	}
+}

@@ -65,10 +65,13 @@ func Create(dir string, opts Options) (*Writer, error) {
 	if len(names) > 0 {
 		w.number = numberOf(names[len(names)-1])
 	}
-	if err := w.open(); err != nil || !off {
+	if err := w.open(); err != nil {
 		return w, err
 	}
-	if w.size == 0 {
+	if w.endsTorn() { // the next record would become part of the torn one
+		w.rotate()
+	}
+	if off && w.size == 0 {
 		w.buf = appendRecord(nil, Line{At: w.time(), Stderr: true, Text: []byte("gitswarm: logs are not stored: the service's logging driver is none")})
 		w.flush(1)
 	}
@@ -92,6 +95,13 @@ func (w *Writer) open() error {
 	}
 	w.file, w.size = f, info.Size()
 	return nil
+}
+
+// endsTorn reports whether the file ends in the middle of a record or in zeros, as after a power loss.
+func (w *Writer) endsTorn() bool {
+	var last [1]byte
+	_, err := w.file.ReadAt(last[:], w.size-1)
+	return err == nil && last[0] != '\n'
 }
 
 func (w *Writer) path(number int) string {
