@@ -86,7 +86,9 @@ func (s *Store) Finish(task swarm.TaskID) {
 	}
 	for _, file := range files {
 		if f, err := os.Open(file.Path); err == nil {
-			s.archive(c, heldFile{f, file.Number})
+			if lost := s.archive(c, heldFile{f, file.Number}); lost != nil {
+				s.add(lost) // it has no file, so queries report a gap
+			}
 		}
 	}
 	s.mu.Lock()
@@ -174,19 +176,22 @@ func (s *Store) archiveNext(c *container) bool {
 	return true
 }
 
-// archive compresses a file into a segment, unless that exists, and closes the file.
-func (s *Store) archive(c *container, file heldFile) {
+// archive compresses a file into a segment, unless that exists, and closes the file. It returns the
+// segment if it could not be written.
+func (s *Store) archive(c *container, file heldFile) (lost *segment) {
 	defer s.poke()
 	defer file.Close()
 	seg, ok := s.describe(c, file)
 	if _, err := os.Stat(seg.path); !ok || err == nil {
-		return
+		return nil
 	}
 	if err := seg.write(file.File); err != nil {
 		s.log.Warn("failed to archive a log", "task", seg.Task, "err", err)
-		return
+		seg.size = 0
+		return seg
 	}
 	s.add(seg)
+	return nil
 }
 
 // describe returns the segment that a shim's file becomes, or false if the file has no lines.

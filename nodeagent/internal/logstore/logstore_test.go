@@ -360,3 +360,18 @@ func TestAContainerIsRemovedEvenIfItsLogCannotBeArchived(t *testing.T) {
 		t.Error("the container is still tracked")
 	}
 }
+
+func TestALogThatDoesNotFitOnTheDiskIsReportedAsGone(t *testing.T) {
+	n := newNode(t)
+	s := n.start(originOf("shop/web.1.a"), tasklog.Options{})
+	s.say(1, "lost")
+	f, err := os.Open(filepath.Join(s.dir, "0000000001.log"))
+	must(t, err)
+	defer f.Close()
+	seg, _ := n.describe(n.containers[s.origin.Task], heldFile{f, 1})
+	n.load()
+	must(t, os.MkdirAll(n.dir, 0o700))
+	must(t, os.Symlink("/dev/full", seg.path+partialSuffix))
+	n.remove(s)
+	n.want(all(shop...), "", swarm.LogGap{Service: "shop/web", Reason: swarm.LogEvicted, From: second(1), To: second(1)})
+}
