@@ -83,13 +83,14 @@ func (s *Store) Run(ctx context.Context) {
 
 	sweep := time.NewTicker(sweepInterval)
 	defer sweep.Stop()
+	var clock steadyClock
 	for due := true; ; {
 		if due {
 			for _, c := range s.tracked() {
 				s.holdRotated(c)
 			}
 		}
-		s.enforceRetention(time.Now())
+		s.enforceRetention(clock.observe(time.Now(), time.Since(s.opened)))
 		s.archiveBacklog(ctx)
 		select {
 		case <-ctx.Done():

@@ -115,7 +115,7 @@ func budget(disk unix.Statfs_t, used int64) int64 {
 	return min(limit, max(room, limit/floorDivisor))
 }
 
-// enforceRetention removes the segments that are too old or do not fit.
+// enforceRetention removes the segments that are too old or do not fit. If now is zero, none is too old.
 func (s *Store) enforceRetention(now time.Time) {
 	s.load()
 	disk, err := s.statDisk()
