@@ -3,7 +3,6 @@ package nodeagent
 import (
 	"bytes"
 	"context"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -69,7 +68,7 @@ func (a *Agent) logSources(query swarm.LogQuery) (sources []wire.Lines) {
 	for _, task := range query.Tasks {
 		query := query
 		if last, ok := query.After[task]; ok {
-			query.Since, query.Tail = last.Add(time.Nanosecond), -1
+			query.Since, query.Tail = last, -1 // the manager recognizes that line, and skips it
 		}
 		sources = append(sources, func(ctx context.Context, emit func(swarm.LogLine) error) error {
 			filter, err := logstore.Grep(query.Grep, copyText(emit))

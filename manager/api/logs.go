@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -88,12 +89,7 @@ func withDownNodeRemedy(err error, tasks []swarm.Task, nodes []swarm.Node) error
 // together.
 func (s *Server) followLogs(ctx context.Context, query logQuery, last map[swarm.TaskID]time.Time, emit func(swarm.LogLine) error) error {
 	group, ctx := errgroup.WithContext(ctx)
-	send := serial(func(line swarm.LogLine) error {
-		if sent, ok := last[line.Task]; ok && !line.At.After(sent) { // older nodes ignore LogQuery.After
-			return nil
-		}
-		return emit(line)
-	})
+	send := serial(skipSent(last, emit))
 	changes := s.Changes()
 	defer changes.Close()
 
@@ -127,6 +123,23 @@ func (s *Server) followLogs(ctx context.Context, query logQuery, last map[swarm.
 		}
 	}
 	return s.withHostnames(group.Wait())
+}
+
+// skipSent passes on the lines of each task that come after its last sent one. Nodes start with that line,
+// and older nodes, which ignore LogQuery.After, before it. From there on, an earlier time only means that the
+// node's clock was set back.
+func skipSent(last map[swarm.TaskID]time.Time, emit func(swarm.LogLine) error) func(swarm.LogLine) error {
+	pending, reached := maps.Clone(last), make(map[swarm.TaskID]bool)
+	return func(line swarm.LogLine) error {
+		if sent, ok := pending[line.Task]; ok {
+			if line.At.Equal(sent) || line.At.Before(sent) && !reached[line.Task] {
+				reached[line.Task] = line.At.Equal(sent)
+				return nil
+			}
+			delete(pending, line.Task)
+		}
+		return emit(line)
+	}
 }
 
 // followedTasks lists the tasks of a query's targets, and reports whether any of those still exists.

@@ -375,3 +375,22 @@ func TestALogThatDoesNotFitOnTheDiskIsReportedAsGone(t *testing.T) {
 	n.remove(s)
 	n.want(all(shop...), "", swarm.LogGap{Service: "shop/web", Reason: swarm.LogEvicted, From: second(1), To: second(1)})
 }
+
+// The shims of earlier releases do not start a new file when the clock is set back.
+func TestARangeIsFoundInAFileWhoseClockWasSetBack(t *testing.T) {
+	n := newNode(t)
+	s := n.start(originOf("shop/web.1.a"), tasklog.Options{})
+	var records []byte
+	for _, at := range []int{100, 200, 10, 20} {
+		records = fmt.Appendf(records, "%016x o %d\n", second(at).UnixNano(), at)
+	}
+	must(t, os.WriteFile(filepath.Join(s.dir, "0000000001.log"), records, 0o600))
+	check := func() {
+		n.want(swarm.LogQuery{Stacks: shop, Tail: -1, Since: second(150)}, "200")
+		n.want(swarm.LogQuery{Stacks: shop, Tail: -1, Until: second(15)}, "10")
+		n.want(swarm.LogQuery{Stacks: shop, Tail: 1}, "20")
+	}
+	check()
+	n.remove(s)
+	check()
+}

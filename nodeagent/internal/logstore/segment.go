@@ -3,6 +3,7 @@ package logstore
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -212,13 +213,16 @@ func splitBlocks(f *os.File, visit func(block, []byte) error) error {
 }
 
 func (b *block) add(line tasklog.Line) {
-	b.Last, b.HasParts = line.At.UnixNano(), b.HasParts || line.Part
-	if b.First == 0 {
-		b.First = b.Last
-	}
+	b.cover(line.At.UnixNano(), line.At.UnixNano())
+	b.HasParts = b.HasParts || line.Part
 }
 
-// timeRange returns the times of the first and the last record of a shim's file. They are zero if it
+// cover extends the block's time range. The shims of earlier releases can write times that go back.
+func (b *block) cover(first, last int64) {
+	b.First, b.Last = min(cmp.Or(b.First, first), first), max(b.Last, last)
+}
+
+// timeRange returns the earliest and the latest time in a shim's file. They are zero if it
 // has none.
 func timeRange(f *os.File) (first, last time.Time) {
 	info, err := f.Stat()
@@ -238,19 +242,18 @@ func timeRange(f *os.File) (first, last time.Time) {
 		return b
 	}
 	head, tail := scan(0), scan(max(info.Size()-recordBuffer, 0))
-	if head.First == 0 || tail.Last == 0 { // a power loss can leave zeros at either end
-		head = block{}
+	whole := block{blockHeader: blockHeader{First: head.First, Last: tail.Last}}
+	// A power loss can leave zeros at either end, and the clock may have been set back.
+	if head.First == 0 || tail.Last == 0 || tail.First < head.First || tail.Last < head.Last {
 		_ = splitBlocks(f, func(b block, _ []byte) error {
-			if tail = b; head.First == 0 {
-				head = b
-			}
+			whole.cover(b.First, b.Last)
 			return nil
 		})
 	}
-	if head.First == 0 {
+	if whole.First == 0 {
 		return first, last
 	}
-	return time.Unix(0, head.First).UTC(), time.Unix(0, tail.Last).UTC()
+	return time.Unix(0, whole.First).UTC(), time.Unix(0, whole.Last).UTC()
 }
 
 var newline = []byte{'\n'}

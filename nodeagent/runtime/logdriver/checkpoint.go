@@ -14,7 +14,7 @@ import (
 const checkpointInterval = time.Second
 
 // checkpoint records how much of a log has been sent: a timestamp and the number of lines sent with
-// that timestamp. Timestamps in a log never decrease.
+// that timestamp.
 type checkpoint struct {
 	path string
 	at   time.Time // timestamp when the checkpoint was opened

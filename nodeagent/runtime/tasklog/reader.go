@@ -15,7 +15,7 @@ import (
 
 // Query says which lines Read gives.
 type Query struct {
-	Since  time.Time       // none before; zero means all
+	Since  time.Time       // where to start; zero means all. Later lines may have earlier times
 	Tail   int             // the last lines only; negative means all
 	Follow bool            // go on until ctx ends or Ended is closed
 	Ended  <-chan struct{} // closed when nothing more will be written; nil means never
@@ -44,7 +44,7 @@ func Read(ctx context.Context, dir string, q Query, emit func(Line) error) error
 		defer watcher.unwatch(dir, changed)
 	}
 
-	r := &reader{dir: dir, emit: emit, gap: q.Gap}
+	r := &reader{dir: dir, emit: emit, gap: q.Gap, since: q.Since}
 	defer r.close()
 	if err := r.seek(q); err != nil {
 		return err
@@ -58,6 +58,8 @@ type reader struct {
 	emit func(Line) error
 	gap  func() error // may be nil
 
+	since time.Time // zero once a line has reached it, so that a clock that is set back hides nothing
+
 	file *os.File
 	name string // of file; "" before the first
 	in   *bufio.Reader
@@ -67,7 +69,7 @@ type reader struct {
 func (r *reader) run(ctx context.Context, q Query, changed <-chan struct{}) error {
 	last := !q.Follow
 	for {
-		if err := r.drain(ctx, q.Since); err != nil || last || ctx.Err() != nil {
+		if err := r.drain(ctx); err != nil || last || ctx.Err() != nil {
 			return err
 		}
 		select {
@@ -81,14 +83,14 @@ func (r *reader) run(ctx context.Context, q Query, changed <-chan struct{}) erro
 }
 
 // drain gives all whole records that are there, over all files.
-func (r *reader) drain(ctx context.Context, since time.Time) error {
+func (r *reader) drain(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if r.file != nil {
-			if err := r.records(ctx, since); err != nil {
+			if err := r.records(ctx); err != nil {
 				return err
 			}
 		}
-		more, err := r.next(ctx, since)
+		more, err := r.next(ctx)
 		if err != nil || !more {
 			return err
 		}
@@ -97,7 +99,7 @@ func (r *reader) drain(ctx context.Context, since time.Time) error {
 }
 
 // records gives the whole records between here and the end of the file.
-func (r *reader) records(ctx context.Context, since time.Time) error {
+func (r *reader) records(ctx context.Context) error {
 	for ctx.Err() == nil {
 		piece, err := r.in.ReadSlice('\n')
 		if len(r.rest)+len(piece) <= 2*maxRecord { // what is longer is no record
@@ -113,7 +115,8 @@ func (r *reader) records(ctx context.Context, since time.Time) error {
 		}
 
 		line, err := parseRecord(bytes.TrimSuffix(r.rest, []byte{'\n'}))
-		if err == nil && !line.At.Before(since) {
+		if err == nil && !line.At.Before(r.since) {
+			r.since = time.Time{}
 			if err := r.emit(line); err != nil {
 				return err
 			}
@@ -126,7 +129,7 @@ func (r *reader) records(ctx context.Context, since time.Time) error {
 // next opens the file behind r.name; more is false if there is none. The file
 // left has been read to its end after its successor came to be, so nothing of
 // it is missed.
-func (r *reader) next(ctx context.Context, since time.Time) (more bool, err error) {
+func (r *reader) next(ctx context.Context) (more bool, err error) {
 	names, err := files(r.dir)
 	if err != nil {
 		return false, err
@@ -139,7 +142,7 @@ func (r *reader) next(ctx context.Context, since time.Time) (more bool, err erro
 		return false, nil
 	}
 	if r.file != nil { // written between the last read and the rotation
-		if err := r.records(ctx, since); err != nil {
+		if err := r.records(ctx); err != nil {
 			return false, err
 		}
 	}

@@ -9,9 +9,9 @@
 //
 // 16 hex digits of nanoseconds since 1970, a space, the stream, a space. The
 // stream is o or e, or O or E where the line goes on in the next record of the
-// same stream, because it was longer than MaxText. Times within a directory
-// never go back. Files are named by a number that grows; the highest is the
-// one that is written.
+// same stream, because it was longer than MaxText. Times within a file never go
+// back: a clock that is set back starts a new one. Files are named by a number
+// that grows; the highest is the one that is written.
 package tasklog
 
 import (

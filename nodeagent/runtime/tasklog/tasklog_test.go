@@ -286,3 +286,41 @@ func TestTheFirstLineAfterAPowerLossIsKept(t *testing.T) {
 		}
 	}
 }
+
+func TestAClockThatIsSetBackStartsANewFile(t *testing.T) {
+	dir := t.TempDir()
+	w, err := Create(dir, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	for _, at := range []int64{9000, 8999, 5000, 5001} {
+		w.now = func() time.Time { return time.Unix(at, 0) }
+		if err := w.Copy(strings.NewReader("line\n"), false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var times []int64
+	err = Read(t.Context(), dir, Query{Tail: -1}, func(l Line) error {
+		times = append(times, l.At.Unix())
+		return nil
+	})
+	if names, _ := files(dir); err != nil || len(names) != 2 || fmt.Sprint(times) != "[9000 9000 5000 5001]" {
+		t.Errorf("%d files have the times %v: %v", len(names), times, err)
+	}
+}
+
+func TestFollowContinuesAfterTheClockIsSetBack(t *testing.T) {
+	dir, ended := written(t, Options{}, "too old\n", "first\n"), make(chan struct{})
+	var got []string
+	err := Read(t.Context(), dir, Query{Since: time.Unix(1002, 0), Tail: -1, Follow: true, Ended: ended}, func(l Line) error {
+		if got = append(got, string(l.Text)); len(got) > 1 {
+			return nil
+		}
+		defer close(ended)
+		return os.WriteFile(filepath.Join(dir, "0000000002.log"), appendRecord(nil, Line{At: time.Unix(5, 0), Text: []byte("second")}), 0o600)
+	})
+	if err != nil || fmt.Sprint(got) != "[first second]" {
+		t.Errorf("got %q: %v", got, err)
+	}
+}

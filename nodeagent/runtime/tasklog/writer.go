@@ -205,9 +205,18 @@ func (w *Writer) Add(lines []Line) time.Time {
 	return w.last
 }
 
-// time is now, but never before the last record.
+// maxClockStep is how far the clock can be set back without a new file. Lines then keep the time of the last
+// record until the clock has caught up.
+const maxClockStep = 5 * time.Second
+
+// time returns the time for the next record, which is never before the last record of the file.
 func (w *Writer) time() time.Time {
-	if now := w.now(); now.After(w.last) {
+	now := w.now().Round(0) // records have the wall clock's time, so the monotonic clock must not decide
+	setBack := w.last.Sub(now) > maxClockStep
+	if setBack && w.size > 0 {
+		w.rotate()
+	}
+	if setBack || now.After(w.last) {
 		w.last = now
 	}
 	return w.last
