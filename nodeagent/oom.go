@@ -32,7 +32,7 @@ func (w *worker) setOOMKills(kills int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if kills > w.seen.OOMKills {
-		w.seen.OOMKills = kills
+		w.seen.OOMKills, w.seen.LastOOMKill = kills, time.Now()
 		poke(w.wake)
 	}
 }

@@ -36,6 +36,7 @@ type Observed struct {
 	Exit          int
 	OOM           bool
 	OOMKills      int                // processes of its running container that the OOM killer has ended
+	LastOOMKill   time.Time          // when OOMKills last grew
 	NotExecutable string             // why its command could not be executed, if that is why it exited
 	Lost          bool               // it ended with the node or its shim; Exit says nothing
 	Again         bool               // its container ended with the machine: another one is made

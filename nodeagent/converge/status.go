@@ -69,7 +69,7 @@ func derive(want *swarm.AssignedTask, seen Observed) swarm.TaskStatus {
 
 func exited(asked bool, seen Observed) swarm.TaskStatus {
 	exit := seen.Exit
-	status := swarm.TaskStatus{Exit: &exit, OOM: seen.OOM}
+	status := swarm.TaskStatus{Exit: &exit, OOM: seen.endedByOOM()}
 	status.Message = fmt.Sprintf("exited %d after %s", exit, lived(seen.Ended.Sub(seen.Started)))
 
 	switch {
@@ -92,7 +92,7 @@ func exited(asked bool, seen Observed) swarm.TaskStatus {
 		status.State = swarm.TaskComplete
 	default:
 		status.State, status.Cause = swarm.TaskFailed, swarm.CauseContent
-		if seen.OOM {
+		if status.OOM {
 			status.Message = "out of memory: " + status.Message
 		}
 		if seen.NotExecutable != "" {
@@ -100,6 +100,19 @@ func exited(asked bool, seen Observed) swarm.TaskStatus {
 		}
 	}
 	return status
+}
+
+const (
+	exitKilled = 137 // 128 + SIGKILL
+
+	// oomExitDelay is how long a main process may take to give up after the OOM killer has ended another one.
+	oomExitDelay = time.Minute
+)
+
+// endedByOOM reports whether an OOM kill explains the container's exit. OOM alone does not: it stays set after
+// the kill of any process, however long the container has survived it.
+func (o Observed) endedByOOM() bool {
+	return o.OOM && (o.Exit == exitKilled || o.LastOOMKill.IsZero() || o.Ended.Sub(o.LastOOMKill) < oomExitDelay)
 }
 
 // withOOMKills adds to the message of a running task that it has lost processes to the OOM killer.
