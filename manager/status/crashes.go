@@ -85,16 +85,22 @@ func (s Snapshot) crashLoopProblem(id swarm.ServiceID, tasks []swarm.Task) (Prob
 	}, true
 }
 
-// recentCrashes returns a replica's crashes within crashLoopWindow, oldest first. It returns none once the replica
-// has run twice as long as any of the tasks that crashed: between two crashes, it only looks healthy.
-func (s Snapshot) recentCrashes(history []swarm.Task) (crashes []swarm.Task) {
+// recentCrashes returns a replica's crashes within crashLoopWindow of its last one, oldest first. It returns none
+// once the replica has run twice as long as between any two of them: until then, it only looks healthy.
+func (s Snapshot) recentCrashes(history []swarm.Task) []swarm.Task {
+	crashes := slices.DeleteFunc(slices.Clone(history), func(t swarm.Task) bool { return !crashed(t) })
+	if len(crashes) == 0 {
+		return nil
+	}
+	last := crashes[len(crashes)-1].Status.Since
+	if s.Now.Sub(last) >= crashLoopWindow {
+		return nil
+	}
+	crashes = slices.DeleteFunc(crashes, func(t swarm.Task) bool { return last.Sub(t.Status.Since) >= crashLoopWindow })
 	stableAfter := minStableRun
-	for _, t := range history {
-		if crashed(t) && s.Now.Sub(t.Status.Since) < crashLoopWindow {
-			crashes = append(crashes, t)
-			if !t.Status.Started.IsZero() {
-				stableAfter = max(stableAfter, 2*t.Status.Since.Sub(t.Status.Started))
-			}
+	for _, t := range crashes[1:] { // the first one may have run for weeks
+		if !t.Status.Started.IsZero() {
+			stableAfter = max(stableAfter, 2*t.Status.Since.Sub(t.Status.Started))
 		}
 	}
 	newest := history[len(history)-1]

@@ -15,10 +15,16 @@ func TestCrashLoopLastsUntilTheReplicaOutlivesItsCrashes(t *testing.T) {
 		change       func(*swarm.Task)
 		want         bool
 	}{
-		"two crashes":           {crashes: 2, run: 12 * time.Second, running: 6 * time.Second},
-		"between two crashes":   {crashes: 3, run: 12 * time.Second, running: 6 * time.Second, want: true},
-		"stable":                {crashes: 3, run: 12 * time.Second, running: 30 * time.Second},
-		"every ten minutes":     {crashes: 3, run: 10 * time.Minute, running: 15 * time.Minute, want: true},
+		"two crashes":         {crashes: 2, run: 12 * time.Second, running: 6 * time.Second},
+		"between two crashes": {crashes: 3, run: 12 * time.Second, running: 6 * time.Second, want: true},
+		"stable":              {crashes: 3, run: 12 * time.Second, running: 30 * time.Second},
+		"every ten minutes":   {crashes: 3, run: 10 * time.Minute, running: 15 * time.Minute, want: true},
+		"every 25 minutes":    {crashes: 3, run: 25 * time.Minute, running: 20 * time.Minute, want: true},
+		"stable after a long first run": {crashes: 3, run: 12 * time.Second, running: time.Minute, change: func(t *swarm.Task) {
+			if t.Status.Since.Before(noon.Add(-80 * time.Second)) {
+				t.Status.Started = noon.AddDate(0, 0, -7)
+			}
+		}},
 		"every hour":            {crashes: 3, run: time.Hour, running: time.Minute},
 		"of an earlier version": {crashes: 3, run: time.Second, change: func(t *swarm.Task) { t.Spec = "earlier" }},
 		"clean exits":           {crashes: 3, run: time.Second, change: func(t *swarm.Task) { t.Status.State = swarm.TaskComplete }},
