@@ -25,6 +25,9 @@ func (s snapshot) tlsHosts() (all []status.TLSHost) {
 	for _, name := range s.servedNames() {
 		host := status.TLSHost{Name: name}
 		host.Served, _ = served.For(name, s.now)
+		if host.Served.Issuer == letsEncryptStaging && s.authority.supersedes(host.Served) {
+			host.Served = swarm.HostCertificate{} // browsers reject it
+		}
 		host.Custom, _ = custom.For(name, s.now)
 		next, _ := lasting.For(name, s.now)
 		host.HasSuccessor = next.Signed(s.now) && next.ID != host.Served.ID

@@ -56,6 +56,17 @@ func TestCertificateProblemsAreRaisedAndCleared(t *testing.T) {
 	custom(w)
 	check(w, "a custom certificate runs out", 40, "", "certificate-expiring", "certificate-expired")
 
+	w = newSimulation(host)
+	w.fails = failing
+	w.authority = newAuthority(swarm.CertificateSettings{Email: "ana@example.org", Switched: noon})
+	w.put(swarm.HostCertificate{
+		ID: host, Names: []string{host}, Content: "untrusted", Issuer: letsEncryptStaging,
+		Since: noon, Renew: noon.AddDate(0, 0, 60), Expires: noon.AddDate(0, 0, 90),
+	})
+	check(w, "a staging certificate is not replaced", 1, "", "certificate-missing")
+	w.fails = working
+	check(w, "a staging certificate is replaced", 2, "certificate-missing", "")
+
 	check(newSimulation("*.example.org"), "a wildcard without a DNS provider", 1, "certificate-missing")
 	check(newSimulation("shop.internal"), "a name that no public CA signs", 1, "")
 }
