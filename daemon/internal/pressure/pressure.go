@@ -104,5 +104,18 @@ func (m *Monitor) takeSample() sample {
 	if read("MemAvailable", &s.freeMemory) {
 		read("MemTotal", &s.totalMemory)
 	}
+	arcstats, _ := os.ReadFile("/proc/spl/kstat/zfs/arcstats") // only with ZFS
+	s.freeMemory += reclaimableARC(arcstats)
 	return s
+}
+
+// reclaimableARC returns the bytes that ZFS's cache gives up under pressure, which MemAvailable leaves out. A
+// line of arcstats has a name, a type and a value.
+func reclaimableARC(arcstats []byte) int64 {
+	read := func(key string) (value int64) {
+		_, rest, _ := bytes.Cut(arcstats, []byte("\n"+key+" "))
+		_, _ = fmt.Fscan(bytes.NewReader(rest), new(int), &value) // 0 if it is missing
+		return value
+	}
+	return max(read("size")-read("c_min"), 0)
 }

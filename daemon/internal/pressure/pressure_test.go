@@ -138,3 +138,12 @@ func TestFileSystemThatHangsKeepsItsResultAndBlocksNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestTheZFSCacheAboveItsMinimumIsAvailableMemory(t *testing.T) {
+	const head = "9 1 0x01 147 39984 1 2\nname    type data\nl2_size    4    7\nc_min    4    1000\nc_max    4    9000\n"
+	for arcstats, want := range map[string]int64{head + "size    4    8000\n": 7000, head + "size    4    500\n": 0, "": 0} {
+		if got := reclaimableARC([]byte(arcstats)); got != want {
+			t.Errorf("got %d, want %d for %q", got, want, arcstats)
+		}
+	}
+}
