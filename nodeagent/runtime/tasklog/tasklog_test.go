@@ -324,3 +324,22 @@ func TestFollowContinuesAfterTheClockIsSetBack(t *testing.T) {
 		t.Errorf("got %q: %v", got, err)
 	}
 }
+
+func TestRotationWaitsForTheEndOfALongLine(t *testing.T) {
+	const size = 4 * MaxText
+	long := strings.Repeat("x", 3*MaxText) + "\n"
+	names, _ := files(written(t, Options{Size: size, Files: 99}, strings.Repeat(long, 10)))
+	for _, name := range names {
+		data, _ := os.ReadFile(name)
+		last, err := parseRecord(data[bytes.LastIndexByte(data[:len(data)-1], '\n')+1:])
+		if err != nil || last.Part {
+			t.Errorf("%s ends in the middle of a line: %v", filepath.Base(name), err)
+		}
+	}
+	if len(names) < 3 {
+		t.Errorf("ten long lines are in %d files", len(names))
+	}
+	if names, _ = files(written(t, Options{Size: size, Files: 99}, strings.Repeat("x", 10*size))); len(names) < 4 {
+		t.Errorf("a line without an end is in %d files", len(names))
+	}
+}

@@ -38,6 +38,8 @@ type Writer struct {
 	last   time.Time
 	lost   int
 	buf    []byte
+
+	midLine map[bool]bool // by Line.Stderr: the last record that was flushed is a Part
 }
 
 // Create opens the log in dir for writing and makes dir if needed.
@@ -56,7 +58,7 @@ func Create(dir string, opts Options) (*Writer, error) {
 		return nil, fmt.Errorf("create log directory: %w", err)
 	}
 
-	w := &Writer{dir: dir, opts: opts, now: time.Now, off: off}
+	w := &Writer{dir: dir, opts: opts, now: time.Now, off: off, midLine: make(map[bool]bool)}
 	names, err := files(dir)
 	if err != nil {
 		return nil, err
@@ -145,6 +147,12 @@ func (w *Writer) write(data []byte, stderr, ended bool) (done int) {
 	w.buf = w.buf[:0]
 	line := Line{At: w.time(), Stderr: stderr}
 	lines := 0
+	flush := func() {
+		if w.flush(lines); lines > 0 {
+			w.midLine[stderr] = line.Part
+		}
+		w.buf, lines = w.buf[:0], 0
+	}
 	for done < len(data) {
 		end := bytes.IndexByte(data[done:], '\n')
 		next := done + end + 1
@@ -155,7 +163,7 @@ func (w *Writer) write(data []byte, stderr, ended bool) (done int) {
 		case end < 0 && ended:
 			end, next, line.Part = len(data)-done, len(data), false
 		case end < 0:
-			w.flush(lines)
+			flush()
 			return done
 		default:
 			line.Part = false
@@ -163,12 +171,11 @@ func (w *Writer) write(data []byte, stderr, ended bool) (done int) {
 		line.Text = data[done : done+end]
 		w.buf = appendRecord(w.buf, line)
 		done, lines = next, lines+1
-		if len(w.buf) > maxRecord {
-			w.flush(lines)
-			w.buf, lines = w.buf[:0], 0
+		if len(w.buf) > maxRecord || w.midLine[stderr] && !line.Part { // the file may be waiting to rotate
+			flush()
 		}
 	}
-	w.flush(lines)
+	flush()
 	return done
 }
 
@@ -222,6 +229,9 @@ func (w *Writer) time() time.Time {
 	return w.last
 }
 
+// maxOvershoot is how far a full file grows to finish a line, because a search looks at each file on its own.
+const maxOvershoot = 512 << 10
+
 // flush writes w.buf, which holds whole records, and turns to the next file
 // when this one is full.
 func (w *Writer) flush(lines int) {
@@ -232,7 +242,11 @@ func (w *Writer) flush(lines int) {
 		text := fmt.Appendf(nil, "gitswarm: %d lines were lost: the log could not be written", w.lost)
 		w.buf = append(appendRecord(nil, Line{At: w.last, Stderr: true, Text: text}), w.buf...)
 	}
-	if w.size >= w.opts.Size {
+	limit := w.opts.Size
+	if w.midLine[false] || w.midLine[true] {
+		limit += min(limit, maxOvershoot)
+	}
+	if w.size >= limit {
 		w.rotate()
 	}
 
