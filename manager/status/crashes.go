@@ -70,7 +70,7 @@ func crashed(t swarm.Task) bool {
 func (s Snapshot) crashLoopProblem(id swarm.ServiceID, tasks []swarm.Task) (Problem, bool) {
 	var worst []swarm.Task
 	for _, history := range byReplica(tasks, id) {
-		crashes := s.recentCrashes(history)
+		crashes := s.recentCrashes(withPrunedCrashes(history))
 		if len(crashes) > len(worst) || len(crashes) == len(worst) && len(worst) > 0 && crashes[0].ID < worst[0].ID {
 			worst = crashes
 		}
@@ -83,6 +83,29 @@ func (s Snapshot) crashLoopProblem(id swarm.ServiceID, tasks []swarm.Task) (Prob
 		Code: codeCrashLoop, Subject: string(id), Service: id, Since: first.Status.Since, Command: "gitswarm logs " + string(id),
 		Text: fmt.Sprintf("keeps crashing (%d times in %s): %s %s", len(worst), s.age(first.Status.Since), s.nameOf(last), shortMessage(last)),
 	}, true
+}
+
+// withPrunedCrashes adds to a replica's history the predecessors of its last crash that a task history below
+// crashLoopCount has pruned. Task.Restarts shows that they existed, and each ended when its successor was
+// created. They are assumed to have crashed like that successor, after as long.
+func withPrunedCrashes(history []swarm.Task) []swarm.Task {
+	ended := 0
+	for i := len(history) - 1; i >= 0 && ended < crashLoopCount-1; i-- {
+		t := history[i]
+		if t.Status.State.Live() {
+			continue
+		}
+		if ended++; !crashed(t) || t.Restarts == 0 {
+			break
+		}
+		if i == 0 || history[i-1].Restarts < t.Restarts-1 {
+			t.Restarts, t.Status.Since, t.Created = t.Restarts-1, t.Created, t.Created.Add(t.Created.Sub(t.Status.Since))
+			t.Status.Started = t.Created
+			history = slices.Insert(history, i, t)
+			i++ // visit it next
+		}
+	}
+	return history
 }
 
 // recentCrashes returns a replica's crashes within crashLoopWindow of its last one, oldest first. It returns none

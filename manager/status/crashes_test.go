@@ -30,21 +30,24 @@ func TestCrashLoopLastsUntilTheReplicaOutlivesItsCrashes(t *testing.T) {
 		"clean exits":           {crashes: 3, run: time.Second, change: func(t *swarm.Task) { t.Status.State = swarm.TaskComplete }},
 		"stopped on purpose":    {crashes: 3, run: time.Second, change: func(t *swarm.Task) { t.Excused = "stopped by operator" }},
 	} {
-		e := newEstate()
-		current := &e.Tasks["shop"][0]
-		current.Created, current.Status.Healthy = noon.Add(-c.running), noon.Add(-c.running)
-		for i := range c.crashes {
-			task, ended := e.Tasks["shop"][0], noon.Add(-c.running-time.Duration(i)*c.run)
-			task.Created, task.Status = ended.Add(-c.run), swarm.TaskStatus{State: swarm.TaskFailed, Started: ended.Add(-c.run), Since: ended}
-			if c.change != nil {
-				c.change(&task)
+		for _, limit := range []int{1, 2, 5} { // the task history
+			e := newEstate()
+			current := &e.Tasks["shop"][0]
+			current.Created, current.Status.Healthy = noon.Add(-c.running), noon.Add(-c.running)
+			for i := range min(c.crashes, limit) {
+				task, ended := e.Tasks["shop"][0], noon.Add(-c.running-time.Duration(i)*c.run)
+				task.Created, task.Status = ended.Add(-c.run), swarm.TaskStatus{State: swarm.TaskFailed, Started: ended.Add(-c.run), Since: ended}
+				task.Restarts = c.crashes - 1 - i
+				if c.change != nil {
+					c.change(&task)
+				}
+				e.Tasks["shop"] = append(e.Tasks["shop"], task)
 			}
-			e.Tasks["shop"] = append(e.Tasks["shop"], task)
-		}
-		page := New(e.Snapshot)
-		got := slices.ContainsFunc(page.Problems, func(p Problem) bool { return p.Code == codeCrashLoop })
-		if got != c.want || (page.Stacks[0].Runtime == RuntimeDegraded) != c.want {
-			t.Errorf("%s: the stack is %s with %+v", name, page.Stacks[0].Runtime, page.Problems)
+			page := New(e.Snapshot)
+			got := slices.ContainsFunc(page.Problems, func(p Problem) bool { return p.Code == codeCrashLoop })
+			if got != c.want || (page.Stacks[0].Runtime == RuntimeDegraded) != c.want {
+				t.Errorf("%s, history %d: the stack is %s with %+v", name, limit, page.Stacks[0].Runtime, page.Problems)
+			}
 		}
 	}
 }
