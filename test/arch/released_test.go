@@ -35,6 +35,7 @@ var qualified = regexp.MustCompile(`\w[\w/.-]*\.\w+`)
 var relocated = strings.NewReplacer(
 	"manager/internal/control.RestorePlan", "internal/control.PlannedRestore",
 	"manager/internal/control.", "internal/control.",
+	"internal/timers.", "internal/util/timers.",
 )
 
 // resolve replaces type aliases in line with their targets, so that a moved type compares equal.
