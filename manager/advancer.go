@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/controller"
+	"github.com/gitswarm/gitswarm/manager/internal/logsearch"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/internal/traffic"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -160,7 +161,22 @@ func (a *advancer) assignResources(ctx context.Context, view *store.View, stackV
 		return decide, err
 	}
 	a.placer.Assign(view, stackView, &decide)
+	a.noteServiceRenames(ctx, stackView, &decide)
 	return decide, nil
+}
+
+// noteServiceRenames adds the renames of a rollout that the decision begins. The previous rollout counts
+// too if it failed, because its services may have written logs.
+func (a *advancer) noteServiceRenames(ctx context.Context, stack reconciler.View, decide *store.Decide) {
+	last, next := stack.Record.Rollout, decide.Decision.Rollout
+	if next == nil || next.ID == last.ID || !a.store.Speaks(swarm.ConditionsLevel) {
+		return
+	}
+	decide.ServiceRenames = logsearch.Renames(stack.Healthy, stack.Accepted)
+	if last.To.Content != stack.Record.Healthy.Content {
+		failed, _ := a.content(ctx, last.To.Content) // a lost blob must not hold up a rollout
+		decide.ServiceRenames = append(decide.ServiceRenames, logsearch.Renames(failed, stack.Accepted)...)
+	}
 }
 
 // storePartialRollback stores the stack definition that results from a partial rollback. That

@@ -17,6 +17,12 @@ func (r StackRecord) LogOwner() LogOwner {
 	return LogOwner{Key: cmp.Or(r.LogKey, string(r.Name)), Source: r.Of()}
 }
 
+// ServiceRename says that a service of a stack continues another one, whose logs it shows as its own.
+type ServiceRename struct {
+	From string `cbor:"1,keyasint,omitempty"`
+	To   string `cbor:"2,keyasint,omitempty"`
+}
+
 // LogSelector selects the logs of a stack, including those of tasks that no longer exist. A log
 // belongs to the stack if it has the Key, or if it was written under the name Stack for one of the
 // Sources.

@@ -49,6 +49,8 @@ type StackRecord struct {
 	// of the same name gets another one. For stacks of earlier releases it is empty, and Name stands in.
 	LogKey string `cbor:"350,keyasint,omitempty" json:",omitempty"`
 
+	ServiceRenames []ServiceRename `cbor:"351,keyasint,omitempty" json:",omitempty"` // newest first, one for each From
+
 	Updates StackUpdates `cbor:"235,keyasint,omitzero"` // written by the image update controller
 
 	Applied *Applied       `cbor:"140,keyasint,omitempty"` // nil while the stack follows its repository

@@ -88,8 +88,9 @@ func (s *Server) logSearch(ctx context.Context, query logQuery) (search logsearc
 	return search, nil
 }
 
-// logSelectors describes the logs of a valid target. Those of a removed stack are limited to the
-// caller's sources, and an existing stack does not inherit the logs of another source's stack.
+// logSelectors describes the logs of a valid target, including those of a service's former names. Those
+// of a removed stack are limited to the caller's sources, and an existing stack does not inherit the logs
+// of another source's stack.
 func (s lookup) logSelectors(caller access.Caller, target string) (selectors []swarm.LogSelector) {
 	chosen, _ := parseTarget(target)
 	selector := swarm.LogSelector{Stack: chosen.stack, Service: chosen.service, Slot: chosen.slot, Task: swarm.TaskID(target)}
@@ -97,7 +98,10 @@ func (s lookup) logSelectors(caller access.Caller, target string) (selectors []s
 		if chosen.stack == "" || record.Name == chosen.stack {
 			owner := record.LogOwner()
 			selector.Key, selector.Stack, selector.Sources = owner.Key, record.Name, []swarm.SourceID{owner.Source}
-			selectors = append(selectors, selector)
+			content, _ := s.ContentOf(status.Target(record))
+			for _, selector.Service = range logsearch.Names(chosen.service, record.ServiceRenames, content) {
+				selectors = append(selectors, selector)
+			}
 		}
 	}
 	if len(selectors) > 0 || chosen.stack == "" {

@@ -36,6 +36,7 @@ func (ch *change) decide(d Decide) error {
 		return fmt.Errorf("apply decision for stack %q: %w", name, err)
 	}
 	ch.progress(&record, d.Decision)
+	noteServiceRenames(&record, d.ServiceRenames)
 	put(ch.txn, tableStacks, record) // Version stays: the reconciler's own changes void nothing
 	ch.marks.stack(name)
 	for _, e := range d.Decision.Events {
@@ -45,6 +46,16 @@ func (ch *change) decide(d Decide) error {
 		ch.gone(record)
 	}
 	return nil
+}
+
+// maxServiceRenames bounds the record of a stack whose services get a new name with each release.
+const maxServiceRenames = 64
+
+func noteServiceRenames(record *swarm.StackRecord, renames []swarm.ServiceRename) {
+	for _, rename := range renames {
+		others := slices.DeleteFunc(slices.Clone(record.ServiceRenames), func(r swarm.ServiceRename) bool { return r.From == rename.From })
+		record.ServiceRenames = slices.Insert(others[:min(len(others), maxServiceRenames-1)], 0, rename)
+	}
 }
 
 func (ch *change) create(t swarm.Task) error {

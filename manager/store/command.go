@@ -178,6 +178,8 @@ type Decide struct {
 
 	// Undisturbed voids the decision if one of these tasks has ended, or was asked to stop or reload.
 	Undisturbed []swarm.TaskID `cbor:"7,keyasint,omitempty"`
+
+	ServiceRenames []swarm.ServiceRename `cbor:"350,keyasint,omitempty"` // of the rollout that the decision begins
 }
 
 // ReportStatus is what agents said of their tasks.

@@ -277,6 +277,9 @@ var since = sync.OnceValue(func() map[string]int {
 		fieldOf[AcceptStacks]("LogKeys"):        swarm.ConditionsLevel,
 		fieldOf[swarm.StackRecord]("LogKey"):    swarm.ConditionsLevel,
 
+		fieldOf[Decide]("ServiceRenames"):            swarm.ConditionsLevel,
+		fieldOf[swarm.StackRecord]("ServiceRenames"): swarm.ConditionsLevel,
+
 		fieldOf[AmendBackup]("Loss"):                  swarm.EpochLevel,
 		fieldOf[AmendBackup]("Problem"):               swarm.EpochLevel,
 		fieldOf[swarm.OffsiteCopy]("Corrupt"):         swarm.EpochLevel,

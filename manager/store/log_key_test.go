@@ -1,6 +1,7 @@
 package store
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/swarm"
@@ -32,5 +33,28 @@ func TestLogsFollowARenamedStackAndNotItsName(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestAStackKeepsTheNewestRenameOfEachService(t *testing.T) {
+	l := newLog(t)
+	l.do(acceptAll(AcceptStack{Name: "shop", Head: revision("1")}))
+	rename := func(from, to string) []swarm.ServiceRename {
+		l.do(Command{Decide: &Decide{
+			Decision:       swarm.Decision{Stack: "shop", Version: l.stack("shop").Version},
+			ServiceRenames: []swarm.ServiceRename{{From: from, To: to}},
+		}})
+		return l.stack("shop").ServiceRenames
+	}
+	rename("web", "front")
+	rename("db", "pg")
+	if got := fmt.Sprint(rename("web", "app")); got != "[{web app} {db pg}]" {
+		t.Errorf("got the renames %s", got)
+	}
+	for i := range maxServiceRenames {
+		rename(fmt.Sprint("v", i), fmt.Sprint("v", i+1))
+	}
+	if got := l.stack("shop").ServiceRenames; len(got) != maxServiceRenames || got[len(got)-1].From != "v0" {
+		t.Errorf("got %v, want the last %d renames", got, maxServiceRenames)
 	}
 }

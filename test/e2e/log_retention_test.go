@@ -69,6 +69,7 @@ func TestAnOldLineIsFoundAfterManyDeploymentsAndACrashLoop(t *testing.T) {
 	expect(t, "the log of the renamed stack", search("store/web"), "order-4711")
 	w.wait(w.push(map[string]string{"store/compose.yaml": strings.Replace(renamed, "web:", "front:", 1)}), 0)
 	expect(t, "the log of the removed service", search("store/web"), "order-4711")
+	expect(t, "the log of the renamed service", search("store/front"), "order-4711")
 	expect(t, "a service that never existed", w.run(1, "logs", "store/nope"), "not found")
 
 	w.run(0, "leave", "--force")

@@ -1,5 +1,6 @@
 // Package logsearch reads logs from the nodes that may have them, merges them by time, and reports what
-// is missing from the result. It does not decide which logs a caller may read, and does not follow.
+// is missing from the result. It also tracks the names under which a service has logged. It does not
+// decide which logs a caller may read, and does not follow.
 package logsearch
 
 import (
