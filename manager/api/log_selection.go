@@ -49,7 +49,7 @@ func (s lookup) loggedTasks(target, revision string) ([]swarm.Task, error) {
 }
 
 // logSearch finds the logs that a query asks for and that the caller may read. A target that is not in
-// the cluster state is valid as long as a node has logs of it, but it cannot be followed.
+// the cluster state is valid as long as a node has logs of it. To follow, one target must still exist.
 func (s *Server) logSearch(ctx context.Context, query logQuery) (search logsearch.Search, err error) {
 	search.Query = swarm.LogQuery{Since: query.Since, Until: query.Until, Tail: query.Tail, Grep: query.Grep}
 	search.Strict = !query.Follow
@@ -57,6 +57,7 @@ func (s *Server) logSearch(ctx context.Context, query logQuery) (search logsearc
 		search.Query.Revision = status.RevisionPrefix(query.Revision)
 	}
 	seen, onlyTasks := make(map[swarm.TaskID]bool), true
+	var removed []error
 	for _, target := range query.targets() {
 		shot, err := s.snapshotOf(ctx, target)
 		if err != nil {
@@ -71,8 +72,10 @@ func (s *Server) logSearch(ctx context.Context, query logQuery) (search logsearc
 			err = NotFound(fmt.Sprintf("%s has no logs from revision %s", target, query.Revision),
 				"run `gitswarm history STACK` to list the revisions")
 		}
-		if err != nil && (query.Follow || !s.hasLogs(ctx, selectors, search.Query.Revision)) {
-			return search, err
+		if err != nil {
+			if removed = append(removed, err); !s.hasLogs(ctx, selectors, search.Query.Revision) {
+				return search, err
+			}
 		}
 		for _, task := range tasks {
 			if !seen[task.ID] {
@@ -81,6 +84,9 @@ func (s *Server) logSearch(ctx context.Context, query logQuery) (search logsearc
 		}
 		search.Query.Stacks = append(search.Query.Stacks, selectors...)
 		onlyTasks = onlyTasks && seen[swarm.TaskID(target)]
+	}
+	if query.Follow && len(removed) == len(query.targets()) {
+		return search, removed[0]
 	}
 	search.Nodes = slices.DeleteFunc(slices.Clone(s.View().Nodes()), func(node swarm.Node) bool {
 		return onlyTasks && !slices.ContainsFunc(search.Tasks, func(task swarm.Task) bool { return task.Node == node.ID })

@@ -70,6 +70,9 @@ func TestAnOldLineIsFoundAfterManyDeploymentsAndACrashLoop(t *testing.T) {
 	w.wait(w.push(map[string]string{"store/compose.yaml": strings.Replace(renamed, "web:", "front:", 1)}), 0)
 	expect(t, "the log of the removed service", search("store/web"), "order-4711")
 	expect(t, "the log of the renamed service", search("store/front"), "order-4711")
+	expect(t, "following only a removed service", w.run(1, "logs", "-f", "store/web"), "not found")
+	followed := w.follow("logs", "-f", "store/web", "blog/web")
+	w.until("it is followed beside another", func() bool { return strings.Contains(followed.String(), "order-4711") })
 	expect(t, "a service that never existed", w.run(1, "logs", "store/nope"), "not found")
 
 	w.run(0, "leave", "--force")
