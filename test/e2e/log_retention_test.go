@@ -67,6 +67,7 @@ func TestAnOldLineIsFoundAfterManyDeploymentsAndACrashLoop(t *testing.T) {
 	renamed := "x-gitswarm: {was: shop}\n" + release("last", "")
 	w.wait(w.push(map[string]string{"shop/compose.yaml": "", "store/compose.yaml": renamed}), 0)
 	expect(t, "the log of the renamed stack", search("store/web"), "order-4711")
+	expect(t, "the log of its first task", search(strings.Replace(firstTask, "shop/", "store/", 1)), "order-4711")
 	w.wait(w.push(map[string]string{"store/compose.yaml": strings.Replace(renamed, "web:", "front:", 1)}), 0)
 	expect(t, "the log of the removed service", search("store/web"), "order-4711")
 	expect(t, "the log of the renamed service", search("store/front"), "order-4711")

@@ -35,7 +35,7 @@ func (sel selection) includes(o Origin) bool {
 		return false
 	}
 	return slices.ContainsFunc(sel.Stacks, func(s swarm.LogSelector) bool {
-		return ofStack(s, o) && (s.Task == o.Task || ofService(s, o) && (s.Slot == 0 || s.Slot == o.Slot))
+		return ofStack(s, o) && (ofTask(s, o) || ofService(s, o) && (s.Slot == 0 || s.Slot == o.Slot))
 	})
 }
 
@@ -47,6 +47,12 @@ func (sel selection) includesService(o Origin) bool {
 func ofStack(s swarm.LogSelector, o Origin) bool {
 	return s.Key != "" && s.Key == o.Owner.Key ||
 		s.Stack == o.Service.Stack() && (s.AnySource || slices.Contains(s.Sources, o.Owner.Source))
+}
+
+// ofTask ignores the stack in the IDs, because a task keeps its ID when its stack is renamed.
+func ofTask(s swarm.LogSelector, o Origin) bool {
+	_, name, _ := strings.Cut(string(o.Task), "/")
+	return strings.HasSuffix(string(s.Task), "/"+name)
 }
 
 func ofService(s swarm.LogSelector, o Origin) bool {
