@@ -1,11 +1,15 @@
 package root
 
 import (
+	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 )
 
 // A dockerVerb says what becomes of Docker commands that gitswarm does not have. Only read-only
@@ -114,7 +118,8 @@ func findGroupVerb(root *cobra.Command, words []string) (dockerVerb, int) {
 	return dockerVerb{advice: "stacks and services have top-level commands, such as `gitswarm status` and `gitswarm logs`"}, 0
 }
 
-// acceptSeparateService lets read-only commands take "shop web" for "shop/web".
+// acceptSeparateService lets read-only commands take "shop web" for "shop/web". If there is no such
+// service, a command that takes several targets gets two stacks.
 func acceptSeparateService(root *cobra.Command) {
 	join := func(args []string) []string {
 		if len(args) == 2 && !strings.Contains(args[0]+args[1], "/") {
@@ -126,7 +131,20 @@ func acceptSeparateService(root *cobra.Command) {
 		if slices.Contains([]string{"logs", "ps", "stats", "inspect"}, cmd.Name()) {
 			validate, run := cmd.Args, cmd.RunE
 			cmd.Args = func(cmd *cobra.Command, args []string) error { return validate(cmd, join(args)) }
-			cmd.RunE = func(cmd *cobra.Command, args []string) error { return run(cmd, join(args)) }
+			cmd.RunE = func(cmd *cobra.Command, args []string) error {
+				err := run(cmd, join(args))
+				if isNotFound(err) && len(join(args)) < len(args) && validate(cmd, args) == nil {
+					if asStacks := run(cmd, args); !isNotFound(asStacks) {
+						return asStacks
+					}
+				}
+				return err
+			}
 		}
 	}
+}
+
+func isNotFound(err error) bool {
+	failed, ok := errors.AsType[*failure.Failure](err)
+	return ok && failed.Status == http.StatusNotFound
 }
