@@ -8,11 +8,15 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/danielgtaylor/huma/v2"
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 )
 
 // older has the script ask a manager behind which the leader runs the build
-// before this one, which knows neither peers nor the word of them in a query.
+// before this one, which knows neither peers nor the word of them in a query,
+// and cannot search logs.
 func older(ts *testscript.TestScript, _ bool, _ []string) {
 	world := ts.Value("world").(*world)
 	socket := ts.MkAbs("older.sock")
@@ -26,6 +30,12 @@ func older(ts *testscript.TestScript, _ bool, _ []string) {
 			http.NotFound(w, r)
 		case r.URL.Query().Has("peers"):
 			http.Error(w, "unknown query parameter", http.StatusUnprocessableEntity)
+		case r.URL.Query().Has("grep"), r.URL.Query().Has("until"):
+			failure.Refuse(w, &failure.Failure{
+				Status: http.StatusUnprocessableEntity, Errors: []*huma.ErrorDetail{{Message: "unknown query parameter", Location: "query.grep"}},
+			})
+		case strings.Contains(r.URL.Query().Get("target"), ","):
+			http.NotFound(w, r)
 		default:
 			behind.ServeHTTP(w, r)
 		}

@@ -88,6 +88,9 @@ func printLogs(ctx context.Context, a *cli.App, targets []string, flags logFlags
 	}
 	for heard := false; ; heard = true {
 		err := client.Stream(ctx, "/v1/logs", logQuery(target, flags, since, until), printer.Print)
+		if cannotSearch(err) {
+			err = searchLocally(ctx, client, targets, flags, since, until, printer.Print)
+		}
 		lost := err == nil || errors.Is(err, cli.ErrStreamEnded) || errors.Is(err, cli.ErrUnreachable) && heard
 		switch {
 		case ctx.Err() != nil:
@@ -112,7 +115,7 @@ func logQuery(target string, flags logFlags, since, until time.Time) url.Values 
 	if !until.IsZero() {
 		query.Set("until", until.UTC().Format(time.RFC3339Nano))
 	}
-	if flags.grep != "" {
+	if flags.grep != "" || strings.Contains(target, ",") { // an older leader rejects grep, but would misread the list
 		query.Set("grep", flags.grep)
 	}
 	if flags.access {
