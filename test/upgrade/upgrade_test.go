@@ -21,6 +21,10 @@ func TestDocumentedStepsUpgradeThreeManagers(t *testing.T) {
 		key := filepath.Join(c.Hosts[0].Dir, "key")
 		must(c.t, os.WriteFile(key, []byte("a key that is long enough"), 0o600))
 		c.run("backup", filepath.Join(c.Hosts[0].Dir, "cluster.gsb"), "--key-file", key)
+		// This build's command asks a leader of the release.
+		if text := c.run("logs", "shop/db", "canary/web", "--grep", "started"); !strings.Contains(text, "shop/db") || !strings.Contains(text, "canary/web") {
+			c.t.Errorf("the logs of two services are %q", text)
+		}
 		c.run("upgrade", "--check")
 		c.run("upgrade")
 	})
@@ -66,6 +70,7 @@ func eachRelease(t *testing.T, managers int, upgrade func(*cluster)) {
 				}
 				return nil
 			})
+			logged := c.run("logs", "canary/web", "--timestamps", "--no-prefix")
 			func() {
 				defer c.load()()
 				c.install(filepath.Dir(shared.Bin))
@@ -78,6 +83,7 @@ func eachRelease(t *testing.T, managers int, upgrade func(*cluster)) {
 				t.Fatalf("shop runs %v, want the same containers as before: %v", after, before)
 			}
 			c.expectControlOfOldContainers(before)
+			c.expectOldLogs(logged)
 		})
 	}
 }
@@ -120,4 +126,40 @@ func (c *cluster) expectControlOfOldContainers(before []string) {
 		}
 		return nil
 	})
+}
+
+// expectOldLogs looks for the lines that canary wrote before the upgrade. Its containers have been
+// replaced since, and renaming the service makes the nodes remove those that they retain.
+func (c *cluster) expectOldLogs(logged string) {
+	if !strings.Contains(logged, "started release-1") {
+		c.t.Fatalf("canary logged %q before the upgrade", logged)
+	}
+	expect := func(target string) {
+		now := c.run("logs", target, "--timestamps", "--no-prefix")
+		for line := range strings.Lines(logged) {
+			if !strings.Contains(now, line) {
+				c.t.Errorf("the log of %s lacks %q:\n%s", target, line, now)
+			}
+		}
+	}
+	expect("canary/web")
+
+	compose := fmt.Sprintf(canary, c.Registry, fmt.Sprint("release-", c.commits))
+	must(c.t, c.repo.Write(map[string]string{"canary/compose.yaml": strings.NewReplacer("web:", "front:", "8090", "8091").Replace(compose)}))
+	commit, err := c.repo.Push("canary: rename web")
+	must(c.t, err)
+	c.run("status", "--wait", "--revision", commit, "--timeout", "3m")
+	c.eventually("the nodes have removed web's containers", func() error {
+		var all []string
+		for _, h := range c.Hosts {
+			dirs, _ := filepath.Glob(filepath.Join(h.Dir, "data", "tasks", "canary-*")) // the pattern is valid
+			all = append(all, dirs...)
+		}
+		if len(all) == 0 || strings.Contains(strings.Join(all, " "), "canary-web-") {
+			return fmt.Errorf("the containers are %v", all)
+		}
+		return nil
+	})
+	expect("canary/web")
+	expect("canary/front")
 }
