@@ -38,6 +38,7 @@ type Store struct {
 	dir       string
 	log       *slog.Logger
 	opened    time.Time
+	sweep     time.Duration // sweepInterval, except in tests
 	statDisk  func() (unix.Statfs_t, error)
 	rotations *rotationWatcher
 	wake      chan struct{} // there may be files to archive or to remove
@@ -53,7 +54,7 @@ type Store struct {
 // call Run.
 func Open(dir string, log *slog.Logger) *Store {
 	s := &Store{
-		dir: dir, log: log, opened: time.Now(), wake: make(chan struct{}, 1),
+		dir: dir, log: log, opened: time.Now(), sweep: sweepInterval, wake: make(chan struct{}, 1),
 		containers: make(map[swarm.TaskID]*container), services: make(map[serviceKey]*service), paths: make(map[string]bool),
 	}
 	s.load = sync.OnceFunc(s.loadHeaders)
@@ -81,7 +82,7 @@ func (s *Store) Run(ctx context.Context) {
 	defer s.rotations.close()
 	watching.Go(func() { s.rotations.run(s.holdRotated) })
 
-	sweep := time.NewTicker(sweepInterval)
+	sweep := time.NewTicker(s.sweep)
 	defer sweep.Stop()
 	var clock steadyClock
 	for due := true; ; {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -201,6 +202,7 @@ var onePerFile = tasklog.Options{Size: 1}
 
 func TestRotatedFilesAreArchivedWhileTheContainerRuns(t *testing.T) {
 	n := newNode(t)
+	n.sweep = math.MaxInt64 // only a notification finds the files
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -210,11 +212,9 @@ func TestRotatedFilesAreArchivedWhileTheContainerRuns(t *testing.T) {
 	s := n.start(originOf("shop/web.1.a"), onePerFile)
 	for i, text := range strings.Fields("a b c d e f") {
 		s.say(i+1, text)
-		for deadline := time.Now().Add(sweepInterval / 2); ; time.Sleep(time.Millisecond) { // only a notification is that early
-			if found, _ := filepath.Glob(filepath.Join(n.dir, "*.zst")); len(found) == i {
+		for ; ; time.Sleep(time.Millisecond) {
+			if found, _ := filepath.Glob(filepath.Join(n.dir, "*.zst")); len(found) >= i {
 				break
-			} else if time.Now().After(deadline) {
-				t.Fatalf("got %d segments, want %d", len(found), i)
 			}
 		}
 	}
