@@ -78,29 +78,25 @@ var (
 	failures    = figure("dns_failures_total", "Total DNS queries from a service's containers on this node that got no response in time.", "service")
 )
 
+// descriptions lists every metric of meters. It is complete once the package is initialized.
+var descriptions []*prometheus.Desc
+
+// declare registers a metric. Call it only to initialize a package-level variable.
+func declare(name, help string, labels []string) *prometheus.Desc {
+	desc := prometheus.NewDesc(name, help, labels, nil)
+	descriptions = append(descriptions, desc)
+	return desc
+}
+
 func figure(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc("gitswarm_"+name, help, labels, nil)
+	return declare("gitswarm_"+name, help, labels)
 }
 
 // Describe implements prometheus.Collector.
 func (m meters) Describe(to chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{nodesIn, tasksIn, stacksIn, runtimes, audited, replicas, netPaths, leads, connections, received, sent, dropped, refused, queries, failures} {
+	for _, desc := range descriptions {
 		to <- desc
 	}
-	to <- floatingIPHeld
-	to <- floatingIPHealthy
-	describeProblems(to)
-	describeRoutes(to)
-	describeTasks(to)
-	describeAnalyses(to)
-	describeOrder(to)
-	describeBuilds(to)
-	describeImages(to)
-	describeImageUpdates(to)
-	describeSwarm(to)
-	describeVolumes(to)
-	describeKV(to)
-	describeControllers(to)
 }
 
 // Collect implements prometheus.Collector.

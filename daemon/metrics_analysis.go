@@ -12,12 +12,6 @@ var (
 	canaryWeight     = figure("canary_weight_ratio", "Share of HTTP requests for a canary that awaits promotion, or 0.", "service")
 )
 
-func describeAnalyses(to chan<- *prometheus.Desc) {
-	to <- analysisRequests
-	to <- analysisFailures
-	to <- canaryWeight
-}
-
 func collectAnalyses(to chan<- prometheus.Metric, stack status.Stack) {
 	if stack.Rollout == nil {
 		return

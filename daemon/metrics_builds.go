@@ -11,11 +11,6 @@ var (
 	buildDuration = figure("build_duration_seconds", "Duration of the build of a service's newest revision, once it has ended.", "service")
 )
 
-func describeBuilds(to chan<- *prometheus.Desc) {
-	to <- buildState
-	to <- buildDuration
-}
-
 func collectBuilds(to chan<- prometheus.Metric, stack status.Stack) {
 	seen := map[string]bool{} // a build also lists its former users, and a duplicate series fails the scrape
 	for _, build := range stack.Builds {

@@ -12,12 +12,6 @@ var (
 	controllerBusy       = figure("controller_reconcile_seconds_total", "Total duration of a control loop's passes.", "controller")
 )
 
-func describeControllers(to chan<- *prometheus.Desc) {
-	to <- controllerReconciles
-	to <- controllerErrors
-	to <- controllerBusy
-}
-
 func collectControllers(to chan<- prometheus.Metric, counters map[string]controller.Counters) {
 	for name, c := range counters {
 		to <- prometheus.MustNewConstMetric(controllerReconciles, prometheus.CounterValue, float64(c.Reconciles), name)

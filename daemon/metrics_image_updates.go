@@ -11,11 +11,6 @@ var (
 	updatesFailing = figure("image_updates_failing", "1 if a stack's image updates cannot be checked or proposed, 0 otherwise.", "stack")
 )
 
-func describeImageUpdates(to chan<- *prometheus.Desc) {
-	to <- updatesPending
-	to <- updatesFailing
-}
-
 func collectImageUpdates(to chan<- prometheus.Metric, view *store.View) {
 	for record := range view.EachStack() {
 		if len(record.Updates.Services) == 0 {

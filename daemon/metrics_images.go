@@ -16,14 +16,6 @@ var (
 	imageCopies   = figure("image_copies", "Nodes that are up and keep a built or pushed image that a stack uses.", "stack", "image")
 )
 
-func describeImages(to chan<- *prometheus.Desc) {
-	to <- imageBytes
-	to <- imagePressure
-	to <- imagesRemoved
-	to <- imageReceived
-	to <- imageCopies
-}
-
 func collectImageCopies(to chan<- prometheus.Metric, page status.Status) {
 	for _, image := range page.Images {
 		to <- prometheus.MustNewConstMetric(imageCopies, prometheus.GaugeValue, float64(image.Copies), string(image.Stack), image.Image)

@@ -20,12 +20,6 @@ var (
 	kvLimit    = figure("kv_limit", "Each stack's limits: value_bytes, size_bytes, writes_per_second, sessions and watches.", "limit")
 )
 
-func describeKV(to chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{kvSize, kvKeys, kvLocks, kvSessions, kvWatches, kvWrites, kvDelayed, kvRejected, kvExpired, kvLimit} {
-		to <- desc
-	}
-}
-
 func collectKV(to chan<- prometheus.Metric, keyspaces []status.Keyspace, limits swarm.KVLimits) {
 	gauge := func(desc *prometheus.Desc, value float64, label string) {
 		to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, label)

@@ -12,12 +12,6 @@ var (
 	preStartFailed = figure("pre_start_failed", "1 if the step's last run in the current or last rollout failed, otherwise 0.", "stack", "step")
 )
 
-func describeOrder(to chan<- *prometheus.Desc) {
-	to <- stackHeld
-	to <- stackDetached
-	to <- preStartFailed
-}
-
 func collectOrder(to chan<- prometheus.Metric, stack status.Stack) {
 	if reason := holdReason(stack.Problem); reason != "" {
 		to <- prometheus.MustNewConstMetric(stackHeld, prometheus.GaugeValue, 1, stack.Name, reason)

@@ -15,12 +15,6 @@ var (
 	serviceProblems = figure("service_problems", "1 for each reason that a service needs attention.", "service", "reason")
 )
 
-func describeProblems(to chan<- *prometheus.Desc) {
-	to <- problemCounts
-	to <- problemInfo
-	to <- serviceProblems
-}
-
 // collectProblems exports the problems of a status page, whatever their codes.
 func collectProblems(to chan<- prometheus.Metric, page status.Status) {
 	counts := zeroCounts(string(status.Critical), string(status.Warning), string(status.Info))

@@ -18,12 +18,6 @@ var (
 	httpSent     = figure("http_sent_bytes_total", "Total bytes sent in HTTP response bodies.", "service", "route")
 )
 
-func describeRoutes(to chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{httpRequests, httpDuration, httpReceived, httpSent} {
-		to <- desc
-	}
-}
-
 // routeMetricsTimeout and measureTime add up to less than Prometheus's default scrape timeout.
 const routeMetricsTimeout = 3 * time.Second
 

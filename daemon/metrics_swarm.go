@@ -25,13 +25,7 @@ var (
 )
 
 func swarmDesc(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc("swarm_"+name, help, labels, nil)
-}
-
-func describeSwarm(to chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{swarmInfo, swarmManager, swarmLeader, swarmNodes, swarmServices, swarmNetworks, swarmSecrets, swarmConfigs, swarmTasks} {
-		to <- desc
-	}
+	return declare("swarm_"+name, help, labels)
 }
 
 // collectSwarm collects the metrics that a Docker Swarm node would report for itself and this

@@ -22,12 +22,6 @@ var (
 	taskDiskWritten = figure("task_disk_written_bytes_total", "Total bytes written to disk by a replica.", "service", "slot")
 )
 
-func describeTasks(to chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{taskCPU, taskMemory, taskMemoryLimit, taskPids, taskReceived, taskSent, taskDiskRead, taskDiskWritten} {
-		to <- desc
-	}
-}
-
 // collectTasks collects the resource usage of this node's replicas.
 func (m meters) collectTasks(ctx context.Context, to chan<- prometheus.Metric) {
 	agent := m.daemon.currentAgent()

@@ -15,12 +15,6 @@ var (
 	stateAge       = figure("state_backup_age_seconds", "Age of the newest backup of the cluster's state on a backup target. +Inf if there is none.", "target")
 )
 
-func describeVolumes(to chan<- *prometheus.Desc) {
-	to <- copyAge
-	to <- volumeProblems
-	to <- stateAge
-}
-
 // collectVolumes exports the protection of volumes and of the cluster's state, as status shows it.
 func collectVolumes(to chan<- prometheus.Metric, page status.Status) {
 	gauge := func(desc *prometheus.Desc, value float64, labels ...string) {

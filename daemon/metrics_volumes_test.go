@@ -13,7 +13,7 @@ import (
 
 type pageCollector status.Status
 
-func (pageCollector) Describe(to chan<- *prometheus.Desc)   { describeVolumes(to) }
+func (pageCollector) Describe(to chan<- *prometheus.Desc)   { meters{}.Describe(to) }
 func (c pageCollector) Collect(to chan<- prometheus.Metric) { collectVolumes(to, status.Status(c)) }
 
 func TestMissingCopyIsInfinitelyOldAndSharedVolumeCountsOnce(t *testing.T) {

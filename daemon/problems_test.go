@@ -59,7 +59,7 @@ func (l *alertingLeader) watch(arrange func(*problemCluster)) (last status.Statu
 
 type problemCollector status.Status
 
-func (problemCollector) Describe(to chan<- *prometheus.Desc)   { describeProblems(to) }
+func (problemCollector) Describe(to chan<- *prometheus.Desc)   { meters{}.Describe(to) }
 func (c problemCollector) Collect(to chan<- prometheus.Metric) { collectProblems(to, status.Status(c)) }
 
 // streamedProblems returns the problems in the first message of the web UI's live stream.
