@@ -17,6 +17,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/pack"
 	"github.com/gitswarm/gitswarm/internal/githubapp"
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -279,14 +280,9 @@ func errNoBranch(branch string, branches []string) error {
 	for i := range branches {
 		branches[i] = plain(branches[i], 60)
 	}
-	more := ""
-	if len(branches) > 5 {
-		more = fmt.Sprintf(" and %d more", len(branches)-5)
-		branches = branches[:5]
-	}
 	there := "the repository has no branches"
 	if len(branches) > 0 {
-		there = "branches: " + strings.Join(branches, ", ") + more
+		there = "branches: " + prose.List(branches, 5)
 	}
 	if branch == "HEAD" {
 		return fmt.Errorf("the repository's HEAD points to a branch that does not exist: specify a branch (%s)", there)

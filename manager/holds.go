@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/controller"
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/manager/internal/holds"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -123,12 +123,8 @@ func (p *planner) planHolds(rules *swarm.DeployRules, plans []control.StackPlan)
 		if len(plan.Plan.Steps) == 0 {
 			continue
 		}
-		var first []string
-		for _, name := range holds.Dependencies(rules, plan.Name) {
-			first = append(first, string(name))
-		}
-		if len(first) > 0 {
-			plan.Waits = append(plan.Waits, "deploys after "+strings.Join(first, ", "))
+		if first := holds.Dependencies(rules, plan.Name); len(first) > 0 {
+			plan.Waits = append(plan.Waits, "deploys after "+prose.Join(first, ", "))
 		}
 		if !opens.IsZero() {
 			plan.Waits = append(plan.Waits, "held until "+holds.WindowText(opens))

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/manager/allocator"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -75,17 +75,10 @@ func (m *Manager) RemoveNetwork(ctx context.Context, id swarm.NetworkID, by stri
 // useIt: "blog/web, shop/web and 3 more use it".
 func useIt(users []swarm.ServiceID) string {
 	const most = 5
-	var names []string
-	for _, user := range users[:min(most, len(users))] {
-		names = append(names, string(user))
+	if len(users) == 1 {
+		return string(users[0]) + " uses it"
 	}
-	switch more := len(users) - most; {
-	case more > 0:
-		return fmt.Sprintf("%s and %d more use it", strings.Join(names, ", "), more)
-	case len(users) == 1:
-		return names[0] + " uses it"
-	}
-	return strings.Join(names, ", ") + " use it"
+	return prose.List(users, most) + " use it"
 }
 
 // usersOf names, sorted, the services that hold a network of the cluster: by a

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -73,7 +74,7 @@ func (d Deletions) why() string {
 	case len(d.WithKeys) > 0:
 		return "this change removes " + stacks(d.WithKeys) + ", whose keys in the key-value store would be deleted after 7 days"
 	case len(d.Stacks) > 0 && len(d.Unread) > 0:
-		return "stack " + join(d.Unread) + " cannot be loaded, and may be the new name of " + join(d.Stacks)
+		return "stack " + prose.Join(d.Unread, ", ") + " cannot be loaded, and may be the new name of " + prose.Join(d.Stacks, ", ")
 	case len(d.Stacks) > 0 && d.Left == 0:
 		return "this change removes the last stack of the source"
 	case len(d.Stacks) > 0 && len(d.Stacks)+d.RecentStacks >= askStacks:
@@ -94,28 +95,11 @@ func stacks(names []swarm.StackName) string {
 	if len(names) == 1 {
 		return "stack " + string(names[0])
 	}
-	return "stacks " + join(names)
-}
-
-func join(stacks []swarm.StackName) string {
-	words := make([]string, 0, len(stacks))
-	for _, stack := range stacks {
-		words = append(words, string(stack))
-	}
-	return strings.Join(words, ", ")
+	return "stacks " + prose.Join(names, ", ")
 }
 
 // names lists a few services and counts the rest.
 func names(services []swarm.ServiceID) string {
 	const shown = 5
-	sorted := slices.Sorted(slices.Values(services))
-	words := make([]string, 0, shown)
-	for _, service := range sorted[:min(len(sorted), shown)] {
-		words = append(words, string(service))
-	}
-	text := strings.Join(words, ", ")
-	if more := len(sorted) - shown; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
+	return prose.List(slices.Sorted(slices.Values(services)), shown)
 }

@@ -2,12 +2,12 @@ package reconciler
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"reflect"
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -186,8 +186,5 @@ func changedKeys[T any](oldValue, newValue map[string]T) []string {
 // joinTruncated joins names with commas and abbreviates a long list, as in "a, b, c, 12 more".
 func joinTruncated(names []string) string {
 	const limit = 5
-	if more := len(names) - limit; more > 0 {
-		names = append(names[:limit:limit], fmt.Sprintf("%d more", more))
-	}
-	return strings.Join(names, ", ")
+	return prose.CommaList(names, limit)
 }

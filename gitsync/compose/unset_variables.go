@@ -1,11 +1,11 @@
 package compose
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 )
 
 // maxNamedVariables is the maximum number of variables listed in one warning. Some files pass
@@ -42,10 +42,7 @@ func (c *conversion) warnUnset(from types.ServiceConfig, fromFiles map[string]st
 	case 1:
 		c.warnKey(from.Name, "environment", "%s has no value and is not passed to the container; use %[1]s=VALUE, or set it in %s", unset[0], file)
 	default:
-		names := strings.Join(unset[:min(len(unset), maxNamedVariables)], ", ")
-		if more := len(unset) - maxNamedVariables; more > 0 {
-			names += fmt.Sprintf(" and %d more", more)
-		}
+		names := prose.List(unset, maxNamedVariables)
 		c.warnKey(from.Name, "environment", "%s have no value and are not passed to the container; use NAME=VALUE, or set them in %s", names, file)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/yaml"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -187,12 +188,7 @@ func Elapsed(began time.Time, ended *time.Time) string {
 }
 
 // Plural formats a count with its noun, such as "1 stack" or "2 stacks".
-func Plural(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
+func Plural(n int, noun string) string { return prose.Plural(n, noun) }
 
 // OrDash returns text, or "-" if text is empty.
 func OrDash(text string) string {

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/api/forward"
@@ -76,7 +77,7 @@ func awaitGoalOnce(ctx context.Context, a *App, c *Client, goal status.Goal, rem
 		query.Set("stack", string(goal.Stack))
 	}
 	if len(goal.Stacks) > 0 {
-		query.Set("stacks", joinStackNames(goal.Stacks))
+		query.Set("stacks", prose.Join(goal.Stacks, ","))
 	}
 	if len(goal.Services) > 0 {
 		query.Set("services", strings.Join(goal.Services, ","))
@@ -119,14 +120,6 @@ func awaitGoalOnce(ctx context.Context, a *App, c *Client, goal status.Goal, rem
 		err = ErrStreamEnded
 	}
 	return status.Outcome{}, err
-}
-
-func joinStackNames(stacks []swarm.StackName) string {
-	var names []string
-	for _, stack := range stacks {
-		names = append(names, string(stack))
-	}
-	return strings.Join(names, ",")
 }
 
 // IsTransient reports whether err is a transient API error: the cluster has no leader or no quorum, or

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -206,20 +206,12 @@ func ipv6Supported(view *store.View, network swarm.AllocatedNetwork) error {
 
 // nodesWhere lists the nodes whose description matches, for example "one, two, 3 more".
 func nodesWhere(view *store.View, match func(swarm.NodeDescription) bool) string {
+	const maxNames = 5
 	var names []string
 	for _, node := range view.Nodes() {
 		if match(node.Description) {
 			names = append(names, cmp.Or(node.Description.Hostname, string(node.ID)))
 		}
 	}
-	return summarizeNames(names)
-}
-
-// summarizeNames joins the first few names and counts the rest.
-func summarizeNames(names []string) string {
-	const maxNames = 5
-	if more := len(names) - maxNames; more > 0 {
-		names = append(names[:maxNames:maxNames], fmt.Sprintf("%d more", more))
-	}
-	return strings.Join(names, ", ")
+	return prose.CommaList(names, maxNames)
 }

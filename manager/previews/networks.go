@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -186,11 +187,8 @@ func (b *builder) checkNetwork(c *networkCopy, self networkUser) {
 			missing = sortedSet(missing, string(b.productionName(u.stack)))
 		}
 	}
-	if more := len(missing) - maxListedStacks; more > 0 {
-		missing = append(slices.Clone(missing[:maxListedStacks]), fmt.Sprintf("%d more", more))
-	}
 	if len(missing) > 0 {
 		b.warn(service, "networks", fmt.Sprintf("cannot reach %s, because the preview has its own copy of network %s; "+
-			"list every stack that the preview needs with --stack", strings.Join(missing, ", "), c.original.Flat()))
+			"list every stack that the preview needs with --stack", prose.CommaList(missing, maxListedStacks), c.original.Flat()))
 	}
 }

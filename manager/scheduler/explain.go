@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -18,7 +19,7 @@ type tally struct {
 	nodes   int64 // 1 <= nodes
 }
 
-func (t tally) String() string { return t.cause() + " on " + plural(t.nodes, "node") }
+func (t tally) String() string { return t.cause() + " on " + prose.Plural(t.nodes, "node") }
 
 // cause returns the reason without the number of nodes.
 func (t tally) cause() string {
@@ -64,7 +65,7 @@ func explain(refusals []refusal) string {
 		}
 	}
 	if further > 0 {
-		parts = append(parts, "other reasons on "+plural(further, "node"))
+		parts = append(parts, "other reasons on "+prose.Plural(further, "node"))
 	}
 	if len(reasons) == 1 {
 		return parts[0] + reasons[0].way
@@ -88,10 +89,3 @@ func bytes(n int64) string {
 }
 
 func cores(nano int64) string { return strconv.FormatFloat(float64(nano)/1e9, 'g', 4, 64) }
-
-func plural(n int64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return strconv.FormatInt(n, 10) + " " + noun + "s"
-}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -79,14 +80,10 @@ func (p PathCheck) checkSharedNetwork() []Hop {
 }
 
 func joinNetworks(networks []swarm.NetworkID) string {
-	var names []string
-	for _, network := range networks {
-		names = append(names, string(network))
-	}
-	if len(names) == 0 {
+	if len(networks) == 0 {
 		return "none"
 	}
-	return strings.Join(names, ", ")
+	return prose.Join(networks, ", ")
 }
 
 func (p PathCheck) checkAllowList() []Hop {

@@ -15,6 +15,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -63,13 +64,9 @@ func writeTable(a *cli.App, nodes []control.NodeImages, wide bool) {
 			if image.Use == string(swarm.ImageRunning) {
 				lastUsed = "now"
 			}
-			var services []string
-			for _, service := range image.Services {
-				services = append(services, string(service))
-			}
 			name := cmp.Or(strings.Join(image.Tags, ", "), image.Repository)
 			table.Add(node.Hostname, name, cli.OrDash(digest), bytesize.Text(image.Size), image.Use, lastUsed,
-				cli.OrDash(strings.Join(services, ", ")))
+				cli.OrDash(prose.Join(image.Services, ", ")))
 		}
 	}
 	table.Write(a.Stdout)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -37,7 +38,7 @@ func addCommand(a *cli.App) *cobra.Command {
 			"A chat webhook URL is a secret, so keep it off the command line, where other users of the host can see\n" +
 			"it. If you pass - as the URL, the command reads it from standard input instead. gitswarm never displays\n" +
 			"the URL again.\n\n" +
-			"Events: " + eventNames() + ".",
+			"Events: " + prose.Join(swarm.NewsEvents(), ", ") + ".",
 		Example: "  gitswarm notify add ops - < url\n" +
 			"  gitswarm notify add shop-team - --on rolled-back,failed --stack 'shop-*' < url\n" +
 			"  gitswarm notify add people smtp://ana@mail.example.org --password-file password --from swarm@example.org --to ops@example.org\n" +
@@ -91,14 +92,6 @@ func readRequestFiles(request *control.ReceiverRequest, headers, body, password 
 	}
 	request.Password = strings.TrimRight(request.Password, "\r\n")
 	return nil
-}
-
-func eventNames() string {
-	var names []string
-	for _, event := range swarm.NewsEvents() {
-		names = append(names, string(event))
-	}
-	return strings.Join(names, ", ")
 }
 
 func listCommand(a *cli.App) *cobra.Command {

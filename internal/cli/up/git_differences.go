@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/develop"
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 )
 
 // differencesInGit describes, one per line, what the project does only while `up` runs it.
@@ -131,8 +132,5 @@ func (s *snapshot) shown(name string) string {
 // few joins the first names of a list, and counts the rest.
 func few(names []string) string {
 	const most = 10
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
+	return prose.List(names, most)
 }

@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -37,7 +38,7 @@ func Plan(plan control.Plan) string {
 	sections = slices.DeleteFunc(sections, func(s string) bool { return s == "" })
 	for i, section := range sections {
 		if comment.Len()+len(section) > maxCommentBytes {
-			fmt.Fprintf(&comment, "\n%s not shown; run `gitswarm plan` to see all.\n", pluralize(len(sections)-i, "stack"))
+			fmt.Fprintf(&comment, "\n%s not shown; run `gitswarm plan` to see all.\n", prose.Plural(len(sections)-i, "stack"))
 			break
 		}
 		comment.WriteString("\n" + section)
@@ -69,13 +70,13 @@ func summary(plan control.Plan) string {
 
 	text := subject + " changes nothing."
 	if plan.Changes > 0 {
-		text = fmt.Sprintf("%s makes **%s** in %s.", subject, pluralize(plan.Changes, "change"), pluralize(changed, "stack"))
+		text = fmt.Sprintf("%s makes **%s** in %s.", subject, prose.Plural(plan.Changes, "change"), prose.Plural(changed, "stack"))
 	}
 	if blocked > 0 {
-		text += fmt.Sprintf(" **%s cannot be rolled out.**", pluralize(blocked, "stack"))
+		text += fmt.Sprintf(" **%s cannot be rolled out.**", prose.Plural(blocked, "stack"))
 	}
 	if unapproved > 0 {
-		text += fmt.Sprintf(" **It needs approval for %s.**", pluralize(unapproved, "stack"))
+		text += fmt.Sprintf(" **It needs approval for %s.**", prose.Plural(unapproved, "stack"))
 	}
 	return text + "\n"
 }
@@ -184,7 +185,7 @@ func changes(steps []control.Step) []string {
 
 		line := cmp.Or(diffMarkers[first.Verb], " ") + " " + first.Verb + " " + service
 		if same > 1 {
-			line += ", " + pluralize(same, "replica")
+			line += ", " + prose.Plural(same, "replica")
 		}
 		if on := nodes(steps[:same]); on != "" {
 			line += " on " + on
@@ -221,7 +222,7 @@ func codeBlock(language string, lines []string) string {
 	var text strings.Builder
 	for i, line := range lines {
 		if text.Len()+len(line) > maxBlockBytes {
-			fmt.Fprintf(&text, "  %s not shown\n", pluralize(len(lines)-i, "line"))
+			fmt.Fprintf(&text, "  %s not shown\n", prose.Plural(len(lines)-i, "line"))
 			break
 		}
 		text.WriteString(printable(line) + "\n")
@@ -262,11 +263,4 @@ func printable(text string) string {
 		}
 		return r
 	}, text)
-}
-
-func pluralize(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }

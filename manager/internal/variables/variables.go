@@ -14,6 +14,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/util/envfile"
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 )
 
 const (
@@ -139,13 +140,10 @@ func (s Set) With(values map[string]Value, by string, now time.Time) Set {
 func listNames(names []string) string {
 	const limit = 5
 	slices.Sort(names)
-	switch {
-	case len(names) == 1:
+	if len(names) == 1 {
 		return "variable " + names[0]
-	case len(names) > limit:
-		return fmt.Sprintf("variables %s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
 	}
-	return "variables " + strings.Join(names, ", ")
+	return "variables " + prose.List(names, limit)
 }
 
 // Overridden returns the variables of a .env file that have another value in the set, sorted.
