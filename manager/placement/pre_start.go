@@ -1,11 +1,9 @@
 package placement
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/manager/allocator"
-	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -40,15 +38,4 @@ func withPreStartVolumes(stackView reconciler.View, service swarm.Service) swarm
 		}
 	}
 	return service
-}
-
-// unsupportedPreStart reports pre_start steps while some nodes do not support them.
-func unsupportedPreStart(view *store.View, stackView reconciler.View) []string {
-	if !slices.ContainsFunc(stackView.Accepted.Services, func(s swarm.Service) bool { return s.PreStart != nil }) {
-		return nil
-	}
-	if older := nodesBelow(view, swarm.BuildLevel); older != "" {
-		return []string{fmt.Sprintf("run the pre_start steps of %s: %s", stackView.Record.Name, older)}
-	}
-	return nil
 }

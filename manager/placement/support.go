@@ -13,143 +13,143 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// portOptionsLevel is the first data level that supports per-port options. An older node would
-// forward connections without the PROXY protocol header.
-const portOptionsLevel = 5
+const (
+	// portOptionsLevel is the first data level that supports per-port options. An older node would
+	// forward connections without the PROXY protocol header.
+	portOptionsLevel = 5
+	// isolationLevel is the first data level that supports isolation settings, hooks and log receivers.
+	// An older node would start the container with more privileges than intended.
+	isolationLevel = 10
+	// dockerAPILevel is the first data level at which nodes offer containers a Docker API socket. An
+	// older node would treat the socket's path as an ordinary file to mount.
+	dockerAPILevel = 13
+	// cgroupParentLevel is the first data level that supports cgroup_parent. An older node would run
+	// the container without the parent's limits.
+	cgroupParentLevel = 13
+)
 
-// unsupportedPorts reports published ports with options that some nodes do not support.
-func unsupportedPorts(view *store.View, stackView reconciler.View) (found []string) {
-	for _, service := range stackView.Accepted.Services {
-		ports := slices.Concat(service.Ports, service.Task.HostPorts)
-		at := slices.IndexFunc(ports, func(p swarm.Port) bool { return p.ProxyHeader || p.PreferLocal })
-		if at < 0 {
-			continue
-		}
-		if older := nodesBelow(view, portOptionsLevel); older != "" {
-			found = append(found, fmt.Sprintf("publish port %d of %s/%s with its x-gitswarm options: %s",
-				ports[at].Target, stackView.Record.Name, service.Name, older))
-		}
-	}
-	return found
+// A supportCheck collects the features of a stack that some nodes would ignore or get wrong.
+type supportCheck struct {
+	view     *store.View
+	stack    swarm.StackName
+	services []swarm.Service
+	found    []string
 }
 
-// dockerAPILevel is the first data level at which nodes offer containers a Docker API socket. An
-// older node would treat the socket's path as an ordinary file to mount.
-const dockerAPILevel = 13
+// unsupportedFeatures reports the features of the accepted revision that some nodes are too old for.
+func unsupportedFeatures(view *store.View, stackView reconciler.View) []string {
+	c := supportCheck{view: view, stack: stackView.Record.Name, services: stackView.Accepted.Services}
+	c.ports()
+	c.eachService(swarm.IngressLevel, "route to %s/%s with its limits, server_name, error_page or maintenance", hasRouteOptions)
+	c.isolation()
+	c.eachService(swarm.ComposeLevel, "mount a directory of the repository in %s/%s", mountsDirectory)
+	c.eachService(cgroupParentLevel, "run %s/%s under its cgroup_parent", hasCgroupParent)
+	c.eachService(swarm.ComposeLevel, "unset variables of the image of %s/%s", unsetsEnv)
+	if slices.ContainsFunc(c.services, func(s swarm.Service) bool { return s.PreStart != nil }) {
+		c.require(swarm.BuildLevel, "run the pre_start steps of %s", c.stack)
+	}
+	c.dockerSockets()
+	if slices.ContainsFunc(c.services, func(s swarm.Service) bool { return s.Task.KV }) {
+		c.require(swarm.KVLevel, "give %s access to the key-value store", c.stack)
+	}
+	if stackView.Record.TakesPorts() {
+		c.require(swarm.TakesPortsLevel, "take over the published ports of %s from Docker", c.stack)
+	}
+	// An older node would neither split nor count requests.
+	c.eachService(swarm.IngressLevel, "update %s/%s with canary or rollback_on_errors", analyzesRequests)
+	// As the leader, an older node would roll out an update without the backup.
+	c.eachService(swarm.BuildLevel, "update the image of %s/%s", tracksImage)
+	c.backups()
+	// An older node would look for the image in a registry.
+	c.eachService(swarm.BuildLevel, "run %s/%s from a built or pushed image", usesClusterImage)
+	return c.found
+}
 
-// unsupportedSockets reports services that mount the Docker API socket while some nodes do not
-// provide it.
-func unsupportedSockets(view *store.View, stackView reconciler.View) (found []string) {
-	for _, service := range stackView.Accepted.Services {
+func hasRouteOptions(s swarm.Service) bool {
+	return slices.ContainsFunc(s.Routes, swarm.Route.NeedsIngressLevel)
+}
+
+func mountsDirectory(s swarm.Service) bool {
+	return slices.ContainsFunc(s.Task.Files, func(f swarm.File) bool { return f.Kind == swarm.FileDirectory })
+}
+
+func analyzesRequests(s swarm.Service) bool {
+	return s.Canary.Weight != 0 || s.RollbackOnErrors != nil && *s.RollbackOnErrors
+}
+
+func hasCgroupParent(s swarm.Service) bool  { return s.Task.Isolation.CgroupParent != "" }
+func unsetsEnv(s swarm.Service) bool        { return len(s.Task.UnsetEnv) > 0 }
+func tracksImage(s swarm.Service) bool      { return s.ImageUpdate.Track != "" }
+func usesClusterImage(s swarm.Service) bool { return swarm.IsClusterImage(s.Task.Image) }
+
+// require records that an action must wait if some nodes are below a data level, and reports whether none are.
+func (c *supportCheck) require(level int, format string, args ...any) bool {
+	older := nodesBelow(c.view, level)
+	if older != "" {
+		c.found = append(c.found, fmt.Sprintf(format, args...)+": "+older)
+	}
+	return older == ""
+}
+
+// eachService requires a level for each service that uses a feature. format takes the stack and the service.
+func (c *supportCheck) eachService(level int, format string, uses func(swarm.Service) bool) {
+	for _, service := range c.services {
+		if uses(service) {
+			c.require(level, format, c.stack, service.Name)
+		}
+	}
+}
+
+// ports checks the options of published ports.
+func (c *supportCheck) ports() {
+	for _, service := range c.services {
+		ports := slices.Concat(service.Ports, service.Task.HostPorts)
+		if at := slices.IndexFunc(ports, func(p swarm.Port) bool { return p.ProxyHeader || p.PreferLocal }); at >= 0 {
+			c.require(portOptionsLevel, "publish port %d of %s/%s with its x-gitswarm options", ports[at].Target, c.stack, service.Name)
+		}
+	}
+}
+
+// dockerSockets checks the services that mount the Docker API socket.
+func (c *supportCheck) dockerSockets() {
+	for _, service := range c.services {
 		if !slices.ContainsFunc(service.Task.Mounts, func(m swarm.Mount) bool { return m.Source == swarm.DockerAPI }) {
 			continue
 		}
 		level := dockerAPILevel
-		if !policy.HasDockerAPIGrant(view.Grants(), stackView.Record.Name, service.Name) {
+		if !policy.HasDockerAPIGrant(c.view.Grants(), c.stack, service.Name) {
 			level = swarm.VariablesLevel // an older node would show it all stacks
 		}
-		if older := nodesBelow(view, level); older != "" {
-			found = append(found, fmt.Sprintf("give %s/%s access to the Docker API: %s", stackView.Record.Name, service.Name, older))
+		c.require(level, "give %s/%s access to the Docker API", c.stack, service.Name)
+	}
+}
+
+// isolation checks on_change, isolation and related settings. It reports each service at most once.
+func (c *supportCheck) isolation() {
+	for _, service := range c.services {
+		if service.OnChange.Signal != "" &&
+			!c.require(swarm.ReloadLevel, "update files in running containers of %s/%s (on_change)", c.stack, service.Name) {
+			continue
 		}
-	}
-	return found
-}
-
-// unsupportedPortTakeover reports nodes that cannot take over published ports from Docker.
-func unsupportedPortTakeover(view *store.View, stackView reconciler.View) (found []string) {
-	if !stackView.Record.TakesPorts() {
-		return nil
-	}
-	if older := nodesBelow(view, swarm.TakesPortsLevel); older != "" {
-		found = append(found, fmt.Sprintf("take over the published ports of %s from Docker: %s", stackView.Record.Name, older))
-	}
-	return found
-}
-
-// isolationLevel is the first data level that supports isolation settings, hooks and log receivers.
-// An older node would start the container with more privileges than intended.
-const isolationLevel = 10
-
-// unsupportedIsolation reports services whose isolation or related settings some nodes would
-// ignore.
-func unsupportedIsolation(view *store.View, stackView reconciler.View) (found []string) {
-	for _, service := range stackView.Accepted.Services {
 		spec := service.Task
-		if service.OnChange.Signal != "" {
-			if older := nodesBelow(view, swarm.ReloadLevel); older != "" {
-				found = append(found, fmt.Sprintf("update files in running containers of %s/%s (on_change): %s", stackView.Record.Name, service.Name, older))
-				continue
-			}
-		}
 		hasTemplates := slices.ContainsFunc(spec.Files, func(f swarm.File) bool { return f.Template })
 		if !hasTemplates && len(spec.Groups)+len(spec.PostStart)+len(spec.PreStop) == 0 && spec.Beside() == "" && spec.Logging.Receiver == nil && reflect.ValueOf(spec.Isolation).IsZero() && reflect.ValueOf(spec.Share).IsZero() && spec.GPUs.Vendor == "" {
 			continue
 		}
-		if older := nodesBelow(view, isolationLevel); older != "" {
-			found = append(found, fmt.Sprintf("run %s/%s with its settings for isolation, groups, shares, GPUs, hooks, templates or log receivers: %s", stackView.Record.Name, service.Name, older))
-		}
+		c.require(isolationLevel, "run %s/%s with its settings for isolation, groups, shares, GPUs, hooks, templates or log receivers", c.stack, service.Name)
 	}
-	return found
 }
 
-// cgroupParentLevel is the first data level that supports cgroup_parent. An older node would run
-// the container without the parent's limits.
-const cgroupParentLevel = 13
-
-// unsupportedCgroupParents reports services whose cgroup_parent some nodes would ignore.
-func unsupportedCgroupParents(view *store.View, stackView reconciler.View) (found []string) {
-	for _, service := range stackView.Accepted.Services {
-		if service.Task.Isolation.CgroupParent == "" {
-			continue
-		}
-		if older := nodesBelow(view, cgroupParentLevel); older != "" {
-			found = append(found, fmt.Sprintf("run %s/%s under its cgroup_parent: %s", stackView.Record.Name, service.Name, older))
-		}
-	}
-	return found
-}
-
-// unsupportedDirectories reports services whose mounts from the repository some nodes would get wrong.
-func unsupportedDirectories(view *store.View, stackView reconciler.View) (found []string) {
-	for _, service := range stackView.Accepted.Services {
-		if !slices.ContainsFunc(service.Task.Files, func(f swarm.File) bool { return f.Kind == swarm.FileDirectory }) {
-			continue
-		}
-		if older := nodesBelow(view, swarm.ComposeLevel); older != "" {
-			found = append(found, fmt.Sprintf("mount a directory of the repository in %s/%s: %s", stackView.Record.Name, service.Name, older))
-		}
-	}
-	return found
-}
-
-// unsupportedUnsetEnv reports services to whose containers some nodes would pass unset variables.
-func unsupportedUnsetEnv(view *store.View, stackView reconciler.View) (found []string) {
-	for _, service := range stackView.Accepted.Services {
-		if len(service.Task.UnsetEnv) == 0 {
-			continue
-		}
-		if older := nodesBelow(view, swarm.ComposeLevel); older != "" {
-			found = append(found, fmt.Sprintf("unset variables of the image of %s/%s: %s", stackView.Record.Name, service.Name, older))
-		}
-	}
-	return found
-}
-
-// unsupportedBackups reports services whose volumes some nodes would not back up or copy.
-func unsupportedBackups(view *store.View, stackView reconciler.View) (found []string) {
-	for _, service := range stackView.Accepted.Services {
+// backups checks the services whose volumes are backed up or copied.
+func (c *supportCheck) backups() {
+	for _, service := range c.services {
 		if service.Backup != nil {
-			if older := nodesBelow(view, backupLevel(*service.Backup)); older != "" {
-				found = append(found, fmt.Sprintf("back up the volume of %s/%s: %s", stackView.Record.Name, service.Name, older))
-			}
+			c.require(backupLevel(*service.Backup), "back up the volume of %s/%s", c.stack, service.Name)
 		}
 		if service.Standby != nil {
-			if older := nodesBelow(view, swarm.RecoveryLevel); older != "" {
-				found = append(found, fmt.Sprintf("keep a standby copy of %s/%s: %s", stackView.Record.Name, service.Name, older))
-			}
+			c.require(swarm.RecoveryLevel, "keep a standby copy of %s/%s", c.stack, service.Name)
 		}
 	}
-	return found
 }
 
 // backupLevel returns the first data level that supports every option of a backup policy.
