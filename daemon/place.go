@@ -2,12 +2,9 @@ package daemon
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,17 +36,10 @@ const (
 
 // readPlace reads a kept place. Without one, found is false.
 func readPlace(path string) (p place, found bool, err error) {
-	data, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return p, false, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(data, &p)
-	}
-	if err != nil {
+	if found, err = atomicfile.ReadJSON(path, &p); err != nil {
 		return p, false, fmt.Errorf("read node addresses: %s: %w", path, err)
 	}
-	return p, true, nil
+	return p, found, nil
 }
 
 func (p place) save(path string) error {

@@ -2,7 +2,6 @@ package runtime
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -50,22 +49,12 @@ func (p paths) lineageDir(id swarm.TaskID) string {
 
 // readLineage returns the zero lineage if dir has none.
 func readLineage(dir string) (l lineage, err error) {
-	data, err := os.ReadFile(filepath.Join(dir, lineageFile))
-	if errors.Is(err, os.ErrNotExist) {
-		return l, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(data, &l)
-	}
+	_, err = atomicfile.ReadJSON(filepath.Join(dir, lineageFile), &l)
 	return l, err
 }
 
 func (l lineage) write(dir string, options atomicfile.Options) error {
-	data, err := json.Marshal(l)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(filepath.Join(dir, lineageFile), data, options)
+	return atomicfile.WriteJSON(filepath.Join(dir, lineageFile), l, options)
 }
 
 // claimAnonymousVolumes returns the directories of a replica's writable anonymous volumes, by target.

@@ -3,12 +3,11 @@ package runtime
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -35,15 +34,8 @@ func subpathOf(key string) string {
 }
 
 func readOrigins(volume string) (map[string]origin, error) {
-	data, err := os.ReadFile(filepath.Join(filepath.Dir(volume), originsFile))
-	if errors.Is(err, os.ErrNotExist) {
-		return map[string]origin{}, nil
-	}
 	origins := map[string]origin{}
-	if err == nil {
-		err = json.Unmarshal(data, &origins)
-	}
-	if err != nil {
+	if _, err := atomicfile.ReadJSON(filepath.Join(filepath.Dir(volume), originsFile), &origins); err != nil {
 		return nil, fmt.Errorf("read data origins of volume %s: %w", volume, err)
 	}
 	return origins, nil

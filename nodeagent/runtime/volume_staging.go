@@ -3,7 +3,6 @@ package runtime
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -174,11 +173,7 @@ func sealStaged(dir string, id swarm.VolumeID, stamp swarm.VolumeStamp) error {
 	if err := dropForeignOrigins(filepath.Join(dir, dataDir), id); err != nil {
 		return err
 	}
-	content, err := json.Marshal(newDiskStamp(stamp))
-	if err != nil {
-		return err
-	}
-	if err := atomicfile.WriteFile(filepath.Join(dir, stampFile), content); err != nil {
+	if err := atomicfile.WriteJSON(filepath.Join(dir, stampFile), newDiskStamp(stamp), atomicfile.Options{}); err != nil {
 		return err
 	}
 	file, err := os.Open(dir)

@@ -137,11 +137,7 @@ func (v *volumeStore) StampVolume(want swarm.AssignedVolume) (disk swarm.VolumeC
 		next.Filled = 0
 	}
 	if next.diskStamp != found.diskStamp {
-		data, err := json.Marshal(next.diskStamp)
-		if err == nil {
-			err = atomicfile.WriteFile(next.path, data)
-		}
-		if err != nil {
+		if err := atomicfile.WriteJSON(next.path, next.diskStamp, atomicfile.Options{}); err != nil {
 			return found.copy(want.ID), true, environmentError("write the identity of volume %s: %w", want.ID, err)
 		}
 	}

@@ -1,9 +1,6 @@
 package runtime
 
 import (
-	"encoding/json"
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -40,22 +37,12 @@ type seededMount struct {
 
 // readWorkTreeFile leaves the value as it is if dir has no such file.
 func readWorkTreeFile(dir string, value any) error {
-	data, err := os.ReadFile(filepath.Join(dir, workTreeFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(data, value)
+	_, err := atomicfile.ReadJSON(filepath.Join(dir, workTreeFile), value)
+	return err
 }
 
 func writeWorkTreeFile(dir string, value any) error {
-	data, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	return atomicfile.WriteFile(filepath.Join(dir, workTreeFile), data)
+	return atomicfile.WriteJSON(filepath.Join(dir, workTreeFile), value, atomicfile.Options{})
 }
 
 func readHostParts(volume string) (hostParts, error) {

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -98,11 +97,7 @@ func Path(dataDir string, stack swarm.StackName) string {
 
 // Read returns the zero Record if there is no file.
 func Read(path string) (r Record, err error) {
-	data, err := os.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(data, &r)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if _, err := atomicfile.ReadJSON(path, &r); err != nil {
 		return r, fmt.Errorf("read the mounts of the working tree: %w", err)
 	}
 	return r, nil
@@ -133,12 +128,9 @@ func (r Record) Write(path string) error {
 	if len(r.Mounts) == 0 && len(r.DataDirs) == 0 && !r.Partial {
 		return os.RemoveAll(path)
 	}
-	data, err := json.Marshal(r)
+	err := os.MkdirAll(filepath.Dir(path), 0o700)
 	if err == nil {
-		err = os.MkdirAll(filepath.Dir(path), 0o700)
-	}
-	if err == nil {
-		err = atomicfile.WriteFile(path, data)
+		err = atomicfile.WriteJSON(path, r, atomicfile.Options{})
 	}
 	if err != nil {
 		return fmt.Errorf("record the mounts of the working tree: %w", err)

@@ -2,7 +2,6 @@ package cutover
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -68,12 +67,9 @@ func (m *migration) undoFile() string { return m.recordFile() + ".stopping" }
 func (m *migration) savePhase(p phase) error {
 	next := m.record
 	next.Phase = p
-	data, err := json.Marshal(next)
+	err := os.MkdirAll(filepath.Dir(m.recordFile()), 0o700)
 	if err == nil {
-		err = os.MkdirAll(filepath.Dir(m.recordFile()), 0o700)
-	}
-	if err == nil {
-		err = atomicfile.WriteFile(m.recordFile(), data)
+		err = atomicfile.WriteJSON(m.recordFile(), next, atomicfile.Options{})
 	}
 	if err != nil {
 		return fmt.Errorf("save migration state: %w", err)
@@ -120,17 +116,10 @@ func (m *migration) loadRecord() (found bool, err error) {
 	if err := m.watermark.ensure(); err != nil {
 		return false, err
 	}
-	data, err := os.ReadFile(m.recordFile())
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(data, &m.record)
-	}
-	if err != nil {
+	if found, err = atomicfile.ReadJSON(m.recordFile(), &m.record); err != nil {
 		return false, fmt.Errorf("read migration state: %w", err)
 	}
-	return true, nil
+	return found, nil
 }
 
 // A volume pairs a Docker volume with its gitswarm counterpart.

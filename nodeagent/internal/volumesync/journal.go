@@ -338,11 +338,7 @@ func punchHole(file *os.File, hole span) error {
 
 // writeJSON atomically replaces a file.
 func writeJSON(path string, value any) error {
-	data, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	return atomicfile.WriteFile(path, data)
+	return atomicfile.WriteJSON(path, value, atomicfile.Options{})
 }
 
 // removeDurably removes a file, if it exists, so that a power failure cannot bring it back.
