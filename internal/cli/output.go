@@ -216,10 +216,14 @@ func FormatLabels(labels map[string]string) string {
 // ForEach runs an action for each name and prints the results. With a single name, it returns the
 // action's error. With several names, it prints each error and continues, then returns exit code 1
 // if any action failed.
-func ForEach(a *App, names []string, act func(name string) (control.Done, error)) error {
+func ForEach(a *App, names []string, act func(client *Client, name string) (control.Done, error)) error {
+	client, err := a.Client()
+	if err != nil {
+		return err
+	}
 	failed := false
 	for _, name := range names {
-		done, err := act(name)
+		done, err := act(client, name)
 		switch {
 		case err != nil && len(names) == 1:
 			return err

@@ -220,11 +220,7 @@ func removeCommand(a *cli.App) *cobra.Command {
 			"message names that service.",
 		Example: "  gitswarm network rm proxy",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
-			return cli.ForEach(a, args, func(name string) (done control.Done, err error) {
+			return cli.ForEach(a, args, func(client *cli.Client, name string) (done control.Done, err error) {
 				return done, client.Call(cmd.Context(), http.MethodDelete, pathOf(name), nil, nil, "", &done)
 			})
 		},

@@ -239,11 +239,7 @@ func writePeers(a *cli.App, node inspectedNode) {
 
 // postEach posts the same body to a path of each node.
 func postEach(ctx context.Context, a *cli.App, nodes []string, path string, body any) error {
-	client, err := a.Client()
-	if err != nil {
-		return err
-	}
-	return cli.ForEach(a, nodes, func(name string) (done control.Done, err error) {
+	return cli.ForEach(a, nodes, func(client *cli.Client, name string) (done control.Done, err error) {
 		return done, client.Post(ctx, "/v1/nodes/"+url.PathEscape(name)+path, body, &done)
 	})
 }
@@ -320,12 +316,8 @@ func nodeRemoveCommand(a *cli.App) *cobra.Command {
 			"first.",
 		Example: "  gitswarm node rm w2\n  gitswarm node rm --force w3",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
 			query := url.Values{"force": {strconv.FormatBool(force)}}
-			return cli.ForEach(a, args, func(name string) (done control.Done, err error) {
+			return cli.ForEach(a, args, func(client *cli.Client, name string) (done control.Done, err error) {
 				slow := time.AfterFunc(3*time.Second, func() { // the manager cannot tell a live node from one that has just left
 					fmt.Fprintf(a.Stderr, "waiting to see whether %s is down\n", name)
 				})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"strings"
 
@@ -35,16 +34,12 @@ func checkOutageArgs(a *cli.App, cmd *cobra.Command, args, without []string) err
 
 // planOutage shows what would happen without some nodes, and reports whether the cluster survives it.
 func planOutage(ctx context.Context, a *cli.App, without []string, stack string) (survives bool, err error) {
-	client, err := a.Client()
-	if err != nil {
-		return false, err
-	}
 	query := url.Values{"without": without}
 	if stack != "" {
 		query.Set("stack", stack)
 	}
 	var outage outageplan.Prediction
-	if err := client.Call(ctx, http.MethodGet, "/v1/plan/outage", query, nil, "", &outage); err != nil {
+	if err := a.Get(ctx, "/v1/plan/outage", query, &outage); err != nil {
 		return false, err
 	}
 	return outage.Survives, a.Show(outage, func(wide bool) { writeOutage(a, outage, wide) })

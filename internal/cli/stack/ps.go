@@ -24,10 +24,6 @@ func psCommand(a *cli.App) *cobra.Command {
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: a.CompleteTargets,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
 			query := url.Values{"all": {strconv.FormatBool(all)}}
 			if len(args) > 0 {
 				query.Set("target", args[0])
@@ -36,7 +32,7 @@ func psCommand(a *cli.App) *cobra.Command {
 				query.Set("node", node)
 			}
 			tasks := []status.Task{}
-			if err := client.Get(cmd.Context(), "/v1/tasks", query, &tasks); err != nil {
+			if err := a.Get(cmd.Context(), "/v1/tasks", query, &tasks); err != nil {
 				return err
 			}
 			return a.Show(tasks, func(wide bool) { TaskTable(a, time.Now(), tasks, wide).Write(a.Stdout) })

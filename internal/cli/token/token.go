@@ -158,11 +158,7 @@ func tokenRemoveCommand(a *cli.App) *cobra.Command {
 		Use: "rm TOKEN…", Short: "Revoke API tokens or trust rules by ID or name", Args: cobra.MinimumNArgs(1),
 		Example: "  gitswarm token rm pipeline\n  gitswarm token rm github:org/stacks\n  gitswarm token rm email:ana@example.org",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
-			return cli.ForEach(a, args, func(name string) (done control.Done, err error) {
+			return cli.ForEach(a, args, func(client *cli.Client, name string) (done control.Done, err error) {
 				return done, client.Call(cmd.Context(), http.MethodDelete, "/v1/tokens/"+url.PathEscape(name), nil, nil, "", &done)
 			})
 		},
