@@ -52,8 +52,8 @@ type item struct {
 
 func newMessage(r swarm.Receiver, box swarm.Outbox) message {
 	composed := news.Compose(box, r.Reasons)
-	m := message{
-		ID:    fmt.Sprintf("%s-%d-%d-%d", r.Name, r.Created.Unix(), box.Sent, len(box.News)+box.More),
+	m := message{ // box.Sent alone repeats after the cluster is restored from a backup
+		ID:    fmt.Sprintf("%s-%d-%d-%d", r.Name, box.News[0].At.Unix(), box.Sent, len(box.News)+box.More),
 		Title: composed.Title, Text: composed.Text(), More: box.More,
 	}
 	for _, n := range box.News {

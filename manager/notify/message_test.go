@@ -13,6 +13,16 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
+func TestRestoredClusterDoesNotReuseMessageIDs(t *testing.T) {
+	id := func(at int64) string {
+		box := swarm.Outbox{Sent: 4, News: []swarm.Notification{{At: time.Unix(at, 0), Event: swarm.NewsDown, Stack: "shop"}}}
+		return newMessage(swarm.Receiver{Name: "ops"}, box).ID
+	}
+	if before, after := id(60), id(3600); before == after {
+		t.Errorf("both messages have the ID %s", before)
+	}
+}
+
 func TestPayloadHasReasonsOnlyOnRequest(t *testing.T) {
 	box := swarm.Outbox{Sent: 7, More: 2, News: []swarm.Notification{{
 		At: time.Unix(60, 0).In(time.FixedZone("", 3600)), Event: swarm.NewsFailed, Stack: "shop", Revision: "r", Author: "Ana",
@@ -22,7 +32,7 @@ func TestPayloadHasReasonsOnlyOnRequest(t *testing.T) {
 		m := newMessage(swarm.Receiver{Name: "ops", Created: time.Unix(99, 0), Reasons: reasons}, box)
 		body, err := json.Marshal(m)
 		want := `"news":[{"at":"1970-01-01T00:01:00Z","event":"failed","stack":"shop","revision":"r","author":"Ana",` + field + `"plan":"p1","cronJob":"report"}],"more":2}`
-		if err != nil || m.ID != "ops-99-7-3" || !strings.HasSuffix(string(body), want) || strings.Contains(m.Text, "hunter2") != reasons {
+		if err != nil || m.ID != "ops-60-7-3" || !strings.HasSuffix(string(body), want) || strings.Contains(m.Text, "hunter2") != reasons {
 			t.Errorf("reasons = %t: got %s, %v", reasons, body, err)
 		}
 	}
