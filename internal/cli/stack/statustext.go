@@ -140,14 +140,19 @@ func gitHead(page status.Status) string {
 // brief shortens a problem's text to one line. Unlike [swarm.TaskStatus.Summary], it keeps the whole
 // first line, which names the revision and the replica.
 func brief(text string) string {
+	const longestCause = 80
 	first, last := swarm.FirstAndLastLine(text)
 	if last == "" && strings.Contains(first, "`gitswarm policy grant ") { // a shortened command would grant more
 		return first
 	}
-	if first = cli.FirstLine([]byte(first)); last == "" {
-		return first
+	short := cli.FirstLine([]byte(first))
+	if at := strings.LastIndex(first, ": "); last == "" && short != first && at > 0 && len(first)-at <= longestCause {
+		last = first[at+len(": "):] // a chain of errors ends with its cause
 	}
-	return strings.TrimSuffix(strings.TrimSuffix(first, "…"), " ") + " … " + cli.FirstLine([]byte(last))
+	if last == "" {
+		return short
+	}
+	return strings.TrimSuffix(strings.TrimSuffix(short, "…"), " ") + " … " + cli.FirstLine([]byte(last))
 }
 
 // writeProblems prints one line each, with the commands below one another. Consequences are indented.

@@ -280,9 +280,10 @@ func TestALongProblemEndsAfterAWholeWord(t *testing.T) {
 func TestAProblemKeepsWhatAProgramSaidLast(t *testing.T) {
 	for text, want := range map[string]string{
 		"web.1 exited 1": "web.1 exited 1",
-		"web.1 unhealthy: {\n  \"db\": \"down\"\n}":                            `web.1 unhealthy: { … "db": "down"`,
-		"web.1 unhealthy: Traceback:\n  File \"a\"\nOSError: no route to db\n": "web.1 unhealthy: Traceback: … OSError: no route to db",
-		"web.1 unhealthy: …" + strings.Repeat("x", 300) + "\nno answer":        "web.1 unhealthy: … no answer",
+		"web.1 unhealthy: {\n  \"db\": \"down\"\n}":                              `web.1 unhealthy: { … "db": "down"`,
+		"web.1 unhealthy: Traceback:\n  File \"a\"\nOSError: no route to db\n":   "web.1 unhealthy: Traceback: … OSError: no route to db",
+		"web.1 unhealthy: …" + strings.Repeat("x", 300) + "\nno answer":          "web.1 unhealthy: … no answer",
+		"db.1: write /" + strings.Repeat("x", 200) + ": no space left on device": "db.1: write … no space left on device",
 	} {
 		if got := brief(text); got != want {
 			t.Errorf("got %q, want %q", got, want)
