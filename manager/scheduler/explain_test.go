@@ -57,7 +57,7 @@ func TestExplainsWhyNoNodeFits(t *testing.T) {
 			web(func(w *scheduler.Wanted) {
 				w.Volumes = []swarm.KeptVolume{{ID: "shop/db", Node: "a"}, {ID: "shop/db", Node: "b"}}
 			}), clusterOf(nodes{node("c")}),
-			"shop/web.1 cannot start: volume shop/db is on b, which has left the cluster"},
+			"shop/web.1 cannot start: volume shop/db is on a node that has left the cluster"},
 		{"a volume on a node that is down",
 			web(func(w *scheduler.Wanted) { w.Volumes = []swarm.KeptVolume{{ID: "shop/db", Node: "b"}} }),
 			clusterOf(nodes{node("a"), node("b", func(n *swarm.Node) { n.State, n.Description.Hostname = swarm.NodeDown, "db1" })}),

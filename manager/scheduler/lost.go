@@ -19,7 +19,7 @@ func (s *search) lost() string {
 			r := s.cluster.usage[same.Node]
 			switch {
 			case r == nil || !r.known:
-				node = string(same.Node) + ", which has left the cluster"
+				node = "a node that has left the cluster"
 			case r.node.State == swarm.NodeDown:
 				node = nodeName(r.node) + ", which is down"
 			default:

@@ -21,6 +21,14 @@ func (s Snapshot) lostNodeCause(id swarm.NodeID) string {
 	return problemID(codeNodeDown, s.Hostname(id))
 }
 
+// lostVolumeCause blames a volume's node if it is down, and the volume if the node has left the cluster.
+func (s Snapshot) lostVolumeCause(v swarm.KeptVolume) string {
+	if v.Node != "" && s.node(v.Node).ID == "" {
+		return problemID(codeVolumeUnavailable, s.shown(v.ID))
+	}
+	return s.lostNodeCause(v.Node)
+}
+
 // outageCause explains why a stack lacks replicas, if every service that lacks some has an explanation. The
 // crashes argument holds the stack's crashProblems.
 func (s Snapshot) outageCause(r swarm.StackRecord, stack Stack, crashes []Problem) (cause string) {
@@ -58,7 +66,7 @@ func (s Snapshot) serviceCause(r swarm.StackRecord, content *swarm.Stack, servic
 		case v.Fault != "":
 			causes = append(causes, problemID(codeVolumeFaulty, s.shown(v.ID)))
 		default:
-			causes = append(causes, s.lostNodeCause(v.Node))
+			causes = append(causes, s.lostVolumeCause(v))
 		}
 	}
 	if cause := cmp.Or(causes...); cause != "" {
@@ -110,7 +118,7 @@ func (s Snapshot) membersCause(missing []swarm.Replica) (cause string) {
 func (s Snapshot) dataCause(c DataCheck) (cause string) {
 	switch c.Kind {
 	case CheckBackup, CheckBackupSchedule:
-		return s.lostNodeCause(s.currentVolume(c.Volume).Node)
+		return s.lostVolumeCause(s.currentVolume(c.Volume))
 	case CheckBackupLocation:
 		newest, _ := newestWhere(s.backupsOf(c.Volume), swarm.Backup.Good)
 		return s.lostNodeCause(newest.Node)

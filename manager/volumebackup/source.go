@@ -72,9 +72,11 @@ func volumeNode(view *store.View, id swarm.VolumeID) swarm.NodeID {
 // checkVolume returns an error if the copy of a volume on a node cannot be backed up now.
 func checkVolume(view *store.View, id swarm.VolumeID, node swarm.NodeID) error {
 	volume := recordOn(view, id, node)
-	switch {
+	switch _, member := view.Node(node); {
 	case node == "":
 		return errNoVolume
+	case !member:
+		return errors.New("the volume is on a node that has left the cluster; see `gitswarm status`")
 	case !nodeReady(view, node):
 		return fmt.Errorf("node %s, which holds the volume, is unreachable; see `gitswarm status`", hostname(view, node))
 	case volume.Fault != "": // a backup of the faulty copy would be mistaken for the real data
