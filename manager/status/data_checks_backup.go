@@ -82,6 +82,17 @@ func (p *protected) describeNewest(backups []swarm.Backup) string {
 	return "there is no usable backup"
 }
 
+// backupCommand returns the command that makes a new backup or, if that would fail, the step before it.
+func (p *protected) backupCommand(of series) string {
+	switch {
+	case p.volume.Node != "" && !p.there(p.volume.Node):
+		return "gitswarm node ls"
+	case p.stack.IsStopped() && of.policy.Dumps():
+		return "gitswarm start " + string(p.stack.Name)
+	}
+	return "gitswarm volume backup " + p.shown(p.id)
+}
+
 // checkLastBackup fails from a failed backup until one succeeds. Canceled and interrupted backups
 // are not failures; if no other backup follows, checkSchedule reports it.
 func (p *protected) checkLastBackup(of series) DataCheck {
@@ -95,7 +106,7 @@ func (p *protected) checkLastBackup(of series) DataCheck {
 		return passed
 	case last.Lost():
 		return DataCheck{
-			Event: swarm.NewsBackupFailed, Cause: last.Problem, Command: "gitswarm volume backup " + p.shown(p.id),
+			Event: swarm.NewsBackupFailed, Cause: last.Problem, Command: p.backupCommand(of),
 			Text: fmt.Sprintf("backup %s is %s (%s)", last.ID, last.Failure, p.describeNewest(of.backups)),
 		}
 	}
@@ -146,7 +157,7 @@ func (p *protected) checkSchedule(of series) DataCheck {
 		}
 	}
 	return DataCheck{
-		Event: swarm.NewsBackupOverdue, Command: "gitswarm volume backup " + p.shown(p.id),
+		Event: swarm.NewsBackupOverdue, Command: p.backupCommand(of),
 		Text: fmt.Sprintf("backup is overdue (schedule %q; %s)", of.policy.Schedule, p.describeNewest(of.backups)),
 	}
 }
@@ -212,7 +223,7 @@ func (s Snapshot) hasTarget(name string) bool {
 func (p *protected) checkLocation(of series) DataCheck {
 	b, ok := newestWhere(of.backups, swarm.Backup.Good)
 	node := p.Hostname(b.Node)
-	c := DataCheck{Event: swarm.NewsBackupAtRisk, Command: "gitswarm volume backup " + p.shown(p.id)}
+	c := DataCheck{Event: swarm.NewsBackupAtRisk, Command: p.backupCommand(of)}
 	switch {
 	case !ok:
 		return DataCheck{}
@@ -223,9 +234,6 @@ func (p *protected) checkLocation(of series) DataCheck {
 	case !p.there(b.Node):
 		c.Text = fmt.Sprintf("the last backup is only on %s (%s)", p.describeLost(b.Node), p.describeNewest(of.backups))
 		c.NotBefore = p.node(b.Node).Since.Add(relocationGrace)
-		if p.volume.Node != "" && !p.there(p.volume.Node) { // no new backup can be made
-			c.Command = "gitswarm node ls"
-		}
 	case !p.besideVolume(b):
 		return passed
 	case p.slots != "" && b.Slots != "" && p.volume.Node != b.Node: // it is beside another replica's copy

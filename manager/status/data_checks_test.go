@@ -308,3 +308,22 @@ func TestPendingApprovalIsListedBeforeDataWarnings(t *testing.T) {
 		t.Errorf("problems = %+v, want ASK and then WARN", got)
 	}
 }
+
+func TestNoBackupIsSuggestedThatCannotBeMade(t *testing.T) {
+	for want, arrange := range map[string]func(*estate){
+		"gitswarm volume backup shop/data": func(e *estate) { e.down(2) },
+		"gitswarm start shop":              func(e *estate) { e.down(2); e.Stacks[0].Stop.At = noon },
+		"gitswarm node ls":                 func(e *estate) { e.down(2); e.down(1) },
+	} {
+		e := newEstate()
+		e.backup(33 * time.Hour)
+		arrange(e)
+		var got []string
+		for _, p := range e.dataProblems() {
+			got = append(got, p.Command)
+		}
+		if !slices.Equal(got, []string{want, want}) {
+			t.Errorf("got %q, want %q for both the overdue and the lost backup", got, want)
+		}
+	}
+}
