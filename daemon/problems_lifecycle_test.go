@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -20,5 +21,15 @@ func TestVolumeOfARemovedNodeIsOneProblem(t *testing.T) {
 		if p.Cause != got.Problems[0].ID {
 			t.Errorf("%s has the cause %q", p.ID, p.Cause)
 		}
+	}
+}
+
+func TestAlertCallsARenamedVolumeByItsNewName(t *testing.T) {
+	_, alerts := newAlertingLeader().watch(func(c *problemCluster) {
+		problemScenarios["backup-failed"].raise(c)
+		c.VolumeNames = []swarm.VolumeName{{ID: "shop/data", Name: "shop/orders"}}
+	})
+	if text := messageFor(swarm.Receiver{}, alerts); !strings.HasPrefix(text, "volume shop/orders: not backed up") {
+		t.Errorf("got %q", text)
 	}
 }

@@ -112,7 +112,7 @@ func dataAlert(c status.DataCheck) alert {
 	}
 	a.Notification = swarm.Notification{
 		Event: c.Event, Stack: c.Stack,
-		Data: swarm.DataSubject{Kind: string(c.Kind), Volume: c.Volume.Shown(), Target: c.Target, Image: c.Image},
+		Data: swarm.DataSubject{Kind: string(c.Kind), Volume: cmp.Or(c.VolumeName, c.Volume.Shown()), Target: c.Target, Image: c.Image},
 	}
 	if c.Event != swarm.NewsHealthy {
 		a.state = strings.TrimSpace(string(c.Event) + " " + c.Instance)

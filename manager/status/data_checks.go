@@ -18,6 +18,8 @@ type DataCheck struct {
 	Target string          // backup target, for the cluster's state
 	Image  string          // name, for CheckImage
 
+	VolumeName string // the name that users know, which differs from the ID after a rename
+
 	Event     swarm.NotificationEvent // NewsHealthy if the check passes; empty if the records cannot tell
 	Instance  string                  // distinguishes failures that each deserve an alert, such as two restores
 	Text      string                  // what is wrong; never quotes container output
@@ -66,7 +68,7 @@ func (s Snapshot) DataChecks() []DataCheck {
 func (p *protected) checks() []DataCheck {
 	var all []DataCheck
 	add := func(kind DataKind, c DataCheck) {
-		c.Kind, c.Stack, c.Volume = kind, p.stack.Name, p.id
+		c.Kind, c.Stack, c.Volume, c.VolumeName = kind, p.stack.Name, p.id, p.shown(p.id)
 		all = append(all, c)
 	}
 	add(CheckRestore, p.checkRestore())
