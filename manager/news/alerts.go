@@ -96,6 +96,7 @@ func (t *Tracker) Evaluate(cluster Situation, notified map[string]string) (state
 		if sent, ok := e.decide(a); ok {
 			found = append(found, sent)
 		}
+		e.recordResolution(a)
 	}
 	return e.states, found, e.recheck
 }
@@ -125,13 +126,16 @@ func (e *evaluation) raise(p status.Problem) {
 func (e *evaluation) resolveMissing() {
 	for _, key := range slices.Sorted(maps.Keys(e.notified)) {
 		rest, coded := strings.CutPrefix(key, problemPrefix)
-		switch fields := strings.SplitN(rest, " ", 3); {
+		resolution, open := e.resolution(key)
+		switch fields, owner := strings.SplitN(rest, " ", 3), strings.TrimPrefix(strings.TrimPrefix(key, causePrefix), subjectPrefix); {
 		case e.byKey[key] != nil, e.notified[key] == "":
-		case strings.HasPrefix(key, causePrefix):
-			if e.notified[strings.TrimPrefix(key, causePrefix)] == "" {
+		case owner != key:
+			if e.notified[owner] == "" {
 				e.states[key] = ""
 			}
 		case e.DataIncomplete && strings.HasPrefix(key, dataPrefix):
+		case open: // its subject was removed, renamed or stopped
+			e.add(alert{key: key, Notification: resolution, due: e.seenSince("end of "+key, e.Now).Add(resolveDelay)})
 		case coded && e.Coded && len(fields) == 3:
 			definition := status.Code(fields[0]).Definition()
 			a := e.add(alert{key: key, silent: definition.Code == "", due: e.seenSince("end of "+key, e.Now).Add(resolveDelay)})
@@ -195,6 +199,9 @@ func (e *evaluation) decide(a *alert) (sent Alert, ok bool) {
 			Code: string(p.Code), Severity: string(p.Severity), Subject: p.Subject,
 			Summary: a.Problem.Summary, Command: p.Command, Affects: e.consequences(p),
 		}
+	} else if ended, open := e.resolution(a.key); open && a.Event == swarm.NewsHealthy {
+		sent.Problem = ended.Problem
+		sent.Problem.Summary = a.Problem.Summary // a recovery keeps its own sentence
 	}
 	return sent, !a.silent
 }

@@ -90,7 +90,7 @@ func groupNotifications(all []swarm.Notification) []*group {
 		}
 		kind := kindOf(n) + n.Data.Kind
 		if n.Problem.Summary != "" {
-			kind, name = n.Problem.Code, n.Problem.Subject
+			kind, name = n.Problem.Code, strings.TrimSuffix(n.Problem.Subject+"/"+n.CronJob, "/")
 		}
 		key := swarm.Notification{Event: n.Event, Revision: n.Revision, Plan: n.Plan, Again: n.Again, Node: kind, Environment: n.Environment}
 		subject := [2]string{kind, name}

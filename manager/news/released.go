@@ -46,9 +46,12 @@ func (e *evaluation) addSubjects() {
 		failing := r.Told != "" && r.Told != string(status.RuntimeHealthy)
 		commit := resolved(commitPrefix+name, !deployed(r), swarm.Notification{Stack: r.Name, Revision: to.Revision, Author: to.Author})
 		commit.state, commit.silent = healthyPrefix+string(to.Revision), failing // the replicas' alert reports that recovery
-		replicas := resolved(replicasPrefix+name, r.Removing || r.Frozen(), swarm.Notification{Stack: r.Name, Revision: to.Revision})
-		if failing { // Told is the stack's runtime after the debouncing of status.Snapshot.NewsOf
-			replicas.state, replicas.Event = r.Told, swarm.NotificationEvent(r.Told)
+		if key := replicasPrefix + name; !e.Coded || !r.IsStopped() {            // a stopped stack lacks no replicas
+			starting := e.notified[key] == "" && e.Now.Before(r.Stop.Started.Add(status.StartGrace)) // Told may predate the stop
+			replicas := resolved(key, r.Removing || r.Frozen() || starting, swarm.Notification{Stack: r.Name, Revision: to.Revision})
+			if failing { // Told is the stack's runtime after the debouncing of status.Snapshot.NewsOf
+				replicas.state, replicas.Event = r.Told, swarm.NotificationEvent(r.Told)
+			}
 		}
 		resolved(updatesPrefix+name, r.Suspended != "", swarm.Notification{}).silent = true // "healthy" would mislead
 	}
@@ -72,7 +75,11 @@ func (e *evaluation) addSubjects() {
 		e.add(cronAlert(job))
 	}
 	for _, check := range e.Data {
-		e.add(dataAlert(check))
+		a := dataAlert(check)
+		// A check that no longer applies ends like one that was removed. A failover is an event, and has no end.
+		if _, open := e.resolution(a.key); !open || !check.Silent || check.Kind == status.CheckFailover {
+			e.add(a)
+		}
 	}
 }
 

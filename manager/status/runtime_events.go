@@ -16,8 +16,10 @@ import (
 const (
 	failureDebounce  = 10 * time.Second // long enough for a restart to fix it
 	recoveryDebounce = 30 * time.Second
-	startGrace       = 2 * time.Minute // after `gitswarm start`
 )
+
+// StartGrace is how long a stack may lack replicas after `gitswarm start` without an event or an alert.
+const StartGrace = 2 * time.Minute
 
 // News is a change in a stack's runtime state that should be recorded as an event.
 type News struct {
@@ -51,8 +53,8 @@ func (s Snapshot) NewsOf(r swarm.StackRecord, since time.Time) News {
 		return News{}
 	case reported == RuntimeHealthy && s.onlyPlannedStops(r, stack):
 		return News{AskAt: s.Now.Add(failureDebounce)}
-	case reported == RuntimeHealthy && s.Now.Before(r.Stop.Started.Add(startGrace)):
-		return News{AskAt: r.Stop.Started.Add(startGrace)}
+	case reported == RuntimeHealthy && s.Now.Before(r.Stop.Started.Add(StartGrace)):
+		return News{AskAt: r.Stop.Started.Add(StartGrace)}
 	case since.IsZero():
 		since = s.Now
 	}

@@ -19,7 +19,7 @@ func stoppedShop() (Snapshot, swarm.StackRecord) {
 
 func TestStoppedStackIsDownOnlyIfItFailsToStart(t *testing.T) {
 	s, r := stoppedShop()
-	for started, want := range map[time.Time]Runtime{{}: "", s.Now.Add(-time.Minute): "", s.Now.Add(-startGrace): RuntimeDown} {
+	for started, want := range map[time.Time]Runtime{{}: "", s.Now.Add(-time.Minute): "", s.Now.Add(-StartGrace): RuntimeDown} {
 		r.Stop.Started = started
 		if got := s.NewsOf(r, r.Stop.At).Runtime; got != want {
 			t.Errorf("started at %s: reported %q, want %q", started, got, want)
