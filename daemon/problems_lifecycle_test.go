@@ -95,3 +95,16 @@ func TestRecoveryHasTheCodeAndSubjectOfItsAlert(t *testing.T) {
 		t.Errorf("got %q", text)
 	}
 }
+
+func TestBackupThatIsOverdueBecauseItFailsIsOneAlert(t *testing.T) {
+	got, alerts := newAlertingLeader().watch(func(c *problemCluster) { c.backUp(72 * time.Hour).Problem = "exited 1" })
+	if len(got.Problems) != 2 || got.Problems[1].Code != "backup-overdue" || got.Problems[1].Cause != got.Problems[0].ID {
+		t.Fatalf("got %+v, want backup-failed and its consequence", got.Problems)
+	}
+	if text := messageFor(swarm.Receiver{}, alerts); !strings.Contains(text, "not backed up") || strings.Contains(text, "is overdue") {
+		t.Errorf("got %q", text)
+	}
+	if text := messageFor(swarm.Receiver{On: []swarm.NotificationEvent{swarm.NewsBackupOverdue}}, alerts); !strings.Contains(text, "is overdue") {
+		t.Errorf("a receiver of overdue backups got %q", text)
+	}
+}

@@ -99,12 +99,14 @@ func (s Snapshot) dataProblems() []Problem {
 	names := HostNames(s.Nodes)
 	checks := s.DataChecks()
 	for i, c := range checks {
-		// The line about a failed backup already has the age of the newest one.
-		if !c.failing() || c.Kind == CheckBackupSchedule && checks[i-1].failing() {
+		if !c.failing() {
 			continue
 		}
 		problem := Problem{Code: dataCodes[c.Event], Stack: c.Stack, Subject: cmp.Or(c.Image, s.shown(c.Volume), string(c.Stack)), Text: c.Text, Command: c.Command}
 		problem.Cause, problem.origin = s.dataCause(c), &origin{check: c}
+		if c.Kind == CheckBackupSchedule && checks[i-1].failing() { // which is the volume's CheckBackup
+			problem.Cause = problemID(codeBackupFailed, problem.Subject)
+		}
 		if c.Kind == CheckStateBackup {
 			problem.Subject = "cluster state"
 		}

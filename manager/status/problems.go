@@ -51,15 +51,13 @@ func (p Problem) AboutNewestCommit() bool { return p.newestCommit }
 // IsDataCheck reports whether the problem is a failing DataCheck.
 func (p Problem) IsDataCheck() bool { return p.origin != nil && p.origin.check.Kind != "" }
 
-// Reports reports whether the problem presents a check. Stacks that share a volume share its problems, and a
-// failed backup also stands for the overdue one.
+// Reports reports whether the problem presents a check. Stacks that share a volume share its problems.
 func (p Problem) Reports(c DataCheck) bool {
 	if !p.IsDataCheck() {
 		return false
 	}
 	own := p.origin.check
-	sameKind := own.Kind == c.Kind && own.Event == c.Event || own.Kind == CheckBackup && c.Kind == CheckBackupSchedule
-	return sameKind && own.Volume == c.Volume && own.Target == c.Target && own.Image == c.Image &&
+	return own.Kind == c.Kind && own.Event == c.Event && own.Volume == c.Volume && own.Target == c.Target && own.Image == c.Image &&
 		(own.Stack == c.Stack || c.Volume != "" || c.Image != "")
 }
 
