@@ -43,7 +43,8 @@ func (s Snapshot) crashProblems(r swarm.StackRecord) (found []Problem) {
 	for _, service := range content.Services {
 		id := swarm.NewServiceID(r.Name, service.Name)
 		current := slices.DeleteFunc(slices.Clone(tasks), func(t swarm.Task) bool {
-			return t.Service != id || t.Spec != service.Spec || t.Generation != r.Generation[service.Name] || t.Job || t.Run != nil
+			return t.Service != id || t.Spec != service.Spec || t.Generation != r.Generation[service.Name] || t.Job || t.Run != nil ||
+				t.Created.Before(r.Stop.Started) // the stop resolved its problems
 		})
 		oom, killed := s.oomProblem(current)
 		if killed {

@@ -59,3 +59,15 @@ func TestCycleOfCausesHidesNoProblem(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
+
+func TestStartDoesNotBringBackAnOOMKillFromBeforeTheStop(t *testing.T) {
+	e := newEstate()
+	e.Tasks["shop"][0].Status.LastOOMKill = noon.Add(-5 * time.Minute)
+	if got := e.crashProblems(e.Stacks[0]); len(got) != 1 {
+		t.Fatalf("before the stop, got %+v", got)
+	}
+	e.Stacks[0].Stop.Started, e.Tasks["shop"][0].Status.State = noon.Add(-time.Minute), swarm.TaskStopped
+	if got := e.crashProblems(e.Stacks[0]); len(got) > 0 {
+		t.Errorf("after the start, got %+v", got)
+	}
+}
