@@ -112,11 +112,14 @@ func (s *stage) builds(ctx context.Context) error {
 	if s.o.only != buildPart {
 		return errors.New("this benchmark runs alone: use -only " + buildPart)
 	}
+	if s.docker == nil {
+		return errors.New("builds are only compared with Docker: leave out -baseline")
+	}
 	if err := s.cluster.PushBase(ctx, "base:1"); err != nil {
 		return err
 	}
 	// With a local base image, Docker's builds do not ask the registry, just as gitswarm's do not.
-	if _, err := s.theirs.side.(*docker).cli(ctx, s.cluster.Hosts[0], "pull", "--quiet", s.cluster.Registry+"/base:1"); err != nil {
+	if _, err := s.docker.cli(ctx, s.cluster.Hosts[0], "pull", "--quiet", s.cluster.Registry+"/base:1"); err != nil {
 		return err
 	}
 	release := func(w *watched) (time.Duration, error) { return s.release(ctx, w) }

@@ -128,7 +128,7 @@ func (g *gitswarm) remove(ctx context.Context, w workload) error {
 func (g *gitswarm) groups(h *lab.Host) string { return h.GroupsOf("pids") }
 
 func (g *gitswarm) own(executable, _ string) bool {
-	return strings.HasSuffix(executable, "/bin/gitswarm")
+	return executable == g.cluster.Bin || strings.HasSuffix(executable, "/bin/gitswarm")
 }
 
 func (g *gitswarm) daemons(h *lab.Host) ([]int, error) { return h.Running(g.own) }
@@ -170,7 +170,7 @@ func (g *gitswarm) kill(h *lab.Host) error {
 	}
 	folder := strings.TrimPrefix(h.GroupsOf(""), "/sys/fs/cgroup")
 	return killAll(h, func(executable, groups string) bool {
-		return strings.Contains(executable, "gitswarm-lab-") || strings.Contains(groups, folder+"/")
+		return executable == g.cluster.Bin || strings.Contains(executable, "gitswarm-lab-") || strings.Contains(groups, folder+"/")
 	})
 }
 

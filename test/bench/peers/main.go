@@ -28,6 +28,8 @@ type options struct {
 	rounds int
 	only   string
 	engine string
+
+	binary, baseline string
 }
 
 func main() {
@@ -35,6 +37,8 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 3, "number of measurements per comparison")
 	flag.StringVar(&o.only, "only", "idle,leader,worker,deploy,replace,rollback,drain", "comma-separated benchmarks to run, or build")
 	flag.StringVar(&o.engine, "engine", "", "directory with an alternative dockerd, containerd, runc and shim, prepended to PATH")
+	flag.StringVar(&o.binary, "binary", "", "absolute `path` of the gitswarm binary to measure (default: build it)")
+	flag.StringVar(&o.baseline, "baseline", "", "absolute `path` of a gitswarm binary that takes Docker Swarm's place, on five hosts of its own")
 	flag.Parse()
 
 	narrator.Main("benchpeers", func(ctx context.Context, out io.Writer) error { return run(ctx, out, o) })

@@ -62,9 +62,9 @@ func (s *stage) leaders(ctx context.Context) error {
 		if err != nil {
 			return 0, err
 		}
-		next := s.cluster.Hosts[0]
+		next := w.cluster.Hosts[0]
 		if next == leader {
-			next = s.cluster.Hosts[1]
+			next = w.cluster.Hosts[1]
 		}
 		if err := w.kill(leader); err != nil {
 			return 0, err
@@ -89,8 +89,8 @@ func (s *stage) leaders(ctx context.Context) error {
 // workers measures from a worker's death until its ten tasks run elsewhere.
 func (s *stage) workers(ctx context.Context) error {
 	const replicas = 20
-	dead, first := s.cluster.Hosts[machines-1], s.cluster.Hosts[0]
 	ours, theirs, err := s.rounds("worker killed", func(w *watched) (time.Duration, error) {
+		dead, first := w.cluster.Hosts[machines-1], w.cluster.Hosts[0]
 		load := workload{name: s.name(), replicas: replicas, version: "1", workers: true}
 		return w.with(ctx, load, func() (time.Duration, error) {
 			if n := count(w.look(), func(c container) bool { return c.host == dead }); n != replicas/2 {
@@ -187,9 +187,9 @@ func (s *stage) rollbacks(ctx context.Context) error {
 // drains measures until five of ten tasks have moved, and counts the replicas
 // that were missing meanwhile.
 func (s *stage) drains(ctx context.Context) error {
-	drained := s.cluster.Hosts[machines-1]
 	fewest := map[*watched]int{s.ours: 10, s.theirs: 10}
 	ours, theirs, err := s.rounds("drain", func(w *watched) (time.Duration, error) {
+		drained := w.cluster.Hosts[machines-1]
 		load := workload{name: s.name(), replicas: 10, version: "1", workers: true}
 		return w.with(ctx, load, func() (time.Duration, error) {
 			began, done := begun(ctx, func(ctx context.Context) error { return w.drain(ctx, drained, true) })
@@ -232,7 +232,7 @@ func (s *stage) idle(ctx context.Context) error {
 
 // weigh sums the memory of each host's daemons, in MB.
 func (s *stage) weigh(w *watched, key string) (weights stats.Samples, err error) {
-	for _, h := range s.cluster.Hosts {
+	for _, h := range w.cluster.Hosts {
 		pids, err := w.daemons(h)
 		if err != nil {
 			return nil, err

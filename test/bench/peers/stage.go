@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,10 +54,11 @@ type side interface {
 type stage struct {
 	out     io.Writer
 	o       options
-	lab     *lab.Lab
-	cluster *lab.Cluster
+	cluster *lab.Cluster // of our side
+	closers []func() error
 	ours    *watched
 	theirs  *watched
+	docker  *docker // nil if the other side is a baseline
 	names   int
 }
 
@@ -70,24 +72,43 @@ type watched struct {
 func set(ctx context.Context, out io.Writer, o options) (_ *stage, err error) {
 	note("building gitswarm and the example web server")
 	s := &stage{out: out, o: o}
-	if s.lab, err = lab.New(ctx, io.Discard); err != nil {
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, s.clear())
+		}
+	}()
+	if s.ours, err = s.addGitswarm(ctx, o.binary); err != nil {
 		return nil, err
 	}
-	if o.only == buildPart {
-		if err := s.lab.InstallBuilder(ctx); err != nil {
-			return nil, errors.Join(err, s.lab.Close())
+	s.cluster = s.ours.cluster
+	if o.baseline == "" {
+		s.docker = &docker{cluster: s.cluster, engine: o.engine, pulls: o.only == buildPart}
+		s.theirs, s.closers = &watched{s.docker, newObserver(s.cluster, s.docker.groups)}, append(s.closers, s.docker.removeGroups)
+	} else if s.theirs, err = s.addGitswarm(ctx, o.baseline); err != nil {
+		return nil, err
+	}
+	return s, s.form(ctx)
+}
+
+// addGitswarm creates the hosts for a gitswarm binary. If the path is empty, it builds one.
+func (s *stage) addGitswarm(ctx context.Context, binary string) (*watched, error) {
+	l, err := lab.NewWithBinary(ctx, io.Discard, binary)
+	if err != nil {
+		return nil, err
+	}
+	s.closers = append(s.closers, l.Close)
+	if s.o.only == buildPart && binary == "" {
+		if err := l.InstallBuilder(ctx); err != nil {
+			return nil, err
 		}
 	}
-	if s.cluster, err = s.lab.NewCluster(machines); err != nil {
-		return nil, errors.Join(err, s.lab.Close())
+	cluster, err := l.NewCluster(machines)
+	if err != nil {
+		return nil, err
 	}
-	ours := &gitswarm{cluster: s.cluster}
-	theirs := &docker{cluster: s.cluster, engine: o.engine, pulls: o.only == buildPart}
-	s.ours, s.theirs = &watched{ours, newObserver(s.cluster, ours.groups)}, &watched{theirs, newObserver(s.cluster, theirs.groups)}
-	if err := errors.Join(s.cluster.PushApp("v1"), s.form(ctx)); err != nil {
-		return nil, errors.Join(err, s.clear())
-	}
-	return s, nil
+	s.closers = append(s.closers, cluster.Close)
+	g := &gitswarm{cluster: cluster}
+	return &watched{g, newObserver(cluster, g.groups)}, cluster.PushApp("v1")
 }
 
 func (s *stage) form(ctx context.Context) error {
@@ -95,7 +116,7 @@ func (s *stage) form(ctx context.Context) error {
 		if err := w.form(ctx); err != nil {
 			return err
 		}
-		if err := w.whole(ctx, s.cluster.Hosts[0]); err != nil {
+		if err := w.whole(ctx, w.cluster.Hosts[0]); err != nil {
 			return err
 		}
 	}
@@ -120,14 +141,21 @@ func (s *stage) lastWords() string {
 }
 
 // clear ends both sides and removes every trace.
-func (s *stage) clear() error {
+func (s *stage) clear() (err error) {
 	note("cleaning up")
-	return errors.Join(s.theirs.side.(*docker).removeGroups(), s.cluster.Close(), s.lab.Close())
+	for _, closer := range slices.Backward(s.closers) {
+		err = errors.Join(err, closer())
+	}
+	return err
 }
 
 func (s *stage) header() {
-	fmt.Fprintf(s.out, "%d rounds, %d cores, load %s at the start; %s; medians (min–max)\n\n", s.o.rounds, runtime.NumCPU(), stats.Load(), s.theirs.side.(*docker).version)
-	fmt.Fprintln(s.out, "| what | gitswarm | Docker Swarm | ratio | goal |")
+	peer := "baseline"
+	if s.docker != nil {
+		peer = s.docker.version
+	}
+	fmt.Fprintf(s.out, "%d rounds, %d cores, load %s at the start; medians (min–max)\n\n", s.o.rounds, runtime.NumCPU(), stats.Load())
+	fmt.Fprintln(s.out, stats.Row("what", "gitswarm", peer, "ratio", "goal against Docker Swarm"))
 	fmt.Fprintln(s.out, "|---|---|---|---|---|")
 }
 
