@@ -9,17 +9,22 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 )
 
-// swarmPort is where managers of Docker's side listen: gitswarm has the usual
-// one. swarmPorts are silenced when a node of it dies.
-const swarmPort = 2378
+// gitswarm has the usual ports on the same hosts. Both sides number their VXLAN networks from 4096,
+// so they cannot share that port either.
+const (
+	swarmPort     = 2378
+	swarmDataPort = 4790
+)
 
-var swarmPorts = []int{swarmPort, 7946, 4789}
+// swarmPorts are silenced when a node of Docker's side dies.
+var swarmPorts = []int{swarmPort, 7946, swarmDataPort}
 
 // docker is Docker Swarm's side.
 type docker struct {
@@ -44,7 +49,8 @@ func (d *docker) form(ctx context.Context) error {
 		return err
 	}
 	d.version = strings.TrimSpace(version)
-	if _, err := d.cli(ctx, first, "swarm", "init", "--advertise-addr", d.endpoint(first), "--listen-addr", d.endpoint(first)); err != nil {
+	if _, err := d.cli(ctx, first, "swarm", "init", "--advertise-addr", d.endpoint(first), "--listen-addr", d.endpoint(first),
+		"--data-path-port", strconv.Itoa(swarmDataPort)); err != nil {
 		return err
 	}
 	for i, h := range d.cluster.Hosts[1:] {
@@ -102,7 +108,11 @@ func (d *docker) group(h *lab.Host) string { return "gitswarm-lab-docker-" + h.N
 func (d *docker) groups(h *lab.Host) string { return filepath.Join("/sys/fs/cgroup/pids", d.group(h)) }
 
 func (d *docker) prepare(w workload) (func(context.Context) error, error) {
-	text := compose(w, d.cluster.Registry+"/app:v1", "version: \"3.8\"\n", "networks: [host]", "      endpoint_mode: dnsrr\nnetworks: {host: {name: host, external: true}}\n")
+	network, tail := "", "      endpoint_mode: dnsrr\n" // a virtual IP would need IPVS
+	if !w.overlay {
+		network, tail = "networks: [host]", tail+"networks: {host: {name: host, external: true}}\n"
+	}
+	text := compose(w, d.cluster.Registry+"/app:v1", "version: \"3.8\"\n", network, tail)
 	path := filepath.Join(filepath.Dir(d.cluster.Hosts[0].Dir), "docker-"+w.name+".yaml")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		return nil, err

@@ -91,7 +91,11 @@ func compose(w workload, image, head, network, tail string) string {
 }
 
 func (g *gitswarm) prepare(w workload) (func(context.Context) error, error) {
-	text := compose(w, g.cluster.Registry+"/app:v1", "", "network_mode: host", "")
+	network := "network_mode: host"
+	if w.overlay {
+		network = ""
+	}
+	text := compose(w, g.cluster.Registry+"/app:v1", "", network, "")
 	if err := g.repo.Write(map[string]string{w.name + "/compose.yaml": text}); err != nil {
 		return nil, err
 	}

@@ -4,8 +4,8 @@
 // replacing, rolling back, draining, and what an idle node holds.
 //
 // Both are told by their own command lines, with services on the hosts'
-// network, and judged from outside: by the processes in the containers' control
-// groups. A node that is killed sends nothing more: its side's ports are
+// network or on an overlay network, and judged from outside: by the processes in
+// the containers' control groups. A node that is killed sends nothing more: its side's ports are
 // silenced before its processes get SIGKILL.
 //
 // It judges no figure: whoever reads the table does. It needs root, Debian's
@@ -35,7 +35,7 @@ type options struct {
 func main() {
 	var o options
 	flag.IntVar(&o.rounds, "rounds", 3, "number of measurements per comparison")
-	flag.StringVar(&o.only, "only", "idle,leader,worker,deploy,replace,rollback,drain", "comma-separated benchmarks to run, or build")
+	flag.StringVar(&o.only, "only", "idle,leader,worker,deploy,replace,rollback,drain,overlay", "comma-separated benchmarks to run, or build")
 	flag.StringVar(&o.engine, "engine", "", "directory with an alternative dockerd, containerd, runc and shim, prepended to PATH")
 	flag.StringVar(&o.binary, "binary", "", "absolute `path` of the gitswarm binary to measure (default: build it)")
 	flag.StringVar(&o.baseline, "baseline", "", "absolute `path` of a gitswarm binary that takes Docker Swarm's place, on five hosts of its own")
@@ -60,10 +60,11 @@ func run(ctx context.Context, out io.Writer, o options) (err error) {
 		{"idle", s.idle},
 		{"leader", s.leaders},
 		{"worker", s.workers},
-		{"deploy", s.deploys},
+		{"deploy", func(ctx context.Context) error { return s.deploys(ctx, false) }},
 		{"replace", s.replaces},
 		{"rollback", s.rollbacks},
 		{"drain", s.drains},
+		{"overlay", func(ctx context.Context) error { return s.deploys(ctx, true) }},
 		{buildPart, s.builds},
 	}
 	for _, part := range parts {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -81,7 +82,7 @@ func (s *stage) leaders(ctx context.Context) error {
 		return took, w.whole(ctx, next)
 	})
 	if err == nil {
-		s.pair("leader killed → next write accepted", ours, theirs, "≤ 1500 ms")
+		s.pair("leader killed → next write accepted", ours, theirs, "≤ 1200 ms")
 	}
 	return err
 }
@@ -120,11 +121,15 @@ func (s *stage) workers(ctx context.Context) error {
 }
 
 // deploys measures from what a person types to all replicas running.
-func (s *stage) deploys(ctx context.Context) error {
+func (s *stage) deploys(ctx context.Context, overlay bool) error {
+	network := ""
+	if overlay {
+		network = " on an overlay network"
+	}
 	for _, n := range []int{10, 50, 100} {
-		what := fmt.Sprintf("deploy %d replicas, until all are running", n)
+		what := fmt.Sprintf("deploy %d replicas%s, until all are running", n, network)
 		ours, theirs, err := s.rounds(what, func(w *watched) (time.Duration, error) {
-			load := workload{name: s.name(), replicas: n, version: "1"}
+			load := workload{name: s.name(), replicas: n, version: "1", overlay: overlay}
 			took, err := w.run(ctx, load)
 			if err != nil {
 				return 0, err
@@ -134,7 +139,7 @@ func (s *stage) deploys(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		s.pair(what, ours, theirs, "≤ 0.7×")
+		s.pair(what, ours, theirs, "≤ 0.35×")
 	}
 	return nil
 }
@@ -142,10 +147,10 @@ func (s *stage) deploys(ctx context.Context) error {
 // replaces measures until ten replicas of a new version have taken the place of
 // ten.
 func (s *stage) replaces(ctx context.Context) error {
-	for order, goal := range map[string]string{"stop-first": "≤ 0.15×", "start-first": "≤ 0.7×"} {
-		what := "replace 10, " + order + ", monitor 0"
+	for _, row := range []struct{ order, goal string }{{"stop-first", "≤ 0.08×"}, {"start-first", "≤ 0.3×"}} {
+		what := "replace 10, " + row.order + ", monitor 0"
 		ours, theirs, err := s.rounds(what, func(w *watched) (time.Duration, error) {
-			load := workload{name: s.name(), replicas: 10, version: "1", order: order, monitor: "0s"}
+			load := workload{name: s.name(), replicas: 10, version: "1", order: row.order, monitor: "0s"}
 			return w.with(ctx, load, func() (time.Duration, error) {
 				load.version = "2"
 				return w.run(ctx, load)
@@ -154,7 +159,7 @@ func (s *stage) replaces(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		s.pair(what, ours, theirs, goal)
+		s.pair(what, ours, theirs, row.goal)
 	}
 	return nil
 }
@@ -179,7 +184,7 @@ func (s *stage) rollbacks(ctx context.Context) error {
 		})
 	})
 	if err == nil {
-		s.pair("failed update → all 10 rolled back", ours, theirs, "≤ 0.3×")
+		s.pair("failed update → all 10 rolled back", ours, theirs, "≤ 0.08×")
 	}
 	return err
 }
@@ -202,7 +207,7 @@ func (s *stage) drains(ctx context.Context) error {
 		})
 	})
 	if err == nil {
-		s.pair("drain, 5 of 10 tasks move", ours, theirs, "≤ 0.7×")
+		s.pair("drain, 5 of 10 tasks move", ours, theirs, "≤ 0.2×")
 		fmt.Fprintln(s.out, stats.Row("minimum running replicas during the drain", strconv.Itoa(fewest[s.ours]), strconv.Itoa(fewest[s.theirs]), "", "10"))
 	}
 	return err
@@ -216,7 +221,7 @@ func (s *stage) idle(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	for _, kind := range []struct{ key, name, goal string }{{"Rss:", "RSS", "≤ 0.6×"}, {"Pss:", "PSS", ""}} {
+	for _, kind := range []struct{ key, name, goal, goalOfLargest string }{{"Rss:", "RSS", "≤ 0.4×", "≤ 0.6×"}, {"Pss:", "PSS", "", ""}} {
 		ours, err := s.weigh(s.ours, kind.key)
 		if err != nil {
 			return err
@@ -226,6 +231,8 @@ func (s *stage) idle(ctx context.Context) error {
 			return err
 		}
 		fmt.Fprintln(s.out, stats.Row("idle memory of a node's daemons, "+kind.name, ours.Text("MB"), theirs.Text("MB"), stats.Ratio(ours, theirs), kind.goal))
+		ours, theirs = stats.Samples{slices.Max(ours)}, stats.Samples{slices.Max(theirs)}
+		fmt.Fprintln(s.out, stats.Row("idle memory of the largest node's daemons, "+kind.name, ours.Text("MB"), theirs.Text("MB"), stats.Ratio(ours, theirs), kind.goalOfLargest))
 	}
 	return nil
 }

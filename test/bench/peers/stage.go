@@ -21,7 +21,7 @@ const (
 	patience = 3 * time.Minute // how long anything may take
 )
 
-// A workload is what a side is told to run: one service on the hosts' network.
+// A workload is what a side is told to run: one service.
 type workload struct {
 	name     string // of its stack
 	replicas int
@@ -30,6 +30,7 @@ type workload struct {
 	order    string // stop-first or start-first
 	monitor  string
 	workers  bool // on workers only
+	overlay  bool // on its stack's default network instead of the hosts'
 }
 
 // A side is one of the two that are compared.
