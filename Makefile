@@ -359,9 +359,10 @@ bench-reload: setup ## from a saved change to its response in Django, Laravel an
 	go run ./test/bench/reload -compose "$$(scripts/docker-compose)" -rounds $(or $(RELOAD_ROUNDS),40)
 
 .PHONY: bench-peers
-bench-peers: setup ## a five-node cluster, paired with Docker Swarm (needs root; installs docker.io; ENGINE=DIR for another engine, BASELINE=binary for another gitswarm instead)
+bench-peers: setup ## a five-node cluster, paired with Debian 13's Docker Swarm (needs root; installs docker.io; ENGINE=DIR for another engine, BASELINE=binary for another gitswarm instead)
 	@scripts/setup --peers
-	go run ./test/bench/peers -rounds $(PEER_ROUNDS) -engine '$(ENGINE)' -baseline '$(abspath $(BASELINE))'
+	engine=$(if $(ENGINE)$(BASELINE),'$(ENGINE)',$$(scripts/docker-peer)) && \
+		go run ./test/bench/peers -rounds $(PEER_ROUNDS) -engine "$$engine" -baseline '$(abspath $(BASELINE))'
 
 .PHONY: bench-network
 bench-network: setup ## overlay network and published ports, paired with direct connections and HAProxy (needs root; installs haproxy and docker.io; under 6 minutes; NETWORK_ROUNDS=15)
