@@ -30,8 +30,10 @@ type advancer struct {
 }
 
 func newAdvancer(renderer *renderer) *advancer {
+	queue := turns.New()
+	queue.Saturated = renderer.placer.Saturated
 	return &advancer{
-		renderer: renderer, queue: turns.New(), traffic: traffic.NewCollector(), unreported: make(map[swarm.StackName]time.Time),
+		renderer: renderer, queue: queue, traffic: traffic.NewCollector(), unreported: make(map[swarm.StackName]time.Time),
 		copies: &hostCopies{byStack: map[swarm.StackName]*hostCopy{}},
 	}
 }
@@ -51,8 +53,8 @@ func (a *advancer) reconcile(ctx context.Context, r controller.Request) (requeue
 		a.storesSlots, r.Changes.Everything = true, true
 	}
 	for _, batch := range a.queue.Next(a.store.View(), r.Changes, a.store.Now()) {
-		if a.queue.OnlyWaits(batch[0]) && a.placer.RollingBeside(batch[0]) >= placement.MaxRolling {
-			continue // the limit on concurrent rollouts is reached; skipping keeps a long queue cheap
+		if a.queue.OnlyWaits(batch[0]) && a.placer.Queued(batch[0]) {
+			continue // skipping keeps a long queue cheap
 		}
 		if err := a.advanceAll(ctx, batch); err != nil {
 			return requeueAt, err

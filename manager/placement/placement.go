@@ -33,6 +33,7 @@ type Placer struct {
 
 	mu      sync.Mutex
 	lacking map[swarm.StackName]bool // see Lacks
+	crowded map[swarm.StackName]bool // last found waiting with reasonCrowded
 }
 
 // New returns a Placer for an open store.
@@ -43,7 +44,7 @@ func New(config Config) *Placer {
 	}
 	return &Placer{
 		store: config.Store, ownPool: config.Pool, occupancy: newOccupancy(config.Store, config.Claims), accepted: accepted,
-		lacking: make(map[swarm.StackName]bool),
+		lacking: make(map[swarm.StackName]bool), crowded: make(map[swarm.StackName]bool),
 	}
 }
 

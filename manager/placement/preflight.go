@@ -6,27 +6,26 @@ import (
 	"strings"
 
 	"github.com/gitswarm/gitswarm/manager/claims"
+	"github.com/gitswarm/gitswarm/manager/scheduler"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// MaxRolling is the maximum number of stacks that roll out concurrently.
-const MaxRolling = 4
 
 // Obstacles runs the pre-flight checks for the accepted revision and returns the reasons why it
 // cannot be deployed now. It is called before anything changes, so that a rollout that cannot
 // succeed never starts. The declared argument lists networks that are treated as if they had
 // already been created or updated.
 func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared []swarm.AllocatedNetwork) []string {
+	p.setCrowded(stackView.Record.Name, false)
 	if stackView.Accepted == nil || !RolloutPending(stackView.Record) {
 		return nil
 	}
-	var found []string
-	if rolling := p.occupancy.rollingBeside(stackView.Record.Name); rolling >= MaxRolling {
-		return []string{fmt.Sprintf("%d other stacks are rolling out; the limit is %d at a time", rolling, MaxRolling)}
+	if p.occupancy.saturated(stackView.Record.Name) {
+		return []string{reasonSaturated}
 	}
 
+	var found []string
 	trial := store.Decide{Networks: slices.Clone(declared)}
 	problems := p.allocateNetworks(view, stackView.Record.Name, []*swarm.Stack{stackView.Accepted}, &trial)
 	problems = append(problems, p.missingNetworks(pendingNetworks{view, &trial}, stackView)...)
@@ -115,6 +114,12 @@ func (p *Placer) unplaced(view *store.View, stackView reconciler.View, trial *st
 		if placement.Node == "" {
 			return []string{placement.Why}
 		}
+	}
+	// Other rollouts may hold the room only for a while, and stopping first could interrupt the service.
+	stopsFirst := slices.ContainsFunc(placements, func(p scheduler.Placement) bool { return p.NoRoom != "" })
+	if stopsFirst && p.RollingBeside(stackView.Record.Name) >= MaxRolling {
+		p.setCrowded(stackView.Record.Name, true)
+		return []string{reasonCrowded}
 	}
 	if trial == nil || len(simulated.wanted) == 0 {
 		return nil

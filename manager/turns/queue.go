@@ -20,12 +20,15 @@ const capacityRetryInterval = 200 * time.Millisecond
 
 // Queue tracks what each stack is waiting for. It is not safe for concurrent use.
 type Queue struct {
+	// Saturated reports whether no further rollout can begin. Meanwhile, waiting stacks are not queued
+	// for their turn. It is optional.
+	Saturated func() bool
+
 	Deadlines   *timers.Timers[swarm.StackName]
 	unplaced    stackSet                    // have tasks that fit on no node
 	onAnyNode   stackSet                    // are affected by any change to any node
-	waiting     stackSet                    // have a rollout that is waiting to start
-	onlyWaiting stackSet                    // were last queued only because a rollout slot is free
-	rolling     stackSet                    // have a rollout in progress
+	waiting     waitingStacks               // have a rollout that is waiting to start
+	onlyWaiting stackSet                    // were last queued only because a rollout may begin
 	leaving     stackSet                    // are being removed and have a step pending
 	nodes       map[swarm.NodeID]swarm.Node // last observed state
 	active      int                         // number of nodes that accept new tasks
@@ -41,7 +44,7 @@ type stackSet map[swarm.StackName]bool
 func New() *Queue {
 	return &Queue{
 		Deadlines: timers.New[swarm.StackName](), unplaced: make(stackSet), onAnyNode: make(stackSet),
-		waiting: make(stackSet), rolling: make(stackSet), leaving: make(stackSet), nodes: make(map[swarm.NodeID]swarm.Node),
+		waiting: make(waitingStacks), leaving: make(stackSet), nodes: make(map[swarm.NodeID]swarm.Node),
 		settling: settling{until: make(map[swarm.NodeID]time.Time), losses: make(map[swarm.NodeID][]time.Time), sharing: make(stackSet)},
 	}
 }
@@ -76,7 +79,7 @@ func (t *Queue) Next(view *store.View, changes store.Touched, now time.Time) [][
 func (t *Queue) Unfinished() bool { return len(t.leaving) > 0 }
 
 // OnlyWaits reports whether Next returned the stack only because it is queued for a rollout and the
-// number of concurrent rollouts was below the limit.
+// nodes were not saturated.
 func (t *Queue) OnlyWaits(name swarm.StackName) bool { return t.onlyWaiting[name] }
 
 func leaves(view *store.View, name swarm.StackName) bool {
@@ -84,7 +87,7 @@ func leaves(view *store.View, name swarm.StackName) bool {
 	return record.Leaves()
 }
 
-// stacks returns the stacks to reconcile, sorted and without duplicates. A stack is included if it
+// stacks returns the stacks to reconcile, in order and without duplicates. A stack is included if it
 // changed, if its deadline has passed, or if the capacity it needs may have been freed. The stacks
 // on a node are included only if the node's record changed.
 func (t *Queue) stacks(view *store.View, changes store.Touched, now time.Time) []swarm.StackName {
@@ -116,14 +119,14 @@ func (t *Queue) stacks(view *store.View, changes store.Touched, now time.Time) [
 	}
 	t.addUnplaced(names, len(changed) > 0, len(names)+len(changes.Nodes) > 0, now)
 	t.onlyWaiting = make(stackSet)
-	if len(t.rolling) < placement.MaxRolling {
+	if t.Saturated == nil || !t.Saturated() {
 		for name := range t.waiting {
 			if !names[name] {
 				names[name], t.onlyWaiting[name] = true, true
 			}
 		}
 	}
-	return slices.Sorted(maps.Keys(names))
+	return t.waiting.order(names)
 }
 
 // addUnserved adds the stacks whose load balancers or routes a changed node fails to update,
@@ -144,20 +147,19 @@ func (t *Queue) addUnserved(names stackSet, view *store.View, changes store.Touc
 func (t *Queue) track(view *store.View, name swarm.StackName) {
 	record, found := view.Stack(name)
 	if !found {
-		for _, set := range []stackSet{t.unplaced, t.onAnyNode, t.waiting, t.rolling, t.settling.sharing} {
+		for _, set := range []stackSet{t.unplaced, t.onAnyNode, t.settling.sharing} {
 			delete(set, name)
 		}
+		delete(t.waiting, name)
 		return
 	}
-	t.waiting.put(name, isWaiting(record))
-	t.rolling.put(name, placement.UsesRolloutSlot(record))
+	t.waiting.track(record)
 }
 
 func (t *Queue) trackAll(view *store.View, names stackSet) {
 	for _, record := range view.Stacks() {
 		names[record.Name] = true
-		t.waiting.put(record.Name, isWaiting(record))
-		t.rolling.put(record.Name, placement.UsesRolloutSlot(record))
+		t.waiting.track(record)
 	}
 }
 
@@ -242,10 +244,6 @@ func (t *Queue) activeChanged() bool {
 	flipped := (t.active > 0) != t.hadActive
 	t.hadActive = t.active > 0
 	return flipped
-}
-
-func isWaiting(record swarm.StackRecord) bool {
-	return !record.Leaves() && record.Rollout.Phase == swarm.PhaseWaiting
 }
 
 func boolToInt(b bool) int {

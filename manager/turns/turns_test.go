@@ -159,18 +159,42 @@ func (r *turnsOfLeader) expected(id swarm.NodeID, nodes []swarm.NodeID) (names [
 
 func TestOnlyStacksWithoutOtherNewsMayBePassedOverWhenNoTurnIsLeft(t *testing.T) {
 	r := newTurnsOfLeader(t, "n1")
-	r.turns.waiting.put("on-n1", true)
-	r.turns.waiting.put("quiet", true)
+	r.turns.waiting["on-n1"] = "main@sha1:1"
+	r.turns.waiting["quiet"] = "main@sha1:1"
 	r.task("on-n1", "n1", swarm.TaskHealthy)
 	r.turns.stacks(r.store.View(), store.Touched{Nodes: []swarm.NodeID{"n1"}}, r.now)
 	if !r.turns.onlyWaiting["quiet"] {
 		t.Error("a stack that waits for its turn alone is not told apart")
 	}
-	r.turns.waiting.put("on-n1", true)
+	r.turns.waiting["on-n1"] = "main@sha1:1"
 	r.turns.stacks(r.store.View(), store.Touched{Everything: true}, r.now)
 	if r.turns.onlyWaiting["on-n1"] {
 		t.Error("a stack that was touched may be passed over")
 	}
+}
+
+// wait gives a stack a rollout that waits to begin.
+func (r *turnsOfLeader) wait(stack swarm.StackName, revision swarm.Revision) {
+	r.Helper()
+	r.propose(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{Name: stack}}}})
+	record, _ := r.store.View().Stack(stack)
+	rollout := swarm.Rollout{ID: 1, Phase: swarm.PhaseWaiting, To: swarm.Rendered{Revision: revision}}
+	r.propose(store.Command{Decide: &store.Decide{Decision: swarm.Decision{Stack: stack, Version: record.Version, Rollout: &rollout}}})
+}
+
+func TestASmallCommitGoesAheadOfTheStacksOfALargeOne(t *testing.T) {
+	r := newTurnsOfLeader(t, "n1")
+	saturated := true
+	r.turns.Saturated = func() bool { return saturated }
+	r.wait("a", "large")
+	r.wait("b", "large")
+	r.wait("small", "small")
+	r.take()
+	r.want("the nodes are saturated")
+
+	saturated = false
+	r.task("on-n1", "n1", swarm.TaskHealthy)
+	r.want("the nodes have capacity", "on-n1", "small", "a", "b")
 }
 
 // TestAChangeWaitsForFewOfTheStacksThatLeave: all of them may go with one commit,
