@@ -364,6 +364,10 @@ bench-peers: setup ## a five-node cluster, paired with Debian 13's Docker Swarm 
 	engine=$(if $(ENGINE)$(BASELINE),'$(ENGINE)',$$(scripts/docker-peer)) && \
 		go run ./test/bench/peers -rounds $(PEER_ROUNDS) -engine "$$engine" -baseline '$(abspath $(BASELINE))'
 
+.PHONY: bench-stacks
+bench-stacks: setup ## 500 one-container stacks on three nodes, paired with one stack of 500 replicas (needs root; STACKS=500)
+	go run ./test/bench/peers -only stacks -rounds $(PEER_ROUNDS) -stacks $(or $(STACKS),500)
+
 .PHONY: bench-network
 bench-network: setup ## overlay network and published ports, paired with direct connections and HAProxy (needs root; installs haproxy and docker.io; under 6 minutes; NETWORK_ROUNDS=15)
 	-@scripts/setup --peers

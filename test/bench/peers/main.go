@@ -26,6 +26,7 @@ import (
 // options is what the command line says.
 type options struct {
 	rounds int
+	stacks int
 	only   string
 	engine string
 
@@ -35,7 +36,8 @@ type options struct {
 func main() {
 	var o options
 	flag.IntVar(&o.rounds, "rounds", 3, "number of measurements per comparison")
-	flag.StringVar(&o.only, "only", "idle,leader,worker,deploy,replace,rollback,drain,overlay", "comma-separated benchmarks to run, or build")
+	flag.StringVar(&o.only, "only", "idle,leader,worker,deploy,replace,rollback,drain,overlay", "comma-separated benchmarks to run, or build, or stacks")
+	flag.IntVar(&o.stacks, "stacks", 500, "number of stacks in the stacks benchmark")
 	flag.StringVar(&o.engine, "engine", "", "directory with an alternative dockerd, containerd, runc and shim, prepended to PATH")
 	flag.StringVar(&o.binary, "binary", "", "absolute `path` of the gitswarm binary to measure (default: build it)")
 	flag.StringVar(&o.baseline, "baseline", "", "absolute `path` of a gitswarm binary that takes Docker Swarm's place, on five hosts of its own")
@@ -46,6 +48,9 @@ func main() {
 
 // run measures the parts that were asked for.
 func run(ctx context.Context, out io.Writer, o options) (err error) {
+	if o.only == stacksPart {
+		return manyStacks(ctx, out, o)
+	}
 	s, err := set(ctx, out, o)
 	if err != nil {
 		return err

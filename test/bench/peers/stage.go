@@ -78,21 +78,21 @@ func set(ctx context.Context, out io.Writer, o options) (_ *stage, err error) {
 			err = errors.Join(err, s.clear())
 		}
 	}()
-	if s.ours, err = s.addGitswarm(ctx, o.binary); err != nil {
+	if s.ours, err = s.addGitswarm(ctx, o.binary, machines); err != nil {
 		return nil, err
 	}
 	s.cluster = s.ours.cluster
 	if o.baseline == "" {
 		s.docker = &docker{cluster: s.cluster, engine: o.engine, pulls: o.only == buildPart}
 		s.theirs, s.closers = &watched{s.docker, newObserver(s.cluster, s.docker.groups)}, append(s.closers, s.docker.removeGroups)
-	} else if s.theirs, err = s.addGitswarm(ctx, o.baseline); err != nil {
+	} else if s.theirs, err = s.addGitswarm(ctx, o.baseline, machines); err != nil {
 		return nil, err
 	}
 	return s, s.form(ctx)
 }
 
 // addGitswarm creates the hosts for a gitswarm binary. If the path is empty, it builds one.
-func (s *stage) addGitswarm(ctx context.Context, binary string) (*watched, error) {
+func (s *stage) addGitswarm(ctx context.Context, binary string, hosts int) (*watched, error) {
 	l, err := lab.NewWithBinary(ctx, io.Discard, binary)
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func (s *stage) addGitswarm(ctx context.Context, binary string) (*watched, error
 			return nil, err
 		}
 	}
-	cluster, err := l.NewCluster(machines)
+	cluster, err := l.NewCluster(hosts)
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +128,7 @@ func (s *stage) form(ctx context.Context) error {
 func (w *watched) whole(ctx context.Context, manager *lab.Host) error {
 	return lab.Poll(ctx, patience, "all nodes are ready", func() bool {
 		n, err := w.ready(ctx, manager)
-		return err == nil && n == machines
+		return err == nil && n == len(w.cluster.Hosts)
 	})
 }
 
