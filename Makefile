@@ -112,7 +112,7 @@ CONCURRENT := ./internal/util/h2 ./internal/kv/... ./internal/supervisor ./inter
 # The leader's controllers. The tests of ./manager also run the standby controller.
 CONTROLLERS := ./manager ./manager/certificates ./manager/internal/builds ./manager/internal/standby ./internal/site
 # The tests that make ci runs after make test. The chaos runs mostly wait, so they share a stage.
-CI_TESTS := test-tools test-operations-short test-differential test-compose-short test-kernel test-builder test-e2e-rest test-demos test-upgrade-short test-page-short race-short+test-chaos
+CI_TESTS := test-tools test-operations-short test-differential test-compose-short test-kernel test-builder test-e2e-rest test-costs test-demos test-upgrade-short test-page-short race-short+test-chaos
 TAGS := browser,builds,clustered,data,docker,h2spec,packages,upgrades,vm,workflows
 
 .PHONY: test-short
@@ -167,6 +167,11 @@ test-e2e-core: compile-tests
 .PHONY: test-e2e-rest
 test-e2e-rest: setup
 	@$(TEST) -timeout 40m ./test/e2e -skip '$(CORE_E2E)'
+
+.PHONY: test-costs
+test-costs: setup ## Raft entries, fsyncs, processes, netlink messages and allocations per operation, against their budgets (needs root; about 2 minutes)
+	@scripts/setup --costs
+	@$(TEST) -timeout 20m -v ./test/costs
 
 .PHONY: test-demos
 test-demos: setup-data
@@ -287,7 +292,7 @@ test-docker: setup ## the Docker API against the docker CLI, Traefik 2 and 3, an
 
 .PHONY: race
 race: setup ## all unit tests under the race detector (needs gcc)
-	CGO_ENABLED=1 go test -race -timeout 30m $$(go list ./... | grep -v 'test/e2e\|test/demo\|test/chaos\|test/operations')
+	CGO_ENABLED=1 go test -race -timeout 30m $$(go list ./... | grep -v 'test/e2e\|test/demo\|test/chaos\|test/costs\|test/operations')
 
 .PHONY: soak
 soak: setup ## long loops of everything that can fail by chance (needs root; under 2 hours; SOAK_ONLY=PART runs one part of scripts/soak)

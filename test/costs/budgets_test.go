@@ -1,0 +1,69 @@
+package costs
+
+// The operations that are measured, which are the columns of budgets.
+const (
+	start   = iota // one more replica, on an overlay network, from an image that the node has
+	replace        // a stop-first rolling update of one replica, whose old container stays in the task history
+	remove         // one replica fewer, with its container and snapshot
+	idle           // one minute with two containers and a polled repository
+)
+
+var operationNames = [...]string{"one container start", "one replaced replica", "one removed replica", "an idle minute"}
+
+// budgets has the most that each operation may cost on a single manager. A lower count passes: when a
+// change saves something, lower the budget to the count that `make test-costs` prints.
+//
+// A budget must hold at any load. It equals the count, so that one more fails, except where timing
+// decides how much is batched. There it is the count without any batching:
+//   - The agent saves its assignment at most every 200 ms, and at most once per change.
+//   - containerd collects garbage after a removal at most every 200 ms, and at most once per deletion.
+//
+// Netlink messages and allocations have no such bound, so they have about 50% to spare on a slow machine.
+var budgets = [numCounters][len(operationNames)]float64{
+	//                start, replace, remove, idle
+	raftDecisions:    {1, 5, 3, 0},
+	raftStatuses:     {3, 5, 2, 0},
+	raftOther:        {2, 2, 2, 1},
+	fsyncsRaft:       {0, 0, 0, 0},
+	fsyncsAssignment: {2, 6, 4, 0},
+	fsyncsContainerd: {9, 9, 30, 0},
+	fsyncsOther:      {0, 0, 1, 0},
+	processes:        {3, 5, 2, 0},
+	netlinkMessages:  {170, 280, 130, 290},
+	allocations:      {70_000, 135_000, 75_000, 150_000},
+}
+
+// A counter is a row of budgets.
+type counter int
+
+const (
+	raftDecisions counter = iota
+	raftStatuses
+	raftOther
+	fsyncsRaft
+	fsyncsAssignment
+	fsyncsContainerd
+	fsyncsOther
+	processes
+	netlinkMessages
+	allocations
+	numCounters
+)
+
+func (c counter) String() string {
+	return [numCounters]string{
+		raftDecisions:    "Raft entries (decisions)",
+		raftStatuses:     "Raft entries (task statuses)",
+		raftOther:        "Raft entries (other)",
+		fsyncsRaft:       "fsyncs (Raft, beyond one per entry)",
+		fsyncsAssignment: "fsyncs (saved assignment)",
+		fsyncsContainerd: "fsyncs (containerd)",
+		fsyncsOther:      "fsyncs (other files)",
+		processes:        "processes started",
+		netlinkMessages:  "netlink messages sent",
+		allocations:      "heap allocations in the daemon",
+	}[c]
+}
+
+// continuous reports whether timers add to the counter every few seconds.
+func (c counter) continuous() bool { return c == netlinkMessages || c == allocations }
