@@ -95,7 +95,8 @@ type Runtime struct {
 	mu    sync.Mutex
 	tasks map[swarm.TaskID]*task
 
-	syncedMu sync.Mutex // guards the syncedDir of all tasks
+	syncedMu   sync.Mutex // guards the syncedDir of all tasks, and noneSynced
+	noneSynced bool       // no task has a syncedDir, so a start need not search for one
 }
 
 // Main must be the first call of main in every binary that opens a Runtime: in

@@ -58,6 +58,7 @@ func (r *Runtime) syncFiles(ctx context.Context, l *life, id swarm.TaskID, archi
 func (r *Runtime) keepSynced(id swarm.TaskID, archive string) error {
 	r.syncedMu.Lock()
 	defer r.syncedMu.Unlock()
+	r.noneSynced = false
 	return appendArchive(r.syncedDirOf(id), archive)
 }
 
@@ -72,10 +73,15 @@ func appendArchive(dir, archive string) error {
 	return os.Link(archive, filepath.Join(dir, fmt.Sprintf("%09d.tar", len(earlier))))
 }
 
-// syncedContainers returns the container of a task, and all that have synced files.
+// syncedContainers returns the container of a task, and all that have synced files. r.syncedMu must
+// be held.
 func (r *Runtime) syncedContainers(ctx context.Context, id swarm.TaskID) (own Observed, synced []Observed, err error) {
+	if r.noneSynced {
+		return own, nil, nil
+	}
 	dirs, _ := filepath.Glob(filepath.Join(r.dir("*"), syncedDir))
 	if len(dirs) == 0 { // cheaper than List
+		r.noneSynced = true
 		return own, nil, nil
 	}
 	all, err := r.List(ctx)
