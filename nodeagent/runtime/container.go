@@ -164,6 +164,7 @@ func (r *Runtime) create(ctx context.Context, t *task, c Container) error {
 		return err
 	}
 
+	r.filter.addTo(spec)
 	if err := r.saveLogDestination(b, spec); err != nil {
 		return err
 	}

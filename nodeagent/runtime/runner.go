@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/containerd/containerd/v2/pkg/namespaces"
+	specs "github.com/opencontainers/runtime-spec/specs-go"
 
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/shim"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -32,7 +33,7 @@ const (
 
 // findRunner gives the path of the OCI runtime that new containers are made by:
 // the one that is asked for, a name or a path, or crun if it works on this
-// machine, or runc.
+// machine, or runc. It sets r.filter.
 func (r *Runtime) findRunner(ctx context.Context, asked string) (string, error) {
 	if asked != "" {
 		path, err := exec.LookPath(asked)
@@ -40,7 +41,7 @@ func (r *Runtime) findRunner(ctx context.Context, asked string) (string, error) 
 			path, err = filepath.Abs(path)
 		}
 		if err == nil {
-			err = TryRunner(ctx, path)
+			r.filter, err = tryRunner(ctx, path)
 		}
 		if err != nil {
 			return "", fmt.Errorf("use OCI runtime %s: %w", asked, err)
@@ -50,7 +51,7 @@ func (r *Runtime) findRunner(ctx context.Context, asked string) (string, error) 
 
 	path, err := exec.LookPath(Crun)
 	if err == nil {
-		if err = TryRunner(ctx, path); err == nil {
+		if r.filter, err = tryRunner(ctx, path); err == nil {
 			return path, nil
 		}
 		r.log.Info("crun does not work on this host; falling back to runc", "err", err)
@@ -64,16 +65,23 @@ func (r *Runtime) findRunner(ctx context.Context, asked string) (string, error) 
 
 // TryRunner makes a container as tasks have them, with limits, by the OCI
 // runtime at path, and deletes it without a start. It needs root.
-func TryRunner(ctx context.Context, path string) (err error) {
+func TryRunner(ctx context.Context, path string) error {
+	_, err := tryRunner(ctx, path)
+	return err
+}
+
+// tryRunner is TryRunner, and also returns the default seccomp profile as the runtime compiled it.
+func tryRunner(ctx context.Context, path string) (_ compiledFilter, err error) {
 	sweepTrials()
 	dir, err := os.MkdirTemp("/run", trialPrefix)
 	if err != nil {
-		return fmt.Errorf("try %s: %w", path, err)
+		return compiledFilter{}, fmt.Errorf("try %s: %w", path, err)
 	}
 	defer clearTrial(dir)
 	id := filepath.Base(dir)
-	if err := describeTrial(ctx, dir, id); err != nil {
-		return fmt.Errorf("try %s: %w", path, err)
+	spec, err := describeTrial(ctx, dir, id)
+	if err != nil {
+		return compiledFilter{}, fmt.Errorf("try %s: %w", path, err)
 	}
 
 	root := filepath.Join(dir, "state")
@@ -82,7 +90,10 @@ func TryRunner(ctx context.Context, path string) (err error) {
 			err = e
 		}
 	}()
-	return complain(ctx, dir, path, "--root", root, "create", "--bundle", dir, id)
+	if err := complain(ctx, dir, path, "--root", root, "create", "--bundle", dir, id); err != nil {
+		return compiledFilter{}, err
+	}
+	return readFilter(filepath.Join(root, id), spec.Linux.Seccomp), nil
 }
 
 // sweepTrials removes what is left where somebody was killed while trying.
@@ -112,10 +123,10 @@ func clearTrial(dir string) {
 }
 
 // describeTrial writes the description of a container that will not be started.
-func describeTrial(ctx context.Context, dir, id string) error {
+func describeTrial(ctx context.Context, dir, id string) (*specs.Spec, error) {
 	self, err := os.Executable()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	limits := swarm.Resources{NanoCPUs: 1e9, Memory: 64 << 20, Pids: 16}
 	b := &blueprint{
@@ -124,13 +135,13 @@ func describeTrial(ctx context.Context, dir, id string) error {
 	}
 	spec, err := b.spec(namespaces.WithNamespace(ctx, id))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	data, err := json.Marshal(spec)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return errors.Join(os.Mkdir(filepath.Join(dir, "rootfs"), 0o755), os.WriteFile(filepath.Join(dir, "config.json"), data, 0o600))
+	return spec, errors.Join(os.Mkdir(filepath.Join(dir, "rootfs"), 0o755), os.WriteFile(filepath.Join(dir, "config.json"), data, 0o600))
 }
 
 // complain runs a program; what it writes to stderr becomes the error. It writes

@@ -110,7 +110,7 @@ func TestATrialRemovesWhatAKilledOneLeft(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := filepath.Base(dir)
-	if err := describeTrial(t.Context(), dir, id); err != nil {
+	if _, err := describeTrial(t.Context(), dir, id); err != nil {
 		t.Fatal(err)
 	}
 	if err := complain(t.Context(), dir, runc, "--root", dir+"/state", "create", "--bundle", dir, id); err != nil {

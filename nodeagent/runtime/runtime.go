@@ -76,6 +76,8 @@ type Runtime struct {
 	runner   string    // path of the OCI runtime that makes new containers
 	seccomp  bool      // which the runner can do
 
+	filter compiledFilter // the default seccomp profile, as the runner compiled it
+
 	trees      *treestore.Store
 	childShims childShims
 	logs       *logstore.Store
