@@ -4,10 +4,16 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
+	"github.com/gitswarm/gitswarm/nodeagent/internal/sockdiag"
+	"github.com/gitswarm/gitswarm/nodeagent/network/listening"
+	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
 )
 
 const (
@@ -23,11 +29,11 @@ const (
 	callersLook = 5 * time.Millisecond
 )
 
-// States of a TCP socket, as /proc/PID/net/tcp writes them (tcp_states.h).
+// States of a TCP socket (tcp_states.h).
 const (
-	tcpEstablished = "01"
-	tcpSynReceived = "03"
-	tcpListening   = "0A"
+	tcpEstablished = 1
+	tcpSynReceived = 3
+	tcpListening   = 10
 )
 
 // callers are those who have connected to listening sockets of a network.
@@ -52,20 +58,64 @@ func awaitCallers(ctx context.Context, pid int) {
 	ctx, cancel := context.WithTimeout(ctx, acceptTime)
 	defer cancel()
 	began := time.Now()
-	for quiet := 0; quiet < 2; {
+	for quiet := 0; ; {
 		now := callersOf(pid)
 		if quiet++; now.waiting || now.connected && time.Since(began) < requestTime {
 			quiet = 0
 		}
-		if sleep.For(ctx, callersLook) != nil {
+		if quiet == 2 || sleep.For(ctx, callersLook) != nil {
 			return
 		}
 	}
 }
 
 // callersOf looks at the sockets of the process's network.
-func callersOf(pid int) (found callers) {
-	listening, connected := make(map[string]bool), make(map[string]bool) // by port
+func callersOf(pid int) callers {
+	sockets, err := querySockets(pid)
+	if err != nil {
+		sockets = readSockets(pid)
+	}
+	var found callers
+	listens, connected := make(map[uint16]bool), make(map[uint16]bool) // by port
+	for _, s := range sockets {
+		switch s.State {
+		case tcpSynReceived:
+			found.waiting = true
+		case tcpListening:
+			listens[s.Port] = true
+			found.waiting = found.waiting || s.Queued > 0
+		case tcpEstablished:
+			connected[s.Port] = connected[s.Port] || !s.Remote.IsLoopback()
+		}
+	}
+	for port := range listens {
+		found.connected = found.connected || connected[port]
+	}
+	return found
+}
+
+// querySockets lists the TCP sockets in the process's network namespace.
+func querySockets(pid int) (all []sockdiag.Socket, err error) {
+	err = namespace.Enter(fmt.Sprintf("/proc/%d/ns/net", pid), func() error {
+		for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
+			found, err := sockdiag.List(family, unix.IPPROTO_TCP, tcpEstablished, tcpSynReceived, tcpListening)
+			if err != nil {
+				return err
+			}
+			all = append(all, found...)
+		}
+		return nil
+	})
+	return all, err
+}
+
+// readSockets is the slower equivalent of querySockets for kernels without sock_diag. It fills in
+// only the fields that callersOf needs.
+func readSockets(pid int) (all []sockdiag.Socket) {
+	number := func(hex string) uint64 {
+		n, _ := strconv.ParseUint(hex, 16, 32) // the kernel wrote it
+		return n
+	}
 	for _, family := range []string{"tcp", "tcp6"} {
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", pid, family)) // it may have ended
 		for line := range strings.Lines(string(text)) {
@@ -74,30 +124,14 @@ func callersOf(pid int) (found callers) {
 				continue
 			}
 			_, port, _ := strings.Cut(columns[1], ":")
-			_, accepts, _ := strings.Cut(columns[4], ":")
-			switch columns[3] {
-			case tcpSynReceived:
-				found.waiting = true
-			case tcpListening:
-				listening[port] = true
-				found.waiting = found.waiting || strings.Trim(accepts, "0") != ""
-			case tcpEstablished:
-				connected[port] = connected[port] || !loopback(columns[2])
+			peer, _, _ := strings.Cut(columns[2], ":")
+			_, queued, _ := strings.Cut(columns[4], ":")
+			if remote, ok := listening.ParseAddress(peer); ok { // not the header
+				all = append(all, sockdiag.Socket{
+					State: int(number(columns[3])), Port: uint16(number(port)), Remote: remote, Queued: uint32(number(queued)),
+				})
 			}
 		}
 	}
-	for port := range listening {
-		found.connected = found.connected || connected[port]
-	}
-	return found
-}
-
-// loopback reports whether an address as the kernel writes it, in words of the
-// machine's own order, is 127.0.0.0/8, also within IPv6, or ::1.
-func loopback(socket string) bool {
-	address, _, _ := strings.Cut(socket, ":")
-	if len(address) == 32 && !strings.HasPrefix(address, "0000000000000000FFFF0000") {
-		return address == "00000000000000000000000001000000"
-	}
-	return strings.HasSuffix(address, "7F")
+	return all
 }

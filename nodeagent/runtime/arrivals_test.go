@@ -7,12 +7,15 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/nodeagent/internal/sockdiag"
 )
 
 func TestWhoWasNotAcceptedYetIsSeen(t *testing.T) {
@@ -68,15 +71,43 @@ func ownNetwork(t *testing.T) {
 	}
 }
 
-func TestWhatComesFromTheContainerItselfIsNoCaller(t *testing.T) {
-	for socket, own := range map[string]bool{
-		"0100007F:1F90": true, "0500000A:1F90": false, "00000000000000000000000001000000:01BB": true,
-		"0000000000000000FFFF00000100007F:01BB": true, "0000000000000000FFFF00000500000A:01BB": false,
-		"000080FE00000000FF565002BD69B1FE:01BB": false,
-	} {
-		if loopback(socket) != own {
-			t.Errorf("%s: got %v", socket, !own)
+func TestSockDiagAndProcAgreeOnCallers(t *testing.T) {
+	ownNetwork(t)
+	if err := exec.Command("ip", "address", "add", "192.0.2.1/32", "dev", "lo").Run(); err != nil {
+		t.Fatal(err)
+	}
+	for _, host := range []string{"127.0.0.1", "192.0.2.1"} {
+		for _, network := range []string{"tcp4", "tcp"} { // the second has IPv4-mapped addresses
+			listener, err := net.Listen(network, ":0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer listener.Close()
+			_, port, _ := net.SplitHostPort(listener.Addr().String())
+			caller, err := net.Dial("tcp", net.JoinHostPort(host, port))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer caller.Close()
 		}
+		if got, want := callersOf(unix.Gettid()).connected, host != "127.0.0.1"; got != want {
+			t.Errorf("with callers from %s, connected = %t, want %t", host, got, want)
+		}
+	}
+
+	queried, err := querySockets(unix.Gettid())
+	if err != nil {
+		t.Skipf("this kernel has no sock_diag: %v", err)
+	}
+	describe := func(sockets []sockdiag.Socket) (lines []string) {
+		for _, s := range sockets {
+			lines = append(lines, fmt.Sprint(s.State, s.Port, s.Remote, s.Queued))
+		}
+		slices.Sort(lines)
+		return lines
+	}
+	if got, want := describe(readSockets(unix.Gettid())), describe(queried); !slices.Equal(got, want) {
+		t.Errorf("/proc has %q, sock_diag has %q", got, want)
 	}
 }
 
