@@ -246,8 +246,10 @@ func (w *worker) create(ctx context.Context) error {
 	if c.Spec.NetworkOf != "" && c.Spec.Hostname == "" {
 		c.Spec.Hostname = w.agent.hostnameOf(c.Beside) // as in Docker; the shared /etc/hosts has no other
 	}
-	if c.Spec.Files, c.Files, err = renderFiles(c.Spec.Files, c.Files, c.Spec.Env, w.templateValues(&c.Spec)); err != nil {
-		return err
+	if slices.ContainsFunc(c.Spec.Files, isTemplate) { // templateValues lists the host's routes and sockets
+		if c.Spec.Files, c.Files, err = renderFiles(c.Spec.Files, c.Files, c.Spec.Env, w.templateValues(&c.Spec)); err != nil {
+			return err
+		}
 	}
 
 	if err := w.agent.checkVolumes(c.ID.VolumeStack(c.Service), c.Spec.Mounts); err != nil {
