@@ -224,5 +224,6 @@ func (c *container) unmountRoot() error {
 	if err != nil {
 		return fmt.Errorf("unmount root: %w", err)
 	}
+	_ = unix.Rmdir(root) // if it exists, containerd searches the host's whole mount table before it removes it
 	return nil
 }
