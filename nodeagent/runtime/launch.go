@@ -55,7 +55,7 @@ func (r *Runtime) launch(cid string) (at client.NewTaskOpts, abandon func(), err
 	defer file.Close()
 
 	cmd := exec.Command(r.shim, shim.Arguments(r.config.Namespace, cid)...)
-	cmd.Dir, cmd.Env = "/", []string{"PATH=" + os.Getenv("PATH")}
+	cmd.Dir, cmd.Env = "/", []string{"PATH=" + os.Getenv("PATH"), shim.Environment}
 	cmd.ExtraFiles = []*os.File{file}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // what ends the daemon must not end it
 	if err := cmd.Start(); err != nil {

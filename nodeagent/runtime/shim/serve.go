@@ -34,6 +34,11 @@ const (
 	restRoom = 3 << 20
 )
 
+// Environment is the variable that a shim must be started with. A shim mostly waits, and with a
+// second processor the Go scheduler spins and starts more threads. Setting the limit in main would
+// be too late, because the Go runtime has prepared every processor of the host by then.
+const Environment = "GOMAXPROCS=1"
+
 // Arguments are those of the shim of one container. It inherits a listening
 // socket as its first further file.
 func Arguments(namespace, id string) []string { return []string{"-namespace", namespace, "-id", id} }
@@ -112,7 +117,6 @@ func keepCrashOutput(socket string) {
 // beQuick leaves the collector out while the container is created and started,
 // which takes a few MB, and makes the process small when that is over.
 func beQuick() {
-	runtime.GOMAXPROCS(2)
 	debug.SetGCPercent(-1)
 	debug.SetMemoryLimit(32 << 20) // the collector's, should the start take long
 	time.AfterFunc(settleTime, rest)
