@@ -32,6 +32,10 @@ const (
 	// garbage; the collector keeps a third of it clear. A shim lives long, does little
 	// and is one of many.
 	restRoom = 3 << 20
+
+	// smallHeap is the size up to which a heap is not worth collecting after the start. The first
+	// collection allocates more for the collector itself than it would free.
+	smallHeap = 3 << 19
 )
 
 // Environment is the variable that a shim must be started with. A shim mostly waits, and with a
@@ -115,19 +119,22 @@ func keepCrashOutput(socket string) {
 }
 
 // beQuick leaves the collector out while the container is created and started,
-// which takes a few MB, and makes the process small when that is over.
+// which may take a few MB, and makes the process small when that is over.
 func beQuick() {
 	debug.SetGCPercent(-1)
 	debug.SetMemoryLimit(32 << 20) // the collector's, should the start take long
 	time.AfterFunc(settleTime, rest)
 }
 
-// rest gives memory back, and has the collector run when some was used. By a
+// rest gives memory back unless the heap is small, and has the collector run when some was used. By a
 // percentage it would also run every two minutes: hundreds of shims would keep a core
 // busy with that.
 func rest() {
 	debug.SetGCPercent(-1)
-	debug.FreeOSMemory()
+	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+	if metrics.Read(heap); heap[0].Value.Uint64() > smallHeap {
+		debug.FreeOSMemory()
+	}
 	makeRoom()
 }
 
