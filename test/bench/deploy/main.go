@@ -8,7 +8,8 @@
 // directly" is nodeagent/runtime alone, which is a thin layer over the same
 // embedded containerd with the same snapshotter, shim and number of starts at
 // once; it makes no network, which gitswarm does. Both are judged from outside:
-// by the processes in the containers' control groups.
+// by the processes in the containers' control groups. The start of 100 replicas is
+// also compared with the bare OCI runtime, which is the floor for any orchestrator.
 //
 // It judges no figure: whoever reads the table does. It needs root, and leaves
 // nothing behind.

@@ -2,19 +2,26 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 )
 
 // starts measures from `git push` to all replicas running, beside pulling and
-// starting as many containers.
+// starting as many containers. The largest deployment is also compared with the bare runtime.
 func (s *stage) starts(ctx context.Context) error {
 	g, err := s.gitswarm(ctx)
 	if err != nil {
 		return err
 	}
-	for _, n := range []int{1, 10, 50, 100} {
-		var ours, theirs, pushes samples
+	floor, err := newBare(ctx, s.lab)
+	if err != nil {
+		return err
+	}
+	const most = 100
+	for _, n := range []int{1, 10, 50, most} {
+		var ours, theirs, floors, pushes samples
 		for round := range s.o.rounds {
 			note("start %d, round %d of %d", n, round+1, s.o.rounds)
 			tag, err := s.image()
@@ -25,17 +32,23 @@ func (s *stage) starts(ctx context.Context) error {
 				func() error { return s.startOurs(ctx, g, n, tag, &ours, &pushes) },
 				func() error { return s.startTheirs(ctx, n, tag, &theirs) },
 			}
+			if n == most {
+				turns = append(turns, func() error { return startBare(ctx, floor, n, &floors) })
+			}
 			if err := alternate(round, turns); err != nil {
 				return err
 			}
 		}
 		s.pair(fmt.Sprintf("`git push` → %d running", n), ours, theirs, "≤ 1.3×")
 		s.row("of which `git push` itself", pushes.Text("ms"), "", "", "")
+		if n == most {
+			s.pair(fmt.Sprintf("the same %d, compared with an overlay mount and `%s run`", n, filepath.Base(floor.runner)), ours, floors, "≤ 3×")
+		}
 	}
 	return nil
 }
 
-// alternate lets the other side begin in every second round.
+// alternate lets another side begin in each round.
 func alternate(round int, turns []func() error) error {
 	for i := range turns {
 		if err := turns[(round+i)%len(turns)](); err != nil {
@@ -86,4 +99,18 @@ func (s *stage) startTheirs(ctx context.Context, n int, tag string, theirs *samp
 		return err
 	}
 	return s.direct.removeAll(ctx)
+}
+
+func startBare(ctx context.Context, b *bare, n int, floors *samples) (err error) {
+	defer func() { err = errors.Join(err, b.removeAll()) }()
+	began := time.Now()
+	if err := b.start(n); err != nil {
+		return err
+	}
+	over, err := b.untilCount(ctx, n)
+	if err != nil {
+		return err
+	}
+	floors.Add(over.Sub(began))
+	return nil
 }
