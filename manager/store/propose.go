@@ -172,7 +172,11 @@ func (s *Store) appendEntry(ctx context.Context, c Command, entry []byte) append
 			return
 		}
 		defer s.machine.read.keep(entry, c)()
-		done <- s.append(entry)
+		result := s.append(entry)
+		if result.index > 0 && c.WriteKV == nil { // notices would double the requests of a stream of writes
+			s.announceCommit(result.index)
+		}
+		done <- result
 	}()
 	select {
 	case result := <-done:

@@ -28,8 +28,10 @@ type transport struct {
 	streams *streams
 	relayed chan raft.RPC
 
-	mu      sync.Mutex
-	answers map[raft.ServerAddress]answer
+	mu        sync.Mutex
+	answers   map[raft.ServerAddress]answer
+	committed commitPoint                 // the newest that followers are to be told of
+	noticing  map[raft.ServerAddress]bool // followers with a commit notice in flight
 
 	requests atomic.Uint64 // numbers the AppendEntries requests in the order in which they are sent
 }
@@ -41,6 +43,9 @@ type answer struct {
 	has  uint64 // up to here the other's log is this one's
 
 	request uint64 // number of the newest request of that term that the other accepted as its leader's
+
+	id     raft.ServerID
+	notice raft.AppendEntriesRequest // without entries: the other's last acknowledged entry, and the commit index that it knows
 }
 
 func newTransport(peers Peers, address, incarnation string, logger hclog.Logger) *transport {
@@ -49,9 +54,10 @@ func newTransport(peers Peers, address, incarnation string, logger hclog.Logger)
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: s, MaxPool: pooledStreams, Timeout: messageTimeout, Logger: logger, MaxRPCsInFlight: oneAtATime,
 		}),
-		streams: s,
-		relayed: make(chan raft.RPC),
-		answers: map[raft.ServerAddress]answer{},
+		streams:  s,
+		relayed:  make(chan raft.RPC),
+		answers:  map[raft.ServerAddress]answer{},
+		noticing: map[raft.ServerAddress]bool{},
 	}
 }
 
@@ -67,14 +73,18 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r
 	if a.term != request.Term {
 		a = answer{term: request.Term} // entries may have been taken back since
 	}
-	a.at = time.Now()
+	a.id, a.at = id, time.Now()
 	if response.Term <= request.Term {
 		a.request = max(a.request, number)
 	}
 	if response.Success {
 		a.has = max(a.has, request.PrevLogEntry+uint64(len(request.Entries))) // a heartbeat has neither
+		a.noteAppended(request)
 	}
 	t.answers[target] = a
+	if response.Success && len(request.Entries) > 0 { // a quorum may have committed them without this follower
+		t.sendNotice(target)
+	}
 	return nil
 }
 
