@@ -19,6 +19,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/util/h2"
 	"github.com/gitswarm/gitswarm/internal/util/http1"
+	"github.com/gitswarm/gitswarm/internal/util/rawio"
 )
 
 // clientConn is a connection from a client. It serves HTTP/1.1 itself and hands HTTP/2 off to
@@ -28,7 +29,7 @@ type clientConn struct {
 	tcp        *net.TCPConn
 	conn       net.Conn        // tcp, or a TLS connection on top of it
 	raw        syscall.RawConn // raw access to tcp
-	socket     socket          // faster reads and writes of tcp
+	socket     rawio.Socket    // faster reads and writes of tcp
 	secure     bool
 	serverName string         // TLS server name (SNI)
 	address    netip.AddrPort // client address, from the PROXY protocol header if there is one
@@ -69,7 +70,7 @@ const (
 // serve handles requests until the connection is closed.
 func (c *clientConn) serve() {
 	defer recoverAndLog()
-	c.socket.init(c.tcp)
+	c.socket.Init(c.tcp)
 	if !c.handshake() {
 		return
 	}
@@ -193,7 +194,7 @@ func (c *clientConn) waitForData() bool {
 // tryRead is a syscall.RawConn callback that does one non-blocking read. If no data is available,
 // it releases the buffer and returns false to be called again.
 func (c *clientConn) tryRead(fd uintptr) (done bool) {
-	n, err := socketCall(unix.SYS_RECVFROM, fd, c.in.FreeSpace(), 0)
+	n, err := rawio.Receive(fd, c.in.FreeSpace())
 	if errors.Is(err, unix.EAGAIN) {
 		c.in.Release()
 		return false

@@ -12,12 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/util/http1"
+	"github.com/gitswarm/gitswarm/internal/util/rawio"
 )
 
 // upstreamConn is an HTTP/1.1 connection to a replica. It carries one request at a time.
 type upstreamConn struct {
 	*net.TCPConn
-	socket        socket
+	socket        rawio.Socket
 	stream        io.ReadWriteCloser // the upstreamConn itself, or a TLS connection on top of it
 	peeking       bool               // reads time out immediately
 	key           connKey
@@ -77,7 +78,7 @@ func (r *replica) newConn(rt *route, key connKey) (*upstreamConn, error) {
 		return nil, err
 	}
 	uc := &upstreamConn{TCPConn: tcp, replica: r, key: key, readDeadline: noDeadline}
-	uc.socket.init(tcp)
+	uc.socket.Init(tcp)
 	uc.stream = uc
 	if key.tls {
 		if uc.stream, err = startTLS(uc, rt, key.serverName, "http/1.1"); err != nil {
@@ -160,7 +161,7 @@ func (uc *upstreamConn) writeRequest() error {
 		_, err := uc.stream.Write(uc.x.rawRequest)
 		return err
 	}
-	n, err := uc.socket.writeRequest(uc.x.rawRequest)
+	n, err := uc.socket.WriteRequest(uc.x.rawRequest)
 	uc.written += uint64(n)
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/util/h2"
+	"github.com/gitswarm/gitswarm/internal/util/rawio"
 )
 
 // transport is the pool of HTTP/2 connections to a replica.
@@ -36,7 +37,7 @@ type http2Conn struct {
 // socketConn is a TCP connection that reads and writes through a socket.
 type socketConn struct {
 	net.Conn
-	socket socket
+	socket rawio.Socket
 }
 
 func (c *socketConn) Read(p []byte) (int, error)  { return c.socket.Read(p) }
@@ -132,7 +133,7 @@ func (t *transport) dial(r *replica, rt *route, key transportKey, head *h2.Head,
 		return nil, nil, err
 	}
 	plain := &socketConn{Conn: tcp}
-	plain.socket.init(tcp)
+	plain.socket.Init(tcp)
 	conn, err := negotiateHTTP2(plain, rt, key)
 	if err != nil {
 		return nil, nil, err

@@ -1,4 +1,6 @@
-package router
+// Package rawio reads and writes stream sockets with raw system calls, for proxies whose cost per
+// message matters. It does not open or close connections.
+package rawio
 
 import (
 	"errors"
@@ -10,13 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socket reads and writes a TCP connection at a lower cost than net.TCPConn. It does not announce
+// Socket reads and writes a TCP connection at a lower cost than net.TCPConn. It does not announce
 // its system calls to the Go scheduler, because they never block. The scheduler would hand the
 // processor to another thread whenever a call takes 20 µs, which is usual for a write that the
 // kernel delivers to a local container.
 //
 // One read and one write may run concurrently. The connection's deadlines apply.
-type socket struct {
+type Socket struct {
 	raw     syscall.RawConn
 	in, out transfer
 
@@ -31,11 +33,11 @@ type transfer struct {
 	err  error
 }
 
-// init binds s to c. After that, s must not be copied.
-func (s *socket) init(c *net.TCPConn) {
+// Init binds s to c. After that, s must not be copied.
+func (s *Socket) Init(c *net.TCPConn) {
 	s.raw, _ = c.SyscallConn() // fails only for a nil connection
 	s.receive = func(fd uintptr) bool {
-		s.in.n, s.in.err = socketCall(unix.SYS_RECVFROM, fd, s.in.data, 0)
+		s.in.n, s.in.err = Receive(fd, s.in.data)
 		return !errors.Is(s.in.err, unix.EAGAIN)
 	}
 	s.send = func(fd uintptr) bool {
@@ -47,6 +49,9 @@ func (s *socket) init(c *net.TCPConn) {
 	}
 	s.sendThenWait = func(fd uintptr) bool { return s.out.n > 0 || !s.send(fd) || s.out.err != nil }
 }
+
+// Receive reads from a non-blocking socket, and fails with EAGAIN if it has no data.
+func Receive(fd uintptr, p []byte) (int, error) { return socketCall(unix.SYS_RECVFROM, fd, p, 0) }
 
 // socketCall calls recvfrom or sendto on a non-blocking socket.
 func socketCall(call, fd uintptr, p []byte, flags uintptr) (int, error) {
@@ -61,7 +66,8 @@ func socketCall(call, fd uintptr, p []byte, flags uintptr) (int, error) {
 	}
 }
 
-func (s *socket) Read(p []byte) (int, error) {
+// Read implements io.Reader.
+func (s *Socket) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
@@ -73,14 +79,15 @@ func (s *socket) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (s *socket) Write(p []byte) (int, error) {
+// Write implements io.Writer.
+func (s *Socket) Write(p []byte) (int, error) {
 	s.out = transfer{data: p}
 	return s.out.finish(s.raw.Write(s.send))
 }
 
-// writeRequest writes p and may then wait until more data arrives or the read deadline expires. That
+// WriteRequest writes p and may then wait until more data arrives or the read deadline expires. That
 // saves the read that would find no response yet. It counts as both a read and a write.
-func (s *socket) writeRequest(p []byte) (int, error) {
+func (s *Socket) WriteRequest(p []byte) (int, error) {
 	s.out = transfer{data: p}
 	_ = s.raw.Read(s.sendThenWait) // the next read or write reports the error
 	if s.out.n == len(p) || s.out.err != nil && !errors.Is(s.out.err, unix.EAGAIN) {

@@ -1,7 +1,8 @@
-package router
+package rawio
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"io"
 	"net"
@@ -28,15 +29,16 @@ func TestSocketTransfersMoreThanItsBuffersHold(t *testing.T) {
 			request, _ := io.ReadAll(io.LimitReader(peer, int64(size)))
 			peer.Write(request)
 		}()
-		var s socket
-		s.init(c)
+		var s Socket
+		s.Init(c)
 		c.SetDeadline(time.Now().Add(time.Millisecond))
 		if _, err := s.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("read without data: got %v, want a timeout", err)
 		}
 		c.SetDeadline(time.Now().Add(time.Minute))
-		want := testPayload(size)
-		if n, err := s.writeRequest(want); n != size || err != nil {
+		want := make([]byte, size)
+		rand.Read(want)
+		if n, err := s.WriteRequest(want); n != size || err != nil {
 			t.Fatalf("wrote %d of %d bytes: %v", n, size, err)
 		}
 		if got, err := io.ReadAll(&s); err != nil || !bytes.Equal(got, want) {
