@@ -17,6 +17,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/gitswarm/gitswarm/internal/util/rawio"
 )
 
 // Frame is the first byte of a frame. The payload's length follows in four bytes.
@@ -45,6 +47,7 @@ const (
 	daemonTimeout = 10 * time.Second
 	dialInterval  = 50 * time.Millisecond
 
+	bufferSize = 4 << 10
 	maxConns   = 1024    // per container; more wait in the kernel's queue
 	maxPending = 2 << 20 // bytes of a request; more than the daemon accepts
 )
@@ -77,7 +80,7 @@ func Serve(listener net.Listener, task string, dialDaemon func() (net.Conn, erro
 		go func() { // ends with the client's connection
 			defer func() { <-slots }()
 			if err == nil {
-				(&session{client: client, preamble: Preamble{Task: task}, dial: dialDaemon}).run()
+				(&session{client: newLink(client), preamble: Preamble{Task: task}, dial: dialDaemon}).run()
 			}
 		}()
 		if err != nil { // out of file descriptors
@@ -86,9 +89,17 @@ func Serve(listener net.Listener, task string, dialDaemon func() (net.Conn, erro
 	}
 }
 
+// link is a connection with cheaper reads and writes. One of each may run at a time.
+type link struct {
+	io.ReadWriter
+	conn net.Conn
+}
+
+func newLink(conn net.Conn) *link { return &link{rawio.For(conn), conn} }
+
 // session is one connection of a client, across any number of daemons.
 type session struct {
-	client   net.Conn
+	client   *link
 	preamble Preamble
 	dial     func() (net.Conn, error)
 
@@ -97,24 +108,24 @@ type session struct {
 	sendMu sync.Mutex
 
 	mu         sync.Mutex
-	daemon     net.Conn // nil until the first connection
-	pending    []byte   // what the client has sent since the last response
+	daemon     *link  // nil until the first connection
+	pending    []byte // what the client has sent since the last response
 	clientDone bool
 }
 
 func (s *session) run() {
-	defer func() { _ = s.client.Close() }()
+	defer func() { _ = s.client.conn.Close() }()
 	go s.forwardRequests() // ends when the client's connection is closed
 	for lastFrame := time.Now(); time.Since(lastFrame) < daemonTimeout; time.Sleep(dialInterval) {
-		daemon, err := s.dial()
+		conn, err := s.dial()
 		if err != nil {
 			continue
 		}
 		var attaching sync.WaitGroup
-		preamble := s.preamble
+		daemon, preamble := newLink(conn), s.preamble
 		attaching.Go(func() { s.attach(daemon, preamble) }) // ends at the latest when daemon is closed
 		frame, err := s.forwardResponses(daemon, &lastFrame)
-		_ = daemon.Close()
+		_ = conn.Close()
 		attaching.Wait() // or it could replace the next connection with this one
 		pending, clientDone := s.state()
 		if frame == Last || clientDone && !pending {
@@ -138,7 +149,7 @@ func (s *session) state() (pending, clientDone bool) {
 }
 
 // attach sends the pending request to a new daemon, and directs all further bytes there.
-func (s *session) attach(daemon net.Conn, preamble Preamble) {
+func (s *session) attach(daemon *link, preamble Preamble) {
 	s.sendMu.Lock()
 	defer s.sendMu.Unlock()
 	s.mu.Lock()
@@ -150,7 +161,7 @@ func (s *session) attach(daemon net.Conn, preamble Preamble) {
 
 // forwardRequests copies the client's bytes to the daemon, and keeps them until they have a response.
 func (s *session) forwardRequests() {
-	for buffer := make([]byte, 4<<10); ; {
+	for buffer := make([]byte, bufferSize); ; {
 		n, err := s.client.Read(buffer)
 		s.sendMu.Lock()
 		s.mu.Lock()
@@ -170,21 +181,21 @@ func (s *session) forwardRequests() {
 }
 
 // send ignores errors, because forwardResponses notices a closed connection.
-func send(daemon net.Conn, data []byte, last bool) {
+func send(daemon *link, data []byte, last bool) {
 	if len(data) > 0 {
 		_, _ = daemon.Write(data)
 	}
-	if half, ok := daemon.(interface{ CloseWrite() error }); ok && last {
+	if half, ok := daemon.conn.(interface{ CloseWrite() error }); ok && last {
 		_ = half.CloseWrite()
 	}
 }
 
 // forwardResponses copies responses to the client until the daemon's connection ends. It returns the
 // last frame, or 0 if the daemon never took the connection. After Last, the client's must end too.
-func (s *session) forwardResponses(daemon net.Conn, lastFrame *time.Time) (frame Frame, _ error) {
+func (s *session) forwardResponses(daemon *link, lastFrame *time.Time) (frame Frame, _ error) {
 	from := bufio.NewReader(daemon)
 	for header := make([]byte, 5); ; {
-		_ = daemon.SetReadDeadline(lastFrame.Add(daemonTimeout)) // on a closed connection, the read fails too
+		_ = daemon.conn.SetReadDeadline(lastFrame.Add(daemonTimeout)) // on a closed connection, the read fails too
 		if _, err := io.ReadFull(from, header); err != nil {
 			return frame, err
 		}
@@ -192,7 +203,10 @@ func (s *session) forwardResponses(daemon net.Conn, lastFrame *time.Time) (frame
 		frame = Frame(header[0])
 		if frame == Response {
 			s.mu.Lock()
-			s.pending, s.preamble.Replayed = nil, false
+			s.pending, s.preamble.Replayed = s.pending[:0], false
+			if cap(s.pending) > bufferSize {
+				s.pending = nil
+			}
 			s.mu.Unlock()
 		}
 		if err := copyPayload(s.client, from, int(binary.BigEndian.Uint32(header[1:]))); err != nil {

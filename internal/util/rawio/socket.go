@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Socket reads and writes a TCP connection at a lower cost than net.TCPConn. It does not announce
+// Socket reads and writes a connection at a lower cost than package net. It does not announce
 // its system calls to the Go scheduler, because they never block. The scheduler would hand the
 // processor to another thread whenever a call takes 20 µs, which is usual for a write that the
 // kernel delivers to a local container.
@@ -33,8 +33,19 @@ type transfer struct {
 	err  error
 }
 
+// For returns a Socket for c, or c itself if it has no file descriptor.
+func For(c net.Conn) io.ReadWriter {
+	file, ok := c.(syscall.Conn)
+	if !ok {
+		return c
+	}
+	s := new(Socket)
+	s.Init(file)
+	return s
+}
+
 // Init binds s to c. After that, s must not be copied.
-func (s *Socket) Init(c *net.TCPConn) {
+func (s *Socket) Init(c syscall.Conn) {
 	s.raw, _ = c.SyscallConn() // fails only for a nil connection
 	s.receive = func(fd uintptr) bool {
 		s.in.n, s.in.err = Receive(fd, s.in.data)
