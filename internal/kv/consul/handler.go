@@ -6,8 +6,8 @@ package consul
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
-	"errors"
 	"io"
 	"math/rand/v2"
 	"net/http"
@@ -17,12 +17,15 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/kv"
+	"github.com/gitswarm/gitswarm/internal/util/http1"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 const (
 	// ownDatacenter names the caller's own keyspace. Any other datacenter is a stack's name.
 	ownDatacenter = "dc1"
+
+	namespaceHeader = "X-Consul-Namespace"
 
 	defaultWait = 5 * time.Minute
 	maxJSONSize = 2 * swarm.MaxKVValueSize // values are encoded in base64
@@ -59,32 +62,55 @@ var routes = []route{
 	{"/v1/health/service/", "GET", (*exchange).healthService},
 }
 
-// Handler returns the API as one task's container sees it.
+// Handler returns the API as one task's container sees it, for callers in the same process.
 func Handler(backend kv.Backend, task swarm.TaskID) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		x := &exchange{w: w, r: r, backend: backend, task: task}
-		if err := x.dispatch(); err != nil {
-			x.fail(err)
+		x := &exchange{ctx: r.Context(), backend: backend, task: task, method: r.Method, target: r.URL.RequestURI(), namespace: r.Header.Get(namespaceHeader)}
+		if r.Body != nil {
+			x.content, x.contentErr = io.ReadAll(io.LimitReader(r.Body, maxJSONSize+1))
 		}
+		x.serve()
+		for _, field := range x.head.Fields {
+			w.Header()[field.Name] = []string{field.Value}
+		}
+		w.WriteHeader(x.head.Status)
+		_, _ = w.Write(x.response) // the client is gone
 	})
 }
 
 // exchange is one HTTP request and its response.
 type exchange struct {
-	w       http.ResponseWriter
-	r       *http.Request
+	ctx     context.Context
 	backend kv.Backend
 	task    swarm.TaskID
 
+	method, target, namespace string
+	content                   []byte // the request's body; incomplete if it is longer than maxJSONSize
+	contentErr                error
+
 	query    url.Values
 	argument string // the end of the path, such as a key
+
+	head     http1.Head // of the response
+	response []byte
 }
 
-func (x *exchange) dispatch() (err error) {
-	if x.query, err = url.ParseQuery(x.r.URL.RawQuery); err != nil {
+// serve executes the request and sets the response.
+func (x *exchange) serve() {
+	if err := x.dispatch(); err != nil {
+		x.fail(err)
+	}
+}
+
+func (x *exchange) dispatch() error {
+	target, err := url.ParseRequestURI(x.target)
+	if err != nil {
+		return kv.Errorf(kv.Invalid, "invalid URL %.60q", x.target)
+	}
+	if x.query, err = url.ParseQuery(target.RawQuery); err != nil {
 		return kv.Errorf(kv.Invalid, "invalid query string: %v", err)
 	}
-	path := x.r.URL.Path
+	path := target.Path
 	if path == "/v1/kv" {
 		path += "/"
 	}
@@ -94,19 +120,19 @@ func (x *exchange) dispatch() (err error) {
 		if !matches || argument != "" && !strings.HasSuffix(route.path, "/") {
 			continue
 		}
-		if route.method == x.r.Method {
+		if route.method == x.method {
 			x.argument = argument
 			return route.serve(x)
 		}
 		allowed = append(allowed, route.method)
 	}
 	if allowed != nil {
-		x.w.Header().Set("Allow", strings.Join(allowed, ","))
-		x.text(http.StatusMethodNotAllowed, "method "+x.r.Method+" not allowed")
+		x.head.Fields.Add("Allow", strings.Join(allowed, ","))
+		x.text(http.StatusMethodNotAllowed, "method "+x.method+" not allowed")
 		return nil
 	}
 	// Not 404, which clients take for an empty result.
-	x.text(http.StatusNotImplemented, "gitswarm does not implement "+x.r.Method+" "+strconv.Quote(path)+
+	x.text(http.StatusNotImplemented, "gitswarm does not implement "+x.method+" "+strconv.Quote(path)+
 		": it offers Consul's key-value store, sessions and transactions, and a read-only catalog of the services in Compose files")
 	return nil
 }
@@ -118,7 +144,7 @@ func (x *exchange) do(r kv.Request) (kv.Response, error) {
 			return kv.Response{}, kv.Errorf(kv.Invalid, "gitswarm does not support the parameter %q", parameter)
 		}
 	}
-	for _, scope := range []string{x.query.Get("ns"), x.query.Get("partition"), x.r.Header.Get("X-Consul-Namespace")} {
+	for _, scope := range []string{x.query.Get("ns"), x.query.Get("partition"), x.namespace} {
 		if scope != "" && scope != "default" {
 			return kv.Response{}, kv.Errorf(kv.Invalid, "gitswarm has no namespaces or partitions: select another stack's keys with ?dc=STACK")
 		}
@@ -127,7 +153,7 @@ func (x *exchange) do(r kv.Request) (kv.Response, error) {
 		r.Keyspace = swarm.StackName(dc)
 	}
 	r.Task = x.task
-	return x.backend.Do(x.r.Context(), r)
+	return x.backend.Do(x.ctx, r)
 }
 
 // read is do for an endpoint with consistency modes and blocking queries.
@@ -151,11 +177,11 @@ func (x *exchange) read(r kv.Request) (_ kv.Response, err error) {
 	}
 	response, err := x.do(r)
 	if err == nil {
-		header := x.w.Header()
-		header.Set("X-Consul-Index", strconv.FormatUint(response.Index, 10))
-		header["X-Consul-KnownLeader"] = []string{strconv.FormatBool(!response.NoLeader)} // in Consul's spelling, for scripts
-		header["X-Consul-LastContact"] = []string{strconv.FormatInt(response.LastContact.Milliseconds(), 10)}
-		header.Set("X-Consul-Effective-Consistency", [...]string{kv.Default: "leader", kv.Consistent: "consistent", kv.Stale: "stale"}[r.Consistency])
+		header := &x.head.Fields
+		header.Add("X-Consul-Index", strconv.FormatUint(response.Index, 10))
+		header.Add("X-Consul-KnownLeader", strconv.FormatBool(!response.NoLeader)) // in Consul's spelling, for scripts
+		header.Add("X-Consul-LastContact", strconv.FormatInt(response.LastContact.Milliseconds(), 10))
+		header.Add("X-Consul-Effective-Consistency", [...]string{kv.Default: "leader", kv.Consistent: "consistent", kv.Stale: "stale"}[r.Consistency])
 	}
 	return response, err
 }
@@ -182,15 +208,14 @@ func (x *exchange) number(name string) (uint64, error) {
 	return n, nil
 }
 
-func (x *exchange) body(limit int64) ([]byte, error) {
-	data, err := io.ReadAll(http.MaxBytesReader(x.w, x.r.Body, limit))
-	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+func (x *exchange) body(limit int) ([]byte, error) {
+	if len(x.content) > limit {
 		return nil, kv.Errorf(kv.TooLarge, "Request body too large, max size: %d bytes", limit)
 	}
-	if err != nil {
-		return nil, kv.Errorf(kv.Invalid, "read request body: %v", err)
+	if x.contentErr != nil {
+		return nil, kv.Errorf(kv.Invalid, "read request body: %v", x.contentErr)
 	}
-	return data, nil
+	return x.content, nil
 }
 
 // decode reads a JSON body into v. An empty body leaves v as it is.
@@ -223,10 +248,8 @@ func (x *exchange) text(status int, text string) {
 }
 
 func (x *exchange) write(status int, contentType string, body []byte) {
-	x.w.Header().Set("Content-Type", contentType)
-	x.w.Header().Set("Content-Length", strconv.Itoa(len(body)))
-	x.w.WriteHeader(status)
-	_, _ = x.w.Write(body) // the client is gone
+	x.head.Fields.Add("Content-Type", contentType)
+	x.head.Status, x.response = status, body
 }
 
 // fail responds with an error. Clients retry after status 500, and after no other.
@@ -243,7 +266,7 @@ func (x *exchange) fail(err error) {
 		status = http.StatusRequestEntityTooLarge
 	case kv.Throttled:
 		status = http.StatusTooManyRequests
-		x.w.Header().Set("Retry-After", "1")
+		x.head.Fields.Add("Retry-After", "1")
 	}
 	x.text(status, err.Error())
 }

@@ -43,10 +43,10 @@ func (x *exchange) getKey() error {
 	case r.Method == kv.ListKeys && (len(response.Keys) > 0 || r.Key == ""):
 		return x.json(http.StatusOK, append([]string{}, response.Keys...))
 	case len(response.Entries) == 0:
-		x.w.WriteHeader(http.StatusNotFound)
+		x.head.Status = http.StatusNotFound
 	case r.Method == kv.Get && x.query.Has("raw"):
-		x.w.Header().Set("X-Content-Type-Options", "nosniff")
-		x.w.Header().Set("Content-Security-Policy", "sandbox")
+		x.head.Fields.Add("X-Content-Type-Options", "nosniff")
+		x.head.Fields.Add("Content-Security-Policy", "sandbox")
 		x.write(http.StatusOK, "text/plain", response.Entries[0].Value)
 	default:
 		return x.json(http.StatusOK, mapSlice(response.Entries, toPair))

@@ -2,56 +2,60 @@ package consul
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
-	"net/http"
+	"runtime/debug"
+	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/internal/kv/relay"
-	"github.com/gitswarm/gitswarm/swarm"
+	"github.com/gitswarm/gitswarm/internal/util/rawio"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 const (
-	drainTimeout = 3 * time.Second  // for the writes in progress when the daemon stops
-	frameTimeout = 10 * time.Second // for a client to read a response
+	drainTimeout   = 3 * time.Second       // for the writes in progress when the daemon stops
+	frameTimeout   = 10 * time.Second      // for a client to read a response
+	acceptInterval = 50 * time.Millisecond // while the daemon is out of file descriptors
 )
 
 // Serve serves the connections of relays until ctx is done. It then finishes the writes in progress
 // and tells the relays to send all other requests to the next daemon.
 func Serve(ctx context.Context, listener net.Listener, backend kv.Backend, log *slog.Logger) error {
 	relays := &relayListener{Listener: listener, conns: map[*relayConn]bool{}}
-	server := &http.Server{
-		MaxHeaderBytes: 64 << 10, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			conn, _ := r.Context().Value(connKey{}).(*relayConn)
-			Handler(guarded{backend, conn}, swarm.TaskID(conn.preamble.Task)).ServeHTTP(w, r)
-		}),
-		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
-			return context.WithValue(ctx, connKey{}, conn)
-		},
-		ConnState: func(conn net.Conn, state http.ConnState) {
-			if relayed, ok := conn.(*relayConn); ok && state == http.StateIdle {
-				relayed.finishResponse()
-			}
-		},
-	}
+	defer relays.drain()
+	defer func() { _ = listener.Close() }()
 	stop := context.AfterFunc(ctx, func() { _ = listener.Close() })
 	defer stop()
-	err := server.Serve(relays) //nolint:gosec // only shims connect, and they limit their containers' connections
-	relays.drain()
-	if errors.Is(err, net.ErrClosed) {
-		return nil
+	for {
+		c, err := relays.accept()
+		switch {
+		case errors.Is(err, net.ErrClosed):
+			return nil
+		case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
+			_ = sleep.For(ctx, acceptInterval) // ctx also closes the listener
+		case err != nil:
+			return fmt.Errorf("serve the key-value API: %w", err)
+		default:
+			go func() { // drain waits for it
+				defer c.close()
+				defer func() {
+					if p := recover(); p != nil { // a container's request must not stop the daemon
+						log.Error("key-value request panicked", "task", c.preamble.Task, "panic", p, "trace", string(debug.Stack()))
+					}
+				}()
+				c.serve(context.WithoutCancel(ctx), backend)
+			}()
+		}
 	}
-	return fmt.Errorf("serve the key-value API: %w", err)
 }
-
-type connKey struct{}
 
 // guarded keeps a write from being executed twice when a relay repeats it.
 type guarded struct {
@@ -75,12 +79,13 @@ type relayListener struct {
 	conns map[*relayConn]bool
 }
 
-func (l *relayListener) Accept() (net.Conn, error) {
-	raw, err := l.Listener.Accept()
+func (l *relayListener) accept() (*relayConn, error) {
+	raw, err := l.Accept()
 	if err != nil {
-		return nil, err //nolint:wrapcheck // the HTTP server tests for temporary errors
+		return nil, err
 	}
-	c := &relayConn{Conn: raw, reader: bufio.NewReaderSize(raw, 512)}
+	socket := rawio.For(raw)
+	c := &relayConn{conn: raw, reader: bufio.NewReaderSize(socket, 512), writer: socket}
 	c.forget = sync.OnceFunc(func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -109,7 +114,7 @@ func (l *relayListener) drain() {
 	forEach((*relayConn).stop)
 	timeout := time.AfterFunc(drainTimeout, func() {
 		forEach(func(c *relayConn) {
-			_ = c.Conn.Close()
+			_ = c.conn.Close()
 			c.forget()
 		})
 	})
@@ -117,54 +122,26 @@ func (l *relayListener) drain() {
 	l.open.Wait()
 }
 
-// relayConn presents a relay's connection to the HTTP server. It collects each response into one frame.
+// relayConn is a relay's connection. Each response is one frame.
 type relayConn struct {
-	net.Conn
+	conn     net.Conn
 	reader   *bufio.Reader
-	preamble relay.Preamble // set by the first Read
-	greeted  bool
+	preamble relay.Preamble // set by serve
 	forget   func()
 
 	mu        sync.Mutex
 	heartbeat *time.Timer
-	response  []byte
+	writer    io.Writer
 	responded bool // the first request is over, which is the only one that can be a replay
 	writing   bool // the current request is a write that may have been executed
 	stopping  bool
 	closed    bool
 }
 
-func (c *relayConn) Read(p []byte) (n int, err error) {
-	if !c.greeted {
-		c.sendHeartbeat()
-		if c.preamble, err = relay.ReadPreamble(c.reader); err != nil {
-			return 0, err
-		}
-		c.greeted = true
-	}
-	return c.reader.Read(p) //nolint:wrapcheck // the HTTP server tests for io.EOF
-}
-
-var continueResponse = []byte("HTTP/1.1 100 Continue\r\n\r\n")
-
-func (c *relayConn) Write(p []byte) (int, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.response) == 0 && bytes.Equal(p, continueResponse) {
-		c.send(relay.Interim, p)
-	} else {
-		c.response = append(c.response, p...)
-	}
-	return len(p), nil
-}
-
-// Close is called by the HTTP server when it is done with the connection.
-func (c *relayConn) Close() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.send(relay.Last, c.response)
+// close ends the client's connection too, unless the relay has been told to restart.
+func (c *relayConn) close() {
+	c.sendFrame(relay.Last, nil, nil)
 	c.forget()
-	return nil
 }
 
 // beginWrite reports whether the current request may change the store.
@@ -175,13 +152,13 @@ func (c *relayConn) beginWrite() bool {
 	return c.writing
 }
 
-func (c *relayConn) finishResponse() {
+func (c *relayConn) finishResponse(head, body []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.send(relay.Response, c.response)
-	c.response, c.writing, c.responded = nil, false, true
+	c.send(relay.Response, head, body)
+	c.writing, c.responded = false, true
 	if c.stopping {
-		c.send(relay.Restart, nil)
+		c.send(relay.Restart, nil, nil)
 	}
 }
 
@@ -189,32 +166,35 @@ func (c *relayConn) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stopping = true; !c.writing {
-		c.send(relay.Restart, nil)
+		c.send(relay.Restart, nil, nil)
 	}
 }
 
 func (c *relayConn) sendHeartbeat() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.send(relay.Interim, nil); !c.closed {
+	if c.send(relay.Interim, nil, nil); !c.closed {
 		c.heartbeat.Reset(relay.HeartbeatInterval)
 	}
 }
 
+func (c *relayConn) sendFrame(frame relay.Frame, head, body []byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.send(frame, head, body)
+}
+
 // send must be called with mu held. It closes the connection after a final frame or an error, which
 // cancels the request in progress.
-func (c *relayConn) send(frame relay.Frame, payload []byte) {
+func (c *relayConn) send(frame relay.Frame, head, body []byte) {
 	if c.closed {
 		return
 	}
-	_ = c.SetWriteDeadline(time.Now().Add(frameTimeout)) // on a closed connection, the write fails too
-	buffers := net.Buffers{frame.Header(len(payload))}
-	if len(payload) > 0 {
-		buffers = append(buffers, payload)
-	}
-	if _, err := buffers.WriteTo(c.Conn); err != nil || frame == relay.Last || frame == relay.Restart {
+	_ = c.conn.SetWriteDeadline(time.Now().Add(frameTimeout)) // on a closed connection, the write fails too
+	data := slices.Concat(frame.Header(len(head)+len(body)), head, body)
+	if _, err := c.writer.Write(data); err != nil || frame == relay.Last || frame == relay.Restart {
 		c.closed = true
 		c.heartbeat.Stop()
-		_ = c.Conn.Close()
+		_ = c.conn.Close()
 	}
 }
