@@ -106,6 +106,7 @@ func (h *httpConn) readRequest() bool {
 func (h *httpConn) respond() bool {
 	head, body := &h.x.head, h.x.response
 	head.Reason, head.Length = http.StatusText(head.Status), int64(len(body))
+	head.Fields.Add("Date", time.Now().UTC().Format(http.TimeFormat)) // RFC 9110 section 6.6.1
 	if !http1.HasBody(head.Status, h.request.Method) {
 		body = nil
 	}
