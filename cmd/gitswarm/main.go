@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	_ "github.com/gitswarm/gitswarm/cmd/gitswarm/internal/fastpath" // may execute gitswarm-client instead
 	"github.com/gitswarm/gitswarm/daemon"
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/environment"
