@@ -173,7 +173,7 @@ func (d *daemon) run(ctx context.Context) (err error) {
 	group.Go(func() error { return d.watchAddress(ctx) })
 	group.Go(func() error { return d.reportCrashes(ctx) })
 	group.Go(func() error { return d.serveMetrics(ctx) })
-	group.Go(func() error { return releaseWhenIdle(ctx, readHeap, supervisor.ReleaseMemory) })
+	group.Go(func() error { return releaseWhenIdle(ctx, readHeap, supervisor.MemoryReleaser()) })
 	config.Log.Info("daemon started", "build", build.Version().Build, "socket", config.Socket())
 	return group.Wait()
 }

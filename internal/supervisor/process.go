@@ -83,12 +83,13 @@ func Run(build string, s Service, confine func() error) error {
 	if err != nil {
 		return fmt.Errorf("open control socket: %w", err)
 	}
+	release := MemoryReleaser()
 	if confine != nil {
 		if err := confine(); err != nil {
 			return err
 		}
 	}
-	p := &process{build: build, service: s, over: make(chan struct{}), tidy: thrifty()}
+	p := &process{build: build, service: s, over: make(chan struct{}), tidy: thrifty(release)}
 	go p.accept(calls)
 
 	around := time.NewTicker(lookAround)
