@@ -15,6 +15,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 	"github.com/gitswarm/gitswarm/gitsync/compose/keys"
+	"github.com/gitswarm/gitswarm/internal/supervisor"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/internal/util/sandbox"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -35,6 +36,7 @@ type frame struct {
 	Answer *answer   `cbor:"3,keyasint,omitempty"` // to the child
 	Done   *rendered `cbor:"4,keyasint,omitempty"` // to the parent
 	Failed string    `cbor:"5,keyasint,omitempty"` // to the parent: no commit mends this
+	Idle   bool      `cbor:"7,keyasint,omitempty"` // to the child: the next project may be hours away
 
 	Codes []swarm.FindingCode `cbor:"6,keyasint,omitempty"` // of Done.Findings, whose own encoding omits them
 }
@@ -101,6 +103,7 @@ func ServeChild(stdin io.Reader, stdout io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("read memory limit: %w", err)
 	}
+	releaseMemory := supervisor.MemoryReleaser()
 	scratch, err := sandbox.Enter(os.Args[2], memory)
 	if err != nil {
 		return fmt.Errorf(sandboxFailure+"%w", err)
@@ -117,6 +120,10 @@ func ServeChild(stdin io.Reader, stdout io.Writer) error {
 		}
 		if err != nil {
 			return fmt.Errorf("read request: %w", err)
+		}
+		if message.Idle {
+			releaseMemory()
+			continue
 		}
 		if message.Render == nil {
 			return errors.New("read request: missing project")

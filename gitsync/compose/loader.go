@@ -58,11 +58,15 @@ func (l *Loader) dismiss(w *worker) {
 
 // Prepare starts a child unless one is ready, and has it load a stack of no
 // interest, since the first costs ten times the second. Where that fails there
-// is none: LoadAll starts its own then, and tells why it can't.
+// is none: LoadAll starts its own then, and tells why it can't. While the child
+// waits, it holds only its live heap.
 func (l *Loader) Prepare(ctx context.Context) {
 	fresh := worker{limits: l.Limits.withDefaults(), child: l.take()}
 	if fresh.child == nil {
 		if _, err := fresh.render(ctx, files.Confine(specimen{}), Project{Name: "specimen"}); err != nil {
+			fresh.close()
+		}
+		if fresh.child != nil && writeFrame(fresh.child.in, frame{Idle: true}) != nil {
 			fresh.close()
 		}
 	}

@@ -1,8 +1,10 @@
 package compose
 
 import (
+	"fmt"
 	"os"
 	"runtime"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -40,6 +42,32 @@ func TestAChildThatIsReadyServesOneCommit(t *testing.T) {
 	l.Close()
 	if another != nil || ready.cmd.ProcessState == nil {
 		t.Error("the child lives on after the commit that it loaded")
+	}
+}
+
+func TestAWaitingChildUnmapsMostOfTheBinary(t *testing.T) {
+	mapped := func(c *child) (kib int) {
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.cmd.Process.Pid))
+		_, rest, _ := strings.Cut(string(status), "RssFile:")
+		if _, scanErr := fmt.Sscan(rest, &kib); err != nil || scanErr != nil {
+			t.Fatalf("read the child's memory: %v, %v", err, scanErr)
+		}
+		return kib
+	}
+	busy := newWorker(t)
+	if _, err := busy.load(t.Context(), simple, Project{Dir: "shop"}); err != nil {
+		t.Fatal(err)
+	}
+	limit := mapped(busy.child) / 2
+	if limit == 0 {
+		t.Skip("the binary is on tmpfs")
+	}
+
+	l := Loader{Limits: Limits{Folder: t.TempDir()}}
+	defer l.Close()
+	l.Prepare(t.Context())
+	for mapped(l.ready) > limit { // the test times out if the child keeps its pages
+		time.Sleep(10 * time.Millisecond)
 	}
 }
 
