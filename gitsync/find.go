@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -56,7 +56,7 @@ var (
 	overrideFiles = []string{"compose.override.yaml", "compose.override.yml", "docker-compose.override.yaml", "docker-compose.override.yml"}
 )
 
-var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
+var validName = lazyregexp.New(`^[a-z0-9][a-z0-9_-]{0,62}$`)
 
 const (
 	maxListing    = 1 << 20 // bytes of gitswarm.yaml, and of a compose file that is looked into for its name

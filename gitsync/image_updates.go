@@ -2,9 +2,10 @@ package gitsync
 
 import (
 	"cmp"
-	"regexp"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 )
 
 // ImageUpdates is the image_updates section of gitswarm.yaml.
@@ -30,7 +31,7 @@ func FindImageUpdates(tree Files, s Search) (ImageUpdates, error) {
 }
 
 // emailPattern is looser than RFC 5322, which the addresses of GitHub's bots violate.
-var emailPattern = regexp.MustCompile(`^[^[:cntrl:] <>@]+@[^[:cntrl:] <>@]+$`)
+var emailPattern = lazyregexp.New(`^[^[:cntrl:] <>@]+@[^[:cntrl:] <>@]+$`)
 
 func (r *listingParser) imageUpdates(node *yaml.Node) *ImageUpdates {
 	var u ImageUpdates

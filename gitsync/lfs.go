@@ -9,11 +9,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/format/config"
+
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 )
 
 // Unusable is why a file or a submodule that a tree has gives no content. It lasts until
@@ -37,7 +38,7 @@ const (
 	usualPointer = 200
 )
 
-var pointerForm = regexp.MustCompile(`^version https?://(?:git-lfs|hawser)\.github\.com/spec/v1\r?\n(?:[a-z0-9.-]+ [^\r\n]*\r?\n)*?oid sha256:([0-9a-f]{64})\r?\nsize ([0-9]{1,18})\r?\n?$`)
+var pointerForm = lazyregexp.New(`^version https?://(?:git-lfs|hawser)\.github\.com/spec/v1\r?\n(?:[a-z0-9.-]+ [^\r\n]*\r?\n)*?oid sha256:([0-9a-f]{64})\r?\nsize ([0-9]{1,18})\r?\n?$`)
 
 // readPointer reports whether a file is a pointer of Git LFS.
 func readPointer(data []byte) (pointer, bool) {

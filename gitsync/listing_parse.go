@@ -3,13 +3,13 @@ package gitsync
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/internal/util/yamlnode"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -17,7 +17,7 @@ import (
 // maxFindings is the maximum number of errors reported for one file.
 const maxFindings = 20
 
-var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
+var variableName = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 // listingParser holds the state of parsing one gitswarm.yaml.
 type listingParser struct {

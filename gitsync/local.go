@@ -10,11 +10,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"regexp"
 	"time"
 
 	"github.com/go-git/go-git/v5/plumbing"
 
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -228,7 +228,7 @@ func isRepository(folder string) (os.FileInfo, bool) {
 	return objects, true
 }
 
-var formats = regexp.MustCompile(`(?im)^\s*(objectformat|refstorage)\s*=\s*"?([a-z0-9]+)`)
+var formats = lazyregexp.New(`(?im)^\s*(objectformat|refstorage)\s*=\s*"?([a-z0-9]+)`)
 
 // checkFormat refuses repositories whose objects or branches are elsewhere, or
 // of another kind.

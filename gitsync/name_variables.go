@@ -2,15 +2,15 @@ package gitsync
 
 import (
 	"path"
-	"regexp"
 	"slices"
 
 	"github.com/gitswarm/gitswarm/internal/util/interpolate"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // nameValue matches a KEY=VALUE line of an env file if the value can be used in a stack name.
-var nameValue = regexp.MustCompile(`(?m)^[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*["']?([\w-]*)["']?[ \t]*(?:#.*)?\r?$`)
+var nameValue = lazyregexp.New(`(?m)^[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*["']?([\w-]*)["']?[ \t]*(?:#.*)?\r?$`)
 
 // expandName interpolates the variables in a `name:` value, as the Compose loader does for the rest
 // of the file. If a variable has neither a value nor a default, the name is returned unchanged.

@@ -5,19 +5,19 @@ import (
 	"errors"
 	"io"
 	"path"
-	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // mayBeNamed spares the parsing of most files: a key "name" looks like this.
-var mayBeNamed = regexp.MustCompile(`(?:^|[\s{,"'?])name["']?\s*:`)
+var mayBeNamed = lazyregexp.New(`(?:^|[\s{,"'?])name["']?\s*:`)
 
-var nameLine = regexp.MustCompile(`(?m)^["']?name["']?[ \t]*:[ \t]+["']?([^"'#\s]+)`)
+var nameLine = lazyregexp.New(`(?m)^["']?name["']?[ \t]*:[ \t]+["']?([^"'#\s]+)`)
 
 // folderName is how compose turns a folder's name into a project's.
 func folderName(folder string) swarm.StackName {

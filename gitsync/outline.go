@@ -3,12 +3,12 @@ package gitsync
 import (
 	"errors"
 	"path"
-	"regexp"
 
 	"github.com/go-git/go-git/v5/plumbing"
 	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/internal/util/yamlnode"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -23,9 +23,9 @@ type outline struct {
 
 var (
 	// mayHaveServices spares the parsing of most files.
-	mayHaveServices = regexp.MustCompile(`(?:services|include)["']?\s*:`)
-	servicesLine    = regexp.MustCompile(`(?m)^["']?services["']?[ \t]*:[ \t]*(?:#.*)?\r?$`)
-	containerLine   = regexp.MustCompile(`(?m)^[ \t]+["']?(?:image|build|extends|deploy)["']?[ \t]*:`)
+	mayHaveServices = lazyregexp.New(`(?:services|include)["']?\s*:`)
+	servicesLine    = lazyregexp.New(`(?m)^["']?services["']?[ \t]*:[ \t]*(?:#.*)?\r?$`)
+	containerLine   = lazyregexp.New(`(?m)^[ \t]+["']?(?:image|build|extends|deploy)["']?[ \t]*:`)
 )
 
 // readOutline looks whether a file is a Compose file. One with a mistake is one

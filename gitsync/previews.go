@@ -3,7 +3,6 @@ package gitsync
 import (
 	"errors"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/internal/util/duration"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 )
 
 // Previews is the previews section of gitswarm.yaml, which configures preview environments for pull
@@ -54,7 +54,7 @@ func FindPreviews(tree Files, s Search) (*Previews, error) {
 	return all.previews, nil
 }
 
-var placeholder = regexp.MustCompile(`\{[^}]*\}`)
+var placeholder = lazyregexp.New(`\{[^}]*\}`)
 
 func (r *listingParser) previews(node *yaml.Node) *Previews {
 	p := Previews{Most: defaultMaxPreviews, Replicas: 1, TTL: defaultPreviewTTL, Idle: defaultPreviewIdle}

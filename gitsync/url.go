@@ -6,8 +6,9 @@ import (
 	"net"
 	"net/url"
 	"path/filepath"
-	"regexp"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 )
 
 // The ways to reach a repository.
@@ -43,10 +44,10 @@ const maxURL = 2048
 
 var (
 	// A repository's path on a server becomes a word of a shell's command line there.
-	serverPath = regexp.MustCompile(`^[\pL\pN._~/+@%:=,-][\pL\pN._~/+@%:=, -]*$`)
-	scpLike    = regexp.MustCompile(`^(?:([A-Za-z0-9._-]+)@)?(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+):([^:].*)$`)
-	hostName   = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
-	userName   = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]*$`)
+	serverPath = lazyregexp.New(`^[\pL\pN._~/+@%:=,-][\pL\pN._~/+@%:=, -]*$`)
+	scpLike    = lazyregexp.New(`^(?:([A-Za-z0-9._-]+)@)?(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+):([^:].*)$`)
+	hostName   = lazyregexp.New(`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
+	userName   = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9._-]*$`)
 )
 
 var errURL = errors.New("use https://HOST/PATH, ssh://USER@HOST/PATH, USER@HOST:PATH, or the absolute path of a local repository")

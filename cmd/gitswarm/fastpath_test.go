@@ -47,13 +47,7 @@ func TestClientCommandsStartWithoutDaemonCodeOnlyNextToTheSameBuild(t *testing.T
 		t.Fatalf("%d binaries ran, want gitswarm and then gitswarm-client", len(binaries))
 	}
 	checkInitTrace(t, binaries[1])
-	allocated := 0
-	for _, match := range regexp.MustCompile(`(\d+) bytes`).FindAllStringSubmatch(binaries[0], -1) {
-		size, err := strconv.Atoi(match[1])
-		must(t, err)
-		allocated += size
-	}
-	if allocated > 60_000 {
+	if allocated := initBytes(t, binaries[0], ""); allocated > 60_000 {
 		t.Errorf("gitswarm allocated %d bytes before it executed the client, want at most 60000:\n%s", allocated, binaries[0])
 	}
 
@@ -82,4 +76,20 @@ func TestClientCommandsStartWithoutDaemonCodeOnlyNextToTheSameBuild(t *testing.T
 	ignored("is from another build")
 	must(t, os.Remove(client))
 	ignored("does not exist")
+
+	// The daemon, the proxy, the router and the Compose loader pay for the full initialization.
+	if allocated := initBytes(t, trace()[0], "github.com/gitswarm/"); allocated > 1_000_000 {
+		t.Errorf("gitswarm's own packages allocate %d bytes at startup, want at most 1000000: use lazyregexp or sync.OnceValue", allocated)
+	}
+}
+
+// initBytes sums what the packages with a path prefix allocate in GODEBUG=inittrace=1 output.
+func initBytes(t *testing.T, trace, prefix string) (total int) {
+	t.Helper()
+	for _, match := range regexp.MustCompile(`(?m)^init `+regexp.QuoteMeta(prefix)+`.* (\d+) bytes`).FindAllStringSubmatch(trace, -1) {
+		size, err := strconv.Atoi(match[1])
+		must(t, err)
+		total += size
+	}
+	return total
 }

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/util/interpolate"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/internal/util/yamlnode"
 	"github.com/gitswarm/gitswarm/swarm"
 
@@ -47,7 +47,7 @@ func (l *loading) variables(doc *document) {
 }
 
 // pathKey is where a value is a path, and may begin with $PWD.
-var pathKey = regexp.MustCompile(`\.(volumes\[\d+\](\.source)?|(env_file|label_file)(\[\d+\](\.path)?)?|extends\.file)$|^(configs|secrets)\..+\.file$|^volumes\..+\.driver_opts\.device$`)
+var pathKey = lazyregexp.New(`\.(volumes\[\d+\](\.source)?|(env_file|label_file)(\[\d+\](\.path)?)?|extends\.file)$|^(configs|secrets)\..+\.file$|^volumes\..+\.driver_opts\.device$`)
 
 func (l *loading) variable(doc *document, node *yaml.Node, at, service string) {
 	read := interpolate.Expand

@@ -1,19 +1,19 @@
 package compose
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // publicBuildKey matches the keys whose values end up in an image's metadata and in the build log.
 // Its groups are the service, the key and the name below it.
-var publicBuildKey = regexp.MustCompile(`^services\.(.+?)\.build\.(args|labels|dockerfile_inline)(?:\.(.+)|\[\d+\])?$`)
+var publicBuildKey = lazyregexp.New(`^services\.(.+?)\.build\.(args|labels|dockerfile_inline)(?:\.(.+)|\[\d+\])?$`)
 
 // inheritedBuildArg returns the name of a build argument that has no value and therefore takes that
 // of the variable with its name. For any other scalar it returns "". Text is the interpolated scalar.

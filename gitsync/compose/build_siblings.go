@@ -2,11 +2,11 @@ package compose
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/util/interpolate"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -31,9 +31,9 @@ func (c *conversion) linkSiblingImages(service *swarm.Service, builders map[stri
 }
 
 var (
-	dockerfileComment      = regexp.MustCompile(`(?m)^[ \t]*(#.*)?\r?\n`)
-	dockerfileContinuation = regexp.MustCompile(`\\[ \t]*\r?\n`)
-	dockerfileFromFlag     = regexp.MustCompile(`^--(?:mount=(?:.*,)?)?from=([^,]+)`)
+	dockerfileComment      = lazyregexp.New(`(?m)^[ \t]*(#.*)?\r?\n`)
+	dockerfileContinuation = lazyregexp.New(`\\[ \t]*\r?\n`)
+	dockerfileFromFlag     = lazyregexp.New(`^--(?:mount=(?:.*,)?)?from=([^,]+)`)
 )
 
 // dockerfileImages returns the images that a Dockerfile names in FROM, COPY --from and RUN --mount,

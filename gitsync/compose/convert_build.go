@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"path"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -16,6 +15,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 	"github.com/gitswarm/gitswarm/gitsync/compose/keys"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -133,7 +133,7 @@ func (c *conversion) build(service types.ServiceConfig) (spec *swarm.BuildSpec, 
 	return spec, err
 }
 
-var buildPlatform = regexp.MustCompile(`^linux/[a-z0-9_-]+(/[a-z0-9.]+)?$`)
+var buildPlatform = lazyregexp.New(`^linux/[a-z0-9_-]+(/[a-z0-9.]+)?$`)
 
 func (c *conversion) buildPlatforms(service types.ServiceConfig) []string {
 	var list []string

@@ -2,17 +2,17 @@ package compose
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-var callerNames = regexp.MustCompile(`^([a-z0-9][a-z0-9_-]*/)?(\*|[a-zA-Z0-9._-]+)$`)
+var callerNames = lazyregexp.New(`^([a-z0-9][a-z0-9_-]*/)?(\*|[a-zA-Z0-9._-]+)$`)
 
 // callers reads who may connect to a service. What can't be understood or held
 // is refused: without it more would get in.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/gpus"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -73,7 +73,7 @@ func (c *conversion) constraints(service *swarm.Service, name string, from []str
 	service.Constraints = slices.Compact(service.Constraints)
 }
 
-var constraintKey = regexp.MustCompile(`(?i)^\s*(node|engine)\.(id|hostname|ip|role|labels|platform\.os|platform\.arch)\b`)
+var constraintKey = lazyregexp.New(`(?i)^\s*(node|engine)\.(id|hostname|ip|role|labels|platform\.os|platform\.arch)\b`)
 
 // plainKey writes the key of a constraint or preference in the letters that nodes
 // have it in: case does not matter in Docker, but for the names of labels.

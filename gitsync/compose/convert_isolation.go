@@ -3,12 +3,12 @@ package compose
 import (
 	"bytes"
 	"encoding/json"
-	"regexp"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -44,11 +44,11 @@ func (c *conversion) isolation(from types.ServiceConfig) (swarm.Isolation, error
 	return isolation, nil
 }
 
-var deviceRule = regexp.MustCompile(`^[acb] ([0-9]{1,9}|\*):([0-9]{1,9}|\*) [rwm]{1,3}$`)
+var deviceRule = lazyregexp.New(`^[acb] ([0-9]{1,9}|\*):([0-9]{1,9}|\*) [rwm]{1,3}$`)
 
 var (
-	cgroupPath = regexp.MustCompile(`^(/[\w@:-][\w@:.-]*)*$`)
-	sliceName  = regexp.MustCompile(`^[\w:.]+(-[\w:.]+)*\.slice$`)
+	cgroupPath = lazyregexp.New(`^(/[\w@:-][\w@:.-]*)*$`)
+	sliceName  = lazyregexp.New(`^[\w:.]+(-[\w:.]+)*\.slice$`)
 )
 
 // cgroupParent converts cgroup_parent to a path from the cgroup root, or to "" for the root itself.
@@ -132,7 +132,7 @@ func (c *conversion) seccomp(to *swarm.Isolation, service, value string) error {
 	return nil
 }
 
-var cpusetPattern = regexp.MustCompile(`^[0-9]{1,5}(-[0-9]{1,5})?(,[0-9]{1,5}(-[0-9]{1,5})?)*$`)
+var cpusetPattern = lazyregexp.New(`^[0-9]{1,5}(-[0-9]{1,5})?(,[0-9]{1,5}(-[0-9]{1,5})?)*$`)
 
 // share converts the cpuset, CPU shares and block I/O settings of a service.
 func (c *conversion) share(from types.ServiceConfig) swarm.Share {

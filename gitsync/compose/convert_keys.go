@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -163,7 +163,7 @@ func (c *conversion) checkExternalName(rule, name string, external bool) {
 	}
 }
 
-var externalNames = regexp.MustCompile(`^([a-z0-9][a-z0-9_-]*/)?[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
+var externalNames = lazyregexp.New(`^([a-z0-9][a-z0-9_-]*/)?[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
 
 func (c *conversion) oneOf(service, key, value string, allowed ...string) {
 	if !slices.Contains(allowed, value) {

@@ -3,12 +3,12 @@ package compose
 import (
 	"maps"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -49,10 +49,10 @@ func (c *conversion) furtherNames() map[string][]string {
 var containersResolver = netip.AddrFrom4([4]byte{127, 0, 0, 11})
 
 var (
-	searchDomains   = regexp.MustCompile(`^[a-zA-Z0-9_-]+(\.[a-zA-Z0-9_-]+)*\.?$`)
-	resolverOptions = regexp.MustCompile(`^[a-z0-9-]{1,32}(:[0-9]{1,4})?$`)
-	containerNames  = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_.-]+$`) // as Docker has them
-	portNames       = regexp.MustCompile(`^[a-z0-9-]*[a-z][a-z0-9-]*$`)
+	searchDomains   = lazyregexp.New(`^[a-zA-Z0-9_-]+(\.[a-zA-Z0-9_-]+)*\.?$`)
+	resolverOptions = lazyregexp.New(`^[a-z0-9-]{1,32}(:[0-9]{1,4})?$`)
+	containerNames  = lazyregexp.New(`^[a-zA-Z0-9][a-zA-Z0-9_.-]+$`) // as Docker has them
+	portNames       = lazyregexp.New(`^[a-z0-9-]*[a-z][a-z0-9-]*$`)
 )
 
 // dns is what a service says of how its containers look names up.

@@ -1,17 +1,17 @@
 package compose
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 const quorumKey = "x-gitswarm.quorum"
 
-var quorumName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,62}$`)
+var quorumName = lazyregexp.New(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,62}$`)
 
 // quorumGroups reads x-gitswarm.quorum. It needs the services' canaries and shared namespaces.
 func (c *conversion) quorumGroups(stack *swarm.Stack) {

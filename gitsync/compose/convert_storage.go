@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -167,7 +167,7 @@ func (c *conversion) tmpfs(service, text string) swarm.Mount {
 	return mount
 }
 
-var tmpfsNumber = regexp.MustCompile(`^[0-9]+[kmgKMG]?$`)
+var tmpfsNumber = lazyregexp.New(`^[0-9]+[kmgKMG]?$`)
 
 // withoutOption leaves out what an option replaces that follows: the same with another value,
 // or its opposite. The order of options is not kept.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,10 +12,11 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 	"github.com/gitswarm/gitswarm/internal/util/envfile"
 	"github.com/gitswarm/gitswarm/internal/util/interpolate"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-var errorLine = regexp.MustCompile(`\bline (\d+)\b`)
+var errorLine = lazyregexp.New(`\bline (\d+)\b`)
 
 // parseEnv reads KEY=VALUE lines as Compose does: quotes, comments, export,
 // and variables, which are looked up as envfile.Expand describes. A

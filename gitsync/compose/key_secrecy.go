@@ -2,11 +2,11 @@ package compose
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/internal/util/yamlnode"
 )
 
@@ -54,19 +54,19 @@ const containerKey = `^services \S+ ((pre_start|post_start|pre_stop) )?`
 
 var (
 	// assignmentsKey takes a mapping, or a list of NAME=VALUE.
-	assignmentsKey = regexp.MustCompile(containerKey + `(environment|labels|deploy labels|build args)$`)
-	environmentKey = regexp.MustCompile(containerKey + `environment \S+$`)
-	buildArgKey    = regexp.MustCompile(`^services \S+ build args \S+$`)
-	contentKey     = regexp.MustCompile(`^(configs|secrets) \S+ (content|environment)$`)
-	mountOptionKey = regexp.MustCompile(`^volumes \S+ driver_opts o$`)
-	mountPassword  = regexp.MustCompile(`(^|,)pass(word)?=\$(\w+|\{\w+(:?\?[^$}]*)?\})`)
-	extensionKey   = regexp.MustCompile(`^(services \S+ )?(x-\S*)`)
+	assignmentsKey = lazyregexp.New(containerKey + `(environment|labels|deploy labels|build args)$`)
+	environmentKey = lazyregexp.New(containerKey + `environment \S+$`)
+	buildArgKey    = lazyregexp.New(`^services \S+ build args \S+$`)
+	contentKey     = lazyregexp.New(`^(configs|secrets) \S+ (content|environment)$`)
+	mountOptionKey = lazyregexp.New(`^volumes \S+ driver_opts o$`)
+	mountPassword  = lazyregexp.New(`(^|,)pass(word)?=\$(\w+|\{\w+(:?\?[^$}]*)?\})`)
+	extensionKey   = lazyregexp.New(`^(services \S+ )?(x-\S*)`)
 
 	// secretKey matches what managers seal or redact. Any other key is public.
-	secretKey = regexp.MustCompile(containerKey + `((environment|labels|deploy labels) \S+|command|entrypoint|healthcheck test|` +
+	secretKey = lazyregexp.New(containerKey + `((environment|labels|deploy labels) \S+|command|entrypoint|healthcheck test|` +
 		`x-gitswarm backup (command|restore|verify (command|query))|x-gitswarm http (auth|headers)( .*)?)$|^configs \S+ content$`)
-	traefikLabel       = regexp.MustCompile(`(?i) labels traefik\.`)
-	secretTraefikLabel = regexp.MustCompile(`(?i) labels traefik\.http\.middlewares\.[^.]+\.(basicauth|digestauth|forwardauth|headers|plugin)\.`)
+	traefikLabel       = lazyregexp.New(`(?i) labels traefik\.`)
+	secretTraefikLabel = lazyregexp.New(`(?i) labels traefik\.http\.middlewares\.[^.]+\.(basicauth|digestauth|forwardauth|headers|plugin)\.`)
 )
 
 // A fragment is a part of a scalar, before interpolation.

@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 )
 
 // profiles are those that the project names, else those of COMPOSE_PROFILES,
@@ -54,7 +55,7 @@ func (l *loading) nothingRuns(model *types.Project) error {
 	return fmt.Errorf("all services have profiles and none is selected; %s, or remove the stack's directory", l.toRun("NAME"))
 }
 
-var undefinedService = regexp.MustCompile(`service "([^"]+)" depends on undefined service "([^"]+)"`)
+var undefinedService = lazyregexp.New(`service "([^"]+)" depends on undefined service "([^"]+)"`)
 
 // needsUnselected explains an error about a service that is there, but that no
 // selected profile runs.

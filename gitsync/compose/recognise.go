@@ -2,16 +2,16 @@ package compose
 
 import (
 	"bytes"
-	"regexp"
 
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 )
 
 // A key at the top of a compose file: of YAML in lines, or of one that is
 // written in braces, as JSON is.
 var (
-	topKey   = regexp.MustCompile(`(?m)^["']?(?:services|include)["']?[ \t]*:`)
-	inBraces = regexp.MustCompile(`[{,\s]["']?(?:services|include)["']?\s*:`)
+	topKey   = lazyregexp.New(`(?m)^["']?(?:services|include)["']?[ \t]*:`)
+	inBraces = lazyregexp.New(`[{,\s]["']?(?:services|include)["']?\s*:`)
 )
 
 // Recognise reports whether a file looks like a Compose file, whatever its

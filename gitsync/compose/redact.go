@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 	"github.com/gitswarm/gitswarm/gitsync/sops"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -112,7 +112,7 @@ func (l *loading) secretUses() (uses []secretUse) {
 	return uses
 }
 
-var opaqueKey = regexp.MustCompile(`^(services\.[^.]+\.(environment|command|entrypoint|healthcheck\.test)\b|configs\.[^.]+\.content$|x-)`)
+var opaqueKey = lazyregexp.New(`^(services\.[^.]+\.(environment|command|entrypoint|healthcheck\.test)\b|configs\.[^.]+\.content$|x-)`)
 
 // isOpaque reports whether the loader passes a value through without parsing it, in which case no
 // message can quote part of it. Extension fields are opaque. If an alias refers to one, the value

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
 	"github.com/gitswarm/gitswarm/gitsync/compose/keys"
 	"github.com/gitswarm/gitswarm/internal/develop"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -242,8 +242,8 @@ func (l *loading) name(env map[string]string) {
 }
 
 var (
-	composePath    = regexp.MustCompile(`\b(services|networks|volumes|configs|secrets)(\.[\w\-]+|\[\d+\])+`)
-	composeService = regexp.MustCompile(`(?:service|cycle detected:) "?([\w.\-]+)"?`)
+	composePath    = lazyregexp.New(`\b(services|networks|volumes|configs|secrets)(\.[\w\-]+|\[\d+\])+`)
+	composeService = lazyregexp.New(`(?:service|cycle detected:) "?([\w.\-]+)"?`)
 )
 
 // refuseComposeError finds the place that compose-go's error speaks of, which is one of the

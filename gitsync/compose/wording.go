@@ -3,55 +3,55 @@ package compose
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/internal/util/yamlnode"
 )
 
 // composeWords turn what compose-go says to programmers into what the authors
 // of compose files know, in this order.
 var composeWords = []struct {
-	from *regexp.Regexp
+	from *lazyregexp.Regexp
 	to   string
 }{
-	{regexp.MustCompile(`^decoding failed due to the following error\(s\):\s*`), ""},
-	{regexp.MustCompile(`'(services|networks|volumes|configs|secrets)\[([^\]]+)\]([^' ]*)'`), "$1.$2$3"},
-	{regexp.MustCompile(`\b((?:services|networks|volumes|configs|secrets)\.[^ :]*?)\.(?:\[(\d*)\]|(\d+))`), "$1[$2$3]"},
-	{regexp.MustCompile(`\[\]`), ""},
-	{regexp.MustCompile(`expected type '[^']*', got unconvertible type 'time\.Time'(, value: '[^']*')?`), "is parsed as a date by YAML; put it in quotes"},
-	{regexp.MustCompile(`expected type '[^']*', got unconvertible type '[^']*'(, value: '([^']*)')?`), "cannot have the value $2"},
-	{regexp.MustCompile(`cannot parse(?: value)? as '[^']*': `), ""},
-	{regexp.MustCompile(`error while interpolating ([^ ]+: )?(?:failed to cast to expected type: )?`), "$1"},
-	{regexp.MustCompile(`strconv\.\w+: parsing ("[^"]*"): .*`), "$1 is not a number"},
-	{regexp.MustCompile(`invalid boolean: (.*)`), "$1 must be true or false"},
-	{regexp.MustCompile(`unexpected type \S+`), "is not KEY=VALUE"},
-	{regexp.MustCompile(`unexpected value type \S+ for mode`), "is not a valid file mode; use the form 0440"},
-	{regexp.MustCompile(`unexpected value type \S+ for .*`), "has a value of the wrong type"},
-	{regexp.MustCompile(`invalid type time\.Time\b.*`), "is parsed as a date by YAML; put it in quotes"},
-	{regexp.MustCompile(`invalid type \S+( for .*)?`), "has a value of the wrong type"},
-	{regexp.MustCompile(`overflows uint\d*`), "is negative"},
-	{regexp.MustCompile(`unsupported expose value .*`), "must be a string; put it in quotes"},
-	{regexp.MustCompile(`must be a null\b`), "must be a string or a list"},
-	{regexp.MustCompile(`must be a string$`), "must be a string; put it in quotes"},
-	{regexp.MustCompile(`^service \S+ declares mutually exclusive .(\w+). and .(\w+)..*`), "$1 and $2 are mutually exclusive; remove one of the two"},
-	{regexp.MustCompile(`\ba array\b`), "a list"},
-	{regexp.MustCompile(`\ba integer\b`), "an integer"},
-	{regexp.MustCompile(`missing propert(?:y|ies) '(.*)'`), "$1 is missing"},
-	{regexp.MustCompile(`additional properties (.*) not allowed`), "$1 is unknown"},
-	{regexp.MustCompile(`^service (?:device|volume) (\S+) is missing a mount target`), "$1: target is missing"},
-	{regexp.MustCompile(`^service ports (\S+) is missing a target port`), "$1: target is missing"},
-	{regexp.MustCompile(`^environment path attribute (\S+) is missing`), "$1: path is missing"},
-	{regexp.MustCompile(`^extends\.(\S+)\.service is required`), "services.$1.extends: service is missing"},
-	{regexp.MustCompile(`^service \S+ refers to undefined (\w+) ([^:]+)`), "$1 $2 is not defined; fix the name, or declare it under ${1}s:"},
-	{regexp.MustCompile(`conflicting parameters "external" and .*`), "external: true can only be combined with name:, because the resource is created elsewhere; remove the other keys, or remove external"},
-	{regexp.MustCompile(`one of (\S+) must be set`), "has no content; set one of $1"},
-	{regexp.MustCompile(`(\S+) attributes are mutually exclusive`), "has more than one source; keep only one of $1"},
-	{regexp.MustCompile(`Circular reference:\s*(.*\S)\s+in .*(?:\n.*)*`), "services.$1.extends: circular reference: the service extends itself, directly or indirectly; extend a different one"},
-	{regexp.MustCompile(`: invalid compose project$`), ""},
+	{lazyregexp.New(`^decoding failed due to the following error\(s\):\s*`), ""},
+	{lazyregexp.New(`'(services|networks|volumes|configs|secrets)\[([^\]]+)\]([^' ]*)'`), "$1.$2$3"},
+	{lazyregexp.New(`\b((?:services|networks|volumes|configs|secrets)\.[^ :]*?)\.(?:\[(\d*)\]|(\d+))`), "$1[$2$3]"},
+	{lazyregexp.New(`\[\]`), ""},
+	{lazyregexp.New(`expected type '[^']*', got unconvertible type 'time\.Time'(, value: '[^']*')?`), "is parsed as a date by YAML; put it in quotes"},
+	{lazyregexp.New(`expected type '[^']*', got unconvertible type '[^']*'(, value: '([^']*)')?`), "cannot have the value $2"},
+	{lazyregexp.New(`cannot parse(?: value)? as '[^']*': `), ""},
+	{lazyregexp.New(`error while interpolating ([^ ]+: )?(?:failed to cast to expected type: )?`), "$1"},
+	{lazyregexp.New(`strconv\.\w+: parsing ("[^"]*"): .*`), "$1 is not a number"},
+	{lazyregexp.New(`invalid boolean: (.*)`), "$1 must be true or false"},
+	{lazyregexp.New(`unexpected type \S+`), "is not KEY=VALUE"},
+	{lazyregexp.New(`unexpected value type \S+ for mode`), "is not a valid file mode; use the form 0440"},
+	{lazyregexp.New(`unexpected value type \S+ for .*`), "has a value of the wrong type"},
+	{lazyregexp.New(`invalid type time\.Time\b.*`), "is parsed as a date by YAML; put it in quotes"},
+	{lazyregexp.New(`invalid type \S+( for .*)?`), "has a value of the wrong type"},
+	{lazyregexp.New(`overflows uint\d*`), "is negative"},
+	{lazyregexp.New(`unsupported expose value .*`), "must be a string; put it in quotes"},
+	{lazyregexp.New(`must be a null\b`), "must be a string or a list"},
+	{lazyregexp.New(`must be a string$`), "must be a string; put it in quotes"},
+	{lazyregexp.New(`^service \S+ declares mutually exclusive .(\w+). and .(\w+)..*`), "$1 and $2 are mutually exclusive; remove one of the two"},
+	{lazyregexp.New(`\ba array\b`), "a list"},
+	{lazyregexp.New(`\ba integer\b`), "an integer"},
+	{lazyregexp.New(`missing propert(?:y|ies) '(.*)'`), "$1 is missing"},
+	{lazyregexp.New(`additional properties (.*) not allowed`), "$1 is unknown"},
+	{lazyregexp.New(`^service (?:device|volume) (\S+) is missing a mount target`), "$1: target is missing"},
+	{lazyregexp.New(`^service ports (\S+) is missing a target port`), "$1: target is missing"},
+	{lazyregexp.New(`^environment path attribute (\S+) is missing`), "$1: path is missing"},
+	{lazyregexp.New(`^extends\.(\S+)\.service is required`), "services.$1.extends: service is missing"},
+	{lazyregexp.New(`^service \S+ refers to undefined (\w+) ([^:]+)`), "$1 $2 is not defined; fix the name, or declare it under ${1}s:"},
+	{lazyregexp.New(`conflicting parameters "external" and .*`), "external: true can only be combined with name:, because the resource is created elsewhere; remove the other keys, or remove external"},
+	{lazyregexp.New(`one of (\S+) must be set`), "has no content; set one of $1"},
+	{lazyregexp.New(`(\S+) attributes are mutually exclusive`), "has more than one source; keep only one of $1"},
+	{lazyregexp.New(`Circular reference:\s*(.*\S)\s+in .*(?:\n.*)*`), "services.$1.extends: circular reference: the service extends itself, directly or indirectly; extend a different one"},
+	{lazyregexp.New(`: invalid compose project$`), ""},
 }
 
 func inPlainWords(text string) string {
@@ -63,7 +63,7 @@ func inPlainWords(text string) string {
 
 // conversionPanic is how compose-go ends when a value has another type than it
 // expects.
-var conversionPanic = regexp.MustCompile(`interface conversion: interface \{\} is ([^,]+), not `)
+var conversionPanic = lazyregexp.New(`interface conversion: interface \{\} is ([^,]+), not `)
 
 var errMistyped = errors.New("a value has the wrong type for its key; put strings in quotes")
 

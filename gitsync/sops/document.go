@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 )
 
 // ErrNotRecipient indicates that a file is not encrypted for any of the given keys.
@@ -98,7 +99,7 @@ func Open(name string, data []byte, keys ...Key) (*Document, error) {
 
 var errCommentRule = errors.New("uses comments to select the values to encrypt, which only sops itself can do")
 
-var encryptedComment = regexp.MustCompile(`#ENC\[\S+\]`)
+var encryptedComment = lazyregexp.New(`#ENC\[\S+\]`)
 
 // decrypt returns the content of a version of the document, and whether it is a single value.
 func (d *Document) decrypt(text []byte) (plaintext []byte, binary bool, err error) {

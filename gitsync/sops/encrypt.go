@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"hash"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 )
 
 // plainValue is everything that a ciphertext depends on, apart from the key and the nonce.
@@ -122,10 +122,10 @@ func (w *writer) sealMAC() []string {
 }
 
 var (
-	dotenvName = regexp.MustCompile(`^(export\s+)?[\pL\pN_.\[\]-]+\s*$`)
+	dotenvName = lazyregexp.New(`^(export\s+)?[\pL\pN_.\[\]-]+\s*$`)
 	// In a value that continues on the next line, text before an = would pass for a name and stay
 	// in plaintext.
-	openQuote = regexp.MustCompile(`^\s*("([^"\\]|\\.)*|'([^'\\]|\\.)*)\\?$`)
+	openQuote = lazyregexp.New(`^\s*("([^"\\]|\\.)*|'([^'\\]|\\.)*)\\?$`)
 )
 
 func (w *writer) dotenv(text string) ([]byte, error) {

@@ -11,11 +11,11 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 )
 
 // ErrNotEncrypted indicates that a file was not encrypted by sops or age.
@@ -118,22 +118,22 @@ var (
 	ageArmor  = []byte("-----BEGIN AGE ENCRYPTED FILE-----")
 	valueMark = []byte("ENC[AES256_GCM,")
 
-	yamlMark   = regexp.MustCompile(`(?m)^sops:[ \t]*$`)
-	yamlMAC    = regexp.MustCompile(`(?m)^[ \t]+mac:[ \t]*["']?ENC\[`)
-	jsonMark   = regexp.MustCompile(`"sops"\s*:\s*\{`)
-	jsonMAC    = regexp.MustCompile(`"mac"\s*:\s*"ENC\[`)
-	dotenvMark = regexp.MustCompile(`(?m)^sops_mac=["']?ENC\[`)
-	iniMark    = regexp.MustCompile(`(?m)^\[sops\][ \t]*$`)
-	iniMAC     = regexp.MustCompile(`(?m)^mac[ \t]*=[ \t]*["']?ENC\[`)
+	yamlMark   = lazyregexp.New(`(?m)^sops:[ \t]*$`)
+	yamlMAC    = lazyregexp.New(`(?m)^[ \t]+mac:[ \t]*["']?ENC\[`)
+	jsonMark   = lazyregexp.New(`"sops"\s*:\s*\{`)
+	jsonMAC    = lazyregexp.New(`"mac"\s*:\s*"ENC\[`)
+	dotenvMark = lazyregexp.New(`(?m)^sops_mac=["']?ENC\[`)
+	iniMark    = lazyregexp.New(`(?m)^\[sops\][ \t]*$`)
+	iniMAC     = lazyregexp.New(`(?m)^mac[ \t]*=[ \t]*["']?ENC\[`)
 
 	// orphanValue detects encrypted values in a file that has lost its sops metadata. A value
 	// matches if it is outside a comment, and either has a 32-byte IV or is cut off by the end of
 	// the file.
-	orphanValue = regexp.MustCompile(`(?m)^[ \t]*(?:["']|[^#;\s].*?(?:[:=][ \t]*["']?|["'])|(?:- +)*)` +
+	orphanValue = lazyregexp.New(`(?m)^[ \t]*(?:["']|[^#;\s].*?(?:[:=][ \t]*["']?|["'])|(?:- +)*)` +
 		`ENC\[AES256_GCM,data:[A-Za-z0-9+/=]*(?:,iv:[A-Za-z0-9+/]{43}=|(?:,[a-zA-Z0-9+/:]*)?\s*\z)`)
 	// embeddedFile matches plain YAML that embeds a complete sops file for an application to
 	// decrypt.
-	embeddedFile = regexp.MustCompile(`(?ms): *[|>][-+0-9]*$.*^[ \t]+sops:[ \t]*$.*^[ \t]+mac:[ \t]*["']?ENC\[`)
+	embeddedFile = lazyregexp.New(`(?ms): *[|>][-+0-9]*$.*^[ \t]+sops:[ \t]*$.*^[ \t]+mac:[ \t]*["']?ENC\[`)
 )
 
 func formatOf(name string, data []byte) format {

@@ -9,8 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"hash"
-	"regexp"
 	"strings"
+
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 )
 
 // file is a parsed sops file in any format.
@@ -172,7 +173,7 @@ func (v *decrypter) comment(text string, paths ...[]string) (plaintext string, o
 	return "", false
 }
 
-var encrypted = regexp.MustCompile(`^ENC\[AES256_GCM,data:([^,]*),iv:([^,]+),tag:([^,]+),type:([a-z]+)\]$`)
+var encrypted = lazyregexp.New(`^ENC\[AES256_GCM,data:([^,]*),iv:([^,]+),tag:([^,]+),type:([a-z]+)\]$`)
 
 // decrypt decrypts one ENC[…] value with AES-GCM. The additional data is normally the value's key
 // path, which prevents moving the value to another key.

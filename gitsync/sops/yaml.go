@@ -8,13 +8,14 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 )
 
 // yamlFile is a stream of YAML documents. sops adds its metadata to each document and computes one
@@ -126,7 +127,7 @@ func yamlString(text string) string {
 }
 
 // rawOnlyInJSON matches characters that YAML forbids or folds unless they are escaped (YAML 1.2, section 5.1).
-var rawOnlyInJSON = regexp.MustCompile(`[\x{7F}-\x{9F}\x{FEFF}\x{FFFE}\x{FFFF}]`)
+var rawOnlyInJSON = lazyregexp.New(`[\x{7F}-\x{9F}\x{FEFF}\x{FFFE}\x{FFFF}]`)
 
 // jsonString encodes text as a double-quoted string that is valid in both JSON and YAML.
 func jsonString(text string) string {

@@ -3,13 +3,13 @@ package api
 import (
 	"fmt"
 	"net/netip"
-	"regexp"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
 	"golang.org/x/net/idna"
 
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/manager/page"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -33,7 +33,7 @@ func remoteSettingsOf(s swarm.APISettings, nodes []swarm.Node) RemoteSettings {
 }
 
 // domainName matches names of two or more labels that are not IP addresses.
-var domainName = regexp.MustCompile(`^([a-z0-9-]{1,63}\.)+[a-z][a-z0-9-]{0,62}$`)
+var domainName = lazyregexp.New(`^([a-z0-9-]{1,63}\.)+[a-z][a-z0-9-]{0,62}$`)
 
 func (r RemoteSettingsChange) parse() (c control.APIChange, err error) {
 	c = control.APIChange{Listen: r.APIListen, Domain: r.APIDomain, LoginHeader: r.LoginHeader}

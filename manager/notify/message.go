@@ -4,10 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"mime"
-	"regexp"
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/internal/util/shorten"
 	"github.com/gitswarm/gitswarm/manager/news"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -70,7 +70,7 @@ func newMessage(r swarm.Receiver, box swarm.Outbox) message {
 	return m
 }
 
-var placeholderPattern = regexp.MustCompile(`\{\{ *([a-z]*) *\}\}`)
+var placeholderPattern = lazyregexp.New(`\{\{ *([a-z]*) *\}\}`)
 
 // renderTemplate expands placeholders such as "{{title}}" in a custom webhook body. If contentType
 // is JSON, values are escaped for use inside a JSON string; otherwise they are inserted verbatim.
@@ -105,7 +105,7 @@ func (m message) renderTemplate(body, contentType string) ([]byte, error) {
 // maxChatLen is the maximum length of a chat message in runes. Discord's limit is 2000.
 const maxChatLen = 1900
 
-var mentionPattern = regexp.MustCompile(`(^|[^\pL\pN_])@(\pL)`)
+var mentionPattern = lazyregexp.New(`(^|[^\pL\pN_])@(\pL)`)
 
 // escapeForChat escapes and truncates text for Slack and compatible services. It neutralizes
 // mentions, so that a commit author's name cannot ping a whole channel.

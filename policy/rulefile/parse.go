@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -102,7 +103,7 @@ func parse(data []byte) (parsed file, problems []*textfile.Problem) {
 	return parsed, problems
 }
 
-var unknownKey = regexp.MustCompile(`^field (.+) not found in type rulefile\.(\w+)$`)
+var unknownKey = lazyregexp.New(`^field (.+) not found in type rulefile\.(\w+)$`)
 
 // rewordYAMLError rewrites an error from the YAML library to refer to the file's keys instead of Go
 // types.

@@ -9,12 +9,12 @@ package rulefile
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/policy"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -60,10 +60,10 @@ type Example struct {
 }
 
 // ruleName matches valid rule names, which have the same form as the built-in ones.
-var ruleName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
+var ruleName = lazyregexp.New(`^[a-z0-9][a-z0-9-]{0,62}$`)
 
 // registryName matches a registry host with an optional port and repository path prefix.
-var registryName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]*(:[0-9]+)?(/[a-z0-9][a-z0-9._-]*)*/?$`)
+var registryName = lazyregexp.New(`^[a-z0-9][a-z0-9.-]*(:[0-9]+)?(/[a-z0-9][a-z0-9._-]*)*/?$`)
 
 // parser accumulates the content of a set of rule files.
 type parser struct {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
 	"github.com/gitswarm/gitswarm/internal/util/duration"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -126,7 +127,7 @@ func (o options) buffer(logging *swarm.Logging) {
 	}
 }
 
-var logTagField = regexp.MustCompile(`{{\s*\.([A-Za-z]+)\s*}}`)
+var logTagField = lazyregexp.New(`{{\s*\.([A-Za-z]+)\s*}}`)
 
 // tag parses the `tag` option, which is a Docker log tag template.
 func (o options) tag() string {

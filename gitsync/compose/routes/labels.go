@@ -2,11 +2,11 @@ package routes
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 )
 
 // serviceLabels holds the parsed Traefik labels of one service.
@@ -144,7 +144,7 @@ func (d *serviceLabels) applyProviderFilter(s setting) {
 	d.disabled = true
 }
 
-var indexPattern = regexp.MustCompile(`\[\d+\]`)
+var indexPattern = lazyregexp.New(`\[\d+\]`)
 
 // addSetting adds a label such as traefik.http.routers.NAME.rule to the component that it
 // configures.

@@ -7,12 +7,12 @@ import (
 	"maps"
 	"net/url"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -312,7 +312,7 @@ func isURL(text string) bool {
 
 // htpasswdHash matches a bcrypt, Apache MD5 or SHA-1 password hash as written by htpasswd. It does
 // not match a hash that was corrupted because Compose treated an unescaped $ as a variable.
-var htpasswdHash = regexp.MustCompile(`^(\$2[abxy]\$\d\d\$[./A-Za-z0-9]{53}|\$apr1\$[./A-Za-z0-9]{1,8}\$[./A-Za-z0-9]{22}|\{SHA\}[A-Za-z0-9+/]{27}=)$`)
+var htpasswdHash = lazyregexp.New(`^(\$2[abxy]\$\d\d\$[./A-Za-z0-9]{53}|\$apr1\$[./A-Za-z0-9]{1,8}\$[./A-Za-z0-9]{22}|\{SHA\}[A-Za-z0-9+/]{27}=)$`)
 
 // checkUsers rejects basic auth entries that could never authenticate a user.
 func checkUsers(users []string) error {

@@ -1,19 +1,19 @@
 package routes
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // These patterns infer the purpose of an undefined middleware from its name. Many stacks use a
 // middleware such as "https-redirect" that is defined in Traefik's own stack.
 var (
-	redirectWords     = regexp.MustCompile(`^(redirect(ion|scheme)?|https?|ssl|web|secure|force|only|to|2|global|permanent|[-_])+$`)
-	httpsRedirectName = regexp.MustCompile(`redirect.*(https|ssl|secure)|(https|ssl|secure).*redirect|http[-_]?(to|2)[-_]?https|force[-_]?(https|ssl)|(https|ssl)[-_]?only`)
-	compressName      = regexp.MustCompile(`^((response|default)[-_]?)?(gzip|compress|compression|brotli)([-_]?(gzip|compress|compression|response|default))?$`)
+	redirectWords     = lazyregexp.New(`^(redirect(ion|scheme)?|https?|ssl|web|secure|force|only|to|2|global|permanent|[-_])+$`)
+	httpsRedirectName = lazyregexp.New(`redirect.*(https|ssl|secure)|(https|ssl|secure).*redirect|http[-_]?(to|2)[-_]?https|force[-_]?(https|ssl)|(https|ssl)[-_]?only`)
+	compressName      = lazyregexp.New(`^((response|default)[-_]?)?(gzip|compress|compression|brotli)([-_]?(gzip|compress|compression|response|default))?$`)
 )
 
 // maxSteps is the maximum number of middlewares per route, including those in chains.

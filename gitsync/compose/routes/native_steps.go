@@ -5,7 +5,6 @@ import (
 	"maps"
 	"math"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/docker/go-units"
 
 	"github.com/gitswarm/gitswarm/internal/util/duration"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -122,8 +122,8 @@ func (e *httpEntry) headers(route *swarm.Route) {
 }
 
 var (
-	headerToken  = regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]+$") // RFC 9110, 5.6.2
-	controlBytes = regexp.MustCompile(`[\x00-\x08\x0a-\x1f\x7f]`)
+	headerToken  = lazyregexp.New("^[A-Za-z0-9!#$%&'*+.^_`|~-]+$") // RFC 9110, 5.6.2
+	controlBytes = lazyregexp.New(`[\x00-\x08\x0a-\x1f\x7f]`)
 )
 
 func checkHeader(name, value string) error {

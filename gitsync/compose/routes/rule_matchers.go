@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -31,8 +32,8 @@ func (r ruleParser) host(names []string) (swarm.RouteRule, error) {
 }
 
 var (
-	hostPattern = regexp.MustCompile(`^(\*\.)?[a-z0-9_]([a-z0-9_.-]*[a-z0-9_])?$`)
-	portSuffix  = regexp.MustCompile(`:\d+$`)
+	hostPattern = lazyregexp.New(`^(\*\.)?[a-z0-9_]([a-z0-9_.-]*[a-z0-9_])?$`)
+	portSuffix  = lazyregexp.New(`:\d+$`)
 )
 
 // normalizeHost validates a host name and returns it in the form used to match requests.
@@ -151,8 +152,8 @@ func (r ruleParser) queryRegexp(texts []string) (swarm.RouteRule, error) {
 func headerName(text string) string { return textproto.CanonicalMIMEHeaderKey(text) }
 
 var (
-	variable = regexp.MustCompile(`\{[A-Za-z_][A-Za-z0-9_-]*[:}]`)
-	escaped  = regexp.MustCompile(`\\[pPx]?\{`)
+	variable = lazyregexp.New(`\{[A-Za-z_][A-Za-z0-9_-]*[:}]`)
+	escaped  = lazyregexp.New(`\\[pPx]?\{`)
 )
 
 // hasVariable reports whether text contains a Traefik 2 placeholder, {name} or {name:pattern}.

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"maps"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 )
 
 // staticConfig holds the static configuration of the Traefik service in a stack. It includes only
@@ -197,7 +197,7 @@ func (s staticConfig) redirects() bool {
 	return false
 }
 
-var constraint = regexp.MustCompile("^(!?)Label\\(\\s*[`\"]([^`\"]+)[`\"]\\s*,\\s*[`\"]([^`\"]*)[`\"]\\s*\\)$")
+var constraint = lazyregexp.New("^(!?)Label\\(\\s*[`\"]([^`\"]+)[`\"]\\s*,\\s*[`\"]([^`\"]*)[`\"]\\s*\\)$")
 
 // matchesConstraints reports whether labels satisfy the provider constraints. The second result is
 // false if there are no constraints or they cannot be evaluated. Only Label terms joined by && and

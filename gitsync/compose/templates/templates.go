@@ -6,16 +6,16 @@ package templates
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 var (
-	field = regexp.MustCompile(`^\{\{\s*(\.[A-Za-z.]+)\s*\}\}$`)
-	label = regexp.MustCompile(`^\{\{\s*(?:index\s+\.Service\.Labels\s+"([^"]+)"|\.Service\.Labels\.(\w+))\s*\}\}$`)
+	field = lazyregexp.New(`^\{\{\s*(\.[A-Za-z.]+)\s*\}\}$`)
+	label = lazyregexp.New(`^\{\{\s*(?:index\s+\.Service\.Labels\s+"([^"]+)"|\.Service\.Labels\.(\w+))\s*\}\}$`)
 )
 
 // Templated holds the service data that is available to templates.

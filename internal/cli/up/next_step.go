@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -62,7 +62,7 @@ func (p *project) findInGit() (environment string, found bool) {
 	return "", false
 }
 
-var remoteName = regexp.MustCompile(`\[remote "[^\[]*\surl\s*=.*[/:]([^/:\s]+?)(?:\.git)?/?\s`)
+var remoteName = lazyregexp.New(`\[remote "[^\[]*\surl\s*=.*[/:]([^/:\s]+?)(?:\.git)?/?\s`)
 
 // repositoryName returns the name that a source gives to a stack at the root of the repository.
 func (p *project) repositoryName() string {

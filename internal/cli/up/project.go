@@ -8,7 +8,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/gitsync/compose"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/worktree"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -91,7 +91,7 @@ func (p *project) setting(name string, dotEnv map[string]string) string {
 	return cmp.Or(os.Getenv(name), dotEnv[name])
 }
 
-var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}$`)
+var validName = lazyregexp.New(`^[a-z0-9][a-z0-9_-]{0,62}$`)
 
 func checkName(name string) error {
 	if !validName.MatchString(name) {

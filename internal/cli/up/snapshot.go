@@ -9,7 +9,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +22,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/develop"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/worktree"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -330,7 +330,7 @@ func (s *snapshot) add(name string, watch bool) {
 }
 
 // editorFile matches the swap, lock and backup files of Vim, Emacs, nano, Kate and JetBrains IDEs.
-var editorFile = regexp.MustCompile(`^(\..+\.(sw[k-p]|kate-swp)|\.#.+|#.+#|.+~|.+___jb_(tmp|old)___)$`)
+var editorFile = lazyregexp.New(`^(\..+\.(sw[k-p]|kate-swp)|\.#.+|#.+#|.+~|.+___jb_(tmp|old)___)$`)
 
 // isScratch reports whether a file changes without being saved. An editor's file may also hold the
 // content of .env, and this command's own output would make --watch deploy forever.

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -17,7 +17,7 @@ var defaultIssuers = map[swarm.ForgeKind]string{
 	swarm.GitLab: "https://gitlab.com",
 }
 
-var repositoryName = regexp.MustCompile(`^[\w.-]+(/[\w.-]+)+$`)
+var repositoryName = lazyregexp.New(`^[\w.-]+(/[\w.-]+)+$`)
 
 // Jobs validates a trust rule for CI jobs and fills in the default issuer. Errors explain the
 // expected format.

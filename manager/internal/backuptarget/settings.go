@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/offsite"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -22,7 +22,7 @@ import (
 // requestTimeout limits each of the two steps of Set that talk to the bucket.
 const requestTimeout = 20 * time.Second
 
-var isValidName = regexp.MustCompile(`^[a-z0-9][a-z0-9_.-]{0,62}$`).MatchString
+var isValidName = lazyregexp.New(`^[a-z0-9][a-z0-9_.-]{0,62}$`).MatchString
 
 // Set adds or updates a target. It verifies new connection settings before it stores them, and then
 // imports the backups that are on the target.

@@ -1,10 +1,10 @@
 package dbdump
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -12,8 +12,8 @@ import (
 const shellWord = `((?:'[^']*'|"(?:\$\([^)]*\)|\\.|[^"\\])*"|\$\([^)]*\)|` + "`[^`]*`" + `|\\.|[^\s'"\\;&|<>()])+)`
 
 var (
-	passwordOption = regexp.MustCompile(`--requirepass(?:\s|\\\n)+` + shellWord)
-	configArgument = regexp.MustCompile(`(?:redis|valkey)-server(?:\s|\\\n)+` + shellWord)
+	passwordOption = lazyregexp.New(`--requirepass(?:\s|\\\n)+` + shellWord)
+	configArgument = lazyregexp.New(`(?:redis|valkey)-server(?:\s|\\\n)+` + shellWord)
 )
 
 // Env returns the variables that a type's commands need in addition to the container's own. They
@@ -42,7 +42,7 @@ func Env(kind swarm.DatabaseType, task swarm.TaskSpec) []string {
 	return []string{"GITSWARM_REDIS_PASSWORD=" + password, "GITSWARM_REDIS_CONFIG=" + config}
 }
 
-func submatch(pattern *regexp.Regexp, text string) string {
+func submatch(pattern *lazyregexp.Regexp, text string) string {
 	if match := pattern.FindStringSubmatch(text); match != nil {
 		return match[1]
 	}

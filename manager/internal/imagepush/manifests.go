@@ -5,19 +5,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // maxBlobs limits the blobs of an image, whose list is stored in the Raft log.
 const maxBlobs = 1000
 
-var validDigest = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
+var validDigest = lazyregexp.New(`^sha256:[0-9a-f]{64}$`)
 
 // document is a manifest or an index.
 type document struct {

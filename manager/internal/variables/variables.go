@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/util/envfile"
+	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
 	"github.com/gitswarm/gitswarm/internal/util/prose"
 )
 
@@ -25,7 +25,7 @@ const (
 
 // validName follows Compose's .env files. A bounded repetition of Unicode classes would compile to
 // megabytes, so the length is checked separately.
-var validName = regexp.MustCompile(`^[\pL\pN_.\[\]-]+$`)
+var validName = lazyregexp.New(`^[\pL\pN_.\[\]-]+$`)
 
 // A Set is one version of a stack's variables. Like a commit, it is immutable and describes the
 // change that produced it.
