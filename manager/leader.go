@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gitswarm/gitswarm/gitsync"
@@ -99,7 +100,8 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 	if err != nil {
 		return a.recordProblem(ctx, source, err.Error())
 	}
-	running, err := a.updateRunning(ctx, source, found.Stacks) // new variables, for stacks that run an earlier commit
+	before := a.store.View()
+	running, err := a.updateRunning(ctx, before, source, found.Stacks) // new variables, for stacks that run an earlier commit
 	if err != nil {
 		return fmt.Errorf("deploy the variables of %s: %w", source.ID, err)
 	}
@@ -115,6 +117,7 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 		return fmt.Errorf("declare networks of %s: %w", answer.Commit.Revision, err)
 	}
 
+	postponed := commit.postponeVariables(before)
 	if accept, changed := commit.acceptance(source, answer.At, began); changed {
 		if err := a.write(ctx, &commit.proposal, store.Command{AcceptStacks: accept}); err != nil {
 			return fmt.Errorf("accept %s: %w", answer.Commit.Revision, err)
@@ -125,6 +128,9 @@ func (a *accepter) accept(ctx context.Context, answer gitsync.Report) error {
 		return fmt.Errorf("record stack inputs of %s: %w", answer.Commit.Revision, err)
 	}
 	a.remember(source.ID, commit)
+	if slices.ContainsFunc(postponed, func(name swarm.StackName) bool { return needsRunningUpdate(a.store.View(), name) }) {
+		return a.accept(ctx, gitsync.Report{Source: source.ID, Commit: answer.Commit})
+	}
 	return nil
 }
 

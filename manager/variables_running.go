@@ -19,9 +19,8 @@ import (
 // updateRunning deploys changed variables to the stacks of a source that do not run their newest
 // commit. The result has an entry for each stack whose running revision uses the change: the reason
 // why it did not get it, or "".
-func (a *accepter) updateRunning(ctx context.Context, source swarm.Source, found []gitsync.Found) (map[swarm.StackName]string, error) {
+func (a *accepter) updateRunning(ctx context.Context, view *store.View, source swarm.Source, found []gitsync.Found) (map[swarm.StackName]string, error) {
 	results := make(map[swarm.StackName]string)
-	view := a.store.View()
 	for record := range view.EachStack() {
 		if record.Source != source.ID || !record.VariablesPending {
 			continue
@@ -45,6 +44,25 @@ func (a *accepter) updateRunning(ctx context.Context, source swarm.Source, found
 		}
 	}
 	return results, nil
+}
+
+// postponeVariables keeps new variables pending for each stack whose commit is blocked, unless
+// updateRunning has handled them in the view before. It has not if they came together with the
+// commit, or while it was loaded. The result names those stacks, which need another pass.
+func (c *commit) postponeVariables(before *store.View) (postponed []swarm.StackName) {
+	for _, candidate := range c.candidates {
+		after, old := candidate.record, candidate.record.Head.Variables
+		after.Head = candidate.head
+		if candidate.problem != nil && after.Head.Variables != old && runsEarlierCommit(after, false) && !needsRunningUpdate(before, after.Name) {
+			candidate.head.Variables, postponed = old, append(postponed, after.Name)
+		}
+	}
+	return postponed
+}
+
+func needsRunningUpdate(view *store.View, name swarm.StackName) bool {
+	record, _ := view.Stack(name)
+	return record.VariablesPending && runsEarlierCommit(record, false)
 }
 
 // runsEarlierCommit reports whether all of a stack's containers are from one commit before its newest.

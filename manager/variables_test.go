@@ -120,6 +120,14 @@ func TestVariablesSayWhyTheyMissAppliedFiles(t *testing.T) {
 	})
 }
 
+func TestVariablesThatComeWithARefusedCommitReachTheRunningRevision(t *testing.T) {
+	s := siteWithVariables(t)
+	_, err := s.manager.putVariables(t.Context(), "shop", control.VariablesRequest{Set: map[string]string{"PASSWORD": "second"}}, "ana")
+	must(t, err)
+	s.pushAndSync(map[string]string{"shop/compose.yaml": web("2", withPassword+"    privileged: true\n")})
+	s.runsImageWithPassword("1", "second")
+}
+
 func TestVariablesDoNotUndoTheRollbackOfACommit(t *testing.T) {
 	s := siteWithVariables(t)
 	s.pushAndSync(map[string]string{"shop/compose.yaml": web("2", withPassword)})
