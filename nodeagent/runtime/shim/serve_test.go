@@ -36,13 +36,13 @@ func TestShimCollectsAfterTheStartOnlyIfItsHeapIsLarge(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	defer debug.SetMemoryLimit(math.MaxInt64)
 	for size, want := range map[int]uint32{0: 0, 2 * smallHeap: 1} {
-		garbage = nil
 		runtime.GC()
-		garbage = make([]byte, size)
+		live := make([]byte, size)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		rest()
 		runtime.ReadMemStats(&after)
+		runtime.KeepAlive(live)
 		if got := after.NumForcedGC - before.NumForcedGC; got != want {
 			t.Errorf("with a heap of %d bytes, got %d collections, want %d", before.HeapAlloc, got, want)
 		}
