@@ -131,11 +131,16 @@ func beQuick() {
 // busy with that.
 func rest() {
 	debug.SetGCPercent(-1)
-	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-	if metrics.Read(heap); heap[0].Value.Uint64() > smallHeap {
+	if heapIsLarge() {
 		debug.FreeOSMemory()
 	}
 	makeRoom()
+}
+
+func heapIsLarge() bool {
+	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+	metrics.Read(heap)
+	return heap[0].Value.Uint64() > smallHeap
 }
 
 // makeRoom sets the limit at which the collector runs next, and again whenever it ran:

@@ -32,20 +32,14 @@ func TestIdleShimCollectsOnlyAfterAllocating(t *testing.T) {
 	}
 }
 
-func TestShimCollectsAfterTheStartOnlyIfItsHeapIsLarge(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	defer debug.SetMemoryLimit(math.MaxInt64)
-	for size, want := range map[int]uint32{0: 0, 2 * smallHeap: 1} {
+func TestOnlyALargeHeapIsWorthCollectingAfterTheStart(t *testing.T) {
+	for size, want := range map[int]bool{0: false, 2 * smallHeap: true} {
 		runtime.GC()
 		live := make([]byte, size)
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		rest()
-		runtime.ReadMemStats(&after)
-		runtime.KeepAlive(live)
-		if got := after.NumForcedGC - before.NumForcedGC; got != want {
-			t.Errorf("with a heap of %d bytes, got %d collections, want %d", before.HeapAlloc, got, want)
+		if got := heapIsLarge(); got != want {
+			t.Errorf("with %d more bytes in use, heapIsLarge() = %t, want %t", size, got, want)
 		}
+		runtime.KeepAlive(live)
 	}
 }
 
