@@ -99,7 +99,7 @@ func upgradeAll(ctx context.Context, a *cli.App, request any) error {
 func passing(err error) bool {
 	var failed *failure.Failure
 	if errors.As(err, &failed) {
-		return failed.Status == http.StatusBadGateway || failed.Status == http.StatusServiceUnavailable
+		return failed.Status == http.StatusBadGateway || failed.Status == http.StatusServiceUnavailable || cli.IsTransient(err)
 	}
 	return errors.Is(err, cli.ErrStreamEnded) || errors.Is(err, cli.ErrUnreachable)
 }
