@@ -47,7 +47,7 @@ func TestEveryFormOfRequestKeepsTheConnectionUsable(t *testing.T) {
 		}
 
 		n.send("HEAD /v1/kv/a")
-		if response, err := http.ReadResponse(n.replies, &http.Request{Method: http.MethodHead}); err != nil || response.StatusCode != 405 || response.Header.Get("Date") == "" {
+		if response, err := http.ReadResponse(n.replies, &http.Request{Method: http.MethodHead}); err != nil || response.StatusCode != http.StatusMethodNotAllowed || response.Header.Get("Date") == "" {
 			t.Fatalf("HEAD: got %v, %v", response, err)
 		}
 		n.send("GET /v1/kv/%zz")
