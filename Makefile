@@ -111,8 +111,8 @@ CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|Ta
 CONCURRENT := ./internal/util/h2 ./internal/kv/... ./internal/supervisor ./internal/wire ./manager/dispatcher ./manager/store ./manager/volumebackup ./nodeagent ./nodeagent/router
 # The leader's controllers. The tests of ./manager also run the standby controller.
 CONTROLLERS := ./manager ./manager/certificates ./manager/internal/builds ./manager/internal/standby ./internal/site
-# The tests that make ci runs after make test. The chaos runs mostly wait, so they share a stage.
-CI_TESTS := test-tools test-operations-short test-differential test-compose-short test-kernel test-builder test-e2e-rest test-costs test-demos test-upgrade-short test-page-short race-short+test-chaos
+# The tests that make ci runs after make test. The chaos runs judge failover times, so nothing runs beside them.
+CI_TESTS := test-tools test-operations-short test-differential test-compose-short test-kernel test-builder test-e2e-rest test-costs test-demos test-upgrade-short test-page-short race-short test-chaos
 TAGS := browser,builds,clustered,data,docker,h2spec,packages,upgrades,vm,workflows
 
 .PHONY: test-short
@@ -132,7 +132,7 @@ ci: ## what .ci/run runs: make lint, make test and all other checks that every c
 test-flaky: FLAKY = go run ./test/flaky -loops $(or $(LOOPS),4) $(if $(SEED),-seed $(SEED)) -packages '$(PACKAGES)' -run '$(RUN)'
 test-flaky: setup-data ## repeat the tests of make ci in random order next to busy loops (needs root; hours; UNIT_RUNS=10, E2E_RUNS=3, LOOPS=4, PACKAGES=REGEXP, RUN=REGEXP, SEED)
 	@$(FLAKY) -runs $(or $(UNIT_RUNS),10) -jobs 4 test-unit test-tools; unit=$$?; \
-	$(FLAKY) -runs $(or $(E2E_RUNS),3) test-e2e-core $(filter-out test-tools,$(subst +, ,$(CI_TESTS))) && exit $$unit
+	$(FLAKY) -runs $(or $(E2E_RUNS),3) test-e2e-core $(filter-out test-tools,$(CI_TESTS)) && exit $$unit
 
 .PHONY: nightly
 nightly: setup-data ## everything that make ci leaves out (needs root; several hours)
