@@ -2,16 +2,17 @@ package store
 
 import "github.com/hashicorp/raft"
 
-// A follower applies an entry once it learns that the entry is committed. hashicorp/raft tells it
-// only with the next entry, or after 50 to 100 ms without one (CommitTimeout), and every step of a
-// rolling update would wait that long. The leader therefore sends a commit notice: an AppendEntries
-// request without entries, which every release understands. Raft repeats what a lost one said.
+// A follower applies an entry once it learns that the entry is committed. hashicorp/raft sends the
+// commit index only with the next entry, or after 50 to 100 ms without one (CommitTimeout), and every
+// step of a rolling update would wait that long. The leader therefore sends a commit notice: an
+// AppendEntries request without entries, which every release understands. If a notice is lost, Raft's
+// next request carries the same index.
 
-// commitPoint says that the log is committed up to index, and that this was so in term. The log of
-// that term's leader therefore holds the committed entries up to index.
+// commitPoint is a commit index and the term in which it was observed. The log of that term's
+// leader therefore holds the committed entries up to index.
 type commitPoint struct{ term, index uint64 }
 
-// announceCommit tells the followers that the entry at index, which this manager appended, is committed.
+// announceCommit notifies the followers that the entry at index, which this manager appended, is committed.
 func (s *Store) announceCommit(index uint64) {
 	t, term := s.transport, s.LeaderTerm()
 	if t == nil || term == 0 {
@@ -60,7 +61,7 @@ func (a *answer) noteAppended(request *raft.AppendEntriesRequest) {
 }
 
 // nextNotice returns the commit notice that the follower lacks, if any. It covers only entries that the
-// follower has acknowledged in the same term: its log may go on with entries that were never committed,
+// follower has acknowledged in the same term: its log may continue with entries that were never committed,
 // and hashicorp/raft would apply those.
 func (a answer) nextNotice(committed commitPoint) (notice raft.AppendEntriesRequest, needed bool) {
 	notice = a.notice
