@@ -43,6 +43,37 @@ func sameTaskNames(a, b swarm.Backend) bool {
 	return a.Task == b.Task && a.Slot == b.Slot && a.Hostname == b.Hostname && slices.Equal(a.Addresses, b.Addresses)
 }
 
+// taskSet selects tasks of a service. The nil set selects all of them.
+type taskSet map[swarm.TaskID]bool
+
+func (s taskSet) has(task swarm.TaskID) bool { return s == nil || s[task] }
+
+// changedTasks returns the tasks whose DNS records may differ between two versions of a service.
+func changedTasks(old, now swarm.AssignedService) taskSet {
+	if !slices.Equal(old.PortNames, now.PortNames) {
+		return nil
+	}
+	byTask := func(a, b swarm.Backend) int { return cmp.Compare(a.Task, b.Task) }
+	left, joined := persistent.Changed(old.Backends, now.Backends, byTask, sameTaskNames)
+	unnamed, named := persistent.Changed(old.Named, now.Named, byTask, sameTaskNames)
+	tasks, addresses := taskSet{}, map[string]bool{}
+	for _, b := range slices.Concat(left, joined, unnamed, named) {
+		tasks[b.Task] = true
+		for _, a := range b.Addresses {
+			addresses[a.IP] = true
+		}
+	}
+	// Tasks with the same static address share its PTR record.
+	for _, list := range [][]swarm.Backend{now.Backends, now.Named} {
+		for _, b := range list {
+			if slices.ContainsFunc(b.Addresses, func(a swarm.Address) bool { return addresses[a.IP] }) {
+				tasks[b.Task] = true
+			}
+		}
+	}
+	return tasks
+}
+
 // Merge applies removals and additions to a list of services and returns the result, sorted by ID.
 // It may modify the original list in place: typically only one service out of thousands changes,
 // and its entry can be overwritten.

@@ -65,7 +65,7 @@ func (c Container) Key() string {
 
 // ordered returns the addresses by network.
 func (c Container) ordered() []swarm.Address {
-	return slices.SortedFunc(slices.Values(c.Addresses), func(a, b swarm.Address) int { return cmp.Compare(a.Network, b.Network) })
+	return persistent.Sorted(c.Addresses, func(a, b swarm.Address) int { return cmp.Compare(a.Network, b.Network) })
 }
 
 func (c Container) isOn(id swarm.NetworkID) bool {
@@ -91,6 +91,10 @@ type meaning struct {
 	*answer
 	rank rank
 	by   swarm.ServiceID
+}
+
+func (m meaning) equal(other meaning) bool {
+	return m.by == other.by && m.rank == other.rank && slices.Equal(m.all, other.all)
 }
 
 // rank says which of two meanings a name has. The lower one wins; equal ones
@@ -144,21 +148,37 @@ func (z *Zone) Next(c Container, networks []swarm.AssignedNetwork, services []sw
 	}
 
 	gone, come := t.Of(z.services, services)
+	changed := map[swarm.ServiceID]taskSet{}
 	for _, s := range gone {
-		made.removeService(c, s)
+		if !reachable(on, s) {
+			continue
+		}
+		if at, stays := slices.BinarySearchFunc(come, s, compareID); stays {
+			changed[s.ID] = changedTasks(s, come[at])
+		}
+		made.removeService(c, on, s, changed[s.ID])
 	}
 	for _, s := range come {
-		made.addService(c, on, s)
+		if reachable(on, s) {
+			made.addService(c, on, s, changed[s.ID])
+		}
 	}
 	return made
 }
 
-// removeService takes back what addService added.
-func (z *Zone) removeService(c Container, s swarm.AssignedService) {
-	its := z.only(c, s)
-	for name := range its.names.All() {
+// removeService takes back what addService adds for the same arguments.
+func (z *Zone) removeService(c Container, on map[swarm.NetworkID]bool, s swarm.AssignedService, tasks taskSet) {
+	its := &Zone{names: new(Zone).names.Fork(), owners: new(Zone).owners.Fork(), six: z.six}
+	its.addService(c, on, s, tasks)
+	for name, meanings := range its.names.All() {
 		all, _ := z.names.Get(name)
-		if all = slices.DeleteFunc(slices.Clone(all), func(m meaning) bool { return m.by == s.ID }); len(all) == 0 {
+		all = slices.Clone(all)
+		for _, m := range meanings {
+			if at := slices.IndexFunc(all, m.equal); at >= 0 {
+				all = slices.Delete(all, at, at+1)
+			}
+		}
+		if len(all) == 0 {
 			z.names.Remove(name)
 		} else {
 			z.names.Set(name, all)
@@ -171,30 +191,18 @@ func (z *Zone) removeService(c Container, s swarm.AssignedService) {
 	}
 }
 
-// only is a zone with the names of that service alone.
-func (z *Zone) only(c Container, s swarm.AssignedService) *Zone {
-	on := map[swarm.NetworkID]bool{}
-	for _, a := range c.Addresses {
-		on[a.Network] = true
-	}
-	its := &Zone{names: new(Zone).names.Fork(), owners: new(Zone).owners.Fork(), six: z.six}
-	its.addService(c, on, s)
-	return its
-}
-
-// addService adds a service's names, if it is on one of the networks.
-func (z *Zone) addService(c Container, on map[swarm.NetworkID]bool, s swarm.AssignedService) {
-	if !reachable(on, s) {
-		return
-	}
+// addService adds the names of a service and of the given tasks.
+func (z *Zone) addService(c Container, on map[swarm.NetworkID]bool, s swarm.AssignedService, tasks taskSet) {
 	service, stack := strings.ToLower(s.ID.Name()), strings.ToLower(string(s.ID.Stack()))
 	plain, alias := ownService, ownAlias
 	if s.ID.Stack() != c.Service.Stack() {
 		plain, alias = otherService, otherAlias
 	}
 
-	each := &answer{addresses: z.addTasks(c, s, plain), ttl: taskTTL}
+	z.addTasks(c, s, tasks, plain)
+	each := &answer{ttl: taskTTL}
 	for _, b := range s.Backends {
+		each.addresses = append(each.addresses, z.shared(c, b.Addresses)...)
 		if each.all == nil {
 			each.all = slices.Clip(b.Addresses) // most services have one task
 		} else {
@@ -219,28 +227,27 @@ func (z *Zone) addService(c Container, on map[swarm.NetworkID]bool, s swarm.Assi
 	}
 }
 
-// addTasks adds the names of the service's tasks, and returns the addresses of its backends.
-func (z *Zone) addTasks(c Container, s swarm.AssignedService, plain rank) []netip.Addr {
-	var all []netip.Addr
-	backends := make(map[swarm.TaskID]bool, len(s.Backends)) // starting tasks can be in both lists
+// addTasks adds the names of the given tasks of a service.
+func (z *Zone) addTasks(c Container, s swarm.AssignedService, tasks taskSet, plain rank) {
+	backends := map[swarm.TaskID]bool{} // starting tasks can be in both lists
 	for _, b := range s.Backends {
-		backends[b.Task] = true
-		all = append(all, z.addTask(c, s, b, plain, hostname)...)
+		if tasks.has(b.Task) {
+			backends[b.Task] = true
+			z.addTask(c, s, b, plain, hostname)
+		}
 	}
 	for _, b := range s.Named {
-		if !backends[b.Task] {
+		if tasks.has(b.Task) && !backends[b.Task] {
 			z.addTask(c, s, b, plain, unlistedHostname)
 		}
 	}
-	return all
 }
 
-// addTask adds the names of one task, with the given ranks for its slot and its hostname, and returns
-// its addresses.
-func (z *Zone) addTask(c Container, s swarm.AssignedService, b swarm.Backend, slotRank, hostnameRank rank) []netip.Addr {
+// addTask adds the names of one task, with the given ranks for its slot and its hostname.
+func (z *Zone) addTask(c Container, s swarm.AssignedService, b swarm.Backend, slotRank, hostnameRank rank) {
 	own := z.shared(c, b.Addresses)
 	if len(own) == 0 {
-		return nil
+		return
 	}
 	one := &answer{addresses: own, all: b.Addresses, ttl: taskTTL}
 	add := func(name string, r rank) { z.add(name, meaning{one, r, s.ID}) }
@@ -255,7 +262,6 @@ func (z *Zone) addTask(c Container, s swarm.AssignedService, b swarm.Backend, sl
 	if b.Hostname != "" {
 		add(strings.ToLower(b.Hostname), hostnameRank)
 	}
-	return own
 }
 
 // hold notes who has the addresses that the endpoint can meet.
@@ -267,7 +273,7 @@ func (z *Zone) hold(c Container, addresses []swarm.Address, by owner) {
 		if ip, err := netip.ParseAddr(a.IP); err == nil {
 			z.owners.Set(ip, by)
 		}
-		if six := z.six[a.Network].Address(a); six.IsValid() {
+		if six := z.ipv6(a); six.IsValid() {
 			z.owners.Set(six, by)
 		}
 	}
@@ -387,12 +393,20 @@ func (z *Zone) shared(c Container, addresses []swarm.Address) []netip.Addr {
 			if ip, err := netip.ParseAddr(a.IP); err == nil && !four.IsValid() {
 				four = ip
 			}
-			if ip := z.six[a.Network].Address(a); !six.IsValid() {
+			if ip := z.ipv6(a); !six.IsValid() {
 				six = ip
 			}
 		}
 	}
 	return slices.DeleteFunc([]netip.Addr{four, six}, func(ip netip.Addr) bool { return !ip.IsValid() })
+}
+
+// ipv6 returns the IPv6 address that goes with a, or the zero Addr if its network has none.
+func (z *Zone) ipv6(a swarm.Address) netip.Addr {
+	if six, enabled := z.six[a.Network]; enabled {
+		return six.Address(a)
+	}
+	return netip.Addr{}
 }
 
 // owns reports whether the address is on one of the zone's networks.

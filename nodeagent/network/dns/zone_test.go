@@ -34,6 +34,17 @@ func TestAZoneIsTheSameWhateverCameBefore(t *testing.T) {
 	})
 }
 
+func TestANewReplicaKeepsTheRecordsOfTheOthers(t *testing.T) {
+	c := Container{Service: "shop/client", Addresses: onShop(9)}
+	networks, two := webShop(2)
+	_, three := webShop(3)
+	before := newZone(c, networks, two)
+	after := before.Next(c, networks, three, new(Changes))
+	if before.meanings("web.1")[0].answer != after.meanings("web.1")[0].answer {
+		t.Error("the record of web.1 was computed again")
+	}
+}
+
 // webShop is a network with a service web that has that many replicas.
 func webShop(replicas int) ([]swarm.AssignedNetwork, []swarm.AssignedService) {
 	web := swarm.AssignedService{ID: "shop/web", Mode: swarm.VIP, VIPs: onShop(2)}
@@ -52,8 +63,20 @@ func changeAService(t *rapid.T, services map[swarm.ServiceID]swarm.AssignedServi
 	n := rapid.IntRange(0, 5).Draw(t, "service")
 	id := swarm.ServiceID([]string{"shop/web", "blog/web", "shop/db", "mail/db", "mail/web", "blog/api"}[n])
 	s := swarm.AssignedService{ID: id, Mode: swarm.VIP, VIPs: onShop(10 + n)}
-	for slot := range rapid.IntRange(0, 4).Draw(t, "replicas") {
-		s.Backends = append(s.Backends, swarm.Backend{Task: swarm.TaskID(fmt.Sprintf("%s.%d.a", id, slot+1)), Slot: slot + 1, Addresses: onShop(100 + 10*n + slot)})
+	for i := range rapid.IntRange(0, 4).Draw(t, "tasks") {
+		slot := i/2 + 1
+		b := swarm.Backend{Task: swarm.TaskID(fmt.Sprintf("%s.%d.a%d", id, slot, i)), Slot: slot}
+		b.Addresses = onShop(100 + 10*n + rapid.SampledFrom([]int{i, 9}).Draw(t, "address"))
+		b.Hostname = rapid.SampledFrom([]string{"", "db"}).Draw(t, "hostname")
+		if rapid.Bool().Draw(t, "backend") {
+			s.Backends = append(s.Backends, b)
+		}
+		if rapid.Bool().Draw(t, "named") {
+			s.Named = append(s.Named, b)
+		}
+	}
+	if rapid.IntRange(0, 3).Draw(t, "ports") == 3 {
+		s.PortNames = make([]swarm.PortName, 1)
 	}
 	if rapid.Bool().Draw(t, "alias") {
 		s.Aliases = []swarm.Alias{{Network: "shop/default", Name: "db"}}
