@@ -3,6 +3,7 @@ package network
 import (
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/nodeagent/network/dns"
 	"github.com/gitswarm/gitswarm/nodeagent/network/nft"
@@ -25,7 +26,10 @@ func (b *spread) next(f family, e Endpoint, services []swarm.AssignedService, pl
 		return newSpread(f, e, services, plans)
 	}
 	gone, come := t.Of(b.services, services)
-	if len(gone)+len(come) == 0 {
+	reachable := func(s swarm.AssignedService) bool {
+		return slices.ContainsFunc(s.VIPs, func(vip swarm.Address) bool { return onNetwork(e, vip.Network) })
+	}
+	if !slices.ContainsFunc(gone, reachable) && !slices.ContainsFunc(come, reachable) {
 		b.services = services
 		return b
 	}

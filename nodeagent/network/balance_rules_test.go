@@ -61,6 +61,32 @@ func TestATableIsTheSameWhateverCameBefore(t *testing.T) {
 	})
 }
 
+func TestAnotherStackDoesNotChangeAContainersLayout(t *testing.T) {
+	t.Parallel()
+	var cfg Config
+	var last layout
+	var first container
+	for i, stack := range []string{"blog", "shop"} {
+		network, service := swarm.NetworkID(stack+"/default"), swarm.ServiceID(stack+"/web")
+		at := func(host int) []swarm.Address {
+			return []swarm.Address{{Network: network, IP: fmt.Sprintf("10.20.%d.%d", i, host)}}
+		}
+		cfg.Networks = append(cfg.Networks, swarm.AssignedNetwork{ID: network, Subnet: fmt.Sprintf("10.20.%d.0/24", i)})
+		cfg.Services = append(cfg.Services, swarm.AssignedService{ID: service, Mode: swarm.VIP, VIPs: at(2)})
+		cfg.Endpoints = append(cfg.Endpoints, Endpoint{Task: swarm.TaskID(service + ".1.a"), Service: service, Addresses: at(3)})
+		if last = lay(names{"gs"}, cfg, underlay{}, 1500, nil, last, new(dns.Changes)); i == 0 {
+			first = last.containers[0]
+		}
+	}
+	now := last.containers[0]
+	if now.inner.Table != first.inner.Table {
+		t.Error("the table was computed again")
+	}
+	if !persistent.Same(now.bridges, first.bridges) {
+		t.Error("the links were computed again")
+	}
+}
+
 func orNone(t *table) *table {
 	if t == nil {
 		return newTable()

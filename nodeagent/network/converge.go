@@ -177,8 +177,12 @@ func (n *Network) diffContainer(s container, p dns.Ports) (inside, outside []cha
 	if have.laid == (laid{s.inner.Table, s.inner.Table6, p}) {
 		return inside, outside
 	}
-	inside = slices.Concat(inside, diffTable(n.names.table(), withResolver(s.inner.Table, p), have.Table), s.inner.staleTable6(n.names.table6(), have))
-	return append(inside, s.inner.diffTable6(n.names.table6(), have)...), outside
+	tables := slices.Concat(diffTable(n.names.table(), withResolver(s.inner.Table, p), have.Table),
+		s.inner.staleTable6(n.names.table6(), have), s.inner.diffTable6(n.names.table6(), have))
+	if len(tables) == 0 { // no need to compare them again until they are re-read or the layout changes
+		have.laid = laid{s.inner.Table, s.inner.Table6, p}
+	}
+	return append(inside, tables...), outside
 }
 
 // resolverOf opens the sockets of the container's resolver, if need be: at the ports of

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -79,11 +78,11 @@ func lay(n names, cfg Config, g underlay, mtu int, host *space, last layout, t *
 	}
 
 	out.plans, out.spreads = plans, map[string]*spread{}
-	same := maps.Equal(plans, last.plans)
 	holders := map[swarm.Address]swarm.TaskID{}
 	callers, internal := newCallerRules(cfg, plans), cfg.internalServices()
 	for _, e := range persistent.Sorted(cfg.Endpoints, func(a, b Endpoint) int { return cmp.Compare(a.Task, b.Task) }) {
 		s, there := last.containerOf(e)
+		same := !slices.ContainsFunc(e.Addresses, func(a swarm.Address) bool { return plans[a.Network] != last.plans[a.Network] })
 		var err error
 		if !there || !same {
 			s, err = layContainer(n, e, plans)

@@ -34,7 +34,7 @@ type space struct {
 	ClosedUplink string // of the host alone, and only observed: see closedUplink
 	CloseWait    int    // likewise: see closeWait
 
-	laid laid // of a container alone: what its tables were made by, if this process made it
+	laid laid // of a container alone: what its tables are known to match
 }
 
 // laid is all that a container's tables depend on.

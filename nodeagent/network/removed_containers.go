@@ -108,6 +108,9 @@ func containerAddrs(cfg Config) map[netip.Addr]swarm.NetworkID {
 	}
 	at := map[netip.Addr]swarm.NetworkID{}
 	add := func(text string, network swarm.NetworkID) {
+		if text == "" {
+			return
+		}
 		ip, err := netip.ParseAddr(text)
 		if _, known := at[ip]; err == nil && (!known || network != "") {
 			at[ip] = network
@@ -116,7 +119,9 @@ func containerAddrs(cfg Config) map[netip.Addr]swarm.NetworkID {
 	on := func(addresses []swarm.Address) {
 		for _, a := range addresses {
 			add(a.IP, a.Network)
-			add(networks[a.Network].IPv6.Address(a).String(), a.Network)
+			if six := networks[a.Network].IPv6; six.Enabled {
+				add(six.Address(a).String(), a.Network)
+			}
 		}
 	}
 	for _, e := range cfg.Endpoints {
