@@ -31,10 +31,11 @@ type observer struct {
 	cluster *lab.Cluster
 	groups  func(*lab.Host) string
 	known   map[string]container // by the path of its control group
+	every   time.Duration        // between two looks
 }
 
 func newObserver(cluster *lab.Cluster, groups func(*lab.Host) string) *observer {
-	return &observer{cluster: cluster, groups: groups, known: make(map[string]container)}
+	return &observer{cluster: cluster, groups: groups, known: make(map[string]container), every: glance}
 }
 
 // look returns the containers that run, by the paths of their control groups.
@@ -91,7 +92,7 @@ func ofVersion(version string) func(container) bool {
 // until looks again and again until what it sees is right, and returns when
 // that was.
 func (o *observer) until(ctx context.Context, claim string, right func(found map[string]container) bool) (time.Time, error) {
-	return harness.AwaitContainers(ctx, claim, glance, patience, o.look, right)
+	return harness.AwaitContainers(ctx, claim, o.every, patience, o.look, right)
 }
 
 // untilRun waits until exactly n containers of a version run, and none of

@@ -24,13 +24,15 @@ func manyStacks(ctx context.Context, out io.Writer, o options) (err error) {
 		return err
 	}
 	s.cluster = s.ours.cluster
+	s.ours.every = 10 * glance // a look at hundreds of containers takes CPU time from the cluster
 	if err := s.ours.form(ctx); err != nil {
 		return err
 	}
 	if err := s.ours.whole(ctx, s.cluster.Hosts[0]); err != nil {
 		return err
 	}
-	if _, err := s.deployStacks(ctx, 1, managers); err != nil { // every node pulls the image
+	_, remove, err := s.deployStacks(ctx, 1, managers) // every node pulls the image
+	if err != nil {
 		return err
 	}
 
@@ -42,9 +44,12 @@ func manyStacks(ctx context.Context, out io.Writer, o options) (err error) {
 	for round := range o.rounds {
 		for i := range turns {
 			turn := turns[(round+i)%len(turns)]
+			if err := remove(); err != nil {
+				return fmt.Errorf("scale to zero: %w%s", err, s.lastWords())
+			}
 			note("%d stacks of %d replicas, round %d of %d", turn.stacks, turn.replicas, round+1, o.rounds)
-			took, err := s.deployStacks(ctx, turn.stacks, turn.replicas)
-			if err != nil {
+			var took time.Duration
+			if took, remove, err = s.deployStacks(ctx, turn.stacks, turn.replicas); err != nil {
 				return fmt.Errorf("deploy %d stacks: %w%s", turn.stacks, err, s.lastWords())
 			}
 			turn.samples.Add(took)
@@ -58,9 +63,9 @@ func manyStacks(ctx context.Context, out io.Writer, o options) (err error) {
 	return nil
 }
 
-// deployStacks pushes new stacks, returns how long it took until all their containers ran, and
-// scales them to zero.
-func (s *stage) deployStacks(ctx context.Context, stacks, replicas int) (time.Duration, error) {
+// deployStacks pushes new stacks. It returns how long it took until all their containers ran, and a
+// function that scales them to zero.
+func (s *stage) deployStacks(ctx context.Context, stacks, replicas int) (time.Duration, func() error, error) {
 	repo, prefix := s.ours.side.(*gitswarm).repo, s.name()
 	networks := ""
 	if replicas > 1 { // a default subnet has only 254 addresses
@@ -96,9 +101,8 @@ func (s *stage) deployStacks(ctx context.Context, stacks, replicas int) (time.Du
 		return over.Sub(began), errors.Join(err, <-done)
 	}
 	took, err := deploy(replicas)
-	if err != nil {
-		return 0, err
-	}
-	_, err = deploy(0)
-	return took, err
+	return took, func() error {
+		_, err := deploy(0)
+		return err
+	}, err
 }
