@@ -276,6 +276,7 @@ func (d *Dispatcher) refresh(ctx context.Context, view *store.View, touched stor
 	}
 	d.reportDrained()
 	if len(d.stacks.draining) > 0 {
+		d.flushBatches()
 		d.reportSoon()
 	}
 	select {
@@ -371,15 +372,19 @@ func (d *Dispatcher) markChanged(stack swarm.StackName, whom affected) {
 			}
 		}
 	}
+	mark := (*session).markChanged
+	if whom.batched {
+		mark = (*session).markBatched
+	}
 	if whom.allNodes {
 		for _, s := range d.sessions {
-			s.markChanged(stack)
+			mark(s, stack)
 		}
 		return
 	}
 	for node := range whom.nodes {
 		if s := d.sessions[node]; s != nil {
-			s.markChanged(stack)
+			mark(s, stack)
 		}
 	}
 }

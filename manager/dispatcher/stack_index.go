@@ -34,16 +34,21 @@ type affected struct {
 	allNodes bool
 	nodes    map[swarm.NodeID]bool
 	moved    map[swarm.NodeID]map[swarm.StackName]bool // nodes that joined or left a network, with the stacks that use it
+	batched  bool                                      // see canBatch
 }
 
 // replace updates the index entry of a stack. It returns the nodes that the old or the new entry
 // affects, or no nodes if nothing changed.
 func (b *stackIndex) replace(stack swarm.StackName, s stackParts) affected {
 	old, had := b.parts[stack]
-	if had && reflect.DeepEqual(old, s) {
+	rest := s
+	rest.services = old.services // DeepEqual skips identical slices
+	onlyServices := had && reflect.DeepEqual(old, rest)
+	if onlyServices && reflect.DeepEqual(old.services, s.services) {
 		return affected{}
 	}
 	c := affected{nodes: make(map[swarm.NodeID]bool), moved: make(map[swarm.NodeID]map[swarm.StackName]bool)}
+	c.batched = onlyServices && canBatch(old.services, s.services)
 	b.addAffected(&c, old)
 	b.remove(stack, old)
 	if len(s.tasks) > 0 || len(s.services) > 0 || len(s.networks) > 0 {
