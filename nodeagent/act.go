@@ -144,15 +144,10 @@ func (a *Agent) pullDirectory(ctx context.Context, root swarm.Digest) error {
 }
 
 func (w *worker) pull(ctx context.Context, spec swarm.TaskSpec) error {
-	release, err := w.agent.pulls.take(ctx, string(spec.Manifest))
-	if err != nil {
-		return err
-	}
-	defer release()
 	access := func(ctx context.Context) swarm.RegistryAccess {
 		return w.agent.registry(ctx, swarm.RegistryOf(spec.Image))
 	}
-	return w.agent.runtime.PullBy(ctx, access, spec.Image, spec.Manifest, w.pulled)
+	return w.agent.pullImage(ctx, access, spec.Image, spec.Manifest, w.pulled)
 }
 
 // pulled reports progress, at most twice a second.

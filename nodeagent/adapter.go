@@ -78,6 +78,7 @@ func (m minimal) StopForShutdown(ctx context.Context, task swarm.TaskID, signal 
 	return m.base.Stop(ctx, task, signal, grace)
 }
 
+func (minimal) UseImage(context.Context, string, swarm.Digest) (bool, error)    { return false, nil }
 func (minimal) ForgetRetired(time.Time) error                                   { return nil }
 func (minimal) SweepDirectories(map[swarm.Digest]bool, time.Time) error         { return nil }
 func (minimal) HostOOMKills() int                                               { return 0 }

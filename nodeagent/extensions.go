@@ -17,6 +17,7 @@ import (
 // containerExtras pulls with the cluster's credentials, reloads files and sets aside deleted volumes.
 type containerExtras interface {
 	PullBy(ctx context.Context, access func(context.Context) swarm.RegistryAccess, image string, manifest swarm.Digest, progress func(percent int)) error
+	UseImage(ctx context.Context, image string, manifest swarm.Digest) (present bool, err error)
 	Reload(ctx context.Context, task swarm.TaskID, files []swarm.File, contents map[swarm.Digest][]byte, signal string) error
 	RetireVolume(context.Context, swarm.VolumeID) error // removes one, and sets aside what it held; again is not an error
 	ForgetRetired(before time.Time) error               // removes what was set aside before then

@@ -29,12 +29,23 @@ func (a *Agent) registry(ctx context.Context, host string) swarm.RegistryAccess 
 
 // pull fetches an image that a task of this node will need.
 func (a *Agent) pull(ctx context.Context, request *swarm.PullRequest) (pulled bool, err error) {
-	release, err := a.pulls.take(ctx, string(request.Manifest))
+	access := func(context.Context) swarm.RegistryAccess { return request.Access }
+	err = a.pullImage(ctx, access, request.Image, request.Manifest, func(int) {})
+	return err == nil, err
+}
+
+// pullImage limits the number of concurrent pulls. An image that is present does not wait for them,
+// or slow downloads would keep crashed replicas of other services from restarting.
+func (a *Agent) pullImage(ctx context.Context, access func(context.Context) swarm.RegistryAccess,
+	image string, manifest swarm.Digest, progress func(percent int),
+) error {
+	if present, err := a.runtime.UseImage(ctx, image, manifest); present || err != nil {
+		return err
+	}
+	release, err := a.pulls.take(ctx, string(manifest))
 	if err != nil {
-		return false, err
+		return err
 	}
 	defer release()
-	access := func(context.Context) swarm.RegistryAccess { return request.Access }
-	err = a.runtime.PullBy(ctx, access, request.Image, request.Manifest, func(int) {})
-	return err == nil, err
+	return a.runtime.PullBy(ctx, access, image, manifest, progress)
 }

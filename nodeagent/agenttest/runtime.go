@@ -22,6 +22,7 @@ import (
 type Behaviour struct {
 	Pull      time.Duration // how long its image takes
 	PullError error
+	Present   bool // its image needs no pull
 	Create    error
 	Creating  time.Duration // how long Create takes
 	Start     error
@@ -112,6 +113,11 @@ func (r *Runtime) tell(format string, args ...any) {
 // PullBy is Pull: there is no registry to reach.
 func (r *Runtime) PullBy(ctx context.Context, _ func(context.Context) swarm.RegistryAccess, image string, manifest swarm.Digest, progress func(int)) error {
 	return r.Pull(ctx, image, manifest, progress)
+}
+
+// UseImage returns the Present field that Images has for the image.
+func (r *Runtime) UseImage(_ context.Context, image string, _ swarm.Digest) (bool, error) {
+	return r.Images != nil && r.Images(image).Present, nil
 }
 
 // Pull takes as long as Images says.

@@ -51,21 +51,31 @@ func (s *imageStore) Pull(ctx context.Context, image string, manifest swarm.Dige
 // never go back. Callers that ask for the same image share one transfer, which
 // ends when the last of them gives up.
 func (s *imageStore) PullBy(ctx context.Context, access func(context.Context) swarm.RegistryAccess, image string, manifest swarm.Digest, progress func(percent int)) error {
-	ctx = s.namespaced(ctx)
 	name, err := imageName(image, manifest)
 	if err != nil {
 		return err
 	}
-	s.reserve(name)
-	if ok, err := s.present(ctx, name); err != nil {
+	if present, err := s.UseImage(ctx, image, manifest); present || err != nil {
 		return err
-	} else if ok {
-		return s.markUsed(ctx, name)
 	}
 
-	p := s.joinPull(ctx, access, name)
+	p := s.joinPull(s.namespaced(ctx), access, name)
 	defer s.leavePull(name, p)
 	return p.wait(ctx, progress)
+}
+
+// UseImage is PullBy without the transfer. It reports whether the image is present and unpacked.
+func (s *imageStore) UseImage(ctx context.Context, image string, manifest swarm.Digest) (present bool, err error) {
+	ctx = s.namespaced(ctx)
+	name, err := imageName(image, manifest)
+	if err != nil {
+		return false, err
+	}
+	s.reserve(name)
+	if present, err = s.present(ctx, name); !present {
+		return false, err
+	}
+	return true, s.markUsed(ctx, name)
 }
 
 // joinPull starts the transfer, or joins the one that runs.
