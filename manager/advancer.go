@@ -29,6 +29,9 @@ type advancer struct {
 	storesSlots bool // all managers support swarm.ReplicaLevel
 }
 
+// saturationRecheck is how often the leader checks whether the rollouts that delay others are stuck.
+const saturationRecheck = 2 * time.Second
+
 func newAdvancer(renderer *renderer) *advancer {
 	queue := turns.New()
 	queue.Saturated = renderer.placer.Saturated
@@ -52,6 +55,7 @@ func (a *advancer) reconcile(ctx context.Context, r controller.Request) (requeue
 	if !a.storesSlots && a.store.Speaks(swarm.ReplicaLevel) { // the last manager was upgraded
 		a.storesSlots, r.Changes.Everything = true, true
 	}
+	saturated := a.placer.Saturated()
 	for _, batch := range a.queue.Next(a.store.View(), r.Changes, a.store.Now()) {
 		if a.queue.OnlyWaits(batch[0]) && a.placer.Queued(batch[0]) {
 			continue // skipping keeps a long queue cheap
@@ -62,6 +66,9 @@ func (a *advancer) reconcile(ctx context.Context, r controller.Request) (requeue
 	}
 	controller.Report(ctx, "unused networks", a.dropUnusedNetworks(ctx)) // the next pass retries
 	requeueAt, _ = a.queue.Deadlines.Next()
+	if recheck := a.store.Now().Add(saturationRecheck); saturated && (requeueAt.IsZero() || recheck.Before(requeueAt)) {
+		requeueAt = recheck
+	}
 	if a.queue.Unfinished() {
 		requeueAt = a.store.Now()
 	}

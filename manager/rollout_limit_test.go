@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -45,6 +46,30 @@ func TestStacksWaitForStartingTasksButNotForMonitoredOnes(t *testing.T) {
 		s.untilPhases(map[swarm.Phase]int{swarm.PhaseProgressing: 8, swarm.PhaseWaiting: 12})
 	})
 	s.untilPhases(map[swarm.Phase]int{swarm.PhaseProgressing: 20})
+}
+
+func TestStuckRolloutsDoNotStarveOthers(t *testing.T) {
+	s := newSite(t)
+	s.image("1")
+	s.set("n1", "", func(n *swarm.Node) { n.Description.Resources.NanoCPUs = 2e9 })
+	s.withAgentPaused(func() {
+		s.pushStacks(20, web("1", ""))
+		s.untilPhases(map[swarm.Phase]int{swarm.PhaseProgressing: 8, swarm.PhaseWaiting: 12})
+		var report store.ReportStatus
+		s.until("eight placed tasks", func(view *store.View) bool {
+			report.Tasks = nil
+			for _, task := range view.TasksOn("n1") {
+				report.Tasks = append(report.Tasks, store.TaskReport{Task: task.ID, Status: swarm.TaskStatus{State: swarm.TaskStarting}})
+			}
+			return len(report.Tasks) == 8
+		})
+		s.propose(store.Command{ReportStatus: &report})
+
+		// The cluster's clock skips most of the minute. Nothing is written when the rest has passed.
+		_, err := s.config.Store.Propose(s.Context(), store.Command{At: time.Now().Add(59 * time.Second), ReportStatus: &report})
+		must(t, err)
+		s.untilPhases(map[swarm.Phase]int{swarm.PhaseProgressing: 8 + placement.MaxRolling, swarm.PhaseWaiting: 12 - placement.MaxRolling})
+	})
 }
 
 func TestLargeStacksDoNotRollOutOneByOne(t *testing.T) {

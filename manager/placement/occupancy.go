@@ -30,8 +30,8 @@ type occupancy struct {
 	rolling  map[swarm.StackName]bool                     // stacks whose rollout is replacing tasks
 	previews map[swarm.StackName]bool                     // preview stacks, whose tasks can be preempted
 
-	inFlight   map[swarm.StackName][]swarm.NodeID // the node of each task of a rolling stack for which isInFlight holds
-	inFlightOn map[swarm.NodeID]int               // number of those tasks
+	inFlight   map[swarm.StackName]flight // rolling stacks that have tasks in flight
+	inFlightOn map[swarm.NodeID]int       // number of those tasks
 }
 
 func newOccupancy(s *store.Store, claims func(*store.View, swarm.Task) *swarm.Claims) *occupancy {
@@ -162,7 +162,7 @@ func (o *occupancy) rebuild(view *store.View) {
 	o.uses = make(map[swarm.StackName]map[swarm.NetworkID]bool)
 	o.rolling = make(map[swarm.StackName]bool)
 	o.previews = make(map[swarm.StackName]bool)
-	o.inFlight, o.inFlightOn = make(map[swarm.StackName][]swarm.NodeID), make(map[swarm.NodeID]int)
+	o.inFlight, o.inFlightOn = make(map[swarm.StackName]flight), make(map[swarm.NodeID]int)
 	o.nodes = view.Nodes()
 	for _, node := range o.nodes {
 		o.cluster.PutNode(node)

@@ -3,6 +3,7 @@ package placement
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -19,6 +20,10 @@ const (
 	// maxStarts caps that number at twice what an agent pulls or starts at once. Further tasks would
 	// wait on the node, where their progress deadlines run.
 	maxStarts = 16
+
+	// slowStart is how long a container may run without becoming healthy, or a job without completing,
+	// before it is more likely to be stuck or waiting than to be starting.
+	slowStart = time.Minute
 )
 
 const (
@@ -26,7 +31,18 @@ const (
 	reasonCrowded   = "other stacks are rolling out, and no node has room for a new replica next to the old one"
 )
 
-// Saturated reports whether the rollouts in progress keep further ones from beginning.
+// flight describes the tasks of one rollout for which isInFlight holds.
+type flight struct {
+	nodes     []swarm.NodeID // one entry per task
+	lastStart time.Time      // of their containers
+	active    bool           // one of them is not running yet, or is a healthy replica
+}
+
+// stuck reports whether the rollout only waits for containers that started long ago.
+func (f flight) stuck(now time.Time) bool { return !f.active && now.Sub(f.lastStart) >= slowStart }
+
+// Saturated reports whether the rollouts in progress keep further ones from beginning. That can end
+// without a change to the store, when a rollout turns out to be stuck.
 func (p *Placer) Saturated() bool { return p.occupancy.saturated("") }
 
 // Queued reports whether a waiting stack must keep waiting for other rollouts. It is much cheaper
@@ -46,14 +62,21 @@ func (p *Placer) setCrowded(stack swarm.StackName, crowded bool) {
 	}
 }
 
-// saturated reports whether MaxRolling stacks other than except have tasks in flight, and a ready
-// node has as many as it can take. Any node counts, because all waiting stacks may be bound to it.
+// saturated reports whether MaxRolling stacks other than except have tasks in flight and are not
+// stuck, and a ready node has as many tasks as it can take. Any node counts, because all waiting
+// stacks may be bound to it.
 func (o *occupancy) saturated(except swarm.StackName) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
 	o.catchUp()
-	if len(o.inFlight)-number(o.inFlight[except] != nil) < MaxRolling {
+	moving, now := 0, o.store.Now()
+	for stack, f := range o.inFlight {
+		if moving += number(stack != except && !f.stuck(now)); moving == MaxRolling {
+			break
+		}
+	}
+	if moving < MaxRolling {
 		return false
 	}
 	for id, tasks := range o.inFlightOn {
@@ -72,7 +95,7 @@ func startCapacity(node swarm.Node) int {
 
 // countInFlight updates the number of tasks that the stack's rollout has in flight on each node.
 func (o *occupancy) countInFlight(view *store.View, stack swarm.StackName) {
-	for _, node := range o.inFlight[stack] {
+	for _, node := range o.inFlight[stack].nodes {
 		if o.inFlightOn[node]--; o.inFlightOn[node] == 0 {
 			delete(o.inFlightOn, node)
 		}
@@ -81,11 +104,21 @@ func (o *occupancy) countInFlight(view *store.View, stack swarm.StackName) {
 	if !o.rolling[stack] {
 		return
 	}
+	var f flight
 	for task := range view.EachTask(stack) {
-		if isInFlight(view, task) {
-			o.inFlight[stack] = append(o.inFlight[stack], task.Node)
-			o.inFlightOn[task.Node]++
+		if !isInFlight(view, task) {
+			continue
 		}
+		f.nodes = append(f.nodes, task.Node)
+		o.inFlightOn[task.Node]++
+		state := task.Status.State
+		f.active = f.active || !state.Running() || state == swarm.TaskHealthy && !task.Job && !task.IsPreStart()
+		if task.Status.Started.After(f.lastStart) {
+			f.lastStart = task.Status.Started
+		}
+	}
+	if len(f.nodes) > 0 {
+		o.inFlight[stack] = f
 	}
 }
 
