@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/gitswarm/gitswarm/nodeagent/runtime/internal/sealed"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -132,12 +133,12 @@ func TestNobodyInAContainerCanWriteThePrograms(t *testing.T) {
 		t.Errorf("writing says %q", out)
 	}
 	t.Log(out)
-	sealed, err := sealedCopy(r.shim)
+	copied, err := sealed.Copy(r.shim)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer sealed.Close()
-	if _, err := sealed.WriteAt([]byte("x"), 0); err == nil {
+	defer copied.Close()
+	if _, err := copied.WriteAt([]byte("x"), 0); err == nil {
 		t.Error("the copy in memory can be written")
 	}
 }

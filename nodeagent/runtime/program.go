@@ -3,10 +3,11 @@ package runtime
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/nodeagent/runtime/internal/sealed"
 )
 
 // openProgram opens a program for processes in containers to be started from. They
@@ -16,7 +17,7 @@ import (
 func openProgram(path string) (*os.File, error) {
 	file, err := openReadOnly(path)
 	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPERM) {
-		file, err = sealedCopy(path)
+		file, err = sealed.Copy(path)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open %s for containers: %w", path, err)
@@ -34,25 +35,4 @@ func openReadOnly(path string) (*os.File, error) {
 		return nil, err
 	}
 	return os.Open(fmt.Sprintf("/proc/self/fd/%d", mount))
-}
-
-func sealedCopy(path string) (*os.File, error) {
-	source, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer source.Close()
-	fd, err := unix.MemfdCreate("gitswarm", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)
-	if err != nil {
-		return nil, err
-	}
-	file := os.NewFile(uintptr(fd), "gitswarm")
-	if _, err = io.Copy(file, source); err == nil {
-		_, err = unix.FcntlInt(file.Fd(), unix.F_ADD_SEALS, unix.F_SEAL_SEAL|unix.F_SEAL_SHRINK|unix.F_SEAL_GROW|unix.F_SEAL_WRITE)
-	}
-	if err != nil {
-		file.Close()
-		return nil, err
-	}
-	return file, nil
 }

@@ -87,7 +87,7 @@ func (c *children) reap() {
 	}
 }
 
-// run runs a program to its end, which comes soon once ctx ends. A standard file
+// run runs the OCI runtime to its end, which comes soon once ctx ends. A standard file
 // that is nil is empty.
 func (c *children) run(ctx context.Context, path string, arguments []string, stdio [3]*os.File) (code int, err error) {
 	attr := &syscall.ProcAttr{Env: os.Environ(), Sys: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}}
@@ -99,7 +99,7 @@ func (c *children) run(ctx context.Context, path string, arguments []string, std
 	}
 
 	c.mu.Lock() // so that its end is not taken before it is waited for
-	pid, err := syscall.ForkExec(path, append([]string{path}, arguments...), attr)
+	pid, err := forkExecRunner(path, append([]string{path}, arguments...), attr)
 	if err != nil {
 		c.mu.Unlock()
 		return 0, err
