@@ -14,8 +14,10 @@ import (
 	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/containerd/v2/core/content"
 	"github.com/containerd/containerd/v2/core/mount"
+	"github.com/containerd/containerd/v2/core/snapshots"
 	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
+	"github.com/moby/locker"
 	"github.com/opencontainers/image-spec/identity"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/sys/unix"
@@ -37,7 +39,8 @@ type imageStore struct {
 	client *client.Client
 	busy   retryafter.Hosts // registries that ask for time
 
-	transfers imageTransfers
+	transfers  imageTransfers
+	inspecting locker.Locker // by image name; taken before mu
 
 	mu     *sync.Mutex // the Runtime's, which drops images that are gone
 	images map[string]*image
@@ -79,6 +82,8 @@ func imageName(name string, manifest swarm.Digest) (string, error) {
 // image finds a pulled image. What it found once it remembers: an image never
 // changes under its digest.
 func (s *imageStore) image(ctx context.Context, name string) (*image, error) {
+	s.inspecting.Lock(name)                          // replicas start together, and one inspection serves all
+	defer func() { _ = s.inspecting.Unlock(name) }() // fails only for a name that is not locked
 	s.mu.Lock()
 	known := s.images[name]
 	s.mu.Unlock()
@@ -137,19 +142,15 @@ func (s *imageStore) inspect(ctx context.Context, found client.Image) (*image, e
 
 // viewImage mounts the image read-only while f runs.
 func (s *imageStore) viewImage(ctx context.Context, im *image, f func(root *os.File) error) error {
-	ctx, release, err := s.client.WithLease(ctx)
-	if err != nil {
-		return fmt.Errorf("mount image: %w", err)
-	}
-	defer func() { _ = release(context.WithoutCancel(ctx)) }() // it expires by itself
-
-	snapshots := s.client.SnapshotService(snapshotter)
+	ctx = s.namespaced(ctx)
+	service := s.client.SnapshotService(snapshotter)
 	key := "view-" + chance()
-	mounts, err := snapshots.View(ctx, key, im.top)
+	keep := snapshots.WithLabels(map[string]string{"containerd.io/gc.root": "view"}) // a lease would cost two more transactions
+	mounts, err := service.View(ctx, key, im.top, keep)
 	if err != nil {
 		return fmt.Errorf("mount image: %w", err)
 	}
-	defer func() { _ = snapshots.Remove(context.WithoutCancel(ctx), key) }() // the next Open removes what is left
+	defer func() { _ = service.Remove(context.WithoutCancel(ctx), key) }() // the next Open removes what is left
 
 	return mount.WithReadonlyTempMount(ctx, mounts, func(path string) error {
 		root, err := os.Open(path)
