@@ -11,10 +11,12 @@ import (
 	"sync"
 	"time"
 
+	tasks "github.com/containerd/containerd/api/services/tasks/v1"
 	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/containerd/v2/core/containers"
-	"github.com/containerd/containerd/v2/pkg/cio"
+	"github.com/containerd/containerd/v2/core/mount"
 	"github.com/containerd/errdefs"
+	"github.com/containerd/errdefs/pkg/errgrpc"
 	"github.com/containerd/typeurl/v2"
 	"github.com/moby/sys/signal"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
@@ -171,16 +173,17 @@ func (r *Runtime) create(ctx context.Context, t *task, c Container) error {
 	if err := r.redactProcess(b, spec); err != nil {
 		return err
 	}
-	container, err := r.record(ctx, b, im, spec)
+	address, abandon, err := r.launch(b.id) // the shim starts up while containerd waits for the disk
 	if err != nil {
+		return err
+	}
+	container, root, err := r.record(ctx, b, im, spec)
+	if err != nil {
+		abandon()
 		return err
 	}
 	r.logs.Track(b.logOrigin, r.logDir(b.id))
-	shim, abandon, err := r.launch(b.id)
-	if err != nil {
-		return err
-	}
-	created, err := container.NewTask(ctx, r.output(b), shim)
+	created, err := r.newTask(ctx, container, b, root, address)
 	if err != nil {
 		abandon()
 		return judgeRunc("create", err)
@@ -237,10 +240,10 @@ func (r *Runtime) plan(ctx context.Context, t *task, c Container) (*blueprint, *
 // record writes containerd's record of the container, and then makes its
 // snapshot, which the record keeps from being collected as garbage. The client's
 // own way is a lease, whose end has containerd look for garbage.
-func (r *Runtime) record(ctx context.Context, b *blueprint, im *image, spec *specs.Spec) (client.Container, error) {
+func (r *Runtime) record(ctx context.Context, b *blueprint, im *image, spec *specs.Spec) (_ client.Container, root []mount.Mount, _ error) {
 	description, err := typeurl.MarshalAnyToProto(spec)
 	if err != nil {
-		return nil, environmentError("encode OCI spec: %w", err)
+		return nil, nil, environmentError("encode OCI spec: %w", err)
 	}
 	_, err = r.client.ContainerService().Create(ctx, containers.Container{
 		ID: b.id, Labels: b.labels(), Image: im.name, Spec: description,
@@ -249,7 +252,7 @@ func (r *Runtime) record(ctx context.Context, b *blueprint, im *image, spec *spe
 	})
 	if err == nil {
 		r.unreserve(im.name)
-		_, err = r.client.SnapshotService(snapshotter).Prepare(ctx, b.id, im.top)
+		root, err = r.client.SnapshotService(snapshotter).Prepare(ctx, b.id, im.top)
 	}
 	if errdefs.IsNotFound(err) { // the image went since it was looked at
 		r.mu.Lock()
@@ -257,9 +260,24 @@ func (r *Runtime) record(ctx context.Context, b *blueprint, im *image, spec *spe
 		r.mu.Unlock()
 	}
 	if err != nil {
-		return nil, judgeRunc("record", err)
+		return nil, nil, judgeRunc("record", err)
 	}
-	return r.client.LoadContainer(ctx, b.id)
+	container, err := r.client.LoadContainer(ctx, b.id)
+	return container, root, err
+}
+
+// newTask hands the container to the shim at address. The client's NewTask would look up root again,
+// read the record three times and decode the spec.
+func (r *Runtime) newTask(ctx context.Context, container client.Container, b *blueprint, root []mount.Mount, address string) (client.Task, error) {
+	work := r.workFor(b).URL().String()
+	_, err := r.client.TaskService().Create(ctx, &tasks.CreateTaskRequest{
+		ContainerID: b.id, Rootfs: mount.ToProto(root), Stdout: work, Terminal: b.Spec.TTY,
+		TaskApiAddress: address, TaskApiVersion: taskVersion,
+	})
+	if err != nil {
+		return nil, errgrpc.ToNative(err)
+	}
+	return container.Task(ctx, nil)
 }
 
 func (b *blueprint) labels() map[string]string {
@@ -283,8 +301,8 @@ func (b *blueprint) labels() map[string]string {
 	return labels
 }
 
-// output sends what the container writes to its log.
-func (r *Runtime) output(b *blueprint) cio.Creator {
+// workFor returns the instructions for the container's shim.
+func (r *Runtime) workFor(b *blueprint) shim.Work {
 	work := shim.Work{
 		Dir: r.dir(b.id), Log: logRetention(b.Spec.Logging, r.config.TaskLog), Stdin: b.Spec.StdinOpen, Cgroup: b.cgroup,
 		HostPID: b.Spec.HostPID || b.Spec.PIDOf != "", Runner: r.runner, Root: r.runcRoot(), Process: r.secretFile(b), Relay: r.relay(b),
@@ -293,11 +311,7 @@ func (r *Runtime) output(b *blueprint) cio.Creator {
 	if b.Spec.Leased {
 		work.Lease = r.leaseFile(b.id)
 	}
-	u := work.URL()
-	if b.Spec.TTY {
-		return cio.TerminalLogURI(u)
-	}
-	return cio.LogURI(u)
+	return work
 }
 
 // Start lets a created container run. Of a container that was started before

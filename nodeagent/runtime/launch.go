@@ -9,7 +9,6 @@ import (
 	"syscall"
 
 	taskapi "github.com/containerd/containerd/api/runtime/task/v3"
-	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/containerd/v2/core/sandbox"
 	"github.com/containerd/containerd/v2/pkg/sys"
 	"github.com/containerd/errdefs"
@@ -40,17 +39,17 @@ func (r *Runtime) group(ctx context.Context) error {
 // launch starts a container's shim, which containerd is then told to connect
 // to. containerd would run a program that starts another one, which costs as
 // much processor time again. abandon ends a shim that got no container.
-func (r *Runtime) launch(cid string) (at client.NewTaskOpts, abandon func(), err error) {
+func (r *Runtime) launch(cid string) (endpoint string, abandon func(), err error) {
 	address := r.socket(cid)
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: address, Net: "unix"})
 	if err != nil {
-		return nil, nil, environmentError("open shim socket: %w", err)
+		return "", nil, environmentError("open shim socket: %w", err)
 	}
 	defer listener.Close()
 	listener.SetUnlinkOnClose(false)
 	file, err := listener.File()
 	if err != nil {
-		return nil, nil, environmentError("open shim socket: %w", err)
+		return "", nil, environmentError("open shim socket: %w", err)
 	}
 	defer file.Close()
 
@@ -59,7 +58,7 @@ func (r *Runtime) launch(cid string) (at client.NewTaskOpts, abandon func(), err
 	cmd.ExtraFiles = []*os.File{file}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // what ends the daemon must not end it
 	if err := cmd.Start(); err != nil {
-		return nil, nil, environmentError("start shim: %w", err)
+		return "", nil, environmentError("start shim: %w", err)
 	}
 	pid := cmd.Process.Pid
 	r.childShims.adopt(pid)
@@ -67,8 +66,7 @@ func (r *Runtime) launch(cid string) (at client.NewTaskOpts, abandon func(), err
 	if err := r.spare(pid); err != nil {
 		r.log.Warn("failed to set the shim's OOM score adjustment", "err", err)
 	}
-	endpoint := client.WithTaskAPIEndpoint("ttrpc+unix://"+address, taskVersion)
-	return endpoint, func() { r.childShims.kill(pid) }, nil
+	return "ttrpc+unix://" + address, func() { r.childShims.kill(pid) }, nil
 }
 
 // stopIdleShim ends the shim at a container's socket unless it has a container. A daemon that
