@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/containerd/containerd/v2/client"
 	"github.com/containerd/containerd/v2/cmd/containerd/server"
 	srvconfig "github.com/containerd/containerd/v2/cmd/containerd/server/config"
 	"github.com/containerd/containerd/v2/version"
@@ -49,7 +50,8 @@ const maxSocketDir = 42
 // embedded is a containerd inside this process.
 type embedded struct {
 	server  *server.Server
-	address string // of its socket
+	address string       // of its socket
+	options []client.Opt // for a client in this process
 }
 
 // embed starts a containerd that keeps its data in dir and its sockets in
@@ -81,7 +83,8 @@ func embed(ctx context.Context, dir, runDir string) (*embedded, error) {
 		return nil, fmt.Errorf("create containerd directories: %w", err)
 	}
 
-	s, err := server.New(ctx, config)
+	var options []client.Opt
+	s, err := server.New(withInProcess(ctx, &options), config)
 	if err != nil {
 		return nil, fmt.Errorf("start containerd: %w", err)
 	}
@@ -89,7 +92,7 @@ func embed(ctx context.Context, dir, runDir string) (*embedded, error) {
 		return nil, fmt.Errorf("start containerd: %w", err)
 	}
 	s.Wait()
-	return &embedded{server: s, address: address}, nil
+	return &embedded{server: s, address: address, options: options}, nil
 }
 
 // removeStale removes the sockets of a daemon that did not end by itself.

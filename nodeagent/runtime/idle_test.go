@@ -14,13 +14,13 @@ import (
 
 // Limits on the daemon's resources for each idle container.
 //
-// The container needs four goroutines, all of them blocked. One waits for the exit, one serves that
-// wait inside containerd, one reads the shim's connection and one reads the shim's log.
+// The container needs three goroutines, all of them blocked. One waits for the exit, one reads the
+// shim's connection and one reads the shim's log.
 //
 // It needs three file descriptors: one for the shim's connection and two that containerd uses for
 // the shim's log.
 const (
-	idleGoroutines = 4
+	idleGoroutines = 3
 	idleFiles      = 3
 )
 

@@ -128,15 +128,15 @@ func Open(ctx context.Context, config Config) (_ *Runtime, err error) {
 		}
 	}()
 
-	address := config.Socket
+	address, options := config.Socket, []client.Opt(nil)
 	if address == "" {
 		bridge(r.ctx, r.log)
 		if r.embedded, err = embed(r.ctx, config.Dir, config.RunDir); err != nil {
 			return nil, err
 		}
-		address = r.embedded.address
+		address, options = r.embedded.address, r.embedded.options
 	}
-	if r.client, err = connect(address, config.Namespace); err != nil {
+	if r.client, err = connect(address, config.Namespace, options...); err != nil {
 		return nil, err
 	}
 	r.imageStore = newImageStore(r.paths, r.client, &r.mu)
@@ -215,14 +215,15 @@ func ownTempMounts(dir string) error {
 	return nil
 }
 
-func connect(address, namespace string) (*client.Client, error) {
+func connect(address, namespace string, options ...client.Opt) (*client.Client, error) {
 	params := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: connectTimeout}
 	params.Backoff.BaseDelay = 50 * time.Millisecond
-	c, err := client.New(address, client.WithDefaultNamespace(namespace), client.WithTimeout(connectTimeout), client.WithExtraDialOpts([]grpc.DialOption{
+	options = append(options, client.WithDefaultNamespace(namespace), client.WithTimeout(connectTimeout), client.WithExtraDialOpts([]grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithConnectParams(params),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(defaults.DefaultMaxRecvMsgSize)),
 	}))
+	c, err := client.New(address, options...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to containerd at %s: %w", address, err)
 	}
