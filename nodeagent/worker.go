@@ -40,6 +40,7 @@ type worker struct {
 	halt     context.CancelFunc // ends the acting verb
 	unprobe  context.CancelFunc // ends the probing; nil while there is none
 	pulledAt time.Time          // when progress was last reported
+	slow     bool               // preparingDelay has passed
 	hooked   bool               // pre_stop has run
 	reloaded time.Time          // when its program last got new files
 	specAt   uint64             // the number of the task's last reload when spec was read
@@ -64,6 +65,7 @@ func (w *worker) run(ctx context.Context) {
 	defer w.probes.Wait()
 	defer end()
 	defer w.stopProbing()
+	defer time.AfterFunc(preparingDelay, w.reportSlowPreparation).Stop()
 	for {
 		verb, status, say := w.decide()
 		if say {
@@ -116,7 +118,8 @@ func (w *worker) decide() (verb converge.Verb, status swarm.TaskStatus, say bool
 	w.seen.Saved = w.want == nil && w.agent.saves.reached(w.gone)
 	status = converge.Status(w.want, w.seen)
 	status.Message = w.secrets.String(status.Message)
-	say = !sameStatus(status, w.seen.Last)
+	quick := status.State == swarm.TaskPreparing && w.seen.Pulled == 0 && !w.slow
+	say = !quick && !sameStatus(status, w.seen.Last)
 	w.seen.Last = status
 	w.seen.Recovering = w.seen.Recovering && (status.Unready || status.State < swarm.TaskHealthy)
 	verb = converge.Step(w.want, w.seen)
@@ -124,6 +127,19 @@ func (w *worker) decide() (verb converge.Verb, status swarm.TaskStatus, say bool
 		w.agent.passes.ask()
 	}
 	return verb, status, say
+}
+
+// preparingDelay is how long a task may be preparing before that is reported. No decision depends on
+// that state, and most tasks leave it too soon to be worth a Raft entry. A pull reports its progress earlier.
+const preparingDelay = 2 * time.Second
+
+func (w *worker) reportSlowPreparation() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.slow = true
+	if w.seen.Last.State == swarm.TaskPreparing {
+		w.agent.outbox.report(w.id, w.seen.Last)
+	}
 }
 
 func sameStatus(a, b swarm.TaskStatus) bool {
