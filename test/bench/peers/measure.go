@@ -120,11 +120,27 @@ func (s *stage) workers(ctx context.Context) error {
 	return err
 }
 
+// warmUp runs one replica on every node of both sides. Docker's engines pulled the image when they
+// started, so without this only gitswarm's first round would include a pull.
+func (s *stage) warmUp(ctx context.Context) error {
+	for _, w := range []*watched{s.ours, s.theirs} {
+		load := workload{name: s.name(), replicas: machines, version: "1"}
+		if _, err := w.with(ctx, load, func() (time.Duration, error) { return 0, nil }); err != nil {
+			return fmt.Errorf("warm up %T: %w", w.side, err)
+		}
+	}
+	time.Sleep(time.Second) // as between rounds
+	return nil
+}
+
 // deploys measures from what a person types to all replicas running.
 func (s *stage) deploys(ctx context.Context, overlay bool) error {
 	network := ""
 	if overlay {
 		network = " on an overlay network"
+	}
+	if err := s.warmUp(ctx); err != nil {
+		return err
 	}
 	for _, n := range []int{10, 50, 100} {
 		what := fmt.Sprintf("deploy %d replicas%s, until all are running", n, network)
