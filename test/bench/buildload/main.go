@@ -1,5 +1,6 @@
 // Command buildload measures the latency of a service while a build on its node exhausts memory,
-// disk or CPU, or hangs. Each build is paired with an equally long period without one.
+// disk or CPU, or hangs. Each build is paired with two equally long periods without one: in the
+// first the node is idle, and in the second a bare loop keeps one CPU busy.
 //
 // It checks that each build fails at its limit and that no request fails, but judges no figure. It
 // needs root. Its temporary directory must be on a disk, not in memory.
@@ -46,12 +47,17 @@ func main() {
 	rounds := flag.Int("rounds", 3, "number of builds of each kind")
 	binary := flag.String("binary", "", "absolute path of the gitswarm binary to measure (default: build it)")
 	only := flag.String("only", "", "measure only the builds whose description contains this text")
+	service := flag.String("workload", "", "measure only the services whose description contains this text")
 	flag.Parse()
+	workloads = slices.DeleteFunc(workloads, func(w workload) bool { return !strings.Contains(w.name, *service) })
 	scenarios = slices.DeleteFunc(scenarios, func(c scenario) bool { return !strings.Contains(c.name, *only) })
 	narrator.Main("buildload", func(ctx context.Context, out io.Writer) error { return run(ctx, out, *rounds, *binary) })
 }
 
 func run(ctx context.Context, out io.Writer, rounds int, binary string) (err error) {
+	if len(scenarios) == 0 || len(workloads) == 0 {
+		return errors.New("-only or -workload matches nothing")
+	}
 	l, err := lab.NewWithBinary(ctx, io.Discard, binary)
 	if err != nil {
 		return err
@@ -73,8 +79,9 @@ func run(ctx context.Context, out io.Writer, rounds int, binary string) (err err
 	fmt.Fprintf(out, "%d rounds, %d cores, load %s at the start; medians (min–max)\n", rounds, runtime.NumCPU(), stats.Load())
 	for _, w := range workloads {
 		fmt.Fprintf(out, "\n%s, %d requests per second:\n\n", w.name, time.Second/w.interval)
-		fmt.Fprintln(out, stats.Row("the build", "requests", "p99 with it", "p99 without", "ratio (goal: at most 1.5)"))
-		fmt.Fprintln(out, "|---|---|---|---|---|")
+		fmt.Fprintln(out, stats.Row("the build", "requests", "p99 with it", "with a bare loop", "with neither",
+			"cost of the build", "cost of the loop", "build / loop (target: at most 1.2)"))
+		fmt.Fprintln(out, "|---|---|---|---|---|---|---|---|")
 		if _, err := s.measure(ctx, w, func() error { return sleep.For(ctx, warmup) }); err != nil {
 			return fmt.Errorf("warm up: %w", err)
 		}
@@ -83,15 +90,13 @@ func run(ctx context.Context, out io.Writer, rounds int, binary string) (err err
 				return fmt.Errorf("measure a build that %s: %w", c.name, err)
 			}
 		}
-		if err := compareBareLoop(ctx, out, s, w, rounds); err != nil {
-			return fmt.Errorf("measure a bare loop: %w", err)
-		}
 	}
 	return nil
 }
 
+// compare prints one row. A cost is a p99 divided by that of the idle node in the same round.
 func compare(ctx context.Context, out io.Writer, s *site, w workload, c scenario, rounds int) error {
-	var with, without stats.Samples
+	var withBuild, withLoop, without stats.Samples
 	requests := 0
 	for range rounds {
 		commit, err := s.startBuild(ctx, c, w.buildDisk)
@@ -108,38 +113,29 @@ func compare(ctx context.Context, out io.Writer, s *site, w workload, c scenario
 		if err != nil {
 			return err
 		}
-		with, without, requests = append(with, p99(loaded)), append(without, p99(quiet)), requests+len(loaded)
+		looping, err := s.measure(ctx, w, func() error { return bareLoop(ctx, took) })
+		if err != nil {
+			return err
+		}
+		withBuild, withLoop, without = append(withBuild, p99(loaded)), append(withLoop, p99(looping)), append(without, p99(quiet))
+		requests += len(loaded)
 	}
-	fmt.Fprintln(out, stats.Row(c.name, fmt.Sprint(requests), with.Text("ms"), without.Text("ms"), with.Over(without).Text("×")))
+	buildCost, loopCost := withBuild.Over(without), withLoop.Over(without)
+	fmt.Fprintln(out, stats.Row(c.name, fmt.Sprint(requests), withBuild.Text("ms"), withLoop.Text("ms"), without.Text("ms"),
+		buildCost.Text("×"), loopCost.Text("×"), buildCost.Over(loopCost).Text("×")))
 	return nil
 }
 
-// compareBareLoop measures what the machine itself adds when one CPU is busy at the lowest priority.
-func compareBareLoop(ctx context.Context, out io.Writer, s *site, w workload, rounds int) error {
-	var p99s [2]stats.Samples // with the loop and without
-	requests := 0
-	for i := range 2 * rounds {
-		period, cancel := context.WithTimeout(ctx, 5*time.Second)
-		latencies, err := s.measure(ctx, w, func() error {
-			if i%2 == 0 {
-				loop := exec.CommandContext(period, "chrt", "--idle", "0",
-					"taskset", "-c", fmt.Sprint(runtime.NumCPU()-1), "sh", "-c", "while :; do :; done")
-				if err := loop.Run(); period.Err() == nil {
-					return fmt.Errorf("the loop ended early: %w", err)
-				}
-			}
-			<-period.Done()
-			return ctx.Err()
-		})
-		if cancel(); err != nil {
-			return err
-		}
-		p99s[i%2], requests = append(p99s[i%2], p99(latencies)), requests+len(latencies)
+// bareLoop keeps the last CPU busy at the lowest priority, which shows what the machine itself adds.
+func bareLoop(ctx context.Context, duration time.Duration) error {
+	period, cancel := context.WithTimeout(ctx, duration)
+	defer cancel()
+	loop := exec.CommandContext(period, "chrt", "--idle", "0",
+		"taskset", "-c", fmt.Sprint(runtime.NumCPU()-1), "sh", "-c", "while :; do :; done")
+	if err := loop.Run(); period.Err() == nil {
+		return fmt.Errorf("the bare loop ended early: %w", err)
 	}
-	with, without := p99s[0], p99s[1]
-	fmt.Fprintln(out, stats.Row("none; a bare loop at idle priority", fmt.Sprint(requests/2),
-		with.Text("ms"), without.Text("ms"), with.Over(without).Text("×")))
-	return nil
+	return ctx.Err()
 }
 
 func p99(latencies stats.Samples) float64 {
