@@ -397,7 +397,7 @@ bench-kv: setup ## the key-value store, paired with a three-node etcd (needs roo
 	go run ./test/bench/kv -rounds $(ROUNDS)
 
 .PHONY: bench-build-isolation
-bench-build-isolation: setup ## a service's p99 with and without builds that exhaust memory, disk or CPU, or hang (needs root; about 6 minutes)
+bench-build-isolation: setup ## a service's p99 next to builds that exhaust memory, disk or CPU, or hang, paired with a bare loop (needs root; about 20 minutes)
 	go run ./test/bench/buildload
 
 .PHONY: bench-images
