@@ -3,6 +3,7 @@ package builds
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -65,6 +66,18 @@ func (c *cgroup) dir(controller string) string {
 func (c *cgroup) file(name string) string {
 	controller, _, _ := strings.Cut(name, ".")
 	return filepath.Join(c.dir(controller), name)
+}
+
+// childFiles returns the paths of a file in the cgroups of the builder and its steps.
+func (c *cgroup) childFiles(name string) (files []string) {
+	dir := filepath.Dir(c.file(name))
+	entries, _ := os.ReadDir(dir) // the controller may be missing
+	for _, entry := range entries {
+		if entry.IsDir() {
+			files = append(files, filepath.Join(dir, entry.Name(), name))
+		}
+	}
+	return files
 }
 
 func (c *cgroup) set(name string, value any) error { return writeValue(c.file(name), value) }
@@ -144,19 +157,21 @@ func (c *cgroup) outOfMemory() bool {
 // nearlyOutOfMemory reports whether memory that cannot be reclaimed leaves almost no page cache. The
 // kernel would then reread the build's programs from the node's disk for a long time before it kills.
 func (c *cgroup) nearlyOutOfMemory(limit int64) bool {
-	stat, prefix := c.file("memory.stat"), "total_"
+	stat, prefix := readKernelFile(c.file("memory.stat")), "total_"
 	if c.unified {
 		prefix = ""
 	}
-	return readValue(stat, prefix+"active_anon ")+readValue(stat, prefix+"inactive_anon ") >= limit/100*97
+	return findValue(stat, prefix+"active_anon ")+findValue(stat, prefix+"inactive_anon ") >= limit/100*97
 }
 
-// outOfPids reads several counters. Older kernels have no peak, and count a refused fork only in the
-// cgroup of the step, which disappears with it.
+// outOfPids needs several counters on older kernels. They have no peak, and count a refused fork only
+// in the cgroup of the step, which disappears with it.
 func (c *cgroup) outOfPids(limit int64) bool {
-	events, _ := filepath.Glob(c.dir("pids") + "/*/pids.events") // the pattern is valid
-	return slices.ContainsFunc(events, func(file string) bool { return readValue(file, "max ") > 0 }) ||
-		max(readValue(c.file("pids.peak"), ""), readValue(c.file("pids.current"), "")) >= limit
+	if peak := readValue(c.file("pids.peak"), ""); peak > 0 {
+		return peak >= limit
+	}
+	refused := func(file string) bool { return readValue(file, "max ") > 0 }
+	return slices.ContainsFunc(c.childFiles("pids.events"), refused) || readValue(c.file("pids.current"), "") >= limit
 }
 
 func (c *cgroup) remove() error {
@@ -211,10 +226,24 @@ func writeValue(path string, value any) error {
 	return errors.Join(err, file.Close())
 }
 
-// readValue returns the number after the first line prefix that matches, or 0 if there is none.
-func readValue(path, prefix string) int64 {
-	text, _ := os.ReadFile(path)
-	for line := range strings.Lines(string(text)) {
+// readKernelFile returns "" if the file cannot be read. It avoids os.Open, which adds the files of
+// cgroups and sysfs to the runtime's poller. They are always ready, so each would wake another thread.
+func readKernelFile(path string) string {
+	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return ""
+	}
+	file := os.NewFile(uintptr(fd), path)
+	defer file.Close()
+	text, _ := io.ReadAll(file)
+	return string(text)
+}
+
+func readValue(path, prefix string) int64 { return findValue(readKernelFile(path), prefix) }
+
+// findValue returns the number after the first line prefix that matches, or 0 if there is none.
+func findValue(text, prefix string) int64 {
+	for line := range strings.Lines(text) {
 		if rest, ok := strings.CutPrefix(line, prefix); ok {
 			word, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
 			n, _ := strconv.ParseInt(word, 10, 64)

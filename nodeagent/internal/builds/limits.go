@@ -25,12 +25,16 @@ const (
 type capacity struct{ memory, freeMemory, disk, freeDisk int64 }
 
 func readCapacity(dir string) capacity {
+	c, info := readDiskCapacity(dir), readKernelFile("/proc/meminfo")
+	c.memory, c.freeMemory = findValue(info, "MemTotal:")<<10, findValue(info, "MemAvailable:")<<10
+	return c
+}
+
+// readDiskCapacity leaves out the memory.
+func readDiskCapacity(dir string) capacity {
 	var stat unix.Statfs_t
 	_ = unix.Statfs(dir, &stat) // an unreadable disk has no room
-	return capacity{
-		memory: readValue("/proc/meminfo", "MemTotal:") << 10, freeMemory: readValue("/proc/meminfo", "MemAvailable:") << 10,
-		disk: int64(stat.Blocks) * stat.Bsize, freeDisk: int64(stat.Bavail) * stat.Bsize,
-	}
+	return capacity{disk: int64(stat.Blocks) * stat.Bsize, freeDisk: int64(stat.Bavail) * stat.Bsize}
 }
 
 // diskReserve is the free space that builds leave for volumes, logs and the Raft log.

@@ -205,6 +205,8 @@ func (s *sandbox) request() buildproto.Request {
 
 // monitor runs until the builder exits. The kernel enforces the limits; monitor ends a build that has
 // hit one, because its steps might otherwise retry forever or ignore the error.
+//
+// It runs at the daemon's priority on any CPU, so each file that it reads adds to the latency of services.
 func (s *sandbox) monitor(cancel context.CancelCauseFunc) {
 	guard := starvationGuard{cgroup: s.cgroup, limit: s.limits.cpus}
 	for !s.process.exitsWithin(monitorInterval) {
@@ -212,7 +214,7 @@ func (s *sandbox) monitor(cancel context.CancelCauseFunc) {
 			cancel(err)
 		}
 		s.throttles.observe(swarm.ThrottledCPU, guard.active, time.Now())
-		if node := readCapacity(s.config.Dir); node.freeDisk < node.diskReserve()/2 { // others have written too
+		if node := readDiskCapacity(s.config.Dir); node.freeDisk < node.diskReserve()/2 { // others have written too
 			cancel(lowDiskFailure())
 			s.process.cmd.Process.Kill()
 		}

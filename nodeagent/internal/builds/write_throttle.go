@@ -27,6 +27,8 @@ const (
 	writtenField = 6
 	flushField   = 15
 	sectorSize   = 512
+
+	diskNameFields = 3 // precede the same fields in /proc/diskstats
 )
 
 // writeThrottle limits a build's write rate while other programs commit to the node's disks. Their
@@ -77,7 +79,7 @@ func (t *writeThrottle) update(now time.Time, flushes int64) {
 // holdsBack reports whether the limit slows the build down. Most builds write less than it allows.
 func (t *writeThrottle) holdsBack(now time.Time) bool {
 	if elapsed := now.Sub(t.measured); elapsed >= flushWindow {
-		written := readDiskStat(deviceFile(t.device, "stat"), writtenField) * sectorSize
+		written := numberAt(readKernelFile(deviceFile(t.device, "stat")), writtenField) * sectorSize
 		t.binding = float64(written-t.written)/elapsed.Seconds() >= 0.8*float64(t.rate)
 		t.measured, t.written = now, written
 	}
@@ -139,8 +141,7 @@ func (c *cgroup) writeLimitFiles() []string {
 		return []string{c.file("io.max")}
 	}
 	const name = "blkio.throttle.write_bps_device"
-	steps, _ := filepath.Glob(filepath.Join(c.dir("blkio"), "*", name)) // the pattern is valid
-	return append(steps, filepath.Join(cgroupRoot, "blkio", name))
+	return append(c.childFiles(name), filepath.Join(cgroupRoot, "blkio", name))
 }
 
 // setWriteLimit removes the limit if rate is 0.
@@ -159,17 +160,15 @@ func setWriteLimit(file, device string, rate int64) {
 // countFlushes returns the number of cache flushes of all disks, which covers LVM, RAID, Btrfs and ZFS
 // without resolving their devices.
 func countFlushes() (total int64) {
-	files, _ := filepath.Glob("/sys/block/*/stat") // the pattern is valid
-	for _, file := range files {
-		total += readDiskStat(file, flushField)
+	for line := range strings.Lines(readKernelFile("/proc/diskstats")) { // partitions count no flushes
+		total += numberAt(line, diskNameFields+flushField)
 	}
 	return total
 }
 
-// readDiskStat returns 0 if the file or the field is missing.
-func readDiskStat(file string, field int) (n int64) {
-	text, _ := os.ReadFile(file)
-	if fields := strings.Fields(string(text)); len(fields) > field {
+// numberAt returns 0 if the field is missing.
+func numberAt(line string, field int) (n int64) {
+	if fields := strings.Fields(line); len(fields) > field {
 		n, _ = strconv.ParseInt(fields[field], 10, 64)
 	}
 	return n

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -112,5 +113,20 @@ func TestFlushesAreCounted(t *testing.T) {
 	}
 	if got := countFlushes() - before; got < busyFlushes {
 		t.Errorf("counted %d of %d flushes", got, busyFlushes)
+	}
+}
+
+// The daemon polls at its own priority, so each read adds to the latency of services.
+func TestFlushesOfAllDisksAreReadAtOnce(t *testing.T) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	reads := func(f func()) int64 {
+		before := readValue("/proc/thread-self/io", "syscr:")
+		f()
+		return readValue("/proc/thread-self/io", "syscr:") - before
+	}
+	oneFile := reads(func() { readKernelFile("/proc/diskstats") })
+	if got := reads(func() { countFlushes() }); got > 2*oneFile { // the file may have grown
+		t.Errorf("counting flushes took %d reads, want about the %d of one file", got, oneFile)
 	}
 }
