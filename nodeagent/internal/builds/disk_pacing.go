@@ -11,11 +11,16 @@ import (
 const (
 	shrinkStep  = 4 << 20
 	shrinkPause = 5 * time.Millisecond
+
+	minRequestKB, maxRequestKB = 128, 1024
+
+	queueTime     = 4 * time.Millisecond // how long the disk may need for a build's requests in flight
+	speedSampleKB = 8 << 10
 )
 
-// queueLimits allow half a MiB in flight. I/O priorities do not apply to writeback, which would
-// otherwise put over 100 MiB ahead of a database's fsync on the node's disk.
-var queueLimits = map[string]int{"nr_requests": 4, "max_sectors_kb": 128}
+// queueLimits allow half a MiB in flight at first. I/O priorities do not apply to writeback, which
+// would otherwise put over 100 MiB ahead of a database's fsync on the node's disk.
+var queueLimits = map[string]int{"nr_requests": 4, "max_sectors_kb": minRequestKB}
 
 // limitQueue applies queueLimits where the kernel allows it. They outlast the use of a loop device,
 // so call restore before releasing it.
@@ -31,6 +36,41 @@ func limitQueue(device string) (restore func()) {
 			_ = writeValue(file, value)
 		}
 	}
+}
+
+// requestSizer enlarges a build's requests as far as the disk completes a queue of them in queueTime.
+// Each request wakes several kernel threads, which run outside the build's priority and CPUs. On a
+// fast disk, the smallest requests keep them busy enough to delay services.
+type requestSizer struct {
+	kb int64
+
+	// The loop device's counters at the start of the sample.
+	writtenKB int64
+	waited    time.Duration // the sum of the requests' latencies
+}
+
+// update takes the loop device's stat file, and reports whether kb has changed. The thresholds are
+// apart because each change stalls the queue.
+func (r *requestSizer) update(stat string, throttled bool) bool {
+	before := r.kb
+	writtenKB := numberAt(stat, writtenField) * sectorSize >> 10
+	waited := time.Duration(numberAt(stat, writeTimeField)) * time.Millisecond
+	switch {
+	case r.kb == 0, throttled:
+		r.kb = minRequestKB
+	case writtenKB-r.writtenKB < speedSampleKB:
+		return false
+	default:
+		fits := (writtenKB - r.writtenKB) * int64(queueTime) / int64(max(waited-r.waited, time.Millisecond))
+		for r.kb < maxRequestKB && fits >= 2*r.kb {
+			r.kb *= 2
+		}
+		for r.kb > minRequestKB && fits < r.kb*3/4 {
+			r.kb /= 2
+		}
+	}
+	r.writtenKB, r.waited = writtenKB, waited
+	return before != 0 && r.kb != before
 }
 
 func deviceFile(device, name string) string {

@@ -24,9 +24,10 @@ const (
 	maxDirtySeconds = 2
 
 	// Fields of a disk's stat file, see Documentation/block/stat.rst in Linux.
-	writtenField = 6
-	flushField   = 15
-	sectorSize   = 512
+	writtenField   = 6
+	writeTimeField = 7
+	flushField     = 15
+	sectorSize     = 512
 
 	diskNameFields = 3 // precede the same fields in /proc/diskstats
 )
@@ -55,10 +56,15 @@ type writeThrottle struct {
 func (t *writeThrottle) run(ctx context.Context, report *throttleReport) {
 	resetDevice(t.cgroup, t.device) // in case a crashed daemon's marker was deleted with its data
 	defer t.lift()
+	var requests requestSizer
 	for ctx.Err() == nil {
 		now := time.Now()
 		t.update(now, countFlushes())
-		report.observe(swarm.ThrottledDisk, t.holdsBack(now), now)
+		stat := readKernelFile(deviceFile(t.device, "stat"))
+		if requests.update(stat, t.limited != nil) {
+			_ = writeValue(deviceFile(t.device, "queue/max_sectors_kb"), requests.kb)
+		}
+		report.observe(swarm.ThrottledDisk, t.holdsBack(now, stat), now)
 		_ = sleep.For(ctx, monitorInterval)
 	}
 }
@@ -77,9 +83,9 @@ func (t *writeThrottle) update(now time.Time, flushes int64) {
 }
 
 // holdsBack reports whether the limit slows the build down. Most builds write less than it allows.
-func (t *writeThrottle) holdsBack(now time.Time) bool {
+func (t *writeThrottle) holdsBack(now time.Time, stat string) bool {
 	if elapsed := now.Sub(t.measured); elapsed >= flushWindow {
-		written := numberAt(readKernelFile(deviceFile(t.device, "stat")), writtenField) * sectorSize
+		written := numberAt(stat, writtenField) * sectorSize
 		t.binding = float64(written-t.written)/elapsed.Seconds() >= 0.8*float64(t.rate)
 		t.measured, t.written = now, written
 	}
