@@ -3,6 +3,7 @@ package consul
 import (
 	"bufio"
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -58,11 +59,17 @@ func (n *host) Do(ctx context.Context, r kv.Request) (kv.Response, error) {
 	}
 }
 
-func (n *host) dial() (net.Conn, error) {
+// pipeConn is an in-memory connection, which cannot be closed in one direction.
+type pipeConn struct{ net.Conn }
+
+func (pipeConn) CloseWrite() error { return errors.ErrUnsupported }
+
+func (n *host) dial() (relay.Conn, error) {
 	n.mu.Lock()
 	socket := n.socket
 	n.mu.Unlock()
-	return socket.Dial(n.t.Context())
+	conn, err := socket.Dial(n.t.Context())
+	return pipeConn{conn}, err
 }
 
 func (n *host) startDaemon() {

@@ -68,8 +68,14 @@ func ReadPreamble(from *bufio.Reader) (Preamble, error) {
 	return Preamble{Task: task, Replayed: replayed != "false"}, nil
 }
 
+// Conn is a connection to the daemon. A half-close signals that the client sends no more.
+type Conn interface {
+	net.Conn
+	CloseWrite() error
+}
+
 // Serve relays a task's connections to the daemon until the listener is closed.
-func Serve(listener net.Listener, task string, dialDaemon func() (net.Conn, error)) {
+func Serve(listener net.Listener, task string, dialDaemon func() (Conn, error)) {
 	slots := make(chan struct{}, maxConns)
 	for {
 		slots <- struct{}{}
@@ -90,26 +96,26 @@ func Serve(listener net.Listener, task string, dialDaemon func() (net.Conn, erro
 }
 
 // link is a connection with cheaper reads and writes. One of each may run at a time.
-type link struct {
+type link[C net.Conn] struct {
 	io.ReadWriter
-	conn net.Conn
+	conn C
 }
 
-func newLink(conn net.Conn) *link { return &link{rawio.For(conn), conn} }
+func newLink[C net.Conn](conn C) *link[C] { return &link[C]{rawio.For(conn), conn} }
 
 // session is one connection of a client, across any number of daemons.
 type session struct {
-	client   *link
+	client   *link[net.Conn]
 	preamble Preamble
-	dial     func() (net.Conn, error)
+	dial     func() (Conn, error)
 
 	// sendMu orders the writes to the daemon. It is separate from mu because such a write blocks while
 	// the daemon does not read, and responses must still get through.
 	sendMu sync.Mutex
 
 	mu         sync.Mutex
-	daemon     *link  // nil until the first connection
-	pending    []byte // what the client has sent since the last response
+	daemon     *link[Conn] // nil until the first connection
+	pending    []byte      // what the client has sent since the last response
 	clientDone bool
 }
 
@@ -149,7 +155,7 @@ func (s *session) state() (pending, clientDone bool) {
 }
 
 // attach sends the pending request to a new daemon, and directs all further bytes there.
-func (s *session) attach(daemon *link, preamble Preamble) {
+func (s *session) attach(daemon *link[Conn], preamble Preamble) {
 	s.sendMu.Lock()
 	defer s.sendMu.Unlock()
 	s.mu.Lock()
@@ -181,18 +187,18 @@ func (s *session) forwardRequests() {
 }
 
 // send ignores errors, because forwardResponses notices a closed connection.
-func send(daemon *link, data []byte, last bool) {
+func send(daemon *link[Conn], data []byte, last bool) {
 	if len(data) > 0 {
 		_, _ = daemon.Write(data)
 	}
-	if half, ok := daemon.conn.(interface{ CloseWrite() error }); ok && last {
-		_ = half.CloseWrite()
+	if last {
+		_ = daemon.conn.CloseWrite()
 	}
 }
 
 // forwardResponses copies responses to the client until the daemon's connection ends. It returns the
 // last frame, or 0 if the daemon never took the connection. After Last, the client's must end too.
-func (s *session) forwardResponses(daemon *link, lastFrame *time.Time) (frame Frame, _ error) {
+func (s *session) forwardResponses(daemon *link[Conn], lastFrame *time.Time) (frame Frame, _ error) {
 	from := bufio.NewReader(daemon)
 	for header := make([]byte, 5); ; {
 		_ = daemon.conn.SetReadDeadline(lastFrame.Add(daemonTimeout)) // on a closed connection, the read fails too

@@ -25,7 +25,7 @@ func (k KV) open() error {
 	err := namespace.Enter(k.NetNS, func() error {
 		listener, err := net.Listen("tcp4", k.Address)
 		if err == nil {
-			go relay.Serve(listener, k.Task, func() (net.Conn, error) { return net.Dial("unix", k.Daemon) })
+			go relay.Serve(listener, k.Task, k.dial)
 		}
 		return err
 	})
@@ -33,4 +33,8 @@ func (k KV) open() error {
 		return fmt.Errorf("open the key-value API: %w", err)
 	}
 	return nil
+}
+
+func (k KV) dial() (relay.Conn, error) {
+	return net.DialUnix("unix", nil, &net.UnixAddr{Name: k.Daemon})
 }
