@@ -203,6 +203,30 @@ func TestEveryChangeOfAResultRaisesItsIndexAndOverlapsItsScope(t *testing.T) {
 	})
 }
 
+func TestABatchEqualsItsWritesOneByOneAndLeavesItsOriginUnchanged(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		h := newHistory()
+		h.limits.TotalSize = 4 * (entryOverhead + 3) // so that writes also fail for their size
+		origin := new(Keyspace)
+		for round := range 5 {
+			records, batch := slices.Collect(origin.Records()), Batch{Keyspace: origin}
+			for step := range 6 {
+				w := drawWrite(t, 6*round+step)
+				want, wantChanged := h.apply(w)
+				got, changed := batch.Apply(w, 10, h.now, h.limits)
+				if !reflect.DeepEqual(got, want) || !slices.Equal(changed, wantChanged) ||
+					!reflect.DeepEqual(slices.Collect(batch.Records()), slices.Collect(h.Records())) {
+					t.Fatalf("%+v gave %+v and %+v in a batch, but %+v and %+v alone", w, got, batch.Keyspace, want, h.Keyspace)
+				}
+			}
+			if !reflect.DeepEqual(records, slices.Collect(origin.Records())) {
+				t.Fatal("the batch modified the keyspace that it started with")
+			}
+			origin = batch.Keyspace
+		}
+	})
+}
+
 // checkReload compares what a keyspace maintains incrementally with what a snapshot of it gives.
 func checkReload(t *rapid.T, k *Keyspace) {
 	loaded := NewKeyspace(k.Header)

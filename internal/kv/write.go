@@ -23,8 +23,27 @@ type Write struct {
 // Each write gets its own index, which is at least that of its log entry. Indexes therefore keep
 // growing after a restore, which raises the Raft index.
 func (k *Keyspace) Apply(w Write, logIndex uint64, now time.Time, limits swarm.KVLimits) (*Keyspace, Response, []Scope) {
-	t := &txn{Keyspace: k.clone(), now: now, limits: limits}
-	t.Index = max(k.Index+1, logIndex)
+	b := Batch{Keyspace: k}
+	response, changed := b.Apply(w, logIndex, now, limits)
+	return b.Keyspace, response, changed
+}
+
+// Batch applies consecutive writes, which share one copy of the tree nodes that they change. The
+// keyspace that it starts with stays unchanged. Later ones must not be kept until the last write is done.
+type Batch struct {
+	*Keyspace
+	private bool // nothing else refers to the keyspace's trees
+}
+
+// Apply is Keyspace.Apply on the batch's keyspace.
+func (b *Batch) Apply(w Write, logIndex uint64, now time.Time, limits swarm.KVLimits) (Response, []Scope) {
+	t := &txn{now: now, limits: limits}
+	if b.private && len(w.Ops) == 1 { // a single operation fails before it changes anything
+		t.Keyspace = new(*b.Keyspace)
+	} else {
+		t.Keyspace = b.clone()
+	}
+	t.Index = max(b.Index+1, logIndex)
 	var response Response
 	switch {
 	case w.Create != nil:
@@ -35,12 +54,13 @@ func (k *Keyspace) Apply(w Write, logIndex uint64, now time.Time, limits swarm.K
 		response = t.run(w.Ops)
 	}
 	if len(response.Failed) > 0 || len(t.changed) == 0 {
-		return k, response, nil
+		return response, nil
 	}
 	if len(t.changed) > MaxOps { // each scope is compared with each watch while the log is being applied
 		t.changed = []Scope{{Prefix: true}, {Sessions: true}}
 	}
-	return t.Keyspace, response, t.changed
+	b.Keyspace, b.private = t.Keyspace, true
+	return response, t.changed
 }
 
 func (k *Keyspace) clone() *Keyspace {

@@ -46,17 +46,17 @@ func keyspaceIn(txn *memdb.Txn, stack swarm.StackName) (_ *kv.Keyspace, exists b
 
 // writeKV applies each write. It marks no stack, so no control loop wakes up for an application's writes.
 func (ch *change) writeKV(batch writeKV) {
-	written := map[swarm.StackName]*kv.Keyspace{} // each row is stored once, however many writes it gets
+	written := map[swarm.StackName]*kv.Batch{} // each row is stored once, however many writes it gets
 	for _, w := range batch.Writes {
 		keyspace := written[w.Stack]
 		if keyspace == nil {
-			keyspace = ch.keyspaceFor(w)
+			keyspace = &kv.Batch{Keyspace: ch.keyspaceFor(w)}
 		}
-		if keyspace == nil {
+		if keyspace.Keyspace == nil {
 			ch.marks.kvResponses = append(ch.marks.kvResponses, kv.Response{Failed: []*kv.Error{kv.Errorf(kv.NotFound, "stack %s does not exist", w.Stack)}})
 			continue
 		}
-		keyspace, response, changed := keyspace.Apply(w, ch.index, ch.now, batch.Limits)
+		response, changed := keyspace.Apply(w, ch.index, ch.now, batch.Limits)
 		ch.marks.kvResponses = append(ch.marks.kvResponses, response)
 		if len(changed) > 0 {
 			written[w.Stack] = keyspace
@@ -64,7 +64,7 @@ func (ch *change) writeKV(batch writeKV) {
 		}
 	}
 	for _, keyspace := range written {
-		put(ch.txn, tableKeyspaces, *keyspace)
+		put(ch.txn, tableKeyspaces, *keyspace.Keyspace)
 	}
 }
 
