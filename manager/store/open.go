@@ -25,6 +25,10 @@ const (
 	electionWait = 30 * time.Second       // for Open of a manager that is alone
 )
 
+// cachedEntries is how many of the newest log entries stay in memory. Without them, the leader would
+// read and decrypt each entry twice per follower, and the last one every 50 to 100 ms while idle.
+const cachedEntries = 8
+
 // Open opens the store in cfg.Dir, or begins one there. It reads every entry
 // and the newest snapshot before raft does, and refuses what was changed or cut
 // off since it was acknowledged. A manager that is alone leads when Open
@@ -227,7 +231,11 @@ func startRaft(cfg Config, m *machine, log *sealedLog, snaps *snapshots, way raf
 			return nil, fmt.Errorf("bootstrap cluster: %w", err)
 		}
 	}
-	r, err := raft.NewRaft(conf, m, log, log, snaps, way)
+	cached, err := raft.NewLogCache(cachedEntries, log)
+	if err != nil {
+		return nil, fmt.Errorf("start raft: %w", err)
+	}
+	r, err := raft.NewRaft(conf, m, cached, log, snaps, way)
 	if err != nil {
 		return nil, fmt.Errorf("start raft: %w", err)
 	}
