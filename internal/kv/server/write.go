@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -15,6 +16,13 @@ import (
 const (
 	maxBatchWrites = 256
 	maxBatchBytes  = 256 << 10
+)
+
+// A batch of fewer than lingerBelow writes waits for more, for half as long as the last commit took
+// and at most maxLinger. In a larger one, the fixed cost of an entry no longer dominates.
+const (
+	lingerBelow = 32
+	maxLinger   = 2 * time.Millisecond
 )
 
 // pendingWrite is a write that waits for its batch.
@@ -69,28 +77,64 @@ var errUncertain = &kv.Error{Code: kv.Uncertain, Message: "leadership lost while
 // commitWrites turns the writes that arrive while one log entry is being committed into the next
 // entry. With only one entry in flight, the commands of a rollout never queue behind more than that.
 func (s *Server) commitWrites(ctx context.Context) {
-	for {
-		select {
-		case first := <-s.writes:
-			runtime.Gosched() // lets the requests that arrived with this one join its batch
-			s.commit(ctx, s.fillBatch(first))
-		case <-ctx.Done():
+	var returning int
+	var linger time.Duration
+	for ctx.Err() == nil {
+		batch := nextBatch(ctx, s.writes, returning, linger)
+		if len(batch) == 0 {
 			return
 		}
+		began := time.Now()
+		s.commit(ctx, batch)
+		returning, linger = len(batch), min(time.Since(began)/2, maxLinger)
 	}
 }
 
-func (s *Server) fillBatch(first *pendingWrite) []*pendingWrite {
-	batch := []*pendingWrite{first}
-	for size := sizeOf(first.write.Ops); len(batch) < maxBatchWrites && size < maxBatchBytes; {
+// nextBatch returns the writes of the next entry, or none once ctx is done. The clients of the last
+// entry, whose number is returning, often write again at once. A small batch waits up to linger for
+// them, or the two groups would take turns and each wait for the other's commit.
+func nextBatch(ctx context.Context, writes <-chan *pendingWrite, returning int, linger time.Duration) []*pendingWrite {
+	var b batch
+	b.fill(writes)
+	timeout := time.NewTimer(linger)
+	defer timeout.Stop()
+	for want := min(len(b.writes)+returning, lingerBelow); len(b.writes) < max(want, 1) && !b.full(); {
 		select {
-		case next := <-s.writes:
-			batch, size = append(batch, next), size+sizeOf(next.write.Ops)
-		default:
-			return batch
+		case next := <-writes:
+			b.add(next)
+		case <-timeout.C:
+			want = 0
+		case <-ctx.Done():
+			return b.writes
 		}
 	}
-	return batch
+	runtime.Gosched() // lets the requests that arrived with the last one join the batch
+	b.fill(writes)
+	return b.writes
+}
+
+// batch collects the writes of one log entry.
+type batch struct {
+	writes []*pendingWrite
+	size   int
+}
+
+func (b *batch) full() bool { return len(b.writes) >= maxBatchWrites || b.size >= maxBatchBytes }
+
+func (b *batch) add(w *pendingWrite) {
+	b.writes, b.size = append(b.writes, w), b.size+sizeOf(w.write.Ops)
+}
+
+// fill adds the writes that are waiting.
+func (b *batch) fill(writes <-chan *pendingWrite) {
+	for !b.full() {
+		select {
+		case next := <-writes:
+			b.add(next)
+		default:
+			return
+		}
+	}
 }
 
 func (s *Server) commit(ctx context.Context, batch []*pendingWrite) {
