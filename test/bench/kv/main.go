@@ -69,8 +69,8 @@ func run(ctx context.Context, out io.Writer, binary, only string, rounds int) (e
 		what, unit, goal string
 		measure          func(context.Context, client) (float64, error)
 	}{
-		{"writes, 32 clients per node; etcd", "/s", "≥ 0.7", throughput(32)},
-		{"writes, 1 client per node; etcd", "/s", "≥ 0.7", throughput(1)},
+		{"writes, 32 clients per node; etcd", "/s", "≥ 1", throughput(32)},
+		{"writes, 1 client per node; etcd", "/s", "≥ 1", throughput(1)},
 		{"write to watcher on another node; etcd", "ms", "≤ 1.5", watchLatency},
 	} {
 		if !strings.Contains(m.what, only) {
