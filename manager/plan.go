@@ -293,7 +293,7 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	plan.Findings = append(slices.Clip(plan.Findings), c.quorumHints(stackView, plan.Plan)...)
 
 	refusal := p.placer.PlacePlan(p.view, stackView, &plan.Plan)
-	obstacles := p.placer.Obstacles(p.view, stackView, declared)
+	obstacles, wait := p.placer.PlanObstacles(p.view, stackView, declared)
 	if refusal != "" {
 		obstacles = append([]string{refusal}, obstacles...)
 	}
@@ -303,6 +303,9 @@ func (p *planner) stack(ctx context.Context, c *candidate, declared []swarm.Allo
 	c.planImageUpdates(&plan)
 	if len(plan.Plan.Steps) > 0 {
 		plan.Ports = c.plannedPorts()
+		if wait != "" {
+			plan.Waits = append(plan.Waits, "would wait: "+wait)
+		}
 	}
 	plan.Plan.Steps = slices.Concat(c.buildSteps(p.view), c.transferSteps(p.view), plan.Plan.Steps)
 	if stackView.Record.IsStopped() && len(plan.Plan.Steps) > 0 {

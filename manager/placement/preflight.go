@@ -12,20 +12,46 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Obstacles runs the pre-flight checks for the accepted revision and returns the reasons why it
-// cannot be deployed now. It is called before anything changes, so that a rollout that cannot
-// succeed never starts. The declared argument lists networks that are treated as if they had
-// already been created or updated.
-func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared []swarm.AllocatedNetwork) []string {
-	p.setCrowded(stackView.Record.Name, false)
-	if stackView.Accepted == nil || !RolloutPending(stackView.Record) {
+// Obstacles returns the reasons why the rollout of the accepted revision cannot begin now: it fails
+// the pre-flight checks, or has to wait for other rollouts.
+func (p *Placer) Obstacles(view *store.View, stackView reconciler.View) []string {
+	record := stackView.Record
+	p.setCrowded(record.Name, false)
+	if stackView.Accepted == nil || !RolloutPending(record) {
 		return nil
 	}
-	if p.occupancy.saturated(stackView.Record.Name) {
+	if p.occupancy.saturated(record.Name) {
 		return []string{reasonSaturated}
 	}
+	found, crowded := p.preflight(view, stackView, nil)
+	if crowded {
+		p.setCrowded(record.Name, true)
+		found = append(found, reasonCrowded)
+	}
+	return found
+}
 
-	var found []string
+// PlanObstacles is Obstacles for a dry run. It runs the pre-flight checks even if the rollout would
+// wait for others, and returns the reason for that wait separately. The declared argument lists
+// networks that are treated as if they had already been created or updated.
+func (p *Placer) PlanObstacles(view *store.View, stackView reconciler.View, declared []swarm.AllocatedNetwork) (found []string, wait string) {
+	if stackView.Accepted == nil || !RolloutPending(stackView.Record) {
+		return nil, ""
+	}
+	found, crowded := p.preflight(view, stackView, declared)
+	switch {
+	case p.occupancy.saturated(stackView.Record.Name):
+		wait = reasonSaturated
+	case crowded:
+		wait = reasonCrowded
+	}
+	return found, wait
+}
+
+// preflight checks the accepted revision before anything changes, so that a rollout that cannot
+// succeed never starts. It also reports whether other rollouts may hold the room that a replica
+// needs to start next to the old one.
+func (p *Placer) preflight(view *store.View, stackView reconciler.View, declared []swarm.AllocatedNetwork) (found []string, crowded bool) {
 	trial := store.Decide{Networks: slices.Clone(declared)}
 	problems := p.allocateNetworks(view, stackView.Record.Name, []*swarm.Stack{stackView.Accepted}, &trial)
 	problems = append(problems, p.missingNetworks(pendingNetworks{view, &trial}, stackView)...)
@@ -42,10 +68,20 @@ func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared
 	found = append(found, p.doublePorts(view, stackView)...)
 	found = append(found, unsupportedFeatures(view, stackView)...)
 	found = append(found, p.missingVolumes(view, stackView)...)
-	if len(problems) > 0 {
-		return append(found, p.unplaced(view, stackView, nil)...)
+
+	simulated, placements := p.tryPlan(view, stackView, reconciler.DiffContent(stackView))
+	stopsFirst := false
+	for _, placement := range placements { // as if the tasks being replaced were gone
+		if placement.Node == "" {
+			return append(found, placement.Why), false
+		}
+		stopsFirst = stopsFirst || placement.NoRoom != ""
 	}
-	return append(found, p.unplaced(view, stackView, &trial)...)
+	if len(problems) == 0 {
+		found = append(found, p.missingAddresses(view, stackView, simulated.wanted, trial)...)
+	}
+	// Other rollouts may hold the room only for a while, and stopping first could interrupt the service.
+	return found, stopsFirst && p.RollingBeside(stackView.Record.Name) >= MaxRolling
 }
 
 // MissingExternals reports the external networks and volumes that a stack cannot use now.
@@ -105,32 +141,18 @@ func (p *Placer) missingVolumes(view *store.View, stackView reconciler.View) []s
 	return found
 }
 
-// unplaced simulates the rollout and returns its first scheduling or allocation failure. It
-// schedules every new task as if the tasks being replaced were gone, then allocates addresses for
-// the additional tasks. If trial is nil, addresses are not checked.
-func (p *Placer) unplaced(view *store.View, stackView reconciler.View, trial *store.Decide) []string {
-	simulated, placements := p.tryPlan(view, stackView, reconciler.DiffContent(stackView))
-	for _, placement := range placements {
-		if placement.Node == "" {
-			return []string{placement.Why}
-		}
-	}
-	// Other rollouts may hold the room only for a while, and stopping first could interrupt the service.
-	stopsFirst := slices.ContainsFunc(placements, func(p scheduler.Placement) bool { return p.NoRoom != "" })
-	if stopsFirst && p.RollingBeside(stackView.Record.Name) >= MaxRolling {
-		p.setCrowded(stackView.Record.Name, true)
-		return []string{reasonCrowded}
-	}
-	if trial == nil || len(simulated.wanted) == 0 {
+// missingAddresses allocates addresses for the additional tasks of a simulated rollout, and returns the first failure.
+func (p *Placer) missingAddresses(view *store.View, stackView reconciler.View, wanted []scheduler.Wanted, trial store.Decide) []string {
+	if len(wanted) == 0 {
 		return nil
 	}
 
-	table := p.bookAfter(view, stackView.Record.Name, stacksOf(stackView), *trial, func(service string) bool {
+	table := p.bookAfter(view, stackView.Record.Name, stacksOf(stackView), trial, func(service string) bool {
 		_, stays := stackView.Accepted.Service(service)
 		return stays
 	})
 	replaces := make(map[swarm.ServiceID]bool) // one spare address is enough to replace all tasks of a service
-	for _, w := range simulated.wanted {
+	for _, w := range wanted {
 		if w.Task != "" && replaces[w.Service] {
 			continue
 		}
