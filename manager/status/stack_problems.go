@@ -53,7 +53,7 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 	found = append(found, crashes...)
 	settled := stack.Sync != Rolling && stack.Sync != Failed && stack.Sync != Paused
 	first := slices.IndexFunc(stack.Services, lacksReplicas)
-	if settled && (stack.Runtime == RuntimeDown || stack.Runtime == RuntimeDegraded) && first >= 0 {
+	if settled && !s.awaitsFirstRollout(r) && (stack.Runtime == RuntimeDown || stack.Runtime == RuntimeDegraded) && first >= 0 {
 		problem := Problem{Code: codeStackDegraded, Subject: stack.Name, Text: downText(stack), Command: s.downCommand(stack.Services[first])}
 		problem.Since, problem.Cause = s.outageStart(r, stack.Services[first]), s.outageCause(r, stack, crashes)
 		if problem.Service = swarm.ServiceID(stack.Services[first].ID); stack.Runtime == RuntimeDown {
@@ -76,6 +76,12 @@ func (s Snapshot) problemsOf(r swarm.StackRecord, stack Stack) []Problem {
 		found = append(found, s.preStartProblems(r)...)
 	}
 	return found
+}
+
+// awaitsFirstRollout reports whether a new stack lacks replicas only because its rollout has not begun.
+// This is not an outage, and the wait is reported separately.
+func (s Snapshot) awaitsFirstRollout(r swarm.StackRecord) bool {
+	return r.Healthy.Content == "" && r.Rollout.Phase == swarm.PhaseWaiting && len(s.Tasks[r.Name]) == 0
 }
 
 // outageStart returns when the first of a service's missing replicas stopped serving, as far as its tasks tell.
