@@ -9,6 +9,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // whileSaturated calls do while further stacks have to wait for their turn.
@@ -40,5 +41,33 @@ func TestPlanRunsThePreflightChecksOfAStackThatWouldWaitForItsTurn(t *testing.T)
 		if got.Problem == nil || !strings.Contains(got.Problem.Text, "network not found") {
 			t.Errorf("got the problem %+v, want the missing network", got.Problem)
 		}
+	})
+}
+
+func TestManualRollbackDoesNotWaitForItsTurn(t *testing.T) {
+	s := newSite(t)
+	for _, tag := range []string{"1", "2"} {
+		s.image(tag)
+		s.pushAndSync(map[string]string{"shop/compose.yaml": web(tag, ""), "blog/compose.yaml": web("1", "")})
+		s.waitForImage("shop", tag)
+	}
+	s.healthy("blog")
+	inPhase := func(name swarm.StackName, phase swarm.Phase) {
+		t.Helper()
+		s.until(string(name)+" is "+string(phase), func(view *store.View) bool {
+			record, _ := view.Stack(name)
+			return record.Rollout.To == record.Accepted && record.Rollout.Phase == phase
+		})
+	}
+	s.whileSaturated(func() {
+		s.pushAndSync(map[string]string{"blog/compose.yaml": web("2", "")})
+		inPhase("blog", swarm.PhaseWaiting)
+		_, err := s.manager.Rollback(t.Context(), "blog", "", "ana")
+		must(t, err)
+		inPhase("blog", swarm.PhaseHealthy) // no container changes
+
+		_, err = s.manager.Rollback(t.Context(), "shop", "", "ana")
+		must(t, err)
+		inPhase("shop", swarm.PhaseProgressing)
 	})
 }

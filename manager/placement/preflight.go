@@ -20,7 +20,7 @@ func (p *Placer) Obstacles(view *store.View, stackView reconciler.View) []string
 	if stackView.Accepted == nil || !RolloutPending(record) {
 		return nil
 	}
-	if p.occupancy.saturated(record.Name) {
+	if !isRollback(record) && p.occupancy.saturated(record.Name) {
 		return []string{reasonSaturated}
 	}
 	found, crowded := p.preflight(view, stackView, nil)
@@ -29,6 +29,17 @@ func (p *Placer) Obstacles(view *store.View, stackView reconciler.View) []string
 		found = append(found, reasonCrowded)
 	}
 	return found
+}
+
+// isRollback reports whether the stack returns to its healthy revision, or leaves it because an operator
+// rolled it back. Like an automatic rollback, that does not wait for a saturated node.
+func isRollback(record swarm.StackRecord) bool {
+	if record.Healthy.Content == "" {
+		return false
+	}
+	return record.Accepted.Content == record.Healthy.Content || slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool {
+		return q.Content == record.Healthy.Content && strings.HasPrefix(q.Why, swarm.ManualRollback)
+	})
 }
 
 // PlanObstacles is Obstacles for a dry run. It runs the pre-flight checks even if the rollout would
@@ -40,7 +51,7 @@ func (p *Placer) PlanObstacles(view *store.View, stackView reconciler.View, decl
 	}
 	found, crowded := p.preflight(view, stackView, declared)
 	switch {
-	case p.occupancy.saturated(stackView.Record.Name):
+	case !isRollback(stackView.Record) && p.occupancy.saturated(stackView.Record.Name):
 		wait = reasonSaturated
 	case crowded:
 		wait = reasonCrowded
