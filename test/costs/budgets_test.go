@@ -13,10 +13,8 @@ var operationNames = [...]string{"one container start", "one replaced replica", 
 // budgets has the most that each operation may cost on a single manager. A lower count passes: when a
 // change saves something, lower the budget to the count that `make test-costs` prints.
 //
-// A budget must hold at any load. It equals the count, so that one more fails, except where timing
-// decides how much is batched. There it is the count without any batching:
-//   - The agent saves its assignment at most every 200 ms, and at most once per change.
-//   - containerd collects garbage after a removal at most every 200 ms, and at most once per deletion.
+// A budget must hold at any load. It equals the count, so that one more fails, except for saves of
+// the assignment. The agent batches those for 200 ms, so their budget is the count without any batching.
 //
 // Netlink messages and allocations have no such bound, so they have about 50% to spare on a slow machine.
 var budgets = [numCounters][len(operationNames)]float64{
@@ -24,9 +22,10 @@ var budgets = [numCounters][len(operationNames)]float64{
 	raftDecisions:    {1, 5, 3, 0},
 	raftStatuses:     {3, 5, 2, 0},
 	raftOther:        {2, 2, 2, 1},
+	assignmentSaves:  {2, 6, 4, 0},
 	fsyncsRaft:       {0, 0, 0, 0},
-	fsyncsAssignment: {2, 6, 4, 0},
-	fsyncsContainerd: {9, 9, 30, 0},
+	fsyncsAssignment: {0, 0, 0, 0},
+	fsyncsContainerd: {9, 9, 20, 0},
 	fsyncsOther:      {0, 0, 1, 0},
 	processes:        {3, 5, 2, 0},
 	netlinkMessages:  {170, 280, 130, 290},
@@ -40,6 +39,7 @@ const (
 	raftDecisions counter = iota
 	raftStatuses
 	raftOther
+	assignmentSaves
 	fsyncsRaft
 	fsyncsAssignment
 	fsyncsContainerd
@@ -55,8 +55,9 @@ func (c counter) String() string {
 		raftDecisions:    "Raft entries (decisions)",
 		raftStatuses:     "Raft entries (task statuses)",
 		raftOther:        "Raft entries (other)",
+		assignmentSaves:  "saves of the assignment",
 		fsyncsRaft:       "fsyncs (Raft, beyond one per entry)",
-		fsyncsAssignment: "fsyncs (saved assignment)",
+		fsyncsAssignment: "fsyncs (agent, beyond one per save)",
 		fsyncsContainerd: "fsyncs (containerd)",
 		fsyncsOther:      "fsyncs (other files)",
 		processes:        "processes started",

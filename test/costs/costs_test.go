@@ -20,6 +20,7 @@ const (
 	repetitions    = 7
 	maxIdleMinutes = 3
 	quietPeriod    = 500 * time.Millisecond // longer than the agent and containerd batch their writes
+	layerGCDelay   = 2 * time.Second        // as in nodeagent/runtime
 )
 
 func TestMain(m *testing.M) {
@@ -45,6 +46,9 @@ func TestOperationsStayWithinTheirBudgets(t *testing.T) {
 			s := n.measure(func(s *sample) {
 				n.run(command(i)...)
 				n.await(s, done)
+				if operation == remove { // otherwise several removals would share one collection
+					must(t, sleep.For(t.Context(), layerGCDelay))
+				}
 				n.settle(s, quietPeriod)
 			})
 			for c := range numCounters {

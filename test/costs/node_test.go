@@ -73,6 +73,7 @@ type node struct {
 	host      *lab.Host
 	trace     *trace
 	log       *raftLog
+	saves     *saveWatcher
 	allocated float64 // at the end of the last sample
 }
 
@@ -114,6 +115,9 @@ func startNode(t *testing.T) *node {
 	n.run("init", "--advertise", n.host.Address, "--task-history", "100", "--repo", url, "--yes", "--wait")
 	n.log, err = openRaftLog(filepath.Dir(n.host.State()))
 	must(t, err)
+	n.saves, err = watchSaves(filepath.Join(filepath.Dir(n.host.State()), "agent"))
+	must(t, err)
+	t.Cleanup(n.saves.close)
 	return n
 }
 
@@ -136,11 +140,13 @@ func (n *node) measure(work func(*sample)) *sample {
 	s.counts[netlinkMessages] = sent // the scrape reads the counters of interfaces
 	s.counts[allocations], n.allocated = allocated-n.allocated, allocated
 	s.counts[fsyncsRaft] = max(0, s.counts[fsyncsRaft]-float64(len(s.commands)))
+	s.counts[fsyncsAssignment] = max(0, s.counts[fsyncsAssignment]-s.counts[assignmentSaves])
 	return s
 }
 
 func (n *node) collect(into *sample) {
 	must(n.t, n.trace.read(into))
+	must(n.t, n.saves.read(into))
 	commands, err := n.log.read()
 	must(n.t, err)
 	for _, command := range commands {
