@@ -78,9 +78,22 @@ func (s *small) user(name string, role swarm.UserRole, source swarm.SourceID, ex
 
 func newSmall(t *testing.T, log *slog.Logger) (*Server, *small) {
 	s := &small{}
-	return New(Config{
+	server := New(Config{
 		View: func() View { return s }, Changes: func() Changes { return still{} }, Planner: s, Scratch: t.TempDir(), Log: log,
-	}), s
+	})
+	server.registerRoutes()
+	return server, s
+}
+
+func TestRoutesAreBuiltByTheFirstRequest(t *testing.T) {
+	server := New(Config{})
+	if server.document != nil {
+		t.Error("the routes were built before any request")
+	}
+	w := httptest.NewRecorder()
+	if server.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/openapi.json", nil)); w.Code != http.StatusOK {
+		t.Errorf("got %d %s", w.Code, w.Body)
+	}
 }
 
 // askAs asks as a user with a token does.

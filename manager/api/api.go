@@ -15,6 +15,7 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -88,11 +89,14 @@ type Config struct {
 // Server answers the control API.
 type Server struct {
 	Config
-	contents   stackCache
-	started    time.Time
-	jobs       *idtoken.Checker
-	logins     *login.Flow
-	forwarder  forward.Forwarder
+	contents  stackCache
+	started   time.Time
+	jobs      *idtoken.Checker
+	logins    *login.Flow
+	forwarder forward.Forwarder
+
+	// Set by registerRoutes.
+	registered sync.Once
 	mux        *http.ServeMux
 	document   *huma.OpenAPI
 	operations map[string]string // by the router's pattern
@@ -116,7 +120,7 @@ func New(config Config) *Server {
 		config.Explain = func(err error) error { return err }
 	}
 	s := &Server{
-		Config: config, mux: http.NewServeMux(), contents: stackCache{blobs: config.Blobs}, started: time.Now(),
+		Config: config, contents: stackCache{blobs: config.Blobs}, started: time.Now(),
 		jobs: &idtoken.Checker{Client: config.Forges, Log: config.Log},
 	}
 	s.logins = login.New(login.Config{Cluster: s.cluster, Tokens: s.tokens, Checker: s.jobs, Client: config.Forges, Log: config.Log})
@@ -124,7 +128,15 @@ func New(config Config) *Server {
 		Node: config.Node, Managers: config.Managers, Started: s.started, Here: http.HandlerFunc(s.serveScoped),
 		Nodes: func() []swarm.Node { return s.View().Nodes() }, Pass: config.Pass,
 	}
+	return s
+}
 
+// registerRoutes builds the routes, on first use. Their schemas take megabytes, and a manager that
+// does not lead may never get a request.
+func (s *Server) registerRoutes() { s.registered.Do(s.initRouter) }
+
+func (s *Server) initRouter() {
+	s.mux = http.NewServeMux()
 	settings := huma.DefaultConfig("gitswarm control API", apiVersion)
 	settings.DocsPath, settings.SchemasPath = "", ""
 	settings.CreateHooks = nil
@@ -143,13 +155,15 @@ func New(config Config) *Server {
 	s.document = api.OpenAPI()
 	documentEnvironmentFilter(s.document)
 	s.operations = operationsByPattern(s.document)
-	return s
 }
 
 const apiVersion = "1.0.0"
 
 // Document is the OpenAPI document as it is served.
-func (s *Server) Document() ([]byte, error) { return s.document.MarshalJSON() }
+func (s *Server) Document() ([]byte, error) {
+	s.registerRoutes()
+	return s.document.MarshalJSON()
+}
 
 // explain gives the errors that the router makes itself a remedy.
 func explain(_ huma.Context, _ string, value any) (any, error) {

@@ -61,6 +61,7 @@ func operationsByPattern(document *huma.OpenAPI) map[string]string {
 
 // operationOf returns the ID of the operation that r matches, or "" if it matches no route.
 func (s *Server) operationOf(r *http.Request) string {
+	s.registerRoutes()
 	_, pattern := s.mux.Handler(r)
 	if name, ok := s.operations[pattern]; ok {
 		return name

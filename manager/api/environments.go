@@ -54,6 +54,7 @@ func (s *Server) serveScoped(w http.ResponseWriter, r *http.Request) {
 		r = r.Clone(access.WithCaller(r.Context(), narrowed))
 		r.URL.RawQuery = query.Encode()
 	}
+	s.registerRoutes()
 	s.mux.ServeHTTP(w, r)
 }
 

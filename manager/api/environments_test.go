@@ -50,6 +50,7 @@ func TestEveryRouteHidesOtherEnvironments(t *testing.T) {
 		"get-key": "?key=a", "put-keys": `{"keys":[{"key":"a"}]}`, "remove-keys": `{"key":"a"}`,
 		"apply-preview": `{"name":"x","ref":"x","source":"infra"}`, "extend-preview": "?source=infra", "remove-preview": "?source=infra",
 	}
+	server.registerRoutes()
 	for pattern, operation := range server.operations {
 		terms, _ := access.RequirementsFor(operation)
 		if terms.Role == "" || operation == "live" || operation == "push-image" || operation == "upload-image-blob" {
