@@ -146,7 +146,7 @@ func (a *advancer) advance(ctx context.Context, view *store.View, name swarm.Sta
 		return time.Time{}, err
 	}
 	stack = withoutRetiredWriters(view, stack)
-	stack.Obstacles = a.placer.Obstacles(view, stack)                 // would it fit, were it begun now?
+	stack.Obstacles = a.placer.Obstacles(view, stack, nil)            // would it fit, were it begun now?
 	stack.Lent = stack.Record.Removing && a.networksInUse(view, name) // by other stacks
 	stack.Crowded = a.placer.NoRoomBeside(view, stack)                // what must stop first, whatever its order
 	stack.Traffic, stack.Unreachable = a.traffic.Totals(name)         // how its new replicas answer requests

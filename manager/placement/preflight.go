@@ -13,8 +13,9 @@ import (
 )
 
 // Obstacles returns the reasons why the rollout of the accepted revision cannot begin now: it fails
-// the pre-flight checks, or has to wait for other rollouts.
-func (p *Placer) Obstacles(view *store.View, stackView reconciler.View) []string {
+// the pre-flight checks, or has to wait for other rollouts. The declared argument lists networks that
+// are treated as if they had already been created or updated.
+func (p *Placer) Obstacles(view *store.View, stackView reconciler.View, declared []swarm.AllocatedNetwork) []string {
 	record := stackView.Record
 	p.setCrowded(record.Name, false)
 	if stackView.Accepted == nil || !RolloutPending(record) {
@@ -23,7 +24,7 @@ func (p *Placer) Obstacles(view *store.View, stackView reconciler.View) []string
 	if !isRollback(record) && p.occupancy.saturated(record.Name) {
 		return []string{reasonSaturated}
 	}
-	found, crowded := p.preflight(view, stackView, nil)
+	found, crowded := p.preflight(view, stackView, declared)
 	if crowded {
 		p.setCrowded(record.Name, true)
 		found = append(found, reasonCrowded)
@@ -43,8 +44,7 @@ func isRollback(record swarm.StackRecord) bool {
 }
 
 // PlanObstacles is Obstacles for a dry run. It runs the pre-flight checks even if the rollout would
-// wait for others, and returns the reason for that wait separately. The declared argument lists
-// networks that are treated as if they had already been created or updated.
+// wait for others, and returns the reason for that wait separately.
 func (p *Placer) PlanObstacles(view *store.View, stackView reconciler.View, declared []swarm.AllocatedNetwork) (found []string, wait string) {
 	if stackView.Accepted == nil || !RolloutPending(stackView.Record) {
 		return nil, ""
