@@ -218,7 +218,7 @@ func (w *worker) place(state network.EndpointState) {
 }
 
 func (w *worker) create(ctx context.Context) error {
-	release, err := w.agent.starts.take(ctx, "")
+	release, err := w.agent.creates.take(ctx, "")
 	if err != nil {
 		return err
 	}

@@ -57,7 +57,7 @@ type Config struct {
 	Restart  func()                                                                  // required with Upgrade: begins the daemon anew, as the build that was installed
 	Direct   func(other swarm.NodeID) *tls.Config                                    // optional: secures a connection to another node; without it, volume data goes through the managers
 	Log      *slog.Logger                                                            // optional
-	Parallel int                                                                     // optional: images pulled, and containers started, at once; 8 unless set
+	Parallel int                                                                     // optional: images pulled, containers created, and containers started, at once; 8 unless set
 	Upstream []string                                                                // optional: resolvers for containers; the host's unless set
 	Boot     string                                                                  // optional: a file in memory, by which the node is known after a restart of its daemon; without it managers wait until they take the former agent for silent
 	Rebooted bool                                                                    // optional: the machine has restarted since the agent last ran: what it was to run is started again
@@ -86,6 +86,7 @@ type Agent struct {
 	link      *link
 	passes    *passes
 	saves     *saves
+	creates   slots // apart from starts, so that containers start while others wait for the disk
 	starts    slots
 	pulls     slots
 	flight    singleflight.Group // blobs on their way, by digest
@@ -143,6 +144,7 @@ func New(config Config) *Agent {
 		link:     newLink(),
 		passes:   newPasses(),
 		saves:    &saves{record: record{dir: config.Dir}, dirty: make(chan struct{}, 1)},
+		creates:  newSlots(parallel),
 		starts:   newSlots(parallel),
 		pulls:    newSlots(parallel),
 		tidy:     make(chan struct{}, 1),
