@@ -332,7 +332,7 @@ fuzz: ## run every fuzz target for FUZZTIME (default 1m)
 
 .PHONY: bench
 bench: setup ## deployment benchmarks, paired with containerd driven directly (needs root; ROUNDS=5)
-	go run ./test/bench/deploy -rounds $(ROUNDS)
+	scripts/server-mounts go run ./test/bench/deploy -rounds $(ROUNDS)
 	go test -run '^$$' -bench . -benchmem ./manager/... ./reconciler ./internal/wire ./gitsync/... ./policy
 
 .PHONY: bench-rest

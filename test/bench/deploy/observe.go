@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/harness"
@@ -64,9 +65,18 @@ func (o *observer) until(ctx context.Context, claim string, right func(running m
 	return harness.AwaitContainers(ctx, claim, glance, patience, o.look, right)
 }
 
-// untilCount waits until exactly n containers run.
+// untilCount waits until exactly n containers run. It examines their processes only once there are
+// enough cgroups, because that takes CPU time from the side that is being measured.
 func (o *observer) untilCount(ctx context.Context, n int) (time.Time, error) {
-	return o.until(ctx, fmt.Sprintf("%d containers are running", n), func(running map[string]bool) bool { return len(running) == n })
+	list := func() map[string]bool {
+		var parent syscall.Stat_t
+		if syscall.Stat(o.groups, &parent) == nil && int(parent.Nlink)-2 < n { // each subdirectory adds a link
+			return nil
+		}
+		return o.look()
+	}
+	done := func(running map[string]bool) bool { return len(running) == n }
+	return harness.AwaitContainers(ctx, fmt.Sprintf("%d containers are running", n), glance, patience, list, done)
 }
 
 // untilNew waits until n containers run, none of which is in before.
