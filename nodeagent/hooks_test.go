@@ -25,12 +25,12 @@ func hooked(code int, takes time.Duration, ran *int) agenttest.Behaviour {
 func TestHooksRunAfterStartAndBeforeStop(t *testing.T) {
 	bubble(t, func(n *node) {
 		ran := 0
-		n.runtime.Behave = func(runtime.Container) agenttest.Behaviour { return hooked(0, 2*time.Second, &ran) }
+		n.runtime.Behave = func(runtime.Container) agenttest.Behaviour { return hooked(0, preparingDelay+2*time.Second, &ran) }
 		hook := []swarm.Hook{{Command: []string{"/bin/warm"}}}
 		spec := n.manager.spec(swarm.TaskSpec{Image: "hello:1", StopGrace: 10 * time.Second, StopSignal: "SIGINT", PostStart: hook, PreStop: hook})
 
 		n.manager.assign(one(web, spec, swarm.DesiredRun))
-		time.Sleep(time.Second)
+		time.Sleep(preparingDelay + time.Second)
 		synctest.Wait()
 		n.is(web, "prepared")
 		time.Sleep(2 * time.Second)

@@ -27,3 +27,21 @@ func TestPreparingIsReportedOnlyIfItTakesLong(t *testing.T) {
 		n.is(web, "prepared")
 	})
 }
+
+func TestPreparedIsReportedBeforeAStartOnlyIfThatTakesLong(t *testing.T) {
+	bubble(t, func(n *node) {
+		n.runtime.Behave = func(runtime.Container) agenttest.Behaviour { return agenttest.Behaviour{Copy: 2 * preparingDelay} }
+		n.manager.assign(one(web, n.manager.spec(swarm.TaskSpec{}), swarm.DesiredRun))
+		time.Sleep(preparingDelay / 4)
+		synctest.Wait()
+		n.is(web, "unsaid")
+
+		time.Sleep(preparingDelay)
+		synctest.Wait()
+		n.is(web, "prepared")
+
+		time.Sleep(preparingDelay)
+		synctest.Wait()
+		n.is(web, "healthy")
+	})
+}

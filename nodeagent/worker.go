@@ -68,7 +68,10 @@ func (w *worker) run(ctx context.Context) {
 	defer time.AfterFunc(preparingDelay, w.reportSlowPreparation).Stop()
 	for {
 		verb, status, say := w.decide()
-		if say {
+		if say && verb == converge.Start && status == (swarm.TaskStatus{State: swarm.TaskPrepared}) {
+			w.persist(status)
+			time.AfterFunc(preparingDelay, w.reportSlowStart)
+		} else if say {
 			w.report(w.withOutput(ctx, status))
 		}
 		if verb == converge.Forget && w.agent.forget(w) {
@@ -129,8 +132,9 @@ func (w *worker) decide() (verb converge.Verb, status swarm.TaskStatus, say bool
 	return verb, status, say
 }
 
-// preparingDelay is how long a task may be preparing before that is reported. No decision depends on
-// that state, and most tasks leave it too soon to be worth a Raft entry. A pull reports its progress earlier.
+// preparingDelay is how long a task may be preparing, or prepared and about to start, before that is
+// reported. No decision waits for these states, and most tasks leave them too soon to be worth a Raft
+// entry. The progress of a pull and the reason for a wait are reported earlier.
 const preparingDelay = 2 * time.Second
 
 func (w *worker) reportSlowPreparation() {
@@ -138,6 +142,14 @@ func (w *worker) reportSlowPreparation() {
 	defer w.mu.Unlock()
 	w.slow = true
 	if w.seen.Last.State == swarm.TaskPreparing {
+		w.agent.outbox.report(w.id, w.seen.Last)
+	}
+}
+
+func (w *worker) reportSlowStart() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.seen.Last.State == swarm.TaskPrepared && w.seen.Last.Message == "" {
 		w.agent.outbox.report(w.id, w.seen.Last)
 	}
 }
@@ -151,9 +163,18 @@ func sameStatus(a, b swarm.TaskStatus) bool {
 }
 
 // report keeps a new state on disk and sends the status. The order matters: a
-// manager never knows more than the agent will after a crash. What comes before
-// the container is done again after one, and need not be kept.
+// manager never knows more than the agent will after a crash.
 func (w *worker) report(status swarm.TaskStatus) {
+	w.persist(status)
+	w.agent.outbox.report(w.id, status)
+	if !status.State.Live() {
+		w.agent.log.Info("task ended", "task", w.id, "state", status.State.String(), "reason", status.Message)
+	}
+}
+
+// persist saves a new state. The steps before a container exists are repeated after a crash, so their
+// states are not saved.
+func (w *worker) persist(status swarm.TaskStatus) {
 	w.mu.Lock()
 	k := kept{Task: w.task, Networks: w.networks, Status: status}
 	keep := status.State >= swarm.TaskPrepared && (status.State != w.kept.State || status.Reloads != w.kept.Reloads || status.Unready != w.kept.Unready)
@@ -163,10 +184,6 @@ func (w *worker) report(status swarm.TaskStatus) {
 		if err := w.save(k); err != nil {
 			w.agent.log.Error("failed to save task status; retrying", "task", w.id, "err", err)
 		}
-	}
-	w.agent.outbox.report(w.id, status)
-	if !status.State.Live() {
-		w.agent.log.Info("task ended", "task", w.id, "state", status.State.String(), "reason", status.Message)
 	}
 }
 

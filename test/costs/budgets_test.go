@@ -20,7 +20,7 @@ var operationNames = [...]string{"one container start", "one replaced replica", 
 var budgets = [numCounters][len(operationNames)]float64{
 	//                start, replace, remove, idle
 	raftDecisions:    {1, 5, 3, 0},
-	raftStatuses:     {2, 4, 2, 0},
+	raftStatuses:     {1, 4, 2, 0},
 	raftOther:        {2, 2, 2, 1},
 	assignmentSaves:  {2, 6, 4, 0},
 	fsyncsRaft:       {0, 0, 0, 0},
