@@ -63,6 +63,7 @@ func (l *leader) controllers() []controller.Controller {
 		controller.Wrap("commits", l.commits.follow), // calls accept
 		controller.Wrap("stacks", l.stacks.follow),   // calls advance
 		controller.Wrap("builds", l.runBuilds),       // builds the images that accepted commits lack
+		controller.Wrap("pre-pulls", l.prePullImages),
 		controller.Wrap("traffic", l.collectTraffic),
 		l.commits.holdsController(),
 		controller.Wrap("volume-moves", l.moveVolumes),

@@ -49,6 +49,29 @@ func TestNodesShareImages(t *testing.T) {
 	c.expectExactly(1, "the replica starts on a node that never had the image", manager)
 }
 
+func TestNodesPullAnImageWhileItsFirstReplicaIsMonitored(t *testing.T) {
+	c := newImageCluster(t, 3, 1)
+	_, err := lab.PushLargeApp("before", 1, 1<<20, c.Cluster)
+	must(t, err)
+	c.rollOutImage(c.Registry+"/app:before", "replicas: 3")
+	size, err := lab.PushLargeApp("after", 1, 4<<20, c.Cluster)
+	must(t, err)
+	meter, err := c.MeterRegistry(t.Context(), float64(size)*10)
+	must(t, err)
+
+	must(t, c.repo.Write(map[string]string{"shop/compose.yaml": fmt.Sprintf(
+		"services: {web: {image: '%s/app:after', deploy: {replicas: 3, update_config: {monitor: 1h}}}}\n", meter.Address)}))
+	_, err = c.repo.Push("after")
+	must(t, err)
+	c.on(c.Hosts[0], 0, "source", "sync")
+	for _, h := range c.Hosts {
+		c.until(h.Name+" has both images", func() bool { return len(c.imagesOn(h)) == 2 })
+	}
+	if sent := meter.Sent.Load(); sent > size*11/10 {
+		t.Errorf("the registry sent %d bytes for an image of %d bytes", sent, size)
+	}
+}
+
 func newImageCluster(t *testing.T, nodes, managers int) *cluster {
 	onHosts.take(t)
 	c := &cluster{hosts: &hosts{}, t: t}
