@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/controller"
+	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -24,7 +25,7 @@ const (
 type prePuller struct {
 	*clusterState
 	rollouts map[swarm.StackName]*rolloutPulls
-	jobs     controller.Jobs // by node, so that a node keeps most of its pull slots for tasks
+	jobs     controller.Jobs // by node, so that each pre-pulls one image at a time
 	slots    chan struct{}
 }
 
@@ -43,6 +44,9 @@ type imageOnNode struct {
 
 // prePullImages runs a prePuller until ctx is done.
 func (l *leader) prePullImages(ctx context.Context) error {
+	if l.agents.images == nil {
+		return nil
+	}
 	p := &prePuller{
 		clusterState: l.clusterState, rollouts: make(map[swarm.StackName]*rolloutPulls), slots: make(chan struct{}, maxPrePulls),
 	}
@@ -107,7 +111,8 @@ func (p *prePuller) request(pulls *rolloutPulls, node swarm.NodeID, service swar
 	p.slots <- struct{}{}
 	p.jobs.Start(pulls.ctx, string(node), func(ctx context.Context) error {
 		defer func() { <-p.slots }()
-		if err := p.pullImage(ctx, node, service); err != nil {
+		command := wire.ImageCommand{Action: wire.ImagePrePull, Name: service.Task.Image, Manifest: service.Task.Manifest}
+		if _, err := p.agents.images.ImageCommand(ctx, node, command); err != nil {
 			p.log.Debug("failed to pre-pull an image", "image", service.Task.Image, "node", node, "err", err)
 		}
 		return nil
@@ -127,8 +132,8 @@ func replicasByService(view *store.View, stack swarm.StackName) map[string][]*sw
 }
 
 // nodesAwaiting returns the nodes that have only old replicas of a service and can keep them, in the
-// order of their slots. It returns none until a new replica is healthy, so an image that does not
-// work is not spread, and one node already has it to pass on.
+// order of their slots. It returns none until a new replica is healthy, so an image that cannot
+// start is not spread, and one node already has it to pass on.
 func nodesAwaiting(view *store.View, service swarm.Service, replicas []*swarm.Task) (nodes []swarm.NodeID) {
 	works, covered := false, make(map[swarm.NodeID]bool)
 	for _, task := range replicas {
@@ -146,7 +151,7 @@ func nodesAwaiting(view *store.View, service swarm.Service, replicas []*swarm.Ta
 			continue
 		}
 		covered[task.Node] = true
-		if node, _ := view.Node(task.Node); node.Takes() && node.Description.LowSpace == "" && service.Fits(&node) {
+		if node, _ := view.Node(task.Node); node.Takes() && service.Fits(&node) {
 			nodes = append(nodes, node.ID)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/manager/internal/clusterimages"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -15,12 +17,16 @@ import (
 // hangingPulls are agents whose pulls last until they are canceled or told to fail.
 type hangingPulls struct {
 	fakeCopier
+	clusterimages.Agents
 	fail            chan struct{}
 	started, active atomic.Int32
 	overLimit       atomic.Bool
 }
 
-func (h *hangingPulls) Pull(ctx context.Context, _ swarm.NodeID, _ swarm.PullRequest) error {
+func (h *hangingPulls) ImageCommand(ctx context.Context, _ swarm.NodeID, command wire.ImageCommand) (wire.ImageResult, error) {
+	if command.Action != wire.ImagePrePull {
+		return wire.ImageResult{}, errors.ErrUnsupported
+	}
 	if h.active.Add(1) > maxPrePulls {
 		h.overLimit.Store(true)
 	}
@@ -30,7 +36,7 @@ func (h *hangingPulls) Pull(ctx context.Context, _ swarm.NodeID, _ swarm.PullReq
 	case <-ctx.Done():
 	case <-h.fail:
 	}
-	return errors.New("no image")
+	return wire.ImageResult{}, errors.New("no image")
 }
 
 func TestPrePullsAreLimitedAndEndWithTheirRollout(t *testing.T) {
@@ -70,11 +76,10 @@ func TestOnlyNodesThatKeepTheirReplicasPrePullAnImageThatWorks(t *testing.T) {
 	s := newSite(t)
 	updated := &swarm.Task{Slot: 1, Node: "n1", Spec: "new", Status: swarm.TaskStatus{State: swarm.TaskStarting}}
 	tasks := []*swarm.Task{updated, {Slot: 2, Node: "n1"}, {Slot: 20, Node: "next"}}
-	for i, node := range []swarm.NodeID{"last", "full", "drained", "excluded", "next"} {
+	for i, node := range []swarm.NodeID{"last", "drained", "excluded", "next"} {
 		s.join(node)
 		tasks = append(tasks, &swarm.Task{Slot: 10 - i, Node: node})
 	}
-	s.set("full", "", func(n *swarm.Node) { n.Description.LowSpace = "1% free" })
 	s.set("drained", "ana", func(n *swarm.Node) { n.Availability = swarm.NodeDrained })
 	view, service := s.config.Store.View(), swarm.Service{Spec: "new", Constraints: []string{"node.id != excluded"}}
 

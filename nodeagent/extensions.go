@@ -93,6 +93,7 @@ type blobStore interface {
 	ImageBlobs(ctx context.Context, manifest swarm.Digest) ([]swarm.ImageBlob, error)
 	ImportImage(ctx context.Context, name string, manifest swarm.Digest) error
 	CacheImage(ctx context.Context, name string, manifest swarm.Digest) error
+	PrePull(ctx context.Context, access func(context.Context) swarm.RegistryAccess, name string, manifest swarm.Digest) error
 	FetchImage(ctx context.Context, access func(context.Context) swarm.RegistryAccess, name string, manifest swarm.Digest) error
 
 	HasBlob(context.Context, swarm.Digest) bool

@@ -33,6 +33,9 @@ func (a *Agent) serveImageCommand(ctx context.Context, up wire.Attached, command
 		} else {
 			err = store.CacheImage(ctx, command.Name, command.Manifest)
 		}
+	case wire.ImagePrePull:
+		access := func(ctx context.Context) swarm.RegistryAccess { return a.registry(ctx, swarm.RegistryOf(command.Name)) }
+		err = store.PrePull(ctx, access, command.Name, command.Manifest)
 	case wire.ImageImport:
 		if err = store.ImportImage(ctx, command.Name, command.Manifest); err == nil {
 			result.Blobs, err = store.ImageBlobs(ctx, command.Manifest)

@@ -20,6 +20,7 @@ const (
 	ImageSend    ImageAction = "send"    // serve the blobs of Manifest to Peer
 	ImageReceive ImageAction = "receive" // connect the pull that waits for Token to Peer
 	ImageCopy    ImageAction = "copy"    // get Manifest from other nodes and store it as Name
+	ImagePrePull ImageAction = "prepull" // pull and unpack Manifest as Name, if the disk has room
 	ImageImport  ImageAction = "import"  // store Manifest as Name, from blobs that were written
 	ImageCheck   ImageAction = "check"   // report which of the images in Digests are Missing or incomplete
 	BlobCheck    ImageAction = "check-blobs"

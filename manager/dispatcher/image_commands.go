@@ -12,7 +12,7 @@ import (
 
 // ImageCommand runs a command that needs no data stream on a node's image store.
 func (s *streams) ImageCommand(ctx context.Context, node swarm.NodeID, command wire.ImageCommand) (wire.ImageResult, error) {
-	if command.Action == wire.ImageCopy {
+	if command.Action == wire.ImageCopy || command.Action == wire.ImagePrePull {
 		defer s.AllowImage(node, command.Manifest)()
 	}
 	result, err := callNode(ctx, s, node, wire.ImageRPC, &command)

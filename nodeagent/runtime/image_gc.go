@@ -3,6 +3,7 @@ package runtime
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -83,6 +84,20 @@ func (s *imageStore) freeSpaceHandler(next images.Handler) images.Handler {
 		children, err := next.Handle(ctx, parent)
 		if incoming := s.spaceNeeded(ctx, children); incoming > 0 {
 			s.collect(ctx, incoming)
+		}
+		return children, err
+	})
+}
+
+var errDiskPressure = errors.New("the node is low on disk space")
+
+// refuseUnderPressure wraps an image handler so that a download fails before its layers if they would
+// cause disk pressure, provided that giveUp agrees.
+func (s *imageStore) refuseUnderPressure(next images.Handler, giveUp func() bool) images.Handler {
+	return images.HandlerFunc(func(ctx context.Context, parent ocispec.Descriptor) ([]ocispec.Descriptor, error) {
+		children, err := next.Handle(ctx, parent)
+		if incoming := s.spaceNeeded(ctx, children); incoming > 0 && s.DiskPressure(incoming) && giveUp() {
+			return nil, errDiskPressure
 		}
 		return children, err
 	})

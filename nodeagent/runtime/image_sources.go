@@ -65,13 +65,7 @@ func (s *imageStore) CacheImage(ctx context.Context, image string, manifest swar
 		return err
 	}
 	return s.fetchBlobs(ctx, nil, name, func(next images.Handler) images.Handler {
-		return images.HandlerFunc(func(ctx context.Context, parent ocispec.Descriptor) ([]ocispec.Descriptor, error) {
-			children, err := next.Handle(ctx, parent)
-			if incoming := s.spaceNeeded(ctx, children); incoming > 0 && s.DiskPressure(incoming) {
-				return nil, errors.New("the node is low on disk space")
-			}
-			return children, err
-		})
+		return s.refuseUnderPressure(next, func() bool { return true })
 	})
 }
 

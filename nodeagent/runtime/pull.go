@@ -33,7 +33,8 @@ type pull struct {
 	done    chan struct{}
 	err     error // set before done is closed
 	cancel  context.CancelFunc
-	waiting int // guarded by imageStore.mu
+	waiting int  // guarded by imageStore.mu
+	needed  bool // a caller other than PrePull has joined it; guarded by imageStore.mu
 
 	mu      sync.Mutex
 	percent int
@@ -59,7 +60,7 @@ func (s *imageStore) PullBy(ctx context.Context, access func(context.Context) sw
 		return err
 	}
 
-	p := s.joinPull(s.namespaced(ctx), access, name)
+	p := s.joinPull(s.namespaced(ctx), access, name, true)
 	defer s.leavePull(name, p)
 	return p.wait(ctx, progress)
 }
@@ -79,7 +80,7 @@ func (s *imageStore) UseImage(ctx context.Context, image string, manifest swarm.
 }
 
 // joinPull starts the transfer, or joins the one that runs.
-func (s *imageStore) joinPull(ctx context.Context, access func(context.Context) swarm.RegistryAccess, name string) *pull {
+func (s *imageStore) joinPull(ctx context.Context, access func(context.Context) swarm.RegistryAccess, name string, needed bool) *pull {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.pulls[name]
@@ -93,6 +94,7 @@ func (s *imageStore) joinPull(ctx context.Context, access func(context.Context) 
 		}()
 	}
 	p.waiting++
+	p.needed = p.needed || needed
 	return p
 }
 
@@ -138,6 +140,11 @@ func (s *imageStore) fetch(ctx context.Context, access func(context.Context) swa
 }
 
 func (s *imageStore) pullFrom(ctx context.Context, resolver remotes.Resolver, name string, p *pull) error {
+	ctx, release, err := s.leaseFor(ctx, p)
+	if err != nil {
+		return err
+	}
+	defer release()
 	layers := &layerSet{}
 	counted := make(chan struct{})
 	watch, stop := context.WithCancel(ctx)
@@ -145,12 +152,14 @@ func (s *imageStore) pullFrom(ctx context.Context, resolver remotes.Resolver, na
 		defer close(counted)
 		s.count(watch, layers, p)
 	}()
-	_, err := s.client.Pull(ctx, name,
+	_, err = s.client.Pull(ctx, name,
 		client.WithResolver(resolver),
 		client.WithPullUnpack,
 		// containerd syncs its record of a layer but not the layer's files, and never unpacks it again.
 		client.WithUnpackOpts([]client.UnpackOpt{client.WithUnpackApplyOpts(diff.WithSyncFs(true))}),
-		client.WithImageHandlerWrapper(s.freeSpaceHandler),
+		client.WithImageHandlerWrapper(func(next images.Handler) images.Handler {
+			return s.freeSpaceHandler(s.refuseUnderPressure(next, func() bool { return s.abandonUnneeded(name, p) }))
+		}),
 		client.WithPullSnapshotter(snapshotter),
 		client.WithPullLabel(usedLabel, time.Now().UTC().Format(time.RFC3339)),
 		client.WithImageHandler(images.HandlerFunc(layers.add)))

@@ -3,6 +3,7 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -54,21 +55,17 @@ func TestNodesPullAnImageWhileItsFirstReplicaIsMonitored(t *testing.T) {
 	_, err := lab.PushLargeApp("before", 1, 1<<20, c.Cluster)
 	must(t, err)
 	c.rollOutImage(c.Registry+"/app:before", "replicas: 3")
-	size, err := lab.PushLargeApp("after", 1, 4<<20, c.Cluster)
-	must(t, err)
-	meter, err := c.MeterRegistry(t.Context(), float64(size)*10)
+	_, err = lab.PushLargeApp("after", 1, 1<<20, c.Cluster)
 	must(t, err)
 
 	must(t, c.repo.Write(map[string]string{"shop/compose.yaml": fmt.Sprintf(
-		"services: {web: {image: '%s/app:after', deploy: {replicas: 3, update_config: {monitor: 1h}}}}\n", meter.Address)}))
+		"services: {web: {image: '%s/app:after', deploy: {replicas: 3, update_config: {monitor: 1h}}}}\n", c.Registry)}))
 	_, err = c.repo.Push("after")
 	must(t, err)
-	c.on(c.Hosts[0], 0, "source", "sync")
+	source := regexp.MustCompile(`src-\w+`).FindString(c.on(c.Hosts[0], 0, "source", "ls"))
+	c.on(c.Hosts[0], 0, "source", "sync", source)
 	for _, h := range c.Hosts {
 		c.until(h.Name+" has both images", func() bool { return len(c.imagesOn(h)) == 2 })
-	}
-	if sent := meter.Sent.Load(); sent > size*11/10 {
-		t.Errorf("the registry sent %d bytes for an image of %d bytes", sent, size)
 	}
 }
 

@@ -120,6 +120,10 @@ func (m *images) ServeBlob(_ context.Context, _, blob swarm.Digest, offset int64
 	return io.NopCloser(bytes.NewReader(m.blob(string(blob))[offset:])), nil
 }
 
+func (m *images) PrePull(ctx context.Context, access func(context.Context) swarm.RegistryAccess, name string, manifest swarm.Digest) error {
+	return m.FetchImage(ctx, access, name, manifest)
+}
+
 func (m *images) HasImage(ctx context.Context, manifest swarm.Digest) (bool, error) {
 	return m.HasBlob(ctx, manifest), nil
 }
