@@ -132,6 +132,9 @@ func (r *blobReader) Read(p []byte) (int, error) {
 		r.offset += int64(n)
 		if r.peer == nil {
 			r.download.traffic.Registries.Add(uint64(n))
+			if r.registry != nil && errors.Is(err, errStalled) {
+				err = fmt.Errorf("the registry %w", err)
+			}
 			return n, err
 		}
 		if n > 0 { // an error recurs in the next read
@@ -151,9 +154,9 @@ func (r *blobReader) Read(p []byte) (int, error) {
 func (r *blobReader) readSource(p []byte) (n int, err error) {
 	if r.body == nil {
 		if r.peer, err = r.download.currentPeer(r.ctx); err == nil {
-			r.body, err = r.peer.open(r.ctx, r.blob.Digest, r.offset)
+			r.body, err = withStallTimeout(r.peer.open, stallTimeout)(r.ctx, r.blob.Digest, r.offset)
 		} else if r.registry != nil {
-			r.body, err = r.registry(r.ctx, r.blob.Digest, r.offset)
+			r.body, err = withStallTimeout(r.registry, registryStallTimeout)(r.ctx, r.blob.Digest, r.offset)
 		}
 		if err != nil {
 			return 0, err

@@ -78,3 +78,18 @@ func connector(peers []Opener) Connector {
 		return nil, ErrNoPeer
 	}
 }
+
+func TestDownloadFailsIfTheRegistryStalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		noPeer := func(context.Context, Request) (*Peer, error) { return nil, ErrNoPeer }
+		registry := func(ctx context.Context, _ swarm.Digest, _ int64) (io.ReadCloser, error) {
+			hang := readerFunc(func() error { <-ctx.Done(); return ctx.Err() })
+			return io.NopCloser(io.MultiReader(bytes.NewReader([]byte("half")), hang)), nil
+		}
+		blob := NewDownload(noPeer, Request{Registry: true}, new(Traffic)).Open(t.Context(), swarm.ImageBlob{Size: 8}, registry)
+		defer blob.Close()
+		if data, err := io.ReadAll(blob); string(data) != "half" || fmt.Sprint(err) != "the registry sent no data for 2m0s" {
+			t.Errorf("read %q with error %v", data, err)
+		}
+	})
+}

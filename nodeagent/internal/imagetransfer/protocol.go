@@ -4,7 +4,6 @@
 package imagetransfer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,12 +20,9 @@ import (
 )
 
 const (
-	stallTimeout = 15 * time.Second // without a byte of a requested blob
 	frameSize    = 256 << 10
 	streamWindow = 2 << 20 // bytes that a receiver buffers for each blob
 )
-
-var errStalled = fmt.Errorf("sent no data for %s", stallTimeout)
 
 func protocols() *http.Protocols {
 	var p http.Protocols
@@ -94,9 +90,6 @@ func (p *Peer) open(ctx context.Context, digest swarm.Digest, offset int64) (io.
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	stalled := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
-	defer stalled.Stop()
 	response, err := p.client.RoundTrip(request.WithContext(ctx))
 	if err == nil && response.StatusCode != http.StatusOK {
 		reason, _ := io.ReadAll(io.LimitReader(response.Body, 512)) // a partial reason will do
@@ -104,30 +97,9 @@ func (p *Peer) open(ctx context.Context, digest swarm.Digest, offset int64) (io.
 		err = errors.New(strings.TrimSpace(string(reason)))
 	}
 	if err != nil {
-		cancel(err)
-		return nil, context.Cause(ctx)
+		return nil, err
 	}
-	return &peerBody{body: response.Body, ctx: ctx, cancel: cancel, stalled: stalled}, nil
-}
-
-// peerBody is a response whose reads time out.
-type peerBody struct {
-	body    io.ReadCloser
-	ctx     context.Context
-	cancel  context.CancelCauseFunc
-	stalled *time.Timer
-}
-
-func (b *peerBody) Read(p []byte) (int, error) {
-	b.stalled.Reset(stallTimeout)
-	defer b.stalled.Stop()
-	n, err := b.body.Read(p)
-	return n, cmp.Or(context.Cause(b.ctx), err)
-}
-
-func (b *peerBody) Close() error {
-	defer b.cancel(nil)
-	return b.body.Close()
+	return response.Body, nil
 }
 
 // netConn adapts a stream to net/http. No timeouts are configured there, so it needs no deadlines.
