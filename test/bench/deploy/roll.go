@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/harness"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -62,7 +63,7 @@ func (s *stage) withTen(ctx context.Context, name string, measure func(g *side, 
 	if err != nil {
 		return err
 	}
-	settle()
+	harness.AwaitIdle()
 	if err := measure(g, tag); err != nil {
 		return err
 	}

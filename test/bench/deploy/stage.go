@@ -172,28 +172,6 @@ func (s *stage) image(env ...string) (tag string, err error) {
 	return tag, s.lab.PushApp(tag, env...)
 }
 
-// settle waits until the machine is idle, so that one side's cleanup does not slow the other side's
-// measurement. Removing 100 containers takes seconds. On a busy machine, it gives up.
-func settle() {
-	const window, maxBusy, attempts = 500 * time.Millisecond, 50 * time.Millisecond, 40
-	for range attempts {
-		before := busyTime()
-		if time.Sleep(window); busyTime()-before <= maxBusy {
-			return
-		}
-	}
-	note("the machine is not idle")
-}
-
-// busyTime returns how long all CPUs together have worked or waited for a disk.
-func busyTime() time.Duration {
-	const tick = 10 * time.Millisecond // USER_HZ
-	var user, nice, system, idle, iowait time.Duration
-	stat, _ := os.ReadFile("/proc/stat") // without it, the machine counts as idle
-	_, _ = fmt.Sscanf(string(stat), "cpu %d %d %d %d %d", &user, &nice, &system, &idle, &iowait)
-	return (user + nice + system + iowait) * tick
-}
-
 // note says on stderr how far it is.
 func note(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, strings.TrimSuffix(format, "\n")+"\n", args...)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"time"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/harness"
 )
 
 // starts measures from `git push` to all replicas running, beside pulling and
@@ -54,7 +56,7 @@ func alternate(round int, turns []func() error) error {
 		if err := turns[(round+i)%len(turns)](); err != nil {
 			return err
 		}
-		settle()
+		harness.AwaitIdle()
 	}
 	return nil
 }

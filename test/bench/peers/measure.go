@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/harness"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/internal/testutil/stats"
 )
@@ -129,7 +130,7 @@ func (s *stage) warmUp(ctx context.Context) error {
 			return fmt.Errorf("warm up %T: %w", w.side, err)
 		}
 	}
-	time.Sleep(time.Second) // as between rounds
+	harness.AwaitIdle()
 	return nil
 }
 

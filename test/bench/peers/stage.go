@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/harness"
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
 	"github.com/gitswarm/gitswarm/internal/testutil/stats"
 )
@@ -191,7 +192,7 @@ func (s *stage) rounds(what string, measure func(w *watched) (time.Duration, err
 			} else {
 				theirs.Add(took)
 			}
-			time.Sleep(time.Second) // so that what it left behind does not weigh on the next
+			harness.AwaitIdle()
 		}
 	}
 	return ours, theirs, nil
