@@ -123,9 +123,13 @@ func (d *docker) prepare(w workload) (func(context.Context) error, error) {
 	}, nil
 }
 
-func (d *docker) remove(ctx context.Context, w workload) error {
-	_, err := d.cli(ctx, d.cluster.Hosts[0], "stack", "rm", w.name)
-	return err
+// remove retries, because Docker may try to remove a stack's network while its tasks still use it.
+func (d *docker) remove(ctx context.Context, w workload) (err error) {
+	timeout := lab.Poll(ctx, patience, "the stack is removed", func() bool {
+		_, err = d.cli(ctx, d.cluster.Hosts[0], "stack", "rm", w.name)
+		return err == nil
+	})
+	return errors.Join(timeout, err)
 }
 
 // engines are the executables of an engine that runs on a host.
