@@ -295,6 +295,7 @@ func (c *commit) acceptance(source swarm.Source, seen, now time.Time) (*store.Ac
 			accept.Stacks = append(accept.Stacks, stack)
 		}
 	}
+	accept.Stacks = append(accept.Stacks, c.newlyGated(source, accept.Stacks)...)
 	slices.SortFunc(accept.Stacks, func(a, b store.AcceptStack) int { return cmp.Compare(a.Name, b.Name) })
 
 	old := source.Status

@@ -97,6 +97,22 @@ func (r *renderer) release(ctx context.Context, record swarm.StackRecord) error 
 	return r.admitUpdate(ctx, "", update)
 }
 
+// newlyGated returns updates for the stacks that await approval and come under deployment rules with
+// this commit, unless it updates them anyway. The store gates a revision only when a commit records it.
+func (c *commit) newlyGated(source swarm.Source, updated []store.AcceptStack) (updates []store.AcceptStack) {
+	for record := range c.view.EachStack() {
+		asks := record.Source == source.ID && record.Preview == nil && record.Problem != nil && record.Problem.Kind == swarm.ProblemApproval
+		if !asks || source.Status.Rules.Restrict(record.Name) || !c.deploy.Restrict(record.Name) ||
+			slices.ContainsFunc(updated, func(s store.AcceptStack) bool { return s.Name == record.Name }) {
+			continue
+		}
+		update := revisions.Update(*record, record.Head, record.Problem)
+		update.Removed = record.Head.Content == ""
+		updates = append(updates, update)
+	}
+	return updates
+}
+
 // Expedite exempts a stack's newest commit from deployment windows and after:, and returns its
 // revision. The commit still needs its builds and approvals.
 func (m *Manager) Expedite(ctx context.Context, name swarm.StackName, reason, by string) (swarm.Revision, error) {

@@ -111,6 +111,29 @@ func TestApprovedRemovalWaitsForTheWindow(t *testing.T) {
 	s.until("blog is removed", func(*store.View) bool { return s.record("blog").Name == "" })
 }
 
+func TestNewWindowHoldsWhatAlreadyAwaitsApproval(t *testing.T) {
+	for name, listed := range map[string]string{"removal": "{path: shop}", "change": "{path: shop}, {path: blog}"} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.image("1")
+			s.push(map[string]string{"shop/compose.yaml": web("1", ""), "blog/compose.yaml": web("1", "    volumes: [data:/data]\nvolumes: {data: {}}\n")})
+			before := s.healthy("blog")
+			s.pushAndSync(map[string]string{
+				"gitswarm.yaml":     "environments: {production: {stacks: [" + listed + "]}}\n",
+				"blog/compose.yaml": web("1", "    volumes: [other:/data]\nvolumes: {other: {}}\n"),
+			})
+			s.pushAndSync(map[string]string{"gitswarm.yaml": listingWithWindow(time.Hour, listed)})
+			_, err := s.manager.Approve(t.Context(), s.record("blog").Problem.Plan, "ana")
+			must(t, err)
+			if blog := s.record("blog"); !blog.Held() || blog.Removing || blog.Accepted != before.Accepted {
+				t.Fatal("the approval took effect outside the window")
+			}
+			s.pushAndSync(map[string]string{"gitswarm.yaml": listingWithWindow(-time.Hour, listed)})
+			s.until("the approval takes effect", func(*store.View) bool { return s.record("blog").Accepted != before.Accepted })
+		})
+	}
+}
+
 func TestRenameWaitsForTheWindow(t *testing.T) {
 	s := siteWithSteps(t, "")
 	old := s.runningReplicas()
