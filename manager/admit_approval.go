@@ -53,13 +53,25 @@ func (*renderer) holdTogether(_ context.Context, p *proposal) error {
 		case c.endangers && c.proceeds():
 			c.problem.Text = strings.ReplaceAll(c.problem.Text, approveCommand(c.problem.Plan), approveCommand(plan))
 			c.problem.Plan = plan
-		case c.problem == nil && c.touch == touchYes && c.head.Content != c.record.Accepted.Content && (all || p.inheritsFromRemoved(c)):
+		case c.problem != nil || c.head.Content == c.record.Accepted.Content:
+		case c.touch == touchYes && (all || p.inheritsFromRemoved(c)), p.unblocks(c):
 			p.removals.Services = max(p.removals.Services-len(c.removedServices()), 0) // only those without approval count
 			c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: fmt.Sprintf(
 				"the same change needs approval for stack %s; review that, then run %s", cause, approveCommand(plan))}
 		}
 	}
 	return nil
+}
+
+// unblocks reports whether a candidate has been waiting, and takes over data that another stack gives
+// up in this proposal. Its own files need not have changed.
+func (p *proposal) unblocks(c *candidate) bool {
+	if c.stored || c.record.Problem == nil || c.record.Problem.Kind != swarm.ProblemWaiting {
+		return false
+	}
+	return p.inheritsFromRemoved(c) || slices.ContainsFunc(p.candidates, func(other *candidate) bool {
+		return other.endangers && other.proceeds() && c.takesOver(other.before)
+	})
 }
 
 // inheritsFromRemoved reports whether a candidate takes over data from a stack that the proposal removes.
