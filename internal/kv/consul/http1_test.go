@@ -107,3 +107,15 @@ func TestAPanicEndsOnlyItsConnection(t *testing.T) {
 		}
 	})
 }
+
+func TestAnOversizedRequestIsRejectedAfterARestart(t *testing.T) {
+	withHost(t, func(t *testing.T, n *host) {
+		n.stop()
+		half := strings.Repeat("x", 1_500_000)
+		n.write(put + "Content-Length: 3000000\r\n\r\n" + half)
+		n.startDaemon()
+		time.Sleep(lingerTime / 2) // the daemon has stopped reading in the middle of the replay
+		n.write(half)
+		n.want(413, "")
+	})
+}

@@ -86,7 +86,8 @@ func Serve(listener net.Listener, task string, dialDaemon func() (Conn, error)) 
 		go func() { // ends with the client's connection
 			defer func() { <-slots }()
 			if err == nil {
-				(&session{client: newLink(client), preamble: Preamble{Task: task}, dial: dialDaemon}).run()
+				s := &session{client: newLink(client), preamble: Preamble{Task: task}, dial: dialDaemon, sending: make(chan struct{}, 1)}
+				s.run()
 			}
 		}()
 		if err != nil { // out of file descriptors
@@ -109,9 +110,10 @@ type session struct {
 	preamble Preamble
 	dial     func() (Conn, error)
 
-	// sendMu orders the writes to the daemon. It is separate from mu because such a write blocks while
-	// the daemon does not read, and responses must still get through.
-	sendMu sync.Mutex
+	// sending is a lock that orders the writes to the daemon. It is separate from mu because such a
+	// write blocks while the daemon does not read, and responses must still get through. It is a channel
+	// because testing/synctest does not advance its clock while a goroutine waits for a mutex.
+	sending chan struct{}
 
 	mu         sync.Mutex
 	daemon     *link[Conn] // nil until the first connection
@@ -156,8 +158,8 @@ func (s *session) state() (pending, clientDone bool) {
 
 // attach sends the pending request to a new daemon, and directs all further bytes there.
 func (s *session) attach(daemon *link[Conn], preamble Preamble) {
-	s.sendMu.Lock()
-	defer s.sendMu.Unlock()
+	s.sending <- struct{}{}
+	defer func() { <-s.sending }()
 	s.mu.Lock()
 	s.daemon = daemon
 	data, clientDone := append(fmt.Appendf(nil, "%t %s\n", preamble.Replayed, preamble.Task), s.pending...), s.clientDone
@@ -169,7 +171,7 @@ func (s *session) attach(daemon *link[Conn], preamble Preamble) {
 func (s *session) forwardRequests() {
 	for buffer := make([]byte, bufferSize); ; {
 		n, err := s.client.Read(buffer)
-		s.sendMu.Lock()
+		s.sending <- struct{}{}
 		s.mu.Lock()
 		s.pending = append(s.pending, buffer[:n]...)
 		s.clientDone = err != nil || len(s.pending) > maxPending
@@ -178,7 +180,7 @@ func (s *session) forwardRequests() {
 		if daemon != nil {
 			send(daemon, buffer[:n], done)
 		}
-		s.sendMu.Unlock()
+		<-s.sending
 		if done {
 			_, _ = io.Copy(io.Discard, s.client) // a client that is still sending would not read the error
 			return
