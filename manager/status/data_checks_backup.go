@@ -111,7 +111,7 @@ func (p *protected) checkLastBackup(of series) DataCheck {
 		}
 	}
 	return DataCheck{
-		Event: swarm.NewsBackupFailed, Cause: last.Problem,
+		Event: swarm.NewsBackupFailed, Cause: last.Problem, Command: p.backupCommand(of),
 		Text: fmt.Sprintf("not backed up (failed %s ago; %s)", p.age(last.Ended), p.describeNewest(of.backups)),
 	}
 }
