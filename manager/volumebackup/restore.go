@@ -67,6 +67,9 @@ func (m *Controller) PlanRestore(ctx context.Context, request control.RestoreReq
 		if err != nil {
 			return err
 		}
+		if err := t.checkNextSteps(ctx, view, request, job.next); err != nil {
+			return err
+		}
 		plan := control.PlannedRestore{Restore: job.Restore, Backup: job.backup, Newer: newerCopies(view, job.backup)}
 		for _, step := range job.next {
 			plan.Next = append(plan.Next, control.PlannedStep{Slots: step.slots, Backup: step.backup})

@@ -106,6 +106,21 @@ func (t *term) planSteps(ctx context.Context, view *store.View, l layout, reques
 	return steps, t.checkAllStopped(ctx, view, l, steps)
 }
 
+// checkNextSteps refuses a request that would stop halfway, and leave some replicas with restored data and
+// others with newer data. A lost replica has no data, so it does not hold up the others.
+func (t *term) checkNextSteps(ctx context.Context, view *store.View, request control.RestoreRequest, steps []restoreStep) error {
+	for _, s := range steps {
+		if s.lost {
+			continue
+		}
+		request.Slots, request.Backup = s.slots, s.backup.ID
+		if _, err := t.planRestore(ctx, view, request); err != nil {
+			return fmt.Errorf("%s on %s: %w; no replica was restored", volumeslots.Describe(s.slots), hostname(view, s.node), err)
+		}
+	}
+	return nil
+}
+
 // narrow returns the steps that match, or all of them if none does.
 func narrow(steps []restoreStep, matches func(restoreStep) bool) []restoreStep {
 	if !slices.ContainsFunc(steps, matches) {
