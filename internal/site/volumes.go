@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -186,8 +187,12 @@ func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBac
 	mounted, perNode := make(map[swarm.VolumeID]bool), make(map[swarm.VolumeID]bool)
 	images := make(map[swarm.VolumeID]recovery.Image)
 	wanted, shared := make(map[swarm.VolumeID]swarm.SlotSet), make(map[swarm.VolumeID]bool)
-	err := t.eachService(ctx, view, func(stack swarm.StackName, content *swarm.Stack, service swarm.Service) {
+	var deployed map[swarm.VolumeID]bool
+	gather := func(stack swarm.StackName, content *swarm.Stack, service swarm.Service) {
 		for _, id := range placement.MountedVolumes(stack, service) {
+			if deployed[id] {
+				continue
+			}
 			owner, _ := view.Stack(stack)
 			wanted[id] = wanted[id].With(volumeslots.Wanted(owner, service, view.Tasks(stack)).List()...)
 			shared[id] = shared[id] || volumeslots.Directories(id, stack, []swarm.Service{service}, "1") == nil
@@ -196,8 +201,12 @@ func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBac
 			}
 			mounted[id], perNode[id] = true, perNode[id] || service.Mode.PerNode()
 		}
-	})
-	if err != nil {
+	}
+	if err := t.eachService(ctx, view, status.Target, gather); err != nil {
+		return recovery.Plan{}, err
+	}
+	deployed = maps.Clone(mounted)
+	if err := t.eachService(ctx, view, waitingRevision, gather); err != nil {
 		return recovery.Plan{}, err
 	}
 	restores := make(map[swarm.VolumeID][]swarm.Restore)
@@ -225,14 +234,24 @@ func (t *term) plan(ctx context.Context, view *store.View, record swarm.StateBac
 	return recovery.Decide(in), nil
 }
 
-// eachService visits the services of all stacks except previews. A stack whose content is missing
-// from the backup is skipped: the next commit brings it back.
-func (t *term) eachService(ctx context.Context, view *store.View, visit func(swarm.StackName, *swarm.Stack, swarm.Service)) error {
+// waitingRevision returns the revision of a rollout that cannot begin, perhaps for lack of a lost volume.
+func waitingRevision(stack swarm.StackRecord) swarm.Rendered {
+	if stack.Rollout.Phase != swarm.PhaseWaiting {
+		return swarm.Rendered{}
+	}
+	return stack.Rollout.To
+}
+
+// eachService visits the services of one revision of all stacks except previews. A stack whose content is
+// missing from the backup is skipped: the next commit brings it back.
+func (t *term) eachService(ctx context.Context, view *store.View, revision func(swarm.StackRecord) swarm.Rendered,
+	visit func(swarm.StackName, *swarm.Stack, swarm.Service),
+) error {
 	for stack := range view.EachStack() {
 		if stack.Preview != nil || stack.Removing {
 			continue
 		}
-		if content, _ := t.Content(ctx, status.Target(*stack).Content); content != nil {
+		if content, _ := t.Content(ctx, revision(*stack).Content); content != nil {
 			for _, service := range content.Services {
 				visit(stack.Name, content, service)
 			}
@@ -276,7 +295,7 @@ func (c *Controller) Progress(ctx context.Context) (recovery.Progress, error) {
 			p.LostNodes = append(p.LostNodes, string(node.ID))
 		}
 	}
-	err = t.eachService(ctx, view, func(stack swarm.StackName, _ *swarm.Stack, service swarm.Service) {
+	err = t.eachService(ctx, view, status.Target, func(stack swarm.StackName, _ *swarm.Stack, service swarm.Service) {
 		if warning := recovery.Unrestored(stack, service); warning != "" {
 			p.Warnings = append(p.Warnings, warning)
 		}

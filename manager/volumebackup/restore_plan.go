@@ -125,7 +125,7 @@ func (t *term) newJob(ctx context.Context, view *store.View, s target, backup sw
 		return job, err
 	}
 	record, _ := view.Stack(s.service.Stack())
-	stack, err := t.contents(ctx, status.Target(record).Content)
+	stack, err := t.mountingRevision(ctx, record, s.volume)
 	if err != nil {
 		return job, err
 	}
@@ -188,6 +188,9 @@ func (t *term) restoreTarget(ctx context.Context, view *store.View, volume swarm
 	}
 	source, _ := t.target(ctx, view, backup.Volume) // only a custom dump needs a policy, which policyFor checks
 	source.policy.Verify = swarm.DrillPolicy{}
+	if own := users[at].Backup; own != nil && swarm.NewVolumeID(name, own.Volume) == volume { // of a waiting rollout
+		source.policy = dbdump.Resolve(*own)
+	}
 	return target{volume: volume, service: swarm.NewServiceID(name, users[at].Name), policy: source.policy, mounted: true, spec: users[at]}, nil
 }
 
@@ -197,13 +200,24 @@ func (t *term) mountingServices(ctx context.Context, view *store.View, name swar
 	if !found || record.Removing {
 		return nil, nil
 	}
-	stack, err := t.contents(ctx, status.Target(record).Content)
+	stack, err := t.mountingRevision(ctx, record, volume)
 	if stack == nil {
 		return nil, err
 	}
 	return slices.DeleteFunc(slices.Clone(stack.WithoutPreStart().Services), func(s swarm.Service) bool {
 		return !slices.Contains(placement.MountedVolumes(name, s), volume)
 	}), nil
+}
+
+// mountingRevision returns the content that a stack should run. If that does not mount the volume, it
+// returns that of a waiting rollout, which may need the volume's data before it can begin.
+func (t *term) mountingRevision(ctx context.Context, record swarm.StackRecord, volume swarm.VolumeID) (*swarm.Stack, error) {
+	mounts := func(s swarm.Service) bool { return slices.Contains(placement.MountedVolumes(record.Name, s), volume) }
+	stack, err := t.contents(ctx, status.Target(record).Content)
+	if stack == nil || record.Rollout.Phase != swarm.PhaseWaiting || slices.ContainsFunc(stack.Services, mounts) {
+		return stack, err
+	}
+	return t.contents(ctx, record.Rollout.To.Content)
 }
 
 // checkIdle returns an error if volume is being restored.
