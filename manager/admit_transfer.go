@@ -233,6 +233,17 @@ func declaredVolumes(stack *swarm.Stack) (names []swarm.VolumeID) {
 	return names
 }
 
+// referencedVolumes returns the volumes that a refused candidate keeps from being deleted. If its files do
+// not load, those are the other stacks' volumes that the commit before it referred to.
+func (c *candidate) referencedVolumes() []swarm.VolumeID {
+	if c.stack != nil || c.record.Problem == nil {
+		return declaredVolumes(c.stack)
+	}
+	names := append(declaredVolumes(c.pending), c.record.Problem.Volumes...)
+	names = slices.DeleteFunc(names, func(name swarm.VolumeID) bool { return ownership.NamedAfter(name, c.record.Name) })
+	return slices.Compact(slices.Sorted(slices.Values(names)))
+}
+
 // transferSteps describes for a plan what a candidate takes over.
 func (c *candidate) transferSteps(view *store.View) (steps []swarm.Step) {
 	if c.transfer == nil {

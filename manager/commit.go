@@ -42,6 +42,7 @@ type candidate struct {
 	before   *swarm.Stack      // what the change builds on, see revisions.Base; nil for a new stack
 	accepted *swarm.Stack      // what is accepted now, even if it was rolled back
 	healthy  *swarm.Stack      // what was healthy last; nil if nothing was
+	pending  *swarm.Stack      // an earlier commit that waits to be accepted; nil if there is none
 	pins     []*swarm.Stack    // what its images may have been resolved to before, the newest first
 	loaded   compose.Loaded
 	reads    []string            // paths that decide what it renders to
@@ -266,7 +267,7 @@ func loadProblem(refused *compose.Error) swarm.ProblemKind {
 }
 
 func (c *candidate) refuse(kind swarm.ProblemKind, text string, findings ...swarm.Finding) {
-	c.problem = &swarm.Problem{Kind: kind, Text: text, Refuse: findings, Volumes: declaredVolumes(c.stack)}
+	c.problem = &swarm.Problem{Kind: kind, Text: text, Refuse: findings, Volumes: c.referencedVolumes()}
 	c.redact()
 	c.stack, c.head.Content, c.head.Unbuilt = nil, "", false
 }

@@ -51,6 +51,9 @@ func (r *renderer) loadRevisions(ctx context.Context, c *candidate) error {
 	c.before, errs[0] = r.content(ctx, revisions.Base(c.record).Content)
 	c.accepted, errs[1] = r.content(ctx, c.record.Accepted.Content)
 	c.healthy, errs[2] = r.content(ctx, c.record.Healthy.Content)
+	if c.record.Problem != nil {
+		c.pending, _ = r.content(ctx, c.record.Head.Content) // a new commit must be able to replace one that is lost
+	}
 	c.pins = []*swarm.Stack{c.before, c.accepted, c.healthy}
 	return errors.Join(errs[:]...)
 }

@@ -3,6 +3,7 @@ package ownership
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -100,6 +101,11 @@ func Bind(stack swarm.Stack, name swarm.StackName, resolve func(swarm.VolumeID) 
 // Declared returns the ID of a volume that a stack declares.
 func Declared(stack swarm.StackName, volume swarm.Volume) swarm.VolumeID {
 	return cmp.Or(volume.ID, swarm.NewVolumeID(stack, volume.Name))
+}
+
+// NamedAfter reports whether a volume's name begins with that of a stack.
+func NamedAfter(name swarm.VolumeID, stack swarm.StackName) bool {
+	return strings.HasPrefix(string(name), string(stack)+"/")
 }
 
 // Owns reports whether a revision declares a volume as its own, as opposed to an external one.

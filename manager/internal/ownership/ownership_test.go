@@ -43,6 +43,7 @@ func TestEveryWayToReferToAVolumeCounts(t *testing.T) {
 		"transfer awaiting approval":  {record("db", "taken", "", "", &swarm.Problem{Kind: swarm.ProblemApproval}), []Kind{NewestCommit}},
 		"refused":                     {record("blog", "", "none", "none", policy("shop/data")), []Kind{NewestCommit}},
 		"refused, with other volumes": {record("shop", "", "none", "none", policy("shop/logs")), nil},
+		"only others' volumes known":  {record("shop", "", "none", "none", policy("blog/data")), []Kind{Unreadable}},
 		"does not load":               {record("shop", "", "none", "none", &swarm.Problem{Kind: swarm.ProblemLoad}), []Kind{Unreadable}},
 		"another does not load":       {record("blog", "", "none", "none", &swarm.Problem{Kind: swarm.ProblemLoad}), nil},
 		"removal awaiting approval":   {record("shop", "", "none", "none", &swarm.Problem{Kind: swarm.ProblemApproval}), nil},

@@ -105,7 +105,7 @@ func (x *References) addStack(record swarm.StackRecord, content func(swarm.Diges
 	for _, name := range p.Volumes {
 		x.add(x.names.Resolve(name), Reference{Kind: NewestCommit, Stack: record.Name})
 	}
-	if len(p.Volumes) == 0 {
+	if !slices.ContainsFunc(p.Volumes, func(name swarm.VolumeID) bool { return NamedAfter(name, record.Name) }) {
 		x.refused = append(x.refused, record.Name)
 	}
 }
