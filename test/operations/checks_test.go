@@ -254,8 +254,9 @@ func (w *world) checkHarmlessCommit(stack string) {
 		s["level"] = w.git.stacks[stack].services[name]["level"]
 	}
 	harmless := w.inputs(alone, stack) == w.inputs(w.git, stack) && w.proven[stack] == w.inputs(w.previous, stack)
-	unproven := w.variables[stack]["MODE"] == "crash" || w.variables[stack]["TAG"] == "bad" // while no replica ran
-	repeats := problemKind(w.stack(stack)) == "quarantine" && w.isUnchanged(stack)          // content that was rolled back before
+	// Such a stack was only healthy because the service was scaled to zero.
+	unproven := w.variables[stack]["MODE"] == "crash" || w.variables[stack]["TAG"] == "bad" || strings.Contains(w.inputs(w.git, stack), "tag:bad")
+	repeats := problemKind(w.stack(stack)) == "quarantine" && w.isUnchanged(stack) // content that was rolled back before
 	if sync := w.stack(stack).Sync; harmless && !unproven && !repeats && !w.outage && w.before.atRest(stack) && (sync == "rolled-back" || sync == "failed") {
 		w.fail("base", "a commit that only changes a variable of the healthy stack %s is %s", stack, sync)
 	}

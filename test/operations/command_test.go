@@ -227,8 +227,8 @@ func namesCommand(text string) bool {
 
 // follow runs what status suggests for a subject or, without one, what the last command suggested.
 func (w *world) follow(subject string) {
-	left := w.last.is("leave") && w.last.exit == 0                                // retire has removed the node
-	over := w.last != nil && strings.Contains(w.last.text(), "wait for that, or") // the cluster is at rest by now
+	left := w.last.is("leave") && w.last.exit == 0                                  // retire has removed the node
+	over := w.last != nil && slices.Contains(suggestion(w.last.text()), "--cancel") // the cluster is at rest by now
 	if subject == "" && w.last != nil && !left && !over {
 		w.runSuggested(w.last.invocation, suggestion(w.last.text()))
 	}
