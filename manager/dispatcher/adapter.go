@@ -7,13 +7,15 @@ import (
 
 	"github.com/gitswarm/gitswarm/manager/internal/leases"
 	"github.com/gitswarm/gitswarm/manager/store"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// raftLog is what leases need beyond Store, which is released and cannot gain methods.
+// raftLog is what the dispatcher needs beyond Store, which is released and cannot gain methods.
 type raftLog interface {
 	leases.Log
 	LeaderTerm() uint64
 	Now() time.Time // the cluster's time
+	SetPresence(heard func(swarm.NodeID) bool)
 }
 
 var _ raftLog = (*store.Store)(nil)
@@ -32,3 +34,4 @@ func (minimalStore) ConfirmTerm(context.Context) (uint64, error) { return 0, err
 func (minimalStore) Flush()                                      {}
 func (minimalStore) LeaderTerm() uint64                          { return 0 }
 func (minimalStore) Now() time.Time                              { return time.Now() }
+func (minimalStore) SetPresence(func(swarm.NodeID) bool)         {}

@@ -148,6 +148,7 @@ func New(config Config) *Dispatcher {
 	}
 	raft := extendStore(config.Store)
 	d.leases.Log = raft
+	raft.SetPresence(d.hasHeard)
 	d.admission = &admission{
 		local: config.Local, store: config.Store, role: config.Role, log: log,
 		heartbeat: d.heartbeat, firstClaims: make(map[swarm.NodeID]firstAsked),

@@ -18,6 +18,17 @@ func (d *Dispatcher) Unheard() map[swarm.NodeID]bool {
 	return d.term.presence.unheardNodes(time.Now())
 }
 
+// hasHeard reports whether a node has contacted this leader. Unlike Unheard, it allows no grace period.
+func (d *Dispatcher) hasHeard(node swarm.NodeID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.term == nil {
+		return false
+	}
+	p := d.term.presence.nodes[node]
+	return p == nil || !p.unheard // without an entry, it has just registered
+}
+
 // unheardNodes returns nil during the first two heartbeat intervals of a term, while healthy nodes
 // are still reporting in.
 func (r *presence) unheardNodes(now time.Time) map[swarm.NodeID]bool {

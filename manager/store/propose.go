@@ -34,6 +34,9 @@ func (s *Store) Propose(ctx context.Context, c Command) (uint64, error) {
 	if c.At.IsZero() {
 		c.At = s.stamp(c)
 	}
+	if err := s.checkPresence(c.Decide); err != nil {
+		return 0, err
+	}
 	if c, err = s.fitting(c); err != nil {
 		return 0, fmt.Errorf("propose %s: %w", name, err)
 	}

@@ -82,6 +82,7 @@ type Store struct {
 	fork *Fork // nil unless this is the store of a Fork, which has no Raft
 
 	admission atomic.Pointer[func(context.Context, Command) error] // see Admit
+	presence  atomic.Pointer[func(swarm.NodeID) bool]              // see SetPresence
 
 	trailingLogs uint64      // as configured
 	compacting   atomic.Bool // see compactLargeLog
