@@ -2,6 +2,8 @@ package nodeagent
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/gitswarm/gitswarm/internal/wire"
@@ -69,6 +71,22 @@ func (o *outbox) repeat() {
 		}
 		o.said, o.resend, o.papers, o.wanted = 0, false, nil, nil
 	})
+}
+
+// interrupted returns the tasks that a manager must not count as serving; see wire.Hello.
+func (o *outbox) interrupted() []wire.Report {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	var unready, ended []wire.Report
+	for _, task := range slices.Sorted(maps.Keys(o.all)) {
+		if report := (wire.Report{Task: task, Status: o.all[task]}); !report.Status.State.Live() {
+			ended = append(ended, report)
+		} else if report.Status.Unready {
+			unready = append(unready, report)
+		}
+	}
+	all := slices.Concat(unready, ended)
+	return all[:min(len(all), wire.MaxReports)]
 }
 
 // take returns the next message, or false if all is said.

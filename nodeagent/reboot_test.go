@@ -41,6 +41,17 @@ func powerCycle(n *node) {
 	n.reboot = false
 }
 
+func TestHelloAfterARebootNamesTheInterruptedTasks(t *testing.T) {
+	bubble(t, func(n *node) {
+		serveWeb(n, swarm.TaskSpec{})
+		powerCycle(n)
+		advance(time.Second)
+		if got := n.manager.latest().hello.Interrupted; len(got) != 1 || got[0].Task != web || !got[0].Status.Unready {
+			t.Errorf("got %+v, want %s as unready", got, web)
+		}
+	})
+}
+
 func TestRebootRestoresBackendsWithoutManager(t *testing.T) {
 	bubble(t, func(n *node) {
 		serveWeb(n, swarm.TaskSpec{})

@@ -45,6 +45,9 @@ type Hello struct {
 	Hash        Hash                  `cbor:"4,keyasint,omitempty"` // of its assignment
 	Papers      *Papers               `cbor:"5,keyasint,omitempty"` // its certificate; nil means the one that the connection shows
 	Keyed       bool                  `cbor:"6,keyasint,omitempty"` // it knows of the nodes' keys in its assignment; older builds do not
+
+	// Interrupted lists up to MaxReports tasks that have ended or are unready, as after a reboot.
+	Interrupted []Report `cbor:"7,keyasint,omitempty"`
 }
 
 // Papers is what a node's certificate says, by the node's own word: it proves

@@ -63,7 +63,30 @@ func (a *admission) admit(ctx context.Context, s *session, hello wire.Hello) err
 	if hasCert && caller.Key != node.Key && caller.Supersedes(node) {
 		a.recordKey(ctx, caller)
 	}
+	if err := a.recordInterrupted(ctx, hello); err != nil {
+		return err
+	}
 	return a.register(ctx, hello, update)
+}
+
+// recordInterrupted marks the tasks that stopped serving while their node was down, before it is ready again.
+// Until the session's first report, they would otherwise get traffic and count toward their quorum.
+func (a *admission) recordInterrupted(ctx context.Context, hello wire.Hello) error {
+	view := a.store.View()
+	var batch store.ReportStatus
+	for _, r := range hello.Interrupted[:min(len(hello.Interrupted), wire.MaxReports)] {
+		if task, _ := view.Task(r.Task); task.Node == hello.Node && task.Status.State == swarm.TaskHealthy && isNews(task.Status, r.Status) {
+			batch.Tasks = append(batch.Tasks, store.TaskReport{Task: r.Task, Status: reportedStatus(task, r.Status)})
+		}
+	}
+	if len(batch.Tasks) == 0 {
+		return nil
+	}
+	if _, err := a.store.Propose(ctx, store.Command{ReportStatus: &batch}); err != nil {
+		return fmt.Errorf("record the tasks of node %s: %w", hello.Node, err)
+	}
+	_, err := a.latestView(ctx) // the session's reports are compared with this manager's view
+	return err
 }
 
 // recordKey stores the node's key, so that the node can still obtain a new certificate after its

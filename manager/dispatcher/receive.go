@@ -98,11 +98,7 @@ func (d *Dispatcher) handle(s *session, m wire.FromAgent) bool {
 
 	for _, r := range m.Reports {
 		if task, known := view.Task(r.Task); known && task.Node == s.node && isNews(task.Status, r.Status) {
-			status := sanitized(r.Status)
-			if status.OOMKills > task.Status.OOMKills {
-				status.LastOOMKill = time.Now().UTC()
-			}
-			d.reports.report(r.Task, status)
+			d.reports.report(r.Task, reportedStatus(task, r.Status))
 		}
 	}
 	if m.Papers != nil {
@@ -196,4 +192,13 @@ func isNews(known, report swarm.TaskStatus) bool {
 	return report.State > known.State || report.Message != known.Message || report.Unready != known.Unready ||
 		report.Pulled != known.Pulled || report.Cause != known.Cause || report.Reloads > known.Reloads ||
 		report.OOMKills > known.OOMKills
+}
+
+// reportedStatus returns what is stored of an agent's report about a task.
+func reportedStatus(task swarm.Task, report swarm.TaskStatus) swarm.TaskStatus {
+	status := sanitized(report)
+	if status.OOMKills > task.Status.OOMKills {
+		status.LastOOMKill = time.Now().UTC()
+	}
+	return status
 }
