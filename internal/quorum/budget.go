@@ -40,7 +40,7 @@ func servingReplicas(tasks []swarm.Task, up func(swarm.NodeID) bool) map[swarm.R
 //
 // A member that leaves the group blocks others only while it stops, so removing a dead member is a way
 // to continue. One that joins blocks others once it starts. Until then it may be waiting for one of them
-// to go, as after a rename, and it blocks only if the group is already short of a member.
+// to go, as after a rename, and it blocks only if the group is already short of a member, or is new.
 func (g Group) Blocker(replica swarm.Replica, tasks []swarm.Task, up func(swarm.NodeID) bool) (blocker swarm.Replica, blocked bool) {
 	reported := servingReplicas(tasks, func(swarm.NodeID) bool { return true })
 	affected := func(member swarm.Replica) bool { return g.needs(member, replica) }
@@ -48,7 +48,7 @@ func (g Group) Blocker(replica swarm.Replica, tasks []swarm.Task, up func(swarm.
 		return swarm.Replica{}, false
 	}
 	unavailable := slices.DeleteFunc(g.Unavailable(tasks, up), affected)
-	short := len(g.Members)-len(unavailable) < g.size
+	short := g.size == 0 || len(g.Members)-len(unavailable) < g.size
 	at := slices.IndexFunc(unavailable, func(member swarm.Replica) bool {
 		switch {
 		case slices.Contains(g.leaving, member):

@@ -66,6 +66,7 @@ func TestBlockerIsTheMemberThatMustServeFirst(t *testing.T) {
 		"itself unavailable":   {"db=3", "db=3", "db.1:starting db.2:failed db.3", "db.1", ""},
 		"after an election":    {"db=3", "db=3", "db.1:silent db.2:silent db.3:silent", "db.1", "db.2"},
 		"first deployment":     {"", "db=3", "db.1 db.2 db.3:failed", "db.1", "db.3"},
+		"new group":            {"db=0", "db=3", "db.1 db.2", "db.1", "db.3"},
 		"gap between slots":    {"db=2", "db=2", "db.1 db.2:stopped db.3", "db.1", ""},
 		"dead member removed":  {"db=3", "db=2", "db.1 db.2 db.3:starting", "db.1", ""},
 		"member is leaving":    {"db=3", "db=1", "db.1 db.2 db.3:draining", "db.2", "db.3"},
