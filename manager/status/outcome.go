@@ -224,6 +224,8 @@ func (w wait) judgeServices(r swarm.StackRecord) (Outcome, bool) {
 	name := fmt.Sprintf("%s: %s", r.Name, Target(r).Revision.Short())
 	waits, final := w.unsettled(r)
 	switch {
+	case w.lostToRollback(r):
+		return Outcome{CodeFailed, "rolled-back", fmt.Sprintf("%s: %s was rolled back: %s", r.Name, r.Rollout.To.Revision.Short(), r.Rollout.Why)}, true
 	case len(waits) == 0 && len(w.goal.Services) > 0:
 		return Outcome{CodeHealthy, "healthy", w.replicasText(r)}, true
 	case len(waits) == 0:
@@ -236,6 +238,15 @@ func (w wait) judgeServices(r swarm.StackRecord) (Outcome, bool) {
 		return Outcome{CodeFailed, word, fmt.Sprintf("%s failed after its rollout: %s", name, FirstFew(waits))}, true
 	}
 	return Outcome{Text: fmt.Sprintf("%s is not ready: %s", name, FirstFew(waits))}, false
+}
+
+// lostToRollback reports whether a rollback has removed one of the goal's services.
+func (w wait) lostToRollback(r swarm.StackRecord) bool {
+	content, known := w.ContentOf(Target(r))
+	return known && r.Rollout.Phase == swarm.PhaseRolledBack && slices.ContainsFunc(w.goal.Services, func(name string) bool {
+		_, exists := content.Service(name)
+		return !exists
+	})
 }
 
 // replicasText: "shop/web 3/3, db 1/1".

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -120,7 +121,29 @@ func (s Snapshot) before(r swarm.StackRecord, service swarm.Service) int {
 	if ok && old.Mode.PerNode() {
 		return len(s.Nodes)
 	}
+	if !ok && content != nil {
+		return s.handedOver(r, content, service)
+	}
 	return old.Replicas
+}
+
+// handedOver returns how many replicas a new service must replace by now: those that have stopped, of a
+// removed service whose volume it takes over.
+func (s Snapshot) handedOver(r swarm.StackRecord, previous *swarm.Stack, service swarm.Service) (stopped int) {
+	target, _ := s.ContentOf(Target(r))
+	volumes := ownership.Mounted(r.Name, service.Task)
+	shared := func(id swarm.VolumeID) bool { return slices.Contains(volumes, id) }
+	for _, old := range previous.Services {
+		if _, stays := target.Service(old.Name); stays || old.Mode.Job() || !slices.ContainsFunc(ownership.Mounted(r.Name, old.Task), shared) {
+			continue
+		}
+		missing := old.Replicas
+		for _, task := range s.Tasks[r.Name] {
+			missing -= number(task.Service.Name() == old.Name && task.Run == nil && serves(task))
+		}
+		stopped = max(stopped, missing)
+	}
+	return stopped
 }
 
 // runtimeOf sums up a stack's services.

@@ -115,6 +115,10 @@ func (w *world) checkHeld() {
 
 // checkStatus verifies that a stack runs the commit that status names.
 func (w *world) checkStatus(st api.Stack) {
+	hadMembers := slices.ContainsFunc(w.before.of(st.Name), container.isMember)
+	if st.Runtime == "healthy" && st.Replicas.Well == 0 && st.Replicas.Of > 0 && hadMembers && len(w.of(st.Name)) == 0 {
+		w.fail("status", "%s is shown as healthy, but its members have stopped and nothing runs", st.Name)
+	}
 	if w.local || !w.atRest(st.Name) || w.awaitsRename(st.Name) { // status describes a rename under the new name
 		return
 	}
