@@ -115,7 +115,13 @@ func (w *worker) readSpec(ctx context.Context, digest swarm.Digest) (spec swarm.
 	if err := codec.Decode(data, &spec); err != nil {
 		return spec, fmt.Errorf("read spec %s: %w", digest, err)
 	}
-	return spec, w.mergeSecretPart(ctx, &spec)
+	if err := w.mergeSecretPart(ctx, &spec); err != nil {
+		return spec, err
+	}
+	if spec.Templates { // they are in the secret part, or the manager did not have the spec when it assigned the task
+		spec = spec.For(w.templateValues(&spec))
+	}
+	return spec, nil
 }
 
 // contents gets what is in files. Directories go to the runtime instead.

@@ -9,8 +9,8 @@ import (
 )
 
 // mergeSecretPart completes spec with its secret part, which holds the values that come from
-// encrypted files, and then expands its templates. The secret part is held only in memory, so it is
-// fetched from a manager again after the agent restarts.
+// encrypted files. The secret part is held only in memory, so it is fetched from a manager again
+// after the agent restarts.
 func (w *worker) mergeSecretPart(ctx context.Context, spec *swarm.TaskSpec) error {
 	content, has := secretspec.Ref(spec)
 	if !has {
@@ -20,13 +20,7 @@ func (w *worker) mergeSecretPart(ctx context.Context, spec *swarm.TaskSpec) erro
 	if err != nil {
 		return fmt.Errorf("fetch the encrypted values of the service spec: %w", err)
 	}
-	if err := secretspec.Join(spec, secret); err != nil {
-		return err
-	}
-	if spec.Templates {
-		*spec = spec.For(w.templateValues(spec))
-	}
-	return nil
+	return secretspec.Join(spec, secret)
 }
 
 // templateValues returns the values available to the task's templates. The managers expand

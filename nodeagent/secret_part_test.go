@@ -15,6 +15,17 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
+func TestTemplatesThatAManagerLeftAreExpanded(t *testing.T) {
+	bubble(t, func(n *node) {
+		var created runtime.Container
+		n.runtime.Behave = func(c runtime.Container) agenttest.Behaviour { created = c; return agenttest.Behaviour{} }
+		serveWeb(n, swarm.TaskSpec{Hostname: "web-{{.Task.Slot}}", Templates: true})
+		if created.Spec.Hostname != "web-1" {
+			t.Errorf("the hostname is %q", created.Spec.Hostname)
+		}
+	})
+}
+
 // Values from an encrypted file are stored separately, in the secret part of the task's spec.
 func TestSecretEnvReachesContainerButNotDisk(t *testing.T) {
 	bubble(t, func(n *node) {
