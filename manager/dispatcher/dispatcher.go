@@ -184,10 +184,13 @@ func (d *Dispatcher) follow(ctx context.Context) error {
 	changes := d.config.Store.Subscribe()
 	defer changes.Close()
 	var requested chan struct{}
+	var incomplete incompleteStacks
+	var again []swarm.StackName
 	for {
 		touched, view, more := d.collect(changes)
+		touched.Stacks, again = append(touched.Stacks, again...), nil
 		if !touched.Empty() || requested != nil {
-			d.refresh(ctx, view, touched)
+			incomplete.add(d.refresh(ctx, view, touched))
 		}
 		if requested != nil {
 			close(requested)
@@ -198,6 +201,8 @@ func (d *Dispatcher) follow(ctx context.Context) error {
 			return ctx.Err()
 		case <-more:
 		case requested = <-d.refreshes:
+		case <-incomplete.due:
+			again = incomplete.take()
 		}
 	}
 }
@@ -244,12 +249,18 @@ func (d *Dispatcher) collect(changes *store.Subscription) (touched store.Touched
 
 // refresh makes new parts of what was touched, and marks them for the sessions
 // that they affect. Nothing else writes d.stacks, so it is read here
-// without the lock.
-func (d *Dispatcher) refresh(ctx context.Context, view *store.View, touched store.Touched) {
+// without the lock. It returns the stacks with a task whose spec could not be read.
+func (d *Dispatcher) refresh(ctx context.Context, view *store.View, touched store.Touched) (incomplete []swarm.StackName) {
 	stacks, nodes := d.touched(view, touched)
-	facts := func(spec swarm.Digest) Facts { return d.facts(ctx, spec) }
 	drawn := make(map[swarm.StackName]stackParts, len(stacks))
 	for stack := range stacks {
+		facts := func(spec swarm.Digest) Facts {
+			read := d.read(ctx, spec)
+			if read.missing {
+				incomplete = append(incomplete, stack)
+			}
+			return read.Facts
+		}
 		drawn[stack] = d.withDepths(ctx, view, stack, newStackParts(view, stack, facts))
 	}
 
@@ -285,6 +296,7 @@ func (d *Dispatcher) refresh(ctx context.Context, view *store.View, touched stor
 	default:
 		close(d.ready)
 	}
+	return incomplete
 }
 
 // markStale notes that volumes or nodes may have changed for the session, if there is one.

@@ -26,6 +26,7 @@ type specs struct {
 
 type specFacts struct {
 	Facts
+	missing  bool         // the spec could not be read
 	registry string       // that the image is from
 	manifest swarm.Digest // of the image
 	written  []string     // the named volumes that a leased task writes to
@@ -69,7 +70,7 @@ func (d *Dispatcher) read(ctx context.Context, digest swarm.Digest) specFacts {
 		if ctx.Err() == nil {
 			d.log.Error("failed to read task spec", "digest", digest, "err", err)
 		}
-		return specFacts{}
+		return specFacts{missing: true}
 	}
 
 	facts := specFacts{

@@ -67,3 +67,18 @@ func TestNodeFetchesOnlyItsExpandedSpec(t *testing.T) {
 		}
 	})
 }
+
+func TestASpecThatArrivesLateCompletesTheAssignment(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		m := newManager(t)
+		spec := swarm.TaskSpec{Templates: true, Hostname: "web-{{.Task.Slot}}"}
+		m.spec = codec.DigestBytes(mustEncode(spec))
+		m.shop(m.task(web1, "n1"))
+		node := m.join("n1", wire.Held{})
+		within(t, "the node receives its task", func() bool { return len(node.now().Assignment.Tasks) == 1 })
+		if stored := m.put(spec); stored != m.spec {
+			t.Fatalf("the spec is stored as %s, want %s", stored, m.spec)
+		}
+		within(t, "its spec is expanded", func() bool { return node.now().Assignment.Tasks[0].Spec != m.spec })
+	})
+}

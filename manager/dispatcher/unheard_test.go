@@ -38,25 +38,27 @@ func TestNewLeaderStopsNoMemberUntilItKnowsAboutTheOthers(t *testing.T) {
 		"heard": func(m *manager) { m.join("w1", wire.Held{}) },
 		"down":  func(*manager) { time.Sleep(2 * returnTime) },
 	} {
-		inBubble(t, func(t *testing.T) {
-			m := newManager(t)
-			m.join("m1", wire.Held{})
-			m.propose(store.Command{PutNode: &swarm.Node{ID: "w1", State: swarm.NodeReady}})
-			m.shop(m.task("shop/web.1.a", "m1"), m.task("shop/web.2.a", "w1"))
-			m.dispatcher.mu.Lock()
-			m.dispatcher.setLeading(false, m.store.View(), time.Now())
-			m.dispatcher.setLeading(true, m.store.View(), time.Now())
-			m.dispatcher.mu.Unlock()
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				m := newManager(t)
+				m.join("m1", wire.Held{})
+				m.propose(store.Command{PutNode: &swarm.Node{ID: "w1", State: swarm.NodeReady}})
+				m.shop(m.task("shop/web.1.a", "m1"), m.task("shop/web.2.a", "w1"))
+				m.dispatcher.mu.Lock()
+				m.dispatcher.setLeading(false, m.store.View(), time.Now())
+				m.dispatcher.setLeading(true, m.store.View(), time.Now())
+				m.dispatcher.mu.Unlock()
 
-			record, _ := m.store.View().Stack("shop")
-			stop := store.Command{Decide: &store.Decide{Undisturbed: []swarm.TaskID{"shop/web.2.a"}, Decision: swarm.Decision{
-				Stack: "shop", Version: record.Version, Desire: []swarm.Desire{{Task: "shop/web.1.a", Desired: swarm.DesiredStop}},
-			}}}
-			if _, err := m.store.Propose(t.Context(), stop); !errors.Is(err, store.ErrStale) {
-				t.Errorf("before the node is %s: got %v, want ErrStale", name, err)
-			}
-			learn(m)
-			m.propose(stop)
+				record, _ := m.store.View().Stack("shop")
+				stop := store.Command{Decide: &store.Decide{Undisturbed: []swarm.TaskID{"shop/web.2.a"}, Decision: swarm.Decision{
+					Stack: "shop", Version: record.Version, Desire: []swarm.Desire{{Task: "shop/web.1.a", Desired: swarm.DesiredStop}},
+				}}}
+				if _, err := m.store.Propose(t.Context(), stop); !errors.Is(err, store.ErrStale) {
+					t.Errorf("before the node is %s: got %v, want ErrStale", name, err)
+				}
+				learn(m)
+				m.propose(stop)
+			})
 		})
 	}
 }
