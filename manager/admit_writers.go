@@ -192,6 +192,9 @@ func (f futureWriters) circle(w writer) swarm.StackName {
 func (r *renderer) writersAfter(ctx context.Context, p *proposal) (future futureWriters, err error) {
 	candidates := make(map[swarm.StackName]*candidate)
 	for _, c := range p.candidates {
+		if c.planned && c.touch == touchNo && c.problem == nil && c.record.Problem == nil {
+			continue // the push would leave this stack out, so its record decides
+		}
 		if candidates[c.found.Name] = c; c.proceeds() {
 			future.add(c.healthy, c.stack, c.stack)
 		}
