@@ -115,7 +115,7 @@ func (s *comparison) own(st *replica) target {
 			return target{def: def, generation: t.Generation, ends: t.Job, anywhere: true}
 		}
 	}
-	if t.staying() && !t.obsolete() {
+	if t.staying() && !t.obsolete() && (t.began() || !t.Exclusive) { // without its mounts, nothing would keep it from a second writer
 		def := swarm.Service{Spec: t.Spec}
 		return target{def: &def, generation: t.Generation, ends: t.Job, anywhere: true}
 	}
