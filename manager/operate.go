@@ -193,10 +193,14 @@ func (m *Manager) renew(ctx context.Context, name swarm.StackName, renewal build
 		return err
 	}
 	if record, _ = m.store.View().Stack(name); record.Head.Content != head.Content {
-		return fmt.Errorf("redeploy %s: the newest images have failed before; push fixed ones, or see `gitswarm history %[1]s`", name)
+		return imagesFailedBefore(name)
 	}
 	_, err = m.switchRevision(ctx, record, control.Switch{Retry: true}, false, by) // the user asks for these images again
 	return err
+}
+
+func imagesFailedBefore(name swarm.StackName) error {
+	return fmt.Errorf("redeploy %s: the newest images have failed before; push fixed ones, or see `gitswarm history %[1]s`", name)
 }
 
 // redeployBase gives new images to the revision that runs in place of a commit that failed, and that
@@ -216,6 +220,8 @@ func (m *Manager) redeployBase(ctx context.Context, record swarm.StackRecord, re
 		return m.redeployUnbuilt(ctx, record, next, by)
 	case next.Content == running.Accepted.Content:
 		return nil
+	case slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == next.Content }):
+		return imagesFailedBefore(record.Name)
 	}
 	return m.admitUpdate(ctx, by, revisions.Instead(record, next, record.Accepted)...)
 }
