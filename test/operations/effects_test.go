@@ -2,6 +2,7 @@ package operations
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -34,7 +35,8 @@ var followUps = map[string]func(*world, *command){
 		}
 	},
 	"volume backup": func(w *world, c *command) {
-		if c.exit == 1 && strings.Contains(c.text(), ": replica") { // the other replicas were backed up
+		interrupted := strings.Contains(c.text(), context.DeadlineExceeded.Error())
+		if c.exit == 1 && (strings.Contains(c.text(), ": replica") || interrupted) { // the other replicas were backed up
 			w.data.noteBackup(c.target())
 		}
 	},
