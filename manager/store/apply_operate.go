@@ -206,6 +206,9 @@ func readAgain(record *swarm.StackRecord) {
 func (ch *change) approve(plan string) error {
 	matched := false
 	for _, record := range list[swarm.StackRecord](ch.txn, tableStacks, byID) {
+		if _, exists := get[swarm.StackRecord](ch.txn, tableStacks, string(record.Name)); !exists {
+			continue // an earlier stack of this plan has renamed it
+		}
 		switch waits := record.Problem != nil && record.Problem.Plan == plan; {
 		case plan != "" && record.Reread != nil && record.Reread.Plan == plan:
 			ch.accept(&record, record.Reread.Head)
