@@ -36,6 +36,9 @@ func (w *world) awaitOverlap() {
 		o.reported = true
 		w.logf("  meanwhile, gitswarm %s: exit %d\n%s", strings.Join(o.args, " "), o.exit, indent(o.text()))
 		w.noteConfirmation(&o.command)
+		if after := followUps[o.name]; after != nil {
+			after(w, &o.command)
+		}
 		w.counts["overlapping operations"]++
 	}
 }
