@@ -128,7 +128,8 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		switch waits := record.Problem != nil && (record.Problem.Kind == swarm.ProblemWaiting || reruled && record.Problem.Kind == swarm.ProblemPolicy); {
 		case touch != touchNo, record.VariablesPending, waits, buildsDone(view, record), record.Applied != nil, compare && a.outdated(record):
 		case record.Inputs.Grants != grantsDigest(view, f.Name), old.lacksSubmodule(record):
-		case old != nil && old.was[f.Name] != "" && record.Problem != nil && record.Problem.Kind == swarm.ProblemLoad: // a rename depends on its former stack
+		case old != nil && old.was[f.Name] != "" && record.Problem != nil &&
+			(record.Problem.Kind == swarm.ProblemLoad || record.Problem.Kind == swarm.ProblemPolicy): // a rename depends on its former stack
 		case old == nil && settled(record) && !a.regranted:
 			if err := a.restoreCache(ctx, c.cache, record); err != nil {
 				return nil, err
