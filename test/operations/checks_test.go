@@ -238,7 +238,9 @@ func (w *world) outageStep(on bool) {
 	isBack := func() bool {
 		for _, st := range w.status.Stacks {
 			for _, s := range st.Services {
-				if down = s.ID; st.Running != "" && st.Stopped == nil && s.Replicas.Of > 0 && len(w.specs[s.ID]) > 0 && len(w.of(s.ID)) == 0 {
+				// After a rollback across a rename, the container's environment has the stack's former name.
+				runs := slices.ContainsFunc(w.running, func(k container) bool { return k.service() == s.ID || strings.HasPrefix(k.id, s.ID+".") })
+				if down = s.ID; st.Running != "" && st.Stopped == nil && s.Replicas.Of > 0 && len(w.specs[s.ID]) > 0 && !runs {
 					return false
 				}
 			}

@@ -233,6 +233,9 @@ func (w *world) pushed() {
 		if st.was != "" && w.variables[name] == nil { // both names share the variables, as the rename may be reverted
 			w.variables[name] = w.variablesOf(st.was)
 		}
+		if w.git.renames(name) && w.stack(name).Name == "" { // a new stack with the former name of another one
+			delete(w.passwords, name)
+		}
 	}
 	for _, source := range w.status.Sources {
 		w.quietly("source", "sync", source.ID)
