@@ -136,7 +136,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 			}
 			continue
 		case old != nil:
-			c.cache.carry(old, f.Name)
+			c.cache.carry(old, f.Name, record.Accepted.Content != "")
 			continue
 		}
 		candidate, err := a.candidate(ctx, from, f, record)

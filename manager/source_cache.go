@@ -27,10 +27,13 @@ func newSourceCache(tree *gitsync.Tree) *sourceCache {
 	}
 }
 
-// carry remembers of a stack what was remembered before.
-func (c *sourceCache) carry(old *sourceCache, name swarm.StackName) {
+// carry copies a stack's entries from the previous cache. Once it is accepted, its former name is free.
+func (c *sourceCache) carry(old *sourceCache, name swarm.StackName, accepted bool) {
 	if reads, known := old.reads[name]; known {
 		c.reads[name] = reads
+	}
+	if accepted {
+		return
 	}
 	if was, known := old.was[name]; known {
 		c.was[name] = was
