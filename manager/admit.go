@@ -32,9 +32,10 @@ type proposal struct {
 	revision swarm.Revision
 	rules    []*rulefile.Set // custom policy rules
 	deploy   *swarm.DeployRules
-	kept     int               // stacks that the source has afterwards
-	unread   []swarm.StackName // new stacks that cannot be loaded
-	reopened map[string]bool   // pending plans that it replaces
+	kept     int                      // stacks that the source has afterwards
+	unread   []swarm.StackName        // new stacks that cannot be loaded
+	renamed  map[swarm.StackName]bool // former names, whose pending commits it replaces
+	reopened map[string]bool          // pending plans that it replaces
 
 	// setAside is optional. It takes out the candidates that turn out to be unchanged.
 	setAside func(context.Context) error

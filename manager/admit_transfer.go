@@ -204,7 +204,11 @@ func (r *renderer) recheckTransfer(ctx context.Context, p *proposal, c *candidat
 // remains through later commits, until it is answered.
 func (p *proposal) guardDroppedTransfers(c *candidate) {
 	var promised []swarm.VolumeID
-	switch record := c.record; {
+	record := c.record
+	if record.Name == "" {
+		record, _ = p.view.Stack(c.former)
+	}
+	switch {
 	case c.stored || record.Problem == nil:
 	case record.Problem.Kind == swarm.ProblemApproval:
 		promised = record.Problem.Volumes

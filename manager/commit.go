@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -166,7 +165,7 @@ func (a *accepter) load(ctx context.Context, view *store.View, source swarm.Sour
 		}
 	}
 	c.noteNewcomers(discovered.Listed)
-	c.removed, c.unread = removedStacks(view, source.ID, c.cache), slices.Sorted(maps.Keys(c.cache.unread))
+	c.noteDepartures(c.cache)
 	return c, nil
 }
 

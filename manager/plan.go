@@ -100,7 +100,7 @@ func (p *planner) proposal(ctx context.Context, commit *gitsync.Commit, discover
 	if change.candidates, err = p.candidates(ctx, commit, discovered.Stacks, cache, result); err != nil {
 		return nil, err
 	}
-	change.removed, change.unread = removedStacks(p.view, p.source.ID, cache), slices.Sorted(maps.Keys(cache.unread))
+	change.noteDepartures(cache)
 	if change.rules, err = p.customRules(p.view, base); err != nil {
 		return nil, err
 	}

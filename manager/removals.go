@@ -111,7 +111,7 @@ func (p *proposal) abandonedData(stack *swarm.Stack) (names []string) {
 	takenOver := func(id swarm.VolumeID) bool {
 		return slices.ContainsFunc(p.candidates, func(c *candidate) bool { return c.proceeds() && ownership.Owns(c.stack, id) }) ||
 			slices.ContainsFunc(p.view.Stacks(), func(r swarm.StackRecord) bool {
-				untouched := !slices.ContainsFunc(p.candidates, func(c *candidate) bool { return c.found.Name == r.Name })
+				untouched := !p.renamed[r.Name] && !slices.ContainsFunc(p.candidates, func(c *candidate) bool { return c.found.Name == r.Name })
 				return untouched && r.Transfer != nil && r.Name != stack.Name && slices.ContainsFunc(r.Transfer.Volumes, func(v swarm.VolumeName) bool { return v.ID == id })
 			})
 	}

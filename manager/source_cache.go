@@ -2,6 +2,8 @@ package manager
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -83,13 +85,26 @@ func (a *accepter) restoreCache(ctx context.Context, cache *sourceCache, record 
 	return nil
 }
 
+// renamed returns the stacks that have left the tree, and that a new one is about to continue.
+func (c *sourceCache) renamed() map[swarm.StackName]bool {
+	names := make(map[swarm.StackName]bool)
+	for _, was := range c.was {
+		_, stays := c.found[was]
+		names[was] = !stays
+	}
+	return names
+}
+
+// noteDepartures records which stacks the cached tree removes or renames.
+func (p *proposal) noteDepartures(cache *sourceCache) {
+	p.removed, p.renamed = removedStacks(p.view, p.source.ID, cache), cache.renamed()
+	p.unread = slices.Sorted(maps.Keys(cache.unread))
+}
+
 // removedStacks returns the stacks of a source that its tree no longer has,
 // less those that others take over under a new name.
 func removedStacks(view *store.View, source swarm.SourceID, cache *sourceCache) []swarm.StackRecord {
-	renamed := make(map[swarm.StackName]bool)
-	for _, was := range cache.was {
-		renamed[was] = true
-	}
+	renamed := cache.renamed()
 	var removed []swarm.StackRecord
 	for _, record := range view.Stacks() {
 		if record.Held() && record.Head.Content == "" { // its removal was judged already
