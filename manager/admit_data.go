@@ -53,6 +53,9 @@ func (r *renderer) guardData(ctx context.Context, p *proposal) (err error) {
 		if reason, node := p.strandedDirectory(c, future); !strings.Contains(c.confirmed, reason) {
 			c.ask(reason, "add the constraint node.hostname == "+node)
 		}
+		if reason := c.displacedData(p.view, future); !strings.Contains(c.confirmed, reason) {
+			c.ask(reason, "revert the change to keep using the data")
+		}
 		p.guardDroppedTransfers(c)
 		if reason := c.forgottenDirectory(p.view); !strings.Contains(c.confirmed, reason) {
 			c.ask(reason, "")
@@ -90,6 +93,33 @@ func (p *proposal) strandedDirectory(c *candidate, future func() futureWriters) 
 		}
 	}
 	return "", ""
+}
+
+// displacedData explains why it is unclear which service continues a removed one: a service with another
+// name takes over its volume in another stack, while a new service in its own stack starts without it.
+func (c *candidate) displacedData(view *store.View, future func() futureWriters) string {
+	if !c.proceeds() {
+		return ""
+	}
+	for _, former := range abandonedWriters(c.before, c.stack) {
+		if _, stays := c.stack.Service(former.service.Name); stays {
+			continue
+		}
+		at := slices.IndexFunc(c.stack.Services, func(s swarm.Service) bool {
+			_, existed := c.before.Service(s.Name)
+			return !existed && slices.ContainsFunc(s.Task.Mounts, func(m swarm.Mount) bool { return former.mayKeepDataAt(m.Target) })
+		})
+		if at < 0 {
+			continue
+		}
+		for _, heir := range future().arriving {
+			if shared := heir.Shared(former.Writer); len(shared) > 0 && heir.service.Name != former.service.Name {
+				return fmt.Sprintf("%s would start without the data of %s in %s, which %s takes over", c.stack.Services[at].Name,
+					former.service.Name, view.VolumeName(swarm.VolumeID(shared[0].WrittenData(heir.Stack))).Shown(), heir.id())
+			}
+		}
+	}
+	return ""
 }
 
 // forgottenDirectory explains why a database that a rollback or retry brings back may not find its host
