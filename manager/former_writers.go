@@ -22,7 +22,17 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 	if len(added) == 0 {
 		return nil, nil
 	}
+	reused := slices.ContainsFunc(added, func(w writer) bool {
+		return slices.ContainsFunc(w.Spec.Mounts, func(m swarm.Mount) bool { return len(view.CopiesOf(swarm.VolumeID(m.WrittenData(w.Stack)))) > 0 })
+	})
 	for record := range view.EachStack() {
+		if reused && record.Name != stack.Record.Name {
+			rivals, err := s.stayingRivals(ctx, view, *record, added)
+			if err != nil {
+				return nil, err
+			}
+			reasons = append(reasons, rivals...)
+		}
 		removal := record.Removing || record.Head.Content == "" && record.Problem != nil && (record.Held() || record.Problem.Plan != "")
 		changes := func(next swarm.Rendered) bool { return next.Content != "" && next.Content != record.Healthy.Content }
 		unknown := !removal && record.Head.Content == "" // its newest commit was refused
@@ -47,14 +57,33 @@ func (s *clusterState) formerWriters(ctx context.Context, view *store.View, stac
 			for _, former := range leaving {
 				_, sameDatabase := w.Conflict(former.Writer, w.service.DataPaths())
 				if shared := w.Shared(former.Writer); len(shared) > 0 && (!unknown || changes(record.Accepted) || sameDatabase) {
-					reasons = append(reasons, fmt.Sprintf("%s takes over %s from %s, which has not been removed yet. Run `gitswarm status %s` for details",
-						w.service.Name, view.VolumeName(swarm.VolumeID(shared[0].WrittenData(w.Stack))).Shown(), former.id(), former.Stack))
+					reasons = append(reasons, awaitsRemoval(view, w, former, shared[0]))
 				}
 			}
 		}
 	}
 	slices.Sort(reasons)
 	return slices.Compact(reasons), nil
+}
+
+func awaitsRemoval(view *store.View, w, former writer, mount swarm.Mount) string {
+	return fmt.Sprintf("%s takes over %s from %s, which has not been removed yet. Run `gitswarm status %s` for details",
+		w.service.Name, view.VolumeName(swarm.VolumeID(mount.WrittenData(w.Stack))).Shown(), former.id(), former.Stack)
+}
+
+// stayingRivals returns a reason to wait for each added writer whose database a stack still runs on the
+// same volume. That stack was about to give it up at admission, but a later commit may have kept it.
+func (s *clusterState) stayingRivals(ctx context.Context, view *store.View, record swarm.StackRecord, added []writer) (reasons []string, err error) {
+	healthy, err := s.content(ctx, record.Healthy.Content)
+	for _, rival := range writersOf(healthy) {
+		for _, w := range added {
+			mount, same := w.Conflict(rival.Writer, w.service.DataPaths())
+			if same && mount.Kind == swarm.MountVolume && !isRetired(view, record, healthy, rival.service) {
+				reasons = append(reasons, awaitsRemoval(view, w, rival, mount))
+			}
+		}
+	}
+	return reasons, err
 }
 
 // leavingWriters returns the writers of a stack's healthy revision with only the mounts whose data its
