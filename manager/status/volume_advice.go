@@ -189,7 +189,11 @@ func (s Snapshot) releaseOption(v swarm.KeptVolume) Option {
 			text += ", once that node is back"
 		}
 	}
-	return Option{"release", text, "gitswarm volume release " + s.shown(v.ID)}
+	command := "gitswarm volume release " + s.shown(v.ID)
+	if slices.ContainsFunc(s.Volumes, func(other swarm.KeptVolume) bool { return other.ID == v.ID && other.Node != v.Node && other.Current() }) {
+		command += " --node " + s.Hostname(v.Node)
+	}
+	return Option{"release", text, command}
 }
 
 // VolumesOn returns the names of the volumes whose current data is on a node.

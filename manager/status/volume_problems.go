@@ -32,7 +32,7 @@ func (s Snapshot) volumeProblems() []Problem {
 func (s Snapshot) volumeRemedy(volume swarm.KeptVolume) (text, command string, advice *Advice) {
 	name := s.shown(volume.ID)
 	disk, exists := s.volumeReport(volume.Node).Find(volume.ID)
-	lastResort := fmt.Sprintf("run `gitswarm volume release %s` to start with an EMPTY volume", name)
+	lastResort := fmt.Sprintf("run `%s` to start with an EMPTY volume", s.releaseOption(volume).Command)
 	if exists {
 		lastResort = fmt.Sprintf("run `gitswarm volume adopt %s --node %s` to use these files as they are", name, s.Hostname(volume.Node))
 	}
