@@ -175,7 +175,7 @@ func (w *world) checkLedger(identity string, holders []container) {
 		return
 	case len(holders) == 0 && (w.isDeployed(identity) || w.asksAbout(l.volume)):
 		return
-	case len(holders) == 0 && w.label == "rollback": // git still has the service, and contents guards its volume
+	case len(holders) == 0 && (w.label == "rollback" || w.endsRollback(stackOf(l.service))): // git still has the service, and contents guards its volume
 	case l.confirmed && !slices.ContainsFunc(holders, func(c container) bool { return w.isSuccessor(c, l.volume) }):
 	case len(holders) > 0:
 		c := holders[0]
@@ -184,6 +184,14 @@ func (w *world) checkLedger(identity string, holders []container) {
 		w.fail("data", "%s was removed, and nobody confirmed a message that names its volume %s", l.service, l.volume)
 	}
 	delete(w.data.ledgers, identity)
+}
+
+// endsRollback reports whether a manual rollback from an earlier step has completed in this one.
+func (w *world) endsRollback(stack string) bool {
+	rollout := w.before.stack(stack).Rollout
+	return rollout != nil && rollout.Over == nil && slices.ContainsFunc(w.status.Problems, func(p api.Problem) bool {
+		return p.Kind == "HOLD" && p.Subject == stack && strings.Contains(p.Text, "rolled back by")
+	})
 }
 
 // isSuccessor reports whether git declares that a container's volume is the given one under a new name.

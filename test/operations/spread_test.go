@@ -159,7 +159,7 @@ func (w *world) separate() {
 		name := cmp.Or(set[0].group(), set[0].service())
 		improved := func() bool { return len(w.peers()[name]) == len(set) && w.isWorse(set, w.peers()[name]) }
 		if slices.ContainsFunc(set, func(c container) bool { return c.dir != "" }) {
-			for range w.status.Problems { // the stack may have other warnings
+			for range len(w.status.Problems) + len(w.running) { // other warnings may come first, one for each member
 				if !improved() {
 					w.follow(set.stack())
 				}
