@@ -232,6 +232,10 @@ func (r *postgresRun) step(ctx context.Context, e event) error {
 	switch e.kind {
 	case faultKill, lossLeader, opUpgrade:
 		r.expect(checkNeedlessFailover, failedOver(before, r.servers))
+	case opSwitchover: // patronictl exits with 0 even if Patroni refuses
+		if primaryOf(before) == primaryOf(r.servers) {
+			return fmt.Errorf("the primary is still %s after the switchover", primaryOf(before))
+		}
 	case opDatabaseRelease:
 		r.expect(checkUpdateOrder, misorderedUpdate(before, r.servers))
 	}
