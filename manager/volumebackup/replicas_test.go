@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -252,5 +253,22 @@ func TestReplicasShareANodeOnlyIfEachHasADirectory(t *testing.T) {
 		c.want("the other replica's data was added on", c.targetsOf(string(swarm.CompleteStaged)), "n1")
 		c.want("slots on n1", c.record("n1").Slots, swarm.SlotSet("1,3"))
 		c.want("n3 sets its copy aside", c.record("n3").Aside, true)
+	})
+}
+
+func TestDownloadTakesTheNewestBackupAfterTheFirstReplicaIsLost(t *testing.T) {
+	inReplicated(t, dumps(), asQuorum, func(c replicated) {
+		c.backUpAll()
+		c.setNode("n1", swarm.NodeDown)
+		c.set("n3", "newer rows")
+		_, err := c.Begin(c.Context(), "shop/data", "ana")
+		c.wantError(err, "replica 1")
+		c.advance(time.Minute)
+		_, content, err := c.OpenBackup(c.Context(), "shop/data", "")
+		c.want("error", err, nil)
+		defer content.Close()
+		data, err := io.ReadAll(content)
+		c.want("error", err, nil)
+		c.want("download", string(data), "newer rows")
 	})
 }
