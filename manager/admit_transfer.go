@@ -170,6 +170,9 @@ func (r *renderer) willDeclare(ctx context.Context, p *proposal, record swarm.St
 	if isLeaving(record) || slices.ContainsFunc(p.removed, func(r swarm.StackRecord) bool { return r.Name == name }) {
 		return false, nil
 	}
+	if record.Problem != nil && record.Problem.Kind == swarm.ProblemApplied { // its commit is judged again by `resume`
+		record.Head = record.Accepted
+	}
 	stack, err := r.content(ctx, cmp.Or(record.Head.Content, revisions.Base(record).Content))
 	return stack != nil && slices.ContainsFunc(stack.Volumes, matches), err
 }

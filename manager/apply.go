@@ -15,12 +15,10 @@ import (
 	"github.com/gitswarm/gitswarm/internal/develop"
 	"github.com/gitswarm/gitswarm/internal/util/errtext"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
-
-// appliedRef takes the place of the branch in the revision of applied files.
-const appliedRef = "applied"
 
 // Apply deploys stacks from a local directory, for when committing to git is not possible. The
 // stacks go through the same pipeline as a commit: loading, image resolution, policy and approval.
@@ -117,7 +115,7 @@ func (p *applier) readDir() (*gitsync.Commit, error) {
 	if err != nil {
 		return nil, err
 	}
-	from.Revision = swarm.NewRevision(appliedRef, name[len(name)-length:])
+	from.Revision = swarm.NewRevision(manual.AppliedRef, name[len(name)-length:])
 	from.Author, from.Subject, from.Committed = p.by, p.req.Reason, p.now()
 	return from, nil
 }

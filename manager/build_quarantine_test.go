@@ -14,6 +14,18 @@ func (s *site) finishBuild(digit string) swarm.ClusterImage {
 	s.Helper()
 	s.until("shop awaits a build", func(v *store.View) bool { r, _ := v.Stack("shop"); return r.AwaitsBuild() })
 	record := s.record("shop")
+	build, image := s.storeBuild(record, digit)
+	update := revisions.Update(record, record.Head, nil)
+	update.Version, update.Problem = 0, &swarm.Problem{Kind: swarm.ProblemBuilding, Builds: []string{build.ID}}
+	s.propose(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{update}}})
+	must(s.T, s.manager.watches.Retry(s.Context(), record.Source))
+	s.until("shop has its image", func(v *store.View) bool { r, _ := v.Stack("shop"); return !r.AwaitsBuild() })
+	return image
+}
+
+// storeBuild records that the first build of a stack has succeeded.
+func (s *site) storeBuild(record swarm.StackRecord, digit string) (swarm.Build, swarm.ClusterImage) {
+	s.Helper()
 	stack, err := s.manager.content(s.Context(), record.Head.Content)
 	must(s.T, err)
 	build := stack.Builds[0]
@@ -22,12 +34,7 @@ func (s *site) finishBuild(digit string) swarm.ClusterImage {
 	image := swarm.ClusterImage{Manifest: build.Image.Manifest, Facts: build.Image, Nodes: []swarm.NodeID{"n1"}}
 	s.propose(store.Command{PutImage: &image})
 	s.propose(store.Command{UpdateBuilds: &store.UpdateBuilds{Put: []swarm.Build{build}}})
-	update := revisions.Update(record, record.Head, nil)
-	update.Version, update.Problem = 0, &swarm.Problem{Kind: swarm.ProblemBuilding, Builds: []string{build.ID}}
-	s.propose(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{update}}})
-	must(s.T, s.manager.watches.Retry(s.Context(), record.Source))
-	s.until("shop has its image", func(v *store.View) bool { r, _ := v.Stack("shop"); return !r.AwaitsBuild() })
-	return image
+	return build, image
 }
 
 func TestRebuiltImageStaysQuarantinedUntilRetried(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/controller"
 	"github.com/gitswarm/gitswarm/internal/develop/hostmounts"
+	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -74,7 +75,7 @@ func (c *Config) hasFiles(view *store.View, id swarm.VolumeID) bool {
 func (a *advancer) planHostCopies(view *store.View, stack reconciler.View) (copies []hostmounts.Seed, err error) {
 	name, healthy := stack.Record.Name, stack.Record.Healthy
 	if a.config.CopyHostDirectory == nil || stack.Accepted == nil || stack.Record.Leaves() ||
-		healthy.Content == stack.Record.Accepted.Content || healthy.Content != "" && healthy.Revision.Branch() != appliedRef {
+		healthy.Content == stack.Record.Accepted.Content || healthy.Content != "" && healthy.Revision.Branch() != manual.AppliedRef {
 		return nil, nil
 	}
 	isNew := func(volume string) bool {

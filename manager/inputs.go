@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/reconciler"
@@ -172,7 +173,7 @@ func (c *candidate) stays(regranted bool) bool {
 		return true // Head holds the applied revision until it is built
 	}
 	if c.touch != touchNo || c.record.Applied != nil {
-		return false
+		return c.touch == touchNo && manual.ApplyRefused(c.record) && !c.record.Applied.Local()
 	}
 	newlyDenied := regranted && c.problem != nil && c.problem.Kind == swarm.ProblemPolicy
 	old := c.record.Problem

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gitswarm/gitswarm/gitsync"
+	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/sources"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -77,7 +78,7 @@ func runsEarlierCommit(record swarm.StackRecord, absent bool) bool {
 // result. It reports whether they make a difference.
 func (a *accepter) deployVariables(ctx context.Context, view *store.View, source swarm.Source, record swarm.StackRecord, absent bool) (used bool, err error) {
 	base := revisions.Base(record)
-	if base.Revision.Branch() == appliedRef && record.Head.Revision.Branch() != appliedRef { // a git branch may have that name
+	if base.Revision.Branch() == manual.AppliedRef && record.Head.Revision.Branch() != manual.AppliedRef { // a git branch may have that name
 		return false, errors.New("the cluster does not keep applied files; run `gitswarm apply` again, or push a fix")
 	}
 	from, err := a.earlierCommit(ctx, source, base.Revision)

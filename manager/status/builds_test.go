@@ -110,3 +110,16 @@ func TestRestartIgnoresTheFailedBuildOfARedeployment(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusAndWaitShowAnApplyThatWasRefusedAfterItsBuild(t *testing.T) {
+	snap := awaitingBuild(swarm.Build{State: swarm.BuildSucceeded})
+	r := &snap.Stacks[0]
+	r.Applied, r.Head = &swarm.Applied{By: "ana"}, swarm.Rendered{Revision: "applied@sha1:0fc7607"}
+	r.Problem = &swarm.Problem{Kind: swarm.ProblemWaiting, Text: "the volume is taken"}
+	if problems := New(snap).Problems; !slices.ContainsFunc(problems, func(p Problem) bool { return p.Text == "0fc7607 refused: the volume is taken" }) {
+		t.Errorf("problems = %+v", problems)
+	}
+	if outcome, ended := snap.Judge(*r, Goal{Accepted: true}, Progress{}); !ended || outcome.Code != CodeRefused {
+		t.Errorf("outcome %+v, ended = %t", outcome, ended)
+	}
+}

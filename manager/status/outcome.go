@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -158,8 +159,12 @@ func (w wait) judgeNewest(r swarm.StackRecord, source swarm.Source) (Outcome, bo
 // judgeAsked answers for what an operator asked for: a restart, another number
 // of replicas, another revision. An older rollout that failed is none of it.
 func (w wait) judgeAsked(r swarm.StackRecord, source swarm.Source) (Outcome, bool) {
-	if awaitsRequestedBuild(r) && !w.goal.IgnoreBuilds && len(w.goal.Services) == 0 { // commands that start builds wait for the whole stack
+	switch {
+	case w.goal.IgnoreBuilds || len(w.goal.Services) > 0: // commands that start builds wait for the whole stack
+	case awaitsRequestedBuild(r):
 		return w.judgeBuild(r)
+	case manual.ApplyRefused(r):
+		return refusedOutcome(r), true
 	}
 	begun := r.Rollout.To.Key() == r.Accepted.Key() || quarantined(r, r.Accepted)
 	released := r.Rollout.Phase == swarm.PhaseRolledBack && !quarantined(r, r.Accepted) && r.Rollout.Again.IsZero()

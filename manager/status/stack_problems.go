@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/internal/manual"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -156,6 +157,9 @@ func headProblem(r swarm.StackRecord, stack Stack) (Problem, bool) {
 	earlier := failed || stack.Sync == Rolling || awaitsStart(r)
 	if failed && (r.Problem == nil || r.Problem.Kind == swarm.ProblemQuarantine) && r.Applied != nil && !r.Applied.Local() { // git may no longer have the stack
 		return Problem{Code: codeStackSuspended, Text: heldBack(r), Command: r.EndHold()}, true
+	}
+	if manual.ApplyRefused(r) && stack.Sync == Suspended {
+		return refusedProblem(r), true
 	}
 	if r.Problem == nil || !earlier && (stack.Sync != Suspended || r.Problem.Kind != swarm.ProblemApproval) {
 		return Problem{}, false // a plan may hold other stacks too, so its reason is shown during a suspension

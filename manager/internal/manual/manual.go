@@ -1,0 +1,12 @@
+// Package manual recognizes the revisions that an operator has applied by hand.
+package manual
+
+import "github.com/gitswarm/gitswarm/swarm"
+
+// AppliedRef takes the place of the branch in the revision of applied files.
+const AppliedRef = "applied"
+
+// ApplyRefused reports whether an applied revision was refused once its images were built.
+func ApplyRefused(record swarm.StackRecord) bool {
+	return record.Applied != nil && record.Problem != nil && record.Head.Content == "" && record.Head.Revision.Branch() == AppliedRef
+}
