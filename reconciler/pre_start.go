@@ -98,6 +98,9 @@ func (s *changes) runPreStart(st *replica, g target, keeper *task) (waits bool) 
 	if failed := sv.changed() && g.def.Spec == sv.to.Spec && s.quarantined(s.rollout.To.Content); failed || !s.ready(keeper) {
 		return true
 	}
+	if needsSoleAccess(sv, g.def, step) && !s.withinBudget(st) {
+		return true // a member that is down may wait for the same step, and must be free to run it
+	}
 	switch active := s.activeRun(st, g.def, step); {
 	case active == nil:
 		if at := s.nextAttempt(st, g.def, step); s.now.Before(at) {
