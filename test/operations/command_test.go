@@ -233,7 +233,8 @@ func (w *world) follow(subject string) {
 		w.runSuggested(w.last.invocation, suggestion(w.last.text()))
 	}
 	tried := map[string]bool{}
-	if subject == "all" && w.last.is("redeploy") { // status offers the newer image until the stack's rollout has begun
+	// Status offers a newer image until the stack's rollout has begun, and quotes the remedy for a past failure.
+	if subject == "all" && w.last.is("redeploy", "node activate") {
 		tried[strings.Join(w.last.args, " ")] = true
 	}
 	for _, p := range w.status.Problems {
