@@ -268,6 +268,7 @@ type node struct {
 	issuer  atomic.Value // string: of its certificate
 	dir     string
 	runtime *agenttest.Runtime
+	copies  volumeCopies
 	network *agenttest.Network
 	log     bytes.Buffer
 	agent   *Agent // the one that runs
@@ -317,6 +318,7 @@ func (n *node) start() {
 		Log: slog.New(slog.NewTextHandler(&n.log, nil)), Renew: n.renew, RenewAt: n.renewAt, Valid: n.valid,
 		Own: func() string { return n.own }, Nearby: n.hear, Papers: n.papers, Upgrade: n.upgrade, Rebooted: n.reboot, Router: n.router, Keys: n.keys, Restart: func() { n.begins.Add(1) },
 	})
+	agent.runtime.copies = n.copies
 	n.agent = agent
 	done := make(chan error, 1)
 	go func() { done <- agent.Run(ctx) }()

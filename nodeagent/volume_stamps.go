@@ -1,6 +1,7 @@
 package nodeagent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,53 @@ type volumeStamps struct {
 	changed chan struct{}                      // signals that the assigned stamps or the directories may have changed
 	disk    sync.Mutex                         // held while stamps are written or scanned
 	report  atomic.Pointer[swarm.VolumeReport] // result of the last scan, cached so that heartbeats never block on the disk
+
+	// unconfirmed holds the new volumes that are stamped on disk, but that the assignment still allows the
+	// node to create. Reports are rate-limited, so a container can write data meanwhile. Guarded by disk.
+	unconfirmed map[swarm.VolumeID]swarm.VolumeCopy
+}
+
+// write stamps a volume and returns its expected and actual state. A new volume that was stamped once
+// is expected to exist from then on. The caller holds disk.
+func (s *volumeStamps) write(volumes volumeCopies, want swarm.AssignedVolume) (swarm.AssignedVolume, swarm.VolumeCopy, bool, error) {
+	isNew := want.State == swarm.StampNew
+	if earlier, found := s.unconfirmed[want.ID]; isNew && found && earlier.Stamp.UID == want.Stamp.UID {
+		want.State = swarm.StampWritten
+	} else {
+		delete(s.unconfirmed, want.ID)
+	}
+	disk, exists, err := volumes.StampVolume(want)
+	if isNew && exists && disk.Stamp.UID == want.Stamp.UID {
+		if s.unconfirmed == nil {
+			s.unconfirmed = make(map[swarm.VolumeID]swarm.VolumeCopy)
+		}
+		s.unconfirmed[want.ID] = disk
+	}
+	return want, disk, exists, err
+}
+
+// reportUnconfirmed keeps lost volumes in the report until the managers have recorded their stamps.
+// Otherwise they could not distinguish them from volumes that were never created. The next report
+// shows the loss. Volumes that are no longer current are forgotten. The caller holds disk.
+func (s *volumeStamps) reportUnconfirmed(report *swarm.VolumeReport, current []swarm.VolumeID) {
+	kept := make(map[swarm.VolumeID]swarm.VolumeCopy)
+	for _, id := range current {
+		stamped, found := s.unconfirmed[id]
+		if !found {
+			continue
+		}
+		kept[id] = stamped
+		at, listed := slices.BinarySearchFunc(report.Copies, id, func(c swarm.VolumeCopy, id swarm.VolumeID) int {
+			return cmp.Compare(c.ID, id)
+		})
+		switch {
+		case listed && report.Copies[at].Stamp.UID == "":
+			report.Copies[at] = stamped
+		case !listed && !report.Partial: // a partial report may be at its size limit
+			report.Copies = slices.Insert(report.Copies, at, stamped)
+		}
+	}
+	s.unconfirmed = kept
 }
 
 func (a *Agent) assignedStamps() []swarm.AssignedVolume {
@@ -42,12 +90,17 @@ func Volumes(a *Agent, dir string) (ids []swarm.VolumeID, err error) {
 	if held.Index == 0 {
 		held, err = (&record{dir: dir}).read()
 	}
-	for _, volume := range held.Assignment.Stamps {
-		if volume.MovedTo == "" && !slices.Contains(held.Assignment.Volumes, volume.ID) {
+	return currentVolumes(held.Assignment), err
+}
+
+// currentVolumes returns the assigned volumes that were neither moved away nor marked for removal.
+func currentVolumes(assignment swarm.Assignment) (ids []swarm.VolumeID) {
+	for _, volume := range assignment.Stamps {
+		if volume.MovedTo == "" && !slices.Contains(assignment.Volumes, volume.ID) {
 			ids = append(ids, volume.ID)
 		}
 	}
-	return ids, err
+	return ids
 }
 
 // keepVolumeStamps writes the assigned stamps and keeps the volume report current.
@@ -74,15 +127,19 @@ func (a *Agent) scanVolumes() {
 	}
 	a.stamps.disk.Lock()
 	defer a.stamps.disk.Unlock()
+	a.mu.Lock()
+	assignment := a.held.Assignment
+	a.mu.Unlock()
 	var errs []error
-	for _, want := range a.assignedStamps() {
-		_, _, err := volumes.StampVolume(want)
+	for _, want := range assignment.Stamps {
+		_, _, _, err := a.stamps.write(volumes, want)
 		errs = append(errs, err)
 	}
 	report, err := volumes.ReportVolumes()
 	if err := errors.Join(append(errs, err)...); err != nil {
 		a.log.Error("failed to read or write some volume stamps", "err", err)
 	}
+	a.stamps.reportUnconfirmed(&report, currentVolumes(assignment))
 	if old := a.stamps.report.Swap(&report); old != nil && !reflect.DeepEqual(*old, report) {
 		poke(a.rekey)
 	}
@@ -117,8 +174,7 @@ func (a *Agent) inspectVolume(id swarm.VolumeID) (want swarm.AssignedVolume, dis
 	if at < 0 {
 		return want, disk, false, nil
 	}
-	disk, exists, err = volumes.StampVolume(assigned[at])
-	return assigned[at], disk, exists, err
+	return a.stamps.write(volumes, assigned[at])
 }
 
 // checkVolumes returns an error if a container's volumes are missing or hold different data than
