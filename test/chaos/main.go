@@ -1,7 +1,7 @@
 // Command chaos is a black-box test in the manner of Jepsen. It runs real daemons and containers
 // under random operations and faults, and checks the cluster from outside: through a PostgreSQL
 // client, HTTP requests, /proc and the command line. It imports nothing of the product, so it can
-// test any gitswarm binary. See docs/internals/chaos-testing.md.
+// test any gitswarm binary. See README.md.
 //
 // A seed fixes the schedule, not the timing of the processes: a failure may need several runs to recur.
 package main

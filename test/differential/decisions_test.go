@@ -7,7 +7,7 @@ import (
 )
 
 // decisions are the intended differences from both references. Each has a row of the same name
-// in docs/internals/differential-testing.md.
+// in README.md.
 var decisions = []struct {
 	name    string
 	applies func(*trial, difference) bool
@@ -56,11 +56,11 @@ var decisions = []struct {
 }
 
 func TestEveryDecisionIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/internals/differential-testing.md")
+	page, err := os.ReadFile("README.md")
 	must(t, err)
 	for _, d := range decisions {
 		if !strings.Contains(string(page), "\n| "+d.name+" |") {
-			t.Errorf("decision %q has no row in differential-testing.md", d.name)
+			t.Errorf("decision %q has no row in README.md", d.name)
 		}
 	}
 }

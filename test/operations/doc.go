@@ -2,5 +2,5 @@
 // commands, checks the results from outside, and shrinks a failure to a short script. One generator
 // and one set of checks drive both a simulated cluster and real daemons.
 //
-// It injects no faults; test/sim and test/chaos do. See docs/internals/operations-testing.md.
+// It injects no faults; test/sim and test/chaos do. See README.md.
 package operations
