@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Files that stand in a folder so that git has it. docs/reference/compose.md lists them.
+// Files that stand in a folder so that git has it. gitsync/compose/DESIGN.md lists them.
 var (
 	placeholders = []string{
 		".gitkeep", ".keep", ".hgkeep", ".gitignore", ".dockerignore", ".stignore", ".gitattributes", ".editorconfig",
