@@ -9,7 +9,7 @@ import (
 )
 
 // Condition is a machine-readable problem of a service, exported as a metric.
-// docs/guides/monitoring.md lists the reasons.
+// DESIGN.md lists the reasons.
 type Condition struct {
 	Service swarm.ServiceID
 	Reason  string
