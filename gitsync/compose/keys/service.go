@@ -298,7 +298,7 @@ func lifecycleKeys() []Row {
 		honoured("services.*.x-gitswarm.standby.failover.max_data_loss", "same as x-gitswarm.failover.max_data_loss"),
 		honoured("services.*.x-gitswarm.failover", "starts the service from its standby copy when its node is lost. The service stops whenever its node cannot reach the managers"),
 		honoured("services.*.x-gitswarm.failover.max_data_loss", "failover is automatic only if it loses at most this period of writes; must be longer than the standby interval plus 15 s"),
-		honoured("services.*.x-gitswarm.schedule", "runs the service as a cron job, such as `15 3 * * *`, with no replicas; see [Cron jobs](../guides/cron-jobs.md#cron-jobs)"),
+		honoured("services.*.x-gitswarm.schedule", "runs the service as a cron job, such as `15 3 * * *`, with no replicas; see [Cron jobs](../guides/jobs.md#cron-jobs)"),
 		honoured("services.*.x-gitswarm.time_zone", "time zone of the schedule, such as `Europe/Berlin`; default: UTC"),
 		honoured("services.*.x-gitswarm.concurrency", "what to do if the previous run is still active: forbid (default; skip the new run), allow (run both) or replace (stop the previous run)"),
 		honoured("services.*.depends_on", ""),
