@@ -10,7 +10,7 @@ func buildKeys() []Row {
 		attestation  = "has no effect: attestations are not generated"
 	)
 	return []Row{
-		honoured(build, "the cluster [builds the image](../guides/builds.md); with `image:`, only if `pull_policy` is `build`"),
+		honoured(build, "the cluster [builds the image](../guides/images.md); with `image:`, only if `pull_policy` is `build`"),
 		honoured(build+".context", "a directory in the repository"),
 		honoured(build+".dockerfile", "relative to the context"),
 		honoured(build+".dockerfile_inline", ""),

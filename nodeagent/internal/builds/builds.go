@@ -1,6 +1,6 @@
 // Package builds runs gitswarm-builder in a sandbox that limits its CPU, memory, processes, disk
 // space, time and network access. It also keeps the node's build caches. It neither parses
-// Dockerfiles nor talks to managers or registries. See docs/concepts/build-isolation.md.
+// Dockerfiles nor talks to managers or registries. See DESIGN.md.
 package builds
 
 import (
