@@ -44,8 +44,8 @@ var nativeKeys = map[string]string{
 	"connect_timeout": "how long to wait for a connection to a replica, such as `5s`",
 	"queue_timeout":   "how long requests wait while no replica is available, such as `1m`",
 	"server_name":     "the TLS server name (SNI) to send to a service on a port such as `8443/https`; defaults to the request's host",
-	"error_page":      "an HTML file to show for errors; see [error and maintenance pages](error-pages.md)",
-	"maintenance":     "`true` responds with status 503 instead of forwarding requests; see [error and maintenance pages](error-pages.md)",
+	"error_page":      "an HTML file to show for errors; see [error and maintenance pages](#error-pages-and-maintenance-mode)",
+	"maintenance":     "`true` responds with status 503 instead of forwarding requests; see [error and maintenance pages](#error-pages-and-maintenance-mode)",
 }
 
 // parseNative parses x-gitswarm.http, which is a host, a mapping, or a list of either. If the key
