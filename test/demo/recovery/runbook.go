@@ -12,11 +12,14 @@ import (
 	"github.com/gitswarm/gitswarm/internal/testutil/narrator"
 )
 
-const runbookPage = "docs/guides/lost-site.md"
+const (
+	runbookPage    = "docs/guides/disaster-recovery.md"
+	runbookSection = "Recover a lost site"
+)
 
 var codeBlock = regexp.MustCompile("(?ms)^```\\w*\n(.*?)^```$")
 
-// A runbook runs the commands of runbookPage as written and in order, which keeps the page correct.
+// A runbook runs the commands of runbookSection as written and in order, which keeps the page correct.
 type runbook struct {
 	teller    *narrator.Teller
 	remaining []string
@@ -32,8 +35,13 @@ func loadRunbook(ctx context.Context, teller *narrator.Teller, values *strings.R
 	if err != nil {
 		return nil, err
 	}
+	_, section, found := strings.Cut(string(page), "\n## "+runbookSection+"\n")
+	if !found {
+		return nil, fmt.Errorf("%s has no section %q", runbookPage, runbookSection)
+	}
+	section, _, _ = strings.Cut(section, "\n## ")
 	r := &runbook{teller: teller}
-	for _, block := range codeBlock.FindAllStringSubmatch(string(page), -1) {
+	for _, block := range codeBlock.FindAllStringSubmatch(section, -1) {
 		for line := range strings.Lines(block[1]) {
 			r.remaining = append(r.remaining, values.Replace(strings.TrimSpace(line)))
 		}
@@ -73,7 +81,7 @@ func (r *runbook) run(ctx context.Context, dir string, h *lab.Host, prefixes ...
 	return nil
 }
 
-// checkAllRun fails if the page has commands that the demo did not run.
+// checkAllRun fails if the section has commands that the demo did not run.
 func (r *runbook) checkAllRun() error {
 	if len(r.remaining) > 0 {
 		return fmt.Errorf("commands of %s were not run: %q", runbookPage, r.remaining)
