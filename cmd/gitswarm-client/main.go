@@ -29,9 +29,8 @@ func main() {
 
 func rootCommand(a *cli.App) *cobra.Command {
 	cmd := root.Command(a)
-	root.Add(cmd, root.GroupStart, forward("up"), forward("down"), forward("doctor"), forward("validate"))
-	root.Add(cmd, root.GroupDaily, forward("release"), grant.PolicyCommand(a, forward("test")))
-	root.Add(cmd, root.GroupMachine, forward("daemon"), forward("import"), forward("leave"))
+	cmd.AddCommand(forward("up"), forward("down"), forward("doctor"), forward("validate"), forward("release"),
+		grant.PolicyCommand(a, forward("test")), forward("daemon"), forward("import"), forward("leave"))
 	forwardPromotion(cmd, os.Args[1:])
 	return cmd
 }

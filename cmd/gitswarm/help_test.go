@@ -18,7 +18,9 @@ func TestEveryCommandSaysWhatItDoesWithAnExample(t *testing.T) {
 			t.Errorf("%s: no summary or no example", command.CommandPath())
 		}
 		for _, child := range command.Commands() {
-			walk(child)
+			if !child.Hidden {
+				walk(child)
+			}
 		}
 	}
 	walk(root)

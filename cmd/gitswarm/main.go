@@ -39,9 +39,8 @@ func main() {
 // added here.
 func rootCommand(a *cli.App) *cobra.Command {
 	cmd := root.Command(a)
-	root.Add(cmd, root.GroupStart, up.Command(a, localDaemon), up.DownCommand(a, localDaemon), doctorCommand(a), validate.Command(a))
-	root.Add(cmd, root.GroupDaily, release.Command(a), policy.Command(a))
-	root.Add(cmd, root.GroupMachine, leaveCommand(a), daemonCommand(a), migrate.Command(a, runner(a)))
+	cmd.AddCommand(up.Command(a, localDaemon), up.DownCommand(a, localDaemon), doctorCommand(a), validate.Command(a),
+		release.Command(a), policy.Command(a), leaveCommand(a), daemonCommand(a), migrate.Command(a, runner(a)))
 	release.ExtendPromote(a, cmd)
 	environment.AddFlags(a, cmd)
 	return cmd

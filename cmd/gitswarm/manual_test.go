@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/root"
 )
 
 var update = flag.Bool("update", false, "regenerate golden files such as docs/reference/cli.md")
@@ -47,14 +48,12 @@ func TestTheManualHasEveryHelpText(t *testing.T) {
 }
 
 // reference renders an index of the commands by help group, followed by a section for each command.
-func reference(root *cobra.Command) string {
+func reference(tree *cobra.Command) string {
 	var index, pages strings.Builder
-	for _, group := range root.Groups() {
-		fmt.Fprintf(&index, "\n**%s**\n\n| command | description |\n|---|---|\n", strings.TrimSuffix(group.Title, ":"))
-		for _, command := range root.Commands() {
-			if command.GroupID == group.ID {
-				document(&index, &pages, command)
-			}
+	for _, section := range root.Sections {
+		fmt.Fprintf(&index, "\n**%s**\n\n| command | description |\n|---|---|\n", section.Title)
+		for _, command := range section.Commands(tree, true) {
+			document(&index, &pages, command)
 		}
 	}
 	return index.String() + pages.String()
@@ -67,7 +66,7 @@ func document(index, pages *strings.Builder, command *cobra.Command) {
 	if command.Runnable() || command.Long != "" {
 		fmt.Fprintf(index, "| [`%s`](#%s) | %s |\n", path, strings.ReplaceAll(path, " ", "-"), cell(command.Short))
 		fmt.Fprintf(pages, "\n### %s\n\n", path)
-		if command.Runnable() {
+		if command.Runnable() && path != "gitswarm backup" { // which runs only as an alias
 			fmt.Fprintf(pages, "`%s`\n\n", command.UseLine())
 		}
 		text := command.Long
@@ -81,7 +80,9 @@ func document(index, pages *strings.Builder, command *cobra.Command) {
 		pages.WriteString(flagTable(command))
 	}
 	for _, child := range command.Commands() {
-		document(index, pages, child)
+		if !child.Hidden {
+			document(index, pages, child)
+		}
 	}
 }
 

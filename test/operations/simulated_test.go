@@ -211,7 +211,7 @@ func (c *simulatedCluster) gitswarm(in invocation) result {
 		app.Dial = remote.Dial
 	}
 	cmd := root.Command(app)
-	root.Add(cmd, root.GroupDaily, release.Command(app), policy.Command(app))
+	cmd.AddCommand(release.Command(app), policy.Command(app))
 	release.ExtendPromote(app, cmd)
 	environment.AddFlags(app, cmd)
 	cmd.SetArgs(in.args)

@@ -25,7 +25,7 @@ const route = "/v1/backup-targets"
 // Command returns the `gitswarm backup-target` command.
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "backup-target", Short: "Manage S3 storage for encrypted off-site backups",
+		Use: "target", Short: "Manage S3 storage for encrypted off-site backups",
 		Long: "A backup target is a location in S3-compatible storage. Volume backups, the cluster's own state and\n" +
 			"its built and pushed images are encrypted with age and uploaded there, so that the bucket and one key can\n" +
 			"bring back everything.",

@@ -16,10 +16,11 @@ import (
 
 func clusterCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "cluster", Short: "View and change cluster settings",
+		Use: "cluster", Short: "Configure, upgrade, back up and restore the cluster",
 		Example: "  gitswarm cluster inspect\n  gitswarm cluster set --autolock=true",
 	}
-	cmd.AddCommand(clusterInspectCommand(a), clusterSetCommand(a), rotateKeysCommand(a))
+	cmd.AddCommand(clusterInspectCommand(a), clusterSetCommand(a), rotateKeysCommand(a), authorityCommand(a),
+		unlockCommand(a), unlockKeyCommand(a), backupCommand(a), restoreCommand(a), upgradeCommand(a))
 	return cmd
 }
 
@@ -139,9 +140,8 @@ func rotateKeysCommand(a *cli.App) *cobra.Command {
 }
 
 func authorityCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "ca", Short: "Manage the cluster's certificate authority (CA)", Example: "  gitswarm ca rotate"}
-	cmd.AddCommand(a.ListFlags(&cobra.Command{
-		Use: "rotate", Short: "Rotate the cluster CA without downtime", Args: cobra.NoArgs,
+	return a.ListFlags(&cobra.Command{
+		Use: "rotate-ca", Short: "Rotate the cluster CA without downtime", Args: cobra.NoArgs,
 		Long: "Replace the cluster's certificate authority (CA) without downtime. Nodes get new certificates within\n" +
 			"minutes. Once every node has one, the cluster stops trusting the old CA, and join tokens refer to the\n" +
 			"new CA. To see which nodes are still waiting for a certificate, run `gitswarm cluster inspect`.\n\n" +
@@ -154,6 +154,5 @@ func authorityCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cli.CallAndShow(a, cmd, http.MethodPost, "/v1/cluster/rotate-ca", nil)
 		},
-	}))
-	return cmd
+	})
 }

@@ -8,15 +8,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 )
 
-// StartCommands returns the commands that create or join a cluster.
-func StartCommands(a *cli.App) []*cobra.Command {
-	return []*cobra.Command{initCommand(a), joinCommand(a)}
-}
-
-// Commands returns the commands that manage an existing cluster and its sources.
+// Commands returns the top-level commands that create and manage a cluster and its sources.
 func Commands(a *cli.App) []*cobra.Command {
-	return []*cobra.Command{
-		clusterCommand(a), authorityCommand(a), unlockCommand(a), unlockKeyCommand(a),
-		backupCommand(a), restoreCommand(a), upgradeCommand(a), sourceCommand(a),
-	}
+	return []*cobra.Command{initCommand(a), joinCommand(a), clusterCommand(a), sourceCommand(a)}
 }

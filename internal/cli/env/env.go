@@ -18,7 +18,7 @@ import (
 // Command returns the `gitswarm env` command.
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "env", Short: "Manage a stack's variables without committing a .env file",
+		Use: "var", Short: "Manage a stack's variables without committing a .env file",
 		Long: "Store a stack's variables encrypted in the cluster. They act like lines of the stack's .env file. A change\n" +
 			"is rolled out like a commit, and rolled back if it fails. Values cannot be read back.",
 		Example: "  gitswarm env import shop .env\n  gitswarm env set shop LOG_LEVEL=debug --wait\n  gitswarm env ls shop",

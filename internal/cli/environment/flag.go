@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 )
@@ -24,17 +25,18 @@ func AddFlags(a *cli.App, parent *cobra.Command) {
 		AddFlags(a, cmd)
 		switch env := cmd.Flags().Lookup("env"); {
 		case cmd.RunE == nil || cmd.DisableFlagParsing:
-		case env != nil && env.Value.Type() == "stringArray" && !strings.HasSuffix(env.Usage, sharedUsage):
-			r.shareFlag(cmd)
 		case env != nil:
+		case cmd.Flags().Lookup("var") != nil:
+			r.shareFlag(cmd)
 		case parent.Name() == "source" && strings.HasSuffix(cmd.Use, " SOURCE"):
 			r.sourceArgument(cmd)
 		case cmd.Flags().Lookup("source") != nil:
 			addFlag(cmd, "select the source by the name of its environment", r.sourceFlag)
 		case cmd.Flags().Lookup("environment") != nil:
-			addFlag(cmd, "short for --environment", func(cmd *cobra.Command, name string, args []string) ([]string, error) {
+			addFlag(cmd, cmd.Flag("environment").Usage, func(cmd *cobra.Command, name string, args []string) ([]string, error) {
 				return args, cmd.Flags().Set("environment", strings.ToLower(name))
 			})
+			cmd.Flag("environment").Hidden = true
 			cmd.MarkFlagsMutuallyExclusive("env", "environment")
 		case isFilteredList(cmd):
 			addFlag(cmd, "show only this environment", r.stackArguments)
@@ -47,7 +49,7 @@ func AddFlags(a *cli.App, parent *cobra.Command) {
 // isFilteredList reports whether the API can limit the command's output to an environment.
 func isFilteredList(cmd *cobra.Command) bool {
 	_, name, _ := strings.Cut(cmd.CommandPath(), " ")
-	return slices.Contains([]string{"status", "ps", "stats", "events", "source ls", "preview ls", "env ls", "kv ls"}, name)
+	return slices.Contains([]string{"status", "ps", "stats", "events", "source ls", "preview ls", "stack ls", "var ls", "env ls", "kv ls"}, name)
 }
 
 // Flag is the value of --env. It rejects an empty name, so that an unset shell variable does not
@@ -200,12 +202,16 @@ func stackPositions(use string, args []string) (positions []int) {
 	return positions
 }
 
-const sharedUsage = "; a lowercase name alone selects the stack's environment"
+// variableOrEnvironment is the list of --var, shown in the help as a single name.
+type variableOrEnvironment struct{ pflag.Value }
 
-// shareFlag handles exec and run, whose --env also sets variables, as in Docker.
+func (variableOrEnvironment) Type() string   { return "string" }
+func (variableOrEnvironment) String() string { return "" }
+
+// shareFlag handles exec and run, whose --env NAME=VALUE is an alias of --var, as in Docker.
 func (r resolver) shareFlag(cmd *cobra.Command) {
-	flag := cmd.Flag("env")
-	flag.Usage += sharedUsage
+	flag := cmd.Flag("var")
+	cmd.Flags().Var(variableOrEnvironment{flag.Value}, "env", "look up the stack in this environment")
 	before(cmd, func(args []string) ([]string, error) {
 		args, err := parseFlagsAfterTarget(cmd, args)
 		if err != nil {
@@ -233,11 +239,10 @@ func namesEnvironment(value string) bool {
 
 // Selected reports whether the command's --env selects an environment, rather than only variables.
 func Selected(cmd *cobra.Command) bool {
-	if !cmd.Flags().Changed("env") {
-		return false
+	if shared := cmd.Flags().Lookup("var"); shared != nil {
+		return slices.ContainsFunc(shared.Value.(listValue).GetSlice(), namesEnvironment)
 	}
-	list, shared := cmd.Flag("env").Value.(listValue)
-	return !shared || slices.ContainsFunc(list.GetSlice(), namesEnvironment)
+	return cmd.Flags().Changed("env")
 }
 
 // checkVariableNames refuses --env STAGING, which selects an environment in all other commands, if it
@@ -248,7 +253,7 @@ func (r resolver) checkVariableNames(cmd *cobra.Command, values, args []string) 
 			continue
 		}
 		if selected, err := r.stackArguments(cmd, name, slices.Clone(args)); err == nil && !slices.Equal(selected, args) {
-			return fmt.Errorf("--env %s can mean a variable or an environment; write --env %s for the environment, or --env %[1]s=VALUE",
+			return fmt.Errorf("--env %s can mean a variable or an environment; write --env %s for the environment, or -e %[1]s=VALUE",
 				name, strings.ToLower(name))
 		}
 	}

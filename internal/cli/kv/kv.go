@@ -116,7 +116,7 @@ func putCommand(a *cli.App) *cobra.Command {
 	var file string
 	var cas uint64
 	cmd := &cobra.Command{
-		Use: "put STACK KEY [VALUE]", Short: "Write a value", Args: stackAnd(1, 2), ValidArgsFunction: a.CompleteTargets,
+		Use: "set STACK KEY [VALUE]", Short: "Write a value", Args: stackAnd(1, 2), ValidArgsFunction: a.CompleteTargets,
 		Long: "Write a value. If VALUE is - or omitted, the command stores the exact bytes of standard input, or prompts\n" +
 			"on a terminal. A locked key stays locked.\n\n" +
 			"The stack does not have to exist yet, but its keys are deleted after 7 days unless it is deployed.",

@@ -11,19 +11,19 @@ import (
 	"github.com/gitswarm/gitswarm/manager/status"
 )
 
-// Command returns the `gitswarm machine` command.
+// Command returns the hidden machine command. `node add` runs its subcommand show over SSH.
 func Command(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "machine", Short: "Provision new nodes over SSH",
-		Example: "  gitswarm machine add root@10.0.0.7\n  gitswarm machine show",
-	}
-	cmd.AddCommand(addCommand(a), showCommand(a))
+	cmd := &cobra.Command{Use: "machine", Short: "Moved to `gitswarm node`", Hidden: true}
+	cmd.AddCommand(showCommand(a))
 	return cmd
 }
 
+// AddCommand returns `node add`.
+func AddCommand(a *cli.App) *cobra.Command { return addCommand(a) }
+
 func showCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
-		Use: "show", Short: "Show this host's cluster membership", Example: "  gitswarm machine show -o json", Args: cobra.NoArgs,
+		Use: "show", Short: "Show this host's cluster membership", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var place status.Place
 			return a.List(cmd, "/v1/machine", &place, func(bool) { fmt.Fprintln(a.Stdout, place.Text) })

@@ -21,9 +21,6 @@ type promoteOptions struct {
 // promotes canaries. It is separate because gitswarm-client does not contain the Compose loader.
 func ExtendPromote(a *cli.App, root *cobra.Command) {
 	cmd, _, _ := root.Find([]string{"promote"}) // always registered
-	cmd.Short = "Promote images to another environment, or promote a canary"
-	cmd.Example = "  gitswarm promote shop --from staging --to production --pull-request\n" + cmd.Example
-
 	o := promoteOptions{options: options{remote: "origin"}}
 	flags := cmd.Flags()
 	flags.StringVar(&o.from, "from", "", "environment whose images to promote")

@@ -21,7 +21,7 @@ type dockerVerb struct {
 }
 
 var dockerVerbs = []dockerVerb{
-	{names: "ls,list,stack ls,stack list,service ls,service list,compose ls", run: "status --all"},
+	{names: "ls,list,stack list,service ls,service list,compose ls", run: "stack ls"},
 	{names: "stack services", run: "status"},
 	{names: "stack ps,service ps,compose ps,container ls", run: "ps"},
 	{names: "service logs,compose logs", run: "logs"},
@@ -81,6 +81,9 @@ func translateDockerVerb(root *cobra.Command, args []string) ([]string, error) {
 	verb, length := findDockerVerb(words)
 	if length == 0 && slices.Contains(dockerGroups, words[0]) {
 		verb, length = findGroupVerb(root, words[1:])
+		if length == 0 && lookup(root, words[0]) != nil {
+			return args, nil // its help lists the subcommands
+		}
 		length++
 	}
 	switch {
@@ -111,7 +114,7 @@ func findGroupVerb(root *cobra.Command, words []string) (dockerVerb, int) {
 		if verb, length := findDockerVerb(words[i : i+1]); verb.advice != "" {
 			return verb, i + length
 		}
-		if cmd, _, err := root.Find(words[i : i+1]); err == nil && cmd != root {
+		if cmd, _, err := root.Find(words[i : i+1]); err == nil && cmd.IsAvailableCommand() && cmd != root {
 			return dockerVerb{advice: "use `" + root.Name() + " " + cmd.Use + "`"}, i + 1
 		}
 	}

@@ -31,19 +31,16 @@ type targetForm struct {
 
 var targetForms = map[string]targetForm{
 	"exec": {}, "run": {service: true}, "port-forward": {}, "ps": {}, "stats": {},
-	"logs": {all: true, optional: true, stackFirst: true}, "inspect": {optional: true}, "history": {optional: true},
-	"stop": {optional: true}, "start": {optional: true}, "rollback": {optional: true}, "retry": {optional: true},
-	"restart": {all: true, optional: true}, "redeploy": {all: true, optional: true}, "promote": {all: true, optional: true},
+	"logs": {all: true, optional: true, stackFirst: true}, "inspect": {optional: true}, "stack history": {optional: true},
+	"stop": {optional: true}, "start": {optional: true}, "rollback": {optional: true}, "stack retry": {optional: true},
+	"restart": {all: true, optional: true}, "canary promote": {all: true, optional: true}, "promote": {all: true, optional: true},
 	"scale": {all: true, before: "=", service: true}, "cp": {all: true, before: ":"},
 }
 
 // acceptProjectNames lets commands take "web" for "shop/web" in the directory of the project shop.
 func acceptProjectNames(a *cli.App, root *cobra.Command) {
-	for _, cmd := range root.Commands() {
-		form, found := targetForms[cmd.Name()]
-		if !found {
-			continue
-		}
+	for path, form := range targetForms {
+		cmd := lookup(root, path)
 		var qualified []string
 		var missing error
 		validate, run := cmd.Args, cmd.RunE

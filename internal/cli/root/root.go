@@ -31,14 +31,6 @@ import (
 	"github.com/gitswarm/gitswarm/internal/util/build"
 )
 
-// The groups of the help page.
-const (
-	GroupStart   = "start"
-	GroupDaily   = "daily"
-	GroupOperate = "operate"
-	GroupMachine = "machine"
-)
-
 // Command returns the root command with every subcommand that only needs the control API.
 func Command(a *cli.App) *cobra.Command {
 	root := &cobra.Command{
@@ -46,12 +38,9 @@ func Command(a *cli.App) *cobra.Command {
 		Short: "Deploy Docker Compose stacks from git to a cluster",
 		Long: "gitswarm is a container orchestrator with built-in GitOps. It deploys the Docker Compose files in a git\n" +
 			"repository to a cluster of one or more Linux hosts. Each push is deployed as a rolling update, one\n" +
-			"replica at a time, with automatic rollback if it fails.\n\n" +
-			"To get started, with the daemon running:\n\n" +
-			"  1. Check this host:                 gitswarm doctor\n" +
-			"  2. Create a cluster from your repo: gitswarm init --repo URL\n" +
-			"  3. Approve the first deployment:    gitswarm approve PLAN --wait",
-		Example: "  gitswarm init --repo https://example.com/team/stacks.git\n" +
+			"replica at a time, with automatic rollback if it fails.",
+		Example: "  gitswarm up\n" +
+			"  gitswarm init --repo .\n" +
 			"  gitswarm status\n" +
 			"  gitswarm logs -f shop/web",
 		Version: VersionLine(build.Version()),
@@ -63,12 +52,6 @@ func Command(a *cli.App) *cobra.Command {
 			}
 		},
 	}
-	root.AddGroup(
-		&cobra.Group{ID: GroupStart, Title: "Getting started:"},
-		&cobra.Group{ID: GroupDaily, Title: "Everyday commands:"},
-		&cobra.Group{ID: GroupOperate, Title: "Operate:"},
-		&cobra.Group{ID: GroupMachine, Title: "Nodes, clusters and repositories:"},
-	)
 	root.PersistentFlags().StringVar(&a.Host, "host", os.Getenv("GITSWARM_HOST"),
 		"daemon address: unix:///PATH, ssh://USER@HOST, or https://HOST:2380 with GITSWARM_TOKEN and GITSWARM_CA_PIN (default: GITSWARM_HOST, then "+cli.DefaultHost+")")
 	root.PersistentFlags().StringVar(&a.Context, "context", os.Getenv("GITSWARM_CONTEXT"), "name of the context to use (default: GITSWARM_CONTEXT)")
@@ -78,27 +61,18 @@ func Command(a *cli.App) *cobra.Command {
 		return fmt.Errorf("%w (see `%s --help`)", err, cmd.CommandPath())
 	})
 
-	Add(root, GroupStart, cluster.StartCommands(a)...)
-	Add(root, GroupStart, stack.StartCommands(a)...)
-	Add(root, GroupDaily, stack.InspectCommands(a)...)
-	Add(root, GroupDaily, ui.Command(a))
-	Add(root, GroupOperate, env.Command(a), kv.Command(a))
-	Add(root, GroupOperate, stack.OperateCommands(a)...)
-	Add(root, GroupMachine, cluster.Commands(a)...)
-	Add(root, GroupMachine, dialStdioCommand(a))
-	Add(root, GroupMachine, machine.Command(a), token.Command(a), node.Command(a), volume.Command(a), image.Command(a),
-		network.Command(a), notify.Command(a), preview.Command(a), registry.Command(a), backuptarget.Command(a), route.Command(a),
-		route.CertificateCommand(a), secret.Command(a), contextCommand(a), versionCommand(a))
+	nodes, backups := node.Command(a), volume.BackupCommand(a)
+	nodes.AddCommand(machine.AddCommand(a), token.JoinCommand(a))
+	backups.AddCommand(backuptarget.Command(a))
+	root.AddCommand(cluster.Commands(a)...)
+	root.AddCommand(stack.Commands(a)...)
+	root.AddCommand(nodes, backups, ui.Command(a), env.Command(a), kv.Command(a), machine.Command(a), token.Command(a),
+		volume.Command(a), image.Command(a), network.Command(a), notify.Command(a), preview.Command(a), registry.Command(a),
+		route.Command(a), route.CertificateCommand(a), secret.Command(a), contextCommand(a), versionCommand(a), dialStdioCommand(a))
 	environment.AddFlags(a, root)
 	acceptSeparateService(root)
 	acceptProjectNames(a, root) // sees the arguments first
+	addAliases(a, root)
+	setHelp(root)
 	return root
-}
-
-// Add adds commands to root, under a group of the help page.
-func Add(root *cobra.Command, group string, commands ...*cobra.Command) {
-	for _, command := range commands {
-		command.GroupID = group
-		root.AddCommand(command)
-	}
 }

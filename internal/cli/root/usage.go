@@ -15,7 +15,7 @@ func execute(ctx context.Context, root *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	root.SetArgs(args)
+	root.SetArgs(translateBackupFile(root, args))
 	addUsageToArgErrors(root)
 	var unknown error
 	help := root.HelpFunc()
@@ -24,16 +24,6 @@ func execute(ctx context.Context, root *cobra.Command, args []string) error {
 			help(cmd, args)
 		}
 	})
-	root.InitDefaultHelpCmd()
-	if command, _, err := root.Find([]string{"help"}); err == nil {
-		command.Args = func(_ *cobra.Command, args []string) error {
-			topic, rest, err := root.Find(args)
-			if err != nil {
-				return err
-			}
-			return checkSubcommand(topic, rest)
-		}
-	}
 	if err := root.ExecuteContext(ctx); err != nil {
 		return err
 	}
@@ -61,11 +51,16 @@ func checkSubcommand(cmd *cobra.Command, args []string) error {
 	if cmd.Runnable() || !cmd.HasParent() || len(args) == 0 {
 		return nil
 	}
+	return fmt.Errorf("unknown command %q for %q (available commands: %s)", args[0], cmd.CommandPath(), subcommands(cmd))
+}
+
+// subcommands lists the names of a command's subcommands, for a message.
+func subcommands(cmd *cobra.Command) string {
 	var names []string
 	for _, child := range cmd.Commands() {
 		if child.IsAvailableCommand() {
 			names = append(names, child.Name())
 		}
 	}
-	return fmt.Errorf("unknown command %q for %q (available commands: %s)", args[0], cmd.CommandPath(), strings.Join(names, ", "))
+	return strings.Join(names, ", ")
 }

@@ -8,23 +8,35 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 )
 
-// StartCommands returns the commands that a new user needs first.
-func StartCommands(a *cli.App) []*cobra.Command {
-	return []*cobra.Command{statusCommand(a)}
-}
-
-// InspectCommands returns the commands for everyday use.
-func InspectCommands(a *cli.App) []*cobra.Command {
+// Commands returns the top-level commands that show or change what stacks run.
+func Commands(a *cli.App) []*cobra.Command {
 	return []*cobra.Command{
-		planCommand(a), psCommand(a), logsCommand(a), execCommand(a), runCommand(a), cpCommand(a), portForwardCommand(a),
-		statsCommand(a), inspectCommand(a), historyCommand(a), eventsCommand(a),
+		statusCommand(a), planCommand(a), psCommand(a), logsCommand(a), execCommand(a), runCommand(a), cpCommand(a),
+		portForwardCommand(a), statsCommand(a), inspectCommand(a), eventsCommand(a),
+		approveCommand(a), promoteCommand(a), rollbackCommand(a), restartCommand(a), scaleCommand(a), stopCommand(a), startCommand(a),
+		stackCommand(a), canaryCommand(a),
 	}
 }
 
-// OperateCommands returns the commands that change what a stack runs.
-func OperateCommands(a *cli.App) []*cobra.Command {
-	return []*cobra.Command{
-		approveCommand(a), applyCommand(a), expediteCommand(a), promoteCommand(a), rollbackCommand(a), retryCommand(a), redeployCommand(a),
-		restartCommand(a), scaleCommand(a), stopCommand(a), startCommand(a), suspendCommand(a), resumeCommand(a), rebalanceCommand(a),
+func stackCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "stack", Short: "List stacks, and control their deployments from git",
+		Long: "List stacks, and control their deployments from git. To add, change or remove a stack, push a commit.\n\n" +
+			"As in Docker Compose, start, stop, restart, scale, events, stats and cp are top-level commands.",
+		Example: "  gitswarm stack ls\n  gitswarm stack history shop\n  gitswarm stack retry shop --wait",
 	}
+	cmd.AddCommand(listCommand(a), historyCommand(a), retryCommand(a), suspendCommand(a), resumeCommand(a),
+		expediteCommand(a), applyCommand(a), rebalanceCommand(a))
+	return cmd
+}
+
+// listCommand is `status --all`.
+func listCommand(a *cli.App) *cobra.Command {
+	cmd := statusCommand(a)
+	cmd.Use, cmd.Short, cmd.Long, cmd.Example = "ls [STACK]", "List all stacks with their status", "", "  gitswarm stack ls"
+	_ = cmd.Flags().Set("all", "true") // a valid value
+	for _, name := range []string{"all", "revision", "timeout", "wait"} {
+		cmd.Flag(name).Hidden = true
+	}
+	return cmd
 }

@@ -66,7 +66,7 @@ func (f *execFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&f.noTTY, "no-tty", "T", false, "do not allocate a pseudo-TTY, and attach a pipe or file on standard input")
 	cmd.Flags().StringVarP(&f.user, "user", "u", "", "user to run as inside the container")
 	cmd.Flags().StringVarP(&f.dir, "workdir", "w", "", "working directory inside the container")
-	cmd.Flags().StringArrayVarP(&f.env, "env", "e", nil, "set an environment variable, as NAME=VALUE")
+	cmd.Flags().StringArrayVarP(&f.env, "var", "e", nil, "set an environment variable, as NAME=VALUE")
 }
 
 func runInReplica(ctx context.Context, a *cli.App, target string, command []string, flags execFlags) error {

@@ -6,18 +6,30 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 )
 
+func canaryCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{Use: "canary", Short: "Control canary deployments", Example: "  gitswarm canary promote shop"}
+	cmd.AddCommand(promoteCanaryCommand(a))
+	return cmd
+}
+
+// promoteCommand is completed by release.ExtendPromote. Without --from, it is an alias of `canary promote`.
 func promoteCommand(a *cli.App) *cobra.Command {
+	cmd := promoteCanaryCommand(a)
+	cmd.Short = "Commit the images that run in one environment to another"
+	cmd.Long = "Commit the image digests that are healthy in the environment --from to the files of the environment --to,\n" +
+		"or open a pull request. Like `gitswarm release`, this runs git with your credentials."
+	cmd.Example = "  gitswarm promote shop --from staging --to production --pull-request"
+	return cmd
+}
+
+func promoteCanaryCommand(a *cli.App) *cobra.Command {
 	var wait cli.WaitFlags
 	cmd := &cobra.Command{
 		Use:   "promote STACK | STACK/SERVICE…",
 		Short: "Promote a canary and continue its rollout",
-		Long: "With --from and --to, commit the image digests that are healthy in one environment to the files of\n" +
-			"another, or open a pull request. Like `gitswarm release`, this runs git with your credentials.\n\n" +
-			"Without them, the command promotes a canary.\n" +
-			"End a canary before its duration has passed, so that the rollout replaces the remaining replicas.\n" +
+		Long: "End a canary before its duration has passed, so that the rollout replaces the remaining replicas.\n" +
 			"gitswarm keeps comparing error rates while old replicas serve.\n\n" +
-			"To reject the canary instead, run `gitswarm rollback STACK`. To make a node a manager, run\n" +
-			"`gitswarm node promote`.",
+			"To reject the canary instead, run `gitswarm rollback STACK`.",
 		Example:           "  gitswarm promote shop\n  gitswarm promote shop/web --wait",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: a.CompleteTargets,

@@ -18,14 +18,23 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Command returns the `gitswarm token` command.
+// Command returns the user command.
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "token", Short: "Manage join tokens, API tokens and access control (RBAC)",
-		Example: "  gitswarm token worker\n  gitswarm token manager --rotate\n  gitswarm token user ci --role ci --env staging --expires 90d",
+		Use: "user", Short: "Give people and CI pipelines access, with tokens or single sign-on",
+		Example: "  gitswarm user add ana --role operator\n  gitswarm user add ci --role ci --env staging --expires 90d\n  gitswarm user ls",
 	}
-	cmd.AddCommand(joinTokenCommand(a, swarm.RoleWorker), joinTokenCommand(a, swarm.RoleManager),
-		userTokenCommand(a), tokenTrustCommand(a), tokenListCommand(a), tokenRemoveCommand(a))
+	cmd.AddCommand(userTokenCommand(a), tokenTrustCommand(a), tokenListCommand(a), tokenRemoveCommand(a))
+	return cmd
+}
+
+// JoinCommand returns `node join-token`.
+func JoinCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "join-token", Short: "Print or rotate the tokens with which a host joins without SSH",
+		Example: "  gitswarm node join-token worker\n  gitswarm node join-token manager --rotate",
+	}
+	cmd.AddCommand(joinTokenCommand(a, swarm.RoleWorker), joinTokenCommand(a, swarm.RoleManager))
 	return cmd
 }
 
@@ -36,7 +45,7 @@ func joinTokenCommand(a *cli.App, role string) *cobra.Command {
 		Long: "Print the command that joins a host to the cluster as a " + role + ".\n\n" +
 			"Use --rotate to replace the join token. The old token stops working; nodes that have already joined are\n" +
 			"not affected.",
-		Example: "  gitswarm token " + role + "\n  ssh w2 $(gitswarm token " + role + ")\n  gitswarm token " + role + " --rotate",
+		Example: "  gitswarm node join-token " + role + "\n  ssh w2 $(gitswarm node join-token " + role + ")\n  gitswarm node join-token " + role + " --rotate",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var token control.JoinToken
 			if err := a.Post(cmd.Context(), "/v1/cluster/join-token", map[string]any{"role": role, "rotate": rotate}, &token); err != nil {
@@ -60,7 +69,7 @@ func userTokenCommand(a *cli.App) *cobra.Command {
 	var role, env, source, expires string
 	var quiet bool
 	cmd := &cobra.Command{
-		Use: "user NAME --role ROLE", Short: "Create an API token for a user or CI pipeline", Args: cobra.ExactArgs(1),
+		Use: "add NAME --role ROLE", Short: "Create an API token for a user or CI pipeline", Args: cobra.ExactArgs(1),
 		Long: "Create an API token for a user or CI pipeline. The token is shown only once. Each RBAC role includes the\n" +
 			"permissions of the roles listed before it:\n\n" +
 			"  viewer    read-only access; secrets are never shown\n" +
@@ -155,7 +164,7 @@ func tokenListCommand(a *cli.App) *cobra.Command {
 
 func tokenRemoveCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
-		Use: "rm TOKEN…", Short: "Revoke API tokens or trust rules by ID or name", Args: cobra.MinimumNArgs(1),
+		Use: "rm NAME…", Short: "Revoke API tokens or trust rules by ID or name", Args: cobra.MinimumNArgs(1),
 		Example: "  gitswarm token rm pipeline\n  gitswarm token rm github:org/stacks\n  gitswarm token rm email:ana@example.org",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cli.ForEach(a, args, func(client *cli.Client, name string) (done control.Done, err error) {

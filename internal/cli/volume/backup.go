@@ -18,9 +18,20 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
+// BackupCommand returns the backup command, without its subcommand target.
+func BackupCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "backup", Short: "Back up and restore volumes and databases",
+		Long:    "Back up and restore volumes and databases. For the cluster's own state, see `gitswarm cluster backup --help`.",
+		Example: "  gitswarm backup create shop/data\n  gitswarm backup ls shop/data\n  gitswarm backup restore shop/data",
+	}
+	cmd.AddCommand(backupCommand(a), backupsCommand(a), restoreCommand(a), verifyCommand(a), downloadCommand(a), removeBackupCommand(a))
+	return cmd
+}
+
 func backupsCommand(a *cli.App) *cobra.Command {
-	cmd := a.ListFlags(&cobra.Command{
-		Use: "backups [STACK/VOLUME]", Short: "List volume backups and where they are stored", Args: cobra.MaximumNArgs(1),
+	return a.ListFlags(&cobra.Command{
+		Use: "ls [STACK/VOLUME]", Short: "List volume backups and where they are stored", Args: cobra.MaximumNArgs(1),
 		Long: "List volume backups and where they are stored, oldest first. Backups are configured per service,\n" +
 			"with `x-gitswarm: {backup: …}` in the Compose file.",
 		Example: "  gitswarm volume backups\n  gitswarm volume backups shop/data",
@@ -36,7 +47,10 @@ func backupsCommand(a *cli.App) *cobra.Command {
 			return a.Show(backups, func(bool) { showBackups(a, backups) })
 		},
 	})
-	cmd.AddCommand(a.ListFlags(&cobra.Command{
+}
+
+func removeBackupCommand(a *cli.App) *cobra.Command {
+	return a.ListFlags(&cobra.Command{
 		Use: "rm STACK/VOLUME BACKUP", Short: "Delete a volume backup", Args: cobra.ExactArgs(2),
 		Long: "Delete a volume backup. As long as a service has backups configured, gitswarm also deletes backups\n" +
 			"automatically when they fall outside the service's `keep:` retention policy.",
@@ -44,9 +58,7 @@ func backupsCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cli.PostAndShow(a, cmd, "/v1/volumes/backups/remove", map[string]string{"volume": args[0], "backup": args[1]})
 		},
-	}))
-	cmd.AddCommand(downloadCommand(a), verifyCommand(a))
-	return cmd
+	})
 }
 
 // listBackups returns the backups of the given volume, or of all volumes if none is given.
@@ -112,7 +124,7 @@ func drillColumn(backup status.Backup) string {
 func backupCommand(a *cli.App) *cobra.Command {
 	var cancel bool
 	cmd := a.ListFlags(&cobra.Command{
-		Use: "backup STACK/VOLUME", Short: "Back up a volume now", Args: cobra.ExactArgs(1),
+		Use: "create STACK/VOLUME", Short: "Back up a volume now", Args: cobra.ExactArgs(1),
 		Long: "Back up a volume now, using the `x-gitswarm: {backup: …}` settings of the service that mounts it, and\n" +
 			"wait until the backup is stored on another node or a backup target. If the settings include no dump\n" +
 			"command or database type, gitswarm will stop the service during the backup.\n\n" +

@@ -14,8 +14,8 @@ import (
 )
 
 func releaseCommand(a *cli.App) *cobra.Command {
-	cmd := actionCommand(a, "release", "release", "Let a service start on another node without its volume's data",
-		"A replica can run only on the node that holds its volume. If that node is lost, release the volume to\n"+
+	cmd := actionCommand(a, "abandon", "release", "Let a service start on another node without its volume's data",
+		"A replica can run only on the node that holds its volume. If that node is lost, abandon the volume to\n"+
 			"let the replica start on another node with an EMPTY volume. This is the last resort, because\n"+
 			"`gitswarm volume failover` and `gitswarm volume restore` bring data back.\nOn a terminal, the command prompts for confirmation.\n\n"+
 			"If the original node is still in the cluster, it keeps the old data for one day, and\n"+
@@ -53,7 +53,7 @@ func confirmRelease(ctx context.Context, a *cli.App, name, node string) error {
 	}
 	fmt.Fprintf(a.Stderr, "  to look for a backup instead: gitswarm volume backups %s\n", name)
 	if !a.Confirm("Give up the data on " + nodeName(volume) + "?") {
-		return errors.New("nothing was released")
+		return errors.New("nothing was abandoned")
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 	var request restoreRequest
 	var dryRun, cancel bool
 	cmd := &cobra.Command{
-		Use: "restore STACK/VOLUME", Short: "Restore a volume from a backup", Args: cobra.ExactArgs(1),
+		Use: "restore STACK/VOLUME [BACKUP]", Short: "Restore a volume from a backup", Args: cobra.RangeArgs(1, 2),
 		Long: "Restore a volume from a backup, by default the latest successful one. The command first shows which\n" +
 			"backup it takes, and whether a newer copy of the data exists.\n\n" +
 			"gitswarm first stops the services that use the volume, restores the backup into a separate copy, and checks\n" +
@@ -49,8 +49,14 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"the earlier data by default. To restore a newer backup, select it with --backup. After that day, if there\n" +
 			"are backups from both before and after, you must choose one with --backup.",
 		Example: "  gitswarm volume restore shop/data --dry-run\n  gitswarm volume restore shop/data\n" +
-			"  gitswarm volume restore shop/data --backup 20261221-031500 --node w2\n  gitswarm volume restore staging/data --from shop/data",
+			"  gitswarm volume restore shop/data 20261221-031500 --node w2\n  gitswarm volume restore staging/data --from shop/data",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 2 {
+				if request.Backup != "" {
+					return errors.New("name the backup once: as BACKUP or with --backup")
+				}
+				request.Backup = args[1]
+			}
 			if request.Volume = args[0]; cancel {
 				return cli.PostAndShow(a, cmd, "/v1/volumes/restores/cancel", map[string]string{"volume": args[0]})
 			}
@@ -58,7 +64,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&request.Backup, "backup", "", "ID of the backup to restore (default: the latest successful backup)")
+	flags.StringVar(&request.Backup, "backup", "", "ID of the backup to restore, like BACKUP (default: the latest successful backup)")
 	flags.StringVar(&request.Node, "node", "", "node to restore the volume on (default: its current node)")
 	flags.StringVar(&request.From, "from", "", "restore a backup of another `STACK/VOLUME`")
 	flags.BoolVar(&request.SkipVerify, "skip-verify", false, "switch to the restored data without starting the service on it first")

@@ -17,7 +17,8 @@ import (
 // Command returns the `gitswarm volume` command.
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "volume", Short: "Manage persistent volumes and their backups",
+		Use: "volume", Short: "List, move, fail over and delete persistent volumes",
+		Long:    "List, move, fail over and delete persistent volumes. To back up or restore one, see `gitswarm backup --help`.",
 		Example: "  gitswarm volume ls\n  gitswarm volume rm shop/data",
 	}
 	cmd.AddCommand(
@@ -32,9 +33,6 @@ func Command(a *cli.App) *cobra.Command {
 		pruneCommand(a),
 		moveCommand(a),
 		createCommand(a),
-		backupCommand(a),
-		backupsCommand(a),
-		restoreCommand(a),
 	)
 	return cmd
 }

@@ -35,11 +35,12 @@ func init() {
 // that the client forwards to gitswarm, even in part: the two would execute each other forever.
 func Handles(command string) bool {
 	switch command {
-	case "apply", "approve", "backup", "backup-target", "ca", "cert", "cluster", "context", "cp", "dial-stdio",
+	case "apply", "approve", "backup", "backup-target", "ca", "canary", "cert", "cluster", "context", "cp", "dial-stdio",
 		"env", "events", "exec", "expedite", "history", "image", "init", "inspect", "join", "kv", "logs", "machine",
 		"network", "node", "notify", "plan", "port-forward", "preview", "ps", "rebalance", "redeploy", "registry",
-		"restart", "restore", "resume", "retry", "rollback", "route", "run", "scale", "secret", "source", "start",
-		"stats", "status", "stop", "suspend", "token", "ui", "unlock", "unlock-key", "upgrade", "version", "volume":
+		"restart", "restore", "resume", "retry", "rollback", "route", "run", "scale", "secret", "source", "stack", "start",
+		"stats", "status", "stop", "suspend", "token", "ui", "unlock", "unlock-key", "upgrade", "user", "var",
+		"version", "volume":
 		return true
 	}
 	return false
