@@ -86,7 +86,7 @@ func (d *daemon) requireNoCluster() error {
 	now, _ := d.membership()
 	switch {
 	case now.locked:
-		return api.Conflict("this node is a locked manager", "gitswarm unlock")
+		return api.Conflict("this node is a locked manager", "gitswarm cluster unlock")
 	case now.self != nil:
 		return api.Conflict("this node is already in a cluster", "gitswarm status shows the cluster; gitswarm leave removes this node from it")
 	}

@@ -67,7 +67,7 @@ func (s *successor) takeOver() error {
 	if key != nil {
 		pipe, err := passUnlockKey(key)
 		if err != nil {
-			s.log.Warn("failed to pass the unlock key to the new version; this manager needs `gitswarm unlock`", "err", err)
+			s.log.Warn("failed to pass the unlock key to the new version; this manager needs `gitswarm cluster unlock`", "err", err)
 		} else {
 			defer unix.Close(pipe)
 			environment = append(environment, fmt.Sprintf("%s=%d", keyPipe, pipe))

@@ -150,7 +150,7 @@ func follows(build api.Version) error {
 	case build.Level == 0:
 		return fmt.Errorf("%s does not report a data level: it predates upgrade support or is not gitswarm", label(build))
 	case build.Level < store.Level:
-		return fmt.Errorf("%s has data level %d, but this daemon has level %d: the state cannot be downgraded; use gitswarm restore to start from a backup", label(build), build.Level, store.Level)
+		return fmt.Errorf("%s has data level %d, but this daemon has level %d: the state cannot be downgraded; use gitswarm cluster restore to start from a backup", label(build), build.Level, store.Level)
 	}
 	return nil
 }

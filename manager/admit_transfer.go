@@ -98,7 +98,7 @@ func (r *renderer) claimVolumes(ctx context.Context, p *proposal, c *candidate, 
 		}
 	}
 	if c.transfer != nil && !r.store.Speaks(swarm.OwnershipLevel) {
-		c.refuse(swarm.ProblemWaiting, "a manager runs an older version that cannot rename volumes; run `gitswarm upgrade`")
+		c.refuse(swarm.ProblemWaiting, "a manager runs an older version that cannot rename volumes; run `gitswarm cluster upgrade`")
 		return before, nil
 	}
 	return names, nil
@@ -132,7 +132,7 @@ func (c *candidate) dataFor(view *store.View, names ownership.Names, volume swar
 
 func nameTaken(name, was swarm.VolumeID) string {
 	return fmt.Sprintf("volume %s cannot become %s, which has data or backups already; choose another name, "+
-		"or revert this commit and first delete what `gitswarm volume inspect %[2]s` and `gitswarm volume backups` list", was, name)
+		"or revert this commit and first delete what `gitswarm volume inspect %[2]s` and `gitswarm backup ls` list", was, name)
 }
 
 // hasData reports whether a node or a backup has data of a volume.

@@ -63,9 +63,9 @@ func (m *Manager) displacedBy(view *store.View, id swarm.VolumeID, node swarm.No
 	case len(kept) == 0:
 		return "", nil
 	case len(unusable) == 0:
-		return "", fmt.Errorf("the volume's data on %s is intact; to discard it, run `gitswarm volume release %s --node %[1]s` first", hostname(view, kept[0].Node), view.VolumeName(id).Shown())
+		return "", fmt.Errorf("the volume's data on %s is intact; to discard it, run `gitswarm volume abandon %s --node %[1]s` first", hostname(view, kept[0].Node), view.VolumeName(id).Shown())
 	case len(unusable) > 1:
-		return "", errors.New("several nodes have lost a volume with this name; run `gitswarm volume release --node` for all but one of them first")
+		return "", errors.New("several nodes have lost a volume with this name; run `gitswarm volume abandon --node` for all but one of them first")
 	}
 	if user := m.userOf(view, unusable[0]); user != "" && !isLost(view, unusable[0].Node) {
 		return "", fmt.Errorf("%s is still running on %s; run `gitswarm stop %s` first", user, hostname(view, unusable[0].Node), stackOf(view, user))

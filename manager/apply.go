@@ -25,7 +25,7 @@ import (
 // Either all of them are accepted or none is.
 func (m *Manager) Apply(ctx context.Context, request control.ApplyRequest, by string) (control.Applied, error) {
 	if !m.store.Speaks(store.ApplyLevel) {
-		return control.Applied{}, failure.Conflict("apply: a manager runs an older build that does not support apply", "gitswarm upgrade")
+		return control.Applied{}, failure.Conflict("apply: a manager runs an older build that does not support apply", "gitswarm cluster upgrade")
 	}
 	p := &applier{
 		planner: planner{renderer: m.renderer, request: control.PlanRequest{Stack: request.Stack}, view: m.store.View()},
@@ -206,7 +206,7 @@ func (p *applier) rejection(change *proposal) error {
 	for _, c := range change.candidates {
 		switch {
 		case c.record.Suspended != "":
-			c.refuse(swarm.ProblemWaiting, fmt.Sprintf("it is suspended (%s): run `gitswarm resume %s` first", c.record.Suspended, c.found.Name))
+			c.refuse(swarm.ProblemWaiting, fmt.Sprintf("it is suspended (%s): run `gitswarm stack resume %s` first", c.record.Suspended, c.found.Name))
 		case c.problem == nil || c.problem.Kind != swarm.ProblemApproval:
 		case p.req.Approve == plan:
 			c.problem = nil

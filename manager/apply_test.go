@@ -174,7 +174,7 @@ func TestApplyIsValidatedLikeCommit(t *testing.T) {
 		{"missing image", map[string]string{"shop/compose.yaml": web("7", "")}, nil, "web:7"},
 		{"directory without a stack", map[string]string{"shop/readme": "hello"}, at("shop"), "gitswarm validate"},
 		{"missing path", map[string]string{"shop/compose.yaml": web("1", "")}, at("shoop"), "shoop"},
-		{"suspended stack", map[string]string{"held/compose.yaml": web("1", "    hostname: a\n")}, nil, "gitswarm resume held"},
+		{"suspended stack", map[string]string{"held/compose.yaml": web("1", "    hostname: a\n")}, nil, "gitswarm stack resume held"},
 		{"unknown source", map[string]string{"shop/compose.yaml": web("1", "")}, func(r *control.ApplyRequest) { r.Source = "other" }, "source not found"},
 		{"one of two stacks is rejected", map[string]string{"shop/compose.yaml": web("1", "    hostname: a\n"), "two/compose.yaml": web("7", "")}, nil, "two: "},
 	} {
@@ -227,8 +227,8 @@ func TestDockerMigrationRetriesQuarantinedContent(t *testing.T) {
 
 func TestHoldForAppliedNamesRemedy(t *testing.T) {
 	for want, applied := range map[string]*swarm.Applied{
-		"different content was applied by ana: git is down; commit the same content, or run `gitswarm resume shop`": {By: "ana", Reason: "git is down"},
-		"the stack is running in Docker; run `gitswarm import move shop`":                                           {By: "root", Reason: swarm.InDocker, FromDocker: true},
+		"different content was applied by ana: git is down; commit the same content, or run `gitswarm stack resume shop`": {By: "ana", Reason: "git is down"},
+		"the stack is running in Docker; run `gitswarm import move shop`":                                                 {By: "root", Reason: swarm.InDocker, FromDocker: true},
 	} {
 		c := &candidate{record: swarm.StackRecord{Name: "shop", Applied: applied}, head: swarm.Rendered{Content: "new"}}
 		if c.holdForApplied(); c.problem == nil || c.problem.Text != want {

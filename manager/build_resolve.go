@@ -24,7 +24,7 @@ func (r *renderer) resolveBuilds(ctx context.Context, c *candidate) {
 		return
 	}
 	if !r.store.Speaks(swarm.BuildLevel) {
-		c.refuse(swarm.ProblemWaiting, "a manager runs an older version that cannot build images; run `gitswarm upgrade`")
+		c.refuse(swarm.ProblemWaiting, "a manager runs an older version that cannot build images; run `gitswarm cluster upgrade`")
 		return
 	}
 	if err := r.storeBuildSecrets(ctx, c); err != nil {

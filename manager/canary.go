@@ -20,7 +20,7 @@ func (m *Manager) Promote(ctx context.Context, name swarm.StackName, services []
 		return nil, fmt.Errorf("promote %s: %w", name, err)
 	}
 	if record.Suspended != "" {
-		return nil, fmt.Errorf("promote %[1]s: the stack is suspended; run `gitswarm resume %[1]s` first", name)
+		return nil, fmt.Errorf("promote %[1]s: the stack is suspended; run `gitswarm stack resume %[1]s` first", name)
 	}
 	canaries := status.Canaries(record.Rollout)
 	for _, service := range services {

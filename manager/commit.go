@@ -209,7 +209,7 @@ func (a *accepter) find(source swarm.Source, from *gitsync.Commit) (gitsync.Disc
 		_, err = gitsync.Discover(from.Tree, gitsync.Search{Path: source.Path, Rule: source.Discovery})
 	}
 	if found.Deploy != nil && !a.store.Speaks(swarm.BuildLevel) {
-		err = errors.New("a manager runs an older version that does not support windows: and after:; run `gitswarm upgrade`")
+		err = errors.New("a manager runs an older version that does not support windows: and after:; run `gitswarm cluster upgrade`")
 	}
 	if err != nil {
 		err = fmt.Errorf("find stacks in %s: %w", from.Revision.Short(), err)

@@ -87,7 +87,7 @@ func TestManualRollbackGoesToTheLastOtherHealthyRevision(t *testing.T) {
 	if to, err := rollbackTarget(record, "main@sha1:1"); err != nil || to != rendered("1") {
 		t.Errorf("rolled back to %+v, %v; want revision 1, as asked", to, err)
 	}
-	if _, err := rollbackTarget(record, "main@sha1:9"); err == nil || !strings.Contains(err.Error(), "gitswarm history shop") {
+	if _, err := rollbackTarget(record, "main@sha1:9"); err == nil || !strings.Contains(err.Error(), "gitswarm stack history shop") {
 		t.Errorf("error is %v, want one that says where to look", err)
 	}
 	record.Accepted = rendered("5") // failed, or under way

@@ -68,7 +68,7 @@ func (r *renderer) storeDirectories(ctx context.Context, c *candidate) {
 // plan it computes the digest and stores nothing.
 func (r *renderer) storeDirectory(ctx context.Context, c *candidate, dir swarm.File, budget *int64) (storedDirectory, error) {
 	if !c.planned && !r.store.Speaks(swarm.ComposeLevel) {
-		return storedDirectory{}, errors.New("a manager runs an older version that cannot mount directories whole; run `gitswarm upgrade`")
+		return storedDirectory{}, errors.New("a manager runs an older version that cannot mount directories whole; run `gitswarm cluster upgrade`")
 	}
 	tree, scan := c.origin.Commit.Tree, compose.NewDirectoryScan(dir)
 	if root := path.Clean(scan.Path); root == "." || strings.HasPrefix(c.found.Dir+"/", root+"/") {

@@ -125,7 +125,7 @@ func (m *Manager) Expedite(ctx context.Context, name swarm.StackName, reason, by
 	case record.IsStopped():
 		return "", fmt.Errorf("expedite %s: the stack is stopped; run `gitswarm start %[1]s` first", name)
 	case record.Suspended != "":
-		return "", fmt.Errorf("expedite %[1]s: the stack is suspended; run `gitswarm resume %[1]s` first", name)
+		return "", fmt.Errorf("expedite %[1]s: the stack is suspended; run `gitswarm stack resume %[1]s` first", name)
 	}
 	expedite := store.Expedite{Revision: record.Head.Revision, Reason: reason}
 	return expedite.Revision, m.operate(ctx, by, store.Operate{Stack: name, Expedite: &expedite})

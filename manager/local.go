@@ -20,7 +20,7 @@ import (
 
 // requireLocal keeps `gitswarm up` and `gitswarm down` away from any cluster that may be production.
 func requireLocal(view *store.View) error {
-	const remedy = "push a commit to change it, or use `gitswarm apply` in an emergency"
+	const remedy = "push a commit to change it, or use `gitswarm stack apply` in an emergency"
 	switch cluster, _ := view.Cluster(); {
 	case len(view.Sources()) > 0:
 		return failure.Conflict("this cluster follows git, so up and down do not change it", remedy)
@@ -250,14 +250,14 @@ func (m *Manager) replaceVariables(ctx context.Context, stack swarm.StackName, v
 }
 
 // storeDotEnv stores the variables of a project's .env file, which is nil if there is none. Variables
-// from `gitswarm env` stay; it returns a warning for each one that overrides the file.
+// from `gitswarm var` stay; it returns a warning for each one that overrides the file.
 func (m *Manager) storeDotEnv(ctx context.Context, stack swarm.StackName, file map[string]string, by string) (warnings []string, err error) {
 	if _, err := m.ChangeVariables(ctx, stack, control.VariablesRequest{Set: file, DotEnv: true}, by); err != nil {
 		return nil, err
 	}
 	stored, err := m.variableSet(ctx, m.store.View().Variables("", stack, false))
 	for _, name := range stored.Overridden(file) {
-		warnings = append(warnings, fmt.Sprintf("%s in .env is overridden by a stored variable; to use the file's value, run `gitswarm env rm %s %[1]s`", name, stack))
+		warnings = append(warnings, fmt.Sprintf("%s in .env is overridden by a stored variable; to use the file's value, run `gitswarm var rm %s %[1]s`", name, stack))
 	}
 	return warnings, err
 }

@@ -142,7 +142,7 @@ func checkMoveNodes(view *store.View, from, to swarm.NodeID) error {
 		case node.State != swarm.NodeReady:
 			return fmt.Errorf("node %s, which holds the volume, is %s; start it, or run `gitswarm status` to see how to fail over or restore the volume", hostname(view, id), node.State)
 		case node.Description.Level < store.MoveLevel:
-			return fmt.Errorf("node %s runs an older build that cannot move volumes; run `gitswarm upgrade`", hostname(view, id))
+			return fmt.Errorf("node %s runs an older build that cannot move volumes; run `gitswarm cluster upgrade`", hostname(view, id))
 		}
 	}
 	return nil

@@ -45,7 +45,7 @@ func (s *clusterState) splitSlots(ctx context.Context, view *store.View, node sw
 	return own, nil
 }
 
-var errCannotSplit = errors.New("other replicas use the same copy, and a node runs an older build that cannot split it; run `gitswarm upgrade`")
+var errCannotSplit = errors.New("other replicas use the same copy, and a node runs an older build that cannot split it; run `gitswarm cluster upgrade`")
 
 // checkOneMember returns an error if the tasks, which a move stops together, include several serving
 // members of a quorum group.

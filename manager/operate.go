@@ -140,9 +140,9 @@ func rollbackTarget(record swarm.StackRecord, to swarm.Revision) (swarm.Rendered
 		}
 	}
 	if to == "" {
-		return swarm.Rendered{}, fmt.Errorf("no earlier healthy revision exists; run `gitswarm history %s` to list revisions", record.Name)
+		return swarm.Rendered{}, fmt.Errorf("no earlier healthy revision exists; run `gitswarm stack history %s` to list revisions", record.Name)
 	}
-	return swarm.Rendered{}, fmt.Errorf("revision %s is not retained or is already running; run `gitswarm history %s` to list revisions", to.Short(), record.Name)
+	return swarm.Rendered{}, fmt.Errorf("revision %s is not retained or is already running; run `gitswarm stack history %s` to list revisions", to.Short(), record.Name)
 }
 
 // Redeploy replaces the tasks of services; with pull, their images are
@@ -158,7 +158,7 @@ func (m *Manager) Redeploy(ctx context.Context, name swarm.StackName, services [
 // also resolves image tags again. No services means all of the stack's.
 func (m *Manager) Rebuild(ctx context.Context, name swarm.StackName, services []string, pull bool, by string) error {
 	if !m.store.Speaks(swarm.ComposeLevel) {
-		return fmt.Errorf("redeploy %s: a manager runs an older version that cannot force a rebuild; run `gitswarm upgrade`", name)
+		return fmt.Errorf("redeploy %s: a manager runs an older version that cannot force a rebuild; run `gitswarm cluster upgrade`", name)
 	}
 	return m.renew(ctx, name, builds.Renewal{Services: services, Pull: pull, NoCache: true}, by)
 }
@@ -200,7 +200,7 @@ func (m *Manager) renew(ctx context.Context, name swarm.StackName, renewal build
 }
 
 func imagesFailedBefore(name swarm.StackName) error {
-	return fmt.Errorf("redeploy %s: the newest images have failed before; push fixed ones, or see `gitswarm history %[1]s`", name)
+	return fmt.Errorf("redeploy %s: the newest images have failed before; push fixed ones, or see `gitswarm stack history %[1]s`", name)
 }
 
 // redeployBase gives new images to the revision that runs in place of a commit that failed, and that

@@ -190,7 +190,7 @@ func (r *renderer) renameProblem(view *store.View, source swarm.SourceID, c *can
 	case variables != "" && c.head.Variables == "":
 		return swarm.ProblemLoad, fmt.Sprintf("the stored variables of %s cannot be carried over; write `x-gitswarm: {was: %[1]s}` in the file that has the services, or use only variables of gitswarm.yaml in it", was)
 	case !r.store.Speaks(swarm.OwnershipLevel) && (len(volumes) > 0 || variables != "" || c.stack.Was == ""), exists && slices.ContainsFunc(volumes, outdated):
-		return swarm.ProblemWaiting, fmt.Sprintf("a node runs an older version that cannot rename stack %s with its volumes and variables; run `gitswarm upgrade`", was)
+		return swarm.ProblemWaiting, fmt.Sprintf("a node runs an older version that cannot rename stack %s with its volumes and variables; run `gitswarm cluster upgrade`", was)
 	}
 	return "", ""
 }

@@ -83,9 +83,9 @@ func (c siteControl) BackUpState(ctx context.Context, name string) ([]swarm.Stat
 	case len(records)+len(errs) > 0:
 		return records, errors.Join(errs...)
 	case name != "":
-		return nil, failure.NotFound(fmt.Sprintf("backup target %q not found", name), "gitswarm backup-target ls")
+		return nil, failure.NotFound(fmt.Sprintf("backup target %q not found", name), "gitswarm backup target ls")
 	}
-	return nil, failure.Conflict("the cluster has no writable backup target", "add one with gitswarm backup-target add")
+	return nil, failure.Conflict("the cluster has no writable backup target", "add one with gitswarm backup target add")
 }
 
 // Recovery reports the progress of the restore of this cluster from a backup target.

@@ -78,7 +78,7 @@ func firstReplica(stack swarm.StackName, service swarm.Service) swarm.Task {
 // standbyOf returns the controller and the record of the volume that a request refers to.
 func (m *Manager) standbyOf(id swarm.VolumeID, node swarm.NodeID) (*standby.Controller, swarm.KeptVolume, error) {
 	if !m.store.Speaks(swarm.RecoveryLevel) {
-		return nil, swarm.KeptVolume{}, errors.New("some managers run an older build; run `gitswarm upgrade`")
+		return nil, swarm.KeptVolume{}, errors.New("some managers run an older build; run `gitswarm cluster upgrade`")
 	}
 	controller := m.standby.Load()
 	if controller == nil {

@@ -20,7 +20,7 @@ import (
 // source then renders it again, as if a commit had touched it.
 func (m *Manager) ChangeVariables(ctx context.Context, name swarm.StackName, request control.VariablesRequest, by string) (control.VariablesResult, error) {
 	if !m.store.Speaks(swarm.VariablesLevel) {
-		return control.VariablesResult{}, failure.Conflict("a manager runs an older version that does not support stored variables", "gitswarm upgrade")
+		return control.VariablesResult{}, failure.Conflict("a manager runs an older version that does not support stored variables", "gitswarm cluster upgrade")
 	}
 	summary, err := m.putVariables(ctx, name, request, by)
 	for errors.Is(err, store.ErrStale) {
@@ -81,7 +81,7 @@ func (m *Manager) nextVariables(ctx context.Context, record swarm.StackRecord, c
 	case request.Preview, request.Replace, len(request.Set)+len(request.Remove)+len(request.Expose) > 0:
 		return current, failure.Invalid("revert cannot be combined with other changes or used for previews", "")
 	case record.Healthy.Content == "":
-		return current, failure.Conflict("the stack has never been healthy, so there is nothing to revert to", "use gitswarm env set")
+		return current, failure.Conflict("the stack has never been healthy, so there is nothing to revert to", "use gitswarm var set")
 	}
 	healthy, err := m.variableSet(ctx, record.Healthy.Variables)
 	return current.With(healthy.Values, by, m.now()), err

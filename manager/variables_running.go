@@ -79,7 +79,7 @@ func runsEarlierCommit(record swarm.StackRecord, absent bool) bool {
 func (a *accepter) deployVariables(ctx context.Context, view *store.View, source swarm.Source, record swarm.StackRecord, absent bool) (used bool, err error) {
 	base := revisions.Base(record)
 	if base.Revision.Branch() == manual.AppliedRef && record.Head.Revision.Branch() != manual.AppliedRef { // a git branch may have that name
-		return false, errors.New("the cluster does not keep applied files; run `gitswarm apply` again, or push a fix")
+		return false, errors.New("the cluster does not keep applied files; run `gitswarm stack apply` again, or push a fix")
 	}
 	from, err := a.earlierCommit(ctx, source, base.Revision)
 	if err != nil {

@@ -116,7 +116,7 @@ func TestVariablesSayWhyTheyMissAppliedFiles(t *testing.T) {
 	s.setVariable("PASSWORD", "second")
 	s.until("the stack has a warning", func(v *store.View) bool {
 		r, _ := v.Stack("shop")
-		return slices.ContainsFunc(r.Warnings, func(f swarm.Finding) bool { return strings.Contains(f.Text, "run `gitswarm apply` again") })
+		return slices.ContainsFunc(r.Warnings, func(f swarm.Finding) bool { return strings.Contains(f.Text, "run `gitswarm stack apply` again") })
 	})
 }
 
@@ -183,7 +183,7 @@ func TestUnmergedPlanCannotExposeVariables(t *testing.T) {
 		must(t, err)
 		return fmt.Sprint(plan.Stacks[0].Problem)
 	}
-	if got := problem(false); !strings.Contains(got, "gitswarm env expose shop OWNER") {
+	if got := problem(false); !strings.Contains(got, "gitswarm var expose shop OWNER") {
 		t.Errorf("problem = %s", got)
 	}
 	s.changeVariables(control.VariablesRequest{Expose: []string{"OWNER"}})

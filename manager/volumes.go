@@ -19,10 +19,10 @@ func (m *Manager) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node swa
 	view := m.store.View()
 	volume, err := idleVolumeOn(view, id, node)
 	if err != nil {
-		return fmt.Errorf("release volume %s: %w", view.VolumeName(id).Shown(), err)
+		return fmt.Errorf("abandon volume %s: %w", view.VolumeName(id).Shown(), err)
 	}
 	if user := m.userOf(view, volume); user != "" && !isLost(view, volume.Node) {
-		return fmt.Errorf("release volume %s: in use by %s on node %s; run `gitswarm stop %s` first, or keep the data with `gitswarm volume move %[1]s NODE`",
+		return fmt.Errorf("abandon volume %s: in use by %s on node %s; run `gitswarm stop %s` first, or keep the data with `gitswarm volume move %[1]s NODE`",
 			view.VolumeName(id).Shown(), user, hostname(view, volume.Node), stackOf(view, user))
 	}
 	old, left := volume.Former(view.Volumes())
@@ -36,7 +36,7 @@ func (m *Manager) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node swa
 	if !left {
 		return m.dropVolume(ctx, volume, store.Command{By: by, DropVolumes: []swarm.KeptVolume{volume}})
 	}
-	move := swarm.VolumeMove{Began: old.Move.Began, Problem: "released on that node by " + operator(by) + ", so the old copy on this node is in use again"}
+	move := swarm.VolumeMove{Began: old.Move.Began, Problem: "abandoned on that node by " + operator(by) + ", so the old copy on this node is in use again"}
 	return m.dropVolume(ctx, volume, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: old.Node, Volumes: []swarm.VolumeID{id}, Move: move, Return: true}})
 }
 

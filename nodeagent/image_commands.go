@@ -45,7 +45,7 @@ func (a *Agent) serveImageCommand(ctx context.Context, up wire.Attached, command
 	case wire.BlobRead, wire.BlobWrite:
 		err = transferBlob(ctx, store, manager, command)
 	default:
-		err = fmt.Errorf("unknown image action %q: run `gitswarm upgrade`", command.Action)
+		err = fmt.Errorf("unknown image action %q: run `gitswarm cluster upgrade`", command.Action)
 	}
 	if err != nil {
 		return err

@@ -60,7 +60,7 @@ func (c *offsiteCall) run(ctx context.Context) error {
 	case task == swarm.UploadStored:
 		return c.upload(ctx, c.readStored)
 	}
-	return fmt.Errorf("unknown off-site operation %q; run `gitswarm upgrade`", c.request.Task)
+	return fmt.Errorf("unknown off-site operation %q; run `gitswarm cluster upgrade`", c.request.Task)
 }
 
 // upload stores the backup's object. An archive is compressed already.

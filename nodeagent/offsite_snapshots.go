@@ -88,7 +88,7 @@ func (c *offsiteCall) resticTask(ctx context.Context) error {
 		}
 		return repository.Prune(ctx, c.request.Keep)
 	}
-	return fmt.Errorf("unknown off-site operation %q; run `gitswarm upgrade`", c.request.Task)
+	return fmt.Errorf("unknown off-site operation %q; run `gitswarm cluster upgrade`", c.request.Task)
 }
 
 // prepareRepository creates the repository, or removes its stale locks.

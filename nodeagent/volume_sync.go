@@ -99,7 +99,7 @@ func (a *Agent) answerSync(ctx context.Context, manager *syncStream, request swa
 	case swarm.StandbyRemove, swarm.StandbyRetire:
 		err = store.Remove(ctx, volumes, request.Action == swarm.StandbyRetire)
 	default:
-		err = fmt.Errorf("unknown standby action %q: run `gitswarm upgrade`", request.Action)
+		err = fmt.Errorf("unknown standby action %q: run `gitswarm cluster upgrade`", request.Action)
 	}
 	if err != nil {
 		response = swarm.SyncFrame{Error: classifySyncError(err, request.Sync)}

@@ -33,7 +33,7 @@ contents:
   - {src: LICENSE, dst: /usr/share/licenses/gitswarm/LICENSE, type: license, packager: rpm}
   - {src: "${STAGE}/LICENSES.modules.gz", dst: /usr/share/licenses/gitswarm/LICENSES.modules.gz, expand: true, type: license, packager: rpm}
   # needrestart restarts services whose binary was replaced. Opt out, because
-  # gitswarm upgrade restarts the daemons one node at a time.
+  # gitswarm cluster upgrade restarts the daemons one node at a time.
   - {src: packaging/deb/needrestart.conf, dst: /etc/needrestart/conf.d/gitswarm.conf, type: config, packager: deb}
 
 overrides:

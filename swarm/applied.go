@@ -43,7 +43,7 @@ const InDocker = "Docker runs it"
 func (r StackRecord) RunsInDocker() bool { return r.TakesPorts() && r.Applied.Reason == InDocker }
 
 // EndHold returns the command to suggest for a manually applied stack, whose deployments from git
-// are paused. This is normally `gitswarm resume`. If Docker may also be running the stack, it is
+// are paused. This is normally `gitswarm stack resume`. If Docker may also be running the stack, it is
 // `gitswarm import move`, because resuming would start a second copy.
 func (r StackRecord) EndHold() string {
 	if r.RunsInDocker() {
@@ -52,7 +52,7 @@ func (r StackRecord) EndHold() string {
 	if r.TakesPorts() {
 		return "gitswarm import move " + string(r.Name) + " --back"
 	}
-	return "gitswarm resume " + string(r.Name)
+	return "gitswarm stack resume " + string(r.Name)
 }
 
 // String returns a description such as "applied by ana: git is down".

@@ -194,7 +194,7 @@ func (m *fakeMachine) Begin(_ context.Context, b api.Beginning, _ string) (api.B
 
 func (m *fakeMachine) Join(_ context.Context, j api.Joining, _ string) error {
 	if j.Token != "GSTKN-1-good" {
-		return api.Fail(403, "join "+j.Manager+": the token is not the cluster's", "gitswarm token worker shows it on a manager")
+		return api.Fail(403, "join "+j.Manager+": the token is not the cluster's", "gitswarm node join-token worker shows it on a manager")
 	}
 	m.become(api.IsWorker, fmt.Sprintf("join %s %s", j.Manager, j.Availability))
 	return nil

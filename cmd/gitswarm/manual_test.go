@@ -66,7 +66,7 @@ func document(index, pages *strings.Builder, command *cobra.Command) {
 	if command.Runnable() || command.Long != "" {
 		fmt.Fprintf(index, "| [`%s`](#%s) | %s |\n", path, strings.ReplaceAll(path, " ", "-"), cell(command.Short))
 		fmt.Fprintf(pages, "\n### %s\n\n", path)
-		if command.Runnable() && path != "gitswarm backup" { // which runs only as an alias
+		if command.Runnable() && path != "gitswarm cluster backup" { // which runs only as an alias
 			fmt.Fprintf(pages, "`%s`\n\n", command.UseLine())
 		}
 		text := command.Long

@@ -5,7 +5,7 @@
     - if: $CI_PIPELINE_SOURCE == "merge_request_event" && $CI_MERGE_REQUEST_SOURCE_PROJECT_PATH == $CI_PROJECT_PATH
   id_tokens:
     GITSWARM_TOKEN: # the job authenticates with this OIDC ID token, so no secret is needed
-      aud: gitswarm:… # as printed by `gitswarm token trust gitlab`
+      aud: gitswarm:… # as printed by `gitswarm user trust gitlab`
   variables:
     GIT_STRATEGY: none # no checkout is needed
     GITSWARM_HOST: https://m1.example.com:2380

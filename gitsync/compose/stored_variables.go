@@ -133,7 +133,7 @@ func (l *loading) noteUses(use storedUse, variables map[string]string) (secret b
 				l.secrecy.exposures = append(l.secrecy.exposures, swarm.Finding{
 					Rule: use.rule, Class: swarm.Refused, Service: use.Service, File: use.at.file, Line: use.at.line,
 					Text: fmt.Sprintf("this key would reveal the stored variable %s; pass secrets in environment, secrets or build.secrets, "+
-						"or if it is not secret, run `gitswarm env expose %s %[1]s`", use.Name, l.envTarget()),
+						"or if it is not secret, run `gitswarm var expose %s %[1]s`", use.Name, l.envTarget()),
 				})
 			}
 		}
@@ -145,7 +145,7 @@ func containsAny(text string, values []string) bool {
 	return slices.ContainsFunc(values, func(value string) bool { return value != "" && strings.Contains(text, value) })
 }
 
-// envTarget returns the arguments that select the project's variables in a `gitswarm env` command.
+// envTarget returns the arguments that select the project's variables in a `gitswarm var` command.
 func (l *loading) envTarget() string {
 	if preview := l.project.Variables["GITSWARM_PREVIEW"]; preview != "" {
 		return "--preview " + strings.TrimPrefix(l.project.Name, preview+"-")
@@ -158,7 +158,7 @@ func (l *loading) importCommand(file string) string {
 	if l.project.Variables["GITSWARM_PREVIEW"] != "" {
 		file += ".preview" // never suggest production's values
 	}
-	return "`gitswarm env import " + l.envTarget() + " " + file + "`"
+	return "`gitswarm var import " + l.envTarget() + " " + file + "`"
 }
 
 // unsetRemedy says how to provide a variable that is not set.

@@ -126,7 +126,7 @@ func publicPart(loaded Loaded) string {
 func TestMissingValuesNameTheImportCommand(t *testing.T) {
 	for _, keys := range []string{"user: $A}}", "env_file: .env}}", "secrets: [a]}}\nsecrets: {a: {environment: A}}"} {
 		_, err := loadStored(t, nil, map[string]string{"compose.yaml": "services: {web: {image: web, " + keys})
-		if err == nil || !strings.Contains(err.Error(), "`gitswarm env import shop shop/.env`") {
+		if err == nil || !strings.Contains(err.Error(), "`gitswarm var import shop shop/.env`") {
 			t.Errorf("%s: %v", keys, err)
 		}
 	}

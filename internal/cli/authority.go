@@ -55,7 +55,7 @@ func FetchAuthority(ctx context.Context, host, pin string) (string, error) {
 	}
 	pinned, err := control.Pinned(known, pin)
 	if err != nil {
-		return "", fmt.Errorf("fetch CA certificate from %s: %w: the CA was rotated (`gitswarm ca rotate`), the pin is for another cluster, or the connection is being intercepted; run `gitswarm cluster inspect` on a manager to get the current pin", base, err)
+		return "", fmt.Errorf("fetch CA certificate from %s: %w: the CA was rotated (`gitswarm cluster rotate-ca`), the pin is for another cluster, or the connection is being intercepted; run `gitswarm cluster inspect` on a manager to get the current pin", base, err)
 	}
 	believed, err := identity.Follow(pinned, roots, shown)
 	if err != nil {

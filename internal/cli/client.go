@@ -169,7 +169,7 @@ func (c *Client) unreachable(err error) error {
 	var unknown x509.UnknownAuthorityError
 	switch {
 	case errors.As(err, &unknown) && c.saved.CA != "":
-		remedy = fmt.Sprintf("the cluster's CA was rotated (`gitswarm ca rotate`) or the connection is being intercepted; get the new pin with `gitswarm cluster inspect` on a manager, then run `gitswarm context add %s --replace --ca-pin PIN`", c.saved.Name)
+		remedy = fmt.Sprintf("the cluster's CA was rotated (`gitswarm cluster rotate-ca`) or the connection is being intercepted; get the new pin with `gitswarm cluster inspect` on a manager, then run `gitswarm context add %s --replace --ca-pin PIN`", c.saved.Name)
 	case strings.HasPrefix(c.host, "https:") && errors.Is(err, context.DeadlineExceeded):
 		remedy = "check that the manager is running, and that no firewall blocks its port"
 	case strings.HasPrefix(c.host, "https:"):

@@ -54,7 +54,7 @@ func (j *jobToken) missingTokenError() error {
 	case os.Getenv("FORGEJO_ACTIONS") == "true":
 		return errors.New("GITSWARM_TOKEN is not set and this job has no ID token: add `enable-openid-connect: true` to the workflow")
 	case os.Getenv("GITEA_ACTIONS") == "true":
-		return errors.New("GITSWARM_TOKEN is not set: Gitea does not issue ID tokens to jobs; create a token with `gitswarm token user` and store it as a CI secret")
+		return errors.New("GITSWARM_TOKEN is not set: Gitea does not issue ID tokens to jobs; create a token with `gitswarm user add` and store it as a CI secret")
 	case os.Getenv("GITHUB_ACTIONS") == "true":
 		return errors.New("GITSWARM_TOKEN is not set and this job has no ID token: add `permissions: {id-token: write}` to the workflow; pull requests from forks never get one")
 	}

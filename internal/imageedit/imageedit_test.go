@@ -161,9 +161,9 @@ func TestStoredVariablesCountAsInTheCluster(t *testing.T) {
 			mainFile: web("$HOST/app:«1|2»"), "gitswarm.yaml": environments("", ""),
 		}, map[string]string{"HOST": "a.org"}, "staging shop/web"},
 
-		"over a default": {"app:2", repository{mainFile: web("app:${TAG:-1}")}, map[string]string{"TAG": "1", "N": "1"}, "`gitswarm env set shop TAG=2`"},
+		"over a default": {"app:2", repository{mainFile: web("app:${TAG:-1}")}, map[string]string{"TAG": "1", "N": "1"}, "`gitswarm var set shop TAG=2`"},
 		"over .env": {"a.org/app:1" + digest, repository{mainFile: web("$NAME:$V"), envFile: "TAG=1\nV=$TAG"},
-			map[string]string{"TAG": "1", "NAME": "a.org/app"}, "`gitswarm env set shop TAG=1" + digest + "`"},
+			map[string]string{"TAG": "1", "NAME": "a.org/app"}, "`gitswarm var set shop TAG=1" + digest + "`"},
 		"not yet public":   {"app:2", repository{mainFile: web("app:${TAG:-1}")}, map[string]string{"TAG": "<TAG>"}, "stored variable TAG, which no"},
 		"unknown registry": {"a.org/app:2", repository{mainFile: web("$HOST/app:1")}, nil, "variable HOST, which is not set in git"},
 	} {

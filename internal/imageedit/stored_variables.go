@@ -68,14 +68,14 @@ func (e *Editor) explainOverride(ctx context.Context, s *stack, target Target) e
 	values := matchStandIns(trial.image(target.Service), names, target.Image)
 	maps.DeleteFunc(values, func(name, value string) bool { return s.project.Stored[name].Value == value })
 	if len(values) == 0 {
-		return fmt.Errorf("%w %s; write the whole image in git, or change it with `gitswarm env set %s %[2]s=VALUE`", ErrStored, names[0], target.Stack)
+		return fmt.Errorf("%w %s; write the whole image in git, or change it with `gitswarm var set %s %[2]s=VALUE`", ErrStored, names[0], target.Stack)
 	}
 	names = slices.Sorted(maps.Keys(values))
 	var assignments []string
 	for _, name := range names {
 		assignments = append(assignments, name+"="+values[name])
 	}
-	return fmt.Errorf("%w %s, so a commit would not change it; run `gitswarm env set %s %s`, or set it in git and remove the stored value",
+	return fmt.Errorf("%w %s, so a commit would not change it; run `gitswarm var set %s %s`, or set it in git and remove the stored value",
 		ErrStored, strings.Join(names, " and "), target.Stack, strings.Join(assignments, " "))
 }
 

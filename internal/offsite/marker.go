@@ -66,7 +66,7 @@ func (t *Target) Marker(ctx context.Context) (Marker, error) {
 	case json.Unmarshal(data, &marker) != nil || marker.Format < 1:
 		return Marker{}, fmt.Errorf("%s/%s was not written by gitswarm; check the location and the endpoint", location, markerKey)
 	case marker.Format > format:
-		return marker, fmt.Errorf("%s was written by a newer version of gitswarm; run `gitswarm upgrade`", location)
+		return marker, fmt.Errorf("%s was written by a newer version of gitswarm; run `gitswarm cluster upgrade`", location)
 	case marker.Recipient != t.Recipient():
 		return marker, fmt.Errorf("%s: %w (public key %s)", location, ErrWrongKey, marker.Recipient)
 	}

@@ -41,7 +41,7 @@ type JoinServer interface {
 
 // Why a machine is not let in.
 var (
-	ErrBadToken = errors.New("the join token is not valid for this cluster: run `gitswarm token worker` or `gitswarm token manager` on a manager to get a new one")
+	ErrBadToken = errors.New("the join token is not valid for this cluster: run `gitswarm node join-token worker` or `gitswarm node join-token manager` on a manager to get a new one")
 	ErrRemoved  = errors.New("the node was removed from the cluster: run `gitswarm leave --force` on it, then join again")
 	ErrStranger = errors.New("the cluster was restored to a state from before this node joined; run `gitswarm leave --force` on the node, then join again")
 	ErrCopy     = errors.New("this host is a copy of another running node and has the same identity: run `gitswarm leave --force` here, then join as a new node")

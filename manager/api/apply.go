@@ -43,6 +43,6 @@ func (s *Server) applyTree(ctx context.Context, in *applyQuery) (*body[Done], er
 		done.Stacks = append(done.Stacks, string(name))
 	}
 	names := strings.Join(done.Stacks, ", ")
-	done.Text = fmt.Sprintf("deploying %s at %s; syncing from git resumes when the repository matches, or after `gitswarm resume`", names, applied.Revision.Short())
+	done.Text = fmt.Sprintf("deploying %s at %s; syncing from git resumes when the repository matches, or after `gitswarm stack resume`", names, applied.Revision.Short())
 	return answer(done)
 }

@@ -85,7 +85,7 @@ func describeBackupTarget(result control.BackupTargetResult, added bool) string 
 		lines = append(lines, fmt.Sprintf("The bucket locks new objects for %.0f hours, so no backup is deleted earlier.", result.Lock.Hours()))
 	}
 	if result.Imported > 0 {
-		lines = append(lines, fmt.Sprintf("Volume backups found on the target: %d. See `gitswarm volume backups`.", result.Imported))
+		lines = append(lines, fmt.Sprintf("Volume backups found on the target: %d. See `gitswarm backup ls`.", result.Imported))
 	}
 	if result.Warning != "" {
 		lines = append(lines, "warning: "+result.Warning)

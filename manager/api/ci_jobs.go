@@ -45,7 +45,7 @@ func (s *Server) trustJobs(ctx context.Context, in *struct{ Body trustBody }) (*
 	}
 	for _, other := range s.tokens() {
 		if other.Jobs != nil && idtoken.Same(*other.Jobs, *jobs) {
-			return nil, Conflict(other.Name+" is already trusted with role "+string(other.Role), "run `gitswarm token rm "+other.ID+"` to revoke it")
+			return nil, Conflict(other.Name+" is already trusted with role "+string(other.Role), "run `gitswarm user rm "+other.ID+"` to revoke it")
 		}
 	}
 

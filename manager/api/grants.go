@@ -62,7 +62,7 @@ func (s *Server) addGrant(ctx context.Context, in *struct{ Body grantBody }) (*b
 		done.Warnings = []string{fmt.Sprintf("there is no stack %s yet; the grant applies to the first stack with that name", grant.Stack)}
 	case isKVGrant(grant): // it applies without a deployment
 	case record.Applied != nil:
-		done.Warnings = []string{fmt.Sprintf("%s does not follow git; run `gitswarm up` or `gitswarm apply` again to deploy it with the grant", grant.Stack)}
+		done.Warnings = []string{fmt.Sprintf("%s does not follow git; run `gitswarm up` or `gitswarm stack apply` again to deploy it with the grant", grant.Stack)}
 	}
 	return answer(done)
 }

@@ -63,5 +63,5 @@ func (s *Server) contentAt(ctx context.Context, record swarm.StackRecord, revisi
 }
 
 func noRevision(stack swarm.StackName, revision string) error {
-	return NotFound(fmt.Sprintf("stack %s has no revision %q", stack, revision), fmt.Sprintf("run `gitswarm history %s` to list the retained revisions", stack))
+	return NotFound(fmt.Sprintf("stack %s has no revision %q", stack, revision), fmt.Sprintf("run `gitswarm stack history %s` to list the retained revisions", stack))
 }

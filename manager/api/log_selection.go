@@ -70,7 +70,7 @@ func (s *Server) logSearch(ctx context.Context, query logQuery) (search logsearc
 		tasks, err := shot.loggedTasks(target, query.Revision)
 		if err == nil && len(tasks) == 0 && query.Revision != "" && !query.Follow {
 			err = NotFound(fmt.Sprintf("%s has no logs from revision %s", target, query.Revision),
-				"run `gitswarm history STACK` to list the revisions")
+				"run `gitswarm stack history STACK` to list the revisions")
 		}
 		if err != nil {
 			if removed = append(removed, err); !s.hasLogs(ctx, selectors, search.Query.Revision) {

@@ -29,7 +29,7 @@ func (s *Server) trustPeople(ctx context.Context, in *struct{ Body peopleBody })
 	}
 	for _, other := range s.tokens() {
 		if other.People != nil && *other.People == *people && other.Source == scope {
-			return nil, Conflict(other.Name+" is already trusted with role "+string(other.Role), "run `gitswarm token rm "+other.ID+"` to revoke it")
+			return nil, Conflict(other.Name+" is already trusted with role "+string(other.Role), "run `gitswarm user rm "+other.ID+"` to revoke it")
 		}
 	}
 	_, id, _ := access.NewToken()

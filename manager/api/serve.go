@@ -63,7 +63,7 @@ func (s *Server) authenticating(proxy page.Proxy, throttle *limits.Throttle) htt
 			s.serveAs(w, r.WithContext(ctx), caller)
 			return
 		}
-		remedy := "an admin can create one with `gitswarm token user NAME --role ROLE`"
+		remedy := "an admin can create one with `gitswarm user add NAME --role ROLE`"
 		var jobErr *idtoken.Error
 		switch failed := new(Failure); {
 		case errors.As(err, &failed): // the token may be valid, so do not throttle

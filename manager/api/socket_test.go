@@ -53,7 +53,7 @@ func TestASocketStaysOpenWhileItsServerIsReplaced(t *testing.T) {
 		t.Errorf("as a manager: %d %s", status, text)
 	}
 	socket.Replace(New(Config{Machine: place{IsLocked}}))
-	if status, text := ask("/v1/stacks"); status != http.StatusConflict || !strings.Contains(text, "gitswarm unlock") {
+	if status, text := ask("/v1/stacks"); status != http.StatusConflict || !strings.Contains(text, "gitswarm cluster unlock") {
 		t.Errorf("locked: %d %s", status, text)
 	}
 }

@@ -121,7 +121,7 @@ func (s *Server) newerImagesHint(ctx context.Context, stack swarm.StackName) str
 	if err != nil || len(moved) == 0 {
 		return "" // an unreachable registry must not fail the request
 	}
-	return fmt.Sprintf(" with the same images; the registry has a newer %s: run `gitswarm redeploy %s --pull` to update", status.FirstFew(moved), stack)
+	return fmt.Sprintf(" with the same images; the registry has a newer %s: run `gitswarm restart %s --pull` to update", status.FirstFew(moved), stack)
 }
 
 func (s *Server) rollback(ctx context.Context, in *onStack[rollbackBody]) (*body[Done], error) {
@@ -157,7 +157,7 @@ func rollbackWarnings(record swarm.StackRecord) []string {
 	if !building && !record.Held() {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s is pending and will replace this rollback; to prevent that, run `gitswarm suspend %s` once the rollback is done",
+	return []string{fmt.Sprintf("%s is pending and will replace this rollback; to prevent that, run `gitswarm stack suspend %s` once the rollback is done",
 		record.Head.Revision.Short(), record.Name)}
 }
 
@@ -242,6 +242,6 @@ func (s *Server) scale(ctx context.Context, in *onStack[scaleBody]) (*body[Done]
 
 func (s *Server) suspend(ctx context.Context, in *onStack[suspendBody]) (*body[Done], error) {
 	reason := cmp.Or(in.Body.Why, "by "+access.By(ctx))
-	return s.applyToStack(ctx, in.Stack, nil, fmt.Sprintf("suspended %s: new revisions are not deployed until you run `gitswarm resume %s`", in.Stack, in.Stack),
+	return s.applyToStack(ctx, in.Stack, nil, fmt.Sprintf("suspended %s: new revisions are not deployed until you run `gitswarm stack resume %s`", in.Stack, in.Stack),
 		func(stack swarm.StackName) error { return s.Stacks.Suspend(ctx, stack, reason, access.By(ctx)) })
 }

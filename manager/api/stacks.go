@@ -105,7 +105,7 @@ func (s *Server) diff(ctx context.Context, in *rolloutParams) (*body[Diff], erro
 	}
 	diff, ok := status.DiffOf(snap.Snapshot, record, in.ID)
 	if !ok {
-		return nil, NotFound(fmt.Sprintf("stack %s has no rollout %d", name, in.ID), fmt.Sprintf("run `gitswarm history %s` to list the retained rollouts", name))
+		return nil, NotFound(fmt.Sprintf("stack %s has no rollout %d", name, in.ID), fmt.Sprintf("run `gitswarm stack history %s` to list the retained rollouts", name))
 	}
 	return answer(diff)
 }

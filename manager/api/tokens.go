@@ -88,7 +88,7 @@ func (s *Server) addToken(ctx context.Context, in *struct{ Body tokenBody }) (*b
 // putToken keeps a new token if its role and source fit together.
 func (s *Server) putToken(ctx context.Context, token swarm.UserToken) error {
 	if len(s.tokens()) >= maxTokens {
-		return Conflict(fmt.Sprintf("the limit of %d tokens has been reached", maxTokens), "run `gitswarm token ls` to find expired tokens and `gitswarm token rm` to remove them")
+		return Conflict(fmt.Sprintf("the limit of %d tokens has been reached", maxTokens), "run `gitswarm user ls` to find expired tokens and `gitswarm user rm` to remove them")
 	}
 	if err := s.checkTokenScope(ctx, token); err != nil {
 		return err
@@ -128,10 +128,10 @@ func (s *Server) removeToken(ctx context.Context, in *struct {
 	}
 	switch len(found) {
 	case 0:
-		return nil, NotFound(fmt.Sprintf("token %q not found", in.Token), "run `gitswarm token ls` to list tokens")
+		return nil, NotFound(fmt.Sprintf("token %q not found", in.Token), "run `gitswarm user ls` to list tokens")
 	case 1:
 	default:
-		return nil, Conflict(fmt.Sprintf("%d tokens are named %s", len(found), in.Token), "use a token ID from `gitswarm token ls`")
+		return nil, Conflict(fmt.Sprintf("%d tokens are named %s", len(found), in.Token), "use a token ID from `gitswarm user ls`")
 	}
 	if err := s.Users.DropToken(ctx, found[0].ID, access.By(ctx)); err != nil {
 		return nil, err

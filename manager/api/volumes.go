@@ -170,10 +170,10 @@ func (s *Server) releaseVolume(ctx context.Context, in *struct{ Body volumeBody 
 		return nil, err
 	}
 	if hasOldCopy && s.isMember(old.Node) {
-		return answer(Done{Text: fmt.Sprintf("volume %s reverted to its old copy on %s, from %s ago when it moved to %s; release it again to start with an empty volume",
+		return answer(Done{Text: fmt.Sprintf("volume %s reverted to its old copy on %s, from %s ago when it moved to %s; abandon it again to start with an empty volume",
 			s.volumeName(volume.ID), s.hostname(old.Node), Ago(view.Now().Sub(old.Move.Ended)), s.hostname(volume.Node))})
 	}
-	text := fmt.Sprintf("released volume %s: its replicas may start on another node with an EMPTY volume", s.volumeName(volume.ID))
+	text := fmt.Sprintf("abandoned volume %s: its replicas may start on another node with an EMPTY volume", s.volumeName(volume.ID))
 	if s.isMember(volume.Node) {
 		text += fmt.Sprintf("; %s keeps the old data for one day", s.hostname(volume.Node)) + hint
 	}

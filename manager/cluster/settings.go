@@ -26,7 +26,7 @@ const (
 // unlock key.
 func (s *Controller) Configure(ctx context.Context, change control.Change, by string) (unlockKey string, err error) {
 	if change.KV != (control.KVChange{}) && !s.store.Speaks(swarm.KVLevel) {
-		return "", failure.Conflict("cannot set the limits of the key-value store: a manager runs an older version", "run `gitswarm upgrade` first")
+		return "", failure.Conflict("cannot set the limits of the key-value store: a manager runs an older version", "run `gitswarm cluster upgrade` first")
 	}
 	err = s.update(ctx, by, func(c *swarm.Cluster) error {
 		settings, err := applyChange(c.Settings, change)

@@ -164,7 +164,7 @@ func (b *buildStream) next() (*wire.BuildOutput, error) {
 	case err != nil:
 		return nil, err
 	case m.Build == nil:
-		return nil, fmt.Errorf("node %q or its manager runs a version that cannot build images: run `gitswarm upgrade`", b.node)
+		return nil, fmt.Errorf("node %q or its manager runs a version that cannot build images: run `gitswarm cluster upgrade`", b.node)
 	}
 	return m.Build, nil
 }

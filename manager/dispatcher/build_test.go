@@ -22,10 +22,10 @@ func TestBuildEndsWhileTheNodeDoesNotReadItsFiles(t *testing.T) {
 		files func(io.Writer) error
 		frame wire.UpFrame
 	}{
-		"disk is full":     {endless, wire.UpFrame{Build: &wire.BuildOutput{Failure: &buildproto.Failure{Message: "disk is full"}}}},
-		"gitswarm upgrade": {endless, wire.UpFrame{}},
-		"context canceled": {endless, wire.UpFrame{Build: &wire.BuildOutput{Log: &buildproto.Log{}}}},
-		"object not found": {func(io.Writer) error { return errors.New("object not found") }, wire.UpFrame{Build: &wire.BuildOutput{}}},
+		"disk is full":             {endless, wire.UpFrame{Build: &wire.BuildOutput{Failure: &buildproto.Failure{Message: "disk is full"}}}},
+		"gitswarm cluster upgrade": {endless, wire.UpFrame{}},
+		"context canceled":         {endless, wire.UpFrame{Build: &wire.BuildOutput{Log: &buildproto.Log{}}}},
+		"object not found":         {func(io.Writer) error { return errors.New("object not found") }, wire.UpFrame{Build: &wire.BuildOutput{}}},
 	} {
 		t.Run(want, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

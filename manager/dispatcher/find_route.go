@@ -17,7 +17,7 @@ func (s *streams) FindRoute(ctx context.Context, url string) (all []swarm.FoundR
 	}
 	for _, r := range queryNodes(s.store.View().Nodes(), isReady, find) {
 		if errors.Is(r.err, errOlderBuild) {
-			r.value = &swarm.FoundRoute{Silent: "runs an older build that does not support routes: run `gitswarm upgrade`"}
+			r.value = &swarm.FoundRoute{Silent: "runs an older build that does not support routes: run `gitswarm cluster upgrade`"}
 		} else if r.err != nil {
 			r.value = &swarm.FoundRoute{Silent: "did not respond to the route query: " + r.err.Error()}
 		}

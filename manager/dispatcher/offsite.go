@@ -38,7 +38,7 @@ func (s *streams) Offsite(ctx context.Context, node swarm.NodeID, request swarm.
 				err = exitError(*exit, stderr)
 			}
 		default:
-			err = fmt.Errorf("node %q: its build does not support backup targets: run `gitswarm upgrade`", node)
+			err = fmt.Errorf("node %q: its build does not support backup targets: run `gitswarm cluster upgrade`", node)
 		}
 		if err != nil {
 			return swarm.OffsiteResponse{}, err

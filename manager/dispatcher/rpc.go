@@ -42,7 +42,7 @@ func receive[In, Out any](a *attached, rpc wire.RPC[In, Out]) (none Out, _ error
 	}
 	response, supported := rpc.Response(frame)
 	if !supported {
-		return none, fmt.Errorf("node %q %w that does not support %s: run `gitswarm upgrade`", a.node, errOlderBuild, rpc.Feature)
+		return none, fmt.Errorf("node %q %w that does not support %s: run `gitswarm cluster upgrade`", a.node, errOlderBuild, rpc.Feature)
 	}
 	return response, nil
 }

@@ -236,7 +236,7 @@ func writeError(w http.ResponseWriter, err error) {
 func notManagerError(standing api.Standing) error {
 	switch {
 	case standing.Membership == api.IsLocked:
-		return httpErrorf(http.StatusServiceUnavailable, "Swarm is encrypted and needs to be unlocked before it can be used. Please use \"gitswarm unlock\" to unlock it.")
+		return httpErrorf(http.StatusServiceUnavailable, "Swarm is encrypted and needs to be unlocked before it can be used. Please use \"gitswarm cluster unlock\" to unlock it.")
 	case standing.Membership == api.InNone:
 		return httpErrorf(http.StatusServiceUnavailable, "This node is not a swarm manager. Use \"gitswarm init\" or \"gitswarm join\" to connect this node to a cluster and try again.")
 	case standing.Why != "":

@@ -15,7 +15,7 @@ import (
 func (s *Server) swarmRoutes() {
 	s.getFromManager("/swarm", minVersion, s.inspectSwarm)
 	s.getFromManager("/swarm/unlockkey", minVersion, func(*request) (any, error) {
-		return nil, httpErrorf(http.StatusForbidden, "the unlock key is not available through the Docker API; run: gitswarm unlock-key")
+		return nil, httpErrorf(http.StatusForbidden, "the unlock key is not available through the Docker API; run: gitswarm cluster unlock-key")
 	})
 	s.getFromManager("/nodes", minVersion, s.listNodes)
 	s.getFromManager("/nodes/{id}", minVersion, s.inspectNode)

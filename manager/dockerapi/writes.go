@@ -181,7 +181,7 @@ func writeHints() []writeHint {
 		command("", "swarm/init", "create a cluster", "gitswarm init"),
 		command("", "swarm/join", "join a cluster", "gitswarm join"),
 		command("", "swarm/leave", "leave the cluster", "gitswarm leave"),
-		command("", "swarm/unlock", "unlock a manager", "gitswarm unlock"),
+		command("", "swarm/unlock", "unlock a manager", "gitswarm cluster unlock"),
 		command("", "swarm", "change cluster settings", "gitswarm cluster set"),
 		command(http.MethodDelete, "volumes", "remove a volume", "gitswarm volume rm"),
 		command("", "volumes", "create a volume", "gitswarm volume create"),

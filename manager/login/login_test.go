@@ -43,9 +43,9 @@ func TestLoginErrorsIncludeCauseAndRemedy(t *testing.T) {
 		"wrong client secret":       {func(_ *testing.T, w *testEnv) { w.settings.Secret = "old" }, "rejected the cluster's client ID or secret → gitswarm cluster set --oidc-client-id"},
 		"unregistered redirect URI": {withTokenError("invalid_grant", "redirect_uri does not match"), "rejected the redirect URI → " + callbackURL},
 		"other provider error":      {withTokenError("server_error", "<b>"), "rejected the login: 127.0.0.1 (server_error <b>) → log in again"},
-		"no matching rule":          {withClaim("email", "bo@example.org"), "no rule grants you access to this cluster: bo@example.org → gitswarm token trust email bo@example.org"},
-		"unverified email":          {withClaim("email_verified", false), "has not verified → gitswarm token trust group"},
-		"no email":                  {withClaim("email", nil), "no rule grants you access to this cluster: 42 → gitswarm token trust group"},
+		"no matching rule":          {withClaim("email", "bo@example.org"), "no rule grants you access to this cluster: bo@example.org → gitswarm user trust email bo@example.org"},
+		"unverified email":          {withClaim("email_verified", false), "has not verified → gitswarm user trust group"},
+		"no email":                  {withClaim("email", nil), "no rule grants you access to this cluster: 42 → gitswarm user trust group"},
 		"no provider configured":    {func(_ *testing.T, w *testEnv) { w.settings = swarm.LoginSettings{} }, "no OpenID provider is configured → gitswarm cluster set --oidc-issuer"},
 	} {
 		w := newTestEnv(t)

@@ -172,14 +172,14 @@ func rulesFor(p user, tokens []swarm.UserToken) []swarm.UserToken {
 func (p user) noRuleError() error {
 	switch {
 	case p.Email == "":
-		return reject(errNoRule, p.name(), "ask an admin to add a rule for one of your groups: gitswarm token trust group NAME --role viewer")
+		return reject(errNoRule, p.name(), "ask an admin to add a rule for one of your groups: gitswarm user trust group NAME --role viewer")
 	case !p.Verified && p.Issuer == google:
 		return reject(errNoRule, sanitize(p.Email)+", which is not managed by this Google account's organization", "log in with the account managed by that organization")
 	case !p.Verified:
 		return reject(errNoRule, sanitize(p.Email)+", which your provider has not verified",
-			"verify the address with your provider, or ask an admin to add a rule for one of your groups: gitswarm token trust group NAME --role viewer")
+			"verify the address with your provider, or ask an admin to add a rule for one of your groups: gitswarm user trust group NAME --role viewer")
 	}
-	return reject(errNoRule, p.name(), "ask an admin to add one: gitswarm token trust email "+p.name()+" --role viewer")
+	return reject(errNoRule, p.name(), "ask an admin to add one: gitswarm user trust email "+p.name()+" --role viewer")
 }
 
 // Rule validates a trust rule for users of the cluster's provider. It returns the rule and its name

@@ -70,7 +70,7 @@ func (n *Notifier) validateHeartbeat(r swarm.Receiver) error {
 	case len(r.On) > 0 || len(r.Stacks) > 0 || r.Reasons || r.Body != "":
 		return errors.New("a heartbeat carries no alerts: remove --on, --stack, --reasons and --body-file")
 	case !n.Store.Speaks(swarm.ConditionsLevel): // an older leader would post alerts to the URL
-		return errors.New("a manager runs an older version that does not support heartbeats: run `gitswarm upgrade` first")
+		return errors.New("a manager runs an older version that does not support heartbeats: run `gitswarm cluster upgrade` first")
 	}
 	return nil
 }

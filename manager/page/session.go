@@ -133,7 +133,7 @@ func login(w http.ResponseWriter, r *http.Request, api http.Handler) {
 		Token string `json:"token"`
 	}
 	if err := json.NewDecoder(io.LimitReader(r.Body, maxLoginSize)).Decode(&body); err != nil || strings.ContainsAny(body.Token, " \t\r\n;,\"\\") {
-		writeProblem(w, http.StatusUnprocessableEntity, "invalid token format", "copy the entire token printed by `gitswarm token user`")
+		writeProblem(w, http.StatusUnprocessableEntity, "invalid token format", "copy the entire token printed by `gitswarm user add`")
 		return
 	}
 	req := r.Clone(r.Context())

@@ -36,7 +36,7 @@ func blockUntilRecovered(w *scheduler.Wanted, view *store.View, id swarm.VolumeI
 	}
 	for _, record := range view.StateBackups() {
 		if slices.Contains(record.Recovering, id) || slices.Contains(record.Recovery.Unlisted, record.Target) {
-			w.Blocked = "volume " + view.VolumeName(id).Shown() + " has not been restored yet. To see why, run `gitswarm restore --follow`"
+			w.Blocked = "volume " + view.VolumeName(id).Shown() + " has not been restored yet. To see why, run `gitswarm cluster restore --follow`"
 		}
 	}
 }

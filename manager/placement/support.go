@@ -167,7 +167,7 @@ func nodesBelow(view *store.View, level int) string {
 	if older == "" {
 		return ""
 	}
-	return fmt.Sprintf("these nodes run an older build: %s. Run `gitswarm upgrade`, or `gitswarm node rm` for nodes that no longer exist", older)
+	return fmt.Sprintf("these nodes run an older build: %s. Run `gitswarm cluster upgrade`, or `gitswarm node rm` for nodes that no longer exist", older)
 }
 
 // NetworkSupported returns an error if network enables a feature that the builds of some nodes do
@@ -187,7 +187,7 @@ func encryptionSupported(view *store.View, network swarm.AllocatedNetwork) error
 	if without == "" {
 		return nil
 	}
-	return fmt.Errorf("encrypt network %s: these nodes have no encryption key: %s. Run `gitswarm upgrade`, or `gitswarm node rm` for nodes that no longer exist", network.ID, without)
+	return fmt.Errorf("encrypt network %s: these nodes have no encryption key: %s. Run `gitswarm cluster upgrade`, or `gitswarm node rm` for nodes that no longer exist", network.ID, without)
 }
 
 // ipv6Supported returns an error if network enables IPv6 while some nodes do not support it. They
@@ -201,7 +201,7 @@ func ipv6Supported(view *store.View, network swarm.AllocatedNetwork) error {
 	if without == "" {
 		return nil
 	}
-	return fmt.Errorf("enable IPv6 on network %s: these nodes run an older build: %s. Run `gitswarm upgrade`, or `gitswarm node rm` for nodes that no longer exist", network.ID, without)
+	return fmt.Errorf("enable IPv6 on network %s: these nodes run an older build: %s. Run `gitswarm cluster upgrade`, or `gitswarm node rm` for nodes that no longer exist", network.ID, without)
 }
 
 // nodesWhere lists the nodes whose description matches, for example "one, two, 3 more".

@@ -101,7 +101,7 @@ func New(config Config) *Runner { return &Runner{config} }
 // ApplyPreview starts a preview or updates it in place. Its stacks are accepted atomically.
 func (r *Runner) ApplyPreview(ctx context.Context, order control.PreviewOrder, by string) (control.PreviewLogin, error) {
 	if !r.Store.Speaks(store.PreviewLevel) {
-		return control.PreviewLogin{}, failure.Conflict("preview: a manager is running an older version that does not support previews", "gitswarm upgrade")
+		return control.PreviewLogin{}, failure.Conflict("preview: a manager is running an older version that does not support previews", "gitswarm cluster upgrade")
 	}
 	if err := previews.CheckName(order.Name); err != nil {
 		return control.PreviewLogin{}, failure.Invalid(err.Error(), "")

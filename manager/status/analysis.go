@@ -98,5 +98,5 @@ func promoteCommand(r swarm.StackRecord) string {
 	if !r.Rollout.HoldsCanary() {
 		return ""
 	}
-	return "gitswarm promote " + string(r.Name)
+	return "gitswarm canary promote " + string(r.Name)
 }

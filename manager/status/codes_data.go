@@ -47,7 +47,7 @@ var (
 	codeDrillFailed = define(Definition{
 		Code: "drill-failed", Kind: "FAIL", Severity: Warning, Event: swarm.NewsDrillFailed,
 		Meaning: "A backup did not pass its restore drill.",
-		Remedy:  "Fix the backup or its check, and run `gitswarm volume backups verify`.",
+		Remedy:  "Fix the backup or its check, and run `gitswarm backup verify`.",
 	})
 	codeRestoreRunning = define(Definition{
 		Code: "restore-running", Kind: "WAIT", Severity: Info, Event: swarm.NewsRestoring,
@@ -57,7 +57,7 @@ var (
 	codeRestoreFailed = define(Definition{
 		Code: "restore-failed", Kind: "FAIL", Severity: Critical, Event: swarm.NewsRestoreFailed,
 		Meaning: "The restore of a volume failed.",
-		Remedy:  "Restore again, or accept the current data with `gitswarm volume backup`.",
+		Remedy:  "Restore again, or accept the current data with `gitswarm backup create`.",
 	})
 	codeImageAtRisk = define(Definition{
 		Code: "image-at-risk", Kind: "WARN", Severity: Warning, Event: swarm.NewsImageAtRisk,
@@ -72,7 +72,7 @@ var (
 	codeClusterRestoring = define(Definition{
 		Code: "cluster-restoring", Kind: "WAIT", Severity: Info,
 		Meaning: "The cluster was restored from a backup target, and some volumes are not back yet.",
-		Remedy:  "Follow it with `gitswarm restore --follow`.",
+		Remedy:  "Follow it with `gitswarm cluster restore --follow`.",
 	})
 	codeClusterRehearsal = define(Definition{
 		Code: "cluster-rehearsal", Kind: "HOLD", Severity: Info,

@@ -60,7 +60,7 @@ var (
 	codeCommitHeld = define(Definition{
 		Code: "commit-held", Kind: "WAIT", Severity: Info,
 		Meaning: "A commit waits for a deployment window.",
-		Remedy:  "Wait, or deploy it now with `gitswarm expedite`.",
+		Remedy:  "Wait, or deploy it now with `gitswarm stack expedite`.",
 	})
 	codeCommitBlocked = define(Definition{
 		Code: "commit-blocked", Kind: "HOLD", Severity: Warning, Event: swarm.NewsWaiting, Delay: WaitingAlertDelay,
@@ -90,12 +90,12 @@ var (
 	codeRolledBack = define(Definition{
 		Code: "rolled-back", Kind: "FAIL", Severity: Warning, Event: swarm.NewsRolledBack, Delay: immediately,
 		Meaning: "A rollout failed, and the last healthy revision runs again.",
-		Remedy:  "Read the failed revision's logs and push a fix, or run `gitswarm retry`.",
+		Remedy:  "Read the failed revision's logs and push a fix, or run `gitswarm stack retry`.",
 	})
 	codeRolledBackManually = define(Definition{
 		Code: "rolled-back-manually", Kind: "HOLD", Severity: Info,
 		Meaning: "An operator rolled the stack back.",
-		Remedy:  "Push a fix, or run `gitswarm retry`.",
+		Remedy:  "Push a fix, or run `gitswarm stack retry`.",
 	})
 	codeRolloutFailed = define(Definition{
 		Code: "rollout-failed", Kind: "FAIL", Severity: Critical, Event: swarm.NewsFailed, Delay: immediately,
@@ -105,7 +105,7 @@ var (
 	codeRolloutPaused = define(Definition{
 		Code: "rollout-paused", Kind: "HOLD", Severity: Warning, Event: swarm.NewsFailed, Delay: immediately,
 		Meaning: "A rollout failed and is paused.",
-		Remedy:  "Push a fix, or run `gitswarm rollback` or `gitswarm retry`.",
+		Remedy:  "Push a fix, or run `gitswarm rollback` or `gitswarm stack retry`.",
 	})
 	codeReplicasOutdated = define(Definition{
 		Code: "replicas-outdated", Kind: "FAIL", Severity: Warning,
@@ -120,7 +120,7 @@ var (
 	codeStackSuspended = define(Definition{
 		Code: "stack-suspended", Kind: "HOLD", Severity: Info,
 		Meaning: "The stack does not follow git, because it was suspended or applied manually.",
-		Remedy:  "Run the command that the message names, usually `gitswarm resume`.",
+		Remedy:  "Run the command that the message names, usually `gitswarm stack resume`.",
 	})
 	codeStackStopped = define(Definition{
 		Code: "stack-stopped", Kind: "HOLD", Severity: Info,
@@ -205,7 +205,7 @@ var (
 	codeImageOutdated = define(Definition{
 		Code: "image-outdated", Kind: "HOLD", Severity: Info,
 		Meaning: "An image tag points to a newer image than the one that runs.",
-		Remedy:  "Deploy it with `gitswarm redeploy --pull`.",
+		Remedy:  "Deploy it with `gitswarm restart --pull`.",
 	})
 	codeImageUpdatePending = define(Definition{
 		Code: "image-update-pending", Kind: "HOLD", Severity: Info,

@@ -11,8 +11,8 @@ import (
 
 // Commands that status suggests for backup targets.
 const (
-	listTargets = "gitswarm backup-target ls"
-	addTarget   = "gitswarm backup-target add --help"
+	listTargets = "gitswarm backup target ls"
+	addTarget   = "gitswarm backup target add --help"
 )
 
 // stateRetryGrace delays the alert about a failed state backup, so that a retry can succeed first.
@@ -87,7 +87,7 @@ func (s Snapshot) supersededCheck(target string) DataCheck {
 	return DataCheck{
 		Kind: CheckStateBackup, Target: target, Event: swarm.NewsBackupFailed, Instance: string(s.SupersededBy), Command: "gitswarm node ls",
 		Text:  "superseded by a copy restored " + s.age(s.SupersededBy.Began()) + " ago, so this site no longer writes to buckets or git",
-		Cause: "shut it down, or undo that with `gitswarm backup-target set " + target + " --take-over`",
+		Cause: "shut it down, or undo that with `gitswarm backup target set " + target + " --take-over`",
 	}
 }
 
@@ -103,7 +103,7 @@ func (s Snapshot) recoveryProblems() (found []Problem) {
 	for _, state := range s.StateBackups {
 		if n := len(state.Recovering); n > 0 && !s.Restricted {
 			found = append(found, Problem{
-				Code: codeClusterRestoring, Since: state.Recovery.Began, Subject: "cluster", Command: "gitswarm restore --follow",
+				Code: codeClusterRestoring, Since: state.Recovery.Began, Subject: "cluster", Command: "gitswarm cluster restore --follow",
 				Text: fmt.Sprintf("being restored from %s: %d of %d volumes are not back yet", state.Target, n, max(len(state.Recovery.Volumes), n)),
 			})
 		}

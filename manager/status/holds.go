@@ -21,7 +21,7 @@ func holdOf(problem *swarm.Problem) *Hold {
 	return &Hold{Opens: optionalTime(problem.Hold.Opens), After: string(problem.Hold.After), Blocked: problem.Hold.Blocked}
 }
 
-// holdProblem does not suggest `gitswarm expedite`: the suggested command must be safe to run.
+// holdProblem does not suggest `gitswarm stack expedite`: the suggested command must be safe to run.
 func holdProblem(r swarm.StackRecord) Problem {
 	what := shortCommit(r.Head.Revision)
 	if r.Head.Content == "" {

@@ -57,7 +57,7 @@ func (s Standing) Explain() (text, remedy string) {
 	case InNone:
 		return "this host is not part of a cluster", "run `gitswarm up` in a Compose project, `gitswarm init` to create a cluster or `gitswarm join --token TOKEN HOST` to join one"
 	case IsLocked:
-		return "this manager is locked", "run `gitswarm unlock` with the key from `gitswarm unlock-key` on another manager"
+		return "this manager is locked", "run `gitswarm cluster unlock` with the key from `gitswarm cluster unlock-key` on another manager"
 	case IsJoining:
 		// Do not suggest leaving: this may be the only manager, and the cause as simple as a full disk.
 		return "this node is part of a cluster but is not ready: " + s.Why, "run `gitswarm doctor` to check this node, and see docs/guides/troubleshooting.md"

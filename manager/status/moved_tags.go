@@ -29,7 +29,7 @@ func (s Snapshot) movedTagProblems() []Problem {
 		}
 		if len(moved) > 0 {
 			text := fmt.Sprintf("a newer image is available for %s", FirstFew(moved))
-			found = append(found, Problem{Code: codeImageOutdated, Stack: r.Name, Subject: string(r.Name), Text: text, Command: fmt.Sprintf("gitswarm redeploy %s --pull", r.Name)})
+			found = append(found, Problem{Code: codeImageOutdated, Stack: r.Name, Subject: string(r.Name), Text: text, Command: fmt.Sprintf("gitswarm restart %s --pull", r.Name)})
 		}
 	}
 	return found

@@ -24,7 +24,7 @@ func TestMovedTagIsReportedWithRemedy(t *testing.T) {
 		}
 		if wantProblem := (Problem{
 			ID: "image-outdated:shop", Code: codeImageOutdated, Severity: Info, Stack: "shop",
-			Kind: "HOLD", Subject: "shop", Text: "a newer image is available for web:1", Command: "gitswarm redeploy shop --pull",
+			Kind: "HOLD", Subject: "shop", Text: "a newer image is available for web:1", Command: "gitswarm restart shop --pull",
 		}); want == 1 && problems[0] != wantProblem {
 			t.Errorf("unexpected problem %+v", problems[0])
 		}

@@ -289,7 +289,7 @@ func (w wait) unsettled(r swarm.StackRecord) (waits []string, final bool) {
 }
 
 func heldOutcome(r swarm.StackRecord, source swarm.Source) (Outcome, bool) {
-	why, command := r.Suspended, "gitswarm resume "+string(r.Name)
+	why, command := r.Suspended, "gitswarm stack resume "+string(r.Name)
 	if why == "" {
 		why, command = source.Suspended, "gitswarm source inspect "+string(r.Source)
 	}

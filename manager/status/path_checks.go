@@ -137,7 +137,7 @@ func (p PathCheck) Request() swarm.TraceRequest {
 // tracedHops returns the hops that the caller's node probed.
 func (p PathCheck) tracedHops(trace swarm.Trace) []Hop {
 	if len(trace.Targets) != len(p.Request().Targets) {
-		return []Hop{failedHop("trace", "gitswarm upgrade", "the node's response does not match the request; it may run a different build")}
+		return []Hop{failedHop("trace", "gitswarm cluster upgrade", "the node's response does not match the request; it may run a different build")}
 	}
 	return runUntilFailure(
 		func() []Hop { return p.checkDNS(trace) },

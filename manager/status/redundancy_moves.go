@@ -247,7 +247,7 @@ func (p *placedSet) commandFor(m move) (command, note string) {
 	_, anonymous := m.service.AnonymousData()
 	switch {
 	case spread.Stateless(m.service):
-		return "gitswarm rebalance " + string(p.stack), ""
+		return "gitswarm stack rebalance " + string(p.stack), ""
 	case anonymous || m.service.WritesFolders():
 		if note = "A move leaves data outside of named volumes behind"; p.hasVolumeHere(m.placedReplica) {
 			break

@@ -62,7 +62,7 @@ func TestStatusReportsLostRedundancyWithACommand(t *testing.T) {
 		shot                   Snapshot
 		reason, words, command string
 	}{
-		"stateless":      {together(func(*Snapshot) {}), "shared_node", "web.1 and web.2 share the same node, a1", "gitswarm rebalance shop"},
+		"stateless":      {together(func(*Snapshot) {}), "shared_node", "web.1 and web.2 share the same node, a1", "gitswarm stack rebalance shop"},
 		"look-alikes":    {placedOn("a1 a2 a3", "a1 a2 a1", lookAlikes...), "shared_node", "db1.1 and db3.1 share", "gitswarm volume move shop/db3.1 a3"},
 		"group in zone":  {placedOn("a1 a2 b1 c1", "a1 a2 b1", etcd), "shared_zone", "share the same zone, a", "gitswarm volume move shop/etcd.2 c1"},
 		"too few nodes":  {placedOn("a1 a2", "a1 a2 a1", etcd), "shared_node", "No other node", "gitswarm node ls"},

@@ -15,7 +15,7 @@ func TestStackInDockerSuggestsMigrationCommand(t *testing.T) {
 	for applied, want := range map[swarm.Applied]string{
 		{Reason: "it moves from Docker", FromDocker: true}: "gitswarm import move shop --back",
 		{Reason: swarm.InDocker, FromDocker: true}:         "gitswarm import move shop",
-		{Reason: "git is down"}:                            "gitswarm resume shop",
+		{Reason: "git is down"}:                            "gitswarm stack resume shop",
 	} {
 		snap := oneStackOf(swarm.StackRecord{
 			Head: at, Accepted: at, Healthy: at, Rollout: swarm.Rollout{ID: 1, To: at, Phase: swarm.PhaseHealthy},

@@ -16,7 +16,7 @@ func onlyVariablesChanged(r swarm.StackRecord) bool {
 // variablesProblem describes a change of the stored variables that did not get deployed.
 func variablesProblem(r swarm.StackRecord, code Code, outcome, why string) Problem {
 	text := fmt.Sprintf("change (%s) %s: %s", r.Head.Subject, outcome, why)
-	return Problem{Code: code, newestCommit: code == codeCommitRefused, Text: text, Command: "gitswarm env revert " + string(r.Name)}
+	return Problem{Code: code, newestCommit: code == codeCommitRefused, Text: text, Command: "gitswarm var revert " + string(r.Name)}
 }
 
 // ranInstead reports whether an earlier commit was deployed with the current variables, because the

@@ -61,7 +61,7 @@ func TestFailoverWarnsOfANewerUsableBackup(t *testing.T) {
 	if e.backup(2 * time.Hour); warnings() != "" {
 		t.Errorf("with an older backup: got %q", warnings())
 	}
-	if e.backup(10 * time.Minute); !strings.Contains(warnings(), "50m newer") || !strings.Contains(warnings(), "`gitswarm volume restore shop/data`") {
+	if e.backup(10 * time.Minute); !strings.Contains(warnings(), "50m newer") || !strings.Contains(warnings(), "`gitswarm backup restore shop/data`") {
 		t.Errorf("with a newer backup: got %q", warnings())
 	}
 	if e.down(2); warnings() != "" {
@@ -86,7 +86,7 @@ func TestRemovalWarningsNameTheDataOnTheNode(t *testing.T) {
 
 func TestRestoreAdviceSkipsBackupThatFailedItsDrill(t *testing.T) {
 	e := newEstate()
-	want := "gitswarm volume restore shop/data --backup " + e.backup(9*time.Hour).ID
+	want := "gitswarm backup restore shop/data --backup " + e.backup(9*time.Hour).ID
 	e.backup(time.Hour).Drill = swarm.Drill{Ended: noon, Problem: "corrupt"}
 	if got := e.restoreOption("shop/data"); got.Command != want {
 		t.Errorf("got %+v, want the command %q", got, want)
@@ -131,7 +131,7 @@ func TestCopyOnRemovedNodeIsNotOffered(t *testing.T) {
 }
 
 func TestFilesOfRejoinedNodeAreOfferedFirst(t *testing.T) {
-	for generation, want := range map[uint64]string{2: "gitswarm volume adopt shop/data --node w3", 1: "gitswarm volume restore shop/data"} {
+	for generation, want := range map[uint64]string{2: "gitswarm volume adopt shop/data --node w3", 1: "gitswarm backup restore shop/data"} {
 		e := newEstate()
 		e.backup(time.Hour)
 		e.Volumes[0].Stamp = swarm.VolumeStamp{UID: "a", Generation: 2}

@@ -109,7 +109,7 @@ func (ch *change) amendBackup(amend AmendBackup) error {
 func (ch *change) dropBackup(ref swarm.Backup) error {
 	backup, ok := get[swarm.Backup](ch.txn, tableBackups, backupKey(ref.Volume, ref.ID))
 	if !ok {
-		return fmt.Errorf("remove backup %s of volume %s: %w: run `gitswarm volume backups` to list backups", ref.ID, ref.Volume, ErrNotFound)
+		return fmt.Errorf("remove backup %s of volume %s: %w: run `gitswarm backup ls` to list backups", ref.ID, ref.Volume, ErrNotFound)
 	}
 	remove(ch.txn, tableBackups, backup)
 	if ch.by != "" {

@@ -111,7 +111,7 @@ func withRepository(old, now swarm.UserToken) (swarm.UserToken, error) {
 func (ch *change) dropToken(id string) error {
 	token, known := get[swarm.UserToken](ch.txn, tableTokens, id)
 	if !known {
-		return fmt.Errorf("revoke token %q: %w: run `gitswarm token ls` to list tokens", id, ErrNotFound)
+		return fmt.Errorf("revoke token %q: %w: run `gitswarm user ls` to list tokens", id, ErrNotFound)
 	}
 	remove(ch.txn, tableTokens, token)
 	ch.event(swarm.Event{Kind: "operator", Text: "token " + id + " was revoked" + forWhom(token) + ch.byWhom()})

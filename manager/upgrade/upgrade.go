@@ -159,7 +159,7 @@ func (u *upgrade) call(ctx context.Context, node swarm.Node, install bool) (swar
 	defer cancel()
 	response, err := u.Agents.Upgrade(ctx, node.ID, swarm.UpgradeRequest{Binary: u.Binary, Digest: swarm.Digest(u.Digest), Install: install})
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		err = fmt.Errorf("no response within %s: check the node's load and run gitswarm upgrade again", requestTimeout)
+		err = fmt.Errorf("no response within %s: check the node's load and run gitswarm cluster upgrade again", requestTimeout)
 	}
 	return response, err
 }
@@ -257,7 +257,7 @@ func (u *upgrade) awaitBudget(ctx context.Context, node swarm.Node) error {
 		}
 		if u.overdrawn {
 			return fmt.Errorf("upgrade: %s and the nodes after it were not upgraded: %w; "+
-				"bring that member back, or accept the risk with `gitswarm upgrade --node %[1]s`", name, blocked)
+				"bring that member back, or accept the risk with `gitswarm cluster upgrade --node %[1]s`", name, blocked)
 		}
 		if !told {
 			if err := u.Emit(fmt.Sprintf("%s waits up to %s: %v", name, budgetTimeout, blocked)); err != nil {
@@ -352,7 +352,7 @@ func (u *upgrade) lockedHint(c target) string {
 	if c.node.Role != swarm.RoleManager || !u.Cluster().Autolock {
 		return ""
 	}
-	return "if gitswarm status on that node shows that it is locked, run gitswarm unlock there"
+	return "if gitswarm status on that node shows that it is locked, run gitswarm cluster unlock there"
 }
 
 // restartError returns the error for a node that did not come back after its upgrade.

@@ -272,10 +272,10 @@ func TestAnUpgradeSaysThatAManagerMayWaitForItsKey(t *testing.T) {
 			f := newFleet(t)
 			f.builds["b"].broken, f.cluster.Autolock = true, autolock
 			err := f.upgrade(control.Upgrading{})
-			if said := strings.Contains(strings.Join(f.said, "\n"), "gitswarm unlock"); said != autolock {
+			if said := strings.Contains(strings.Join(f.said, "\n"), "gitswarm cluster unlock"); said != autolock {
 				t.Errorf("with autolock %v it says %q", autolock, f.said)
 			}
-			if err == nil || strings.Contains(err.Error(), "gitswarm unlock") != autolock {
+			if err == nil || strings.Contains(err.Error(), "gitswarm cluster unlock") != autolock {
 				t.Errorf("with autolock %v it ends with %v", autolock, err)
 			}
 		})
@@ -340,7 +340,7 @@ func TestUpgradeWaitsUntilTheQuorumGroupsOfANodeAreWhole(t *testing.T) {
 			}
 			return nil
 		}
-		f.refused(control.Upgrading{}, "gitswarm upgrade --node x")
+		f.refused(control.Upgrading{}, "gitswarm cluster upgrade --node x")
 		if err := f.upgrade(control.Upgrading{Nodes: []swarm.NodeID{"x"}}); err != nil || f.begun() != "x" {
 			t.Errorf("with --node x: %v after %q was begun", err, f.begun())
 		}

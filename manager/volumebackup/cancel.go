@@ -23,7 +23,7 @@ func (m *Controller) CancelBackup(ctx context.Context, volume swarm.VolumeID, by
 		}
 		current, running := t.cancelBackup(volume, reason)
 		if !running {
-			return errors.New("no backup is running; see `gitswarm volume backups`")
+			return errors.New("no backup is running; see `gitswarm backup ls`")
 		}
 		id = current.ID
 		return nil

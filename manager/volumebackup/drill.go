@@ -41,7 +41,7 @@ func (m *Controller) Verify(ctx context.Context, volume swarm.VolumeID, backup, 
 
 func (t *term) beginRequestedDrill(ctx context.Context, volume swarm.VolumeID, id, by string) (swarm.Restore, error) {
 	if !t.Store.Speaks(swarm.RecoveryLevel) {
-		return swarm.Restore{}, errors.New("a manager runs an older build that does not support restore drills; run `gitswarm upgrade`")
+		return swarm.Restore{}, errors.New("a manager runs an older build that does not support restore drills; run `gitswarm cluster upgrade`")
 	}
 	view := t.Store.View()
 	s, err := t.target(ctx, view, volume)
@@ -54,9 +54,9 @@ func (t *term) beginRequestedDrill(ctx context.Context, volume swarm.VolumeID, i
 	}
 	switch {
 	case len(backups) == 0 && id != "":
-		return swarm.Restore{}, fmt.Errorf("backup %s does not exist, is incomplete, or is on a node that is down; see `gitswarm volume backups %s`", id, view.VolumeName(volume).Shown())
+		return swarm.Restore{}, fmt.Errorf("backup %s does not exist, is incomplete, or is on a node that is down; see `gitswarm backup ls %s`", id, view.VolumeName(volume).Shown())
 	case len(backups) == 0:
-		return swarm.Restore{}, fmt.Errorf("it has no complete backup that can be read; run `gitswarm volume backup %s`", view.VolumeName(volume).Shown())
+		return swarm.Restore{}, fmt.Errorf("it has no complete backup that can be read; run `gitswarm backup create %s`", view.VolumeName(volume).Shown())
 	}
 	backup := backups[len(backups)-1]
 	if running, ok := runningDrill(view); ok {

@@ -82,7 +82,7 @@ func (m *Controller) openForWriting(ctx context.Context, name string) (*offsite.
 func (m *Controller) callOffsite(ctx context.Context, client *offsite.Target, id swarm.NodeID, request swarm.OffsiteRequest, output io.Writer) (response swarm.OffsiteResponse, err error) {
 	nodes := m.extensions().offsite
 	if node, known := m.Store.View().Node(id); nodes == nil || known && node.Description.Level < swarm.RecoveryLevel {
-		return response, unavailableError{fmt.Errorf("node %s does not support backup targets; run `gitswarm upgrade`", hostname(m.Store.View(), id))}
+		return response, unavailableError{fmt.Errorf("node %s does not support backup targets; run `gitswarm cluster upgrade`", hostname(m.Store.View(), id))}
 	}
 	request.Access, request.Recipient = client.Access(), client.Recipient()
 	if offsite.IsIncremental(request.Backup) {
@@ -113,7 +113,7 @@ func withObject(backup swarm.Backup, incremental bool) swarm.Backup {
 func (t *term) checkOffsite(ctx context.Context, backup swarm.Backup, policy swarm.BackupPolicy) error {
 	name := backup.Offsite.Target
 	if _, ok := t.Store.View().BackupTarget(name); !ok {
-		return fmt.Errorf("backup target %s does not exist; create it with `gitswarm backup-target add %[1]s s3://BUCKET/PREFIX`, or change x-gitswarm.backup.target", name)
+		return fmt.Errorf("backup target %s does not exist; create it with `gitswarm backup target add %[1]s s3://BUCKET/PREFIX`, or change x-gitswarm.backup.target", name)
 	}
 	client, err := t.openForWriting(ctx, name)
 	if err != nil {

@@ -115,10 +115,10 @@ func (t *term) planDrill(ctx context.Context, view *store.View, s target, backup
 // newJob returns a restore of backup into the volume of s that has no node yet.
 func (t *term) newJob(ctx context.Context, view *store.View, s target, backup swarm.Backup) (job restoreJob, err error) {
 	if t.tasks() == nil || !t.Store.Speaks(swarm.RecoveryLevel) {
-		return job, errors.New("some managers run an older build; run `gitswarm upgrade`, or `gitswarm node rm` for managers that no longer exist")
+		return job, errors.New("some managers run an older build; run `gitswarm cluster upgrade`, or `gitswarm node rm` for managers that no longer exist")
 	}
 	if !s.mounted {
-		return job, fmt.Errorf("service %s does not use a node-local volume, so there is no place for a second copy; get the backup with `gitswarm volume backups download %s -o FILE` and restore it manually", s.service, view.VolumeName(backup.Volume).Shown())
+		return job, fmt.Errorf("service %s does not use a node-local volume, so there is no place for a second copy; get the backup with `gitswarm backup download %s -o FILE` and restore it manually", s.service, view.VolumeName(backup.Volume).Shown())
 	}
 	policy, err := policyFor(s, backup)
 	if err != nil {
@@ -229,7 +229,7 @@ func checkIdle(view *store.View, volume swarm.VolumeID) error {
 	if !r.Staged() && r.Phase == swarm.RestoreReturning && !nodeReady(view, r.Node) {
 		return fmt.Errorf("node %[1]s is unreachable and holds the volume's data from before a failed restore; start the node, or run `gitswarm node rm %[1]s` if it is permanently lost", hostname(view, r.Node))
 	}
-	return fmt.Errorf("a restore of the volume is in progress; wait for it, or run `gitswarm volume restore %s --cancel`", view.VolumeName(volume).Shown())
+	return fmt.Errorf("a restore of the volume is in progress; wait for it, or run `gitswarm backup restore %s --cancel`", view.VolumeName(volume).Shown())
 }
 
 // currentNode returns the node that has the data which a restore replaces, even if it is lost, or "" if
@@ -263,7 +263,7 @@ func concerns(r swarm.Restore, task swarm.Task) bool { return r.Slots == "" || r
 // place sets the node of a job, or checks the one that it has.
 func (t *term) place(ctx context.Context, view *store.View, job *restoreJob) (err error) {
 	if node, _ := view.Node(job.To); job.To != "" && node.Description.Level < swarm.RecoveryLevel {
-		return fmt.Errorf("node %s runs an older build; run `gitswarm upgrade`", hostname(view, job.To))
+		return fmt.Errorf("node %s runs an older build; run `gitswarm cluster upgrade`", hostname(view, job.To))
 	}
 	if job.To, err = t.tasks().PlaceRestore(ctx, job.Restore, job.service); err != nil {
 		return fmt.Errorf("%w %s: %w", ErrNoNode, job.Service, err)
@@ -309,7 +309,7 @@ func stampStaged(view *store.View, r *swarm.Restore, backup swarm.Backup) {
 	r.After.Epoch = view.NextStampEpoch(r.Volume, r.After.Epoch)
 }
 
-var errNoBackup = errors.New("no readable backup found; see `gitswarm volume backups`")
+var errNoBackup = errors.New("no readable backup found; see `gitswarm backup ls`")
 
 // selectBackup returns the backup with the given ID, or, if id is empty, the default backup of the
 // given slots.

@@ -99,7 +99,7 @@ func (t *term) planSteps(ctx context.Context, view *store.View, l layout, reques
 		case s.err != nil:
 			return nil, s.err
 		case len(steps) > 1 && request.Node != "" && s.node != request.Node && l.directories(s.slots) == nil:
-			return nil, fmt.Errorf("its replicas need a node each; leave out --node, or pass --backup with one from `gitswarm volume backups %s`",
+			return nil, fmt.Errorf("its replicas need a node each; leave out --node, or pass --backup with one from `gitswarm backup ls %s`",
 				view.VolumeName(source).Shown())
 		}
 	}
@@ -223,7 +223,7 @@ func (t *term) placeSlots(ctx context.Context, view *store.View, l layout, job *
 func (t *term) shareCopy(view *store.View, job *restoreJob, directories []string) error {
 	host := recordOn(view, job.Volume, job.To)
 	if node, _ := view.Node(job.To); node.Description.Level < swarm.ReplicaLevel {
-		return fmt.Errorf("node %s runs an older build; run `gitswarm upgrade`", hostname(view, job.To))
+		return fmt.Errorf("node %s runs an older build; run `gitswarm cluster upgrade`", hostname(view, job.To))
 	}
 	if host.Fault != "" && host.Node == job.Node { // the other replicas have lost their data too, and are restored next
 		return nil

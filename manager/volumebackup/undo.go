@@ -132,10 +132,10 @@ func (m *Controller) listAside(ctx context.Context, node swarm.Node, volume swar
 func (t *term) planUndo(ctx context.Context, view *store.View, volume swarm.VolumeID, copies []asideCopy) (job restoreJob, err error) {
 	switch {
 	case !t.Store.Speaks(swarm.OwnershipLevel):
-		return job, errors.New("some managers run an older build; run `gitswarm upgrade`")
+		return job, errors.New("some managers run an older build; run `gitswarm cluster upgrade`")
 	case len(copies) == 0:
 		return job, errors.New("no such data is set aside: it was empty, has expired or was purged, or its node runs an older build; " +
-			"see `gitswarm volume ls` and `gitswarm volume backups`")
+			"see `gitswarm volume ls` and `gitswarm backup ls`")
 	case !nodeReady(view, copies[0].node):
 		return job, errAsideUnreachable(view, copies[0].node)
 	}

@@ -109,7 +109,7 @@ func (p *packer) writeSparseHeader(header tar.Header, extents []extent) error {
 		hiddenSparse + "major": "1", hiddenSparse + "minor": "0",
 		hiddenSparse + "name": header.Name, hiddenSparse + "realsize": strconv.FormatInt(header.Size, 10),
 		// Older builds reject this value at once. They would otherwise fill their disk with zeros.
-		recordHoles: "needs gitswarm upgrade",
+		recordHoles: "needs gitswarm cluster upgrade",
 	})
 	header.Name = path.Join(path.Dir(header.Name), "GNUSparseFile.0", path.Base(header.Name))
 	header.Size = int64(len(index)) + stored

@@ -93,7 +93,7 @@ func plannedSteps(scale clusteredStep, nodes int) []clusteredStep {
 		clusteredStep{"reboot without a drain", majority, func(r *clusteredRun, ctx context.Context) error {
 			return r.withoutNode(ctx, r.nodeOf(0), faultReboot, func() error { return nil })
 		}},
-		clusteredStep{"gitswarm upgrade", clusteredMembers, (*clusteredRun).upgrade},
+		clusteredStep{"gitswarm cluster upgrade", clusteredMembers, (*clusteredRun).upgrade},
 	)
 }
 

@@ -53,7 +53,7 @@ func (r *run) operate(ctx context.Context, e event) error {
 		r.upgrading.Lock()
 		defer r.upgrading.Unlock()
 		if !r.retry(ctx, "upgrade", lab.NextBinary) {
-			r.failf(checkUpgrade, "`gitswarm upgrade` has failed for %s", r.operationTimeout())
+			r.failf(checkUpgrade, "`gitswarm cluster upgrade` has failed for %s", r.operationTimeout())
 		}
 	}
 	return nil

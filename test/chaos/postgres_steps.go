@@ -73,7 +73,7 @@ func (r *postgresRun) do(ctx context.Context, e event) error {
 	case faultKill, lossLeader:
 		return r.killLeader(ctx, e)
 	case opUpgrade:
-		r.logf("OPERATION gitswarm upgrade")
+		r.logf("OPERATION gitswarm cluster upgrade")
 		return errors.Join(r.gitswarm(ctx, "upgrade", lab.NextBinary), sleep.For(ctx, patroniTTL))
 	case opDatabaseRelease:
 		r.logf("OPERATION rolling update, while %s is the primary", r.memberWith("leader"))

@@ -53,7 +53,7 @@ func TestRolloutsAreJudgedByRequests(t *testing.T) {
 	c.pushRelease("canary", 0, "order: start-first, monitor: 0s", "{disable: true}", "{weight: 10, duration: 1h}")
 	c.until("status counts the requests of both versions and offers to promote the canary", func() bool {
 		status, _ = c.leader().Run(t.Context(), "status")
-		return findCounts("canary of web at 10%.*", status) != "" && strings.Contains(status, "gitswarm promote shop")
+		return findCounts("canary of web at 10%.*", status) != "" && strings.Contains(status, "gitswarm canary promote shop")
 	})
 	n := c.responsesFrom("canary", 1000)
 	if t.Logf("the canary served %d of 1000 requests", n); n < 50 || n > 150 { // five standard deviations

@@ -80,7 +80,7 @@ func (c *cluster) restartLocked(h *lab.Host) {
 	h.Kill()
 	must(c.t, h.StartDaemon(c.t.Context()))
 	text, _ := h.Run(c.t.Context(), "status")
-	expect(c.t, "the status of a locked manager", text, "locked", "gitswarm unlock")
+	expect(c.t, "the status of a locked manager", text, "locked", "gitswarm cluster unlock")
 	for _, args := range [][]string{{"node", "ls"}, {"ps", "shop"}, {"token", "worker"}, {"scale", "shop/web=1"}} {
 		if text, exit := h.Run(c.t.Context(), args...); exit == 0 {
 			c.t.Errorf("a locked manager answers %v: %s", args, text)

@@ -40,7 +40,7 @@ func TestDisasterRecoveryCommandsWork(t *testing.T) {
 
 	const before = "Back up the cluster"
 	r.runNext(r.m1, before, "openssl", 0)
-	r.runNext(r.m1, before, "gitswarm backup", 0)
+	r.runNext(r.m1, before, "gitswarm cluster backup", 0)
 	r.unlockManager()
 	r.replaceCorruptLog()
 	r.replaceCorruptKeyring()
@@ -98,7 +98,7 @@ func (r *recovery) unlockManager() {
 	r.until("the keys are locked", func() bool { return r.keyring(r.m2) != open })
 	r.m2.Stop()
 	must(r.t, r.m2.StartDaemon(r.t.Context()))
-	r.runNextWithInput(r.m2, "Unlock a manager", "gitswarm unlock", 0, key+"\n")
+	r.runNextWithInput(r.m2, "Unlock a manager", "gitswarm cluster unlock", 0, key+"\n")
 	r.waitManager(r.m2)
 	locked := r.keyring(r.m2)
 	r.on(r.m1, 0, "cluster", "set", "--autolock=false")
@@ -131,7 +131,7 @@ func (r *recovery) replaceCorruptKeyring() {
 	r.runNext(r.m1, damaged, "gitswarm node demote", 0)
 	r.runNext(r.m2, damaged, "systemctl stop", 0)
 	r.runNext(r.m2, damaged, "systemctl start", 0)
-	r.runLine(r.m1, "gitswarm token manager", 0, "")
+	r.runLine(r.m1, "gitswarm node join-token manager", 0, "")
 	r.runNext(r.m2, damaged, "gitswarm join", 0)
 	r.waitManager(r.m2)
 	r.expectAllReplicas(r.Hosts...)
@@ -163,11 +163,11 @@ func (r *recovery) forceNewCluster() {
 	r.runNext(r.m1, quorum, "gitswarm node ls", 0)
 	r.expectAllReplicas(r.m1, r.w1, r.w2)
 	r.runNext(r.m1, quorum, "gitswarm node rm", 0)
-	line := joinLine(r.runNext(r.m1, quorum, "gitswarm token manager", 0))
+	line := joinLine(r.runNext(r.m1, quorum, "gitswarm node join-token manager", 0))
 	r.rejoinManagers(line)
 	expect(r.t, "the status", r.runNext(r.m1, quorum, "gitswarm status", 0), "3/3 managers")
-	r.runNext(r.m1, quorum, "gitswarm token manager --rotate", 0)
-	r.runNext(r.m1, quorum, "gitswarm ca rotate", 0)
+	r.runNext(r.m1, quorum, "gitswarm node join-token manager --rotate", 0)
+	r.runNext(r.m1, quorum, "gitswarm cluster rotate-ca", 0)
 }
 
 // joinLine extracts the `gitswarm join` command from output.
@@ -207,7 +207,7 @@ func (r *recovery) trustNewCA() {
 		text, exit := r.m1.Run(r.t.Context(), "cluster", "inspect")
 		return exit == 0 && !strings.Contains(text, "(replaces ")
 	})
-	r.runLine(r.m1, "gitswarm token user ana --role operator -q > token", 0, "")
+	r.runLine(r.m1, "gitswarm user add ana --role operator -q > token", 0, "")
 	r.runNext(r.m1, replaced, "gitswarm cluster inspect", 0)
 	r.runLine(r.w1, "gitswarm context add prod --host https://"+r.m1.Address+":2380 --token-file token --ca-pin "+r.substitutions["sha256:5a0c…"], 0, "")
 	r.runNext(r.w1, replaced, "gitswarm context add", 0)
@@ -223,9 +223,9 @@ func (r *recovery) loseVolume() {
 	must(r.t, r.w2.Wipe())
 	r.waitForOutput(r.m1, "gitswarm status", r.substitute("volume shop/data is on w2, which is down"))
 	expect(r.t, "the volumes", r.on(r.m1, 0, "volume", "ls"), "shop/data")
-	r.runNext(r.m1, lost, "gitswarm volume backups", 0)
-	r.runNext(r.m1, lost, "gitswarm volume restore", 1) // no backups were configured
-	r.runNext(r.m1, lost, "gitswarm volume release", 0)
+	r.runNext(r.m1, lost, "gitswarm backup ls", 0)
+	r.runNext(r.m1, lost, "gitswarm backup restore", 1) // no backups were configured
+	r.runNext(r.m1, lost, "gitswarm volume abandon", 0)
 	r.expectAllReplicas(r.m1, r.m2, r.m3, r.w1)
 	r.runNext(r.m1, lost, "gitswarm node rm", 0)
 }
@@ -241,7 +241,7 @@ func (r *recovery) separateClone() {
 	must(r.t, r.w2.StartDaemon(r.t.Context()))
 	r.waitForOutput(r.m1, "gitswarm status", "a clone of this node on "+r.w2.Name)
 	r.runNext(r.w2, copied, "gitswarm leave", 0)
-	r.runLine(r.m1, "gitswarm token worker", 0, "")
+	r.runLine(r.m1, "gitswarm node join-token worker", 0, "")
 	r.runNext(r.w2, copied, "gitswarm join", 0)
 	r.until("all nodes are ready", r.allReady)
 	r.expectAllReplicas(r.Hosts...)
@@ -252,13 +252,13 @@ func (r *recovery) separateClone() {
 func (r *recovery) restoreFromBackup() {
 	r.t.Helper()
 	const again = "Restore the cluster from a backup"
-	r.runLine(r.m1, "gitswarm backup cluster-$(date +%F).gsb --key-file backup.key", 0, "")
+	r.runLine(r.m1, "gitswarm cluster backup cluster-$(date +%F).gsb --key-file backup.key", 0, "")
 	for _, h := range []*lab.Host{r.m1, r.m2, r.m3} {
 		must(r.t, h.Wipe())
 	}
 	must(r.t, r.m1.Boot())
 	r.runNext(r.m1, again, "systemctl start", 0)
-	r.runNext(r.m1, again, "gitswarm restore", 0)
+	r.runNext(r.m1, again, "gitswarm cluster restore", 0)
 	began := time.Now()
 	r.runNext(r.m1, again, "gitswarm status", 0)
 	r.expectAllReplicas(r.m1, r.w1, r.w2)

@@ -28,11 +28,11 @@ var removedNode = map[string]string{"w2": "n5", "w3": "n5", "NODE": "n5", "ID": 
 
 // addProdContext creates the context that examples call prod. It retries because a manager may
 // still serve a certificate from a CA that was just rotated.
-var addProdContext = []string{"gitswarm token user ben --role admin -q > token", "gitswarm cluster inspect", "soon gitswarm context add prod --replace --host https://m1.example.com:2380 --token-file token --ca-pin sha256:…"}
+var addProdContext = []string{"gitswarm user add ben --role admin -q > token", "gitswarm cluster inspect", "soon gitswarm context add prod --replace --host https://m1.example.com:2380 --token-file token --ca-pin sha256:…"}
 
 // Lines that join the spare host to the cluster and remove it again.
 var (
-	joinSpare   = []string{"gitswarm token worker -q > token", "spare$ gitswarm join --token-file token 10.0.0.1 --availability drained"}
+	joinSpare   = []string{"gitswarm node join-token worker -q > token", "spare$ gitswarm join --token-file token 10.0.0.1 --availability drained"}
 	leaveSpare  = []string{"spare$ gitswarm leave --force"}
 	removeSpare = []string{"forget"}
 )
@@ -44,8 +44,8 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm import", anyExit: true}, // lab hosts have no Docker
 
 	{prefix: "gitswarm init", spare: true, after: leaveSpare},
-	{prefix: "gitswarm restore", spare: true, before: []string{"gitswarm backup cluster.gsb --key-file key && cp cluster.gsb cluster-now.gsb && cp key backup.key"}, after: leaveSpare},
-	{prefix: "gitswarm join", spare: true, before: []string{"gitswarm token worker", "gitswarm token worker -q > token"}, after: append(leaveSpare, "forget")},
+	{prefix: "gitswarm cluster restore", spare: true, before: []string{"gitswarm cluster backup cluster.gsb --key-file key && cp cluster.gsb cluster-now.gsb && cp key backup.key"}, after: leaveSpare},
+	{prefix: "gitswarm join", spare: true, before: []string{"gitswarm node join-token worker", "gitswarm node join-token worker -q > token"}, after: append(leaveSpare, "forget")},
 	{prefix: "gitswarm leave", spare: true, before: joinSpare, after: removeSpare},
 	{prefix: "systemctl disable", spare: true, before: joinSpare, after: []string{"spare$ systemctl start gitswarm", "forget"}},
 	{prefix: "systemctl ", spare: true},
@@ -54,8 +54,8 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm ui", endless: true},
 	{prefix: "gitswarm ui --context prod", endless: true, before: addProdContext},
 	{prefix: "gitswarm validate stacks", before: []string{"mkdir -p stacks/shop && printf 'services: {web: {image: nginx}}\\n' > stacks/shop/compose.yaml"}, after: []string{"rm -r stacks"}}, // normally written by import
-	{prefix: "gitswarm unlock", overrides: map[string]string{"gitswarm unlock": "gitswarm unlock < key"}, spare: true, before: []string{"spare$ gitswarm init", "spare$ gitswarm cluster set --autolock=true", "spare$ gitswarm unlock-key -q > key", "spare$ systemctl restart gitswarm"}, after: leaveSpare},
-	{prefix: "gitswarm unlock-key", before: []string{"gitswarm cluster set --autolock=true"}, after: []string{"gitswarm cluster set --autolock=false"}},
+	{prefix: "gitswarm cluster unlock", overrides: map[string]string{"gitswarm cluster unlock": "gitswarm cluster unlock < key"}, spare: true, before: []string{"spare$ gitswarm init", "spare$ gitswarm cluster set --autolock=true", "spare$ gitswarm cluster unlock-key -q > key", "spare$ systemctl restart gitswarm"}, after: leaveSpare},
+	{prefix: "gitswarm cluster unlock-key", before: []string{"gitswarm cluster set --autolock=true"}, after: []string{"gitswarm cluster set --autolock=false"}},
 	{prefix: "gitswarm cluster set --autolock=true", after: []string{"gitswarm cluster set --autolock=false"}},
 
 	{prefix: "gitswarm node rm", before: append(joinSpare, "spare$ gitswarm leave"), overrides: removedNode, after: removeSpare},
@@ -72,41 +72,41 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm approve", before: []string{"gitswarm source add --repo https://example.com/team/more.git"}, after: []string{"gitswarm source rm $(other)"}},
 	{prefix: "gitswarm approve COMMIT", before: []string{"gitswarm source add --repo https://git.example.org/team/stacks.git"}, overrides: map[string]string{"COMMIT": "$(echo PLAN | cut -c3-9)"}, after: []string{"gitswarm source rm $(other)"}},
 
-	{prefix: "gitswarm env", before: []string{
-		"printf 'LOG_LEVEL=info\\nDOMAIN=example.org\\n' | tee .env.preview > .env", "gitswarm env import shop .env",
+	{prefix: "gitswarm var", before: []string{
+		"printf 'LOG_LEVEL=info\\nDOMAIN=example.org\\n' | tee .env.preview > .env", "gitswarm var import shop .env",
 	}, after: []string{"rm .env .env.preview"}},
 
 	{prefix: "gitswarm kv", before: []string{
-		"gitswarm kv put shop config/color blue", "gitswarm kv export shop | tee logo.png > keys.json",
+		"gitswarm kv set shop config/color blue", "gitswarm kv export shop | tee logo.png > keys.json",
 	}, overrides: map[string]string{"--cas 42": "--cas $(gitswarm kv ls shop config/color | awk 'NR == 2 {print $4}')"}},
 
-	{prefix: "gitswarm rollback", after: []string{"gitswarm retry shop --wait"}},
+	{prefix: "gitswarm rollback", after: []string{"gitswarm stack retry shop --wait"}},
 	{prefix: "gitswarm restart", after: []string{"gitswarm status shop --wait"}},
-	{prefix: "gitswarm promote", anyExit: true}, // shop has no canary; see TestRolloutsAreJudgedByRequests
-	{prefix: "gitswarm retry blog", before: []string{"fails"}},
-	{prefix: "gitswarm apply", after: []string{"gitswarm resume shop --wait"}},
-	{prefix: "gitswarm resume", before: []string{"gitswarm suspend shop"}},
+	{prefix: "gitswarm canary promote", anyExit: true}, // shop has no canary; see TestRolloutsAreJudgedByRequests
+	{prefix: "gitswarm stack retry blog", before: []string{"fails"}},
+	{prefix: "gitswarm stack apply", after: []string{"gitswarm stack resume shop --wait"}},
+	{prefix: "gitswarm stack resume", before: []string{"gitswarm stack suspend shop"}},
 	{prefix: "gitswarm stop", after: []string{"gitswarm start shop --wait"}},
 	{prefix: "gitswarm start", before: []string{"gitswarm stop shop --wait"}},
 	{prefix: "gitswarm port-forward", endless: true},
 	{prefix: "gitswarm cp", before: []string{"mkdir -p uploads && gitswarm cp uploads/. shop/web.1:/data"}, overrides: map[string]string{"shop/web:": "shop/web.1:"}},
-	{prefix: "gitswarm suspend", after: []string{"gitswarm resume shop"}},
+	{prefix: "gitswarm stack suspend", after: []string{"gitswarm stack resume shop"}},
 	{prefix: "gitswarm scale shop/web=0", after: []string{"gitswarm scale shop/web=2 shop/db=1 --wait"}},
 
-	{prefix: "gitswarm context add", before: []string{"gitswarm token user ben --role admin -q > token", "gitswarm cluster inspect", "gitswarm context rm prod || true"}},
+	{prefix: "gitswarm context add", before: []string{"gitswarm user add ben --role admin -q > token", "gitswarm cluster inspect", "gitswarm context rm prod || true"}},
 	{prefix: "gitswarm context add prod ssh:", anyExit: true, after: addProdContext}, // these hosts have no sshd; see TestWorkflowFromALaptop
 	{prefix: "gitswarm context add prod --replace", before: addProdContext},
 	{prefix: "gitswarm context use prod", after: []string{"gitswarm context use"}},
-	{prefix: "gitswarm token user ana", after: []string{"gitswarm token rm ana"}},
-	{prefix: "gitswarm token user ana@example.org", after: []string{"gitswarm token rm ana@example.org"}},
-	{prefix: "gitswarm token rm ana", before: []string{"gitswarm token user ana --role viewer"}},
-	{prefix: "gitswarm token trust github", after: []string{"gitswarm token rm github:org/stacks"}},
-	{prefix: "gitswarm token trust github --repo org/stacks --role operator", after: []string{"gitswarm token rm github:org/stacks@refs/heads/main"}},
-	{prefix: "gitswarm token trust gitlab", after: []string{"gitswarm token rm gitlab:group/stacks"}},
-	{prefix: "gitswarm token trust forgejo", after: []string{"gitswarm token rm forgejo:org/stacks"}},
-	{prefix: "gitswarm token rm github:org/stacks", before: []string{"gitswarm token trust github --repo org/stacks"}},
-	{prefix: "gitswarm token user pipeline", after: []string{"gitswarm token rm pipeline"}},
-	{prefix: "gitswarm token rm pipeline", before: []string{"gitswarm token user pipeline --role ci"}},
+	{prefix: "gitswarm user add ana", after: []string{"gitswarm user rm ana"}},
+	{prefix: "gitswarm user add ana@example.org", after: []string{"gitswarm user rm ana@example.org"}},
+	{prefix: "gitswarm user rm ana", before: []string{"gitswarm user add ana --role viewer"}},
+	{prefix: "gitswarm user trust github", after: []string{"gitswarm user rm github:org/stacks"}},
+	{prefix: "gitswarm user trust github --repo org/stacks --role operator", after: []string{"gitswarm user rm github:org/stacks@refs/heads/main"}},
+	{prefix: "gitswarm user trust gitlab", after: []string{"gitswarm user rm gitlab:group/stacks"}},
+	{prefix: "gitswarm user trust forgejo", after: []string{"gitswarm user rm forgejo:org/stacks"}},
+	{prefix: "gitswarm user rm github:org/stacks", before: []string{"gitswarm user trust github --repo org/stacks"}},
+	{prefix: "gitswarm user add pipeline", after: []string{"gitswarm user rm pipeline"}},
+	{prefix: "gitswarm user rm pipeline", before: []string{"gitswarm user add pipeline --role ci"}},
 
 	{prefix: "gitswarm cert set --secret tls", before: []string{"gitswarm secret set tls < both.pem"}},
 	{prefix: "curl ", overrides: map[string]string{"curl": "soon curl"}}, // a certificate was just removed
@@ -132,7 +132,7 @@ var commandSetups = []commandSetup{
 
 	{prefix: "gitswarm volume create media --node", after: []string{"gitswarm volume rm media"}},
 	{prefix: "gitswarm volume rm shop/old", before: []string{"gitswarm volume create shop/old"}},
-	{prefix: "gitswarm volume release", before: []string{"put w2 w1", "gitswarm scale shop/db=0 --wait"}, after: []string{"gitswarm scale shop/db=1 --wait"}},
+	{prefix: "gitswarm volume abandon", before: []string{"put w2 w1", "gitswarm scale shop/db=0 --wait"}, after: []string{"gitswarm scale shop/db=1 --wait"}},
 	{prefix: "gitswarm volume create films", after: []string{"gitswarm volume rm films"}},
 	{prefix: "gitswarm volume create NAME", after: []string{"gitswarm volume rm NAME"}},
 	{prefix: "gitswarm volume rm NAME", before: []string{"gitswarm volume create NAME"}},
@@ -141,12 +141,12 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm volume rm STACK/VOLUME --node NODE", before: []string{"put w2 w1", "gitswarm volume move shop/data w1"}},
 	{prefix: "gitswarm volume move", before: []string{"put w1 w2"}},
 	{prefix: "gitswarm volume move shop/db-data --cancel", before: []string{"put w1 w2", "gitswarm exec shop/db -- dd if=/dev/zero of=/data/much bs=1M count=300", "(gitswarm volume move shop/data w2 > moving 2>&1 &) && until grep -q 'moving to' moving; do sleep 0.01; done"}, after: []string{"gitswarm status shop --wait && gitswarm exec shop/db -- rm /data/much"}},
-	{prefix: "gitswarm volume backups rm", before: []string{"gitswarm volume backup shop/data", "gitswarm volume backups shop/data"}},
-	{prefix: "gitswarm volume backups verify", before: []string{"soon gitswarm volume backup shop/data", "gitswarm volume backups shop/data"}},
-	{prefix: "gitswarm volume backups download blog/uploads", before: []string{"gitswarm volume backups shop/data"}, overrides: map[string]string{"blog/uploads": "shop/data", "tar --zstd -t": "wc -c"}},                        // a dump
-	{prefix: "gitswarm volume backup ", overrides: map[string]string{"gitswarm": "soon gitswarm"}},                                                                                                                               // the service must have been healthy for a while
-	{prefix: "gitswarm volume undo", before: []string{"soon gitswarm exec shop/db -- dd if=/dev/zero of=/data/old count=1", "soon gitswarm volume backup shop/data", "gitswarm volume restore shop/data", "gitswarm volume ls"}}, // an empty volume is not set aside
-	{prefix: "gitswarm volume restore", before: []string{"gitswarm volume backups shop/data"}},
+	{prefix: "gitswarm backup rm", before: []string{"gitswarm backup create shop/data", "gitswarm backup ls shop/data"}},
+	{prefix: "gitswarm backup verify", before: []string{"soon gitswarm backup create shop/data", "gitswarm backup ls shop/data"}},
+	{prefix: "gitswarm backup download blog/uploads", before: []string{"gitswarm backup ls shop/data"}, overrides: map[string]string{"blog/uploads": "shop/data", "tar --zstd -t": "wc -c"}},                                     // a dump
+	{prefix: "gitswarm backup create ", overrides: map[string]string{"gitswarm": "soon gitswarm"}},                                                                                                                               // the service must have been healthy for a while
+	{prefix: "gitswarm volume undo", before: []string{"soon gitswarm exec shop/db -- dd if=/dev/zero of=/data/old count=1", "soon gitswarm backup create shop/data", "gitswarm backup restore shop/data", "gitswarm volume ls"}}, // an empty volume is not set aside
+	{prefix: "gitswarm backup restore", before: []string{"gitswarm backup ls shop/data"}},
 }
 
 // skippedCommands lists the documented commands that this test does not run.
@@ -170,19 +170,19 @@ var skippedCommands = []struct {
 	{prefix: "dnf ", reason: "covered by make test-packages"},
 	{prefix: "zypper ", reason: "same as dnf"},
 	{prefix: "tar -C /usr/local", reason: "covered by make test-packages"},
-	{prefix: "gitswarm machine add", reason: "covered by make test-packages"},
+	{prefix: "gitswarm node add", reason: "covered by make test-packages"},
 	{prefix: "timedatectl ", reason: "would set the clock of the test machine"},
 	{prefix: "journalctl ", reason: "lab hosts have no systemd"},
 	{prefix: "systemctl edit", reason: "lab hosts have no systemd"},
 	{prefix: "docker ", reason: "Docker command"},
 	{prefix: "git verify-commit", reason: "Git command, mentioned without arguments"},
 	{prefix: "git tag -s", reason: "Git command, mentioned without arguments"},
-	{prefix: "gitswarm backup-target ", reason: "needs an S3 server; covered by make test-data"},
-	{prefix: "gitswarm backup --offsite", reason: "needs an S3 server; covered by make test-data"},
-	{prefix: "gitswarm restore --follow", reason: "needs a site recovery in progress"},
-	{prefix: "gitswarm volume backup --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
-	{prefix: "gitswarm volume backup shop/data --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
-	{prefix: "gitswarm volume restore staging/", reason: "needs a second stack with the same service"},
+	{prefix: "gitswarm backup target ", reason: "needs an S3 server; covered by make test-data"},
+	{prefix: "gitswarm cluster backup --offsite", reason: "needs an S3 server; covered by make test-data"},
+	{prefix: "gitswarm cluster restore --follow", reason: "needs a site recovery in progress"},
+	{prefix: "gitswarm backup create --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
+	{prefix: "gitswarm backup create shop/data --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
+	{prefix: "gitswarm backup restore staging/", reason: "needs a second stack with the same service"},
 	{prefix: "gitswarm kv session rm", reason: "needs an application's session; covered by kv.txtar"},
 	{prefix: "gitswarm volume failover", reason: "needs a standby copy; covered by standby_test.go"},
 	{prefix: "gitswarm volume sync", reason: "needs a standby copy; covered by standby_test.go"},
@@ -198,9 +198,9 @@ var skippedCommands = []struct {
 	{prefix: "gitswarm init --repo git@", reason: "needs an SSH server; covered by the gitsync tests"},
 	{prefix: "gitswarm source add --repo git@", reason: "needs an SSH server; covered by the gitsync tests"},
 	{prefix: "gitswarm cluster set --oidc-", reason: "needs an OpenID provider; covered by make test-page"},
-	{prefix: "gitswarm token trust email", reason: "needs an OpenID provider; covered by make test-page"},
-	{prefix: "gitswarm token trust domain", reason: "needs an OpenID provider; covered by make test-page"},
-	{prefix: "gitswarm token trust group", reason: "needs an OpenID provider; covered by make test-page"},
-	{prefix: "gitswarm token rm email:", reason: "needs an OpenID provider; covered by make test-page"},
+	{prefix: "gitswarm user trust email", reason: "needs an OpenID provider; covered by make test-page"},
+	{prefix: "gitswarm user trust domain", reason: "needs an OpenID provider; covered by make test-page"},
+	{prefix: "gitswarm user trust group", reason: "needs an OpenID provider; covered by make test-page"},
+	{prefix: "gitswarm user rm email:", reason: "needs an OpenID provider; covered by make test-page"},
 	{prefix: "gitswarm cluster set --acme-email", reason: "contacts Let's Encrypt; the manager/certificates tests use a local CA"},
 }

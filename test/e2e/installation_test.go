@@ -56,7 +56,7 @@ func (m *walkthrough) runSingleNode(h *lab.Host) {
 	m.waitForOutput(h, "gitswarm status", "1/1 stacks healthy")
 	m.waitForOutput(h, "curl -sS http://localhost:8080", "v2")
 	m.runNextBriefly(h, one, "gitswarm logs -f web")
-	expect(m.t, "the history", m.runNext(h, one, "gitswarm history web", 0), "another image")
+	expect(m.t, "the history", m.runNext(h, one, "gitswarm stack history web", 0), "another image")
 	m.runNext(h, one, "gitswarm rollback web", 0)
 	m.waitForOutput(h, "curl -sS http://localhost:8080", "v1")
 }
@@ -80,12 +80,12 @@ func (m *walkthrough) runMultiNode(hosts []*lab.Host) {
 	m.substitutions["https://git.example.org/team/stacks.git"] = url
 
 	m.runNext(first, three, "gitswarm init --advertise", 0)
-	m.runLine(second, joinLine(m.runNext(first, three, "gitswarm token manager", 0)), 0, "")
-	worker := joinLine(m.runNext(first, three, "gitswarm token worker", 0))
+	m.runLine(second, joinLine(m.runNext(first, three, "gitswarm node join-token manager", 0)), 0, "")
+	worker := joinLine(m.runNext(first, three, "gitswarm node join-token worker", 0))
 	m.runLine(w1, worker, 0, "")
 	m.runLine(w2, worker, 0, "")
 	m.remaining[three] = slices.DeleteFunc(m.remaining[three], func(line string) bool {
-		return strings.HasPrefix(line, "gitswarm machine add") // needs sshd; covered by make test-packages
+		return strings.HasPrefix(line, "gitswarm node add") // needs sshd; covered by make test-packages
 	})
 	m.waitForOutput(second, "gitswarm node ls", w2.Name)
 	m.runNext(second, three, "gitswarm node ls", 0)
@@ -97,6 +97,6 @@ func (m *walkthrough) runMultiNode(hosts []*lab.Host) {
 	m.runNext(first, three, "gitswarm node drain", 0)
 	m.runNext(first, three, "gitswarm node activate", 0)
 	m.runNext(first, three, "gitswarm node promote", 0)
-	m.runNextWithInput(first, three, "gitswarm backup", 0, "a key of sixteen words\n")
+	m.runNextWithInput(first, three, "gitswarm cluster backup", 0, "a key of sixteen words\n")
 	m.waitForOutput(first, "gitswarm status", "3/3 managers")
 }

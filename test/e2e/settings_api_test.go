@@ -39,7 +39,7 @@ func (s settingsCluster) managersFollowListenAddress() {
 	s.on(s.manager, 0, "node", "promote", s.Hosts[1].Name)
 	answers(s.Hosts[1], ":2380", "401 Unauthorized")
 
-	token := strings.TrimSpace(s.shell("gitswarm token user ana --role admin --expires 1d -q 2>/dev/null"))
+	token := strings.TrimSpace(s.shell("gitswarm user add ana --role admin --expires 1d -q 2>/dev/null"))
 	change := fmt.Sprintf(`{"apiListen": ":2390", "loginProxies": [%q]}`, lab.Outside)
 	expect(s.t, "a change through the old port", s.send(client, "POST", "https://"+s.manager.Address+":2380/v1/cluster", change,
 		"Authorization", "Bearer "+token, "Content-Type", "application/json"), "200 OK")
@@ -100,7 +100,7 @@ func (s settingsCluster) domainServesAPI() {
 	s.shows("the cluster serves its API and web UI there", "status", "rival")
 
 	s.shows("(?m)--host https://"+apiDomain+" --token-file FILE$", "token", "user", "cy", "--role", "viewer", "--expires", "1d")
-	token := strings.TrimSpace(s.shell("gitswarm token user bo --role operator --expires 1d -q 2>/dev/null"))
+	token := strings.TrimSpace(s.shell("gitswarm user add bo --role operator --expires 1d -q 2>/dev/null"))
 	file := filepath.Join(s.manager.Dir, "roots.pem")
 	must(s.t, os.WriteFile(file, root, 0o644))
 	remote := fmt.Sprintf("export SSL_CERT_FILE=%s GITSWARM_HOST=https://%s GITSWARM_TOKEN=%s; ", file, apiDomain, token)

@@ -55,7 +55,7 @@ func TestSiteIsRestoredFromTheBucket(t *testing.T) {
 	s.fresh.Move(s.old.Address) // where the worker looks for its manager
 	s.boot(s.fresh)
 	output := s.restore(s.fresh, 6, "--state", state, "--wait-for-nodes", "0s")
-	expect(t, "the recovery", output, "plain/data: restored from backup", "gitswarm volume release cache/data",
+	expect(t, "the recovery", output, "plain/data: restored from backup", "gitswarm volume abandon cache/data",
 		"service pinned/app needs a node with node.labels.disk", "volume late/data is not restored", "volume survivor/data is not restored")
 	s.expectNote(s.fresh, "plain", "backed up")
 	s.expectNote(s.fresh, "global", "backed up")

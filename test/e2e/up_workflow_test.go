@@ -76,7 +76,7 @@ func TestWorkflowUpHandsOverToGitOnlyUnderTheSameName(t *testing.T) {
 	w.sh(0, "cd site && echo 'name: dev' >>compose.yaml && "+commit+" && gitswarm status dev --wait --timeout 1m --revision $(git rev-parse HEAD)")
 	w.sh(0, "gitswarm exec dev/web -- ls /data/row && curl -fsS localhost:8080 && gitswarm status", "main@")
 
-	w.sh(0, "gitswarm resume other")
+	w.sh(0, "gitswarm stack resume other")
 	w.waitForOutput(w.host, "gitswarm status", "gitswarm approve")
 	w.sh(1, "gitswarm source rm $(gitswarm source ls | grep -om1 'src-[0-9a-f]*') && gitswarm down -p dev", "has followed git")
 }
@@ -104,7 +104,7 @@ func TestWorkflowGettingStarted(t *testing.T) {
 	w.sh(1, "gitswarm up", "follows git")
 	w.sh(1, "gitswarm down -v", "follows git")
 
-	join := joinLine(w.sh(0, "gitswarm token manager"))
+	join := joinLine(w.sh(0, "gitswarm node join-token manager"))
 	for _, h := range w.Hosts[1:] {
 		must(t, h.StartDaemon(t.Context()))
 		w.runLine(h, join, 0, "")
@@ -130,7 +130,7 @@ func (w *workstation) backUpOffSite(command string) {
 	defer stop()
 	command = strings.NewReplacer("https://s3.example.org", "http://"+address, "s3://backups", "s3://"+seaweed.Bucket).Replace(command)
 	w.sh(0, fmt.Sprintf("export AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s; %s", seaweed.AccessKey, seaweed.SecretKey, command))
-	w.waitForOutput(w.host, "gitswarm volume backups shop/data", "offsite")
+	w.waitForOutput(w.host, "gitswarm backup ls shop/data", "offsite")
 	if keys, err := s3.Keys(t.Context(), seaweed.Bucket, "shop/volumes/shop/data/"); err != nil || len(keys) == 0 {
 		t.Errorf("the bucket has no backup of shop/data (error %v)", err)
 	}

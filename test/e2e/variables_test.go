@@ -52,7 +52,7 @@ func TestWorkflowStoredVariablesAreNeverShown(t *testing.T) {
 	environment := func(stack string) string { return w.in(stack+"/web", "cat", "/proc/1/environ") }
 	const settings, wait = "TAG=v1\nPORT=8080\nDOMAIN=shop.example.org\n", " --wait --timeout 90s"
 
-	expect(t, "a commit without values", w.wait(w.push(map[string]string{"shop/compose.yaml": variablesCompose}), 4), "gitswarm env import shop shop/.env")
+	expect(t, "a commit without values", w.wait(w.push(map[string]string{"shop/compose.yaml": variablesCompose}), 4), "gitswarm var import shop shop/.env")
 	run(0, settings+"DB_PASSWORD="+values["first"]+"\nNOTE="+values["note"], "env import shop -"+wait)
 	expect(t, "the files", w.in("shop/web", "cat", "/run/secrets/password", "/settings"), values["first"], values["note"])
 	other := w.healthy("shop/other")
@@ -61,7 +61,7 @@ func TestWorkflowStoredVariablesAreNeverShown(t *testing.T) {
 	expect(t, "the environment", environment("shop"), "URL=db://"+values["second"]+"\x00")
 	run(0, "", "rollback shop"+wait)
 	run(2, "/"+values["failed"], "env set shop APP_NEEDS"+wait) // the application prints it and exits
-	expect(t, "status", run(0, "", "status"), "(set variable APP_NEEDS) rolled back", "gitswarm env revert shop")
+	expect(t, "status", run(0, "", "status"), "(set variable APP_NEEDS) rolled back", "gitswarm var revert shop")
 	run(0, "", "env revert shop"+wait)
 	run(4, "", "env rm shop NOTE"+wait)
 	run(0, "", "env revert shop"+wait)

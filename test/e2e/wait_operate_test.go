@@ -204,7 +204,7 @@ func (a *notifyingWriter) Write(data []byte) (int, error) {
 	return a.lines.Write(data)
 }
 
-// apply deploys parts with `gitswarm apply`, without a commit.
+// apply deploys parts with `gitswarm stack apply`, without a commit.
 func (m *mixed) apply(s *stackModel, parts []serviceModel) {
 	m.t.Helper()
 	file := filepath.Join(m.repo.Work, s.name, "compose.yaml")

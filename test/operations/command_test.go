@@ -93,7 +93,7 @@ func (w *world) run(in invocation) *command {
 	}
 	w.settle()
 	w.checkEffect(c)
-	if c.is("env set", "env import", "secret set") {
+	if c.is("var set", "var import", "secret set") {
 		w.checkDelivery(c)
 	}
 	w.check(c)
@@ -134,7 +134,7 @@ func (w *world) expand(c *command) (args []string) {
 			word = w.databaseNode()
 		case word == "BACKUP":
 			_, operands := splitCommand(args)
-			word = backupID.FindString(w.quietly("volume", "backups", operands[0]).stdout)
+			word = backupID.FindString(w.quietly("backup", "ls", operands[0]).stdout)
 		}
 		if word == "" {
 			return nil
@@ -234,7 +234,7 @@ func (w *world) follow(subject string) {
 	}
 	tried := map[string]bool{}
 	// Status offers a newer image until the stack's rollout has begun, and quotes the remedy for a past failure.
-	if subject == "all" && w.last.is("redeploy", "node activate") {
+	if subject == "all" && w.last.is("restart", "node activate") {
 		tried[strings.Join(w.last.args, " ")] = true
 	}
 	for _, p := range w.status.Problems {
@@ -290,7 +290,7 @@ func (w *world) runSuggested(where invocation, args []string) *command {
 	}
 	c := w.run(invocation{node: where.node, dir: where.dir, args: args})
 	// Admission may refuse what only a commit can fix, but status must not offer such an approval.
-	needsCommit := c.is("source rm", "retry", "start") && (strings.Contains(c.text(), "nothing was changed") || strings.Contains(c.text(), "nothing was removed"))
+	needsCommit := c.is("source rm", "stack retry", "start") && (strings.Contains(c.text(), "nothing was changed") || strings.Contains(c.text(), "nothing was removed"))
 	emptyCopy := c.is("volume undo") && c.has("--node") && strings.Contains(c.text(), "it was empty") // of a replica that wrote nothing
 	if c != nil && c.exit == 1 && !namesCommand(c.text()) && !needsCommit && !emptyCopy {
 		w.fail("suggestion", "the suggested command gitswarm %s fails: %s", strings.Join(args, " "), c.text())

@@ -22,33 +22,34 @@ var allCommands = sync.OnceValue(func() (names []string) {
 func list(text string) []string { return regexp.MustCompile(`,\s+`).Split(text, -1) }
 
 // readOnly are the commands that change nothing, and those that only group others.
-var readOnly = list(`backup-target, backup-target key, backup-target ls, cert ls, cert root, cluster inspect, context, context ls, doctor,
-	env, env ls, events, history, image ls, image outdated, inspect, kv, kv export, kv get, kv ls, kv session ls, logs, machine show,
+var readOnly = list(`backup, stack, stack ls, volume,
+	backup target, backup target key, backup target ls, cert ls, cert root, cluster inspect, context, context ls, doctor,
+	var, var ls, events, stack history, image ls, image outdated, inspect, kv, kv export, kv get, kv ls, kv session ls, logs,
 	network, network check, network inspect, network ls, node, node inspect, node ls, node ps, notify ls, plan, policy ls, policy test,
 	port-forward, preview, preview ls, ps, registry, registry ls, route check, route ls, secret, secret ls, secret public-key,
-	secret recipient, source, source inspect, source ls, stats, status, token ls, ui, validate, version, volume backups,
-	volume backups download, volume inspect, volume ls`)
+	secret recipient, source, source inspect, source ls, stats, status, user ls, ui, validate, version, backup ls,
+	backup download, volume inspect, volume ls`)
 
 // excluded gives the reason why each other command is not generated.
 var excluded = map[string]string{
-	"init, join, daemon, secret encrypt, backup-target add": "the test runs it to set up the cluster and its files",
+	"init, join, daemon, secret encrypt, backup target add": "the test runs it to set up the cluster and its files",
 	"context add, context rm, context use, secret edit":     "it changes only files on the user's machine",
-	"restore":    "the steps rehearse and restore run it",
-	"exec, cp":   "it changes only files in a container, which the test writes directly",
-	"dial-stdio": "it only carries other commands",
-	"daemon clear, upgrade, unlock, unlock-key":                          "it clears, replaces or unlocks a whole manager: see test/e2e and test/upgrade",
-	"node promote, node demote":                                          "the test's clusters have one manager: see test/sim and test/chaos",
-	"machine add, import compose, import move, import swarm":             "it needs an SSH server or a Docker engine",
-	"backup-target rm":                                                   "the checks of a recovery need the target",
-	"cert retry, cert rm, cert set":                                      "it changes only certificates, and the test's stacks have no domains",
-	"notify add, notify rm, notify test, source webhook":                 "it changes only how other systems are called or call in",
-	"registry login, registry logout, registry set":                      "the test's registry needs no credentials or settings",
-	"image push, image rm, image signing-key":                            "the test's images come from a registry or a build, and none is pushed or signed",
-	"preview apply, preview extend, preview rm":                          "a preview is a separate stack with its own data, and the model has no pull requests",
-	"kv import, kv session rm":                                           "it changes only keys, as kv put does, and no container of the test holds a session",
-	"token manager, token worker, token trust domain, token trust email": "it changes only who may connect",
-	"token trust forgejo, token trust github, token trust gitlab":        "it changes only who may connect",
-	"token trust group":                                                  "it changes only who may connect",
+	"cluster restore": "the steps rehearse and restore run it",
+	"promote":         "it only commits new images, as release does",
+	"exec, cp":        "it changes only files in a container, which the test writes directly",
+	"daemon clear, cluster upgrade, cluster unlock, cluster unlock-key": "it clears, replaces or unlocks a whole manager: see test/e2e and test/upgrade",
+	"node promote, node demote":                                         "the test's clusters have one manager: see test/sim and test/chaos",
+	"node add, import compose, import move, import swarm":               "it needs an SSH server or a Docker engine",
+	"backup target rm":                                                                     "the checks of a recovery need the target",
+	"cert retry, cert rm, cert set":                                                        "it changes only certificates, and the test's stacks have no domains",
+	"notify add, notify rm, notify test, source webhook":                                   "it changes only how other systems are called or call in",
+	"registry login, registry logout, registry set":                                        "the test's registry needs no credentials or settings",
+	"image push, image rm, image signing-key":                                              "the test's images come from a registry or a build, and none is pushed or signed",
+	"preview apply, preview extend, preview rm":                                            "a preview is a separate stack with its own data, and the model has no pull requests",
+	"kv import, kv session rm":                                                             "it changes only keys, as kv set does, and no container of the test holds a session",
+	"node join-token manager, node join-token worker, user trust domain, user trust email": "it changes only who may connect",
+	"user trust forgejo, user trust github, user trust gitlab":                             "it changes only who may connect",
+	"user trust group":                                                                     "it changes only who may connect",
 }
 
 func TestEveryCommandIsGeneratedOrExcluded(t *testing.T) {

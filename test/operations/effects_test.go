@@ -18,7 +18,7 @@ import (
 var followUps = map[string]func(*world, *command){
 	"policy grant":  func(w *world, c *command) { w.grants[c.stack()] = w.grants[c.stack()] || c.exit == 0 },
 	"policy revoke": func(w *world, c *command) { w.grants[c.stack()] = w.grants[c.stack()] && c.exit != 0 },
-	"env set":       storeVariables, "env import": storeVariables, "env rm": storeVariables, "env revert": storeVariables,
+	"var set":       storeVariables, "var import": storeVariables, "var rm": storeVariables, "var revert": storeVariables,
 	"rollback": storeVariables, "down": storeVariables,
 	"secret rm":  func(w *world, c *command) { w.noSecret = w.noSecret || c.exit == 0 },
 	"secret set": func(w *world, c *command) { w.noSecret = w.noSecret && c.exit != 0 },
@@ -29,18 +29,18 @@ var followUps = map[string]func(*world, *command){
 			w.pushed()
 		}
 	},
-	"volume restore": func(w *world, c *command) {
+	"backup restore": func(w *world, c *command) {
 		if c.exit == 0 {
 			w.data.destroy(c.target())
 		}
 	},
-	"volume backup": func(w *world, c *command) {
+	"backup create": func(w *world, c *command) {
 		interrupted := strings.Contains(c.text(), context.DeadlineExceeded.Error())
 		if c.exit == 1 && (strings.Contains(c.text(), ": replica") || interrupted) { // the other replicas were backed up
 			w.data.noteBackup(c.target())
 		}
 	},
-	"volume release": func(w *world, c *command) {
+	"volume abandon": func(w *world, c *command) {
 		if c.exit == 0 {
 			w.data.destroy(c.target())
 		}
@@ -50,7 +50,7 @@ var followUps = map[string]func(*world, *command){
 			w.data.undo(c.target())
 		}
 	},
-	"volume backups rm": func(w *world, c *command) {
+	"backup rm": func(w *world, c *command) {
 		if w.sites != nil {
 			w.sites.deleted = append(w.sites.deleted, backupTime.FindString(c.operand(1)))
 		}
@@ -60,9 +60,9 @@ var followUps = map[string]func(*world, *command){
 			w.zones[c.target()] = zone
 		}
 	},
-	"backup":  (*world).noteStateBackup,
-	"leave":   func(w *world, c *command) { w.retire(c, c.node) },
-	"node rm": func(w *world, c *command) { w.retire(c, c.target()) },
+	"cluster backup": (*world).noteStateBackup,
+	"leave":          func(w *world, c *command) { w.retire(c, c.node) },
+	"node rm":        func(w *world, c *command) { w.retire(c, c.target()) },
 }
 
 // storeVariables records that a stack's variables may have changed.
@@ -75,7 +75,7 @@ func storeVariables(w *world, c *command) {
 		maps.Copy(w.variablesOf(stack), assignments(c))
 		w.variables[stack]["changed in step"] = strconv.Itoa(len(w.script))
 	}
-	if _, sets := assignments(c)["PASSWORD"]; sets || !c.is("env set") {
+	if _, sets := assignments(c)["PASSWORD"]; sets || !c.is("var set") {
 		delete(w.passwords, stack)
 	}
 }
@@ -111,9 +111,9 @@ func (w *world) retire(c *command, node string) {
 // effects say what is missing although a command exited with 0.
 var effects = map[string]func(*world, *command) string{
 	"restart": func(w *world, c *command) string {
-		return each(w.of(c.target()), "was not replaced", func(k container) bool { return !slices.Contains(w.before.ids(c.target()), k.id) })
-	},
-	"redeploy": func(w *world, c *command) string {
+		if !c.has("--pull") && !c.has("--no-cache") {
+			return each(w.of(c.target()), "was not replaced", func(k container) bool { return !slices.Contains(w.before.ids(c.target()), k.id) })
+		}
 		return each(w.of(c.target()), "does not run the tag's new image", func(k container) bool {
 			follows := func(s api.Service) bool { return s.ID == k.service() && strings.HasSuffix(s.Image, ":moving") }
 			return !c.has("--pull") || !c.has("--wait") || !slices.ContainsFunc(w.stack(k.stack()).Services, follows) || k.env["VERSION"] == w.moving
@@ -127,10 +127,10 @@ var effects = map[string]func(*world, *command) string{
 	"start": func(w *world, c *command) string {
 		return unless(w.stack(c.stack()).Stopped == nil, "it is still stopped")
 	},
-	"suspend": func(w *world, c *command) string {
+	"stack suspend": func(w *world, c *command) string {
 		return unless(w.stack(c.stack()).Suspended != "", "it is not suspended")
 	},
-	"resume": func(w *world, c *command) string {
+	"stack resume": func(w *world, c *command) string {
 		st := w.stack(c.stack())
 		return unless(st.Name == "" || st.Suspended == "" && (w.local || w.hasSource(st.Name) || strings.Contains(c.text(), "source add")), "no source deploys it")
 	},
@@ -138,8 +138,8 @@ var effects = map[string]func(*world, *command) string{
 		before, now := w.before.stack(c.stack()), w.stack(c.stack())
 		return unless(!w.isUnchanged(c.stack()) || before.Rollout.Phase != now.Rollout.Phase || before.Accepted != now.Accepted || before.Stopped != nil || before.Suspended != "", "nothing happened")
 	},
-	"retry": awaitedSync, "expedite": awaitedSync,
-	"promote": func(w *world, c *command) string {
+	"stack retry": awaitedSync, "stack expedite": awaitedSync,
+	"canary promote": func(w *world, c *command) string {
 		return unless(!w.inCanary(c.stack()) || !slices.Equal(w.ids(c.stack()), w.before.ids(c.stack())), "the canary is still running")
 	},
 	"approve": func(w *world, c *command) string {
@@ -148,7 +148,7 @@ var effects = map[string]func(*world, *command) string{
 		}
 		return unless(!slices.ContainsFunc(w.status.Problems, asks), "status asks for the same approval")
 	},
-	"apply": func(w *world, c *command) (problem string) {
+	"stack apply": func(w *world, c *command) (problem string) {
 		for name := range w.tree.stacks {
 			if w.atRest(name) && c.has("--wait") {
 				problem += w.difference(w.tree, name)
@@ -187,7 +187,7 @@ var effects = map[string]func(*world, *command) string{
 	"release": func(w *world, c *command) string {
 		return each(w.of(c.target()), "runs another version", func(k container) bool { return k.env["VERSION"] == releasedTag(c) })
 	},
-	"env rm": func(w *world, c *command) string {
+	"var rm": func(w *world, c *command) string {
 		delete(w.variables[c.stack()], c.operand(1))
 		return each(w.of(c.stack()), "still has the variable", func(k container) bool {
 			return !c.has("PASSWORD") || k.env["PASSWORD"] == "none" || !w.isResponsive(c.stack())
@@ -202,20 +202,20 @@ var effects = map[string]func(*world, *command) string{
 			return !moves || k.node == c.operand(1)
 		})
 	},
-	"volume backup": func(w *world, c *command) string {
+	"backup create": func(w *world, c *command) string {
 		w.checkStillRunning()
 		w.data.noteBackup(c.target())
-		return unless(backupID.MatchString(w.quietly("volume", "backups", c.target()).stdout), "no backup is listed") + w.checkUploaded(c)
+		return unless(backupID.MatchString(w.quietly("backup", "ls", c.target()).stdout), "no backup is listed") + w.checkUploaded(c)
 	},
-	"volume restore": func(w *world, c *command) string {
+	"backup restore": func(w *world, c *command) string {
 		w.checkStillRunning()
 		return each(w.running, "does not have the rows of a backup", func(k container) bool {
 			untouched := k.isMember() && slices.Contains(w.before.ids(k.service()), k.id) // the backup is another replica's
 			return k.volume != w.data.onDisk(c.target()) || untouched || slices.ContainsFunc(w.data.backups, func(rows []string) bool { return rows == nil || slices.Equal(rows, k.rows()) })
 		})
 	},
-	"volume failover": keepsServices, "volume undo": keepsServices, "volume sync": keepsServices, "volume adopt": keepsServices, "rebalance": keepsServices,
-	"leave": keepsServices, "node rm": keepsServices, "ca rotate": keepsServices, "cluster set": keepsServices,
+	"volume failover": keepsServices, "volume undo": keepsServices, "volume sync": keepsServices, "volume adopt": keepsServices, "stack rebalance": keepsServices,
+	"leave": keepsServices, "node rm": keepsServices, "cluster rotate-ca": keepsServices, "cluster set": keepsServices,
 	"cluster rotate-keys": keepsServices, "secret rotate-key": keepsServices, "image prune": keepsServices,
 	"node drain": func(w *world, c *command) string { return lists(w, "drain", true, "node", "inspect", c.target()) },
 	"node pause": func(w *world, c *command) string { return lists(w, "pause", true, "node", "inspect", c.target()) },
@@ -226,9 +226,9 @@ var effects = map[string]func(*world, *command) string{
 	"volume create":  func(w *world, c *command) string { return lists(w, c.target(), true, "volume", "ls") },
 	"network create": func(w *world, c *command) string { return lists(w, c.target(), true, "network", "ls") },
 	"network rm":     func(w *world, c *command) string { return lists(w, c.target(), false, "network", "ls") },
-	"token user":     func(w *world, c *command) string { return lists(w, c.target(), true, "token", "ls") },
-	"token rm":       func(w *world, c *command) string { return lists(w, c.target(), false, "token", "ls") },
-	"kv put": func(w *world, c *command) string {
+	"user add":       func(w *world, c *command) string { return lists(w, c.target(), true, "user", "ls") },
+	"user rm":        func(w *world, c *command) string { return lists(w, c.target(), false, "user", "ls") },
+	"kv set": func(w *world, c *command) string {
 		return lists(w, c.operand(2), true, "kv", "get", c.stack(), c.operand(1))
 	},
 	"kv rm": func(w *world, c *command) string { return lists(w, c.operand(1), false, "kv", "ls", c.stack()) },

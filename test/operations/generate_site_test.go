@@ -9,15 +9,15 @@ import (
 
 // offsiteOperations are what users do besides operations if the cluster has a backup target.
 var offsiteOperations = []operation{
-	{4, anywhere, "gitswarm backup --offsite"},
-	{8, anywhere, "gitswarm volume backup {volume}"},
-	{2, anywhere, "gitswarm volume restore {backed-up}"},
-	{1, anywhere, "gitswarm volume backups rm {backed-up} BACKUP"},
-	{2, anywhere, "gitswarm backup-target set offsite --pulled-images"},
+	{4, anywhere, "gitswarm cluster backup --offsite"},
+	{8, anywhere, "gitswarm backup create {volume}"},
+	{2, anywhere, "gitswarm backup restore {backed-up}"},
+	{1, anywhere, "gitswarm backup rm {backed-up} BACKUP"},
+	{2, anywhere, "gitswarm backup target set offsite --pulled-images"},
 	// A restore must bring these back, and a short sequence would rarely have them otherwise.
-	{3, anywhere, "gitswarm env set {stack} PASSWORD={password} --wait"},
+	{3, anywhere, "gitswarm var set {stack} PASSWORD={password} --wait"},
 	{3, anywhere, "gitswarm scale {app}={0|2|3} --wait"},
-	{2, anywhere, "gitswarm suspend {stack} --reason freeze"},
+	{2, anywhere, "gitswarm stack suspend {stack} --reason freeze"},
 	{1, anywhere, "gitswarm stop {stack} --wait"},
 	{2, anywhere, "gitswarm policy grant {stack} privileged"},
 	{2, anywhere, "gitswarm cluster set --task-history {1|3}"},
@@ -39,13 +39,13 @@ func (g *generator) planDisasters(steps int) map[int][]func() {
 	}
 	loss := 1 + g.rand.IntN(max(1, steps-1))
 	add(40, steps, steps, func() {
-		if args := "backup-target set offsite --pulled-images"; g.cluster.hasCommand(strings.Fields(args)) {
+		if args := "backup target set offsite --pulled-images"; g.cluster.hasCommand(strings.Fields(args)) {
 			g.step("gitswarm " + args)
 		}
 	})
 	add(100, steps, steps, g.backUpVolumes)
 	add(40, steps, loss, g.rehearse)
-	add(50, min(loss+1, steps), min(loss+1, steps), func() { g.play("gitswarm backup --offsite") }) // production moves on before the loss
+	add(50, min(loss+1, steps), min(loss+1, steps), func() { g.play("gitswarm cluster backup --offsite") }) // production moves on before the loss
 	add(100, loss, loss, g.loseSite)
 	add(50, loss, 0, g.backUpVolumes)
 	add(60, loss, 0, func() { g.play("return-site") })
@@ -59,7 +59,7 @@ func (g *generator) backUpVolumes() {
 	for _, v := range g.volumeList() {
 		inUse := slices.ContainsFunc(g.running, func(c container) bool { return c.volume == storedName(v) })
 		if wantsBackup(v) && inUse && g.chance(90) {
-			g.play("gitswarm volume backup " + v.ID)
+			g.play("gitswarm backup create " + v.ID)
 		}
 	}
 }

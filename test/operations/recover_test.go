@@ -121,10 +121,10 @@ func (w *world) lookAround() {
 	if w.local || len(w.variables) == 0 && w.ciphertext == "" {
 		return
 	}
-	token := strings.TrimSpace(w.quietly("token", "user", "onlooker", "--role", "viewer", "--quiet").stdout)
-	commands := []string{"status", "events", "ps --all", "env ls"}
+	token := strings.TrimSpace(w.quietly("user", "add", "onlooker", "--role", "viewer", "--quiet").stdout)
+	commands := []string{"status", "events", "ps --all", "var ls"}
 	for _, st := range w.status.Stacks {
-		commands = append(commands, "inspect "+st.Name, "history "+st.Name)
+		commands = append(commands, "inspect "+st.Name, "stack history "+st.Name)
 	}
 	for _, line := range commands {
 		r := w.cluster.gitswarm(invocation{token: token, args: strings.Fields(line + " -o json")})

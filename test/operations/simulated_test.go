@@ -239,7 +239,7 @@ func (c *simulatedCluster) dial(ctx context.Context) (net.Conn, error) {
 // hasCommand leaves out what needs a daemon's own state or certificates.
 func (c *simulatedCluster) hasCommand(args []string) bool {
 	name, _ := splitCommand(args)
-	return !slices.Contains([]string{"", "up", "down", "leave", "doctor", "ca rotate"}, name)
+	return !slices.Contains([]string{"", "up", "down", "leave", "doctor", "cluster rotate-ca"}, name)
 }
 
 func (c *simulatedCluster) hasFeature(string) bool { return true }

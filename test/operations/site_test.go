@@ -47,7 +47,7 @@ func (w *world) addBackupTarget(c *realCluster, server *seaweed.Server) {
 	writeFile(credentials, strings.Join(server.Env(), "\n"))
 	writeFile(key, b.key.String()+"\n")
 	w.sites = &sites{realCluster: c, bucket: b, access: []string{b.url(), "--endpoint", b.endpoint, "--credentials-file", credentials, "--key-file", key}}
-	w.expectSuccess(c.host(""), append([]string{"backup-target", "add", "offsite"}, w.sites.access...)...)
+	w.expectSuccess(c.host(""), append([]string{"backup", "target", "add", "offsite"}, w.sites.access...)...)
 }
 
 func (s *sites) hosts(nodes []string) (hosts []*lab.Host) {
@@ -117,7 +117,7 @@ func (w *world) ensureCheckpoint() bool {
 	if s.checkpoint == nil || s.checkpoint.id != s.bucket.newestState() {
 		s.checkpoint = nil
 		w.settle()
-		if c := w.run(invocation{args: []string{"backup", "--offsite"}}); c.exit != 0 {
+		if c := w.run(invocation{args: []string{"cluster", "backup", "--offsite"}}); c.exit != 0 {
 			w.fail("effect", "the state cannot be backed up: %s", c.text())
 		}
 	}
@@ -146,7 +146,7 @@ func (w *world) restoreOnSpare(gitDown bool, flags ...string) (restored snapshot
 	}
 	backups = s.bucket.newestRows()
 	stacks, all := cp.recoverable(backups)
-	r := w.runOn(s.spare, slices.Concat([]string{"restore"}, s.access, []string{"--wait-for-nodes", "0s"}, flags)...)
+	r := w.runOn(s.spare, slices.Concat([]string{"cluster", "restore"}, s.access, []string{"--wait-for-nodes", "0s"}, flags)...)
 	hosts := []*lab.Host{s.spare}
 	restored = takeSnapshot(hosts)
 	w.counts[w.label]++
@@ -225,9 +225,9 @@ func (w *world) rehearse(gitDown bool) {
 		}
 	}
 	if volume := trial.backedUpVolume(backups); volume != "" {
-		w.runOn(s.spare, "volume", "backup", volume)
+		w.runOn(s.spare, "backup", "create", volume)
 	}
-	if w.runOn(s.spare, "backup", "--offsite").exit == 0 {
+	if w.runOn(s.spare, "cluster", "backup", "--offsite").exit == 0 {
 		w.fail("rehearsal", "backup --offsite succeeds in a rehearsal")
 	}
 	w.expectSuccess(s.spare, "leave", "--force")
@@ -329,7 +329,7 @@ func (w *world) finishRecovery(backups map[string][]string) {
 		w.quietly("source", "sync", source.ID)
 	}
 	w.settle()
-	w.runOn(manager, "restore", "--follow")
+	w.runOn(manager, "cluster", "restore", "--follow")
 	for _, v := range w.volumeList() {
 		rows, saved := backups[storedName(v)]
 		switch lost := !slices.Contains(w.nodes, v.Hostname); {
@@ -390,7 +390,7 @@ func (w *world) useOldSite(old *lostSite) {
 	now, held := w.await(old.hosts, serves)
 	if volume := now.backedUpVolume(w.sites.bucket.newestRows()); held && volume != "" {
 		for range keepVolumeBackups { // by its own records, all earlier ones have then expired
-			w.expectSuccess(manager, "volume", "backup", volume)
+			w.expectSuccess(manager, "backup", "create", volume)
 		}
 		w.counts["return-site with volume backups"]++
 		now, held = w.await(old.hosts, serves)
@@ -398,7 +398,7 @@ func (w *world) useOldSite(old *lostSite) {
 	if !held {
 		w.fail("old site", "%s does not run on the old site, or its nodes are not back:\n%s%v", missing, now.summary(), now.status.Problems)
 	}
-	if w.runOn(manager, "backup", "--offsite").exit == 0 {
+	if w.runOn(manager, "cluster", "backup", "--offsite").exit == 0 {
 		w.fail("superseded backup", "backup --offsite succeeds on the old site")
 	}
 	says := func(p api.Problem) bool { return strings.Contains(p.Text, "superseded") }

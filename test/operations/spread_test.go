@@ -69,7 +69,7 @@ func (w *world) isWorse(a, b peerSet) bool {
 // volumes, or changed where the peers may run.
 func (w *world) checkSpread() {
 	verb, _, _ := strings.Cut(w.label, " ")
-	if slices.Contains([]string{"node", "volume", "leave", "restart-daemon"}, verb) || w.overlap != nil && w.overlap.is("node drain") {
+	if slices.Contains([]string{"node", "volume", "backup", "leave", "restart-daemon"}, verb) || w.overlap != nil && w.overlap.is("node drain") {
 		return
 	}
 	before, now := w.before.peers(), w.peers()

@@ -417,7 +417,7 @@ func (o observation) ids(target string) (ids []string) {
 
 func (o observation) inCanary(stack string) bool {
 	return slices.ContainsFunc(o.status.Problems, func(p api.Problem) bool {
-		return p.Subject == stack && strings.HasPrefix(p.Command, "gitswarm promote")
+		return p.Subject == stack && strings.HasPrefix(p.Command, "gitswarm canary promote")
 	})
 }
 

@@ -23,7 +23,7 @@ func TestMachineAddInstallsAndJoinsOverSSH(t *testing.T) {
 	second.enableSSH("ana", key)
 	second.run("echo 'ana ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/ana")
 	fingerprint := strings.Fields(second.run("ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub"))[1]
-	add := "gitswarm machine add --identity /root/key ana@" + second.Address
+	add := "gitswarm node add --identity /root/key ana@" + second.Address
 	first.expectFailure(add, "has an unknown host key", fingerprint, "--host-key")
 	first.expectFailure(add+" --host-key SHA256:other", "has an unknown host key", fingerprint)
 	first.expectFailure(add+" --role leader", "must be worker or manager")
@@ -39,7 +39,7 @@ func TestMachineAddInstallsAndJoinsOverSSH(t *testing.T) {
 	third.enableSSH("root", key)
 	copyFile(t, filepath.Join(first.Disk, "root"), built.current, "*.deb")
 	first.run("ssh-keyscan -t ed25519 " + third.Address + " > .ssh/known_hosts")
-	add = "gitswarm machine add --identity /root/key --role manager --package /root root@" + third.Address
+	add = "gitswarm node add --identity /root/key --role manager --package /root root@" + third.Address
 	expect(t, "add with a package", first.run(add), third.Name+" joined as manager")
 	expect(t, "repeated add", first.run(add), "nothing was changed")
 	expect(t, "node list", first.run("gitswarm node ls"), second.Name, third.Name)

@@ -54,7 +54,7 @@ func (m *machine) checkConfigPreserved() {
 func (m *machine) checkUpgrade(repo *lab.Repo) {
 	m.t.Helper()
 	containers, daemon := m.containers(), m.run("systemctl show -P MainPID gitswarm")
-	expect(m.t, "package upgrade", m.run("apt-get install -y "+m.upload(built.current, ".deb")), "gitswarm upgrade")
+	expect(m.t, "package upgrade", m.run("apt-get install -y "+m.upload(built.current, ".deb")), "gitswarm cluster upgrade")
 	if now := m.run("systemctl show -P MainPID gitswarm"); now != daemon {
 		m.t.Errorf("the package restarted the daemon: PID changed from %s to %s", daemon, now)
 	}
@@ -67,10 +67,10 @@ func (m *machine) checkUpgrade(repo *lab.Repo) {
 	m.run("gitswarm status --wait --timeout 60s --revision " + commit)
 
 	containers = m.containers()
-	text := m.run("gitswarm upgrade --check && gitswarm upgrade")
-	expect(m.t, "gitswarm upgrade", text, "would get", " runs ")
-	m.expectSameContainers("after gitswarm upgrade", containers)
-	expect(m.t, "repeated upgrade", m.run("gitswarm upgrade --check"), " runs ")
+	text := m.run("gitswarm cluster upgrade --check && gitswarm cluster upgrade")
+	expect(m.t, "gitswarm cluster upgrade", text, "would get", " runs ")
+	m.expectSameContainers("after gitswarm cluster upgrade", containers)
+	expect(m.t, "repeated upgrade", m.run("gitswarm cluster upgrade --check"), " runs ")
 	m.run("gitswarm doctor")
 	m.run("gitswarm status --wait --timeout 60s --revision " + commit)
 }

@@ -27,13 +27,13 @@ func TestRPMInstallUpgradeAndRemove(t *testing.T) {
 
 	m.run("echo 'log_level: debug' >>/etc/gitswarm/gitswarm.yaml")
 	containers, daemon := m.containers(), m.run("systemctl show -P MainPID gitswarm")
-	expect(t, "package upgrade", m.run("dnf install -y "+now), "Upgraded:", "gitswarm upgrade")
+	expect(t, "package upgrade", m.run("dnf install -y "+now), "Upgraded:", "gitswarm cluster upgrade")
 	if now := m.run("systemctl show -P MainPID gitswarm"); now != daemon {
 		t.Errorf("the package restarted the daemon: PID changed from %s to %s", daemon, now)
 	}
 	m.run("grep -q '^log_level: debug' /etc/gitswarm/gitswarm.yaml")
-	m.run("gitswarm upgrade")
-	m.expectSameContainers("after gitswarm upgrade", containers)
+	m.run("gitswarm cluster upgrade")
+	m.expectSameContainers("after gitswarm cluster upgrade", containers)
 	m.checkSocketGroup()
 
 	// dnf also removes unused dependencies, and must remove gitswarm before them.

@@ -63,7 +63,7 @@ mkdir -p /etc/gitswarm; echo 'runtime: %s' >/etc/gitswarm/gitswarm.yaml`, certif
 }
 
 func (c *cluster) join(ctx context.Context) error {
-	text, err := c.n1.output(ctx, "gitswarm node ls || gitswarm init --heartbeat 10s --advertise "+c.n1.address+"\ngitswarm token worker")
+	text, err := c.n1.output(ctx, "gitswarm node ls || gitswarm init --heartbeat 10s --advertise "+c.n1.address+"\ngitswarm node join-token worker")
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (c *cluster) upgrade(ctx context.Context) error {
 			return err
 		}
 		// Under emulation, hashing the binaries can exceed the old daemon's timeout. A repeated upgrade resumes.
-		if err := eventually(ctx, "the upgrade succeeds", func() error { return c.n1.expect(ctx, "gitswarm upgrade") }); err != nil {
+		if err := eventually(ctx, "the upgrade succeeds", func() error { return c.n1.expect(ctx, "gitswarm cluster upgrade") }); err != nil {
 			return err
 		}
 		return c.onBoth(func(m *machine) error {

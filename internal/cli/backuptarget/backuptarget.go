@@ -1,4 +1,4 @@
-// Package backuptarget implements `gitswarm backup-target`, which manages the S3 locations that
+// Package backuptarget implements `gitswarm backup target`, which manages the S3 locations that
 // hold off-site backups.
 package backuptarget
 
@@ -22,14 +22,14 @@ import (
 
 const route = "/v1/backup-targets"
 
-// Command returns the `gitswarm backup-target` command.
+// Command returns the `gitswarm backup target` command.
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "target", Short: "Manage S3 storage for encrypted off-site backups",
 		Long: "A backup target is a location in S3-compatible storage. Volume backups, the cluster's own state and\n" +
 			"its built and pushed images are encrypted with age and uploaded there, so that the bucket and one key can\n" +
 			"bring back everything.",
-		Example: "  gitswarm backup-target add offsite s3://backups/production --endpoint https://s3.example.org\n  gitswarm backup-target ls",
+		Example: "  gitswarm backup target add offsite s3://backups/production --endpoint https://s3.example.org\n  gitswarm backup target ls",
 	}
 	cmd.AddCommand(addCommand(a), setCommand(a), listCommand(a), keyCommand(a), removeCommand(a))
 	return cmd
@@ -79,8 +79,8 @@ func addCommand(a *cli.App) *cobra.Command {
 			"The credentials come from --credentials-file, from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from\n" +
 			"standard input. The cluster stores them encrypted.\n\n" +
 			"Unless you pass --key-file, the command generates the key that decrypts the backups and prints it.",
-		Example: "  gitswarm backup-target add offsite s3://backups/production --endpoint https://s3.example.org\n" +
-			"  gitswarm backup-target add production s3://backups/production --key-file backup.key --read-only",
+		Example: "  gitswarm backup target add offsite s3://backups/production --endpoint https://s3.example.org\n" +
+			"  gitswarm backup target add production s3://backups/production --key-file backup.key --read-only",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request, err := flags.request(cmd, args[0])
 			if err != nil {
@@ -112,7 +112,7 @@ func setCommand(a *cli.App) *cobra.Command {
 		Use: "set NAME", Short: "Change a backup target's credentials or settings", Args: cobra.ExactArgs(1),
 		Long: "Change a backup target. New connection settings are verified first. The credentials change only if you\n" +
 			"pass --credentials-file. The bucket, the prefix and the key cannot be changed.",
-		Example: "  gitswarm backup-target set offsite --credentials-file s3.env\n  gitswarm backup-target set offsite --default",
+		Example: "  gitswarm backup target set offsite --credentials-file s3.env\n  gitswarm backup target set offsite --default",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request, err := flags.request(cmd, args[0])
 			if err == nil && flags.credentialsFile != "" {
@@ -122,7 +122,7 @@ func setCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if reflect.DeepEqual(request, control.BackupTargetRequest{Name: args[0]}) {
-				return errors.New("nothing to set; see `gitswarm backup-target set --help`")
+				return errors.New("nothing to set; see `gitswarm backup target set --help`")
 			}
 			return send(a, cmd, request)
 		},
@@ -147,7 +147,7 @@ func send(a *cli.App, cmd *cobra.Command, request control.BackupTargetRequest) e
 
 func listCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
-		Use: "ls", Short: "List backup targets", Example: "  gitswarm backup-target ls", Args: cobra.NoArgs,
+		Use: "ls", Short: "List backup targets", Example: "  gitswarm backup target ls", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			targets := []control.BackupTarget{}
 			return a.List(cmd, route, &targets, func(bool) {
@@ -187,7 +187,7 @@ func note(target control.BackupTarget) string {
 func keyCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "key NAME", Short: "Print the key that decrypts a target's backups", Args: cobra.ExactArgs(1),
-		Example: "  gitswarm backup-target key offsite > backup.key",
+		Example: "  gitswarm backup target key offsite > backup.key",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var key control.BackupKey
 			if err := a.Call(cmd.Context(), http.MethodPost, route+"/"+url.PathEscape(args[0])+"/key", nil, nil, "", &key); err != nil {
@@ -204,7 +204,7 @@ func removeCommand(a *cli.App) *cobra.Command {
 		Use: "rm NAME", Short: "Remove a backup target; its backups remain in the bucket", Args: cobra.ExactArgs(1),
 		Long: "Remove a backup target, its credentials and its key from the cluster. Nothing is deleted from the bucket.\n" +
 			"To use the backups again, add the target with --key-file.",
-		Example: "  gitswarm backup-target rm offsite --force",
+		Example: "  gitswarm backup target rm offsite --force",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cli.CallAndShow(a, cmd, http.MethodDelete, route+"/"+url.PathEscape(args[0]), url.Values{"force": {strconv.FormatBool(force)}})
 		},

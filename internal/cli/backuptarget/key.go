@@ -17,7 +17,7 @@ var (
 // so the file can be a note or the saved output of `backup-target add`. Errors never quote the text.
 func FindKey(name, text string) (string, error) {
 	key := ""
-	missing := fmt.Errorf("%s has no backup key; pass --key-file with the line that starts with AGE-SECRET-KEY-1, which `gitswarm backup-target add` printed", name)
+	missing := fmt.Errorf("%s has no backup key; pass --key-file with the line that starts with AGE-SECRET-KEY-1, which `gitswarm backup target add` printed", name)
 	for i, line := range strings.Split(text, "\n") {
 		if line = strings.TrimSpace(line); strings.HasPrefix(line, "#") {
 			continue

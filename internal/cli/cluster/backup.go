@@ -78,12 +78,12 @@ func backupCommand(a *cli.App) *cobra.Command {
 		},
 		Long: "Back up the cluster state to an encrypted file, for disaster recovery. The backup contains stacks,\n" +
 			"settings, secrets, the key-value store and the certificate authority (CA). It does not contain the data\n" +
-			"in volumes, so back those up separately with `gitswarm volume backup`.\n\n" +
+			"in volumes, so back those up separately with `gitswarm backup create`.\n\n" +
 			"The command reads the encryption key from --key-file, standard input or a prompt. Anyone who has both\n" +
 			"the file and the key can control the cluster, so store them separately.\n\n" +
 			"A cluster with a backup target backs up its state there automatically. With --offsite instead of FILE,\n" +
 			"the command makes such a backup now.",
-		Example: "  gitswarm backup cluster.gsb --key-file key\n  gitswarm restore cluster.gsb --key-file key     # on a new host",
+		Example: "  gitswarm cluster backup cluster.gsb --key-file key\n  gitswarm cluster restore cluster.gsb --key-file key     # on a new host",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if offsite {
 				return cli.PostAndShow(a, cmd, "/v1/cluster/state-backups", map[string]string{"target": target})
@@ -159,7 +159,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"has a backup there, and waits for the services. The cluster continues if you interrupt the command;\n" +
 			"--follow shows the progress again. The exit code is 0 once every service that should run serves, 1 if a\n" +
 			"volume or a service failed, and 6 if some still wait for a node or for you.",
-		Example: "  gitswarm restore cluster.gsb --key-file key --advertise 10.0.0.1",
+		Example: "  gitswarm cluster restore cluster.gsb --key-file key --advertise 10.0.0.1",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case flags.follow:
@@ -214,6 +214,6 @@ func restoreFile(ctx context.Context, a *cli.App, name string, flags *restoreFla
 			fmt.Fprintln(a.Stdout, "→ this is a rehearsal; delete it with `gitswarm leave --force`")
 			return
 		}
-		fmt.Fprintln(a.Stdout, "→ check the nodes with `gitswarm node ls`, then add two more managers with `gitswarm token manager`")
+		fmt.Fprintln(a.Stdout, "→ check the nodes with `gitswarm node ls`, then add two more managers with `gitswarm node join-token manager`")
 	})
 }

@@ -87,7 +87,7 @@ func beginCluster(ctx context.Context, a *cli.App, cmd *cobra.Command, flags beg
 	case flags.forceNew && set != "force-new-cluster":
 		return nil, fmt.Errorf("init: --force-new-cluster keeps the existing settings and cannot be combined with --%s", set)
 	case place.Membership == "none" && flags.forceNew:
-		return nil, errors.New("init: this host has no cluster state to recover (to start from a backup, run `gitswarm restore`)")
+		return nil, errors.New("init: this host has no cluster state to recover (to start from a backup, run `gitswarm cluster restore`)")
 	case place.Membership == "none" || flags.forceNew:
 	case place.Membership != "manager":
 		return nil, fmt.Errorf("init: %s", place.Text)
@@ -97,7 +97,7 @@ func beginCluster(ctx context.Context, a *cli.App, cmd *cobra.Command, flags beg
 	case set != "":
 		return nil, fmt.Errorf("init: this node is already a manager, and --%s applies only to a new cluster (to change settings, run `gitswarm cluster set`)", set)
 	case repo == "":
-		return nil, errors.New("init: this node is already a manager (pass --repo URL to add a repository, or run `gitswarm token worker` to add a node)")
+		return nil, errors.New("init: this node is already a manager (pass --repo URL to add a repository, or run `gitswarm node join-token worker` to add a node)")
 	default:
 		return nil, nil
 	}
@@ -117,7 +117,7 @@ func writeBegun(a *cli.App, w io.Writer, begun control.Beginner) {
 	if begun.UnlockKey != "" {
 		fmt.Fprintf(w, "unlock key: %s\n%s\n", begun.UnlockKey, keepKey)
 	}
-	fmt.Fprintf(w, "to add a node, run %s\n", a.Paint.Cyan("gitswarm token worker"))
+	fmt.Fprintf(w, "to add a node, run %s\n", a.Paint.Cyan("gitswarm node join-token worker"))
 }
 
 // noticesTo is where a person reads what belongs to no answer in JSON or YAML.

@@ -28,7 +28,7 @@ func clusterInspectCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "inspect", Short: "Show cluster settings", Args: cobra.NoArgs,
 		Long: "Show cluster settings. While the cluster's certificate authority (CA) is being replaced with\n" +
-			"`gitswarm ca rotate`, the output also lists the nodes that still need a certificate from the new CA, and\n" +
+			"`gitswarm cluster rotate-ca`, the output also lists the nodes that still need a certificate from the new CA, and\n" +
 			"explains what to do about nodes that are down.",
 		Example: "  gitswarm cluster inspect\n  gitswarm cluster inspect -o yaml",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -149,7 +149,7 @@ func authorityCommand(a *cli.App) *cobra.Command {
 			"default). When a user runs any command during that period, gitswarm saves the new CA in the user's\n" +
 			"context. If the user sets GITSWARM_CA_PIN, the command prints the new pin to replace the old one with.\n" +
 			"If you rotate the CA a second time, the grace period ends immediately.",
-		Example: "  gitswarm ca rotate\n  gitswarm cluster inspect   # show pending nodes and the new pin\n" +
+		Example: "  gitswarm cluster rotate-ca\n  gitswarm cluster inspect   # show pending nodes and the new pin\n" +
 			"  gitswarm context add prod --replace --ca-pin sha256:…   # update a context that missed the grace period",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cli.CallAndShow(a, cmd, http.MethodPost, "/v1/cluster/rotate-ca", nil)

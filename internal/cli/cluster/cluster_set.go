@@ -21,7 +21,7 @@ func clusterSetCommand(a *cli.App) *cobra.Command {
 			"labels, signed commits and policies. Settings that you do not pass keep their values. To turn a boolean\n" +
 			"setting on, pass its flag alone or followed by on. To turn it off, follow the flag with off.\n\n" +
 			"With --autolock=true, the command generates and prints an unlock key. The cluster state on the managers'\n" +
-			"disks cannot be read without this key, so you must enter it with `gitswarm unlock` each time a manager's\n" +
+			"disks cannot be read without this key, so you must enter it with `gitswarm cluster unlock` each time a manager's\n" +
 			"daemon starts.",
 		Example: "  gitswarm cluster set --autolock=true\n  gitswarm cluster set --cert-expiry 720h --task-history 10\n  gitswarm cluster set --traefik-labels on",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -77,7 +77,7 @@ func addSettingFlags(f *pflag.FlagSet) {
 	f.String("acme-eab-key-id", "", "key ID for ACME external account binding (EAB), which ZeroSSL and Google require; '' removes the binding")
 	f.String("acme-eab-hmac-key", "", "file containing the EAB HMAC key; - reads standard input or prompts on a terminal")
 	f.Bool("acme-by-dns", false, "validate all domains with the ACME DNS-01 challenge instead of on port 80; requires acme_dns in the managers' configuration")
-	f.String("oidc-issuer", "", "issuer URL of the OpenID Connect provider for single sign-on to the web UI; grant access with gitswarm token trust; '' disables it")
+	f.String("oidc-issuer", "", "issuer URL of the OpenID Connect provider for single sign-on to the web UI; grant access with gitswarm user trust; '' disables it")
 	f.String("oidc-client-id", "", "OIDC client ID; register the web UI's address followed by /login/callback as the redirect URI")
 	f.String("oidc-client-secret", "", "file containing the OIDC client secret; - reads standard input or prompts on a terminal")
 	f.String("oidc-groups", "", "OIDC claim that lists a user's groups (default: groups)")

@@ -31,8 +31,8 @@ func joinCommand(a *cli.App) *cobra.Command {
 		Use:   "join --token TOKEN HOST[:PORT]",
 		Short: "Join a cluster as a worker or manager node",
 		Long: "Join this host to a cluster as a worker or manager node. HOST is the address of any manager, and the\n" +
-			"join token determines which role the new node gets. To get the full command, run `gitswarm token worker`\n" +
-			"or `gitswarm token manager` on a manager.\n\n" +
+			"join token determines which role the new node gets. To get the full command, run `gitswarm node join-token worker`\n" +
+			"or `gitswarm node join-token manager` on a manager.\n\n" +
 			"The token also identifies the cluster's certificate authority (CA), so this host can verify the\n" +
 			"manager's certificate before it sends the secret part of the token.",
 		Example: "  gitswarm join --token GSTKN-1-… 10.0.0.1\n" +
@@ -47,7 +47,7 @@ func joinCommand(a *cli.App) *cobra.Command {
 				token = read
 			}
 			if token == "" {
-				return errors.New("join: a token is required; run `gitswarm token worker` on a manager to get the full command")
+				return errors.New("join: a token is required; run `gitswarm node join-token worker` on a manager to get the full command")
 			}
 			client, err := a.Client()
 			if err != nil {

@@ -164,7 +164,7 @@ func followRecovery(ctx context.Context, a *cli.App, report siteReport) error {
 			return outcomeOf(progress)
 		}
 		if err := sleep.For(ctx, recoveryPollInterval); err != nil {
-			fmt.Fprintln(a.Stderr, "the recovery continues; to follow it again, run `gitswarm restore --follow`")
+			fmt.Fprintln(a.Stderr, "the recovery continues; to follow it again, run `gitswarm cluster restore --follow`")
 			return err
 		}
 	}
@@ -212,7 +212,7 @@ func writeStarting(w io.Writer, progress recovery.Progress, shown map[string]boo
 // writeServices prints the services that do not serve, and why.
 func writeServices(a *cli.App, p recovery.Progress) {
 	for _, u := range p.Unplaced {
-		fmt.Fprintf(a.Stdout, "%s service %s needs a node with %s\n  → join or label one: gitswarm token worker, gitswarm node label\n",
+		fmt.Fprintf(a.Stdout, "%s service %s needs a node with %s\n  → join or label one: gitswarm node join-token worker, gitswarm node label\n",
 			a.Paint.Problem("WAIT"), u.Service, strings.Join(u.Constraints, " and "))
 	}
 	for _, s := range p.Services {
@@ -251,16 +251,16 @@ func (r siteReport) write(a *cli.App) {
 	if len(p.Services)+len(p.Unplaced) == 0 {
 		fmt.Fprintln(w, "all services that should run are serving")
 	} else {
-		fmt.Fprintln(w, "→ to check again: gitswarm restore --follow")
+		fmt.Fprintln(w, "→ to check again: gitswarm cluster restore --follow")
 	}
 	if r.SiteRestored != nil && r.Autolock {
-		fmt.Fprintln(w, "→ autolock is on; store the key that the next restart needs: gitswarm unlock-key")
+		fmt.Fprintln(w, "→ autolock is on; store the key that the next restart needs: gitswarm cluster unlock-key")
 	}
 	if p.Rehearsal {
 		fmt.Fprintln(w, "→ this is a rehearsal; to delete it: gitswarm leave --force")
 		return
 	}
-	fmt.Fprintln(w, "→ point your DNS records to this node, and add two more managers: gitswarm token manager")
+	fmt.Fprintln(w, "→ point your DNS records to this node, and add two more managers: gitswarm node join-token manager")
 	if len(p.LostNodes) > 0 {
 		fmt.Fprintln(w, "→ if the old nodes are permanently lost, remove them, or new volumes will wait for them: gitswarm node rm --force", strings.Join(p.LostNodes, " "))
 	}

@@ -44,8 +44,8 @@ func unlockCommand(a *cli.App) *cobra.Command {
 		Use: "unlock", Short: "Unlock this manager after a daemon restart", Args: cobra.NoArgs,
 		Long: "Unlock this manager after a daemon restart. With autolock enabled, a manager stays inactive until it\n" +
 			"receives the unlock key. The command reads the key from standard input or prompts you for it.\n\n" +
-			"You do not need to enter the key when `gitswarm upgrade` restarts the daemon.",
-		Example: "  gitswarm unlock\n  gitswarm unlock < key",
+			"You do not need to enter the key when `gitswarm cluster upgrade` restarts the daemon.",
+		Example: "  gitswarm cluster unlock\n  gitswarm cluster unlock < key",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := a.Client()
 			if err != nil {
@@ -56,7 +56,7 @@ func unlockCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if key == "" {
-				return errors.New("unlock: a key is required (run `gitswarm unlock-key` on an unlocked manager to show it)")
+				return errors.New("unlock: a key is required (run `gitswarm cluster unlock-key` on an unlocked manager to show it)")
 			}
 			var done control.Done
 			if err := client.Post(cmd.Context(), "/v1/machine/unlock", map[string]any{"key": key}, &done); err != nil {
@@ -73,7 +73,7 @@ func unlockKeyCommand(a *cli.App) *cobra.Command {
 		Use: "unlock-key", Short: "Show or rotate the managers' unlock key", Args: cobra.NoArgs,
 		Long: "Show the key that unlocks managers when autolock is enabled. To replace the key, pass --rotate. If a\n" +
 			"manager is down during the rotation, you may still need the old key to unlock that manager.",
-		Example: "  gitswarm unlock-key\n  gitswarm unlock-key --rotate",
+		Example: "  gitswarm cluster unlock-key\n  gitswarm cluster unlock-key --rotate",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var key control.UnlockKey
 			if err := a.Post(cmd.Context(), "/v1/cluster/unlock-key", map[string]any{"rotate": rotate}, &key); err != nil {
@@ -96,4 +96,4 @@ func unlockKeyCommand(a *cli.App) *cobra.Command {
 }
 
 // keepKey is said wherever an unlock key is shown.
-const keepKey = "store this key outside the managers; a restarted manager stays locked without it → gitswarm unlock"
+const keepKey = "store this key outside the managers; a restarted manager stays locked without it → gitswarm cluster unlock"

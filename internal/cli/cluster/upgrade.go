@@ -41,8 +41,8 @@ func upgradeCommand(a *cli.App) *cobra.Command {
 			"After it upgrades a node, gitswarm waits for that node to be ready before it continues with the next\n" +
 			"one. If a node is not ready within two minutes, the upgrade stops, and you can run the same command\n" +
 			"again to resume it. The old binary is kept next to the new one as NAME.previous.",
-		Example: "  gitswarm upgrade --check\n  gitswarm upgrade\n" +
-			"  gitswarm upgrade /usr/local/bin/gitswarm.new --digest sha256:…",
+		Example: "  gitswarm cluster upgrade --check\n  gitswarm cluster upgrade\n" +
+			"  gitswarm cluster upgrade /usr/local/bin/gitswarm.new --digest sha256:…",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				request.Binary = args[0]

@@ -1,4 +1,4 @@
-// Package env implements `gitswarm env`, which manages the variables that the cluster stores for
+// Package env implements `gitswarm var`, which manages the variables that the cluster stores for
 // stacks. No command prints a value.
 package env
 
@@ -15,13 +15,13 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Command returns the `gitswarm env` command.
+// Command returns the `gitswarm var` command.
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "var", Short: "Manage a stack's variables without committing a .env file",
 		Long: "Store a stack's variables encrypted in the cluster. They act like lines of the stack's .env file. A change\n" +
 			"is rolled out like a commit, and rolled back if it fails. Values cannot be read back.",
-		Example: "  gitswarm env import shop .env\n  gitswarm env set shop LOG_LEVEL=debug --wait\n  gitswarm env ls shop",
+		Example: "  gitswarm var import shop .env\n  gitswarm var set shop LOG_LEVEL=debug --wait\n  gitswarm var ls shop",
 	}
 	cmd.AddCommand(importCommand(a), setCommand(a), listCommand(a), removeCommand(a), exposeCommand(a), revertCommand(a))
 	return cmd
@@ -59,7 +59,7 @@ func importCommand(a *cli.App) *cobra.Command {
 		Use: "import STACK FILE", Short: "Store the variables of a .env file", Args: cobra.ExactArgs(2),
 		Long: "Store the variables of a file in Compose's .env syntax. If FILE is -, the command reads standard input.\n" +
 			"The stack does not have to exist yet.",
-		Example: "  gitswarm env import shop .env\n  gitswarm env import shop .env.preview --preview",
+		Example: "  gitswarm var import shop .env\n  gitswarm var import shop .env.preview --preview",
 	}
 	cmd.Flags().BoolVar(&request.Replace, "replace", false, "remove the stored variables that are not in the file")
 	return changeCommand(a, cmd, &request, func(args []string) (err error) {
@@ -74,7 +74,7 @@ func setCommand(a *cli.App) *cobra.Command {
 		Use: "set STACK NAME[=VALUE]…", Short: "Set variables", Args: cobra.MinimumNArgs(2),
 		Long: "Set variables in one change. For a NAME without a value, the command prompts for the value or reads it from\n" +
 			"standard input, which keeps it out of your shell's history. One final newline is removed.",
-		Example: "  gitswarm env set shop LOG_LEVEL=debug WORKERS=4 --wait\n  openssl rand -hex 32 | gitswarm env set shop SESSION_KEY",
+		Example: "  gitswarm var set shop LOG_LEVEL=debug WORKERS=4 --wait\n  openssl rand -hex 32 | gitswarm var set shop SESSION_KEY",
 	}, &request, func(args []string) (err error) {
 		request.Set, err = readAssignments(a, args)
 		return err
@@ -86,7 +86,7 @@ func removeCommand(a *cli.App) *cobra.Command {
 	return changeCommand(a, &cobra.Command{
 		Use: "rm STACK NAME…", Aliases: []string{"unset"}, Short: "Remove variables", Args: cobra.MinimumNArgs(2),
 		Long:    "Remove stored variables. If the stack still requires one, the change is refused and the stack keeps running.",
-		Example: "  gitswarm env rm shop LOG_LEVEL",
+		Example: "  gitswarm var rm shop LOG_LEVEL",
 	}, &request, func(names []string) error {
 		request.Remove = names
 		return nil
@@ -99,7 +99,7 @@ func exposeCommand(a *cli.App) *cobra.Command {
 		Use: "expose STACK NAME…", Short: "Mark variables as not secret", Args: cobra.MinimumNArgs(2),
 		Long: "Allow variables in keys that every viewer can see, such as image, ports and build.args. You need this only\n" +
 			"if a message asks for it. The mark stays until the variable is removed.",
-		Example: "  gitswarm env expose shop DOMAIN",
+		Example: "  gitswarm var expose shop DOMAIN",
 	}, &request, func(names []string) error {
 		request.Expose = names
 		return nil
@@ -111,7 +111,7 @@ func revertCommand(a *cli.App) *cobra.Command {
 		Use: "revert STACK", Short: "Discard changes that failed or were refused", Args: cobra.ExactArgs(1),
 		Long: "Restore the variables of the stack's last healthy revision. To undo a change that was deployed successfully,\n" +
 			"use `gitswarm rollback`.",
-		Example: "  gitswarm env revert shop",
+		Example: "  gitswarm var revert shop",
 	}, &control.VariablesRequest{Revert: true}, func([]string) error { return nil })
 }
 
@@ -119,7 +119,7 @@ func listCommand(a *cli.App) *cobra.Command {
 	var preview bool
 	cmd := &cobra.Command{
 		Use: "ls [STACK]", Short: "List stored variables (values are not shown)", Args: cobra.MaximumNArgs(1),
-		Example: "  gitswarm env ls\n  gitswarm env ls shop --preview", ValidArgsFunction: a.CompleteTargets,
+		Example: "  gitswarm var ls\n  gitswarm var ls shop --preview", ValidArgsFunction: a.CompleteTargets,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			list := []control.Variable{}
 			if err := a.Get(cmd.Context(), "/v1/variables", url.Values{"stack": args}, &list); err != nil {

@@ -16,7 +16,7 @@ import (
 // checkStack keeps a value out of the request's URL if the stack was left out.
 func checkStack(name string) error {
 	if name == "" || strings.ContainsAny(name, "=/") {
-		return errors.New("the first argument must be a stack, as in `gitswarm env set shop NAME=VALUE`")
+		return errors.New("the first argument must be a stack, as in `gitswarm var set shop NAME=VALUE`")
 	}
 	return nil
 }

@@ -94,7 +94,7 @@ func parsePair(decoder *json.Decoder) (pair control.KVPair, _ error) {
 	}
 	var err error
 	if pair.Value, err = base64.StdEncoding.DecodeString(value); err != nil {
-		return pair, fmt.Errorf("the value of key %.200q is not base64; encode it, or write it with `gitswarm kv put`", pair.Key)
+		return pair, fmt.Errorf("the value of key %.200q is not base64; encode it, or write it with `gitswarm kv set`", pair.Key)
 	}
 	return pair, checkKey(pair.Key)
 }

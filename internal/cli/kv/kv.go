@@ -25,7 +25,7 @@ func Command(a *cli.App) *cobra.Command {
 		Use: "kv", Short: "Inspect and edit the keys that stacks keep in the key-value store",
 		Long: "Inspect and edit the Consul-compatible key-value store, in which each stack has its own keys. Viewers can\n" +
 			"list keys and locks. Reading or changing a value requires the operator role, and is recorded in the events.",
-		Example: "  gitswarm kv ls\n  gitswarm kv put shop config/color blue\n  gitswarm kv get shop config/color",
+		Example: "  gitswarm kv ls\n  gitswarm kv set shop config/color blue\n  gitswarm kv get shop config/color",
 	}
 	cmd.AddCommand(listCommand(a), getCommand(a), putCommand(a), removeCommand(a), exportCommand(a), importCommand(a), sessionCommand(a))
 	return cmd
@@ -120,8 +120,8 @@ func putCommand(a *cli.App) *cobra.Command {
 		Long: "Write a value. If VALUE is - or omitted, the command stores the exact bytes of standard input, or prompts\n" +
 			"on a terminal. A locked key stays locked.\n\n" +
 			"The stack does not have to exist yet, but its keys are deleted after 7 days unless it is deployed.",
-		Example: "  gitswarm kv put shop config/color blue\n  gitswarm kv put shop config/color red --cas 42\n" +
-			"  gitswarm kv put shop config/logo --file logo.png",
+		Example: "  gitswarm kv set shop config/color blue\n  gitswarm kv set shop config/color red --cas 42\n" +
+			"  gitswarm kv set shop config/logo --file logo.png",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if err := checkKey(args[1]); err != nil {
 				return err

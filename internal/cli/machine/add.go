@@ -41,9 +41,9 @@ func addCommand(a *cli.App) *cobra.Command {
 			"The connection uses the local ssh client and your ~/.ssh/config. If the host key is unknown, ssh prompts\n" +
 			"you to confirm it. In a script, pass the expected key with --host-key instead. If the host key has\n" +
 			"changed, the connection is rejected.",
-		Example: "  gitswarm machine add root@10.0.0.7\n" +
-			"  gitswarm machine add --role manager --package dist admin@w2.example.org\n" +
-			"  gitswarm machine add --host-key SHA256:… --identity ~/.ssh/deploy root@10.0.0.8",
+		Example: "  gitswarm node add root@10.0.0.7\n" +
+			"  gitswarm node add --role manager --package dist admin@w2.example.org\n" +
+			"  gitswarm node add --host-key SHA256:… --identity ~/.ssh/deploy root@10.0.0.8",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if add.role != swarm.RoleWorker && add.role != swarm.RoleManager {

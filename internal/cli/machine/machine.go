@@ -1,4 +1,4 @@
-// Package machine implements `gitswarm machine`, which provisions hosts over SSH and shows the
+// Package machine implements `gitswarm node add`, which provisions hosts over SSH and shows the
 // local host's cluster membership.
 package machine
 

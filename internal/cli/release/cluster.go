@@ -46,7 +46,7 @@ func (r *release) readCluster(ctx context.Context) {
 		r.cluster = c
 	case failed != nil && failed.Status == http.StatusNotFound: // an earlier release, which stores no variables
 	case failed != nil && failed.Status == http.StatusUnprocessableEntity:
-		fmt.Fprintln(r.app.Stderr, "warning: cannot check whether a stored variable overrides the image, because the manager runs an older version; run `gitswarm upgrade`")
+		fmt.Fprintln(r.app.Stderr, "warning: cannot check whether a stored variable overrides the image, because the manager runs an older version; run `gitswarm cluster upgrade`")
 	case cmp.Or(r.app.Host, r.app.Context, os.Getenv("GITSWARM_HOST"), os.Getenv("GITSWARM_CONTEXT")) != "":
 		fmt.Fprintln(r.app.Stderr, "warning: cannot check whether a stored variable overrides the image:", err)
 	}
@@ -84,7 +84,7 @@ func (r *release) checkRunning(ctx context.Context) error {
 		}
 		if service, _ := d.service(target.Service); service.Image != target.Image {
 			return &cli.ExitError{Code: status.CodeSuperseded, Err: fmt.Errorf(
-				"%s/%s runs %s, although git has %s; look for a variable that overrides it with `gitswarm env ls %[1]s`",
+				"%s/%s runs %s, although git has %s; look for a variable that overrides it with `gitswarm var ls %[1]s`",
 				target.Stack, target.Service, cmp.Or(service.Image, "nothing"), target.Image)}
 		}
 	}

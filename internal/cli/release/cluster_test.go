@@ -47,7 +47,7 @@ func TestAnOlderManagerListsVariables(t *testing.T) {
 		var stderr strings.Builder
 		r := &release{app: &cli.App{Host: host, Stderr: &stderr}}
 		r.readCluster(t.Context())
-		if _, known := r.cluster.variables["shop"]["TAG"]; known == exposed || strings.Contains(stderr.String(), "gitswarm upgrade") != exposed {
+		if _, known := r.cluster.variables["shop"]["TAG"]; known == exposed || strings.Contains(stderr.String(), "gitswarm cluster upgrade") != exposed {
 			t.Errorf("exposed = %t: got the variables %v and the output %q", exposed, r.cluster.variables, &stderr)
 		}
 	}

@@ -70,7 +70,7 @@ func TestPromotionDependsOnWhatRuns(t *testing.T) {
 		{"shop", func() { from.Services[0].Image = "mock:1" }, "mock:1 is not a version of app:v1"},
 		{"shop/db", func() {
 			from.Services[1].Manifest, stored = digest("e"), []control.Variable{{Stack: "shop", Name: "DB", Public: new("1")}}
-		}, "gitswarm env set shop DB=1@" + digest("e")},
+		}, "gitswarm var set shop DB=1@" + digest("e")},
 		{"shop", built, "give each environment a branch"},
 		{"shop", func() { built(); ownBranch() }, "into main instead"},
 		{"shop", func() { from.Services[1].Manifest = digest("e") }, "also change:\n  shop-staging/db in staging"},

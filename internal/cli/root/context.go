@@ -39,7 +39,7 @@ func contextAddCommand(a *cli.App) *cobra.Command {
 			"With ssh://[USER@]HOST[:PORT], commands reach a manager through your ssh client and ~/.ssh/config. This\n" +
 			"needs no token and no open API port. The user must be root or in the group gitswarm on that manager.\n\n" +
 			"With https://HOST[:2380], pass --ca-pin with the fingerprint of the cluster's certificate authority (CA),\n" +
-			"as printed by `gitswarm token user`. If you pass neither --ca-pin nor --ca-file, gitswarm uses the\n" +
+			"as printed by `gitswarm user add`. If you pass neither --ca-pin nor --ca-file, gitswarm uses the\n" +
 			"system's trusted root certificates.\n\n" +
 			"Use --replace to update an existing context. Settings that you do not pass keep their values.",
 		Example: "  gitswarm context add prod ssh://ana@m1.example.com\n" +
@@ -64,7 +64,7 @@ func contextAddCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&host, "host", "", "address of any manager, as ssh://USER@HOST, https://HOST[:2380] or unix:///path")
-	cmd.Flags().StringVar(&tokenFile, "token-file", "", "file containing a token created with gitswarm token user")
+	cmd.Flags().StringVar(&tokenFile, "token-file", "", "file containing a token created with gitswarm user add")
 	cmd.Flags().StringVar(&pin, "ca-pin", "", "fingerprint of the cluster's CA certificate, sha256:…")
 	cmd.Flags().StringVar(&caFile, "ca-file", "", "PEM file containing the cluster's CA certificate")
 	cmd.Flags().BoolVar(&replace, "replace", false, "update an existing context; omitted flags keep their values")

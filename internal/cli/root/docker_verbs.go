@@ -40,7 +40,7 @@ var dockerVerbs = []dockerVerb{
 	{names: "service rollback", advice: "use `gitswarm rollback STACK`, which rolls back the whole stack"},
 	{names: "config,stack config", advice: "check Compose files with `gitswarm validate .`, or see what runs with `gitswarm inspect STACK`"},
 	{names: "build", advice: "images are built when you push or run `gitswarm up`; see the output with `gitswarm logs --build STACK`"},
-	{names: "pull,image pull", advice: "use `gitswarm redeploy STACK --pull`"},
+	{names: "pull,image pull", advice: "use `gitswarm restart STACK --pull`"},
 	{names: "push,load,image load", advice: "use `gitswarm image push`"},
 	{names: "watch", advice: "use `gitswarm up --watch`"},
 	{names: "wait", advice: "use `gitswarm status --wait`"},
@@ -57,7 +57,7 @@ var dockerVerbs = []dockerVerb{
 	{names: "config rm", advice: "use `gitswarm secret rm --config NAME`"},
 	{names: "context create", advice: "use `gitswarm context add`"},
 	{names: "node update", advice: "use `gitswarm node drain`, `gitswarm node activate` or `gitswarm node label`"},
-	{names: "join-token", advice: "use `gitswarm token worker` or `gitswarm token manager`"},
+	{names: "join-token", advice: "use `gitswarm node join-token worker` or `gitswarm node join-token manager`"},
 	{names: "swarm update", advice: "use `gitswarm cluster set`"},
 }
 

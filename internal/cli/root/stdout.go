@@ -6,7 +6,7 @@ import (
 )
 
 // A checkedWriter records the first write error. Commands print without checking for errors, but
-// `gitswarm token worker >file` must not succeed if the disk is full.
+// `gitswarm node join-token worker >file` must not succeed if the disk is full.
 type checkedWriter struct {
 	w io.Writer
 

@@ -31,10 +31,10 @@ func applyCommand(a *cli.App) *cobra.Command {
 			"interpreted as in `gitswarm validate`.\n\n" +
 			"So that the repository does not overwrite your change, gitswarm then suspends deployments from git for\n" +
 			"these stacks. Deployments resume when the repository has the same content, or when you run\n" +
-			"`gitswarm resume`.\n\n" +
+			"`gitswarm stack resume`.\n\n" +
 			"The exit code is 4 if a stack is rejected and 6 if the change needs approval. In both cases nothing is\n" +
 			"changed.",
-		Example: "  gitswarm apply shop --reason 'git is down, the certificate expires today' --wait\n  gitswarm apply shop/compose.yaml --reason 'hot fix'",
+		Example: "  gitswarm stack apply shop --reason 'git is down, the certificate expires today' --wait\n  gitswarm stack apply shop/compose.yaml --reason 'hot fix'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if reason == "" {

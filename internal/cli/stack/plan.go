@@ -128,7 +128,7 @@ func fetchPlan(ctx context.Context, a *cli.App, what string, query url.Values) (
 		return plan, err
 	}
 	if query.Has("against") && plan.Against == "" {
-		return plan, errors.New("plan: the manager's version does not support --against; run `gitswarm upgrade`")
+		return plan, errors.New("plan: the manager's version does not support --against; run `gitswarm cluster upgrade`")
 	}
 	return plan, nil
 }

@@ -34,7 +34,7 @@ func packForPlan(ctx context.Context, a *cli.App, source, dir string) (*bytes.Bu
 		case err != nil:
 			return nil, err
 		case path.Base(header.Name) == ".env" && ignored(path.Join(below, header.Name), false):
-			fmt.Fprintf(a.Stderr, "warning: git ignores %s, so the plan does not use it; store its variables with `gitswarm env import STACK %[1]s`\n",
+			fmt.Fprintf(a.Stderr, "warning: git ignores %s, so the plan does not use it; store its variables with `gitswarm var import STACK %[1]s`\n",
 				path.Join(dir, header.Name))
 			continue
 		}

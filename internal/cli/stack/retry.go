@@ -14,8 +14,8 @@ func retryCommand(a *cli.App) *cobra.Command {
 		Long: "Retry the deployment of a stack's latest revision after it failed. Without this command, gitswarm does\n" +
 			"not try again until a commit changes the stack.\n\n" +
 			"The retry uses the same image digests as before. To resolve the image tags again, run\n" +
-			"`gitswarm redeploy STACK --pull`.",
-		Example:           "  gitswarm retry blog --wait",
+			"`gitswarm restart STACK --pull`.",
+		Example:           "  gitswarm stack retry blog --wait",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteTargets,
 		RunE: func(cmd *cobra.Command, args []string) error {

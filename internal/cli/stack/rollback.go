@@ -11,9 +11,9 @@ func rollbackCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rollback STACK [REVISION]",
 		Short: "Roll back a stack to an earlier revision, without a commit",
-		Long: "Roll back a stack to the previous healthy revision, or to a REVISION listed by `gitswarm history`. After\n" +
+		Long: "Roll back a stack to the previous healthy revision, or to a REVISION listed by `gitswarm stack history`. After\n" +
 			"a rollback, gitswarm does not deploy the newer revision again until a commit changes the stack or you\n" +
-			"run `gitswarm retry`.",
+			"run `gitswarm stack retry`.",
 		Example:           "  gitswarm rollback shop\n  gitswarm rollback shop b81e004 --wait",
 		Args:              cobra.RangeArgs(1, 2),
 		ValidArgsFunction: a.CompleteTargets,

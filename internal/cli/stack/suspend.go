@@ -11,9 +11,9 @@ func suspendCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "suspend STACK",
 		Short: "Pause deployments of a stack",
-		Long: "Pause deployments of a stack (a deploy freeze) until you run `gitswarm resume`. Its containers keep\n" +
+		Long: "Pause deployments of a stack (a deploy freeze) until you run `gitswarm stack resume`. Its containers keep\n" +
 			"running and are still restarted when they exit.",
-		Example:           "  gitswarm suspend shop --reason 'sale on Friday'",
+		Example:           "  gitswarm stack suspend shop --reason 'sale on Friday'",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteTargets,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -29,8 +29,8 @@ func resumeCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "resume STACK",
 		Short:             "Resume deployments of a suspended stack",
-		Long:              "Resume deployments from git for a stack that was suspended or that was deployed with `gitswarm apply`.",
-		Example:           "  gitswarm resume shop --wait",
+		Long:              "Resume deployments from git for a stack that was suspended or that was deployed with `gitswarm stack apply`.",
+		Example:           "  gitswarm stack resume shop --wait",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteTargets,
 		RunE: func(cmd *cobra.Command, args []string) error {

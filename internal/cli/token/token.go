@@ -1,4 +1,5 @@
-// Package token implements `gitswarm token`: join tokens, user tokens and trusted OIDC issuers.
+// Package token implements `gitswarm user` and `gitswarm node join-token`: user tokens, join tokens and
+// trusted OIDC issuers.
 package token
 
 import (
@@ -76,8 +77,8 @@ func userTokenCommand(a *cli.App) *cobra.Command {
 			"  ci        can also run plans and sync sources\n" +
 			"  operator  can also change nodes, stacks and sources\n" +
 			"  admin     can also manage tokens, keys, certificates and backups",
-		Example: "  gitswarm token user ana --role operator --expires 90d\n" +
-			"  gitswarm token user pipeline --role ci --env staging --expires 365d -q > token",
+		Example: "  gitswarm user add ana --role operator --expires 90d\n" +
+			"  gitswarm user add pipeline --role ci --env staging --expires 365d -q > token",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			life, err := duration.Parse(expires, time.Second)
 			if err != nil {
@@ -126,7 +127,7 @@ func userRoles() []string { return []string{"viewer", "ci", "operator", "admin"}
 
 func tokenListCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
-		Use: "ls", Short: "List API tokens and trusted CI jobs and users (secrets are not shown)", Example: "  gitswarm token ls", Args: cobra.NoArgs,
+		Use: "ls", Short: "List API tokens and trusted CI jobs and users (secrets are not shown)", Example: "  gitswarm user ls", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := a.Client()
 			if err != nil {
@@ -165,7 +166,7 @@ func tokenListCommand(a *cli.App) *cobra.Command {
 func tokenRemoveCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(&cobra.Command{
 		Use: "rm NAME…", Short: "Revoke API tokens or trust rules by ID or name", Args: cobra.MinimumNArgs(1),
-		Example: "  gitswarm token rm pipeline\n  gitswarm token rm github:org/stacks\n  gitswarm token rm email:ana@example.org",
+		Example: "  gitswarm user rm pipeline\n  gitswarm user rm github:org/stacks\n  gitswarm user rm email:ana@example.org",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cli.ForEach(a, args, func(client *cli.Client, name string) (done control.Done, err error) {
 				return done, client.Call(cmd.Context(), http.MethodDelete, "/v1/tokens/"+url.PathEscape(name), nil, nil, "", &done)

@@ -19,7 +19,7 @@ func trustUsersCommand(a *cli.App, kind, value, subject, example string) *cobra.
 			"Users authenticate with the OpenID Connect provider set by `gitswarm cluster set --oidc-issuer`.\n\n" +
 			"If several rules match a user, only one applies. A rule for all sources takes precedence over a rule for\n" +
 			"one source. Among the remaining rules, the one with the highest role applies. To revoke access, run\n" +
-			"`gitswarm token rm`.",
+			"`gitswarm user rm`.",
 		Example: example,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := map[string]string{"kind": kind, "value": args[0], "role": role}

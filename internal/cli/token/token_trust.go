@@ -14,24 +14,24 @@ import (
 func tokenTrustCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "trust", Short: "Grant access through OIDC: keyless CI jobs and single sign-on (SSO) to the web UI",
-		Example: "  gitswarm token trust email ana@example.org --role admin\n  gitswarm token trust domain example.org --role viewer\n  gitswarm token trust github --repo org/stacks\n  gitswarm token trust gitlab --project group/stacks --issuer https://gitlab.example.com",
+		Example: "  gitswarm user trust email ana@example.org --role admin\n  gitswarm user trust domain example.org --role viewer\n  gitswarm user trust github --repo org/stacks\n  gitswarm user trust gitlab --project group/stacks --issuer https://gitlab.example.com",
 	}
 	cmd.AddCommand(trustCommand(a, ciProvider{
 		kind: swarm.GitHub, name: "GitHub", flag: "repo", issuer: "OIDC issuer URL, for GitHub Enterprise Server: https://HOST/_services/token",
-		example: "  gitswarm token trust github --repo org/stacks\n  gitswarm token trust github --repo org/stacks --role operator --ref refs/heads/main",
+		example: "  gitswarm user trust github --repo org/stacks\n  gitswarm user trust github --repo org/stacks --role operator --ref refs/heads/main",
 		snippet: "permissions:\n  contents: read\n  id-token: write\nenv:",
 	}), trustCommand(a, ciProvider{
 		kind: swarm.GitLab, name: "GitLab", flag: "project", issuer: "OIDC issuer URL, for self-managed GitLab: https://gitlab.example.com",
-		example: "  gitswarm token trust gitlab --project group/stacks --env staging",
+		example: "  gitswarm user trust gitlab --project group/stacks --env staging",
 		snippet: "id_tokens:\n  GITSWARM_TOKEN:\n    aud: AUDIENCE\nvariables:",
 	}), trustCommand(a, ciProvider{
 		kind: swarm.Forgejo, name: "Forgejo", flag: "repo", issuer: "https://HOST/api/actions",
-		example: "  gitswarm token trust forgejo --repo org/stacks --issuer https://codeberg.org/api/actions",
+		example: "  gitswarm user trust forgejo --repo org/stacks --issuer https://codeberg.org/api/actions",
 		snippet: "enable-openid-connect: true\nenv:",
 	}),
-		trustUsersCommand(a, "email", "ADDRESS", "the user with an email address", "  gitswarm token trust email ana@example.org --role operator"),
-		trustUsersCommand(a, "domain", "DOMAIN", "all users in an email domain", "  gitswarm token trust domain example.org --role viewer"),
-		trustUsersCommand(a, "group", "NAME", "the members of a group", "  gitswarm token trust group ops --role operator\n  gitswarm token trust group shop --role viewer --source src-5c1d2e3f"))
+		trustUsersCommand(a, "email", "ADDRESS", "the user with an email address", "  gitswarm user trust email ana@example.org --role operator"),
+		trustUsersCommand(a, "domain", "DOMAIN", "all users in an email domain", "  gitswarm user trust domain example.org --role viewer"),
+		trustUsersCommand(a, "group", "NAME", "the members of a group", "  gitswarm user trust group ops --role operator\n  gitswarm user trust group shop --role viewer --source src-5c1d2e3f"))
 	return cmd
 }
 
@@ -48,7 +48,7 @@ func trustCommand(a *cli.App, forge ciProvider) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: string(forge.kind) + " --" + forge.flag + " NAME", Short: "Trust the CI jobs of a repository on " + forge.name, Args: cobra.NoArgs,
 		Long: "Allow the CI jobs of a repository on " + forge.name + " to use the API without a stored secret. Jobs authenticate\nwith the short-lived OpenID Connect (OIDC) ID tokens that " + forge.name + " issues.\n\n" +
-			"The command prints the settings to add to the pipeline. To revoke access, run `gitswarm token rm`.",
+			"The command prints the settings to add to the pipeline. To revoke access, run `gitswarm user rm`.",
 		Example: forge.example,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := a.Client()

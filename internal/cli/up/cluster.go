@@ -120,7 +120,7 @@ func (h *host) ensureCluster(ctx context.Context) (created bool, err error) {
 	}
 	var version control.Version
 	if err = h.client.Get(ctx, "/v1/version", nil, &version); err == nil && version.Level < swarm.ComposeLevel {
-		err = errors.New("the daemon runs an older version, which cannot mount the working tree → gitswarm upgrade")
+		err = errors.New("the daemon runs an older version, which cannot mount the working tree → gitswarm cluster upgrade")
 	}
 	return false, err
 }

@@ -42,7 +42,7 @@ func (s *snapshot) differencesInGit() (lines []string) {
 	}
 	names := slices.Sorted(maps.Keys(s.used))
 	if names = slices.DeleteFunc(names, func(name string) bool { return name == "PWD" }); len(names) > 0 {
-		lines = append(lines, fmt.Sprintf("variables of the shell and of --env-file are not set: %s → `gitswarm env set %s NAME=VALUE`", strings.Join(names, ", "), s.Name))
+		lines = append(lines, fmt.Sprintf("variables of the shell and of --env-file are not set: %s → `gitswarm var set %s NAME=VALUE`", strings.Join(names, ", "), s.Name))
 	}
 	if _, used := s.used["PWD"]; used {
 		lines = append(lines, "${PWD} is set only at the start of a mounted path or an env file, where it means the project's directory")

@@ -34,7 +34,7 @@ func backupsCommand(a *cli.App) *cobra.Command {
 		Use: "ls [STACK/VOLUME]", Short: "List volume backups and where they are stored", Args: cobra.MaximumNArgs(1),
 		Long: "List volume backups and where they are stored, oldest first. Backups are configured per service,\n" +
 			"with `x-gitswarm: {backup: …}` in the Compose file.",
-		Example: "  gitswarm volume backups\n  gitswarm volume backups shop/data",
+		Example: "  gitswarm backup ls\n  gitswarm backup ls shop/data",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := a.Client()
 			if err != nil {
@@ -54,7 +54,7 @@ func removeBackupCommand(a *cli.App) *cobra.Command {
 		Use: "rm STACK/VOLUME BACKUP", Short: "Delete a volume backup", Args: cobra.ExactArgs(2),
 		Long: "Delete a volume backup. As long as a service has backups configured, gitswarm also deletes backups\n" +
 			"automatically when they fall outside the service's `keep:` retention policy.",
-		Example: "  gitswarm volume backups rm shop/data 20261221-031500",
+		Example: "  gitswarm backup rm shop/data 20261221-031500",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cli.PostAndShow(a, cmd, "/v1/volumes/backups/remove", map[string]string{"volume": args[0], "backup": args[1]})
 		},
@@ -131,7 +131,7 @@ func backupCommand(a *cli.App) *cobra.Command {
 			"If replicas have their own copies, gitswarm backs up one after the other while the command runs.\n\n" +
 			"If a dump is already running, gitswarm waits for it to finish before it starts the new backup. Once the\n" +
 			"new backup has started, it continues even if you interrupt the command. To stop it, use --cancel.",
-		Example: "  gitswarm volume backup shop/data\n  gitswarm volume backup shop/data --cancel",
+		Example: "  gitswarm backup create shop/data\n  gitswarm backup create shop/data --cancel",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cancel {
 				return cli.PostAndShow(a, cmd, "/v1/volumes/backups/cancel", map[string]string{"volume": args[0]})
@@ -152,7 +152,7 @@ func backUp(ctx context.Context, a *cli.App, volume string) error {
 	earlier, _ := listBackups(ctx, client, volume) // only for the notice; the request below reports errors
 	for _, b := range earlier {
 		if b.Ended == nil {
-			fmt.Fprintf(a.Stderr, "waiting for backup %s, which is in progress; to stop it, run `gitswarm volume backup %s --cancel`\n", b.ID, volume)
+			fmt.Fprintf(a.Stderr, "waiting for backup %s, which is in progress; to stop it, run `gitswarm backup create %s --cancel`\n", b.ID, volume)
 		}
 	}
 	var backup status.Backup

@@ -25,8 +25,8 @@ func downloadCommand(a *cli.App) *cobra.Command {
 		Long: "Download a volume backup, by default the latest successful one. The result is the output of the dump\n" +
 			"command, or a zstd-compressed tar archive with the volume's files in the directory _data. It is not\n" +
 			"encrypted. The command fails if the backup is corrupt, and then creates no file.",
-		Example: "  gitswarm volume backups download shop/data -o shop.sql\n" +
-			"  gitswarm volume backups download blog/uploads 20261221-031500 -o - | tar --zstd -t",
+		Example: "  gitswarm backup download shop/data -o shop.sql\n" +
+			"  gitswarm backup download blog/uploads 20261221-031500 -o - | tar --zstd -t",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if output == "-" && cli.IsTerminal(a.Stdout) {
 				return errors.New("standard output is a terminal; redirect it, or pass -o FILE")

@@ -17,7 +17,7 @@ func releaseCommand(a *cli.App) *cobra.Command {
 	cmd := actionCommand(a, "abandon", "release", "Let a service start on another node without its volume's data",
 		"A replica can run only on the node that holds its volume. If that node is lost, abandon the volume to\n"+
 			"let the replica start on another node with an EMPTY volume. This is the last resort, because\n"+
-			"`gitswarm volume failover` and `gitswarm volume restore` bring data back.\nOn a terminal, the command prompts for confirmation.\n\n"+
+			"`gitswarm volume failover` and `gitswarm backup restore` bring data back.\nOn a terminal, the command prompts for confirmation.\n\n"+
 			"If the original node is still in the cluster, it keeps the old data for one day, and\n"+
 			"`gitswarm volume undo` brings it back. If the volume was moved to the lost node and the copy from before the\n"+
 			"move still exists, the replica starts with that copy instead.")
@@ -51,7 +51,7 @@ func confirmRelease(ctx context.Context, a *cli.App, name, node string) error {
 	if standby := volume.Standby; standby != nil && standby.Taken != nil {
 		fmt.Fprintf(a.Stderr, "  to use the standby copy from %s instead: gitswarm volume failover %s\n", cli.Ago(now, *standby.Taken), name)
 	}
-	fmt.Fprintf(a.Stderr, "  to look for a backup instead: gitswarm volume backups %s\n", name)
+	fmt.Fprintf(a.Stderr, "  to look for a backup instead: gitswarm backup ls %s\n", name)
 	if !a.Confirm("Give up the data on " + nodeName(volume) + "?") {
 		return errors.New("nothing was abandoned")
 	}

@@ -25,7 +25,7 @@ func undoCommand(a *cli.App) *cobra.Command {
 	var request asideRequest
 	cmd := &cobra.Command{
 		Use: "undo STACK/VOLUME [ID]", Short: "Bring back a deleted volume, or the data from before a restore", Args: cobra.RangeArgs(1, 2),
-		Long: "Bring back data that was set aside within the last day: a volume that was deleted, pruned, released or has\n" +
+		Long: "Bring back data that was set aside within the last day: a volume that was deleted, pruned, abandoned or has\n" +
 			"expired, or the data that a restore or failover replaced. `gitswarm volume ls` lists such data. Without an\n" +
 			"ID, the command takes the data that was set aside last.\n\n" +
 			"If the volume has data now, its services stop briefly and that data is set aside in turn, so another undo\n" +

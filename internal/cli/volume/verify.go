@@ -26,7 +26,7 @@ func verifyCommand(a *cli.App) *cobra.Command {
 			"into a scratch copy, starts the service on it without network access, and runs the health check and the\n" +
 			"query or command of `verify:`. It then records the result and deletes the copy.\n\n" +
 			"The service and its volume are not touched. The drill continues even if you interrupt the command.",
-		Example: "  gitswarm volume backups verify shop/data\n  gitswarm volume backups verify shop/data 20261221-031500",
+		Example: "  gitswarm backup verify shop/data\n  gitswarm backup verify shop/data 20261221-031500",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := a.Client()
 			if err != nil {
@@ -66,7 +66,7 @@ func awaitDrill(ctx context.Context, client *cli.Client, drill status.Restore) (
 		}
 		var restores []status.Restore
 		if err := client.Get(ctx, "/v1/volumes/restores", url.Values{"drills": {"true"}}, &restores); err != nil {
-			return drill, fmt.Errorf("wait for the drill, whose result will appear in `gitswarm volume backups %s`: %w", drill.Volume, err)
+			return drill, fmt.Errorf("wait for the drill, whose result will appear in `gitswarm backup ls %s`: %w", drill.Volume, err)
 		}
 		at := slices.IndexFunc(restores, func(r status.Restore) bool { return r.Volume == drill.Volume && r.ID == drill.ID })
 		if at < 0 { // the record is deleted after the scratch copy

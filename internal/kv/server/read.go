@@ -47,7 +47,7 @@ func (s *Server) readNow(c *call) (kv.Response, error) {
 	case kv.Get, kv.List, kv.ListKeys, kv.ListSessions, kv.Txn:
 		return c.view.Keyspace(c.stack).Read(c.Request), nil
 	}
-	return kv.Response{}, kv.Errorf(kv.Invalid, "the managers do not support this request: finish the upgrade with `gitswarm upgrade`")
+	return kv.Response{}, kv.Errorf(kv.Invalid, "the managers do not support this request: finish the upgrade with `gitswarm cluster upgrade`")
 }
 
 // block waits until the result's index is no longer the given one, or the request's wait time is over.

@@ -166,7 +166,7 @@ func writeError(err error) error {
 	case errors.Is(err, store.ErrNotLeader), errors.Is(err, store.ErrStale):
 		return errNotLeader
 	case errors.Is(err, store.ErrLevel):
-		return kv.Errorf(kv.Unavailable, "the key-value store needs a newer version on all managers: run `gitswarm upgrade`")
+		return kv.Errorf(kv.Unavailable, "the key-value store needs a newer version on all managers: run `gitswarm cluster upgrade`")
 	}
 	return errUncertain
 }

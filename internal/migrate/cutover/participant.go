@@ -156,7 +156,7 @@ func (p *participant) handle(ctx context.Context, state claimState) error {
 	case reqReturn:
 		return p.swapVolumes(ctx)
 	}
-	return fmt.Errorf("this version does not support the volume request %q; run `gitswarm upgrade`", state.Ask)
+	return fmt.Errorf("this version does not support the volume request %q; run `gitswarm cluster upgrade`", state.Ask)
 }
 
 // join makes the initial copy of the volumes while the stack is running in Docker and stopped in

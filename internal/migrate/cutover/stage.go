@@ -99,7 +99,7 @@ func (m *migration) stage(ctx context.Context) error {
 			case swarm.TaskPrepared.String():
 				ready++
 			case swarm.TaskStarting.String(), swarm.TaskHealthy.String():
-				return fmt.Errorf("%s started before its data was copied, because the daemon on this node is older than the CLI; run `gitswarm upgrade`", task.ID)
+				return fmt.Errorf("%s started before its data was copied, because the daemon on this node is older than the CLI; run `gitswarm cluster upgrade`", task.ID)
 			}
 		}
 		if ready >= count {

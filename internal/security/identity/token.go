@@ -28,7 +28,7 @@ type Token struct {
 }
 
 // ErrToken is of a text that is no join token.
-var ErrToken = errors.New("invalid join token: copy the entire token printed by `gitswarm token worker`")
+var ErrToken = errors.New("invalid join token: copy the entire token printed by `gitswarm node join-token worker`")
 
 // ErrOtherAuthority is of a cluster whose certificate the token does not name.
 var ErrOtherAuthority = errors.New("the token does not match the manager's certificate authority: either the CA was rotated (get a new token from a manager) or the manager belongs to another cluster")

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrLocked means that the keyring file is wrapped in a key that was not given.
-var ErrLocked = errors.New("the keyring is locked: run `gitswarm unlock`")
+var ErrLocked = errors.New("the keyring is locked: run `gitswarm cluster unlock`")
 
 // ErrUnlockKey means that the keyring file does not open with the key that was
 // given. A manager that was away while the key was changed needs the one that

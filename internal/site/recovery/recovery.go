@@ -211,17 +211,17 @@ func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 	case unlisted >= 0:
 		return LostVolume{
 			State: Waiting, Detail: "target " + v.Backups[unlisted].Offsite.Target + " may have a newer backup and has not been listed yet",
-			Remedy: "to use the newest known backup: gitswarm volume restore " + name,
+			Remedy: "to use the newest known backup: gitswarm backup restore " + name,
 		}, true
 	case backup.ID == "":
 		return LostVolume{
 			State: Waiting, Detail: "it has no off-site backup",
-			Remedy: "start " + in.hostname(v.Records[0].Node) + ", or give its data up, usually for an EMPTY volume: gitswarm volume release " + v.selector(),
+			Remedy: "start " + in.hostname(v.Records[0].Node) + ", or give its data up, usually for an EMPTY volume: gitswarm volume abandon " + v.selector(),
 		}, true
 	case !v.Mounted:
 		return v.using(backup.ID, LostVolume{
 			State: Waiting, Detail: "no deployed service mounts it",
-			Remedy: "it is restored when its stack arrives from git; if that was removed since: gitswarm volume release " + v.selector(),
+			Remedy: "it is restored when its stack arrives from git; if that was removed since: gitswarm volume abandon " + v.selector(),
 		}), true
 	}
 	return LostVolume{}, false
@@ -231,7 +231,7 @@ func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 // falls back to an older backup, because an outage of the target would silently cost more data. A
 // backup that is missing or corrupt is no longer Good, so it is not tried again.
 func (in Input) attempt(v Facts, failed []swarm.Restore) (progress LostVolume, due bool) {
-	again := "gitswarm volume restore " + v.shown() + " (for an older backup, see gitswarm volume backups)"
+	again := "gitswarm backup restore " + v.shown() + " (for an older backup, see gitswarm backup ls)"
 	var last swarm.Restore
 	failures, refusal := 0, v.Refusals[v.slots]
 	for _, last = range failed {
@@ -253,7 +253,7 @@ func (in Input) attempt(v Facts, failed []swarm.Restore) (progress LostVolume, d
 	case failures > 0 && in.Now.Sub(last.Since) < restoreBackoff:
 		return LostVolume{State: Pending, Detail: fmt.Sprintf("attempt %d of %d failed: %s", failures, maxFailures, last.Problem)}, false
 	case refusal.NoNode && slices.ContainsFunc(in.Nodes, func(n swarm.Node) bool { return n.State == swarm.NodeReady }):
-		return LostVolume{State: Waiting, Detail: refusal.Text, Remedy: "it is restored as soon as a suitable node joins: gitswarm token worker"}, true
+		return LostVolume{State: Waiting, Detail: refusal.Text, Remedy: "it is restored as soon as a suitable node joins: gitswarm node join-token worker"}, true
 	case refusal.Text != "" && in.Now.Sub(refusal.Since) > refusalGrace:
 		return LostVolume{State: Failed, Detail: refusal.Text, Remedy: again}, true
 	}

@@ -14,7 +14,7 @@ func TestCommandIsKeptOrLeftOutAsAWhole(t *testing.T) {
 		{"grant it with ", "`gitswarm policy grant shop/web host-path /srv/shop`", " (or in the file)"},
 		{"a stray ` and ", "`" + quoted + "`", " or `gitswarm status`"},
 		{"don't wait, run ", "`rm -r /srv/shop/cache`", ", then retry"},
-		{"größer → ", "gitswarm volume release shop/data-old", "\nnext line"},
+		{"größer → ", "gitswarm volume abandon shop/data-old", "\nnext line"},
 		{"(full output: ", "gitswarm ps --all shop/web)", ""},
 	} {
 		text := c.before + c.command + c.after

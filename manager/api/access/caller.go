@@ -71,7 +71,7 @@ func (c Caller) Authorize(operation string, terms Requirements) error {
 	switch {
 	case have < 0 || need < 0 || have < need:
 		return failure.New(http.StatusForbidden, fmt.Sprintf("%s requires role %s; %s has role %s", operation, terms.Role, cmp.Or(c.Name, "the caller"), cmp.Or(c.Role, "none")),
-			"ask an admin for a token with that role: gitswarm token user NAME --role "+string(terms.Role))
+			"ask an admin for a token with that role: gitswarm user add NAME --role "+string(terms.Role))
 	case c.Source != "" && !terms.Bound:
 		return failure.New(http.StatusForbidden, fmt.Sprintf("token %s is restricted to %s; %s requires a cluster-wide token", c.Name, c.Restriction(), operation),
 			"use a token created without --source or --env")

@@ -23,7 +23,7 @@ func tokenEncoding() *base32.Encoding {
 }
 
 // ErrToken is returned for a malformed user token.
-var ErrToken = errors.New("malformed user token: copy the whole token as printed by `gitswarm token user`")
+var ErrToken = errors.New("malformed user token: copy the whole token as printed by `gitswarm user add`")
 
 // ParseToken returns the ID of a user token and the SHA-256 hash of its secret. The error never
 // includes the input.

@@ -42,12 +42,12 @@ func tokenFor(tokens []swarm.UserToken, c claims) (swarm.UserToken, error) {
 		switch {
 		case !strings.EqualFold(repository, jobs.Repository): // repository names are case-insensitive on all forges
 			if rejection == nil {
-				rejection = reject(errRepository, repository, "an admin must trust it; see `gitswarm token trust --help`")
+				rejection = reject(errRepository, repository, "an admin must trust it; see `gitswarm user trust --help`")
 			}
 		case jobs.RepositoryID != "" && jobs.RepositoryID != id:
-			rejection = reject(errRepositoryID, repository, "if this is expected, an admin must run `gitswarm token rm "+token.ID+"` and then `gitswarm token trust`")
+			rejection = reject(errRepositoryID, repository, "if this is expected, an admin must run `gitswarm user rm "+token.ID+"` and then `gitswarm user trust`")
 		case jobs.Ref != "" && jobs.Ref != ref:
-			rejection = reject(errRef, ref, "an admin can trust other refs; see `gitswarm token trust --help`")
+			rejection = reject(errRef, ref, "an admin can trust other refs; see `gitswarm user trust --help`")
 		case found.ID == "" || found.Jobs.Ref == "" && jobs.Ref != "":
 			jobs.RepositoryID = id
 			found = token

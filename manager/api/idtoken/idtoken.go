@@ -39,7 +39,7 @@ func (c *Checker) Find(ctx context.Context, tokens []swarm.UserToken, audience, 
 	issuer := unverifiedIssuer(text)
 	tokens = slices.DeleteFunc(slices.Clone(tokens), func(t swarm.UserToken) bool { return t.Jobs == nil || t.Jobs.Issuer != issuer })
 	if len(tokens) == 0 {
-		return swarm.UserToken{}, reject(errIssuer, issuer, "an admin must trust the repository; see `gitswarm token trust --help`")
+		return swarm.UserToken{}, reject(errIssuer, issuer, "an admin must trust the repository; see `gitswarm user trust --help`")
 	}
 	verified, err := c.forge(issuer).verify(ctx, text)
 	if err != nil {

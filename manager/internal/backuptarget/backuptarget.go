@@ -37,7 +37,7 @@ var _ Secrets = (*blobs.Blobs)(nil)
 func (t Targets) get(name string) (swarm.BackupTarget, error) {
 	target, ok := t.Store.View().ConfiguredBackupTarget(name)
 	if !ok {
-		return target, failure.NotFound("backup target "+name+" does not exist", "see `gitswarm backup-target ls`")
+		return target, failure.NotFound("backup target "+name+" does not exist", "see `gitswarm backup target ls`")
 	}
 	return target, nil
 }

@@ -28,7 +28,7 @@ var isValidName = lazyregexp.New(`^[a-z0-9][a-z0-9_.-]{0,62}$`).MatchString
 // imports the backups that are on the target.
 func (t Targets) Set(ctx context.Context, change control.BackupTargetChange, by string) (result control.BackupTargetResult, err error) {
 	if !t.Store.Speaks(swarm.RecoveryLevel) {
-		return result, failure.Conflict("some managers do not support backup targets", "run `gitswarm upgrade`")
+		return result, failure.Conflict("some managers do not support backup targets", "run `gitswarm cluster upgrade`")
 	}
 	old, config, err := t.current(ctx, change)
 	if err != nil {
@@ -81,7 +81,7 @@ func (t Targets) current(ctx context.Context, change control.BackupTargetChange)
 		config, err = t.config(ctx, target)
 		return target, config, err
 	case err == nil:
-		return target, config, failure.Conflict("backup target "+change.Name+" already exists", "change it with `gitswarm backup-target set`")
+		return target, config, failure.Conflict("backup target "+change.Name+" already exists", "change it with `gitswarm backup target set`")
 	}
 	target = swarm.BackupTarget{Name: change.Name, Created: t.Store.Now()}
 	if target.Location, err = offsite.ParseURL(change.URL); err != nil {
@@ -215,7 +215,7 @@ func (t Targets) Remove(ctx context.Context, name string, force bool, by string)
 	view := t.Store.View()
 	if cluster, _ := view.Cluster(); cluster.SupersededBy != "" && len(view.BackupTargets()) == 1 {
 		return failure.Conflict("this cluster was superseded, and needs a backup target to become production again",
-			"add another target with `gitswarm backup-target add --take-over` first")
+			"add another target with `gitswarm backup target add --take-over` first")
 	}
 	for _, backup := range view.Backups() {
 		if backup.Offsite.Target == name && backup.Ended.IsZero() {
@@ -224,7 +224,7 @@ func (t Targets) Remove(ctx context.Context, name string, force bool, by string)
 	}
 	if usage := usageOf(view, target); !force && (usage.Backups > 0 || !usage.State.Taken.IsZero()) {
 		return failure.Conflict("removing backup target "+name+" deletes the cluster's copy of the key to its backups",
-			"save the output of `gitswarm backup-target key "+name+"`, then pass --force")
+			"save the output of `gitswarm backup target key "+name+"`, then pass --force")
 	}
 	_, err = t.Store.Propose(ctx, store.Command{By: by, DropBackupTarget: &name})
 	return err

@@ -64,7 +64,7 @@ func eligibleNodes(state State, build swarm.Build, platform string) (nodes []swa
 		case !node.Takes():
 			reason = fmt.Sprintf("no node can build: %s is %s and %s", d.Hostname, node.State, node.Availability)
 		case !d.Builder.Ready:
-			reason = fmt.Sprintf("no node can build: %s: %s", d.Hostname, cmp.Or(d.Builder.Reason, "it runs an older version; run `gitswarm upgrade`"))
+			reason = fmt.Sprintf("no node can build: %s: %s", d.Hostname, cmp.Or(d.Builder.Reason, "it runs an older version; run `gitswarm cluster upgrade`"))
 		default:
 			nodes = append(nodes, node)
 		}

@@ -28,7 +28,7 @@ const (
 func (c *Controller) UploadNode(repository string) (swarm.NodeID, error) {
 	nodes := candidates(c.Store.View(), swarm.ClusterImage{Repository: repository}, nil)
 	if len(nodes) == 0 || !c.Store.Speaks(swarm.BuildLevel) {
-		return "", errors.New("no node can store images: see `gitswarm node ls`, and run `gitswarm upgrade` if some run an older build")
+		return "", errors.New("no node can store images: see `gitswarm node ls`, and run `gitswarm cluster upgrade` if some run an older build")
 	}
 	return nodes[0], nil
 }

@@ -158,7 +158,7 @@ func (p *part) notices() (notices []Notice) {
 		add(Unreachable, "lines may be missing: the logs on %s could not be read: %s", name, p.err)
 	case p.outdated() && (p.query.Grep != "" || !p.query.Since.IsZero() || !p.query.Until.IsZero()):
 		add(Outdated, "lines may be missing: %s runs an older version, which cannot search and keeps no logs of removed containers; "+
-			"run `gitswarm upgrade`", name)
+			"run `gitswarm cluster upgrade`", name)
 	}
 	return notices
 }

@@ -78,7 +78,7 @@ func checkSource(view *store.View, g Group) error {
 		}
 	}
 	if node, _ := view.Node(g.Node); node.Description.Level < swarm.RecoveryLevel {
-		return fmt.Errorf("%s runs an older build; run `gitswarm upgrade`", hostname(view, g.Node))
+		return fmt.Errorf("%s runs an older build; run `gitswarm cluster upgrade`", hostname(view, g.Node))
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (c *Controller) chooseNew(ctx context.Context, view *store.View, g Group, m
 		reasons = append(reasons, reason)
 	}
 	if len(reasons) == 0 {
-		return "", errors.New("the cluster has no other node; add one with `gitswarm machine add`")
+		return "", errors.New("the cluster has no other node; add one with `gitswarm node add`")
 	}
 	return "", errors.New("no other node can hold the copy: " + status.FirstFew(reasons) + adviceOnDuplicates(view, g))
 }
@@ -174,7 +174,7 @@ func cannotHold(view *store.View, g Group, node swarm.Node) string {
 	case node.State != swarm.NodeReady:
 		return name + " is " + string(node.State)
 	case node.Description.Level < swarm.RecoveryLevel:
-		return name + " runs an older build (run `gitswarm upgrade`)"
+		return name + " runs an older build (run `gitswarm cluster upgrade`)"
 	}
 	for _, id := range g.IDs() {
 		kept, _ := placement.VolumesNamed(view, id)

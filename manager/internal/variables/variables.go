@@ -51,7 +51,7 @@ type Origin uint8
 // The origins of a variable.
 const (
 	FromDotEnv  Origin = iota + 1 // by `gitswarm up`, which removes it when the file no longer has it
-	FromCommand                   // by `gitswarm env`; it overrides the file
+	FromCommand                   // by `gitswarm var`; it overrides the file
 )
 
 // Apply returns the set after a request. Its Summary is empty if nothing changed. Errors never quote
@@ -83,7 +83,7 @@ func (s Set) Apply(request control.VariablesRequest, by string, now time.Time) (
 			return Set{}, errors.New("a variable has an invalid name; use up to 255 letters, digits and underscores")
 		}
 		if _, exists := values[name]; !exists {
-			return Set{}, fmt.Errorf("variable %s is not stored; run `gitswarm env ls` to list the variables", name)
+			return Set{}, fmt.Errorf("variable %s is not stored; run `gitswarm var ls` to list the variables", name)
 		}
 	}
 	for _, name := range request.Expose {

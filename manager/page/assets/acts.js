@@ -20,11 +20,11 @@ export function StackActions({ stack }) {
   if (stack.stopped) return html`<div class="help actions"><${ActionButton} key="start" main command=${command("start")} /></div>`;
   const failed = ["rolled-back", "failed", "paused", "build-failed"].includes(stack.sync);
   const commands = [
-    command("restart"), `${command("redeploy")} --pull`, stack.suspended ? command("resume") : !stack.detached && command("suspend"),
+    command("restart"), `${command("restart")} --pull`, stack.suspended ? command("stack resume") : !stack.detached && command("stack suspend"),
     stack.sync !== "rolled-back" && stack.running && command("rollback"),
   ];
   return html`<div class="help actions">
-    ${failed && html`<${ActionButton} key="retry" main command=${command("retry")} />`}
+    ${failed && html`<${ActionButton} key="retry" main command=${command("stack retry")} />`}
     ${!stack.preview && html`<${ActionButton} key="stop" command=${command("stop")} />`}
     <details class="acts" ref=${menu}>
       <summary>Actions</summary>

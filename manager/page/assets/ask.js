@@ -5,7 +5,7 @@ export class APIError extends Error {
   constructor(status, problem) {
     super(problem.detail || `request failed with status ${status}`);
     this.status = status;
-    this.remedy = problem.remedy ?? (status === 404 && !problem.detail ? "the cluster may be older than this UI; run `gitswarm upgrade`" : undefined);
+    this.remedy = problem.remedy ?? (status === 404 && !problem.detail ? "the cluster may be older than this UI; run `gitswarm cluster upgrade`" : undefined);
   }
 }
 

@@ -1,21 +1,21 @@
 // Maps CLI commands to API requests (actions) and to the pages that show their output (links). Every
-// action in the UI corresponds to a CLI command.
+// action in the UI corresponds to a CLI command. An older daemon suggests commands by their released names.
 const stack = (name, verb, body) => ["POST", `v1/stacks/${encodeURIComponent(name)}/${verb}`, body];
 const node = (name, availability) => ["POST", `v1/nodes/${encodeURIComponent(name)}/availability`, { availability }];
 const pace = "Each service's update_config determines how many replicas are replaced at a time";
 
 const actions = [
   [/^approve (\S+)$/, { name: "Approve", danger: true, send: (plan) => ["POST", "v1/approve", { plan }], confirmText: () => "Containers that the plan replaces or removes will be stopped." }],
-  [/^retry (\S+)$/, { name: "Retry", send: (name) => stack(name, "retry"), confirmText: (name) => `The latest revision of ${name} will be rolled out again. ${pace}.` }],
-  [/^promote ([^\s/]+)(?:\/(\S+))?$/, { name: "Promote", send: (name, service) => stack(name, "promote", service ? { services: [service] } : {}), confirmText: (name) => `The canary will end, and the rollout of ${name} will continue. ${pace}.` }],
+  [/^(?:stack )?retry (\S+)$/, { name: "Retry", send: (name) => stack(name, "retry"), confirmText: (name) => `The latest revision of ${name} will be rolled out again. ${pace}.` }],
+  [/^(?:canary )?promote ([^\s/]+)(?:\/(\S+))?$/, { name: "Promote", send: (name, service) => stack(name, "promote", service ? { services: [service] } : {}), confirmText: (name) => `The canary will end, and the rollout of ${name} will continue. ${pace}.` }],
   [/^rollback (\S+)(?: (\S+))?$/, { name: "Roll back", danger: true, send: (name, to) => stack(name, "rollback", to ? { to } : {}), confirmText: (name, to) => `${name} will be rolled back to ${to ?? "the previous healthy revision"}. ${pace}.` }],
   [/^restart ([^\s/]+)$/, { name: "Restart", send: (name) => stack(name, "restart", {}), confirmText: (name) => `All containers of ${name} will be replaced. ${pace}.` }],
-  [/^redeploy (\S+) --pull$/, { name: "Update images", send: (name) => stack(name, "redeploy", { pull: true }), confirmText: (name) => `${name} will be redeployed with the latest images for its tags. ${pace}.` }],
+  [/^(?:restart|redeploy) (\S+) --pull$/, { name: "Update images", send: (name) => stack(name, "redeploy", { pull: true }), confirmText: (name) => `${name} will be redeployed with the latest images for its tags. ${pace}.` }],
   [/^scale ([^\s/]+)\/([^\s=]+)=(\d+)$/, { name: "Scale", dryRun: true, send: (name, service, count) => stack(name, "scale", { replicas: { [service]: Number(count) } }), confirmText: (name, service, count) => `${name}/${service} will be scaled to ${count} replicas. Any extra replicas will be stopped.` }],
   [/^stop (\S+)$/, { name: "Stop", danger: true, send: (name) => stack(name, "stop", {}), confirmText: (name) => `All containers of ${name} will be stopped, and its sites will be down until you start it. Its volumes are kept.` }],
   [/^start (\S+)$/, { name: "Start", send: (name) => stack(name, "start", {}) }],
-  [/^suspend (\S+)$/, { name: "Suspend", send: (name) => stack(name, "suspend", {}) }],
-  [/^resume (\S+)$/, { name: "Resume", send: (name) => stack(name, "resume") }],
+  [/^stack suspend (\S+)$/, { name: "Suspend", send: (name) => stack(name, "suspend", {}) }],
+  [/^(?:stack )?resume (\S+)$/, { name: "Resume", send: (name) => stack(name, "resume") }],
   [/^node drain (\S+)$/, { name: "Drain", danger: true, send: (name) => node(name, "drained"), confirmText: (name) => `All tasks on ${name} will be moved to other nodes.`, impactPath: (name) => `v1/nodes/${encodeURIComponent(name)}` }],
   [/^node pause (\S+)$/, { name: "Pause", send: (name) => node(name, "paused") }],
   [/^node activate (\S+)$/, { name: "Activate", send: (name) => node(name, "active") }],
@@ -29,10 +29,10 @@ const links = [
   [/^(?:inspect|ps|status) ([^\s/]+)/, (name) => [`stacks/${name}`, "View stack"]],
   [/^node (?:inspect|ps) (\S+)/, (name) => [`machines/${name}`, "View node"]],
   [/^(?:route|cert) /, () => ["routes", "View domains"]],
-  [/^volume (?:[a-z]+ )+([^\s/]+)\/(\S+)/, (name, volume) => [`volumes/${name}/${volume}`, "View volume"]],
-  [/^volume /, () => ["volumes", "View volumes"]],
+  [/^(?:volume|backup) (?:[a-z]+ )+([^\s/]+)\/(\S+)/, (name, volume) => [`volumes/${name}/${volume}`, "View volume"]],
+  [/^(?:volume|backup) /, () => ["volumes", "View volumes"]],
   [/^source /, () => ["sources", "View sources"]],
-  [/^env \w+ ([^\s/]+)/, (name) => [`stacks/${name}/variables`, "View variables"]],
+  [/^(?:var|env) \w+ ([^\s/]+)/, (name) => [`stacks/${name}/variables`, "View variables"]],
   [/^kv ls (\S+)/, (name) => [`stacks/${name}/keys`, "View keys"]],
   [/^preview ls/, () => ["previews", "View previews"]],
 ];

@@ -1,4 +1,4 @@
-// The per-key diff of a rollout, like `gitswarm history --diff`.
+// The per-key diff of a rollout, like `gitswarm stack history --diff`.
 import { html, ErrorMessage } from "./view.js";
 import { shortRevision } from "./time.js";
 import { useQuery } from "./answer.js";

@@ -38,5 +38,5 @@ function available(image) {
   return html`
     ${image.error && html`<${StatusBadge} word="unknown" />${detail(image.error)}`}
     ${newerKinds(image).map((kind) => html`<div><code>${image[kind]}</code> <span class="muted">${kind}</span></div>`)}
-    ${image.movedTo && html`<div>The tag points to a newer image. <${ActionButton} command="gitswarm redeploy ${stackOf(image)} --pull" /></div>`}`;
+    ${image.movedTo && html`<div>The tag points to a newer image. <${ActionButton} command="gitswarm restart ${stackOf(image)} --pull" /></div>`}`;
 }

@@ -32,7 +32,7 @@ export function Keys({ stack }) {
     </div>
     <${OperatorsOnly} what="Reading a value" />
     <${Table} rows=${page?.keys} problem=${problem} keyOf=${({ key }) => key}
-      empty=${prefix || locked ? "No keys match." : html`No keys. To write one, run <code>gitswarm kv put ${stack.name} KEY VALUE</code>.`}
+      empty=${prefix || locked ? "No keys match." : html`No keys. To write one, run <code>gitswarm kv set ${stack.name} KEY VALUE</code>.`}
       columns=${{
         Key: ({ key }) => html`<code>${showKey(key)}</code>`,
         Size: ({ size }) => bytes(size),

@@ -48,7 +48,7 @@ export function Login() {
       ${problem && html`<p class="missing" role="alert">${problem.message}</p>`}
       <button class=${options.provider ? "" : "main"} disabled=${busy}>${busy ? "Logging in…" : "Log in"}</button>
     </form>
-    <p id="hint" class="muted">An admin can create a token with <code>gitswarm token user NAME --role viewer</code>.</p>
+    <p id="hint" class="muted">An admin can create a token with <code>gitswarm user add NAME --role viewer</code>.</p>
   </main>`;
 }
 

@@ -49,7 +49,7 @@ function Connection() {
 
 // Waiting is shown until the first snapshot arrives. Older clusters never send one.
 const Waiting = () => (live.disconnectedAt
-  ? html`<p>No response from the cluster yet. If <code>gitswarm status</code> works, the cluster's version has no web UI. Run <code>gitswarm upgrade</code> to get it.</p>`
+  ? html`<p>No response from the cluster yet. If <code>gitswarm status</code> works, the cluster's version has no web UI. Run <code>gitswarm cluster upgrade</code> to get it.</p>`
   : html`<p class="muted">Loading…</p>`);
 
 function Navigation({ current }) {

@@ -36,7 +36,7 @@ function Canary({ stack, time, service, canaryWeight, canaryUntil }) {
   const left = Date.parse(canaryUntil) - time;
   return html`<div class="line">
     <span>Canary of <strong>${service}</strong> at ${canaryWeight}%<span class="muted"> · ${left > 0 ? `promoted in ${formatDuration(left)}` : "waiting for more requests"}</span></span>
-    <${ActionButton} command="gitswarm promote ${stack}/${service}" />
+    <${ActionButton} command="gitswarm canary promote ${stack}/${service}" />
     <${ActionButton} command="gitswarm rollback ${stack}" />
   </div>`;
 }

@@ -1,4 +1,4 @@
-// The names of stored variables, secrets and configs, like `gitswarm env ls` and `secret ls`. Values
+// The names of stored variables, secrets and configs, like `gitswarm var ls` and `secret ls`. Values
 // can be set, but the API never returns them.
 import { html, ErrorMessage, StatusBadge, useState } from "./view.js";
 import { live } from "./live.js";
@@ -41,7 +41,7 @@ function Variables({ stack }) {
   const [variables, problem] = useResource("v1/variables", { stack });
   return html`
     <${Table} rows=${variables} problem=${problem} keyOf=${(variable) => `${variable.stack} ${variable.name} ${variable.preview}`}
-      empty=${html`No variables. To store a whole file, run <code>gitswarm env import ${stack || "STACK"} .env</code>.`}
+      empty=${html`No variables. To store a whole file, run <code>gitswarm var import ${stack || "STACK"} .env</code>.`}
       columns=${{
         Name, Stack: !stack && ((variable) => html`<a href=${linkTo("stacks", variable.stack)}>${variable.stack}</a>`),
         State: ({ preview, deployed }) => (preview ? "for previews" : deployed ? html`<span class="good">deployed</span>` : html`<${StatusBadge} word="not deployed" />`),
@@ -55,7 +55,7 @@ function Variables({ stack }) {
 
 const removeVariable = ({ stack, name, preview }) => html`<${Operation} name="Remove" subject="${name} of ${stack}" danger
   plan=${() => ({
-    text: `${preview ? `Previews of ${stack}` : stack} will be deployed without ${name}.`, command: `gitswarm env rm ${stack} ${name}${preview ? " --preview" : ""}`,
+    text: `${preview ? `Previews of ${stack}` : stack} will be deployed without ${name}.`, command: `gitswarm var rm ${stack} ${name}${preview ? " --preview" : ""}`,
   })}
   run=${() => changeVariables(stack, { remove: [name], preview }).then(({ text }) => text)} />`;
 

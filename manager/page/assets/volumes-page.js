@@ -46,7 +46,7 @@ function VolumeList() {
     <${SetAside} />
     <section aria-labelledby="state"><h2 id="state">Backups of the cluster's state</h2>
       <${Table} rows=${live.cluster.stateBackups ?? []} keyOf=${(backup) => backup.target}
-        empty=${html`The cluster's state has no off-site backup. An admin can add a bucket with <code>gitswarm backup-target add</code>.`}
+        empty=${html`The cluster's state has no off-site backup. An admin can add a bucket with <code>gitswarm backup target add</code>.`}
         columns=${{ Target: (backup) => backup.target, "Newest backup": (backup) => age(backup.taken), Problem: (backup) => backup.problem }} />
     </section>`;
 }

@@ -71,7 +71,7 @@ func (r *receiver) offer(ctx context.Context) error {
 		return err
 	}
 	if h.Version != protocolVersion || len(h.Stamps) != len(r.volumes) {
-		return errors.New("the other node uses another sync protocol: run `gitswarm upgrade`")
+		return errors.New("the other node uses another sync protocol: run `gitswarm cluster upgrade`")
 	}
 	if err := r.store.finishJournals(ctx, r.volumes, r.progress); err != nil {
 		return err

@@ -192,7 +192,7 @@ func (s *sender) run(ctx context.Context) error {
 		}
 		return s.sendLive(ctx)
 	case s.Mode != swarm.SyncLive && s.Mode != swarm.SyncConsistent:
-		return fmt.Errorf("unknown sync mode %q: run `gitswarm upgrade`", s.Mode)
+		return fmt.Errorf("unknown sync mode %q: run `gitswarm cluster upgrade`", s.Mode)
 	}
 	return s.sendConsistent(ctx)
 }

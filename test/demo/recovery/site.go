@@ -43,7 +43,7 @@ func (s *story) rehearse(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.runbook.run(ctx, dir, spare, "gitswarm restore", "gitswarm status"); err != nil {
+	if err := s.runbook.run(ctx, dir, spare, "gitswarm cluster restore", "gitswarm status"); err != nil {
 		return err
 	}
 	if err := expectRows(ctx, spare, expected); err != nil {
@@ -86,7 +86,7 @@ func (s *story) loseSite(ctx context.Context) error {
 
 	s.site = s.Cluster.Hosts[narrator.Machines-1:]
 	host, began := s.site[0], time.Now()
-	if err := s.runbook.run(ctx, s.dir, host, "gitswarm restore", "gitswarm status"); err != nil {
+	if err := s.runbook.run(ctx, s.dir, host, "gitswarm cluster restore", "gitswarm status"); err != nil {
 		return err
 	}
 	certificate, err := s.awaitWrite(ctx, host, "last")
@@ -97,7 +97,7 @@ func (s *story) loseSite(ctx context.Context) error {
 	if err := errors.Join(s.checkRestored(ctx, expected, certificate), s.checkImages(ctx, images)); err != nil {
 		return err
 	}
-	return s.runbook.run(ctx, s.dir, host, "gitswarm node rm", "gitswarm token manager", "gitswarm backup --offsite")
+	return s.runbook.run(ctx, s.dir, host, "gitswarm node rm", "gitswarm node join-token manager", "gitswarm cluster backup --offsite")
 }
 
 // retireOldSite powers the old nodes on again, saves the row that the restore lost, and removes
@@ -122,7 +122,7 @@ func (s *story) retireOldSite(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w:\n%s", err, status)
 	}
-	if err := s.runbook.run(ctx, s.dir, old, "gitswarm status", "gitswarm volume backup ", "gitswarm volume backups download"); err != nil {
+	if err := s.runbook.run(ctx, s.dir, old, "gitswarm status", "gitswarm backup create ", "gitswarm backup download"); err != nil {
 		return err
 	}
 	if dump, err := os.ReadFile(s.file("shop.sql")); err != nil || !bytes.Contains(dump, []byte(lateRow)) {
@@ -154,7 +154,7 @@ func (s *story) backUp(ctx context.Context) ([]row, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s", err, text)
 	}
-	s.Say("%s$ gitswarm volume backup guests/data", s.site[0].Name)
+	s.Say("%s$ gitswarm backup create guests/data", s.site[0].Name)
 	s.Say("  %s", strings.TrimSpace(text))
 	return slices.DeleteFunc(written, func(r row) bool { return slices.Contains(s.lost, r) }), nil
 }

@@ -145,7 +145,7 @@ func (s *story) formCluster(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.runbook.run(ctx, s.dir, first, "gitswarm backup-target add", "gitswarm backup-target key"); err != nil {
+	if err := s.runbook.run(ctx, s.dir, first, "gitswarm backup target add", "gitswarm backup target key"); err != nil {
 		return err
 	}
 	s.password = rand.Text()

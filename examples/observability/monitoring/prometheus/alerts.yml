@@ -81,7 +81,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A rollout of {{ $labels.stack }} failed"
-          description: "Run `gitswarm history {{ $labels.stack }}` to see the commit and the cause."
+          description: "Run `gitswarm stack history {{ $labels.stack }}` to see the commit and the cause."
 
       - alert: MemoryShort
         expr: gitswarm_task_memory_bytes / gitswarm_task_memory_limit_bytes > 0.9
