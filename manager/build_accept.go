@@ -153,7 +153,7 @@ func (m *Manager) rebaseHead(ctx context.Context, record swarm.StackRecord, rene
 // not displace a newer commit.
 func (m *Manager) redeployUnbuilt(ctx context.Context, record swarm.StackRecord, head swarm.Rendered, by string) error {
 	if record.Head.Revision != head.Revision && record.Applied == nil {
-		return fmt.Errorf("redeploy %s: cannot rebuild %s while the newer commit %s is not deployed; see `gitswarm status %[1]s`",
+		return fmt.Errorf("restart %s: cannot rebuild %s while the newer commit %s is not deployed; see `gitswarm status %[1]s`",
 			record.Name, head.Revision.Short(), record.Head.Revision.Short())
 	}
 	return m.admitUpdate(ctx, by, revisions.Update(record, head, nil))

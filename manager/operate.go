@@ -158,7 +158,7 @@ func (m *Manager) Redeploy(ctx context.Context, name swarm.StackName, services [
 // also resolves image tags again. No services means all of the stack's.
 func (m *Manager) Rebuild(ctx context.Context, name swarm.StackName, services []string, pull bool, by string) error {
 	if !m.store.Speaks(swarm.ComposeLevel) {
-		return fmt.Errorf("redeploy %s: a manager runs an older version that cannot force a rebuild; run `gitswarm cluster upgrade`", name)
+		return fmt.Errorf("restart %s: a manager runs an older version that cannot force a rebuild; run `gitswarm cluster upgrade`", name)
 	}
 	return m.renew(ctx, name, builds.Renewal{Services: services, Pull: pull, NoCache: true}, by)
 }
@@ -167,20 +167,20 @@ func (m *Manager) Rebuild(ctx context.Context, name swarm.StackName, services []
 func (m *Manager) renew(ctx context.Context, name swarm.StackName, renewal builds.Renewal, by string) error {
 	record, stack, err := m.revision(ctx, name, func(r swarm.StackRecord) swarm.Rendered { return r.Accepted })
 	if err != nil {
-		return fmt.Errorf("redeploy %s: %w", name, err)
+		return fmt.Errorf("restart %s: %w", name, err)
 	}
 	if err := known(stack, renewal.Services); err != nil {
-		return fmt.Errorf("redeploy %s: %w", name, err)
+		return fmt.Errorf("restart %s: %w", name, err)
 	}
 	if renewal.NoCache && !slices.ContainsFunc(stack.Services, func(s swarm.Service) bool { return isBuilt(s) && renewal.Selects(s) }) {
-		return fmt.Errorf("redeploy %s: --no-cache has no effect, because no selected service is built; use --pull to pull newer images", name)
+		return fmt.Errorf("restart %s: --no-cache has no effect, because no selected service is built; use --pull to pull newer images", name)
 	}
 	if moved, err := m.rebaseHead(ctx, record, renewal, by); moved || err != nil {
 		return err
 	}
 	head, err := m.resolveAnew(ctx, record, stack, renewal)
 	if err != nil {
-		return fmt.Errorf("redeploy %s: %w", name, err)
+		return fmt.Errorf("restart %s: %w", name, err)
 	}
 	failedBefore := slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == head.Content })
 	switch {
@@ -200,7 +200,7 @@ func (m *Manager) renew(ctx context.Context, name swarm.StackName, renewal build
 }
 
 func imagesFailedBefore(name swarm.StackName) error {
-	return fmt.Errorf("redeploy %s: the newest images have failed before; push fixed ones, or see `gitswarm stack history %[1]s`", name)
+	return fmt.Errorf("restart %s: the newest images have failed before; push fixed ones, or see `gitswarm stack history %[1]s`", name)
 }
 
 // redeployBase gives new images to the revision that runs in place of a commit that failed, and that
@@ -215,7 +215,7 @@ func (m *Manager) redeployBase(ctx context.Context, record swarm.StackRecord, re
 	next, err := m.resolveAnew(ctx, running, stack, renewal)
 	switch {
 	case err != nil:
-		return fmt.Errorf("redeploy %s: %w", record.Name, err)
+		return fmt.Errorf("restart %s: %w", record.Name, err)
 	case next.Unbuilt:
 		return m.redeployUnbuilt(ctx, record, next, by)
 	case next.Content == running.Accepted.Content:

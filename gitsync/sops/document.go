@@ -140,7 +140,7 @@ func (d *Document) Options() Options {
 }
 
 var errUnknownRecipients = errors.New("is an age file, which does not list its recipients; " +
-	"pass --replace, with the --environment and --recipient flags for everyone who should be able to read it")
+	"pass --replace, with the --env and --recipient flags for everyone who should be able to read it")
 
 // CheckEditable returns an error if the document was opened from an age file. New content could only
 // reuse its header and file key, and so be readable by recipients that nobody can list or remove.

@@ -22,7 +22,7 @@ func (a *applier) open(name string, data []byte) ([]byte, error) {
 	plaintext, err := a.Secrets.OpenWith(context.Background(), Environment, name, data)
 	if _, ok := errors.AsType[*gitsync.Unusable](err); ok { // its own advice is to add a key to the file
 		return nil, &compose.Unusable{Text: "cannot be decrypted in a preview, because any pull request could then read it; " +
-			"create a separate file with test values (`gitswarm secret edit preview.env --environment " + Environment + "`), " +
+			"create a separate file with test values (`gitswarm secret edit preview.env --env " + Environment + "`), " +
 			"and use that one in a Compose file listed under previews.overrides"}
 	}
 	return plaintext, err

@@ -182,7 +182,7 @@ func redeploy(record *swarm.StackRecord, again swarm.Rendered) (string, error) {
 		return "", errors.New("redeploy: content is required")
 	}
 	if record.Accepted.Revision != again.Revision {
-		return "", fmt.Errorf("redeploy %s: %s has been accepted since; redeploy that commit instead", again.Revision.Short(), record.Accepted.Revision.Short())
+		return "", fmt.Errorf("restart %s: %s has been accepted since; run the command again for that commit", again.Revision.Short(), record.Accepted.Revision.Short())
 	}
 	record.Accepted = again
 	readAgain(record)

@@ -69,7 +69,7 @@ func initCommand(a *cli.App) *cobra.Command {
 		Example: "  gitswarm init --advertise 10.0.0.1\n" +
 			"  gitswarm init --repo https://example.com/team/stacks.git --git-token-file token\n" +
 			"  gitswarm init --repo git@example.com:team/stacks.git --git-ssh-key deploy_key --known-hosts known_hosts\n" +
-			"  gitswarm init --repo /srv/git/stacks.git --environment production --yes --wait",
+			"  gitswarm init --repo /srv/git/stacks.git --env production --yes --wait",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			request, err := flags.prepare(cmd.Context(), a)

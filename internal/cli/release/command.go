@@ -39,7 +39,7 @@ func Command(a *cli.App) *cobra.Command {
 			"With --wait, the exit code is the rollout's result, as for `gitswarm status --wait`; 0 means that the\n" +
 			"images run.",
 		Example: "  gitswarm release shop/web=registry.example.com/web:1.5 --wait\n" +
-			"  gitswarm release shop/web=registry.example.com/web:1.5 --environment production --pull-request",
+			"  gitswarm release shop/web=registry.example.com/web:1.5 --env production --pull-request",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			targets, err := parseTargets(args)
 			if err != nil {

@@ -43,10 +43,10 @@ func encryptCommand(a *cli.App) *cobra.Command {
 		Long: "Encrypt files in place, in the format of sops, or of age if the name ends in .age. The content never\n" +
 			"leaves this machine.\n\n" +
 			"A file is encrypted for your personal key, which is created if you have none, for each --recipient, and\n" +
-			"for the first of these that applies: the key of --environment, the keys in .sops.yaml, the cluster's key.\n\n" +
+			"for the first of these that applies: the key of --env, the keys in .sops.yaml, the cluster's key.\n\n" +
 			"A file that is already encrypted keeps its recipients and gains each --recipient. With --replace, it is\n" +
 			"encrypted like a new file instead.",
-		Example: "  gitswarm secret encrypt shop/app.env\n  gitswarm secret encrypt shop/prod.env --environment production\n" +
+		Example: "  gitswarm secret encrypt shop/app.env\n  gitswarm secret encrypt shop/prod.env --env production\n" +
 			"  gitswarm secret encrypt shop/app.env --recipient $TEAMMATE_KEY",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var errs []error
@@ -112,7 +112,7 @@ func (f encryptFlags) documentFor(ctx context.Context, a *cli.App, file secretFi
 // environment's file to all others.
 func (f encryptFlags) addRecipients(name string, doc *sops.Document) error {
 	if f.environment != "" || f.binary || f.regex != "" {
-		return fmt.Errorf("%s is already encrypted and keeps its keys and format; omit --environment, --binary and --encrypted-regex, or pass --replace", name)
+		return fmt.Errorf("%s is already encrypted and keeps its keys and format; omit --env, --binary and --encrypted-regex, or pass --replace", name)
 	}
 	if err := doc.AddRecipients(f.recipients); err != nil {
 		return fmt.Errorf("%s %w", name, err)

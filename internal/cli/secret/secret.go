@@ -38,7 +38,7 @@ func secretRecipientCommand(a *cli.App) *cobra.Command {
 			"as well, or you will not be able to edit the files.\n\n" +
 			"The cluster's key can decrypt files from any source (git repository). An environment's key is more\n" +
 			"restricted: it can decrypt only files from the sources of that environment.",
-		Example: "  gitswarm secret recipient\n  gitswarm secret recipient --environment production\n  sops encrypt --age $(gitswarm secret recipient),$MY_KEY secrets.yaml > secrets.enc.yaml\n" +
+		Example: "  gitswarm secret recipient\n  gitswarm secret recipient --env production\n  sops encrypt --age $(gitswarm secret recipient),$MY_KEY secrets.yaml > secrets.enc.yaml\n" +
 			"  age -r $(gitswarm secret recipient) password.txt > password.txt.age",
 		RunE: func(cmd *cobra.Command, _ []string) error { return showRecipients(a, cmd, http.MethodGet, environment) },
 	}
@@ -88,7 +88,7 @@ func showRecipients(a *cli.App, cmd *cobra.Command, method, environment string) 
 		case previews:
 			fmt.Fprintln(a.Stderr, previewsWarning)
 		default: // a rule for all files would give this environment the secrets of the others
-			fmt.Fprintf(a.Stderr, "\nEncrypt this environment's files with `gitswarm secret encrypt FILE --environment %s`.\n", environment)
+			fmt.Fprintf(a.Stderr, "\nEncrypt this environment's files with `gitswarm secret encrypt FILE --env %s`.\n", environment)
 		}
 		for _, old := range keys[1:] {
 			fmt.Fprintf(a.Stderr, "\n%s\n", describeOldKey(old, keys[0].Recipient))

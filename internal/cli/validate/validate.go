@@ -27,7 +27,7 @@ func Command(a *cli.App) *cobra.Command {
 			"searches a git repository, using gitswarm.yaml if it exists. If it skips a file that looks like a stack,\n" +
 			"it lists the file and the reason.\n\n" +
 			"The exit code is 1 if a stack is refused.",
-		Example: "  gitswarm validate .\n  gitswarm validate . --environment staging\n  gitswarm validate . --profile debug\n  gitswarm validate shop/compose.yaml -o json",
+		Example: "  gitswarm validate .\n  gitswarm validate . --env staging\n  gitswarm validate . --profile debug\n  gitswarm validate shop/compose.yaml -o json",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			all := validation{profiles: profiles}

@@ -59,7 +59,7 @@ func (c manager) Rollback(_ context.Context, stack swarm.StackName, to swarm.Rev
 }
 
 func (c manager) Redeploy(_ context.Context, stack swarm.StackName, _ []string, _ bool, by string) error {
-	c.recordOp("redeploy %s by %s", stack, by)
+	c.recordOp("restart %s by %s", stack, by)
 	return nil
 }
 
