@@ -250,7 +250,7 @@ func lifecycleKeys() []Row {
 		honoured("services.*.x-gitswarm.published", "published ports are open to any client that can reach a node").of("true"),
 		honoured("services.*.x-gitswarm.published", "published ports are open only to the services in allow:").of("false"),
 		refused("services.*.x-gitswarm.published", "must be true or false"),
-		honoured("services.*.x-gitswarm.kv", "the containers reach the stack's [key-value store](../guides/key-value-store.md) at `consul:8500`").of("true"),
+		honoured("services.*.x-gitswarm.kv", "the containers reach the stack's [key-value store](../guides/clustered-applications.md#key-value-store) at `consul:8500`").of("true"),
 		honoured("services.*.x-gitswarm.kv", "").of("false"),
 		refused("services.*.x-gitswarm.kv", "must be true or false"),
 		honoured("services.*.x-gitswarm.leader_lock", "a key in the key-value store; the replica that holds its lock is [replaced last](../concepts/rolling-updates.md#replace-the-leader-last)"),

@@ -62,7 +62,7 @@ func topKeys() []Row {
 		honoured("x-gitswarm.http", "default for services that do not set http: their Traefik labels create no routes").of("false"),
 		honoured("x-gitswarm.http", "").of("true"),
 		refused("x-gitswarm.http", "must be true or false; define routes under a service's x-gitswarm"),
-		honoured("x-gitswarm.kv", "default for services that do not set kv: their containers reach the stack's [key-value store](../guides/key-value-store.md) at `consul:8500`").of("true"),
+		honoured("x-gitswarm.kv", "default for services that do not set kv: their containers reach the stack's [key-value store](../guides/clustered-applications.md#key-value-store) at `consul:8500`").of("true"),
 		honoured("x-gitswarm.kv", "").of("false"),
 		refused("x-gitswarm.kv", "must be true or false"),
 		refused("models.**", "models are not supported; run the model as a service"),
@@ -130,7 +130,7 @@ func volumeKeys() []Row {
 		honoured("volumes.*.external.name", ""),
 		honoured("volumes.*.labels.**", ""),
 		honoured("volumes.*.x-gitswarm", "gitswarm extensions for a volume"),
-		honoured("volumes.*.x-gitswarm.was", "the previous name of a volume that was [renamed or handed over](../guides/volumes.md#renaming-a-volume-or-moving-it-to-another-stack): VOLUME, or STACK/VOLUME"),
+		honoured("volumes.*.x-gitswarm.was", "the previous name of a volume that was [renamed or handed over](../guides/stacks.md#move-a-database-to-another-stack): VOLUME, or STACK/VOLUME"),
 	}
 }
 
