@@ -201,7 +201,7 @@ func unquotedCommands(sentence string) (commands [][]string) {
 func continuesCommand(name string, at *cobra.Command, command []string) bool {
 	if !at.Runnable() {
 		at.SuggestionsMinimumDistance = 1
-		return len(name) > 3 && len(at.SuggestionsFor(name)) > 0 // a typo or an old command name
+		return len(name) > 3 && name != "uses" && len(at.SuggestionsFor(name)) > 0 // a typo or an old command name
 	}
 	last := command[len(command)-1]
 	return argument.MatchString(name) || len(last) == len("-o") && takesValue(at, last)
@@ -252,6 +252,9 @@ func parse(args []string, complete bool) error {
 	if err != nil {
 		return err
 	}
+	if isAlias(command, rest) {
+		return errors.New("this is a hidden alias; use the current name")
+	}
 	if !command.Runnable() && len(rest) > 0 && rest[0] != value && rest[0] != "--help" {
 		return fmt.Errorf("%s has no command %s", command.CommandPath(), rest[0])
 	}
@@ -275,6 +278,20 @@ func parse(args []string, complete bool) error {
 		return errors.Join(command.ValidateArgs(given), command.ValidateRequiredFlags())
 	}
 	return nil
+}
+
+// isAlias reports whether a command line works only because an earlier release had it.
+func isAlias(command *cobra.Command, args []string) bool {
+	hasArguments := len(args) > 0 && args[0] != "--help"
+	switch command.CommandPath() {
+	case "gitswarm dial-stdio", "gitswarm machine show": // run over SSH, not by users
+		return false
+	case "gitswarm backup":
+		return hasArguments
+	case "gitswarm promote":
+		return hasArguments && !slices.Contains(args, "--from")
+	}
+	return command.Hidden || command.HasParent() && isAlias(command.Parent(), nil)
 }
 
 // TestCommandsInExamplePipelinesAreValid parses, but does not run, the commands in the example CI

@@ -19,7 +19,7 @@ var update = flag.Bool("update", false, "update the golden files; review the dif
 func commandsByOperation() map[string][]string {
 	return map[string][]string{
 		"status": {"status"}, "get-stack": nil, "list-stacks": nil, "list-services": nil, "wait": {"status --wait"}, "version": {"version"},
-		"list-tasks": {"ps", "node ps"}, "logs": {"logs"}, "stats": {"stats"}, "inspect": {"inspect"}, "history": {"history"}, "diff": {"history --diff"}, "events": {"events"}, "live": {"ui"},
+		"list-tasks": {"ps", "node ps"}, "logs": {"logs"}, "stats": {"stats"}, "inspect": {"inspect"}, "history": {"stack history"}, "diff": {"stack history --diff"}, "events": {"events"}, "live": {"ui"},
 		"list-sources": {"source ls"}, "get-source": {"source inspect"},
 		"stack-resources": nil, "stack-usage": nil, "node-usage": nil,
 		"list-nodes": {"node ls"}, "get-node": {"node inspect"}, "get-peers": nil, "list-volumes": {"volume ls"}, "list-grants": {"policy ls"},
@@ -27,30 +27,30 @@ func commandsByOperation() map[string][]string {
 		"list-networks": {"network ls"}, "get-network": {"network inspect"}, "check-path": {"network check (without a test from inside a replica)"}, "get-cluster": {"cluster inspect"}, "list-registries": {"registry ls"},
 		"list-routes": {"route ls"}, "find-route": {"route check"}, "list-certificates": {"cert ls"}, "get-root": {"cert root"}, "set-certificate": {"cert set"}, "remove-certificate": {"cert rm"}, "replace-certificate": nil, "retry-certificates": {"cert retry"},
 
-		"plan": {"plan"}, "plan-outage": {"plan --without"}, "plan-tree": {"plan DIRECTORY"}, "sync-source": {"source sync"}, "apply": {"apply"}, "up": {"up"}, "down": {"down"}, "get-local": nil,
+		"plan": {"plan"}, "plan-outage": {"plan --without"}, "plan-tree": {"plan DIRECTORY"}, "sync-source": {"source sync"}, "apply": {"stack apply"}, "up": {"up"}, "down": {"down"}, "get-local": nil,
 		"list-previews": {"preview ls"}, "apply-preview": {"preview apply"}, "extend-preview": {"preview extend"}, "remove-preview": {"preview rm"},
 
-		"approve": {"approve"}, "retry": {"retry"}, "rollback": {"rollback"}, "promote": {"promote"}, "expedite": {"expedite"}, "redeploy": {"redeploy"}, "restart": {"restart"}, "scale": {"scale"},
+		"approve": {"approve"}, "retry": {"stack retry"}, "rollback": {"rollback"}, "promote": {"canary promote"}, "expedite": {"stack expedite"}, "redeploy": {"restart --pull"}, "restart": {"restart"}, "scale": {"scale"},
 		"stop": {"stop"}, "start": {"start"}, "port-forward": {"port-forward"}, "copy-files": {"cp"},
-		"suspend": {"suspend"}, "resume": {"resume"}, "rebalance": {"rebalance"}, "exec": {"exec"}, "run": {"run"}, "start-run": nil, "trace-path": {"network check"},
+		"suspend": {"stack suspend"}, "resume": {"stack resume"}, "rebalance": {"stack rebalance"}, "exec": {"exec"}, "run": {"run"}, "start-run": nil, "trace-path": {"network check"},
 		"add-source": {"source add"}, "set-source": {"source set"}, "remove-source": {"source rm"}, "purge-source": {"source rm --purge"}, "get-webhook": {"source webhook"},
-		"list-volume-backups": {"volume backups"}, "back-up-volume": {"volume backup"}, "remove-volume-backup": {"volume backups rm"}, "list-volume-restores": nil, "restore-volume": {"volume restore"},
-		"plan-volume-restore": {"volume restore"}, "cancel-volume-restore": {"volume restore"}, "download-volume-backup": {"volume backups download"},
-		"list-backup-targets": {"backup-target ls"}, "set-backup-target": {"backup-target add", "backup-target set"},
-		"remove-backup-target": {"backup-target rm"}, "get-backup-key": {"backup-target key"},
+		"list-volume-backups": {"backup ls"}, "back-up-volume": {"backup create"}, "remove-volume-backup": {"backup rm"}, "list-volume-restores": nil, "restore-volume": {"backup restore"},
+		"plan-volume-restore": {"backup restore"}, "cancel-volume-restore": {"backup restore"}, "download-volume-backup": {"backup download"},
+		"list-backup-targets": {"backup target ls"}, "set-backup-target": {"backup target add", "backup target set"},
+		"remove-backup-target": {"backup target rm"}, "get-backup-key": {"backup target key"},
 		"sync-volume": {"volume sync"}, "fail-over-volume": {"volume failover"},
 		"list-aside": {"volume ls"}, "undo-volume": {"volume undo"}, "purge-aside": {"volume prune"},
-		"back-up-state": {"backup --offsite"}, "restore-from-bucket": {"restore"}, "list-bucket-states": {"restore --list"}, "get-recovery": {"restore --follow"},
-		"cancel-volume-backup": {"volume backup"}, "verify-volume-backup": {"volume backups verify"},
-		"release-volume": {"volume release"}, "adopt-volume": {"volume adopt"}, "remove-volume": {"volume rm"}, "create-volume": {"volume create"}, "move-volume": {"volume move"}, "stop-move": {"volume move --cancel"}, "create-network": {"network create"}, "remove-network": {"network rm"},
+		"back-up-state": {"cluster backup --offsite"}, "restore-from-bucket": {"cluster restore"}, "list-bucket-states": {"cluster restore --list"}, "get-recovery": {"cluster restore --follow"},
+		"cancel-volume-backup": {"backup create"}, "verify-volume-backup": {"backup verify"},
+		"release-volume": {"volume abandon"}, "adopt-volume": {"volume adopt"}, "remove-volume": {"volume rm"}, "create-volume": {"volume create"}, "move-volume": {"volume move"}, "stop-move": {"volume move --cancel"}, "create-network": {"network create"}, "remove-network": {"network rm"},
 		"set-availability": {"node drain", "node pause", "node activate"}, "set-role": {"node promote", "node demote"}, "label-node": {"node label"}, "remove-node": {"node rm"},
 
-		"join-token": {"token worker", "token manager"}, "list-tokens": {"token ls"}, "add-token": {"token user"}, "trust-jobs": {"token trust github", "token trust gitlab", "token trust forgejo"}, "trust-people": {"token trust email", "token trust domain", "token trust group"}, "remove-token": {"token rm"},
-		"unlock-key": {"unlock-key"}, "rotate-ca": {"ca rotate"}, "rotate-keys": {"cluster rotate-keys"}, "configure": {"cluster set"}, "upgrade": {"upgrade"},
+		"join-token": {"node join-token worker", "node join-token manager"}, "list-tokens": {"user ls"}, "add-token": {"user add"}, "trust-jobs": {"user trust github", "user trust gitlab", "user trust forgejo"}, "trust-people": {"user trust email", "user trust domain", "user trust group"}, "remove-token": {"user rm"},
+		"unlock-key": {"cluster unlock-key"}, "rotate-ca": {"cluster rotate-ca"}, "rotate-keys": {"cluster rotate-keys"}, "configure": {"cluster set"}, "upgrade": {"cluster upgrade"},
 		"set-registry": {"registry login", "registry set"}, "remove-registry": {"registry logout"},
 		"list-secrets": {"secret ls"}, "set-secret": {"secret set"}, "remove-secret": {"secret rm"}, "refresh-secrets": {"secret refresh"}, "list-recipients": {"secret recipient"}, "rotate-recipient": {"secret rotate-key"},
-		"list-variables": {"env ls"}, "change-variables": {"env import", "env set", "env rm", "env expose", "env revert"},
-		"list-keyspaces": nil, "list-keys": {"kv ls"}, "get-key": {"kv get"}, "export-keys": {"kv export"}, "put-keys": {"kv put", "kv import"},
+		"list-variables": {"var ls"}, "change-variables": {"var import", "var set", "var rm", "var expose", "var revert"},
+		"list-keyspaces": nil, "list-keys": {"kv ls"}, "get-key": {"kv get"}, "export-keys": {"kv export"}, "put-keys": {"kv set", "kv import"},
 		"remove-keys": {"kv rm"}, "list-kv-sessions": {"kv session ls"}, "end-kv-session": {"kv session rm"},
 		"backup":     {"backup"},
 		"push-image": {"image push"}, "upload-image-blob": {"image push"}, "remove-image": {"image rm"},
@@ -59,7 +59,7 @@ func commandsByOperation() map[string][]string {
 		"list-images": {"image ls"}, "prune-images": {"image prune"},
 		"list-receivers": {"notify ls"}, "set-receiver": {"notify add"}, "remove-receiver": {"notify rm"}, "test-receiver": {"notify test"},
 
-		"machine": nil, "begin": {"init"}, "join": {"join"}, "leave": {"leave"}, "unlock": {"unlock"}, "restore": {"restore"}, "rehearse": {"restore --rehearsal"},
+		"machine": nil, "begin": {"init"}, "join": {"join"}, "leave": {"leave"}, "unlock": {"cluster unlock"}, "restore": {"cluster restore"}, "rehearse": {"cluster restore --rehearsal"},
 		"authority": nil, "announce": nil, "announce-signed": nil, "document": nil,
 	}
 }
@@ -123,7 +123,7 @@ func quoted(commands []string) string {
 		return ""
 	}
 	slices.Sort(commands)
-	return "`" + strings.Join(commands, "`, `") + "`"
+	return "`" + strings.Join(slices.Compact(commands), "`, `") + "`"
 }
 
 // routeTable renders a Markdown table of the API routes and the minimum role for each.
@@ -139,7 +139,7 @@ func routeTable(operations map[string]string) string {
 		case terms.Socket:
 			role = "local socket only"
 		case terms.Bound:
-			role += ", including source-scoped tokens"
+			role += ", including scoped tokens"
 		}
 		lines = append(lines, fmt.Sprintf("| `%s` | %s | %s |\n", path, method, role))
 	}

@@ -15,6 +15,7 @@ func canaryCommand(a *cli.App) *cobra.Command {
 // promoteCommand is completed by release.ExtendPromote. Without --from, it is an alias of `canary promote`.
 func promoteCommand(a *cli.App) *cobra.Command {
 	cmd := promoteCanaryCommand(a)
+	cmd.Use = "promote --from ENV --to ENV STACK | STACK/SERVICE…"
 	cmd.Short = "Commit the images that run in one environment to another"
 	cmd.Long = "Commit the image digests that are healthy in the environment --from to the files of the environment --to,\n" +
 		"or open a pull request. Like `gitswarm release`, this runs git with your credentials."

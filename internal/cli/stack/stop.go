@@ -24,8 +24,8 @@ func stopCommand(a *cli.App) *cobra.Command {
 		Short: "Stop a stack's containers and keep its data",
 		Long: "Stop all containers of a stack, in reverse depends_on order, until you run `gitswarm start`. The stack\n" +
 			"keeps its volumes, logs, ports, domains and replica counts.\n\n" +
-			"While it is stopped, new commits wait, cron jobs and scheduled backups do not run, its routes respond\n" +
-			"with 503, and its missing replicas raise no alert.",
+			"While it is stopped, new commits wait, cron jobs and scheduled dumps do not run, its routes respond\n" +
+			"with 503, and its missing replicas raise no alert. A scheduled file backup runs once more.",
 		Example:           "  gitswarm stop shop --wait",
 		Args:              wholeStack("0"),
 		ValidArgsFunction: a.CompleteTargets,
