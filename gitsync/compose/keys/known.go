@@ -8,8 +8,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/gitswarm/gitswarm/gitsync/compose/internal/editdistance"
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
+	"github.com/gitswarm/gitswarm/internal/util/editdistance"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 

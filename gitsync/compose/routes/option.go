@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gitswarm/gitswarm/gitsync/compose/internal/editdistance"
 	"github.com/gitswarm/gitswarm/internal/util/boolean"
 	"github.com/gitswarm/gitswarm/internal/util/duration"
+	"github.com/gitswarm/gitswarm/internal/util/editdistance"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
