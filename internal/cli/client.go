@@ -110,7 +110,7 @@ func (c *Client) Send(ctx context.Context, method, path string, query url.Values
 		return answer, nil
 	}
 	defer answer.Body.Close()
-	return nil, refusal(answer)
+	return nil, c.explainSkew(ctx, path, refusal(answer))
 }
 
 // noteStale says once that no leader stands behind an answer.
@@ -131,7 +131,8 @@ func (c *Client) noteStale(answer *http.Response) {
 	fmt.Fprintf(c.app.Stderr, "stale: the cluster has no leader; showing one manager's last known state%s%s\n", when, hint)
 }
 
-func refusal(answer *http.Response) error {
+// refusal decodes an error response. If it is not from an API operation, the result has no Title.
+func refusal(answer *http.Response) *failure.Failure {
 	failed := new(failure.Failure)
 	data, err := io.ReadAll(io.LimitReader(answer.Body, maxLine))
 	if err != nil || json.Unmarshal(data, failed) != nil || failed.Status == 0 {

@@ -37,6 +37,9 @@ func versionCommand(a *cli.App) *cobra.Command {
 					return
 				}
 				fmt.Fprintf(a.Stdout, "daemon  %s api %s\n", VersionLine(daemon), daemon.API)
+				if daemon.Level != 0 && daemon.Level < versions.Client.Level {
+					fmt.Fprintln(a.Stderr, "this client is newer than the daemon, so some commands may not work;", cli.UpgradeRemedy)
+				}
 			})
 		},
 	})
