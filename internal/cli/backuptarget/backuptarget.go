@@ -49,7 +49,7 @@ func (f *targetFlags) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.readOnly, "read-only", false, "only restore from it; never write or delete")
 	cmd.Flags().BoolVar(&f.takeOver, "take-over", false, "write to a location that belongs to another cluster, or to a restored copy of this one; that cluster then stops writing there")
 	cmd.Flags().BoolVar(&f.pulledImages, "pulled-images", false, "also keep the images that come from registries, so that a restore needs no registry")
-	cmd.Flags().StringVar(&f.stateInterval, "state-interval", "", "time between backups of the cluster's state (default 1h)")
+	cmd.Flags().StringVar(&f.stateInterval, "state-interval", "", "`duration` between backups of the cluster's state (default 1h)")
 }
 
 func (f *targetFlags) request(cmd *cobra.Command, name string) (control.BackupTargetRequest, error) {

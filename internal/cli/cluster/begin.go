@@ -34,7 +34,7 @@ func (f *beginFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.BoolVar(&f.autolock, "autolock", false, "require an unlock key each time a manager's daemon starts; the key is printed once")
 	flags.BoolVar(&f.forceNew, "force-new-cluster", false, "recover from permanent quorum loss, using only this manager's state")
-	flags.DurationVar(&f.certExpiry, "cert-expiry", 0, "validity period of node certificates (default: 2160h)")
+	flags.DurationVar(&f.certExpiry, "cert-expiry", 0, "validity period of node certificates (default: 90d)")
 	flags.DurationVar(&f.heartbeat, "heartbeat", 0, "node heartbeat interval; a node that misses three heartbeats is marked down (default: 800ms)")
 	flags.IntVar(&f.taskHistory, "task-history", 0, "number of finished tasks to retain per replica (default: 5)")
 	flags.Uint64Var(&f.snapshotInterval, "snapshot-interval", 0, "number of Raft log entries between snapshots (default: 4096)")

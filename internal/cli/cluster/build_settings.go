@@ -16,7 +16,7 @@ func addBuildFlags(f *pflag.FlagSet) {
 	f.String("build-pids", "", "maximum number of processes and threads in a build; '' for 4096")
 	f.String("build-disk", "", "disk space that a build may use in addition to its cache; '' for 20g")
 	f.String("build-write-rate", "", "bytes per second that a build may write while services commit to the node's disk; '' for 8m")
-	f.String("build-timeout", "", "time limit of a build; '' for 30m")
+	f.String("build-timeout", "", "maximum `duration` of a build; '' for 30m")
 	f.String("build-cache", "", "maximum size of the build cache on each node; '' for 10g")
 	f.String("build-nodes", "", "label that selects the nodes that build images, NAME or NAME=VALUE; '' for all nodes")
 	f.StringSlice("build-allow", nil, "private IPv4 addresses or CIDRs that builds may connect to, such as a package mirror; empty for none")

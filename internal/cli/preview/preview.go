@@ -68,7 +68,7 @@ func applyCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringArrayVar(&request.Stacks, "stack", nil, "stack to deploy; can be repeated (default: the stacks that the ref changes)")
 	cmd.Flags().StringArrayVar(&images, "image", nil, "override a service's image, as SERVICE=IMAGE")
 	cmd.Flags().StringArrayVar(&variables, "var", nil, "set a variable for the Compose files, as NAME=VALUE")
-	cmd.Flags().StringVar(&request.TTL, "ttl", "", "time until the preview expires, such as 3d or 12h (default: the repository's maximum)")
+	cmd.Flags().StringVar(&request.TTL, "ttl", "", "`duration` until the preview expires, such as 3d or 12h (default: the repository's maximum)")
 	sourceFlag(cmd, &request.Source)
 	wait.Add(cmd)
 	return a.ListFlags(cmd)
@@ -182,7 +182,7 @@ func extendCommand(a *cli.App) *cobra.Command {
 			return callAndShow(a, cmd, http.MethodPost, "/v1/previews/"+url.PathEscape(args[0])+"/extend", query, source)
 		},
 	}
-	cmd.Flags().StringVar(&ttl, "ttl", "", "time from now until the preview expires, such as 3d or 12h (default: the repository's maximum)")
+	cmd.Flags().StringVar(&ttl, "ttl", "", "`duration` from now until the preview expires, such as 3d or 12h (default: the repository's maximum)")
 	sourceFlag(cmd, &source)
 	return a.ListFlags(cmd)
 }

@@ -3,6 +3,7 @@ package stack
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
 	"slices"
 	"strconv"
@@ -31,14 +32,15 @@ func logsCommand(a *cli.App) *cobra.Command {
 			"stacks that were removed. You can name several targets. If lines are gone or on a node that is down,\n" +
 			"the command warns on stderr. With -f, it also follows replicas that start later, and reconnects if\n" +
 			"the daemon restarts.\n\n" +
-			"--since and --until take a duration (10m, 1d), a local time (15:04, 2026-01-31, \"2026-01-31 15:04\")\n" +
-			"or an RFC 3339 timestamp. --grep searches on the nodes; start it with (?i) to ignore case.\n\n" +
+			"--since and --until take a duration (10m, 1d) or a time (yesterday, 15:04, \"2026-01-31 15:04\").\n" +
+			"--grep searches on the nodes; start it with (?i) to ignore case.\n\n" +
 			"With --access, the command shows the reverse proxy's HTTP access logs from all nodes instead, for a\n" +
 			"stack or a service. If you name neither, it shows all requests, including those that match no route.\n\n" +
 			"With --build, the command shows the output of the image builds for the stack's newest commit, or for\n" +
 			"--revision. With -f, it follows them until they end.",
 		Example: "  gitswarm logs -f shop/web\n  gitswarm logs shop/web.2 --tail 50\n" +
-			"  gitswarm logs shop --since 10m\n  gitswarm logs shop/web shop/db --since 1d --until 1h --grep 'timeout|refused'\n" +
+			"  gitswarm logs shop --since 10m\n  gitswarm logs shop --since yesterday --until today\n" +
+			"  gitswarm logs shop/web shop/db --since 1d --until 1h --grep 'timeout|refused'\n" +
 			"  gitswarm logs blog/web --revision 77aa102\n  gitswarm logs --access -f shop",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if flags.access || len(args) > 1 && !flags.build {
@@ -46,11 +48,13 @@ func logsCommand(a *cli.App) *cobra.Command {
 			}
 			return cobra.ExactArgs(1)(cmd, args)
 		},
-		ValidArgsFunction: a.CompleteTargets,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			since, until, err := parseTimeRange(flags.since, flags.until, time.Now())
 			if err != nil {
 				return err
+			}
+			if time.Until(since) > time.Minute {
+				fmt.Fprintf(a.Stderr, "warning: --since %s is in the future; check the time zone\n", since.Format(time.RFC3339))
 			}
 			return printLogs(cmd.Context(), a, args, flags, since, until)
 		},

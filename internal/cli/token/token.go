@@ -112,7 +112,7 @@ func userTokenCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringVar(&role, "role", "", "RBAC role: viewer, ci, operator or admin")
 	addEnvFlag(cmd, &env)
 	cmd.Flags().StringVar(&source, "source", "", "restrict a viewer or ci token to one source")
-	cmd.Flags().StringVar(&expires, "expires", "90d", "validity period of the token (maximum 730d)")
+	cmd.Flags().StringVar(&expires, "expires", "90d", "`duration` for which the token is valid (maximum 730d)")
 	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the token")
 	_ = cmd.MarkFlagRequired("role")
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(userRoles(), cobra.ShellCompDirectiveNoFileComp))
