@@ -15,7 +15,7 @@ func TestEABKeyIsNeverShown(t *testing.T) {
 	set := []string{"cluster", "set", "--acme-url", "https://" + freeAddress(t), "--acme-eab-key-id", "kid-1"}
 	output := w.run(1, set...) + w.run(1, append(set, "--acme-eab-hmac-key", key)...) +
 		w.run(0, append(set, "--acme-eab-hmac-key", file)...) + w.run(0, "cluster", "inspect", "-o", "json") + w.run(0, "events")
-	expect(t, "the output", output, "needs both", "file not found", "EAB key ID kid-1", `"acmeEabKeyId": "kid-1"`)
+	expect(t, "the output", output, "needs both", "file not found", "acme-eab-key-id: not set → kid-1", `"acmeEabKeyId": "kid-1"`)
 	if strings.Contains(output, key) {
 		t.Errorf("the HMAC key is shown:\n%s", output)
 	}

@@ -23,7 +23,7 @@ func clusterSetCommand(a *cli.App) *cobra.Command {
 			"With --autolock=true, the command generates and prints an unlock key. The cluster state on the managers'\n" +
 			"disks cannot be read without this key, so you must enter it with `gitswarm cluster unlock` each time a manager's\n" +
 			"daemon starts.",
-		Example: "  gitswarm cluster set --autolock=true\n  gitswarm cluster set --cert-expiry 720h --task-history 10\n  gitswarm cluster set --traefik-labels on",
+		Example: "  gitswarm cluster set --autolock=true\n  gitswarm cluster set --cert-expiry 30d --task-history 10\n  gitswarm cluster set --traefik-labels on",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			request, err := changedSettings(a, cmd.Flags())
 			if err != nil {
@@ -32,12 +32,13 @@ func clusterSetCommand(a *cli.App) *cobra.Command {
 			if len(request) == 0 {
 				return errors.New("cluster set: no settings given (see `gitswarm cluster set --help`)")
 			}
+			var before control.Cluster
 			var configured control.Configured
-			if err := a.Post(cmd.Context(), "/v1/cluster", request, &configured); err != nil {
+			if err := change(cmd.Context(), a, "/v1/cluster", request, &before, &configured); err != nil {
 				return err
 			}
 			return a.Show(configured, func(bool) {
-				writeCluster(a, configured.Cluster)
+				writeSettings(a, cmd.Flags(), before, configured.Cluster)
 				if cmd.Flags().Changed("api-domain") && configured.Cluster.APIDomain != "" {
 					writeDomainAdvice(a, configured.Cluster)
 				}

@@ -117,17 +117,17 @@ func sourceAnswer(a *cli.App, cmd *cobra.Command, method, path string) error {
 	if err := a.Call(cmd.Context(), method, path, nil, nil, "", &source); err != nil {
 		return err
 	}
-	return showAnswer(a, source, method == http.MethodPost)
+	row := func(wide bool) { writeSources(a, []status.Source{source}, wide) }
+	if method == http.MethodPost {
+		return cmp.Or(a.Show(source, row), syncError(source))
+	}
+	a.Output = cmp.Or(a.Output, "yaml")
+	return a.Show(source, row)
 }
 
-// showAnswer shows a source, and fails if its repository was asked and has a
-// problem.
-func showAnswer(a *cli.App, source status.Source, asked bool) error {
-	a.Output = cmp.Or(a.Output, "yaml")
-	if err := a.Show(source, func(wide bool) { writeSources(a, []status.Source{source}, wide) }); err != nil {
-		return err
-	}
-	if asked && source.Problem != "" {
+// syncError returns the problem of a source that was just fetched.
+func syncError(source status.Source) error {
+	if source.Problem != "" {
 		return fmt.Errorf("sync source %s: %s", source.ID, source.Problem)
 	}
 	return nil

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"net/url"
 
@@ -63,9 +64,9 @@ func (f sourceFlags) update(cmd *cobra.Command) (control.SourceUpdate, error) {
 }
 
 func changeSource(a *cli.App, cmd *cobra.Command, path string, update control.SourceUpdate) error {
-	var source status.Source
-	if err := a.Post(cmd.Context(), path, update, &source); err != nil {
+	var before, source status.Source
+	if err := change(cmd.Context(), a, path, update, &before, &source); err != nil {
 		return err
 	}
-	return showAnswer(a, source, true)
+	return cmp.Or(a.Show(source, func(bool) { writeSettings(a, cmd.Flags(), before, source) }), syncError(source))
 }
