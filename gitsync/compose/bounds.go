@@ -82,6 +82,10 @@ func (l *loading) variable(doc *document, node *yaml.Node, at, service string) {
 		remedy += ", or give it a default (${" + unset.Name + ":-VALUE})"
 	}
 	l.refuse(where, at, service, "%v; %s", err, remedy)
+	if doc.base == l.project.Dir { // an included project has its own .env
+		l.setCode(swarm.FindingUnsetVariable)
+		l.blameDotEnv(unset.Name)
+	}
 }
 
 // paths refuses files that are named by something else than a relative path,

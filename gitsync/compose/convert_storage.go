@@ -248,6 +248,7 @@ func (c *conversion) content(task *swarm.TaskSpec, file swarm.File, section stri
 		if !ok {
 			c.refuse(at, rule, "", "variable %s is not set; %s", from.Environment, c.unsetRemedy())
 			c.setCode(swarm.FindingUnsetVariable)
+			c.blameDotEnv(from.Environment)
 		}
 		text = value
 		fallthrough

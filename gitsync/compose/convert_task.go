@@ -224,6 +224,9 @@ func (c *conversion) environmentOf(from types.ServiceConfig) (map[string]string,
 		if err := c.refuseFile(from.Name, "env_file", err); err != nil {
 			return nil, err
 		}
+		if isDotEnv && absent(err) {
+			c.blameDotEnv("")
+		}
 		parse, stored := parseEnv, c.dotEnvValues()
 		if envFile.Format == "raw" {
 			parse = parseRawEnv

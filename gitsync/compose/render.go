@@ -137,6 +137,7 @@ func (l *loading) end(result rendered, err error) (rendered, error) {
 	slices.SortStableFunc(l.problems, func(a, b swarm.Finding) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Rule, b.Rule), cmp.Compare(a.Text, b.Text))
 	})
+	l.mergeDotEnvProblems()
 	result.Findings = slices.Compact(l.problems)
 	if result.refused() {
 		return rendered{Findings: result.Findings, Secrets: result.Secrets, SecretUses: result.SecretUses}, nil

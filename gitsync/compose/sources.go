@@ -43,6 +43,8 @@ type loading struct {
 	outline  develop.Outline
 	nested   bool // a file includes or extends another, and compose-go opens that by itself
 	selects  bool // the project names profiles, and COMPOSE_PROFILES does not count
+
+	needDotEnv map[swarm.Finding]string // see blameDotEnv
 }
 
 // fatal is an error that no commit mends: the tree could not be read.

@@ -1,7 +1,7 @@
 package status
 
 import (
-	"slices"
+	"strings"
 	"time"
 )
 
@@ -185,9 +185,18 @@ type StackProblem struct {
 	Hold *Hold `json:"hold,omitempty"`
 }
 
-// InFindings reports whether a finding says the same as the text, with the place.
+// InFindings reports whether the findings say the same as the text, with the place.
 func (p *StackProblem) InFindings() bool {
-	return slices.ContainsFunc(p.Findings, func(f Finding) bool { return f.Text == p.Text })
+	rest := p.Text
+	for _, f := range p.Findings {
+		if f.Text == p.Text {
+			return true
+		}
+		if line, more, _ := strings.Cut(rest, "\n"); strings.HasPrefix(line, f.File+":") && strings.HasSuffix(line, ": "+f.Text) {
+			rest = more // the Compose loader writes a line for each finding
+		}
+	}
+	return rest == "" && p.Text != ""
 }
 
 // Finding is one thing to say about a compose file.

@@ -17,7 +17,7 @@ import (
 
 // Findings that a user can fix without editing the Compose file.
 var (
-	unsetVariable = regexp.MustCompile(`variable (\w+) is not set`)
+	unsetVariable = regexp.MustCompile(`(?:variable|is not in git, so) (\w+)(?: is|, .* are) not set`)
 	missingFile   = regexp.MustCompile(`^(\S+) does not exist in the repository`)
 	onlyBuilt     = regexp.MustCompile(`^services\.([^.]+)\.(image$|build\.)`)
 	emptyDir      = regexp.MustCompile(`^(\S+) has no content in git, so it becomes volume (\S+) of this stack`)

@@ -293,6 +293,9 @@ func writeStack(a *cli.App, w io.Writer, page status.Status, stack status.Stack,
 	writeProblems(w, a.Paint, problemsOf(stack, page.Problems))
 
 	fmt.Fprintf(w, "\nhead      %s\naccepted  %s\nrunning   %s\n", cli.OrDash(cli.ShortRevision(stack.Head)), cli.OrDash(cli.ShortRevision(stack.Accepted)), cli.OrDash(cli.ShortRevision(stack.Running)))
+	if p := stack.Problem; p != nil && p.InFindings() {
+		stack.Why = strings.TrimSuffix(stack.Why, " "+p.Text)
+	}
 	if stack.Why != "" {
 		fmt.Fprintf(w, "why       %s\n", stack.Why)
 	}
