@@ -13,12 +13,9 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
-
-	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // App holds the I/O streams and global flags that all commands share.
@@ -37,6 +34,14 @@ type App struct {
 
 	// Dial, if set, replaces the connection to a daemon's Unix socket.
 	Dial func(context.Context) (net.Conn, error)
+
+	// ExplainName, if set, improves the error of an action on one of the command's arguments.
+	ExplainName func(name string, err error) error
+}
+
+// Quiet returns an App for the same daemon whose requests print no warnings.
+func (a *App) Quiet() *App {
+	return &App{Stdout: io.Discard, Stderr: io.Discard, Host: a.Host, Context: a.Context, Dial: a.Dial}
 }
 
 // New returns an App that uses the standard streams of the process.
@@ -72,33 +77,6 @@ func (a *App) OutputFlag(cmd *cobra.Command, formats ...string) *cobra.Command {
 	}
 	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
-}
-
-// CompleteTargets provides shell completion for stack names and, after "STACK/", for the stack's
-// services.
-func (a *App) CompleteTargets(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	none := cobra.ShellCompDirectiveNoFileComp
-	if len(args) > 0 {
-		return nil, none
-	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), 2*time.Second)
-	defer cancel()
-	var status status.Status
-	client, err := a.Client()
-	if err != nil || client.Get(ctx, "/v1/status", nil, &status) != nil {
-		return nil, none
-	}
-
-	var names []string
-	for _, stack := range status.Stacks {
-		if strings.HasPrefix(prefix, stack.Name+"/") {
-			for _, service := range stack.Services {
-				names = append(names, service.ID)
-			}
-		}
-		names = append(names, stack.Name)
-	}
-	return names, none | cobra.ShellCompDirectiveNoSpace
 }
 
 // ExitError makes the process exit with Code. If Err is nil, no error message is printed.

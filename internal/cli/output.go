@@ -228,6 +228,9 @@ func ForEach(a *App, names []string, act func(client *Client, name string) (cont
 		case err != nil && len(names) == 1:
 			return err
 		case err != nil:
+			if a.ExplainName != nil {
+				err = a.ExplainName(name, err)
+			}
 			fmt.Fprintf(a.Stderr, "%s %s: %v\n", a.Paint.Red("gitswarm:"), name, err)
 			failed = true
 		case a.Output == "json" || a.Output == "yaml":

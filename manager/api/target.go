@@ -98,9 +98,6 @@ func (s lookup) unknownTarget(chosen selection, name string) error {
 }
 
 func (s lookup) noStack(name swarm.StackName) error {
-	if services := s.servicesNamed(string(name)); len(services) > 0 {
-		return NotFound(fmt.Sprintf("stack %q not found", name), "did you mean "+status.FirstFew(services)+"?")
-	}
 	var names []string
 	for _, record := range s.Stacks {
 		names = append(names, string(record.Name))

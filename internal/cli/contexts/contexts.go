@@ -3,6 +3,7 @@
 package contexts
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,8 +14,10 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/gitswarm/gitswarm/internal/util/editdistance"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
+	"github.com/gitswarm/gitswarm/internal/util/prose"
 )
 
 // Context holds the address and credentials of a remote cluster.
@@ -102,10 +105,13 @@ func (r *File) Put(added Context) {
 
 // Find returns the context with the given name.
 func (r File) Find(name string) (Context, error) {
+	var names []string
 	for _, c := range r.Contexts {
 		if c.Name == name {
 			return c, nil
 		}
+		names = append(names, c.Name)
 	}
-	return Context{}, fmt.Errorf("context %q not found; run `gitswarm context ls` to list contexts", name)
+	remedy := cmp.Or(prose.DidYouMean(editdistance.Nearest(name, names)), "run `gitswarm context ls` to list contexts")
+	return Context{}, fmt.Errorf("context %q not found; %s", name, remedy)
 }

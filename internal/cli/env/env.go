@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -50,7 +51,7 @@ func changeCommand(a *cli.App, cmd *cobra.Command, request *control.VariablesReq
 		cmd.Flags().BoolVar(&request.Preview, "preview", false, "change the separate variables of the stack's previews")
 	}
 	wait.Add(cmd)
-	return a.ListFlags(cmd)
+	return a.ListFlags(names.WarnIfUnknown(cmd))
 }
 
 func importCommand(a *cli.App) *cobra.Command {
@@ -119,7 +120,7 @@ func listCommand(a *cli.App) *cobra.Command {
 	var preview bool
 	cmd := &cobra.Command{
 		Use: "ls [STACK]", Short: "List stored variables (values are not shown)", Args: cobra.MaximumNArgs(1),
-		Example: "  gitswarm var ls\n  gitswarm var ls shop --preview", ValidArgsFunction: a.CompleteTargets,
+		Example: "  gitswarm var ls\n  gitswarm var ls shop --preview",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			list := []control.Variable{}
 			if err := a.Get(cmd.Context(), "/v1/variables", url.Values{"stack": args}, &list); err != nil {
@@ -130,7 +131,7 @@ func listCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&preview, "preview", false, "list only the variables of previews")
-	return a.ListFlags(cmd)
+	return a.ListFlags(names.WarnIfUnknown(cmd))
 }
 
 func writeList(a *cli.App, list []control.Variable) {

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/control"
 )
 
@@ -27,7 +28,7 @@ func PolicyCommand(a *cli.App, test *cobra.Command) *cobra.Command {
 }
 
 func grantCommand(a *cli.App) *cobra.Command {
-	return a.ListFlags(&cobra.Command{
+	return a.ListFlags(names.WarnIfUnknown(&cobra.Command{
 		Use: "grant STACK[/SERVICE] RULE [VALUE]", Short: "Exempt a stack from a built-in policy rule", Args: cobra.RangeArgs(2, 3),
 		Long: "Exempt a stack from a built-in policy rule, such as privileged or sensitive-bind. A refusal prints the\n" +
 			"command that you need. The grant is stored in the cluster, and a refused commit then deploys by itself.\n\n" +
@@ -37,7 +38,7 @@ func grantCommand(a *cli.App) *cobra.Command {
 			"that stack's name, and is required.",
 		Example: "  gitswarm policy grant shop/web capability NET_ADMIN\n  gitswarm policy grant traefik docker-api\n  gitswarm policy grant shop kv-read config",
 		RunE:    func(cmd *cobra.Command, args []string) error { return post(a, cmd, "/v1/grants", args) },
-	})
+	}))
 }
 
 func revokeCommand(a *cli.App) *cobra.Command {

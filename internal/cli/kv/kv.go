@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -88,7 +89,7 @@ func escapeValue(value []byte) string {
 
 func getCommand(a *cli.App) *cobra.Command {
 	return a.OutputFlag(&cobra.Command{
-		Use: "get STACK KEY", Short: "Print a value", Args: stackAnd(1, 1), ValidArgsFunction: a.CompleteTargets,
+		Use: "get STACK KEY", Short: "Print a value", Args: stackAnd(1, 1),
 		Long: "Print a value. A file or pipe gets its exact bytes, without a final newline. On a terminal, control\n" +
 			"characters are escaped. With -o json, the value is base64-encoded and comes with its flags and modify index.",
 		Example: "  gitswarm kv get shop config/color\n  gitswarm kv get shop config/color -o json",
@@ -116,7 +117,7 @@ func putCommand(a *cli.App) *cobra.Command {
 	var file string
 	var cas uint64
 	cmd := &cobra.Command{
-		Use: "set STACK KEY [VALUE]", Short: "Write a value", Args: stackAnd(1, 2), ValidArgsFunction: a.CompleteTargets,
+		Use: "set STACK KEY [VALUE]", Short: "Write a value", Args: stackAnd(1, 2),
 		Long: "Write a value. If VALUE is - or omitted, the command stores the exact bytes of standard input, or prompts\n" +
 			"on a terminal. A locked key stays locked.\n\n" +
 			"The stack does not have to exist yet, but its keys are deleted after 7 days unless it is deployed.",
@@ -144,7 +145,7 @@ func putCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringVar(&file, "file", "", "store the exact bytes of this file")
 	cmd.Flags().Uint64Var(&pair.Flags, "flags", 0, "number to store with the key, for the application's own use")
 	cmd.Flags().Uint64Var(&cas, "cas", 0, "write only if the key has this modify index, which kv ls shows; 0 only creates the key")
-	return a.OutputFlag(cmd, "json", "yaml")
+	return a.OutputFlag(names.WarnIfUnknown(cmd), "json", "yaml")
 }
 
 // readValue returns the value for the arguments KEY [VALUE].

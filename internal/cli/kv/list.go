@@ -19,7 +19,7 @@ import (
 func listCommand(a *cli.App) *cobra.Command {
 	var locked bool
 	cmd := &cobra.Command{
-		Use: "ls [STACK] [PREFIX]", Short: "List usage by stack, or a stack's keys and locks", ValidArgsFunction: a.CompleteTargets,
+		Use: "ls [STACK] [PREFIX]", Short: "List usage by stack, or a stack's keys and locks",
 		Long: "Without arguments, list each stack's usage and limits, including the kept keys of removed stacks. With a\n" +
 			"stack, list its keys and who holds their locks. Values are not shown.",
 		Example: "  gitswarm kv ls\n  gitswarm kv ls shop config/\n  gitswarm kv ls shop --locked",

@@ -14,7 +14,7 @@ import (
 func removeCommand(a *cli.App) *cobra.Command {
 	var recurse, all, yes bool
 	cmd := &cobra.Command{
-		Use: "rm STACK [KEY]", Aliases: []string{"delete"}, Short: "Delete keys", Args: stackAnd(0, 1), ValidArgsFunction: a.CompleteTargets,
+		Use: "rm STACK [KEY]", Aliases: []string{"delete"}, Short: "Delete keys", Args: stackAnd(0, 1),
 		Long: "Delete a key, the keys with a prefix, or all keys of a stack. Unless it deletes a single key that is not\n" +
 			"locked, the command asks for confirmation. Deleting a locked key lets another client acquire its lock at once.",
 		Example: "  gitswarm kv rm shop config/color\n  gitswarm kv rm shop cache/ --recurse --yes",

@@ -14,14 +14,14 @@ import (
 func sessionCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "session", Short: "List and end the sessions that hold locks", Example: "  gitswarm kv session ls shop"}
 	cmd.AddCommand(a.ListFlags(&cobra.Command{
-		Use: "ls STACK", Short: "List a stack's sessions and their locks", Args: stackAnd(0, 0), ValidArgsFunction: a.CompleteTargets,
+		Use: "ls STACK", Short: "List a stack's sessions and their locks", Args: stackAnd(0, 0),
 		Example: "  gitswarm kv session ls shop",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var sessions []control.KVSession
 			return a.List(cmd, pathOf(args[0], "sessions"), &sessions, func(bool) { writeSessions(a, sessions) })
 		},
 	}), a.OutputFlag(&cobra.Command{
-		Use: "rm STACK SESSION", Short: "End a session and release its locks", Args: stackAnd(1, 1), ValidArgsFunction: a.CompleteTargets,
+		Use: "rm STACK SESSION", Short: "End a session and release its locks", Args: stackAnd(1, 1),
 		Long: "End a session as if it had expired: its locked keys are released or deleted, and other clients can lock them\n" +
 			"after the session's lock delay. A holder that still runs may not notice in time, so stop it first.",
 		Example: "  gitswarm kv session rm shop 8f1c2a90-3b7e-4d15-9a60-5e2f7c41d0b3",

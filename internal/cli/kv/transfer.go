@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
@@ -29,7 +30,7 @@ const (
 
 func exportCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "export STACK [PREFIX]", Short: "Print keys and values as JSON", Args: stackAnd(0, 1), ValidArgsFunction: a.CompleteTargets,
+		Use: "export STACK [PREFIX]", Short: "Print keys and values as JSON", Args: stackAnd(0, 1),
 		Long: "Print a consistent snapshot of a stack's keys in the JSON format of `consul kv export`. Values are\n" +
 			"base64-encoded, not encrypted. Sessions and locks are not exported.",
 		Example: "  gitswarm kv export shop > keys.json\n  gitswarm kv export shop config/",
@@ -52,7 +53,7 @@ func exportCommand(a *cli.App) *cobra.Command {
 }
 
 func importCommand(a *cli.App) *cobra.Command {
-	return a.OutputFlag(&cobra.Command{
+	return a.OutputFlag(names.WarnIfUnknown(&cobra.Command{
 		Use: "import STACK FILE", Short: "Write the keys of an export", Args: stackAnd(1, 1),
 		Long: "Write the keys of a file from `gitswarm kv export` or `consul kv export`. If FILE is -, the command reads\n" +
 			"standard input. Keys of the same name are replaced, and other keys stay. The stack does not have to exist yet.\n\n" +
@@ -88,7 +89,7 @@ func importCommand(a *cli.App) *cobra.Command {
 			done.Text = fmt.Sprintf("imported %s into %s: %d new, %d replaced", cli.Plural(len(pairs), "key"), args[0], len(pairs)-replaced, replaced)
 			return showDone(a, done)
 		},
-	}, "json", "yaml")
+	}), "json", "yaml")
 }
 
 // currentKeys returns a stack's keys and limits, also if the stack does not exist yet.

@@ -27,9 +27,6 @@ func checkCommand(a *cli.App) *cobra.Command {
 			"the port. These live probes take a few seconds and require the operator role.\n\n" +
 			"The exit code is 0 if TO is reachable and 1 otherwise.",
 		Example: "  gitswarm network check shop/web shop/db\n  gitswarm network check shop/web.2 shop/db --port 5432",
-		ValidArgsFunction: func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-			return a.CompleteTargets(cmd, args[min(len(args), 1):], prefix)
-		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return checkPath(cmd.Context(), a, url.Values{"from": {args[0]}, "to": {args[1]}, "port": {strconv.Itoa(int(port))}})
 		},

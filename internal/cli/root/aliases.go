@@ -80,7 +80,7 @@ func aliasOf(target *cobra.Command, name string) *cobra.Command {
 		Use: name + strings.TrimPrefix(target.Use, target.Name()), Aliases: target.Aliases,
 		Short: target.Short, Example: target.Example,
 		Long: "This is another name for `" + target.CommandPath() + "`.\n\n" + target.Long,
-		Args: target.Args, ValidArgsFunction: target.ValidArgsFunction, RunE: target.RunE,
+		Args: target.Args, Annotations: target.Annotations, RunE: target.RunE,
 	}
 	cmd.Flags().AddFlagSet(target.Flags())
 	for _, child := range target.Commands() {

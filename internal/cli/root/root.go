@@ -8,6 +8,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli/cluster"
 	"github.com/gitswarm/gitswarm/internal/cli/env"
+	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/cli/node"
 	"github.com/gitswarm/gitswarm/internal/cli/registry"
 	"github.com/gitswarm/gitswarm/internal/cli/route"
@@ -69,6 +70,7 @@ func Command(a *cli.App) *cobra.Command {
 	root.AddCommand(nodes, backups, ui.Command(a), env.Command(a), kv.Command(a), machine.Command(a), token.Command(a),
 		volume.Command(a), image.Command(a), network.Command(a), notify.Command(a), preview.Command(a), registry.Command(a),
 		route.Command(a), route.CertificateCommand(a), secret.Command(a), contextCommand(a), versionCommand(a), dialStdioCommand(a))
+	names.Install(a, root)
 	environment.AddFlags(a, root)
 	acceptSeparateService(root)
 	acceptProjectNames(a, root) // sees the arguments first

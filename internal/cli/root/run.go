@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -29,7 +31,11 @@ func Run(build func(*cli.App) *cobra.Command) int {
 		app.Stdout = stdout
 	}
 
-	err := execute(ctx, build(app), os.Args[1:])
+	root := build(app)
+	if len(os.Args) > 1 && strings.HasPrefix(os.Args[1], cobra.ShellCompRequestCmd) {
+		names.AddCompletion(app, root)
+	}
+	err := execute(ctx, root, os.Args[1:])
 	switch {
 	case app.InputInterrupted():
 		err = context.Canceled

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/control"
 )
 
@@ -23,8 +24,7 @@ func eventsCommand(a *cli.App) *cobra.Command {
 		Long:  "Show cluster events, oldest first. With -o json, each event is printed on one line.",
 		Example: "  gitswarm events\n  gitswarm events -f shop\n" +
 			"  gitswarm events -f -o json | jq -r .text",
-		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: a.CompleteTargets,
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := a.Client()
 			if err != nil {
@@ -43,7 +43,7 @@ func eventsCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "stream new events")
 	cmd.Flags().IntVarP(&limit, "limit", "n", 100, "number of past events to show (maximum 2000)")
-	return a.ListFlags(cmd)
+	return a.ListFlags(names.WarnIfUnknown(cmd))
 }
 
 func writeEvent(a *cli.App, line []byte) error {

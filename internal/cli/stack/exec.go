@@ -36,8 +36,7 @@ func execCommand(a *cli.App) *cobra.Command {
 			"exits.",
 		Example: "  gitswarm exec shop/web -- sh\n  gitswarm exec shop/db.1 -- psql -U postgres\n" +
 			"  gitswarm exec -i shop/db -- psql < dump.sql",
-		Args:              cobra.MinimumNArgs(2),
-		ValidArgsFunction: a.CompleteTargets,
+		Args: cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			command := args[1:]
 			if command[0] == "--" {

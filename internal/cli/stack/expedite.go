@@ -18,9 +18,8 @@ func expediteCommand(a *cli.App) *cobra.Command {
 		Long: "Deploy a stack's newest commit without waiting for a deployment window or for the stacks in its\n" +
 			"after: list. This includes the changes of earlier held commits, so check `gitswarm plan` first.\n\n" +
 			"Builds, policy and approvals still apply, and later commits are held again.",
-		Example:           "  gitswarm stack expedite shop --reason \"checkout is down\" --wait",
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.CompleteTargets,
+		Example: "  gitswarm stack expedite shop --reason \"checkout is down\" --wait",
+		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if strings.TrimSpace(reason) == "" {
 				return errors.New("a reason is required: add --reason TEXT")

@@ -24,9 +24,8 @@ func historyCommand(a *cli.App) *cobra.Command {
 			"With --diff, the command shows what each rollout changed since the last healthy rollout before it.\n" +
 			"Settings have the same names as in `gitswarm inspect`. If a file, password or encrypted value changed,\n" +
 			"the command reports the change but does not show the contents.",
-		Example:           "  gitswarm stack history shop\n  gitswarm stack history shop --diff\n  gitswarm stack history shop -o json",
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.CompleteTargets,
+		Example: "  gitswarm stack history shop\n  gitswarm stack history shop --diff\n  gitswarm stack history shop -o json",
+		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := a.Client()
 			if err != nil {

@@ -18,8 +18,7 @@ func inspectCommand(a *cli.App) *cobra.Command {
 			"definition loaded from the repository. The output is YAML, or JSON with -o json.",
 		Example: "  gitswarm inspect shop\n  gitswarm inspect shop/web --revision 3f2c91a\n" +
 			"  gitswarm inspect shop -o json | jq .record.quarantine",
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.CompleteTargets,
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := url.Values{"target": {args[0]}}
 			if revision != "" {

@@ -37,9 +37,8 @@ func portForwardCommand(a *cli.App) *cobra.Command {
 			"not be published, and may be bound to the container's localhost. The image needs no tools.\n\n" +
 			"Write :PORT to use any free local port. When the replica is replaced, its connections close and new ones\n" +
 			"go to a running replica.",
-		Example:           "  gitswarm port-forward shop/db 5432\n  gitswarm port-forward shop/web.2 8080:80 :6060",
-		Args:              cobra.MinimumNArgs(2),
-		ValidArgsFunction: a.CompleteTargets,
+		Example: "  gitswarm port-forward shop/db 5432\n  gitswarm port-forward shop/web.2 8080:80 :6060",
+		Args:    cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ip, err := netip.ParseAddr(cli.Pick(address == "localhost", "127.0.0.1", address))
 			if err != nil {

@@ -31,9 +31,8 @@ func promoteCanaryCommand(a *cli.App) *cobra.Command {
 		Long: "End a canary before its duration has passed, so that the rollout replaces the remaining replicas.\n" +
 			"gitswarm keeps comparing error rates while old replicas serve.\n\n" +
 			"To reject the canary instead, run `gitswarm rollback STACK`.",
-		Example:           "  gitswarm canary promote shop\n  gitswarm canary promote shop/web --wait",
-		Args:              cobra.MinimumNArgs(1),
-		ValidArgsFunction: a.CompleteTargets,
+		Example: "  gitswarm canary promote shop\n  gitswarm canary promote shop/web --wait",
+		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			stack, services, err := splitTargets(args)
 			if err != nil {

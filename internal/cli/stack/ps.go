@@ -21,8 +21,7 @@ func psCommand(a *cli.App) *cobra.Command {
 		Short: "List tasks (containers)",
 		Example: "  gitswarm ps\n  gitswarm ps shop/web\n" +
 			"  gitswarm ps --all shop      # include finished tasks and their exit codes",
-		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: a.CompleteTargets,
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := url.Values{"all": {strconv.FormatBool(all)}}
 			if len(args) > 0 {

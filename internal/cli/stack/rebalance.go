@@ -15,8 +15,7 @@ func rebalanceCommand(a *cli.App) *cobra.Command {
 			"commands that would spread them.\n\n" +
 			"Stateless replicas that share a node separate without this command. To also even out the load\n" +
 			"automatically, set `x-gitswarm: {rebalance: auto}` on the service.",
-		Example:           "  gitswarm stack rebalance\n  gitswarm stack rebalance shop",
-		ValidArgsFunction: a.CompleteTargets,
+		Example: "  gitswarm stack rebalance\n  gitswarm stack rebalance shop",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cli.PostAndShow(a, cmd, "/v1/rebalance", map[string]any{"stack": append(args, "")[0]})
 		},

@@ -23,8 +23,7 @@ func restartCommand(a *cli.App) *cobra.Command {
 		Example: "  gitswarm restart shop/web\n" +
 			"  gitswarm restart shop --pull --wait\n" +
 			"  gitswarm restart shop/migrate",
-		Args:              cobra.MinimumNArgs(1),
-		ValidArgsFunction: a.CompleteTargets,
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			stack, services, err := splitTargets(args)
 			if err != nil {

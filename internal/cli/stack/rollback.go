@@ -14,9 +14,8 @@ func rollbackCommand(a *cli.App) *cobra.Command {
 		Long: "Roll back a stack to the previous healthy revision, or to a REVISION listed by `gitswarm stack history`. After\n" +
 			"a rollback, gitswarm does not deploy the newer revision again until a commit changes the stack or you\n" +
 			"run `gitswarm stack retry`.",
-		Example:           "  gitswarm rollback shop\n  gitswarm rollback shop b81e004 --wait",
-		Args:              cobra.RangeArgs(1, 2),
-		ValidArgsFunction: a.CompleteTargets,
+		Example: "  gitswarm rollback shop\n  gitswarm rollback shop b81e004 --wait",
+		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := map[string]string{}
 			if len(args) == 2 {

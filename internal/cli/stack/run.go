@@ -41,8 +41,7 @@ func runCommand(a *cli.App) *cobra.Command {
 			"instead, and you can monitor it with `gitswarm ps`, `gitswarm logs` and `gitswarm events`.",
 		Example: "  gitswarm run shop/web -- ./manage.py migrate\n  gitswarm run shop/db -- psql -h db -U postgres\n" +
 			"  gitswarm run --entrypoint sh shop/web\n  gitswarm run -d --timeout 2h shop/web -- ./manage.py reindex",
-		Args:              cobra.MinimumNArgs(1),
-		ValidArgsFunction: a.CompleteTargets,
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			command := args[1:]
 			if len(command) > 0 && command[0] == "--" {

@@ -25,9 +25,8 @@ func statsCommand(a *cli.App) *cobra.Command {
 		Long: "Show the CPU, memory, network and disk I/O usage of running replicas. On a terminal the output refreshes\n" +
 			"continuously; otherwise it is printed once. With -o json, CPU usage is in seconds since the replica\n" +
 			"started.",
-		Example:           "  gitswarm stats shop\n  gitswarm stats --no-stream",
-		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: a.CompleteTargets,
+		Example: "  gitswarm stats shop\n  gitswarm stats --no-stream",
+		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return printStats(cmd.Context(), a, append(args, "")[0], once || !cli.IsTerminal(a.Stdout) || a.Output != "")
 		},

@@ -36,8 +36,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 			"manager failed to start.",
 		Example: "  gitswarm status\n  gitswarm status shop\n  gitswarm status --watch\n" +
 			"  gitswarm status shop --wait --revision $(git rev-parse HEAD)",
-		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: a.CompleteTargets,
+		Args: cobra.MaximumNArgs(1),
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		stack := append(args, "")[0]

@@ -26,9 +26,8 @@ func stopCommand(a *cli.App) *cobra.Command {
 			"keeps its volumes, logs, ports, domains and replica counts.\n\n" +
 			"While it is stopped, new commits wait, cron jobs and scheduled dumps do not run, its routes respond\n" +
 			"with 503, and its missing replicas raise no alert. A scheduled file backup runs once more.",
-		Example:           "  gitswarm stop shop --wait",
-		Args:              wholeStack("0"),
-		ValidArgsFunction: a.CompleteTargets,
+		Example: "  gitswarm stop shop --wait",
+		Args:    wholeStack("0"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cli.ActOnStack(cmd.Context(), a, args[0], "stop", nothing{}, cli.WaitFlags{}); err != nil || !wait.Wait {
 				return err
@@ -48,9 +47,8 @@ func startCommand(a *cli.App) *cobra.Command {
 		Short: "Start a stopped stack",
 		Long: "Start the containers of a stack that was stopped with `gitswarm stop`, in depends_on order. If a commit\n" +
 			"changed the stack in the meantime, it is deployed now, and rolled back if it fails.",
-		Example:           "  gitswarm start shop --wait",
-		Args:              wholeStack("1"),
-		ValidArgsFunction: a.CompleteTargets,
+		Example: "  gitswarm start shop --wait",
+		Args:    wholeStack("1"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cli.ActOnStack(cmd.Context(), a, args[0], "start", nothing{}, wait)
 		},

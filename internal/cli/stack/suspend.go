@@ -13,9 +13,8 @@ func suspendCommand(a *cli.App) *cobra.Command {
 		Short: "Pause deployments of a stack",
 		Long: "Pause deployments of a stack (a deploy freeze) until you run `gitswarm stack resume`. Its containers keep\n" +
 			"running and are still restarted when they exit.",
-		Example:           "  gitswarm stack suspend shop --reason 'sale on Friday'",
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.CompleteTargets,
+		Example: "  gitswarm stack suspend shop --reason 'sale on Friday'",
+		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cli.ActOnStack(cmd.Context(), a, args[0], "suspend", map[string]string{"why": why}, cli.WaitFlags{})
 		},
@@ -27,12 +26,11 @@ func suspendCommand(a *cli.App) *cobra.Command {
 func resumeCommand(a *cli.App) *cobra.Command {
 	var wait cli.WaitFlags
 	cmd := &cobra.Command{
-		Use:               "resume STACK",
-		Short:             "Resume deployments of a suspended stack",
-		Long:              "Resume deployments from git for a stack that was suspended or that was deployed with `gitswarm stack apply`.",
-		Example:           "  gitswarm stack resume shop --wait",
-		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: a.CompleteTargets,
+		Use:     "resume STACK",
+		Short:   "Resume deployments of a suspended stack",
+		Long:    "Resume deployments from git for a stack that was suspended or that was deployed with `gitswarm stack apply`.",
+		Example: "  gitswarm stack resume shop --wait",
+		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cli.ActOnStack(cmd.Context(), a, args[0], "resume", nothing{}, wait)
 		},

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
@@ -30,7 +31,7 @@ func BackupCommand(a *cli.App) *cobra.Command {
 }
 
 func backupsCommand(a *cli.App) *cobra.Command {
-	return a.ListFlags(&cobra.Command{
+	return a.ListFlags(names.WarnIfUnknown(&cobra.Command{
 		Use: "ls [STACK/VOLUME]", Short: "List volume backups and where they are stored", Args: cobra.MaximumNArgs(1),
 		Long: "List volume backups and where they are stored, oldest first. Backups are configured per service,\n" +
 			"with `x-gitswarm: {backup: …}` in the Compose file.",
@@ -46,7 +47,7 @@ func backupsCommand(a *cli.App) *cobra.Command {
 			}
 			return a.Show(backups, func(bool) { showBackups(a, backups) })
 		},
-	})
+	}))
 }
 
 func removeBackupCommand(a *cli.App) *cobra.Command {

@@ -68,7 +68,7 @@ func moveCommand(a *cli.App) *cobra.Command {
 			return followMove(cmd.Context(), a, client, source, timeout)
 		},
 	}
-	cmd.Flags().StringVar(&from, "from", "", "source node, if several nodes have a volume with this name")
+	cmd.Flags().StringVar(&from, "from", "", "source `NODE`, if several nodes have a volume with this name")
 	cmd.Flags().BoolVar(&stop, "cancel", false, "cancel a move in progress")
 	cmd.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "maximum time to wait for the services after the volume has moved")
 	return cmd

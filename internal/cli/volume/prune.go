@@ -11,6 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/status"
 )
 
@@ -26,7 +27,7 @@ func inspectCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if len(volumes) == 0 {
-				return fmt.Errorf("volume %q not found (run `gitswarm volume ls` to list volumes)", args[0])
+				return failure.NotFound(fmt.Sprintf("volume %q not found", args[0]), "run `gitswarm volume ls` to list volumes")
 			}
 			if a.Output == "" || a.Output == "wide" {
 				a.Output = "yaml"

@@ -35,3 +35,16 @@ func list[S ~string](names []S, limit int, separator string) string {
 	}
 	return Join(names, ", ")
 }
+
+// DidYouMean asks about the first few names: "did you mean a, b or c?". It returns "" if there are none.
+func DidYouMean(names []string) string {
+	const limit = 4
+	switch last := min(len(names), limit) - 1; last {
+	case -1:
+		return ""
+	case 0:
+		return "did you mean " + names[0] + "?"
+	default:
+		return "did you mean " + Join(names[:last], ", ") + " or " + names[last] + "?"
+	}
+}
