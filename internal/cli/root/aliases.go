@@ -81,6 +81,7 @@ func aliasOf(target *cobra.Command, name string) *cobra.Command {
 		Short: target.Short, Example: target.Example,
 		Long: "This is another name for `" + target.CommandPath() + "`.\n\n" + target.Long,
 		Args: target.Args, Annotations: target.Annotations, RunE: target.RunE,
+		PreRun: func(cmd *cobra.Command, _ []string) { target.SetContext(cmd.Context()) }, // --env uses the target's
 	}
 	cmd.Flags().AddFlagSet(target.Flags())
 	for _, child := range target.Commands() {
