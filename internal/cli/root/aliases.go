@@ -114,6 +114,9 @@ func acceptBackupFile(a *cli.App, group, target *cobra.Command) {
 		// The argument may be a mistyped subcommand or a volume.
 		hint := fmt.Sprintf("This saves the cluster's state to the file %s, like `gitswarm cluster backup`. "+
 			"To back up a volume, run `gitswarm backup create STACK/VOLUME`.", args[0])
+		if question := suggestCommand(group, args[0]); question != "" {
+			hint += "\nOr " + question
+		}
 		if a.Interactive() {
 			fmt.Fprintln(a.Stderr, hint)
 			return target.RunE(cmd, args)

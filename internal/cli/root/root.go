@@ -3,7 +3,6 @@
 package root
 
 import (
-	"fmt"
 	"os"
 
 	"github.com/gitswarm/gitswarm/internal/cli/cluster"
@@ -58,9 +57,7 @@ func Command(a *cli.App) *cobra.Command {
 	root.PersistentFlags().StringVar(&a.Context, "context", os.Getenv("GITSWARM_CONTEXT"), "name of the context to use (default: GITSWARM_CONTEXT)")
 	root.SetOut(a.Stdout)
 	root.SetErr(a.Stderr)
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return fmt.Errorf("%w (see `%s --help`)", err, cmd.CommandPath())
-	})
+	root.SetFlagErrorFunc(flagError)
 
 	nodes, backups := node.Command(a), volume.BackupCommand(a)
 	nodes.AddCommand(machine.AddCommand(a), token.JoinCommand(a))

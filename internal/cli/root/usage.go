@@ -26,6 +26,11 @@ func execute(ctx context.Context, root *cobra.Command, args []string) error {
 		}
 	})
 	if err := root.ExecuteContext(ctx); err != nil {
+		if _, _, notFound := root.Find(args); notFound != nil {
+			if _ = root.ParseFlags(args); root.Flags().NArg() > 0 { // it stops at the flags of the intended command
+				return unknownCommand(root, root.Flags().Arg(0))
+			}
+		}
 		return err
 	}
 	return unknown
@@ -52,7 +57,7 @@ func checkSubcommand(cmd *cobra.Command, args []string) error {
 	if cmd.Runnable() || !cmd.HasParent() || len(args) == 0 {
 		return nil
 	}
-	return fmt.Errorf("unknown command %q for %q (available commands: %s)", args[0], cmd.CommandPath(), subcommands(cmd))
+	return unknownCommand(cmd, args[0])
 }
 
 // subcommands lists the names of a command's subcommands, for a message.
