@@ -32,6 +32,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	cmd.AddCommand(forward("up"), forward("down"), forward("doctor"), forward("validate"), forward("release"),
 		grant.PolicyCommand(a, forward("test")), forward("daemon"), forward("import"), forward("leave"))
 	forwardPromotion(cmd, os.Args[1:])
+	root.ApplyConventions(a, cmd)
 	return cmd
 }
 

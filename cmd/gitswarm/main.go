@@ -15,8 +15,6 @@ import (
 	_ "github.com/gitswarm/gitswarm/cmd/gitswarm/internal/fastpath" // may execute gitswarm-client instead
 	"github.com/gitswarm/gitswarm/daemon"
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/cli/environment"
-	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/cli/policy"
 	"github.com/gitswarm/gitswarm/internal/cli/release"
 	"github.com/gitswarm/gitswarm/internal/cli/root"
@@ -43,8 +41,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	cmd.AddCommand(up.Command(a, localDaemon), up.DownCommand(a, localDaemon), doctorCommand(a), validate.Command(a),
 		release.Command(a), policy.Command(a), leaveCommand(a), daemonCommand(a), migrate.Command(a, runner(a)))
 	release.ExtendPromote(a, cmd)
-	names.Install(a, cmd)
-	environment.AddFlags(a, cmd)
+	root.ApplyConventions(a, cmd)
 	return cmd
 }
 

@@ -14,9 +14,6 @@ import (
 
 func TestEveryDurationFlagTakesTheSameForms(t *testing.T) {
 	root := Command(&cli.App{Stdout: io.Discard, Stderr: io.Discard})
-	if err := execute(t.Context(), root, []string{"help"}); err != nil {
-		t.Fatal(err)
-	}
 	looksLikeDuration := regexp.MustCompile(`timeout|interval|expir|ttl|period|delay`)
 	var visit func(*cobra.Command)
 	visit = func(cmd *cobra.Command) {

@@ -67,11 +67,18 @@ func Command(a *cli.App) *cobra.Command {
 	root.AddCommand(nodes, backups, ui.Command(a), env.Command(a), kv.Command(a), machine.Command(a), token.Command(a),
 		volume.Command(a), image.Command(a), network.Command(a), notify.Command(a), preview.Command(a), registry.Command(a),
 		route.Command(a), route.CertificateCommand(a), secret.Command(a), contextCommand(a), versionCommand(a), dialStdioCommand(a))
-	names.Install(a, root)
-	environment.AddFlags(a, root)
+	ApplyConventions(a, root)
 	acceptSeparateService(root)
 	acceptProjectNames(a, root) // sees the arguments first
 	addAliases(a, root)
 	setHelp(root)
 	return root
+}
+
+// ApplyConventions gives all commands the same forms of names and durations, and --env. It can be called
+// again after more commands were added.
+func ApplyConventions(a *cli.App, root *cobra.Command) {
+	names.Install(a, root)
+	environment.AddFlags(a, root)
+	acceptDaysAndWeeks(root)
 }

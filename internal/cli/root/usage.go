@@ -17,7 +17,6 @@ func execute(ctx context.Context, root *cobra.Command, args []string) error {
 	}
 	root.SetArgs(translateBackupFile(root, args))
 	addUsageToArgErrors(root)
-	acceptDaysAndWeeks(root)
 	var unknown error
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
