@@ -52,7 +52,7 @@ func commandsByOperation() map[string][]string {
 		"list-variables": {"var ls"}, "change-variables": {"var import", "var set", "var rm", "var expose", "var revert"},
 		"list-keyspaces": nil, "list-keys": {"kv ls"}, "get-key": {"kv get"}, "export-keys": {"kv export"}, "put-keys": {"kv set", "kv import"},
 		"remove-keys": {"kv rm"}, "list-kv-sessions": {"kv session ls"}, "end-kv-session": {"kv session rm"},
-		"backup":     {"backup"},
+		"backup":     {"cluster backup"},
 		"push-image": {"image push"}, "upload-image-blob": {"image push"}, "remove-image": {"image rm"},
 		"list-outdated-images": {"image outdated"}, "get-signing-key": {"image signing-key"},
 		"list-builds": nil, "terminal": nil,
