@@ -158,7 +158,7 @@ test-kernel: setup
 
 .PHONY: test-builder
 test-builder: setup
-	@scripts/test -C builder -count=1 -vet=off $(TESTFLAGS) .
+	@scripts/test -C builder -count=1 -vet=off $(TESTFLAGS) ./...
 
 .PHONY: test-e2e-core
 test-e2e-core: compile-tests
@@ -448,7 +448,7 @@ vet: ## run go vet with every build tag, which compiles every test file
 .PHONY: cross
 cross: ## check that everything builds for ARM, and gitswarm-client for macOS and Windows
 	GOARCH=arm64 go build ./cmd/...
-	GOARCH=arm64 go -C builder build -o /dev/null .
+	GOARCH=arm64 go -C builder build -o /dev/null ./cmd/...
 	scripts/clients bin/clients
 
 .PHONY: released

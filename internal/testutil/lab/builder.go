@@ -30,7 +30,7 @@ func CompileBuilder(ctx context.Context, dir string) (string, error) {
 		return "", err
 	}
 	err = runIn(ctx, filepath.Join(root, "builder"),
-		"env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", binary, ".")
+		"env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", binary, "./cmd/gitswarm-builder")
 	if err != nil {
 		return "", fmt.Errorf("build %s: %w", buildproto.Binary, err)
 	}
