@@ -8,7 +8,7 @@ export GOFLAGS += -trimpath
 export GOFLAGS += -gcflags=all=-dwarf=false
 export PATH := $(CURDIR)/bin/tools:$(PATH)
 
-VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+VERSION := $(shell git describe --tags --always --dirty --match 'v[0-9]*' 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 FUZZTIME ?= 1m
 ROUNDS ?= 5

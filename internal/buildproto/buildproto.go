@@ -1,6 +1,6 @@
 // Package buildproto is the protocol between a node and gitswarm-builder: JSON lines on the
 // builder's standard input and output, one process per build. It uses only the standard library,
-// because both modules import it.
+// because the builder's module has a generated copy of it.
 //
 // The builder announces its version, reads a Request, and then writes Messages. The node answers
 // each ImageRequest with an ImageReply. The last message has a Result or a Failure. Closing

@@ -19,7 +19,7 @@ import (
 	"github.com/moby/buildkit/worker"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/gitswarm/gitswarm/internal/buildproto"
+	"github.com/gitswarm/gitswarm/builder/internal/buildproto"
 )
 
 // build is the one build of this process.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gitswarm/gitswarm/internal/buildproto"
+	"github.com/gitswarm/gitswarm/builder/internal/buildproto"
 )
 
 func eachRuntime(t *testing.T, test func(*testing.T, *node)) {

@@ -16,7 +16,7 @@ import (
 	"github.com/moby/patternmatcher"
 	"github.com/moby/patternmatcher/ignorefile"
 
-	"github.com/gitswarm/gitswarm/internal/buildproto"
+	"github.com/gitswarm/gitswarm/builder/internal/buildproto"
 )
 
 const maxDockerfileBytes = 1 << 20

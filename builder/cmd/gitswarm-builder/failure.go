@@ -12,7 +12,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	"golang.org/x/sys/unix"
 
-	"github.com/gitswarm/gitswarm/internal/buildproto"
+	"github.com/gitswarm/gitswarm/builder/internal/buildproto"
 )
 
 const maxMessageBytes = 2000

@@ -6,7 +6,7 @@ import (
 	"io"
 	"sync"
 
-	"github.com/gitswarm/gitswarm/internal/buildproto"
+	"github.com/gitswarm/gitswarm/builder/internal/buildproto"
 )
 
 // parent is the connection to the node that started the builder.

@@ -7,7 +7,7 @@ import (
 	"github.com/moby/buildkit/client"
 	"github.com/opencontainers/go-digest"
 
-	"github.com/gitswarm/gitswarm/internal/buildproto"
+	"github.com/gitswarm/gitswarm/builder/internal/buildproto"
 )
 
 const (
