@@ -36,5 +36,12 @@ func Version() control.Version {
 	return built
 }
 
-// Name returns the release tag of this build, or its commit if it is not a release.
-func Name() string { return cmp.Or(Release, Version().Build) }
+// Name returns the release tag of this build, or its commit if it is not a release. A binary from
+// `go install` has neither, and is named after its module version.
+func Name() string {
+	v := Version()
+	if v.Build == "" && v.Version != "devel" {
+		return v.Version
+	}
+	return cmp.Or(Release, v.Build)
+}
