@@ -26,8 +26,10 @@ contents:
   - {src: "${STAGE}/pages/gitswarm.fish", dst: /usr/share/fish/vendor_completions.d/gitswarm.fish, expand: true}
   - {src: "docs/schemas/*.json", dst: /usr/share/gitswarm/schemas/}
   # postinst copies it to /etc/gitswarm
-  - {src: packaging/gitswarm.yaml, dst: /usr/share/gitswarm/gitswarm.yaml, packager: deb}
-  - {src: packaging/gitswarm.yaml, dst: /etc/gitswarm/gitswarm.yaml, type: "config|noreplace", packager: rpm}
+  - {src: packaging/daemon.yaml, dst: /usr/share/gitswarm/daemon.yaml, packager: deb}
+  - {src: packaging/daemon.yaml, dst: /etc/gitswarm/daemon.yaml, type: "config|noreplace", packager: rpm}
+  # The file's former name. An upgrade would rename it to .rpmsave if the package no longer owned it.
+  - {dst: /etc/gitswarm/gitswarm.yaml, type: ghost, packager: rpm}
   - {src: packaging/deb/copyright, dst: /usr/share/doc/gitswarm/copyright, packager: deb}
   - {src: "${STAGE}/LICENSES.modules.gz", dst: /usr/share/doc/gitswarm/LICENSES.modules.gz, expand: true, packager: deb}
   - {src: LICENSE, dst: /usr/share/licenses/gitswarm/LICENSE, type: license, packager: rpm}

@@ -6,7 +6,10 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"reflect"
+	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/textfile"
 )
 
@@ -52,6 +55,54 @@ type allowEntry struct {
 }
 
 const maxConfigBytes = 1 << 20
+
+// legacyConfigFile is the former name of cli.DefaultConfigFile.
+const legacyConfigFile = "/etc/gitswarm/gitswarm.yaml"
+
+// configFiles returns the files that --config selects, in ascending precedence. Either standard name
+// selects both, because a unit or a provisioning script may know only the former one.
+func configFiles(name string) []string {
+	other, standard := map[string]string{cli.DefaultConfigFile: legacyConfigFile, legacyConfigFile: cli.DefaultConfigFile}[name]
+	if _, err := os.Stat(other); !standard || errors.Is(err, fs.ErrNotExist) {
+		return []string{name}
+	}
+	if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
+		return []string{other}
+	}
+	return []string{legacyConfigFile, cli.DefaultConfigFile}
+}
+
+// mergeConfigs reads configuration files, and takes each key from the last one that sets it. It
+// returns a warning for each setting that has no effect.
+func mergeConfigs(names []string, required bool) (merged fileConfig, warnings []string, err error) {
+	merged.empty = map[string]bool{}
+	setIn := map[string]string{}
+	for _, name := range names {
+		file, err := readConfig(name, required)
+		if err != nil {
+			return merged, nil, err
+		}
+		if file.unread > 0 {
+			warnings = append(warnings, fmt.Sprintf("ignoring second yaml document in %s, line %d; remove the --- to merge it into the first", name, file.unread))
+		}
+		for field, value := range reflect.ValueOf(file).Fields() {
+			key := field.Tag.Get("yaml")
+			if key == "" || value.IsZero() && !file.empty[key] {
+				continue
+			}
+			target := reflect.ValueOf(&merged).Elem().FieldByIndex(field.Index)
+			if setIn[key] != "" && !reflect.DeepEqual(target.Interface(), value.Interface()) {
+				warnings = append(warnings, fmt.Sprintf("ignoring %s in %s, because %s sets it too; remove one of them", key, setIn[key], name))
+			}
+			target.Set(value)
+			setIn[key], merged.empty[key] = name, file.empty[key]
+		}
+	}
+	return merged, warnings, nil
+}
+
+// configNames names the files that --config selects, for messages.
+func configNames(name string) string { return strings.Join(configFiles(name), ", ") }
 
 // readConfig reads the configuration file; it may be absent unless it was
 // asked for.

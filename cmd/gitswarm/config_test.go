@@ -38,3 +38,16 @@ func TestASecondDocumentOfTheConfigurationIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestSettingsOfTheLegacyFileApplyUnlessOverridden(t *testing.T) {
+	legacy := writeFile(t, "data_dir: /data\nhttp_listen: ''\nhttps_listen: ''\nruntime: runc\nlabels: {disk: ssd}\n")
+	current := writeFile(t, "data_dir:\nhttps_listen: ':8443'\nruntime: runc\nlog_level: debug\n")
+	got, warnings, err := mergeConfigs([]string{legacy, current}, true)
+	if err != nil || got.DataDir != "/data" || got.Labels["disk"] != "ssd" || got.LogLevel != "debug" ||
+		!got.empty["http_listen"] || got.empty["https_listen"] || got.HTTPSListen != ":8443" {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	if len(warnings) != 1 || !strings.Contains(warnings[0], "https_listen in "+legacy) {
+		t.Errorf("got warnings %q, want one for https_listen", warnings)
+	}
+}

@@ -44,10 +44,10 @@ func daemonCommand(a *cli.App) *cobra.Command {
 				// Earlier releases started despite these mistakes. A node must not stay down because of
 				// them after an upgrade, or after the reboot that follows it.
 				if !config.InCluster() {
-					return fmt.Errorf("invalid configuration in %s or the flags:\n%w", flags.config, err)
+					return fmt.Errorf("invalid configuration in %s or the flags:\n%w", configNames(flags.config), err)
 				}
 				for _, line := range strings.Split(err.Error(), "\n") {
-					config.Log.Error("ignoring invalid configuration setting", "file", flags.config, "err", line)
+					config.Log.Error("ignoring invalid configuration setting", "file", configNames(flags.config), "err", line)
 				}
 			}
 			return daemon.Run(cmd.Context(), config)
@@ -109,7 +109,7 @@ func daemonClearCommand() *cobra.Command {
 
 // read joins flags and configuration file: a flag that is given wins.
 func (f daemonFlags) read(cmd *cobra.Command) (daemon.Config, error) {
-	file, err := readConfig(f.config, cmd.Flags().Changed("config"))
+	file, warnings, err := mergeConfigs(configFiles(f.config), cmd.Flags().Changed("config"))
 	if err != nil {
 		return daemon.Config{}, err
 	}
@@ -157,8 +157,8 @@ func (f daemonFlags) read(cmd *cobra.Command) (daemon.Config, error) {
 		return config, fmt.Errorf("invalid log level: %w (use debug, info, warn or error)", err)
 	}
 	config.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
-	if file.unread > 0 {
-		config.Log.Warn("ignoring second yaml document in configuration file; remove the --- to merge it into the first", "file", f.config, "line", file.unread)
+	for _, warning := range warnings {
+		config.Log.Warn(warning)
 	}
 	proxies := f.loginProxies
 	if !cmd.Flags().Changed("login-proxies") && len(file.LoginProxies) > 0 {

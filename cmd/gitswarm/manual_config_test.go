@@ -41,7 +41,7 @@ func TestTheManualHasTheConfiguration(t *testing.T) {
 	checkGenerated(t, name, before+mark+configurationTable(t))
 }
 
-// TestTheManualOfPackagesHasTheConfiguration checks packaging/gitswarm.yaml, the sample
+// TestTheManualOfPackagesHasTheConfiguration checks packaging/daemon.yaml, the sample
 // configuration that the packages install. The file must list every configuration key, and must be
 // valid when the keys are uncommented. Run with -update to regenerate it.
 func TestTheManualOfPackagesHasTheConfiguration(t *testing.T) {
@@ -54,11 +54,11 @@ func TestTheManualOfPackagesHasTheConfiguration(t *testing.T) {
 	if err != nil || config.DataDir == "" || len(config.Allow) != 1 {
 		t.Errorf("readConfig(uncommented) = %+v, %v\n%s", config, err, active)
 	}
-	checkGenerated(t, filepath.Join("..", "..", "packaging", "gitswarm.yaml"), text)
+	checkGenerated(t, filepath.Join("..", "..", "packaging", "daemon.yaml"), text)
 }
 
 func writeFile(t *testing.T, text string) (name string) {
-	name = filepath.Join(t.TempDir(), "gitswarm.yaml")
+	name = filepath.Join(t.TempDir(), "daemon.yaml")
 	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

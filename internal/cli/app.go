@@ -95,4 +95,4 @@ func (e *ExitError) Error() string {
 func (e *ExitError) Unwrap() error { return e.Err }
 
 // DefaultConfigFile is the path of the daemon's configuration file.
-const DefaultConfigFile = "/etc/gitswarm/gitswarm.yaml"
+const DefaultConfigFile = "/etc/gitswarm/daemon.yaml"
