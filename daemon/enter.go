@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/daemon/doctor"
 	"github.com/gitswarm/gitswarm/internal/security/identity"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
@@ -105,6 +106,12 @@ func (d *daemon) Begin(ctx context.Context, b api.Beginning, _ string) (api.Begu
 	}
 	if err := runtime.Check(ctx, d.config.containers()); err != nil {
 		return api.Begun{}, fmt.Errorf("create cluster: %w", err)
+	}
+	if b.Settings.Local { // its only node has to run the containers
+		host := doctor.Host{DataDir: d.config.DataDir, Runtime: d.config.Runtime, Containerd: d.config.Containerd}
+		if err := host.Ready(ctx); err != nil {
+			return api.Begun{}, fmt.Errorf("%w: %w", runtime.ErrMissing, err)
+		}
 	}
 	if b.Settings.DataPort == 0 {
 		b.Settings.DataPort = dataPort()

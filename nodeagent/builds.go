@@ -1,6 +1,7 @@
 package nodeagent
 
 import (
+	"context"
 	"io"
 	"log/slog"
 
@@ -32,6 +33,9 @@ func init() {
 // BuilderMain must be called at the start of every program that uses a Builder. It does not return
 // in the first process of a build.
 func BuilderMain() { builds.Main() }
+
+// CheckBuilder returns the path of gitswarm-builder, or the reason why this host cannot build images.
+func CheckBuilder(ctx context.Context) (string, error) { return builds.Check(ctx) }
 
 // NewBuilder returns a Builder, after removing what an interrupted build left behind.
 func NewBuilder(containers *runtime.Runtime, links *network.Network, log *slog.Logger) *Builder {

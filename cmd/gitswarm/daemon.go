@@ -14,6 +14,8 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
+const defaultLoginHeader = "X-Forwarded-User"
+
 type daemonFlags struct {
 	dataDir, runDir, config, containerd, registry, level string
 	runtime                                              string
@@ -71,7 +73,7 @@ func daemonCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&flags.dataPath, "data-path", "", "address for overlay network traffic between nodes (default: the --advertise address)")
 	f.StringVar(&flags.apiListen, "api-listen", "", "host:port of the remote API, which requires a token, for example 0.0.0.0:2380 (default: disabled)")
 	f.StringSliceVar(&flags.loginProxies, "login-proxies", nil, "addresses or CIDRs of trusted authenticating proxies in front of the remote API (default: none)")
-	f.StringVar(&flags.loginHeader, "login-header", "X-Forwarded-User", "header in which the authenticating proxy passes the user name; the token with that name sets the user's role")
+	f.StringVar(&flags.loginHeader, "login-header", defaultLoginHeader, "header in which the authenticating proxy passes the user name; the token with that name sets the user's role")
 	f.StringVar(&flags.metrics, "metrics-listen", "", "host:port for Prometheus metrics over plain HTTP, for example 10.0.0.1:9323 (default: disabled)")
 	f.StringVar(&flags.http, "http-listen", daemon.DefaultHTTPListen, "host:port on which the reverse proxy serves HTTP while any stack has a route; empty to disable")
 	f.StringVar(&flags.https, "https-listen", daemon.DefaultHTTPSListen, "host:port on which the reverse proxy serves HTTPS while any stack has a route; empty to disable")

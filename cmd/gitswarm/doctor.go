@@ -3,7 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -23,16 +25,20 @@ func doctorCommand(a *cli.App) *cobra.Command {
 		Use:   "doctor",
 		Short: "Check system requirements and troubleshoot this host",
 		Long: "Check that this host can run gitswarm, and print a fix for each problem found. The checks cover the\n" +
-			"kernel, container runtime, cgroups, ports, clock, disk, firewall, daemon and recent crashes. You can run\n" +
-			"the checks even if the daemon is stopped.\n\n" +
+			"kernel, container runtime, image builder, cgroups, ports, clock, disk, firewall, configuration, daemon\n" +
+			"and recent crashes. You can run the checks even if the daemon is stopped.\n\n" +
 			"The exit code is 1 if a check fails. Warnings do not affect the exit code.",
 		Example: "  gitswarm doctor\n  sudo gitswarm doctor -o json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if file, err := readConfig(cli.DefaultConfigFile, false); err == nil && !cmd.Flags().Changed("data-dir") {
+			file, configuration := checkConfiguration()
+			configuration.Check = "configuration"
+			if !cmd.Flags().Changed("data-dir") {
 				dataDir = cmp.Or(file.DataDir, dataDir)
 			}
-			findings := doctor.Examine(cmd.Context(), dataDir, func(ctx context.Context) doctor.Finding { return checkDaemon(ctx, a) })
+			host := doctor.Host{DataDir: dataDir, Runtime: file.Runtime, Containerd: file.Containerd}
+			findings := host.Examine(cmd.Context(), func(ctx context.Context) doctor.Finding { return checkDaemon(ctx, a) })
+			findings = append(findings, configuration)
 			failed := 0
 			for _, f := range findings {
 				if f.Result == "fail" {
@@ -67,6 +73,32 @@ func writeFindingsOf(a *cli.App, findings []doctor.Finding) {
 			fmt.Fprintln(a.Stdout, strings.TrimRight("      "+detail, " \n"))
 		}
 	}
+}
+
+// checkConfiguration fails if the daemon would not start, and warns of settings that it would ignore.
+func checkConfiguration() (fileConfig, doctor.Finding) {
+	remedy := "edit " + configNames(cli.DefaultConfigFile)
+	file, warnings, _ := mergeConfigs(configFiles(cli.DefaultConfigFile), false) // localConfig returns the same error
+	config, err := localConfig()
+	if errors.Is(err, fs.ErrPermission) {
+		return file, doctor.Warn("run it again with sudo", "%v", err)
+	}
+	if err != nil {
+		return file, doctor.Fail(remedy, "%v", err)
+	}
+	report := doctor.Warn
+	if err := config.Check(); err != nil {
+		warnings = append(strings.Split(err.Error(), "\n"), warnings...)
+		if !config.InCluster() {
+			report = doctor.Fail
+		}
+	}
+	if len(warnings) == 0 {
+		return file, doctor.Pass("valid")
+	}
+	finding := report(remedy, "%s", warnings[0])
+	finding.Details = strings.Join(warnings[1:], "\n")
+	return file, finding
 }
 
 func checkDaemon(ctx context.Context, a *cli.App) doctor.Finding {

@@ -271,12 +271,7 @@ const (
 
 // checkDisk looks at the file system that the data folder is on, or will be on.
 func checkDisk(dir string) Finding {
-	for dir != "/" {
-		if _, err := os.Stat(dir); err == nil {
-			break
-		}
-		dir = filepath.Dir(dir)
-	}
+	dir = existingParent(dir)
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
 		return Warn("", "check %s: %v", dir, err)

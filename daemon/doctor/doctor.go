@@ -34,35 +34,32 @@ func Fail(remedy, text string, args ...any) Finding {
 	return Finding{Result: "fail", Text: fmt.Sprintf(text, args...), Remedy: remedy}
 }
 
-// Examine runs every check and returns the findings in the order in which they should be fixed.
+// Examine is Host.Examine for a daemon with the default runtime.
 func Examine(ctx context.Context, dataDir string, daemon func(context.Context) Finding) []Finding {
+	return Host{DataDir: dataDir}.Examine(ctx, daemon)
+}
+
+// Examine runs every check and returns the findings in the order in which they should be fixed.
+func (h Host) Examine(ctx context.Context, daemon func(context.Context) Finding) []Finding {
 	daemonFinding := daemon(ctx)
-	checks := []struct {
-		name  string
-		check func() Finding
-	}{
-		{"user", checkUser},
-		{"kernel", checkKernel},
-		{"overlayfs", checkOverlay},
-		{"namespaces", checkNamespaces},
-		{"nftables", checkNftables},
-		{"bridge", func() Finding { return checkLink("bridge", "bridge") }},
-		{"veth", func() Finding { return checkLink("veth", "veth") }},
+	checks := slices.Concat([]namedCheck{{"user", checkUser}, {"kernel", checkKernel}}, h.essentialChecks(), []namedCheck{
 		{"wireguard", checkWireGuard},
 		{"cgroups", checkCgroups},
-		{"runtime", func() Finding { return checkRuntime(ctx) }},
+		{"runtime", func() Finding { return h.checkRuntime(ctx) }},
+		{"shim", checkShim},
 		{"builder", func() Finding { return checkBuilder(ctx) }},
 		{"ports", func() Finding { return checkPorts(daemonFinding.Result == "ok") }},
+		{"certificates", checkCertificates},
 		{"clock", checkClock},
-		{"disk", func() Finding { return checkDisk(dataDir) }},
+		{"disk", func() Finding { return checkDisk(h.DataDir) }},
 		{"memory", checkMemory},
 		{"daemon", func() Finding { return daemonFinding }},
-	}
+	})
 	findings := make([]Finding, 0, len(checks))
 	for _, c := range checks {
 		f := c.check()
 		f.Check = c.name
 		findings = append(findings, f)
 	}
-	return slices.Concat(findings, examineNetwork(dataDir), examineCrashes(dataDir, time.Now()))
+	return slices.Concat(findings, examineNetwork(h.DataDir), examineCrashes(h.DataDir, time.Now()))
 }

@@ -130,6 +130,18 @@ func copyFile(source, target string) (err error) {
 	return errors.Join(err, out.Sync(), out.Close())
 }
 
+// CheckShim returns an error if the shim that this executable would use cannot run inside containers.
+func CheckShim() error {
+	path, err := findShim("")
+	if err != nil {
+		return err
+	}
+	if ok, err := static(path); ok || err != nil {
+		return err
+	}
+	return errors.New("the shim binary is not statically linked")
+}
+
 // static reports whether a binary needs no loader, so that it runs in any
 // image.
 func static(path string) (bool, error) {

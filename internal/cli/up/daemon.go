@@ -21,6 +21,8 @@ type Daemon struct {
 	Socket         string
 	InCluster      func() bool
 	InLocalCluster func() bool // only valid while the daemon is stopped
+	ConfigError    error       // keeps the daemon from starting, unless it is in a cluster
+	CheckBuilder   func(context.Context) error
 }
 
 // daemonTimeout is how long the daemon may take to start or to stop.
@@ -36,6 +38,9 @@ const (
 func (h *host) startDaemon(ctx context.Context) error {
 	if h.daemon.InCluster() && !h.daemon.InLocalCluster() { // it may have been stopped for a reason
 		return errors.New("this host is in a cluster that up and down do not manage, and its daemon is stopped → systemctl start gitswarm")
+	}
+	if h.daemon.ConfigError != nil && !h.daemon.InCluster() {
+		return h.daemon.ConfigError
 	}
 	var exited atomic.Bool
 	logs := "journalctl -u gitswarm"

@@ -1,6 +1,7 @@
 package up
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,16 +25,21 @@ const crashWindow = time.Second
 const maxCrashes = 2
 
 // awaitStartup calls wait until the stack is healthy and stays so for crashWindow. It gives up on a
-// service that keeps crashing.
+// service that keeps crashing, and on a build that this host cannot run.
 func (d *deployer) awaitStartup(ctx context.Context, s *snapshot, wait func(context.Context, time.Duration) error) error {
 	deadline := time.Now().Add(d.timeout)
 	waiting, stop := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	defer stop(nil)
+	checkBuilder := sync.OnceValue(func() error { return d.daemon.CheckBuilder(ctx) })
 	watcher.Go(func() {
 		for sleep.For(waiting, pollInterval) == nil {
-			if err := d.crashLoop(waiting, s); err != nil {
+			var stack status.Stack
+			if d.client.Client.Get(waiting, "/v1/stacks/"+string(s.Name), nil, &stack) != nil {
+				continue // the wait reports what is wrong with the daemon
+			}
+			if err := cmp.Or(blockedBuild(stack, checkBuilder), d.crashLoop(waiting, s, stack)); err != nil {
 				stop(err)
 			}
 		}
@@ -57,6 +63,18 @@ func (d *deployer) awaitStartup(ctx context.Context, s *snapshot, wait func(cont
 			return err
 		}
 	}
+}
+
+// blockedBuild returns an error if a build is waiting for something that this host lacks. It checks the
+// host itself, because the node's report is outdated for some seconds after a repair.
+func blockedBuild(stack status.Stack, checkBuilder func() error) error {
+	if !slices.ContainsFunc(stack.Builds, func(b status.Build) bool { return b.State == swarm.BuildQueued && b.Error != "" }) {
+		return nil
+	}
+	if err := checkBuilder(); err != nil {
+		return &cli.ExitError{Code: status.CodeFailed, Err: fmt.Errorf("this host cannot build images: %w", err)}
+	}
+	return nil
 }
 
 // replicas returns the tasks of a stack or service, without one-off commands, oldest first.
@@ -91,10 +109,9 @@ func (d *deployer) youngest(ctx context.Context, s *snapshot) (remaining time.Du
 
 // crashLoop returns an error if a service keeps exiting and no rollback will come of it: during the first
 // deployment, or because of a mounted file while nothing is being deployed.
-func (d *deployer) crashLoop(ctx context.Context, s *snapshot) error {
-	var stack status.Stack
-	if d.client.Client.Get(ctx, "/v1/stacks/"+string(s.Name), nil, &stack) != nil || stack.Head != stack.Accepted || stack.Rollout == nil {
-		return nil // the wait reports what is wrong with the daemon
+func (d *deployer) crashLoop(ctx context.Context, s *snapshot, stack status.Stack) error {
+	if stack.Head != stack.Accepted || stack.Rollout == nil {
+		return nil
 	}
 	tasks, _ := d.replicas(ctx, string(s.Name))
 	for _, service := range stack.Services {

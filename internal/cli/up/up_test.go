@@ -15,6 +15,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // The outcome of a wait depends on how far a concurrent `gitswarm down` has got.
@@ -51,6 +52,24 @@ func TestRemovalIsReportedWhateverTheWaitSaw(t *testing.T) {
 		err = d.await(t.Context(), &snapshot{project: &project{Found: gitsync.Found{Name: "shop"}}}, control.UpResult{})
 		if exit, ok := errors.AsType[*cli.ExitError](err); !ok || exit.Code != tt.want {
 			t.Errorf("wait ended with %d, stacks %v: got %#v, want exit code %d", tt.wait, tt.stacks, err, tt.want)
+		}
+	}
+}
+
+func TestWaitingBuildFailsOnlyIfTheHostCannotBuild(t *testing.T) {
+	waiting, noLoop := status.Build{State: swarm.BuildQueued, Error: "no node can build"}, errors.New("no loop devices")
+	for _, tt := range []struct {
+		build status.Build
+		host  error
+		fails bool
+	}{
+		{waiting, noLoop, true},
+		{waiting, nil, false}, // just repaired
+		{status.Build{State: swarm.BuildSucceeded}, noLoop, false},
+	} {
+		err := blockedBuild(status.Stack{Builds: []status.Build{tt.build}}, func() error { return tt.host })
+		if (err != nil) != tt.fails {
+			t.Errorf("%+v: got %v", tt, err)
 		}
 	}
 }

@@ -4,6 +4,7 @@
 package builds
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,6 +66,16 @@ func (r *Runner) Status() swarm.BuilderStatus {
 		return swarm.BuilderStatus{Reason: err.Error()}
 	}
 	return swarm.BuilderStatus{Ready: true}
+}
+
+// Check returns the builder's path if this host can build. Unlike Status, which is called periodically,
+// it also starts the builder and opens a loop device.
+func Check(ctx context.Context) (string, error) {
+	path, err := buildproto.Find()
+	if err != nil {
+		return "", err
+	}
+	return path, cmp.Or(buildproto.Check(ctx, path), checkControllers(), checkDiskSupport(), checkFreeLoop())
 }
 
 // findBuilder returns the builder's path if the node has everything that a build needs.

@@ -68,6 +68,28 @@ func checkDiskSupport() error {
 	return unix.Close(fd)
 }
 
+// checkFreeLoop fails in a container that has the control device, but not the devices that it hands out.
+func checkFreeLoop() error {
+	loop, err := openFreeLoop()
+	if err != nil {
+		return fmt.Errorf("loop devices are not available (%w): if this host is a container, give it access to /dev/loop*", err)
+	}
+	return loop.Close()
+}
+
+func openFreeLoop() (*os.File, error) {
+	control, err := os.OpenFile(loopControl, os.O_RDWR, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer control.Close()
+	number, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
+	if err != nil {
+		return nil, err
+	}
+	return os.OpenFile(fmt.Sprintf("/dev/loop%d", number), os.O_RDWR, 0)
+}
+
 // formatDisk creates an image. It has no journal, because it is discarded after a crash.
 func formatDisk(ctx context.Context, image string, size int64) error {
 	mkfs, err := findMkfs()
@@ -135,17 +157,8 @@ func attachLoop(image string) (*os.File, error) {
 	if err := unix.Flock(int(file.Fd()), unix.LOCK_SH); err != nil {
 		return nil, err
 	}
-	control, err := os.OpenFile(loopControl, os.O_RDWR, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer control.Close()
 	for attempt := 0; ; attempt++ {
-		number, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
-		if err != nil {
-			return nil, err
-		}
-		loop, err := os.OpenFile(fmt.Sprintf("/dev/loop%d", number), os.O_RDWR, 0)
+		loop, err := openFreeLoop()
 		if err != nil {
 			return nil, err
 		}
