@@ -120,16 +120,6 @@ func (m *walkthrough) runLine(h *lab.Host, line string, want int, input string) 
 	return output
 }
 
-// runNextBriefly is like runNext for a command that never exits. It interrupts the command after
-// four seconds.
-func (m *walkthrough) runNextBriefly(h *lab.Host, title, prefix string) string {
-	m.t.Helper()
-	if len(m.remaining[title]) > 0 {
-		m.remaining[title][0] = "timeout -s INT 4 " + m.remaining[title][0]
-	}
-	return m.runNext(h, title, "timeout -s INT 4 "+prefix, 124)
-}
-
 // expectAllRun checks that every command of the page has been run.
 func (m *walkthrough) expectAllRun() {
 	m.t.Helper()
