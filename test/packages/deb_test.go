@@ -17,7 +17,9 @@ func TestDebInstallUpgradeAndRemove(t *testing.T) {
 	t.Logf("%s", m.run("gitswarm doctor"))
 	repo := m.deployHello("hello-deb")
 	m.checkService()
+	m.run(writeLegacyConfig)
 	m.checkUpgrade(repo)
+	m.checkLegacyConfig()
 	m.checkSocketGroup()
 	m.checkConfigPreserved()
 	m.checkRemove()
@@ -29,7 +31,6 @@ func (m *machine) checkService() {
 	expect(m.t, "systemctl status", m.run("systemctl status --no-pager gitswarm"), "Active: active (running)", "/usr/bin/gitswarm daemon")
 	expect(m.t, "journal", m.run("journalctl --no-pager -u gitswarm"), "msg=")
 	m.run("zcat /usr/share/doc/gitswarm/changelog.Debian.gz | grep -q '^gitswarm ('")
-	m.run("echo '# of an earlier version' | tee -a /usr/share/gitswarm/gitswarm.yaml >>/etc/gitswarm/gitswarm.yaml")
 }
 
 // checkSocketGroup follows the advice that a user without root gets.
@@ -44,10 +45,12 @@ func (m *machine) checkSocketGroup() {
 // a modified one without prompting.
 func (m *machine) checkConfigPreserved() {
 	m.t.Helper()
-	m.run("cmp /etc/gitswarm/gitswarm.yaml /usr/share/gitswarm/gitswarm.yaml && ! grep 'of an earlier version' /etc/gitswarm/gitswarm.yaml")
-	m.run("echo 'log_level: debug' >>/etc/gitswarm/gitswarm.yaml; echo '# of an earlier version' >>/usr/share/gitswarm/gitswarm.yaml")
+	m.run("echo '# of an earlier version' | tee -a /usr/share/gitswarm/daemon.yaml >>/etc/gitswarm/daemon.yaml")
 	m.run("apt-get install -y --reinstall " + m.upload(built.current, ".deb"))
-	m.run("grep -q '^log_level: debug' /etc/gitswarm/gitswarm.yaml")
+	m.run("cmp /etc/gitswarm/daemon.yaml /usr/share/gitswarm/daemon.yaml && ! grep 'of an earlier version' /etc/gitswarm/daemon.yaml")
+	m.run("echo 'log_level: debug' >>/etc/gitswarm/daemon.yaml; echo '# of an earlier version' >>/usr/share/gitswarm/daemon.yaml")
+	m.run("apt-get install -y --reinstall " + m.upload(built.current, ".deb"))
+	m.run("grep -q '^log_level: debug' /etc/gitswarm/daemon.yaml")
 }
 
 // checkUpgrade checks that containers survive both the package upgrade and the daemon upgrade.
@@ -100,4 +103,12 @@ func (m *machine) checkPurge() {
 	if left := m.leftovers(); left != "" {
 		m.t.Errorf("left over after a confirmed purge:\n%s", left)
 	}
+}
+
+const writeLegacyConfig = "mkdir -p /etc/gitswarm && echo 'labels: {disk: from-legacy-file}' >>/etc/gitswarm/gitswarm.yaml"
+
+// checkLegacyConfig checks that writeLegacyConfig has an effect next to the package's daemon.yaml.
+func (m *machine) checkLegacyConfig() {
+	m.t.Helper()
+	expect(m.t, "node labels", m.run("test -f /etc/gitswarm/daemon.yaml && gitswarm node ls -o json"), "from-legacy-file")
 }

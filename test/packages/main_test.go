@@ -74,8 +74,7 @@ func run(m *testing.M) (code int, err error) {
 	return m.Run(), nil
 }
 
-// packagesOf builds a commit's binaries with the packaging of the current checkout, and returns the
-// directory that holds the packages.
+// packagesOf builds a commit's packages, and returns the directory that holds them.
 func packagesOf(ctx context.Context, dir, commit, arch string) (out string, err error) {
 	id, err := command(ctx, root, "git", "rev-parse", "--verify", commit+"^{commit}")
 	if err != nil {
@@ -98,7 +97,7 @@ func makePackages(ctx context.Context, tree, commit, arch, out string) error {
 	if err := clone(ctx, tree, commit); err != nil {
 		return err
 	}
-	_, err := command(ctx, root, "env", "GOARCH="+arch, "scripts/packages", out, tree)
+	_, err := command(ctx, tree, "env", "GOARCH="+arch, "scripts/packages", out)
 	return err
 }
 

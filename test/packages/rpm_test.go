@@ -25,15 +25,15 @@ func TestRPMInstallUpgradeAndRemove(t *testing.T) {
 	expect(t, "service state", m.run("systemctl is-enabled gitswarm; systemctl is-active gitswarm"), "enabled", "\nactive")
 	m.deployHello("hello-rpm")
 
-	m.run("echo 'log_level: debug' >>/etc/gitswarm/gitswarm.yaml")
+	m.run(writeLegacyConfig)
 	containers, daemon := m.containers(), m.run("systemctl show -P MainPID gitswarm")
 	expect(t, "package upgrade", m.run("dnf install -y "+now), "Upgraded:", "gitswarm cluster upgrade")
 	if now := m.run("systemctl show -P MainPID gitswarm"); now != daemon {
 		t.Errorf("the package restarted the daemon: PID changed from %s to %s", daemon, now)
 	}
-	m.run("grep -q '^log_level: debug' /etc/gitswarm/gitswarm.yaml")
 	m.run("gitswarm cluster upgrade")
 	m.expectSameContainers("after gitswarm cluster upgrade", containers)
+	m.checkLegacyConfig()
 	m.checkSocketGroup()
 
 	// dnf also removes unused dependencies, and must remove gitswarm before them.
@@ -41,6 +41,7 @@ func TestRPMInstallUpgradeAndRemove(t *testing.T) {
 	if left := m.containers(); len(left) > 0 {
 		t.Errorf("containers still running after removal: %v", left)
 	}
+	m.run("grep -q from-legacy-file /etc/gitswarm/gitswarm.yaml.rpmsave")
 	m.run("dnf install -y " + now)
 	must(t, lab.Poll(t.Context(), time.Minute, "the containers are running again", func() bool { return len(m.containers()) == 3 }))
 }

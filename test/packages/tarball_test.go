@@ -17,10 +17,7 @@ func TestTarballInstall(t *testing.T) {
 	m.run("apt-get install -y --no-install-recommends crun nftables iproute2")
 	m.run("tar -C /usr/local -xzf " + m.upload(built.current, ".tar.gz") + " && systemctl daemon-reload && systemctl enable --now gitswarm")
 	m.deployHello("hello-tarball")
-	m.run("systemctl disable --now gitswarm && gitswarm leave --force")
-	if left := m.containers(); len(left) > 0 {
-		t.Errorf("containers still running after the node left: %v", left)
-	}
+	m.uninstall("rm ")
 }
 
 func TestSBOMListsEveryModule(t *testing.T) {

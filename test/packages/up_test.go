@@ -42,3 +42,20 @@ func TestUpServesExampleAndDownLeavesNothing(t *testing.T) {
 		t.Error("the password from .env was printed or logged")
 	}
 }
+
+func TestUpAndDoctorNameWhatTheHostLacks(t *testing.T) {
+	m := newMachine(t)
+	m.run("apt-get install -y " + m.upload(built.current, ".deb"))
+	m.writeReadmeExample()
+	for _, tt := range []struct{ setup, cause string }{
+		{"echo 'listen: a:b:c' >/etc/gitswarm/daemon.yaml", "a:b:c"},
+		{"echo 'runtime: /bin/false' >/etc/gitswarm/daemon.yaml", "/bin/false does not work"},
+		{"mount -t tmpfs -o noexec tmpfs /mnt && echo 'data_dir: /mnt/data' >/etc/gitswarm/daemon.yaml", "noexec"},
+		{"rm /etc/gitswarm/daemon.yaml /dev/loop[0-9]*", "loop devices are not available"},
+		{"rm /dev/loop-control", "modprobe loop"},
+	} {
+		m.run("systemctl stop gitswarm && " + tt.setup)
+		expect(t, "doctor", m.run("gitswarm doctor || true"), tt.cause)
+		m.expectFailure("cd hello && timeout 100 gitswarm up || test $? = 124", tt.cause) // a timeout does not count
+	}
+}
