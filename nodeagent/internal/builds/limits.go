@@ -99,7 +99,7 @@ func (l limits) pidsFailure() error {
 
 func timeoutFailure(limit time.Duration) error {
 	return failure(wire.BuildTimedOut, "the build exceeded its time limit of %s: "+
-		"raise it with `gitswarm cluster set --build-timeout DURATION`", limit)
+		"raise it with `gitswarm cluster set --build-timeout %s`", limit, min(2*limit, 24*time.Hour))
 }
 
 func failure(code buildproto.FailureCode, format string, args ...any) error {
