@@ -27,7 +27,7 @@ var dockerVerbs = []dockerVerb{
 	{names: "service logs,compose logs", run: "logs"},
 	{names: "service inspect", run: "inspect"},
 	{names: "diff", run: "plan"},
-	{names: "images,compose images", run: "image ls"},
+	{names: "images,images ls,images list,compose images", run: "image ls"},
 	{names: "info,system info", run: "cluster inspect"},
 	{names: "config ls", run: "secret ls"},
 
