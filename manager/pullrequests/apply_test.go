@@ -274,7 +274,7 @@ func TestFilesAreDecryptedOnlyWithPreviewKeys(t *testing.T) {
 		equal(t, "error", err, errInjected)
 		h.fail["OpenWith"] = &gitsync.Unusable{Text: "has no matching key"}
 		_, err = tree.Open("db.env", nil)
-		wantError(t, err, "a separate file with test values", "--environment previews")
+		wantError(t, err, "a separate file with test values", "--env previews")
 		_, forkErr := UntrustedTree{tree}.Open("db.env", nil)
 		wantError(t, forkErr, "fork")
 		for _, err := range []error{err, forkErr} {

@@ -329,12 +329,12 @@ func testTargetSelection(c *bucketCluster) {
 		}
 	}
 	err := c.checkOffsite(c.Context(), swarm.Backup{Offsite: swarm.OffsiteCopy{Target: "typo"}}, dumps())
-	if c.wantError(err, "backup-target add typo"); errors.Is(err, errTargetUnavailable) {
+	if c.wantError(err, "backup target add typo"); errors.Is(err, errTargetUnavailable) {
 		c.Error("an unknown target is treated as an outage")
 	}
 
 	c.backUp("a")
-	c.wantError(c.BackupTargets().Remove(c.Context(), "s3", false, "ana"), "backup-target key s3")
+	c.wantError(c.BackupTargets().Remove(c.Context(), "s3", false, "ana"), "backup target key s3")
 	c.must(c.BackupTargets().Remove(c.Context(), "s3", true, "ana"))
 	if backups := c.Backups(); len(backups) > 0 {
 		c.Errorf("records of a removed target remain: %+v", backups)

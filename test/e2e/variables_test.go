@@ -75,7 +75,7 @@ func TestWorkflowStoredVariablesAreNeverShown(t *testing.T) {
 	w.propose("feature", map[string]string{"shop/compose.yaml": strings.Replace(variablesCompose, "env_file: .env", "env_file: .env\n    hostname: $NOTE", 1)})
 	expect(t, "a plan that exposes a value", run(0, "", "plan feature -o markdown"), "would reveal")
 	const preview = "preview apply --name pr-1 --ref feature" + wait
-	expect(t, "a preview without values", run(4, "", preview), "env import --preview shop")
+	expect(t, "a preview without values", run(4, "", preview), "var import --preview shop")
 	run(0, settings+"NOTE=test\nDB_PASSWORD="+values["preview"], "env import shop - --preview")
 	run(0, "", preview)
 	if env := environment("pr-1-shop"); !strings.Contains(env, values["preview"]) || strings.Contains(env, values["first"]) {
