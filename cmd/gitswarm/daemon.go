@@ -160,7 +160,7 @@ func (f daemonFlags) read(cmd *cobra.Command) (daemon.Config, error) {
 	}
 	config.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
 	for _, warning := range warnings {
-		config.Log.Warn(warning)
+		config.Log.Warn("part of the configuration has no effect", "reason", warning)
 	}
 	proxies := f.loginProxies
 	if !cmd.Flags().Changed("login-proxies") && len(file.LoginProxies) > 0 {
