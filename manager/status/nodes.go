@@ -1,6 +1,7 @@
 package status
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -38,6 +39,8 @@ type Node struct {
 
 	CannotBuild string `json:"cannotBuild,omitempty" doc:"why the node cannot build images"`
 
+	Raft string `json:"raft,omitempty" enum:"voter,nonvoter,unreachable" doc:"present while the node is a member of Raft, which follows its role with a delay"`
+
 	FloatingIP *NodeFloatingIP `json:"floatingIp,omitempty"`
 }
 
@@ -55,10 +58,23 @@ func (s Snapshot) NodesOf(leader swarm.NodeID) []Node {
 	for _, node := range s.Nodes {
 		view := nodeOf(node, running[node.ID])
 		view.Leader, view.Paths = node.ID == leader, s.pathsOf(node.ID, paths)
+		view.Raft = s.raftState(node.ID)
 		view.FloatingIP = floating[node.ID]
 		nodes = append(nodes, view)
 	}
 	return nodes
+}
+
+func (s Snapshot) raftState(node swarm.NodeID) string {
+	switch at := slices.IndexFunc(s.Members, func(m Member) bool { return m.Node == node }); {
+	case at < 0:
+		return ""
+	case !s.Members[at].Reachable:
+		return "unreachable"
+	case !s.Members[at].Voter:
+		return "nonvoter"
+	}
+	return "voter"
 }
 
 func nodeOf(node swarm.Node, tasks int) Node {
