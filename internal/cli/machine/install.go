@@ -6,7 +6,8 @@ import (
 	"compress/gzip"
 	"context"
 	"crypto/sha256"
-	"encoding/hex"
+	"debug/buildinfo"
+	_ "embed"
 	"errors"
 	"fmt"
 	"os"
@@ -14,72 +15,99 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/packaging"
 )
 
-// installers maps a package file extension to the shell script that installs the file $f. The
-// caller verifies the checksum of $f first, so a truncated upload changes nothing. The dpkg options
-// keep an existing configuration file, which avoids a prompt.
-var installers = map[string]string{
-	".deb": `install() { DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold install "$f" >&2; }
-install || { apt-get -qq update >&2; install; }`,
-	".rpm":    `if command -v dnf >/dev/null; then dnf -q -y install "$f" >&2; elif command -v zypper >/dev/null; then zypper -q -n install --allow-unsigned-rpm "$f" >&2; else yum -q -y install "$f" >&2; fi`,
-	".tar.gz": `tar -C /usr/local -xzf "$f"`,
+var (
+	//go:embed scripts/install.sh
+	installScript string
+	//go:embed scripts/repack.sh
+	repackScript string
+	//go:embed scripts/switch_to_package.sh
+	switchToPackageScript string
+)
+
+const tarball = ".tar.gz"
+
+// A packageFile is a deb, an rpm or a tarball.
+type packageFile struct {
+	format  string // file extension
+	content []byte
+}
+
+func formatOf(name string) string {
+	if strings.HasSuffix(name, tarball) {
+		return tarball
+	}
+	return filepath.Ext(name)
+}
+
+func readPackage(name string) (packageFile, error) {
+	content, err := os.ReadFile(name)
+	return packageFile{formatOf(name), content}, err
 }
 
 // install uploads a package to the host, verifies its checksum and installs it.
-func install(ctx context.Context, r *remote, f facts, file string) error {
-	content, ext, err := loadPackage(f, file)
-	if err != nil {
-		return err
-	}
-	sum := sha256.Sum256(content)
-	script := fmt.Sprintf(`set -e
-d=$(mktemp -d)
-trap 'rm -rf "$d"' EXIT
-chmod 755 "$d"
-f=$d/gitswarm%s
-cat >"$f"
-echo "%s  $f" | sha256sum -c --status || { echo "checksum mismatch: the upload is incomplete" >&2; exit 1; }
-%s
-`, ext, hex.EncodeToString(sum[:]), installers[ext])
-	if _, err := r.run(ctx, bytes.NewReader(content), f.asRoot(script)); err != nil {
+func (h *Host) install(ctx context.Context, p packageFile) error {
+	script := fmt.Sprintf("set -- %s %x\n%s", quote(p.format), sha256.Sum256(p.content), installScript)
+	if _, err := h.run(ctx, bytes.NewReader(p.content), h.facts.asRoot(script)); err != nil {
 		return fmt.Errorf("install gitswarm: %w", err)
 	}
 	return nil
 }
 
-// asRoot wraps script so that it runs with root's PATH, using sudo if the SSH user is not root.
+// asRoot wraps script so that it runs with root's PATH and the host's own daemon, using
+// sudo if the SSH user is not root.
 func (f facts) asRoot(script string) string {
-	script = "export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\n" + script
+	script = "export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin GITSWARM_HOST=" + cli.DefaultHost + "\n" + script
 	if f["root"] == "sudo" {
 		return "sudo -n sh -c " + quote(script)
 	}
 	return script
 }
 
-// loadPackage reads the package that matches the host from the given file or directory. If no path
-// is given, it packs the local binaries instead.
-func loadPackage(f facts, path string) (content []byte, ext string, err error) {
+// loadPackage reads the package that matches a host from the given file or directory. Without a path,
+// it uses the manager's installed package if that fits, and otherwise the local binaries.
+func (c *Cluster) loadPackage(ctx context.Context, f facts, path string) (packageFile, error) {
 	if path == "" {
-		content, err = packLocalBinaries(f)
-		return content, ".tar.gz", err
+		if deb, err := c.repack(ctx, f); err != nil || deb != "" {
+			return packageFile{".deb", []byte(deb)}, err
+		}
+		content, err := packLocalBinaries(f)
+		return packageFile{tarball, content}, err
 	}
 	names, err := listPackages(path)
 	if err != nil {
-		return nil, "", err
+		return packageFile{}, err
 	}
 	name, err := f.selectPackage(names)
 	if err != nil {
-		return nil, "", err
+		return packageFile{}, err
 	}
-	content, err = os.ReadFile(name)
-	for ext = range installers {
-		if strings.HasSuffix(name, ext) {
-			return content, ext, err
-		}
+	return readPackage(name)
+}
+
+// repack rebuilds the deb that is installed on the server of an ssh:// context, or else on this host. It
+// returns "" if there is none that fits the host that f describes.
+func (c *Cluster) repack(ctx context.Context, f facts) (string, error) {
+	source := login{destination: "this host", local: true}
+	if gateway := sshGateway(c.Client.Host()); gateway != nil {
+		source = login{destination: gateway.String(), hostKey: noHostKey}
 	}
-	return nil, "", fmt.Errorf("%s is not a deb, rpm or tar.gz file", name)
+	if f["packages"] != "deb" || source.local && runtime.GOOS != "linux" {
+		return "", nil
+	}
+	r, err := connect(ctx, source, c.App.Stderr)
+	if err != nil {
+		return "", err
+	}
+	defer r.close()
+	deb, err := r.run(ctx, nil, `[ "$(uname -m)" = `+quote(f["machine"])+" ] || exit 0\n"+repackScript)
+	if err != nil {
+		return "", fmt.Errorf("copy the installed package: %w (use --package instead)", err)
+	}
+	return deb, nil
 }
 
 // packLocalBinaries returns a tarball of the local gitswarm binaries with the same layout as `make
@@ -95,6 +123,9 @@ func packLocalBinaries(f facts) ([]byte, error) {
 	executable, err := os.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("find the local gitswarm binary: %w", err)
+	}
+	if info, err := buildinfo.ReadFile(filepath.Join(filepath.Dir(executable), "gitswarm")); err != nil || strings.HasSuffix(info.Path, "-client") {
+		return nil, errors.New("this computer has only the gitswarm client; pass a package with --package")
 	}
 	var packed bytes.Buffer
 	zipped, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed) // cannot fail: the level is valid

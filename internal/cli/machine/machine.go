@@ -1,5 +1,5 @@
-// Package machine implements `gitswarm node add`, which provisions hosts over SSH and shows the
-// local host's cluster membership.
+// Package machine administers the hosts of a cluster over SSH: it installs and upgrades gitswarm, and
+// joins new nodes. It leaves tasks and volumes to package node.
 package machine
 
 import (

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -14,6 +15,9 @@ import (
 const probeScript = `PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 echo "system=$(uname -s)"
 echo "machine=$(uname -m)"
+echo "hostname=$(uname -n)"
+[ ! -e /usr/bin/gitswarm ] || echo packaged=yes
+[ ! -e /usr/local/bin/gitswarm ] || echo unpackaged=yes
 as=
 if [ "$(id -u)" = 0 ]; then echo root=yes; elif sudo -n true 2>/dev/null; then echo root=sudo; as="sudo -n"; fi
 [ ! -d /run/systemd/system ] || echo systemd=yes
@@ -64,9 +68,11 @@ func (f facts) checkRequirements(user string) error {
 var archNames = map[string][]string{"amd64": {"amd64", "x86_64"}, "arm64": {"arm64", "aarch64"}}
 
 // selectPackage picks the file for the host's architecture from the output of `make packages`. It
-// prefers the host's native package format and falls back to the tarball.
+// prefers the host's native package format and falls back to the tarball. Of several versions, it takes
+// the newest.
 func (f facts) selectPackage(names []string) (string, error) {
-	for _, ext := range []string{"." + f["packages"], ".tar.gz"} {
+	names = slices.SortedFunc(slices.Values(names), func(a, b string) int { return strings.Compare(versionKey(b), versionKey(a)) })
+	for _, ext := range []string{"." + f["packages"], tarball} {
 		for _, name := range names {
 			base := filepath.Base(name)
 			if strings.HasSuffix(base, ext) && slices.ContainsFunc(archNames[f.arch()], func(arch string) bool { return strings.Contains(base, arch) }) {
@@ -76,6 +82,14 @@ func (f facts) selectPackage(names []string) (string, error) {
 	}
 	return "", fmt.Errorf("no package for architecture %s among %s (build one with `GOARCH=%s make packages`)",
 		f["machine"], strings.Join(names, ", "), f.arch())
+}
+
+var digits = regexp.MustCompile(`\d+`)
+
+// versionKey makes file names sort by version: 1.9.0, 1.10.0~rc.1, 1.10.0, 1.10.0+4.
+func versionKey(name string) string {
+	padded := digits.ReplaceAllStringFunc(name, func(number string) string { return fmt.Sprintf("%012s", number) })
+	return strings.NewReplacer("~", "\x00", "+", "\x7f").Replace(padded)
 }
 
 // listPackages returns the files that --package refers to. For a directory, these are the packages

@@ -29,6 +29,17 @@ func TestSelectPackageMatchesFormatAndArch(t *testing.T) {
 	}
 }
 
+func TestSelectPackageTakesTheNewestVersion(t *testing.T) {
+	var names []string
+	for _, version := range []string{"1.9.0", "1.10.0~rc.1", "1.10.0", "1.10.0+9.gf00", "1.10.0+10.ga00"} {
+		want := "gitswarm_" + version + "_amd64.deb"
+		names = append(names, want)
+		if got, err := (facts{"machine": "x86_64", "packages": "deb"}).selectPackage(names); got != want {
+			t.Errorf("got %s, %v; want %s", got, err, want)
+		}
+	}
+}
+
 func TestCheckRequirementsNamesWhatIsMissing(t *testing.T) {
 	supported := facts{"system": "Linux", "root": "sudo", "systemd": "yes"}
 	if err := supported.checkRequirements("ana@w1"); err != nil {

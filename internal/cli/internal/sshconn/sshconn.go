@@ -78,6 +78,9 @@ type Dialer struct {
 	Address Address
 	Notices io.Writer // optional; receives ssh's standard error, such as a request to touch a key
 
+	// Command, if set, runs `gitswarm dial-stdio` instead of a login to Address.
+	Command func() *exec.Cmd
+
 	mu     sync.Mutex
 	tunnel *tunnel.Client
 }
@@ -106,6 +109,9 @@ func (d *Dialer) connected(ctx context.Context) (_ *tunnel.Client, err error) {
 
 func (d *Dialer) start(ctx context.Context) (*tunnel.Client, error) {
 	cmd, stderr := d.Address.command(), &tail{echo: d.Notices}
+	if d.Command != nil {
+		cmd = d.Command()
+	}
 	cmd.Stderr, cmd.WaitDelay = stderr, time.Second // a ControlPersist master may keep the pipe open
 	stdin, err1 := cmd.StdinPipe()
 	stdout, err2 := cmd.StdoutPipe()
