@@ -36,7 +36,7 @@ func Command(a *cli.App) *cobra.Command {
 		availabilityCommand(a, "activate", swarm.NodeActive, "Resume scheduling on paused or drained nodes (uncordon)"),
 		roleCommand(a, "promote", swarm.RoleManager, "Promote workers to managers"),
 		roleCommand(a, "demote", swarm.RoleWorker, "Demote managers to workers, unless too few managers would remain"),
-		nodeLabelCommand(a), nodeRemoveCommand(a))
+		nodeLabelCommand(a), nodeRemoveCommand(a), rebootCommand(a), replaceCommand(a))
 	return cmd
 }
 
@@ -303,29 +303,4 @@ func splitLabels(args []string) (nodes []string, set map[string]string, remove [
 		return nil, nil, nil, fmt.Errorf("a node and a label are required: gitswarm node label NODE NAME=VALUE")
 	}
 	return nodes, set, remove, nil
-}
-
-func nodeRemoveCommand(a *cli.App) *cobra.Command {
-	var force bool
-	cmd := &cobra.Command{
-		Use: "rm NODE…", Short: "Permanently remove nodes from the cluster", Args: cobra.MinimumNArgs(1),
-		Long: "Permanently remove nodes from the cluster. The cluster then stops accepting their certificates. To\n" +
-			"remove a node that is not down, you must pass --force. To remove a manager, first demote it to a worker.\n\n" +
-			"If a removed node is still running or comes back, it stops its containers as soon as it reaches a\n" +
-			"manager. Its volumes stay on its disk, but the cluster loses them; move them with `gitswarm node drain`\n" +
-			"first.",
-		Example: "  gitswarm node rm w2\n  gitswarm node rm --force w3",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			query := url.Values{"force": {strconv.FormatBool(force)}}
-			return cli.ForEach(a, args, func(client *cli.Client, name string) (done control.Done, err error) {
-				slow := time.AfterFunc(3*time.Second, func() { // the manager cannot tell a live node from one that has just left
-					fmt.Fprintf(a.Stderr, "waiting to see whether %s is down\n", name)
-				})
-				defer slow.Stop()
-				return done, client.Call(cmd.Context(), http.MethodDelete, "/v1/nodes/"+url.PathEscape(name), query, nil, "", &done)
-			})
-		},
-	}
-	cmd.Flags().BoolVar(&force, "force", false, "remove nodes even if they are not down")
-	return a.ListFlags(cmd)
 }
