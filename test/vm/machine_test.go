@@ -185,13 +185,13 @@ func (m *machine) expect(ctx context.Context, script string, parts ...string) er
 	return err
 }
 
-func (m *machine) installDeb(ctx context.Context, path string) error {
-	deb, err := os.Open(path)
+func (m *machine) upload(ctx context.Context, from, to string) error {
+	file, err := os.Open(from)
 	if err != nil {
 		return err
 	}
-	defer deb.Close()
-	return m.stream(ctx, "cat >/tmp/gitswarm.deb; dpkg --install /tmp/gitswarm.deb", deb, io.Discard)
+	defer file.Close()
+	return m.stream(ctx, fmt.Sprintf("umask 077; mkdir -p %s; cat >%s", filepath.Dir(to), to), file, io.Discard)
 }
 
 // eventually retries check until it succeeds, and returns its last error after the timeout.

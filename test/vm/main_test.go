@@ -53,7 +53,7 @@ func TestDebOnStockDebian(t *testing.T) {
 	}{
 		{"boot", c.boot},
 		{"install", c.install},
-		{"join", c.join},
+		{"add", c.add},
 		{"deploy", c.deploy},
 		{"upgrade", c.upgrade},
 		{"restart the daemon", c.restartDaemon},
@@ -64,6 +64,8 @@ func TestDebOnStockDebian(t *testing.T) {
 		{"reboot", c.reboot},
 		{"power cut", c.powerCut},
 		{"build", c.build},
+		{"remove", c.remove},
+		{"add again", c.addAgain},
 	} {
 		passed := t.Run(step.name, func(t *testing.T) {
 			err := step.run(ctx)

@@ -50,10 +50,13 @@ func (c *cluster) install(ctx context.Context) error {
 		runtime := map[*machine]string{c.n1: "crun", c.n2: "runc"}[m]
 		err := m.expect(ctx, fmt.Sprintf(`echo '%s' >/etc/ssl/certs/lab.pem
 mkdir -p /etc/gitswarm; echo 'runtime: %s' >/etc/gitswarm/gitswarm.yaml`, certificate, runtime))
-		if err == nil {
-			err = m.installDeb(ctx, *beforeDeb)
+		if err != nil || m == c.n2 { // which gets gitswarm over SSH
+			return err
 		}
-		if err != nil {
+		if err := m.upload(ctx, *beforeDeb, "/tmp/gitswarm.deb"); err != nil {
+			return err
+		}
+		if err := m.expect(ctx, "dpkg --install /tmp/gitswarm.deb; rm /tmp/gitswarm.deb"); err != nil {
 			return err
 		}
 		return eventually(ctx, "the daemon listens", func() error {
@@ -62,17 +65,19 @@ mkdir -p /etc/gitswarm; echo 'runtime: %s' >/etc/gitswarm/gitswarm.yaml`, certif
 	})
 }
 
-func (c *cluster) join(ctx context.Context) error {
-	text, err := c.n1.output(ctx, "gitswarm node ls || gitswarm init --heartbeat 10s --advertise "+c.n1.address+"\ngitswarm node join-token worker")
+// add adds n2 over SSH with the earlier release, under the name that the command has in every release.
+func (c *cluster) add(ctx context.Context) error {
+	if err := c.n1.upload(ctx, filepath.Join(c.n2.dir, "key"), ".ssh/id_ed25519"); err != nil {
+		return err
+	}
+	err := c.n1.expect(ctx, fmt.Sprintf(`gitswarm node ls || gitswarm init --heartbeat 10s --advertise %s
+ssh-keyscan -T 300 -t ed25519 %s >.ssh/known_hosts
+gitswarm machine add root@%[2]s`, c.n1.address, c.n2.address))
 	if err != nil {
 		return err
 	}
-	token := regexp.MustCompile(`GSTKN-\S+`).FindString(text)
-	if err := c.n2.expect(ctx, "gitswarm join --token "+token+" "+net.JoinHostPort(c.n1.address, "2377")); err != nil {
-		return err
-	}
 	return eventually(ctx, "both nodes are ready", func() error {
-		return c.n1.expect(ctx, `test "$(gitswarm node ls | grep -cw ready)" = 2`)
+		return c.n1.expect(ctx, `test "$(gitswarm node ls | grep -cw ready)" = 2; gitswarm node label n2 second=yes`)
 	})
 }
 
@@ -112,21 +117,69 @@ func (c *cluster) awaitHealthy(ctx context.Context) error {
 	})
 }
 
-// upgrade follows the documented steps: it installs the package on every node, then runs `gitswarm
-// upgrade`.
+// upgrade follows the steps in docs/guides/nodes.md. The earlier release has no --package, so n1 gets
+// the new client first.
 func (c *cluster) upgrade(ctx context.Context) error {
 	return c.keepsContainers(ctx, func() error {
-		if err := c.onBoth(func(m *machine) error { return m.installDeb(ctx, *newDeb) }); err != nil {
+		if err := c.n1.upload(ctx, *newDeb, "dist/gitswarm_new_amd64.deb"); err != nil {
+			return err
+		}
+		const prepare = `apt-get install -y ./dist/gitswarm_*_amd64.deb
+test -e backup.key || openssl rand -base64 32 > backup.key
+gitswarm cluster backup upgrade-$(date +%s).gsb --key-file backup.key`
+		if err := c.n1.expect(ctx, prepare); err != nil {
 			return err
 		}
 		// Under emulation, hashing the binaries can exceed the old daemon's timeout. A repeated upgrade resumes.
-		if err := eventually(ctx, "the upgrade succeeds", func() error { return c.n1.expect(ctx, "gitswarm cluster upgrade") }); err != nil {
+		err := eventually(ctx, "the upgrade succeeds", func() error {
+			err := c.n1.expect(ctx, "gitswarm cluster upgrade --package dist")
+			if err != nil {
+				fmt.Fprintln(os.Stderr, "retrying:", err)
+			}
+			return err
+		})
+		if err != nil {
 			return err
 		}
-		return c.onBoth(func(m *machine) error {
-			return m.expect(ctx, "cmp /usr/bin/gitswarm /proc/$(systemctl show -P MainPID gitswarm)/exe")
-		})
+		return c.onBoth(func(m *machine) error { return m.expect(ctx, runsPackage) })
 	})
+}
+
+// runsPackage fails unless the daemon runs the installed package, and nothing shadows that.
+const runsPackage = `test /usr/bin/gitswarm -ef /proc/$(systemctl show -P MainPID gitswarm)/exe
+test -z "$(find /usr/local -name '*gitswarm*')"
+test "$(stat -c %G /run/gitswarm/gitswarm.sock)" = gitswarm`
+
+// remove removes n2, which is refused until n1 may run its services. The database must keep its rows.
+func (c *cluster) remove(ctx context.Context) error {
+	const psql = "gitswarm exec shop/db -- env PGPASSWORD=secret psql -h 127.0.0.1 -U postgres -Atq -c "
+	err := eventually(ctx, "PostgreSQL accepts connections", func() error {
+		return c.n1.expect(ctx, psql+`"create table if not exists kept as select 'precious'"`)
+	})
+	if err != nil {
+		return err
+	}
+	err = c.n1.expect(ctx, `gitswarm node rm --yes n2 2>&1 || true
+gitswarm node label n1 second=yes
+gitswarm node rm --yes n2
+test "$(gitswarm node ls | grep -cw n2)" = 0`, "n2 was not removed", "removed n2 from the cluster")
+	if err != nil {
+		return err
+	}
+	return eventually(ctx, "the database runs on n1, and n2 knows of its removal", func() error {
+		return errors.Join(c.n1.expect(ctx, psql+"'table kept'", "precious"), c.n2.expect(ctx, "gitswarm machine show -o json", `"removed"`))
+	})
+}
+
+// addAgain adds n2 with this release, which installs the package without having its file.
+func (c *cluster) addAgain(ctx context.Context) error {
+	if err := c.n2.expect(ctx, "gitswarm leave; dpkg --purge gitswarm"); err != nil {
+		return err
+	}
+	if err := c.n1.expect(ctx, "rm -rf dist; gitswarm node add root@"+c.n2.address, "n2 joined as worker"); err != nil {
+		return err
+	}
+	return c.n2.expect(ctx, runsPackage)
 }
 
 func (c *cluster) restartDaemon(ctx context.Context) error {

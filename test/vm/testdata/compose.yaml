@@ -1,4 +1,5 @@
 # n1 runs containers with crun, n2 with runc. REGISTRY and RELEASE are in .env.
+# n2 has the label "second", which n1 gets before n2 is removed.
 x-shell: &shell
   image: ${REGISTRY}/shell:1
   entrypoint: [/bin/sh, -c]
@@ -11,7 +12,7 @@ x-web: &web
   healthcheck: {test: [CMD, /bin/true], interval: 60s, timeout: 5m, retries: 20, start_period: 30m}
 
 x-n1: &n1 {placement: {constraints: [node.hostname == n1]}, update_config: {monitor: 1s}}
-x-n2: &n2 {placement: {constraints: [node.hostname == n2]}, update_config: {monitor: 1s}}
+x-n2: &n2 {placement: {constraints: [node.labels.second == yes]}, update_config: {monitor: 1s}}
 
 services:
   web1:
