@@ -57,6 +57,18 @@ func TestUpgradeSwitchesNodesToThePackage(t *testing.T) {
 	}
 }
 
+func TestUpgradeInstallsRPMButDoesNotDowngrade(t *testing.T) {
+	m := newMachine(t)
+	m.run("apt-get install -y --no-install-recommends dnf zypper createrepo-c rpm crun nftables iproute2")
+	m.run(packRPMs)
+	old, now := m.upload(built.before, ".rpm"), m.upload(built.current, ".rpm")
+	m.run("rm /usr/bin/apt-get && dnf install -y " + old + " && gitswarm init && tar -xzf " + m.upload(built.current, ".tar.gz"))
+	m.expectFailure("bin/gitswarm cluster upgrade --package *.tar.gz", "would shadow")
+	expect(t, "upgrade", m.runLogged("bin/gitswarm cluster upgrade --package ."), filepath.Base(now), " gets ")
+	m.run("gitswarm cluster upgrade --package . && cmp bin/gitswarm /proc/$(systemctl show -P MainPID gitswarm)/exe")
+	m.expectFailure("gitswarm cluster upgrade --package "+old, "is newer than")
+}
+
 // TestOnlyManagerWithoutPackageIsUpgradedAndReplaced also reaches a worker through a jump host.
 func TestOnlyManagerWithoutPackageIsUpgradedAndReplaced(t *testing.T) {
 	old, worker, successor := newMachine(t), newMachine(t), newMachine(t)

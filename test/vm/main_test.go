@@ -151,7 +151,7 @@ func (c *cluster) logState(ctx context.Context, t *testing.T) {
 	for _, m := range []*machine{c.n1, c.n2} {
 		console, _ := os.ReadFile(filepath.Join(m.dir, "console.log")) // missing if QEMU did not start
 		t.Logf("console of %s:\n%s", m.name, console[max(0, len(console)-4096):])
-		if m.client != nil {
+		if m.client != nil && ctx.Err() == nil { // an interrupt has ended the machines
 			text, err := m.output(ctx, "journalctl -u gitswarm -n 60 --no-pager -o cat; gitswarm ps -a || true")
 			t.Logf("daemon of %s: %v\n%s", m.name, err, text)
 		}
