@@ -57,7 +57,7 @@ var (
 	codeRestoreFailed = define(Definition{
 		Code: "restore-failed", Kind: "FAIL", Severity: Critical, Event: swarm.NewsRestoreFailed,
 		Meaning: "The restore of a volume failed.",
-		Remedy:  "Restore again, or accept the current data with `gitswarm backup create`.",
+		Remedy:  "Restore again, or accept the current data with `gitswarm volume backup`.",
 	})
 	codeImageAtRisk = define(Definition{
 		Code: "image-at-risk", Kind: "WARN", Severity: Warning, Event: swarm.NewsImageAtRisk,

@@ -153,7 +153,7 @@ func (p *protected) checkRestore() DataCheck {
 	case r.Phase == swarm.RestoreFailed:
 		cause := r.Problem
 		if p.there(p.volume.Node) {
-			cause += "; restore again, or accept the current data with `gitswarm backup create " + p.shown(p.id) + "`"
+			cause += "; restore again, or accept the current data with `gitswarm volume backup " + p.shown(p.id) + "`"
 		}
 		return DataCheck{
 			Event: swarm.NewsRestoreFailed, Instance: r.ID, Cause: cause, Command: "gitswarm backup ls " + p.shown(p.id),
@@ -166,7 +166,7 @@ func (p *protected) checkRestore() DataCheck {
 	}
 	if r.Phase == swarm.RestoreSwitching && !p.there(r.To) { // this phase waits for its node without a limit
 		c.Cause = "waiting for " + p.describeLost(r.To) + "; to fail over or to restore on another node, cancel the restore"
-		c.Command = "gitswarm backup restore " + p.shown(p.id) + " --cancel"
+		c.Command = "gitswarm volume restore " + p.shown(p.id) + " --cancel"
 	}
 	return c
 }

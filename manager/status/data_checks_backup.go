@@ -90,7 +90,7 @@ func (p *protected) backupCommand(of series) string {
 	case p.stack.IsStopped() && of.policy.Dumps():
 		return "gitswarm start " + string(p.stack.Name)
 	}
-	return "gitswarm backup create " + p.shown(p.id)
+	return "gitswarm volume backup " + p.shown(p.id)
 }
 
 // checkLastBackup fails from a failed backup until one succeeds. Canceled and interrupted backups
@@ -122,7 +122,7 @@ func (p *protected) checkSchedule(of series) DataCheck {
 	good, exists := newestWhere(of.backups, func(b swarm.Backup) bool { return b.Good() && !p.imported(b) })
 	running, isRunning := newestWhere(of.backups, func(b swarm.Backup) bool { return b.Ended.IsZero() })
 	stuck := DataCheck{
-		Event: swarm.NewsBackupOverdue, Command: "gitswarm backup create " + p.shown(p.id) + " --cancel",
+		Event: swarm.NewsBackupOverdue, Command: "gitswarm volume backup " + p.shown(p.id) + " --cancel",
 		Text: fmt.Sprintf("backup is overdue: %s has been running for %s (%s)", running.ID, p.age(running.Began), p.describeNewest(of.backups)),
 	}
 	if isRunning && exists && p.Now.Sub(running.Began) > max(slowBackup, 3*good.Ended.Sub(good.Began)) {

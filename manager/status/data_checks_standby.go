@@ -51,7 +51,7 @@ func (p *protected) checkStandby() DataCheck {
 	case p.holdOn(v).Operation == ownership.Move && age > policy.Interval+standbyGrace:
 		c.Text, c.Command = c.Text+"; syncs wait for the move to "+p.Hostname(v.Move.To), "gitswarm volume ls"
 		if slices.ContainsFunc(p.backups, func(b swarm.Backup) bool { return b.Ended.IsZero() }) {
-			c.Text, c.Command = c.Text+", which waits for a running backup", "gitswarm backup create "+p.shown(p.id)+" --cancel"
+			c.Text, c.Command = c.Text+", which waits for a running backup", "gitswarm volume backup "+p.shown(p.id)+" --cancel"
 		}
 	case !v.StandbyComplete() && policy.MaxDataLoss > 0 && age > max(policy.MaxDataLoss, policy.Interval+standbyGrace):
 		c.Text, c.NotBefore = c.Text+", too old for automatic failover", time.Time{}

@@ -311,7 +311,7 @@ func TestPendingApprovalIsListedBeforeDataWarnings(t *testing.T) {
 
 func TestNoBackupIsSuggestedThatCannotBeMade(t *testing.T) {
 	for want, arrange := range map[string]func(*estate){
-		"gitswarm backup create shop/data": func(e *estate) { e.down(2) },
+		"gitswarm volume backup shop/data": func(e *estate) { e.down(2) },
 		"gitswarm start shop":              func(e *estate) { e.down(2); e.Stacks[0].Stop.At = noon },
 		"gitswarm node ls":                 func(e *estate) { e.down(2); e.down(1) },
 	} {

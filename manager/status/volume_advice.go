@@ -148,7 +148,7 @@ func (s Snapshot) restoreOption(id swarm.VolumeID) Option {
 	if !ok {
 		if b, ok := newestWhere(backups, s.readable); ok { // a failed restore changes nothing
 			text := fmt.Sprintf("Try the backup on %s, which is %s old but failed its restore drill", s.backupLocation(b), s.age(b.Began))
-			return Option{"restore", text, "gitswarm backup restore " + s.shown(id) + " --backup " + b.ID}
+			return Option{"restore", text, "gitswarm volume restore " + s.shown(id) + " --backup " + b.ID}
 		}
 		text := "A restore is not possible: there is no backup"
 		if b, ok := newestWhere(backups, swarm.Backup.Good); ok {
@@ -156,7 +156,7 @@ func (s Snapshot) restoreOption(id swarm.VolumeID) Option {
 		}
 		return Option{Kind: "restore", Text: text}
 	}
-	command := "gitswarm backup restore " + s.shown(id)
+	command := "gitswarm volume restore " + s.shown(id)
 	// By default, the command takes a newer backup that failed its drill, and prefers the data from
 	// before the volume started empty.
 	if newest, _ := newestWhere(backups, s.readable); newest.ID != b.ID || s.hasBackupBeforeReset(b) {
@@ -182,7 +182,7 @@ func (s Snapshot) FailoverWarnings(volumes []swarm.VolumeID, taken time.Time) (w
 }
 
 func (s Snapshot) releaseOption(v swarm.KeptVolume) Option {
-	text := "As a last resort, start with an EMPTY volume"
+	text := "As a last resort, start with an EMPTY volume (formerly volume release)"
 	if old, ok := v.Former(s.Volumes); ok && s.node(old.Node).ID != "" {
 		text = fmt.Sprintf("Go back to the copy that a move left on %s, which is %s old", s.Hostname(old.Node), s.age(old.Move.Ended))
 		if !s.there(old.Node) {
@@ -233,7 +233,7 @@ func (s Snapshot) RemovalWarnings(node swarm.NodeID) []string {
 		if b, ok := newestWhere(backups, func(b swarm.Backup) bool { return s.usable(b) && !onlyThere(b) }); ok {
 			text = fmt.Sprintf("the newest backup of volume %s was only on %s, and the next one is %s old", s.shown(id), name, s.age(b.Began))
 		}
-		warnings = append(warnings, fmt.Sprintf("%s; run `gitswarm backup create %s`", text, s.shown(id)))
+		warnings = append(warnings, fmt.Sprintf("%s; run `gitswarm volume backup %s`", text, s.shown(id)))
 	}
 	return warnings
 }

@@ -14,21 +14,21 @@ func TestAdviceLosesTheLeastDataFirst(t *testing.T) {
 		commands string
 		text     string
 	}{
-		"both copies":       {func(e *estate) { e.down(1) }, "node inspect,volume failover,backup restore,volume abandon", "w3, which is 90s old"},
-		"node removed":      {func(e *estate) { e.Nodes = e.Nodes[1:] }, "volume failover,backup restore,volume abandon", "w2, which is 9h old"},
-		"standby node down": {func(e *estate) { e.down(1); e.down(3) }, "node inspect,backup restore,volume abandon", "Failover is not possible"},
+		"both copies":       {func(e *estate) { e.down(1) }, "node inspect,volume failover,volume restore,volume abandon", "w3, which is 90s old"},
+		"node removed":      {func(e *estate) { e.Nodes = e.Nodes[1:] }, "volume failover,volume restore,volume abandon", "w2, which is 9h old"},
+		"standby node down": {func(e *estate) { e.down(1); e.down(3) }, "node inspect,volume restore,volume abandon", "Failover is not possible"},
 		"backup node down":  {func(e *estate) { e.down(1); e.down(2) }, "node inspect,volume failover,volume abandon", "(its node is down)"},
-		"not automatic":     {func(e *estate) { e.down(1); e.Volumes[0].Standby.Waiting = "too old" }, "node inspect,volume failover,backup restore,volume abandon", "not automatic: too old"},
+		"not automatic":     {func(e *estate) { e.down(1); e.Volumes[0].Standby.Waiting = "too old" }, "node inspect,volume failover,volume restore,volume abandon", "not automatic: too old"},
 		"failing over":      {func(e *estate) { e.down(1); e.Volumes[0].Standby.Promotion.Began = noon }, "", "failing over to the standby copy on w3"},
 		"being restored":    {func(e *estate) { e.down(1); e.restore(swarm.RestoreLoading, 0) }, "", "being restored"},
-		"directory missing": {func(e *estate) { e.Volumes[0].Fault = swarm.VolumeMissing }, "volume failover,backup restore,volume abandon", "Put its directory back"},
-		"backup is newer":   {func(e *estate) { e.down(1); e.backup(time.Minute) }, "node inspect,backup restore,volume failover,volume abandon", "60s old"},
+		"directory missing": {func(e *estate) { e.Volumes[0].Fault = swarm.VolumeMissing }, "volume failover,volume restore,volume abandon", "Put its directory back"},
+		"backup is newer":   {func(e *estate) { e.down(1); e.backup(time.Minute) }, "node inspect,volume restore,volume failover,volume abandon", "60s old"},
 		"standby predates a restore": {func(e *estate) {
 			e.down(1)
 			e.Volumes[0].Stamp, e.Volumes[0].Standby.Stamp = swarm.VolumeStamp{UID: "a", Generation: 2}, swarm.VolumeStamp{UID: "a", Generation: 1}
-		}, "node inspect,backup restore,volume failover,volume abandon", "predates"},
+		}, "node inspect,volume restore,volume failover,volume abandon", "predates"},
 		"directory missing, backup is newer": {
-			func(e *estate) { e.Volumes[0].Fault = swarm.VolumeMissing; e.backup(time.Minute) }, "backup restore,volume failover,volume abandon", "or restore a backup",
+			func(e *estate) { e.Volumes[0].Fault = swarm.VolumeMissing; e.backup(time.Minute) }, "volume restore,volume failover,volume abandon", "or restore a backup",
 		},
 		"node is up": {func(*estate) {}, "", ""},
 	} {
@@ -61,7 +61,7 @@ func TestFailoverWarnsOfANewerUsableBackup(t *testing.T) {
 	if e.backup(2 * time.Hour); warnings() != "" {
 		t.Errorf("with an older backup: got %q", warnings())
 	}
-	if e.backup(10 * time.Minute); !strings.Contains(warnings(), "50m newer") || !strings.Contains(warnings(), "`gitswarm backup restore shop/data`") {
+	if e.backup(10 * time.Minute); !strings.Contains(warnings(), "50m newer") || !strings.Contains(warnings(), "`gitswarm volume restore shop/data`") {
 		t.Errorf("with a newer backup: got %q", warnings())
 	}
 	if e.down(2); warnings() != "" {
@@ -86,7 +86,7 @@ func TestRemovalWarningsNameTheDataOnTheNode(t *testing.T) {
 
 func TestRestoreAdviceSkipsBackupThatFailedItsDrill(t *testing.T) {
 	e := newEstate()
-	want := "gitswarm backup restore shop/data --backup " + e.backup(9*time.Hour).ID
+	want := "gitswarm volume restore shop/data --backup " + e.backup(9*time.Hour).ID
 	e.backup(time.Hour).Drill = swarm.Drill{Ended: noon, Problem: "corrupt"}
 	if got := e.restoreOption("shop/data"); got.Command != want {
 		t.Errorf("got %+v, want the command %q", got, want)
@@ -131,7 +131,7 @@ func TestCopyOnRemovedNodeIsNotOffered(t *testing.T) {
 }
 
 func TestFilesOfRejoinedNodeAreOfferedFirst(t *testing.T) {
-	for generation, want := range map[uint64]string{2: "gitswarm volume adopt shop/data --node w3", 1: "gitswarm backup restore shop/data"} {
+	for generation, want := range map[uint64]string{2: "gitswarm volume adopt shop/data --node w3", 1: "gitswarm volume restore shop/data"} {
 		e := newEstate()
 		e.backup(time.Hour)
 		e.Volumes[0].Stamp = swarm.VolumeStamp{UID: "a", Generation: 2}

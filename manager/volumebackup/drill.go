@@ -56,7 +56,7 @@ func (t *term) beginRequestedDrill(ctx context.Context, volume swarm.VolumeID, i
 	case len(backups) == 0 && id != "":
 		return swarm.Restore{}, fmt.Errorf("backup %s does not exist, is incomplete, or is on a node that is down; see `gitswarm backup ls %s`", id, view.VolumeName(volume).Shown())
 	case len(backups) == 0:
-		return swarm.Restore{}, fmt.Errorf("it has no complete backup that can be read; run `gitswarm backup create %s`", view.VolumeName(volume).Shown())
+		return swarm.Restore{}, fmt.Errorf("it has no complete backup that can be read; run `gitswarm volume backup %s`", view.VolumeName(volume).Shown())
 	}
 	backup := backups[len(backups)-1]
 	if running, ok := runningDrill(view); ok {

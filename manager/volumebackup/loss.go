@@ -157,7 +157,7 @@ func offerNext(view *store.View, volume swarm.VolumeID, lost swarm.Backup) strin
 			next = b
 		}
 	}
-	command := fmt.Sprintf("gitswarm backup restore %s --backup %s", view.VolumeName(volume).Shown(), next.ID)
+	command := fmt.Sprintf("gitswarm volume restore %s --backup %s", view.VolumeName(volume).Shown(), next.ID)
 	if lost.Volume != volume {
 		command += " --from " + view.VolumeName(lost.Volume).Shown()
 	}

@@ -46,7 +46,7 @@ func TestRestoreOfACorruptBackupOffersTheNextOne(t *testing.T) {
 			c.fail("unpack", errInjected) // before the end of the archive
 			c.beginRestore(control.RestoreRequest{})
 			c.advance(5 * time.Second)
-			c.wantUnchanged("`gitswarm backup restore shop/data --backup 1`")
+			c.wantUnchanged("`gitswarm volume restore shop/data --backup 1`")
 			c.want("failure of the restore", c.Restores()[0].Staging.Failure, swarm.RestoreBackupLost)
 			c.want("failure of the backup", c.lastBackup().Failure, swarm.BackupCorrupt)
 			plan, err := c.PlanRestore(c.Context(), control.RestoreRequest{Volume: "shop/data"})

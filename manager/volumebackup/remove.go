@@ -114,7 +114,7 @@ func (m *Controller) removeBackup(ctx context.Context, volume swarm.VolumeID, id
 	case err != nil:
 		return err
 	case backup.Ended.IsZero():
-		return fmt.Errorf("in use; wait for the backup to finish, or run `gitswarm backup create %s --cancel`", view.VolumeName(volume).Shown())
+		return fmt.Errorf("in use; wait for the backup to finish, or run `gitswarm volume backup %s --cancel`", view.VolumeName(volume).Shown())
 	case inUse(view, backup):
 		return errors.New("in use; wait for the restore or drill to finish")
 	}

@@ -96,7 +96,7 @@ func (m *Controller) BeginRestore(ctx context.Context, request control.RestoreRe
 			return err
 		}
 		if len(job.next) > 0 {
-			return errors.New("its replicas are restored one at a time; name a backup and its replicas, or run `gitswarm backup restore`")
+			return errors.New("its replicas are restored one at a time; name a backup and its replicas, or run `gitswarm volume restore`")
 		}
 		job.By = by
 		begun <- job.Restore

@@ -229,7 +229,7 @@ func checkIdle(view *store.View, volume swarm.VolumeID) error {
 	if !r.Staged() && r.Phase == swarm.RestoreReturning && !nodeReady(view, r.Node) {
 		return fmt.Errorf("node %[1]s is unreachable and holds the volume's data from before a failed restore; start the node, or run `gitswarm node rm %[1]s` if it is permanently lost", hostname(view, r.Node))
 	}
-	return fmt.Errorf("a restore of the volume is in progress; wait for it, or run `gitswarm backup restore %s --cancel`", view.VolumeName(volume).Shown())
+	return fmt.Errorf("a restore of the volume is in progress; wait for it, or run `gitswarm volume restore %s --cancel`", view.VolumeName(volume).Shown())
 }
 
 // currentNode returns the node that has the data which a restore replaces, even if it is lost, or "" if

@@ -186,7 +186,7 @@ func (r *docRunner) writeWorkDir() {
 		"mirror.example.org": r.Registry, "mirror.example.org:5000": r.Registry, "europe-docker.pkg.dev": r.Registry,
 		"mail.example.org": r.spare.Address, "https://ntfy.example.org/swarm": "http://" + r.spare.Address + ":5000/cgi-bin/news",
 		"STACK": "shop", "STACK/VOLUME": "shop/data", "NODE": r.Hosts[2].Name, "NAME": "example", "FILE": "app.env", "PATH…": ".", "COMMAND": "status",
-		"shop/db-data": "shop/data", "backup create media": "backup create music", "cluster-….gsb": "cluster-now.gsb",
+		"shop/db-data": "shop/data", "volume backup media": "volume backup music", "cluster-….gsb": "cluster-now.gsb",
 		"validate . --env staging": "validate ../environments --env staging",
 	}
 	r.substitutions["/usr/local/bin/gitswarm.new --digest sha256:…"] = r.Bin + " --digest sha256:$(sha256sum " + r.Bin + " | cut -d' ' -f1)"

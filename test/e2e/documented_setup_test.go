@@ -141,12 +141,12 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm volume rm STACK/VOLUME --node NODE", before: []string{"put w2 w1", "gitswarm volume move shop/data w1"}},
 	{prefix: "gitswarm volume move", before: []string{"put w1 w2"}},
 	{prefix: "gitswarm volume move shop/db-data --cancel", before: []string{"put w1 w2", "gitswarm exec shop/db -- dd if=/dev/zero of=/data/much bs=1M count=300", "(gitswarm volume move shop/data w2 > moving 2>&1 &) && until grep -q 'moving to' moving; do sleep 0.01; done"}, after: []string{"gitswarm status shop --wait && gitswarm exec shop/db -- rm /data/much"}},
-	{prefix: "gitswarm backup rm", before: []string{"gitswarm backup create shop/data", "gitswarm backup ls shop/data"}},
-	{prefix: "gitswarm backup verify", before: []string{"soon gitswarm backup create shop/data", "gitswarm backup ls shop/data"}},
+	{prefix: "gitswarm backup rm", before: []string{"gitswarm volume backup shop/data", "gitswarm backup ls shop/data"}},
+	{prefix: "gitswarm backup verify", before: []string{"soon gitswarm volume backup shop/data", "gitswarm backup ls shop/data"}},
 	{prefix: "gitswarm backup download blog/uploads", before: []string{"gitswarm backup ls shop/data"}, overrides: map[string]string{"blog/uploads": "shop/data", "tar --zstd -t": "wc -c"}},                                     // a dump
-	{prefix: "gitswarm backup create ", overrides: map[string]string{"gitswarm": "soon gitswarm"}},                                                                                                                               // the service must have been healthy for a while
-	{prefix: "gitswarm volume undo", before: []string{"soon gitswarm exec shop/db -- dd if=/dev/zero of=/data/old count=1", "soon gitswarm backup create shop/data", "gitswarm backup restore shop/data", "gitswarm volume ls"}}, // an empty volume is not set aside
-	{prefix: "gitswarm backup restore", before: []string{"gitswarm backup ls shop/data"}},
+	{prefix: "gitswarm volume backup ", overrides: map[string]string{"gitswarm": "soon gitswarm"}},                                                                                                                               // the service must have been healthy for a while
+	{prefix: "gitswarm volume undo", before: []string{"soon gitswarm exec shop/db -- dd if=/dev/zero of=/data/old count=1", "soon gitswarm volume backup shop/data", "gitswarm volume restore shop/data", "gitswarm volume ls"}}, // an empty volume is not set aside
+	{prefix: "gitswarm volume restore", before: []string{"gitswarm backup ls shop/data"}},
 }
 
 // skippedCommands lists the documented commands that this test does not run.
@@ -178,9 +178,9 @@ var skippedCommands = []struct {
 	{prefix: "gitswarm backup target ", reason: "needs an S3 server; covered by make test-data"},
 	{prefix: "gitswarm cluster backup --offsite", reason: "needs an S3 server; covered by make test-data"},
 	{prefix: "gitswarm cluster restore --follow", reason: "needs a site recovery in progress"},
-	{prefix: "gitswarm backup create --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
-	{prefix: "gitswarm backup create shop/data --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
-	{prefix: "gitswarm backup restore staging/", reason: "needs a second stack with the same service"},
+	{prefix: "gitswarm volume backup --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
+	{prefix: "gitswarm volume backup shop/data --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
+	{prefix: "gitswarm volume restore staging/", reason: "needs a second stack with the same service"},
 	{prefix: "gitswarm kv session rm", reason: "needs an application's session; covered by kv.txtar"},
 	{prefix: "gitswarm volume failover", reason: "needs a standby copy; covered by standby_test.go"},
 	{prefix: "gitswarm volume sync", reason: "needs a standby copy; covered by standby_test.go"},

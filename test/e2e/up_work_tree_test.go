@@ -128,10 +128,10 @@ func TestDownKeepsTheBackupsOfAKeptVolume(t *testing.T) {
 	w.save(map[string]string{"shop/compose.yaml": `services:
   db: {image: REGISTRY/base:1, stop_grace_period: 100ms, deploy: {update_config: {monitor: 100ms}}, volumes: ['data:/data'], x-gitswarm: {backup: {keep: 3}}}
 volumes: {data: {}}`})
-	w.sh(0, "cd shop && gitswarm up && gitswarm exec db -- sh -c 'echo order >/data/row' && gitswarm backup create shop/data")
+	w.sh(0, "cd shop && gitswarm up && gitswarm exec db -- sh -c 'echo order >/data/row' && gitswarm volume backup shop/data")
 	w.sh(0, "gitswarm status shop --wait") // the backup has stopped the service, and ends before it runs again
 	w.sh(0, "cd shop && gitswarm exec db rm /data/row && gitswarm down", "stores volume backups")
-	w.sh(0, "cd shop && gitswarm up && gitswarm backup restore shop/data && gitswarm exec db cat /data/row", "order")
+	w.sh(0, "cd shop && gitswarm up && gitswarm volume restore shop/data && gitswarm exec db cat /data/row", "order")
 	w.sh(0, "cd shop && gitswarm down -v", "removed the local cluster")
 }
 

@@ -66,7 +66,7 @@ func (w *world) checkPolicy(s event, c *command) {
 		return
 	}
 	requested := c.is("restart", "scale", "start", "run") && stackOf(c.target()) == s.stack() && !w.outage && w.overlap == nil
-	checksRestore := c.is("backup restore", "backup verify") && len(w.specs[s.service()]) > 0
+	checksRestore := c.is("volume restore", "backup verify") && len(w.specs[s.service()]) > 0
 	replica := s.oneOff || checksRestore || slices.Contains(w.specs[s.service()], s.spec()) || !w.before.atRest(s.stack()) && len(w.before.of(s.service())) == 0 && w.isUnchanged(s.stack())
 	if requested || !replica {
 		w.fail("policy", "%s started privileged, and %s has no grant", s.id, s.stack())

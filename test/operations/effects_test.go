@@ -29,12 +29,12 @@ var followUps = map[string]func(*world, *command){
 			w.pushed()
 		}
 	},
-	"backup restore": func(w *world, c *command) {
+	"volume restore": func(w *world, c *command) {
 		if c.exit == 0 {
 			w.data.destroy(c.target())
 		}
 	},
-	"backup create": func(w *world, c *command) {
+	"volume backup": func(w *world, c *command) {
 		interrupted := strings.Contains(c.text(), context.DeadlineExceeded.Error())
 		if c.exit == 1 && (strings.Contains(c.text(), ": replica") || interrupted) { // the other replicas were backed up
 			w.data.noteBackup(c.target())
@@ -202,12 +202,12 @@ var effects = map[string]func(*world, *command) string{
 			return !moves || k.node == c.operand(1)
 		})
 	},
-	"backup create": func(w *world, c *command) string {
+	"volume backup": func(w *world, c *command) string {
 		w.checkStillRunning()
 		w.data.noteBackup(c.target())
 		return unless(backupID.MatchString(w.quietly("backup", "ls", c.target()).stdout), "no backup is listed") + w.checkUploaded(c)
 	},
-	"backup restore": func(w *world, c *command) string {
+	"volume restore": func(w *world, c *command) string {
 		w.checkStillRunning()
 		return each(w.running, "does not have the rows of a backup", func(k container) bool {
 			untouched := k.isMember() && slices.Contains(w.before.ids(k.service()), k.id) // the backup is another replica's

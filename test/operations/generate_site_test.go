@@ -10,8 +10,8 @@ import (
 // offsiteOperations are what users do besides operations if the cluster has a backup target.
 var offsiteOperations = []operation{
 	{4, anywhere, "gitswarm cluster backup --offsite"},
-	{8, anywhere, "gitswarm backup create {volume}"},
-	{2, anywhere, "gitswarm backup restore {backed-up}"},
+	{8, anywhere, "gitswarm volume backup {volume}"},
+	{2, anywhere, "gitswarm volume restore {backed-up}"},
 	{1, anywhere, "gitswarm backup rm {backed-up} BACKUP"},
 	{2, anywhere, "gitswarm backup target set offsite --pulled-images"},
 	// A restore must bring these back, and a short sequence would rarely have them otherwise.
@@ -59,7 +59,7 @@ func (g *generator) backUpVolumes() {
 	for _, v := range g.volumeList() {
 		inUse := slices.ContainsFunc(g.running, func(c container) bool { return c.volume == storedName(v) })
 		if wantsBackup(v) && inUse && g.chance(90) {
-			g.play("gitswarm backup create " + v.ID)
+			g.play("gitswarm volume backup " + v.ID)
 		}
 	}
 }

@@ -225,7 +225,7 @@ func (w *world) rehearse(gitDown bool) {
 		}
 	}
 	if volume := trial.backedUpVolume(backups); volume != "" {
-		w.runOn(s.spare, "backup", "create", volume)
+		w.runOn(s.spare, "volume", "backup", volume)
 	}
 	if w.runOn(s.spare, "cluster", "backup", "--offsite").exit == 0 {
 		w.fail("rehearsal", "backup --offsite succeeds in a rehearsal")
@@ -390,7 +390,7 @@ func (w *world) useOldSite(old *lostSite) {
 	now, held := w.await(old.hosts, serves)
 	if volume := now.backedUpVolume(w.sites.bucket.newestRows()); held && volume != "" {
 		for range keepVolumeBackups { // by its own records, all earlier ones have then expired
-			w.expectSuccess(manager, "backup", "create", volume)
+			w.expectSuccess(manager, "volume", "backup", volume)
 		}
 		w.counts["return-site with volume backups"]++
 		now, held = w.await(old.hosts, serves)

@@ -276,7 +276,7 @@ func lifecycleKeys() []Row {
 		honoured("services.*.x-gitswarm.backup.type", "postgres, mysql, mariadb, redis, valkey or mongodb: uses built-in dump and restore commands, daily by default; see [Database backups](../guides/volume-backups.md#databases)"),
 		honoured("services.*.x-gitswarm.backup.command", "runs in one of the service's containers, and its standard output is the backup. Without a command, the service is stopped and the volume's files are copied"),
 		honoured("services.*.x-gitswarm.backup.restore", "runs in one of the service's containers and reads a backup from standard input"),
-		honoured("services.*.x-gitswarm.backup.schedule", "cron expression (minute, hour, day of month, month, day of week), such as \"15 3 * * *\"; without a schedule or a type, backups run only with `gitswarm backup create`"),
+		honoured("services.*.x-gitswarm.backup.schedule", "cron expression (minute, hour, day of month, month, day of week), such as \"15 3 * * *\"; without a schedule or a type, backups run only with `gitswarm volume backup`"),
 		honoured("services.*.x-gitswarm.backup.time_zone", "time zone of the schedule, such as Europe/Berlin; default: UTC"),
 		honoured("services.*.x-gitswarm.backup.keep", "retention, as a number of backups, an age such as 30d, or a mapping; default: 7"),
 		honoured("services.*.x-gitswarm.backup.keep.last", "number of most recent backups to retain; default: 1"),

@@ -78,7 +78,7 @@ func backupCommand(a *cli.App) *cobra.Command {
 		},
 		Long: "Back up the cluster state to an encrypted file, for disaster recovery. The backup contains stacks,\n" +
 			"settings, secrets, the key-value store and the certificate authority (CA). It does not contain the data\n" +
-			"in volumes, so back those up separately with `gitswarm backup create`.\n\n" +
+			"in volumes, so back those up separately with `gitswarm volume backup`.\n\n" +
 			"The command reads the encryption key from --key-file, standard input or a prompt. Anyone who has both\n" +
 			"the file and the key can control the cluster, so store them separately.\n\n" +
 			"A cluster with a backup target backs up its state there automatically. With --offsite instead of FILE,\n" +

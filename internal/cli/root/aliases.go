@@ -37,13 +37,11 @@ var aliases = []struct{ released, current string }{
 	{"unlock", "cluster unlock"},
 	{"unlock-key", "cluster unlock-key"},
 	{"upgrade", "cluster upgrade"},
-	{"volume backup", "backup create"},
 	{"volume backups", "backup ls"},
 	{"volume backups download", "backup download"},
 	{"volume backups rm", "backup rm"},
 	{"volume backups verify", "backup verify"},
 	{"volume release", "volume abandon"},
-	{"volume restore", "backup restore"},
 }
 
 // addAliases adds the aliases as hidden commands. The commands that they refer to must be complete.
@@ -103,7 +101,7 @@ func acceptBackupFile(a *cli.App, group, target *cobra.Command) {
 	})
 	group.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 && !slices.ContainsFunc([]string{"key-file", "offsite", "target"}, cmd.Flags().Changed) {
-			return fmt.Errorf("expected one of these commands: %s", subcommands(cmd))
+			return fmt.Errorf("use %s, or else `gitswarm volume backup` or `gitswarm volume restore`", subcommands(cmd))
 		}
 		return target.Args(cmd, args)
 	}
@@ -113,7 +111,7 @@ func acceptBackupFile(a *cli.App, group, target *cobra.Command) {
 		}
 		// The argument may be a mistyped subcommand or a volume.
 		hint := fmt.Sprintf("This saves the cluster's state to the file %s, like `gitswarm cluster backup`. "+
-			"To back up a volume, run `gitswarm backup create STACK/VOLUME`.", args[0])
+			"To back up a volume, run `gitswarm volume backup STACK/VOLUME`.", args[0])
 		if question := suggestCommand(group, args[0]); question != "" {
 			hint += "\nOr " + question
 		}

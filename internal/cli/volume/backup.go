@@ -22,11 +22,13 @@ import (
 // BackupCommand returns the backup command, without its subcommand target.
 func BackupCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "backup", Short: "Back up and restore volumes and databases",
-		Long:    "Back up and restore volumes and databases. For the cluster's own state, see `gitswarm cluster backup --help`.",
-		Example: "  gitswarm backup create shop/data\n  gitswarm backup ls shop/data\n  gitswarm backup restore shop/data",
+		Use: "backup", Short: "List, verify and download backups, and store them off-site",
+		Long: "List, verify and download backups, and store them off-site.\n\n" +
+			"To back up or restore data, run `gitswarm volume backup` or `gitswarm volume restore`. For the cluster's own\n" +
+			"state, run `gitswarm cluster backup` or `gitswarm cluster restore`.",
+		Example: "  gitswarm volume backup shop/data\n  gitswarm backup ls shop/data\n  gitswarm volume restore shop/data",
 	}
-	cmd.AddCommand(backupCommand(a), backupsCommand(a), restoreCommand(a), verifyCommand(a), downloadCommand(a), removeBackupCommand(a))
+	cmd.AddCommand(backupsCommand(a), verifyCommand(a), downloadCommand(a), removeBackupCommand(a))
 	return cmd
 }
 
@@ -125,14 +127,14 @@ func drillColumn(backup status.Backup) string {
 func backupCommand(a *cli.App) *cobra.Command {
 	var cancel bool
 	cmd := a.ListFlags(&cobra.Command{
-		Use: "create STACK/VOLUME", Short: "Back up a volume now", Args: cobra.ExactArgs(1),
+		Use: "backup STACK/VOLUME", Short: "Back up a volume now", Args: cobra.ExactArgs(1),
 		Long: "Back up a volume now, using the `x-gitswarm: {backup: …}` settings of the service that mounts it, and\n" +
 			"wait until the backup is stored on another node or a backup target. If the settings include no dump\n" +
 			"command or database type, gitswarm will stop the service during the backup.\n\n" +
 			"If replicas have their own copies, gitswarm backs up one after the other while the command runs.\n\n" +
 			"If a dump is already running, gitswarm waits for it to finish before it starts the new backup. Once the\n" +
 			"new backup has started, it continues even if you interrupt the command. To stop it, use --cancel.",
-		Example: "  gitswarm backup create shop/data\n  gitswarm backup create shop/data --cancel",
+		Example: "  gitswarm volume backup shop/data\n  gitswarm volume backup shop/data --cancel",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cancel {
 				return cli.PostAndShow(a, cmd, "/v1/volumes/backups/cancel", map[string]string{"volume": args[0]})
@@ -153,7 +155,7 @@ func backUp(ctx context.Context, a *cli.App, volume string) error {
 	earlier, _ := listBackups(ctx, client, volume) // only for the notice; the request below reports errors
 	for _, b := range earlier {
 		if b.Ended == nil {
-			fmt.Fprintf(a.Stderr, "waiting for backup %s, which is in progress; to stop it, run `gitswarm backup create %s --cancel`\n", b.ID, volume)
+			fmt.Fprintf(a.Stderr, "waiting for backup %s, which is in progress; to stop it, run `gitswarm volume backup %s --cancel`\n", b.ID, volume)
 		}
 	}
 	var backup status.Backup

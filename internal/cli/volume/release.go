@@ -17,7 +17,7 @@ func releaseCommand(a *cli.App) *cobra.Command {
 	cmd := actionCommand(a, "abandon", "release", "Let a service start on another node without its volume's data",
 		"A replica can run only on the node that holds its volume. If that node is lost, abandon the volume to\n"+
 			"let the replica start on another node with an EMPTY volume. This is the last resort, because\n"+
-			"`gitswarm volume failover` and `gitswarm backup restore` bring data back.\nOn a terminal, the command prompts for confirmation.\n\n"+
+			"`gitswarm volume failover` and `gitswarm volume restore` bring data back.\nOn a terminal, the command prompts for confirmation.\n\n"+
 			"If the original node is still in the cluster, it keeps the old data for one day, and\n"+
 			"`gitswarm volume undo` brings it back. If the volume was moved to the lost node and the copy from before the\n"+
 			"move still exists, the replica starts with that copy instead.")

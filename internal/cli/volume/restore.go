@@ -48,8 +48,8 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"backups do not contain the earlier data. For one day, the command therefore selects the latest backup of\n" +
 			"the earlier data by default. To restore a newer backup, select it with --backup. After that day, if there\n" +
 			"are backups from both before and after, you must choose one with --backup.",
-		Example: "  gitswarm backup restore shop/data --dry-run\n  gitswarm backup restore shop/data\n" +
-			"  gitswarm backup restore shop/data 20261221-031500 --node w2\n  gitswarm backup restore staging/data --from shop/data",
+		Example: "  gitswarm volume restore shop/data --dry-run\n  gitswarm volume restore shop/data\n" +
+			"  gitswarm volume restore shop/data 20261221-031500 --node w2\n  gitswarm volume restore staging/data --from shop/data",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
 				if request.Backup != "" {
@@ -98,7 +98,7 @@ func runRestore(ctx context.Context, a *cli.App, request restoreRequest, dryRun 
 		request.Backup, request.Replicas = plan.Next[i].Backup.ID, plan.Next[i].Replicas
 		fmt.Fprintf(a.Stderr, "restoring %s%s\n", plan.Volume, ofReplicas(request.Replicas))
 		if restore, err = restoreOnce(ctx, a, client, request); err != nil {
-			err = fmt.Errorf("%w\nthe earlier replicas are restored; to continue, run `gitswarm backup restore %s --backup %s`", err, plan.Volume, request.Backup)
+			err = fmt.Errorf("%w\nthe earlier replicas are restored; to continue, run `gitswarm volume restore %s --backup %s`", err, plan.Volume, request.Backup)
 		}
 		done = append(done, restore)
 	}

@@ -17,8 +17,7 @@ import (
 // Command returns the `gitswarm volume` command.
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "volume", Short: "List, move, fail over and delete persistent volumes",
-		Long:    "List, move, fail over and delete persistent volumes. To back up or restore one, see `gitswarm backup --help`.",
+		Use: "volume", Short: "Back up, restore, move and delete volumes and databases",
 		Example: "  gitswarm volume ls\n  gitswarm volume rm shop/data",
 	}
 	cmd.AddCommand(
@@ -33,6 +32,8 @@ func Command(a *cli.App) *cobra.Command {
 		pruneCommand(a),
 		moveCommand(a),
 		createCommand(a),
+		backupCommand(a),
+		restoreCommand(a),
 	)
 	return cmd
 }

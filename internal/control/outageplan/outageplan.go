@@ -27,7 +27,7 @@ const (
 	ByRebuild  Recovery = "rebuild"  // an image is built or loaded again
 	PerNode    Recovery = "per-node" // it belongs to a global service, so no other node needs it
 	ByStandby  Recovery = "standby"  // with `gitswarm volume failover`
-	ByBackup   Recovery = "backup"   // with `gitswarm backup restore`
+	ByBackup   Recovery = "backup"   // with `gitswarm volume restore`
 	Lost       Recovery = "none"
 )
 

@@ -211,7 +211,7 @@ func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 	case unlisted >= 0:
 		return LostVolume{
 			State: Waiting, Detail: "target " + v.Backups[unlisted].Offsite.Target + " may have a newer backup and has not been listed yet",
-			Remedy: "to use the newest known backup: gitswarm backup restore " + name,
+			Remedy: "to use the newest known backup: gitswarm volume restore " + name,
 		}, true
 	case backup.ID == "":
 		return LostVolume{
@@ -231,7 +231,7 @@ func (in Input) obstacle(v Facts, backup swarm.Backup) (LostVolume, bool) {
 // falls back to an older backup, because an outage of the target would silently cost more data. A
 // backup that is missing or corrupt is no longer Good, so it is not tried again.
 func (in Input) attempt(v Facts, failed []swarm.Restore) (progress LostVolume, due bool) {
-	again := "gitswarm backup restore " + v.shown() + " (for an older backup, see gitswarm backup ls)"
+	again := "gitswarm volume restore " + v.shown() + " (for an older backup, see gitswarm backup ls)"
 	var last swarm.Restore
 	failures, refusal := 0, v.Refusals[v.slots]
 	for _, last = range failed {

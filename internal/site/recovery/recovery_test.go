@@ -59,7 +59,7 @@ func TestDecide(t *testing.T) {
 		{"files on a reinstalled host are not overruled", func(in *Input, _ *Facts) {
 			in.Nodes[0].Description.Volumes = &swarm.VolumeReport{Copies: []swarm.VolumeCopy{{ID: "shop/data", Stamp: swarm.VolumeStamp{UID: "u"}}}}
 		}, Waiting, "", "volume adopt shop/data --node new"},
-		{"a target is listed first", func(in *Input, _ *Facts) { in.Recovery.Unlisted = []string{"s3"} }, Waiting, "", "backup restore"},
+		{"a target is listed first", func(in *Input, _ *Facts) { in.Recovery.Unlisted = []string{"s3"} }, Waiting, "", "volume restore"},
 		{"an unrelated target delays nothing", func(in *Input, _ *Facts) { in.Recovery.Unlisted = []string{"nas"} }, Pending, "2", ""},
 		{"a volume without a backup waits", func(_ *Input, v *Facts) { v.Backups = v.Backups[2:] }, Waiting, "", "volume abandon shop/data"},
 		{"a global service without a backup starts", func(_ *Input, v *Facts) { v.Backups, v.PerNode = nil, true }, Resolved, "", ""},
@@ -71,7 +71,7 @@ func TestDecide(t *testing.T) {
 		{"a missing node is retried", func(_ *Input, v *Facts) {
 			v.Refusals = map[swarm.SlotSet]Refusal{"": {Since: began, Text: "x", NoNode: true}}
 		}, Waiting, "2", "joins"},
-		{"a lasting refusal fails", func(_ *Input, v *Facts) { v.Refusals = map[swarm.SlotSet]Refusal{"": {Since: began, Text: "x"}} }, Failed, "2", "backup restore"},
+		{"a lasting refusal fails", func(_ *Input, v *Facts) { v.Refusals = map[swarm.SlotSet]Refusal{"": {Since: began, Text: "x"}} }, Failed, "2", "volume restore"},
 		{"a running restore is not repeated", func(_ *Input, v *Facts) { v.Restores = attempts(1, swarm.RestoreLoading, "") }, Restoring, "", ""},
 		{"a finished restore ends it", func(_ *Input, v *Facts) { v.Restores = attempts(1, swarm.RestoreDone, "") }, Restored, "", ""},
 		{"a restore from before the loss does not count", func(_ *Input, v *Facts) {
@@ -79,13 +79,13 @@ func TestDecide(t *testing.T) {
 			v.Restores[0].Staging.Began = began.Add(-time.Hour)
 		}, Pending, "2", ""},
 		{"a failure is retried with the same backup", func(_ *Input, v *Facts) { v.Restores = attempts(2, swarm.RestoreFailed, "") }, Pending, "2", ""},
-		{"three failures are final", func(_ *Input, v *Facts) { v.Restores = attempts(3, swarm.RestoreFailed, "") }, Failed, "", "backup restore"},
+		{"three failures are final", func(_ *Input, v *Facts) { v.Restores = attempts(3, swarm.RestoreFailed, "") }, Failed, "", "volume restore"},
 		{"interruptions are not failures", func(_ *Input, v *Facts) {
 			v.Restores = attempts(5, swarm.RestoreFailed, swarm.RestoreInterrupted)
 		}, Pending, "2", ""},
 		{"a canceled restore is not retried", func(_ *Input, v *Facts) {
 			v.Restores = attempts(1, swarm.RestoreFailed, swarm.RestoreCanceled)
-		}, Failed, "", "backup restore"},
+		}, Failed, "", "volume restore"},
 	} {
 		t.Run(c.claim, func(t *testing.T) {
 			in := lostSite()

@@ -39,7 +39,7 @@ func (c *comparison) addVolumes() {
 			}
 		default:
 			d.Recovery = outageplan.ByBackup
-			d.Summary = fmt.Sprintf("%s; `gitswarm backup restore` uses the backup on %s", c.loss(d.Copy), d.Copy.Where)
+			d.Summary = fmt.Sprintf("%s; `gitswarm volume restore` uses the backup on %s", c.loss(d.Copy), d.Copy.Where)
 		}
 		c.addData(d, record.Name, c.usersOf(record, v.ID))
 	}

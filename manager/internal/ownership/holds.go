@@ -120,9 +120,9 @@ func (h Hold) Err(name string, hostname func(swarm.NodeID) string) error {
 	case Failover:
 		return fmt.Errorf("volume %s is failing over to node %s; `gitswarm volume ls` shows when that has finished", name, hostname(h.To))
 	case Restore:
-		return fmt.Errorf("volume %s is being restored; wait for that, or run `gitswarm backup restore %[1]s --cancel`", name)
+		return fmt.Errorf("volume %s is being restored; wait for that, or run `gitswarm volume restore %[1]s --cancel`", name)
 	case Backup:
-		return fmt.Errorf("volume %s is being backed up; wait for that, or run `gitswarm backup create %[1]s --cancel`", name)
+		return fmt.Errorf("volume %s is being backed up; wait for that, or run `gitswarm volume backup %[1]s --cancel`", name)
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ const writesSince = (at) => `Everything written after ${formatDateTime(at)} (${a
 export const BackUp = ({ volume }) => html`<${Operation} name="Back up now" subject=${volume.id}
   plan=${() => ({
     text: "A database dump runs while the service keeps serving. A backup of the volume's files stops the service until it has finished.",
-    command: `gitswarm backup create ${volume.id}`,
+    command: `gitswarm volume backup ${volume.id}`,
   })}
   run=${() => post("backups", { volume: volume.id }).then((backup) => `Started backup ${backup.id}.`)} />`;
 
@@ -52,7 +52,7 @@ export function Restore({ volume, backup }) {
     return {
       id, text: `Backup ${id} will replace the data of ${volume.id} on ${node}, and its services will restart.`,
       losses: [writesSince(began)], warnings: [note, ...newer.map(describeNewer)].filter(Boolean),
-      command: `gitswarm backup restore ${volume.id} --backup ${id}`,
+      command: `gitswarm volume restore ${volume.id} --backup ${id}`,
     };
   };
   return html`<${Operation} name="Restore" subject=${backup ?? volume.id} danger plan=${plan}

@@ -122,7 +122,7 @@ func (s *story) retireOldSite(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w:\n%s", err, status)
 	}
-	if err := s.runbook.run(ctx, s.dir, old, "gitswarm status", "gitswarm backup create ", "gitswarm backup download"); err != nil {
+	if err := s.runbook.run(ctx, s.dir, old, "gitswarm status", "gitswarm volume backup ", "gitswarm backup download"); err != nil {
 		return err
 	}
 	if dump, err := os.ReadFile(s.file("shop.sql")); err != nil || !bytes.Contains(dump, []byte(lateRow)) {
@@ -154,7 +154,7 @@ func (s *story) backUp(ctx context.Context) ([]row, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s", err, text)
 	}
-	s.Say("%s$ gitswarm backup create guests/data", s.site[0].Name)
+	s.Say("%s$ gitswarm volume backup guests/data", s.site[0].Name)
 	s.Say("  %s", strings.TrimSpace(text))
 	return slices.DeleteFunc(written, func(r row) bool { return slices.Contains(s.lost, r) }), nil
 }

@@ -82,5 +82,5 @@ func backingUp(volume swarm.VolumeID) string {
 // BackupFailed explains why a rollout is held.
 func BackupFailed(volume swarm.VolumeID, detail string) string {
 	return fmt.Sprintf("the backup of volume %[1]s before the image update failed (%[2]s). "+
-		"Run `gitswarm backup create %[1]s`, or set x-gitswarm.update.backup: false", volume.Shown(), detail)
+		"Run `gitswarm volume backup %[1]s`, or set x-gitswarm.update.backup: false", volume.Shown(), detail)
 }
