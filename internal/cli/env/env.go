@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -51,7 +50,7 @@ func changeCommand(a *cli.App, cmd *cobra.Command, request *control.VariablesReq
 		cmd.Flags().BoolVar(&request.Preview, "preview", false, "change the separate variables of the stack's previews")
 	}
 	wait.Add(cmd)
-	return a.ListFlags(names.WarnIfUnknown(cmd))
+	return a.ListFlags(cli.WarnIfUnknown(cmd))
 }
 
 func importCommand(a *cli.App) *cobra.Command {
@@ -131,7 +130,7 @@ func listCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&preview, "preview", false, "list only the variables of previews")
-	return a.ListFlags(names.WarnIfUnknown(cmd))
+	return a.ListFlags(cli.WarnIfUnknown(cmd))
 }
 
 func writeList(a *cli.App, list []control.Variable) {

@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/control"
 )
 
@@ -28,7 +27,7 @@ func PolicyCommand(a *cli.App, test *cobra.Command) *cobra.Command {
 }
 
 func grantCommand(a *cli.App) *cobra.Command {
-	return a.ListFlags(names.WarnIfUnknown(&cobra.Command{
+	return a.ListFlags(cli.WarnIfUnknown(&cobra.Command{
 		Use: "grant STACK[/SERVICE] RULE [VALUE]", Short: "Exempt a stack from a built-in policy rule", Args: cobra.RangeArgs(2, 3),
 		Long: "Exempt a stack from a built-in policy rule, such as privileged or sensitive-bind. A refusal prints the\n" +
 			"command that you need. The grant is stored in the cluster, and a refused commit then deploys by itself.\n\n" +

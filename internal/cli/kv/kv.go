@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -145,7 +144,7 @@ func putCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringVar(&file, "file", "", "store the exact bytes of this file")
 	cmd.Flags().Uint64Var(&pair.Flags, "flags", 0, "number to store with the key, for the application's own use")
 	cmd.Flags().Uint64Var(&cas, "cas", 0, "write only if the key has this modify index, which kv ls shows; 0 only creates the key")
-	return a.OutputFlag(names.WarnIfUnknown(cmd), "json", "yaml")
+	return a.OutputFlag(cli.WarnIfUnknown(cmd), "json", "yaml")
 }
 
 // readValue returns the value for the arguments KEY [VALUE].

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/kv"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
@@ -53,7 +52,7 @@ func exportCommand(a *cli.App) *cobra.Command {
 }
 
 func importCommand(a *cli.App) *cobra.Command {
-	return a.OutputFlag(names.WarnIfUnknown(&cobra.Command{
+	return a.OutputFlag(cli.WarnIfUnknown(&cobra.Command{
 		Use: "import STACK FILE", Short: "Write the keys of an export", Args: stackAnd(1, 1),
 		Long: "Write the keys of a file from `gitswarm kv export` or `consul kv export`. If FILE is -, the command reads\n" +
 			"standard input. Keys of the same name are replaced, and other keys stay. The stack does not have to exist yet.\n\n" +

@@ -22,22 +22,8 @@ import (
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 )
 
-// Annotations of commands.
-const (
-	installed = "names.installed"
-	lenient   = "names.lenient"
-)
-
-// WarnIfUnknown marks a command that succeeds with any name, so that a typo gets a warning.
-func WarnIfUnknown(cmd *cobra.Command) *cobra.Command { return annotate(cmd, lenient) }
-
-func annotate(cmd *cobra.Command, key string) *cobra.Command {
-	if cmd.Annotations == nil {
-		cmd.Annotations = map[string]string{}
-	}
-	cmd.Annotations[key] = "true"
-	return cmd
-}
+// installed is the annotation of a command that Install has extended.
+const installed = "names.installed"
 
 // Install extends the commands below parent. It must precede other wrappers that rewrite arguments, so
 // that it sees their results. It can be called again after more commands were added.
@@ -48,14 +34,14 @@ func Install(a *cli.App, parent *cobra.Command) {
 		if run == nil || cmd.DisableFlagParsing || cmd.Annotations[installed] != "" {
 			continue
 		}
-		annotate(cmd, installed).RunE = func(cmd *cobra.Command, args []string) error {
+		cli.Annotate(cmd, installed).RunE = func(cmd *cobra.Command, args []string) error {
 			ctx, before := cmd.Context(), newCatalog(a)
 			args = slices.Clone(args)
 			for _, ref := range references(cmd, args) {
 				before.resolve(ctx, cmd, ref)
 			}
 			refs := references(cmd, args)
-			if cmd.Annotations[lenient] != "" {
+			if cmd.Annotations[cli.AcceptsUnknown] != "" {
 				refs = slices.DeleteFunc(refs, func(ref reference) bool { return before.warn(ctx, a, ref) })
 			}
 			a.ExplainName = func(name string, err error) error {

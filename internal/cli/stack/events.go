@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/control"
 )
 
@@ -43,7 +42,7 @@ func eventsCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "stream new events")
 	cmd.Flags().IntVarP(&limit, "limit", "n", 100, "number of past events to show (maximum 2000)")
-	return a.ListFlags(names.WarnIfUnknown(cmd))
+	return a.ListFlags(cli.WarnIfUnknown(cmd))
 }
 
 func writeEvent(a *cli.App, line []byte) error {

@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/markdown"
 )
@@ -62,7 +61,7 @@ func planCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringVar(&environment, "environment", "", "environment in gitswarm.yaml, when planning a directory")
 	cmd.Flags().StringSliceVar(&profiles, "profile", nil, "Compose profiles to enable instead of those that the stacks select")
 	cmd.Flags().StringSliceVar(&without, "without", nil, "simulate the failure of a node, or of all nodes with LABEL=VALUE; repeatable")
-	return a.OutputFlag(names.WarnIfUnknown(cmd), "json", "yaml", "wide", "markdown")
+	return a.OutputFlag(cli.WarnIfUnknown(cmd), "json", "yaml", "wide", "markdown")
 }
 
 // planChanges shows the plan of a commit or directory, and reports whether it changes nothing.

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
-	"github.com/gitswarm/gitswarm/internal/cli/names"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/internal/volumeslots"
@@ -33,7 +32,7 @@ func BackupCommand(a *cli.App) *cobra.Command {
 }
 
 func backupsCommand(a *cli.App) *cobra.Command {
-	return a.ListFlags(names.WarnIfUnknown(&cobra.Command{
+	return a.ListFlags(cli.WarnIfUnknown(&cobra.Command{
 		Use: "ls [STACK/VOLUME]", Short: "List volume backups and where they are stored", Args: cobra.MaximumNArgs(1),
 		Long: "List volume backups and where they are stored, oldest first. Backups are configured per service,\n" +
 			"with `x-gitswarm: {backup: …}` in the Compose file.",
