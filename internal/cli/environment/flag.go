@@ -260,12 +260,25 @@ func (r resolver) checkVariableNames(cmd *cobra.Command, values, args []string) 
 	return nil
 }
 
-// parseFlagsAfterTarget parses the flags between the target and the command if --env is among them.
-// They would otherwise be passed to a container of the wrong environment.
+// parseFlagsAfterTarget parses the flags between the target and the command, which would otherwise be
+// passed to the container. The arguments of run go to an entrypoint, whose own flags may look the same, so
+// run does this only for --env and --entrypoint.
 func parseFlagsAfterTarget(cmd *cobra.Command, args []string) ([]string, error) {
-	isEnv := func(arg string) bool { return arg == "--env" || strings.HasPrefix(arg, "--env=") }
-	at := slices.IndexFunc(args, isEnv)
-	if at < 1 || !strings.HasPrefix(args[1], "-") || slices.Contains(args[:at], "--") {
+	if len(args) < 2 || args[1] == "--" || !strings.HasPrefix(args[1], "-") {
+		return args, nil
+	}
+	flags, end := args[1:], slices.Index(args, "--")
+	if end > 0 {
+		flags = args[1:end]
+	}
+	isOurs := func(arg string) bool {
+		name, _, _ := strings.Cut(arg, "=")
+		return name == "--env" || end > 0 && (name == "--entrypoint" || cmd.Name() == "exec")
+	}
+	if !slices.ContainsFunc(flags, isOurs) {
+		if end > 0 {
+			cmd.PrintErrf("warning: %s is passed to the container; put gitswarm's flags before %s\n", args[1], args[0])
+		}
 		return args, nil
 	}
 	if err := cmd.Flags().Parse(args[1:]); err != nil {
