@@ -2,4 +2,4 @@ FROM python:3.13-slim
 RUN pip install --no-cache-dir psycopg2-binary==2.9.10
 COPY app.py /app.py
 USER 65534
-ENTRYPOINT ["python3", "/app.py"]
+CMD ["python3", "/app.py"]

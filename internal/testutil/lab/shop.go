@@ -19,7 +19,7 @@ func (c *Cluster) CopyShop(ctx context.Context, dir string) error {
 	}
 	for _, edit := range []struct{ file, pattern, replacement string }{
 		{"compose.yaml", `image: .*`, "image: " + c.Registry + "/postgres:debian"},
-		{"web/Dockerfile", `FROM .*`, "FROM " + c.Registry + "/guestbook:debian"},
+		{"web/Dockerfile", `FROM .*`, "FROM " + c.Registry + "/guestbook:debian\nENTRYPOINT []"},
 		{"web/Dockerfile", `RUN pip .*`, `RUN python3 -c "import psycopg2"`},
 	} {
 		name := filepath.Join(dir, edit.file)
