@@ -232,8 +232,8 @@ func (w *world) command(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	verb, args := args[0], args[1:]
 	switch verb {
-	case "watch": // URL
-		w.do(store.Command{PutSource: &swarm.Source{ID: worldSource, URL: args[0], Branch: "main", Approved: true, Created: time.Now()}})
+	case "watch": // URL [PATH]
+		w.do(store.Command{PutSource: &swarm.Source{ID: worldSource, URL: args[0], Path: append(args, "")[1], Branch: "main", Approved: true, Created: time.Now()}})
 	case "skipped": // COMMIT
 		w.mu.Lock()
 		w.skipped = commit(args[0])

@@ -7,10 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path"
+	"path/filepath"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/worktree"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 // packForPlan archives a directory without the .env files that git ignores, and warns about them. A
@@ -20,7 +24,14 @@ func packForPlan(ctx context.Context, a *cli.App, source, dir string) (*bytes.Bu
 	if err != nil {
 		return nil, err
 	}
-	all, err := packUpload(ctx, a, source, dir, dir)
+	var all *bytes.Buffer
+	top := below // the archive's root, as a path in the repository
+	if at := enclosingSourcePath(ctx, a, source, dir, below); at != "" {
+		top = "."
+		all, _, err = packStacks(ctx, a, source, filepath.Join(root, at))
+	} else {
+		all, err = packUpload(ctx, a, source, dir, dir)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -33,9 +44,10 @@ func packForPlan(ctx context.Context, a *cli.App, source, dir string) (*bytes.Bu
 			return &kept, to.Close()
 		case err != nil:
 			return nil, err
-		case path.Base(header.Name) == ".env" && ignored(path.Join(below, header.Name), false):
+		case path.Base(header.Name) == ".env" && ignored(path.Join(top, header.Name), false):
+			name, _ := filepath.Rel(below, path.Join(top, header.Name)) // both are relative to the root
 			fmt.Fprintf(a.Stderr, "warning: git ignores %s, so the plan does not use it; store its variables with `gitswarm var import STACK %[1]s`\n",
-				path.Join(dir, header.Name))
+				path.Join(dir, filepath.ToSlash(name)))
 			continue
 		}
 		if err := to.WriteHeader(header); err != nil {
@@ -45,4 +57,23 @@ func packForPlan(ctx context.Context, a *cli.App, source, dir string) (*bytes.Bu
 			return nil, err
 		}
 	}
+}
+
+// enclosingSourcePath returns the source's path if dir, which is at below in its repository, is that
+// directory or inside it. Otherwise it returns "", and dir stands for the repository's root.
+func enclosingSourcePath(ctx context.Context, a *cli.App, source, dir, below string) string {
+	var sources []status.Source
+	if below == "." || a.Get(ctx, "/v1/sources", nil, &sources) != nil { // the plan's own request reports the error
+		return ""
+	}
+	for _, s := range sources {
+		at := path.Clean("/" + s.Path)[1:]
+		if source != "" && source != s.ID || !strings.HasPrefix(below+"/", at+"/") {
+			continue
+		}
+		if _, err := os.Stat(filepath.Join(dir, at)); err != nil {
+			return at
+		}
+	}
+	return ""
 }
