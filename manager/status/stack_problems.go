@@ -218,6 +218,9 @@ func waitProblem(r swarm.StackRecord) Problem {
 	case r.Problem != nil && r.Problem.Kind == swarm.ProblemApproval:
 		command := "gitswarm approve " + r.Problem.Plan
 		why := strings.TrimSuffix(r.Problem.Text, "; run `"+command+"`") // the command is shown next to the text
+		if start, repeats := strings.CutSuffix(why, "run `"+command+"`"); repeats {
+			why = start + "approve it"
+		}
 		return Problem{Code: codeApprovalNeeded, Since: r.Problem.Since, newestCommit: true, Command: command, Text: fmt.Sprintf("%s needs approval: %s", shortCommit(r.Head.Revision), why)}
 	case r.Held():
 		return holdProblem(r)

@@ -192,6 +192,7 @@ func runsToCompletion(stack swarm.Stack, service swarm.Service) bool {
 
 var (
 	suggestedCommand = regexp.MustCompile("`gitswarm ((?:network create|volume create|secret set|node label|approve) [^`→]+)`")
+	offeredApproval  = regexp.MustCompile(`approve it → gitswarm (approve p-\w+)`)
 	grant            = regexp.MustCompile("grant it with `gitswarm (policy grant [^`]+)`")
 )
 
@@ -199,7 +200,7 @@ var (
 // any of them was new.
 func (f *realFile) applySuggestions(output string) (applied bool) {
 	output = strings.Join(strings.Fields(output), " ") // lines may be wrapped
-	for _, command := range suggestedCommand.FindAllStringSubmatch(output, -1) {
+	for _, command := range append(suggestedCommand.FindAllStringSubmatch(output, -1), offeredApproval.FindAllStringSubmatch(output, -1)...) {
 		if f.done[command[1]] {
 			continue
 		}
