@@ -146,7 +146,8 @@ func (r *renderer) stillOwned(ctx context.Context, p *proposal, c *candidate, na
 	name, stack := names.Of(id), names.Owner(id)
 	record, _ := p.view.Stack(stack)
 	if source, foreign := owner(p.view, record, cmp.Or(c.origin.Source, c.record.Source)); foreign {
-		return fmt.Sprintf("volume %s belongs to source %s, and can only be handed over within one source; mount it with external: true, or choose another name", name, source), nil
+		return fmt.Sprintf("volume %s belongs to source %s, and can only be handed over within one source; "+
+			"set a variable per environment, as in `was: ${APP}/%s`, or choose another name", name, source, swarm.ServiceID(name).Name()), nil
 	}
 	declares, err := r.willDeclare(ctx, p, record, stack, func(v swarm.Volume) bool {
 		return !v.External && (swarm.NewVolumeID(stack, v.Name) == name || ownership.Declared(stack, v) == id || v.Was != "" && names.Resolve(v.Was) == id)

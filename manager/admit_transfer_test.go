@@ -241,3 +241,18 @@ func TestUnreadableRevisionIsNotTakenForAUserOfAVolume(t *testing.T) {
 		t.Errorf("blockReason = %q, want the read error", why)
 	}
 }
+
+func TestAnotherEnvironmentIsNotToldToMountTheVolume(t *testing.T) {
+	s := siteWithData(t)
+	s.pullRequest("move", map[string]string{
+		"gitswarm.yaml":   "environments: {test: {stacks: [{path: db}]}}",
+		"db/compose.yaml": volumeCalled("pg", "shop/pg"),
+	})
+	test, err := s.manager.AddSource(t.Context(), control.NewSource{URL: s.repo, Environment: "test"}, "")
+	must(t, err)
+	result, err := s.manager.Plan(t.Context(), control.PlanRequest{Source: test, Ref: "move"})
+	must(t, err)
+	if p := result.Stacks[0].Problem; p == nil || !strings.Contains(p.Text, "was: ${APP}/pg") || strings.Contains(p.Text, "external") {
+		t.Errorf("got the problem %+v", p)
+	}
+}
