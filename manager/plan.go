@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/gitswarm/gitswarm/gitsync"
 	"github.com/gitswarm/gitswarm/internal/control"
@@ -81,13 +82,28 @@ func (p *planner) plan(ctx context.Context) (result control.PlanResult, err erro
 	}
 	for _, c := range change.candidates {
 		c.addFindings(policy.AsWarnings(c.future, c.problem))
+		c.addFindings(p.ambiguousNames(ctx, c))
 		result.Stacks = append(result.Stacks, p.stack(ctx, c, declared))
 	}
 	result.Stacks = append(result.Stacks, p.removals(ctx, discovered.Stacks, change)...)
 	result.Stacks = slices.DeleteFunc(result.Stacks, func(s control.StackPlan) bool { return p.request.Stack != "" && s.Name != p.request.Stack })
+	if p.request.Dir != "" {
+		omitPlanIDs(result.Stacks)
+	}
 	p.planHolds(discovered.Deploy, result.Stacks)
 	slices.SortFunc(result.Stacks, func(a, b control.StackPlan) int { return cmp.Compare(a.Name, b.Name) })
 	return result, nil
+}
+
+// omitPlanIDs removes the IDs that are derived from a commit, which a directory does not have yet.
+func omitPlanIDs(stacks []control.StackPlan) {
+	const withoutCommit = "p-"
+	for _, stack := range stacks {
+		if problem := stack.Problem; problem != nil && problem.Plan == withoutCommit {
+			problem.Plan = ""
+			problem.Text = strings.ReplaceAll(problem.Text, approveCommand(withoutCommit), "the approve command that `gitswarm status` prints after you push")
+		}
+	}
 }
 
 // proposal returns what the planned commit would propose. The base rules are those that count now.

@@ -1,9 +1,12 @@
 package manager
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/store"
 )
 
@@ -24,5 +27,16 @@ func TestServiceRemovalDoesNotWaitForStackRemoval(t *testing.T) {
 	})
 	if record := s.record("blog"); record.Problem != nil || record.Accepted != record.Head {
 		t.Errorf("blog is held back too: %+v", record.Problem)
+	}
+}
+
+func TestPlanOfADirectoryPrintsNoEmptyID(t *testing.T) {
+	s := siteWithData(t)
+	dir := t.TempDir()
+	must(t, os.CopyFS(filepath.Join(dir, "keep"), os.DirFS(filepath.Join(s.repo, "keep"))))
+	result, err := s.manager.Plan(t.Context(), control.PlanRequest{Dir: dir})
+	must(t, err)
+	if p := result.Stacks[len(result.Stacks)-1].Problem; p == nil || p.Plan != "" || !strings.HasSuffix(p.Text, "after you push") {
+		t.Errorf("got the problem %+v", p)
 	}
 }
