@@ -2,7 +2,7 @@
 // builder's standard input and output, one process per build. It uses only the standard library,
 // because the builder's module has a generated copy of it.
 //
-// The builder announces its version, reads a Request, and then writes Messages. The node answers
+// The builder announces its version, reads a Request, and then writes Messages. The node replies to
 // each ImageRequest with an ImageReply. The last message has a Result or a Failure. Closing
 // standard input cancels the build.
 package buildproto
@@ -75,7 +75,7 @@ type ImageRequest struct {
 	Platform  string
 }
 
-// ImageReply answers the ImageRequest with the same ID.
+// ImageReply is the response to the ImageRequest with the same ID.
 type ImageReply struct {
 	ID    int
 	Image Image
@@ -133,7 +133,7 @@ type FailureCode string
 const (
 	BadInput   FailureCode = "input"    // the Dockerfile, or a file or secret that it names
 	StepFailed FailureCode = "step"     // a RUN step exited with an error
-	NoImage    FailureCode = "image"    // an ImageRequest was answered with an error
+	NoImage    FailureCode = "image"    // an ImageRequest failed
 	DiskFull   FailureCode = "disk"     // no space left for StateDir or OutputDir
 	Internal   FailureCode = "internal" // the node or the builder; another attempt may succeed
 )

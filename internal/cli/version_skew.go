@@ -19,7 +19,7 @@ import (
 // also wraps the daemon's failure.Failure.
 var ErrOlderDaemon = errors.New("the daemon is older than the client")
 
-// UpgradeRemedy tells the user of a newer client what to do.
+// UpgradeRemedy is the advice for the user of a newer client.
 const UpgradeRemedy = "upgrade the cluster with `gitswarm cluster upgrade`, or use a client of its version"
 
 type skewError struct {

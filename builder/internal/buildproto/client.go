@@ -51,7 +51,7 @@ type Handler struct {
 // returns a *Failure. Cancelling ctx asks the builder to stop; the caller kills one that does not.
 //
 // The builder prunes its cache after it has reported, so the caller can use the result at once, but
-// should let the process exit by itself.
+// should let the process exit on its own.
 func Run(ctx context.Context, stdin io.WriteCloser, stdout io.Reader, req Request, h Handler) (*Result, error) {
 	var replies sync.WaitGroup
 	defer replies.Wait()

@@ -30,7 +30,7 @@ func grantCommand(a *cli.App) *cobra.Command {
 	return a.ListFlags(cli.WarnIfUnknown(&cobra.Command{
 		Use: "grant STACK[/SERVICE] RULE [VALUE]", Short: "Exempt a stack from a built-in policy rule", Args: cobra.RangeArgs(2, 3),
 		Long: "Exempt a stack from a built-in policy rule, such as privileged or sensitive-bind. A refusal prints the\n" +
-			"command that you need. The grant is stored in the cluster, and a refused commit then deploys by itself.\n\n" +
+			"command that you need. The grant is stored in the cluster, and a refused commit then deploys automatically.\n\n" +
 			"Without SERVICE, the grant covers all services of the stack. Without VALUE, it covers every path,\n" +
 			"capability or domain. Previews never get grants.\n\n" +
 			"The rules kv-read and kv-write give access to another stack's keys in the key-value store. Their VALUE is\n" +

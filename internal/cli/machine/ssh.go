@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// A login says how to reach a host.
+// A login describes how to reach a host.
 type login struct {
 	destination string // USER@HOST or ssh://USER@HOST:PORT
 	identity    string // private key file; optional

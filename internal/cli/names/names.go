@@ -1,6 +1,6 @@
 // Package names makes all commands treat the names of stacks, services, volumes and other objects alike:
 // it accepts their other spellings, suggests the nearest ones for a typo, and completes them in the shell.
-// A command's usage line says which arguments are names.
+// A command's usage line determines which arguments are names.
 //
 // It never rejects a name, because removed and future objects are valid in many commands. It learns names
 // only from the API's lists, so it cannot reveal more than the caller may see.

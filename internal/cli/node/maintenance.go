@@ -61,7 +61,7 @@ func (m *maintenance) healthyStacks(ctx context.Context) (names []string, err er
 	return names, err
 }
 
-// awaitHealthy waits until the named stacks are healthy again, so that it is safe to go on to the next node.
+// awaitHealthy waits until the named stacks are healthy again, so that it is safe to proceed to the next node.
 func (m *maintenance) awaitHealthy(ctx context.Context, names []string) error {
 	return m.Await(ctx, func(ctx context.Context) error {
 		var page status.Status
