@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -17,6 +19,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/security/tmpfs"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
+	"github.com/gitswarm/gitswarm/internal/wire"
 	"github.com/gitswarm/gitswarm/manager/api"
 	"github.com/gitswarm/gitswarm/nodeagent"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime"
@@ -31,7 +34,7 @@ func (d *daemon) Leave(ctx context.Context, force bool, _ string) error {
 	switch {
 	case now.self == nil && !now.locked:
 		return api.Conflict("this host is not part of a cluster", "")
-	case (now.locked || now.manages()) && !force:
+	case (now.locked || now.manages()) && !force && !d.isRemoved(ctx):
 		return api.Conflict("this node is a manager: the other managers need it for quorum, and the cluster is lost if the last one leaves",
 			"run gitswarm node demote on another manager first, or gitswarm leave --force")
 	}
@@ -211,6 +214,33 @@ func (d *daemon) removedBy(manager string) {
 	d.config.Log.Warn("this node was removed from its cluster; removing its containers and networks and keeping its volumes", "node", now.node(), "manager", manager)
 	now.removed = true
 	d.become(now)
+}
+
+// removalProbeTimeout limits how long isRemoved waits for unreachable managers.
+const removalProbeTimeout = time.Second
+
+// isRemoved reports whether the cluster has removed this node, and asks the other managers unless that
+// is already recorded. A manager stops receiving the Raft log before its removal is written, so it
+// cannot tell a removal from a lost quorum by itself.
+func (d *daemon) isRemoved(ctx context.Context) bool {
+	now, _ := d.membership()
+	if recorded, _ := d.config.wasRemoved(); recorded || now.self == nil { // the file is readable while locked
+		return recorded
+	}
+	ctx, cancel := context.WithTimeout(ctx, removalProbeTimeout)
+	defer cancel()
+	var removed atomic.Bool
+	var probes sync.WaitGroup
+	for _, address := range d.managers(now) {
+		probes.Go(func() {
+			if address != now.place.Advertise && wire.RemovedAt(ctx, now.self, address) {
+				removed.Store(true)
+				cancel()
+			}
+		})
+	}
+	probes.Wait()
+	return removed.Load()
 }
 
 // wasRemoved reports whether removedBy was heeded here.

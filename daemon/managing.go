@@ -146,7 +146,7 @@ func (m *runningManager) openAPI(d *daemon) *api.Server {
 	view, changes := StoreView(m.Store)
 	return m.API(api.Config{
 		View: view, Changes: changes, Explain: ExplainStore,
-		Machine: d, Node: m.now.node(), Managers: managers{m.Store},
+		Machine: d, Node: m.now.node(), Managers: managers{m.Store}, Removed: d.isRemoved,
 		Proxy:   m.config.LoginProxy,
 		Pass:    forward.NewTransport(m.dial(identity.ProtocolAPI)),
 		Version: versionOf(m.now.node()), Scratch: filepath.Join(m.config.RunDir, "scratch"), Spool: m.config.DataDir, Log: m.config.Log,

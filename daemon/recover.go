@@ -25,6 +25,10 @@ func (d *daemon) forceNew(ctx context.Context) (api.Begun, error) {
 	if !now.manages() {
 		return api.Begun{}, api.Conflict("only a running manager has the cluster state to recover from", "gitswarm init without --force-new-cluster creates an empty cluster")
 	}
+	if d.isRemoved(ctx) {
+		return api.Begun{}, api.Conflict("this node was removed from its cluster: forcing a new one would run the same stacks twice",
+			"use another manager, and run `gitswarm leave` on this host")
+	}
 	if err := d.quorumLost(ctx); err != nil {
 		return api.Begun{}, err
 	}

@@ -295,6 +295,12 @@ func FollowTrust(ctx context.Context, n *identity.Node, address string) error {
 	return n.SaveTrust(said.Trust)
 }
 
+// RemovedAt reports whether the manager at address responds that the node was removed from the cluster.
+func RemovedAt(ctx context.Context, n *identity.Node, address string) bool {
+	config := n.Client(identity.ProtocolWire, swarm.RoleManager)
+	return Removed(once(ctx, address, config, authorityMethod, &nothing{}, &roots{}))
+}
+
 // Renew asks for a certificate of the key of csr.
 func (c *Client) Renew(ctx context.Context, csr []byte) (Renewed, error) {
 	answer, err := call[Renewed](ctx, c, renewMethod, renewal{CSR: csr})

@@ -67,6 +67,8 @@ type Config struct {
 	Managers Managers          // optional: without it this manager is alone
 	Pass     http.RoundTripper // to other managers' ServePeers by Member.Address; required with Managers
 
+	// Removed is optional. It asks the other managers whether this one was removed from the cluster.
+	Removed func(context.Context) bool
 	// Unheard is optional. It lists the nodes that the leader has not heard from since its election.
 	Unheard func() map[swarm.NodeID]bool
 	// Controllers is optional. It lists the leader's control loops that are stuck or keep failing.
@@ -126,7 +128,7 @@ func New(config Config) *Server {
 	s.logins = login.New(login.Config{Cluster: s.cluster, Tokens: s.tokens, Checker: s.jobs, Client: config.Forges, Log: config.Log})
 	s.forwarder = forward.Forwarder{
 		Node: config.Node, Managers: config.Managers, Started: s.started, Here: http.HandlerFunc(s.serveScoped),
-		Nodes: func() []swarm.Node { return s.View().Nodes() }, Pass: config.Pass,
+		Nodes: func() []swarm.Node { return s.View().Nodes() }, Pass: config.Pass, Removed: config.Removed,
 	}
 	return s
 }

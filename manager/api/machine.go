@@ -130,6 +130,7 @@ func (s *Server) leave(ctx context.Context, in *struct{ Body leaveBody }) (*body
 	if standing.Membership == InNone {
 		return nil, refusal(standing)
 	}
+	removed := standing.Membership == IsRemoved || s.Removed != nil && s.Removed(ctx)
 	dirs := s.fullMachine().DataDirectories()
 	volumes, err := s.fullMachine().Volumes()
 	if err != nil && !in.Body.Force {
@@ -147,6 +148,9 @@ func (s *Server) leave(ctx context.Context, in *struct{ Body leaveBody }) (*body
 	}
 	if recovery.IsRehearsal(standing.Cluster) {
 		return answer(Done{Text: "this node left the rehearsal, whose volumes and backups on this host were deleted"})
+	}
+	if removed {
+		return answer(Done{Text: "this node left the cluster, which had already removed it; its volumes stay on this host"})
 	}
 	text := fmt.Sprintf("this node left the cluster; run `gitswarm node rm %s` on a manager to remove it from the node list", standing.Node)
 	for _, id := range volumes {

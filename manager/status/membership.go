@@ -62,7 +62,8 @@ func (s Standing) Explain() (text, remedy string) {
 		// Do not suggest leaving: this may be the only manager, and the cause as simple as a full disk.
 		return "this node is part of a cluster but is not ready: " + s.Why, "run `gitswarm doctor` to check this node, and see docs/guides/troubleshooting.md"
 	case IsRemoved:
-		return "this node was removed from its cluster: its containers were stopped and its volumes were kept", "run `gitswarm leave --force`, then `gitswarm join` to join a cluster again"
+		return "this node was removed from its cluster: its containers were stopped and its volumes were kept",
+			"use one of the cluster's managers; to reuse this host, run `gitswarm leave` on it, then `gitswarm join`"
 	case IsWorker:
 		remedy := "run the command on a manager"
 		if len(s.Managers) > 0 {

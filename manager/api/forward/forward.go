@@ -96,7 +96,7 @@ type managers interface {
 	Confirm(context.Context) error // blocks until all previously acknowledged writes are applied locally
 }
 
-// Forwarder routes requests to the leader, which may be this manager. All fields are required.
+// Forwarder routes requests to the leader, which may be this manager. Only Removed is optional.
 type Forwarder struct {
 	Node     swarm.NodeID // this manager's ID
 	Managers managers
@@ -104,6 +104,8 @@ type Forwarder struct {
 	Pass     http.RoundTripper // transport to other managers; see NewTransport
 	Started  time.Time         // when this manager started
 	Here     http.Handler      // serves requests locally
+
+	Removed func(context.Context) bool // asks the other managers whether this one was removed
 }
 
 // Forward serves r locally if this manager is the leader, and otherwise proxies it to the leader.

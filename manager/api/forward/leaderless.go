@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -28,7 +29,17 @@ func (s Forwarder) leaderless(w http.ResponseWriter, r *http.Request, asks acces
 	if r.Context().Err() != nil {
 		return // the client is gone
 	}
+	removed := make(chan bool, 1)
+	go func() { removed <- s.Removed != nil && s.Removed(r.Context()) }()
 	lost := s.probeManagers(r.Context())
+	if <-removed {
+		_, remedy := status.Standing{Membership: status.IsRemoved}.Explain()
+		failure.Refuse(w, &failure.Failure{
+			Title: http.StatusText(http.StatusConflict), Status: http.StatusConflict,
+			Detail: "this node was removed from its cluster", Remedy: remedy, Code: control.CodeRemoved,
+		})
+		return
+	}
 	if follow, _ := strconv.ParseBool(r.URL.Query().Get("follow")); asks.Stale && !follow {
 		w.Header().Set(StaleHeader, lost.Since.UTC().Format(time.RFC3339))
 		s.Here.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), leaderlessKey{}, lost)))
