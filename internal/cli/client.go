@@ -173,6 +173,11 @@ func (c *Client) unreachable(err error) error {
 		remedy = fmt.Sprintf("the cluster's CA was rotated (`gitswarm cluster rotate-ca`) or the connection is being intercepted; get the new pin with `gitswarm cluster inspect` on a manager, then run `gitswarm context add %s --replace --ca-pin PIN`", c.saved.Name)
 	case strings.HasPrefix(c.host, "https:") && errors.Is(err, context.DeadlineExceeded):
 		remedy = "check that the manager is running, and that no firewall blocks its port"
+	case strings.HasPrefix(c.host, "https:") && (errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.EHOSTUNREACH)):
+		remedy = "check the address, and that the remote API is enabled; if this manager is down or was removed, use another one"
+		if c.saved.Name != "" {
+			remedy += fmt.Sprintf(": `gitswarm context add %s --replace --host https://HOST`", c.saved.Name)
+		}
 	case strings.HasPrefix(c.host, "https:"):
 		remedy = "check the address with `gitswarm context ls`, and pass the CA fingerprint with --ca-pin; `gitswarm cluster inspect` on a manager prints it. " +
 			"The API's domain needs no pin, but a trusted certificate on port 443: see `gitswarm cert ls`"

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -31,5 +32,13 @@ func TestConnectionTimeoutMeansUnreachable(t *testing.T) {
 	defer cancel()
 	if err := client.Get(expired, "/v1/status", nil, new(any)); errors.Is(err, ErrUnreachable) {
 		t.Errorf("the caller's own deadline: got %v", err)
+	}
+}
+
+func TestRefusedConnectionSuggestsAnotherManager(t *testing.T) {
+	client := &Client{host: "https://m1:2380", saved: contexts.Context{Name: "prod"}}
+	text := client.unreachable(&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}).Error()
+	if !strings.Contains(text, "context add prod --replace --host") || strings.Contains(text, "--ca-pin") {
+		t.Errorf("got %q, want the command that selects another manager, and no advice on pins", text)
 	}
 }
