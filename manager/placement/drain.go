@@ -62,7 +62,7 @@ func (p *Placer) unplaceable(view *store.View, node swarm.NodeID, wanted []sched
 	for i, placement := range p.occupancy.place(wanted, gone) {
 		if placement.Node == "" {
 			w := wanted[i]
-			stops = append(stops, fmt.Sprintf("%s/%s: %s", w.Service.Stack(), swarm.SlotName(w.Service.Name(), w.Slot), immovableReason(w, node, hasOtherNodes)))
+			stops = append(stops, fmt.Sprintf("%s/%s: %s", w.Service.Stack(), swarm.SlotName(w.Service.Name(), w.Slot), immovableReason(view, w, node, hasOtherNodes)))
 		}
 	}
 	slices.Sort(stops)
@@ -71,10 +71,10 @@ func (p *Placer) unplaceable(view *store.View, node swarm.NodeID, wanted []sched
 
 const noOtherNode = "no other node"
 
-func immovableReason(w scheduler.Wanted, node swarm.NodeID, hasOtherNodes bool) string {
+func immovableReason(view *store.View, w scheduler.Wanted, node swarm.NodeID, hasOtherNodes bool) string {
 	for _, volume := range w.Volumes {
 		if volume.Node == node {
-			return "its volume " + string(volume.ID) + " is on this node"
+			return "its volume " + string(view.VolumeName(volume.ID)) + " is on this node"
 		}
 	}
 	if !hasOtherNodes {
