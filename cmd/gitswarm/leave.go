@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -42,7 +43,11 @@ func leaveCommand(a *cli.App) *cobra.Command {
 			case !force:
 				return errors.New("leave: the daemon is not running; use --force to delete this node's Raft log and all of its containers and volumes")
 			}
-			return daemon.Clear(cmd.Context(), config)
+			if err := daemon.Clear(cmd.Context(), config); err != nil {
+				return err
+			}
+			fmt.Fprintln(a.Stderr, "deleted gitswarm's containers, networks, volumes and cluster state on this host")
+			return nil
 		},
 	}
 	f := cmd.Flags()

@@ -98,8 +98,11 @@ func TestOnlyManagerWithoutPackageIsUpgradedAndReplaced(t *testing.T) {
 	old.expectPackaged()
 	old.expectSameContainers("after the switch to the package", containers)
 
-	old.runLogged("gitswarm node replace --yes --timeout 2m " + old.Name + " root@" + successor.Address)
+	replaced := old.runLogged("gitswarm node replace --yes --timeout 2m " + old.Name + " root@" + successor.Address)
+	expect(t, "replace", replaced, "loses the logs", "DNS records")
 	successor.run("gitswarm restart web --wait --timeout 2m && gitswarm node ps " + worker.Name + " | grep -w healthy")
+	old.await("gitswarm status 2>&1 | grep 'was removed'")
+	expect(t, "the removed host", successor.runLogged("gitswarm node add root@"+old.Address), "joined as worker")
 }
 
 // TestNodesAreRebootedReplacedAndRemoved follows one volume through the life of the nodes that hold it.

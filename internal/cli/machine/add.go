@@ -91,6 +91,9 @@ func (a *Provisioner) Add(ctx context.Context, destination, role string) (node s
 	if err == nil {
 		err = a.Update(ctx, node, "labels", map[string]any{"set": map[string]string{LoginLabel: destination}})
 	}
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
+		err = errors.New("interrupted; run the command again to continue")
+	}
 	if err != nil {
 		return node, fmt.Errorf("add %s: %w", destination, err)
 	}
@@ -127,7 +130,15 @@ func (a *Provisioner) ensureJoined(ctx context.Context, role string) (node statu
 	if err != nil {
 		return node, fmt.Errorf("%w (if the host has an older version, upgrade it or run `gitswarm join` there)", err)
 	}
-	if place.Membership == "none" {
+	removed := a.wasRemoved(ctx, place)
+	if removed {
+		a.logStep("leaving the cluster that removed this host")
+		// Without --force, the daemon refuses if it is still a manager, and volumes are never deleted.
+		if _, err := a.host.Run(ctx, "gitswarm leave"); err != nil {
+			return node, fmt.Errorf("leave the cluster: %w", err)
+		}
+	}
+	if removed || place.Membership == "none" {
 		if err := a.join(ctx, role); err != nil {
 			return node, err
 		}
@@ -146,6 +157,19 @@ func (a *Provisioner) ensureJoined(ctx context.Context, role string) (node statu
 		return node, fmt.Errorf("the host belongs to another cluster, %s; run `gitswarm leave` on it first", place.Cluster)
 	}
 	return nodes[i], nil
+}
+
+// wasRemoved reports whether a host was removed from its cluster. A manager takes some seconds to notice.
+func (a *Provisioner) wasRemoved(ctx context.Context, place status.Place) bool {
+	if place.Membership != swarm.RoleManager {
+		return place.Membership == string(status.IsRemoved)
+	}
+	nodes, err := a.Nodes(ctx)
+	if err != nil || slices.ContainsFunc(nodes, func(node status.Node) bool { return node.ID == place.Node }) {
+		return false
+	}
+	var cluster struct{ ID string }
+	return a.Client.Get(ctx, "/v1/cluster", nil, &cluster) == nil && cluster.ID == place.Cluster
 }
 
 // startScript starts the daemon and waits up to a minute for it to respond.

@@ -177,7 +177,7 @@ func confirmDrain(ctx context.Context, a *cli.App, nodes []string, query url.Val
 			}
 		}
 		warn("moves these volumes, and stops their services briefly", node.Moves)
-		warn("stops these replicas, which cannot run on another node, until "+name+" is activated", node.MustStop)
+		warn("stops these replicas, which cannot run on another node, until "+name+" is back in service", node.MustStop)
 		warn("stops these members of quorum groups only once the others are healthy", node.Waits)
 		warn("moves these replicas away from their data in bind mounts or anonymous volumes on "+name, node.LeftBehind)
 	}

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,17 +36,34 @@ func nodeRemoveCommand(a *cli.App) *cobra.Command {
 		Example: "  gitswarm node rm w2\n  gitswarm node rm --force w3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			defer m.Close()
-			return cli.ForEach(a, args, func(client *cli.Client, name string) (control.Done, error) {
+			var removed []string
+			defer func() { m.printNextSteps(removed...) }()
+			return cli.ForEach(a, args, func(client *cli.Client, name string) (done control.Done, err error) {
 				if m.yes || a.Interactive() {
-					return m.remove(cmd.Context(), name)
+					done, err = m.remove(cmd.Context(), name)
+				} else {
+					done, err = m.removeUnconfirmed(cmd.Context(), client, name)
 				}
-				return m.removeUnconfirmed(cmd.Context(), client, name)
+				if err == nil {
+					removed = append(removed, name)
+				}
+				return done, err
 			})
 		},
 	}
 	m.addFlags(cmd, machine.NewCluster(a, cmd))
 	cmd.Flags().BoolVar(&m.force, "force", false, "remove running nodes without moving their tasks and volumes")
 	return a.ListFlags(cmd)
+}
+
+// printNextSteps lists what is left to do outside the cluster after nodes were removed.
+func (m *maintenance) printNextSteps(removed ...string) {
+	if len(removed) == 0 || m.App.Output == "json" || m.App.Output == "yaml" {
+		return
+	}
+	fmt.Fprintf(m.App.Stderr, "→ update any DNS records that point to %s\n"+
+		"→ if a context uses a removed manager, run `gitswarm context add NAME --replace --host ADDRESS`\n"+
+		"→ to uninstall gitswarm from a removed host, see docs/guides/installation.md#uninstall\n", strings.Join(removed, ", "))
 }
 
 func deleteNode(ctx context.Context, client *cli.Client, name string, force bool) (done control.Done, err error) {
@@ -110,6 +128,7 @@ func (m *maintenance) confirmRemoval(ctx context.Context, node status.Node, ques
 		}
 	}
 	m.warn("the cluster loses those backups of these volumes that are stored only on "+node.Hostname, names)
+	fmt.Fprintf(m.App.Stderr, "%s the cluster loses the logs that are stored on %s\n", m.App.Paint.Yellow("warning:"), node.Hostname)
 	return m.confirm(question)
 }
 

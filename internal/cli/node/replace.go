@@ -63,6 +63,7 @@ func (m *maintenance) replace(ctx context.Context, hosts *machine.Provisioner, n
 		return err
 	}
 	fmt.Fprintf(m.App.Stdout, "%s has replaced %s\n", successor.Hostname, old.Hostname)
+	m.printNextSteps(old.Hostname)
 	return nil
 }
 
