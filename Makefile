@@ -282,7 +282,7 @@ test-upgrade-short: setup
 
 .PHONY: test-vm
 test-vm: UPGRADE_FROM ?= $(BEFORE)
-test-vm: setup ## the deb on two emulated Debian 13 VMs: install, node add, deploy, upgrade, reboot, power cut, build, node rm (needs root; about 25 minutes; UPGRADE_FROM=COMMIT)
+test-vm: setup ## the deb on two emulated Debian 13 VMs: install, node add, deploy, upgrade, reboot, power cut, build, node rm (needs root; about 30 minutes; UPGRADE_FROM=COMMIT)
 	@scripts/setup --vm
 	go test -tags vm -count=1 -v -timeout 4h ./test/vm -before '$(UPGRADE_FROM)'
 
