@@ -100,6 +100,12 @@ func (h *Host) serveSystemctl(ctx context.Context, requestFile string) {
 }
 
 func (h *Host) control(ctx context.Context, verb string) error {
+	if verb == "status" {
+		if !h.On() {
+			return fmt.Errorf("the daemon of %s is not running", h.Name)
+		}
+		return nil
+	}
 	starts := verb == "start" || verb == "enable" // assumes --now
 	if !starts && h.On() {
 		h.Stop()
