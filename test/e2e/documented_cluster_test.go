@@ -20,6 +20,7 @@ func newDocRunner(t *testing.T) *docRunner {
 		}
 		must(t, c.close())
 	})
+	must(t, shared.InstallBuilder(t.Context()))
 	var err error
 	c.Cluster, err = shared.NewCluster(5)
 	must(t, err)
@@ -91,6 +92,13 @@ secrets: {tls: {file: ../both.pem}, tls_certificate: {file: ../shop.pem}, tls_ke
     deploy: {update_config: {monitor: 0s}}
 volumes: {music: {external: true}}
 `
+	projectFile = `name: shop
+services:
+  web: {build: ., entrypoint: [env], command: [standin, serve], stop_grace_period: 1s, deploy: {update_config: {monitor: 0s}}}
+  db: &small {image: "REGISTRY/shop:1", entrypoint: [env], command: [standin, serve], stop_grace_period: 1s, deploy: {update_config: {monitor: 0s}}}
+  cache: *small
+  worker: *small
+`
 	smallFile = "services: {NAME: {image: \"REGISTRY/shop:1\", entrypoint: [env], command: [standin, serve], stop_grace_period: 1s, deploy: {update_config: {monitor: 0s}}}}\n"
 )
 
@@ -114,9 +122,15 @@ put() { # has the volume on one machine alone, whatever was before
 	gitswarm volume rm shop/data --node $2
 	gitswarm volume ls
 }
-propose() { # a change of shop alone, as a pull request
-	git checkout -q --detach && echo '# changed' >> shop/compose.yaml && git commit -qam 'shop: propose' && git push -qf origin HEAD:refs/pull/42/head
+propose() { # a change of shop alone, as a pull request that builds worker
+	git checkout -q --detach && sed -i 's/worker: {image: .image/worker: {build: ./' shop/compose.yaml &&
+		cp ../project/Dockerfile shop && git add shop && git commit -qam 'shop: propose' && git push -qf origin HEAD:refs/pull/42/head
 	git checkout -q main
+}
+hold() { # pushes a change outside the deployment window
+	echo "    windows: [{days: $(LC_ALL=C date -d '3 days' +%A)}]" >> gitswarm.yaml && sed -i s/1s/2s/ shop/compose.yaml
+	git commit -qam 'shop: hold' && git push -q origin HEAD:main
+	gitswarm status shop --wait --revision $(git rev-parse HEAD); [ $? = 6 ]
 }
 fails() { sed -i s,good/1,good/2, blog/compose.yaml && git commit -qam 'blog: fail' && git push -q; ! gitswarm status blog --wait --revision $(git rev-parse HEAD) && touch good/2; }
 `
@@ -138,6 +152,14 @@ func (r *docRunner) writeWorkDir() {
 		{"environments", map[string]string{
 			"web/compose.yaml": strings.Replace(smallFile, "NAME", "web", 1),
 			"gitswarm.yaml":    "environments:\n  production: {stacks: [{path: web, name: site}]}\n  staging: {stacks: [{path: web, name: site-staging}]}\n",
+		}},
+		{"windows", map[string]string{
+			"shop/compose.yaml": strings.Replace(smallFile, "NAME", "web", 1),
+			"gitswarm.yaml":     "environments:\n  production:\n    stacks: [{path: shop}]\n",
+		}},
+		{"project", map[string]string{
+			"compose.yaml": projectFile, "compose.dev.yaml": "services: {web: {environment: {LOG_LEVEL: debug}}}\n",
+			"Dockerfile": "FROM REGISTRY/shop:1\nCOPY Dockerfile /\n",
 		}},
 	} {
 		created, url, err := r.NewRepo(repo.name)
@@ -173,20 +195,19 @@ func (r *docRunner) writeWorkDir() {
 
 	r.substitutions = map[string]string{
 		"w1": r.Hosts[1].Name, "w2": r.Hosts[2].Name, "w3": r.Hosts[3].Name, "10.0.0.1": r.Hosts[0].Address,
-		"--advertise 10.0.0.1": "--advertise " + r.spare.Address, "10.0.0.7": r.spare.Address, "10.0.0.22": r.spare.Address,
-		"10.0.0.1:9323": r.spare.Address + ":9323", "10.0.0.5:5000": r.spare.Address + ":5000",
-		"/var/lib/gitswarm":                 r.Hosts[0].Dir,
-		"gitswarm_gs":                       "$(nft list tables bridge | cut -d' ' -f3)",
+		"--advertise 10.0.0.1": "--advertise " + r.spare.Address, "10.0.0.7": r.spare.Address,
+		"10.0.0.5:5000":                     r.spare.Address + ":5000",
 		"https://example.com/team/more.git": urls[1], "https://example.com/team/stacks.git": urls[2],
 		"https://git.example.org/team/stacks.git":                          urls[2],
 		"https://git.example.org/team/stacks.git --environment production": urls[3] + " --environment production",
+		"https://example.com/team/windows.git":                             urls[4],
 		"/srv/git/stacks.git":                                              urls[3],
 		"https://ca.example.org/acme/directory":                            "https://" + lab.Outside + ":14000/dir",
 		"ghcr.io":                                                          r.Registry, "login docker.io": "login " + r.Registry, "registry.example.org:5000": r.Registry,
-		"mirror.example.org": r.Registry, "mirror.example.org:5000": r.Registry, "europe-docker.pkg.dev": r.Registry,
+		"mirror.example.org": r.Registry, "europe-docker.pkg.dev": r.Registry,
 		"mail.example.org": r.spare.Address, "https://ntfy.example.org/swarm": "http://" + r.spare.Address + ":5000/cgi-bin/news",
-		"STACK": "shop", "STACK/VOLUME": "shop/data", "NODE": r.Hosts[2].Name, "NAME": "example", "FILE": "app.env", "PATH…": ".", "COMMAND": "status",
-		"shop/db-data": "shop/data", "volume backup media": "volume backup music", "cluster-….gsb": "cluster-now.gsb",
+		"STACK": "shop", "STACK/SERVICE": "shop/worker", "STACK/VOLUME": "shop/data", "NODE": r.Hosts[2].Name, "NAME": "example", "FILE": "app.env", "PATH…": ".", "COMMAND": "status",
+		"shop/db-data":             "shop/data",
 		"validate . --env staging": "validate ../environments --env staging",
 	}
 	r.substitutions["/usr/local/bin/gitswarm.new --digest sha256:…"] = r.Bin + " --digest sha256:$(sha256sum " + r.Bin + " | cut -d' ' -f1)"
@@ -217,7 +238,7 @@ func (r *docRunner) deployStacks() {
 	}
 	r.on(manager, 0, "exec", "shop/db", "--", "sh", "-c", "echo rows > /data/rows")
 	source := strings.Fields(strings.Split(r.on(manager, 0, "source", "ls"), "\n")[1])[0]
-	for example, actual := range map[string]string{"SOURCE": source, "src-5c1d2e3f": source, "REVISION": commits[0], "b81e004": commits[0], "3f2c91a": commits[1], "77aa102": commits[0]} {
+	for example, actual := range map[string]string{"SOURCE": source, "src-5c1d2e3f": source, "REVISION": commits[0], "--revision COMMIT": "--revision " + commits[1], "b81e004": commits[0], "3f2c91a": commits[1], "77aa102": commits[0]} {
 		r.substitutions[example] = actual
 	}
 	shell(r.t, r.dir, "git", "push", "-q", "-u", "origin", "main")
@@ -225,7 +246,7 @@ func (r *docRunner) deployStacks() {
 
 	proposed := "$(git ls-remote origin refs/pull/42/head | cut -f1)"
 	for example, actual := range map[string]string{
-		"--ref BRANCH": "--ref refs/pull/42/head", "3f2c91ab04d7c1d4be5c8f1e0b7a9d2f6e4c3b21": proposed, "--ref $COMMIT": "--ref " + proposed, "pr-$NUMBER": "pr-42", "pr-NUMBER": "pr-42", "--ref COMMIT": "--ref " + proposed,
+		"3f2c91ab04d7c1d4be5c8f1e0b7a9d2f6e4c3b21": proposed, "--ref $COMMIT": "--ref " + proposed, "pr-$NUMBER": "pr-42", "pr-NUMBER": "pr-42", "--ref COMMIT": "--ref " + proposed,
 		"plan BRANCH": "plan feature/resize", "ghcr.io/team/web:pr-42": r.Registry + "/shop:1", "ghcr.io/team/web:$COMMIT": r.Registry + "/shop:1", "pr-42-shop/JOB": "pr-42-shop/tidy",
 	} {
 		r.substitutions[example] = actual

@@ -37,14 +37,38 @@ var (
 	removeSpare = []string{"forget"}
 )
 
+// inProject runs a command in the Compose project of the `up` examples, and upProject deploys that
+// project on the spare host.
+var (
+	inProject = map[string]string{"gitswarm": "cd ../project && gitswarm"}
+	upProject = []string{"spare$ cd ../project && gitswarm up"}
+)
+
+// Lines that make the spare host a cluster with one environment.
+var (
+	initProduction = []string{"spare$ gitswarm init --repo /srv/git/stacks.git --env production --yes --wait"}
+	initStaging    = []string{"spare$ gitswarm init --repo /srv/git/stacks.git --env staging --yes --wait"}
+)
+
+var applyPreview = []string{"propose", "gitswarm preview apply --name pr-42 --ref COMMIT --wait"}
+
 var commandSetups = []commandSetup{
 	{prefix: "gitswarm doctor", anyExit: true}, // the result depends on the host
 	{prefix: "sudo gitswarm doctor", anyExit: true},
 
 	{prefix: "gitswarm import", anyExit: true}, // lab hosts have no Docker
 
+	{prefix: "gitswarm up", spare: true, overrides: inProject, after: leaveSpare},
+	{prefix: "gitswarm up --watch", spare: true, endless: true, before: upProject, overrides: inProject, after: leaveSpare},
+	{prefix: "gitswarm down", spare: true, before: upProject, overrides: inProject},
+	{prefix: "gitswarm down worker", spare: true, before: upProject, overrides: inProject, after: leaveSpare},
+	{prefix: "gitswarm down -p shop-dev", spare: true, before: []string{"spare$ cd ../project && gitswarm up -p shop-dev"}},
+	{prefix: "gitswarm restart shop/web --no-cache", spare: true, before: upProject, after: leaveSpare},
+	{prefix: "gitswarm logs --build -f shop/web", spare: true, before: upProject, overrides: inProject, after: leaveSpare},
+
 	{prefix: "gitswarm init", spare: true, after: leaveSpare},
-	{prefix: "gitswarm cluster restore", spare: true, before: []string{"gitswarm cluster backup cluster.gsb --key-file key && cp cluster.gsb cluster-now.gsb && cp key backup.key"}, after: leaveSpare},
+	{prefix: "gitswarm init --repo URL", spare: true, overrides: map[string]string{"URL": "/srv/git/stacks.git"}, after: leaveSpare},
+	{prefix: "gitswarm cluster restore", spare: true, before: []string{"gitswarm cluster backup cluster.gsb --key-file key"}, after: leaveSpare},
 	{prefix: "gitswarm join", spare: true, before: []string{"gitswarm node join-token worker", "gitswarm node join-token worker -q > token"}, after: append(leaveSpare, "forget")},
 	{prefix: "gitswarm leave", spare: true, before: joinSpare, after: removeSpare},
 	{prefix: "systemctl disable", spare: true, before: joinSpare, after: []string{"spare$ systemctl start gitswarm", "forget"}},
@@ -60,17 +84,20 @@ var commandSetups = []commandSetup{
 
 	{prefix: "gitswarm node rm", before: append(joinSpare, "spare$ gitswarm leave"), overrides: removedNode, after: removeSpare},
 	{prefix: "gitswarm node drain", after: []string{"gitswarm node activate w1 w2", "while gitswarm volume ls | grep -q 'moving to'; do sleep 0.1; done"}},
+	{prefix: "gitswarm plan --without zone=a", before: []string{"gitswarm node label w3 zone=a"}, after: []string{"gitswarm node label w3 zone-"}},
 	{prefix: "gitswarm node pause", after: []string{"gitswarm node activate w2"}},
 	{prefix: "gitswarm node promote", after: []string{"gitswarm node demote w2 w3"}},
 	{prefix: "gitswarm node demote", before: []string{"gitswarm node promote w2 w3"}, after: []string{"gitswarm node demote w2 w3"}},
 
 	{prefix: "gitswarm source add", after: []string{"gitswarm source rm $(other)"}},
+	{prefix: "gitswarm source add --env staging", spare: true, before: initProduction, after: leaveSpare},
+	{prefix: "gitswarm source sync --env staging", spare: true, before: initStaging, after: leaveSpare},
+	{prefix: "gitswarm source rm --env staging", spare: true, before: initStaging, overrides: map[string]string{"--purge": "--purge --yes"}, after: leaveSpare}, // there is no terminal to confirm on
 	{prefix: "gitswarm source rm", before: []string{"gitswarm source add --repo https://example.com/team/more.git"}, overrides: map[string]string{"src-5c1d2e3f": "$(other)"}},
-	{prefix: "gitswarm source set SOURCE --environment", before: []string{"gitswarm source add --repo https://git.example.org/team/stacks.git --environment production"}, overrides: map[string]string{"SOURCE": "$(other)"}, after: []string{"gitswarm source rm $(other)"}},
+	{prefix: "gitswarm source set SOURCE --environment", before: []string{"gitswarm source add --repo https://git.example.org/team/stacks.git --environment production"}, overrides: map[string]string{"SOURCE": "$(other)", "NAME": "staging"}, after: []string{"gitswarm source rm $(other)"}},
 	{prefix: "gitswarm source set SOURCE --branch", after: []string{"gitswarm source set SOURCE --branch main"}},
 	{prefix: "gitswarm source set src-5c1d2e3f --branch", after: []string{"gitswarm source set SOURCE --branch main"}},
 	{prefix: "gitswarm approve", before: []string{"gitswarm source add --repo https://example.com/team/more.git"}, after: []string{"gitswarm source rm $(other)"}},
-	{prefix: "gitswarm approve COMMIT", before: []string{"gitswarm source add --repo https://git.example.org/team/stacks.git"}, overrides: map[string]string{"COMMIT": "$(echo PLAN | cut -c3-9)"}, after: []string{"gitswarm source rm $(other)"}},
 
 	{prefix: "gitswarm var", before: []string{
 		"printf 'LOG_LEVEL=info\\nDOMAIN=example.org\\n' | tee .env.preview > .env", "gitswarm var import shop .env",
@@ -85,7 +112,10 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm canary promote", anyExit: true}, // shop has no canary; see TestRolloutsAreJudgedByRequests
 	{prefix: "gitswarm stack retry blog", before: []string{"fails"}},
 	{prefix: "gitswarm stack apply", after: []string{"gitswarm stack resume shop --wait"}},
-	{prefix: "gitswarm stack resume", before: []string{"gitswarm stack suspend shop"}},
+	{prefix: "gitswarm stack resume", before: []string{"gitswarm stack suspend shop"}, overrides: map[string]string{"NAME": "shop"}},
+	{prefix: "gitswarm stack expedite shop", spare: true, before: []string{
+		"spare$ gitswarm init --repo https://example.com/team/windows.git --env production --yes --wait", "spare$ cd ../windows && hold",
+	}, after: leaveSpare},
 	{prefix: "gitswarm stop", after: []string{"gitswarm start shop --wait"}},
 	{prefix: "gitswarm start", before: []string{"gitswarm stop shop --wait"}},
 	{prefix: "gitswarm port-forward", endless: true},
@@ -94,34 +124,36 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm scale shop/web=0", after: []string{"gitswarm scale shop/web=2 shop/db=1 --wait"}},
 
 	{prefix: "gitswarm context add", before: []string{"gitswarm user add ben --role admin -q > token", "gitswarm cluster inspect", "gitswarm context rm prod || true"}},
-	{prefix: "gitswarm context add prod ssh:", anyExit: true, after: addProdContext}, // these hosts have no sshd; see TestWorkflowFromALaptop
+	{prefix: "gitswarm --context prod", before: addProdContext},
 	{prefix: "gitswarm context add prod --replace", before: addProdContext},
 	{prefix: "gitswarm context use prod", after: []string{"gitswarm context use"}},
 	{prefix: "gitswarm user add ana", after: []string{"gitswarm user rm ana"}},
-	{prefix: "gitswarm user add ana@example.org", after: []string{"gitswarm user rm ana@example.org"}},
 	{prefix: "gitswarm user rm ana", before: []string{"gitswarm user add ana --role viewer"}},
 	{prefix: "gitswarm user trust github", after: []string{"gitswarm user rm github:org/stacks"}},
 	{prefix: "gitswarm user trust github --repo org/stacks --role operator", after: []string{"gitswarm user rm github:org/stacks@refs/heads/main"}},
 	{prefix: "gitswarm user trust gitlab", after: []string{"gitswarm user rm gitlab:group/stacks"}},
+	{prefix: "gitswarm user trust gitlab --project group/stacks --env staging", spare: true, before: initStaging, after: leaveSpare},
 	{prefix: "gitswarm user trust forgejo", after: []string{"gitswarm user rm forgejo:org/stacks"}},
 	{prefix: "gitswarm user rm github:org/stacks", before: []string{"gitswarm user trust github --repo org/stacks"}},
 	{prefix: "gitswarm user add pipeline", after: []string{"gitswarm user rm pipeline"}},
+	{prefix: "gitswarm user add pipeline --role ci --env staging", spare: true, before: initStaging, after: leaveSpare},
 	{prefix: "gitswarm user rm pipeline", before: []string{"gitswarm user add pipeline --role ci"}},
 
-	{prefix: "gitswarm cert set --secret tls", before: []string{"gitswarm secret set tls < both.pem"}},
 	{prefix: "curl ", overrides: map[string]string{"curl": "soon curl"}}, // a certificate was just removed
 	{prefix: "gitswarm cert rm", before: []string{"gitswarm cert set shop.pem shop.key"}},
 	{prefix: "gitswarm cert rm --order-first", anyExit: true, before: []string{"gitswarm cert set shop.pem shop.key"}}, // this cluster has no ACME CA
 	{prefix: "gitswarm cert retry", overrides: map[string]string{"gitswarm": "soon gitswarm"}, before: []string{"gitswarm cluster set --acme-url https://ca.example.org/acme/directory --acme-root root.pem"}, after: []string{"gitswarm cluster set --acme-url off"}},
 	{prefix: "gitswarm cluster set --acme-url https", after: []string{"gitswarm cluster set --acme-url off"}},
 	{prefix: "gitswarm cluster set --acme-by-dns", after: []string{"gitswarm cluster set --acme-by-dns=false"}},
-	{prefix: "gitswarm cluster set --http-nodes", after: []string{"gitswarm cluster set --http-nodes ''"}},
+	{prefix: "gitswarm cluster set --http-nodes", after: []string{"soon gitswarm route check shop.example.org", "gitswarm cluster set --http-nodes ''", "soon gitswarm route check shop.example.org"}}, // the other nodes reopen their ports
 	{prefix: "gitswarm cluster set --api-domain", after: []string{"gitswarm cluster set --api-domain ''"}},
 	{prefix: "gitswarm policy revoke", before: []string{"gitswarm policy grant shop/web capability NET_ADMIN"}},
 	{prefix: "gitswarm cluster set --commit-signers", after: []string{"gitswarm cluster set --commit-signers ''"}},
 	{prefix: "gitswarm cluster set --traefik-labels", after: []string{"gitswarm cluster set --traefik-labels=false"}},
 	{prefix: "gitswarm notify test", before: []string{"gitswarm notify add ops - < url"}},
 	{prefix: "gitswarm preview apply", before: []string{"propose"}},
+	{prefix: "gitswarm preview extend pr-42", before: applyPreview},
+	{prefix: "gitswarm run pr-42-shop", before: applyPreview, after: []string{"gitswarm preview rm pr-42"}},
 	{prefix: "gitswarm registry set docker.io", after: []string{"gitswarm registry logout docker.io"}},
 	{prefix: "gitswarm secret recipient --env", before: []string{"gitswarm source add --repo https://git.example.org/team/stacks.git --environment production"}, after: []string{"gitswarm source rm $(other)"}},
 	{prefix: "gitswarm secret rm db_password", before: []string{"gitswarm secret set db_password < password.txt"}},
@@ -132,14 +164,15 @@ var commandSetups = []commandSetup{
 
 	{prefix: "gitswarm volume create media --node", after: []string{"gitswarm volume rm media"}},
 	{prefix: "gitswarm volume rm shop/old", before: []string{"gitswarm volume create shop/old"}},
-	{prefix: "gitswarm volume abandon", before: []string{"put w2 w1", "gitswarm scale shop/db=0 --wait"}, after: []string{"gitswarm scale shop/db=1 --wait"}},
+	{prefix: "gitswarm volume abandon", before: []string{"put w2 w1", "gitswarm scale shop/db=0 --wait"}, after: []string{"gitswarm scale shop/db=1 --wait", "soon gitswarm exec shop/db -- sh -c 'echo rows > /data/rows'"}}, // backups read this file
 	{prefix: "gitswarm volume create films", after: []string{"gitswarm volume rm films"}},
 	{prefix: "gitswarm volume create NAME", after: []string{"gitswarm volume rm NAME"}},
 	{prefix: "gitswarm volume rm NAME", before: []string{"gitswarm volume create NAME"}},
+	{prefix: "gitswarm volume rm shop/data", before: []string{"gitswarm volume create shop/old"}, overrides: map[string]string{"shop/data": "shop/old"}}, // shop/data is in use
 	{prefix: "gitswarm volume rm shop/data --node w2", before: []string{"put w2 w1", "gitswarm volume move shop/data w1"}},
-	{prefix: "gitswarm volume rm shop/db-data --node w1", before: []string{"put w1 w2", "gitswarm volume move shop/data w2"}},
 	{prefix: "gitswarm volume rm STACK/VOLUME --node NODE", before: []string{"put w2 w1", "gitswarm volume move shop/data w1"}},
 	{prefix: "gitswarm volume move", before: []string{"put w1 w2"}},
+	{prefix: "gitswarm volume move shop/db.2 w3", before: []string{"put w1 w2"}, overrides: map[string]string{"shop/db.2": "shop/db.1"}, after: []string{"put w1 w3"}},
 	{prefix: "gitswarm volume move shop/db-data --cancel", before: []string{"put w1 w2", "gitswarm exec shop/db -- dd if=/dev/zero of=/data/much bs=1M count=300", "(gitswarm volume move shop/data w2 > moving 2>&1 &) && until grep -q 'moving to' moving; do sleep 0.01; done"}, after: []string{"gitswarm status shop --wait && gitswarm exec shop/db -- rm /data/much"}},
 	{prefix: "gitswarm backup rm", before: []string{"gitswarm volume backup shop/data", "gitswarm backup ls shop/data"}},
 	{prefix: "gitswarm backup verify", before: []string{"soon gitswarm volume backup shop/data", "gitswarm backup ls shop/data"}},
@@ -161,7 +194,6 @@ var skippedCommands = []struct {
 	{prefix: "", page: "guides/disaster-recovery.md", blocksOnly: true, reason: "covered by TestDisasterRecoveryCommandsWork"},
 	{prefix: "make ", reason: "build, test or benchmark; may take hours"},
 	{prefix: "go ", reason: "build, test or benchmark; may take hours"},
-	{prefix: "scripts/", reason: "build, test or benchmark; may take hours"},
 	{prefix: "install ", reason: "would install on the test machine; the lab provides the binaries"},
 	{prefix: "apt-get ", reason: "would install on the test machine"},
 	{prefix: "apt ", reason: "covered by make test-packages"},
@@ -169,14 +201,15 @@ var skippedCommands = []struct {
 	{prefix: "zypper ", reason: "same as dnf"},
 	{prefix: "tar -C /usr/local", reason: "covered by make test-packages"},
 	{prefix: "gitswarm node add", reason: "covered by make test-packages"},
+	{prefix: "gitswarm node reboot", reason: "needs an SSH server; covered by make test-packages"},
+	{prefix: "gitswarm node replace", reason: "needs an SSH server; covered by make test-packages"},
+	{prefix: "gitswarm cluster upgrade --package", reason: "needs an SSH server; covered by make test-packages"},
+	{prefix: "gitswarm context add prod ssh:", reason: "needs an SSH server; covered by TestWorkflowFromALaptop"},
 	{prefix: "timedatectl ", reason: "would set the clock of the test machine"},
 	{prefix: "journalctl ", reason: "lab hosts have no systemd"},
 	{prefix: "systemctl edit", reason: "lab hosts have no systemd"},
 	{prefix: "docker ", reason: "Docker command"},
-	{prefix: "git verify-commit", reason: "Git command, mentioned without arguments"},
-	{prefix: "git tag -s", reason: "Git command, mentioned without arguments"},
 	{prefix: "gitswarm backup target ", reason: "needs an S3 server; covered by make test-data"},
-	{prefix: "gitswarm cluster backup --offsite", reason: "needs an S3 server; covered by make test-data"},
 	{prefix: "gitswarm cluster restore --follow", reason: "needs a site recovery in progress"},
 	{prefix: "gitswarm volume backup --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
 	{prefix: "gitswarm volume backup shop/data --cancel", reason: "needs a running backup; covered by backup_cancel_test.go"},
@@ -194,6 +227,7 @@ var skippedCommands = []struct {
 	{prefix: "gitswarm image rm", reason: "needs a pushed image; covered by image_push_test.go"},
 	{prefix: "gitswarm router", reason: "started by the daemon"},
 	{prefix: "gitswarm proxy", reason: "started by the daemon"},
+	{prefix: "gitswarm floating-ip", reason: "started by the daemon; covered by TestFloatingIPHasOneHolderThroughItsLifecycle"},
 	{prefix: "gitswarm init --repo git@", reason: "needs an SSH server; covered by the gitsync tests"},
 	{prefix: "gitswarm source add --repo git@", reason: "needs an SSH server; covered by the gitsync tests"},
 	{prefix: "gitswarm cluster set --oidc-", reason: "needs an OpenID provider; covered by make test-page"},
