@@ -103,7 +103,7 @@ type Streams interface {
 	Exec(ctx context.Context, request swarm.ExecRequest) (Conversation, error)
 	Stats(ctx context.Context, tasks []swarm.TaskID) ([]swarm.Usage, error)
 	FarEnds(ctx context.Context, node swarm.NodeID) ([]swarm.WireGuardPeer, error)
-	// FindRoute asks all nodes what they do with a request for a URL.
+	// FindRoute asks the ingress nodes what they do with a request for a URL.
 	FindRoute(ctx context.Context, url string) []swarm.FoundRoute
 	// Trace has the node of the request's task try the way to the targets.
 	Trace(ctx context.Context, request swarm.TraceRequest) (swarm.Trace, error)

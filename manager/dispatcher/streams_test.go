@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/wire"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -320,6 +321,21 @@ func TestRequestsAndRoutesAreAskedOfAllNodes(t *testing.T) {
 		found := m.dispatcher.FindRoute(t.Context(), "https://shop.example.org")
 		if len(found) != 2 || found[0].Node != "n1" || found[0].Route != "https://shop.example.org" || !strings.Contains(found[1].Silent, "older build") {
 			t.Errorf("found %+v", found)
+		}
+	})
+}
+
+func TestFindRouteQueriesOnlyIngressNodes(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		m := newManager(t)
+		m.join("n1", wire.Held{})
+		m.join("n2", wire.Held{})
+		m.propose(store.Command{By: "ana", PutNode: &swarm.Node{ID: "n1", Labels: map[string]string{"edge": "yes"}}})
+		cluster, _ := m.store.View().Cluster()
+		cluster.Settings.HTTPNodes = "edge=yes"
+		m.propose(store.Command{PutCluster: &cluster})
+		if found := m.dispatcher.FindRoute(t.Context(), "https://shop.example.org"); len(found) != 1 || found[0].Node != "n1" {
+			t.Errorf("found %+v, want only n1", found)
 		}
 	})
 }

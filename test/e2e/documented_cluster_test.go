@@ -196,7 +196,7 @@ func (r *docRunner) writeWorkDir() {
 	r.substitutions = map[string]string{
 		"w1": r.Hosts[1].Name, "w2": r.Hosts[2].Name, "w3": r.Hosts[3].Name, "10.0.0.1": r.Hosts[0].Address,
 		"--advertise 10.0.0.1": "--advertise " + r.spare.Address, "10.0.0.7": r.spare.Address,
-		"10.0.0.5:5000":                     r.spare.Address + ":5000",
+		"W1_ADDRESS": r.Hosts[1].Address, "10.0.0.5:5000": r.spare.Address + ":5000",
 		"https://example.com/team/more.git": urls[1], "https://example.com/team/stacks.git": urls[2],
 		"https://git.example.org/team/stacks.git":                          urls[2],
 		"https://git.example.org/team/stacks.git --environment production": urls[3] + " --environment production",

@@ -145,7 +145,11 @@ var commandSetups = []commandSetup{
 	{prefix: "gitswarm cert retry", overrides: map[string]string{"gitswarm": "soon gitswarm"}, before: []string{"gitswarm cluster set --acme-url https://ca.example.org/acme/directory --acme-root root.pem"}, after: []string{"gitswarm cluster set --acme-url off"}},
 	{prefix: "gitswarm cluster set --acme-url https", after: []string{"gitswarm cluster set --acme-url off"}},
 	{prefix: "gitswarm cluster set --acme-by-dns", after: []string{"gitswarm cluster set --acme-by-dns=false"}},
-	{prefix: "gitswarm cluster set --http-nodes", after: []string{"soon gitswarm route check shop.example.org", "gitswarm cluster set --http-nodes ''", "soon gitswarm route check shop.example.org"}}, // the other nodes reopen their ports
+	{prefix: "gitswarm cluster set --http-nodes", after: []string{
+		"while curl -ksm 2 --connect-to ::W1_ADDRESS: https://shop.example.org; do sleep 0.1; done", // until w1 closes its ports
+		"gitswarm route check shop.example.org",
+		"gitswarm cluster set --http-nodes ''", "soon gitswarm route check shop.example.org",
+	}},
 	{prefix: "gitswarm cluster set --api-domain", after: []string{"gitswarm cluster set --api-domain ''"}},
 	{prefix: "gitswarm policy revoke", before: []string{"gitswarm policy grant shop/web capability NET_ADMIN"}},
 	{prefix: "gitswarm cluster set --commit-signers", after: []string{"gitswarm cluster set --commit-signers ''"}},

@@ -42,7 +42,7 @@ func Command(a *cli.App) *cobra.Command {
 	}))
 	cmd.AddCommand(a.ListFlags(&cobra.Command{
 		Use: "check URL", Short: "Show which service handles a URL, or troubleshoot why none does", Args: cobra.ExactArgs(1),
-		Long: "Check how every node would handle a request for URL: which route matches, whether there is a TLS\n" +
+		Long: "Check how every ingress node would handle a request for URL: which route matches, whether there is a TLS\n" +
 			"certificate, and which replicas would receive it. The check does not send a request to any replica.\n\n" +
 			"The exit code is 0 if a service handles the URL and 1 otherwise.",
 		Example: "  gitswarm route check https://shop.example.org/cart",
