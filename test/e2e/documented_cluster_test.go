@@ -117,8 +117,8 @@ soon() { until "$@"; do sleep 0.1; done; }
 other() { gitswarm source ls | grep ^src- | grep -v /shop.git | cut -d' ' -f1; }
 forget() { for id in $(gitswarm node ls | grep " n5 " | cut -d' ' -f1); do gitswarm node rm --force $id; done; }
 put() { # has the volume on one machine alone, whatever was before
-	until [ "$(gitswarm volume ls | grep -c '^shop/data .*db.1')" = 1 ]; do sleep 0.1; done # a task that leaves is listed, too
-	gitswarm volume ls | grep -q "^shop/data *$1 .*db.1" || { gitswarm volume rm shop/data --node $1; gitswarm volume move shop/data $1; }
+	until [ "$(gitswarm volume ls | grep -c '^shop/data .*db[.]1')" = 1 ]; do sleep 0.1; done # a task that leaves is listed, too
+	gitswarm volume ls | grep -q "^shop/data *$1 .*db[.]1" || { gitswarm volume rm shop/data --node $1; gitswarm volume move shop/data $1; }
 	gitswarm volume rm shop/data --node $2
 	gitswarm volume ls
 }
