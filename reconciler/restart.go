@@ -29,7 +29,7 @@ func (s *changes) fill(st *replica, g target, fresh bool) {
 	}
 	last := s.lastOf(st, g)
 	if last == nil || last.asked() {
-		if fresh || stopped || last != nil || s.successorDue(st) {
+		if fresh || stopped || last != nil || s.successorDue(st) || s.mover(st, g) != nil {
 			s.create(st, g, time.Time{})
 		}
 		return
