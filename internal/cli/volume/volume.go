@@ -18,7 +18,7 @@ import (
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "volume", Short: "Back up, restore, move and delete volumes and databases",
-		Example: "  gitswarm volume ls\n  gitswarm volume rm shop/data",
+		Example: "  gitswarm volume ls\n  gitswarm volume backup shop/data\n  gitswarm volume restore shop/data",
 	}
 	cmd.AddCommand(
 		listCommand(a),
