@@ -27,7 +27,7 @@ func (c *candidate) ask(reason, alternative string) {
 	case c.plan != "":
 		c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: c.plan, Text: reason + "; to go ahead, run " + approveCommand(c.plan)}
 	default:
-		c.refuse(swarm.ProblemQuarantine, fmt.Sprintf("%s; run `gitswarm stack retry %s` first", reason, c.found.Name))
+		c.refuse(swarm.ProblemQuarantine, fmt.Sprintf("%s; run `gitswarm retry %s` first", reason, c.found.Name))
 	}
 }
 

@@ -227,7 +227,7 @@ func (r *renderer) checkHolds(ctx context.Context, p *proposal, c *candidate) {
 	for _, q := range c.record.Quarantine {
 		if q.Content == c.head.Content {
 			c.problem = &swarm.Problem{Kind: swarm.ProblemQuarantine, Text: fmt.Sprintf(
-				"%s has the same content that failed in %s: %s; change it, or run `gitswarm stack retry %s`", c.head.Revision.Short(), q.Revision.Short(), q.Why, c.found.Name)}
+				"%s has the same content that failed in %s: %s; change it, or run `gitswarm retry %s`", c.head.Revision.Short(), q.Revision.Short(), q.Why, c.found.Name)}
 		}
 	}
 	c.warnOfSplitData(view)

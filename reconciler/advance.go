@@ -69,7 +69,7 @@ func (s *situation) corrupt() string {
 	case swarm.PhaseNone, swarm.PhaseWaiting, swarm.PhaseProgressing, swarm.PhasePaused, swarm.PhaseRollingBack,
 		swarm.PhaseHealthy, swarm.PhaseFailed, swarm.PhaseRolledBack, swarm.PhaseSuperseded:
 	default:
-		return fmt.Sprintf("the stack's record has an unknown phase %q: push a commit, or run `gitswarm stack retry %s`", phase, record.Name)
+		return fmt.Sprintf("the stack's record has an unknown phase %q: push a commit, or run `gitswarm retry %s`", phase, record.Name)
 	}
 	missing := func(r swarm.Rendered) string {
 		return fmt.Sprintf("content %q of %s is missing: push a commit that changes the stack", r.Content, r.Revision.Short())

@@ -6,7 +6,7 @@ import (
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// Retry returns the decision for `gitswarm stack retry`. When an external failure such as a registry
+// Retry returns the decision for `gitswarm retry`. When an external failure such as a registry
 // outage blocks a rollout, the rollout is normally retried after a backoff. A manual retry skips
 // the backoff, on the assumption that the operator has fixed the cause. The decision is empty if no
 // backoff is pending. Retry does not lift the quarantine of a failed revision.

@@ -8,7 +8,7 @@ import (
 // The kinds of problems of a stack whose Head is Unbuilt.
 const (
 	ProblemBuilding    ProblemKind = "building"     // its images are queued, being built or being copied
-	ProblemBuildFailed ProblemKind = "build-failed" // a commit or `gitswarm stack retry` solves it
+	ProblemBuildFailed ProblemKind = "build-failed" // a commit or `gitswarm retry` solves it
 )
 
 // AwaitsBuild reports whether Head is held back only by builds that are in progress or have failed.

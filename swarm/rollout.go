@@ -102,7 +102,7 @@ const (
 	ProblemPolicy     ProblemKind = "policy"     // a rule refuses it: a commit or a grant solves it
 	ProblemWaiting    ProblemKind = "waiting"    // image, capacity, port or external is missing: it solves itself
 	ProblemApproval   ProblemKind = "approval"   // `gitswarm approve` solves it
-	ProblemQuarantine ProblemKind = "quarantine" // it failed before: a commit or `gitswarm stack retry` solves it
+	ProblemQuarantine ProblemKind = "quarantine" // it failed before: a commit or `gitswarm retry` solves it
 	ProblemApplied    ProblemKind = "applied"    // other content was applied by hand: a commit with the same or `gitswarm stack resume` solves it
 )
 

@@ -30,7 +30,7 @@ func commandsByOperation() map[string][]string {
 		"plan": {"plan"}, "plan-outage": {"plan --without"}, "plan-tree": {"plan DIRECTORY"}, "sync-source": {"source sync"}, "apply": {"stack apply"}, "up": {"up"}, "down": {"down"}, "get-local": nil,
 		"list-previews": {"preview ls"}, "apply-preview": {"preview apply"}, "extend-preview": {"preview extend"}, "remove-preview": {"preview rm"},
 
-		"approve": {"approve"}, "retry": {"stack retry"}, "rollback": {"rollback"}, "promote": {"canary promote"}, "expedite": {"stack expedite"}, "redeploy": {"restart --pull"}, "restart": {"restart"}, "scale": {"scale"},
+		"approve": {"approve"}, "retry": {"retry"}, "rollback": {"rollback"}, "promote": {"canary promote"}, "expedite": {"stack expedite"}, "redeploy": {"restart --pull"}, "restart": {"restart"}, "scale": {"scale"},
 		"stop": {"stop"}, "start": {"start"}, "port-forward": {"port-forward"}, "copy-files": {"cp"},
 		"suspend": {"stack suspend"}, "resume": {"stack resume"}, "rebalance": {"stack rebalance"}, "exec": {"exec"}, "run": {"run"}, "start-run": nil, "trace-path": {"network check"},
 		"add-source": {"source add"}, "set-source": {"source set"}, "remove-source": {"source rm"}, "purge-source": {"source rm --purge"}, "get-webhook": {"source webhook"},

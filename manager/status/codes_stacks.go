@@ -90,12 +90,12 @@ var (
 	codeRolledBack = define(Definition{
 		Code: "rolled-back", Kind: "FAIL", Severity: Warning, Event: swarm.NewsRolledBack, Delay: immediately,
 		Meaning: "A rollout failed, and the last healthy revision runs again.",
-		Remedy:  "Read the failed revision's logs and push a fix, or run `gitswarm stack retry`.",
+		Remedy:  "Read the failed revision's logs and push a fix, or run `gitswarm retry`.",
 	})
 	codeRolledBackManually = define(Definition{
 		Code: "rolled-back-manually", Kind: "HOLD", Severity: Info,
 		Meaning: "An operator rolled the stack back.",
-		Remedy:  "Push a fix, or run `gitswarm stack retry`.",
+		Remedy:  "Push a fix, or run `gitswarm retry`.",
 	})
 	codeRolloutFailed = define(Definition{
 		Code: "rollout-failed", Kind: "FAIL", Severity: Critical, Event: swarm.NewsFailed, Delay: immediately,
@@ -105,7 +105,7 @@ var (
 	codeRolloutPaused = define(Definition{
 		Code: "rollout-paused", Kind: "HOLD", Severity: Warning, Event: swarm.NewsFailed, Delay: immediately,
 		Meaning: "A rollout failed and is paused.",
-		Remedy:  "Push a fix, or run `gitswarm rollback` or `gitswarm stack retry`.",
+		Remedy:  "Push a fix, or run `gitswarm rollback` or `gitswarm retry`.",
 	})
 	codeReplicasOutdated = define(Definition{
 		Code: "replicas-outdated", Kind: "FAIL", Severity: Warning,

@@ -13,9 +13,9 @@ func RestartRefusal(r swarm.StackRecord) (why, remedy string) {
 	if !stopped || !quarantined(r, r.Accepted) {
 		return "", ""
 	}
-	remedy = fmt.Sprintf("push a fix, or retry the same commit: gitswarm stack retry %s", r.Name)
+	remedy = fmt.Sprintf("push a fix, or retry the same commit: gitswarm retry %s", r.Name)
 	if r.Healthy.Content != "" {
-		remedy = fmt.Sprintf("run `gitswarm rollback %[1]s` to roll back or `gitswarm stack retry %[1]s` to retry", r.Name)
+		remedy = fmt.Sprintf("run `gitswarm rollback %[1]s` to roll back or `gitswarm retry %[1]s` to retry", r.Name)
 	}
 	return fmt.Sprintf("the rollout of %s %s, so its replicas are neither replaced nor added: %s", shortCommit(r.Rollout.To.Revision), r.Rollout.Phase, r.Rollout.Why), remedy
 }
@@ -30,7 +30,7 @@ func (s Snapshot) ScaleRefusal(r swarm.StackRecord, replicas map[string]int) (wh
 			continue
 		}
 		if r.Rollout.Phase == swarm.PhasePaused && r.Rollout.From.Content == r.Rollout.To.Content {
-			return "a restart of the stack is paused, so no replicas are added: " + r.Rollout.Why, "fix the cause, then run `gitswarm stack retry " + string(r.Name) + "`"
+			return "a restart of the stack is paused, so no replicas are added: " + r.Rollout.Why, "fix the cause, then run `gitswarm retry " + string(r.Name) + "`"
 		}
 		return RestartRefusal(r)
 	}

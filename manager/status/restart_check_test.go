@@ -26,7 +26,7 @@ func TestWhatAFailedRolloutWouldNotDoIsRefused(t *testing.T) {
 		record swarm.StackRecord
 		remedy string
 	}{
-		"a first release that failed": {failed, "gitswarm stack retry shop"},
+		"a first release that failed": {failed, "gitswarm retry shop"},
 		"a paused one":                {paused, "gitswarm rollback shop"},
 		"a restart that was paused":   {restart, ""},
 		"what the environment failed": {again, ""},

@@ -129,7 +129,7 @@ func (s Snapshot) syncProblem(r swarm.StackRecord, stack Stack) (Problem, bool) 
 	case Paused:
 		if r.Rollout.From.Content == r.Rollout.To.Content { // a rollback would leave the revision that works
 			text := fmt.Sprintf("%s paused: %s", cmp.Or(r.Rollout.Operator, "restart"), r.Rollout.Why)
-			return Problem{Code: codeRolloutPaused, Since: r.Rollout.Over, Text: text, Command: "gitswarm stack retry " + name}, true
+			return Problem{Code: codeRolloutPaused, Since: r.Rollout.Over, Text: text, Command: "gitswarm retry " + name}, true
 		}
 		command := "gitswarm rollback " + name
 		if r.Healthy.Content == "" { // it would go back to nothing
@@ -203,7 +203,7 @@ func rolledBackProblem(r swarm.StackRecord, stack Stack) Problem {
 	runs := shortCommit(swarm.Revision(stack.Revision))
 	if byPerson, ok := strings.CutPrefix(why, swarm.ManualRollback); ok {
 		text := fmt.Sprintf("%s rolled back%s; now running %s", shortCommit(bad), byPerson, runs)
-		return Problem{Code: codeRolledBackManually, Since: r.Rollout.Over, Text: text, Command: "gitswarm stack retry " + stack.Name}
+		return Problem{Code: codeRolledBackManually, Since: r.Rollout.Over, Text: text, Command: "gitswarm retry " + stack.Name}
 	}
 	if onlyVariablesChanged(r) && r.Head.Content != "" {
 		return variablesProblem(r, codeRolledBack, "rolled back", why)

@@ -263,7 +263,7 @@ func (ch *change) dropVolumes(volumes []swarm.KeptVolume) error {
 			if kept.Node == "" { // a share: no node has anything to remove
 				remove(ch.txn, tableVolumes, kept)
 			}
-			ch.event(swarm.Event{Kind: "volume", Node: v.Node, Text: "volume " + ch.shown(v.ID) + " was abandoned" + ch.byWhom()})
+			ch.event(swarm.Event{Kind: "volume", Node: v.Node, Text: "volume " + ch.shown(v.ID) + " was released" + ch.byWhom()})
 			if !kept.Moved() {
 				ch.dropKeyspaceWithVolumes(ch.view().VolumeOwner(v.ID))
 			}

@@ -170,7 +170,7 @@ func (ch *change) rollback(record *swarm.StackRecord, to swarm.Rendered, pastBlo
 	if record.Problem == nil && record.Head.Content != to.Content {
 		record.Problem = &swarm.Problem{
 			Kind: swarm.ProblemQuarantine, Since: ch.now,
-			Text: "rolled back" + ch.byWhom() + "; `gitswarm stack retry " + string(record.Name) + "` goes for " + record.Head.Revision.Short() + " again",
+			Text: "rolled back" + ch.byWhom() + "; `gitswarm retry " + string(record.Name) + "` goes for " + record.Head.Revision.Short() + " again",
 		}
 	}
 	return "rolled back to " + to.Revision.Short(), nil

@@ -76,7 +76,7 @@ func (ch *change) canUndo(old, next swarm.Restore) bool {
 // switchBlocker returns why the volume must not be switched to the staged copy, or "".
 func (ch *change) switchBlocker(r swarm.Restore) (string, swarm.RestoreFailure) {
 	if v, _ := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(r.Volume, r.Node)); !v.Held || !v.Current() {
-		return "the volume was abandoned or replaced during the restore", ""
+		return "the volume was released or replaced during the restore", ""
 	}
 	if v, _ := get[swarm.KeptVolume](ch.txn, tableVolumes, volumeKey(r.Volume, r.To)); !v.Dropped.IsZero() {
 		return "the node is deleting an old copy of the volume; run the restore again", ""

@@ -149,8 +149,8 @@ func TestRecoveryRequiresReportedVersion(t *testing.T) {
 }
 
 func TestOnlySimpleSuggestedCommandsAreRun(t *testing.T) {
-	p := pageWith(t, `"problems": [{"command": "gitswarm stack retry shop"}, {"command": "reboot"}, {"command": "gitswarm ps; reboot"}, {}]`)
-	if got := p.commands(); !slices.Equal(got, []string{"gitswarm stack retry shop"}) {
+	p := pageWith(t, `"problems": [{"command": "gitswarm retry shop"}, {"command": "reboot"}, {"command": "gitswarm ps; reboot"}, {}]`)
+	if got := p.commands(); !slices.Equal(got, []string{"gitswarm retry shop"}) {
 		t.Errorf("commands %q", got)
 	}
 }

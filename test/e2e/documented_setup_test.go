@@ -107,10 +107,10 @@ var commandSetups = []commandSetup{
 		"gitswarm kv set shop config/color blue", "gitswarm kv export shop | tee logo.png > keys.json",
 	}, overrides: map[string]string{"--cas 42": "--cas $(gitswarm kv ls shop config/color | awk 'NR == 2 {print $4}')"}},
 
-	{prefix: "gitswarm rollback", after: []string{"gitswarm stack retry shop --wait"}},
+	{prefix: "gitswarm rollback", after: []string{"gitswarm retry shop --wait"}},
 	{prefix: "gitswarm restart", after: []string{"gitswarm status shop --wait"}},
 	{prefix: "gitswarm canary promote", anyExit: true}, // shop has no canary; see TestRolloutsAreJudgedByRequests
-	{prefix: "gitswarm stack retry blog", before: []string{"fails"}},
+	{prefix: "gitswarm retry blog", before: []string{"fails"}},
 	{prefix: "gitswarm stack apply", after: []string{"gitswarm stack resume shop --wait"}},
 	{prefix: "gitswarm stack resume", before: []string{"gitswarm stack suspend shop"}, overrides: map[string]string{"NAME": "shop"}},
 	{prefix: "gitswarm stack expedite shop", spare: true, before: []string{

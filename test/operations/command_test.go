@@ -290,7 +290,7 @@ func (w *world) runSuggested(where invocation, args []string) *command {
 	}
 	c := w.run(invocation{node: where.node, dir: where.dir, args: args})
 	// Admission may refuse what only a commit can fix, but status must not offer such an approval.
-	needsCommit := c.is("source rm", "stack retry", "start") && (strings.Contains(c.text(), "nothing was changed") || strings.Contains(c.text(), "nothing was removed"))
+	needsCommit := c.is("source rm", "retry", "start") && (strings.Contains(c.text(), "nothing was changed") || strings.Contains(c.text(), "nothing was removed"))
 	emptyCopy := c.is("volume undo") && c.has("--node") && strings.Contains(c.text(), "it was empty") // of a replica that wrote nothing
 	if c != nil && c.exit == 1 && !namesCommand(c.text()) && !needsCommit && !emptyCopy {
 		w.fail("suggestion", "the suggested command gitswarm %s fails: %s", strings.Join(args, " "), c.text())

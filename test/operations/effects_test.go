@@ -138,7 +138,7 @@ var effects = map[string]func(*world, *command) string{
 		before, now := w.before.stack(c.stack()), w.stack(c.stack())
 		return unless(!w.isUnchanged(c.stack()) || before.Rollout.Phase != now.Rollout.Phase || before.Accepted != now.Accepted || before.Stopped != nil || before.Suspended != "", "nothing happened")
 	},
-	"stack retry": awaitedSync, "stack expedite": awaitedSync,
+	"retry": awaitedSync, "stack expedite": awaitedSync,
 	"canary promote": func(w *world, c *command) string {
 		return unless(!w.inCanary(c.stack()) || !slices.Equal(w.ids(c.stack()), w.before.ids(c.stack())), "the canary is still running")
 	},

@@ -58,7 +58,7 @@ var operations = []operation{
 	{3, anywhere, "restart-daemon {node} {1s|8s}"},
 
 	{6, anywhere, "gitswarm rollback {stack} --wait"},
-	{2, anywhere, "gitswarm stack retry {stack} --wait"},
+	{2, anywhere, "gitswarm retry {stack} --wait"},
 	{2, anywhere, "gitswarm restart {stack|running} --wait"},
 	{1, anywhere, "gitswarm restart {stack} --wait"},
 	{4, anywhere, "gitswarm scale {app}={0|2|3} --wait"},

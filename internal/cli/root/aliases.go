@@ -26,7 +26,6 @@ var aliases = []struct{ released, current string }{
 	{"redeploy", "restart"},
 	{"restore", "cluster restore"},
 	{"resume", "stack resume"},
-	{"retry", "stack retry"},
 	{"suspend", "stack suspend"},
 	{"token ls", "user ls"},
 	{"token manager", "node join-token manager"},

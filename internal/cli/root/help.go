@@ -16,10 +16,10 @@ type Section struct {
 }
 
 // Sections has every top-level command that is not hidden. A verb belongs at the top level only if it is
-// used daily, if Docker Compose has it, or if it acts on this host or working tree. Others go under a noun.
+// part of a routine deployment, if Docker Compose has it, or if it acts on this host or working tree.
 var Sections = []Section{
 	{"Get started", "up down init status doctor", "validate import"},
-	{"Deploy", "plan approve rollback restart", "release promote scale stop start"},
+	{"Deploy", "plan approve rollback restart", "retry release promote scale stop start"},
 	{"Inspect and debug", "ps logs exec run ui", "events inspect stats cp port-forward"},
 	{"Manage", "stack var secret volume backup source preview node cluster user",
 		"canary cert image kv network notify policy registry route"},

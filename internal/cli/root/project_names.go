@@ -32,7 +32,7 @@ type targetForm struct {
 var targetForms = map[string]targetForm{
 	"exec": {}, "run": {service: true}, "port-forward": {}, "ps": {}, "stats": {},
 	"logs": {all: true, optional: true, stackFirst: true}, "inspect": {optional: true}, "stack history": {optional: true},
-	"stop": {optional: true}, "start": {optional: true}, "rollback": {optional: true}, "stack retry": {optional: true},
+	"stop": {optional: true}, "start": {optional: true}, "rollback": {optional: true}, "retry": {optional: true},
 	"restart": {all: true, optional: true}, "canary promote": {all: true, optional: true}, "promote": {all: true, optional: true},
 	"scale": {all: true, before: "=", service: true}, "cp": {all: true, before: ":"},
 }

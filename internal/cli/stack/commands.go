@@ -14,7 +14,7 @@ func Commands(a *cli.App) []*cobra.Command {
 		statusCommand(a), planCommand(a), psCommand(a), logsCommand(a), execCommand(a), runCommand(a), cpCommand(a),
 		portForwardCommand(a), statsCommand(a), inspectCommand(a), eventsCommand(a),
 		approveCommand(a), promoteCommand(a), rollbackCommand(a), restartCommand(a), scaleCommand(a), stopCommand(a), startCommand(a),
-		stackCommand(a), canaryCommand(a),
+		retryCommand(a), stackCommand(a), canaryCommand(a),
 	}
 }
 
@@ -23,9 +23,9 @@ func stackCommand(a *cli.App) *cobra.Command {
 		Use: "stack", Short: "List stacks, and control their deployments from git",
 		Long: "List stacks, and control their deployments from git. To add, change or remove a stack, push a commit.\n\n" +
 			"As in Docker Compose, start, stop, restart, scale, events, stats and cp are top-level commands.",
-		Example: "  gitswarm stack ls\n  gitswarm stack history shop\n  gitswarm stack retry shop --wait",
+		Example: "  gitswarm stack ls\n  gitswarm stack history shop\n  gitswarm stack resume shop --wait",
 	}
-	cmd.AddCommand(listCommand(a), historyCommand(a), retryCommand(a), suspendCommand(a), resumeCommand(a),
+	cmd.AddCommand(listCommand(a), historyCommand(a), suspendCommand(a), resumeCommand(a),
 		expediteCommand(a), applyCommand(a), rebalanceCommand(a))
 	return cmd
 }

@@ -15,7 +15,7 @@ func retryCommand(a *cli.App) *cobra.Command {
 			"not try again until a commit changes the stack.\n\n" +
 			"The retry uses the same image digests as before. To resolve the image tags again, run\n" +
 			"`gitswarm restart STACK --pull`.",
-		Example: "  gitswarm stack retry blog --wait",
+		Example: "  gitswarm retry blog --wait",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return cli.ActOnStack(cmd.Context(), a, args[0], "retry", nothing{}, wait)

@@ -13,7 +13,7 @@ func rollbackCommand(a *cli.App) *cobra.Command {
 		Short: "Roll back a stack to an earlier revision, without a commit",
 		Long: "Roll back a stack to the previous healthy revision, or to a REVISION listed by `gitswarm stack history`. After\n" +
 			"a rollback, gitswarm does not deploy the newer revision again until a commit changes the stack or you\n" +
-			"run `gitswarm stack retry`.",
+			"run `gitswarm retry`.",
 		Example: "  gitswarm rollback shop\n  gitswarm rollback shop b81e004 --wait",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -29,7 +29,7 @@ func problemOf(state State, stack *swarm.Stack) (problem swarm.Problem, built bo
 	}
 	switch problem.Kind = swarm.ProblemBuilding; {
 	case failure != "":
-		problem.Kind, problem.Text = swarm.ProblemBuildFailed, fmt.Sprintf("%s; push a fix, or run `gitswarm stack retry %s`", failure, stack.Name)
+		problem.Kind, problem.Text = swarm.ProblemBuildFailed, fmt.Sprintf("%s; push a fix, or run `gitswarm retry %s`", failure, stack.Name)
 	case len(pending) > 0:
 		problem.Text = cmp.Or(obstacle, "building "+strings.Join(pending, ", "))
 	default:
@@ -54,7 +54,7 @@ func failureText(build swarm.Build) string {
 func Reason(state State, previous, request swarm.Build) string {
 	switch recorded, _ := state.Build(request.ID); {
 	case recorded.State == swarm.BuildFailed:
-		return "the same inputs failed before; change them, or run `gitswarm stack retry`"
+		return "the same inputs failed before; change them, or run `gitswarm retry`"
 	case previous.ID == "":
 		return "first build, for " + strings.Join(request.Platforms, " and ")
 	case previous.ID == request.ID:

@@ -59,5 +59,5 @@ func Failure(record swarm.StackRecord) *swarm.Problem {
 		}
 	}
 	return &swarm.Problem{Kind: swarm.ProblemQuarantine, Text: fmt.Sprintf(
-		"%s failed: %s; change it, or run `gitswarm stack retry %s`", record.Accepted.Revision.Short(), why, record.Name)}
+		"%s failed: %s; change it, or run `gitswarm retry %s`", record.Accepted.Revision.Short(), why, record.Name)}
 }

@@ -24,7 +24,7 @@ export function StackActions({ stack }) {
     stack.sync !== "rolled-back" && stack.running && command("rollback"),
   ];
   return html`<div class="help actions">
-    ${failed && html`<${ActionButton} key="retry" main command=${command("stack retry")} />`}
+    ${failed && html`<${ActionButton} key="retry" main command=${command("retry")} />`}
     ${!stack.preview && html`<${ActionButton} key="stop" command=${command("stop")} />`}
     <details class="acts" ref=${menu}>
       <summary>Actions</summary>

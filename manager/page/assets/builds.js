@@ -46,7 +46,7 @@ function Build({ stack, rows, problem }) {
   return html`<${ListPage} title="Build of ${stack}" back=${["builds", "Builds"]}>
     <${Table} rows=${rows} problem=${problem} empty="This build is no longer retained."
       columns=${{ Services: ({ services }) => html`<a href=${linkTo("stacks", stack)}>${services.join(", ")}</a>`, ...columns }} />
-    ${newest && build.state === "failed" && html`<div class="tools"><${ActionButton} command="gitswarm stack retry ${stack}" /></div>`}
+    ${newest && build.state === "failed" && html`<div class="tools"><${ActionButton} command="gitswarm retry ${stack}" /></div>`}
     ${build && html`<${Output} key=${versionOf(build)} query=${{
       target: `${stack}/${build.services[0]}`, build: true, revision: newest ? "" : build.revision, follow: build.state === "running",
     }} />`}

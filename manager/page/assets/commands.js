@@ -6,7 +6,7 @@ const pace = "Each service's update_config determines how many replicas are repl
 
 const actions = [
   [/^approve (\S+)$/, { name: "Approve", danger: true, send: (plan) => ["POST", "v1/approve", { plan }], confirmText: () => "Containers that the plan replaces or removes will be stopped." }],
-  [/^(?:stack )?retry (\S+)$/, { name: "Retry", send: (name) => stack(name, "retry"), confirmText: (name) => `The latest revision of ${name} will be rolled out again. ${pace}.` }],
+  [/^retry (\S+)$/, { name: "Retry", send: (name) => stack(name, "retry"), confirmText: (name) => `The latest revision of ${name} will be rolled out again. ${pace}.` }],
   [/^(?:canary )?promote ([^\s/]+)(?:\/(\S+))?$/, { name: "Promote", send: (name, service) => stack(name, "promote", service ? { services: [service] } : {}), confirmText: (name) => `The canary will end, and the rollout of ${name} will continue. ${pace}.` }],
   [/^rollback (\S+)(?: (\S+))?$/, { name: "Roll back", danger: true, send: (name, to) => stack(name, "rollback", to ? { to } : {}), confirmText: (name, to) => `${name} will be rolled back to ${to ?? "the previous healthy revision"}. ${pace}.` }],
   [/^restart ([^\s/]+)$/, { name: "Restart", send: (name) => stack(name, "restart", {}), confirmText: (name) => `All containers of ${name} will be replaced. ${pace}.` }],
