@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -57,7 +56,7 @@ func (s *Server) await(ctx context.Context, goal Goal, emit emitter) (Outcome, e
 	}
 
 	var seen status.Progress
-	last, healthy := "", uint64(0)
+	last, served := "", s.servedCheck()
 	for {
 		changed, start := changes.Next(), time.Now()
 		snap := s.goalSnapshot(ctx, goal)
@@ -70,12 +69,11 @@ func (s *Server) await(ctx context.Context, goal Goal, emit emitter) (Outcome, e
 		outcome, pending, ok := snap.JudgeAll(goal, seen)
 		switch {
 		case !ok:
-			healthy = 0
+			served = s.servedCheck()
 		case outcome.Code != CodeHealthy:
 			return outcome, nil
 		default:
-			healthy = cmp.Or(healthy, snap.Index)
-			if !s.awaitNodes(ctx, healthy) {
+			if !awaitNodes(ctx, served) {
 				return outcome, nil
 			}
 			continue // a task may have exited while we waited
@@ -120,11 +118,23 @@ const (
 	convergeTimeout      = 5 * time.Second // stop waiting for slow nodes after this long
 )
 
-// awaitNodes blocks until every node's load balancer has applied the state at the given Raft index.
-// Only then do healthy replicas receive traffic. It returns true if it had to wait and the nodes
-// caught up before the timeout.
-func (s *Server) awaitNodes(ctx context.Context, index uint64) (waited bool) {
-	for deadline := time.Now().Add(convergeTimeout); !s.streams().Follow(index) && ctx.Err() == nil; waited = true {
+// servedCheck returns a function that reports whether clients reach the replicas that were healthy at
+// its first call: every domain has a certificate, and every node has applied that state.
+func (s *Server) servedCheck() func() bool {
+	issued, index := false, uint64(0)
+	return func() bool {
+		if !issued {
+			issued = s.AllHostsServed == nil || s.AllHostsServed()
+			index = s.View().Index() // read second, so that it includes the certificates
+		}
+		return issued && s.streams().Follow(index)
+	}
+}
+
+// awaitNodes blocks until served reports true. It returns true if it had to wait and the nodes caught
+// up before the timeout.
+func awaitNodes(ctx context.Context, served func() bool) (waited bool) {
+	for deadline := time.Now().Add(convergeTimeout); !served() && ctx.Err() == nil; waited = true {
 		if time.Now().After(deadline) {
 			return false
 		}

@@ -100,9 +100,7 @@ func TestFirstRouteServesHTTPS(t *testing.T) {
 	const name = "shop.example.org"
 	c := calm(t)
 	c.route("v1", "stop-first", "{host: "+name+", port: 8080}")
-	c.until("the name has a certificate", func() bool {
-		return strings.Contains(c.on(c.leader(), 0, "cert", "ls"), name+"  cluster")
-	})
+	expect(t, "the certificates", c.on(c.leader(), 0, "cert", "ls"), name+"  cluster")
 	expect(t, "the routes", c.on(c.leader(), 0, "route", "ls"), "shop/web", "Host(`"+name+"`)")
 
 	transport := c.Client().Transport.(*http.Transport)
@@ -140,6 +138,25 @@ func TestFirstRouteServesHTTPS(t *testing.T) {
 	for _, h := range []*lab.Host{follower, c.Hosts[managers]} {
 		c.expectKeysOnlyInMemory(h)
 		c.waitHTTPStatus(h.Name+" serves HTTPS after a daemon restart", http.StatusOK, client, "https://"+h.Address+"/", "nowhere.org")
+	}
+}
+
+// A change of the domain replaces no container, so its rollout ends before the certificate exists.
+// The last domain returns to a certificate that was marked as unused.
+func TestChangedDomainServesHTTPSWhenTheWaitEnds(t *testing.T) {
+	c := calm(t)
+	for _, name := range []string{"first.example.org", "second.example.org", "third.example.org", "first.example.org"} {
+		c.route("v1", "stop-first", "{host: "+name+", port: 8080}")
+		client := c.Client()
+		client.Transport.(*http.Transport).TLSClientConfig = &tls.Config{ServerName: name, InsecureSkipVerify: true}
+		for _, h := range c.Hosts {
+			resp, err := getWithHost(t.Context(), client, "https://"+h.Address+"/", name)
+			must(t, err)
+			must(t, resp.TLS.PeerCertificates[0].VerifyHostname(name))
+			if resp.StatusCode != http.StatusOK {
+				t.Errorf("%s responds to %s with %s", h.Name, name, resp.Status)
+			}
+		}
 	}
 }
 
