@@ -10,6 +10,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
+	"github.com/gitswarm/gitswarm/manager/internal/revisions"
 	"github.com/gitswarm/gitswarm/manager/internal/variables"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -54,6 +55,14 @@ func (m *Manager) putVariables(ctx context.Context, name swarm.StackName, reques
 	next, err := m.nextVariables(ctx, record, current, request, by)
 	if err != nil || next.Summary == "" {
 		return "", err
+	}
+	if request.Revert && revisions.RolledBackVariables(record) { // a plain change would leave Healthy quarantined
+		if err := m.rollBackTo(ctx, record, record.Healthy, consent{}, by); err != nil {
+			return "", err
+		}
+		if m.store.View().Variables(record.Source, name, false) == record.Healthy.Variables {
+			return next.Summary, nil
+		}
 	}
 	if len(next.Values) > 0 || exists && !request.Preview && !record.Removing { // history needs the author even of an empty set
 		data, err := codec.Encode(next)

@@ -84,6 +84,35 @@ func TestRollbackRestoresStoredVariables(t *testing.T) {
 	}
 }
 
+// The old password no longer works if the database has the new one.
+func TestRevertEndsAFailedRollbackOfVariables(t *testing.T) {
+	s := siteWithVariables(t)
+	problems := func() []status.Problem {
+		load := func(digest swarm.Digest) (*swarm.Stack, error) { return s.manager.content(t.Context(), digest) }
+		all := status.New(status.Read(s.config.Store.View(), s.manager.now(), load)).Problems
+		return slices.DeleteFunc(all, func(p status.Problem) bool { return p.Subject != "shop" })
+	}
+	first := s.config.Store.View().Tasks("shop")[0].Spec
+	s.setVariable("PASSWORD", "second")
+	second := s.runsWithPassword("second")
+	s.withAgentPaused(func() { s.crashing = first })
+	_, err := s.manager.Rollback(t.Context(), "shop", "", "ana")
+	must(t, err)
+	s.rolloutEnds(second.Rollout.ID+1, swarm.PhaseRolledBack)
+	if got := problems(); len(got) != 1 || got[0].Command != "gitswarm var revert shop" ||
+		!strings.HasPrefix(got[0].Text, "rollback of change (set variable PASSWORD) failed") {
+		t.Errorf("problems after the rollback = %+v", got)
+	}
+
+	s.changeVariables(control.VariablesRequest{Revert: true})
+	s.runsWithPassword("second")
+	if got := problems(); len(got) > 0 {
+		t.Errorf("problems after the revert = %+v", got)
+	}
+	s.pushWeb("2", withPassword)
+	s.runsImageWithPassword("2", "second")
+}
+
 func TestRollbackRestoresStoredVariablesWhileTheNewestCommitIsBlocked(t *testing.T) {
 	s := siteWithVariables(t)
 	s.pushAndSync(map[string]string{"shop/compose.yaml": web("2", withPassword)})

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -16,6 +17,10 @@ func onlyVariablesChanged(r swarm.StackRecord) bool {
 // variablesProblem describes a change of the stored variables that did not get deployed.
 func variablesProblem(r swarm.StackRecord, code Code, outcome, why string) Problem {
 	text := fmt.Sprintf("change (%s) %s: %s", r.Head.Subject, outcome, why)
+	ranBefore := func(e swarm.Ended) bool { return e.Phase == swarm.PhaseHealthy && e.To.Content == r.Head.Content }
+	if code == codeRolledBack && quarantined(r, r.Healthy) && slices.ContainsFunc(r.History, ranBefore) {
+		text = fmt.Sprintf("rollback of change (%s) failed: %s", r.Healthy.Subject, why)
+	}
 	return Problem{Code: code, newestCommit: code == codeCommitRefused, Text: text, Command: "gitswarm var revert " + string(r.Name)}
 }
 

@@ -4,6 +4,7 @@ package revisions
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/manager/store"
@@ -60,4 +61,12 @@ func Failure(record swarm.StackRecord) *swarm.Problem {
 	}
 	return &swarm.Problem{Kind: swarm.ProblemQuarantine, Text: fmt.Sprintf(
 		"%s failed: %s; change it, or run `gitswarm retry %s`", record.Accepted.Revision.Short(), why, record.Name)}
+}
+
+// RolledBackVariables reports whether an operator rolled back the variables of the last healthy
+// revision, and the earlier ones have not become healthy.
+func RolledBackVariables(record swarm.StackRecord) bool {
+	healthy := record.Healthy
+	return record.Accepted.Revision == healthy.Revision && record.Accepted.Variables != healthy.Variables &&
+		slices.ContainsFunc(record.Quarantine, func(q swarm.Quarantined) bool { return q.Content == healthy.Content })
 }
