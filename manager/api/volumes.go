@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gitswarm/gitswarm/internal/removal"
 	"github.com/gitswarm/gitswarm/manager/api/access"
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -249,8 +250,14 @@ func (s *Server) volume(request volumeBody, exclude func(swarm.KeptVolume) bool)
 	id, snap := s.volumeID(request.Volume), Snapshot{Nodes: view.Nodes()}
 	var found []swarm.KeptVolume
 	for _, volume := range view.Volumes() {
-		onNode := request.Node == "" || request.Node == string(volume.Node) || request.Node == snap.Hostname(volume.Node)
-		if volume.ID == id && onNode {
+		if volume.ID != id {
+			continue
+		}
+		listed, hostname := true, snap.Hostname(volume.Node)
+		if volume.Node != "" && !s.isMember(volume.Node) {
+			listed, hostname = volume.Current(), removal.Hostname
+		}
+		if request.Node == string(volume.Node) || listed && (request.Node == "" || request.Node == hostname) {
 			found = append(found, volume)
 		}
 	}

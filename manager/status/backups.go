@@ -61,7 +61,7 @@ type Drill struct {
 // BackupOf returns the API view of a volume backup.
 func BackupOf(s Snapshot, b swarm.Backup) Backup {
 	view := Backup{
-		Volume: s.shown(b.Volume), ID: b.ID, Service: string(b.Service), Node: string(b.Node), Hostname: s.Hostname(b.Node),
+		Volume: s.shown(b.Volume), ID: b.ID, Service: string(b.Service), Node: string(b.Node), Hostname: s.listedHostname(b.Node),
 		Began: b.Began, Ended: optionalTime(b.Ended), Size: b.Size, Digest: string(b.Digest), By: b.By, Problem: b.Problem,
 		UID: b.Stamp.UID, Generation: b.Stamp.Generation, Replicas: string(b.Slots),
 		Type: string(b.Type), Files: b.Files, Failure: string(b.Failure),
@@ -132,7 +132,7 @@ func (s Snapshot) backupLocation(b swarm.Backup) string {
 	case !b.Good():
 		return ""
 	case !b.Offsite.Stored():
-		return s.Hostname(b.Node)
+		return s.listedHostname(b.Node)
 	case s.there(b.Node):
 		return s.Hostname(b.Node) + " and target " + b.Offsite.Target
 	}

@@ -67,7 +67,7 @@ func (s Snapshot) BuildOf(stack swarm.StackName, record swarm.Build) Build {
 	}
 	// The record of a retried build still has the details of the previous attempt.
 	if record.State != swarm.BuildQueued {
-		b.Node, b.Started = s.Hostname(record.Node), optionalTime(record.Started)
+		b.Node, b.Started = s.listedHostname(record.Node), optionalTime(record.Started)
 	}
 	if record.State.Ended() {
 		b.Line, b.Finished = record.Line, optionalTime(record.Finished)

@@ -19,6 +19,7 @@ func awaitingBuild(build swarm.Build) Snapshot {
 	build.Services, build.Node = []swarm.ServiceID{"other/private", "shop/web"}, "n1"
 	builds := map[string]swarm.Build{"web": build, "api": {State: swarm.BuildQueued, Services: []swarm.ServiceID{"shop/api"}}}
 	return Snapshot{
+		Nodes: []swarm.Node{{ID: "n1"}},
 		Stacks: []swarm.StackRecord{{
 			Name: "shop", Head: swarm.Rendered{Revision: "main@sha1:77aa102", Content: "sha256:new", Unbuilt: true}, Problem: problem,
 			Accepted: running, Healthy: running, Rollout: swarm.Rollout{ID: 1, To: running, Phase: swarm.PhaseHealthy},

@@ -24,7 +24,7 @@ type PreStartResult struct {
 func (s Snapshot) preStartResults(results []swarm.PreStartResult, withOutput bool) (views []PreStartResult) {
 	for _, r := range results {
 		view := PreStartResult{
-			Step: r.Step, Task: string(r.Task), Hostname: s.Hostname(r.Node), Ended: r.Ended, Failed: r.Failed, Message: r.Message,
+			Step: r.Step, Task: string(r.Task), Hostname: s.listedHostname(r.Node), Ended: r.Ended, Failed: r.Failed, Message: r.Message,
 		}
 		if withOutput {
 			view.Output = strings.Map(withoutControl, r.Output)

@@ -46,7 +46,7 @@ func RestoreOf(s Snapshot, r swarm.Restore) Restore {
 	view := Restore{
 		Note: note, Undo: r.Staging.Undo, Replicas: string(r.Slots),
 		Volume: s.shown(r.Volume), ID: r.ID, Backup: r.Backup, Phase: r.Phase.String(), Since: r.Since,
-		Node: s.Hostname(r.To), Problem: r.Problem, By: r.By,
+		Node: s.listedHostname(r.To), Problem: r.Problem, By: r.By,
 		Began: optionalTime(r.Staging.Began), Drill: r.Staging.Drill, Warning: r.Staging.Warning, Failure: string(r.Staging.Failure),
 	}
 	if !r.Phase.Ended() {

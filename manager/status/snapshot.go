@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/removal"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -82,6 +83,17 @@ func (s Snapshot) Hostname(id swarm.NodeID) string {
 	}
 	return string(id)
 }
+
+// listedHostname is Hostname for records that outlive their node. Suggested commands use Hostname,
+// because only the ID tells removed nodes apart.
+func (s Snapshot) listedHostname(id swarm.NodeID) string {
+	if s.removed(id) {
+		return removal.Hostname
+	}
+	return s.Hostname(id)
+}
+
+func (s Snapshot) removed(id swarm.NodeID) bool { return id != "" && s.node(id).ID == "" }
 
 // NodeState is unknown for a node that is not there.
 func (s Snapshot) NodeState(id swarm.NodeID) swarm.NodeState {

@@ -79,7 +79,7 @@ func (s Snapshot) taskOf(task swarm.Task) Task {
 		view.RunBy = "restore " + task.Run.Restore
 	}
 	if task.Node != "" {
-		view.Hostname = s.Hostname(task.Node)
+		view.Hostname = s.listedHostname(task.Node)
 	}
 	for _, address := range task.Addresses {
 		view.IPs = append(view.IPs, address.IP)

@@ -92,11 +92,14 @@ func (v Volume) HasName(name string) bool { return v.ID == name || name != "" &&
 // VolumeOf returns the API view of a volume, including the replicas pinned to its node.
 func (s Snapshot) VolumeOf(volume swarm.KeptVolume) Volume { return s.volumeOf(volume, s.references()) }
 
-// VolumesOf returns the API views of all recorded volumes, sorted by name.
+// VolumesOf returns the API views of the recorded volumes, sorted by name. It omits old copies on removed
+// nodes, whose records remain only to link earlier copies to the current one.
 func (s Snapshot) VolumesOf() []Volume {
 	views, references := []Volume{}, s.references()
 	for _, volume := range s.Volumes {
-		views = append(views, s.volumeOf(volume, references))
+		if volume.Current() || !s.removed(volume.Node) {
+			views = append(views, s.volumeOf(volume, references))
+		}
 	}
 	slices.SortStableFunc(views, func(a, b Volume) int {
 		return cmp.Compare(swarm.NewExternalVolumeID(a.ID), swarm.NewExternalVolumeID(b.ID))
@@ -106,7 +109,7 @@ func (s Snapshot) VolumesOf() []Volume {
 
 func (s Snapshot) volumeOf(volume swarm.KeptVolume, references *ownership.References) Volume {
 	view := Volume{
-		ID: s.shown(volume.ID), Node: string(volume.Node), Hostname: s.Hostname(volume.Node),
+		ID: s.shown(volume.ID), Node: string(volume.Node), Hostname: s.listedHostname(volume.Node),
 		Created: volume.Created, Orphan: optionalTime(volume.Orphan), Dropped: optionalTime(volume.Dropped), Pins: s.pins(volume),
 		UID: volume.Stamp.UID, Generation: volume.Stamp.Generation, Fault: string(volume.Fault),
 		Unused: !volume.Asked && len(references.ToCopy(volume)) == 0,
@@ -132,7 +135,7 @@ func (s Snapshot) volumeOf(volume swarm.KeptVolume, references *ownership.Refere
 	}
 	if move := volume.Move; move != nil {
 		view.Move = &VolumeMove{
-			To: string(move.To), Hostname: s.Hostname(move.To), Began: move.Began, Size: move.Size, Copied: move.Copied, Checked: move.Checked,
+			To: string(move.To), Hostname: s.listedHostname(move.To), Began: move.Began, Size: move.Size, Copied: move.Copied, Checked: move.Checked,
 			Ended: optionalTime(move.Ended), Problem: move.Problem, Precopy: move.Precopy, Slots: move.Slots.List(), Waiting: s.moveWait(volume),
 		}
 	}

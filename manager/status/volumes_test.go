@@ -15,3 +15,25 @@ func TestVolumeListsItsReplicaAfterASwitchToGitIsRolledBack(t *testing.T) {
 		t.Errorf("replicas = %q, want db.1", got)
 	}
 }
+
+func TestRemovedNodeIsListedWithoutItsIDAndOldCopies(t *testing.T) {
+	e := newEstate()
+	e.Volumes = []swarm.KeptVolume{
+		{ID: "shop/data", Node: "gone", Move: &swarm.VolumeMove{To: "n1", Ended: e.Now}},
+		{ID: "shop/lost", Node: "gone"},
+	}
+	volumes := e.VolumesOf()
+	if len(volumes) != 1 || volumes[0].ID != "shop/lost" || volumes[0].Node != "gone" {
+		t.Fatalf("volumes = %+v, want only the lost one", volumes)
+	}
+	for list, got := range map[string]string{
+		"volumes": volumes[0].Hostname,
+		"tasks":   e.taskOf(swarm.Task{Node: "gone"}).Hostname,
+		"builds":  e.BuildOf("shop", swarm.Build{Node: "gone"}).Node,
+		"backups": BackupOf(e.Snapshot, swarm.Backup{Node: "gone", Ended: e.Now}).Where,
+	} {
+		if got != "(removed)" {
+			t.Errorf("%s name the node %q", list, got)
+		}
+	}
+}
