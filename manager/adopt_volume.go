@@ -21,7 +21,7 @@ func (m *Manager) AdoptVolume(ctx context.Context, id swarm.VolumeID, node swarm
 		err = m.propose(ctx, store.Command{By: by, AdoptVolume: &store.AdoptVolume{Volume: id, Node: node, Instead: displaced}})
 	}
 	if err == nil && displaced != "" {
-		err = m.forgetOnRemovedNode(ctx, swarm.KeptVolume{ID: id, Node: displaced}, by)
+		err = m.forgetOnRemovedNodes(ctx, by)
 	}
 	if err != nil {
 		return "", fmt.Errorf("adopt volume %s: %w", m.store.View().VolumeName(id).Shown(), err)

@@ -61,10 +61,12 @@ func (s *clusterState) expireVolumes(ctx context.Context, view *store.View) erro
 			return err
 		}
 	}
-	if len(expiry.Delete) == 0 {
-		return nil
+	if len(expiry.Delete) > 0 {
+		if err := s.propose(ctx, store.Command{DropVolumes: expiry.Delete}); err != nil {
+			return err
+		}
 	}
-	return s.propose(ctx, store.Command{DropVolumes: expiry.Delete})
+	return s.forgetOnRemovedNodes(ctx, "")
 }
 
 func (s *clusterState) volumeExpiry(ctx context.Context, view *store.View, now time.Time) ownership.Expiry {

@@ -187,6 +187,20 @@ func TestReleaseDoesNotReturnToARemovedNode(t *testing.T) {
 	s.until("the service runs on a new volume", func(v *store.View) bool { return replicas(v, "shop")["third"] == 1 })
 }
 
+func TestExpiredCopyOnRemovedNodeIsForgotten(t *testing.T) {
+	s, agents := siteWithVolume(t, database("store"))
+	s.move("n1", "spare")
+	(<-agents.copies) <- nil
+	s.waitForReplicaOn("spare")
+	s.propose(store.Command{RemoveNode: new(swarm.NodeID("n1"))})
+	s.propose(store.Command{DropVolumes: []swarm.KeptVolume{{ID: "shop/store", Node: "n1"}}})
+
+	must(t, s.manager.expireVolumes(t.Context(), s.config.Store.View()))
+	if copies := s.config.Store.View().CopiesOf("shop/store"); len(copies) != 1 || copies[0].Node != "spare" {
+		t.Errorf("copies = %+v, want only the one on spare", copies)
+	}
+}
+
 func TestMoveFailsPreflightChecks(t *testing.T) {
 	s, agents := siteWithVolume(t, map[string]string{"shop/compose.yaml": `services:
   db:

@@ -27,40 +27,39 @@ func (m *Manager) ReleaseVolume(ctx context.Context, id swarm.VolumeID, node swa
 	}
 	old, left := volume.Former(view.Volumes())
 	if _, member := view.Node(old.Node); left && !member { // nothing can ever start on that copy
-		if err := m.dropVolume(ctx, old, store.Command{By: by, DropVolumes: []swarm.KeptVolume{old}}); err != nil {
+		if err := m.dropVolume(ctx, store.Command{By: by, DropVolumes: []swarm.KeptVolume{old}}); err != nil {
 			return err
 		}
 		left = false
 	}
 	volume.Aside = true
 	if !left {
-		return m.dropVolume(ctx, volume, store.Command{By: by, DropVolumes: []swarm.KeptVolume{volume}})
+		return m.dropVolume(ctx, store.Command{By: by, DropVolumes: []swarm.KeptVolume{volume}})
 	}
 	move := swarm.VolumeMove{Began: old.Move.Began, Problem: "abandoned on that node by " + operator(by) + ", so the old copy on this node is in use again"}
-	return m.dropVolume(ctx, volume, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: old.Node, Volumes: []swarm.VolumeID{id}, Move: move, Return: true}})
+	return m.dropVolume(ctx, store.Command{By: by, MoveVolumes: &store.MoveVolumes{Node: old.Node, Volumes: []swarm.VolumeID{id}, Move: move, Return: true}})
 }
 
 // dropVolume gives a volume up by a command. One on a node that has left the cluster is
 // forgotten at once: nobody will say that it is removed.
-func (m *Manager) dropVolume(ctx context.Context, volume swarm.KeptVolume, drop store.Command) error {
+func (m *Manager) dropVolume(ctx context.Context, drop store.Command) error {
 	if err := m.propose(ctx, drop); err != nil {
 		return err
 	}
-	return m.forgetOnRemovedNode(ctx, volume, drop.By)
+	return m.forgetOnRemovedNodes(ctx, drop.By)
 }
 
-// forgetOnRemovedNode forgets a volume that was given up, if its node has left the cluster.
-func (m *Manager) forgetOnRemovedNode(ctx context.Context, volume swarm.KeptVolume, by string) error {
-	view := m.store.View()
-	if _, known := view.Node(volume.Node); known {
-		return nil
-	}
-	_, dropped := placement.VolumesNamed(view, volume.ID)
-	dropped = slices.DeleteFunc(dropped, func(v swarm.KeptVolume) bool { return v.Node != volume.Node })
+// forgetOnRemovedNodes forgets the dropped volumes of nodes that have left the cluster.
+func (s *clusterState) forgetOnRemovedNodes(ctx context.Context, by string) error {
+	view := s.store.View()
+	dropped := slices.DeleteFunc(view.DroppedVolumes(), func(v swarm.KeptVolume) bool {
+		_, member := view.Node(v.Node)
+		return member
+	})
 	if len(dropped) == 0 {
 		return nil
 	}
-	return m.propose(ctx, store.Command{By: by, DropVolumes: dropped})
+	return s.propose(ctx, store.Command{By: by, DropVolumes: dropped})
 }
 
 // isLost reports whether a node is down or has left the cluster: what runs there
@@ -112,7 +111,7 @@ func (m *Manager) removeVolume(ctx context.Context, id swarm.VolumeID, node swar
 	if volume.Current() && (purge || !isLost(view, volume.Node)) { // otherwise an old copy may be the only data left
 		drop = append(drop, formerCopies(view.CopiesOf(id), volume.Node)...)
 	}
-	return m.dropVolume(ctx, volume, store.Command{By: by, DropVolumes: drop})
+	return m.dropVolume(ctx, store.Command{By: by, DropVolumes: drop})
 }
 
 // formerCopies returns the copies that a volume left behind on its way to a node. They must not
