@@ -56,6 +56,11 @@ func TestRemoveDeletesANodeOnlyWhenThatIsSafeOrForced(t *testing.T) {
 		{"forced", "--force --yes", volume(nil), "role delete:force=true", ""},
 		{"moved volume", "--yes", volume(&status.VolumeMove{Ended: &now}), "availability role delete:force=true", ""},
 		{"failed move", "--yes", volume(&status.VolumeMove{Ended: &now, Problem: "disk full"}), "availability move", "still has these volumes"},
+		{"unused volume", "--yes", volume(&status.VolumeMove{}), "availability", "move off n2:\n  shop/data\n"},
+		{"used volume", "--yes", func(f *fakeAPI) {
+			volume(&status.VolumeMove{})(f)
+			f.volumes[0].Services = []string{"db"}
+		}, "availability", "shop/data (its services stop briefly)"},
 		{"slow move", "--yes", volume(&status.VolumeMove{}), "availability", "timed out: volume shop/data"},
 		{"bind mount", "--yes", func(f *fakeAPI) { f.node.LeftBehind = []string{"shop/db.1: /srv"} }, "", "was not removed"},
 		{"pinned replica", "--yes", func(f *fakeAPI) { f.node.MustStop = []string{"shop/db.1: pinned"} }, "", "was not removed"},

@@ -109,12 +109,15 @@ func (m *maintenance) confirmRemoval(ctx context.Context, node status.Node, ques
 	}
 	var names []string
 	for _, v := range volumes {
+		if len(v.Services) > 0 && !m.force && !isDown(node) {
+			v.ID += " (its services stop briefly)"
+		}
 		names = append(names, v.ID)
 	}
 	if m.force || isDown(node) {
 		m.warn(fmt.Sprintf("the cluster loses these volumes on %s, which is %s", node.Hostname, node.State), names)
 	} else {
-		m.warn("these volumes move off "+node.Hostname+", which stops their services briefly", names)
+		m.warn("these volumes move off "+node.Hostname, names)
 	}
 	m.warn("these replicas have data in bind mounts or anonymous volumes, which does not move", node.LeftBehind)
 	var backups []status.Backup
