@@ -171,7 +171,7 @@ func (r *Runtime) imageRefs(ctx context.Context) (map[string]imageRefs, error) {
 	all := make(map[string]imageRefs)
 	for name, since := range r.reserved {
 		if time.Since(since) <= reservationTTL {
-			all[name] = imageRefs{use: swarm.ImageRunning}
+			all[name] = imageRefs{use: swarm.ImageCurrent}
 		}
 	}
 	for i, o := range observed {

@@ -63,6 +63,9 @@ func TestImageOfSupersededContainerIsRemovable(t *testing.T) {
 		}
 	}
 	checkKept("between pull and container creation")
+	if image, _ := findImage(t, manifest); image.Use != swarm.ImageCurrent {
+		t.Errorf("an image without a container is %s, want current", image.Use)
+	}
 	old := started(t, swarm.TaskSpec{Image: name, Manifest: manifest, Command: []string{"sh", "-c", "echo v1; sleep 1000"}})
 	waitLog(t, old.ID, "v1\n")
 	checkKept("while the container is running")

@@ -34,8 +34,8 @@ func listCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "ls", Short: "List the images on each node and why they are kept", Args: cobra.NoArgs,
 		Long: "List the images on each node, least recently used first. The USE column is one of:\n\n" +
-			"  running   a container uses the image, or the node pulled it for one in the last 10 minutes\n" +
-			"  current   the current revision of a stack refers to it\n" +
+			"  running   a container uses the image\n" +
+			"  current   the current revision of a stack refers to it, or the node pulled it in the last 10 minutes\n" +
 			"  stored    the node keeps one of the two copies of a built or pushed image\n" +
 			"  rollback  a rollback would need it\n" +
 			"  unused    nothing needs it",
