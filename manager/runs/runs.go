@@ -54,7 +54,7 @@ func (s *step) advance(task swarm.Task) {
 		s.decision.Forget = append(s.decision.Forget, task.ID)
 	case task.Run.Attached && !s.Attached[task.ID]:
 		if task.Desired < swarm.DesiredRemove { // its addresses stay reserved until it has ended
-			s.desire(task, swarm.DesiredRemove, "client disconnected")
+			s.desire(task, swarm.DesiredRemove, "run ended") // also after a success: the container outlives its command
 		}
 	case lost:
 		s.recordEvent(task, "was lost: its node has left the cluster")

@@ -78,6 +78,13 @@ func TestAdvanceStopsAndForgetsRuns(t *testing.T) {
 	}
 }
 
+func TestEndOfAttachedRunIsNotBlamedOnItsClient(t *testing.T) {
+	task := run("a", swarm.TaskHealthy, func(task *swarm.Task) { task.Run.Attached = true })
+	if decision, _ := Advance(View{Tasks: []swarm.Task{task}}, now); decision.Desire[0].Excused != "run ended" {
+		t.Errorf("reason = %q", decision.Desire[0].Excused)
+	}
+}
+
 func TestRunHistoryIsPruned(t *testing.T) {
 	var tasks []swarm.Task
 	for i, state := range []swarm.TaskState{swarm.TaskComplete, swarm.TaskComplete, swarm.TaskHealthy, swarm.TaskFailed} {
