@@ -69,6 +69,7 @@ func TestRemoveDeletesANodeOnlyWhenThatIsSafeOrForced(t *testing.T) {
 		{"running task", "--yes", func(f *fakeAPI) {
 			f.node.Tasks, f.tasks = 1, []status.Task{{Service: "shop/web", Slot: 1, Started: &now}}
 		}, "availability", "shop/web.1 still runs"},
+		{"not heard from", "--yes", func(f *fakeAPI) { f.node.State = "unknown" }, "", "has not reported"},
 		{"dead", "--yes", func(f *fakeAPI) { volume(nil)(f); f.node.State = "down" }, "role delete:force=false", "loses these volumes"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

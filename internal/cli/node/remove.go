@@ -103,6 +103,10 @@ func (m *maintenance) remove(ctx context.Context, name string) (done control.Don
 
 // confirmRemoval names the data on a node and what will happen to it, and asks.
 func (m *maintenance) confirmRemoval(ctx context.Context, node status.Node, question string) error {
+	if node.State == string(swarm.NodeUnknown) && !m.force {
+		return fmt.Errorf("%s was not removed, because it has not reported to the leader yet and may hold newer data\n"+
+			"Run the command again when `gitswarm node ls` shows it as ready or down", node.Hostname)
+	}
 	volumes, err := m.volumesOn(ctx, node)
 	if err != nil {
 		return err
