@@ -53,9 +53,12 @@ func (m *maintenance) evacuate(ctx context.Context, id string, others []status.N
 // volumesOn returns the volumes whose current data is on a node's disk.
 func (m *maintenance) volumesOn(ctx context.Context, node status.Node) (volumes []status.Volume, err error) {
 	err = m.Client.Get(ctx, "/v1/volumes", nil, &volumes)
-	return slices.DeleteFunc(volumes, func(v status.Volume) bool {
+	return slices.DeleteFunc(slices.Clone(volumes), func(v status.Volume) bool {
+		outdated := v.Unrecorded && slices.ContainsFunc(volumes, func(other status.Volume) bool {
+			return other.UID == v.UID && other.Generation > v.Generation // the host was removed and added again
+		})
 		moved := v.Move != nil && v.Move.Ended != nil && v.Move.Problem == ""
-		return v.Node != node.ID || v.Dropped != nil || v.Mounts != "" || moved
+		return v.Node != node.ID || v.Dropped != nil || v.Mounts != "" || moved || outdated
 	}), err
 }
 

@@ -70,6 +70,9 @@ func TestRemoveDeletesANodeOnlyWhenThatIsSafeOrForced(t *testing.T) {
 			f.node.Tasks, f.tasks = 1, []status.Task{{Service: "shop/web", Slot: 1, Started: &now}}
 		}, "availability", "shop/web.1 still runs"},
 		{"not heard from", "--yes", func(f *fakeAPI) { f.node.State = "unknown" }, "", "has not reported"},
+		{"old copy", "--yes", func(f *fakeAPI) {
+			f.volumes = []status.Volume{{Node: "n2", UID: "a", Generation: 1, Unrecorded: true}, {Node: "m1", UID: "a", Generation: 2}}
+		}, "availability role delete:force=true", ""},
 		{"dead", "--yes", func(f *fakeAPI) { volume(nil)(f); f.node.State = "down" }, "role delete:force=false", "loses these volumes"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
