@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -27,27 +28,41 @@ func (m *maintenance) evacuate(ctx context.Context, id string, others []status.N
 		return err
 	}
 	if replacing {
-		if _, err := m.moveVolumes(ctx, node, others[:1]); err != nil { // the drain finds a place for the rest
+		if _, err := m.moveVolumes(ctx, node, others[:1], true); err != nil { // the drain finds a place for the rest
 			return err
 		}
 	}
-	m.Logf(node, "draining")
-	if err := m.Update(ctx, node, "availability", map[string]any{"availability": swarm.NodeDrained}); err != nil {
+	if err := m.drain(ctx, node); err != nil {
 		return err
 	}
-	if err := m.awaitDrained(ctx, node, node.MustStop); err != nil {
-		return err
-	}
-	left, err := m.moveVolumes(ctx, node, others) // a drain leaves the volumes that no service uses
+	left, err := m.moveVolumes(ctx, node, others, false) // a drain leaves the volumes that no service uses
 	if err != nil {
 		return err
 	}
 	if len(left) > 0 {
-		return fmt.Errorf("%s is drained but was not removed, because it still has these volumes:%s\n"+
-			"Move or delete them and run the command again, or give them up with `gitswarm node rm --force --yes %[1]s`\n"+
-			"To keep the node, run `gitswarm node activate %[1]s`", node.Hostname, indented(left))
+		err = fmt.Errorf("%s was not removed, because it still has these volumes:%s\n"+
+			"Move or delete them and run the command again, or give them up with `gitswarm node rm --force --yes %[1]s`",
+			node.Hostname, indented(left))
+		if isDrained(node) {
+			return fmt.Errorf("%w\nTo keep the node, run `gitswarm node activate %s`", err, node.Hostname)
+		}
+		m.Logf(node, "ending the drain") // it keeps the replicas of those volumes stopped
+		return errors.Join(err, m.Update(ctx, node, "availability", map[string]any{"availability": node.Availability}))
 	}
 	return m.awaitHealthy(ctx, healthy)
+}
+
+// drain drains a node, reports what becomes of each volume, and waits for the tasks to leave.
+func (m *maintenance) drain(ctx context.Context, node status.Node) error {
+	var done control.Done
+	err := cli.RetryDuringOutage(ctx, func() error {
+		return m.Client.Post(ctx, "/v1/nodes/"+node.ID+"/availability", map[string]any{"availability": swarm.NodeDrained}, &done)
+	})
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(m.App.Stderr, done.Text)
+	return m.awaitDrained(ctx, node, node.MustStop)
 }
 
 // volumesOn returns the volumes whose current data is on a node's disk.
@@ -63,23 +78,31 @@ func (m *maintenance) volumesOn(ctx context.Context, node status.Node) (volumes 
 }
 
 // moveVolumes moves each volume of a node to the first destination that accepts it, one at a time. It
-// returns those that stay, each with the reason.
-func (m *maintenance) moveVolumes(ctx context.Context, node status.Node, destinations []status.Node) (left []string, err error) {
+// returns those that stay, each with the reason. The volumes of services move only if all is set: a
+// move checks the placement of running replicas alone, and could strand stopped ones.
+func (m *maintenance) moveVolumes(ctx context.Context, node status.Node, destinations []status.Node, all bool) (left []string, err error) {
 	tried := make(map[string]error)
 	for {
 		volumes, err := m.awaitMoves(ctx, node)
 		if err != nil {
 			return nil, err
 		}
-		if next := slices.IndexFunc(volumes, func(v status.Volume) bool { return tried[v.ID] == nil }); next >= 0 {
-			id := volumes[next].ID
-			if tried[id] = m.startMove(ctx, node, id, destinations); tried[id] == nil {
-				tried[id] = errors.New("the move failed; see `gitswarm volume ls`") // shown only if it is still there
-			}
+		next := slices.IndexFunc(volumes, func(v status.Volume) bool {
+			_, done := tried[v.ID]
+			return !done && !v.Unrecorded && (all || len(v.Services) == 0)
+		})
+		if next >= 0 {
+			tried[volumes[next].ID] = m.startMove(ctx, node, volumes[next].ID, destinations)
 			continue
 		}
 		for _, v := range volumes {
-			left = append(left, fmt.Sprintf("%s: %v", v.ID, tried[v.ID]))
+			reason := "see `gitswarm volume ls`"
+			if err := tried[v.ID]; err != nil {
+				reason = err.Error()
+			} else if v.Move != nil {
+				reason = "did not move to " + v.Move.Hostname + ": " + v.Move.Problem
+			}
+			left = append(left, v.ID+": "+reason)
 		}
 		return left, nil
 	}

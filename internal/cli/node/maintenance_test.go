@@ -55,7 +55,7 @@ func TestRemoveDeletesANodeOnlyWhenThatIsSafeOrForced(t *testing.T) {
 		{"unconfirmed", "", volume(nil), "delete:force=false", ""},
 		{"forced", "--force --yes", volume(nil), "role delete:force=true", ""},
 		{"moved volume", "--yes", volume(&status.VolumeMove{Ended: &now}), "availability role delete:force=true", ""},
-		{"failed move", "--yes", volume(&status.VolumeMove{Ended: &now, Problem: "disk full"}), "availability move", "still has these volumes"},
+		{"failed move", "--yes", volume(&status.VolumeMove{Ended: &now, Problem: "disk full"}), "availability move availability", "disk full"},
 		{"unused volume", "--yes", volume(&status.VolumeMove{}), "availability", "move off n2:\n  shop/data\n"},
 		{"used volume", "--yes", func(f *fakeAPI) {
 			volume(&status.VolumeMove{})(f)
@@ -73,6 +73,9 @@ func TestRemoveDeletesANodeOnlyWhenThatIsSafeOrForced(t *testing.T) {
 		{"old copy", "--yes", func(f *fakeAPI) {
 			f.volumes = []status.Volume{{Node: "n2", UID: "a", Generation: 1, Unrecorded: true}, {Node: "m1", UID: "a", Generation: 2}}
 		}, "availability role delete:force=true", ""},
+		{"volume that the drain left", "--yes", func(f *fakeAPI) {
+			f.volumes = []status.Volume{{ID: "shop/data", Node: "n2", Services: []string{"db"}}}
+		}, "availability availability", "ending the drain"},
 		{"dead", "--yes", func(f *fakeAPI) { volume(nil)(f); f.node.State = "down" }, "role delete:force=false", "loses these volumes"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
