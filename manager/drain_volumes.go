@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gitswarm/gitswarm/manager/internal/ownership"
 	"github.com/gitswarm/gitswarm/manager/placement"
@@ -24,14 +25,27 @@ type drainMove struct {
 	err     error
 }
 
+// planMeasureTimeout limits how long a plan measures volumes. After that, it assumes that they fit.
+const planMeasureTimeout = 5 * time.Second
+
 // PlanDrainMoves describes the moves that a drain of a node would start. It also returns the stops,
 // from MustStop, that these moves would not avoid. The nodes in avoid are no destinations.
 func (m *Manager) PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid []swarm.NodeID, stops []string) (moves, remaining []string) {
 	view := m.store.View()
 	remaining = slices.Clone(stops)
+	measuring, cancel := context.WithTimeout(ctx, planMeasureTimeout)
+	defer cancel()
+	refused := make(map[swarm.VolumeID]error) // by the disk of a node that could run the services
 	accept := func(move drainMove) error {
 		if slices.Contains(avoid, move.to) {
 			return errors.New("the node is drained too")
+		}
+		if from, _ := view.Node(move.from); from.Availability == swarm.NodeDrained { // clients poll a drained node
+			return nil
+		}
+		if _, err := m.checkFreeSpace(measuring, view, move.volumes, move.from, move.to); measuring.Err() == nil {
+			refused[move.volumes[0]] = err
+			return err
 		}
 		return nil
 	}
@@ -51,6 +65,8 @@ func (m *Manager) PlanDrainMoves(ctx context.Context, node swarm.NodeID, avoid [
 				remaining = slices.Delete(remaining, at, at+1)
 			case errors.Is(move.err, errGathers):
 				remaining[at] = replica + "stays on this node, because " + move.err.Error()
+			case refused[move.volumes[0]] != nil:
+				remaining[at] += ", and " + refused[move.volumes[0]].Error()
 			}
 		}
 	}

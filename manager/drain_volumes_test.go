@@ -137,3 +137,12 @@ func TestNewLeaderRetriesMoveWhileNodesReconnect(t *testing.T) {
 	live() <- errors.New("node w2 is not connected")
 	d.servesFrom("w2", "")
 }
+
+func TestDrainPlanNamesAFullDestination(t *testing.T) {
+	s, d := siteWithDisks(t, "")
+	d.locked(func() { d.full = true })
+	moves, stops := s.manager.PlanDrainMoves(t.Context(), "n1", nil, s.manager.MustStop(t.Context(), "n1"))
+	if len(moves) > 0 || len(stops) != 1 || !strings.Contains(stops[0], "has 0B free") {
+		t.Errorf("moves = %q, stops = %q; want a stop for lack of space", moves, stops)
+	}
+}

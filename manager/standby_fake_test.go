@@ -43,7 +43,8 @@ type fakeDisks struct {
 	leaseAge time.Duration                                // added to the last write that Fence reports
 	hook     func(ctx context.Context, step string) error // called before a sync, and after a fence or promotion
 
-	failRemovals int // how many more calls of RemoveStandby fail
+	full         bool // no node has free space
+	failRemovals int  // how many more calls of RemoveStandby fail
 }
 
 const standbyStack = `services:
@@ -228,8 +229,11 @@ func (d *fakeDisks) MeasureVolume(_ context.Context, node swarm.NodeID, id swarm
 		if _, exists := d.volumes[onNode{node, id}]; exists {
 			size = 1000
 		}
+		if !d.full {
+			free = 1 << 40
+		}
 	})
-	return size, 1 << 40, d.reach(node)
+	return size, free, d.reach(node)
 }
 
 func (d *fakeDisks) Pull(_ context.Context, node swarm.NodeID, _ swarm.PullRequest) error {
