@@ -4,3 +4,6 @@ package removal
 
 // Hostname is listed for a node that has left the cluster, which does not keep its name.
 const Hostname = "(removed)"
+
+// Label marks a node whose removal waits for its backups.
+const Label = "gitswarm.removing"

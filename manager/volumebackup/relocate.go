@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
+	"github.com/gitswarm/gitswarm/internal/removal"
 	"github.com/gitswarm/gitswarm/manager/placement"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -14,14 +16,20 @@ import (
 
 // besideVolume reports whether a backup's only copy would be lost together with its volume.
 func besideVolume(view *store.View, b swarm.Backup) bool {
+	node, exists := dataNode(view, b)
+	return exists && !b.Offsite.Stored() && b.Node == node
+}
+
+// dataNode returns the node that has the data of which b is a backup.
+func dataNode(view *store.View, b swarm.Backup) (node swarm.NodeID, exists bool) {
 	kept, _ := placement.VolumesNamed(view, b.Volume)
 	if b.Slots != "" {
 		kept = slices.DeleteFunc(kept, func(v swarm.KeptVolume) bool { return v.Slots != "" && !v.Slots.Overlaps(b.Slots) })
 	}
 	if len(kept) == 1 {
-		return !b.Offsite.Stored() && b.Node == kept[0].Node
+		return kept[0].Node, true
 	}
-	return !b.Offsite.Stored() && b.Node == b.From && len(kept) > 0 // each replica has its own data
+	return b.From, len(kept) > 0 // each replica has its own data
 }
 
 // relocate moves the newest backup that is stored beside its volume to another node. That happens
@@ -33,7 +41,7 @@ func (t *term) relocate(ctx context.Context, volume swarm.VolumeID) error {
 	}
 	for _, b := range slices.Backward(view.BackupsOf(volume)) {
 		key := "move " + string(volume) + " " + b.ID
-		if !b.Good() || !besideVolume(view, b) || !nodeReady(view, b.Node) || inUse(view, b) || t.retries.Waiting(key) {
+		if !b.Good() || !besideVolume(view, b) || !nodeReady(view, b.Node) || leaving(view, b.Node) || inUse(view, b) || t.retries.Waiting(key) {
 			continue
 		}
 		if Choose(view.Nodes(), b.Node, nil) == b.Node {
@@ -48,9 +56,34 @@ func (t *term) relocate(ctx context.Context, volume swarm.VolumeID) error {
 	return nil
 }
 
+// leaving reports whether a node is about to be removed. A drain alone moves no backups: the node
+// usually returns, and the only other place may be beside their volume.
+func leaving(view *store.View, id swarm.NodeID) bool {
+	node, _ := view.Node(id)
+	return node.Availability == swarm.NodeDrained && node.Labels[removal.Label] != ""
+}
+
+// evacuate moves the backups whose only copy is on a leaving node, the newest of each volume first.
+func (t *term) evacuate(ctx context.Context) error {
+	var errs []error
+	for _, b := range slices.Backward(t.Store.View().Backups()) {
+		view, key := t.Store.View(), "evacuate "+backupName(b)
+		if !leaving(view, b.Node) || !nodeReady(view, b.Node) || !b.Good() || b.Offsite.Stored() || inUse(view, b) || t.retries.Waiting(key) {
+			continue
+		}
+		err := t.moveBackup(ctx, view, b)
+		t.retries.Record(key, err, scheduleInterval, time.Minute) // a user is waiting
+		if err != nil {
+			errs = append(errs, fmt.Errorf("move backup %s of volume %s off %s: %w", b.ID, b.Volume, hostname(view, b.Node), err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
 // moveBackup copies a backup to another node, records the new location and deletes the old file.
 func (t *term) moveBackup(ctx context.Context, view *store.View, b swarm.Backup) error {
-	nodes := t.storageNodes(ctx, view, b.Node, b.Size)
+	home, _ := dataNode(view, b)
+	nodes := t.storageNodes(ctx, view, home, b.Size)
 	if len(nodes) == 0 || nodes[0].node == b.Node || nodes[0].free != unknownSpace && nodes[0].free <= b.Size {
 		return errors.New("no other node has enough space")
 	}

@@ -40,6 +40,9 @@ func (t *term) reconcile(ctx context.Context) error {
 			return errors.Join(t.applyRetention(ctx, s, volumeOf), t.relocate(ctx, s.volume))
 		})
 	}
+	if t.Store.Speaks(swarm.RecoveryLevel) {
+		t.jobs.Start(ctx, "backups on leaving nodes", t.evacuate)
+	}
 	t.postponed = postponed
 	if len(targets) > 0 {
 		t.startImports(ctx)

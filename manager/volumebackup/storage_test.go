@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/removal"
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -116,5 +118,26 @@ func TestSlowNodeDoesNotBlockSchedule(t *testing.T) {
 		c.block("remove")
 		c.advance(2*time.Minute + time.Second)
 		c.want("newest backup", c.lastBackup().ID, "20000101-000200")
+	})
+}
+
+func TestBackupsLeaveANodeThatIsBeingRemoved(t *testing.T) {
+	inCluster(t, dumps(), func(c *cluster) {
+		c.setNode("n3", swarm.NodeReady)
+		c.seed("1")
+		c.seed("2")
+		c.do(store.Command{By: "ana", PutNode: &swarm.Node{ID: "n2", Availability: swarm.NodeDrained}})
+		c.advance(scheduleInterval)
+		c.want("copies after a drain", c.targetsOf("keep"), "")
+
+		c.fail("read", errInjected)
+		c.do(store.Command{By: "ana", PutNode: &swarm.Node{ID: "n2", Labels: map[string]string{removal.Label: "true"}}})
+		c.advance(scheduleInterval)
+		c.want("node after a failed copy", c.lastBackup().Node, swarm.NodeID("n2"))
+
+		c.fail("read", nil)
+		c.advance(time.Minute)
+		c.want("node", c.lastBackup().Node, swarm.NodeID("n3"))
+		c.want("files", c.get("n2/1")+"|"+c.get("n3/1")+"|"+c.get("n3/2"), "|backup 1|backup 2")
 	})
 }

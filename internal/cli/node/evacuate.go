@@ -8,11 +8,13 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/removal"
+	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
-// evacuate moves all tasks and volumes from a node to the others, or fails. If replacing is set, the
+// evacuate moves all tasks, volumes and backups from a node to the others, or fails. If replacing is set, the
 // volumes go to the first of them.
 func (m *maintenance) evacuate(ctx context.Context, id string, others []status.Node, replacing bool) error {
 	node, err := m.Node(ctx, id)
@@ -49,7 +51,10 @@ func (m *maintenance) evacuate(ctx context.Context, id string, others []status.N
 		m.Logf(node, "ending the drain") // it keeps the replicas of those volumes stopped
 		return errors.Join(err, m.Update(ctx, node, "availability", map[string]any{"availability": node.Availability}))
 	}
-	return m.awaitHealthy(ctx, healthy)
+	if err := m.awaitHealthy(ctx, healthy); err != nil {
+		return err
+	}
+	return m.moveBackups(ctx, node)
 }
 
 // drain drains a node, reports what becomes of each volume, and waits for the tasks to leave.
@@ -134,4 +139,40 @@ func (m *maintenance) awaitMoves(ctx context.Context, node status.Node) (volumes
 		return err
 	})
 	return volumes, err
+}
+
+// backupsOn returns the backups, finished or not, whose only copy is on a node, sorted by volume.
+func (m *maintenance) backupsOn(ctx context.Context, node status.Node) (backups []status.Backup, err error) {
+	err = m.Client.Get(ctx, "/v1/volumes/backups", nil, &backups)
+	return slices.DeleteFunc(backups, func(b status.Backup) bool {
+		return b.Node != node.ID || b.Problem != "" || b.Offsite != nil && b.Offsite.Uploaded != nil
+	}), err
+}
+
+// moveBackups has the leader move the backups off a drained node, and waits for that.
+func (m *maintenance) moveBackups(ctx context.Context, node status.Node) error {
+	backups, err := m.backupsOn(ctx, node)
+	if err != nil || len(backups) == 0 {
+		return err
+	}
+	m.Logf(node, "moving %s", cli.Plural(len(backups), "backup"))
+	if err := m.Update(ctx, node, "labels", map[string]any{"set": map[string]string{removal.Label: "true"}}); err != nil {
+		return err
+	}
+	err = m.Await(ctx, func(ctx context.Context) error {
+		backups, err := m.backupsOn(ctx, node)
+		if err != nil || len(backups) == 0 {
+			return err
+		}
+		var size int64
+		for _, b := range backups {
+			size += b.Size
+		}
+		return fmt.Errorf("%s still has %s, for which other nodes need %s of spare disk space; see `gitswarm backup ls`",
+			node.Hostname, cli.Plural(len(backups), "backup"), bytesize.Text(size))
+	})
+	if err != nil { // the node may stay; a label that remains only makes its next drain move backups
+		_ = m.Update(ctx, node, "labels", map[string]any{"remove": []string{removal.Label}})
+	}
+	return err
 }

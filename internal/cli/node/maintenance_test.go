@@ -21,6 +21,7 @@ type fakeAPI struct {
 	node    status.Node
 	volumes []status.Volume
 	tasks   []status.Task
+	backups []status.Backup
 
 	mu     sync.Mutex
 	writes []string
@@ -38,7 +39,7 @@ func (f *fakeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	_ = json.NewEncoder(w).Encode(map[string]any{
 		"/v1/machine": status.Place{Node: "m1"}, "/v1/nodes": []status.Node{leader, f.node}, "/v1/nodes/n2": f.node,
-		"/v1/volumes": f.volumes, "/v1/tasks": f.tasks,
+		"/v1/volumes": f.volumes, "/v1/tasks": f.tasks, "/v1/volumes/backups": f.backups,
 	}[r.URL.Path])
 }
 
@@ -76,6 +77,10 @@ func TestRemoveDeletesANodeOnlyWhenThatIsSafeOrForced(t *testing.T) {
 		{"volume that the drain left", "--yes", func(f *fakeAPI) {
 			f.volumes = []status.Volume{{ID: "shop/data", Node: "n2", Services: []string{"db"}}}
 		}, "availability availability", "ending the drain"},
+		{"backup", "--yes", func(f *fakeAPI) { f.backups = []status.Backup{{Node: "n2"}} }, "availability labels labels", "still has 1 backup"},
+		{"backup, forced", "--force --yes", func(f *fakeAPI) {
+			f.backups = []status.Backup{{Node: "n2"}}
+		}, "role delete:force=true", "loses those backups"},
 		{"dead", "--yes", func(f *fakeAPI) { volume(nil)(f); f.node.State = "down" }, "role delete:force=false", "loses these volumes"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -25,7 +25,7 @@ func nodeRemoveCommand(a *cli.App) *cobra.Command {
 	var m maintenance
 	cmd := &cobra.Command{
 		Use: "rm NODE…", Short: "Drain nodes and permanently remove them from the cluster", Args: cobra.MinimumNArgs(1),
-		Long: "Move a node's tasks and volumes to other nodes, demote it if it is a manager, and remove it. The cluster\n" +
+		Long: "Move a node's tasks, volumes and backups elsewhere, demote it if it is a manager, and remove it. The cluster\n" +
 			"then stops accepting its certificate. If a replica or a volume cannot move, the node is not removed. If the\n" +
 			"command is interrupted, run it again.\n\n" +
 			"The command asks before it drains or demotes a node. Without a terminal, it does so only with --yes. To\n" +
@@ -124,17 +124,17 @@ func (m *maintenance) confirmRemoval(ctx context.Context, node status.Node, ques
 		m.warn("these volumes move off "+node.Hostname, names)
 	}
 	m.warn("these replicas have data in bind mounts or anonymous volumes, which does not move", node.LeftBehind)
-	var backups []status.Backup
-	if err := m.Client.Get(ctx, "/v1/volumes/backups", nil, &backups); err != nil {
-		return err
-	}
-	names = nil
-	for _, b := range backups {
-		if b.Node == node.ID && b.Usable && (b.Offsite == nil || b.Offsite.Uploaded == nil) && !slices.Contains(names, b.Volume) {
+	if m.force || isDown(node) {
+		backups, err := m.backupsOn(ctx, node)
+		if err != nil {
+			return err
+		}
+		names = nil
+		for _, b := range backups {
 			names = append(names, b.Volume)
 		}
+		m.warn("the cluster loses those backups of these volumes that are stored only on "+node.Hostname, slices.Compact(names))
 	}
-	m.warn("the cluster loses those backups of these volumes that are stored only on "+node.Hostname, names)
 	fmt.Fprintf(m.App.Stderr, "%s the cluster loses the logs that are stored on %s\n", m.App.Paint.Yellow("warning:"), node.Hostname)
 	return m.confirm(question)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/machine"
+	"github.com/gitswarm/gitswarm/internal/removal"
 	"github.com/gitswarm/gitswarm/manager/status"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -72,6 +73,7 @@ func (m *maintenance) inherit(ctx context.Context, old, successor status.Node) e
 	labels := maps.Clone(old.Labels)
 	delete(labels, machine.LoginLabel)
 	delete(labels, rebootLabel)
+	delete(labels, removal.Label)
 	if len(labels) > 0 {
 		if err := m.Update(ctx, successor, "labels", map[string]any{"set": labels}); err != nil {
 			return err
