@@ -32,6 +32,8 @@ func (m *Controller) readFile(ctx context.Context, backup swarm.Backup, to io.Wr
 	switch {
 	case err == nil:
 		return m.markIntact(ctx, backup, nil)
+	case read.bytes == 0 && m.followMove(&backup):
+		return m.readFile(ctx, backup, to)
 	case errors.Is(err, control.ErrCorruptBackup):
 		return m.loseFile(ctx, backup, swarm.BackupCorrupt, err)
 	case read.bytes == 0 && m.lacksFile(ctx, backup):

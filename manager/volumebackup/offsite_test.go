@@ -146,6 +146,7 @@ func TestBackupTargets(t *testing.T) {
 		{"the old site does not count a restored copy's data as its own", "s3://backups/rival", testRivalCopy},
 		{"a locked backup stays restorable", "s3://locked", testObjectLock},
 		{"backups from an outage are uploaded", "s3://backups/outage", testLateUpload},
+		{"an upload follows a backup that moves", "s3://backups/moved", testUploadFollowsMove},
 		{"a new target gets the newest backup of each volume", "s3://backups/first", testFirstUpload},
 		{"policies select their target", "s3://backups/policies", testTargetSelection},
 	} {

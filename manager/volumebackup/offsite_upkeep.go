@@ -114,7 +114,11 @@ func (t *term) uploadStored(ctx context.Context, client *offsite.Target, target 
 		return nil
 	}
 	next := withObject(backup, false)
-	response, err := t.callOffsite(ctx, client, backup.Node, swarm.OffsiteRequest{Task: swarm.UploadStored, Backup: next, SizeHint: backup.Size}, nil)
+	request := swarm.OffsiteRequest{Task: swarm.UploadStored, Backup: next, SizeHint: backup.Size}
+	response, err := t.callOffsite(ctx, client, backup.Node, request, nil)
+	for err != nil && t.followMove(&backup) {
+		response, err = t.callOffsite(ctx, client, backup.Node, request, nil)
+	}
 	if err == nil {
 		next.Offsite.Size, next.Offsite.Uploaded = response.Stored, t.Store.Now()
 		err = client.PutManifest(ctx, next)

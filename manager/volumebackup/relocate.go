@@ -105,3 +105,15 @@ func (t *term) moveBackup(ctx context.Context, view *store.View, b swarm.Backup)
 	}
 	return err
 }
+
+// followMove points b to the node that has its file now, and reports whether that is another one. A move
+// does not wait for readers that start during it. It records the new node before it deletes the old
+// file, so a reader that misses the file finds it here. One that has opened the file can finish.
+func (m *Controller) followMove(b *swarm.Backup) bool {
+	record, _ := findBackup(m.Store.View(), b.Volume, b.ID)
+	if record.Node == "" || record.Node == b.Node {
+		return false
+	}
+	b.Node = record.Node
+	return true
+}

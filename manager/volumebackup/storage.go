@@ -19,6 +19,7 @@ func readable(view *store.View, backup swarm.Backup) bool {
 // readBackup writes the contents of a backup, wherever it is stored, and records a copy that turns
 // out to be missing or corrupt. On error, the output may be incomplete or corrupt.
 func (m *Controller) readBackup(ctx context.Context, backup swarm.Backup, to io.Writer) error {
+	m.followMove(&backup)
 	if !backup.Offsite.Stored() && (!backup.Lost() || backup.Offsite.Object == "") {
 		return m.readFile(ctx, backup, to)
 	}
