@@ -22,6 +22,7 @@ type fakeAPI struct {
 	volumes []status.Volume
 	tasks   []status.Task
 	backups []status.Backup
+	aside   []status.AsideCopy // nil for an older daemon, which lacks the endpoint
 
 	mu     sync.Mutex
 	writes []string
@@ -31,6 +32,10 @@ func (f *fakeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	leader := status.Node{ID: "m1", Hostname: "m1", Role: "manager", State: "ready", Availability: "active", Leader: true}
+	if r.URL.Path == "/v1/volumes/aside" && f.aside == nil {
+		http.NotFound(w, r)
+		return
+	}
 	switch r.Method {
 	case http.MethodPost:
 		f.writes = append(f.writes, r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:])
@@ -39,7 +44,7 @@ func (f *fakeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	_ = json.NewEncoder(w).Encode(map[string]any{
 		"/v1/machine": status.Place{Node: "m1"}, "/v1/nodes": []status.Node{leader, f.node}, "/v1/nodes/n2": f.node,
-		"/v1/volumes": f.volumes, "/v1/tasks": f.tasks, "/v1/volumes/backups": f.backups,
+		"/v1/volumes": f.volumes, "/v1/tasks": f.tasks, "/v1/volumes/backups": f.backups, "/v1/volumes/aside": f.aside,
 	}[r.URL.Path])
 }
 
@@ -81,6 +86,9 @@ func TestRemoveDeletesANodeOnlyWhenThatIsSafeOrForced(t *testing.T) {
 		{"backup, forced", "--force --yes", func(f *fakeAPI) {
 			f.backups = []status.Backup{{Node: "n2"}}
 		}, "role delete:force=true", "loses those backups"},
+		{"data set aside", "--yes", func(f *fakeAPI) {
+			f.aside = []status.AsideCopy{{Volume: "blog/data", Node: "m1"}, {Volume: "shop/data", ID: "7", Node: "n2", Reason: "replaced"}}
+		}, "availability role delete:force=true", "set aside on n2 for `gitswarm volume undo`:\n  shop/data 7 (replaced)\n"},
 		{"dead", "--yes", func(f *fakeAPI) { volume(nil)(f); f.node.State = "down" }, "role delete:force=false", "loses these volumes"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -135,8 +135,28 @@ func (m *maintenance) confirmRemoval(ctx context.Context, node status.Node, ques
 		}
 		m.warn("the cluster loses those backups of these volumes that are stored only on "+node.Hostname, slices.Compact(names))
 	}
+	aside, err := m.asideOn(ctx, node)
+	if err != nil {
+		return err
+	}
+	m.warn("the cluster loses the data that is set aside on "+node.Hostname+" for `gitswarm volume undo`", aside)
 	fmt.Fprintf(m.App.Stderr, "%s the cluster loses the logs that are stored on %s\n", m.App.Paint.Yellow("warning:"), node.Hostname)
 	return m.confirm(question)
+}
+
+// asideOn names the data that is set aside on a node. An older daemon has none.
+func (m *maintenance) asideOn(ctx context.Context, node status.Node) (names []string, err error) {
+	var copies []status.AsideCopy
+	err = m.Client.Get(ctx, "/v1/volumes/aside", nil, &copies)
+	if failed, ok := errors.AsType[*failure.Failure](err); ok && failed.Status == http.StatusNotFound {
+		return nil, nil
+	}
+	for _, c := range copies {
+		if c.Node == node.ID {
+			names = append(names, fmt.Sprintf("%s %s (%s)", c.Volume, c.ID, c.Reason))
+		}
+	}
+	return names, err
 }
 
 // retire takes a node out of the cluster. The node is as the user confirmed it: if it was up then, its
