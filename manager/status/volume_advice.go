@@ -221,6 +221,11 @@ func (s Snapshot) RemovalWarnings(node swarm.NodeID) []string {
 			warnings = append(warnings, fmt.Sprintf("the standby copy of volume %s was on %s; the volume cannot fail over until another node has one", s.shown(v.ID), name))
 		}
 	}
+	for _, c := range s.AsideCopies() {
+		if c.Node == string(node) {
+			warnings = append(warnings, fmt.Sprintf("copy %s of volume %s was set aside on %s; an undo can no longer bring it back", c.ID, c.Volume, name))
+		}
+	}
 	onlyThere := func(b swarm.Backup) bool { return b.Node == node && !b.Offsite.Stored() }
 	for rest := s.Backups; len(rest) > 0; {
 		id := rest[0].Volume

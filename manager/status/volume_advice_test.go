@@ -82,6 +82,11 @@ func TestRemovalWarningsNameTheDataOnTheNode(t *testing.T) {
 	if got := e.RemovalWarnings("w2"); got != nil {
 		t.Errorf("got %q for a node whose backups are also off-site", got)
 	}
+	aside := &swarm.VolumeReport{Aside: []swarm.AsideCopy{{Volume: "shop/data", ID: "1"}}}
+	e.Nodes = append(e.Nodes, swarm.Node{ID: "w9", Description: swarm.NodeDescription{Volumes: aside}})
+	if got := e.RemovalWarnings("w9"); len(got) != 1 || !strings.Contains(got[0], "set aside") || e.RemovalWarnings("w2") != nil {
+		t.Errorf("got %q, want one warning about the data that was set aside, and only for its node", got)
+	}
 }
 
 func TestRestoreAdviceSkipsBackupThatFailedItsDrill(t *testing.T) {
