@@ -67,8 +67,8 @@ func BackupOf(s Snapshot, b swarm.Backup) Backup {
 		Type: string(b.Type), Files: b.Files, Failure: string(b.Failure),
 		Usable: s.usable(b), Where: s.backupLocation(b), Note: s.backupNote(b), Warning: b.Warning,
 	}
-	if stack, ok := s.Record(b.Service.Stack()); b.Good() {
-		view.NeverRestored = ok && s.neverRestored(stack, b.Volume)
+	if _, ok := s.Record(b.Service.Stack()); b.Good() {
+		view.NeverRestored = ok && s.lastRestored(b.Volume).IsZero()
 	}
 	if c := b.Offsite; c.Target != "" {
 		view.Offsite = &OffsiteCopy{

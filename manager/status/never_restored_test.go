@@ -30,3 +30,24 @@ func TestVolumeIsNeverRestoredUntilADrillOrRestoreSucceeds(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreTimeFollowsAVolumeToAnotherStack(t *testing.T) {
+	for name, change := range map[string]func(*estate){
+		"history of the old stack": func(e *estate) {
+			drills := map[swarm.VolumeID]swarm.DrillHistory{"shop/data": {Restored: noon}}
+			e.Stacks = append(e.Stacks, swarm.StackRecord{Name: "store", Drills: drills})
+		},
+		"old stack removed": func(e *estate) {
+			e.restore(swarm.RestoreDone, 0)
+			e.Restores[0].Service = "store/db"
+		},
+	} {
+		e := newEstate()
+		e.backup(time.Hour)
+		change(e)
+		volume, backup := e.ProtectionOf(e.Stacks[0])[0], BackupOf(e.Snapshot, e.Backups[0])
+		if volume.Verified == nil || !volume.Verified.Equal(noon) || volume.NeverRestored || backup.NeverRestored {
+			t.Errorf("%s: restored at %v, never restored = %t and %t; want %v", name, volume.Verified, volume.NeverRestored, backup.NeverRestored, noon)
+		}
+	}
+}

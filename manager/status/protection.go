@@ -206,9 +206,8 @@ func (p *protected) view() Protection {
 		Standby: p.standbyCopy(p.volume),
 	}
 	view.Newest = newerCopy(view.Standby, view.Backup)
-	tested, _ := lastDrilled(p.backups, func(d swarm.Drill) bool { return !d.Failed() })
-	view.Verified = optionalTime(latest(tested.Drill.Ended, p.stack.Drills[p.id].Restored))
-	view.NeverRestored, view.DrillSkipped = p.neverRestored(p.stack, p.id), p.stack.Drills[p.id].Skipped
+	view.Verified, view.DrillSkipped = optionalTime(p.lastRestored(p.id)), p.stack.Drills[p.id].Skipped
+	view.NeverRestored = view.Verified == nil && slices.ContainsFunc(p.backups, swarm.Backup.Good)
 	if restore, ok := p.openRestore(); ok {
 		shown := RestoreOf(p.Snapshot, restore)
 		view.Restore = &shown
@@ -221,15 +220,22 @@ func (p *protected) view() Protection {
 	return view
 }
 
-// neverRestored reports whether a volume has backups, none of which has been restored so far, be it by
-// a drill. Earlier releases left only the records of the backup and the restore as evidence.
-func (s Snapshot) neverRestored(stack swarm.StackRecord, id swarm.VolumeID) bool {
-	backups := s.backupsOf(id)
-	_, drilled := lastDrilled(backups, func(d swarm.Drill) bool { return !d.Failed() })
-	restored := slices.ContainsFunc(s.Restores, func(r swarm.Restore) bool {
-		return cmp.Or(r.Staging.Source, r.Volume) == id && r.Phase == swarm.RestoreDone && r.Backup != ""
-	})
-	return stack.Drills[id].Restored.IsZero() && !drilled && !restored && slices.ContainsFunc(backups, swarm.Backup.Good)
+// lastRestored returns when a backup of a volume was last restored, be it by a drill, or the zero time.
+// Earlier releases left only the records of the backup and the restore as evidence.
+func (s Snapshot) lastRestored(id swarm.VolumeID) time.Time {
+	tested, _ := lastDrilled(s.backupsOf(id), func(d swarm.Drill) bool { return !d.Failed() })
+	last := tested.Drill.Ended
+	for i := range s.Stacks { // the history stays with the stack that had the volume at the time
+		if history, ok := s.Stacks[i].Drills[id]; ok {
+			last = latest(last, history.Restored)
+		}
+	}
+	for _, r := range s.Restores {
+		if cmp.Or(r.Staging.Source, r.Volume) == id && r.Phase == swarm.RestoreDone && r.Backup != "" {
+			last = latest(last, r.Since)
+		}
+	}
+	return last
 }
 
 // backupCopy returns the newest backup that matches, or nil.
