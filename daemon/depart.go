@@ -199,7 +199,15 @@ func (d *daemon) awaitNoManager(ctx context.Context) error {
 // stays until somebody lets it leave, as its volumes do. This machine's own
 // manager is not believed: it may be the one that was cut off.
 func (d *daemon) removedBy(manager string) {
-	if filepath.IsAbs(manager) || !d.turn.TryLock() { // whoever has the turn changes this machine; it is said again
+	if filepath.IsAbs(manager) {
+		return
+	}
+	// A manager that was just demoted is renewing its certificate, which can only time out now.
+	// Meanwhile its ports would accept connections that no other node answers.
+	if abort := d.abortRenewal.Load(); abort != nil {
+		(*abort)()
+	}
+	if !d.turn.TryLock() { // whoever has the turn changes this machine; it is said again
 		return
 	}
 	defer d.turn.Unlock()

@@ -289,15 +289,20 @@ func (d *daemon) Unlock(ctx context.Context, text, _ string) error {
 // renew gets a certificate of the role that the cluster gives this machine
 // now, from any manager.
 func (d *daemon) renew(ctx context.Context) error {
+	asking, abort := context.WithCancel(ctx)
+	defer abort()
+	done := make(chan struct{})
+	defer close(done)
 	d.turn.Lock()
 	defer d.turn.Unlock()
+	d.abortRenewal.Store(new(func() { abort(); <-done }))
 	now, _ := d.membership()
 	if now.self == nil {
 		return nil
 	}
 	before := now.self.Peer().Role
 	err := d.askManagers(now, func(address string) error {
-		ctx, cancel := context.WithTimeout(ctx, askTime)
+		ctx, cancel := context.WithTimeout(asking, askTime)
 		defer cancel()
 		return wire.Renew(ctx, now.self, address)
 	})

@@ -63,6 +63,7 @@ type daemon struct {
 	floatingIP atomic.Pointer[swarm.FloatingIPReport] // for metrics
 
 	yieldFloatingIP atomic.Pointer[func(context.Context)] // nil without an agent, and once shutDown has taken it
+	abortRenewal    atomic.Pointer[func()]                // returns once the latest certificate renewal has released turn
 	remoteAPI       atomic.Value                          // swarm.APIStatus
 }
 

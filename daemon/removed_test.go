@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -92,4 +93,24 @@ func TestManagerThatMissedItsRemovalAsksTheOthers(t *testing.T) {
 	}
 	eventually("it leaves", func() bool { return leaveWithoutAgent(ctx, second) == nil })
 	must(t, second.Join(ctx, api.Joining{Token: cluster.Tokens.Worker, Manager: m.address}, ""))
+}
+
+func TestRemovalInterruptsACertificateRenewal(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer silent.Close()
+	d, now, _ := beginner(t)
+	now.place.Managers = []string{silent.Addr().String()}
+	d.now, d.changed = now, make(chan struct{})
+	renewed := make(chan error, 1)
+	go func() { renewed <- d.renew(t.Context()) }()
+	conn, err := silent.Accept()
+	must(t, err)
+	defer conn.Close()
+
+	d.removedBy("127.0.0.1:2377")
+	if now, _ := d.membership(); !now.removed {
+		t.Error("the node ignored its removal")
+	}
+	<-renewed
 }
