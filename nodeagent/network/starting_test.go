@@ -59,3 +59,19 @@ func TestServiceNameResolvesToSelfUntilLoadBalanced(t *testing.T) {
 		}
 	}
 }
+
+func TestAHealthyAliasTakesPrecedenceOverAStartingService(t *testing.T) {
+	t.Parallel()
+	l := newShop(t)
+	restored := l.config.Services[0]
+	renamed := swarm.AssignedService{
+		ID: "shop/www", Mode: swarm.DNSRR, Backends: restored.Backends[:1],
+		Aliases: []swarm.Alias{{Network: "shop/default", Name: "web"}},
+	}
+	restored.Backends, restored.Starting = nil, restored.Backends[1:2]
+	l.config.Services = []swarm.AssignedService{restored, renamed}
+	l.set()
+	if got, want := l.lookup(client, "web", dns.TypeA), "NOERROR 10.20.0.11"; got != want {
+		t.Errorf("web: %s, want %s", got, want)
+	}
+}

@@ -36,7 +36,8 @@ func compareID(a, b swarm.AssignedService) int { return cmp.Compare(a.ID, b.ID) 
 // sameNames reports whether two versions of a service produce the same DNS records.
 func sameNames(a, b swarm.AssignedService) bool {
 	return a.Mode == b.Mode && slices.Equal(a.VIPs, b.VIPs) && slices.Equal(a.Aliases, b.Aliases) && slices.Equal(a.PortNames, b.PortNames) &&
-		slices.EqualFunc(a.Backends, b.Backends, sameTaskNames) && slices.EqualFunc(a.Named, b.Named, sameTaskNames)
+		slices.EqualFunc(a.Backends, b.Backends, sameTaskNames) && slices.EqualFunc(a.Named, b.Named, sameTaskNames) &&
+		readinessOf(a) == readinessOf(b)
 }
 
 func sameTaskNames(a, b swarm.Backend) bool {

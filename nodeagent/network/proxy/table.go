@@ -91,7 +91,7 @@ func dnsFields(services []swarm.AssignedService) []swarm.AssignedService {
 	all := make([]swarm.AssignedService, len(services))
 	for i, s := range services {
 		all[i] = swarm.AssignedService{ID: s.ID, Mode: s.Mode, VIPs: s.VIPs, Aliases: s.Aliases, PortNames: s.PortNames}
-		all[i].Backends, all[i].Named = taskNames(s.Backends), taskNames(s.Named)
+		all[i].Backends, all[i].Named, all[i].Starting = taskNames(s.Backends), taskNames(s.Named), taskNames(s.Starting)
 	}
 	return all
 }
