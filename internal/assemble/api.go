@@ -28,7 +28,7 @@ func (p *Parts) API(c api.Config) *api.Server {
 	c.Nodes, c.Keys, c.Upkeep, c.Users, c.Registries, c.Webhooks, c.Outages = m, m, m, m, m, m, m
 	c.Blobs, c.Secrets, c.Backups, c.Hosts = p.Blobs, p.Secrets, p.Backups, p.Hosts
 	c.Previews, c.Notifications, c.KV = p.Previews, p.News, operator.New(p.Store, p.KV)
-	c.TLSHosts, c.AllHostsServed = p.Hosts.TLSHosts, p.Hosts.AllHostsServed
+	c.TLSHosts, c.AwaitedHosts = p.Hosts.TLSHosts, p.Hosts.AwaitedHosts
 	c.Streams, c.Unheard, c.Behind = streams{p.Dispatcher}, p.Dispatcher.Unheard, p.Store.Behind
 	c.Controllers, c.FailingReceivers = p.Controllers.Failing, p.News.Failing
 	return api.New(c)

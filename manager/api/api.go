@@ -79,8 +79,8 @@ type Config struct {
 	Behind func() time.Duration
 	// TLSHosts is optional. It describes the certificates of the domains that are served over HTTPS.
 	TLSHosts func() []status.TLSHost
-	// AllHostsServed is optional. It reports whether each of those domains has a certificate.
-	AllHostsServed func() bool
+	// AwaitedHosts is optional. It returns the domains of endpoints that are about to get a certificate.
+	AwaitedHosts func([]swarm.Endpoint) []string
 
 	Proxy   page.Proxy        // optional: that knows who asks on the users' port
 	Explain func(error) error // optional: gives an error of the manager the form of Fail

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -16,6 +17,7 @@ const (
 	waitDebounce      = 50 * time.Millisecond // minimum interval between status computations
 	waitDelayFactor   = 10                    // also wait this many times the duration of the last check, to limit CPU use with thousands of stacks
 	waitFetchInterval = 5 * time.Second       // how often the source is fetched again
+	certificateWait   = time.Minute           // how long a healthy outcome waits for the certificates of new domains
 )
 
 func (s *Server) wait(ctx context.Context, in *waitQuery) (func(context.Context, emitter) error, error) {
@@ -56,7 +58,8 @@ func (s *Server) await(ctx context.Context, goal Goal, emit emitter) (Outcome, e
 	}
 
 	var seen status.Progress
-	last, served := "", s.servedCheck()
+	last, healthy := "", uint64(0)
+	var orderedSince time.Time
 	for {
 		changed, start := changes.Next(), time.Now()
 		snap := s.goalSnapshot(ctx, goal)
@@ -69,11 +72,18 @@ func (s *Server) await(ctx context.Context, goal Goal, emit emitter) (Outcome, e
 		outcome, pending, ok := snap.JudgeAll(goal, seen)
 		switch {
 		case !ok:
-			served = s.servedCheck()
+			healthy = 0
 		case outcome.Code != CodeHealthy:
 			return outcome, nil
 		default:
-			if !awaitNodes(ctx, served) {
+			if hosts := s.awaitedHosts(snap, goal); len(hosts) > 0 {
+				if orderedSince = cmp.Or(orderedSince, start); time.Since(orderedSince) < certificateWait {
+					healthy, pending = 0, []string{"waiting for the TLS certificate of " + status.FirstFew(hosts)}
+					break
+				}
+			}
+			healthy = cmp.Or(healthy, s.View().Index()) // snap may be older than the certificates
+			if !s.awaitNodes(ctx, healthy) {
 				return outcome, nil
 			}
 			continue // a task may have exited while we waited
@@ -85,9 +95,23 @@ func (s *Server) await(ctx context.Context, goal Goal, emit emitter) (Outcome, e
 			}
 		}
 		if waitForChangeOrTick(ctx, changed, max(waitDebounce, waitDelayFactor*time.Since(start))) != nil {
+			if ok { // a slow CA does not fail a rollout
+				return outcome, nil
+			}
 			return status.TimedOut(outcome, snap.Pending(goal, seen)), nil
 		}
 	}
+}
+
+// awaitedHosts returns the domains of the goal's stacks that are about to get a certificate.
+func (s *Server) awaitedHosts(snap Snapshot, goal Goal) []string {
+	if s.AwaitedHosts == nil {
+		return nil
+	}
+	return s.AwaitedHosts(slices.DeleteFunc(slices.Clone(snap.Endpoints), func(e swarm.Endpoint) bool {
+		stack := e.Service.Stack()
+		return goal.Stack != "" && goal.Stack != stack || len(goal.Stacks) > 0 && !slices.Contains(goal.Stacks, stack)
+	}))
 }
 
 // waitForChange blocks until the next change. It then sleeps for the debounce interval, so that a
@@ -118,23 +142,11 @@ const (
 	convergeTimeout      = 5 * time.Second // stop waiting for slow nodes after this long
 )
 
-// servedCheck returns a function that reports whether clients reach the replicas that were healthy at
-// its first call: every domain has a certificate, and every node has applied that state.
-func (s *Server) servedCheck() func() bool {
-	issued, index := false, uint64(0)
-	return func() bool {
-		if !issued {
-			issued = s.AllHostsServed == nil || s.AllHostsServed()
-			index = s.View().Index() // read second, so that it includes the certificates
-		}
-		return issued && s.streams().Follow(index)
-	}
-}
-
-// awaitNodes blocks until served reports true. It returns true if it had to wait and the nodes caught
-// up before the timeout.
-func awaitNodes(ctx context.Context, served func() bool) (waited bool) {
-	for deadline := time.Now().Add(convergeTimeout); !served() && ctx.Err() == nil; waited = true {
+// awaitNodes blocks until every node's load balancer has applied the state at the given Raft index.
+// Only then do healthy replicas receive traffic. It returns true if it had to wait and the nodes
+// caught up before the timeout.
+func (s *Server) awaitNodes(ctx context.Context, index uint64) (waited bool) {
+	for deadline := time.Now().Add(convergeTimeout); !s.streams().Follow(index) && ctx.Err() == nil; waited = true {
 		if time.Now().After(deadline) {
 			return false
 		}

@@ -46,18 +46,6 @@ func (s snapshot) tlsHosts() (all []status.TLSHost) {
 	return all
 }
 
-// AllHostsServed reports whether nodes are assigned a certificate for every host, if only a fallback.
-// A new or returning host has none until the next reconciliation pass.
-func (r *Renewer) AllHostsServed() bool { return r.currentSnapshot().allHostsServed() }
-
-func (s snapshot) allHostsServed() bool {
-	p := newPlanner(s.without(func(c swarm.HostCertificate) bool { return !c.Unused.IsZero() }))
-	return !slices.ContainsFunc(p.servedHosts(), func(host string) bool {
-		_, found := p.served.For(host, s.now)
-		return !found
-	})
-}
-
 // servedNames returns the hosts. A catch-all route also serves all names of the custom certificates.
 func (s snapshot) servedNames() []string {
 	if !slices.Contains(s.hosts, swarm.AnyHost) {

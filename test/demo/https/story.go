@@ -96,12 +96,11 @@ func (s *story) deploy(ctx context.Context) error {
 	if _, err := typed(first, "status", "--wait", "--revision", commit, "--timeout", "3m"); err != nil {
 		return err
 	}
-	start := time.Now()
-	if err := s.waitForCertificates(ctx); err != nil {
+	if err := s.checkCertificates(ctx); err != nil {
 		text, _ := first.Run(ctx, "cert", "ls")
 		return fmt.Errorf("%w\n%s", err, text)
 	}
-	s.Mark("every node serves HTTPS with certificates from the CA, after another %.1f s", time.Since(start).Seconds())
+	s.Mark("every node serves HTTPS with certificates from the CA")
 	for _, list := range []string{"route", "cert"} {
 		if _, err := typed(first, list, "ls"); err != nil {
 			return err
@@ -110,22 +109,17 @@ func (s *story) deploy(ctx context.Context) error {
 	return nil
 }
 
-// waitForCertificates waits until every node serves a certificate from the test CA for each domain.
-func (s *story) waitForCertificates(ctx context.Context) error {
+// checkCertificates verifies that every node serves a certificate from the test CA for each domain.
+func (s *story) checkCertificates(ctx context.Context) error {
 	l := &load{cluster: s.Cluster, tls: s.external.tlsConfig()}
 	for _, h := range s.Cluster.Hosts {
 		for _, name := range []string{shop, chat, "ana.example.org"} {
-			var last error
-			err := lab.Poll(ctx, time.Minute, h.Name+" serves a valid certificate for "+name, func() bool {
-				c, err := l.connect(ctx, h, name, l.tls)
-				if err == nil {
-					err = c.Close()
-				}
-				last = err
-				return err == nil
-			})
+			c, err := l.connect(ctx, h, name, l.tls)
+			if err == nil {
+				err = c.Close()
+			}
 			if err != nil {
-				return errors.Join(err, last)
+				return fmt.Errorf("connect to %s on %s: %w", name, h.Name, err)
 			}
 		}
 	}
