@@ -28,6 +28,7 @@ volumes: {data: {}}
 	}
 	expect(t, "status", w.run(0, "status", "shop"), "shop in production")
 	expect(t, "plan", w.run(0, "plan", "--env", "staging"), "in staging changes nothing")
+	expect(t, "plan without --env", w.run(0, "plan", "--exit-code"), "in production changes nothing", "in staging changes nothing")
 	if events := w.run(0, "events", "--env", "staging"); !strings.Contains(events, "[staging]") || strings.Contains(events, "[production]") {
 		t.Errorf("events of staging:\n%s", events)
 	}

@@ -32,7 +32,7 @@ func logsCommand(a *cli.App) *cobra.Command {
 			"stacks that were removed. You can name several targets. If lines are gone or on a node that is down,\n" +
 			"the command warns on stderr. With -f, it also follows replicas that start later, and reconnects if\n" +
 			"the daemon restarts.\n\n" +
-			"--since and --until take a duration (10m, 1d) or a time (yesterday, 15:04, \"2026-01-31 15:04\").\n" +
+			"--since and --until take a duration (10m, 1d) or a time (today, yesterday, 15:04, \"2026-01-31 15:04\").\n" +
 			"--grep searches on the nodes; start it with (?i) to ignore case.\n\n" +
 			"With --access, the command shows the reverse proxy's HTTP access logs from all nodes instead, for a\n" +
 			"stack or a service. If you name neither, it shows all requests, including those that match no route.\n\n" +

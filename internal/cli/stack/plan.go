@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/manager/api/markdown"
+	"github.com/gitswarm/gitswarm/manager/status"
 )
 
 func planCommand(a *cli.App) *cobra.Command {
@@ -25,7 +27,7 @@ func planCommand(a *cli.App) *cobra.Command {
 		Use:   "plan [PATH|REF]",
 		Short: "Show what a commit or directory would change (dry run)",
 		Long: "Show what the latest commit, another commit or a local directory would change. This is a dry run: the\n" +
-			"cluster's scheduler computes the plan, but nothing is deployed.\n\n" +
+			"cluster's scheduler computes the plan, but nothing is deployed. Without --env, it plans every environment.\n\n" +
 			"Use -o markdown to format the plan as a pull request comment. With --against main, the plan shows the\n" +
 			"result of merging into main, even if main has newer commits than the branch.\n\n" +
 			"With --without, it shows what would happen if nodes failed now: which services stop or lose their quorum,\n" +
@@ -39,7 +41,7 @@ func planCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			var clean bool
 			if !cmd.Flags().Changed("without") {
-				clean, err = planChanges(cmd.Context(), a, append(args, "")[0], url.Values{
+				clean, err = planEnvironments(cmd.Context(), a, append(args, "")[0], url.Values{
 					"against": {against}, "source": {source}, "stack": {stack}, "environment": {environment}, "profiles": {strings.Join(profiles, ",")},
 				})
 			} else if err = checkOutageArgs(a, cmd, args, without); err == nil {
@@ -62,6 +64,51 @@ func planCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().StringSliceVar(&profiles, "profile", nil, "Compose profiles to enable instead of those that the stacks select")
 	cmd.Flags().StringSliceVar(&without, "without", nil, "simulate the failure of a node, or of all nodes with LABEL=VALUE; repeatable")
 	return a.OutputFlag(cli.WarnIfUnknown(cmd), "json", "yaml", "wide", "markdown")
+}
+
+// planEnvironments shows the plan of each source that query selects, and reports whether all change nothing.
+func planEnvironments(ctx context.Context, a *cli.App, what string, query url.Values) (unchanged bool, err error) {
+	unchanged = true
+	for i, source := range plannedSources(ctx, a, query) {
+		if i > 0 {
+			fmt.Fprintln(a.Stdout)
+		}
+		query := maps.Clone(query)
+		query.Set("source", source)
+		clean, err := planChanges(ctx, a, what, query)
+		if err != nil {
+			return false, err
+		}
+		unchanged = unchanged && clean
+	}
+	return unchanged, nil
+}
+
+// plannedSources returns all sources if query selects none and they are environments of one repository.
+// Otherwise, and for output that is a single document, the manager selects the source or asks for one.
+func plannedSources(ctx context.Context, a *cli.App, query url.Values) []string {
+	selected := []string{query.Get("source")}
+	if selected[0]+query.Get("environment")+query.Get("against") != "" || a.Output == "json" || a.Output == "yaml" {
+		return selected
+	}
+	var sources []status.Source
+	if a.Get(ctx, "/v1/sources", nil, &sources) != nil || len(sources) < 2 { // the plan's own request reports the error
+		return selected
+	}
+	slices.SortFunc(sources, func(a, b status.Source) int { return strings.Compare(a.Environment, b.Environment) })
+	var all []string
+	for _, source := range sources {
+		if source.URL != sources[0].URL || source.Environment == "" {
+			return selected
+		}
+		if stack := query.Get("stack"); stack == "" || slices.Contains(source.Stacks, stack) {
+			all = append(all, source.ID)
+		}
+	}
+	if len(all) == 0 {
+		return selected
+	}
+	return all
 }
 
 // planChanges shows the plan of a commit or directory, and reports whether it changes nothing.
