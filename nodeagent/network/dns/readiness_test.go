@@ -50,12 +50,6 @@ func TestASharedNameLeadsToTheServiceThatServes(t *testing.T) {
 					t.Errorf("%s: %s from %s = %v, TTL %d; want %s, TTL %d", step.desc, name, client, got.addresses, got.ttl, want, step.ttl)
 				}
 			}
-			if want = "[]"; step.states[step.want] > stopped {
-				want = fmt.Sprintf("[10.20.0.%d]", 20+step.want)
-			}
-			if got, _ := z.find("tasks.db"); fmt.Sprint(got.addresses) != want {
-				t.Errorf("%s: tasks.db from %s = %v, want %s", step.desc, client, got.addresses, want)
-			}
 		}
 	}
 }

@@ -85,7 +85,7 @@ type answer struct {
 	ttl       uint32
 	service   bool // it stands for a service, not for one task or the list of its tasks
 
-	readiness readiness // of the service; zero for the names of one task
+	readiness readiness // of the service; zero for the names of its tasks
 }
 
 // meaning is what a service gives a name.
@@ -202,7 +202,7 @@ func (z *Zone) addService(c Container, on map[swarm.NetworkID]bool, s swarm.Assi
 	}
 
 	z.addTasks(c, s, tasks, plain)
-	each := &answer{ttl: taskTTL, readiness: readinessOf(s)}
+	each := &answer{ttl: taskTTL}
 	for _, b := range s.Backends {
 		each.addresses = append(each.addresses, z.shared(c, b.Addresses)...)
 		if each.all == nil {
@@ -216,7 +216,7 @@ func (z *Zone) addService(c Container, on map[swarm.NetworkID]bool, s swarm.Assi
 		whole = &answer{addresses: vips, all: s.VIPs, ttl: vipTTL, service: true}
 		z.hold(c, s.VIPs, owner{service + "." + stack, s.PortNames})
 	}
-	whole.readiness = each.readiness
+	whole.readiness = readinessOf(s)
 
 	add := func(name string, a *answer, r rank) { z.add(name, meaning{a, r, s.ID}) }
 	add(service, whole, plain)
@@ -226,11 +226,6 @@ func (z *Zone) addService(c Container, on map[swarm.NetworkID]bool, s swarm.Assi
 			there := *whole // an alias belongs to one network
 			there.all = onNetwork(whole.all, a.Network)
 			add(strings.ToLower(a.Name), &there, alias)
-			if !strings.Contains(a.Name, ".") { // the alias example.org must not hide tasks.example.org
-				tasksThere := *each
-				tasksThere.all = onNetwork(each.all, a.Network)
-				add(ofTasks+strings.ToLower(a.Name), &tasksThere, alias)
-			}
 		}
 	}
 }
@@ -328,7 +323,7 @@ func (z *Zone) choose(all []meaning) (found answer) {
 			found.ttl = taskTTL
 		}
 		for _, m := range serving {
-			if m.service && m.by == z.self.by {
+			if z.self.answer != nil && m.service && m.by == z.self.by {
 				return *z.self.answer
 			}
 			found.ttl = min(found.ttl, m.ttl)
