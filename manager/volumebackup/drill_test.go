@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -76,6 +77,27 @@ func TestInterruptedDrillKeepsThePreviousResult(t *testing.T) {
 		c.want("results", c.drillResults(), "P")
 		c.want("drill", c.lastBackup().Drill, before)
 		c.want("staged copy", c.get(stagedKey("n1")), "")
+	})
+}
+
+func TestDrillThatIsStoppedDoesNotBlameTheBackup(t *testing.T) {
+	inRestorable(t, verified(dumps()), func(c restorable) {
+		release := c.block("load")
+		_, err := c.Verify(c.Context(), "shop/data", "1", "ana")
+		c.want("error", err, nil)
+		c.advance(time.Minute)
+		job := restoreJob{Restore: c.Restores()[0], backup: c.lastBackup()}
+		c.endTask(tasksOf(c.Store.View(), job.Restore)[0].ID, swarm.TaskStopped)
+		release()
+		c.advance(time.Minute)
+		c.want("drill", c.lastBackup().Drill, swarm.Drill{})
+		c.want("records", len(c.Restores()), 0)
+
+		// A command in the task can fail before the controller has noticed the stack's removal.
+		leader := &term{Controller: c.Controller}
+		c.want("failure before the removal", leader.failureKind(job, errInjected), swarm.RestoreFailure(""))
+		c.do(store.Command{AcceptStacks: &store.AcceptStacks{Stacks: []store.AcceptStack{{Name: "shop", Removed: true}}}})
+		c.want("failure after the removal", leader.failureKind(job, errInjected), swarm.RestoreInterrupted)
 	})
 }
 

@@ -152,6 +152,9 @@ func (t *term) failureKind(job restoreJob, cause error) swarm.RestoreFailure {
 	view := t.Store.View()
 	node, _ := view.Node(job.To)
 	nodeFailed := node.State != swarm.NodeReady || node.Description.Instance != job.boot
+	if stack, exists := view.Stack(job.Service.Stack()); !exists || stack.Removing {
+		environment = true // a removal or rename may stop the task before it cancels the drill
+	}
 	if job.Staging.Drill && (environment || (network || wire.Lost(cause)) && !timedOut || !readable(view, job.backup) || nodeFailed) {
 		return swarm.RestoreInterrupted
 	}

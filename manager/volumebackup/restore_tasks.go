@@ -67,7 +67,7 @@ func exitError(id swarm.TaskID, status swarm.TaskStatus) error {
 	cause := errors.New(cmp.Or(status.Summary(), "it was stopped"))
 	if status.State == swarm.TaskComplete {
 		cause = errCompleted
-	} else if status.Cause == swarm.CauseEnvironment {
+	} else if status.Cause == swarm.CauseEnvironment || status.State == swarm.TaskStopped {
 		cause = environmentError{cause}
 	}
 	return fmt.Errorf("%w; see `gitswarm logs %s`", cause, id)
