@@ -83,7 +83,7 @@ func fields[T any](a, b T) string {
 	left, right := reflect.ValueOf(a), reflect.ValueOf(b)
 	for i := range left.NumField() {
 		oldValue, newValue := left.Field(i).Interface(), right.Field(i).Interface()
-		if reflect.DeepEqual(oldValue, newValue) {
+		if sameValue(oldValue, newValue) {
 			continue
 		}
 		field := left.Type().Field(i).Name
@@ -102,6 +102,17 @@ func fields[T any](a, b T) string {
 		names = append(names, name)
 	}
 	return strings.Join(slices.Compact(names), ", ")
+}
+
+// sameValue compares two values of a field. It ignores the position of routes in the Compose file.
+func sameValue(a, b any) bool {
+	if routes, ok := a.([]swarm.Route); ok {
+		return slices.EqualFunc(routes, b.([]swarm.Route), func(a, b swarm.Route) bool {
+			a.Line = b.Line
+			return reflect.DeepEqual(a, b)
+		})
+	}
+	return reflect.DeepEqual(a, b)
 }
 
 // changedEntries returns the keys of the entries that differ in a map or list field. It returns nil

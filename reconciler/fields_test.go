@@ -35,3 +35,12 @@ func TestFieldsUsesComposeKeys(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", got, truncated)
 	}
 }
+
+func TestRouteThatOnlyMovesInItsFileIsUnchanged(t *testing.T) {
+	from := swarm.Service{Routes: []swarm.Route{{Port: 80, Line: 9}}}
+	for want, route := range map[string]swarm.Route{"": {Port: 80, Line: 7}, "routes": {Port: 81, Line: 7}} {
+		if got := fields(from, swarm.Service{Routes: []swarm.Route{route}}); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
