@@ -57,7 +57,7 @@ func (*renderer) holdTogether(_ context.Context, p *proposal) error {
 		case c.touch == touchYes && (all || p.inheritsFromRemoved(c)), p.unblocks(c):
 			p.removals.Services = max(p.removals.Services-len(c.removedServices()), 0) // only those without approval count
 			c.problem = &swarm.Problem{Kind: swarm.ProblemApproval, Plan: plan, Text: fmt.Sprintf(
-				"the same change needs approval for stack %s; review that, then run %s", cause, approveCommand(plan))}
+				"the same change needs approval for stack %s; see why with `gitswarm status`, then run %s", cause, approveCommand(plan))}
 		}
 	}
 	return nil
