@@ -28,7 +28,9 @@ func (d *Dispatcher) locate(node swarm.NodeID) (manager string, changed <-chan s
 		return "", d.ready
 	case d.term != nil:
 		if p := d.term.presence.nodes[node]; p != nil && p.manager != "" && p.manager != d.config.Local {
-			return addressOf(d.config.Store.Members(), p.manager), nil
+			if address := addressOf(d.config.Store.Members(), p.manager); address != "" { // otherwise it was just removed
+				return address, nil
+			}
 		}
 	}
 	if _, known := d.view.Node(node); !known || d.down[node] {

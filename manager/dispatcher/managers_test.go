@@ -215,6 +215,29 @@ func TestAnyManagerReachesThroughToAnyNode(t *testing.T) {
 	})
 }
 
+func TestStreamWaitsForANodeWhoseManagerWasRemoved(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newTrio(t)
+		d, followers := c.leader().dispatcher, c.followers()
+		p := followers[0].join("n1", wire.Held{})
+		p.mute()
+		time.Sleep(beat / 2) // the follower has reported the session
+		d.mu.Lock()
+		d.term.presence.noteSession("n1", "removed")
+		d.mu.Unlock()
+		found := make(chan string, 1)
+		go func() {
+			address, _ := d.find(t.Context(), "n1", 0)
+			found <- address
+		}()
+		time.Sleep(time.Millisecond) // find is blocked or has returned
+		followers[1].join("n1", p.now())
+		if address := <-found; address != followers[1].name() {
+			t.Errorf("the node was found at %q, want %q", address, followers[1].name())
+		}
+	})
+}
+
 func TestAProcessIsReachedThroughTwoManagersAndEndsWithItsOwner(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newTrio(t)
