@@ -11,11 +11,15 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/security/seal"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/atomicfile"
 	"github.com/gitswarm/gitswarm/swarm"
 )
+
+// lockTimeout is how long a daemon that was just killed may take to exit and release its lock.
+const lockTimeout = 2 * time.Second
 
 // lock keeps a second daemon away from the same folders.
 func (c Config) lock() (unlock func(), err error) {
@@ -28,9 +32,12 @@ func (c Config) lock() (unlock func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", c.DataDir, err)
 	}
-	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		file.Close()
-		return nil, fmt.Errorf("lock %s: in use by another daemon: stop that one first", c.DataDir)
+	for deadline := time.Now().Add(lockTimeout); syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil; {
+		if time.Now().After(deadline) {
+			file.Close()
+			return nil, fmt.Errorf("lock %s: in use by another daemon: stop that one first", c.DataDir)
+		}
+		time.Sleep(10 * time.Millisecond)
 	}
 	return func() { file.Close() }, nil
 }
