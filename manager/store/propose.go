@@ -83,6 +83,8 @@ func (s *Store) attempt(ctx context.Context, c Command, entry []byte) (uint64, e
 	defer stop()
 	index, err := s.peers.Forward(asking, leader.Address, entry)
 	switch {
+	case err == nil && c.Audit != nil && c.Audit.Kind == "audit": // a demoted leader may never receive the entry
+		return index, nil
 	case err == nil, index > 0: // it is in the log, whatever the state said to it
 		if late := s.machine.wait(ctx, index, s.closed); late != nil {
 			return index, fmt.Errorf("wait for entry %d: %w", index, s.ended(late))
