@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	before = flag.String("before", "", "the `commit` whose package is installed first and then upgraded")
+	before = flag.String("before", "", "the `version` or commit whose package is installed first and then upgraded")
 	keep   = flag.String("keep", "", "a `directory` that caches the packages between runs, by commit")
 )
 
@@ -74,9 +74,9 @@ func run(m *testing.M) (code int, err error) {
 	return m.Run(), nil
 }
 
-// packagesOf builds a commit's packages, and returns the directory that holds them.
+// packagesOf builds the packages of a release or a commit, and returns the directory that holds them.
 func packagesOf(ctx context.Context, dir, commit, arch string) (out string, err error) {
-	id, err := command(ctx, root, "git", "rev-parse", "--verify", commit+"^{commit}")
+	id, err := command(ctx, root, "scripts/release-commit", commit)
 	if err != nil {
 		return "", err
 	}

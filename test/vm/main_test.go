@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	before    = flag.String("before", "", "the `commit` that is installed first, and upgraded")
+	before    = flag.String("before", "", "the `version` or commit that is installed first, and upgraded")
 	beforeDeb = flag.String("before-deb", "", "a `file` to install first, instead of building the deb of -before")
 	newDeb    = flag.String("deb", "", "a `file` to upgrade to, instead of building the deb of HEAD")
 	hold      = flag.Bool("hold", false, "keep the machines running after a failed step, to debug and retry it")
@@ -122,9 +122,9 @@ func newCluster(ctx context.Context, t *testing.T) *cluster {
 	return c
 }
 
-// buildDeb packages the programs of a commit, as `make packages` does.
+// buildDeb packages the programs of a release or a commit, as `make packages` does.
 func buildDeb(ctx context.Context, dir, commit string) (string, error) {
-	const script = `commit=$(git rev-parse --verify "$1^{commit}")
+	const script = `commit=$(scripts/release-commit "$1")
 git clone --quiet --shared --no-checkout . "$0/tree"
 git -C "$0/tree" checkout --quiet --detach "$commit"
 scripts/packages "$0/dist" "$0/tree"
