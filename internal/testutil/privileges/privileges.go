@@ -1,32 +1,27 @@
-// Package privileges decides which tests can run on this host. It asks probe.sh, which the scripts
-// share as scripts/probe. It never acquires a privilege or installs a program.
+// Package privileges decides which tests can run on this host. It asks scripts/probe, as the demo
+// does. It never acquires a privilege or installs a program.
 package privileges
 
 import (
 	"bytes"
-	_ "embed"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"sync"
 )
 
-const (
-	// strictEnv turns every skip into a failure. CI sets it.
-	strictEnv = "GITSWARM_TEST_STRICT"
-	// skipLogEnv names the file that collects skipped tests for the summary of scripts/stages. Each
-	// line holds the reason, the package's directory and the test, separated by tabs.
-	skipLogEnv = "GITSWARM_TEST_SKIPS"
-)
+// strictEnv turns an unmet need into a failure. CI sets it.
+const strictEnv = "GITSWARM_TEST_STRICT"
 
-//go:embed probe.sh
-var script string
+// PackageSkipped precedes the reason in the output of a test binary that ran none of its tests.
+const PackageSkipped = "skipped all tests: "
 
 // These are read before a test can change them.
 var (
-	environment   = os.Environ()
-	packageDir, _ = os.Getwd()
+	environment = os.Environ()
+	startDir, _ = os.Getwd()
 )
 
 // A Need returns nil if the host provides something, and otherwise the reason why it does not.
@@ -44,7 +39,7 @@ var (
 
 func level(name string, programs ...string) Need {
 	return sync.OnceValue(func() error {
-		cmd := exec.Command("/bin/sh", "-c", script, "probe", name)
+		cmd := exec.Command(probePath(), name)
 		cmd.Env, cmd.Dir = environment, "/"
 		reason, err := cmd.CombinedOutput()
 		switch {
@@ -55,6 +50,16 @@ func level(name string, programs ...string) Need {
 		}
 		return errors.New(string(bytes.TrimSpace(reason)))
 	})
+}
+
+// probePath finds the probe above the directory in which the process started.
+func probePath() string {
+	for dir := startDir; ; dir = filepath.Dir(dir) {
+		path := filepath.Join(dir, "scripts", "probe")
+		if _, err := os.Stat(path); err == nil || dir == filepath.Dir(dir) {
+			return path
+		}
+	}
 }
 
 // Programs is the need for programs on PATH.
@@ -72,7 +77,6 @@ func Programs(names ...string) Need {
 // Test is the part of testing.TB that Require uses.
 type Test interface {
 	Helper()
-	Name() string
 	Fatal(args ...any)
 	Skip(args ...any)
 }
@@ -80,52 +84,31 @@ type Test interface {
 // Require skips the test unless the host meets every need. In CI, it fails the test instead.
 func Require(t Test, needs ...Need) {
 	t.Helper()
-	reason := unmet(needs)
-	if reason == nil {
-		return
+	for _, need := range needs {
+		reason := need()
+		if reason == nil {
+			continue
+		}
+		if os.Getenv(strictEnv) != "" {
+			t.Fatal(fmt.Sprintf("%v, and %s forbids skipping", reason, strictEnv))
+		}
+		t.Skip(reason)
 	}
-	if err := recordSkip(t.Name(), reason); err != nil {
-		t.Fatal(err)
-	}
-	t.Skip(reason)
 }
 
 // RequireForPackage is Require for TestMain: it exits unless the host meets every need.
-func RequireForPackage(needs ...Need) {
-	reason := unmet(needs)
-	if reason == nil {
-		return
-	}
-	if err := recordSkip("all tests", reason); err != nil {
-		fmt.Println(err)
-		os.Exit(1)
-	}
-	fmt.Println("skipped all tests:", reason)
+func RequireForPackage(needs ...Need) { Require(wholePackage{}, needs...) }
+
+type wholePackage struct{}
+
+func (wholePackage) Helper() {}
+
+func (wholePackage) Fatal(args ...any) {
+	fmt.Println(args...)
+	os.Exit(1)
+}
+
+func (wholePackage) Skip(args ...any) {
+	fmt.Println(PackageSkipped + fmt.Sprint(args...))
 	os.Exit(0)
-}
-
-func unmet(needs []Need) error {
-	for _, need := range needs {
-		if reason := need(); reason != nil {
-			return reason
-		}
-	}
-	return nil
-}
-
-// recordSkip returns an error if the test must not be skipped.
-func recordSkip(test string, reason error) error {
-	if os.Getenv(strictEnv) != "" {
-		return fmt.Errorf("%w, and %s forbids skipping", reason, strictEnv)
-	}
-	path := os.Getenv(skipLogEnv)
-	if path == "" {
-		return nil
-	}
-	log, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
-	if err != nil {
-		return fmt.Errorf("record a skipped test: %w", err)
-	}
-	_, err = fmt.Fprintf(log, "%s\t%s\t%s\n", reason, packageDir, test)
-	return errors.Join(err, log.Close())
 }
