@@ -8,8 +8,8 @@ export GOFLAGS += -trimpath
 export GOFLAGS += -gcflags=all=-dwarf=false
 export PATH := $(CURDIR)/bin/tools:$(PATH)
 
-VERSION := $(shell git describe --tags --always --dirty --match 'v[0-9]*' 2>/dev/null || echo dev)
-LDFLAGS := -s -w -X main.version=$(VERSION)
+VERSION = $(shell scripts/version --go)
+LDFLAGS = -s -w -X main.version=$(VERSION)
 FUZZTIME ?= 1m
 ROUNDS ?= 5
 PEER_ROUNDS ?= 3
@@ -21,9 +21,9 @@ DATA_ROUNDS ?= 3
 SEEDS ?= 10000
 EXCHANGES ?= 4000
 # The releases that make test-upgrade starts from, oldest first.
-RELEASES ?= a90fb87 b703e10 414d4560
-# What make test-packages and make test-vm upgrade from: the latest tag, or the last release until there is one.
-BEFORE ?= $(shell git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2>/dev/null || echo $(lastword $(RELEASES)))
+RELEASES ?= $(shell awk '/^[0-9]/ { print $$1 }' packaging/releases)
+# What make test-packages and make test-vm upgrade from.
+BEFORE ?= $(lastword $(RELEASES))
 
 .PHONY: help
 help: ## list the targets
@@ -47,8 +47,8 @@ packages: ## build a deb, an rpm, a tarball, the CLI image, macOS and Windows cl
 	@scripts/clients
 
 .PHONY: demo
-demo: setup compile ## push four versions of a web service: rolling update, failure, rollback, fix (needs root)
-	@go run ./test/demo/rollout
+demo: ## a rolling update and a rollback, with real containers (KEEP=1 keeps it running)
+	@KEEP=$(KEEP) scripts/demo
 
 .PHONY: demo-cluster
 demo-cluster: setup compile ## form a five-node cluster, then kill its leader during a rollout, and a worker (needs root; under 3 minutes)
@@ -120,8 +120,8 @@ test-short: ## the fast unit tests (no root; under 2 minutes)
 	@$(TEST) -short $$(go list ./... | grep -vxF "$$(go list $(SLOW))")
 
 .PHONY: test
-test: ## unit tests and the core end-to-end tests (skips what needs root without it)
-	@scripts/stages test-unit+test-e2e-core
+test: compile-tests ## unit tests and the core end-to-end tests; it lists those that this host cannot run
+	@scripts/stages 'test-unit + test-e2e-core'
 
 .PHONY: ci
 ci: ## what .ci/run runs: make lint, make test and all other checks that every change must pass (needs root; about an hour)
@@ -136,16 +136,17 @@ test-flaky: setup-data ## repeat the tests of make ci in random order next to bu
 
 .PHONY: nightly
 nightly: setup-data ## everything that make ci leaves out (needs root; several hours)
-	@scripts/stages --keep-going race test-differential-long test-compose test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
+	@scripts/stages race test-differential-long test-compose test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
 		test-shares test-data test-clustered test-sops test-builds test-workflows test-vm demo-preview test-admission chaos soak
 
 .PHONY: compile-tests
-compile-tests: setup
-	@scripts/compile -test $(UNIT) ./test/e2e
+compile-tests:
+	@! scripts/probe namespaces >/dev/null || scripts/setup || echo "Tests that need these packages will be skipped."
+	@scripts/compile -test $(UNIT) ./test/e2e ./test/report
 
 # Most of these programs are short-lived, and many tests only wait.
 .PHONY: test-unit
-test-unit: compile-tests
+test-unit:
 	@GOGC=400 $(TEST) -timeout 20m -p 4 $(UNIT)
 
 .PHONY: test-tools
@@ -161,7 +162,7 @@ test-builder: setup
 	@scripts/test -C builder -count=1 -vet=off $(TESTFLAGS) ./...
 
 .PHONY: test-e2e-core
-test-e2e-core: compile-tests
+test-e2e-core:
 	@GOGC=400 $(TEST) -timeout 20m ./test/e2e -run '$(CORE_E2E)'
 
 .PHONY: test-e2e-rest
