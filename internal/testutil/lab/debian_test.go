@@ -6,14 +6,13 @@ import (
 	"errors"
 	"io"
 	"os"
-	"os/exec"
 	"testing"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 func TestDebianLayerIsBuiltAndCached(t *testing.T) {
-	if _, err := exec.LookPath("apt-get"); err != nil || os.Geteuid() != 0 {
-		t.Skip("needs apt-get and root")
-	}
+	privileges.Require(t, privileges.Root, privileges.Programs("apt-get"))
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	file, err := debianLayer(t.Context(), "busybox echo made >/etc/made", "mawk")
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
@@ -45,8 +46,8 @@ func New(ctx context.Context, out io.Writer) (*Lab, error) { return NewWithBinar
 // NewWithBinary is New with an existing gitswarm binary, given by its absolute path. If the
 // path is empty, the binary is built from this module.
 func NewWithBinary(ctx context.Context, out io.Writer, binary string) (*Lab, error) {
-	if os.Geteuid() != 0 {
-		return nil, errors.New("set up a lab: must run as root to create containers and namespaces")
+	if err := privileges.Containers(); err != nil {
+		return nil, fmt.Errorf("set up a lab: %w", err)
 	}
 	forgetUser()
 	dir, runDir, err := folders(parentDir)

@@ -1,18 +1,17 @@
 package lab
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 // TestLeakCheckIgnoresOtherDaemons creates the links and nftables tables of several daemons in a
 // private network namespace. Only those of the lab's daemon may be reported.
 func TestLeakCheckIgnoresOtherDaemons(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("links and tables need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	b, err := newBox(t.TempDir(), "marks", "", 0)
 	if err != nil {
 		t.Fatal(err)

@@ -7,12 +7,11 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 func TestTheDemoOfAClusterTellsItsStoryAndLeavesNothing(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("the demo makes machines of namespaces, which needs root")
-	}
+	privileges.Require(t, privileges.Containers)
 	lab.UseMemory()
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -5,15 +5,14 @@ import (
 	"os/signal"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
-	"time"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 func TestTheDemoOfTheNetworkTellsItsStoryAndLeavesNothing(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("the demo makes machines of namespaces, which needs root")
-	}
+	privileges.Require(t, privileges.Containers)
 	lab.UseMemory()
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
