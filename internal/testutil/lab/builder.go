@@ -25,6 +25,9 @@ func CompileBuilder(ctx context.Context, dir string) (string, error) {
 	if _, err := os.Stat(binary); err == nil {
 		return binary, nil
 	}
+	if isPrebuilt(buildproto.Binary) {
+		return binary, copyPrebuilt(ctx, dir, buildproto.Binary)
+	}
 	root, err := ModuleRoot(ctx)
 	if err != nil {
 		return "", err

@@ -107,6 +107,13 @@ func folders(parent string) (dir, runDir string, err error) {
 // makes the second time cheap. With GITSWARM_RACE the daemons have the race detector,
 // and say in their logs what it found.
 func (l *Lab) build(ctx context.Context, withGitswarm bool) error {
+	if os.Getenv(prebuiltEnv) != "" && os.Getenv("GITSWARM_RACE") == "" {
+		names := []string{"app"}
+		if withGitswarm {
+			names = append(names, "gitswarm", "gitswarm-client", "gitswarm-shim")
+		}
+		return copyPrebuilt(ctx, filepath.Dir(l.App), names...)
+	}
 	root, err := ModuleRoot(ctx)
 	if err != nil {
 		return err
@@ -130,13 +137,20 @@ func (l *Lab) build(ctx context.Context, withGitswarm bool) error {
 	return err
 }
 
-// ModuleRoot returns the module's folder.
-func ModuleRoot(ctx context.Context) (string, error) {
-	text, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
+// ModuleRoot returns the nearest directory with a go.mod, from the working directory upwards.
+func ModuleRoot(context.Context) (string, error) {
+	start, err := os.Getwd()
 	if err != nil {
 		return "", fmt.Errorf("find the module: %w", err)
 	}
-	return filepath.Dir(strings.TrimSpace(string(text))), nil
+	for dir := start; ; dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			return dir, nil
+		}
+		if dir == filepath.Dir(dir) {
+			return "", fmt.Errorf("find the module: no go.mod in %s or above", start)
+		}
+	}
 }
 
 // Example returns the folder of one of the examples.
