@@ -119,16 +119,21 @@ func (c *Cluster) startRegistry() (err error) {
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return err
 	}
-	if c.registry, err = c.wires.start(nil, nil, "docker-registry", "serve", config); err != nil {
-		return fmt.Errorf("start the registry (Debian package docker-registry): %w", err)
+	log := new(logTail)
+	if c.registry, err = c.wires.start(log, nil, "docker-registry", "serve", config); err != nil {
+		return fmt.Errorf("start the registry (Debian package docker-registry): %w\n%s", err, log.tail)
 	}
-	return Poll(context.Background(), time.Minute, "the cluster's registry responds", func() bool {
+	err = Poll(context.Background(), time.Minute, "the cluster's registry responds", func() bool {
 		conn, err := c.wires.dial(context.Background(), "tcp", c.Registry)
 		if err == nil {
 			conn.Close()
 		}
-		return err == nil
+		return err == nil || c.registry.over()
 	})
+	if c.registry.over() {
+		return exitError("the cluster's registry", c.registry.enter, string(log.tail))
+	}
+	return err
 }
 
 // serveGit serves the repositories below the cluster's folder, to be read.

@@ -17,7 +17,7 @@ import (
 // Daemon is a running `gitswarm daemon`.
 type Daemon struct {
 	lab *Lab
-	cmd *exec.Cmd
+	*server
 }
 
 func (l *Lab) data() string { return filepath.Join(l.Dir, "data") }
@@ -35,15 +35,12 @@ func (l *Lab) Socket() string { return filepath.Join(l.RunDir, "gitswarm.sock") 
 func (l *Lab) StartDaemon(ctx context.Context, flags ...string) (*Daemon, error) {
 	l.used = true
 	args := append(append([]string{"daemon"}, l.folders()...), "--listen", "127.0.0.1:0") // labs stand side by side
-	cmd := exec.Command(l.Bin, append(args, flags...)...)
-	cmd.Stdout, cmd.Stderr = l.out, l.out
-	cmd.SysProcAttr = ownGroup()
-	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start the daemon: %w", err)
+	s, err := l.startServer("the daemon", exec.Command(l.Bin, append(args, flags...)...), l.out)
+	if err != nil {
+		return nil, err
 	}
-	d := &Daemon{lab: l, cmd: cmd}
-	l.daemon = d
-	return d, Poll(ctx, time.Minute, "the daemon responds", func() bool { return answers(l.Socket()) })
+	l.daemon = &Daemon{lab: l, server: s}
+	return l.daemon, s.waitReady(ctx, func() bool { return answers(l.Socket()) })
 }
 
 // answers reports whether something listens on a unix socket.
@@ -63,14 +60,13 @@ func (d *Daemon) PID() int { return d.cmd.Process.Pid }
 
 // Stop asks the daemon to end, and waits until it has.
 func (d *Daemon) Stop() {
-	stopProcess(d.cmd, 20*time.Second)
+	d.stop(syscall.SIGTERM, 20*time.Second)
 	d.lab.daemon = nil
 }
 
 // Kill ends the daemon with SIGKILL, and waits until it has gone.
 func (d *Daemon) Kill() {
-	_ = d.cmd.Process.Kill() // it may have ended by itself
-	_ = d.cmd.Wait()         // reports the signal that was just sent
+	d.stop(syscall.SIGKILL, 0)
 	d.lab.daemon = nil
 }
 
@@ -118,12 +114,4 @@ func outcome(ctx context.Context, command func(context.Context) *exec.Cmd) (outp
 // does.
 func ownGroup() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
-}
-
-// stopProcess sends SIGTERM, then SIGKILL once patience is over.
-func stopProcess(cmd *exec.Cmd, patience time.Duration) {
-	_ = cmd.Process.Signal(syscall.SIGTERM) // it may have ended by itself
-	over := time.AfterFunc(patience, func() { _ = cmd.Process.Kill() })
-	defer over.Stop()
-	_ = cmd.Wait() // how it ended is of no interest here
 }

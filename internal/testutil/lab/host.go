@@ -133,11 +133,11 @@ func (h *Host) Booted() bool { return h.box != nil }
 func (h *Host) StartDaemon(ctx context.Context, flags ...string) (err error) {
 	args := slices.Concat([]string{h.cluster.Bin, "daemon"}, h.Folders(), flags)
 	if h.daemon, err = h.box.start(h.log, []string{"SSL_CERT_FILE=" + h.cluster.ca}, args...); err != nil {
-		return err
+		return fmt.Errorf("%w\n%s", err, h.Log(tailBytes))
 	}
 	err = Poll(ctx, time.Minute, "the daemon of "+h.Name+" responds", func() bool { return !h.On() || answers(h.Socket()) })
 	if err == nil && !h.On() {
-		return fmt.Errorf("start the daemon of %s: it exited", h.Name)
+		return exitError("the daemon of "+h.Name, h.daemon.enter, h.Log(tailBytes))
 	}
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
@@ -33,10 +34,13 @@ type Lab struct {
 	out      io.Writer
 	fork     bool
 	marks    *marks // shared with forks
-	registry *exec.Cmd
+	registry *server
 	daemon   *Daemon
 	used     bool // a daemon ran here: there may be containers
 	places   *places
+
+	failed context.Context // canceled by fail when a server exits unexpectedly
+	fail   context.CancelCauseFunc
 }
 
 // New builds the binaries and starts a registry. out gets the daemon's log and
@@ -56,6 +60,7 @@ func NewWithBinary(ctx context.Context, out io.Writer, binary string) (*Lab, err
 	}
 	l := &Lab{places: new(places), marks: new(marks), Dir: dir, RunDir: runDir, Bin: filepath.Join(dir, "bin", "gitswarm"), App: filepath.Join(dir, "bin", "app"), out: out}
 	l.Bin = cmp.Or(binary, l.Bin)
+	l.failed, l.fail = context.WithCancelCause(context.Background())
 	l.enter()
 	if err := l.build(ctx, binary == ""); err != nil {
 		l.Close()
@@ -84,6 +89,7 @@ func (l *Lab) Fork(out io.Writer) (*Lab, error) {
 		return nil, fmt.Errorf("fork a lab: %w", err)
 	}
 	fork := &Lab{places: l.places, marks: l.marks, fork: true, Dir: dir, RunDir: runDir, Bin: l.Bin, App: l.App, Registry: l.Registry, out: out}
+	fork.failed, fork.fail = context.WithCancelCause(l.failed)
 	fork.enter()
 	return fork, nil
 }
@@ -171,14 +177,11 @@ func (l *Lab) startRegistry(ctx context.Context) error {
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return err
 	}
-	l.registry = exec.Command("docker-registry", "serve", config)
-	l.registry.SysProcAttr = ownGroup()
-	if err := l.registry.Start(); err != nil {
-		l.registry = nil
-		return fmt.Errorf("start the registry (Debian package docker-registry): %w", err)
+	if l.registry, err = l.startServer("the registry", exec.Command("docker-registry", "serve", config), nil); err != nil {
+		return err
 	}
 	l.Registry = address
-	return Poll(ctx, time.Minute, "the registry responds", func() bool {
+	return l.registry.waitReady(ctx, func() bool {
 		conn, err := net.Dial("tcp", address)
 		if err == nil {
 			conn.Close()
@@ -192,7 +195,7 @@ func (l *Lab) StopRegistry() {
 	if l.registry == nil {
 		return
 	}
-	stopProcess(l.registry, 5*time.Second)
+	l.registry.stop(syscall.SIGTERM, 5*time.Second)
 	l.registry = nil
 }
 

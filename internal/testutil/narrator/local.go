@@ -2,15 +2,17 @@ package narrator
 
 import (
 	"bufio"
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"strings"
+	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/util/sleep"
 )
 
 // Local runs a single-node demo on the local machine.
@@ -18,7 +20,6 @@ type Local struct {
 	*Teller
 	Lab *lab.Lab
 
-	log    *os.File // daemon output; the file is unlinked
 	events *exec.Cmd
 }
 
@@ -27,13 +28,7 @@ func NewLocal(ctx context.Context, out io.Writer) (*Local, error) {
 	s := &Local{Teller: Begin(out)}
 	s.Say("building gitswarm and the example's web server (the first time takes minutes)")
 	var err error
-	if s.log, err = os.CreateTemp("", "gitswarm-demo-*.log"); err != nil {
-		return nil, err
-	}
-	if err := os.Remove(s.log.Name()); err != nil {
-		return nil, err
-	}
-	s.Lab, err = lab.New(ctx, s.log)
+	s.Lab, err = lab.New(ctx, io.Discard)
 	return s, err
 }
 
@@ -41,7 +36,7 @@ func NewLocal(ctx context.Context, out io.Writer) (*Local, error) {
 func (s *Local) Start(ctx context.Context, flags ...string) error {
 	s.Say("starting gitswarm daemon with its data in %s", s.Lab.Dir)
 	if _, err := s.Lab.StartDaemon(ctx, flags...); err != nil {
-		return fmt.Errorf("%w\nthe daemon's log:\n%s", err, s.daemonLog())
+		return err
 	}
 	s.events = exec.CommandContext(ctx, s.Lab.Bin, "events", "--follow")
 	s.events.Env = append(os.Environ(), "GITSWARM_HOST=unix://"+s.Lab.Socket(), "NO_COLOR=1")
@@ -60,15 +55,18 @@ func (s *Local) Start(ctx context.Context, flags ...string) error {
 	return nil
 }
 
-func (s *Local) daemonLog() string {
-	if _, err := s.log.Seek(0, io.SeekStart); err != nil {
-		return err.Error()
+// Run runs a part of the demo. If the daemon or the registry exits meanwhile, it cancels the part
+// and returns the reason.
+func (s *Local) Run(ctx context.Context, part func(context.Context) error) error {
+	ctx, stop := s.Lab.Watch(ctx)
+	defer stop()
+	err := part(ctx)
+	if err == nil {
+		return nil
 	}
-	text, err := io.ReadAll(s.log)
-	if err != nil {
-		return err.Error()
-	}
-	return string(text)
+	// A command can notice that the daemon is gone just before the exit status is available.
+	_ = sleep.For(ctx, time.Second)
+	return cmp.Or(context.Cause(ctx), err)
 }
 
 // Command runs gitswarm and prints the command line and its output. It returns an error unless the
@@ -91,5 +89,5 @@ func (s *Local) Close() error {
 		_ = s.events.Process.Kill() // it may have exited with the demo's context
 		_ = s.events.Wait()         // reports the signal
 	}
-	return errors.Join(s.Lab.Close(), s.log.Close())
+	return s.Lab.Close()
 }

@@ -29,7 +29,7 @@ func run(ctx context.Context, out io.Writer, screenshots string) (err error) {
 		s.Say("cleaning up: containers, networks, registry, Gitea")
 		err = errors.Join(err, s.cleanup())
 	}()
-	if err := narrator.InTime(ctx, s.run); err != nil {
+	if err := s.Run(ctx, func(ctx context.Context) error { return narrator.InTime(ctx, s.run) }); err != nil {
 		return err
 	}
 	s.Timeline()

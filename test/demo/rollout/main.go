@@ -25,5 +25,5 @@ func run(ctx context.Context, out io.Writer) (err error) {
 		s.Say("cleaning up: containers, networks, registry, repository")
 		err = errors.Join(err, s.clear())
 	}()
-	return narrator.InTime(ctx, s.tell)
+	return s.Run(ctx, func(ctx context.Context) error { return narrator.InTime(ctx, s.tell) })
 }
