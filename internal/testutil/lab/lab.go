@@ -62,6 +62,10 @@ func NewWithBinary(ctx context.Context, out io.Writer, binary string) (*Lab, err
 	l.Bin = cmp.Or(binary, l.Bin)
 	l.failed, l.fail = context.WithCancelCause(context.Background())
 	l.enter()
+	if err := errors.Join(mountScratch(dir), delegateControllers(ctx)); err != nil {
+		l.Close()
+		return nil, fmt.Errorf("set up a lab: %w", err)
+	}
 	if err := l.build(ctx, binary == ""); err != nil {
 		l.Close()
 		return nil, err
@@ -229,7 +233,7 @@ func (l *Lab) Close() error {
 		errs = append(errs, l.leave())
 	}
 	l.StopRegistry()
-	errs = append(errs, os.RemoveAll(l.RunDir), os.RemoveAll(l.Dir))
+	errs = append(errs, os.RemoveAll(l.RunDir), removeScratch(l.Dir))
 	l.places.remove(l.place())
 	if !l.fork {
 		errs = append(errs, l.look())

@@ -94,5 +94,5 @@ func wipe(place string) error {
 			return errors.Join(err, last)
 		}
 	}
-	return errors.Join(os.RemoveAll(runDir), os.RemoveAll(dir))
+	return errors.Join(os.RemoveAll(runDir), removeScratch(dir))
 }
