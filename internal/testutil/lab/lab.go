@@ -11,13 +11,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/google/go-containerregistry/pkg/registry"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
@@ -31,13 +35,14 @@ type Lab struct {
 	App      string // the examples' web server, static
 	Registry string // host:port
 
-	out      io.Writer
-	fork     bool
-	marks    *marks // shared with forks
-	registry *server
-	daemon   *Daemon
-	used     bool // a daemon ran here: there may be containers
-	places   *places
+	out    io.Writer
+	fork   bool
+	marks  *marks // shared with forks
+	daemon *Daemon
+	used   bool // a daemon ran here: there may be containers
+	places *places
+
+	stopRegistry func() // nil in a fork
 
 	failed context.Context // canceled by fail when a server exits unexpectedly
 	fail   context.CancelCauseFunc
@@ -53,6 +58,31 @@ func NewWithBinary(ctx context.Context, out io.Writer, binary string) (*Lab, err
 	if err := privileges.Containers(); err != nil {
 		return nil, fmt.Errorf("set up a lab: %w", err)
 	}
+	l, err := newLab(ctx, out, binary)
+	if err != nil {
+		return nil, err
+	}
+	if err := l.startRegistry(ctx); err != nil {
+		l.Close()
+		return nil, err
+	}
+	return l, nil
+}
+
+// NewMinimal is New for a host that has only git and an OCI runtime, and that the caller has probed.
+// Its registry runs in this process and keeps images in memory.
+func NewMinimal(ctx context.Context, out io.Writer) (*Lab, error) {
+	l, err := newLab(ctx, out, "")
+	if err != nil {
+		return nil, err
+	}
+	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	l.Registry, l.stopRegistry = server.Listener.Addr().String(), server.Close
+	return l, nil
+}
+
+// newLab returns a lab without a registry.
+func newLab(ctx context.Context, out io.Writer, binary string) (*Lab, error) {
 	forgetUser()
 	dir, runDir, err := folders(parentDir)
 	if err != nil {
@@ -67,10 +97,6 @@ func NewWithBinary(ctx context.Context, out io.Writer, binary string) (*Lab, err
 		return nil, fmt.Errorf("set up a lab: %w", err)
 	}
 	if err := l.build(ctx, binary == ""); err != nil {
-		l.Close()
-		return nil, err
-	}
-	if err := l.startRegistry(ctx); err != nil {
 		l.Close()
 		return nil, err
 	}
@@ -181,26 +207,18 @@ func (l *Lab) startRegistry(ctx context.Context) error {
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return err
 	}
-	if l.registry, err = l.startServer("the registry", exec.Command("docker-registry", "serve", config), nil); err != nil {
+	s, err := l.startServer("the registry", exec.Command("docker-registry", "serve", config), nil)
+	if err != nil {
 		return err
 	}
-	l.Registry = address
-	return l.registry.waitReady(ctx, func() bool {
+	l.Registry, l.stopRegistry = address, func() { s.stop(syscall.SIGTERM, 5*time.Second) }
+	return s.waitReady(ctx, func() bool {
 		conn, err := net.Dial("tcp", address)
 		if err == nil {
 			conn.Close()
 		}
 		return err == nil
 	})
-}
-
-// StopRegistry ends the registry, so that pulls fail.
-func (l *Lab) StopRegistry() {
-	if l.registry == nil {
-		return
-	}
-	l.registry.stop(syscall.SIGTERM, 5*time.Second)
-	l.registry = nil
 }
 
 // Poll waits until what is true. It asks again after three times the time that
@@ -232,7 +250,9 @@ func (l *Lab) Close() error {
 	if l.used {
 		errs = append(errs, l.leave())
 	}
-	l.StopRegistry()
+	if l.stopRegistry != nil {
+		l.stopRegistry()
+	}
 	errs = append(errs, os.RemoveAll(l.RunDir), removeScratch(l.Dir))
 	l.places.remove(l.place())
 	if !l.fork {

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -33,6 +34,9 @@ func traces() ([]string, error) {
 		"nft":       {"nft", "list", "tables"},
 	} {
 		text, err := exec.Command(command[0], command[1:]...).Output()
+		if errors.Is(err, exec.ErrNotFound) {
+			continue // only NewMinimal runs without these programs
+		}
 		if err != nil {
 			return nil, fmt.Errorf("list traces: %s: %w", strings.Join(command, " "), err)
 		}

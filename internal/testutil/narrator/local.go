@@ -23,12 +23,12 @@ type Local struct {
 	events *exec.Cmd
 }
 
-// NewLocal builds gitswarm and starts a registry for a local demo.
-func NewLocal(ctx context.Context, out io.Writer) (*Local, error) {
+// NewLocal sets up a local demo with lab.New or lab.NewMinimal.
+func NewLocal(ctx context.Context, out io.Writer, newLab func(context.Context, io.Writer) (*lab.Lab, error)) (*Local, error) {
 	s := &Local{Teller: Begin(out)}
-	s.Say("building gitswarm and the example's web server (the first time takes minutes)")
+	s.Say("preparing gitswarm and the example's web server")
 	var err error
-	s.Lab, err = lab.New(ctx, io.Discard)
+	s.Lab, err = newLab(ctx, io.Discard)
 	return s, err
 }
 

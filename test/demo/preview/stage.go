@@ -38,7 +38,7 @@ type stage struct {
 
 // newStage pushes the images and starts Gitea and the daemon.
 func newStage(ctx context.Context, out io.Writer, screenshots string) (*stage, error) {
-	local, err := narrator.NewLocal(ctx, out)
+	local, err := narrator.NewLocal(ctx, out, lab.New)
 	if err != nil {
 		return nil, err
 	}

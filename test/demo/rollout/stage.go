@@ -21,7 +21,7 @@ type stage struct {
 
 // set builds, pushes the images and starts the daemon.
 func set(ctx context.Context, out io.Writer) (*stage, error) {
-	local, err := narrator.NewLocal(ctx, out)
+	local, err := narrator.NewLocal(ctx, out, lab.NewMinimal)
 	if err != nil {
 		return nil, err
 	}
