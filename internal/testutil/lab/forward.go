@@ -12,16 +12,19 @@ func (c *Cluster) Forward(server string) (address string, stop func(), err error
 	if err != nil {
 		return "", nil, err
 	}
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go forward(conn, server)
-		}
-	}()
+	go Relay(listener, server)
 	return listener.Addr().String(), func() { _ = listener.Close() }, nil
+}
+
+// Relay forwards the listener's connections to a TCP server until the listener is closed.
+func Relay(listener net.Listener, server string) {
+	for {
+		conn, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		go forward(conn, server)
+	}
 }
 
 // forward copies data both ways until either side closes its connection.

@@ -22,10 +22,16 @@ import (
 // the machine may be busy.
 const limit = 10 * time.Minute
 
+// ErrInterrupted is the cause of a demo's context after Ctrl-C, or when its terminal is closed.
+var ErrInterrupted = errors.New("interrupted")
+
 // Main tells a demo on standard output until it ends or is interrupted, and
 // exits 1 if anything happened that should not.
 func Main(demo string, run func(context.Context, io.Writer) error) {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a closed output must not prevent the cleanup
+	signaled, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	ctx, cancel := context.WithCancelCause(context.Background())
+	context.AfterFunc(signaled, func() { cancel(ErrInterrupted) })
 	err := run(ctx, os.Stdout)
 	stop()
 	if err != nil {

@@ -7,12 +7,22 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"io"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/narrator"
 )
 
-func main() { narrator.Main("demo", run) }
+var (
+	keep         = flag.Bool("keep", false, "keep running after the last act, until interrupted")
+	firstPort    = flag.Int("port", 0, "the application's port; the web UI and git use the next two (default: free ports)")
+	guestAddress = flag.String("guest-address", "", "in a VM, the address to which the host forwards those ports")
+)
+
+func main() {
+	flag.Parse()
+	narrator.Main("demo", run)
+}
 
 // run tells the story on a stage of its own and clears that away, also when
 // the story is interrupted.
@@ -25,5 +35,10 @@ func run(ctx context.Context, out io.Writer) (err error) {
 		s.Say("cleaning up: containers, networks, registry, repository")
 		err = errors.Join(err, s.clear())
 	}()
-	return s.Run(ctx, func(ctx context.Context) error { return narrator.InTime(ctx, s.tell) })
+	return s.Run(ctx, func(ctx context.Context) error {
+		if err := narrator.InTime(ctx, s.tell); err != nil || !*keep {
+			return err
+		}
+		return s.keepRunning(ctx)
+	})
 }

@@ -33,7 +33,7 @@ func set(ctx context.Context, out io.Writer) (*stage, error) {
 }
 
 func (s *stage) prepare(ctx context.Context) (err error) {
-	if s.port, err = lab.FreePort(); err != nil {
+	if s.port, err = choosePort(appPortOffset); err != nil {
 		return err
 	}
 	s.Say("registry: %s; pushing app:v1, v2, v3 (broken), v4", s.Lab.Registry)
