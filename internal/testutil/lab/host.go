@@ -297,6 +297,9 @@ func removeGroupsNamed(pattern string) error {
 		if err != nil {
 			return err
 		}
+		if parent := filepath.Dir(tree); filepath.Base(parent) == "gitswarm" {
+			_ = os.Remove(parent) // fails while other daemons have cgroups in it
+		}
 	}
 	return nil
 }
