@@ -2,11 +2,12 @@
 # shellcheck shell=dash
 # PID 1 of the virtual machine that scripts/demo-vm boots. Its arguments are the demo's flags.
 set -eu
+trap 'busybox stty sane; busybox reboot -f' EXIT # stty waits until the console has sent its output
 export PATH=/usr/bin HOME=/tmp GITSWARM_LAB_BIN=/demo/bin GIT_TEMPLATE_DIR=
 
 # An OCI runtime cannot pivot away from the initramfs, but it can from a bind mount of it.
 if [ ! -e /bin/sh ]; then
-	busybox --install -s /usr/bin
+	/usr/bin/busybox --install -s /usr/bin
 	mount -o bind / /mnt
 	cd /mnt
 	mount -o move . /
@@ -19,7 +20,6 @@ mount -t cgroup2 cgroup /sys/fs/cgroup
 mount -t devtmpfs dev /dev
 mount -t tmpfs run /run
 mount -t tmpfs -o size=32g tmp /tmp # only a limit; the daemon would report a smaller disk as full
-ln -sf busybox /usr/bin/modprobe
 ln -s git /usr/bin/git-receive-pack
 ln -s git /usr/bin/git-upload-pack
 for module in virtio_pci virtio_rng virtio_console virtio_net crc32c_generic overlay; do
@@ -38,5 +38,4 @@ ip route add default via 192.168.76.2
 cd /demo
 status=0
 { stty -opost <&1 && bin/rollout "$@"; } >/dev/hvc0 2>&1 || status=$?
-echo "<2>demo-status=$status" >/dev/kmsg # unlike the terminal, the kernel's log is flushed before a reboot
-reboot -f
+echo "demo-status=$status"
