@@ -20,6 +20,7 @@ import (
 var shared *lab.Lab
 
 func TestMain(m *testing.M) {
+	lab.ReapOrphans()
 	lab.WipeIfAsked()
 	os.Exit(runTests(m))
 }

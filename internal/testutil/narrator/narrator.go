@@ -28,6 +28,7 @@ var ErrInterrupted = errors.New("interrupted")
 // Main tells a demo on standard output until it ends or is interrupted, and
 // exits 1 if anything happened that should not.
 func Main(demo string, run func(context.Context, io.Writer) error) {
+	lab.ReapOrphans()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a closed output must not prevent the cleanup
 	signaled, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	ctx, cancel := context.WithCancelCause(context.Background())
