@@ -79,10 +79,17 @@ func (l *Lab) Run(ctx context.Context, args ...string) (output string, exit int)
 // RunWith is Run with an input.
 func (l *Lab) RunWith(ctx context.Context, input io.Reader, args ...string) (output string, exit int) {
 	return outcome(ctx, func(ctx context.Context) *exec.Cmd {
-		cmd := exec.CommandContext(ctx, l.Bin, args...)
-		cmd.Env, cmd.Stdin = append(os.Environ(), "GITSWARM_HOST=unix://"+l.Socket(), "NO_COLOR=1"), input
+		cmd := l.CLI(ctx, args...)
+		cmd.Stdin = input
 		return cmd
 	})
+}
+
+// CLI returns a gitswarm command that uses the lab's daemon.
+func (l *Lab) CLI(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, l.Bin, args...)
+	cmd.Env = append(os.Environ(), "GITSWARM_HOST=unix://"+l.Socket(), "NO_COLOR=1")
+	return cmd
 }
 
 // commandLimit is longer than any command takes that works: one that hangs

@@ -6,8 +6,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"strings"
 	"time"
 
@@ -19,8 +17,6 @@ import (
 type Local struct {
 	*Teller
 	Lab *lab.Lab
-
-	events *exec.Cmd
 }
 
 // NewLocal sets up a local demo with lab.New or lab.NewMinimal.
@@ -32,27 +28,11 @@ func NewLocal(ctx context.Context, out io.Writer, newLab func(context.Context, i
 	return s, err
 }
 
-// Start starts the daemon and streams the cluster's events to the output.
+// Start starts the daemon.
 func (s *Local) Start(ctx context.Context, flags ...string) error {
 	s.Say("starting gitswarm daemon with its data in %s", s.Lab.Dir)
-	if _, err := s.Lab.StartDaemon(ctx, flags...); err != nil {
-		return err
-	}
-	s.events = exec.CommandContext(ctx, s.Lab.Bin, "events", "--follow")
-	s.events.Env = append(os.Environ(), "GITSWARM_HOST=unix://"+s.Lab.Socket(), "NO_COLOR=1")
-	pipe, err := s.events.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if err := s.events.Start(); err != nil {
-		return fmt.Errorf("follow events: %w", err)
-	}
-	go func() {
-		for lines := bufio.NewScanner(pipe); lines.Scan(); {
-			s.Say("  | %s", lines.Text())
-		}
-	}()
-	return nil
+	_, err := s.Lab.StartDaemon(ctx, flags...)
+	return err
 }
 
 // Run runs a part of the demo. If the daemon or the registry exits meanwhile, it cancels the part
@@ -73,21 +53,25 @@ func (s *Local) Run(ctx context.Context, part func(context.Context) error) error
 // exit code is want.
 func (s *Local) Command(ctx context.Context, want int, args ...string) (string, error) {
 	s.Say("$ gitswarm %s", strings.Join(args, " "))
-	text, exit := s.Lab.Run(ctx, args...)
-	for line := range strings.Lines(text) {
-		s.Say("  %s", strings.TrimRight(line, "\n"))
+	cmd := s.Lab.CLI(ctx, args...)
+	output, err := cmd.StdoutPipe()
+	if err != nil {
+		return "", err
 	}
-	if exit != want {
-		return text, fmt.Errorf("gitswarm %s exited %d, want %d", args[0], exit, want)
+	cmd.Stderr = cmd.Stdout
+	if err := cmd.Start(); err != nil {
+		return "", err
 	}
-	return text, nil
+	var text strings.Builder
+	for lines := bufio.NewScanner(io.TeeReader(output, &text)); lines.Scan(); {
+		s.Say("  %s", lines.Text())
+	}
+	_ = cmd.Wait() // ProcessState has the result
+	if exit := cmd.ProcessState.ExitCode(); exit != want {
+		return text.String(), fmt.Errorf("gitswarm %s exited %d, want %d", args[0], exit, want)
+	}
+	return text.String(), nil
 }
 
 // Close removes everything that the demo created.
-func (s *Local) Close() error {
-	if s.events != nil && s.events.Process != nil {
-		_ = s.events.Process.Kill() // it may have exited with the demo's context
-		_ = s.events.Wait()         // reports the signal
-	}
-	return s.Lab.Close()
-}
+func (s *Local) Close() error { return s.Lab.Close() }

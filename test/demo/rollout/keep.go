@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/cgi"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -121,8 +120,8 @@ func (s *stage) serveUI(ctx context.Context, ready func(link string)) error {
 		go lab.Relay(listener, net.JoinHostPort("127.0.0.1", port))
 	}
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, s.Lab.Bin, "ui", "--no-browser", "--port", port)
-	cmd.Env, cmd.Stderr = append(os.Environ(), "GITSWARM_HOST=unix://"+s.Lab.Socket()), &stderr
+	cmd := s.Lab.CLI(ctx, "ui", "--no-browser", "--port", port)
+	cmd.Stderr = &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM} // Ctrl-C must cancel ctx first
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
