@@ -35,6 +35,8 @@ type Lab struct {
 	App      string // the examples' web server, static
 	Registry string // host:port
 
+	VisitInterval time.Duration // between the requests of Visit; zero means 10 ms
+
 	out    io.Writer
 	fork   bool
 	marks  *marks // shared with forks

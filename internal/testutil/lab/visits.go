@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,19 +72,19 @@ func (c *Cluster) Visit(ctx context.Context, port int) *Visits {
 	for _, h := range c.Hosts {
 		urls = append(urls, "http://"+net.JoinHostPort(h.Address, strconv.Itoa(port))+"/")
 	}
-	return visit(ctx, c.Client(), urls)
+	return visit(ctx, c.Client(), urls, visitEvery)
 }
 
 // Visit begins to ask a published port of this machine, as Cluster.Visit does.
 func (l *Lab) Visit(ctx context.Context, port int) *Visits {
-	return visit(ctx, l.Client(), []string{fmt.Sprintf("http://127.0.0.1:%d/", port)})
+	return visit(ctx, l.Client(), []string{fmt.Sprintf("http://127.0.0.1:%d/", port)}, cmp.Or(l.VisitInterval, visitEvery))
 }
 
-func visit(ctx context.Context, client *http.Client, urls []string) *Visits {
+func visit(ctx context.Context, client *http.Client, urls []string, interval time.Duration) *Visits {
 	v := &Visits{client: client, urls: urls}
 	ctx, v.cancel = context.WithCancel(ctx)
 	v.gone.Go(func() {
-		tick := time.NewTicker(visitEvery)
+		tick := time.NewTicker(interval)
 		defer tick.Stop()
 		for turn := 0; ; turn++ {
 			select {

@@ -14,9 +14,10 @@ import (
 )
 
 var (
-	keep         = flag.Bool("keep", false, "keep running after the last act, until interrupted")
-	firstPort    = flag.Int("port", 0, "the application's port; the web UI and git use the next two (default: free ports)")
-	guestAddress = flag.String("guest-address", "", "in a VM, the address to which the host forwards those ports")
+	keep            = flag.Bool("keep", false, "keep running after the last act, until interrupted")
+	firstPort       = flag.Int("port", 0, "the application's port; the web UI and git use the next two (default: free ports)")
+	requestInterval = flag.Duration("request-interval", 0, "time between requests to the application (default 10ms)")
+	guestAddress    = flag.String("guest-address", "", "in a VM, the address to which the host forwards those ports")
 )
 
 func main() {

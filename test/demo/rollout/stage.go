@@ -25,6 +25,7 @@ func set(ctx context.Context, out io.Writer) (*stage, error) {
 	if err != nil {
 		return nil, err
 	}
+	local.Lab.VisitInterval = *requestInterval
 	s := &stage{Local: local}
 	if err := s.prepare(ctx); err != nil {
 		return nil, errors.Join(err, s.clear())

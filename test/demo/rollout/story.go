@@ -41,7 +41,7 @@ func (s *stage) first(ctx context.Context) error {
 	if err := s.command(ctx, 0, "init", "--repo", s.repo.Bare, "--branch", "main", "--yes"); err != nil {
 		return err
 	}
-	if err := s.command(ctx, 0, "status", "--wait", "--revision", commit, "--timeout", "60s"); err != nil {
+	if err := s.command(ctx, 0, "status", "--wait", "--revision", commit, "--timeout", "5m"); err != nil {
 		return err
 	}
 	if err := s.answers(ctx, "v1", 3); err != nil {
@@ -58,7 +58,7 @@ func (s *stage) roll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.command(ctx, 0, "status", "--wait", "--revision", commit, "--timeout", "90s"); err != nil {
+	if err := s.command(ctx, 0, "status", "--wait", "--revision", commit, "--timeout", "5m"); err != nil {
 		return err
 	}
 	if err := s.answers(ctx, "v2", 3); err != nil {
@@ -78,7 +78,7 @@ func (s *stage) fail(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.command(ctx, 2, "status", "--wait", "--revision", commit, "--timeout", "60s"); err != nil {
+	if err := s.command(ctx, 2, "status", "--wait", "--revision", commit, "--timeout", "5m"); err != nil {
 		return err
 	}
 	after, err := s.healthyTasks(ctx)
@@ -112,7 +112,7 @@ func (s *stage) fix(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.command(ctx, 0, "status", "--wait", "--revision", commit, "--timeout", "90s"); err != nil {
+	if err := s.command(ctx, 0, "status", "--wait", "--revision", commit, "--timeout", "5m"); err != nil {
 		return err
 	}
 	if err := s.answers(ctx, "v4", 3); err != nil {
