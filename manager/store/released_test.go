@@ -31,7 +31,9 @@ func TestEveryReleasedFormatStillOpens(t *testing.T) {
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("%d archives, %v", len(archives), err)
 	}
-	for _, archive := range archives {
+	unreleased := filepath.Join(t.TempDir(), "unreleased") // so that -keep still works at the next release
+	keepRelease(t, unreleased)
+	for _, archive := range append(archives, filepath.Join(unreleased, "manager.tar.gz")) {
 		folder := filepath.Dir(archive)
 		t.Run(filepath.Base(folder), func(t *testing.T) {
 			want, err := os.ReadFile(filepath.Join(folder, "state"))
@@ -120,7 +122,7 @@ func proposeAll(t *testing.T, s *Store, now time.Time) {
 	d := &c.Decide.Decision
 	d.Stack, d.Version, d.Gone, d.Forget = "shop", record.Version, false, nil
 	d.Create[0].ID, d.Create[0].Service = swarm.TaskID("shop/web.1."+now.Format("15")), "shop/web"
-	c.Decide.DropNetworks, c.Decide.DropEndpoints = nil, nil
+	c.Decide.DropNetworks, c.Decide.DropEndpoints, c.Decide.Undisturbed = nil, nil, nil
 	c.Decide.Networks[0].ID, c.Decide.Endpoints[0].Service, c.Decide.Volumes[0].ID = "shop/default", "shop/web", "shop/data"
 	propose(t, s, c)
 }
