@@ -34,9 +34,8 @@ type stored struct {
 	Assignment swarm.Assignment
 }
 
-// TestEveryFieldThatAReleaseLacksHasALaterLevel compares the stored types with those of each
-// release, which testdata/golden/vLEVEL/fields lists.
-func TestEveryFieldThatAReleaseLacksHasALaterLevel(t *testing.T) {
+// readReleases reads every testdata/golden/vLEVEL/fields, lowest level first.
+func readReleases(t *testing.T) []*releasedTypes {
 	lists, err := filepath.Glob(filepath.Join("testdata", "golden", "v*", "fields"))
 	if err != nil || len(lists) == 0 {
 		t.Fatalf("%d lists, %v", len(lists), err)
@@ -46,6 +45,19 @@ func TestEveryFieldThatAReleaseLacksHasALaterLevel(t *testing.T) {
 		releases = append(releases, readRelease(t, list))
 	}
 	slices.SortFunc(releases, func(a, b *releasedTypes) int { return a.level - b.level })
+	return releases
+}
+
+func TestUnreleasedChangesShareOneLevel(t *testing.T) {
+	releases := readReleases(t)
+	if last := releases[len(releases)-1].level; Level > last+1 {
+		t.Errorf("swarm.Level is %d, but the last release has level %d: use level %d for every change "+
+			"until the next release (see RELEASING.md)", Level, last, last+1)
+	}
+}
+
+func TestEveryFieldThatAReleaseLacksHasALaterLevel(t *testing.T) {
+	releases := readReleases(t)
 	problems := map[string]string{} // by field, so that each is reported once, for the newest release
 	for _, r := range releases {
 		r.problems = problems
@@ -107,8 +119,8 @@ func (r *releasedTypes) compare(now reflect.Type, then string) {
 		delete(gone, keyOf(field))
 		switch level := since()[name]; {
 		case !known && level <= r.level:
-			r.problems[name] = fmt.Sprintf("is unknown to the release of level %d: give it a level in since (level_fields.go) "+
-				"that no release has, and raise swarm.Level if needed", r.level)
+			r.problems[name] = fmt.Sprintf("is unknown to the release of level %d: give it level %d in since (level_fields.go), "+
+				"and raise swarm.Level to that if needed", r.level, r.level+1)
 		case known && level > r.level:
 			r.problems[name] = fmt.Sprintf("has level %d, but the release of level %d already writes its key", level, r.level)
 		case known && (structIn(field.Type) == nil) != (old.holds == ""):
