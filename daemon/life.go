@@ -175,7 +175,7 @@ func (d *daemon) run(ctx context.Context) (err error) {
 	group.Go(func() error { return d.reportCrashes(ctx) })
 	group.Go(func() error { return d.serveMetrics(ctx) })
 	group.Go(func() error { return releaseWhenIdle(ctx, readHeap, supervisor.MemoryReleaser()) })
-	config.Log.Info("daemon started", "build", build.Version().Build, "socket", config.Socket())
+	config.Log.Info("daemon started", "build", label(build.Version()), "socket", config.Socket())
 	return group.Wait()
 }
 

@@ -107,7 +107,7 @@ func describe(links *network.Network, offer Offer, log *slog.Logger) swarm.NodeD
 	}
 	return swarm.NodeDescription{
 		HostRoutes: routes,
-		Hostname:   hostname, OS: goruntime.GOOS, Arch: goruntime.GOARCH, Build: build.Name(), BusyPorts: busy, Level: store.Level,
+		Hostname:   hostname, OS: goruntime.GOOS, Arch: goruntime.GOARCH, Build: build.Version().Version, BusyPorts: busy, Level: store.Level,
 		Labels: offer.Labels, Resources: swarm.Resources{NanoCPUs: int64(goruntime.NumCPU()) * 1e9, Memory: totalMemory(), Generic: offer.Generic},
 	}
 }

@@ -138,10 +138,11 @@ func (s *successor) digestOf(path string) (swarm.Digest, error) {
 
 // label is a build in few words.
 func label(v api.Version) string {
-	if v.Build == "" || v.Build == v.Version {
-		return v.Version
+	version, commit := build.Describe(v)
+	if commit == "" {
+		return version
 	}
-	return v.Version + " (" + v.Build + ")"
+	return version + " (" + commit + ")"
 }
 
 // follows refuses a build that cannot read this one's state. Every later level can.

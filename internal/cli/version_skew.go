@@ -44,7 +44,7 @@ func (c *Client) explainSkew(ctx context.Context, route string, failed *failure.
 		return failed
 	}
 	client := build.Version()
-	older := "the daemon (" + daemon.Version + ")"
+	older := "the daemon (" + build.Display(daemon.Version) + ")"
 	// The API only grows, so another build of the same level that lacks a feature is older.
 	if daemon.Level > client.Level || daemon.Level == client.Level && daemon.Version == client.Version && daemon.Build == client.Build {
 		var nodes []status.Node
@@ -53,7 +53,7 @@ func (c *Client) explainSkew(ctx context.Context, route string, failed *failure.
 		if at < 0 {
 			return failed
 		}
-		older = fmt.Sprintf("the leader %s (%s)", nodes[at].Hostname, cmp.Or(nodes[at].Build, "devel"))
+		older = fmt.Sprintf("the leader %s (%s)", nodes[at].Hostname, cmp.Or(build.Display(nodes[at].Build), "devel"))
 	}
 	return &skewError{failed, fmt.Sprintf("this client (%s) is newer than %s, which does not support %s; %s",
 		client.Version, older, feature, UpgradeRemedy)}

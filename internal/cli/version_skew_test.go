@@ -16,7 +16,7 @@ import (
 )
 
 func TestNewerClientNamesBothVersions(t *testing.T) {
-	same, old := build.Version(), control.Version{Version: "v0.1.0", Level: 1}
+	same, old := build.Version(), control.Version{Version: "a90fb87", Level: 1}
 	for _, tt := range []struct {
 		daemon              control.Version
 		leader, route, want string
@@ -24,7 +24,7 @@ func TestNewerClientNamesBothVersions(t *testing.T) {
 		{old, "", "/v1/new", "the daemon (v0.1.0), which does not support this command"},
 		{old, "", "/v1/post", "the daemon (v0.1.0), which does not support this command"},
 		{old, "", "/v1/field", `the daemon (v0.1.0), which does not support the option "purge"`},
-		{same, "v0.1.0", "/v1/new", "the leader m2 (v0.1.0)"},
+		{same, "a90fb87", "/v1/new", "the leader m2 (v0.1.0)"},
 		{same, same.Version, "/v1/new", ""},
 		{old, "", "/v1/stacks/shop", ""},
 		{old, "", "/v1/stacks/", ""},

@@ -17,6 +17,7 @@ import (
 	"github.com/gitswarm/gitswarm/internal/cli"
 	"github.com/gitswarm/gitswarm/internal/cli/stack"
 	"github.com/gitswarm/gitswarm/internal/control"
+	"github.com/gitswarm/gitswarm/internal/util/build"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/manager/api/failure"
 	"github.com/gitswarm/gitswarm/manager/status"
@@ -63,7 +64,7 @@ func writeNodes(a *cli.App, nodes []status.Node, wide bool) {
 	for _, node := range nodes {
 		cells := []string{
 			node.ID, cli.OrDash(node.Hostname), node.State, node.Availability, nodeRole(node),
-			strconv.Itoa(node.Tasks), cli.OrDash(node.Build), cli.OrDash(node.Address),
+			strconv.Itoa(node.Tasks), cli.OrDash(build.Display(node.Build)), cli.OrDash(node.Address),
 		}
 		if wide {
 			cells = append(cells, cli.Ago(time.Now(), node.Since), fmt.Sprintf("%.3g", float64(node.NanoCPUs)/1e9),

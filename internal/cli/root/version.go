@@ -45,11 +45,11 @@ func versionCommand(a *cli.App) *cobra.Command {
 	})
 }
 
-// VersionLine formats a version with its build ID and Go version.
+// VersionLine formats a version with its commit and Go version.
 func VersionLine(v control.Version) string {
-	line := v.Version
-	if v.Build != "" {
-		line += " " + v.Build
+	line, commit := build.Describe(v)
+	if commit != "" {
+		line += " " + commit
 	}
 	return line + " " + v.Go
 }
