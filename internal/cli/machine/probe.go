@@ -86,10 +86,11 @@ func (f facts) selectPackage(names []string) (string, error) {
 
 var digits = regexp.MustCompile(`\d+`)
 
-// versionKey makes file names sort by version: 1.9.0, 1.10.0~rc.1, 1.10.0, 1.10.0+4.
+// versionKey makes file names sort by version: 1.9.0, 1.10.0~rc.1, 1.10.0, 1.10.0+4. In the name of a
+// published file, a dot replaces the tilde.
 func versionKey(name string) string {
 	padded := digits.ReplaceAllStringFunc(name, func(number string) string { return fmt.Sprintf("%012s", number) })
-	return strings.NewReplacer("~", "\x00", "+", "\x7f").Replace(padded)
+	return strings.NewReplacer("~", "\x00", ".rc.", "\x00rc.", "+", "\x7f").Replace(padded)
 }
 
 // listPackages returns the files that --package refers to. For a directory, these are the packages

@@ -31,11 +31,12 @@ func TestSelectPackageMatchesFormatAndArch(t *testing.T) {
 
 func TestSelectPackageTakesTheNewestVersion(t *testing.T) {
 	var names []string
-	for _, version := range []string{"1.9.0", "1.10.0~rc.1", "1.10.0", "1.10.0+9.gf00", "1.10.0+10.ga00"} {
-		want := "gitswarm_" + version + "_amd64.deb"
-		names = append(names, want)
-		if got, err := (facts{"machine": "x86_64", "packages": "deb"}).selectPackage(names); got != want {
-			t.Errorf("got %s, %v; want %s", got, err, want)
+	for _, version := range []string{"0.0.0+4000.gf00", "0.4.0", "1.9.0", "1.10.0~rc.1", "1.10.0.rc.2", "1.10.0", "1.10.0+9.gf00", "1.10.0+10.ga00"} {
+		for kind, want := range map[string]string{"deb": "gitswarm_" + version + "_amd64.deb", "rpm": "gitswarm-" + version + "-1.x86_64.rpm"} {
+			names = append(names, want)
+			if got, err := (facts{"machine": "x86_64", "packages": kind}).selectPackage(names); got != want {
+				t.Errorf("got %s, %v; want %s", got, err, want)
+			}
 		}
 	}
 }
