@@ -24,6 +24,7 @@ import (
 const (
 	hostState    = "/run/containerd" // of a containerd of the host, unless it is configured
 	killPatience = 300 * time.Millisecond
+	runnerGrace  = 2 * time.Second // for the OCI runtime to exit after a failed start
 	maxComplaint = 4 << 10
 )
 
@@ -87,7 +88,10 @@ func (r *Runtime) startCommand(ctx context.Context, p *execution, files *stdio, 
 		_ = runner.Wait() // the parent says how the command ended
 	}()
 	if err := c.hearStart(ctx, p.what, files.stderr, max(timeout, minStartTimeout)); err != nil {
-		_ = runner.Process.Kill()
+		// The runtime exits by itself once the control socket is closed. Killing it orphans the parent,
+		// and can leave the file and mount that crun briefly creates in /tmp.
+		kill := time.AfterFunc(runnerGrace, func() { _ = runner.Process.Kill() })
+		defer kill.Stop()
 		c.end()
 		return nil, err
 	}
