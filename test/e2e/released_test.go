@@ -66,6 +66,9 @@ func TestReleasedDataDirectoriesOpen(t *testing.T) {
 			} else if r.has("mail.git") {
 				r.expectRestore("mail/data")
 			}
+			if r.has("docs.git") {
+				r.expectMounts()
+			}
 			r.expectDeployments()
 		})
 	}
@@ -272,9 +275,12 @@ func (r *released) containers() []lab.Process {
 func (r *released) expectContainers() {
 	r.t.Helper()
 	containers, volumes := 6, 2
-	if r.has("wiki.git") {
+	switch {
+	case r.has("docs.git"):
+		containers, volumes = 16, 6
+	case r.has("wiki.git"):
 		containers, volumes = 11, 6
-	} else if r.has("mail.git") {
+	case r.has("mail.git"):
 		containers, volumes = 7, 3
 	}
 	if len(r.logs) != volumes {
@@ -358,6 +364,45 @@ func (r *released) expectRestore(volume string) {
 	r.expectAppended(volume, "", "("+startupOutput[volume]+")+")
 	if after := identityOf(); r.has("wiki.git") && after != (identity{volume, before.UID, before.Generation + 1}) {
 		r.t.Errorf("the restore changed %+v to %+v, want the same UID and the next generation", before, after)
+	}
+}
+
+// expectMounts checks what the containers of the stack "docs" see. No container writes the marks, so
+// an empty volume would lack them. It then rolls the mounted directory back.
+func (r *released) expectMounts() {
+	r.t.Helper()
+	expectEdition := func(edition string) {
+		for path, want := range map[string]string{
+			"site/current": edition, "site/.htaccess": "golden-dotfile", "site/.well-known/größe": "golden-nested",
+			"site/key.age": "golden-sealed", "cache/mark": "golden-anonymous",
+		} {
+			r.expectFile("docs-web-1", path, want)
+		}
+	}
+	expectEdition("two")
+	for _, slot := range []string{"1", "2", "3"} {
+		r.expectFile("docs-peer-"+slot, "data/mark", "golden-"+slot)
+	}
+	r.expectFile("docs-store-1", "data/mark", "golden-renamed")
+	r.wait("rollback", "docs")
+	expectEdition("one")
+}
+
+// expectFile waits until a replica sees a file with one line.
+func (r *released) expectFile(replica, path, want string) {
+	r.t.Helper()
+	var got []byte
+	err := lab.Poll(r.t.Context(), releasedTimeout, replica+" sees "+path, func() bool {
+		for _, p := range r.containers() {
+			if strings.HasPrefix(p.Hostname, replica) {
+				pid, _, _ := strings.Cut(p.ID, ":")
+				got, _ = os.ReadFile(filepath.Join("/proc", pid, "root", path)) // the container may have stopped
+			}
+		}
+		return string(got) == want+"\n"
+	})
+	if err != nil {
+		r.t.Fatalf("%v: got %q, want %q", err, got, want)
 	}
 }
 
