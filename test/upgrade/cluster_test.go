@@ -188,7 +188,7 @@ func (c *cluster) expectResponses(url string) {
 // not retried, and any failure fails the test.
 func (c *cluster) load() (stop func()) {
 	paths := []string{":8080/file/run/secrets/password", ":8081/"}
-	// The first release has no proxy process. Its daemon serves DNS, so lookups fail while the
+	// Release 0.1.0 has no proxy process. Its daemon serves DNS, so lookups fail while the
 	// daemon restarts.
 	if _, err := os.Stat(filepath.Join(c.Hosts[0].RunDir(), "proxy")); err == nil {
 		paths = append(paths, viaServiceName)

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // members has replicas with a volume each, and three services that look like a quorum group.
@@ -96,11 +98,15 @@ func (c *cluster) deployReplicas() (stateful []string) {
 		c.deploy("packed", fmt.Sprintf(members, c.Registry, volume))
 		stateful = append(stateful, "packed")
 	}
-	c.run("node", "activate", "n2", "n3")
 	for name, r := range c.replicas("pair-", "control-", "packed-") {
 		if r.node != "n1" {
 			c.t.Fatalf("%s runs on %s, which was paused", name, r.node)
 		}
+	}
+	c.run("node", "activate", "n2", "n3")
+	if c.level() >= swarm.ReplicaLevel { // such a release separates stateless replicas itself
+		c.expectApart("pair-")
+		c.expectApart("control-")
 	}
 	for name, r := range c.replicas("members-", "packed-") {
 		must(c.t, os.WriteFile(r.dataFile(), []byte(name), 0o644))
@@ -124,7 +130,11 @@ func (c *cluster) replicas(prefixes ...string) map[string]replica {
 	for h, processes := range all {
 		for _, p := range processes {
 			if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(p.Hostname, prefix) }) {
-				found[p.Hostname[:strings.LastIndex(p.Hostname, "-")]] = replica{h.Name, p.ID}
+				name := p.Hostname[:strings.LastIndex(p.Hostname, "-")]
+				if _, moving := found[name]; moving { // both containers count, so that expectApart waits
+					name = p.Hostname
+				}
+				found[name] = replica{h.Name, p.ID}
 			}
 		}
 	}

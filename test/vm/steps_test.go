@@ -117,7 +117,7 @@ func (c *cluster) awaitHealthy(ctx context.Context) error {
 	})
 }
 
-// upgrade follows the steps in docs/guides/nodes.md. The earlier release has no --package, so n1 gets
+// upgrade follows the steps in docs/guides/nodes.md. Releases up to 0.3.0 have no --package, so n1 gets
 // the new client first.
 func (c *cluster) upgrade(ctx context.Context) error {
 	return c.keepsContainers(ctx, func() error {
