@@ -13,6 +13,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/gitswarm/gitswarm/daemon"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/testutil/ramdisk"
 )
 
@@ -37,6 +38,9 @@ func TestScripts(t *testing.T) {
 		RequireUniqueNames:  true,
 		RequireExplicitExec: true,
 		Condition: func(name string) (bool, error) {
+			if name == "namespaces" {
+				return privileges.Namespaces() == nil, nil
+			}
 			if name != "root" {
 				return false, fmt.Errorf("unknown condition %q", name)
 			}

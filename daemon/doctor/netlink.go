@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -23,9 +24,17 @@ func checkLink(kind, module string) Finding {
 	}
 	err := inNewNamespace(func() error { return netlinkAsk(unix.NETLINK_ROUTE, newLink(kind)) })
 	if err != nil {
-		return Fail("modprobe "+module, "create %s device: %v", kind, err)
+		return Fail(kernelRemedy(err, module), "create %s device: %v", kind, err)
 	}
 	return Pass("supported")
+}
+
+// kernelRemedy returns what to do about a failed request to a kernel module.
+func kernelRemedy(err error, module string) string {
+	if errors.Is(err, unix.EPERM) {
+		return "run gitswarm on the host or in a privileged container; it needs CAP_SYS_ADMIN and CAP_NET_ADMIN"
+	}
+	return "modprobe " + module
 }
 
 // checkWireGuard says who does the work of encrypted networks.
@@ -51,7 +60,7 @@ func checkNftables() Finding {
 	const getGeneration = unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETGEN
 	message := netlinkMessage(getGeneration, unix.NLM_F_REQUEST|unix.NLM_F_ACK, []byte{unix.AF_UNSPEC, 0, 0, 0})
 	if err := inNewNamespace(func() error { return netlinkAsk(unix.NETLINK_NETFILTER, message) }); err != nil {
-		return Fail("modprobe nf_tables", "query nftables: %v", err)
+		return Fail(kernelRemedy(err, "nf_tables"), "query nftables: %v", err)
 	}
 	return Pass("supported")
 }
