@@ -21,7 +21,7 @@ DATA_ROUNDS ?= 3
 SEEDS ?= 10000
 EXCHANGES ?= 4000
 # The releases that make test-upgrade starts from, oldest first.
-RELEASES ?= $(shell awk '/^[0-9]/ { print $$1 }' packaging/releases)
+RELEASES ?= $(shell awk '/^[0-9]/ { print $$1 }' internal/util/build/releases)
 # What make test-packages and make test-vm upgrade from.
 BEFORE ?= $(lastword $(RELEASES))
 

@@ -3,13 +3,13 @@
 package build
 
 import (
+	_ "embed"
 	"runtime"
 	"runtime/debug"
 	"strings"
 
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/util/lazyregexp"
-	"github.com/gitswarm/gitswarm/packaging"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -17,12 +17,17 @@ import (
 // `go build` or `go install`. main sets it before anything else runs.
 var Release string
 
+// releaseTable has a line "VERSION COMMIT" for each release, oldest first, and comments.
+//
+//go:embed releases
+var releaseTable string
+
 // pseudoVersion matches what Go records for a commit without a tag: https://go.dev/ref/mod#pseudo-versions.
 var pseudoVersion = lazyregexp.New(`[-.]\d{14}-([0-9a-f]{12})(\+dirty)?$`)
 
 // releases yields the version and the commit of each release, oldest first.
 func releases(yield func(version, commit string) bool) {
-	for line := range strings.Lines(packaging.Releases) {
+	for line := range strings.Lines(releaseTable) {
 		version, commit, _ := strings.Cut(strings.TrimSpace(line), " ")
 		if version != "" && version[0] != '#' && !yield("v"+version, commit) {
 			return

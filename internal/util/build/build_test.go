@@ -9,20 +9,19 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/control"
-	"github.com/gitswarm/gitswarm/packaging"
 )
 
 func TestEveryListedReleaseHasAVersionAndAFullCommit(t *testing.T) {
 	valid := regexp.MustCompile(`^(#.*|\d+\.\d+\.\d+ [0-9a-f]{40})\n$`)
-	for line := range strings.Lines(packaging.Releases) {
+	for line := range strings.Lines(releaseTable) {
 		if !valid.MatchString(line) {
-			t.Errorf("packaging/releases has the malformed line %q", line)
+			t.Errorf("internal/util/build/releases has the malformed line %q", line)
 		}
 	}
 }
 
 func TestPlainGoBuildIsNamedAfterTheLastRelease(t *testing.T) {
-	words := strings.Fields(packaging.Releases)
+	words := strings.Fields(releaseTable)
 	last := "v" + words[len(words)-2]
 	for module, want := range map[string]string{
 		"":                                   last + "+dev",
@@ -65,8 +64,8 @@ commit() { git -c user.name=ana -c user.email=ana@example.org commit -qam change
 expect() { # DIR PACKAGE_VERSION GO_VERSION
 	test "$("$1/scripts/version" || echo fails) $("$1/scripts/version" --go)" = "$2 $3"
 }
-git init -q && mkdir scripts packaging && cp "$0" scripts && git add . && commit
-echo "0.9.0 $(git rev-parse HEAD)" >packaging/releases
+git init -q && mkdir -p scripts internal/util/build && cp "$0" scripts && git add . && commit
+echo "0.9.0 $(git rev-parse HEAD)" >internal/util/build/releases
 expect . 0.9.0 v0.9.0
 
 git add . && commit && commit && id=$(git rev-parse --short=12 HEAD)
@@ -80,7 +79,7 @@ git tag v0.10.0-rc.1
 expect . 0.10.0~rc.1 v0.10.0-rc.1
 git tag v0.10.0
 expect . 0.10.0 v0.10.0
-echo '#' >>packaging/releases
+echo '#' >>internal/util/build/releases
 expect . 0.10.0+changed v0.10.0+changed`
 	cmd := exec.CommandContext(t.Context(), "sh", "-exc", steps, script)
 	cmd.Dir, cmd.Env = t.TempDir(), []string{"PATH=" + os.Getenv("PATH"), "GIT_CONFIG_NOSYSTEM=1"}
