@@ -29,9 +29,8 @@ func traces() ([]string, error) {
 		}
 	}
 	for kind, command := range map[string][]string{
-		"link":      {"ip", "-o", "link", "show"},
-		"namespace": {"ip", "netns", "list"},
-		"nft":       {"nft", "list", "tables"},
+		"link": {"ip", "-o", "link", "show"},
+		"nft":  {"nft", "list", "tables"},
 	} {
 		text, err := exec.Command(command[0], command[1:]...).Output()
 		if errors.Is(err, exec.ErrNotFound) {
@@ -43,6 +42,10 @@ func traces() ([]string, error) {
 		for line := range strings.Lines(string(text)) {
 			found = append(found, kind+" "+stable(kind, line))
 		}
+	}
+	namespaces, _ := os.ReadDir("/run/netns") // exists only once a namespace has been named
+	for _, namespace := range namespaces {
+		found = append(found, "namespace "+namespace.Name())
 	}
 	for _, pattern := range []string{"/run/gitswarm-lab-*", "/sys/fs/cgroup/*/gitswarm/gitswarm-*", "/sys/fs/cgroup/gitswarm/gitswarm-*", "/tmp/gitswarm-lab-*"} {
 		files, err := filepath.Glob(pattern)
