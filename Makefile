@@ -1,4 +1,4 @@
-# make alone lists the targets.
+# make alone lists the common targets, and make help-all the rest.
 .DEFAULT_GOAL := help
 SHELL := /bin/bash
 export CGO_ENABLED ?= 0
@@ -25,30 +25,147 @@ RELEASES ?= $(shell awk '/^[0-9]/ { print $$1 }' internal/util/build/releases)
 # What make test-packages and make test-vm upgrade from.
 BEFORE ?= $(lastword $(RELEASES))
 
+# Results are not cached: the cache does not see the programs that tests build, so it would pass a broken daemon.
+# Random tests use a fixed seed, so that only a change can break them; `make soak` varies it.
+# The linter runs vet, so go test need not.
+TEST := RAPID_SEED=$(or $(RAPID_SEED),1) scripts/test -count=1 -vet=off $(TESTFLAGS)
+OPERATIONS = go test -C test/operations -count=1 -vet=off -timeout 0 -first=$(or $(SEED),1) $(if $(SCRIPT),-script='$(abspath $(SCRIPT))' -transcript) $(if $(REPLICAS),-replicas)
+# These two packages are mostly tested against the real kernel, with namespaces and containers.
+KERNEL := ./nodeagent/network ./nodeagent/runtime
+# The tests of the test tools themselves.
+TOOLS := ./test/flaky ./test/report ./test/bench/... ./internal/testutil/...
+UNIT = $$(go list -find ./... | grep -vxF "$$(go list -find $(KERNEL) $(TOOLS) ./test/...)") ./test/arch
+# The packages whose tests take more than about five seconds.
+SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/cutover ./internal/testutil/... ./manager \
+	./manager/api ./manager/blobs ./manager/certificates ./manager/dispatcher ./manager/peers ./manager/secrets \
+	./manager/store ./nodeagent ./nodeagent/archive ./nodeagent/network/... ./nodeagent/router ./nodeagent/runtime/... ./test/...
+# One test for each core promise: rollback, zero downtime, failover, HTTPS, volumes and secrets.
+CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|TasksOfADeadWorker|FirstRouteServesHTTPS|VolumesKeepTheirData|SecretReachesOnly
+# Slow tests whose subject other tests in CI also cover. test/arch checks that each guarantee keeps one.
+NIGHTLY_E2E := SoakNoElection|SoakKilledManagers|PreviewsLeaveNothing|BadClientsDoNot|RealFilesRun|RealApplicationLoses|PopularAppLayouts|ObservabilityExample|ClockExample|GRPCInterop|CrashesAreReported|UpgradeReplacesEveryDaemon|DisasterRecoveryCommands
+# The packages in which goroutines share the most state.
+CONCURRENT := ./internal/util/h2 ./internal/supervisor ./internal/wire
+TAGS := browser,builds,clustered,data,docker,h2spec,packages,upgrades,vm,workflows
+
+# The groups of make ci and make nightly. Each is a job in .github/workflows.
+CI_static := verify lint-scripts docs test-cross lint
+CI_unit := test test-tools race-short
+CI_e2e := test-e2e-rest test-kernel test-builder test-upgrade-short test-page-short test-costs demo
+CI_model := test-sim test-operations-short test-differential test-chaos-short
+# On one machine, the stages that mostly wait run beside those that mostly compute. verify runs alone
+# because it rewrites files, and test because it needs every core.
+CI_WAITING := test-e2e-rest + test-kernel test-upgrade-short test-costs test-chaos-short demo
+CI_COMPUTING := $(filter-out verify test $(CI_WAITING),$(CI_static) $(CI_unit) $(CI_e2e) $(CI_model))
+CI_all := verify test '$(CI_WAITING) + $(CI_COMPUTING)'
+NIGHTLY_static := vet cross
+NIGHTLY_unit := race test-sops test-traefik test-h2spec
+NIGHTLY_e2e := test-e2e-slow test-demos test-hosts test-page test-docker test-import test-upgrade test-packages test-shares test-data \
+	test-builds test-workflows test-vm demo-preview
+NIGHTLY_model := test-operations-new test-admission test-differential-long test-compose test-chaos test-clustered chaos soak
+NIGHTLY_all := $(NIGHTLY_static) $(NIGHTLY_unit) $(NIGHTLY_e2e) $(NIGHTLY_model)
+# Some shells export GROUP with the name of the user's group, so only the command line sets it.
+GROUP := all
+STAGES = GITSWARM_TEST_STRICT=1 scripts/stages --record bin/$@ $(if $(FAILED),--failed)
+RERUN = { echo "The logs are in bin/$@. To run only the failed stages again: make $@ GROUP=$(GROUP) FAILED=1"; exit 1; }
+LIST = awk -F':.*\#\# ' '/^\#\#@/ { if (sections++ == $(1)) exit; print "\n" substr($$0, 5) } /^[a-z0-9-]+:.*\#\# / { printf "  make %-$(2)s %s\n", $$1, $$2 }' Makefile
+
+##@ Common targets
+
 .PHONY: help
-help: ## list the targets
-	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+help:
+	@$(call LIST,1,11)
+
+.PHONY: demo
+demo: ## a rolling update and a rollback, with real containers (KEEP=1 keeps it running)
+	@KEEP=$(KEEP) VM=$(VM) scripts/demo
+
+.PHONY: test
+test: compile-tests ## unit tests and the core end-to-end tests; it lists those that this host cannot run
+	@scripts/stages 'test-unit + test-e2e-core'
+
+.PHONY: test-short
+test-short: ## only the fast unit tests
+	@$(TEST) -short $$(go list ./... | grep -vxF "$$(go list $(SLOW))")
+
+.PHONY: build
+build: compile ## build the binaries in bin/
+	@BUILDER=1 scripts/build bin '$(LDFLAGS)'
+
+.PHONY: packages
+packages: ## build the packages and clients in dist/ (GOARCH=arm64 for ARM)
+	@scripts/packages
+	@scripts/clients
+
+.PHONY: lint
+lint: ## run golangci-lint and go vet
+	@scripts/conda-tools golangci-lint=golangci-lint=2.12.2
+	@scripts/lint $(TAGS)
+
+.PHONY: verify
+verify: ## format, tidy and regenerate; fails if that changes anything
+	gofmt -l -w .
+	go mod tidy
+	go -C builder mod tidy
+	go -C test/conformance mod tidy
+	go -C test/traefik mod tidy
+	go test -vet=off ./gitsync/compose ./gitsync/compose/routes ./manager/api ./manager/claims ./manager/status ./policy ./internal/schema ./cmd/gitswarm -run TestTheManual -update
+	git diff --exit-code
+
+.PHONY: ci
+ci: check-host ## what every change must pass (needs root; GROUP=static|unit|e2e|model, FAILED=1)
+	@$(if $(filter static,$(GROUP)),,$(MAKE) --no-print-directory setup-ci)
+	@GITSWARM_LAB_BIN=$(CURDIR)/bin/lab $(STAGES) $(CI_$(GROUP)) || $(RERUN)
+
+.PHONY: nightly
+nightly: check-host setup-data ## everything that make ci leaves out (needs root; hours; GROUP, FAILED=1)
+	@$(STAGES) $(NIGHTLY_$(GROUP)) || $(RERUN)
+
+.PHONY: help-all
+help-all: ## list all targets, by group
+	@$(call LIST,-1,22)
+
+##@ Setup and maintenance
 
 .PHONY: setup
 setup: ## install the Debian packages that the demo and the tests need
 	@scripts/setup
 
+.PHONY: setup-data
+setup-data: setup ## install SeaweedFS, MinIO and restic from conda-forge, and other programs for the backup tests
+	@scripts/setup --data
+	@scripts/conda-tools weed=seaweedfs 'restic=restic>=0.17' minio=minio-server mc=minio-client
+
+# The stages share these binaries instead of linking their own.
+.PHONY: setup-ci
+setup-ci: setup-data
+	@scripts/compile ./cmd/... ./examples/app
+	@set -o pipefail; { go build -ldflags '-s -w' -o bin/lab/ ./examples/app && \
+		go -C builder build -ldflags '-s -w' -o ../bin/lab/ ./cmd/gitswarm-builder; } | scripts/build bin/lab
+
+.PHONY: check-host
+check-host:
+	@$(if $(CI_$(GROUP)),,$(error there is no group "$(GROUP)"; use static, unit, e2e or model))
+	@[ $(GROUP) = static ] || reason=$$(scripts/probe containers) || \
+		{ echo "make $(MAKECMDGOALS) must run containers, but $$reason. Use make test, which skips what cannot run." >&2; exit 1; }
+
 .PHONY: compile
 compile:
 	@scripts/compile ./cmd/... ./examples/app ./test/demo/...
 
-.PHONY: build
-build: compile ## build bin/gitswarm, bin/gitswarm-shim, bin/gitswarm-client and bin/gitswarm-builder
-	@BUILDER=1 scripts/build bin '$(LDFLAGS)'
+.PHONY: compile-tests
+compile-tests:
+	@! scripts/probe namespaces >/dev/null || scripts/setup || echo "Tests that need these packages will be skipped."
+	@scripts/compile -test $(UNIT) ./test/e2e ./test/report
 
-.PHONY: packages
-packages: ## build a deb, an rpm, a tarball, the CLI image, macOS and Windows clients, an SBOM and checksums in dist/ (GOARCH=arm64 for ARM)
-	@scripts/packages
-	@scripts/clients
+.PHONY: bpf
+bpf: ## compile the eBPF programs (needs clang, llvm and libbpf-dev; go build does not)
+	nodeagent/network/balancing/bpf/build
 
-.PHONY: demo
-demo: ## a rolling update and a rollback, with real containers (KEEP=1 keeps it running)
-	@KEEP=$(KEEP) scripts/demo
+.PHONY: released
+released: ## freeze what this version offers in api/ (see RELEASING.md)
+	go test -vet=off ./test/arch ./manager/api ./cmd/gitswarm ./gitsync ./gitsync/compose ./daemon ./manager/dockerapi ./internal/kv/consul -run TestReleased -update
+
+##@ More demos
 
 .PHONY: demo-cluster
 demo-cluster: setup compile ## form a five-node cluster, then kill its leader during a rollout, and a worker (needs root; under 3 minutes)
@@ -81,93 +198,100 @@ demo-preview: setup compile ## pull request previews with a real Gitea and CI ru
 	@scripts/setup --docker
 	@gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" go run ./test/demo/preview -screenshots '$(SCREENSHOTS)'
 
-.PHONY: setup-data
-setup-data: setup ## install SeaweedFS, MinIO and restic from conda-forge, and other programs for the backup tests
-	@scripts/setup --data
-	@scripts/conda-tools weed=seaweedfs 'restic=restic>=0.17' minio=minio-server mc=minio-client
+##@ Static checks
+
+.PHONY: lint-scripts
+lint-scripts: ## run shellcheck on the scripts, oxlint on the web UI and actionlint on the workflows
+	@scripts/setup --ci
+	git grep -l -E '^#!/.*(/| )(ba)?sh$$' -- ':!*.go' ':!*.md' ':!*testdata/*' | xargs shellcheck --severity=warning
+	npx --yes oxlint@1.99.0 --deny-warnings --ignore-pattern '**/vendor/**' manager/page/assets
+	@scripts/conda-tools actionlint=actionlint=1.7.12
+	actionlint
 
 .PHONY: docs
 docs: ## the manual as a static site with search, in site/
 	@scripts/setup --docs
 	mkdocs build --strict
 
-# Results are not cached: the cache does not see the programs that tests build, so it would pass a broken daemon.
-# Random tests use a fixed seed, so that only a change can break them; `make soak` varies it.
-# The linter runs vet, so go test need not.
-TEST := RAPID_SEED=$(or $(RAPID_SEED),1) scripts/test -count=1 -vet=off $(TESTFLAGS)
-OPERATIONS = go test -C test/operations -count=1 -vet=off -timeout 0 -first=$(or $(SEED),1) $(if $(SCRIPT),-script='$(abspath $(SCRIPT))' -transcript) $(if $(REPLICAS),-replicas)
-# These two packages are mostly tested against the real kernel, with namespaces and containers.
-KERNEL := ./nodeagent/network ./nodeagent/runtime
-# The simulation, and the tests of the test tools themselves.
-TOOLS := ./test/sim ./test/flaky ./test/bench/... ./internal/testutil/...
-UNIT = $$(go list -find ./... | grep -vxF "$$(go list -find $(KERNEL) $(TOOLS) ./test/...)") ./test/arch
-# The packages whose tests take more than about five seconds.
-SLOW := ./cmd/gitswarm ./daemon ./gitsync ./gitsync/compose ./internal/migrate/cutover ./internal/testutil/... ./manager \
-	./manager/api ./manager/blobs ./manager/certificates ./manager/dispatcher ./manager/peers ./manager/secrets \
-	./manager/store ./nodeagent ./nodeagent/archive ./nodeagent/network/... ./nodeagent/router ./nodeagent/runtime/... ./test/...
-# One test for each core promise: rollback, zero downtime, failover, HTTPS, volumes and secrets.
-CORE_E2E := StackGoesBackAsAWhole|StartFirstNeverHasFewer|AnotherManagerLeads|TasksOfADeadWorker|FirstRouteServesHTTPS|VolumesKeepTheirData|SecretReachesOnly
-# The packages in which goroutines share the most state.
-CONCURRENT := ./internal/util/h2 ./internal/kv/... ./internal/supervisor ./internal/wire ./manager/dispatcher ./manager/store ./manager/volumebackup ./nodeagent ./nodeagent/router
-# The leader's controllers. The tests of ./manager also run the standby controller.
-CONTROLLERS := ./manager ./manager/certificates ./manager/internal/builds ./manager/internal/standby ./internal/site
-# The tests that make ci runs after make test. The chaos runs judge failover times, so nothing runs beside them.
-CI_TESTS := test-tools test-operations-short test-differential test-compose-short test-kernel test-builder test-e2e-rest test-costs test-demos test-upgrade-short test-page-short race-short test-chaos
-TAGS := browser,builds,clustered,data,docker,h2spec,packages,upgrades,vm,workflows
+.PHONY: test-cross
+test-cross: ## type-check the binaries for ARM, macOS and Windows
+	@GOGC=400 $(TEST) ./test/cross
 
-.PHONY: test-short
-test-short: ## the fast unit tests (no root; under 2 minutes)
-	@$(TEST) -short $$(go list ./... | grep -vxF "$$(go list $(SLOW))")
+.PHONY: vet
+vet: ## run go vet on the code that make lint leaves out
+	go vet -tags race ./gitsync/compose
+	go -C test/conformance vet ./...
+	go -C test/traefik vet ./...
 
-.PHONY: test
-test: compile-tests ## unit tests and the core end-to-end tests; it lists those that this host cannot run
-	@scripts/stages 'test-unit + test-e2e-core'
+.PHONY: cross
+cross: ## check that everything builds for ARM, and gitswarm-client for macOS and Windows
+	GOARCH=arm64 go build ./cmd/...
+	GOARCH=arm64 go -C builder build -o /dev/null ./cmd/...
+	scripts/clients bin/clients
 
-.PHONY: ci
-ci: ## what .ci/run runs: make lint, make test and all other checks that every change must pass (needs root; about an hour)
-	@unshare --net --mount mount -t tmpfs probe /tmp || { echo "make ci needs root with namespaces and mounts; tests would be skipped otherwise" >&2; exit 1; }
-	@scripts/stages setup-data lint-scripts verify docs vet cross lint test $(CI_TESTS)
+##@ Unit tests
+
+# Most of these programs are short-lived, and many tests only wait.
+.PHONY: test-unit
+test-unit: ## the unit tests of make test
+	@GOGC=400 $(TEST) -timeout 20m -p 4 $(UNIT)
+
+.PHONY: test-tools
+test-tools: setup ## the tests of the test tools
+	@$(TEST) $(TOOLS)
+
+.PHONY: race-short
+race-short: ## the most concurrent packages under the race detector
+	@CGO_ENABLED=1 $(TEST) -race -short $(CONCURRENT)
+
+.PHONY: race
+race: setup ## all unit tests under the race detector (needs gcc)
+	CGO_ENABLED=1 go test -race -timeout 30m $$(go list ./... | grep -v 'test/e2e\|test/demo\|test/chaos\|test/costs\|test/operations')
+
+.PHONY: fuzz
+fuzz: ## run every fuzz target for FUZZTIME (default 1m)
+	@scripts/fuzz $(FUZZTIME)
+
+.PHONY: test-sops
+test-sops: setup-data ## compare encryption and decryption with the real sops and age
+	@scripts/conda-tools sops=go-sops
+	@$(TEST) ./gitsync/sops
+
+.PHONY: test-traefik
+test-traefik: ## compare our routes for Traefik labels with Traefik's own (STACKS=DIR for your Compose files)
+	$(if $(STACKS),STACKS="$$(realpath '$(STACKS)')") go -C test/traefik test -count=1 -v .
+
+.PHONY: test-h2spec
+test-h2spec: ## HTTP/2 conformance of the reverse proxy, over TLS and h2c (about a minute)
+	go test -tags h2spec -count=1 -v ./nodeagent/router -run H2spec
 
 .PHONY: test-flaky
 test-flaky: FLAKY = go run ./test/flaky -loops $(or $(LOOPS),4) $(if $(SEED),-seed $(SEED)) -packages '$(PACKAGES)' -run '$(RUN)'
 test-flaky: setup-data ## repeat the tests of make ci in random order next to busy loops (needs root; hours; UNIT_RUNS=10, E2E_RUNS=3, LOOPS=4, PACKAGES=REGEXP, RUN=REGEXP, SEED)
-	@$(FLAKY) -runs $(or $(UNIT_RUNS),10) -jobs 4 test-unit test-tools; unit=$$?; \
-	$(FLAKY) -runs $(or $(E2E_RUNS),3) test-e2e-core $(filter-out test-tools,$(CI_TESTS)) && exit $$unit
+	@$(FLAKY) -runs $(or $(UNIT_RUNS),10) -jobs 4 test-unit test-tools test-sim; unit=$$?; \
+	$(FLAKY) -runs $(or $(E2E_RUNS),3) test-e2e-core race-short $(filter-out demo test-sim,$(CI_e2e) $(CI_model)) && exit $$unit
 
-.PHONY: nightly
-nightly: setup-data ## everything that make ci leaves out (needs root; several hours)
-	@scripts/stages race test-differential-long test-compose test-page test-docker test-traefik test-h2spec test-import test-upgrade test-packages \
-		test-shares test-data test-clustered test-sops test-builds test-workflows test-vm demo-preview test-admission chaos soak
-
-.PHONY: compile-tests
-compile-tests:
-	@! scripts/probe namespaces >/dev/null || scripts/setup || echo "Tests that need these packages will be skipped."
-	@scripts/compile -test $(UNIT) ./test/e2e ./test/report
-
-# Most of these programs are short-lived, and many tests only wait.
-.PHONY: test-unit
-test-unit:
-	@GOGC=400 $(TEST) -timeout 20m -p 4 $(UNIT)
-
-.PHONY: test-tools
-test-tools: setup
-	@$(TEST) $(TOOLS)
+##@ Kernel and end-to-end tests
 
 .PHONY: test-kernel
-test-kernel: setup
+test-kernel: setup ## networks and containers against the real kernel
 	@$(TEST) -timeout 20m $(KERNEL)
 
 .PHONY: test-builder
-test-builder: setup
+test-builder: setup ## the builder module
 	@scripts/test -C builder -count=1 -vet=off $(TESTFLAGS) ./...
 
 .PHONY: test-e2e-core
-test-e2e-core:
+test-e2e-core: ## the end-to-end tests of make test
 	@GOGC=400 $(TEST) -timeout 20m ./test/e2e -run '$(CORE_E2E)'
 
 .PHONY: test-e2e-rest
-test-e2e-rest: setup
-	@$(TEST) -timeout 40m ./test/e2e -skip '$(CORE_E2E)'
+test-e2e-rest: setup ## the end-to-end tests that make ci adds to make test
+	@$(TEST) -timeout 40m ./test/e2e -skip '$(CORE_E2E)|$(NIGHTLY_E2E)'
+
+.PHONY: test-e2e-slow
+test-e2e-slow: setup-data ## the end-to-end tests that make ci leaves out (needs root)
+	@$(TEST) -timeout 60m ./test/e2e -run '$(NIGHTLY_E2E)'
 
 .PHONY: test-costs
 test-costs: setup ## Raft entries, fsyncs, processes, netlink messages and allocations per operation, against their budgets (needs root; about 2 minutes)
@@ -175,23 +299,32 @@ test-costs: setup ## Raft entries, fsyncs, processes, netlink messages and alloc
 	@$(TEST) -timeout 20m -v ./test/costs
 
 .PHONY: test-demos
-test-demos: setup-data
+test-demos: setup-data ## every demo except demo-preview and demo-postgres-ha (needs root)
 	@$(TEST) -timeout 25m ./test/demo/...
 
-.PHONY: test-chaos
-test-chaos: setup
-	@scripts/setup --pgbench
-	@$(TEST) -timeout 20m ./test/chaos
+.PHONY: test-hosts
+test-hosts: ## make demo and make test as ordinary users and in Docker containers (needs root)
+	@scripts/test-hosts
 
 .PHONY: test-page-short
-test-page-short:
+test-page-short: ## the web UI of a fake cluster in Chromium
 	@scripts/setup --browser
 	@AXE="$$(scripts/axe)" $(TEST) -timeout 25m -tags browser ./test/browser -skip 'OIDCLogin|ProviderIsDown|ManagerFailover|OnRealCluster|PerformanceBudget'
 
-.PHONY: race-short
-race-short: setup-data
-	@CGO_ENABLED=1 $(TEST) -race -short $(CONCURRENT)
-	@CGO_ENABLED=1 $(TEST) -race -timeout 30m $(CONTROLLERS)
+.PHONY: test-page
+test-page: ## the web UI in Chromium, with OIDC login and manager failover (needs root; about 5 minutes; SCREENSHOTS=docs/images updates the screenshots)
+	@scripts/setup --browser
+	gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" AXE="$$(scripts/axe)" SCREENSHOTS='$(if $(SCREENSHOTS),$(abspath $(SCREENSHOTS)))' go test -tags browser -count=1 -v ./test/browser
+
+.PHONY: test-upgrade-short
+test-upgrade-short: setup ## one upgrade from the last release
+	@dir=$$(scripts/release-build $(lastword $(RELEASES))) && \
+	$(TEST) -tags upgrades -timeout 20m ./test/upgrade -run DocumentedSteps -releases "$$dir"
+
+.PHONY: test-upgrade
+test-upgrade: setup-data ## upgrade three-node clusters of each release under load (needs root; about 3 minutes each; RELEASE_DIRS="DIR…" for prebuilt releases)
+	dirs='$(abspath $(RELEASE_DIRS))'; [ -n "$$dirs" ] || for release in $(RELEASES); do dirs+=" $$(scripts/release-build $$release)" || exit; done; \
+	go test -tags upgrades -count=1 -v -timeout 60m ./test/upgrade -releases "$$dirs"
 
 .PHONY: test-shares
 test-shares: setup ## NFS and SMB volumes against real servers, in a kernel that supports both (needs root; about 2 minutes)
@@ -206,12 +339,6 @@ test-data: setup-data ## dumps and restores of five real database servers, and t
 	@$(TEST) -timeout 30m -tags data ./test/e2e -run 'DrillJudges|OffsiteBackupsRestore|SiteIsRestored|PushedImageIsRestored'
 	@$(TEST) -timeout 30m -tags data ./test/chaos -run 'Sabotage'
 
-.PHONY: test-clustered
-test-clustered: setup ## etcd, MongoDB, Galera and RabbitMQ through updates, scaling, drains, reboots and an upgrade (needs root; 10 to 20 minutes each on a busy machine; APP=etcd, NODES=3 or 5, JOBS=2, BINARY)
-	@scripts/setup --clustered
-	@$(if $(filter mongodb,$(or $(APP),mongodb)),scripts/databases mongodb5)
-	go test -tags clustered -count=1 -vet=off -v -timeout 0 -parallel $(or $(JOBS),2) ./test/chaos -run 'ClusteredApplications/$(APP)-$(NODES)' -binary '$(abspath $(BINARY))'
-
 .PHONY: test-builds
 test-builds: setup ## the tests behind the tag "builds": comparison with docker build, and a real Gitea (needs root; installs docker.io)
 	@scripts/setup --docker
@@ -222,16 +349,54 @@ test-workflows: setup-data ## the tests behind the tag "workflows": up, environm
 	@scripts/setup --ssh
 	@gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" scripts/test-tag workflows
 
-.PHONY: test-sops
-test-sops: setup-data ## compare encryption and decryption with the real sops and age
-	@scripts/conda-tools sops=go-sops
-	@$(TEST) ./gitsync/sops
-
 .PHONY: test-import
 test-import: setup ## migrate a Compose project and ten Docker Swarm stacks with their data, under load (needs root; installs docker.io; about 5 minutes)
 	@scripts/setup --docker
 	go run ./test/migrate -compose "$$(scripts/docker-compose)"
 	go run ./test/migrate
+
+.PHONY: test-docker
+test-docker: setup ## the Docker API against the docker CLI, Traefik 2 and 3, and Prometheus (needs root; under 5 minutes)
+	traefiks=$$(scripts/traefik) && DOCKER_CLIENTS="$$(scripts/docker-clients)" TRAEFIKS="$$traefiks" go test -tags docker -count=1 -v -timeout 20m ./test/dockerapi
+
+.PHONY: test-packages
+test-packages: setup ## install, upgrade and purge the packages on fresh Debian hosts with systemd (needs root; about 10 minutes; BEFORE=COMMIT to upgrade from)
+	@scripts/setup --packages
+	go test -tags packages -count=1 -v -timeout 60m ./test/packages -run '$(RUN)' -before '$(BEFORE)'
+
+.PHONY: test-vm
+test-vm: UPGRADE_FROM ?= $(BEFORE)
+test-vm: setup ## the deb on two emulated Debian 13 VMs: install, node add, deploy, upgrade, reboot, power cut, build, node rm (needs root; about 30 minutes; UPGRADE_FROM=COMMIT)
+	@scripts/setup --vm
+	go test -tags vm -count=1 -v -timeout 4h ./test/vm -before '$(UPGRADE_FROM)'
+
+##@ Model and chaos tests
+
+.PHONY: test-sim
+test-sim: ## a few seeds of the simulation
+	@GOGC=400 $(TEST) ./test/sim
+
+.PHONY: simulate
+simulate: ## simulate SEEDS clusters with faults in virtual time (default 10000)
+	@scripts/simulate $(SEEDS)
+
+.PHONY: test-operations-short
+test-operations-short: setup-data ## the scripts and fixed seeds of the operations test
+	@$(TEST) -v -timeout 20m ./test/operations
+
+.PHONY: test-operations
+test-operations: setup-data ## random sequences of commits and commands, SEEDS simulated ones and REAL=100 on real daemons (needs root; hours; SEED, BINARY, JOBS, SCRIPT, REPLICAS; RECOVERY=50 runs only that many short real ones, each with a site recovery)
+	@$(if $(filter 0,$(SEEDS))$(BINARY)$(RECOVERY),:,$(OPERATIONS) -run TestSimulated -seeds $(SEEDS) -jobs $(or $(JOBS),$$(nproc)))
+	@$(if $(filter 0,$(REAL)),:,$(OPERATIONS) -run TestReal -binary '$(abspath $(BINARY))' \
+		$(if $(RECOVERY),-recovery -seeds $(RECOVERY) -steps 4 -jobs $(or $(JOBS),6) -shrink 0,-seeds $(or $(REAL),100) -jobs $(or $(JOBS),4) -shrink 20))
+
+.PHONY: test-operations-new
+test-operations-new: ## make test-operations with seeds that have never run
+	@seed=$$(date +%s)000; echo "first seed: $$seed"; $(MAKE) --no-print-directory test-operations SEED=$$seed SEEDS=1000 REAL=20
+
+.PHONY: test-admission
+test-admission: ## remove each check from admission in turn, and expect the simulated sequences to notice (a few minutes)
+	@scripts/mutate-admission
 
 .PHONY: test-differential
 test-differential: ## compare the reverse proxy with nginx and httputil.ReverseProxy (installs nginx; EXCHANGES=4000, SEED=1)
@@ -248,56 +413,14 @@ test-compose: ## run generated projects with Docker Compose, gitswarm up and git
 	@compose=$$(scripts/docker-compose) && go test -C test/compose -count=1 -vet=off -timeout 0 -compose "$$compose" \
 		-projects $(or $(PROJECTS),200) -seed $(or $(SEED),1) -jobs $(or $(JOBS),8) -binary '$(abspath $(BINARY))'
 
-.PHONY: test-compose-short
-test-compose-short:
-	@scripts/setup --docker
-	@compose=$$(scripts/docker-compose) && $(TEST) -timeout 20m ./test/compose -compose "$$compose" -projects 8
+.PHONY: test-chaos-short
+test-chaos-short: setup ## one seed of random faults on one node
+	@$(TEST) -timeout 20m ./test/chaos -skip 'PostgresHASurvives|FloatingIPHasOneHolder'
 
-.PHONY: test-traefik
-test-traefik: ## compare our routes for Traefik labels with Traefik's own (STACKS=DIR for your Compose files)
-	$(if $(STACKS),STACKS="$$(realpath '$(STACKS)')") go -C test/traefik test -count=1 -v .
-
-.PHONY: test-h2spec
-test-h2spec: ## HTTP/2 conformance of the reverse proxy, over TLS and h2c (about a minute)
-	go test -tags h2spec -count=1 -v ./nodeagent/router -run H2spec
-
-.PHONY: test-page
-test-page: ## the web UI in Chromium, with OIDC login and manager failover (needs root; about 5 minutes; SCREENSHOTS=docs/images updates the screenshots)
-	@scripts/setup --browser
-	gitea=$$(scripts/gitea) && PATH="$$gitea:$$PATH" AXE="$$(scripts/axe)" SCREENSHOTS='$(if $(SCREENSHOTS),$(abspath $(SCREENSHOTS)))' go test -tags browser -count=1 -v ./test/browser
-
-.PHONY: test-packages
-test-packages: setup ## install, upgrade and purge the packages on fresh Debian hosts with systemd (needs root; about 10 minutes; BEFORE=COMMIT to upgrade from)
-	@scripts/setup --packages
-	go test -tags packages -count=1 -v -timeout 60m ./test/packages -run '$(RUN)' -before '$(BEFORE)'
-
-.PHONY: test-upgrade
-test-upgrade: setup-data ## upgrade three-node clusters of each release under load (needs root; about 3 minutes each; RELEASE_DIRS="DIR…" for prebuilt releases)
-	dirs='$(abspath $(RELEASE_DIRS))'; [ -n "$$dirs" ] || for release in $(RELEASES); do dirs+=" $$(scripts/release-build $$release)" || exit; done; \
-	go test -tags upgrades -count=1 -v -timeout 60m ./test/upgrade -releases "$$dirs"
-
-.PHONY: test-upgrade-short
-test-upgrade-short: setup
-	@dir=$$(scripts/release-build $(lastword $(RELEASES))) && \
-	$(TEST) -tags upgrades -timeout 20m ./test/upgrade -run DocumentedSteps -releases "$$dir"
-
-.PHONY: test-vm
-test-vm: UPGRADE_FROM ?= $(BEFORE)
-test-vm: setup ## the deb on two emulated Debian 13 VMs: install, node add, deploy, upgrade, reboot, power cut, build, node rm (needs root; about 30 minutes; UPGRADE_FROM=COMMIT)
-	@scripts/setup --vm
-	go test -tags vm -count=1 -v -timeout 4h ./test/vm -before '$(UPGRADE_FROM)'
-
-.PHONY: test-docker
-test-docker: setup ## the Docker API against the docker CLI, Traefik 2 and 3, and Prometheus (needs root; under 5 minutes)
-	traefiks=$$(scripts/traefik) && DOCKER_CLIENTS="$$(scripts/docker-clients)" TRAEFIKS="$$traefiks" go test -tags docker -count=1 -v -timeout 20m ./test/dockerapi
-
-.PHONY: race
-race: setup ## all unit tests under the race detector (needs gcc)
-	CGO_ENABLED=1 go test -race -timeout 30m $$(go list ./... | grep -v 'test/e2e\|test/demo\|test/chaos\|test/costs\|test/operations')
-
-.PHONY: soak
-soak: setup ## long loops of everything that can fail by chance (needs root; under 2 hours; SOAK_ONLY=PART runs one part of scripts/soak)
-	@scripts/soak
+.PHONY: test-chaos
+test-chaos: setup ## fixed chaos runs: one node, a floating IP and Patroni (needs root)
+	@scripts/setup --pgbench
+	@$(TEST) -timeout 20m ./test/chaos
 
 .PHONY: chaos
 chaos: SEEDS = 1
@@ -309,27 +432,17 @@ chaos: setup-data ## real clusters under random operations and faults (needs roo
 		$(if $(BINARY),-binary '$(BINARY)') $(if $(UPGRADE_FROM),-upgrade-from '$(UPGRADE_FROM)') \
 		$(if $(SCENARIO),-scenario $(SCENARIO)) $(if $(JOBS),-jobs $(JOBS)) $(if $(ROUNDS),-rounds $(ROUNDS)) $(if $(FAULT_FREE),-fault-free)
 
-.PHONY: simulate
-simulate: ## simulate SEEDS clusters with faults in virtual time (default 10000)
-	@scripts/simulate $(SEEDS)
+.PHONY: test-clustered
+test-clustered: setup ## etcd, MongoDB, Galera and RabbitMQ through updates, scaling, drains, reboots and an upgrade (needs root; 10 to 20 minutes each on a busy machine; APP=etcd, NODES=3 or 5, JOBS=2, BINARY)
+	@scripts/setup --clustered
+	@$(if $(filter mongodb,$(or $(APP),mongodb)),scripts/databases mongodb5)
+	go test -tags clustered -count=1 -vet=off -v -timeout 0 -parallel $(or $(JOBS),2) ./test/chaos -run 'ClusteredApplications/$(APP)-$(NODES)' -binary '$(abspath $(BINARY))'
 
-.PHONY: test-operations
-test-operations: setup-data ## random sequences of commits and commands, SEEDS simulated ones and REAL=100 on real daemons (needs root; hours; SEED, BINARY, JOBS, SCRIPT, REPLICAS; RECOVERY=50 runs only that many short real ones, each with a site recovery)
-	@$(if $(filter 0,$(SEEDS))$(BINARY)$(RECOVERY),:,$(OPERATIONS) -run TestSimulated -seeds $(SEEDS) -jobs $(or $(JOBS),$$(nproc)))
-	@$(if $(filter 0,$(REAL)),:,$(OPERATIONS) -run TestReal -binary '$(abspath $(BINARY))' \
-		$(if $(RECOVERY),-recovery -seeds $(RECOVERY) -steps 4 -jobs $(or $(JOBS),6) -shrink 0,-seeds $(or $(REAL),100) -jobs $(or $(JOBS),4) -shrink 20))
+.PHONY: soak
+soak: setup ## long loops of everything that can fail by chance (needs root; under 2 hours; SOAK_ONLY=PART runs one part of scripts/soak)
+	@scripts/soak
 
-.PHONY: test-operations-short
-test-operations-short: setup-data
-	@$(TEST) -timeout 20m ./test/operations
-
-.PHONY: test-admission
-test-admission: ## remove each check from admission in turn, and expect the simulated sequences to notice (a few minutes)
-	@scripts/mutate-admission
-
-.PHONY: fuzz
-fuzz: ## run every fuzz target for FUZZTIME (default 1m)
-	@scripts/fuzz $(FUZZTIME)
+##@ Benchmarks
 
 .PHONY: bench
 bench: setup ## deployment benchmarks, paired with containerd driven directly (needs root; ROUNDS=5)
@@ -417,51 +530,3 @@ bench-logs: setup ## a search of logs on three nodes, paired with zstdgrep, and 
 bench-crowd: setup ## three managers with CROWD simulated agents (default 5000), and one change among 100 and 10,000 services (needs root)
 	go run ./test/bench/crowd -agents $(CROWD) -many 1000 -steady 60s
 	go run ./test/bench/crowd -agents 1000 -few 100 -many 10000 -rounds 2
-
-.PHONY: bpf
-bpf: ## compile the eBPF programs (needs clang, llvm and libbpf-dev; go build does not)
-	nodeagent/network/balancing/bpf/build
-
-# The linter's cache holds file paths, so another checkout's results would miss their nolint comments.
-.PHONY: lint
-lint: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
-lint: ## run golangci-lint, also on tests behind build tags
-	@scripts/conda-tools golangci-lint=golangci-lint=2.12.2
-	golangci-lint run --build-tags $(TAGS) ./...
-	cd builder && golangci-lint run --build-tags $(TAGS) ./...
-	cd test/conformance && golangci-lint run ./consulclient
-	cd test/bench/kv/load && golangci-lint run .
-
-.PHONY: lint-scripts
-lint-scripts: ## run shellcheck on the shell scripts and oxlint on the web UI
-	@scripts/setup --ci
-	git grep -l -E '^#!/.*(/| )(ba)?sh$$' -- ':!*.go' ':!*.md' ':!*testdata/*' | xargs shellcheck --severity=warning
-	npx --yes oxlint@1.99.0 --deny-warnings --ignore-pattern '**/vendor/**' manager/page/assets
-
-.PHONY: vet
-vet: ## run go vet with every build tag, which compiles every test file
-	go vet -tags $(TAGS) ./...
-	go vet -tags race ./gitsync/compose
-	go -C builder vet -tags $(TAGS) ./...
-	go -C test/conformance vet ./...
-	go -C test/traefik vet ./...
-
-.PHONY: cross
-cross: ## check that everything builds for ARM, and gitswarm-client for macOS and Windows
-	GOARCH=arm64 go build ./cmd/...
-	GOARCH=arm64 go -C builder build -o /dev/null ./cmd/...
-	scripts/clients bin/clients
-
-.PHONY: released
-released: ## freeze what this version offers in api/ (see RELEASING.md)
-	go test -vet=off ./test/arch ./manager/api ./cmd/gitswarm ./gitsync ./gitsync/compose ./daemon ./manager/dockerapi ./internal/kv/consul -run TestReleased -update
-
-.PHONY: verify
-verify: ## format, tidy and regenerate; fails if that changes anything
-	gofmt -l -w .
-	go mod tidy
-	go -C builder mod tidy
-	go -C test/conformance mod tidy
-	go -C test/traefik mod tidy
-	go test -vet=off ./gitsync/compose ./gitsync/compose/routes ./manager/api ./manager/claims ./manager/status ./policy ./internal/schema ./cmd/gitswarm -run TestTheManual -update
-	git diff --exit-code

@@ -10,6 +10,11 @@ permissions:
 
 jobs:
   nightly:
+    name: ${{ matrix.group }}
+    strategy:
+      fail-fast: false
+      matrix:
+        group: [static, unit, e2e, model]
     runs-on: ubuntu-latest
     timeout-minutes: 360
     steps:
@@ -18,4 +23,4 @@ jobs:
       - uses: actions/setup-go@v5
         with: {go-version-file: go.mod}
       - uses: mamba-org/setup-micromamba@v2
-      - run: sudo --preserve-env env "PATH=$PATH" make nightly
+      - run: sudo --preserve-env env "PATH=$PATH" make nightly GROUP=${{ matrix.group }}

@@ -14,7 +14,7 @@ var (
 	testFilter  = regexp.MustCompile(`(?: -run| -skip| looped \S+) '?([^'\s]+)`)
 	testPackage = regexp.MustCompile(` (\./[\w/]+)`)
 	testFunc    = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
-	coreE2E     = regexp.MustCompile(`(?m)^CORE_E2E := (.+)$`)
+	e2eFilter   = regexp.MustCompile(`(?m)^(\w+_E2E) := (.+)$`)
 )
 
 // TestFiltersInScriptsMatchTests guards against renamed tests: go test succeeds when a filter
@@ -22,8 +22,8 @@ var (
 func TestFiltersInScriptsMatchTests(t *testing.T) {
 	for _, name := range []string{"Makefile", "scripts/packages", "scripts/soak"} {
 		text := readFile(t, filepath.Join("..", "..", name))
-		if found := coreE2E.FindStringSubmatch(text); found != nil {
-			text = strings.ReplaceAll(text, "$(CORE_E2E)", found[1])
+		for _, found := range e2eFilter.FindAllStringSubmatch(text, -1) {
+			text = strings.ReplaceAll(text, "$("+found[1]+")", found[2])
 		}
 		for line := range strings.Lines(text) {
 			filter := testFilter.FindStringSubmatch(line)
