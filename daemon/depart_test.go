@@ -6,18 +6,18 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 func TestWhatIsMountedInAFolderIsEmptiedAndStays(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("mounts need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	for claim, mounted := range map[string]string{"the folder itself": "", "a disk for volumes": "volumes"} {
 		data := filepath.Join(t.TempDir(), "data")
 		at := filepath.Join(data, mounted)
 		must(t, os.MkdirAll(at, 0o700))
 		if err := unix.Mount("tmpfs", at, "tmpfs", 0, "size=64k"); err != nil {
-			t.Skip("nothing can be mounted here: ", err)
+			t.Fatal("nothing can be mounted here: ", err)
 		}
 		t.Cleanup(func() { _ = unix.Unmount(at, 0) })
 		must(t, os.MkdirAll(filepath.Join(at, "shop", "db"), 0o700))
@@ -36,15 +36,13 @@ func TestWhatIsMountedInAFolderIsEmptiedAndStays(t *testing.T) {
 }
 
 func TestAManagerWhoseLogHasADiskOfItsOwnLeavesNothingThere(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("mounts need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	d, _, _ := beginner(t)
 	disks := []string{d.config.raftDir(), d.config.blobsDir()}
 	for _, disk := range disks {
 		must(t, os.MkdirAll(disk, 0o700))
 		if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=64k"); err != nil {
-			t.Skip("nothing can be mounted here: ", err)
+			t.Fatal("nothing can be mounted here: ", err)
 		}
 		t.Cleanup(func() { _ = unix.Unmount(disk, 0) })
 		must(t, os.WriteFile(filepath.Join(disk, "kept"), []byte("state"), 0o600))

@@ -2,19 +2,17 @@ package daemon
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
 )
 
 func TestRoutedAddressUsesAvailableFamily(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	const (
 		four    = "ip addr add 192.0.2.7/24 dev eth0;"
 		six     = "ip addr add 2001:db8::7/64 dev eth0 nodad;"

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/manager/store"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -23,9 +24,7 @@ func says(level int) string {
 // beside it.
 func newTestSuccessor(t *testing.T) (s *successor, dir string) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("a binary that is not root's is refused")
-	}
+	privileges.Require(t, privileges.Root)
 	dir = t.TempDir()
 	for name, text := range map[string]string{"own/gitswarm": "old daemon", "own/gitswarm-shim": "old shim"} {
 		writeProgram(t, filepath.Join(dir, name), text)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/testutil/ramdisk"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -26,9 +27,7 @@ type repository struct {
 
 func newRepository(t testing.TB) *repository {
 	t.Helper()
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("git is not installed: apt-get install git")
-	}
+	privileges.Require(t, privileges.Programs("git"))
 	root := t.TempDir()
 	r := &repository{t: t, bare: filepath.Join(root, "repo.git"), work: filepath.Join(root, "work")}
 	r.create()

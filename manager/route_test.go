@@ -29,6 +29,7 @@ import (
 	"github.com/gitswarm/gitswarm/gitsync/compose/composetest"
 	"github.com/gitswarm/gitswarm/internal/control"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/testutil/ramdisk"
 	"github.com/gitswarm/gitswarm/manager/blobs"
 	"github.com/gitswarm/gitswarm/manager/registry"
@@ -74,9 +75,7 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	t.Parallel()
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("git is not installed")
-	}
+	privileges.Require(t, privileges.Programs("git"))
 	dir := t.TempDir()
 	keyring, err := seal.Create(filepath.Join(dir, "keys"))
 	must(t, err)

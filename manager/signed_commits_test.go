@@ -7,15 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/manager/store"
 )
 
 // Once the cluster has commit signers, an unsigned commit is held back until a signed one follows
 // it.
 func TestOnlySignedCommitsAreRolledOut(t *testing.T) {
-	if _, err := exec.LookPath("ssh-keygen"); err != nil {
-		t.Skip("ssh-keygen is not installed")
-	}
+	privileges.Require(t, privileges.Programs("ssh-keygen"))
 	s := newSite(t)
 	s.image("1")
 	s.push(map[string]string{"shop/compose.yaml": web("1", "")})

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/offsite"
 	"github.com/gitswarm/gitswarm/internal/restic"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -82,9 +82,7 @@ func (s *snapshots) each(dir string, change func(key string) error) {
 }
 
 func TestIncrementalBackupsInADamagedBucket(t *testing.T) {
-	if _, err := exec.LookPath("restic"); err != nil {
-		t.Skip("needs restic; run `make setup-data`")
-	}
+	privileges.Require(t, privileges.Programs("restic"))
 	t.Parallel()
 	s3 := seaweed.StartForTest(t)
 

@@ -3,10 +3,10 @@ package nodeagent
 import (
 	"fmt"
 	"net"
-	"os"
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -36,9 +36,7 @@ func TestPortCheckRequiresReachableListeners(t *testing.T) {
 }
 
 func TestTaskWithoutHealthCheckIsHealthyOnceListening(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("entering a network namespace requires root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	listener, err := net.Listen("tcp4", ":0")
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/cmd/gitswarm/internal/fastpath"
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/util/buildid"
 )
 
@@ -63,7 +64,7 @@ func TestClientCommandsStartWithoutDaemonCodeOnlyNextToTheSameBuild(t *testing.T
 	must(t, os.Chmod(client, 0o644))
 	ignored("is not executable")
 	must(t, os.Chmod(client, 0o755))
-	if os.Geteuid() == 0 {
+	if privileges.Root() == nil {
 		must(t, os.Chown(client, 1, -1))
 		ignored("has another owner")
 		must(t, os.Chown(client, 0, -1))

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/gitsync/compose/files"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/util/bytesize"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/internal/util/sandbox"
@@ -228,9 +229,7 @@ func TestFoldersAreRemovedWithTheirChild(t *testing.T) {
 // TestTheChildSeesNoFileOfTheMachine asks the child's own process what its
 // root is while it waits for an answer.
 func TestTheChildSeesNoFileOfTheMachine(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root moves into another root; others are confined by Landlock")
-	}
+	privileges.Require(t, privileges.Namespaces) // root in a container cannot inspect another user's process
 	c, err := start(Limits{}.withDefaults())
 	if err != nil {
 		t.Fatal(err)
@@ -277,7 +276,7 @@ func TestOthersThanRootAreConfinedByLandlock(t *testing.T) {
 	needsLandlock(t)
 	folder := t.TempDir()
 	cmd := exec.Command("/proc/self/exe", "landlock-probe", folder, "/etc/passwd")
-	if os.Geteuid() == 0 {
+	if privileges.Root() == nil {
 		if err := os.Chmod(filepath.Dir(folder), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -296,9 +295,7 @@ func TestOthersThanRootAreConfinedByLandlock(t *testing.T) {
 // `gitswarm validate` has to work there, too.
 func TestRootOfAContainerIsConfinedByLandlock(t *testing.T) {
 	needsLandlock(t)
-	if os.Geteuid() != 0 {
-		t.Skip("it needs root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 // gitObjects implements Objects with the objects of a real git repository, loaded into memory.
@@ -22,9 +24,7 @@ type gitObjects struct {
 
 func newGitObjects(t *testing.T) *gitObjects {
 	t.Helper()
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("git is not installed: apt-get install git")
-	}
+	privileges.Require(t, privileges.Programs("git"))
 	g := &gitObjects{t: t, dir: t.TempDir(), objects: map[ID][]byte{}}
 	g.run("", "init", "-q", "--bare", ".")
 	return g

@@ -16,6 +16,8 @@ import (
 
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/format/idxfile"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 func nothingKept(plumbing.Hash) (plumbing.ObjectType, []byte, error) {
@@ -77,9 +79,7 @@ func tryPack(t testing.TB, pack []byte, kept Kept) (*idxfile.MemoryIndex, []byte
 }
 
 func TestNamesObjectsAsGitDoes(t *testing.T) {
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("git is not installed: apt-get install git")
-	}
+	privileges.Require(t, privileges.Programs("git"))
 	dir := t.TempDir()
 	git := func(args ...string) {
 		t.Helper()

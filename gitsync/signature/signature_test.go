@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 // testRepo is a repository whose commits are signed by the real git.
@@ -19,9 +21,7 @@ type testRepo struct {
 func newTestRepo(t *testing.T, tools ...string) *testRepo {
 	t.Helper()
 	for _, tool := range append(tools, "git") {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skip(tool + " is not installed")
-		}
+		privileges.Require(t, privileges.Programs(tool))
 	}
 	s := &testRepo{t, t.TempDir()}
 	s.run("git", "init", "-q")

@@ -3,7 +3,6 @@ package floatingip
 import (
 	"fmt"
 	"net/netip"
-	"os"
 	"os/exec"
 	"runtime"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/floatingip/election"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/network/addresses"
 )
 
@@ -28,9 +28,7 @@ func shell(t *testing.T, script string) string {
 
 // holdInNamespace moves the test into a new network namespace, and returns a function that renews address there.
 func holdInNamespace(t *testing.T, address string) (renew func()) {
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	runtime.LockOSThread() // the thread ends with the test
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		t.Fatal(err)

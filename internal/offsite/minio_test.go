@@ -15,6 +15,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -37,9 +38,10 @@ type minioServer struct {
 
 func startMinIO(t *testing.T) minioServer {
 	for _, program := range []string{"minio", "mc"} {
-		if _, err := exec.LookPath(program); err != nil || testing.Short() {
-			t.Skip("needs MinIO; run `make setup-data`")
+		if testing.Short() {
+			t.Skip("starts an S3 server")
 		}
+		privileges.Require(t, privileges.Programs(program))
 	}
 	t.Parallel()
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))

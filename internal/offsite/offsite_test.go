@@ -13,7 +13,6 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
-	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,6 +21,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -43,9 +43,10 @@ func TestMain(m *testing.M) {
 // config returns the configuration for a new prefix on the shared server.
 func config(t *testing.T) Config {
 	t.Helper()
-	if _, err := exec.LookPath("weed"); err != nil || testing.Short() {
-		t.Skip("needs SeaweedFS; run `make setup-data`")
+	if testing.Short() {
+		t.Skip("starts an S3 server")
 	}
+	privileges.Require(t, privileges.Programs("weed"))
 	t.Parallel()
 	startServer.Do(func() {
 		var err error

@@ -6,13 +6,13 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 	"github.com/gitswarm/gitswarm/nodeagent/archive"
 )
@@ -41,16 +41,14 @@ func newVolume(t *testing.T) string {
 		os.WriteFile(at("sparse"), []byte("start"), 0o600), os.Truncate(at("sparse"), 32<<20), os.Chmod(dir, os.ModeSetgid|0o770),
 	))
 	_ = unix.Setxattr(at("large"), "user.note", []byte("kept"), 0) // not every file system supports it
-	if os.Geteuid() == 0 {
+	if privileges.Root() == nil {
 		check(t, errors.Join(os.Chown(dir, 70, 71), os.Chown(at("large"), 1234, 5678), os.Lchown(at("symlink"), 12, 34)))
 	}
 	return dir
 }
 
 func TestSnapshotsAreIncrementalAndRestoreEverything(t *testing.T) {
-	if _, err := exec.LookPath("restic"); err != nil {
-		t.Skip("needs restic; run `make setup-data`")
-	}
+	privileges.Require(t, privileges.Programs("restic"))
 	ctx, s3, dir := t.Context(), seaweed.StartForTest(t), newVolume(t)
 	check(t, CheckInstalled(ctx))
 	r := Repository{URL: "s3:" + s3.Endpoint + "/" + seaweed.Bucket + "/repo", Password: "password", Access: s3.Access(""), Dir: t.TempDir()}

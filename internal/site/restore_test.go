@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/gitswarm/gitswarm/internal/offsite"
 	"github.com/gitswarm/gitswarm/internal/security/seal"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/manager/backup"
@@ -114,9 +114,10 @@ func restoreFrom(t *testing.T, config offsite.Config, r Request) (Result, *manag
 }
 
 func TestWithS3(t *testing.T) {
-	if _, err := exec.LookPath("weed"); err != nil || testing.Short() {
-		t.Skip("needs SeaweedFS")
+	if testing.Short() {
+		t.Skip("starts an S3 server")
 	}
+	privileges.Require(t, privileges.Programs("weed"))
 	server, err := seaweed.Start(t.Context(), seaweed.Config{Dir: t.TempDir()})
 	must(t, err)
 	defer server.Stop()

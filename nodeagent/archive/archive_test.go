@@ -16,6 +16,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/archive"
 )
 
@@ -46,7 +47,7 @@ func sampleVolume(t *testing.T) string {
 	if err := unix.Setxattr(dir+"/data", "user.a=b%", []byte("kept\x00"), 0); err != nil && !errors.Is(err, unix.ENOTSUP) {
 		t.Fatal(err)
 	}
-	if os.Getuid() == 0 {
+	if privileges.Root() == nil {
 		must(t, os.Chown(dir+"/data/rows", 999, 3_000_000))
 		must(t, unix.Mknod(dir+"/null", unix.S_IFCHR|0o666, int(unix.Mkdev(1, 3))))
 	}

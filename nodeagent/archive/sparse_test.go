@@ -11,6 +11,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/archive"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -112,9 +113,7 @@ func TestSparseDigestDependsOnContentButNotOnHoles(t *testing.T) {
 
 // The archive was written by a build without the sparse format. It has a file with a 300 MiB hole.
 func TestOlderArchiveStillVerifies(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("the archive's files belong to root")
-	}
+	privileges.Require(t, privileges.Root)
 	const digest = "sha256:83e16526abf72a48786f299c8facdfebecffcf6af3e18c53d0b9eeea24ce7e6d"
 	stream, err := os.ReadFile("testdata/dense.tar.zst")
 	must(t, err)

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/util/codec"
 	"github.com/gitswarm/gitswarm/nodeagent/backups"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -18,8 +19,9 @@ import (
 
 func TestWriteLeavesReserveFree(t *testing.T) {
 	dir := t.TempDir()
+	privileges.Require(t, privileges.Namespaces)
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=10m"); err != nil {
-		t.Skipf("cannot mount a small file system: %v", err)
+		t.Fatalf("cannot mount a small file system: %v", err)
 	}
 	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
 	files := backups.Files{Dir: filepath.Join(dir, "backups")}

@@ -25,6 +25,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/supervisor"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
 	"github.com/gitswarm/gitswarm/nodeagent/network/proxy"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -57,7 +58,7 @@ func TestMain(m *testing.M) {
 			os.Exit(1)
 		}
 	}
-	if os.Geteuid() != 0 || os.Getenv(childMark) != "" {
+	if os.Getenv(childMark) != "" || privileges.Namespaces() != nil {
 		os.Exit(m.Run())
 	}
 	self := exec.Command("/proc/self/exe", append([]string{atOnce}, os.Args[1:]...)...) // go test -parallel comes later, and counts
@@ -102,9 +103,7 @@ const (
 
 func newLab(t testing.TB) *lab {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	l := &lab{t: t, dir: t.TempDir()}
 	l.spaces = &linux{dir: filepath.Join(l.dir, "lab")}
 	check(t, os.MkdirAll(l.spaces.dir, 0o700))

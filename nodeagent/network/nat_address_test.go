@@ -8,6 +8,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -20,8 +21,9 @@ func TestNATAddressIsOneThatTheHostLacks(t *testing.T) {
 	}
 	defer original.Close()
 	defer netns.Set(original)
+	privileges.Require(t, privileges.Namespaces)
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-		t.Skip("needs a network namespace:", err)
+		t.Fatal("needs a network namespace:", err)
 	}
 	// A namespace without any address lets sockets bind to all of them.
 	if err := netlink.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Name: "lo"}}); err != nil {

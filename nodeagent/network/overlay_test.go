@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
 	"github.com/gitswarm/gitswarm/nodeagent/network/trace"
 	"github.com/gitswarm/gitswarm/swarm"
@@ -73,9 +74,7 @@ func (t *cluster) sides() []side {
 // newCluster has n hosts.
 func newCluster(t testing.TB, n int) *cluster {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	wire := &linux{dir: filepath.Join(t.TempDir(), "wire")}
 	check(t, os.MkdirAll(wire.dir, 0o700))
 	check(t, wire.create("wire"))

@@ -15,6 +15,7 @@ import (
 	"github.com/cilium/ebpf/features"
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/network/balancing"
 )
 
@@ -25,9 +26,7 @@ var balancedBy = BalancingTables
 // bySockets has the labs of a test use sockets, if the kernel lets them.
 func bySockets(t testing.TB) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("programs for sockets need root")
-	}
+	privileges.Require(t, privileges.Containers)
 	if err := features.HaveProgramHelper(ebpf.CGroupSockAddr, asm.FnSetRetval); err != nil {
 		t.Skip(err)
 	}

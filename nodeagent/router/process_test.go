@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/supervisor"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/testutil"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -164,9 +165,7 @@ func TestUpgradeDropsNoRequests(t *testing.T) {
 // TestProcessDropsPrivileges checks that a compromised router would have an unprivileged UID, no
 // capabilities and no files.
 func TestProcessDropsPrivileges(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("dropping privileges requires root")
-	}
+	privileges.Require(t, privileges.Root)
 	earlier := children(t) // routers of other tests may still be exiting
 	d := newFakeDaemon(t)
 	d.serve(startUpstream(t, respondWith("hello")))

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/internal/sockdiag"
 )
 
@@ -48,9 +49,7 @@ func TestWhoWasNotAcceptedYetIsSeen(t *testing.T) {
 // ownNetwork has the test's goroutine in a network of its own until the test ends.
 func ownNetwork(t *testing.T) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("only root may make namespaces")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	runtime.LockOSThread()
 	home, err := os.Open("/proc/thread-self/ns/net")
 	if err == nil {
@@ -144,9 +143,7 @@ func TestWhoHasJustConnectedHasTimeForItsRequest(t *testing.T) {
 // TestCallersAreWaitedForWhereverTheFirstThreadIs: it may be at work in the
 // container's own network, which is not the host's for that.
 func TestCallersAreWaitedForWhereverTheFirstThreadIs(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root may make namespaces")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	synctest.Test(t, func(t *testing.T) {
 		done := make(chan struct{})
 		var host func()

@@ -5,12 +5,15 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 func TestRemovalSucceedsOnFullDisk(t *testing.T) {
 	dir := t.TempDir()
+	privileges.Require(t, privileges.Namespaces)
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=16m"); err != nil {
-		t.Skip("cannot mount a small disk:", err)
+		t.Fatal("cannot mount a small disk:", err)
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	if err := os.Mkdir(filepath.Join(dir, "containerd"), 0o700); err != nil {

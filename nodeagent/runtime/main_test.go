@@ -21,6 +21,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/registry"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -76,16 +77,7 @@ func (b *bench) open(t *testing.T) *Runtime {
 
 func needRoot(t *testing.T) {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("containers need root")
-	}
-	_, err := exec.LookPath(Runc)
-	if _, other := exec.LookPath(Crun); err != nil && other != nil {
-		t.Skip("neither runc nor crun is installed")
-	}
-	if _, err := os.Stat(busybox); err != nil {
-		t.Skip("busybox-static is not installed")
-	}
+	privileges.Require(t, privileges.Containers, privileges.Programs(busybox))
 }
 
 func (b *bench) start() (err error) {

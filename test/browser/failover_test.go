@@ -17,6 +17,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 // balancer is a TCP load balancer in front of the managers. It uses one manager until a dial fails,
@@ -61,9 +62,7 @@ func (b *balancer) host() *lab.Host { return b.cluster.Hosts[b.current.Load()] }
 
 // startManagers starts a cluster of three managers that serve the user API.
 func startManagers(t *testing.T) *lab.Cluster {
-	if os.Geteuid() != 0 {
-		t.Skip("requires root to create containers and namespaces")
-	}
+	privileges.Require(t, privileges.Containers)
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // lives until the process exits
 	l, err := lab.New(ctx, t.Output())
 	if err != nil {

@@ -14,13 +14,12 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 // Arguments after "--" are passed to the test as options, such as -binary.
 func TestBuildChecksDetectSabotage(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	privileges.Require(t, privileges.Containers)
 	o, err := parseOptions(append([]string{"-scenario", "builds", "-nodes", "3", "-logs", t.TempDir()}, flag.Args()...), t.Output())
 	if err != nil {
 		t.Fatal(err)

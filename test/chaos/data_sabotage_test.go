@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 )
 
@@ -20,9 +21,7 @@ var binaryFlag = flag.String("binary", "", "path of the gitswarm to test (built 
 
 // Each subtest damages a real cluster behind gitswarm's back, and expects the violations.
 func TestDataChecksDetectSabotage(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	privileges.Require(t, privileges.Containers)
 	for name, test := range map[string]struct {
 		sabotage func(context.Context, *dataRun) error
 		want     []string

@@ -13,13 +13,15 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 // Unlike the scenario, this test sets no limit on the outage, so that it passes on a slow machine.
 func TestFloatingIPHasOneHolderThroughItsLifecycle(t *testing.T) {
-	if os.Geteuid() != 0 || testing.Short() {
-		t.Skip("needs root and about a minute")
+	if testing.Short() {
+		t.Skip("takes about a minute")
 	}
+	privileges.Require(t, privileges.Containers)
 	o, err := parseOptions(strings.Fields("-v -scenario floating-ip -nodes 3 -recovery 3m"), t.Output())
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 func TestMain(m *testing.M) {
@@ -20,9 +21,10 @@ func TestMain(m *testing.M) {
 
 // The seed has good and bad releases, outages, a pause and two reboots.
 func TestOneNodeSurvivesASeed(t *testing.T) {
-	if os.Geteuid() != 0 || testing.Short() {
-		t.Skip("needs root and about a minute")
+	if testing.Short() {
+		t.Skip("takes about a minute")
 	}
+	privileges.Require(t, privileges.Containers)
 	o, err := parseOptions(strings.Fields("-seed 41 -nodes 1 -recovery 3m"), t.Output())
 	if err != nil {
 		t.Fatal(err)

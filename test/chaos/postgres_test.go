@@ -10,13 +10,16 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 // The run deploys the example, partitions the primary, and then updates and restores the database.
 func TestPostgresHASurvivesAPartitionAndAnUpdate(t *testing.T) {
-	if os.Geteuid() != 0 || testing.Short() {
-		t.Skip("needs root and about three minutes")
+	if testing.Short() {
+		t.Skip("takes about three minutes")
 	}
+	privileges.Require(t, privileges.Containers)
 	const skipped = "lose-power,reboot,kill,lose-leader,upgrade,switchover,replace-node"
 	o, err := parseOptions(strings.Fields("-scenario postgres-ha -seed 1 -rounds 1 -without "+skipped), t.Output())
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/manager/store"
 )
@@ -79,9 +80,7 @@ type node struct {
 
 // startNode returns a traced node that runs composeFile as the stack shop.
 func startNode(t *testing.T) *node {
-	if os.Geteuid() != 0 {
-		t.Skip("containers and namespaces need root")
-	}
+	privileges.Require(t, privileges.Containers)
 	if _, err := exec.LookPath("strace"); err != nil {
 		t.Fatal("strace is not installed: run scripts/setup --costs")
 	}

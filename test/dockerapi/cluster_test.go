@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 // cluster is the shared five-node cluster. n1, n2 and n3 are managers.
@@ -31,10 +32,7 @@ func TestMain(m *testing.M) {
 }
 
 func runTests(m *testing.M) (code int) {
-	if os.Geteuid() != 0 {
-		fmt.Println("skipped: these tests require root to create containers and namespaces")
-		return 0
-	}
+	privileges.RequireForPackage(privileges.Containers, privileges.Programs("docker-registry", "busybox"))
 	if err := os.Chdir(filepath.Join("..", "..")); err != nil { // the lab builds from the module root
 		fmt.Println(err)
 		return 1

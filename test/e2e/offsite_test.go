@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 	"github.com/gitswarm/gitswarm/manager/api"
 )
@@ -61,9 +62,7 @@ type offsiteWorld struct {
 // forgotten the target. It also makes a backup while the S3 server is down.
 func TestOffsiteBackupsRestoreWithAndWithoutGitswarm(t *testing.T) {
 	for _, program := range []string{"weed", "restic", "age", "zstd", "psql"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("needs %s; run `make setup-data`", program)
-		}
+		privileges.Require(t, privileges.Programs(program))
 	}
 	port, err := lab.FreePort()
 	must(t, err)

@@ -5,13 +5,13 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 )
 
@@ -121,9 +121,7 @@ func TestWorkflowGettingStarted(t *testing.T) {
 
 func (w *workstation) backUpOffSite(command string) {
 	t := w.t
-	if _, err := exec.LookPath("weed"); err != nil {
-		t.Skip("the last step needs weed; run `make setup-data`")
-	}
+	privileges.Require(t, privileges.Programs("weed"))
 	s3 := seaweed.StartForTest(t)
 	address, stop, err := w.Forward(strings.TrimPrefix(s3.Endpoint, "http://"))
 	must(t, err)

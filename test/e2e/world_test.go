@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 // shared is what all tests of the package have in common: binaries, registry,
@@ -26,10 +27,7 @@ func TestMain(m *testing.M) {
 }
 
 func runTests(m *testing.M) int {
-	if os.Geteuid() != 0 {
-		fmt.Println("end-to-end tests make containers and namespaces, which needs root; skipped")
-		return 0
-	}
+	privileges.RequireForPackage(privileges.Containers, privileges.Programs("docker-registry", "busybox"))
 	lab.UseMemory()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	var err error

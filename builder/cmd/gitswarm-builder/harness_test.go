@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 			log.Fatal(err)
 		}
 		main()
-	case role == "" && exec.Command("unshare", "--net", "--mount", "true").Run() == nil:
+	case role == "" && exec.Command("../../../scripts/probe", "containers").Run() == nil:
 		args := append([]string{"env", roleVariable + "=test", "unshare", "--net", "--mount", "sh", "-c", isolate, "sh"}, os.Args...)
 		log.Fatal(syscall.Exec("/usr/bin/env", args, os.Environ()))
 	default:

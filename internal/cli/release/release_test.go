@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/gitswarm/gitswarm/internal/cli"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/manager/forge/forgetest"
 )
 
@@ -113,9 +114,7 @@ func TestSimultaneousReleasesAllArrive(t *testing.T) {
 }
 
 func TestCommitsAreSignedWithTheUsersKey(t *testing.T) {
-	if _, err := exec.LookPath("ssh-keygen"); err != nil {
-		t.Skip(err)
-	}
+	privileges.Require(t, privileges.Programs("ssh-keygen"))
 	setUp(t)
 	t.Chdir("other")
 	sh(t, "git config gpg.format ssh; git config user.signingKey $ROOT/key; git config commit.gpgSign yes")

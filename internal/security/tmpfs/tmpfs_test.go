@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 const size = 1 << 20
@@ -22,9 +24,7 @@ func must(t *testing.T, err error) {
 
 // newMountPoint returns a path that does not exist yet, inside an empty directory.
 func newMountPoint(t *testing.T) string {
-	if os.Geteuid() != 0 {
-		t.Skip("mounting requires root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	dir := filepath.Join(t.TempDir(), "keys")
 	t.Cleanup(func() { must(t, Unmount(dir)) })
 	return dir

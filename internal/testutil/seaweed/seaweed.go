@@ -20,6 +20,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/util/sleep"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -63,9 +64,10 @@ type Server struct {
 // if SeaweedFS is not installed.
 func StartForTest(t testing.TB) *Server {
 	t.Helper()
-	if _, err := exec.LookPath("weed"); err != nil || testing.Short() {
-		t.Skip("needs SeaweedFS; run `make setup-data`")
+	if testing.Short() {
+		t.Skip("starts an S3 server")
 	}
+	privileges.Require(t, privileges.Programs("weed"))
 	s, err := Start(t.Context(), Config{Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)

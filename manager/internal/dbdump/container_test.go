@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/manager/internal/dbdump"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -51,9 +52,7 @@ type container struct {
 // newContainer starts the server on an empty volume. It does not wait for the server.
 func newContainer(t *testing.T, s server, password string) *container {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Fatal("this test needs root")
-	}
+	privileges.Require(t, privileges.Containers)
 	c := &container{t: t, server: s, password: password, dir: t.TempDir()}
 	must(t, os.Chmod(c.dir, 0o755))
 	must(t, os.Mkdir(filepath.Join(c.dir, "data"), 0o755))

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -25,9 +26,10 @@ func must(t *testing.T, err error) {
 }
 
 func needRoot(t *testing.T) {
-	if testing.Short() || os.Geteuid() != 0 {
-		t.Skip("uses the kernel as root")
+	if testing.Short() {
+		t.Skip("uses the kernel")
 	}
+	privileges.Require(t, privileges.Containers)
 }
 
 func unpacked(t *testing.T, dir string, entries ...tar.Header) (*os.Root, error) {

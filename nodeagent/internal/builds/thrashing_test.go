@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 func TestMemoryCountsAsExhaustedBeforeTheOOMKillerActs(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	privileges.Require(t, privileges.Containers)
 	const limit = 512 << 20
 	c := newCgroup(fmt.Sprint("/gitswarm-test-thrashing-", os.Getpid()))
 	defer c.remove()

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -59,9 +60,7 @@ func (d loopDisk) reboot() {
 }
 
 func TestACopySurvivesPowerFailures(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	// A mount namespace that another process creates would copy the mounts, and keep the failed file
 	// system alive across a reboot.
 	if variable := "IN_OWN_MOUNT_NAMESPACE"; os.Getenv(variable) == "" {

@@ -14,15 +14,14 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
 )
 
 // The main thread may be in a container's namespace at any time. In this test it is in a different
 // namespace from the subscribing thread.
 func TestSubscribeUsesNamespaceOfCallingThread(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	host, path := emptyNamespace(t)
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -55,9 +54,7 @@ func TestSubscribeUsesNamespaceOfCallingThread(t *testing.T) {
 
 // TestListReturnsLinkNames covers two links and both address families.
 func TestListReturnsLinkNames(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	_, path := emptyNamespace(t)
 	var got []Local
 	check(t, namespace.Enter(path, func() error {
@@ -92,9 +89,7 @@ func TestListReturnsLinkNames(t *testing.T) {
 }
 
 func TestStableAddressIsPreferred(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	_, path := emptyNamespace(t)
 	stable := netip.MustParseAddr("2001:db8::7")
 	var all []Local

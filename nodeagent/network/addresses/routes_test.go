@@ -11,14 +11,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 func TestHostRoutesExcludeContainerNetworks(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	conf := filepath.Join(t.TempDir(), "resolv.conf")
 	if err := os.WriteFile(conf, []byte("nameserver 127.0.0.53\nnameserver 10.9.0.2\nnameserver fd00::1\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"testing"
 	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
 )
 
@@ -26,9 +26,7 @@ func check(t *testing.T, err error) {
 // function receives the namespace's path.
 func inNewNamespace(t *testing.T, do func(path string) error) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	check(t, namespace.OnThread(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return err

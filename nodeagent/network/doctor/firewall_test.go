@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/google/nftables/xt"
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -25,9 +25,7 @@ func findings(t *testing.T, commands ...[]string) []Finding {
 
 func findingsFor(t *testing.T, ports []swarm.Port, commands ...[]string) (failed []Finding) {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	err := namespace.OnThread(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return err
@@ -90,9 +88,7 @@ func TestFirewallDetectsClosedPorts(t *testing.T) {
 
 // TestFirewallParsesIptablesRules covers the matches that only iptables generates.
 func TestFirewallParsesIptablesRules(t *testing.T) {
-	if _, err := exec.LookPath("iptables-nft"); err != nil {
-		t.Skip(err)
-	}
+	privileges.Require(t, privileges.Programs("iptables-nft"))
 	for _, c := range []struct{ rules, closed string }{
 		{`-m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT`, "4789/udp 2377/tcp"},
 		{`-p udp -m conntrack --ctstate NEW -m udp --dport 4789 -j ACCEPT`, "4789/udp 2377/tcp"},
@@ -156,9 +152,7 @@ func TestFirewallDetectsForwardDrop(t *testing.T) {
 
 // The iptables-legacy FORWARD chain must be reported unless it accepts both directions.
 func TestFirewallParsesIptablesLegacy(t *testing.T) {
-	if _, err := exec.LookPath("iptables-legacy"); err != nil {
-		t.Skip(err)
-	}
+	privileges.Require(t, privileges.Programs("iptables-legacy"))
 	for rules, drops := range map[string]bool{
 		`-A FORWARD -j ACCEPT`: false,
 		`-P FORWARD DROP`:      true,

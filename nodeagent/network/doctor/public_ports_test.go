@@ -1,9 +1,9 @@
 package doctor
 
 import (
-	"os/exec"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
@@ -22,9 +22,7 @@ const ufw = `ip link add eth0 up type bridge; ip addr add 192.0.2.7/24 dev eth0;
 	$i -A ufw-user-input `
 
 func TestPublicPortsMustAcceptAnySource(t *testing.T) {
-	if _, err := exec.LookPath("iptables-nft"); err != nil {
-		t.Skip(err)
-	}
+	privileges.Require(t, privileges.Programs("iptables-nft"))
 	const both = "ufw allow 80/tcp && ufw allow 443/tcp"
 	for rule, remedy := range map[string]string{
 		"-p tcp --dport 22":                     both,

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"os/exec"
 	"slices"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
 	"github.com/gitswarm/gitswarm/swarm"
 )
@@ -37,9 +37,7 @@ func TestParseProcNet(t *testing.T) {
 // TestSockDiagMatchesProc compares both methods in a namespace with listening and connected
 // sockets.
 func TestSockDiagMatchesProc(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	err := namespace.OnThread(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return err

@@ -2,19 +2,17 @@ package listening
 
 import (
 	"net"
-	"os"
 	"slices"
 	"testing"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/swarm"
 )
 
 // Docker may open a port while its sockets are being searched for. If that port were attributed to
 // another process, gitswarm would release the port before Docker's container is ready.
 func TestPortOpenedDuringSearchIsIgnored(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	listen := func() swarm.Port {
 		listener, err := net.Listen("tcp4", "127.0.0.1:0")
 		if err != nil {

@@ -6,12 +6,12 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 func TestEnterPreservesCallerNamespace(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	var other *os.File
 	if err := OnThread(func() (err error) {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {

@@ -15,6 +15,7 @@ import (
 	mdnetlink "github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/nodeagent/network/namespace"
 )
 
@@ -34,9 +35,7 @@ func run(commands ...string) error {
 // Changes made by other software, such as Docker starting a container, must not trigger a
 // notification. The daemon's changes to its own tables must not trigger one either.
 func TestUnrelatedChangesAreFiltered(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	privileges.Require(t, privileges.Namespaces)
 	err := namespace.OnThread(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return err

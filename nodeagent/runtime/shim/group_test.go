@@ -7,13 +7,16 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 func TestKillGroupKillsFrozenProcesses(t *testing.T) {
 	freezer := filepath.Join(groupRoot, "freezer", "gitswarm-test-frozen")
 	pids := filepath.Join(groupRoot, "pids", "gitswarm-test-frozen")
-	if os.Geteuid() != 0 || os.Mkdir(freezer, 0o755) != nil {
-		t.Skip("requires root and cgroup v1")
+	privileges.Require(t, privileges.Containers)
+	if os.Mkdir(freezer, 0o755) != nil {
+		t.Skip("requires cgroup v1")
 	}
 	defer os.Remove(freezer)
 	if err := os.Mkdir(pids, 0o755); err != nil {

@@ -3,16 +3,15 @@
 package main
 
 import (
-	"os"
 	"testing"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 // The benchmark checks every copy that it makes, including those of PostgreSQL under pgbench on
 // XFS and ext4.
 func TestTheCopiesOfASmallBenchmarkAreCorrect(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("needs root")
-	}
+	privileges.Require(t, privileges.Containers)
 	if err := run(t.Context(), t.Output(), options{rounds: 2, size: 32, only: "backup,sync,pause,move"}); err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 // TestSyncCopiesChanges creates, writes, resizes, renames, chmods and deletes files between passes,
@@ -148,7 +150,7 @@ func mutate(t *rapid.T, root string) {
 		_ = os.Symlink("a", other)
 	case 6:
 		mode := os.FileMode(rapid.IntRange(0, 0o777).Draw(t, "mode"))
-		if os.Getuid() != 0 {
+		if privileges.Root() != nil {
 			mode |= 0o600 // only root can copy a file that its owner cannot read or write
 		}
 		_ = os.Chmod(name, mode)

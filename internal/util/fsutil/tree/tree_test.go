@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gitswarm/gitswarm/internal/migrate/cutover/mirror"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/util/fsutil/tree"
 	"github.com/gitswarm/gitswarm/nodeagent/archive"
 	"github.com/gitswarm/gitswarm/nodeagent/runtime/copytree"
@@ -55,7 +56,7 @@ func sampleTree(t *testing.T, outside string, special bool) string {
 		must(t, unix.Mkfifo(dir+"/pipe", 0o600), os.Link(dir+"/link", dir+"/zlink"))
 	}
 	xattrs := map[string]string{"user.a=b%": "kept\x00", "user.empty": ""}
-	if os.Getuid() == 0 {
+	if privileges.Root() == nil {
 		must(t, os.Chown(dir+"/data/rows", 999, 3_000_000), os.Lchown(dir+"/link", 998, 997))
 		xattrs["security.capability"] = string([]byte{1, 0, 0, 2, 0, 4, 19: 0}) // struct vfs_cap_data, revision 2
 		if special {

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 )
 
 var hierarchies = map[string]Hierarchy{
@@ -37,8 +39,9 @@ func forEachHierarchy(t *testing.T, test func(t *testing.T, name string, h Hiera
 	for name, h := range hierarchies {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if _, err := os.Stat(filepath.Join(h.root, "cgroup.procs")); err != nil || os.Geteuid() != 0 {
-				t.Skip("needs root and this hierarchy")
+			privileges.Require(t, privileges.Containers)
+			if _, err := os.Stat(filepath.Join(h.root, "cgroup.procs")); err != nil {
+				t.Skip("this cgroup hierarchy is not mounted")
 			}
 			dir, err := os.MkdirTemp(h.root, "gitswarm-freezer-")
 			must(t, err)
