@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -77,10 +78,13 @@ func pushImages(l *lab.Lab) error {
 // time is spent waiting, so several kinds run beside each other.
 type testSlots chan struct{}
 
+// cores is capped, because the tests share memory and kernel limits such as inotify instances.
+var cores = min(runtime.NumCPU(), 4)
+
 var (
-	onFive    = make(testSlots, 1) // the hosts that tests of a cluster share
-	onHosts   = make(testSlots, 1) // hosts of the test's own
-	onMachine = make(testSlots, 1) // a daemon on this machine
+	onFive    = make(testSlots, 1)               // the hosts that tests of a cluster share
+	onHosts   = make(testSlots, max(1, cores/2)) // hosts of the test's own
+	onMachine = make(testSlots, cores)           // a daemon on this machine
 )
 
 // take waits until it is the test's turn; what the testing package says that the
