@@ -22,14 +22,16 @@ import (
 	"time"
 
 	"github.com/gitswarm/gitswarm/internal/testutil/lab"
+	"github.com/gitswarm/gitswarm/internal/testutil/privileges"
 	"github.com/gitswarm/gitswarm/internal/testutil/seaweed"
 )
 
 // TestReal runs sequences against real daemons and containers.
 func TestReal(t *testing.T) {
-	if os.Geteuid() != 0 || testing.Short() {
-		t.Skip("needs root and a few minutes")
+	if testing.Short() {
+		t.Skip("takes about a minute")
 	}
+	privileges.Require(t, privileges.Containers)
 	lab.UseMemory()
 	l, err := lab.NewWithBinary(t.Context(), io.Discard, *binaryFlag)
 	if err != nil {
